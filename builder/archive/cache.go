@@ -48,7 +48,10 @@ func DefaultDir(getenv func(string) string) (string, error) {
 	return "", errors.New("cannot find cache directory: set ROOST_CACHE, XDG_CACHE_HOME or HOME")
 }
 
-// OpenCache opens the cache at dir and makes it if missing. It waits for no one: while another process prunes it fails.
+// pruneWait is how long OpenCache waits for another process to prune, as every build does at its end.
+const pruneWait = 2 * time.Minute
+
+// OpenCache opens the cache at dir and makes it if missing.
 func OpenCache(dir string) (*Cache, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -61,7 +64,13 @@ func OpenCache(dir string) (*Cache, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open cache %s: %w", dir, err)
 	}
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_SH|unix.LOCK_NB); err != nil {
+	for began := time.Now(); ; time.Sleep(50 * time.Millisecond) { // flock has no time limit
+		err = unix.Flock(int(lock.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+		if !errors.Is(err, unix.EWOULDBLOCK) || time.Since(began) > pruneWait {
+			break
+		}
+	}
+	if err != nil {
 		lock.Close()
 		return nil, fmt.Errorf("cannot open cache %s: another process is pruning it (%w)", dir, err)
 	}
