@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"roost/images/keys"
@@ -31,7 +32,7 @@ slot: {root: 4GiB, verity: 64MiB, state: 1GiB}
 
 // TestPopularPackages builds an image with each package of testdata/popular.txt, which server administrators install
 // often, and prints the table of those that fail. A line of that file that goes on with a reason names one that cannot
-// be built.
+// be built. It leaves about 50 GB in the build cache, which roost cache prune frees.
 func TestPopularPackages(t *testing.T) {
 	if os.Getenv("ROOST_TEST_SOAK") == "" {
 		t.Skip("takes long: set ROOST_TEST_SOAK=1")
@@ -50,10 +51,16 @@ func TestPopularPackages(t *testing.T) {
 	if err := keys.Init(set, "Test"); err != nil {
 		t.Fatal(err)
 	}
+	var mu sync.Mutex // guards table
 	var table []string
+	t.Cleanup(func() {
+		slices.Sort(table)
+		t.Logf("not built:\n%s", strings.Join(table, "\n"))
+	})
 	for line := range strings.Lines(string(list)) {
 		name, reason, _ := strings.Cut(strings.TrimSpace(line), " ")
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			place := t.TempDir()
 			file, depot := filepath.Join(place, "popular.yaml"), filepath.Join(place, "depot")
 			if err := os.WriteFile(file, fmt.Appendf(nil, small, name), 0o644); err != nil {
@@ -64,15 +71,15 @@ func TestPopularPackages(t *testing.T) {
 				err = popular(t, roost, "build", file, "--source", source, "--keys", set, "--depot", depot)
 			}
 			if err != nil {
+				mu.Lock()
 				table = append(table, fmt.Sprintf("%s: %v", name, err))
+				mu.Unlock()
 			}
 			if (err != nil) != (reason != "") {
 				t.Errorf("%s is listed with the reason %q, and building it ended with: %v", name, reason, err)
 			}
 		})
 	}
-	slices.Sort(table)
-	t.Logf("not built:\n%s", strings.Join(table, "\n"))
 }
 
 // popular runs a verb of roost and returns what it says when it fails.
