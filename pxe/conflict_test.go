@@ -36,6 +36,7 @@ func TestAddressInUse(t *testing.T) {
 	}
 	p.logged(t, "an address of ours is in use by another machine", time.Second)
 	p.stop()
+	p.logged(t, "Free:map[eth0:0]", time.Second)
 	for len(p.events) > 0 {
 		e := <-p.events
 		if e.Kind == pxe.Declined &&

@@ -127,7 +127,7 @@ func (c course) boot(t *testing.T, image string) time.Duration {
 	}
 	w := newHub(t)
 	if c.dnsmasq {
-		w.dnsmasq("other")
+		w.dnsmasq("other", "--no-ping")
 	}
 	c.errand.UKI = image
 	p := w.serve(c.errand)

@@ -11,8 +11,8 @@ import (
 )
 
 // probeWait is how long foreign servers have to answer. Those that check an address with ping first take a second or
-// more.
-const probeWait = 2 * time.Second
+// more, dnsmasq three.
+const probeWait = 5 * time.Second
 
 // probe looks for foreign DHCP servers at start and from time to time.
 func (a *attendance) probe() error {
@@ -57,6 +57,7 @@ func (a *attendance) look() {
 		}
 		return
 	}
+	a.met(a.iface.Name, found)
 	rival := dhcp.Alone
 	if servers > 0 {
 		rival = dhcp.Beside

@@ -40,6 +40,7 @@ type errand struct {
 	Ask     string
 	AskWait time.Duration // after each question
 	AskOn   bool          // until an ACK comes
+	Keep    string        // an address that the client had before, and asks for at once
 	Get     string        // instead of serving: print the HTTP status of this URL
 }
 
@@ -65,7 +66,7 @@ func runErrand(text string) error {
 	if e.Ask != "" {
 		for acked, begun := false, time.Now(); !acked; {
 			var err error
-			if acked, err = ask(e.Ask, e.AskWait); err != nil {
+			if acked, err = ask(e.Ask, e.Keep, e.AskWait); err != nil {
 				return err
 			}
 			if !e.AskOn || time.Since(begun) > 10*time.Second {
@@ -116,11 +117,14 @@ func runErrand(text string) error {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		cancel()
 	}()
-	return server.Run(ctx)
+	err = server.Run(ctx)
+	fmt.Fprintf(os.Stderr, "state: %+v\n", server.State())
+	return err
 }
 
-// ask runs DISCOVER and REQUEST by broadcast, listens for a time after each, and prints every answer.
-func ask(class string, wait time.Duration) (acked bool, err error) {
+// ask runs DISCOVER and REQUEST by broadcast, listens for a time after each, and prints every answer. A client that
+// had an address begins with REQUEST.
+func ask(class, had string, wait time.Duration) (acked bool, err error) {
 	ctx := context.Background()
 	iface, err := net.InterfaceByName("eth0")
 	if err != nil {
@@ -136,7 +140,12 @@ func ask(class string, wait time.Duration) (acked bool, err error) {
 		modifiers = append(modifiers,
 			dhcpv4.WithOption(dhcpv4.OptClientIdentifier(append([]byte{1}, iface.HardwareAddr...))))
 	}
-	for _, kind := range []dhcpv4.MessageType{dhcpv4.MessageTypeDiscover, dhcpv4.MessageTypeRequest} {
+	steps := []dhcpv4.MessageType{dhcpv4.MessageTypeDiscover, dhcpv4.MessageTypeRequest}
+	if had != "" {
+		steps = steps[1:]
+		modifiers = append(modifiers, dhcpv4.WithOption(dhcpv4.OptRequestedIPAddress(net.ParseIP(had))))
+	}
+	for _, kind := range steps {
 		p, err := dhcpv4.New(append(modifiers, dhcpv4.WithMessageType(kind))...)
 		if err != nil {
 			return false, err
@@ -266,7 +275,7 @@ func (w *wire) dnsmasq(side string, more ...string) {
 	w.t.Helper()
 	w.background(side, append([]string{"dnsmasq", "--keep-in-foreground", "--port=0", "--conf-file=/dev/null",
 		"--user=root", "--interface=eth0", "--bind-interfaces",
-		"--pid-file=", "--no-ping", "--dhcp-range=10.77.2.0,10.77.2.200,255.255.0.0,10m", "--dhcp-leasefile=" +
+		"--pid-file=", "--dhcp-range=10.77.2.0,10.77.2.200,255.255.0.0,10m", "--dhcp-leasefile=" +
 			w.t.TempDir() + "/leases"}, more...)...)
 	for range 10 {
 		if strings.Contains(w.ask("test"), "10.77.2.") {

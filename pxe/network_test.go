@@ -38,7 +38,7 @@ func TestProxyBesideDHCPServer(t *testing.T) {
 		t.Run("dnsmasq on "+side, func(t *testing.T) {
 			t.Parallel()
 			w := newHub(t)
-			w.dnsmasq(side)
+			w.dnsmasq(side, "--no-ping")
 			p := w.serve(errand{Interfaces: proxy()})
 			dnsmasq := map[string]string{"other": "10.77.0.3", "server": "10.77.0.1"}[side]
 			got := w.ask(pxeClass)
@@ -69,7 +69,7 @@ func TestForeignServerIsReported(t *testing.T) {
 	w := newHub(t)
 	w.dnsmasq("other", "--dhcp-authoritative")
 	for _, policy := range []pxe.ForeignPolicy{pxe.Warn, pxe.Refuse} {
-		p := w.serve(errand{Interfaces: own(func(i *pxe.Interface) { i.Foreign = policy }), Probe: time.Second})
+		p := w.serve(errand{Interfaces: own(func(i *pxe.Interface) { i.Foreign = policy }), Probe: time.Minute})
 		e := p.event(t, pxe.ForeignDHCP, 10*time.Second)
 		if e.Foreign.Server != netip.MustParseAddr("10.77.0.3") ||
 			!netip.MustParsePrefix("10.77.2.0/24").Contains(e.Foreign.Offered) {
@@ -84,13 +84,25 @@ func TestForeignServerIsReported(t *testing.T) {
 			t.Errorf("policy %q:\n%s", policy, got)
 		}
 		p.stop()
+		p.logged(t, "Foreign:map[eth0:[{Server:10.77.0.3 ", time.Second)
+	}
+}
+
+// TestNobodyIsRefusedAtFirst: until the server has looked for others, it refuses no address that one may have given.
+func TestNobodyIsRefusedAtFirst(t *testing.T) {
+	t.Parallel()
+	w := newWire(t)
+	w.serve(errand{Interfaces: own(nil)})
+	got, err := w.askFor(errand{Ask: pxeClass, AskWait: time.Second, Keep: "10.77.2.7"})
+	if err != nil || strings.Contains(got, "NAK") {
+		t.Errorf("a machine that asks for the address that it had: %v\n%s", err, got)
 	}
 }
 
 func TestPortTaken(t *testing.T) {
 	t.Parallel()
 	w := newHub(t)
-	w.dnsmasq("server")
+	w.dnsmasq("server", "--no-ping")
 	command := w.in("server", os.Args[0])
 	command.Env = append(os.Environ(), errandVariable+
 		`={"UKI":"/etc/hostname","Interfaces":[{"Name":"eth0","Mode":"own","Network":{"First":"10.77.4.0","Last":"10.77.4.9"}}]}`)

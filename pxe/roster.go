@@ -21,6 +21,7 @@ type roster struct {
 type visit struct {
 	client  Client
 	began   time.Time
+	boots   []time.Time // the last ones, when they began
 	seen    time.Time
 	fetched bool // it has loaded something: the next DISCOVER of its firmware is a new boot
 }
@@ -42,12 +43,13 @@ func (r *roster) saw(now time.Time, step dhcp.Step, c Client) {
 	v := r.byMAC[string(c.MAC)]
 	if v == nil {
 		r.trim(now)
-		v = &visit{began: now}
+		v = &visit{seen: now}
+		v.begin(now)
 		r.byMAC[string(c.MAC)] = v
 	}
 	firmware := c.Method != dhcp.Initrd && c.Method != dhcp.IPXE && c.Method != dhcp.IPXEUEFI
 	if step == dhcp.Discovered && firmware && (v.fetched || now.Sub(v.seen) > bootPause) {
-		v.began, v.fetched = now, false
+		v.begin(now)
 	}
 	had := v.client.Address
 	v.client, v.seen = keep(v.client, c), now

@@ -31,8 +31,9 @@ type Server struct {
 	lost   atomic.Int64
 	doors  doors // of HTTP, see there
 
-	mu      sync.Mutex
-	trouble map[string]error // why an interface is not served, by name
+	mu      sync.Mutex           // guards the fields below
+	trouble map[string]error     // why an interface is not served, by name
+	foreign map[string][]Foreign // see State
 }
 
 // New checks config and reads the lease log. Run must be called once to serve and to close the log.
@@ -64,7 +65,7 @@ func New(config Config) (*Server, error) {
 	}
 	return &Server{config: config, claim: claim, leases: leases, roster: newRoster(), events: make(chan Event, 4096),
 		doors:   doors{limit: config.PerHost},
-		trouble: map[string]error{}}, nil
+		trouble: map[string]error{}, foreign: map[string][]Foreign{}}, nil
 }
 
 // claimLeases makes a directory this server's alone until the file is closed: two that write one log give addresses
@@ -301,8 +302,9 @@ func (a *attendance) openDHCP(group *errgroup.Group, first int) error {
 				DNS:    network.DNS, NTP: network.NTP, Domain: network.Domain})
 		}
 	}
+	a.rival.Store(int32(dhcp.Beside)) // until the first probe has found nobody
 	if a.iface.Foreign == Refuse {
-		a.rival.Store(int32(dhcp.Yield)) // until the first probe has found nobody
+		a.rival.Store(int32(dhcp.Yield))
 	}
 	a.detect(group, &config)
 	engine := dhcp.New(config)

@@ -263,6 +263,20 @@ func (s *Store) Known(index int, key Key) (Lease, bool) {
 	return Lease{}, false
 }
 
+// Free returns how many addresses of the range are left for machines without a reservation.
+func (s *Store) Free(now time.Time, index int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.blocks[index]
+	n := len(b.free)
+	for _, e := range b.ends {
+		if e.free(now) {
+			n++
+		}
+	}
+	return n
+}
+
 // Leases returns every address that is not plainly free, by address.
 func (s *Store) Leases(now time.Time) []Lease {
 	s.mu.Lock()

@@ -1,0 +1,27 @@
+package pxe
+
+import (
+	"net"
+	"testing"
+	"time"
+
+	"roost/pxe/dhcp"
+)
+
+// TestRepeatedBoots has one machine boot again and again, and another one once, with many questions.
+func TestRepeatedBoots(t *testing.T) {
+	r, start := newRoster(), time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
+	often := Client{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, 0, 1}}
+	once := Client{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, 0, 2}}
+	for n := range 6 {
+		if got := r.repeated(); (len(got) != 0) != (n >= Repeats) {
+			t.Fatalf("after %d boots, %v repeat them", n, got)
+		}
+		r.saw(start.Add(time.Duration(n)*5*time.Minute), dhcp.Discovered, often)
+		r.saw(start.Add(time.Duration(n)*time.Second), dhcp.Discovered, once)
+	}
+	got := r.repeated()
+	if began := got[often.MAC.String()]; len(got) != 1 || !began.Equal(start.Add(5*time.Minute)) {
+		t.Errorf("%v repeat their boots; want one, the fifth last of which began at 03:05", got)
+	}
+}
