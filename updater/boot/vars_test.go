@@ -151,3 +151,49 @@ func TestSetFirst(t *testing.T) {
 		t.Errorf("path of %d bytes in an option of %d", length, len(second))
 	}
 }
+
+// TestNext: a system that somebody installed beside ours can take the first place.
+func TestNext(t *testing.T) {
+	dir := t.TempDir()
+	v := Variables{Dir: dir}
+	want := func(what, description, partition string) {
+		t.Helper()
+		if d, p, err := v.Next(); err != nil || d != description || p != partition {
+			t.Errorf("%s: %q on %q, %v", what, d, p, err)
+		}
+	}
+	want("no variables", "", "")
+	const ours, theirs = "c12a7328-f81f-11d2-ba4b-00a0c93ec93b", "0fc63daf-8483-4772-8e79-3d69d8477de4"
+	if err := v.SetFirst(BootOptions(Option{Number: 1, Partition: ours})); err != nil {
+		t.Fatal(err)
+	}
+	want("installed", "Roost", ours)
+	other, err := Option{Description: "Other", Partition: theirs}.encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	setVar(t, dir, "Boot0008", globalGUID, other)
+	network := []byte{1, 0, 0, 0, 4, 0, 'P', 0, 0, 0, 0x7f, 0xff, 4, 0}
+	setVar(t, dir, "Boot0009", globalGUID, network)
+	setVar(t, dir, "BootOrder", globalGUID, []byte{9, 0, 0, 0, 8, 0})
+	want("the network first", "Roost", ours)
+	setVar(t, dir, "BootOrder", globalGUID, []byte{9, 0, 8, 0, 0, 0})
+	want("another system first", "Other", theirs)
+	other[0] = 0
+	setVar(t, dir, "Boot0008", globalGUID, other)
+	want("another system that is switched off", "Roost", ours)
+}
+
+func FuzzPartition(f *testing.F) {
+	option, err := Option{Description: "R", Partition: "c12a7328-f81f-11d2-ba4b-00a0c93ec93b"}.encode()
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(option)
+	f.Add([]byte{1, 0, 0, 0, 4, 0, 'P', 0, 0, 0, 0x7f, 0xff, 4, 0})
+	f.Fuzz(func(t *testing.T, value []byte) {
+		if uuid := partitionOf(value); uuid != "" && len(uuid) != 36 {
+			t.Errorf("partition %q", uuid)
+		}
+	})
+}
