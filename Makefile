@@ -5,7 +5,7 @@ ROOT := $(if $(filter-out 0,$(shell id -u)),sudo -E env PATH="$$PATH" HOME=/root
 export PATH := $(CURDIR)/out:$(PATH)
 HOST := qemu-system-x86 qemu-utils ovmf systemd-boot-efi erofs-utils cryptsetup-bin sbsigntool gdisk dosfstools mtools efitools e2fsprogs iproute2 dnsmasq-base xorriso xz-utils zstd gpgv dbus openssl uidmap ipxe mmdebstrap
 
-.PHONY: run test lint soak bench build install deb host
+.PHONY: run test lint soak pictures bench build install deb host
 
 # The flags are those of the programs of an image, which then need not compile again what they share with roost.
 build:
@@ -24,10 +24,11 @@ deb:
 run: host build
 	$(ROOT) go run ./test/journey -roost out/roost
 
-test: host out/docker-registry
+test: HOST += chromium-headless-shell fonts-dejavu-core libnss3-tools
+test: host out/docker-registry out/judges
 	$(ROOT) env ROOST_TEST_NET=1 go test -timeout 25m $(shell go list ./... | grep -v /test/vm)
 	$(ROOT) env ROOST_TEST_VM=1 go test -p 1 -timeout 60m -v -run 'TestFirmware$$|FirmwareBoots|IPXE|UNDI|ModelIsTheLoader|CutLoader|CosignVerifies|FirstHour' ./test/lab ./pxe ./test/powercut ./images/depot ./test/bare
-	$(ROOT) env ROOST_TEST_VM=1 go test -timeout 60m -v -run 'TestJourney$$|TestContained$$|TestControllers$$' ./test/vm
+	$(ROOT) env ROOST_TEST_VM=1 go test -timeout 80m -parallel 5 -v -run 'Test(Journey|Contained|Controllers|Witness|Console)$$' ./test/vm
 
 lint:
 	test -z "$$(gofmt -l $$(git ls-files '*.go'))"
@@ -38,10 +39,16 @@ lint:
 # soak needs the clients with which users reach what components serve.
 soak: HOST += ceph-fuse chromium curl libnss3-tools s3cmd
 soak: host
-	$(ROOT) env ROOST_TEST_NET=1 ROOST_TEST_VM=1 ROOST_TEST_SOAK=1 go test -timeout 10h -v ./test/... ./builder/lock
+	$(ROOT) env ROOST_TEST_NET=1 ROOST_TEST_VM=1 ROOST_TEST_SOAK=1 go test -timeout 14h -v ./test/... ./builder/lock ./appliance/fault
 	$(ROOT) env ROOST_TEST_NET=1 ROOST_TEST_SOAK=1 go test -timeout 10h -v -run 'TestRecipesReproducible$$|TestPopularPackages$$' ./builder
 
+# pictures makes those of the console that README.md shows.
+pictures: HOST += chromium-headless-shell fonts-dejavu-core
+pictures: host
+	go test ./appliance/console -run 'TestPictures$$' -count 1 -pictures pictures
+
 # bench compares Roost with its peers, which it takes from a Debian 13 tree of its own: nothing of theirs is installed here.
+bench: HOST += chromium-headless-shell fonts-dejavu-core
 bench: host
 	$(ROOT) go run ./test/bench $(BENCH)
 
@@ -50,6 +57,15 @@ out/docker-registry:
 	mkdir -p out && cd out && apt-get download -qq docker-registry
 	dpkg-deb --fsys-tarfile out/docker-registry_*.deb | tar -xO ./usr/bin/docker-registry > $@.new
 	rm out/docker-registry_*.deb && chmod +x $@.new && mv $@.new $@
+
+# So it is with the programs that judge what receivers of alarms get, and with the libraries that they lack here.
+out/judges:
+	rm -rf $@.new && mkdir -p $@.new
+	$(ROOT) apt-get install -qq --reinstall --download-only --no-install-recommends -o Dir::Cache::archives=$(CURDIR)/$@.new \
+	 prometheus prometheus-alertmanager snmp snmptrapd
+	for package in $@.new/*.deb; do dpkg-deb -x $$package $@.new || exit 1; done
+	rm -r $@.new/*.deb $@.new/usr/bin/prometheus $$(ls -d $@.new/usr/share/* | grep -v prometheus)
+	mv $@.new $@
 
 # host installs what this computer lacks, from Debian, and gives it a faster emulator where its own is old.
 host: build

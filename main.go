@@ -32,6 +32,15 @@ func main() {
 
 // run runs the command and returns its exit status; see [statuses].
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	root := commands(stdout)
+	root.SetArgs(args)
+	root.SetIn(stdin)
+	root.SetErr(stderr)
+	return report(ctx, root.ExecuteContext(ctx), stderr)
+}
+
+// commands returns roost with all its verbs, which print to stdout.
+func commands(stdout io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "roost",
 		Short:         "Build, serve, install and update the immutable operating system of an edge site",
@@ -46,22 +55,20 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		}
 		return c.Help()
 	}
-	root.SetArgs(args)
-	root.SetIn(stdin)
 	root.SetOut(stdout)
-	root.SetErr(stderr)
 	virtual := labcommand.Lab()
 	virtual.AddCommand(emulatorCommand())
 	root.AddCommand(
 		buildCommand(), lockCommand(), recipeCommand(), imageCommand(), pxeCommand(), cacheCommand(), keysCommand(),
-		command.Site(), command.Operator(), command.Host(), command.Release(), command.Update(),
-		command.Kubernetes(), command.Ceph(), command.OpenStack(), command.Audit(), command.Support(),
-		virtual, versionCommand(), manualCommand(),
+		command.Site(), command.Operator(), command.Session(), command.Host(), command.Release(), command.Update(),
+		command.Alarm(), command.Event(),
+		command.Receiver(), command.Kubernetes(), command.Ceph(), command.OpenStack(), command.Audit(), command.Support(),
+		command.Console(), virtual, versionCommand(), manualCommand(),
 		command.Text("exit-codes", "Exit status of roost", statuses),
 	)
 	root.PersistentFlags().String("site", "",
 		"site to connect to: a name, or the path of a context file; default $ROOST_SITE, else the only site known")
 	command.Offer(root, "site", command.CompleteSite)
 	command.Conform(root)
-	return report(ctx, root.ExecuteContext(ctx), stderr)
+	return root
 }

@@ -2,14 +2,18 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"roost/appliance/console"
+	"roost/appliance/fault/catalogue"
 	labcommand "roost/test/lab/command"
 )
 
@@ -51,6 +55,7 @@ func TestReport(t *testing.T) {
 		{t.Context(), fmt.Errorf("cannot build: %w", failed), 1, "roost: cannot build: exit status 7\n"},
 		{t.Context(), &labcommand.Ended{Status: 7}, 7, ""},
 		{t.Context(), fmt.Errorf("cannot push: %w", context.Canceled), 1, "roost: cannot push: context canceled\n"},
+		{t.Context(), errors.New("it answers \x1b[2J550 no"), 1, "roost: it answers \\x1b[2J550 no\n"},
 		{interrupted, context.Canceled, 130, "roost: interrupted\n"},
 	} {
 		var said strings.Builder
@@ -80,4 +85,61 @@ func TestLabNext(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestRemedies: every command that an alarm tells people to run exists, with these flags and arguments.
+func TestRemedies(t *testing.T) {
+	checked := 0
+	for _, kind := range catalogue.All() {
+		if err := conforms(kind.Access(), false); err != nil {
+			t.Errorf("alarm %s: %v", kind.ID, err)
+		}
+		for _, step := range kind.Remedy {
+			if err := conforms(step.Run, true); err != nil {
+				t.Errorf("alarm %s: %s: %v", kind.ID, step.Run, err)
+			}
+			if strings.HasPrefix(step.Run, "roost ") {
+				checked++
+			}
+		}
+	}
+	if checked < 100 {
+		t.Errorf("only %d commands were checked", checked)
+	}
+	for _, wrong := range []string{"roost host heal HOST", "roost host logs", "roost host list --colour", "roostctl"} {
+		if conforms(wrong, true) == nil {
+			t.Errorf("%s passes", wrong)
+		}
+	}
+}
+
+// TestConsoleVerbs: every command that stands at the foot of a page of the console exists, with these flags and arguments.
+func TestConsoleVerbs(t *testing.T) {
+	for _, verb := range console.Verbs() {
+		if err := conforms(verb, true); err != nil {
+			t.Errorf("%s: %v", verb, err)
+		}
+	}
+}
+
+// conforms returns an error unless roost, or a program that a component brings, takes a command line.
+func conforms(line string, complete bool) error {
+	words := strings.Fields(line)
+	if len(words) == 0 || slices.Contains([]string{"ceph", "kubectl", "openstack", "roostd"}, words[0]) {
+		return nil
+	}
+	if words[0] != "roost" {
+		return fmt.Errorf("unknown program %s", words[0])
+	}
+	c, rest, err := commands(io.Discard).Find(words[1:])
+	if err != nil || !complete {
+		return err
+	}
+	if c.HasSubCommands() && len(rest) > 0 && !strings.HasPrefix(rest[0], "-") {
+		return fmt.Errorf("unknown verb %s", rest[0])
+	}
+	if err := c.ParseFlags(rest); err != nil {
+		return err
+	}
+	return errors.Join(c.ValidateArgs(c.Flags().Args()), c.ValidateRequiredFlags(), c.ValidateFlagGroups())
 }

@@ -35,13 +35,13 @@ func report(ctx context.Context, err error, stderr io.Writer) int {
 	case errors.As(err, &program):
 		return program.Status
 	case errors.As(err, &usage):
-		fmt.Fprintf(stderr, "roost: %v\nSee %s --help.\n", err, usage.Command.CommandPath())
+		fmt.Fprintf(stderr, "roost: %s\nSee %s --help.\n", command.Printable(err.Error()), usage.Command.CommandPath())
 		return 2
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		fmt.Fprintln(stderr, "roost: interrupted")
 		return 130
 	}
-	fmt.Fprintf(stderr, "roost: %v\n", err)
+	fmt.Fprintf(stderr, "roost: %s\n", command.Printable(err.Error())) // it may hold what another machine answered
 	if errors.As(err, &missing) {
 		return 3
 	}

@@ -54,7 +54,9 @@ func (d *daemon) components(id *trust.Identity, site *client.Client) (*component
 	if err != nil {
 		return nil, nil, err
 	}
-	agent := &component.Agent{Log: d.log}
+	agent := &component.Agent{
+		Log: d.log, Settle: d.faults.Settle, Expect: d.faults.Expect, ID: id.Assignment.Host, Node: id.Assignment.Name,
+	}
 	for _, c := range image {
 		agent.Image = append(agent.Image, c.Name)
 	}

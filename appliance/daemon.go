@@ -2,14 +2,17 @@ package appliance
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,6 +23,8 @@ import (
 	"roost/appliance/config"
 	"roost/appliance/control"
 	"roost/appliance/enrol"
+	"roost/appliance/fault"
+	"roost/appliance/fault/local"
 	"roost/appliance/host"
 	"roost/appliance/inventory"
 	"roost/appliance/journal"
@@ -46,7 +51,9 @@ type daemon struct {
 	vitals   *vitals
 	findings *findings
 	locks    *host.Locks
-	controls bool // a site: its control plane runs beside the daemon, in a unit of its own
+	faults   *fault.Agent
+	controls bool        // a site: its control plane runs beside the daemon, in a unit of its own
+	votes    atomic.Bool // as a witness: that unit runs the store only
 
 	mu       sync.Mutex // guards the fields below
 	hardware *api.Inventory
@@ -253,6 +260,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	if err := d.locks.Load(); err != nil {
 		return err
 	}
+	d.faults = fault.NewAgent(p.site, d.log)
 	components, loops, err := d.components(id, p.site)
 	if err != nil {
 		return err
@@ -273,6 +281,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		Log: d.log,
 	}
 	configuration.Load()
+	probes := d.probes(id.Assignment.Host)
 	agent := &host.Agent{
 		Site:     p.site,
 		Hardware: d.inventory,
@@ -285,9 +294,17 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			&host.Renewal{Identity: id, Dir: d.identity, Site: p.site, Log: d.log},
 			host.Facts(func(ctx context.Context, r *api.Report) error { d.health(ctx, p, r); return nil }),
 			host.Facts(func(_ context.Context, r *api.Report) error { d.tellComponents(components, r); return nil }),
+			host.Facts(func(_ context.Context, r *api.Report) (err error) {
+				if d.controls {
+					r.PublicKey, err = x509.MarshalPKIXPublicKey(id.Node.Public())
+				}
+				return err
+			}),
 			configuration,
 			restarts,
 			d.locks,
+			d.faults,
+			probes,
 			p.updates,
 		},
 	}
@@ -300,6 +317,11 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	for _, run := range append(loops,
 		restarts.Run,
 		d.locks.Run,
+		d.faults.Run,
+		d.programs(id, p.site).Run,
+		probes.Run,
+		d.relay,
+		func(ctx context.Context) error { return d.witness(ctx, id.Assignment.Personality) },
 		agent.Run,
 		p.engine.Run,
 		components.Run,
@@ -312,6 +334,18 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	d.ready(status)
 	d.machine.Console("roost: " + status + " runs " + d.version())
 	return group.Wait()
+}
+
+// programs takes what programs of this machine report.
+func (d *daemon) programs(id *trust.Identity, site *client.Client) *local.Server {
+	name, err := os.Hostname()
+	if err != nil {
+		name = id.Assignment.Name
+	}
+	return local.New(local.Config{
+		Root: d.root, Host: id.Assignment.Host, Name: name, Disk: d.state, Site: site, Settle: d.faults.Settle, Wrong: d.faults.Wrong,
+		Log: d.log,
+	})
 }
 
 // version names the running image, for the console.
@@ -338,7 +372,7 @@ func (d *daemon) health(ctx context.Context, p *parts, r *api.Report) {
 	}
 	r.Healthy, r.Serves, r.Reason = p.gates.Healthy(ctx, list, time.Now())
 	r.Findings = slices.Concat(p.gates.Failed(), d.findings.list(ctx, time.Now()))
-	if d.controls && r.Healthy {
+	if (d.controls || d.votes.Load()) && r.Healthy {
 		if err := control.Trouble(ctx, d.machine, d.root); err != nil {
 			r.Reason = err.Error()
 		}

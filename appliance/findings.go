@@ -3,15 +3,12 @@ package appliance
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"roost/appliance/api"
+	"roost/appliance/fault/probe"
 	"roost/appliance/linux"
 )
 
@@ -37,10 +34,11 @@ func (f *findings) list(ctx context.Context, now time.Time) []api.Finding {
 	for _, unit := range units {
 		f.last = append(f.last, api.Finding{Kind: api.UnitFinding, Name: unit, Problem: "it failed"})
 	}
-	f.last = append(f.last, diskErrors(f.root)...)
-	var space unix.Statfs_t
-	if unix.Statfs(filepath.Join(f.root, linux.StateDir), &space) == nil {
-		f.last = append(f.last, fullness(space.Bavail, space.Blocks)...)
+	for _, t := range probe.Troubles(f.root) {
+		f.last = append(f.last, troubled("/dev/"+t.Device, t.Problem))
+	}
+	if space, err := probe.SpaceOf(filepath.Join(f.root, linux.StateDir)); err == nil {
+		f.last = append(f.last, fullness(space.Available, space.Blocks)...)
 	}
 	return f.last
 }
@@ -60,32 +58,4 @@ func fullness(free, all uint64) []api.Finding {
 
 func troubled(disk, problem string) api.Finding {
 	return api.Finding{Kind: api.DiskFinding, Name: disk, Problem: problem}
-}
-
-// diskErrors returns file systems in which the kernel found errors, and disks that it gave up (Linux:
-// Documentation/ABI/testing/sysfs-fs-ext4, drivers/scsi/scsi_sysfs.c).
-func diskErrors(root string) (out []api.Finding) {
-	counts, _ := filepath.Glob(filepath.Join(root, "sys/fs/ext4/*/errors_count"))
-	for _, path := range counts {
-		if n := firstLine(path); n != "" && n != "0" {
-			out = append(out, troubled("/dev/"+filepath.Base(filepath.Dir(path)), "its file system has errors"))
-		}
-	}
-	states, _ := filepath.Glob(filepath.Join(root, "sys/block/*/device/state"))
-	for _, path := range states {
-		if state := firstLine(path); state == "offline" || state == "transport-offline" || state == "dead" {
-			disk := filepath.Base(filepath.Dir(filepath.Dir(path)))
-			out = append(out, troubled("/dev/"+disk, "it does not answer: "+state))
-		}
-	}
-	return out
-}
-
-func firstLine(path string) string {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return ""
-	}
-	line, _, _ := strings.Cut(string(b), "\n")
-	return strings.TrimSpace(line)
 }

@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -152,24 +153,27 @@ func TestLostStoreIsRestored(t *testing.T) {
 }
 
 // TestRestoredOnBlankMachine loses the controller for good. A seed gives its place to another machine, with the backup;
-// the worker comes back without being installed.
+// the worker comes back without being installed, and so does one that the backup does not know.
 func TestRestoredOnBlankMachine(t *testing.T) {
 	l := newLab(t)
-	lost, worker, next := l.machine(0), l.machine(1), l.machine(2)
+	lost, worker, next, late := l.machine(0), l.machine(1), l.machine(2), l.machine(3)
 	ctx, cancel := context.WithCancel(context.Background())
 	one := l.found(ctx, lost)
 	l.startController(lost)
 	l.push(filepath.Join(l.dir, "depot"), one)
-	ended := make(chan error, 1)
-	l.admit(ctx, worker)
-	go func() { ended <- worker.run(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
-			t.Error(err)
-		}
-	})
-	known := l.await(mac(1), serving)
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	t.Cleanup(cancel)
+	admit := func(m *machine) *api.Host {
+		l.admit(ctx, m)
+		running.Go(func() {
+			if err := m.run(ctx); err != nil && !errors.Is(err, context.Canceled) {
+				t.Error(err)
+			}
+		})
+		return l.await(mac(m.n), serving)
+	}
+	known := admit(worker)
 	path := filepath.Join(l.dir, "site.backup")
 	file, err := os.Create(path)
 	if err != nil {
@@ -178,6 +182,7 @@ func TestRestoredOnBlankMachine(t *testing.T) {
 	if err := errors.Join(l.admin.Backup(ctx, file), file.Close()); err != nil {
 		t.Fatal(err)
 	}
+	admit(late)
 	l.stop()
 	l.stop = nil
 
@@ -237,18 +242,34 @@ func TestRestoredOnBlankMachine(t *testing.T) {
 	}
 	l.stop = l.serve(c, l.address)
 	hosts, _, err := l.admin.Hosts(ctx)
-	if err != nil || len(hosts) != 2 {
+	if err != nil || len(hosts) < 2 {
 		t.Fatalf("hosts %+v, %v", hosts, err)
 	}
 	for _, h := range hosts {
-		if h.ID != known.ID && h.ID != next.identity.Assignment.Host {
+		if h.ID != known.ID && h.ID != next.identity.Assignment.Host && !h.IsFormer() {
 			t.Errorf("host %s is still there", h.Name)
 		}
 	}
 	l.hears(worker, known.Name)
-	if worker.boots != 2 {
-		t.Errorf("the worker started %d times", worker.boots)
+	l.takesBack(ctx, late)
+	if worker.boots != 2 || late.boots != 2 {
+		t.Errorf("the workers started %d and %d times", worker.boots, late.boots)
 	}
+}
+
+// takesBack has an operator compare the key of a host whose certificate the lost controller has signed.
+func (l *lab) takesBack(ctx context.Context, m *machine) {
+	l.t.Helper()
+	h := l.await(mac(m.n), func(h *api.Host) bool { return h.IsFormer() && h.Availability == api.Online })
+	if _, err := l.admin.Approve(ctx, h.Name, api.Approval{}); !api.Conflict.In(err) {
+		l.t.Errorf("taken back without its key: %v", err)
+	}
+	key := trust.Fingerprint(m.identity.Node.Public())
+	if out, err := l.run(command.Host(), "approve", h.Name, "--fingerprint", key.Hex()); err != nil {
+		l.t.Fatal(out, err)
+	}
+	l.await(h.Name, serving)
+	l.hears(m, h.Name)
 }
 
 // TestHostsAfterTheBackupReturn restores a site to a backup that is older than two of its hosts. One is taken back as it is,

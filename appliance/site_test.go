@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -47,9 +48,10 @@ type lab struct {
 	log     *slog.Logger
 
 	limits  enrol.Limits
-	now     func() time.Time  // the controller's clock; nil: the true one
-	roots   map[string]string // root hash by version, of releases made to be installed for real
-	address string            // of the controller, the same after its restart
+	now     func() time.Time       // the controller's clock; nil: the true one
+	allow   func(netip.Addr) error // judges where receivers of alarms may be; nil: on other machines
+	roots   map[string]string      // root hash by version, of releases made to be installed for real
+	address string                 // of the controller, the same after its restart
 	stop    func()
 	control *control.Control // of the installed controller
 	admin   *client.Client

@@ -27,7 +27,7 @@ import (
 // roost runs a verb of the roost command as an operator of the site, and returns all that it prints, its error last.
 func (s *refusing) roost(args ...string) (out string, ok bool) {
 	s.t.Helper()
-	verbs := map[string]func() *cobra.Command{"release": command.Release, "update": command.Update, "host": command.Host, "site": command.Site, "support": command.Support}
+	verbs := map[string]func() *cobra.Command{"release": command.Release, "update": command.Update, "host": command.Host, "site": command.Site, "support": command.Support, "console": command.Console}
 	var b bytes.Buffer
 	c := verbs[args[0]]()
 	c.SetArgs(args[1:])

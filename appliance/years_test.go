@@ -210,8 +210,10 @@ func (u usage) grown(t *testing.T, before usage) {
 			t.Errorf("%s: %d bytes, a year before %d", name, sizes[1], sizes[0])
 		}
 	}
+	// So many are kept however old they are. Alarms of earlier releases end later than the next one comes here.
+	bounds := map[string]int{"update": 50, "event": 20_000, "alarm": 30}
 	for kind, records := range u.Records {
-		if most := max(before.Records[kind], map[string]int{"update": 50}[kind]); records > most {
+		if most := max(before.Records[kind], bounds[kind]); records > most {
 			t.Errorf("the store has %d records of kind %q, at most %d are right", records, kind, most)
 		}
 	}

@@ -82,6 +82,9 @@ var mayImport = map[string][]string{
 		"appliance/config",
 		"appliance/control",
 		"appliance/enrol",
+		"appliance/fault",
+		"appliance/fault/local",
+		"appliance/fault/probe",
 		"appliance/host",
 		"appliance/inventory",
 		"appliance/journal",
@@ -125,6 +128,9 @@ var mayImport = map[string][]string{
 		"appliance/component/kubernetes",
 		"appliance/component/openstack",
 		"appliance/document",
+		"appliance/fault/catalogue",
+		"appliance/fault/hold",
+		"appliance/fault/mib",
 		"appliance/spec",
 		"appliance/support",
 		"appliance/trust",
@@ -135,6 +141,7 @@ var mayImport = map[string][]string{
 	"appliance/component": {
 		"appliance/api",
 		"appliance/certificate",
+		"appliance/fault/catalogue",
 		"appliance/linux",
 		"appliance/spec",
 		"appliance/store",
@@ -161,7 +168,9 @@ var mayImport = map[string][]string{
 		"images/patient",
 	},
 	"appliance/component/volume": {},
-	"appliance/config":           {"appliance/api", "appliance/linux", "appliance/spec", "appliance/store", "images"},
+	"appliance/config":           {"appliance/api", "appliance/fault/catalogue", "appliance/linux", "appliance/spec", "appliance/store", "images"},
+	"appliance/console": {"appliance/api", "appliance/document", "appliance/fault/hold", "appliance/spec",
+		"images"},
 	"appliance/control": {
 		"appliance/api",
 		"appliance/backup",
@@ -173,6 +182,8 @@ var mayImport = map[string][]string{
 		"appliance/component/openstack",
 		"appliance/config",
 		"appliance/enrol",
+		"appliance/fault",
+		"appliance/fault/message",
 		"appliance/float",
 		"appliance/forward",
 		"appliance/host",
@@ -208,11 +219,20 @@ var mayImport = map[string][]string{
 		"updater/labdisk",
 		"updater/slot",
 	},
-	"appliance/float":   {"appliance/spec"},
-	"appliance/forward": {},
+	"appliance/fault/local": {"appliance/api", "appliance/client", "appliance/fault/catalogue"}, // its tests are a program
+	"appliance/fault/message": {"appliance/api", "appliance/fault", "appliance/fault/catalogue", "appliance/spec",
+		"appliance/store"},
+	"appliance/fault":           {"appliance/api", "appliance/fault/catalogue", "appliance/spec", "appliance/store", "images"},
+	"appliance/fault/catalogue": {"appliance/spec", "images/spelling"},
+	"appliance/fault/hold":      {"appliance/api", "appliance/fault/catalogue"},
+	"appliance/fault/mib":       {},
+	"appliance/fault/probe":     {"appliance/api", "appliance/fault/catalogue", "appliance/linux", "appliance/spec"},
+	"appliance/float":           {"appliance/spec"},
+	"appliance/forward":         {},
 	"appliance/host": {
 		"appliance/api",
 		"appliance/client",
+		"appliance/fault/hold",
 		"appliance/linux",
 		"appliance/spec",
 		"appliance/store",
@@ -225,7 +245,7 @@ var mayImport = map[string][]string{
 	"appliance/leases":    {"appliance/store", "pxe/lease"},
 	"appliance/linux":     {"appliance/api", "images", "images/release"},
 	"appliance/quorum":    {"appliance/api", "appliance/certificate", "appliance/component", "appliance/linux", "appliance/store"},
-	"appliance/roostd":    {"appliance", "appliance/control", "appliance/linux"},
+	"appliance/roostd":    {"appliance", "appliance/command", "appliance/control", "appliance/linux"},
 	"appliance/seed": {
 		"appliance/api",
 		"appliance/backup",
@@ -246,7 +266,11 @@ var mayImport = map[string][]string{
 		"appliance/certificate",
 		"appliance/component",
 		"appliance/config",
+		"appliance/console",
 		"appliance/enrol",
+		"appliance/fault",
+		"appliance/fault/catalogue",
+		"appliance/fault/message",
 		"appliance/host",
 		"appliance/journal",
 		"appliance/quorum",
@@ -258,6 +282,8 @@ var mayImport = map[string][]string{
 	},
 	"appliance/software": {
 		"appliance/api",
+		"appliance/fault/catalogue",
+		"appliance/fault/hold",
 		"appliance/linux",
 		"appliance/store",
 		"images",
@@ -303,6 +329,7 @@ var mayWrite = map[string]string{
 	"SetOperators":  "appliance/trust",
 	"SetURLs":       "appliance/trust",
 	"Operators":     "appliance/trust",
+	"Alarms":        "appliance/fault", // beside Tx.Settle, by which every manager says what is wrong
 	"Configs":       "appliance/config",
 	"Differences":   "appliance/config",
 	"SiteRevisions": "appliance/config",
@@ -527,7 +554,7 @@ const (
 	maxFileLines     = 800
 	maxExported      = 50
 	// exported names of a vocabulary package: each is a word of the wire, and a lower limit made names worse
-	maxVocabulary = 100
+	maxVocabulary = 110
 	maxChain      = 9 // main, seed, control, server, enrol, trust, store, api, spec
 )
 

@@ -2,10 +2,12 @@ package api
 
 import "time"
 
-// Names of requests that hosts of earlier releases do not know. A host reports those that it acts on.
+// Names of what hosts of earlier releases do not know: requests that a host acts on, and that it tells by itself what is wrong
+// with it. A host reports those that it supports.
 const (
 	Locks     = "lock"
 	Shutdowns = "shutdown"
+	Alarms    = "alarm"
 )
 
 // Administration is the body of POST /v1/hosts/{host}/lock, /unlock and /shutdown.

@@ -10,6 +10,8 @@ type SiteStatus struct {
 	Backup BackupStatus `json:"backup"`
 	// when the site was last restored; nil: never
 	Restored *Restoration `json:"restored,omitempty"`
+	// who is told of alarms; nil from a release before
+	Receivers *ReceiverStatus `json:"receivers,omitempty"`
 }
 
 // BackupStatus says which copies of a site's store there are.

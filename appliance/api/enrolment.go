@@ -84,8 +84,9 @@ type Adoption struct {
 
 // Report is what a host tells its controller at every beat.
 type Report struct {
-	Schema     int        `json:"schema"` // 1
-	Phase      Phase      `json:"phase"`  // Installing, Installed or InService
+	Schema     int        `json:"schema"`        // 1
+	Time       time.Time  `json:"time,omitzero"` // by the host's clock, when it was sent
+	Phase      Phase      `json:"phase"`         // Installing, Installed or InService
 	BootID     string     `json:"bootID"`
 	Origin     string     `json:"origin,omitempty"`
 	SecureBoot string     `json:"secureBoot,omitempty"`
@@ -105,9 +106,11 @@ type Report struct {
 
 	Findings []Finding `json:"findings,omitempty"` // failed gates and units, and disks in trouble
 
-	Supports []string `json:"supports,omitempty"` // requests that this release knows: lock, shutdown
-	Locked   string   `json:"locked,omitempty"`   // id of the lock that keeps loads away
-	Left     []string `json:"left,omitempty"`     // loads that are on the host despite the lock
+	Supports  []string `json:"supports,omitempty"`  // requests that this release knows: lock, shutdown
+	PublicKey []byte   `json:"publicKey,omitempty"` // as in Host
+
+	Locked string   `json:"locked,omitempty"` // id of the lock that keeps loads away
+	Left   []string `json:"left,omitempty"`   // loads that are on the host despite the lock
 }
 
 // AddReason adds a sentence to what does not work.
@@ -116,6 +119,13 @@ func (r *Report) AddReason(text string) {
 		text = r.Reason + "; " + text
 	}
 	r.Reason = text
+}
+
+// Peer is another host of the site, which reported a moment ago.
+type Peer struct {
+	Host      string   `json:"host"` // id
+	Name      string   `json:"name"`
+	Addresses []string `json:"addresses"`
 }
 
 // Orders are the desired state of one host, in answer to its report. They say what should be, never what to do next,
@@ -133,6 +143,7 @@ type Orders struct {
 	Cleared  []images.Digest `json:"cleared,omitempty"`  // failures the operator cleared
 	Config   *spec.Config    `json:"config,omitempty"`   // when the reported revision is not the newest
 	Renew    bool            `json:"renew,omitempty"`    // ask for a new certificate now
+	Peers    []Peer          `json:"peers,omitempty"`    // some hosts that this one is to reach
 	Beat     int             `json:"beat"`               // milliseconds until the next report is due
 
 	// of the controller that answers; a host obeys none with a lower one than it has heard. 0: from before there were epochs

@@ -21,12 +21,15 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 func TestGolden(t *testing.T) {
 	values := []any{
 		&Administration{}, &Administered{}, &Health{},
-		&Host{}, &Inventory{}, &Release{}, &Update{}, &Site{}, &spec.Config{}, &Record{}, &Event{}, &List[Record]{},
+		&Host{}, &Inventory{}, &Release{}, &Update{}, &Despite{}, &Site{}, &spec.Config{}, &Record{}, &Event{}, &List[Record]{},
 		&Approval{}, &Enrolment{}, &Grant{}, &Assignment{}, &Report{}, &Orders{}, &Problem{}, &CredentialRequest{}, &Credentials{}, &Operator{},
 		&JournalQuery{}, &JournalRequest{}, &JournalLine{},
 		&SiteStatus{}, &ConfigPlan{}, &spec.SiteConfig{}, &spec.SiteRevision{}, &spec.Difference{},
 		&VoteRequest{}, &Membership{}, &Vote{}, &StoreStatus{},
 		&AuthorityRequest{}, &Handover{}, &Adoption{},
+		&Alarm{}, &Mark{}, &Entry{}, &HostAlarms{}, &HostLog{}, &Remark{}, &Overview{},
+		&Receiver{}, &Notification{},
+		&Ticket{}, &Session{}, &ConsoleCertificate{},
 	}
 	for _, v := range values {
 		name := reflect.TypeOf(v).Elem().Name()
@@ -75,6 +78,8 @@ func fill(v reflect.Value, n *int) {
 		v.SetString(fmt.Sprintf("s%d", *n))
 	case reflect.Int, reflect.Int64:
 		v.SetInt(int64(*n))
+	case reflect.Float64:
+		v.SetFloat(float64(*n) + 0.5)
 	case reflect.Bool:
 		v.SetBool(true)
 	case reflect.Pointer:

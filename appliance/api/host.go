@@ -53,6 +53,12 @@ func (p Personality) Validate() error {
 // RunsControlPlane reports whether hosts of this personality run the site's store and API.
 func (p Personality) RunsControlPlane() bool { return p == "controller" || p == "all-in-one" }
 
+// Witnesses reports whether a host of this personality is to vote on the site's changes without being a controller.
+// Its configuration may be nil.
+func (p Personality) Witnesses(c *spec.Config) bool {
+	return p == "witness" || !p.RunsControlPlane() && c != nil && c.Vote
+}
+
 // RunsWorkloads reports whether virtual machines run on hosts of this personality.
 func (p Personality) RunsWorkloads() bool { return p == "worker" || p == "all-in-one" }
 
@@ -71,9 +77,10 @@ type Host struct {
 	Availability   State       `json:"availability"`
 	Reason         string      `json:"reason,omitempty"` // why it is not available, or what it waits for; one sentence
 
-	Fingerprint images.Digest `json:"fingerprint"`      // of the node key: SHA-256 of its PKIX public key
-	UUID        string        `json:"uuid,omitempty"`   // SMBIOS system UUID; may be shared or absent on poor boards
-	Serial      string        `json:"serial,omitempty"` // SMBIOS system serial
+	Fingerprint images.Digest `json:"fingerprint"`         // of the node key: SHA-256 of its PKIX public key
+	PublicKey   []byte        `json:"publicKey,omitempty"` // of the node, PKIX; of controllers that read encrypted records
+	UUID        string        `json:"uuid,omitempty"`      // SMBIOS system UUID; may be shared or absent on poor boards
+	Serial      string        `json:"serial,omitempty"`    // SMBIOS system serial
 	Product     string        `json:"product,omitempty"`
 	MACs        []string      `json:"macs"` // lower case, sorted; the boot interface is BootMAC
 	BootMAC     string        `json:"bootMAC,omitempty"`
@@ -82,6 +89,8 @@ type Host struct {
 	Origin      string        `json:"origin,omitempty"`     // of the running boot: disk, network, iso, container
 	SecureBoot  string        `json:"secureBoot,omitempty"` // enabled, disabled, setup, unsupported
 	BootID      string        `json:"bootID,omitempty"`     // of the running kernel
+	Boots       []time.Time   `json:"boots,omitempty"`      // the last three restarts that nobody asked for
+	Config      int64         `json:"config,omitempty"`     // revision of the configuration that it uses
 
 	Processors int    `json:"processors,omitempty"` // logical CPUs
 	Memory     int64  `json:"memory,omitempty"`     // bytes
@@ -186,6 +195,7 @@ type Approval struct {
 	Release     images.Digest   `json:"release,omitempty"`     // the site's current release when empty
 	Disk        string          `json:"disk,omitempty"`        // the smallest sufficient disk when empty
 	Wipe        bool            `json:"wipe,omitempty"`        // the disk may hold something
+	Vote        bool            `json:"vote,omitempty"`        // see spec.Config
 	Resources   *spec.Resources `json:"resources,omitempty"`   // those of the site's configuration when nil
 	Authority   string          `json:"authority,omitempty"`   // PEM: answer to the AuthorityRequest of a controller
 	By          string          `json:"by,omitempty"`          // set by the server
@@ -197,6 +207,9 @@ type Approval struct {
 func (a *Approval) Validate() error {
 	if err := a.Personality.Validate(); err != nil {
 		return err
+	}
+	if a.Vote && a.Personality.RunsControlPlane() {
+		return Invalid.Errorf("cannot approve a controller with --vote: the site gives controllers their votes")
 	}
 	if a.Resources != nil {
 		if err := a.Resources.Validate(); err != nil {

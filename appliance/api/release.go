@@ -26,7 +26,7 @@ type Release struct {
 // States of an update. They are of type State so that every table prints one kind of word.
 const (
 	Running State = "running"
-	Paused  State = "paused" // a host failed; the operator resumes or aborts
+	Paused  State = "paused" // a host failed, or an operator asked; the operator resumes or aborts
 	Done    State = "done"   // nothing is left to do; Reason tells if it was aborted
 )
 
@@ -37,16 +37,24 @@ type Update struct {
 	Revision int64  `json:"revision,omitempty"`
 
 	Release     Release      `json:"release"`
-	Parallelism int          `json:"parallelism"`      // workers that may be out of service at once; controllers go one by one, last
-	Only        []string     `json:"only,omitempty"`   // host ids or names; every installed host when empty
-	Force       bool         `json:"force,omitempty"`  // allow an older version
-	State       State        `json:"state"`            // Running, Paused, Done
-	Reason      string       `json:"reason,omitempty"` // why it waits or is paused, or how it ended other than well
-	Hosts       []HostUpdate `json:"hosts"`            // in rollout order
+	Parallelism int          `json:"parallelism"`       // workers that may be out of service at once; controllers go one by one, last
+	Only        []string     `json:"only,omitempty"`    // host ids or names; every installed host when empty
+	Force       bool         `json:"force,omitempty"`   // allow an older version
+	Despite     []string     `json:"despite,omitempty"` // kinds of alarms that hold it back no more
+	DryRun      bool         `json:"dryRun,omitempty"`  // in a request: change nothing, and note at each host what it would meet
+	State       State        `json:"state"`             // Running, Paused, Done
+	Reason      string       `json:"reason,omitempty"`  // why it waits or is paused, or how it ended other than well
+	Hosts       []HostUpdate `json:"hosts"`             // in rollout order
 
 	By       string    `json:"by,omitempty"`
+	PausedBy string    `json:"pausedBy,omitempty"` // empty while paused: a host failed
 	Started  time.Time `json:"started"`
 	Finished time.Time `json:"finished,omitzero"`
+}
+
+// Despite is the body of POST /v1/updates/{update}/despite: the update goes on although alarms of these kinds hold it back.
+type Despite struct {
+	Kinds []string `json:"kinds"`
 }
 
 // HostUpdate is the part of one host in an update.

@@ -25,8 +25,8 @@ type Site struct {
 // between. Hosts and operators keep them, and believe no controller that shows one.
 const RetiredHeader = "Roost-Retired"
 
-// ControllersHeader is in every answer of a site: the URLs of its controllers, with commas between. Hosts and operators
-// keep them, and try another one when theirs does not answer.
+// ControllersHeader is in every answer of a site: the URLs of its controllers and of its own addresses, with commas
+// between. Hosts and operators keep them, and try another one when theirs does not answer.
 const ControllersHeader = "Roost-Controllers"
 
 // Operator is a person who may use the API. The site knows them by their key.
@@ -74,7 +74,7 @@ type Record struct {
 // Event is one change of a stored object, as the watch delivers it.
 type Event struct {
 	Revision int64           `json:"revision"` // resume after this one
-	Kind     string          `json:"kind"`     // host, update, site, audit; "resync": list again, older events are gone
+	Kind     string          `json:"kind"`     // host, update, site, alarm, event, audit; "resync": list again, older events are gone
 	ID       string          `json:"id"`
 	Object   json.RawMessage `json:"object,omitempty"` // absent when the object was removed
 }
@@ -82,6 +82,6 @@ type Event struct {
 // List is one page of objects.
 type List[T any] struct {
 	Items    []T    `json:"items"`
-	Next     string `json:"next,omitempty"` // value of ?after= for the next page; empty on the last
+	Next     string `json:"next,omitempty"` // value of ?after= (of events: ?before=) for the next page; empty on the last
 	Revision int64  `json:"revision"`       // watch from here to miss nothing
 }

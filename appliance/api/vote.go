@@ -5,7 +5,7 @@ import "time"
 // VoteRequest asks the active controller for a place among those that keep the site's store. A controller asks again until
 // it has one, and later to renew its certificate.
 type VoteRequest struct {
-	Schema  int    `json:"schema"`  // 1
+	Schema  int    `json:"schema"`  // 1; of a witness 2: earlier releases would give it records that are not encrypted
 	Request string `json:"request"` // for a certificate, over a new key of the host, PEM
 	// id of the member that runs on the host; empty when it has no data, so that its former place is taken from it
 	Member string `json:"member,omitempty"`
@@ -33,8 +33,10 @@ type Vote struct {
 	Schema int    `json:"schema"` // 1
 	Host   string `json:"host"`   // id
 	Name   string `json:"name"`   // of the host
-	URL    string `json:"url"`    // of the controller's API
+	URL    string `json:"url"`    // of the controller's API; empty for a witness
 	Peer   string `json:"peer"`   // for other members of the store
+
+	Witness bool `json:"witness,omitempty"` // it votes, and controls nothing: it cannot read the records that it keeps
 
 	State  State     `json:"state,omitempty"`  // Invited, Learner or Voter; empty: it waits for its place
 	Since  time.Time `json:"since,omitzero"`   // of the state

@@ -248,7 +248,10 @@ func (m *Manager) write(ctx context.Context, reason string) (file *os.File, err 
 		receivers = append(receivers, m.config.Own.Public())
 	}
 	err = Write(file, manifest, m.config.Authority, receivers, func(w io.Writer, manifest *Manifest) (err error) {
-		manifest.Revision, manifest.Engine, err = m.config.Store.Snapshot(ctx, w)
+		if manifest.Revision, manifest.Engine, err = m.config.Store.Snapshot(ctx, w); err != nil {
+			return err
+		}
+		manifest.SiteKey, err = m.config.Store.SiteKey(ctx)
 		return err
 	})
 	if err != nil {

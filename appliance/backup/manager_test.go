@@ -55,7 +55,7 @@ func keep(t *testing.T) *kept {
 	t.Helper()
 	s, k := newSite(t, "one"), &kept{now: day}
 	dir := t.TempDir()
-	records, err := store.Open(t.Context(), store.Config{Dir: dir, Name: "c"})
+	records, err := store.Open(t.Context(), store.Config{Dir: dir, Name: "c", Unlock: unlocks("old")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,6 +134,55 @@ func TestRepairTakesTheLatestRecords(t *testing.T) {
 	}
 }
 
+func unlocks(reader string) func(map[string][]byte) ([]byte, error) {
+	return func(keys map[string][]byte) ([]byte, error) {
+		if keys[reader] == nil {
+			return nil, errors.New("there is no key for " + reader)
+		}
+		return keys[reader], nil
+	}
+}
+
+// TestRestoreEncryptedRecords has another controller restore a site whose records are encrypted: the backup brings
+// their key.
+func TestRestoreEncryptedRecords(t *testing.T) {
+	k := keep(t)
+	share := func(reader string) map[string]func([]byte) ([]byte, error) {
+		return map[string]func([]byte) ([]byte, error){reader: func(key []byte) ([]byte, error) { return key, nil }}
+	}
+	if err := k.config.Store.Seal(t.Context(), share("old")); err != nil {
+		t.Fatal(err)
+	}
+	k.config.Adopt = func(ctx context.Context, restored *store.Store, m *Manifest) error {
+		if m.Level != level || len(m.SiteKey) == 0 {
+			t.Errorf("an earlier release would misread %+v", m)
+		}
+		return restored.Share(ctx, share("new"))
+	}
+	if err := k.Keep(t.Context(), "hourly"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := k.Repair(t.Context(), "its data are damaged"); err != nil {
+		t.Fatal(err)
+	}
+	restored, err := store.Open(t.Context(), store.Config{
+		Dir: filepath.Join(k.config.Dir, store.Restored), Name: "c", Existing: true, Unlock: unlocks("new"),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer restored.Close()
+	err = restored.View(t.Context(), func(tx *store.Tx) error {
+		if site := store.Sites().Get(tx, "site"); site == nil || site.Name != "one" {
+			t.Errorf("restored %+v", site)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 // TestSendToBucket sends backups to a service on the loopback, which refuses the first.
 func TestSendToBucket(t *testing.T) {
 	k := keep(t)
@@ -192,6 +241,12 @@ func TestSendToDirectory(t *testing.T) {
 	status, err := k.Status(t.Context())
 	if err != nil || !strings.Contains(status.Backup.TargetTrouble, "on the controller's own disk") {
 		t.Errorf("a directory beside the store: %+v, %v", status, err)
+	}
+	wrong := k.target
+	k.target = nil
+	k.Send(t.Context())
+	if status, err = k.Status(t.Context()); err != nil || status.Backup.TargetTrouble != "" {
+		t.Errorf("without %s: %+v, %v", wrong, status, err)
 	}
 	dir, err := os.MkdirTemp("/dev/shm", "roost")
 	if err != nil {

@@ -44,6 +44,8 @@ type Manifest struct {
 	Reason      string    `json:"reason,omitempty"`
 	Revision    int64     `json:"revision"` // of the store; all that was committed up to it is there
 	Engine      string    `json:"engine"`   // version of the store's engine whose form the snapshot has
+	// key of the records in the store, encrypted like the snapshot; none where they are not encrypted in themselves
+	SiteKey []byte `json:"siteKey,omitempty"`
 
 	Size   int64         `json:"size"`   // bytes of store.age
 	Digest images.Digest `json:"digest"` // of store.age
@@ -53,7 +55,8 @@ type Manifest struct {
 
 const (
 	schema = 1
-	level  = 1 // raise it when an earlier release would misread the records of this one
+	level  = 2 // raise it when an earlier release would misread the records of this one
+	plain  = 1 // of a store whose records are not encrypted, which the first release reads
 )
 
 func parseManifest(text []byte) (*Manifest, error) {

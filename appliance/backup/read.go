@@ -2,6 +2,7 @@ package backup
 
 import (
 	"archive/zip"
+	"bytes"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/sha256"
@@ -154,15 +155,29 @@ var ErrLocked = errors.New("cannot open this backup: it was made by another cont
 
 // Snapshot writes the store's snapshot to w.
 func (b *Backup) Snapshot(w io.Writer, key string) error {
-	identity, err := age.ParseX25519Identity(key)
-	if err != nil {
-		return errors.New("cannot open backup: this is no key of one") // the library's error may show a part of it
-	}
 	r, err := b.store.Open()
 	if err != nil {
 		return fmt.Errorf("cannot open backup: %w", err)
 	}
 	defer r.Close()
+	return decrypt(w, r, key)
+}
+
+// siteKey returns the key of the records in the snapshot; nil where they are not encrypted.
+func (b *Backup) siteKey(key string) ([]byte, error) {
+	if len(b.SiteKey) == 0 {
+		return nil, nil
+	}
+	var out bytes.Buffer
+	err := decrypt(&out, bytes.NewReader(b.SiteKey), key)
+	return out.Bytes(), err
+}
+
+func decrypt(w io.Writer, r io.Reader, key string) error {
+	identity, err := age.ParseX25519Identity(key)
+	if err != nil {
+		return errors.New("cannot open backup: this is not the key of a backup") // the library's error may show a part of it
+	}
 	plain, err := age.Decrypt(r, identity)
 	if err != nil {
 		return fmt.Errorf("cannot open backup: %w", err)

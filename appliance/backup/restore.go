@@ -78,6 +78,13 @@ func (m *Manager) Restore(
 	config := store.Config{
 		Dir: dir, Name: m.config.Name, Existing: true, Trial: m.config.Trial, Now: m.config.Now, Log: m.config.Log,
 	}
+	siteKey, err := b.siteKey(key)
+	if err != nil {
+		return nil, err
+	}
+	if siteKey != nil {
+		config.Unlock = func(map[string][]byte) ([]byte, error) { return siteKey, nil }
+	}
 	if err := m.unpack(config, b, key); err != nil {
 		return nil, err
 	}

@@ -35,10 +35,11 @@ const (
 // the line to there is slow.
 func (m *Manager) Send(ctx context.Context) {
 	target, file, err := m.unsent(ctx)
-	if err == nil && target == nil || m.config.Now().Before(m.resend) {
+	waits := err != nil || target != nil // else an earlier failure does not matter any more
+	if waits && m.config.Now().Before(m.resend) {
 		return
 	}
-	if err == nil {
+	if err == nil && waits {
 		err = m.send(ctx, target, file)
 	}
 	if err != nil && ctx.Err() == nil {

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"archive/zip"
+	"bytes"
 	"crypto"
 	"crypto/sha256"
 	"encoding/hex"
@@ -26,8 +27,9 @@ const (
 	sealed = "backup key" // what the holders of keys open
 )
 
-// Write writes a backup. The manifest's Site, Controllers, Host, Time and Reason are the caller's; snapshot writes the
-// store and fills in Revision and Engine. by vouches for it; it and all receivers can restore it.
+// Write writes a backup. The manifest's Site, Controllers, Host, Time and Reason are the caller's; snapshot writes
+// the store and fills in Revision, Engine and SiteKey, which is encrypted here. by vouches for it; it and all
+// receivers can restore it.
 func Write(
 	w io.Writer, m *Manifest, by *trust.Authority, receivers []crypto.PublicKey,
 	snapshot func(io.Writer, *Manifest) error,
@@ -36,7 +38,7 @@ func Write(
 	if err != nil {
 		return fmt.Errorf("cannot write backup: %w", err)
 	}
-	m.Schema, m.Level, m.ID, m.Keys = schema, level, images.DigestOf(by.Root().Raw).Hex(), map[images.Digest][]byte{}
+	m.Schema, m.Level, m.ID, m.Keys = schema, plain, images.DigestOf(by.Root().Raw).Hex(), map[images.Digest][]byte{}
 	for _, to := range append([]crypto.PublicKey{by.Root().PublicKey}, receivers...) {
 		if m.Keys[trust.Fingerprint(to)], err = trust.Seal(sealed, []byte(key.String()), to); err != nil {
 			return fmt.Errorf("cannot write backup: %w", err)
@@ -48,6 +50,14 @@ func Write(
 	})
 	if err != nil {
 		return fmt.Errorf("cannot write backup: %w", err)
+	}
+	if len(m.SiteKey) > 0 {
+		var locked bytes.Buffer
+		err := encrypt(&locked, key.Recipient(), func(w io.Writer) error { _, err := w.Write(m.SiteKey); return err })
+		if err != nil {
+			return fmt.Errorf("cannot write backup: %w", err)
+		}
+		m.Level, m.SiteKey = level, locked.Bytes()
 	}
 	return finish(archive, m, by)
 }

@@ -7,6 +7,8 @@
 // One controller is enough to begin with. Every answer lists the others, and the client turns to one of them when its own
 // cannot be reached. It sends a request again only when no controller can have processed it, or when it only reads: of
 // all others the caller knows whether a second try is wanted.
+//
+// A program on a host needs none of this to raise an alarm: see [Local].
 package client
 
 import (

@@ -33,6 +33,18 @@ func (c *Client) Report(ctx context.Context, report api.Report) (*api.Orders, er
 	return orders, err
 }
 
+// SendAlarms tells the site what this host finds wrong.
+func (c *Client) SendAlarms(ctx context.Context, alarms api.HostAlarms) error {
+	_, err := c.call(ctx, http.MethodPost, "/v1/node/alarms", alarms, nil)
+	return err
+}
+
+// SendLog sends what programs on this host logged.
+func (c *Client) SendLog(ctx context.Context, log api.HostLog) error {
+	_, err := c.call(ctx, http.MethodPost, "/v1/node/log", log, nil)
+	return err
+}
+
 // Adopt asks a site that was restored from a backup to take this host back, and returns the record under which it waits for
 // an operator.
 func (c *Client) Adopt(ctx context.Context, adoption api.Adoption) (*api.Host, error) {

@@ -40,6 +40,53 @@ func (c *Client) RenewOperator(ctx context.Context) (string, error) {
 	return answer.Certificate, err
 }
 
+// Ticket lets a browser sign in to the console once. Of want, Role and Device are read. It also returns the address for
+// the browser, which is that of the controller that answered.
+func (c *Client) Ticket(ctx context.Context, want api.Ticket) (ticket *api.Ticket, address string, err error) {
+	ticket = &api.Ticket{}
+	_, err = c.call(ctx, http.MethodPost, "/v1/operator/ticket", want, ticket)
+	return ticket, "https://" + c.controllers.places()[0] + "/enter/" + url.PathEscape(ticket.Ticket), err
+}
+
+// Sessions returns the browsers that are signed in to the console: your own, and for admins all.
+func (c *Client) Sessions(ctx context.Context) ([]api.Session, error) {
+	items, _, err := list[api.Session](ctx, c, "/v1/sessions")
+	return items, err
+}
+
+// EndSession signs a browser out, and returns what is known of it.
+func (c *Client) EndSession(ctx context.Context, id string) (*api.Session, error) {
+	out := &api.Session{}
+	_, err := c.call(ctx, http.MethodPost, "/v1/sessions/"+url.PathEscape(id)+"/end", nil, out)
+	return out, err
+}
+
+// ConsoleCertificate returns the site's own certificate for its console.
+func (c *Client) ConsoleCertificate(ctx context.Context) (*api.ConsoleCertificate, error) {
+	out := &api.ConsoleCertificate{}
+	_, err := c.call(ctx, http.MethodGet, certificatePath, nil, out)
+	return out, err
+}
+
+// InstallCertificate gives the console a certificate of the site's own. Chain and Key are read.
+func (c *Client) InstallCertificate(
+	ctx context.Context,
+	want api.ConsoleCertificate,
+) (*api.ConsoleCertificate, error) {
+	out := &api.ConsoleCertificate{}
+	_, err := c.call(ctx, http.MethodPut, certificatePath, want, out)
+	return out, err
+}
+
+// RemoveCertificate takes it back, and returns what it was.
+func (c *Client) RemoveCertificate(ctx context.Context) (*api.ConsoleCertificate, error) {
+	out := &api.ConsoleCertificate{}
+	_, err := c.call(ctx, http.MethodDelete, certificatePath, nil, out)
+	return out, err
+}
+
+const certificatePath = "/v1/site/certificate"
+
 func operatorPath(key images.Digest) string {
 	return "/v1/site/operators/" + url.PathEscape(string(key))
 }

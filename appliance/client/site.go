@@ -121,9 +121,21 @@ func (c *Client) Update(ctx context.Context, id string) (*api.Update, error) {
 	return out, err
 }
 
+// PauseUpdate keeps further hosts from starting an update.
+func (c *Client) PauseUpdate(ctx context.Context, id string) (*api.Update, error) {
+	return c.steer(ctx, id, "pause")
+}
+
 // ResumeUpdate continues a paused update; hosts that failed are tried again if their failure was cleared, else skipped.
 func (c *Client) ResumeUpdate(ctx context.Context, id string) (*api.Update, error) {
 	return c.steer(ctx, id, "resume")
+}
+
+// ContinueUpdate has an update go on although alarms of these kinds hold it back.
+func (c *Client) ContinueUpdate(ctx context.Context, id string, kinds []string) (*api.Update, error) {
+	out := &api.Update{}
+	_, err := c.call(ctx, http.MethodPost, "/v1/updates/"+url.PathEscape(id)+"/despite", api.Despite{Kinds: kinds}, out)
+	return out, err
 }
 
 // AbortUpdate ends an update. A host that is in its trial finishes it; no further host starts.

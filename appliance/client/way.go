@@ -16,8 +16,12 @@ import (
 )
 
 const (
-	searching = 10 * time.Second       // for the active controller
-	recess    = 200 * time.Millisecond // before the site is asked again which one that is
+	searching = 10 * time.Second // for the active controller
+
+	// The site is asked again which one that is after the first pause, which is doubled up to the second: an ordered
+	// handover takes a moment, an election longer, and all hosts ask.
+	shortRecess = 25 * time.Millisecond
+	recess      = 200 * time.Millisecond
 )
 
 // way is how requests reach a site, in one version of HTTP. Whichever controller a request names, it goes to the one
@@ -73,6 +77,7 @@ func (w *way) RoundTrip(r *http.Request) (*http.Response, error) {
 		to = places[0]
 	}
 	var named []string // as active, since the last recess
+	next := shortRecess
 	limit := time.Now().Add(searching)
 	for again := false; ; again = true {
 		response, err := w.send(r, to, again)
@@ -100,9 +105,10 @@ func (w *way) RoundTrip(r *http.Request) (*http.Response, error) {
 			return response, nil
 		case active != "" && !slices.Contains(named, active):
 			named, to = append(named, active), active
-		case !pause(r.Context(), recess):
+		case !pause(r.Context(), next):
 			return response, nil
 		default:
+			next = min(2*next, recess)
 			named, to = nil, w.places()[0]
 		}
 	}

@@ -61,7 +61,7 @@ func (w *waitFlag) show(c *cobra.Command, site *client.Client, u *api.Update, fo
 			return err
 		}
 	}
-	if err := updateTable(u).Print(c.OutOrStdout(), format); err != nil {
+	if err := printUpdate(c, u, format); err != nil {
 		return err
 	}
 	if w.on && !everyHost(u) {
@@ -75,7 +75,7 @@ func (w *waitFlag) await(c *cobra.Command, site *client.Client, id string) (*api
 	ctx, cancel := w.within(c.Context())
 	defer cancel()
 	settled := errors.New("settled")
-	shown := map[string]string{}
+	shown, reason := map[string]string{}, ""
 	var u *api.Update
 	look := func() (err error) {
 		if u, err = untilAnswered(ctx, c, func() (*api.Update, error) { return site.Update(ctx, id) }); err != nil {
@@ -87,6 +87,10 @@ func (w *waitFlag) await(c *cobra.Command, site *client.Client, id string) (*api
 				fmt.Fprintf(c.ErrOrStderr(), "%s: %s\n", h.Name, step)
 			}
 		}
+		if u.State == api.Running && u.Reason != "" && u.Reason != reason {
+			fmt.Fprintf(c.ErrOrStderr(), "update: %s\n", Printable(u.Reason))
+		}
+		reason = u.Reason
 		if u.State != api.Running {
 			return settled
 		}

@@ -183,7 +183,8 @@ func siteStatus() *cobra.Command {
 		Use:   "status",
 		Short: "Show the site's controllers and backups, and what the next failure would stop",
 		Long: "Show the age of the newest backup on the controller, and of the newest outside of it, which alone survives\n" +
-			"the loss of the controller; then the site's controllers, and what stops when the next one fails.",
+			"the loss of the controller; then whether anybody is told of alarms; then the site's controllers, and what\n" +
+			"stops when the next one fails.",
 		Args: Exact(0),
 	}
 	format := OutputFlag(c)
@@ -210,6 +211,7 @@ func siteStatus() *cobra.Command {
 		if err := t.Print(c.OutOrStdout(), *format); err != nil || *format != "table" {
 			return err
 		}
+		printReceivers(c.OutOrStdout(), status)
 		return printControllers(c.OutOrStdout(), status)
 	}
 	return c

@@ -28,7 +28,7 @@ func (s *siteChange) edit() error {
 		return err
 	}
 	var b bytes.Buffer
-	if err := printYAML(&b, have); err != nil {
+	if err := document.Write(&b, have); err != nil {
 		return err
 	}
 	path, err := draft()

@@ -34,7 +34,7 @@ func hostHealthCommand() *cobra.Command {
 func healthTable(health *api.Health) Table {
 	t := Table{Value: health, Head: []string{"KIND", "NAME", "PROBLEM", "NEXT"}}
 	for _, f := range health.Findings {
-		t.Rows = append(t.Rows, []string{f.Kind, printable(f.Name), printable(f.Problem), dash(f.Next)})
+		t.Rows = append(t.Rows, []string{f.Kind, Printable(f.Name), Printable(f.Problem), dash(f.Next)})
 	}
 	if len(t.Rows) == 0 {
 		t.Rows = [][]string{{"host", health.Host, "none, it is " + string(health.Availability), "-"}}

@@ -229,6 +229,7 @@ func hostApproveCommand() *cobra.Command {
 	Offer(approve, "release", siteReleases)
 	f.StringVar(&approval.Disk, "disk", "", "disk to install to; when empty, the smallest that is large enough")
 	f.BoolVar(&approval.Wipe, "wipe", false, "install even if the disk holds data, which is lost")
+	f.BoolVar(&approval.Vote, "vote", false, "let a worker or storage host be the witness of two controllers, too")
 	shares.define(approve)
 	f.DurationVar(&wait, "wait", 0, "wait until the host is available, for at most this long")
 	return approve

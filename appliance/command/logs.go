@@ -40,7 +40,7 @@ func hostLogsCommand() *cobra.Command {
 	f.StringVarP(&query.Priority, "priority", "p", "",
 		"only lines of at least this priority: "+strings.Join(api.Priorities(), ", "))
 	f.StringVar(&since, "since", "",
-		"only lines since this time: a duration ago (1h30m), or a date and time (2026-12-20 10:00)")
+		"only lines since this time: a duration ago (2d, 1h30m), or a date and time (2026-12-20 10:00)")
 	f.IntVarP(&query.Lines, "lines", "n", 100,
 		"number of most recent lines; 0 for all, which is the default with --since")
 	f.BoolVarP(&query.Follow, "follow", "f", false, "also print new lines as they arrive, until interrupted")
@@ -84,7 +84,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	if ago, err := time.ParseDuration(strings.TrimPrefix(text, "-")); err == nil {
+	if ago, err := parseSpan(strings.TrimPrefix(text, "-")); err == nil {
 		return now.Add(-ago), nil
 	}
 	for _, form := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", time.DateOnly} {
@@ -99,7 +99,24 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 		}
 	}
 	return time.Time{}, errors.New("cannot use --since " + strconv.Quote(text) +
-		": want a duration, such as 1h30m, or a date and time, such as 2026-12-20 10:00")
+		": want a duration, such as 2d or 1h30m, or a date and time, such as 2026-12-20 10:00")
+}
+
+// parseSpan parses a duration that may begin with days: 2d, 1d12h.
+func parseSpan(text string) (time.Duration, error) {
+	rest := text
+	var span time.Duration
+	if days, after, of := strings.Cut(text, "d"); of {
+		n, err := strconv.ParseUint(days, 10, 16)
+		if err != nil {
+			return 0, err
+		}
+		if span, rest = time.Duration(n)*24*time.Hour, after; rest == "" {
+			return span, nil
+		}
+	}
+	more, err := time.ParseDuration(rest)
+	return span + more, err
 }
 
 // writeLine prints a journal line, either as text that is safe for a terminal, or as one JSON object.
@@ -111,14 +128,14 @@ func writeLine(w io.Writer, line *api.JournalLine, format string) error {
 	if line.PID != 0 {
 		source += "[" + strconv.Itoa(line.PID) + "]"
 	}
-	head := line.Time.Local().Format(time.DateTime) + " " + printable(source) + ": "
-	message := strings.ReplaceAll(printable(strings.TrimRight(line.Message, "\n")), "\n", "\n"+strings.Repeat(" ", 4))
+	head := line.Time.Local().Format(time.DateTime) + " " + Printable(source) + ": "
+	message := strings.ReplaceAll(Printable(strings.TrimRight(line.Message, "\n")), "\n", "\n"+strings.Repeat(" ", 4))
 	_, err := fmt.Fprintln(w, head+message)
 	return err
 }
 
-// printable escapes everything that a terminal could interpret as a command. Line feeds and tabs are kept.
-func printable(text string) string {
+// Printable escapes everything that a terminal could interpret as a command. Line feeds and tabs are kept.
+func Printable(text string) string {
 	var b strings.Builder
 	for _, r := range text {
 		if r == '\n' || r == '\t' || unicode.IsPrint(r) {

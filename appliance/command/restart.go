@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
+	"roost/appliance/fault/hold"
 )
 
 func hostRestartCommand() *cobra.Command {
@@ -42,10 +44,18 @@ func hostRestartCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		risk := riskOfRestart(c.Context(), site, before)
 		if dry {
-			return stopTable(before).Print(c.OutOrStdout(), *format)
+			t := stopTable(before)
+			if risk != "" {
+				t.Rows = append(t.Rows, []string{before.Name, "risks", Printable(risk)})
+			}
+			return t.Print(c.OutOrStdout(), *format)
 		}
 		tellStop(c.ErrOrStderr(), before)
+		if risk != "" {
+			fmt.Fprintf(c.ErrOrStderr(), "risks: %s\n", Printable(risk))
+		}
 		h, err := site.Restart(c.Context(), before.ID, now)
 		if err != nil {
 			return err
@@ -60,6 +70,31 @@ func hostRestartCommand() *cobra.Command {
 		return printHost(c, h, *format)
 	}
 	return c
+}
+
+// riskOfRestart names the alarm because of which the host may have the last copy of something; empty: there is none, or the site
+// cannot say.
+func riskOfRestart(ctx context.Context, site *client.Client, h *api.Host) string {
+	alarms, _, err := site.Alarms(ctx, true)
+	if err != nil || len(alarms) == 0 {
+		return ""
+	}
+	hosts, _, err := site.Hosts(ctx)
+	if err != nil {
+		return ""
+	}
+	if held := hold.Of(pointers(alarms), pointers(hosts), nil).On(h); held.HoldsAll() {
+		return held.String()
+	}
+	return ""
+}
+
+func pointers[T any](list []T) []*T {
+	out := make([]*T, len(list))
+	for i := range list {
+		out[i] = &list[i]
+	}
+	return out
 }
 
 // stopTable lists the consequences of a restart, one in each row.

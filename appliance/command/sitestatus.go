@@ -8,6 +8,20 @@ import (
 	"roost/appliance/api"
 )
 
+// printReceivers warns when nobody would learn that something is wrong.
+func printReceivers(w io.Writer, status *api.SiteStatus) {
+	r := status.Receivers
+	if r == nil { // of a release before
+		return
+	}
+	if r.Messages == 0 {
+		fmt.Fprintln(w, "\nNobody is told of alarms: add a receiver with roost receiver add.")
+	}
+	if r.Heartbeats == 0 {
+		fmt.Fprintln(w, "\nNobody notices when the whole site is down: add one of type heartbeat with roost receiver add.")
+	}
+}
+
 // printControllers shows who controls a site, and what stops when one of them fails.
 func printControllers(w io.Writer, status *api.SiteStatus) error {
 	if status.Store == nil { // of a release before
@@ -17,14 +31,17 @@ func printControllers(w io.Writer, status *api.SiteStatus) error {
 		t := Table{Head: []string{"CONTROLLER", "STATE", "SERVES AT", "SILENT", "REASON"}}
 		for _, m := range status.Store.Members {
 			state := cmp.Or(string(m.State), "waits")
-			if m.Host == status.Store.Active {
+			switch {
+			case m.Host == status.Store.Active:
 				state = "active"
+			case m.Witness && m.State == api.Voter:
+				state = "witness"
 			}
 			silent := "-"
 			if !m.Silent.IsZero() {
 				silent = ago(m.Silent)
 			}
-			t.Rows = append(t.Rows, []string{m.Name, state, m.URL, silent, cmp.Or(m.Reason, "-")})
+			t.Rows = append(t.Rows, []string{m.Name, state, cmp.Or(m.URL, "-"), silent, cmp.Or(m.Reason, "-")})
 		}
 		fmt.Fprintln(w)
 		if err := t.Print(w, "table"); err != nil {

@@ -13,7 +13,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
+
+	"roost/appliance/document"
 )
 
 // Table is the output of a verb: rows for people, and a value for programs.
@@ -45,14 +46,15 @@ func (t Table) Print(w io.Writer, format string) error {
 		enc.SetIndent("", "  ")
 		return enc.Encode(t.Value)
 	case "yaml":
-		return printYAML(w, t.Value)
+		return document.Write(w, t.Value)
 	case "table", "wide":
 		tw := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
+		oneLine := strings.NewReplacer("\n", "; ", "\t", " ") // hosts join their errors with line feeds
 		for _, r := range append([][]string{t.Head}, t.Rows...) {
 			var shown []string
 			for i, cell := range r {
 				if format == "wide" || !slices.Contains(t.Wide, t.Head[i]) {
-					shown = append(shown, cell)
+					shown = append(shown, Printable(oneLine.Replace(cell)))
 				}
 			}
 			fmt.Fprintln(tw, strings.Join(shown, "\t"))
@@ -60,27 +62,4 @@ func (t Table) Print(w io.Writer, format string) error {
 		return tw.Flush()
 	}
 	return fmt.Errorf("cannot print as %q: want table, json or yaml", format)
-}
-
-// printYAML converts the JSON form of a value to YAML, so that both have the same names.
-func printYAML(w io.Writer, value any) error {
-	b, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	var node yaml.Node
-	if err := yaml.Unmarshal(b, &node); err != nil {
-		return err
-	}
-	plainStyle(&node)
-	enc := yaml.NewEncoder(w)
-	enc.SetIndent(2)
-	return enc.Encode(&node)
-}
-
-func plainStyle(n *yaml.Node) {
-	n.Style &^= yaml.FlowStyle | yaml.DoubleQuotedStyle
-	for _, c := range n.Content {
-		plainStyle(c)
-	}
 }

@@ -5,60 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/client"
-	"roost/images"
-	"roost/images/depot"
 )
 
 // Update returns the verbs for updates.
 func Update() *cobra.Command {
-	var want api.Update
-	var wait waitFlag
-	start := &cobra.Command{
-		Use:   "start NAME:VERSION|DIGEST|DEPOT",
-		Short: "Roll out a release to the site: workers first, the active controller last",
-		Long: "Roll out a release to the site: workers first, the active controller last.\n\n" +
-			"The release is in the site's depot (see roost release list), or in any other depot that this computer can\n" +
-			"read. In that case it is copied to the site's depot first, so that hosts need no access to the other one. If\n" +
-			"that depot holds several releases, the newest is used; append :NAME:VERSION to select another.",
-		Args: Exact(1),
-		Example: "  roost update start edge:2.0.0\n  roost update start out/depot\n" +
-			"  roost update start archive:edge.roost:edge:2.0.0\n" +
-			"  roost update start docker://registry.example/os/edge:2.0.0 --wait",
-		ValidArgsFunction: first(releasesOrFiles),
-	}
-	startFormat := WideFlag(start)
-	f := start.Flags()
-	f.IntVar(&want.Parallelism, "parallelism", 1, "number of workers to update at the same time")
-	f.StringSliceVar(&want.Only, "only", nil, "hosts to update; all installed hosts when empty")
-	Offer(start, "only", hosts)
-	f.BoolVar(&want.Force, "force", false, "allow an older version")
-	wait.define(start, "wait until the update is done or paused, and fail if a host was not updated")
-	start.RunE = func(c *cobra.Command, args []string) error {
-		site, err := connect(c)
-		if err != nil {
-			return err
-		}
-		for _, host := range want.Only { // before a release is copied for nothing
-			if _, err := site.Host(c.Context(), host); err != nil {
-				return err
-			}
-		}
-		if want.Release, err = releaseFor(c, site, args[0]); err != nil {
-			return err
-		}
-		u, err := site.StartUpdate(c.Context(), want)
-		if err != nil {
-			return err
-		}
-		return wait.show(c, site, u, *startFormat)
-	}
 	status := &cobra.Command{
 		Use:   "status [UPDATE]",
 		Short: "Show the progress of an update; the newest by default",
@@ -86,10 +42,6 @@ func Update() *cobra.Command {
 		}
 		return again.show(c, site, u, *statusFormat)
 	}
-	resume := &cobra.Command{Use: "resume [UPDATE]", Short: "Resume a paused update", Args: cobra.MaximumNArgs(1)}
-	resume.RunE = func(c *cobra.Command, args []string) error {
-		return steerUpdate(c, args, "table", (*client.Client).ResumeUpdate)
-	}
 	abort := &cobra.Command{
 		Use:   "abort [UPDATE]",
 		Short: "Abort an update, leaving remaining hosts as they are",
@@ -98,24 +50,21 @@ func Update() *cobra.Command {
 	abort.RunE = func(c *cobra.Command, args []string) error {
 		return steerUpdate(c, args, "table", (*client.Client).AbortUpdate)
 	}
-	return Noun("update", "Roll out releases to the hosts of a site", start, listUpdates(), status, resume, abort)
+	return Noun("update", "Roll out releases to the hosts of a site",
+		startUpdate(), listUpdates(), status, pauseUpdate(), resumeUpdate(), abort)
 }
 
-// releaseFor resolves ref to a release in the site's depot. If ref names another depot, it first copies the release.
-func releaseFor(c *cobra.Command, site *client.Client, ref string) (api.Release, error) {
-	name, version, named := strings.Cut(ref, ":")
-	switch {
-	case strings.Contains(ref, "/") || name == string(depot.KindLayout) || name == string(depot.KindArchive):
-		r, err := pushRelease(c, site, ref, "", false)
-		if err != nil {
-			return api.Release{}, err
-		}
-		fmt.Fprintf(c.ErrOrStderr(), "%s %s is in the site's depot\n", r.Document.Name, r.Document.Version)
-		return api.Release{Digest: r.Manifest.Digest}, nil
-	case named && name != "sha256":
-		return api.Release{Name: name, Version: images.Version(version)}, nil
+func pauseUpdate() *cobra.Command {
+	return &cobra.Command{
+		Use:   "pause [UPDATE]",
+		Short: "Pause an update before its next host",
+		Long: "Pause an update. Hosts that have started finish, and restart for that. No other host starts until\n" +
+			"roost update resume.",
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			return steerUpdate(c, args, "table", (*client.Client).PauseUpdate)
+		},
 	}
-	return api.Release{Digest: images.Digest(ref)}, nil
 }
 
 // everyHost reports whether an update is done on all its hosts.
@@ -127,6 +76,9 @@ func everyHost(u *api.Update) bool {
 func unfinished(u *api.Update) error {
 	if u.State != api.Paused {
 		return fmt.Errorf("update %s is %s: %s", u.ID, u.State, u.Reason)
+	}
+	if u.PausedBy != "" {
+		return fmt.Errorf("update %s was paused by %s; roost update resume continues it", u.ID, u.PausedBy)
 	}
 	name := ""
 	if i := slices.IndexFunc(u.Hosts, func(h api.HostUpdate) bool { return h.State == "failed" }); i >= 0 {
@@ -149,6 +101,17 @@ func steerUpdate(
 	u, err := do(site, c.Context(), append(args, "latest")[0])
 	if err != nil {
 		return err
+	}
+	return printUpdate(c, u, format)
+}
+
+// printUpdate prints an update and, beside a table, what it waits for.
+func printUpdate(c *cobra.Command, u *api.Update, format string) error {
+	switch {
+	case u.PausedBy != "":
+		fmt.Fprintf(c.ErrOrStderr(), "update: paused by %s\n", Printable(u.PausedBy))
+	case u.State == api.Running && u.Reason != "":
+		fmt.Fprintf(c.ErrOrStderr(), "update: %s\n", Printable(u.Reason))
 	}
 	return updateTable(u).Print(c.OutOrStdout(), format)
 }

@@ -27,11 +27,19 @@ type Agent struct {
 	Now        func() time.Time
 	Log        *slog.Logger
 
+	// Settle takes everything that is wrong in one field now, by its source; nil: components are not checked.
+	Settle func(source string, wrong []api.Condition)
+	// Expect names a source that will say something once its component is up; nil: nobody wants to know.
+	Expect func(source string)
+
+	ID, Node string // id and name of this host, for Settle
+
 	mu     sync.Mutex // guards the fields below
 	config *spec.Config
 	wake   chan struct{} // closed and replaced with each new configuration
 	state  map[string]api.Component
-	stop   *api.Stop // last answer about a restart
+	begun  map[string]bool // components that were ready or failed since Run
+	stop   *api.Stop       // last answer about a restart
 }
 
 // Configure replaces the configuration. Steps in progress for the previous one are canceled.
@@ -104,6 +112,12 @@ func (a *Agent) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, c := range a.Components {
 		group.Go(func() error { a.keep(ctx, c); return nil })
+		if checked, ok := c.(Checked); ok && a.Settle != nil {
+			for _, check := range checked.Checks() {
+				a.expect(check)
+				group.Go(func() error { a.watch(ctx, c, check); return nil })
+			}
+		}
 	}
 	group.Go(func() error { a.watchStop(ctx); return nil })
 	return group.Wait()
@@ -175,6 +189,7 @@ func (a *Agent) tell(c Component, wanted bool, at place) {
 	}
 	if !wanted {
 		delete(a.state, c.Name())
+		delete(a.begun, c.Name())
 		if at.failed {
 			a.Log.Warn("cannot uninstall component", "component", c.Name(), "step", at.steps[at.n].Name,
 				"error", at.why)
@@ -185,6 +200,12 @@ func (a *Agent) tell(c Component, wanted bool, at place) {
 	old.Name = c.Name()
 	next := progress(old, at, a.Now())
 	a.state[c.Name()] = next
+	if next.State != api.Starting {
+		if a.begun == nil {
+			a.begun = map[string]bool{}
+		}
+		a.begun[c.Name()] = true
+	}
 	switch {
 	case next.State == api.Ready && old.State != api.Ready:
 		a.Log.Info("component is ready", "component", next.Name)

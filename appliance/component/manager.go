@@ -5,6 +5,9 @@
 // each component once per site, keeps them in the store, and issues credentials to hosts and operators: certificates
 // over their own keys, and shared secrets. What is specific to a component is behind [Authority].
 //
+// While a component runs, its checks ([Checked]) find what is wrong with it and with what people run on it, and settle
+// that as alarms. They never hold up its steps. Its silence is an alarm of its own, and clears no other.
+//
 // Before a planned restart, [Agent.AskStop] asks every [Stoppable] component what will stop, what will be lost, and
 // what is worth waiting for. The caller decides how long to wait; a component cannot prevent a restart.
 //

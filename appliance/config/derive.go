@@ -112,7 +112,8 @@ func merge(onto, patch document) document {
 // unknownBefore are the fields that the first released version does not know. It leaves them out of every
 // configuration that it writes.
 var unknownBefore = []string{
-	"kubernetes.registries", "kubernetes.kubelet", "kubernetes.oidc", "kubernetes.audit", "siteAddresses",
+	"kubernetes.registries", "kubernetes.kubelet", "kubernetes.oidc", "kubernetes.audit", "siteAddresses", "alarms",
+	"vote",
 }
 
 // takeIn returns what differs from the site's configuration on a host for which an earlier release wrote one. In
@@ -244,7 +245,7 @@ func public(value any) any {
 }
 
 // hostOnly are the fields that a site's configuration does not have.
-var hostOnly = []string{"hostname", "interfaces", "provisioning", "pxe", "range"}
+var hostOnly = []string{"hostname", "interfaces", "provisioning", "pxe", "range", "vote"}
 
 // own lists the fields in which a patch gives a host a value of its own, beside those that only hosts have.
 func own(patch, site document) (fields []string) {

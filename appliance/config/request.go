@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/fault/catalogue"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -136,7 +137,13 @@ func fits(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 	if err := next.Validate(); err != nil {
 		return api.Invalid.Wrap(err)
 	}
+	if err := catalogue.Check(next.Alarms, have.Alarms); err != nil {
+		return api.Invalid.Wrap(err)
+	}
 	if err := reachable(tx, h, have, next); err != nil {
+		return err
+	}
+	if err := mayVote(tx, h, have, next); err != nil {
 		return err
 	}
 	return keepsKubernetes(have.Kubernetes, next.Kubernetes)

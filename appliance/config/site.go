@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/fault/catalogue"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -175,6 +176,9 @@ func (m *Manager) propose(tx *store.Tx, want source) (*spec.SiteRevision, *spec.
 	next := *wanted
 	next.Schema, next.Revision = 1, 0
 	plan := &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{}}
+	if err := catalogue.Check(next.Alarms, have.Config.Alarms); err != nil {
+		return nil, nil, nil, api.Invalid.Wrap(err)
+	}
 	hosts := store.Hosts().List(tx)
 	slices.SortFunc(hosts, func(a, b *api.Host) int { return strings.Compare(a.Name, b.Name) })
 	for _, h := range hosts {

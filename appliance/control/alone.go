@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -19,6 +20,9 @@ import (
 // Alone makes this controller the only one of its site, after most of the site's controllers were lost for good. A person
 // types the site's name first. The control plane is stopped meanwhile.
 func Alone(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) error {
+	if os.Geteuid() != 0 {
+		return delegateAlone(ctx, aloneSocket, in, out)
+	}
 	u := NewUnit("/", log)
 	p, err := u.confirmAlone(in, out)
 	if err != nil {
@@ -34,9 +38,11 @@ func Alone(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) e
 	if failure := u.machine.StartUnit(context.WithoutCancel(ctx), UnitName); err != nil || failure != nil {
 		return errors.Join(err, failure)
 	}
-	fmt.Fprintln(out, "This controller is the only one now. Remove the lost ones with roost host forget.")
+	fmt.Fprint(out, aloneDone)
 	return nil
 }
+
+const aloneDone = "This controller is the only one now. Remove the lost ones with roost host forget.\n"
 
 // confirmAlone returns the place of this controller if a person confirms that the others are lost.
 func (u *Unit) confirmAlone(in io.Reader, out io.Writer) (p *place, err error) {
@@ -58,7 +64,7 @@ func (u *Unit) confirmAlone(in io.Reader, out io.Writer) (p *place, err error) {
 		"the last moments before the others were lost may be missing.\n\n"+
 		"Go on only if the other controllers are lost for good, or switched off. If they still run where this one cannot\n"+
 		"reach them, there are two sites afterwards.\n\nType the name of the site to go on: ", u.Identity.Assignment.Name, site)
-	typed, err := bufio.NewReader(in).ReadString('\n')
+	typed, err := bufio.NewReader(io.LimitReader(in, 1<<10)).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
@@ -70,7 +76,9 @@ func (u *Unit) confirmAlone(in io.Reader, out io.Writer) (p *place, err error) {
 
 func (u *Unit) alone(ctx context.Context, p *place) error {
 	dir := filepath.Join(u.root, linux.ControlDir)
-	config := store.Config{Dir: dir, Name: p.Member, Peer: p.peer(dir), Trial: u.onTrial(), Log: u.log}
+	config := store.Config{
+		Dir: dir, Name: p.Member, Peer: p.peer(dir), Trial: u.onTrial(), Log: u.log, Unlock: unlock(u.Identity.Node),
+	}
 	return config.Survive(ctx, func(tx *store.Tx) error {
 		quorum.Restored(tx)
 		tx.Audit(store.Actor{Name: "console"}, "make controller the only one", "host/"+u.Identity.Assignment.Host, "")

@@ -35,6 +35,9 @@ func (c *Config) backups(s *store.Store, target func(*store.Tx) *spec.BackupTarg
 // adopt makes a restored store that of this controller. now is the site's present store, nil if there is none.
 func (c *Config) adopt(ctx context.Context, restored, now *store.Store) error {
 	by := store.Actor{Name: "manager/site"}
+	if err := restored.Share(ctx, c.holders()); err != nil {
+		return err
+	}
 	if err := software.Restored(ctx, restored, by); err != nil {
 		return err
 	}
@@ -53,6 +56,7 @@ func (c *Config) adopt(ctx context.Context, restored, now *store.Store) error {
 			return errors.New("cannot restore site: the backup holds none")
 		}
 		quorum.Restored(tx)
+		trust.Restored(tx)
 		enrol.Succeed(tx, c.Self, c.Config)
 		trust.Appoint(tx, c.Self.ID, c.Authority.Fingerprint(), retired)
 		return nil

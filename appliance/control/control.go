@@ -19,9 +19,11 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -29,6 +31,8 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/config"
 	"roost/appliance/enrol"
+	"roost/appliance/fault"
+	"roost/appliance/fault/message"
 	"roost/appliance/host"
 	"roost/appliance/journal"
 	"roost/appliance/linux"
@@ -40,6 +44,7 @@ import (
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/depot"
+	"roost/images/durable"
 	"roost/pxe"
 )
 
@@ -58,6 +63,7 @@ type Config struct {
 	// Handover writes the backup that a seed's controller starts with, encrypted for the holder of a key; nil: none
 	Handover func(w io.Writer, to crypto.PublicKey) error
 	Beat     time.Duration
+	Allow    func(netip.Addr) error // judges the addresses of receivers of alarms, as [message.Config] has it
 	Now      func() time.Time
 	Log      *slog.Logger
 
@@ -87,16 +93,22 @@ type Control struct {
 	host       *host.Manager
 	software   *software.Manager
 	components *component.Manager
+	faults     *fault.Manager
+	messages   *message.Manager
 	server     *server.Server
 	roster     *roster
 	mirror     *software.Mirror // nil on a seed
 	backups    *backup.Manager  // nil on a seed
 	quorum     *quorum.Manager  // nil on a seed
-	over       chan struct{}    // the site was restored
-	grows      chan struct{}    // another controller wants to join
-	managers   []manager        // of the active controller
-	local      []manager        // of every controller
-	beside     []func(context.Context) error
+	boots      *provisioner     // nil on a seed
+
+	found atomic.Pointer[[]api.Condition] // on this host; nil: not looked yet
+
+	over     chan struct{} // the site was restored
+	grows    chan struct{} // another controller wants to join
+	managers []manager     // of the active controller
+	local    []manager     // of every controller
+	beside   []func(context.Context) error
 }
 
 // Open opens the store and builds the managers and the server, in the order in which they depend on each other.
@@ -189,14 +201,16 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 			Store: c.store, Authorities: authorities(config.Authority), Site: c.configs.Components, Now: config.Now, Log: config.Log,
 		},
 	)
+	c.faults, c.messages = c.newFaults(), message.New(message.Config{Store: c.store, Allow: config.Allow, Log: config.Log})
 	c.managers = []manager{
 		{name: "configuration", ensure: c.configs.Ensure, follows: []string{"siteconfig", "config"}, pause: time.Second, every: time.Hour},
 		{name: "enrolment", ensure: c.enrol.Ensure, every: time.Minute, takeOver: c.enrol.TakeOver},
 		{name: "hosts", ensure: c.host.Ensure, every: time.Second, takeOver: c.host.TakeOver},
 		{
-			name: "updates", ensure: c.software.Ensure, follows: []string{"host", "update"}, pause: 20 * time.Millisecond,
+			name: "updates", ensure: c.software.Ensure, follows: []string{"host", "update", "alarm"}, pause: 20 * time.Millisecond,
 			every: 10 * time.Second, takeOver: c.software.TakeOver,
 		},
+		{name: "copies", ensure: c.software.CountCopies, every: 5 * time.Second},
 		{name: "releases", ensure: c.software.Tidy, every: time.Minute},
 	}
 	c.local = []manager{{ // so that the next active controller knows at once
@@ -207,15 +221,10 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 		c.managers = append(c.managers, manager{
 			name: "controllers", ensure: c.ensureControllers, follows: []string{"vote", "host"}, pause: time.Second, every: 5 * time.Second,
 		})
-		c.local = append(c.local, manager{name: "backups", ensure: c.backups.Ensure, every: time.Minute})
+		c.managers = append(c.managers, c.watchFaults()...)
+		c.local = append(c.local, c.watchSelf(), manager{name: "backups", ensure: c.backups.Ensure, every: time.Minute})
 	}
-	c.server = server.New(server.Config{
-		Store: c.store, Authority: config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
-		Software: c.software, Components: c.components, Depot: c.releases,
-		Journal: journal.New(c.store, journal.Limits{}),
-		Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored, Handover: config.Handover,
-		Registry: registry, Addresses: config.Addresses, Now: config.Now, Log: config.Log,
-	})
+	c.server = c.newServer(registry)
 	return c, nil
 }
 
@@ -233,6 +242,23 @@ func (c *Control) hasRoom(_ *http.Request, push bool, _ string) error {
 		return nil
 	}
 	return c.config.full()
+}
+
+// newServer makes the server of the site's API. Its certificate outlives a restart, unless the disk is full.
+func (c *Control) newServer(registry http.Handler) *server.Server {
+	var keep trust.Dir
+	if dir, err := durable.Open(filepath.Join(c.config.Dir, "tls"), 0o600); err == nil {
+		keep = dir
+	} else {
+		c.config.Log.Warn("browsers will warn again of this controller after its next start", "error", err)
+	}
+	return server.New(server.Config{
+		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
+		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: c.releases,
+		Journal: journal.New(c.store, journal.Limits{}),
+		Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored, Handover: c.config.Handover,
+		Registry: registry, Addresses: c.config.Addresses, Keep: keep, Now: c.config.Now, Log: c.config.Log,
+	})
 }
 
 // Close closes what Open opened.

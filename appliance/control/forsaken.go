@@ -16,25 +16,34 @@ import (
 const forsaken = 30 * time.Second
 
 // openAmong opens the control plane. One of several waits for the others.
-func (u *Unit) openAmong(ctx context.Context, config Config) (*Control, error) {
+func (u *Unit) openAmong(ctx context.Context, config Config) (control *Control, err error) {
 	if config.place == nil {
 		return openOrRepair(ctx, config)
 	}
+	err = u.among(ctx, config.Dir, func(ctx context.Context) (err error) {
+		control, err = openOrRepair(ctx, config)
+		return err
+	})
+	return control, err
+}
+
+// among opens the store of one member of several, unless the others go on without it.
+func (u *Unit) among(ctx context.Context, dir string, open func(context.Context) error) error {
 	opening, end := context.WithCancelCause(ctx)
 	asked := make(chan struct{})
 	go func() {
 		defer close(asked)
-		if err := u.belongs(opening, config.Dir, func(context.Context) bool { return false }); err != nil {
+		if err := u.belongs(opening, dir, func(context.Context) bool { return false }); err != nil {
 			end(err)
 		}
 	}()
-	control, err := openOrRepair(opening, config)
+	err := open(opening)
 	if cause := context.Cause(opening); err != nil && errors.Is(cause, store.ErrLeft) {
 		err = cause
 	}
 	end(nil)
 	<-asked
-	return control, err
+	return err
 }
 
 // belongs returns [store.ErrLeft] when the site goes on without this controller's store, and nil when ctx ends. Members
@@ -63,6 +72,8 @@ func (u *Unit) inquire(ctx context.Context, dir string) error {
 }
 
 // led reports whether the store has a leader.
-func (c *Control) led(ctx context.Context) bool {
-	return slices.ContainsFunc(c.store.Members(ctx), func(m store.Member) bool { return m.Leads })
+func (c *Control) led(ctx context.Context) bool { return led(ctx, c.store) }
+
+func led(ctx context.Context, s *store.Store) bool {
+	return slices.ContainsFunc(s.Members(ctx), func(m store.Member) bool { return m.Leads })
 }

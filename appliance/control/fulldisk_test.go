@@ -16,8 +16,13 @@ import (
 	"roost/appliance/store"
 )
 
-// TestMain runs this binary as a store on a full disk when TestFullDisk asks for it.
+// TestMain runs this binary as a store on a full disk when TestFullDisk asks for it, and as a controller for
+// TestHostsFollowTheActiveController.
 func TestMain(m *testing.M) {
+	if dir := os.Getenv(controllerVariable); dir != "" {
+		fmt.Fprintln(os.Stderr, "ended:", beController(dir))
+		os.Exit(1)
+	}
 	if dir := os.Getenv("ROOST_FULL_DISK"); dir != "" {
 		fillDisk(dir)
 	}

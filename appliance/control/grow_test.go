@@ -109,3 +109,26 @@ func TestForgottenControllerStaysForgotten(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// TestUnreadableSiteIsNotLost starts a controller on a site's record that its release cannot read. No backup may take
+// the place of a store that is there.
+func TestUnreadableSiteIsNotLost(t *testing.T) {
+	c := only(t, nil)
+	config := c.config
+	config.existing = true
+	if _, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
+		later := "of a later release"
+		store.PerHost[string]("site").PutAs(tx, "site", &later)
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	c.Close()
+	c, err := Open(t.Context(), config)
+	if err == nil {
+		c.Close()
+	}
+	if err == nil || errors.Is(err, store.ErrLost) {
+		t.Errorf("it says %v", err)
+	}
+}

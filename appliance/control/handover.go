@@ -51,7 +51,7 @@ func (c *Control) handover(ctx context.Context, by store.Actor, want *api.Handov
 	return out, c.store.Handover(ctx, next.Name)
 }
 
-// removable returns why the site cannot do without the vote of a controller; nil when it can.
+// removable returns why the site cannot do without the vote of a host; nil when it can.
 func (c *Control) removable(ctx context.Context, host string) error {
 	voters, well, votes := 0, 0, false
 	for _, m := range c.store.Members(ctx) {
@@ -71,7 +71,7 @@ func (c *Control) removable(ctx context.Context, host string) error {
 	}
 	return &api.Problem{
 		Kind:   api.Conflict,
-		Detail: "cannot remove this controller: without it most of the others would not answer, and nothing could be changed",
+		Detail: "cannot remove this host: without its vote most of the others would not answer, and nothing could be changed",
 		Hint:   "bring the silent ones back, or remove those first; roost site status shows them",
 	}
 }

@@ -32,7 +32,7 @@ func (m *manager) run(ctx context.Context, s *store.Store, watchdog *linux.Watch
 		if err := m.ensure(ctx); err != nil && ctx.Err() == nil {
 			log.Warn("a manager failed and will try again", "manager", m.name, "error", err)
 		}
-		expect(linux.RoundLimit)
+		expect(m.every + linux.RoundLimit)
 	})
 }
 

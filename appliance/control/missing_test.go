@@ -2,9 +2,11 @@ package control
 
 import (
 	"context"
+	"crypto/ecdsa"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,8 +20,8 @@ import (
 	"roost/images"
 )
 
-// TestWhoIsMissing loses one of two voters. An operator who asks the other one for the state of the site hears which; somebody
-// else does not.
+// TestWhoIsMissing loses one of two voters. An operator who asks the other one for the state of the site hears which, and sees the
+// alarm that cannot be stored; somebody else does not.
 func TestWhoIsMissing(t *testing.T) {
 	t.Parallel()
 	key, err := certificate.NewKey()
@@ -86,39 +88,33 @@ func TestWhoIsMissing(t *testing.T) {
 			t.Error(err)
 		}
 	}()
+	lost := time.Now()
 	other.Close()
+	closed := time.Now()
 
-	as := func(known bool) func() error {
-		chain := ""
-		own := key
-		if !known {
-			if own, err = certificate.NewKey(); err != nil {
-				t.Fatal(err)
+	unknown, err := certificate.NewKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	url := "https://" + listener.Addr().String()
+	ann, stranger := clientOf(t, root, key, url), clientOf(t, root, unknown, url)
+	const want = "controller-b cannot be reached"
+	for deadline := time.Now().Add(time.Minute); ; linux.Sleep(t.Context(), 100*time.Millisecond) {
+		alarms, _, err := ann.Alarms(t.Context(), false)
+		if i := slices.IndexFunc(alarms, func(a api.Alarm) bool { return a.Kind == "quorum-lost" }); i >= 0 {
+			a := alarms[i]
+			if a.Stored == nil || *a.Stored || !strings.Contains(a.Text, want) || a.State != api.Standing {
+				t.Errorf("the alarm is %+v", a)
 			}
+			t.Logf("the alarm stands %v after the loss began, %v after it was complete", time.Since(lost), time.Since(closed))
+			break
 		}
-		if chain, err = root.Operator(own.Public(), "ann", time.Now()); err != nil {
-			t.Fatal(err)
-		}
-		text, err := trust.EncodeKey(own)
-		if err != nil {
-			t.Fatal(err)
-		}
-		context := client.Context{
-			Site: "lab", URL: "https://" + listener.Addr().String(), Root: root.RootPEM(), Certificate: chain, Key: string(text),
-		}
-		site, err := context.Client()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return func() error {
-			_, err := site.Status(t.Context())
-			return err
+		if time.Now().After(deadline) {
+			t.Fatalf("alarms are %+v, %v; want that most controllers are lost", alarms, err)
 		}
 	}
-	ann, stranger := as(true), as(false)
-	const want = "controller-b cannot be reached"
 	for deadline := time.Now().Add(time.Minute); ; linux.Sleep(t.Context(), 200*time.Millisecond) {
-		err := ann()
+		_, err := ann.Status(t.Context())
 		if api.Kind("").In(err) {
 			t.Errorf("an operator hears %v", err)
 		}
@@ -129,7 +125,29 @@ func TestWhoIsMissing(t *testing.T) {
 			t.Fatalf("an operator hears %v", err)
 		}
 	}
-	if err := stranger(); !errors.As(err, new(*api.Problem)) || strings.Contains(fmt.Sprint(err), "controller-b") {
+	if _, err := stranger.Status(t.Context()); !errors.As(err, new(*api.Problem)) || strings.Contains(fmt.Sprint(err), "controller-b") {
 		t.Errorf("a stranger hears %v", err)
 	}
+	if alarms, _, err := stranger.Alarms(t.Context(), false); !api.Denied.In(err) {
+		t.Errorf("a stranger sees %+v, %v", alarms, err)
+	}
+}
+
+// clientOf returns a client of a controller for the holder of a key, whose certificate names ann.
+func clientOf(t *testing.T, root *trust.Authority, key *ecdsa.PrivateKey, url string) *client.Client {
+	t.Helper()
+	chain, err := root.Operator(key.Public(), "ann", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := trust.EncodeKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	context := client.Context{Site: "lab", URL: url, Root: root.RootPEM(), Certificate: chain, Key: string(text)}
+	site, err := context.Client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return site
 }

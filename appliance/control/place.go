@@ -130,7 +130,8 @@ func (p *place) peer(dir string) *store.Peer {
 // place returns this controller's place among the site's controllers; nil where it is the only one.
 func (u *Unit) place(ctx context.Context, dir string) (*place, error) {
 	p, err := readPlace(dir)
-	if err != nil || p == nil && u.Identity.Assignment.JoinAuthority == "" || p != nil && !u.displaced(dir, p) {
+	alone := u.Identity.Assignment.JoinAuthority == "" && !u.witnesses()
+	if err != nil || p == nil && alone || p != nil && !u.displaced(dir, p) {
 		return p, err
 	}
 	member, _, err := store.MemberIn(dir)
@@ -172,7 +173,11 @@ func (u *Unit) petition(ctx context.Context, member string) (key []byte, m *api.
 	if err != nil {
 		return nil, nil, err
 	}
-	m, err = site.Vote(ctx, api.VoteRequest{Schema: 1, Request: request, Member: member})
+	wish := api.VoteRequest{Schema: 1, Request: request, Member: member}
+	if u.witnesses() {
+		wish.Schema = 2
+	}
+	m, err = site.Vote(ctx, wish)
 	return key, m, err
 }
 
@@ -182,7 +187,15 @@ func (u *Unit) ask(ctx context.Context, dir, member string, former *place) (*pla
 	if err := u.machine.Notify(true, "joins the site's other controllers"); err != nil {
 		u.log.Warn("cannot tell systemd", "error", err)
 	}
+	role, pause := "this controller does not serve", askAgain
+	if u.witnesses() { // for as long as there are not two controllers
+		role, pause = "this witness does not vote", 5*askAgain
+	}
 	for began := time.Now(); ; {
+		if u.witnesses() && !u.offersVote() && member == "" {
+			u.status.tell(u.log, nil)
+			return nil, os.RemoveAll(filepath.Join(dir, placeDir)) // without a place, the unit ends
+		}
 		key, membership, err := u.petition(ctx, member)
 		if err == nil && membership != nil {
 			return keepPlace(dir, key, membership)
@@ -193,8 +206,8 @@ func (u *Unit) ask(ctx context.Context, dir, member string, former *place) (*pla
 		if err == nil {
 			err = errors.New("the other controllers prepare its place")
 		}
-		u.status.tell(u.log, fmt.Errorf("this controller does not serve yet: %w", err))
-		if !linux.Sleep(ctx, askAgain) {
+		u.status.tell(u.log, fmt.Errorf("%s yet: %w", role, err))
+		if !linux.Sleep(ctx, pause) {
 			return nil, ctx.Err()
 		}
 	}
@@ -202,13 +215,13 @@ func (u *Unit) ask(ctx context.Context, dir, member string, former *place) (*pla
 
 // resettle gets a controller another place, and reports whether it did. Until then it goes on in its former one. The active
 // one hands over first, for the others do not find it any more.
-func (u *Unit) resettle(ctx context.Context, c *Control) (done bool, err error) {
-	if c.store.Leads() {
-		return false, c.store.Handover(ctx, "")
+func (u *Unit) resettle(ctx context.Context, s *store.Store, dir string) (done bool, err error) {
+	if s.Leads() {
+		return false, s.Handover(ctx, "")
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*askAgain)
 	defer cancel()
-	member, _, err := store.MemberIn(c.config.Dir)
+	member, _, err := store.MemberIn(dir)
 	if err != nil {
 		return false, err
 	}
@@ -216,7 +229,7 @@ func (u *Unit) resettle(ctx context.Context, c *Control) (done bool, err error) 
 	if err != nil || membership == nil {
 		return false, err
 	}
-	_, err = keepPlace(c.config.Dir, key, membership)
+	_, err = keepPlace(dir, key, membership)
 	return err == nil, err
 }
 

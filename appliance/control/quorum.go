@@ -21,12 +21,16 @@ func (c *Control) newQuorum() *quorum.Manager {
 			default: // it ends already
 			}
 		},
+		Seal: c.seal, Share: c.share,
 		Now: c.config.Now, Log: c.config.Log,
 	})
 }
 
 // ensureControllers gives controllers their places, and lists in the site's record where each serves.
 func (c *Control) ensureControllers(ctx context.Context) error {
+	if err := c.share(ctx, ""); err != nil { // one that joined while it had not reported yet may have no key
+		return err
+	}
 	if err := c.quorum.Ensure(ctx); err != nil && !api.Busy.In(err) {
 		return err
 	}

@@ -45,25 +45,7 @@ type member struct {
 func newCrew(t *testing.T) *crew {
 	c := &crew{t: t}
 	places := placesOf(t, t.TempDir(), t.TempDir(), t.TempDir())
-	first, err := store.Open(t.Context(), places[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	stores := []*store.Store{first}
-	for _, place := range places[1:] {
-		c.until(func() error { _, err := first.Invite(t.Context(), place.Name, place.Peer.URL); return err })
-		place.Peer.Join = map[string]string{places[0].Name: places[0].Peer.URL}
-		c.until(func() error {
-			s, err := store.Open(t.Context(), place)
-			if err == nil {
-				stores = append(stores, s)
-			}
-			return err
-		})
-	}
-	for _, place := range places[1:] {
-		c.until(func() error { return first.Promote(t.Context(), place.Name) })
-	}
+	stores := voters(t, places)
 	for i, s := range stores {
 		s.Close()
 		c.all = append(c.all, &member{crew: c, config: places[i]})
@@ -82,18 +64,45 @@ func newCrew(t *testing.T) *crew {
 	return c
 }
 
-// until tries again what passes by itself.
+// voters makes a store whose members all vote. The first one leads.
+func voters(t *testing.T, places []store.Config) (stores []*store.Store) {
+	t.Helper()
+	for _, place := range places {
+		if len(stores) > 0 {
+			until(t, func() error { _, err := stores[0].Invite(t.Context(), place.Name, place.Peer.URL); return err })
+			place.Peer.Join = map[string]string{places[0].Name: places[0].Peer.URL}
+		}
+		until(t, func() error {
+			s, err := store.Open(t.Context(), place)
+			if err == nil {
+				stores = append(stores, s)
+			}
+			return err
+		})
+	}
+	for _, place := range places[1:] {
+		until(t, func() error { return stores[0].Promote(t.Context(), place.Name) })
+	}
+	return stores
+}
+
 func (c *crew) until(f func() error) {
 	c.t.Helper()
+	until(c.t, f)
+}
+
+// until tries again what passes by itself.
+func until(t *testing.T, f func() error) {
+	t.Helper()
 	for deadline := time.Now().Add(2 * time.Minute); ; {
 		err := f()
 		if err == nil {
 			return
 		}
 		if time.Now().After(deadline) {
-			c.t.Fatal(err)
+			t.Fatal(err)
 		}
-		linux.Sleep(c.t.Context(), 50*time.Millisecond)
+		linux.Sleep(t.Context(), 50*time.Millisecond)
 	}
 }
 

@@ -9,8 +9,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
+	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/linux"
 )
 
@@ -23,6 +26,9 @@ const (
 type status struct {
 	Process int    `json:"process"`           // id
 	Trouble string `json:"trouble,omitempty"` // what it cannot do, or why it ended
+
+	Wrong []api.Condition `json:"wrong,omitempty"` // on this host, for the daemon to report
+	Hung  []time.Time     `json:"hung,omitempty"`  // when it hung, so that the watchdog ended it
 
 	root string
 	mu   sync.Mutex // guards the fields above, but root, and told
@@ -37,14 +43,27 @@ func (s *status) tell(log *slog.Logger, trouble error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.told && text == s.Trouble {
-		return
+	if !s.told || text != s.Trouble {
+		s.Trouble = text
+		s.write(log)
 	}
-	s.Process, s.Trouble = os.Getpid(), text
-	path := filepath.Join("/", s.root, controlStatusFile)
+}
+
+// find writes what is wrong on this host.
+func (s *status) find(log *slog.Logger, wrong []api.Condition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.told || !slices.Equal(wrong, s.Wrong) {
+		s.Wrong = wrong
+		s.write(log)
+	}
+}
+
+func (s *status) write(log *slog.Logger) {
+	s.Process = os.Getpid()
 	b, err := json.Marshal(s)
 	if err == nil {
-		err = linux.Replace(path, b, 0o644)
+		err = linux.Replace(filepath.Join("/", s.root, controlStatusFile), b, 0o644)
 	}
 	if s.told = err == nil; !s.told {
 		log.Warn("cannot tell the state of the control plane", "error", err)
@@ -103,6 +122,12 @@ func Said(root string) string {
 		return ""
 	}
 	return said.Trouble
+}
+
+// Wrong returns what the control plane of this machine finds wrong on it.
+func Wrong(root string) ([]api.Condition, error) {
+	said, err := readStatus(root)
+	return said.Wrong, err
 }
 
 // Memory returns the resident memory of the control plane in bytes, 0 where none runs.

@@ -40,6 +40,7 @@ type Unit struct {
 	state    linux.ReadOnly // of the daemon
 	keys     []*ecdsa.PublicKey
 	watchdog *linux.Watchdog
+	hung     bool // as alive saw it last
 	status   *status
 	room     *room
 	forsaken time.Duration
@@ -77,7 +78,10 @@ func (u *Unit) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if u.Identity == nil || u.Identity.Authority == nil {
+	serve := u.serve
+	if u.Identity != nil && u.witnesses() {
+		serve = u.witness
+	} else if u.Identity == nil || u.Identity.Authority == nil {
 		return u.machine.Notify(true, "this machine controls no site")
 	}
 	if u.Boot, err = u.machine.Boot(); err != nil {
@@ -86,12 +90,15 @@ func (u *Unit) run(ctx context.Context) (err error) {
 	if u.keys, err = linux.ReleaseKeys(u.root); err != nil {
 		return err
 	}
+	if err := u.status.recall(); err != nil {
+		u.log.Warn("cannot tell whether the control plane hung before", "error", err)
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	ctx, done := context.WithCancel(ctx)
-	group.Go(func() error { return u.machine.Watchdog(ctx, u.watchdog.Alive) })
+	group.Go(func() error { return u.machine.Watchdog(ctx, u.alive) })
 	group.Go(func() error {
 		defer done()
-		return repeat(ctx, u.serve)
+		return repeat(ctx, serve)
 	})
 	return group.Wait()
 }
@@ -165,6 +172,9 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	if errors.Is(err, store.ErrLeft) {
 		return nil, errors.Join(u.rejoin(ctx, config.Dir, err), err)
 	}
+	if errors.Is(err, store.ErrDamaged) {
+		u.status.find(u.log, damaged(u.Identity.Assignment, err))
+	}
 	if errors.Is(err, store.ErrLost) || errors.Is(err, store.ErrDamaged) {
 		return nil, fmt.Errorf(
 			"cannot control site %s: %w; hosts go on as they are. Put %s back from a copy, or a backup into %s, "+
@@ -202,6 +212,7 @@ func (u *Unit) serve(ctx context.Context) error {
 		control.Close()
 		return err
 	}
+	control.boots = boots
 	image, err := linux.ImageComponents(u.root)
 	if err != nil {
 		control.Close()
@@ -214,10 +225,10 @@ func (u *Unit) serve(ctx context.Context) error {
 	}
 	gateway := newKubernetesGateway(control, u.log)
 	held, repaired := control.store.Held(), control.Repaired(ctx)
-	group, ctx := errgroup.WithContext(ctx)
 	addresses := float.New(u.log)
 	components := &reach{Forwarder: forward.New(u.log), control: control, image: image}
-	control.Beside(boots.run, addresses.Run, components.Run, components.follow)
+	control.Beside(boots.run, lingering(ctx, addresses.Run), components.Run, components.follow)
+	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return control.Run(ctx, listener) })
 	group.Go(func() error { return gateway.run(ctx) })
 	if control.config.place != nil {
@@ -264,13 +275,17 @@ func (u *Unit) follow(ctx context.Context, control *Control, f *followers) error
 			u.room.look(), f.boots.Trouble(), f.addresses.Trouble(), f.reach.Trouble(),
 			control.mirror.Trouble(), lost(f.repaired, time.Now()),
 		))
+		if wrong := control.found.Load(); wrong != nil {
+			self := u.Identity.Assignment
+			u.status.find(u.log, append(u.status.hangs(self.Host, self.Name, time.Now()), *wrong...))
+		}
 		if f.held && !u.onTrial() {
 			return errCommitted
 		}
 		if control.config.place == nil || !u.displaced(control.config.Dir, control.config.place) {
 			placed = time.Now()
 		} else if time.Since(placed) > u.settled {
-			done, err := u.resettle(ctx, control)
+			done, err := u.resettle(ctx, control.store, control.config.Dir)
 			if done {
 				return errMoved
 			}

@@ -1,5 +1,5 @@
-// Package document reads what people write for a site, in YAML or JSON: the site file, and the configuration of a host.
-// What is wrong in it is told with its line.
+// Package document reads what people write for a site, in YAML or JSON: the site file, and the configurations of the
+// site and of its hosts. What is wrong in it is told with its line. It writes them as YAML, too.
 //
 // Names and serial numbers of digits need no quotes: a field that holds text takes what is written.
 package document
@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"reflect"
 	"strings"
 	"unicode/utf8"
@@ -49,6 +50,29 @@ func Read(text []byte, out any) error {
 		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return nil
+}
+
+// Write writes a value as YAML, with the names that it has in JSON.
+func Write(w io.Writer, value any) error {
+	b, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	var node yaml.Node
+	if err := yaml.Unmarshal(b, &node); err != nil {
+		return err
+	}
+	plainStyle(&node)
+	enc := yaml.NewEncoder(w)
+	enc.SetIndent(2)
+	return enc.Encode(&node)
+}
+
+func plainStyle(n *yaml.Node) {
+	n.Style &^= yaml.FlowStyle | yaml.DoubleQuotedStyle
+	for _, c := range n.Content {
+		plainStyle(c)
+	}
 }
 
 // explain says what to look for where the parser says only what it could not do.

@@ -45,6 +45,22 @@ func TestRead(t *testing.T) {
 	}
 }
 
+// TestWrite: what is written is read as it was, also where YAML would take a text for something else.
+func TestWrite(t *testing.T) {
+	have := form{Schema: 1, Hostname: "0042", DNS: []string{"10.0.0.1", "no"}, Flavors: map[string]flavor{"yes": {4}}}
+	var b strings.Builder
+	if err := Write(&b, have); err != nil {
+		t.Fatal(err)
+	}
+	var got form
+	if err := Read([]byte(b.String()), &got); err != nil || !reflect.DeepEqual(got, have) {
+		t.Errorf("%v, %+v of\n%s", err, got, b.String())
+	}
+	if !strings.Contains(b.String(), "dns:\n  - 10.0.0.1\n") {
+		t.Errorf("people read\n%s", b.String())
+	}
+}
+
 // TestMistakes: what is wrong is told with its line and what to write.
 func TestMistakes(t *testing.T) {
 	for text, want := range map[string]string{

@@ -13,12 +13,29 @@ import (
 	"roost/images"
 )
 
-func adoptions() store.Table[api.Adoption] { return store.PerHost[api.Adoption]("adoption") }
+// adoption is the request of a host that waits to be taken back.
+type adoption struct {
+	api.Adoption
+	Retired bool `json:"retired,omitempty"` // see [Former]
+}
+
+func adoptions() store.Table[adoption] { return store.PerHost[adoption]("adoption") }
+
+// Former is a host by the certificate that it shows, which the caller has checked.
+type Former struct {
+	ID  string
+	Key images.Digest
+	// A controller that has left the site signed it. That one's key may be in anybody's hands, so the certificate proves
+	// no more than that of an unknown machine.
+	Retired bool
+}
 
 // removal says that an operator removed a host from the site. Its certificate still verifies.
 type removal struct {
 	Schema int    `json:"schema"` // 1
 	Name   string `json:"name"`
+
+	Key images.Digest `json:"key,omitempty"` // of the host; empty: an earlier release did not note it
 }
 
 func removals() store.Table[removal] { return store.PerHost[removal]("removal") }
@@ -26,7 +43,7 @@ func removals() store.Table[removal] { return store.PerHost[removal]("removal") 
 // forget removes a host on purpose: it cannot ask to be taken back.
 func forget(tx *store.Tx, h *api.Host) {
 	if h.Phase != api.Discovered || h.IsFormer() { // others have no certificate
-		removals().PutAs(tx, h.ID, &removal{Schema: 1, Name: h.Name})
+		removals().PutAs(tx, h.ID, &removal{Schema: 1, Name: h.Name, Key: h.Fingerprint})
 	}
 	remove(tx, h.ID)
 }
@@ -40,26 +57,25 @@ func pardon(tx *store.Tx) {
 }
 
 // Adopt records a host that was admitted after the backup from which the site was restored. It waits for an operator, as
-// unknown machines do, and has no access until then. The caller has checked its certificate.
-func (m *Manager) Adopt(
-	ctx context.Context, by store.Actor, id string, key images.Digest, a *api.Adoption,
-) (host *api.Host, err error) {
+// unknown machines do, and has no access until then. Who takes back one with a certificate of a former controller has
+// to name its key.
+func (m *Manager) Adopt(ctx context.Context, by store.Actor, who Former, a *api.Adoption) (host *api.Host, err error) {
 	if !m.allow(by.Source, m.config.Now()) {
 		return nil, api.Busy.Errorf("cannot take host back: too many requests from %s; try again in a few seconds", by.Source)
 	}
 	if err := checkAdoption(a); err != nil {
 		return nil, err
 	}
-	err = m.config.Store.View(ctx, func(tx *store.Tx) error { host, err = known(tx, id, key); return err })
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error { host, err = known(tx, who); return err })
 	if err != nil {
 		return nil, err
 	}
 	if host == nil || host.Availability == api.Offline {
-		if host, err = m.adopt(ctx, by, id, key, a); err != nil {
+		if host, err = m.adopt(ctx, by, who, a); err != nil {
 			return nil, err
 		}
 	}
-	m.Heard(id)
+	m.Heard(who.ID)
 	return host, nil
 }
 
@@ -95,24 +111,22 @@ func checkAdoption(a *api.Adoption) error {
 }
 
 // known returns the record of a host that asks to be taken back; nil when there is none yet.
-func known(tx *store.Tx, id string, key images.Digest) (*api.Host, error) {
-	h := store.Hosts().Get(tx, id)
+func known(tx *store.Tx, who Former) (*api.Host, error) {
+	h, removed := store.Hosts().Get(tx, who.ID), removals().Get(tx, who.ID)
 	switch {
-	case h != nil && h.Fingerprint != key:
+	case h != nil && h.Fingerprint != who.Key:
 		return nil, api.Denied.Errorf("cannot take host %s back: its key has been replaced", h.Name)
-	case h == nil && removals().Get(tx, id) != nil:
-		return nil, api.Gone.Errorf("cannot take host %s back: an operator has removed it from the site", id)
+	case h == nil && removed != nil && (removed.Key == "" || removed.Key == who.Key): // else it was somebody in its name
+		return nil, api.Gone.Errorf("cannot take host %s back: an operator has removed it from the site", who.ID)
 	}
 	return h, nil
 }
 
-func (m *Manager) adopt(
-	ctx context.Context, by store.Actor, id string, key images.Digest, a *api.Adoption,
-) (host *api.Host, err error) {
-	c := claimOf(key, a.Report.Inventory)
+func (m *Manager) adopt(ctx context.Context, by store.Actor, who Former, a *api.Adoption) (host *api.Host, err error) {
+	id, c := who.ID, claimOf(who.Key, a.Report.Inventory)
 	var evicted string
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if host, err = known(tx, id, key); err != nil || host != nil && host.Phase != api.Discovered {
+		if host, err = known(tx, who); err != nil || host != nil && host.Phase != api.Discovered {
 			return err
 		}
 		others := slices.DeleteFunc(store.Hosts().Scan(tx), func(h *api.Host) bool { return h.ID == id })
@@ -123,10 +137,13 @@ func (m *Manager) adopt(
 		evicted = cmp.Or(decision.evicts, decision.host) // the latter is this machine, which was about to be installed anew
 		evict(tx, evicted)
 		if host == nil {
-			host = &api.Host{Schema: 1, ID: id, Phase: api.Discovered, Fingerprint: key, FirstSeen: tx.Now()}
-			tx.Audit(by, "ask to be taken back", "host/"+id, fmt.Sprintf("name %s, key %s", a.Name, trust.Show(key)))
+			host = &api.Host{Schema: 1, ID: id, Phase: api.Discovered, Fingerprint: who.Key, FirstSeen: tx.Now()}
+			tx.Audit(by, "ask to be taken back", "host/"+id, fmt.Sprintf("name %s, key %s", a.Name, trust.Show(who.Key)))
 		}
 		remember(host, a, by.Source)
+		if who.Retired {
+			host.Reason += "; compare its key, for a former controller signed its certificate"
+		}
 		if slices.ContainsFunc(others, func(o *api.Host) bool { return o.Name == a.Name }) {
 			host.Name = "new-" + id[:min(len(id), 8)]
 		}
@@ -134,7 +151,7 @@ func (m *Manager) adopt(
 		store.Hosts().Put(tx, host)
 		flagRivals(tx, others, host)
 		store.Inventories().PutAs(tx, id, a.Report.Inventory)
-		stripped := *a
+		stripped := adoption{*a, who.Retired}
 		stripped.Report = api.Report{Schema: 1, Software: a.Report.Software}
 		adoptions().PutAs(tx, id, &stripped)
 		return nil
@@ -180,8 +197,16 @@ func (m *Manager) takeBack(
 		if a == nil {
 			return api.Conflict.Errorf("cannot take host %s back: its facts are incomplete; forget it, and it asks again", host.Name)
 		}
-		if err := unchanged(approval, a); err != nil {
+		if err := unchanged(approval, &a.Adoption); err != nil {
 			return err
+		}
+		if a.Retired && approval.Fingerprint == "" {
+			return &api.Problem{
+				Kind: api.Conflict,
+				Detail: "cannot take host " + host.Name + " back: a controller that has left the site signed its certificate, " +
+					"and others may have that one's key",
+				Hint: "find the host's key in its own journal, with journalctl -u roostd, and give it with --fingerprint",
+			}
 		}
 		name := cmp.Or(approval.Name, a.Name)
 		if slices.ContainsFunc(found.others, func(o *api.Host) bool { return o.Name == name }) {

@@ -13,16 +13,19 @@ import (
 )
 
 func (d *desk) adopt(id, mac string, change func(*api.Adoption)) (*api.Host, error) {
+	return d.adoptAs(enrol.Former{ID: id, Key: images.DigestOf([]byte(id))}, mac, change)
+}
+
+func (d *desk) adoptAs(who enrol.Former, mac string, change func(*api.Adoption)) (*api.Host, error) {
 	_, e := machine(d.t, "", mac)
 	a := &api.Adoption{
-		Schema: 1, Name: "w-" + id, Personality: "worker", Config: spec.Config{Schema: 1, Hostname: "w-" + id},
+		Schema: 1, Name: "w-" + who.ID, Personality: "worker", Config: spec.Config{Schema: 1, Hostname: "w-" + who.ID},
 		Report: api.Report{Schema: 1, Inventory: &e.Inventory},
 	}
 	if change != nil {
 		change(a)
 	}
-	by := store.Actor{Name: "host/" + id, Source: "10.0.0.1"}
-	return d.manager.Adopt(d.t.Context(), by, id, images.DigestOf([]byte(id)), a)
+	return d.manager.Adopt(d.t.Context(), store.Actor{Name: "host/" + who.ID, Source: "10.0.0.1"}, who, a)
 }
 
 // TestFormerHostsWait: hosts that a restored site does not know are held to the limits of unknown machines, and their records
@@ -84,5 +87,36 @@ func TestRemovedHostStaysAway(t *testing.T) {
 	}
 	if _, err := d.adopt("1", macA, nil); err != nil {
 		t.Errorf("after a restore: %v", err)
+	}
+}
+
+// TestCertificateOfFormerController: anybody may have the authority of a controller that is lost. A host whose
+// certificate it signed comes back all the same, when a person has compared its key.
+func TestCertificateOfFormerController(t *testing.T) {
+	d := newDesk(t, nil)
+	own := images.DigestOf([]byte("its key"))
+	impostor := enrol.Former{ID: "1", Key: images.DigestOf([]byte("another key")), Retired: true}
+	if _, err := d.adoptAs(impostor, macA, nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, "w-1"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := d.adoptAs(impostor, macA, nil); !api.Gone.In(err) {
+		t.Errorf("who was sent away asks again: %v", err)
+	}
+	h, err := d.adoptAs(enrol.Former{ID: "1", Key: own, Retired: true}, macA, nil)
+	if err != nil || !strings.Contains(h.Reason, "compare its key") {
+		t.Fatalf("it waits as %+v, %v", h, err)
+	}
+	by := store.Actor{Name: "operator/ann"}
+	for _, key := range []images.Digest{"", impostor.Key} {
+		if _, err := d.manager.Approve(t.Context(), by, "w-1", &api.Approval{Fingerprint: key}); !api.Conflict.In(err) {
+			t.Errorf("approved with the key %q: %v", key, err)
+		}
+	}
+	h, err = d.manager.Approve(t.Context(), by, "w-1", &api.Approval{Fingerprint: own})
+	if err != nil || h.Phase != api.Approved || h.Fingerprint != own {
+		t.Errorf("it is %+v, %v", h, err)
 	}
 }

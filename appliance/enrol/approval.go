@@ -239,7 +239,8 @@ func (m *Manager) assign(
 	h.Approval, h.Personality, h.Disk = &stored, a.Personality, disk
 	h.Phase, h.Reason = api.Approved, "fetches its grant"
 	config := m.configure(tx, h)
-	if a.Personality.RunsControlPlane() && !m.config.Authority.IsRoot() {
+	config.Vote = a.Vote
+	if (a.Personality.RunsControlPlane() || a.Personality.Witnesses(config)) && !m.config.Authority.IsRoot() {
 		settle(config, store.Configs().Get(tx, m.config.Authority.Host()), h)
 	}
 	if a.Resources != nil {

@@ -3,7 +3,6 @@ package enrol
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -89,28 +88,18 @@ func (m *Manager) found(tx *store.Tx, out *api.Assignment, e *api.Enrolment, sit
 	return nil
 }
 
-// settle lets a further controller serve new machines as the active one does, whose configuration is given. Where the site
-// itself hands out addresses, the controller keeps the one that it got: when all of them start together, nobody could give
-// them another.
+// settle lets a further controller serve new machines as the active one does, whose configuration is given. Where the
+// site itself hands out addresses, controllers and witnesses keep theirs: without their votes, nobody could give them
+// another.
 func settle(config, active *spec.Config, h *api.Host) {
 	if active == nil || active.Provisioning == "" || h.BootMAC == "" {
 		return
 	}
-	config.Provisioning, config.PXE, config.Range = strings.ToLower(h.BootMAC), active.PXE, active.Range
-	at := slices.IndexFunc(active.Interfaces, func(i spec.Interface) bool { return strings.EqualFold(i.MAC, active.Provisioning) })
-	address, err := netip.ParseAddr(sourceOf(h))
-	if active.PXE != "dhcp" || at < 0 || err != nil {
-		return
+	if !h.Personality.Witnesses(config) {
+		config.Provisioning, config.PXE, config.Range = strings.ToLower(h.BootMAC), active.PXE, active.Range
 	}
-	served := active.Interfaces[at]
-	for _, text := range served.Addresses {
-		if network, err := netip.ParsePrefix(text); err == nil && network.Contains(address) {
-			config.Interfaces = []spec.Interface{{
-				MAC: config.Provisioning, Addresses: []string{netip.PrefixFrom(address, network.Bits()).String()},
-				Gateway: served.Gateway, MTU: served.MTU, Kept: true,
-			}}
-			return
-		}
+	if kept, leased := active.Keep(h.BootMAC, sourceOf(h)); leased {
+		config.Interfaces = []spec.Interface{kept}
 	}
 }
 
@@ -140,7 +129,7 @@ func (m *Manager) Forget(ctx context.Context, by store.Actor, ref string) error 
 	if err := m.config.Store.View(ctx, judge); err != nil {
 		return err
 	}
-	if host.Personality.RunsControlPlane() && m.config.Removable != nil {
+	if m.config.Removable != nil { // any host may have a vote
 		if err := m.config.Removable(ctx, host.ID); err != nil {
 			return err
 		}

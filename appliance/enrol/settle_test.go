@@ -38,3 +38,17 @@ func TestFurtherControllersServeMachines(t *testing.T) {
 		})
 	}
 }
+
+// A witness keeps its address, too, and serves no machines.
+func TestWitnessKeepsItsAddress(t *testing.T) {
+	active := &spec.Config{
+		Provisioning: "52:54:00:00:00:00", PXE: "dhcp", Range: "10.0.0.10-10.0.0.20",
+		Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:00", Addresses: []string{"10.0.0.2/24"}}},
+	}
+	for personality, config := range map[api.Personality]*spec.Config{"witness": {}, "worker": {Vote: true}} {
+		h := &api.Host{Personality: personality, BootMAC: "52:54:00:00:00:01", Addresses: []string{"10.0.0.12"}}
+		if settle(config, active, h); !config.Has("10.0.0.12") || config.Provisioning != "" {
+			t.Errorf("%s: got %+v", personality, config)
+		}
+	}
+}

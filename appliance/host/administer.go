@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/fault/hold"
 	"roost/appliance/store"
 )
 
@@ -86,7 +87,8 @@ func (m *Manager) administer(
 		}
 		out = &api.Administered{Host: h}
 		if !a.done(h) {
-			out.Objections = a.against(h, surroundings{store.Hosts().Scan(tx), store.Votes().Scan(tx)})
+			all := store.Hosts().Scan(tx)
+			out.Objections = a.against(h, surroundings{all, store.Votes().Scan(tx), hold.Of(store.Alarms().Scan(tx), all, nil)})
 		}
 		return nil
 	}

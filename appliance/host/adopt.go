@@ -3,10 +3,15 @@ package host
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"roost/appliance/api"
+	"roost/appliance/trust"
 )
+
+// errWaits is why a host gets no orders while it waits to be taken back.
+var errWaits = errors.New("the site was restored from a backup that does not know this host")
 
 // comeBack asks the site to take this host back. refused is why it did not accept a report. The error says what is missing.
 func (a *Agent) comeBack(ctx context.Context, report *api.Report, inventory *api.Inventory, refused error) error {
@@ -30,6 +35,6 @@ func (a *Agent) comeBack(ctx context.Context, report *api.Report, inventory *api
 	case err != nil:
 		return err
 	}
-	return fmt.Errorf("the site was restored from a backup that does not know this host; take it back with "+
-		"roost host approve %s", waiting.Name)
+	return fmt.Errorf("%w; take it back with roost host approve %s --fingerprint %s", errWaits, waiting.Name,
+		trust.Fingerprint(a.Identity.Node.Public()).Hex())
 }

@@ -74,7 +74,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.Beat == 0 {
 		a.Beat = 5 * time.Second
 	}
-	silent := false
+	silent, waits := false, false
 	for {
 		if a.Alive != nil {
 			a.Alive()
@@ -88,12 +88,12 @@ func (a *Agent) Run(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err != nil && !silent:
+		case err != nil && (!silent || !waits && errors.Is(err, errWaits)): // the latter tells people what to do
 			a.Log.Warn("cannot report to the controller", "error", err)
 		case err == nil && silent:
 			a.Log.Info("reports to the controller again")
 		}
-		silent = err != nil
+		silent, waits = err != nil, errors.Is(err, errWaits)
 		if !linux.Sleep(ctx, next) {
 			return nil
 		}
@@ -115,6 +115,7 @@ func (a *Agent) beat(ctx context.Context) (next time.Duration, err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, exchangeLimit)
 	defer cancel()
+	report.Time = time.Now().UTC()
 	orders, err := a.Site.Report(ctx, *report)
 	if api.Gone.In(err) {
 		err = a.comeBack(ctx, report, inventory, err)

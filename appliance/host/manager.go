@@ -46,12 +46,14 @@ type Config struct {
 // Manager derives the states of hosts from their reports.
 type Manager struct {
 	config Config
+	ring   ring
 
-	mu      sync.Mutex // guards the fields below
-	started time.Time
-	heard   map[string]heard // by host id
-	noted   time.Time        // when LastSeen was last written to the store
-	outage  *outage          // of which hosts show the reason
+	mu       sync.Mutex // guards the fields below
+	started  time.Time
+	heard    map[string]heard   // by host id
+	contacts map[string]contact // likewise
+	noted    time.Time          // when LastSeen was last written to the store
+	outage   *outage            // of which hosts show the reason
 }
 
 // heard is the last report of a host.
@@ -74,7 +76,7 @@ func New(config Config) *Manager {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Manager{config: config, started: config.Now(), heard: map[string]heard{}}
+	return &Manager{config: config, started: config.Now(), heard: map[string]heard{}, contacts: map[string]contact{}}
 }
 
 // Ensure marks silent hosts as offline, and records when the others last reported.
@@ -158,6 +160,7 @@ func (m *Manager) see(ctx context.Context, now time.Time, known map[string]bool)
 			switch {
 			case !known[id] && now.Sub(last.at) > coarse:
 				delete(m.heard, id)
+				delete(m.contacts, id)
 			case known[id] && last.at.After(m.noted):
 				fresh[id] = last
 			}

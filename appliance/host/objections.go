@@ -6,12 +6,14 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/fault/hold"
 )
 
 // surroundings of a host are what has to do without it.
 type surroundings struct {
 	hosts []*api.Host // all of the site
 	votes []*api.Vote // places of its controllers; none where there always was one
+	holds *hold.Holds // of the site's alarms
 }
 
 // needs reports whether the host has a vote on changes of the site.
@@ -46,7 +48,7 @@ func againstShutdown(h *api.Host, site surroundings) []api.Objection {
 	if out != nil {
 		return out
 	}
-	out = slices.Concat(updating(h), controls(h, site), irreplaceable(h, site.hosts))
+	out = slices.Concat(updating(h), controls(h, site), irreplaceable(h, site.hosts), needed(h, site))
 	if h.Stop != nil {
 		for _, data := range h.Stop.Unreachable {
 			out = append(out, api.Objection{Reason: "nobody could reach " + data + " until it is back"})
@@ -101,6 +103,14 @@ func controls(h *api.Host, site surroundings) []api.Objection {
 	case left <= all/2:
 		return []api.Objection{{Reason: fmt.Sprintf(
 			"only %d of %d controllers would be left, and nothing can be changed without a majority", left, all)}}
+	}
+	return nil
+}
+
+// needed objects if an alarm says that the host may have the last copy of something.
+func needed(h *api.Host, site surroundings) []api.Objection {
+	if held := site.holds.On(h); held.HoldsAll() {
+		return []api.Objection{{Reason: "the site cannot do without it now, because of " + held.String()}}
 	}
 	return nil
 }

@@ -18,11 +18,13 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	}
 	var h *api.Host
 	var config *spec.Config
+	var near []api.Peer
 	var news bool
 	// Most reports change nothing, so a transaction to write is opened only if needed.
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		if h = store.Hosts().Get(tx, id); h != nil {
 			news = absorb(h, report, tx.Now()) != nil || report.Inventory != nil
+			near = m.ring.near(tx, id, m.config.Now())
 		}
 		config = store.Configs().Get(tx, id)
 		return nil
@@ -39,7 +41,9 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 			return nil, err
 		}
 	}
-	return orders(h, config, report, m.config.Beat), nil
+	out := orders(h, config, report, m.config.Beat)
+	out.Peers = near
+	return out, nil
 }
 
 func (m *Manager) store(ctx context.Context, id string, report *api.Report) (h *api.Host, err error) {

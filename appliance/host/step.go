@@ -17,10 +17,12 @@ func absorb(h *api.Host, r *api.Report, now time.Time) *api.Host {
 	if phase(h.Phase, r.Phase) {
 		next.Phase = r.Phase
 	}
-	next.BootID, next.Origin = r.BootID, r.Origin
+	next.Boots = unplanned(h, r, now)
+	next.BootID, next.Origin, next.Config = r.BootID, r.Origin, r.Config
 	if r.SecureBoot != "" {
 		next.SecureBoot = r.SecureBoot
 	}
+	next.PublicKey = r.PublicKey
 	if r.Addresses != nil {
 		next.Addresses = r.Addresses
 	}

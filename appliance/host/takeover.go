@@ -5,5 +5,6 @@ func (m *Manager) TakeOver() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	clear(m.heard)
+	clear(m.contacts)
 	m.started, m.noted = m.config.Now(), m.config.Now()
 }

@@ -61,7 +61,7 @@ func (r *Records) Load(ctx context.Context) ([]lease.Lease, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("cannot read leases: %w", err)
+		return nil, err
 	}
 	slices.SortFunc(all, func(a, b *record) int { return strings.Compare(a.Change, b.Change) })
 	out := make([]lease.Lease, 0, len(all))

@@ -29,6 +29,21 @@ func (m Machine) UnitStarted(ctx context.Context, unit string) (time.Time, error
 	return time.UnixMicro(int64(micros)), nil
 }
 
+// Restarts returns how often systemd has restarted a service by itself since somebody started it.
+func (m Machine) Restarts(ctx context.Context, unit string) (int, error) {
+	conn, err := bus(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	property, err := conn.GetUnitTypePropertyContext(ctx, unit, "Service", "NRestarts")
+	if err != nil {
+		return 0, fmt.Errorf("cannot read restarts of %s: %w", unit, err)
+	}
+	n, _ := property.Value.Value().(uint32)
+	return int(n), nil
+}
+
 // StartUnit lets systemd read its units again and asks it to start one anew. It does not wait until the unit is up.
 func (m Machine) StartUnit(ctx context.Context, unit string) error {
 	conn, err := bus(ctx)

@@ -22,14 +22,14 @@ const (
 	authorityCertificate = "ca.crt"
 	authorityKey         = "ca.key"
 
-	life = 10 * 365 * 24 * time.Hour // of a member's certificate
+	life = 290 * 365 * 24 * time.Hour // of all certificates; about as much as a time.Duration holds
 )
 
 // Authority signs the certificates of the store's members and nothing else: who has one can rewrite the site. So the
 // site's own authorities, which every host has a certificate of, do not count there.
 //
-// The certificates last ten years, and from 1970 on: a site that was off for long, or whose clocks have forgotten the year,
-// must form its majority before anybody can renew them.
+// The certificates are valid from 1970 to 2259, whatever the clock says when they are signed: a site that was off for
+// long, or whose clocks are years apart, must form its majority before anybody could renew them.
 type Authority struct{}
 
 var _ component.Authority = Authority{}
@@ -38,7 +38,7 @@ var _ component.Authority = Authority{}
 func (Authority) Name() string { return Name }
 
 // EnsureSecrets makes the authority once.
-func (Authority) EnsureSecrets(secrets component.Secrets, site *api.Site, now time.Time) (bool, error) {
+func (Authority) EnsureSecrets(secrets component.Secrets, site *api.Site, _ time.Time) (bool, error) {
 	if len(secrets[authorityKey]) > 0 {
 		return false, nil
 	}
@@ -53,7 +53,7 @@ func (Authority) EnsureSecrets(secrets component.Secrets, site *api.Site, now ti
 	cert, err := sign(certificate.Issuer{Key: key}, &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "votes of " + site.Name},
 		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
-	}, &key.PublicKey, now, 2*life)
+	}, &key.PublicKey)
 	if err != nil {
 		return false, err
 	}
@@ -67,7 +67,7 @@ func (Authority) Issue(component.Secrets, component.Requester, *api.CredentialRe
 }
 
 // member signs the certificate of a member over the key of its request, and returns it with the authority's.
-func member(secrets component.Secrets, request string, now time.Time) (cert, authority string, err error) {
+func member(secrets component.Secrets, request string) (cert, authority string, err error) {
 	public, err := certificate.RequestedKey(request)
 	if err != nil {
 		return "", "", api.Invalid.Errorf("cannot sign certificate of a vote: %v", err)
@@ -87,17 +87,13 @@ func member(secrets component.Secrets, request string, now time.Time) (cert, aut
 	leaf, err := sign(certificate.Issuer{Certificate: root, Key: signer}, &x509.Certificate{
 		DNSNames: []string{store.PeerName}, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}, public, now, life)
+	}, public)
 	if err != nil {
 		return "", "", err
 	}
 	return certificate.Encode(leaf), certificate.Encode(root), nil
 }
 
-// sign signs a certificate that begins in 1970.
-func sign(
-	by certificate.Issuer, template *x509.Certificate, public crypto.PublicKey, now time.Time, life time.Duration,
-) (*x509.Certificate, error) {
-	begin := time.Unix(0, 0).Add(certificate.Backdate)
-	return by.Sign(template, public, begin, now.Add(life).Sub(begin))
+func sign(by certificate.Issuer, template *x509.Certificate, public crypto.PublicKey) (*x509.Certificate, error) {
+	return by.Sign(template, public, time.Unix(0, 0).Add(certificate.Backdate), life)
 }

@@ -23,25 +23,33 @@ const (
 	peerPort = "7444"
 )
 
-// Config of a manager. All but Listen, Now and Log are needed.
+// Config of a manager. Store, Host and Secrets are needed.
 type Config struct {
 	Store *store.Store
 	Host  string // id of this controller
 
 	// Secrets returns the site's secrets called [Name], which [Authority] makes
 	Secrets func(ctx context.Context) (component.Secrets, error)
+	// Seal encrypts the site's records for its controllers, before a witness gets a copy. Errors of kind conflict
+	// say what has to be done first. nil: there can be no witness
+	Seal func(ctx context.Context) error
+	// Share gives the key of encrypted records to a controller that joins; nil: they never are
+	Share func(ctx context.Context, host string) error
 	// Listen is called when another controller wants to join, and this one's store was opened without a [store.Peer]. It
 	// returns at once. This controller then asks for its own place by [Manager.Join], and opens the store again with that.
 	Listen func()
 
-	Now func() time.Time // nil: time.Now
-	Log *slog.Logger     // nil: silent
+	// Now measures how long a member has been silent, so it must not jump. nil: time.Now, whose differences are monotonic
+	Now func() time.Time
+	Log *slog.Logger // nil: silent
 }
 
 // Manager gives hosts their places among those that keep the store.
 type Manager struct {
 	config Config
-	mu     sync.Mutex // one change at a time
+	mu     sync.Mutex           // one change at a time; guards the fields below
+	epoch  int64                // of this controller when it filled silent
+	silent map[string]time.Time // by member id: since when it does not answer
 }
 
 // New makes a manager.
@@ -61,12 +69,19 @@ func New(config Config) *Manager {
 // A host that runs a member names it, and gets a certificate anew. It is refused with kind gone when the others have
 // removed that member: its data are to be put away.
 func (m *Manager) Join(ctx context.Context, host string, request *api.VoteRequest, source string) (*api.Membership, error) {
-	if request.Schema != 1 {
-		return nil, api.Invalid.Errorf("cannot join the site's store: the request must have schema 1")
-	}
 	address, err := parseSource(source)
 	if err != nil {
 		return nil, api.Invalid.Errorf("cannot join the site's store: %v", err)
+	}
+	witness, err := m.isWitness(ctx, host, request)
+	if err != nil {
+		return nil, err
+	}
+	if schema := map[bool]int{false: 1, true: 2}[witness]; request.Schema != schema {
+		return nil, api.Invalid.Errorf("cannot join the site's store: the request must have schema %d", schema)
+	}
+	if witness && !m.config.Store.Listens() { // there is one controller, which has no use for it
+		return nil, nil
 	}
 	members := m.config.Store.Members(ctx)
 	at := slices.IndexFunc(members, func(known store.Member) bool {
@@ -90,11 +105,36 @@ func (m *Manager) Join(ctx context.Context, host string, request *api.VoteReques
 			}
 			return nil, nil
 		}
-		if err := m.Ensure(ctx); err != nil && !api.Busy.In(err) {
-			return nil, err
+		if !witness { // before one is invited, more may have to be done than a request can wait for
+			if err := m.admit(ctx, host); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return m.membership(ctx, wish, request)
+}
+
+// isWitness also counts a former witness that asks as one: it has to learn that its member is gone.
+func (m *Manager) isWitness(ctx context.Context, host string, request *api.VoteRequest) (is bool, err error) {
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		h := store.Hosts().Get(tx, host)
+		is = h != nil && !h.Personality.RunsControlPlane() && (keeps(tx, h) || request.Schema == 2)
+		return nil
+	})
+	return is, err
+}
+
+// admit invites a controller, once it can read the records.
+func (m *Manager) admit(ctx context.Context, host string) error {
+	if m.config.Share != nil {
+		if err := m.config.Share(ctx, host); err != nil {
+			return err
+		}
+	}
+	if err := m.Ensure(ctx); err != nil && !api.Busy.In(err) {
+		return err
+	}
+	return nil
 }
 
 func parseSource(source string) (string, error) {
@@ -115,11 +155,11 @@ func (m *Manager) ask(ctx context.Context, wish api.Vote) error {
 		if h == nil {
 			return api.Gone.Errorf("cannot join the site's store: host %s is no longer part of this site", wish.Host)
 		}
-		if !keeps(h) {
+		if !keeps(tx, h) {
 			return api.Denied.Errorf("cannot join the site's store: host %s is no controller", h.Name)
 		}
 		for _, other := range store.Votes().List(tx) {
-			if other.Host != wish.Host && other.Peer == wish.Peer {
+			if other.Host != wish.Host && other.Peer == wish.Peer && store.Hosts().Get(tx, other.Host) != nil {
 				return api.Conflict.Errorf("cannot join the site's store from %s: host %s joined from there; give each controller an "+
 					"address of its own", strings.TrimSuffix(wish.URL, ":"+apiPort), other.Name)
 			}
@@ -130,6 +170,9 @@ func (m *Manager) ask(ctx context.Context, wish api.Vote) error {
 			next.URL, next.Peer, next.Anew = wish.URL, wish.Peer, wish.Anew
 		}
 		next.Name = h.Name
+		if next.Witness = !h.Personality.RunsControlPlane(); next.Witness {
+			next.URL = ""
+		}
 		put(tx, next)
 		return nil
 	})
@@ -143,7 +186,10 @@ func put(tx *store.Tx, next api.Vote) {
 	}
 }
 
-func keeps(h *api.Host) bool { return h.Personality.RunsControlPlane() || h.Personality == "witness" }
+// keeps reports whether a host is to keep a copy of the store.
+func keeps(tx *store.Tx, h *api.Host) bool {
+	return h.Personality.RunsControlPlane() || h.Personality.Witnesses(store.Configs().Get(tx, h.ID))
+}
 
 // membership returns what a host needs to run its member; nil when it is not invited yet.
 func (m *Manager) membership(ctx context.Context, wish api.Vote, request *api.VoteRequest) (*api.Membership, error) {
@@ -165,7 +211,7 @@ func (m *Manager) membership(ctx context.Context, wish api.Vote, request *api.Vo
 	if err != nil {
 		return nil, err
 	}
-	out.Certificate, out.Authority, err = member(secrets, request.Request, m.config.Now())
+	out.Certificate, out.Authority, err = member(secrets, request.Request)
 	if err != nil {
 		return nil, err
 	}
@@ -182,6 +228,9 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	}
 	for ctx.Err() == nil {
 		members := m.config.Store.Members(ctx)
+		if err := m.measure(ctx, members); err != nil {
+			return err
+		}
 		seats, err := m.record(ctx, members)
 		if err != nil {
 			return err
@@ -195,6 +244,11 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		if next.remove == nil && next.invite == nil && next.promote == nil {
 			return m.explain(ctx, next.host, next.why)
 		}
+		if next.invite != nil && next.invite.witness {
+			if wait, err := m.seal(ctx); err != nil || wait != "" {
+				return errors.Join(err, m.explain(ctx, next.host, wait))
+			}
+		}
 		if err := m.act(ctx, next); err != nil {
 			return errors.Join(err, m.explain(ctx, next.host, err.Error()))
 		}
@@ -202,9 +256,52 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// measure notes since when members are silent. The records say that too, by the clocks of other controllers, which
+// may be years off. So each controller that becomes the active one measures it anew.
+func (m *Manager) measure(ctx context.Context, members []store.Member) error {
+	epoch, err := m.config.Store.Epoch(ctx)
+	if err != nil {
+		return err
+	}
+	if epoch != m.epoch {
+		m.epoch, m.silent = epoch, nil
+	}
+	before := m.silent
+	m.silent = map[string]time.Time{}
+	for _, known := range members {
+		if known.Answers {
+			continue
+		}
+		m.silent[known.ID] = m.config.Now()
+		if since, ok := before[known.ID]; ok {
+			m.silent[known.ID] = since
+		}
+	}
+	return nil
+}
+
+// lost reports whether the member of a seat, started or not, has been silent for longer than patience.
+func (m *Manager) lost(a seat, started bool, members []store.Member) bool {
+	at := slices.IndexFunc(members, a.holds)
+	if at < 0 || members[at].Answers || (members[at].Name != "") != started {
+		return false
+	}
+	return m.config.Now().Sub(m.silent[members[at].ID]) > patience
+}
+
+// seal encrypts the records before a witness gets them, and returns what it waits for.
+func (m *Manager) seal(ctx context.Context) (wait string, err error) {
+	if m.config.Seal == nil {
+		return "this controller cannot encrypt the site's records", nil
+	}
+	if err = m.config.Seal(ctx); api.Conflict.In(err) || api.Busy.In(err) {
+		return err.Error(), nil
+	}
+	return "", err
+}
+
 // record writes down how the members are, and returns the seats.
 func (m *Manager) record(ctx context.Context, members []store.Member) (seats []seat, err error) {
-	now := m.config.Now().UTC()
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		seats = nil
 		m.seatSelf(tx, members)
@@ -216,17 +313,14 @@ func (m *Manager) record(ctx context.Context, members []store.Member) (seats []s
 			return strings.Compare(a.Host, b.Host)
 		})
 		for _, v := range all {
-			if h := store.Hosts().Get(tx, v.Host); h == nil || !keeps(h) {
+			if h := store.Hosts().Get(tx, v.Host); h == nil || !keeps(tx, h) {
 				store.Votes().Delete(tx, v.Host)
 				continue
 			}
-			next := observe(*v, members, now)
-			put(tx, next)
-			seats = append(seats, seat{
-				host: v.Host, peer: v.Peer, anew: v.Anew,
-				silent: !next.Silent.IsZero() && now.Sub(next.Silent) > patience,
-				late:   next.State == api.Invited && now.Sub(next.Since) > patience,
-			})
+			put(tx, observe(*v, members, tx.Now()))
+			next := seat{host: v.Host, peer: v.Peer, anew: v.Anew, witness: v.Witness}
+			next.silent, next.late = m.lost(next, true, members), m.lost(next, false, members)
+			seats = append(seats, next)
 		}
 		return nil
 	})
@@ -353,10 +447,12 @@ func Restored(tx *store.Tx) {
 	}
 }
 
-// Serving returns the places of the controllers that have a copy of the store, and so serve the site's API, in the order in
-// which they got it; none on a site of one controller that never had others.
+// Serving returns the places of the controllers that can read their copy of the store, and so serve the site's API,
+// in the order in which they got it; none on a site of one controller that never had others.
 func Serving(tx *store.Tx) []*api.Vote {
 	all := store.Votes().List(tx)
 	slices.SortStableFunc(all, func(a, b *api.Vote) int { return a.Since.Compare(b.Since) })
-	return slices.DeleteFunc(all, func(v *api.Vote) bool { return v.State != api.Learner && v.State != api.Voter })
+	return slices.DeleteFunc(all, func(v *api.Vote) bool {
+		return v.Witness || v.State != api.Learner && v.State != api.Voter
+	})
 }

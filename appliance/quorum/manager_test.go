@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -29,6 +30,7 @@ type controller struct {
 	listen  int    // how often it was told to listen for others
 	grows   func() // called then; nil: listen counts
 	log     *slog.Logger
+	refuses error // why the records cannot be encrypted
 }
 
 func newControllers(t *testing.T, hosts ...string) (all []*controller) {
@@ -37,6 +39,7 @@ func newControllers(t *testing.T, hosts ...string) (all []*controller) {
 		address := fmt.Sprint(network, i+1)
 		all = append(all, &controller{host: host, address: address, config: store.Config{
 			Dir: t.TempDir(), Name: "controller", Host: host, URL: "https://" + address + ":" + apiPort,
+			Unlock: func(keys map[string][]byte) ([]byte, error) { return keys["all"], nil },
 		}})
 	}
 	return all
@@ -53,6 +56,14 @@ func (c *controller) open(ctx context.Context) (err error) {
 	}
 	c.votes = New(Config{
 		Store: c.store, Host: c.host, Listen: grows, Log: c.log,
+		Seal: func(ctx context.Context) error {
+			if c.refuses != nil {
+				return c.refuses
+			}
+			return c.store.Seal(ctx, map[string]func([]byte) ([]byte, error){
+				"all": func(key []byte) ([]byte, error) { return key, nil },
+			})
+		},
 		Secrets: func(ctx context.Context) (component.Secrets, error) { return secrets.Secrets(ctx, Name) },
 	})
 	return nil
@@ -66,6 +77,9 @@ func (c *controller) join(t *testing.T, active *controller) {
 		t.Fatal(err)
 	}
 	wish := &api.VoteRequest{Schema: 1, Request: request}
+	if c.config.Witness {
+		wish.Schema = 2
+	}
 	if c == active { // it has data, and names its member
 		wish.Member = c.store.Members(t.Context())[0].ID
 	}
@@ -298,29 +312,35 @@ func testRefusals(t *testing.T, a, b *controller) {
 	}
 }
 
-// TestCertificatesOutliveClocks signs for machines that have forgotten the year, or were off for long.
+// TestCertificatesOutliveClocks signs on machines that have forgotten the year, and uses the certificates on others.
 func TestCertificatesOutliveClocks(t *testing.T) {
-	secrets, now := component.Secrets{}, time.Now()
-	for _, want := range []bool{true, false} {
-		if made, err := (Authority{}).EnsureSecrets(secrets, &api.Site{Name: "lab"}, now); err != nil || made != want {
-			t.Fatalf("made %v, %v", made, err)
+	now := time.Now()
+	for _, signed := range []time.Time{time.Unix(0, 0), now.AddDate(-20, 0, 0), now, now.AddDate(20, 0, 0)} {
+		secrets := component.Secrets{}
+		for _, want := range []bool{true, false} {
+			if made, err := (Authority{}).EnsureSecrets(secrets, &api.Site{Name: "lab"}, signed); err != nil || made != want {
+				t.Fatalf("made %v, %v", made, err)
+			}
 		}
-	}
-	_, request, err := certificate.NewRequest()
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, root, err := member(secrets, request, now)
-	if err != nil {
-		t.Fatal(err)
-	}
-	certs, err := certificate.ParseChain([]byte(text + root))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, cert := range certs {
-		if cert.NotBefore.Year() > 1970 || cert.NotAfter.Before(now.AddDate(9, 11, 0)) {
-			t.Errorf("%s is valid from %v to %v", cert.Subject, cert.NotBefore, cert.NotAfter)
+		_, request, err := certificate.NewRequest()
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, root, err := member(secrets, request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		certs, err := certificate.ParseChain([]byte(text + root))
+		if err != nil {
+			t.Fatal(err)
+		}
+		roots := x509.NewCertPool()
+		roots.AddCert(certs[1])
+		for _, used := range []time.Time{time.Unix(60, 0), now.AddDate(-20, 0, 0), now, now.AddDate(50, 0, 0)} {
+			options := x509.VerifyOptions{Roots: roots, CurrentTime: used, DNSName: store.PeerName}
+			if _, err := certs[0].Verify(options); err != nil {
+				t.Errorf("signed in %d, used in %d: %v", signed.Year(), used.Year(), err)
+			}
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
 	}
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		for _, v := range store.Votes().List(tx) {
-			out.Members = append(out.Members, observe(*v, members, m.config.Now().UTC()))
+			out.Members = append(out.Members, observe(*v, members, tx.Now()))
 		}
 		return nil
 	})
@@ -75,7 +75,8 @@ func fragile(members []store.Member) (bool, string) {
 	case answer > need:
 		return false, ""
 	case voters == 1 && follow > 0:
-		return true, "one controller votes and the other follows: three are needed to go on without any one of them"
+		return true, "one controller votes and the other follows: three are needed to go on without any one of them, " +
+			"or a witness beside these two, such as a worker with vote: true in roost host config"
 	case voters == 1:
 		return true, "the site has one controller"
 	}

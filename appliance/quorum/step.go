@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"roost/appliance/store"
@@ -22,6 +23,8 @@ type seat struct {
 	anew   bool // its former member has lost its data
 	silent bool // it has not answered for longer than patience
 	late   bool // it was invited, and has not started for longer than patience
+
+	witness bool // it controls nothing
 }
 
 // state is what the active controller knows.
@@ -44,7 +47,8 @@ type action struct {
 
 // step chooses the next change.
 func step(s state) action {
-	for _, choose := range []func() (action, bool){s.resign, s.dismiss, s.replace, s.shrink, s.admit, s.elect} {
+	choices := []func() (action, bool){s.resign, s.dismiss, s.replace, s.vacate, s.shrink, s.admit, s.elect, s.spare}
+	for _, choose := range choices {
 		if a, found := choose(); found {
 			return a
 		}
@@ -56,7 +60,7 @@ func step(s state) action {
 // became the active controller. Nobody believes it, and it cannot remove itself.
 func (s state) resign() (action, bool) {
 	for _, m := range s.members {
-		if s.leaves && !m.Self && !m.Learner && m.Answers && s.seatOf(m) != nil {
+		if held := s.seatOf(m); s.leaves && !m.Self && !m.Learner && m.Answers && held != nil && !held.witness {
 			return action{yield: &m, why: "this host is no controller of the site any more"}, true
 		}
 	}
@@ -64,7 +68,7 @@ func (s state) resign() (action, bool) {
 }
 
 // dismiss removes members that have no seat any more. Nobody is added before.
-func (s state) dismiss() (action, bool) {
+func (s state) dismiss() (first action, found bool) {
 	for _, m := range s.members {
 		held := s.seatOf(m)
 		a := action{remove: &m}
@@ -77,15 +81,22 @@ func (s state) dismiss() (action, bool) {
 			a.host, a.why = held.host, "it has lost its data"
 		case held.late && m.Name == "":
 			a.host, a.ask, a.why = held.host, true, "it was invited, and did not start"
+		case held.witness && s.controllers() < fullVotes-1:
+			a.host, a.ask, a.why = held.host, true, "one controller has no use for a witness"
+		case held.witness && s.working() >= fullVotes:
+			a.host, a.ask, a.why = held.host, true, "there is a third controller"
 		default:
 			continue
 		}
-		if !s.safeWithout(m) {
-			return action{host: a.host, why: fmt.Sprintf("member %s must leave first, and the others have no majority without it", m.ID)}, true
+		if s.safeWithout(m) {
+			return a, true
 		}
-		return a, true
+		if !found { // another one may have to leave before, such as one that is dead
+			why := fmt.Sprintf("member %s must leave first, and the others have no majority without it", m.ID)
+			first, found = action{host: a.host, why: why}, true
+		}
 	}
-	return action{}, false
+	return first, found
 }
 
 // replace takes the vote of a dead member if another host can have it.
@@ -96,6 +107,22 @@ func (s state) replace() (action, bool) {
 	for _, m := range s.members {
 		if held := s.seatOf(m); held != nil && held.silent && !m.Learner && !m.Self && s.safeWithout(m) {
 			return action{remove: &m, host: held.host, ask: true, why: "it does not answer, and another controller takes its vote"}, true
+		}
+	}
+	return action{}, false
+}
+
+// vacate takes the place of a follower that is silent for long, where another host waits for it. Where two vote, they
+// wait for a third, and either one's loss would stop the site until then.
+func (s state) vacate() (action, bool) {
+	wanted := len(s.members)-s.voters() >= maxLearners &&
+		slices.ContainsFunc(s.seats, s.waits)
+	if !wanted && s.voters() != 2 {
+		return action{}, false
+	}
+	for _, m := range s.members {
+		if held := s.seatOf(m); held != nil && held.silent && m.Learner {
+			return action{remove: &m, host: held.host, ask: true, why: "it follows and does not answer"}, true
 		}
 	}
 	return action{}, false
@@ -117,7 +144,7 @@ func (s state) shrink() (action, bool) {
 // admit invites the next host that has no member.
 func (s state) admit() (action, bool) {
 	for _, next := range s.seats {
-		if s.memberOf(next) != nil {
+		if !s.waits(next) {
 			continue
 		}
 		if len(s.members)-s.voters() >= maxLearners {
@@ -135,6 +162,16 @@ func (s state) elect() (action, bool) {
 		return action{}, false
 	}
 	return action{promote: ready[:fullVotes-s.voters()], why: "three votes survive the loss of one"}, true
+}
+
+// spare says why a witness has no vote.
+func (s state) spare() (action, bool) {
+	for _, a := range s.seats {
+		if a.witness && s.memberOf(a) == nil {
+			return action{host: a.host, why: "a witness votes where there are two controllers"}, true
+		}
+	}
+	return action{}, false
 }
 
 func (s state) electable() bool {
@@ -156,11 +193,42 @@ func (s state) ready() (out []store.Member) {
 func (s state) candidates() int {
 	n := len(s.ready())
 	for _, next := range s.seats {
-		if s.memberOf(next) == nil {
+		if s.waits(next) {
 			n++
 		}
 	}
 	return n
+}
+
+// waits reports whether a host has no member and is to get one.
+func (s state) waits(a seat) bool { return s.memberOf(a) == nil && (!a.witness || s.wantsWitness()) }
+
+// controllers counts the seats of hosts that control the site.
+func (s state) controllers() (n int) {
+	for _, a := range s.seats {
+		if !a.witness {
+			n++
+		}
+	}
+	return n
+}
+
+// working counts the controllers that answer, and vote or could.
+func (s state) working() (n int) {
+	for _, m := range s.members {
+		if held := s.seatOf(m); m.Name != "" && m.Answers && held != nil && !held.witness {
+			n++
+		}
+	}
+	return n
+}
+
+// wantsWitness reports whether there are two controllers and no witness yet.
+func (s state) wantsWitness() bool {
+	return s.controllers() == fullVotes-1 && !slices.ContainsFunc(s.members, func(m store.Member) bool {
+		held := s.seatOf(m)
+		return held != nil && held.witness
+	})
 }
 
 func (s state) voters() (n int) {

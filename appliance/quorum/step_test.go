@@ -12,7 +12,7 @@ import (
 
 // parse reads members and seats as words: a member is its host's name with marks, * for the one that decides, ~ for a
 // learner, ! for one that does not answer, ? for one that has not started; a seat is a host's name with marks, + for one that
-// lost its data, ! for one that is silent for long, ? for one that was invited long ago.
+// lost its data, ! for one that is silent for long, ? for one that was invited long ago. The host w is a witness.
 func parse(members, seats string) (s state) {
 	at := func(host string) string { return "https://" + host + ":7444" }
 	for _, word := range strings.Fields(members) {
@@ -30,7 +30,7 @@ func parse(members, seats string) (s state) {
 		host := strings.Trim(word, "+!?")
 		s.seats = append(s.seats, seat{
 			host: host, peer: at(host), anew: strings.Contains(word, "+"),
-			silent: strings.Contains(word, "!"), late: strings.Contains(word, "?"),
+			silent: strings.Contains(word, "!"), late: strings.Contains(word, "?"), witness: host == "w",
 		})
 	}
 	for _, m := range s.members {
@@ -86,6 +86,7 @@ func TestStep(t *testing.T) {
 		{"a* b!", "a b", "nothing"},
 		{"a* b~", "a", "remove b"},
 		{"a* b?", "a", "remove b"},
+		{"a* b c!", "a", "remove c"},         // b is needed for it
 		{"a* b! c", "b c", "hand over to c"}, // a was removed from the site, and leads
 		{"a* b~", "b", "nothing"},
 		// lost data
@@ -99,6 +100,32 @@ func TestStep(t *testing.T) {
 		{"a* b c! d~", "a b c! d", "remove c"},
 		{"a* b c!", "a b c! d", "remove c"},
 		{"a* b?", "a b?", "remove b"},
+		// a follower that is away for long
+		{"a* b~!", "a b!", "nothing"},
+		{"a* b~! c~", "a b! c d", "remove b"},
+		{"a* b~! c~", "a b c d", "wait"},
+		{"a* b c d~! e~!", "a b c d! e!", "nothing"},
+		{"a* b c d~! e~!", "a b c d! e! f", "remove d"},
+		{"a* b c~!", "a b c", "nothing"},
+		{"a* b c~!", "a b c!", "remove c"}, // then b follows, and the site goes on without it
+		// with a witness
+		{"a*", "a w", "wait"},
+		{"a* w?", "a w", "remove w"},
+		{"a* b~", "a b w", "invite w"},
+		{"a* b~ w~", "a b w", "promote b w"},
+		{"a* b w", "a b w", "nothing"},
+		{"a* b w!", "a b w!", "nothing"},
+		{"a* b! w", "a w", "remove b"},
+		{"a* b w", "a w", "remove b"},
+		{"a* w", "a w", "remove w"},
+		{"a* b! w", "b w", "wait"}, // it does not hand over to a witness
+		{"a* b w", "a b c w", "invite c"},
+		{"a* b w c~!", "a b c w", "nothing"},
+		{"a* b w c~", "a b c w", "remove w"}, // the third controller takes its vote
+		{"a* b c~", "a b c w", "promote c"},
+		{"a* b c", "a b c w", "wait"},
+		{"a* b! w c~", "a b! c w", "remove b"},
+		{"a* b", "a b w", "invite w"},
 	} {
 		if got := fmt.Sprint(step(parse(test.members, test.seats))); got != test.want {
 			t.Errorf("members %s, seats %s: %s, want %s", test.members, test.seats, got, test.want)
@@ -110,9 +137,12 @@ func TestStep(t *testing.T) {
 // members that answer keep a majority.
 func TestStepEnds(t *testing.T) {
 	marks := []string{"-", "", "!", "~", "~!", "?"}
-	for n := range 6 * 6 * 6 * 8 {
-		members, seats := "a*", "a"
-		for i, host := range []string{"b", "c", "d"} {
+	for n := range 2 * 6 * 6 * 6 * 8 {
+		members, seats, last := "a*", "a", "d"
+		if n >= 6*6*6*8 {
+			last = "w"
+		}
+		for i, host := range []string{"b", "c", last} {
 			if mark := marks[n/8/[]int{1, 6, 36}[i]%6]; mark != "-" {
 				members += " " + host + mark
 			}

@@ -7,6 +7,8 @@
 //	roostd grow     make the state partition as large as the disk allows
 //	roostd gate     run the health gates of the running release once and print the results
 //	roostd front    end TLS for OpenStack's services, by the routes in the file named next
+//
+// Under the name roost it has the verbs by which people and scripts on a host report what is wrong there.
 package main
 
 import (
@@ -16,18 +18,43 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"syscall"
 
 	"roost/appliance"
+	"roost/appliance/command"
 	"roost/appliance/control"
 	"roost/appliance/linux"
 )
 
 const usage = "usage: roostd run | control [alone] | state | render | grow | gate | front FILE"
 
-func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
+func main() {
+	if filepath.Base(os.Args[0]) == "roost" {
+		os.Exit(report(os.Args[1:], os.Stderr))
+	}
+	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
+}
+
+// report is roost on a host.
+func report(args []string, stderr io.Writer) int {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	c := command.OnHost()
+	c.SetArgs(args)
+	err := c.ExecuteContext(ctx)
+	if err == nil {
+		return 0
+	}
+	fmt.Fprintln(stderr, "roost:", command.Printable(err.Error()))
+	var usage *command.UsageError
+	if errors.As(err, &usage) {
+		return 2
+	}
+	return 1
+}
 
 func run(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -48,6 +75,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		debug.SetGCPercent(50)
 		debug.SetMemoryLimit(256 << 20)
 		if alone {
+			signal.Ignore(syscall.SIGPIPE) // a lost connection must not leave the control plane stopped
 			err = control.Alone(ctx, os.Stdin, stdout, log)
 		} else {
 			err = control.Run(ctx, log)

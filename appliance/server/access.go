@@ -2,11 +2,13 @@ package server
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"roost/appliance/api"
 	"roost/appliance/software"
@@ -37,14 +39,42 @@ type call struct {
 	request *http.Request
 	caller  trust.Caller
 	by      store.Actor
-	role    access // of an operator
+	role    access       // of an operator
+	recalls bool         // see route
+	most    access       // that the session of a browser allows an operator; empty: all of their role
+	session *api.Session // of that browser; nil: the caller has a certificate
+	asks    bool         // what a change would do, and makes none
 }
 
 func (c *call) path(name string) string { return c.request.PathValue(name) }
 
+// identified is who is at the other end of a connection. Its certificates stay the same, and are verified once.
+type identified struct {
+	once   sync.Once
+	caller trust.Caller
+}
+
+type identifiedKey struct{}
+
+// remember lets identify know a connection again; it is for [http.Server.ConnContext].
+func remember(ctx context.Context, _ net.Conn) context.Context {
+	return context.WithValue(ctx, identifiedKey{}, &identified{})
+}
+
 // identify tells who calls.
 func (s *Server) identify(r *http.Request) *call {
-	c := &call{ctx: r.Context(), request: r, caller: trust.Identify(r.TLS, s.config.Authority.Root())}
+	c := &call{ctx: r.Context(), request: r}
+	if who := sessionOf(c.ctx); who != nil { // its context is that of a connection whose certificates it does not have
+		c.session, c.most = who, access(who.Role)
+		c.caller = trust.Caller{Kind: "operator", ID: who.Operator, Fingerprint: who.Key}
+	} else {
+		known, ok := c.ctx.Value(identifiedKey{}).(*identified)
+		if !ok {
+			known = &identified{}
+		}
+		known.once.Do(func() { known.caller = trust.Identify(r.TLS, s.config.Authority.Root()) })
+		c.caller = known.caller
+	}
 	c.by.Source, _, _ = net.SplitHostPort(r.RemoteAddr)
 	switch c.caller.Kind {
 	case "node":
@@ -97,28 +127,28 @@ func (s *Server) permitNode(c *call) error {
 	})
 }
 
-// permitFormer refuses certificates that a retired authority has signed: its key may be in anybody's hands.
 func (s *Server) permitFormer(c *call) error {
 	if c.caller.Kind != "node" {
 		return api.Denied.Errorf("cannot do this as %s: only hosts of the site can", c.by.Name)
 	}
-	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		retired := trust.Retired(tx)
-		for _, cert := range c.request.TLS.PeerCertificates {
-			if slices.Contains(retired, images.DigestOf(cert.RawSubjectPublicKeyInfo)) {
-				return &api.Problem{
-					Kind:   api.Denied,
-					Detail: "cannot take host " + c.caller.ID + " back: its certificate is of a controller that has left the site",
-					Hint:   "boot it from the network and approve it to install it anew",
-				}
-			}
-		}
+	return nil
+}
+
+// showsRetired reports whether an authority that is retired has signed the caller's certificate. Its key may be in
+// anybody's hands.
+func (s *Server) showsRetired(c *call) (retired bool, err error) {
+	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
+		known := trust.Retired(tx)
+		retired = slices.ContainsFunc(c.request.TLS.PeerCertificates, func(cert *x509.Certificate) bool {
+			return slices.Contains(known, images.DigestOf(cert.RawSubjectPublicKeyInfo))
+		})
 		return nil
 	})
+	return retired, err
 }
 
 func (s *Server) permitOperator(c *call, need access) error {
-	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
+	return s.view(c, func(tx *store.Tx) error {
 		name, role, err := judge(store.Sites().Get(tx, "site"), c, need)
 		if name != "" {
 			c.by.Name, c.role = "operator/"+name, role
@@ -143,7 +173,11 @@ func judge(site *api.Site, c *call, need access) (name string, role access, err 
 			Hint:   "an admin of the site can add it with roost operator add, and so can who has the site's root key",
 		}
 	}
-	if role = access(text); rank(role) < rank(need) {
+	role = access(text)
+	if c.most != "" && rank(c.most) < rank(role) {
+		role = c.most
+	}
+	if rank(role) < rank(need) {
 		err = api.Denied.Errorf("cannot do this as operator/%s: it needs the role %s, theirs is %s", name, need, role)
 	}
 	return name, role, err
@@ -165,6 +199,7 @@ func (s *Server) registry() http.Handler {
 			need = node
 		}
 		if err := s.permit(c, need); err != nil {
+			s.note(c, err)
 			fail(w, err)
 			return
 		}

@@ -30,8 +30,17 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 	if out.Store, err = s.config.Quorum.Status(c.ctx); err != nil {
 		return nil, err
 	}
+	if out.Receivers, err = s.config.Messages.Status(c.ctx); err != nil {
+		return nil, err
+	}
 	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		out.Single = single(store.Hosts().List(tx), store.Releases().List(tx), len(out.Store.Members))
+		controllers := 0
+		for _, v := range out.Store.Members {
+			if !v.Witness {
+				controllers++
+			}
+		}
+		out.Single = single(store.Hosts().List(tx), store.Releases().List(tx), controllers)
 		return nil
 	})
 	return out, err

@@ -7,6 +7,7 @@ import (
 
 	"roost/appliance/api"
 	certs "roost/appliance/certificate"
+	"roost/appliance/enrol"
 )
 
 const (
@@ -60,6 +61,7 @@ func (s *Server) report(c *call, in *api.Report) (*api.Orders, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.config.Host.Meet(c.caller.ID, c.caller.Cert.NotAfter, in)
 	orders.Epoch, orders.Renew = epoch, certs.Renewable(c.caller.Cert, s.config.Now())
 	return orders, nil
 }
@@ -76,7 +78,11 @@ func (s *Server) adopt(c *call, in *api.Adoption) (*api.Host, error) {
 	if restored == nil { // then an operator has removed the host
 		return nil, gone
 	}
-	return s.config.Enrol.Adopt(c.ctx, c.by, c.caller.ID, c.caller.Fingerprint, in)
+	who := enrol.Former{ID: c.caller.ID, Key: c.caller.Fingerprint}
+	if who.Retired, err = s.showsRetired(c); err != nil {
+		return nil, err
+	}
+	return s.config.Enrol.Adopt(c.ctx, c.by, who, in)
 }
 
 func (s *Server) renew(c *call, in *certificateRequest) (certificate, error) {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"encoding"
 	"encoding/json"
 	"net/http"
 	"reflect"
@@ -33,7 +34,7 @@ func (s *Server) openAPI(*call, any) (any, error) {
 			"description": "Control plane of a Roost site. Callers are known by TLS client certificates; x-access says who " +
 				"may call an operation. The header " + api.RetiredHeader + " names authorities " +
 				"under which no controller is to be believed any more; " +
-				api.ControllersHeader + " has the URLs of all controllers."},
+				api.ControllersHeader + " has the URLs of all controllers, and of the site's own addresses."},
 		"paths": paths,
 		"components": object{
 			"schemas":         schemas.known,
@@ -85,6 +86,8 @@ func describe(r route, schemas *schemaSet, problem object) object {
 	switch {
 	case r.media == archive:
 		responses["200"] = object{"description": "A backup of the site.", "content": object{r.media: object{}}}
+	case r.media == exposition:
+		responses["200"] = object{"description": "Metrics, as Prometheus reads them.", "content": object{"text/plain": object{}}}
 	case r.media != "":
 		description := "One JSON value after the other, a line each."
 		if r.media == eventStream {
@@ -127,6 +130,8 @@ func (s *schemaSet) of(t reflect.Type) object {
 		return object{"type": "string", "format": "date-time"}
 	case t == reflect.TypeFor[json.RawMessage]():
 		return object{}
+	case t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
+		return object{"type": "string"}
 	}
 	switch t.Kind() {
 	case reflect.Pointer:
@@ -137,6 +142,8 @@ func (s *schemaSet) of(t reflect.Type) object {
 		return object{"type": "boolean"}
 	case reflect.Int, reflect.Int64:
 		return object{"type": "integer"}
+	case reflect.Float64:
+		return object{"type": "number"}
 	case reflect.Slice:
 		if t.Elem().Kind() == reflect.Uint8 {
 			return object{"type": "string", "contentEncoding": "base64"}

@@ -2,7 +2,11 @@ package server
 
 import (
 	"context"
+	"net"
 	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,10 +24,14 @@ func (s *Server) operatorRoutes() []route {
 		on(put, one, admin, "set operator", change("fingerprint", s.config.Trust.SetOperator)).orRoot(),
 		on(del, one, admin, "remove operator", act("fingerprint", s.config.Trust.RemoveOperator)).orRoot(),
 		on(post, "/v1/operator/certificate", reader, "renew own certificate", s.renewOperator),
+		on(post, "/v1/operator/ticket", reader, "let a browser sign in to the console", s.issueTicket),
 	}
 }
 
 func (s *Server) renewOperator(c *call, _ *nothing) (certificate, error) {
+	if c.caller.Cert == nil {
+		return certificate{}, errCertificate
+	}
 	chain, err := s.config.Trust.RenewOperator(c.ctx, c.by, c.caller.Cert.PublicKey)
 	return certificate{chain}, err
 }
@@ -70,15 +78,18 @@ func (p *present) enter(c *call, w http.ResponseWriter, need access) (leave func
 }
 
 // follow heeds what the site's records say now of those who are connected: it ends the requests of operators who may
-// no longer make them, and has every answer name the site's controllers and the authorities that are retired.
+// no longer make them, has every answer name the site's controllers and the authorities that are retired, and takes up
+// the certificate that was installed for the console.
 func (s *Server) follow(ctx context.Context) {
 	var site *api.Site
-	var retired []string
+	var retired, urls []string
 	err := s.config.Store.View(ctx, func(tx *store.Tx) error {
-		site = store.Sites().Get(tx, "site")
+		site, urls = store.Sites().Get(tx, "site"), ways(tx)
 		for _, authority := range trust.Retired(tx) {
 			retired = append(retired, string(authority))
 		}
+		s.give(tx)
+		s.floating.Store(new(floating(tx)))
 		return nil
 	})
 	if err != nil {
@@ -88,8 +99,8 @@ func (s *Server) follow(ctx context.Context) {
 	if len(retired) > 0 {
 		notices.Set(api.RetiredHeader, strings.Join(retired, ","))
 	}
-	if site != nil && len(site.Controllers) > 0 {
-		notices.Set(api.ControllersHeader, strings.Join(site.Controllers, ","))
+	if len(urls) > 0 {
+		notices.Set(api.ControllersHeader, strings.Join(urls, ","))
 	}
 	s.notices.Store(&notices)
 	s.present.mu.Lock()
@@ -99,4 +110,36 @@ func (s *Server) follow(ctx context.Context) {
 			visit.end()
 		}
 	}
+}
+
+// ways returns the URLs of all controllers, and then those of the site's own addresses, which the active one holds:
+// they are still good for a host that was off while every controller was replaced.
+func ways(tx *store.Tx) (urls []string) {
+	site := store.Sites().Get(tx, "site")
+	if site == nil || len(site.Controllers) == 0 {
+		return nil
+	}
+	first, err := url.Parse(site.Controllers[0])
+	if err != nil {
+		return site.Controllers
+	}
+	urls = slices.Clone(site.Controllers)
+	for _, address := range floating(tx) {
+		urls = append(urls, "https://"+net.JoinHostPort(address.String(), first.Port()))
+	}
+	return urls
+}
+
+// floating returns the site's own addresses.
+func floating(tx *store.Tx) (addresses []net.IP) {
+	last := store.SiteRevisions().Last(tx)
+	if last == nil || last.Config == nil {
+		return nil
+	}
+	for _, text := range last.Config.Addresses {
+		if address, err := netip.ParsePrefix(text); err == nil {
+			addresses = append(addresses, address.Addr().AsSlice())
+		}
+	}
+	return addresses
 }

@@ -21,6 +21,11 @@ type pages[T any] interface {
 
 // page lists one page of a table.
 func page[T any](s *Server, table pages[T]) func(*call, *nothing) (*api.List[*T], error) {
+	return pageFrom(s, "after", table)
+}
+
+// pageFrom is page with another name for the query parameter that says where the page begins.
+func pageFrom[T any](s *Server, position string, table pages[T]) func(*call, *nothing) (*api.List[*T], error) {
 	return func(c *call, _ *nothing) (*api.List[*T], error) {
 		query := c.request.URL.Query()
 		limit := pageDefault
@@ -32,8 +37,8 @@ func page[T any](s *Server, table pages[T]) func(*call, *nothing) (*api.List[*T]
 			limit = n
 		}
 		out := &api.List[*T]{Items: []*T{}}
-		err := s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-			items, next := fitting(func(limit int) ([]*T, string) { return table.Page(tx, query.Get("after"), limit) }, limit)
+		err := s.view(c, func(tx *store.Tx) error {
+			items, next := fitting(func(limit int) ([]*T, string) { return table.Page(tx, query.Get(position), limit) }, limit)
 			out.Items, out.Next, out.Revision = append(out.Items, items...), next, tx.Revision()
 			return nil
 		})

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"roost/appliance/store"
 )
 
 // TestRefusalsAreBounded has a reader send what is refused, a thousand times in a minute.
@@ -28,6 +30,28 @@ func TestRefusalsAreBounded(t *testing.T) {
 	}
 	if text, ok := r.detail("operator/ann", "denied", now); !ok || text != "denied" {
 		t.Errorf("another caller gets %q, %v", text, ok)
+	}
+}
+
+// TestQuestionsAreNoAttempts: the audit record does not say that somebody tried what they asked about.
+func TestQuestionsAreNoAttempts(t *testing.T) {
+	o := newOffice(t)
+	for _, c := range []struct{ path, body string }{
+		{"/v1/updates", `{"release":{"name":"edge","version":"9.9.9"},"dryRun":true}`},
+		{"/v1/hosts/none/lock", `{"dryRun":true}`}, {"/v1/site/config/plan", `{"schema":1}`},
+		{"/v1/hosts/none/unlock", `{}`},
+	} {
+		if w := o.call("operator", http.MethodPost, c.path, c.body); w.Code < 400 {
+			t.Errorf("%s: %d %s", c.path, w.Code, w.Body)
+		}
+	}
+	if err := o.store.View(t.Context(), func(tx *store.Tx) error {
+		if all := store.Records().List(tx); len(all) != 1 || all[0].Action != "unlock host" {
+			t.Errorf("the record has %d lines, want that of the one change: %+v", len(all), all)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -31,6 +31,7 @@ type route struct {
 	root         bool // who holds the site's root key may call it, too
 	summary      string
 	in, out      reflect.Type // of the JSON bodies; nil: none
+	recalls      bool         // it answers without a majority of the controllers, too
 	active       bool         // only the active controller answers, though nothing changes
 	lenient      bool         // unknown fields in the body are ignored: newer hosts may say more
 	pending      string       // what an answer without a value, 202, means; empty: there always is one
@@ -50,8 +51,9 @@ func (s *Server) table() []route {
 	}
 	return slices.Concat(
 		s.siteRoutes(), s.controllerRoutes(), s.backupRoutes(),
-		s.siteConfigRoutes(), s.operatorRoutes(), s.enrolmentRoutes(), s.hostRoutes(), s.journalRoutes(),
-		s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(), s.recordRoutes(),
+		s.siteConfigRoutes(), s.operatorRoutes(), s.certificateRoutes(), s.sessionRoutes(),
+		s.enrolmentRoutes(), s.hostRoutes(), s.journalRoutes(),
+		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(), s.recordRoutes(),
 		[]route{describe},
 	)
 }
@@ -166,6 +168,7 @@ func (s *Server) guard(r route) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		c := s.identify(request)
+		c.recalls = r.recalls
 		if r.active || request.Method != http.MethodGet {
 			if err := s.refer(c); err != nil {
 				fail(w, err)
@@ -177,12 +180,17 @@ func (s *Server) guard(r route) http.Handler {
 		}
 		if !r.root || c.caller.Kind != "root" {
 			if err := s.permit(c, r.access); err != nil {
+				s.note(c, err)
 				s.refuse(c, r, w, err)
 				return
 			}
 		}
 		if r.stream != nil {
-			if err := r.stream(c, w); err != nil {
+			err := s.fresh(c, r, nil)
+			if err == nil {
+				err = r.stream(c, w)
+			}
+			if err != nil {
 				fail(w, err)
 			}
 			return
@@ -192,7 +200,7 @@ func (s *Server) guard(r route) http.Handler {
 			s.refuse(c, r, w, api.Invalid.Errorf("cannot read request: its body is cut short or larger than %d bytes", limit))
 			return
 		}
-		out, err := r.answer(c, body)
+		out, err := s.answer(c, r, body)
 		if err != nil {
 			s.refuse(c, r, w, err)
 			return
@@ -210,15 +218,30 @@ func (s *Server) guard(r route) http.Handler {
 	})
 }
 
-func (r route) answer(c *call, body []byte) (any, error) {
-	if r.in == nil {
-		return r.handle(c, nil)
+func (s *Server) answer(c *call, r route, body []byte) (any, error) {
+	var in any
+	if r.in != nil {
+		in = reflect.New(r.in).Interface()
+		if err := decode(body, in, r.lenient); err != nil {
+			return nil, err
+		}
 	}
-	in := reflect.New(r.in).Interface()
-	if err := decode(body, in, r.lenient); err != nil {
+	c.asks = onlyAsks(r, in)
+	if err := s.fresh(c, r, in); err != nil {
 		return nil, err
 	}
 	return r.handle(c, in)
+}
+
+// onlyAsks reports whether a call tells what a change would do. To look at a page of the console is no attempt at one.
+func onlyAsks(r route, in any) bool {
+	switch in := in.(type) {
+	case *api.Update:
+		return in.DryRun
+	case *api.Administration:
+		return in.DryRun
+	}
+	return strings.HasSuffix(r.path, "/plan")
 }
 
 // interrupted answers a request that this controller began and cannot end, because it restarts. What only reads can be sent to
@@ -246,7 +269,7 @@ func (s *Server) refuse(c *call, r route, w http.ResponseWriter, err error) {
 		)
 		p = &api.Problem{}
 	}
-	if r.method != http.MethodGet && (c.caller.Kind == "operator" || c.caller.Kind == "root") {
+	if r.method != http.MethodGet && !c.asks && (c.caller.Kind == "operator" || c.caller.Kind == "root") {
 		result := string(p.Kind)
 		if result == "" {
 			result = "fault"

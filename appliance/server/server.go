@@ -9,6 +9,8 @@
 // what the certificate proves; the store says whether that host or operator still has access. So removing a record
 // locks out at once, with no revocation list.
 //
+// What is not below /v1 or /v2 is the web console (package console), which calls the same routes as its users.
+//
 // Promises: every change is in the audit record, and so are refused ones, of which a flood is counted; a body larger
 // than its route allows is refused before it is read; a watch resumes after any revision that is still in history;
 // shutdown lets running requests end.
@@ -28,6 +30,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,10 +39,12 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup"
-	certs "roost/appliance/certificate"
 	"roost/appliance/component"
 	"roost/appliance/config"
+	"roost/appliance/console"
 	"roost/appliance/enrol"
+	"roost/appliance/fault"
+	"roost/appliance/fault/message"
 	"roost/appliance/host"
 	"roost/appliance/journal"
 	"roost/appliance/quorum"
@@ -53,7 +58,7 @@ const (
 	leastPatience  = 10 * time.Second // for the slowest of clients to take one piece of an answer
 )
 
-// Config of a server. All but Registry, Backups, Restored, Handover, Now and Log are needed.
+// Config of a server. All but Registry, Backups, Restored, Handover, Keep, Now and Log are needed.
 type Config struct {
 	Store      *store.Store
 	Authority  *trust.Authority
@@ -64,6 +69,8 @@ type Config struct {
 	Software   *software.Manager
 	Components *component.Manager
 	Journal    *journal.Manager
+	Faults     *fault.Manager
+	Messages   *message.Manager
 	Depot      software.Depot
 	Backups    *backup.Manager // nil on a seed
 	Quorum     *quorum.Manager // nil on a seed
@@ -74,6 +81,7 @@ type Config struct {
 	Handover  func(w io.Writer, to crypto.PublicKey) error
 	Registry  http.Handler // OCI distribution API at /v2/; nil: none
 	Addresses []net.IP     // in the server's certificate beside its fixed name
+	Keep      trust.Dir    // keeps that certificate; nil: each start makes another one
 	Now       func() time.Time
 	Log       *slog.Logger
 }
@@ -86,10 +94,14 @@ type Server struct {
 	notices atomic.Pointer[http.Header] // in every answer; nil: none yet
 
 	refusals refusals
+	denials  denials
 	outage   outage
 
 	mu          sync.Mutex       // guards certificate
 	certificate *tls.Certificate // renewed at two thirds of its life
+
+	given    atomic.Pointer[tls.Certificate] // the site's own for its console; nil: none
+	floating atomic.Pointer[[]net.IP]        // the site's own addresses, which browsers look for in the certificate
 }
 
 // New makes a server.
@@ -101,6 +113,7 @@ func New(config Config) *Server {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
 	s := &Server{config: config}
+	s.floating.Store(new([]net.IP))
 	s.routes = s.table()
 	return s
 }
@@ -112,17 +125,19 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		Handler: s.Handler(),
 		TLSConfig: &tls.Config{
 			MinVersion: tls.VersionTLS13, ClientAuth: tls.RequestClientCert, NextProtos: []string{"h2", "http/1.1"},
-			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.own() },
+			GetCertificate: s.choose,
 		},
 		ReadHeaderTimeout: leastPatience, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 32 << 10,
 		ErrorLog:    slog.NewLogLogger(quiet{s.config.Log.Handler()}, slog.LevelDebug),
 		BaseContext: func(net.Listener) context.Context { return streams },
+		ConnContext: remember,
 	}
 	s.follow(streams) // the first answer has the notices already
 	following := make(chan struct{})
 	go func() {
 		defer close(following)
-		s.config.Store.Follow(streams, []string{"site", "authority"}, 0, time.Minute, s.follow)
+		kinds := []string{"site", "siteconfig", "authority", trust.CertificateKind}
+		s.config.Store.Follow(streams, kinds, 0, time.Minute, s.follow)
 	}()
 	defer func() {
 		stop()
@@ -152,28 +167,50 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 func (s *Server) own() (*tls.Certificate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.certificate == nil || certs.Renewable(s.certificate.Leaf, s.config.Now()) {
-		certificate, err := s.config.Authority.Server(s.config.Addresses, s.config.Now())
+	authority, now := s.config.Authority, s.config.Now()
+	addresses := slices.Concat(s.config.Addresses, *s.floating.Load())
+	if authority.Serves(s.certificate, addresses, now) {
+		return s.certificate, nil
+	}
+	if s.config.Keep == nil {
+		certificate, err := authority.Server(addresses, now)
 		if err != nil {
 			return nil, err
 		}
 		s.certificate = certificate
+		return certificate, nil
 	}
-	return s.certificate, nil
+	certificate, err := authority.KeptServer(s.config.Keep, addresses, now)
+	if certificate == nil {
+		return nil, err
+	}
+	if err != nil {
+		s.config.Log.Warn("browsers will warn again of this controller after its next start", "error", err)
+	}
+	s.certificate = certificate
+	return certificate, nil
 }
 
-// Handler returns the API as a handler. It needs the connection state of TLS to know callers.
+// Handler returns the API and the console as a handler. It needs the connection state of TLS to know callers.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
+	unknown := func(w http.ResponseWriter, r *http.Request) {
+		fail(w, api.NotFound.Errorf("cannot %s %s: no such route; /v1/openapi.json lists them", r.Method, r.URL.Path))
+	}
+	protection := http.NewCrossOriginProtection() // a browser shows its certificate whichever page makes it send a request
+	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fail(w, api.Denied.Errorf("cannot do this: another site asked for it"))
+	}))
 	for _, r := range s.routes {
-		mux.Handle(r.method+" "+r.path, s.guard(r))
+		mux.Handle(r.method+" "+r.path, protection.Handler(s.guard(r)))
 	}
 	if s.config.Registry != nil {
-		mux.Handle("/v2/", s.registry())
+		mux.Handle("/v2/", protection.Handler(s.registry()))
 	}
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		fail(w, api.NotFound.Errorf("cannot %s %s: no such route; /v1/openapi.json lists them", r.Method, r.URL.Path))
-	})
+	mux.HandleFunc("/v1/", unknown)
+	mux.Handle("/", console.New(console.Config{
+		API: consoleAPI{s, mux}, Sessions: s.config.Trust, Unknown: http.HandlerFunc(unknown), Now: s.config.Now, Log: s.config.Log,
+	}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if notices := s.notices.Load(); notices != nil {
 			maps.Copy(w.Header(), *notices)

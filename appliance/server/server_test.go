@@ -21,9 +21,12 @@ import (
 	certs "roost/appliance/certificate"
 	"roost/appliance/config"
 	"roost/appliance/enrol"
+	"roost/appliance/fault"
+	"roost/appliance/fault/message"
 	"roost/appliance/host"
 	"roost/appliance/journal"
 	"roost/appliance/software"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images"
@@ -104,6 +107,8 @@ func newOffice(t *testing.T) *office {
 		Enrol:    enrol.New(enrol.Config{Store: s, Authority: root, Depot: emptyDepot{}}),
 		Host:     host.New(host.Config{Store: s}),
 		Software: software.New(software.Config{Store: s, Depot: emptyDepot{}}),
+		Faults:   fault.New(fault.Config{Store: s}),
+		Messages: message.New(message.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
 	})
 	o.handler = o.server.Handler()
@@ -171,8 +176,8 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// TestFormerHostsHaveNoAccess: a host that waits to be taken back can do no more than ask, and not even that with a
-// certificate of a retired controller.
+// TestFormerHostsHaveNoAccess: a host that waits to be taken back can do no more than ask. The site notices when the
+// authority of a retired controller has signed its certificate.
 func TestFormerHostsHaveNoAccess(t *testing.T) {
 	o := newOffice(t)
 	chain := o.callers["removed"].PeerCertificates
@@ -215,9 +220,11 @@ func TestFormerHostsHaveNoAccess(t *testing.T) {
 		}
 		o.callers["h1"].PeerCertificates = append(o.callers["h1"].PeerCertificates, cert)
 	}
-	for _, want := range []int{http.StatusGone, http.StatusForbidden} {
-		if w := o.call("h1", http.MethodPost, "/v1/node/adopt", "{}"); w.Code != want {
-			t.Errorf("%d, want %d: %s", w.Code, want, w.Body)
+	for _, want := range []bool{false, true} {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/node/adopt", nil)
+		r.TLS = o.callers["h1"]
+		if is, err := o.server.showsRetired(&call{ctx: t.Context(), request: r}); is != want || err != nil {
+			t.Errorf("signed by a retired authority: %t, %v, want %t", is, err, want)
 		}
 		if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
 			trust.Appoint(tx, "c1", trust.Fingerprint(key.Public()), nil)
@@ -251,6 +258,9 @@ func TestProblems(t *testing.T) {
 		{"GET", "/v1/watch?kinds=grant", "", 400, api.Invalid},
 		{"GET", "/v1/watch?after=x", "", 400, api.Invalid},
 		{"GET", "/v1/updates/latest", "", 404, api.NotFound},
+		{"GET", "/v1/alarms?all=maybe", "", 400, api.Invalid},
+		{"GET", "/v1/alarms/disk-failing", "", 404, api.NotFound},
+		{"POST", "/v1/alarms/disk-failing/acknowledge", `{"note":""}`, 404, api.NotFound},
 		{"POST", "/v1/updates", `{"release":{"version":"9"}}`, 404, api.NotFound},
 	} {
 		w := o.call("operator", test.method, test.path, test.body)
@@ -282,7 +292,6 @@ func TestOperatorsStayPrivate(t *testing.T) {
 	}
 }
 
-// TestOpenAPI checks the generated document as far as its consumers depend on it: every route, no dangling reference.
 // TestControllersAreNamed: every answer says where the site's controllers are, also those of the registry and refusals.
 func TestControllersAreNamed(t *testing.T) {
 	o := newOffice(t)
@@ -296,16 +305,31 @@ func TestControllersAreNamed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		o.server.follow(t.Context())
-		for _, path := range []string{"/v1/site", "/v1/hosts", "/v1/nothing", "/v2/"} {
-			w := o.call("nobody", http.MethodGet, path, "")
-			if got := w.Header().Get(api.ControllersHeader); got != want {
-				t.Errorf("%s, answered with %d, names %q, want %q", path, w.Code, got, want)
-			}
+		o.wantControllers(want)
+	}
+	if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
+		store.SiteRevisions().Put(tx, &spec.SiteRevision{Schema: 1, Revision: 1, Config: &spec.SiteConfig{
+			Schema: 1, Addresses: []string{"10.0.0.100/24", "fd00::100/64"},
+		}})
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	o.wantControllers("https://10.0.0.2:7443,https://10.0.0.3:7443,https://10.0.0.100:7443,https://[fd00::100]:7443")
+}
+
+func (o *office) wantControllers(want string) {
+	o.t.Helper()
+	o.server.follow(o.t.Context())
+	for _, path := range []string{"/v1/site", "/v1/hosts", "/v1/nothing", "/v2/"} {
+		w := o.call("nobody", http.MethodGet, path, "")
+		if got := w.Header().Get(api.ControllersHeader); got != want {
+			o.t.Errorf("%s, answered with %d, names %q, want %q", path, w.Code, got, want)
 		}
 	}
 }
 
+// TestOpenAPI checks the generated document as far as its consumers depend on it: every route, no dangling reference.
 func TestOpenAPI(t *testing.T) {
 	o := newOffice(t)
 	w := o.call("nobody", "GET", "/v1/openapi.json", "")

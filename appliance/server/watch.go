@@ -156,6 +156,7 @@ type eventWriter struct {
 
 func (e *eventWriter) comment(text string) error {
 	e.control.SetWriteDeadline(time.Now().Add(leastPatience)) // where unsupported, TCP's own timeout is the limit
+	defer e.control.SetWriteDeadline(time.Time{})             // HTTP/2 ends a stream at it, though nothing is written
 	if _, err := fmt.Fprintf(e.w, ": %s\n\n", text); err != nil {
 		return err
 	}
@@ -166,6 +167,7 @@ func (e *eventWriter) comment(text string) error {
 // off among them gets all of them again.
 func (e *eventWriter) send(events []api.Event) error {
 	e.control.SetWriteDeadline(time.Now().Add(leastPatience))
+	defer e.control.SetWriteDeadline(time.Time{})
 	for i, event := range events {
 		data, err := json.Marshal(event)
 		if err != nil {

@@ -123,7 +123,7 @@ func (m *Manager) withdraw(ctx context.Context, digest images.Digest) error {
 }
 
 // takeStock brings the records of releases up to date. The depot of a site's only controller decides what the site has:
-// it may be older than the records. Where there are several controllers, they are asked what they have.
+// it may be older than the records. Where there are several controllers, [Manager.CountCopies] asks them.
 func (m *Manager) takeStock(ctx context.Context) error {
 	if _, own := m.config.Depot.(Prunable); !own {
 		return nil
@@ -134,11 +134,8 @@ func (m *Manager) takeStock(ctx context.Context) error {
 		others, known = m.config.Peers.others(tx), store.Releases().Scan(tx)
 		return nil
 	})
-	if err != nil {
+	if err != nil || len(others) > 0 {
 		return err
-	}
-	if len(others) > 0 {
-		return m.lookAround(ctx, known, others)
 	}
 	m.config.Choosing.Lock() // or a release that is being withdrawn could be recorded again
 	defer m.config.Choosing.Unlock()
@@ -166,8 +163,17 @@ func same(known []*store.Release, releases []api.Release) bool {
 	})
 }
 
-// lookAround asks other controllers for the releases that they were not seen to have.
-func (m *Manager) lookAround(ctx context.Context, known []*store.Release, others []string) error {
+// CountCopies asks controllers for the releases that they were not seen to have. While all have all, it asks nobody.
+func (m *Manager) CountCopies(ctx context.Context) error {
+	var others []string
+	var known []*store.Release
+	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+		others, known = m.config.Peers.others(tx), store.Releases().Scan(tx)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
 	for _, controller := range others {
 		for _, r := range known {
 			if slices.Contains(r.Controllers, controller) {

@@ -18,15 +18,8 @@ type Controllers struct {
 // turn decides about a controller whose turn it is. The active one waits for the others; then it hands over to one of them
 // and goes last, so that the site can be changed all the time. blocked says for whose vote the update has to wait.
 func (c Controllers) turn(u *api.Update, h *api.Host, hosts map[string]*api.Host) (now bool, successor, blocked string) {
-	if missing := c.missing(h.ID); len(missing) > 0 {
-		for i, id := range missing {
-			if other := hosts[id]; other != nil {
-				missing[i] = other.Name
-			}
-		}
-		return false, "", fmt.Sprintf(
-			"waiting for the store of %s: without it and that of %s the site has no majority", strings.Join(missing, ", "), h.Name,
-		)
+	if blocked = c.needs(h, hosts); blocked != "" {
+		return false, "", blocked
 	}
 	if h.ID != c.Active {
 		return true, "", ""
@@ -36,7 +29,7 @@ func (c Controllers) turn(u *api.Update, h *api.Host, hosts map[string]*api.Host
 			return false, "", ""
 		}
 	}
-	followers := c.followers()
+	followers := c.followers(hosts)
 	if len(followers) == 0 {
 		return true, "", ""
 	}
@@ -44,17 +37,42 @@ func (c Controllers) turn(u *api.Update, h *api.Host, hosts map[string]*api.Host
 	return false, followers[max(updated, 0)], "the active controller hands over before it is updated"
 }
 
-// restless names a controller beside h that may restart at any moment: after an update was aborted it finishes its trial, and
-// an operator may have it roll back. Empty: there is none.
-func restless(h *api.Host, hosts map[string]*api.Host) (name string) {
-	for _, other := range hosts {
-		phase := other.Software.Phase
-		busy := other.Software.Trial || phase != phaseRefused && updater.Phase(phase).Busy()
-		if other != h && other.Personality.RunsControlPlane() && other.Availability != api.Offline && busy {
-			name = max(name, other.Name)
+// needs says for whose vote a host has to wait that votes itself; empty when it may be away.
+func (c Controllers) needs(h *api.Host, hosts map[string]*api.Host) string {
+	missing := c.missing(h.ID)
+	if len(missing) == 0 {
+		return ""
+	}
+	for i, id := range missing {
+		if other := hosts[id]; other != nil {
+			missing[i] = other.Name
 		}
 	}
-	return name
+	return fmt.Sprintf(
+		"waiting for the store of %s: without it and that of %s the site has no majority", strings.Join(missing, ", "),
+		h.Name,
+	)
+}
+
+// restless says for which other host one has to wait that votes or could: that one may restart at any moment, for
+// after an update was aborted it finishes its trial, and an operator may have it roll back. Empty: for none.
+func (c Controllers) restless(h *api.Host, hosts map[string]*api.Host) string {
+	who := ""
+	for _, other := range hosts {
+		role := "controller "
+		if !other.Personality.RunsControlPlane() {
+			role = "witness "
+		}
+		phase := other.Software.Phase
+		busy := other.Software.Trial || phase != phaseRefused && updater.Phase(phase).Busy()
+		if other != h && (role == "controller " || c.votes(other.ID)) && other.Availability != api.Offline && busy {
+			who = max(who, role+other.Name)
+		}
+	}
+	if who == "" {
+		return ""
+	}
+	return "waiting for " + who + ", which still ends an earlier update or rollback"
 }
 
 // missing returns the voters that would have to keep up before a host may be away; none when it may.
@@ -79,10 +97,10 @@ func (c Controllers) votes(host string) bool {
 	return votes
 }
 
-// followers returns the voters that could take over, in the order of their ids.
-func (c Controllers) followers() (out []string) {
+// followers returns the voters that could take over, in the order of their ids. A witness cannot.
+func (c Controllers) followers(hosts map[string]*api.Host) (out []string) {
 	for id, well := range c.Votes {
-		if id != c.Active && well {
+		if h := hosts[id]; id != c.Active && well && (h == nil || h.Personality.RunsControlPlane()) {
 			out = append(out, id)
 		}
 	}

@@ -138,7 +138,7 @@ func TestEvidenceInUpdateIsShort(t *testing.T) {
 			Software: api.Software{Attempt: "1", Attempted: "1", Failures: []api.Failure{{Release: "new", Log: log}}},
 		}
 	}
-	next, _, _ := step(u, hosts, Controllers{}, time.Time{}, func(*api.HostUpdate) (bool, time.Duration) { return false, 0 })
+	next, _, _ := step(u, surroundings{hosts: hosts}, func(*api.HostUpdate) (bool, time.Duration) { return false, 0 })
 	s := past(t, 0)
 	if _, err := s.Update(t.Context(), func(tx *store.Tx) error {
 		next.ID = tx.NextID()

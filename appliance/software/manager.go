@@ -6,6 +6,8 @@
 // in [step], a pure function of both. A controller that restarts, for example to update itself, continues from the
 // records.
 //
+// Alarms say which hosts begin last, and when none may begin: package hold decides, and the update's reason says so.
+//
 // Promises: at most one update is running or paused. If a host fails, the update is paused, the evidence is recorded,
 // and no further host starts; healthy hosts are not rolled back. The cost of [Manager.Ensure] does not grow with the
 // number of past updates.
@@ -26,6 +28,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/fault/hold"
 	"roost/appliance/store"
 	"roost/images"
 )
@@ -107,13 +110,11 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		if update == nil {
 			return nil
 		}
-		hosts := map[string]*api.Host{}
-		for _, h := range store.Hosts().Scan(tx) {
-			hosts[h.ID] = h
-		}
+		site := look(tx, update.Despite)
+		site.controllers = controllers
 		var next *api.Update
 		var targets []target
-		next, targets, successor = step(update, hosts, controllers, tx.Now(), m.overdue(tx.Now()))
+		next, targets, successor = step(update, site, m.overdue(tx.Now()))
 		m.assign(tx, next, targets)
 		if !reflect.DeepEqual(next, update) {
 			store.Updates().Put(tx, next)
@@ -125,6 +126,16 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		return m.config.Handover(ctx, successor)
 	}
 	return err
+}
+
+// look reads what an update depends on. Alarms of the kinds in despite count for nothing.
+func look(tx *store.Tx, despite []string) surroundings {
+	all := store.Hosts().Scan(tx)
+	hosts := make(map[string]*api.Host, len(all))
+	for _, h := range all {
+		hosts[h.ID] = h
+	}
+	return surroundings{hosts: hosts, holds: hold.Of(store.Alarms().Scan(tx), all, despite), now: tx.Now()}
 }
 
 // assign writes the targets of hosts into the store.
@@ -152,7 +163,7 @@ func withdrawn(h *api.Host) store.Target {
 
 // record logs a change of an update's state. Once all hosts run the release, new machines install it, too.
 func (m *Manager) record(tx *store.Tx, before, after *api.Update) {
-	if before.State == after.State {
+	if before.State == after.State && before.PausedBy == after.PausedBy {
 		return
 	}
 	tx.Audit(store.Actor{Name: "manager/software"}, "update is "+string(after.State), "update/"+after.ID, after.Reason)

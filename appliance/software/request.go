@@ -5,25 +5,30 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/fault/catalogue"
 	"roost/appliance/store"
 	"roost/images"
 )
 
 const maxParallelism = 64
 
-// Start starts a rollout of want.Release, given by digest or by name and version.
+// Start starts a rollout of want.Release, given by digest or by name and version. With want.DryRun, it only returns the update
+// that would start.
 func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (*api.Update, error) {
+	if want.DryRun {
+		return m.plan(ctx, want)
+	}
 	m.config.Choosing.Lock()
 	defer m.config.Choosing.Unlock()
 	release, err := m.find(ctx, want.Release)
+	if err == nil {
+		err = valid(want)
+	}
 	if err != nil {
 		return nil, err
-	}
-	if want.Parallelism < 0 || want.Parallelism > maxParallelism {
-		return nil, api.Invalid.Errorf("cannot start update: parallelism %d is not between 1 and %d",
-			want.Parallelism, maxParallelism)
 	}
 	if m.config.Safeguard != nil {
 		if err := m.config.Safeguard(ctx); err != nil {
@@ -31,32 +36,17 @@ func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (
 		}
 	}
 	var update *api.Update
-	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if other := current(tx); other != nil {
-			return &api.Problem{
-				Kind:   api.Conflict,
-				Detail: fmt.Sprintf("cannot start update: update %s to %s is %s", other.ID, other.Release.Version, other.State),
-				Hint: "roost update status " + other.ID + " shows its progress; wait for it, or abort it with " +
-					"roost update abort " + other.ID,
-			}
-		}
-		hosts, err := choose(tx, want.Only)
-		if err != nil {
+	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) (err error) {
+		if update, err = propose(tx, want, release); err != nil {
 			return err
 		}
-		if err := admissible(tx, hosts, release, want.Force); err != nil {
-			return err
-		}
-		update = &api.Update{
-			Schema: 1, ID: tx.NextID(), Release: *release, Parallelism: max(1, want.Parallelism), Only: want.Only,
-			Force: want.Force, State: api.Running, By: by.Name, Started: tx.Now(),
-		}
-		for _, h := range hosts {
-			update.Hosts = append(update.Hosts, api.HostUpdate{Host: h.ID, Name: h.Name, State: waiting})
-		}
+		update.ID, update.By = tx.NextID(), by.Name
 		store.Updates().Put(tx, update)
-		tx.Audit(by, "start update", "update/"+update.ID,
-			fmt.Sprintf("release %s %s, %d hosts", release.Name, release.Version, len(hosts)))
+		detail := fmt.Sprintf("release %s %s, %d hosts", release.Name, release.Version, len(update.Hosts))
+		if len(want.Despite) > 0 {
+			detail += ", despite " + strings.Join(want.Despite, ", ")
+		}
+		tx.Audit(by, "start update", "update/"+update.ID, detail)
 		return nil
 	})
 	if err != nil {
@@ -64,6 +54,96 @@ func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (
 	}
 	if err := m.forget(ctx); err != nil {
 		m.config.Log.Warn("cannot delete old updates", "error", err) // Tidy tries again
+	}
+	return update, nil
+}
+
+// plan returns the update that would start, with a note at each host that it would wait for or update last. The release may be
+// one that the site does not have yet, if the request describes it.
+func (m *Manager) plan(ctx context.Context, want *api.Update) (update *api.Update, err error) {
+	release, err := m.find(ctx, want.Release)
+	if api.NotFound.In(err) && want.Release.Architecture != "" {
+		release, err = &want.Release, nil
+	}
+	if err == nil {
+		err = valid(want)
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		if update, err = propose(tx, want, release); err != nil {
+			return err
+		}
+		update.DryRun = true
+		site := look(tx, want.Despite)
+		for i := range update.Hosts {
+			update.Hosts[i].Note = meets(site.hosts[update.Hosts[i].Host], site)
+		}
+		return nil
+	})
+	return update, err
+}
+
+// meets says what an update would meet on a host; empty: nothing.
+func meets(h *api.Host, site surroundings) string {
+	held := site.holds.On(h)
+	switch {
+	case held.Stops() || isAway(h):
+		return waitsFor(h, held)
+	case held != nil:
+		return fmt.Sprintf("updated last, because of %s", held)
+	case unwell(h):
+		return fmt.Sprintf("updated last, because it is %s: %s", h.Availability, h.Reason)
+	}
+	return ""
+}
+
+// valid checks what can be checked without the site.
+func valid(want *api.Update) error {
+	if want.Parallelism < 0 || want.Parallelism > maxParallelism {
+		return api.Invalid.Errorf("cannot start update: parallelism %d is not between 1 and %d", want.Parallelism, maxParallelism)
+	}
+	return holding(want.Despite)
+}
+
+// holding refuses kinds of alarms that hold back no update: one that is misspelt must not pass as overridden.
+func holding(kinds []string) error {
+	for _, id := range kinds {
+		kind, known := catalogue.Get(id)
+		if !known {
+			return api.Invalid.Errorf("cannot update despite an alarm: %v", catalogue.Unknown(id))
+		}
+		if kind.Holds == "" {
+			return api.Invalid.Errorf("cannot update despite alarm %s: it holds back no update", id)
+		}
+	}
+	return nil
+}
+
+// propose returns the update that a request means, if it may start now.
+func propose(tx *store.Tx, want *api.Update, release *api.Release) (*api.Update, error) {
+	if other := current(tx); other != nil {
+		return nil, &api.Problem{
+			Kind:   api.Conflict,
+			Detail: fmt.Sprintf("cannot start update: update %s to %s is %s", other.ID, other.Release.Version, other.State),
+			Hint: "roost update status " + other.ID + " shows its progress; wait for it, or abort it with " +
+				"roost update abort " + other.ID,
+		}
+	}
+	hosts, err := choose(tx, want.Only)
+	if err != nil {
+		return nil, err
+	}
+	if err := admissible(tx, hosts, release, want.Force); err != nil {
+		return nil, err
+	}
+	update := &api.Update{
+		Schema: 1, Release: *release, Parallelism: max(1, want.Parallelism), Only: want.Only, Force: want.Force,
+		Despite: want.Despite, State: api.Running, Started: tx.Now(),
+	}
+	for _, h := range hosts {
+		update.Hosts = append(update.Hosts, api.HostUpdate{Host: h.ID, Name: h.Name, State: waiting})
 	}
 	return update, nil
 }
@@ -151,6 +231,11 @@ func admissible(tx *store.Tx, hosts []*api.Host, release *api.Release, force boo
 			continue
 		case running.Digest == release.Digest:
 			same++
+		case force && running.Name == release.Name && release.Version.Compare(running.Version) < 0:
+			if why := unreadable(tx, h, release); why != nil {
+				why.Detail = fmt.Sprintf("cannot start update of host %s: %s", h.Name, why.Detail)
+				return why
+			}
 		case force:
 		case running.Name == release.Name && release.Version.Compare(running.Version) < 0:
 			return &api.Problem{
@@ -180,66 +265,6 @@ func refusals(h *api.Host) (out []images.Digest) {
 		}
 	}
 	return out
-}
-
-// Resume continues a paused update. It retries a failed host if the failure was cleared, and skips it otherwise.
-func (m *Manager) Resume(ctx context.Context, by store.Actor, id string) (*api.Update, error) {
-	return m.change(ctx, by, id, "resume update", func(tx *store.Tx, u *api.Update) error {
-		if u.State != api.Paused {
-			return api.Conflict.Errorf("cannot resume update %s: it is %s", u.ID, u.State)
-		}
-		for i := range u.Hosts {
-			hu := &u.Hosts[i]
-			if hu.State != failed {
-				continue
-			}
-			hu.State = waiting
-			if h := store.Hosts().Get(tx, hu.Host); h == nil || slices.Contains(refusals(h), u.Release.Digest) {
-				hu.State = skipped
-			}
-		}
-		u.State, u.Reason = api.Running, ""
-		return nil
-	})
-}
-
-// Abort ends an update. A host on trial finishes its trial; the others keep their current release.
-func (m *Manager) Abort(ctx context.Context, by store.Actor, id string) (*api.Update, error) {
-	return m.change(ctx, by, id, "abort update", func(tx *store.Tx, u *api.Update) error {
-		if u.State == api.Done {
-			return api.Conflict.Errorf("cannot abort update %s: it is done", u.ID)
-		}
-		for i := range u.Hosts {
-			hu := &u.Hosts[i]
-			if hu.State == running {
-				if h := store.Hosts().Get(tx, hu.Host); h != nil {
-					store.SetTarget(tx, h.ID, withdrawn(h))
-				}
-			}
-			if hu.State == waiting || hu.State == running {
-				hu.State, hu.Finished = skipped, tx.Now()
-			}
-		}
-		u.State, u.Finished, u.Reason = api.Done, tx.Now(), "aborted by "+by.Name+": "+summary(u)
-		return nil
-	})
-}
-
-func (m *Manager) change(
-	ctx context.Context, by store.Actor, id, action string, f func(*store.Tx, *api.Update) error,
-) (u *api.Update, err error) {
-	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if u, err = Find(tx, id); err != nil {
-			return err
-		}
-		if err := f(tx, u); err != nil {
-			return err
-		}
-		store.Updates().Put(tx, u)
-		tx.Audit(by, action, "update/"+u.ID, u.Reason)
-		return nil
-	})
-	return u, err
 }
 
 // Find returns the update with an id; the id latest stands for the newest.

@@ -1,12 +1,14 @@
 package software
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/fault/hold"
 )
 
 // States of a host in an update.
@@ -24,35 +26,45 @@ type target struct {
 	update bool // to the update's release; false: the host keeps its current one
 }
 
+// surroundings are what an update depends on.
+type surroundings struct {
+	hosts       map[string]*api.Host
+	controllers Controllers
+	holds       *hold.Holds // of the alarms of the site; nil: nothing is wrong
+	now         time.Time
+}
+
 // step advances an update, based on the current state of its hosts. It returns the new update and the targets to
-// write. Called again after the targets were written, with the same hosts, it returns the same update and no targets.
+// write. Called again after the targets were written, with the same facts, it returns the same update and no targets.
 // overdue reports whether a host exceeded its time limit, and the limit. successor is the controller that has to take over
 // before the update can go on; empty: none.
-func step(
-	u *api.Update, hosts map[string]*api.Host, controllers Controllers, now time.Time, overdue overdueFunc,
-) (_ *api.Update, _ []target, successor string) {
+func step(u *api.Update, site surroundings, overdue overdueFunc) (_ *api.Update, _ []target, successor string) {
 	next := *u
 	next.Hosts = slices.Clone(u.Hosts)
 	var targets []target
 	var fault string
 	for i := range next.Hosts {
-		t, why := observe(&next.Hosts[i], hosts[next.Hosts[i].Host], &next, now, overdue)
+		t, why := observe(&next.Hosts[i], site.hosts[next.Hosts[i].Host], &next, site.now, overdue)
 		targets = append(targets, t...)
 		if why != "" && fault == "" {
 			fault = why
 		}
 	}
-	if next.State == api.Running && fault != "" {
-		next.State, next.Reason = api.Paused, fault
+	requested := next.State == api.Paused && next.PausedBy != ""
+	switch {
+	case fault != "" && (next.State == api.Running || requested):
+		next.State, next.PausedBy, next.Reason = api.Paused, "", fault
+	case requested && finished(&next): // no host is left to hold back
+		next.State, next.PausedBy = api.Running, ""
 	}
 	if next.State != api.Running {
 		return &next, targets, ""
 	}
-	started, successor, blocked := start(&next, hosts, controllers, now)
+	started, successor, blocked := start(&next, site)
 	targets = append(targets, started...)
 	switch {
 	case finished(&next):
-		next.State, next.Finished, next.Reason = api.Done, now, ""
+		next.State, next.Finished, next.Reason = api.Done, site.now, ""
 		if !everywhere(&next) {
 			next.Reason = summary(&next)
 		}
@@ -140,17 +152,15 @@ func stillRuns(h *api.Host) string {
 	return "; it runs " + string(h.Software.Running.Version)
 }
 
-// start starts waiting hosts, healthy ones first. An unhealthy host starts alone, when no other can: the release may
-// repair it, and the update engine requires only those gates that passed before. blocked says which host the update is
-// waiting for.
-func start(
-	u *api.Update, hosts map[string]*api.Host, controllers Controllers, now time.Time,
-) (targets []target, successor, blocked string) {
-	targets, successor, blocked, unhealthy := startHealthy(u, hosts, controllers, now)
-	if unhealthy == nil || count(u, running) > 0 {
+// start starts waiting hosts, healthy ones first. An unhealthy host, or one with an alarm, starts alone, when no other can:
+// the release may repair it, and the update engine requires only those gates that passed before. blocked says what the
+// update is waiting for.
+func start(u *api.Update, site surroundings) (targets []target, successor, blocked string) {
+	targets, successor, blocked, last := startHealthy(u, site)
+	if last == nil || count(u, running) > 0 {
 		return targets, successor, blocked
 	}
-	return []target{begin(unhealthy, true, now)}, "", ""
+	return []target{begin(last, unwell(site.hosts[last.Host]), site.now)}, "", ""
 }
 
 func begin(hu *api.HostUpdate, unhealthy bool, now time.Time) target {
@@ -160,10 +170,9 @@ func begin(hu *api.HostUpdate, unhealthy bool, now time.Time) target {
 }
 
 // startHealthy starts healthy hosts, up to the update's parallelism. Controllers wait for all others and go one by
-// one, the active one last. unhealthy is the first host that would have started if its gates passed.
-func startHealthy(
-	u *api.Update, hosts map[string]*api.Host, controllers Controllers, now time.Time,
-) (targets []target, successor, blocked string, unhealthy *api.HostUpdate) {
+// one, the active one last. last is the first host that would have started if nothing were wrong with it.
+func startHealthy(u *api.Update, site surroundings) (targets []target, successor, blocked string, last *api.HostUpdate) {
+	hosts := site.hosts
 	for i := range u.Hosts {
 		hu := &u.Hosts[i]
 		h := hosts[hu.Host]
@@ -172,20 +181,21 @@ func startHealthy(
 		}
 		switch {
 		case h == nil:
-			hu.State, hu.Finished = skipped, now
+			hu.State, hu.Finished = skipped, site.now
 			continue
 		case runs(h, u) && !h.Software.Trial:
-			hu.State, hu.Started, hu.Finished, hu.Phase, hu.Progress = done, now, now, "committed", 100
+			hu.State, hu.Started, hu.Finished, hu.Phase, hu.Progress = done, site.now, site.now, "committed", 100
 			continue
 		}
 		if count(u, running) >= room(u, h, hosts) || h.Personality.RunsControlPlane() && others(u, hosts) {
-			return targets, "", blocked, unhealthy
+			return targets, "", blocked, last
 		}
-		if h.Personality.RunsControlPlane() {
-			if other := restless(h, hosts); other != "" {
-				return targets, "", "waiting for controller " + other + ", which still ends an earlier update or rollback", nil
+		held := site.holds.On(h)
+		if h.Personality.RunsControlPlane() && !held.Stops() {
+			if other := site.controllers.restless(h, hosts); other != "" {
+				return targets, "", other, nil
 			}
-			ready, successor, why := controllers.turn(u, h, hosts)
+			ready, successor, why := site.controllers.turn(u, h, hosts)
 			if why != "" {
 				return targets, successor, why, nil
 			}
@@ -193,22 +203,46 @@ func startHealthy(
 				continue
 			}
 		}
-		if h.Availability != api.Available || h.Software.Trial {
-			if blocked == "" {
-				blocked = fmt.Sprintf("waiting for host %s, which is %s", h.Name, orNone(string(h.Availability)))
-			}
-			if unhealthy == nil && unwell(h) && !h.Software.Trial {
-				unhealthy = hu
+		needs := site.controllers.needs(h, hosts)
+		if needs == "" && !h.Personality.RunsControlPlane() && site.controllers.votes(h.ID) {
+			needs = site.controllers.restless(h, hosts)
+		}
+		if needs != "" {
+			blocked = cmp.Or(blocked, needs)
+			continue
+		}
+		if h.Availability != api.Available || h.Software.Trial || held.Stops() {
+			blocked = cmp.Or(blocked, waitsFor(h, held))
+			if last == nil && unwell(h) && !h.Software.Trial && !held.Stops() {
+				last = hu
 			}
 			if h.Personality.RunsControlPlane() {
-				return targets, "", blocked, unhealthy
+				return targets, "", blocked, last
 			}
 			continue
 		}
-		targets = append(targets, begin(hu, false, now))
+		if held != nil && !h.Personality.RunsControlPlane() { // controllers are last and alone anyway
+			last = cmp.Or(last, hu)
+			continue
+		}
+		targets = append(targets, begin(hu, false, site.now))
 	}
-	return targets, "", blocked, unhealthy
+	return targets, "", blocked, last
 }
+
+// waitsFor says why a host does not begin, and what to do.
+func waitsFor(h *api.Host, held *hold.Hold) string {
+	switch {
+	case !held.Stops():
+		return fmt.Sprintf("waiting for host %s, which is %s", h.Name, orNone(string(h.Availability)))
+	case isAway(h):
+		return fmt.Sprintf("held back by %s", held)
+	}
+	return fmt.Sprintf("held back by %s, or go on with roost update resume --despite %s", held, held.Alarm.Kind)
+}
+
+// isAway reports whether nobody can update a host now.
+func isAway(h *api.Host) bool { return h.Availability != api.Available && !unwell(h) }
 
 // unwell reports whether a host is up, but a gate of its release fails.
 func unwell(h *api.Host) bool { return h.Availability == api.Failed || h.Availability == api.Degraded }

@@ -2,6 +2,7 @@ package software
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"roost/appliance/api"
+	"roost/appliance/fault/hold"
 	"roost/images"
 )
 
@@ -30,18 +32,22 @@ type script struct {
 	serial int
 
 	controllers Controllers
+	alarms      []*api.Alarm
 }
 
 const wantedDigest = images.Digest("sha256:wanted")
 
 func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	switch d.Cmd {
-	case "host": // host NAME personality=worker
+	case "host": // host NAME personality=worker ceph
 		name := d.CmdArgs[0].Key
 		h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "worker", Availability: api.Available}
 		h.Software.Running = &api.Release{Digest: "sha256:old", Version: "1"}
 		if d.HasArg("personality") {
 			d.ScanArgs(t, "personality", (*string)(&h.Personality))
+		}
+		if d.HasArg("ceph") {
+			h.Components = []api.Component{{Name: "ceph", State: api.Ready}}
 		}
 		s.hosts[name] = h
 		return ""
@@ -75,9 +81,12 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		for _, arg := range d.CmdArgs {
 			s.controllers.Votes[arg.Key] = len(arg.Vals) == 0
 		}
-		if s.update == nil {
-			return ""
-		}
+		return s.step()
+	case "alarm": // alarm KIND ENTITY severity=major pending over: it is there, or gone
+		s.alarm(t, d)
+		return s.step()
+	case "despite": // despite KIND
+		s.update.Despite = append(s.update.Despite, d.CmdArgs[0].Key)
 		return s.step()
 	case "wait": // wait 30m
 		pause, err := time.ParseDuration(d.CmdArgs[0].Key)
@@ -85,6 +94,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 			t.Fatal(err)
 		}
 		s.now = s.now.Add(pause)
+		return s.step()
+	case "pause":
+		s.update.State, s.update.PausedBy, s.update.Reason = api.Paused, "ann", "requested by ann"
 		return s.step()
 	case "resume":
 		for i := range s.update.Hosts {
@@ -95,7 +107,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 				}
 			}
 		}
-		s.update.State = api.Running
+		s.update.State, s.update.PausedBy = api.Running, ""
 		return s.step()
 	}
 	t.Fatalf("unknown command %q", d.Cmd)
@@ -104,6 +116,24 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 
 func (s *script) overdue(hu *api.HostUpdate) (bool, time.Duration) {
 	return s.now.Sub(hu.Started) > time.Hour, time.Hour
+}
+
+func (s *script) alarm(t *testing.T, d *datadriven.TestData) {
+	a := &api.Alarm{
+		Condition: api.Condition{Kind: d.CmdArgs[0].Key, Entity: d.CmdArgs[1].Key, Severity: api.Major, Text: "it is so", Next: "look"},
+		State:     api.Standing,
+	}
+	s.alarms = slices.DeleteFunc(s.alarms, func(b *api.Alarm) bool { return a.Kind == b.Kind && a.Entity == b.Entity })
+	if d.HasArg("severity") {
+		d.ScanArgs(t, "severity", (*string)(&a.Severity))
+	}
+	if d.HasArg("pending") {
+		a.State = api.Pending
+	}
+	if d.HasArg("over") {
+		a.Quiet = s.now
+	}
+	s.alarms = append(s.alarms, a)
 }
 
 func (s *script) fact(t *testing.T, d *datadriven.TestData) {
@@ -141,11 +171,19 @@ func (s *script) fact(t *testing.T, d *datadriven.TestData) {
 	}
 }
 
+func (s *script) surroundings() surroundings {
+	all := slices.Collect(maps.Values(s.hosts))
+	return surroundings{hosts: s.hosts, controllers: s.controllers, holds: hold.Of(s.alarms, all, s.update.Despite), now: s.now}
+}
+
 // step steps until nothing changes, writing targets as the manager does, and checks that it comes to rest.
 func (s *script) step() string {
+	if s.update == nil {
+		return ""
+	}
 	var out strings.Builder
 	for round := 0; ; round++ {
-		next, targets, successor := step(s.update, s.hosts, s.controllers, s.now, s.overdue)
+		next, targets, successor := step(s.update, s.surroundings(), s.overdue)
 		if successor != "" {
 			fmt.Fprintf(&out, "hand over to %s\n", successor)
 			s.controllers.Active = successor

@@ -23,10 +23,14 @@ type Config struct {
 	PXE            string      `json:"pxe,omitempty"`            // there: dhcp, proxy, or off
 	Range          string      `json:"range,omitempty"`          // addresses handed out when PXE is dhcp: first-last
 
+	Vote bool `json:"vote,omitempty"` // a worker or storage host is also the witness of two controllers
+
 	Components
 	Resources
 
 	SiteAddresses []string `json:"siteAddresses,omitempty"` // on controllers: those of the site, held by the active one
+
+	Alarms Alarms `json:"alarms,omitempty"` // how this host judges kinds of alarms
 }
 
 // Interface is the wanted state of one network interface.

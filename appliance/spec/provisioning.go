@@ -62,3 +62,24 @@ func (c *Config) ValidateProvisioning() error {
 	}
 	return nil
 }
+
+// Keep returns the interface with which a host keeps an address that it got from the controller with this
+// configuration. leased is false if that controller does not hand out addresses in its network.
+func (c *Config) Keep(mac, address string) (kept Interface, leased bool) {
+	own, err := netip.ParseAddr(address)
+	if err != nil || c.PXE != "dhcp" {
+		return kept, false
+	}
+	for _, served := range c.Interfaces {
+		for _, text := range served.Addresses {
+			network, err := netip.ParsePrefix(text)
+			if err == nil && network.Contains(own) && strings.EqualFold(served.MAC, c.Provisioning) {
+				return Interface{
+					MAC: strings.ToLower(mac), Addresses: []string{netip.PrefixFrom(own, network.Bits()).String()},
+					Gateway: served.Gateway, MTU: served.MTU, Kept: true,
+				}, true
+			}
+		}
+	}
+	return kept, false
+}

@@ -25,6 +25,8 @@ type SiteConfig struct {
 	// Addresses, with prefix length, at which the site is reached whichever controller is active: that one holds them
 	// beside its own, in the same network. At most one of IPv4 and one of IPv6.
 	Addresses []string `json:"addresses,omitempty"`
+
+	Alarms Alarms `json:"alarms,omitempty"` // how the site judges kinds of alarms
 }
 
 // SiteRevision is the site's configuration as one change left it. The newest one holds.
@@ -49,7 +51,7 @@ type Difference struct {
 func (c *Config) Shared() *SiteConfig {
 	return &SiteConfig{
 		Schema: 1, Revision: c.Revision, DNS: c.DNS, NTP: c.NTP, Hosts: c.Hosts, AuthorizedKeys: c.AuthorizedKeys,
-		Components: c.Components, Resources: c.Resources, Addresses: c.SiteAddresses,
+		Components: c.Components, Resources: c.Resources, Addresses: c.SiteAddresses, Alarms: c.Alarms,
 	}
 }
 
@@ -57,7 +59,7 @@ func (c *Config) Shared() *SiteConfig {
 func (s *SiteConfig) Host() *Config {
 	return &Config{
 		Schema: 1, DNS: s.DNS, NTP: s.NTP, Hosts: s.Hosts, AuthorizedKeys: s.AuthorizedKeys,
-		Components: s.Components, Resources: s.Resources,
+		Components: s.Components, Resources: s.Resources, Alarms: s.Alarms,
 	}
 }
 

@@ -18,7 +18,6 @@ import (
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
 	"roost/appliance/api"
@@ -180,9 +179,12 @@ func (v *survivor) force(ctx context.Context, settle func(tx *Tx) error) error {
 	if s.etcd, err = startEngine(engine); err != nil {
 		return err
 	}
-	s.client = v3client.New(s.etcd.Server)
+	s.connect(v.config.Unlock)
 	defer s.Close()
 	if err := s.ready(ctx); err != nil {
+		return err
+	}
+	if err := s.vault.load(ctx); err != nil {
 		return err
 	}
 	if err := s.begins(ctx, settle); err != nil {

@@ -39,13 +39,13 @@ func (tx *Tx) audit(in Table[api.Record], by Actor, action, subject, result, det
 	})
 }
 
-// AuditRecord is who did what on the site. It is one list to readers. In the store it has sections that are cut to
+// auditRecord is who did what on the site. It is one list to readers. In the store it has sections that are cut to
 // length each for itself, so that nobody can push out the lines of operators: not an unknown machine that reports
 // itself again and again, not a host, and not a person who may only read.
-type AuditRecord struct{}
+type auditRecord struct{}
 
 // Records is the audit record. Ids sort by time.
-func Records() AuditRecord { return AuditRecord{} }
+func Records() auditRecord { return auditRecord{} }
 
 const auditKind = "audit" // of operators and managers; in releases before the sections, of everybody
 
@@ -77,13 +77,13 @@ func section(actor, result string) Table[api.Record] {
 }
 
 // List returns all lines in the order of their ids.
-func (a AuditRecord) List(tx *Tx) []*api.Record {
+func (a auditRecord) List(tx *Tx) []*api.Record {
 	lines, _ := a.Page(tx, "", 0)
 	return lines
 }
 
 // Page is like that of [Table].
-func (AuditRecord) Page(tx *Tx, after string, limit int) (lines []*api.Record, next string) {
+func (auditRecord) Page(tx *Tx, after string, limit int) (lines []*api.Record, next string) {
 	more := false
 	for _, s := range sections() {
 		part, rest := s.Page(tx, after, limit)

@@ -28,7 +28,9 @@ var errBehind = errors.New("the watcher is behind")
 // watcher has caught up.
 func (s *Store) changes(ctx context.Context, after int64, each func(events []api.Event) error) error {
 	for {
-		b := &backlog{more: make(chan struct{}, 1)}
+		b := &backlog{more: make(chan struct{}, 1), decrypt: func(record, value []byte) ([]byte, error) {
+			return s.vault.decrypt(ctx, record, value)
+		}}
 		subscription, cancel := context.WithCancel(ctx)
 		filled := make(chan struct{})
 		go func() {
@@ -48,7 +50,8 @@ func (s *Store) changes(ctx context.Context, after int64, each func(events []api
 
 // backlog is what a watcher has not taken yet.
 type backlog struct {
-	more chan struct{} // holds a token when there may be something new
+	more    chan struct{}                              // holds a token when there may be something new
+	decrypt func(record, value []byte) ([]byte, error) // nil: nothing is encrypted
 
 	mu      sync.Mutex // guards the fields below
 	batches [][]api.Event
@@ -70,7 +73,12 @@ func (b *backlog) fill(changes clientv3.WatchChan, after int64) error {
 			}
 			return fmt.Errorf("cannot watch store: %w", err)
 		}
-		if len(answer.Events) > 0 && !b.keep(answer.Events) {
+		if len(answer.Events) == 0 {
+			continue
+		}
+		if room, err := b.keep(answer.Events); err != nil {
+			return fmt.Errorf("cannot watch store: %w", err)
+		} else if !room {
 			return errBehind
 		}
 	}
@@ -78,18 +86,25 @@ func (b *backlog) fill(changes clientv3.WatchChan, after int64) error {
 }
 
 // keep adds changes and reports whether there is room for more.
-func (b *backlog) keep(changes []*clientv3.Event) bool {
+func (b *backlog) keep(changes []*clientv3.Event) (bool, error) {
 	batch, size := make([]api.Event, 0, len(changes)), 0
 	for _, change := range changes {
-		batch = append(batch, event(change))
-		size += len(change.Kv.Key) + len(change.Kv.Value)
+		e := event(change)
+		if e.Object != nil && b.decrypt != nil {
+			var err error
+			if e.Object, err = b.decrypt(change.Kv.Key, e.Object); err != nil {
+				return false, err
+			}
+		}
+		batch = append(batch, e)
+		size += len(change.Kv.Key) + len(e.Object)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.batches = append(b.batches, batch)
 	b.events, b.bytes = b.events+len(batch), b.bytes+size
 	b.nudge()
-	return b.events < backlogEvents && b.bytes < backlogBytes
+	return b.events < backlogEvents && b.bytes < backlogBytes, nil
 }
 
 func (b *backlog) end(err error) {

@@ -3,10 +3,12 @@ package store
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"roost/appliance/api"
@@ -168,6 +170,17 @@ func (s *Store) hold(ctx context.Context) (*claim, error) {
 	if held := s.claim.Load(); held != nil && held.term == s.etcd.Server.Term() {
 		return held, nil
 	}
+	held, err := s.claimNext(ctx)
+	if !errors.Is(err, rpctypes.ErrNoSpace) {
+		return held, err
+	}
+	if failure := s.roomForClaim(ctx); failure != nil {
+		return nil, errors.Join(err, failure)
+	}
+	return s.claimNext(ctx)
+}
+
+func (s *Store) claimNext(ctx context.Context) (*claim, error) {
 	before, seen, err := s.readActive(ctx)
 	if err != nil {
 		return nil, err
@@ -192,6 +205,9 @@ func (s *Store) hold(ctx context.Context) (*claim, error) {
 	}
 	if !answer.Succeeded || !s.leads() || s.etcd.Server.Term() != term {
 		return nil, s.misdirected(ctx)
+	}
+	if err := s.vault.load(ctx); err != nil {
+		return nil, err
 	}
 	held := &claim{term: term, revision: answer.Header.Revision, active: next}
 	s.claim.Store(held)
@@ -228,7 +244,7 @@ func (s *Store) Supersede(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot raise the epoch of the restored site: %w", err)
 	}
-	return nil
+	return s.renewLog(ctx)
 }
 
 // compareClaim forgets an epoch when the key shows that another controller has claimed the next.

@@ -176,9 +176,14 @@ func (s *Store) Successor(ctx context.Context, ref string) (Member, error) {
 	if ref != "" {
 		why = api.NotFound.Errorf("cannot hand over to %s: it keeps no copy of the store", ref)
 	}
+	witnesses := s.witnesses(ctx)
 	for _, m := range s.Members(ctx) {
 		switch {
 		case ref != "" && m.Name != ref && m.ID != ref, ref == "" && m.Self:
+		case witnesses[m.Name]:
+			if ref != "" {
+				why = api.Conflict.Errorf("cannot hand over to a witness: it votes, and controls nothing")
+			}
 		case m.Learner:
 			why = api.Conflict.Errorf("cannot hand over to %s: its copy of the store has no vote yet", m.Name)
 		case !m.Answers:

@@ -34,6 +34,7 @@ const (
 const (
 	peerTimeout = time.Second // for the answer of another member to a small request
 	mindEvery   = time.Second // a look at the members that this process knows
+	joinTime    = 30          // of these looks, in which an invited member begins
 )
 
 // Peer says how a member speaks with the others. A store that has or had others needs one; a lone one has no listener
@@ -192,7 +193,19 @@ func (c *company) leave() {
 func (s *Store) mind(ctx context.Context, found look) {
 	tick := time.NewTicker(mindEvery)
 	defer tick.Stop()
+	members, stirs := "", 0
 	for {
+		now := ""
+		for _, m := range s.etcd.Server.Cluster().Members() { // in the order of their ids
+			now += m.ID.String() + " " + m.Name + "\n"
+		}
+		if now != members {
+			members, stirs = now, joinTime
+		}
+		if stirs > 0 && s.leads() {
+			stirs--
+			s.welcome(ctx)
+		}
 		if err := s.advertise(ctx); err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot tell the other members the address of this one", "error", err)
 		}
@@ -201,6 +214,9 @@ func (s *Store) mind(ctx context.Context, found look) {
 		}
 		if err := s.tidy(); err != nil {
 			s.log.Warn("cannot give back room in the store", "error", err)
+		}
+		if err := s.clean(ctx); err != nil && ctx.Err() == nil {
+			s.log.Warn("cannot remove records from the store that were not encrypted", "error", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -216,6 +232,14 @@ func (s *Store) mind(ctx context.Context, found look) {
 		case <-tick.C:
 		}
 	}
+}
+
+// welcome lets a new member begin. One that got a copy instead of the whole log takes part only after the next
+// change, and on a quiet site that may be long in coming.
+func (s *Store) welcome(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	_ = s.stir(ctx) // without a majority nobody joins
 }
 
 // tidy gives back the room of history that was given up, where little else is left of the quota. A store takes no write

@@ -15,6 +15,8 @@ type Release struct {
 	By      string         `json:"by,omitempty"` // who pushed it
 	// URLs of the controllers that were seen to have it
 	Controllers []string `json:"controllers,omitempty"`
+	// A controller that ran it said that it can read encrypted records
+	Decrypts bool `json:"decrypts,omitempty"`
 }
 
 // Releases are the releases that the site has, by digest.

@@ -14,6 +14,7 @@ type cache struct {
 	mu    sync.Mutex // guards the fields below
 	kinds map[string]map[string]decoded
 	last  map[string]string // kind: the greatest id that was seen
+	whole map[string]*whole // by kind
 }
 
 type decoded struct {
@@ -23,12 +24,21 @@ type decoded struct {
 
 // Scan returns all objects in the order of their ids, as List does, without decoding again what has not changed. The objects
 // are shared: they must not be changed, not even in part. What is to be changed is read again with Get. It is for looking
-// through many objects often; a thousand hosts cost a millisecond.
+// through many objects often; a thousand hosts cost a millisecond. The active controller, which makes all changes, keeps tables
+// without parts in memory: there Scan reads nothing, and returns the same slice until something in it changes.
 func (t Table[T]) Scan(tx *Tx) []*T {
 	for key := range tx.writes {
 		if strings.HasPrefix(key, t.key("")) {
 			return t.List(tx)
 		}
+	}
+	return t.committed(tx)
+}
+
+// committed is Scan without what tx writes.
+func (t Table[T]) committed(tx *Tx) []*T {
+	if items, known := t.recall(tx); known {
+		return items
 	}
 	answer, err := tx.client.Get(tx.ctx, t.key(""), clientv3.WithPrefix(), clientv3.WithRev(tx.revision), clientv3.WithSerializable())
 	if err != nil {
@@ -39,6 +49,7 @@ func (t Table[T]) Scan(tx *Tx) []*T {
 	if t.parts != nil {
 		items = t.parts.refresh(tx, items, true)
 	}
+	t.remember(tx, items)
 	return items
 }
 

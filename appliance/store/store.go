@@ -21,6 +21,8 @@
 // release before can open (version.go). [Store.Snapshot] copies a store for a backup; [Restore] makes a lone store of the
 // copy, and [Exchange] puts that in the place of another.
 //
+// A witness votes and keeps a copy that it cannot read: before the first one joins, [Store.Seal] encrypts all records.
+//
 // The stored form is the JSON of package api. Memory stays small: the history is compacted hourly, few log entries are
 // kept, and only hosts that control a site open a store.
 package store
@@ -39,11 +41,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 )
 
 const (
@@ -74,6 +74,11 @@ type Config struct {
 	Trial    bool // the release before this one must be able to open the store again
 	// called when the engine is about to end this process, as it does where it cannot write; may be nil
 	Ends func(error)
+
+	// Unlock returns the key of encrypted records, from what [Store.Seal] made of it for each reader; nil: this
+	// member has none
+	Unlock  func(keys map[string][]byte) ([]byte, error)
+	Witness bool // this member votes, and cannot read the records; see [Store.Yield]
 }
 
 // Store is an open store. It is safe for concurrent use.
@@ -87,9 +92,15 @@ type Store struct {
 
 	host, url string
 	claiming  sync.Mutex // one claim at a time
+	claimFull time.Time  // when a claim last made room; guarded by claiming
 	claim     atomic.Pointer[claim]
 
 	company *company // nil for one that has no peers
+	vault   *vault
+	witness bool
+
+	cleaning sync.Mutex // guards isClean
+	isClean  bool
 
 	mu        sync.Mutex // one update at a time within this process, which spares retries; guards the fields below
 	full      time.Time  // when giving up the history last made no room
@@ -111,7 +122,7 @@ func Open(ctx context.Context, config Config) (*Store, error) {
 	if config.Quota == 0 {
 		config.Quota = quota
 	}
-	s := &Store{now: config.Now, log: config.Log, host: config.Host, url: config.URL}
+	s := &Store{now: config.Now, log: config.Log, host: config.Host, url: config.URL, witness: config.Witness}
 	if err := s.start(ctx, config); err != nil {
 		return nil, fmt.Errorf("cannot open store %s: %w", config.Dir, err)
 	}
@@ -162,15 +173,27 @@ func (s *Store) start(ctx context.Context, config Config) error {
 		return found.blame(err)
 	}
 	opened.Store(true)
-	if err = s.ready(ctx); err == nil {
+	if joins {
+		err = s.arrive(ctx, &found, config.Peer, claim)
+	}
+	if err == nil {
+		err = s.ready(ctx)
+	}
+	if err == nil {
 		err = found.keep(config.Now(), s.etcd.Server.Cluster().ID().String(), s.etcd.Server.MemberID().String(), claim)
 	}
 	if err != nil {
 		s.etcd.Close()
 		return err
 	}
-	s.client = v3client.New(s.etcd.Server)
-	if err = s.accompany(found, config.Peer); err != nil {
+	s.connect(config.Unlock)
+	if s.host == "" && !s.witness { // others do so when they claim an epoch
+		err = s.vault.load(ctx)
+	}
+	if err == nil {
+		err = s.accompany(found, config.Peer)
+	}
+	if err != nil {
 		s.Close()
 	}
 	return err
@@ -279,11 +302,8 @@ func (s *Store) commit(
 			return 0, false, err
 		}
 	}
-	if err := f(tx); err != nil {
+	if err = tx.run(f); err != nil {
 		return 0, false, err
-	}
-	if tx.err != nil {
-		return 0, false, tx.err
 	}
 	if len(tx.writes) == 0 {
 		return tx.revision, true, nil
@@ -294,7 +314,7 @@ func (s *Store) commit(
 	}
 	answer, err := s.client.Txn(ctx).
 		If(unchanged...).
-		Then(append(tx.operations(), clientv3.OpPut(guard, strconv.FormatInt(tx.moment, 10)))...).
+		Then(append(s.vault.encrypt(tx.operations()), clientv3.OpPut(guard, strconv.FormatInt(tx.moment, 10)))...).
 		Else(clientv3.OpGet(activeKey, clientv3.WithKeysOnly())).Commit()
 	if errors.Is(err, rpctypes.ErrNoSpace) {
 		return s.commitFull(ctx, tx, seen, err)
@@ -305,39 +325,11 @@ func (s *Store) commit(
 	s.full = time.Time{}
 	if answer.Succeeded {
 		s.committed = answer.Header.Revision
+		s.decoded.follow(tx, s.committed)
 	} else {
 		s.compareClaim(held, answer.Responses[0].GetResponseRange().Kvs)
 	}
 	return answer.Header.Revision, answer.Succeeded, nil
-}
-
-// commitFull goes on after the engine has said that it is full. It says so of a transaction that it has committed, too,
-// when its data grew meanwhile.
-func (s *Store) commitFull(ctx context.Context, tx *Tx, seen int64, full error) (revision int64, done bool, err error) {
-	answer, err := s.client.Get(ctx, guard)
-	if err != nil {
-		return 0, false, fmt.Errorf("cannot commit to store: %w; %w", full, err)
-	}
-	if len(answer.Kvs) > 0 && answer.Kvs[0].ModRevision > seen && string(answer.Kvs[0].Value) == strconv.FormatInt(tx.moment, 10) {
-		revision, done = answer.Kvs[0].ModRevision, true
-		s.committed = revision
-	}
-	switch since := time.Since(s.full); {
-	case since > fullPause:
-		if err = s.makeRoom(ctx, tx.revision); err == nil {
-			s.full = time.Now() // until it is seen to have helped
-		}
-	case done:
-	case s.company != nil && since < 3*mindEvery: // another member is still full, and tidies within a second
-		pause(ctx, nil, mindEvery/4)
-		err = s.disarmFull(ctx)
-	default:
-		err = full
-	}
-	if err != nil && !done { // otherwise the next one tries again to make room
-		return 0, false, fmt.Errorf("cannot commit to store: %w", err)
-	}
-	return revision, done, nil
 }
 
 // unavailable reports whether the engine could not decide about a request, as it cannot without a quorum.
@@ -346,37 +338,6 @@ func unavailable(err error) bool {
 		rpctypes.ErrTimeout, rpctypes.ErrTimeoutDueToLeaderFail, rpctypes.ErrTimeoutDueToConnectionLost, rpctypes.ErrNoLeader,
 		rpctypes.ErrStopped, context.DeadlineExceeded,
 	}, func(target error) bool { return errors.Is(err, target) })
-}
-
-// makeRoom gives up the history before a revision and the room that it had. A full engine takes no write, also after a restart,
-// until somebody does so; and there is nobody else who could.
-func (s *Store) makeRoom(ctx context.Context, revision int64) error {
-	s.log.Warn("the store is full; its history is given up", "before", revision)
-	if _, err := s.client.Compact(ctx, revision, clientv3.WithCompactPhysical()); err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
-		return err
-	}
-	if err := s.etcd.Server.Backend().Defrag(); err != nil {
-		return err
-	}
-	return s.disarmFull(ctx)
-}
-
-// disarmFull lets the engine write again after it ran full. An alarm that a member is corrupt stands: the others would
-// go on with it.
-func (s *Store) disarmFull(ctx context.Context) error {
-	alarms, err := s.client.AlarmList(ctx)
-	if err != nil {
-		return err
-	}
-	for _, a := range alarms.Alarms {
-		if a.Alarm != etcdserverpb.AlarmType_NOSPACE {
-			continue
-		}
-		if _, err := s.client.AlarmDisarm(ctx, (*clientv3.AlarmMember)(a)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // View runs f on the newest revision. Puts and deletes in f are discarded.
@@ -395,10 +356,7 @@ func view(tx *Tx, err error, f func(tx *Tx) error) error {
 	if err != nil {
 		return err
 	}
-	if err := f(tx); err != nil {
-		return err
-	}
-	return tx.err
+	return tx.run(f)
 }
 
 // begin reads the guard linearizably, which fixes the revision all other reads of the transaction are made at.
@@ -428,6 +386,9 @@ func (s *Store) read(ctx context.Context, how ...clientv3.OpOption) (tx *Tx, see
 		last, _ := strconv.ParseInt(string(answer.Kvs[0].Value), 10, 64) // empty from a release that did not say
 		moment = max(moment, last+1)
 	}
-	tx = &Tx{ctx: ctx, client: s.client, decoded: &s.decoded, revision: answer.Header.Revision, now: now, moment: moment, writes: map[string][]byte{}}
+	tx = &Tx{
+		ctx: ctx, client: s.client, decoded: &s.decoded, revision: answer.Header.Revision, guard: seen, now: now, moment: moment,
+		writes: map[string][]byte{}, encrypted: s.vault.key.Load() != nil,
+	}
 	return tx, seen, nil
 }

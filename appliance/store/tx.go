@@ -1,6 +1,8 @@
 package store
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -22,15 +24,22 @@ type Tx struct {
 	client   *clientv3.Client
 	decoded  *cache
 	revision int64
+	guard    int64 // revision of the transaction before
 	now      time.Time
 	moment   int64             // now in nanoseconds, but after that of every transaction before, whatever the clock says
 	serial   int               // of objects whose id this transaction made
 	writes   map[string][]byte // nil: delete
 	err      error             // first failure of an accessor; fails the transaction
+
+	encrypted bool
 }
 
 // Revision returns the revision the transaction reads.
 func (tx *Tx) Revision() int64 { return tx.revision }
+
+// Encrypted reports whether the site's records are, so that earlier releases cannot read them. The active controller
+// knows.
+func (tx *Tx) Encrypted() bool { return tx.encrypted }
 
 // Changed reports whether the transaction has something to commit.
 func (tx *Tx) Changed() bool { return len(tx.writes) > 0 }
@@ -48,6 +57,13 @@ func (tx *Tx) fail(err error) {
 	if tx.err == nil {
 		tx.err = err
 	}
+}
+
+// run calls f. What it says after an accessor failed does not count: it took a record that cannot be read for a missing
+// one.
+func (tx *Tx) run(f func(tx *Tx) error) error {
+	err := f(tx)
+	return cmp.Or(tx.err, err)
 }
 
 func (tx *Tx) operations() []clientv3.Op {
@@ -285,12 +301,14 @@ func (t Table[T]) PutAs(tx *Tx, id string, object *T) {
 	if t.parts != nil {
 		t.parts.split(tx, id, &stored)
 	}
-	value, err := json.Marshal(&stored)
-	if err != nil {
+	var value bytes.Buffer
+	encoder := json.NewEncoder(&value)
+	encoder.SetEscapeHTML(false) // a text of angle brackets would take six times its length
+	if err := encoder.Encode(&stored); err != nil {
 		tx.fail(fmt.Errorf("cannot write %s %s: %w", t.kind, id, err))
 		return
 	}
-	tx.writes[t.key(id)] = value
+	tx.writes[t.key(id)] = bytes.TrimSuffix(value.Bytes(), []byte("\n"))
 }
 
 // Delete removes the object at commit.

@@ -187,6 +187,7 @@ func (m *Manager) clearName(tx *store.Tx, site *api.Site, by store.Actor, key im
 		}
 		delete(site.Operators, other)
 		store.Operators().Delete(tx, other.Hex())
+		endSessions(tx, other)
 		tx.Audit(
 			by,
 			"remove operator",
@@ -237,6 +238,7 @@ func (m *Manager) RemoveOperator(ctx context.Context, by store.Actor, key images
 		}
 		store.SetOperators(tx, site.Operators)
 		store.Operators().Delete(tx, key.Hex())
+		endSessions(tx, key)
 		tx.Audit(by, "remove operator", "operator/"+name, fmt.Sprintf("role %s, key %s", role, Show(key)))
 		return nil
 	})

@@ -8,6 +8,8 @@ remove:
   - keep: /usr/lib/ipxe/undionly.kpxe
   - /boot/ipxe.*
 files:
+  # roost alarm, for people and scripts on a host
+  - {path: /usr/bin/roost, link: roostd}
   # In force while a new release is on trial: a daemon that ends at every start cannot end the trial itself. The machine restarts
   # until its tries are used up, and the release before runs again. Once the update is committed nothing restarts a machine for it.
   # The interval holds as many starts that hang until TimeoutStartSec.
@@ -18,13 +20,20 @@ files:
       StartLimitBurst=20
       StartLimitAction=reboot
 units:
-  enable: [roostd.service, roost-control.service, roost-state.service, roost-render.service, roost-grow.service]
+  enable:
+    - roostd.service
+    - roostd.socket
+    - roost-control.service
+    - roost-alone.socket
+    - roost-state.service
+    - roost-render.service
+    - roost-grow.service
   define:
     roostd.service: |
       [Unit]
       Description=Roost appliance daemon
       After=network.target dbus.service
-      Wants=network.target
+      Wants=network.target roostd.socket
       StartLimitIntervalSec=0
       [Service]
       Type=notify
@@ -38,21 +47,22 @@ units:
       # The daemon writes disks, mounts the EFI system partition, sets firmware variables and restarts the machine; whoever
       # took it over could do that. All else is closed: nothing of the system is writable but its own state and what it renders,
       # no module, name space, set-id file or kernel setting can be made. It reads and removes copies of components' state,
-      # whose files are their users'.
+      # whose files are their users'. It reads the kernel's log, and asks disks for their health, which for SATA needs
+      # CAP_SYS_RAWIO; memory and ports stay closed.
       StateDirectory=roost
       ProtectSystem=strict
       ReadWritePaths=/etc /run -/sys/firmware/efi/efivars
       ProtectHome=yes
       PrivateTmp=yes
+      InaccessiblePaths=-/dev/mem -/dev/port
       ProtectKernelModules=yes
-      ProtectKernelLogs=yes
       ProtectKernelTunables=yes
       ProtectControlGroups=yes
       ProtectHostname=yes
       RestrictNamespaces=yes
       RestrictSUIDSGID=yes
       RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK AF_PACKET
-      CapabilityBoundingSet=CAP_DAC_OVERRIDE CAP_SYS_ADMIN CAP_SYS_BOOT CAP_LINUX_IMMUTABLE CAP_NET_RAW CAP_NET_ADMIN
+      CapabilityBoundingSet=CAP_DAC_OVERRIDE CAP_SYS_ADMIN CAP_SYS_BOOT CAP_LINUX_IMMUTABLE CAP_NET_RAW CAP_NET_ADMIN CAP_SYSLOG CAP_SYS_RAWIO
       SystemCallFilter=@system-service @mount reboot
       SystemCallErrorNumber=EPERM
       KeyringMode=private
@@ -63,11 +73,22 @@ units:
       SystemCallArchitectures=native
       [Install]
       WantedBy=multi-user.target
-    # The control plane of the site, on controllers only: they alone hold an authority. What ends it does not end the host.
+    # What programs report while the daemon restarts waits here. Machines that are not part of a site take no reports.
+    roostd.socket: |
+      [Unit]
+      Description=Alarms and messages of programs
+      ConditionPathExists=/var/lib/roost/identity/host-id
+      [Socket]
+      ListenStream=/run/roost/alarm
+      [Install]
+      WantedBy=sockets.target
+    # The control plane of the site, on controllers, which alone hold an authority; on a witness only its store. What
+    # ends it does not end the host.
     roost-control.service: |
       [Unit]
       Description=Roost control plane
-      ConditionPathExists=/var/lib/roost/identity/authority.key
+      ConditionPathExists=|/var/lib/roost/identity/authority.key
+      ConditionPathExists=|/var/lib/roost/identity/witness
       After=network.target
       Wants=network.target
       StartLimitIntervalSec=0
@@ -111,6 +132,38 @@ units:
       SystemCallArchitectures=native
       [Install]
       WantedBy=multi-user.target
+    # roostd control alone for the user admin, who cannot become root. All that admin gives it is the site's name.
+    roost-alone.socket: |
+      [Unit]
+      Description=Requests to make this controller the only one
+      ConditionPathExists=/var/lib/roost/identity/authority.key
+      ConditionPathExists=/usr/lib/sysusers.d/roost-admin.conf
+      [Socket]
+      ListenStream=/run/roost/alone
+      SocketUser=admin
+      SocketMode=0600
+      Accept=yes
+      MaxConnections=1
+      [Install]
+      WantedBy=sockets.target
+    roost-alone@.service: |
+      [Unit]
+      Description=Make this controller the only one
+      CollectMode=inactive-or-failed
+      [Service]
+      ExecStart=-/usr/bin/roostd control alone
+      StandardInput=socket
+      RuntimeMaxSec=10min
+      ProtectSystem=strict
+      ReadWritePaths=/var/lib/roost/control
+      ProtectHome=yes
+      PrivateTmp=yes
+      PrivateDevices=yes
+      CapabilityBoundingSet=
+      NoNewPrivileges=yes
+      SystemCallFilter=@system-service
+      SystemCallErrorNumber=EPERM
+      SystemCallArchitectures=native
     # Before a new release's first start, the state that it may change is copied; when the release before runs again, the
     # copy takes its place. Nothing may use it earlier, and however long it takes, nothing goes on without it.
     roost-state.service: |
@@ -165,6 +218,7 @@ ports:
   - {port: 69, protocol: udp, unit: roost-control.service}      # TFTP
   - {port: 4011, protocol: udp, unit: roost-control.service}    # DHCP beside another server
   - {port: 7443, unit: roost-control.service}
+  - {port: 7444, unit: roost-control.service}                   # the store, among controllers and witnesses
   - {port: 8069, unit: roost-control.service}                   # HTTP boot
 gates:
   - {name: units, kind: units}

@@ -1,7 +1,7 @@
 // Command bench measures Roost beside the tools that its users would otherwise take, in one run on one computer, and
 // prints one table: what was measured, our figure, the peers' figures, the target, and whether it was met.
 //
-//	go run ./test/bench                          # everything, about 45 minutes on two cores
+//	go run ./test/bench                          # everything, about 45 minutes on two cores, and an hour for steady
 //	go run ./test/bench -only tftp,http,dhcp     # some parts
 //	go run ./test/bench -o json
 //

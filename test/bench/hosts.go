@@ -28,7 +28,11 @@ const (
 
 // hosts measures the active one of three controllers while many hosts report to it.
 func (b *bench) hosts(ctx context.Context) ([]Row, error) {
-	used, err := b.load(ctx)
+	used := usage{over: watched}
+	err := b.crowd(ctx, &epochs{}, func(s *site, active string) (err error) {
+		used, err = watch(ctx, s.running[active].cmd.Process.Pid)
+		return err
+	})
 	note := fmt.Sprintf("the active one of three controllers, over %v; hosts report every five seconds and do no more",
 		watched)
 	what := fmt.Sprintf("active controller of %d hosts, ", simulated)
@@ -47,21 +51,21 @@ type usage struct {
 	over      time.Duration
 }
 
-func (b *bench) load(ctx context.Context) (used usage, err error) {
-	used.over = watched
+// crowd calls measure while the simulated hosts report to three controllers.
+func (b *bench) crowd(ctx context.Context, heard *epochs, measure func(s *site, active string) error) error {
 	b.say("a site of three controllers and %d hosts", simulated)
 	h, err := layHub(ctx)
 	if err != nil {
-		return used, err
+		return err
 	}
 	defer h.cut()
 	s, err := b.foundSite(ctx, h)
 	if err != nil {
-		return used, err
+		return err
 	}
 	defer s.close()
 	if err := s.grow(ctx); err != nil {
-		return used, err
+		return err
 	}
 	reporting, off := context.WithCancel(ctx)
 	var reports sync.WaitGroup
@@ -83,7 +87,9 @@ func (b *bench) load(ctx context.Context) (used usage, err error) {
 					}
 					reports.Go(func() {
 						defer site.Close()
-						_ = worker(site, mac).Run(reporting) // returns nil when off
+						agent := worker(site, mac)
+						agent.Parts = append(agent.Parts, heard)
+						_ = agent.Run(reporting) // returns nil when off
 					})
 					return nil
 				},
@@ -91,17 +97,17 @@ func (b *bench) load(ctx context.Context) (used usage, err error) {
 		})
 	}
 	if err := admitting.Wait(); err != nil {
-		return used, err
+		return err
 	}
 	if err := s.serving(ctx, simulated); err != nil {
-		return used, err
+		return err
 	}
 	active, err := s.whole(ctx)
 	if err != nil {
-		return used, err
+		return err
 	}
 	b.say("all hosts report to %s", active)
-	return watch(ctx, s.running[active].cmd.Process.Pid)
+	return measure(s, active)
 }
 
 // worker is the agent of a host that has nothing to do but report.

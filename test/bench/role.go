@@ -30,6 +30,7 @@ type role struct {
 	Fetch   *errand      `json:"fetch,omitempty"`
 	Control *controlling `json:"control,omitempty"`
 	Echo    *echoing     `json:"echo,omitempty"`
+	Host    *hosting     `json:"host,omitempty"`
 }
 
 // serving is our boot server with one file as UKI and root image.
@@ -60,6 +61,8 @@ func runRole(ctx context.Context, text string, stdin io.Reader, stdout, stderr i
 		return r.Serve.run(ctx, stdout, stderr)
 	case r.Control != nil:
 		return r.Control.run(ctx, stderr)
+	case r.Host != nil:
+		return r.Host.run(ctx, stderr)
 	case r.Echo != nil:
 		return r.Echo.run(ctx, stdout)
 	case r.Fetch != nil:

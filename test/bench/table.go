@@ -24,6 +24,7 @@ const (
 	Rate      Unit = "MB/s"
 	Exchanges Unit = "/s"
 	Percent   Unit = "%"
+	Count     Unit = "times"
 )
 
 // rises reports whether more is better.
@@ -33,8 +34,10 @@ func (u Unit) format(v float64) string {
 	switch {
 	case u == Exchanges:
 		return fmt.Sprintf("%.0f/s", v)
+	case u == Count:
+		return fmt.Sprintf("%.0f", v)
 	case u == Percent:
-		return fmt.Sprintf("%.1f %%", v)
+		return fmt.Sprintf("%.2f %%", v)
 	case u == Seconds && v < 10:
 		return fmt.Sprintf("%.2f s", v)
 	case v >= 100:
@@ -56,6 +59,7 @@ type Target struct {
 	Limit float64 `json:"limit,omitempty"` // at most, or at least where more is better; 0 = none
 	Times float64 `json:"times,omitempty"` // better than the best peer by this factor; 0 = none
 	Over  string  `json:"over,omitempty"`  // of Times: this peer instead of the best
+	Zero  bool    `json:"zero,omitempty"`  // it must not happen at all
 }
 
 // Row is one line of the table: ours first, then peers.
@@ -117,12 +121,15 @@ func (r *Row) times(own, peer float64) float64 {
 
 // judge compares our figure with the target.
 func (r *Row) judge() Verdict {
-	if r.Target.Limit == 0 && r.Target.Times == 0 {
+	if r.Target.Limit == 0 && r.Target.Times == 0 && !r.Target.Zero {
 		return NoClaim
 	}
 	own, ok := r.result(ours)
 	if !ok {
 		return Open
+	}
+	if r.Target.Zero && own.Value != 0 {
+		return Missed
 	}
 	if limit := r.Target.Limit; limit != 0 && own.Value != limit && r.Unit.rises() == (own.Value < limit) {
 		return Missed
@@ -143,6 +150,9 @@ func (r *Row) judge() Verdict {
 // text is the target as people say it.
 func (r *Row) target() string {
 	var words []string
+	if r.Target.Zero {
+		words = append(words, "0")
+	}
 	if r.Target.Limit != 0 {
 		sign := "≤ "
 		if r.Unit.rises() {

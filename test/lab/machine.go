@@ -48,7 +48,8 @@ type Spec struct {
 	Root Root `json:"root"` // what a container runs, from Lab.Unpack
 	// bytes of each further disk; a virtual machine's are virtio with serial NAME-diskN
 	Disks []int64 `json:"disks,omitempty"`
-	// further network cards of a container on the same network, eth1 and on; nothing configures them
+	// further network cards, which nothing configures: a container's are eth1 and on, in the same network; a virtual
+	// machine's lead nowhere
 	Cards int `json:"cards,omitempty"`
 }
 
@@ -211,7 +212,7 @@ func (m *Machine) Remove() error {
 	if err := m.PowerOff(); err != nil {
 		return err
 	}
-	if err := m.lab.network.unplug(m.portName()); err != nil {
+	if err := errors.Join(m.releaseState(), m.lab.network.unplug(m.portName())); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(m.dir); err != nil {

@@ -31,10 +31,10 @@ func (m *Machine) Record(ctx context.Context, r Recording) (err error) {
 			err = fmt.Errorf("cannot record %s: %w", m.Name, err)
 		}
 	}()
-	if err := (vm{m}).control(ctx, "stop"); err != nil {
+	if err := (vm{m}).control(ctx, qmpCommand{name: "stop"}); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, vm{m}.control(ctx, "cont")) }()
+	defer func() { err = errors.Join(err, vm{m}.control(ctx, qmpCommand{name: "cont"})) }()
 	for from, to := range map[string]string{m.DiskPath(): r.Base(), m.varsPath(): r.Variables()} {
 		if err := copySparse(ctx, from, to); err != nil {
 			return err
@@ -65,10 +65,10 @@ func (m *Machine) StopRecording(ctx context.Context, check func() error) (err er
 		}
 	}()
 	// Flushes too, which brings the log's count of entries up to date.
-	if err := (vm{m}).control(ctx, "stop"); err != nil {
+	if err := (vm{m}).control(ctx, qmpCommand{name: "stop"}); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, vm{m}.control(ctx, "cont")) }()
+	defer func() { err = errors.Join(err, vm{m}.control(ctx, qmpCommand{name: "cont"})) }()
 	q, err := dialQMP(ctx, m.controlPath())
 	if err != nil {
 		return err

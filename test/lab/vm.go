@@ -144,6 +144,9 @@ func (m vm) arguments() []string {
 			m.DataPath(n), n+1),
 			"-device", fmt.Sprintf("virtio-blk-pci,drive=data%d,serial=%s-disk%d", n+1, m.Name, n+1))
 	}
+	for n := 1; n <= m.Cards; n++ {
+		a = append(a, "-device", fmt.Sprintf("virtio-net-pci,id=card%d,mac=%s,romfile=", n, m.CardMAC(n)))
+	}
 	return a
 }
 
@@ -207,18 +210,19 @@ func (m vm) diskArguments() []string {
 // stop takes the power away at once.
 func (m vm) stop(pid int) error { return end(pid, syscall.SIGKILL) }
 
-func (m vm) reset(ctx context.Context) error { return m.control(ctx, "system_reset") }
+func (m vm) reset(ctx context.Context) error { return m.control(ctx, qmpCommand{name: "system_reset"}) }
 
-func (m vm) shutdown(ctx context.Context) error { return m.control(ctx, "system_powerdown") }
+func (m vm) shutdown(ctx context.Context) error {
+	return m.control(ctx, qmpCommand{name: "system_powerdown"})
+}
 
 func (m vm) clear() error { return nil }
 
-func (m vm) control(ctx context.Context, command string) error {
+func (m vm) control(ctx context.Context, commands ...qmpCommand) error {
 	q, err := dialQMP(ctx, m.controlPath())
 	if err != nil {
 		return err
 	}
 	defer q.close()
-	_, err = q.execute(command, nil)
-	return err
+	return q.all(commands...)
 }

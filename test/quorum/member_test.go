@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,6 +18,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/appliance/api"
+	"roost/appliance/certificate"
+	"roost/appliance/component"
+	"roost/appliance/quorum"
 	"roost/appliance/store"
 )
 
@@ -25,7 +29,11 @@ const memberVariable = "ROOST_QUORUM_MEMBER"
 // TestMain runs this binary as a member of the store when a test asks for it.
 func TestMain(m *testing.M) {
 	if text := os.Getenv(memberVariable); text != "" {
-		fmt.Fprintln(os.Stderr, "ended:", beMember(text))
+		err := beMember(text)
+		fmt.Fprintln(os.Stderr, "ended:", err)
+		if errors.Is(err, errAway) {
+			os.Exit(statusAway)
+		}
 		os.Exit(1)
 	}
 	os.Exit(m.Run())
@@ -38,7 +46,14 @@ type errand struct {
 	Socket     string        // answers clients
 	Notes      string        // file of what it believed and did, as JSON of note
 	Clock      time.Duration // how wrong its clock is at the start
+	Join       map[string]string
+	Witness    bool
 }
+
+// errAway ends a member that has put its data away and needs a new place among the others.
+var errAway = errors.New("its data are put away")
+
+const statusAway = 3 // of a process that ends with errAway
 
 // A note is written at once, so that it outlives the process.
 type note struct {
@@ -81,7 +96,8 @@ var (
 type request struct {
 	Do         string
 	Key, Value string
-	Clock      time.Duration
+	Time       time.Duration
+	Schema     int // of the request for a place
 }
 
 type answer struct {
@@ -94,14 +110,18 @@ type answer struct {
 	Active  *store.Active  `json:",omitempty"`
 	Members []store.Member `json:",omitempty"`
 	List    []string       `json:",omitempty"`
-	Effects []effect       `json:",omitempty"`
+
+	Join    map[string]string `json:",omitempty"` // others, for a member that has a place now
+	Effects []effect          `json:",omitempty"`
 }
 
 // member is one within its own process.
 type member struct {
 	errand
 	store *store.Store
+	votes *quorum.Manager
 	clock atomic.Int64
+	disk  atomic.Int64 // for how long each flush of the disk waits, in nanoseconds
 
 	mu    sync.Mutex // guards notes
 	notes *json.Encoder
@@ -118,18 +138,26 @@ func beMember(text string) error {
 		return err
 	}
 	m.notes = json.NewEncoder(notes)
-	m.store, err = store.Open(context.Background(), store.Config{
-		Dir: m.Dir, Name: m.Name, Host: m.Name, URL: "https://" + m.Name, Existing: true,
-		Peer: &store.Peer{URL: m.URL, Dir: m.Votes},
-		Now:  func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) },
-		Log:  slog.New(slog.NewTextHandler(os.Stderr, nil)),
-
-		Quota: 64 << 20, // so that it runs full, too
-	})
+	if err := delayFlushes(&m.disk); err != nil {
+		return err
+	}
+	config := m.config()
+	config.Existing = true
+	config.Now = func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) }
+	config.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
+	config.Quota = 64 << 20 // so that it runs full, too
+	m.store, err = store.Open(context.Background(), config)
+	if errors.Is(err, store.ErrLeft) || errors.Is(err, store.ErrLost) {
+		return errors.Join(err, errAway, store.PutAway(m.Dir, time.Now()))
+	}
 	if err != nil {
 		return err
 	}
-	go m.store.Lead(context.Background(), m.lead)
+	if m.Witness {
+		go m.store.Yield(context.Background())
+	} else if err := m.control(config.Log); err != nil {
+		return err
+	}
 	if err := os.Remove(m.Socket); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -149,9 +177,41 @@ func beMember(text string) error {
 	return <-m.store.Failed()
 }
 
+// control runs what a controller has beside its store.
+func (m *member) control(log *slog.Logger) error {
+	secrets := component.Secrets{} // its certificates are not used: all members have the same
+	if _, err := (quorum.Authority{}).EnsureSecrets(secrets, &api.Site{Name: "lab"}, time.Now()); err != nil {
+		return err
+	}
+	m.votes = quorum.New(quorum.Config{
+		Store: m.store, Host: m.Name, Log: log,
+		Secrets: func(context.Context) (component.Secrets, error) { return secrets, nil },
+		Seal:    func(ctx context.Context) error { return m.store.Seal(ctx, readers()) },
+	})
+	go m.store.Lead(context.Background(), m.lead)
+	return nil
+}
+
+// readers are all controllers.
+func readers() map[string]func([]byte) ([]byte, error) {
+	return map[string]func([]byte) ([]byte, error){"all": func(key []byte) ([]byte, error) { return key, nil }}
+}
+
+// config says how the store of a host is opened.
+func (e *errand) config() store.Config {
+	out := store.Config{Dir: e.Dir, Name: e.Name, Witness: e.Witness}
+	out.Peer = &store.Peer{URL: e.URL, Dir: e.Votes, Join: e.Join}
+	if !e.Witness {
+		out.Host, out.URL = e.Name, "https://"+e.Name
+		out.Unlock = func(keys map[string][]byte) ([]byte, error) { return keys["all"], nil }
+	}
+	return out
+}
+
 const (
 	beliefEvery = 100 * time.Millisecond
 	effectEvery = 50 * time.Millisecond
+	placesEvery = time.Second
 	patience    = 3 * time.Second // of a request
 )
 
@@ -163,10 +223,17 @@ func (m *member) lead(ctx context.Context, active store.Active) {
 	wait.Go(func() {
 		every(ctx, beliefEvery, func() { m.note(active.Epoch, false) })
 	})
+	wait.Go(func() {
+		every(ctx, placesEvery, func() {
+			ctx, cancel := context.WithTimeout(ctx, patience)
+			defer cancel()
+			_ = m.votes.Ensure(ctx) // likewise
+		})
+	})
 	every(ctx, effectEvery, func() {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
-		_, _ = m.store.Update(ctx, func(tx *store.Tx) error { // it may fail, and the next one is on its way
+		_, _ = m.store.Update(ctx, func(tx *store.Tx) error { // it may fail, and is tried again
 			effects.PutAs(tx, tx.NextID(), &effect{active.Epoch, m.Name})
 			return nil
 		})
@@ -220,6 +287,9 @@ func (m *member) serve(c net.Conn) {
 }
 
 func (m *member) do(ctx context.Context, r request) (a answer, err error) {
+	if m.Witness && !slices.Contains([]string{"members", "clock", "disk"}, r.Do) {
+		return a, api.Busy.Errorf("a witness serves nobody")
+	}
 	switch r.Do {
 	case "read":
 		err = m.store.View(ctx, func(tx *store.Tx) error { a.Value = read(tx, r.Key); return nil })
@@ -258,11 +328,28 @@ func (m *member) do(ctx context.Context, r request) (a answer, err error) {
 	case "handover":
 		err = m.store.Handover(ctx, "")
 	case "clock":
-		m.clock.Store(int64(r.Clock))
+		m.clock.Store(int64(r.Time))
+	case "disk":
+		m.disk.Store(int64(r.Time))
+	case "join":
+		a.Join, err = m.admit(ctx, r.Key, r.Value, r.Schema)
 	default:
 		err = fmt.Errorf("cannot do %q", r.Do)
 	}
 	return a, err
+}
+
+// admit returns the other members to a host that has lost its data; none while there is no place for it.
+func (m *member) admit(ctx context.Context, host, address string, schema int) (map[string]string, error) {
+	_, wish, err := certificate.NewRequest()
+	if err != nil {
+		return nil, err
+	}
+	place, err := m.votes.Join(ctx, host, &api.VoteRequest{Schema: schema, Request: wish}, address)
+	if err != nil || place == nil {
+		return nil, err
+	}
+	return place.Members, nil
 }
 
 func read(tx *store.Tx, key string) string {

@@ -23,8 +23,14 @@ import (
 // acknowledged write is lost, no two controllers are active, and in the end all is well by itself.
 //
 // ROOST_TEST_SEED repeats the troubles of a run, though not their exact moments. With ROOST_TEST_SOAK they last an hour.
-func TestNemesis(t *testing.T) {
-	length := 30 * time.Second
+func TestNemesis(t *testing.T) { besiege(t, false) }
+
+// TestNemesisWithWitness is the same for a site of two controllers and a witness.
+func TestNemesisWithWitness(t *testing.T) { besiege(t, true) }
+
+func besiege(t *testing.T, witness bool) {
+	t.Helper()
+	length := 40 * time.Second
 	if os.Getenv("ROOST_TEST_SOAK") != "" {
 		length = time.Hour
 	}
@@ -36,7 +42,7 @@ func TestNemesis(t *testing.T) {
 		}
 	}
 	t.Logf("ROOST_TEST_SEED=%d", seed)
-	s := newSite(t.Context(), t)
+	s := newSite(t.Context(), t, witness)
 	eventually(t, s.healthy)
 
 	c := &crowd{site: s, began: time.Now()}
@@ -60,6 +66,9 @@ func (c *crowd) judge(t *testing.T) {
 	t.Helper()
 	var all answer
 	for i, h := range c.site.hosts {
+		if h.Witness {
+			continue
+		}
 		var a answer
 		eventually(t, func() (err error) { a, err = h.ask(request{Do: "all"}); return err })
 		if i > 0 && !reflect.DeepEqual(a.List, all.List) {
@@ -68,7 +77,7 @@ func (c *crowd) judge(t *testing.T) {
 		all = a
 	}
 	var notes []note
-	for _, h := range c.site.hosts {
+	for _, h := range c.site.hosts { // a witness has none
 		notes = append(notes, notesIn(t, h.Notes)...)
 	}
 	answered, unknown := c.count()
@@ -125,6 +134,7 @@ type nemesis struct {
 	t     *testing.T
 	site  *site
 	crowd *crowd
+	loss  sync.Mutex // one host loses its data at a time
 }
 
 // trouble lasts until ctx ends, and is over when the function returns.
@@ -219,7 +229,17 @@ func troubles() []trouble {
 			<-ctx.Done()
 			n.wires(func(w *wire) { w.slow(0) })
 		}},
+		{"slow disks", func(n *nemesis, ctx context.Context, random *rand.Rand) {
+			for _, h := range n.site.hosts {
+				_, _ = h.ask(request{Do: "disk", Time: time.Duration(random.Int64N(int64(time.Second)))})
+			}
+			<-ctx.Done()
+			for _, h := range n.site.hosts {
+				_, _ = h.ask(request{Do: "disk"}) // one that has ended meanwhile starts without a delay
+			}
+		}},
 		{"full disk", (*nemesis).fill},
+		{"lost data", (*nemesis).lose},
 		{"wrong clocks", (*nemesis).clocks},
 		{"handovers", func(n *nemesis, ctx context.Context, random *rand.Rand) {
 			for rest(ctx, time.Duration(random.Int64N(int64(300*time.Millisecond)))) {
@@ -285,7 +305,59 @@ func (n *nemesis) clocks(ctx context.Context, random *rand.Rand) {
 		h.mu.Lock()
 		h.Clock = wrong // after a restart too
 		h.mu.Unlock()
-		_, _ = h.ask(request{Do: "clock", Clock: wrong}) // one without a process takes it at its start
+		_, _ = h.ask(request{Do: "clock", Time: wrong}) // one without a process takes it at its start
 	}
 	<-ctx.Done()
+}
+
+// lose has a host lose or spoil its data. It is the only one: all others vote.
+func (n *nemesis) lose(ctx context.Context, random *rand.Rand) {
+	n.loss.Lock()
+	defer n.loss.Unlock()
+	for n.site.healthy() != nil {
+		if !rest(ctx, 100*time.Millisecond) {
+			return
+		}
+	}
+	h := n.site.hosts[random.IntN(voters)]
+	h.power.shut()
+	defer h.power.reopen()
+	for h.signal(unix.SIGKILL) {
+		rest(n.t.Context(), 10*time.Millisecond)
+	}
+	harm := []string{".", "etcd", "etcd/member/wal/*.wal", "etcd/member/snap/db"}[random.IntN(4)]
+	n.t.Logf("%6.1f s: %s loses %s", time.Since(n.crowd.began).Seconds(), h.Name, harm)
+	files, err := filepath.Glob(filepath.Join(h.Dir, harm))
+	if err == nil && len(files) == 0 {
+		err = errors.New("there is nothing to lose")
+	}
+	for _, file := range files {
+		err = errors.Join(err, spoil(file))
+	}
+	if err != nil {
+		n.t.Error(err)
+	}
+	<-ctx.Done()
+}
+
+// spoil removes a directory, or turns over the bits at the beginning of a file.
+func spoil(name string) error {
+	info, err := os.Stat(name)
+	if err != nil || info.IsDir() {
+		return errors.Join(err, os.RemoveAll(name))
+	}
+	f, err := os.OpenFile(name, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	beginning := make([]byte, 64<<10)
+	if _, err := f.ReadAt(beginning, 0); err != nil {
+		return err
+	}
+	for i := range beginning {
+		beginning[i] ^= 0xff
+	}
+	_, err = f.WriteAt(beginning, 0)
+	return err
 }

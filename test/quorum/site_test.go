@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"roost/appliance/api"
 	"roost/appliance/certificate"
 	"roost/appliance/store"
 )
@@ -48,8 +50,9 @@ type site struct {
 	wires [voters][voters]*wire // from one to another
 }
 
-// newSite founds a store of three voters and starts their hosts. All ends with ctx.
-func newSite(ctx context.Context, t *testing.T) *site {
+// newSite founds a store of three voters, the last of which may be a witness, and starts their hosts. All ends with
+// ctx.
+func newSite(ctx context.Context, t *testing.T, witness bool) *site {
 	t.Helper()
 	if os.Getuid() != 0 {
 		t.Skip("needs root, for network namespaces and small disks")
@@ -63,6 +66,7 @@ func newSite(ctx context.Context, t *testing.T) *site {
 		h.errand = errand{
 			Name: name, Dir: filepath.Join(h.disk, "store"), URL: fmt.Sprintf("https://%s%d:7444", block, i+1),
 			Votes: votes, Socket: filepath.Join(dir, name+".sock"), Notes: filepath.Join(dir, name+".notes"),
+			Witness: witness && i == voters-1,
 		}
 		mount(t, h.disk)
 		h.net = newNamespace(t)
@@ -85,7 +89,7 @@ func newSite(ctx context.Context, t *testing.T) *site {
 	t.Cleanup(running.Wait) // before the disks go
 	for _, h := range s.hosts {
 		running.Go(func() {
-			if err := h.keep(ctx); err != nil {
+			if err := s.keep(ctx, h); err != nil {
 				t.Error(err)
 			}
 		})
@@ -153,8 +157,9 @@ func (s *site) found(t *testing.T) {
 	var open []*store.Store
 	join := map[string]string{}
 	for _, h := range s.hosts {
-		config := store.Config{
-			Dir: h.Dir, Name: h.Name, Host: h.Name, URL: "https://" + h.Name, Peer: &store.Peer{URL: h.URL, Dir: h.Votes},
+		config := h.config()
+		if h.Witness {
+			eventually(t, func() error { return open[0].Seal(t.Context(), readers()) })
 		}
 		if len(open) > 0 {
 			config.Peer.Join = join
@@ -177,6 +182,24 @@ func (s *site) found(t *testing.T) {
 	for _, h := range s.hosts[1:] {
 		eventually(t, func() error { return open[0].Promote(t.Context(), h.Name) })
 	}
+	eventually(t, func() error {
+		_, err := open[0].Update(t.Context(), func(tx *store.Tx) error {
+			for _, h := range s.hosts {
+				record := api.Host{Schema: 1, ID: h.Name, Name: h.Name, Personality: "controller"}
+				if h.Witness {
+					record.Personality = "witness"
+				}
+				store.Hosts().Put(tx, &record)
+				place := api.Vote{Schema: 1, Host: h.Name, Name: h.Name, Peer: h.URL, Witness: h.Witness}
+				if !h.Witness {
+					place.URL = "https://" + h.Name
+				}
+				store.Votes().PutAs(tx, h.Name, &place)
+			}
+			return nil
+		})
+		return err
+	})
 	for _, member := range open {
 		member.Close()
 	}
@@ -194,8 +217,9 @@ func eventually(t *testing.T, f func() error) {
 	}
 }
 
-// keep starts the process of a host and starts it again when it has ended, as an init system does.
-func (h *host) keep(ctx context.Context) error {
+// keep starts the process of a host and starts it again when it has ended, as an init system does. One that has lost
+// its data gets a new place before.
+func (s *site) keep(ctx context.Context, h *host) error {
 	log, err := os.Create(h.log)
 	if err != nil {
 		return err
@@ -227,17 +251,46 @@ func (h *host) keep(ctx context.Context) error {
 		h.process = nil
 		h.mu.Unlock()
 		rest(ctx, 200*time.Millisecond)
+		if c.ProcessState.ExitCode() == statusAway {
+			others := s.place(ctx, h)
+			h.mu.Lock()
+			h.Join = others
+			h.mu.Unlock()
+		}
 	}
 	return nil
 }
 
-// signal does nothing to a host that has no process.
-func (h *host) signal(s unix.Signal) {
+// place asks for a place until the active controller has one for the host, and returns the members that it joins.
+func (s *site) place(ctx context.Context, h *host) map[string]string {
+	own, err := url.Parse(h.URL)
+	wish := request{Do: "join", Key: h.Name, Schema: 1}
+	if h.Witness {
+		wish.Schema = 2
+	}
+	for err == nil && h.power.pass(ctx) {
+		wish.Value = own.Hostname()
+		for _, other := range s.hosts {
+			if other == h {
+				continue
+			}
+			if a, err := other.ask(wish); err == nil && len(a.Join) > 0 {
+				return a.Join
+			}
+		}
+		rest(ctx, 500*time.Millisecond)
+	}
+	return nil
+}
+
+// signal does nothing to a host that has no process, and says so.
+func (h *host) signal(s unix.Signal) (running bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.process != nil {
 		_ = h.process.Signal(s) // it may just have ended
 	}
+	return h.process != nil
 }
 
 // ask sends a request to the process of a host. After an error nobody knows what came of it.

@@ -31,6 +31,7 @@ func (j *Journey) cephPhases() []phase {
 		{"a file system and a gateway are asked for", j.addCephServices},
 		{"a stock client mounts the file system", j.useFiles},
 		{"a stock client of S3 puts and gets objects", j.useObjects},
+		{"a disk whose service fails is an alarm", j.breakUnit("ceph-osd@1.service", "ceph-disk-down")},
 		{"all is back after its power went", j.restartCeph},
 		{"a disk with somebody's data is left alone", j.refuseCephDisk},
 		{"it is wiped when the document says so, while the daemon is killed again and again", j.addCephDisk},

@@ -3,6 +3,8 @@ package vm
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -13,11 +15,13 @@ import (
 func (j *Journey) controllersPhases() []phase {
 	return []phase{
 		{"build two releases of edge", j.buildTwo},
-		{"make the site and a lab of five containers", j.makeControllers},
+		{"make the site and a lab of six containers", j.makeControllers},
 		{"discover and install the first controller", j.installController},
 		{"approve two more controllers, and a worker", j.joinControllers},
+		{"the site names what is wrong, and when it is over", j.nameAll},
 		{"the active controller loses its power: another takes over", j.loseActive},
-		{"it comes back, and follows", j.regainController},
+		{"a second one loses its power, too: the last one says so", j.loseMajority},
+		{"both come back, and follow", j.regainController},
 		{"all lose their power at once, and come back", j.darkSite},
 		{"hand over in order", j.handOver},
 		{"return to a backup: the other controllers join again", j.restoreControllers},
@@ -37,7 +41,7 @@ func (j *Journey) buildTwo(ctx context.Context) error {
 }
 
 // makeControllers makes a lab whose machines are c1, the first controller; c2, the worker; c3 and c4, later controllers;
-// and c5, which replaces one.
+// c5, which replaces one; and c6, which is never installed.
 func (j *Journey) makeControllers(ctx context.Context) error {
 	if err := j.makeContainers(ctx, "1", "1"); err != nil {
 		return err
@@ -46,7 +50,7 @@ func (j *Journey) makeControllers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"c3", "c4", "c5"} {
+	for _, name := range []string{"c3", "c4", "c5", "c6"} {
 		m, err := j.lab.Add(lab.Spec{Name: name, Kind: lab.Container, Root: root})
 		if err != nil {
 			return err
@@ -59,7 +63,7 @@ func (j *Journey) makeControllers(ctx context.Context) error {
 // machineOf returns the machine of a host.
 func (j *Journey) machineOf(name string) *lab.Machine {
 	return map[string]*lab.Machine{
-		"controller-0": j.controller, "worker-0": j.worker,
+		"controller-0": j.controller, "worker-0": j.worker, "witness-0": j.fleet[1],
 		"controller-1": j.fleet[0], "controller-2": j.fleet[1], "controller-3": j.fleet[2],
 	}[name]
 }
@@ -70,7 +74,7 @@ func (j *Journey) joinController(ctx context.Context, name string) error {
 	if err := m.PowerOn(ctx); err != nil {
 		return err
 	}
-	h, err := j.awaitHost(ctx, 5*time.Minute, m.MAC(), discovered)
+	h, err := j.awaitHost(ctx, 10*time.Minute, m.MAC(), discovered)
 	if err != nil {
 		return err
 	}
@@ -89,6 +93,10 @@ func (j *Journey) joinControllers(ctx context.Context) error {
 	if err := j.installWorker(ctx); err != nil {
 		return err
 	}
+	return j.growToThree(ctx)
+}
+
+func (j *Journey) growToThree(ctx context.Context) error {
 	for _, name := range []string{"controller-1", "controller-2"} {
 		if err := j.joinController(ctx, name); err != nil {
 			return err
@@ -98,19 +106,22 @@ func (j *Journey) joinControllers(ctx context.Context) error {
 }
 
 // awaitVotes waits until so many controllers vote and answer, and returns once the site can lose any of them.
-func (j *Journey) awaitVotes(ctx context.Context, want int) error {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+// The named hosts must be among them.
+func (j *Journey) awaitVotes(ctx context.Context, want int, named ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, j.patience(3*time.Minute))
 	defer cancel()
 	for {
 		status, err := j.siteStatus(ctx)
 		if err == nil {
-			votes := 0
+			votes, missing := 0, slices.Clone(named)
 			for _, m := range status.Store.Members {
 				if m.State == api.Voter && m.Silent.IsZero() {
 					votes++
+					missing = slices.DeleteFunc(missing, func(name string) bool { return name == m.Name })
 				}
 			}
-			if votes == want && len(status.Store.Members) == want && !status.Store.Fragile && len(status.Single) == 0 {
+			if votes == want && len(status.Store.Members) == want && !status.Store.Fragile && len(status.Single) == 0 &&
+				len(missing) == 0 {
 				return j.roost(ctx, "site", "status")
 			}
 			err = fmt.Errorf("%d controllers vote: %+v, single %q", votes, status.Store, status.Single)
@@ -164,16 +175,42 @@ func (j *Journey) loseActive(ctx context.Context) error {
 		return fmt.Errorf("%s is active without power", name)
 	}
 	for _, other := range []string{"worker-0", next} {
-		if _, err := j.awaitHost(ctx, time.Minute, other, func(h *api.Host) error {
-			if h.LastSeen.Before(start) {
-				return fmt.Errorf("it was last seen at %s", h.LastSeen)
-			}
-			return serving(h)
-		}); err != nil {
+		if err := j.awaitReport(ctx, other, start); err != nil {
 			return err
 		}
 	}
-	return j.roost(ctx, "site", "status")
+	return j.awaitAlarms(ctx, func(list []api.Alarm) bool { return tells(list, "quorum-at-risk") && tells(list, "host-offline") })
+}
+
+// loseMajority leaves one controller, which can change nothing but still tells what is wrong.
+func (j *Journey) loseMajority(ctx context.Context) error {
+	name, err := j.active(ctx)
+	if err != nil {
+		return err
+	}
+	if err := j.machineOf(name).PowerOff(); err != nil {
+		return err
+	}
+	start := time.Now()
+	lost := siteFault{kind: "quorum-lost", on: "site"}
+	for {
+		var list []api.Alarm
+		err := j.query(ctx, &list, "alarm", "list", "--all")
+		a := lost.isIn(list)
+		isNamed := a != nil && a.State == api.Standing && strings.Contains(a.Text, name)
+		switch {
+		case err == nil && isNamed && tells(list, "host-offline"):
+			j.note("  from the loss of a second controller to its alarm", since(start))
+			return j.roost(ctx, "alarm", "list")
+		case time.Since(start) > 3*namedWithin:
+			return fmt.Errorf("the last controller says %v: %w", list, err)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
 }
 
 func (j *Journey) regainController(ctx context.Context) error {
@@ -187,7 +224,10 @@ func (j *Journey) regainController(ctx context.Context) error {
 
 // darkSite takes the power from every machine: the controllers must find each other before any of them can serve.
 func (j *Journey) darkSite(ctx context.Context) error {
-	names := []string{"worker-0", "controller-0", "controller-1", "controller-2"}
+	return j.powerCycle(ctx, "worker-0", "controller-0", "controller-1", "controller-2")
+}
+
+func (j *Journey) powerCycle(ctx context.Context, names ...string) error {
 	for _, name := range names {
 		if err := j.machineOf(name).PowerOff(); err != nil {
 			return err
@@ -203,8 +243,13 @@ func (j *Journey) darkSite(ctx context.Context) error {
 		return err
 	}
 	j.note("  from a dark site to three votes", since(start))
-	_, err := j.awaitHost(ctx, 2*time.Minute, "worker-0", func(h *api.Host) error {
-		if h.LastSeen.Before(start) {
+	return j.awaitReport(ctx, "worker-0", start)
+}
+
+// awaitReport waits until a host in service has reported since a moment.
+func (j *Journey) awaitReport(ctx context.Context, name string, since time.Time) error {
+	_, err := j.awaitHost(ctx, 2*time.Minute, name, func(h *api.Host) error {
+		if h.LastSeen.Before(since) {
 			return fmt.Errorf("it was last seen at %s", h.LastSeen)
 		}
 		return serving(h)
@@ -266,7 +311,16 @@ func (j *Journey) updateControllers(ctx context.Context) error {
 	if err := j.publish(ctx, "2"); err != nil {
 		return err
 	}
+	if err := j.roost(ctx, "update", "start", j.releases["2"], "--only", "worker-0", "--wait"); err != nil {
+		return err
+	}
+	if err := j.awaitAlarms(ctx, func(list []api.Alarm) bool { return tells(list, "releases-differ") }); err != nil {
+		return err
+	}
 	if err := j.roost(ctx, "update", "start", j.releases["2"], "--wait"); err != nil {
+		return err
+	}
+	if err := j.awaitAlarms(ctx, func(list []api.Alarm) bool { return !tells(list, "releases-differ") }); err != nil {
 		return err
 	}
 	for _, name := range []string{"worker-0", "controller-0", "controller-1", "controller-2"} {

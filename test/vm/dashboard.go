@@ -105,9 +105,7 @@ func (j *Journey) browse(ctx context.Context, person string, steps ...chromedp.A
 		chromedp.Flag("no-sandbox", true), // it is root
 		chromedp.Flag("disable-gpu", true), chromedp.Flag("disable-quic", true),
 		chromedp.Flag("disable-component-update", true),
-		chromedp.ModifyCmdFunc(func(cmd *exec.Cmd) {
-			cmd.Path, cmd.Args = "/usr/sbin/ip", append([]string{"ip", "netns", "exec", j.lab.Namespace()}, cmd.Args...)
-		}))
+		inNamespace(j.lab.Namespace()))
 	ctx, stop := chromedp.NewExecAllocator(ctx, options...)
 	defer stop()
 	ctx, leave := chromedp.NewContext(ctx)
@@ -123,6 +121,13 @@ func (j *Journey) browse(ctx context.Context, person string, steps ...chromedp.A
 		}
 	}
 	return nil
+}
+
+// inNamespace starts a browser in a network namespace.
+func inNamespace(name string) chromedp.ExecAllocatorOption {
+	return chromedp.ModifyCmdFunc(func(cmd *exec.Cmd) {
+		cmd.Path, cmd.Args = "/usr/sbin/ip", append([]string{"ip", "netns", "exec", name}, cmd.Args...)
+	})
 }
 
 // page says what the browser shows.

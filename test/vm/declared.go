@@ -16,8 +16,17 @@ import (
 
 // changeConfig changes a host's configuration as an operator does.
 func (j *Journey) changeConfig(ctx context.Context, host string, change func(*spec.Config)) error {
-	config := &spec.Config{}
-	if err := j.query(ctx, config, "host", "config", host); err != nil {
+	return edit(ctx, j, change, "host", "config", host)
+}
+
+// changeSite does the same for what all hosts share.
+func (j *Journey) changeSite(ctx context.Context, change func(*spec.SiteConfig)) error {
+	return edit(ctx, j, change, "site", "config")
+}
+
+func edit[T any](ctx context.Context, j *Journey, change func(*T), verb ...string) error {
+	config := new(T)
+	if err := j.query(ctx, config, verb...); err != nil {
 		return err
 	}
 	change(config)
@@ -28,7 +37,7 @@ func (j *Journey) changeConfig(ctx context.Context, host string, change func(*sp
 	if err := os.WriteFile(j.path("config.json"), b, 0o600); err != nil {
 		return err
 	}
-	return j.query(ctx, config, "host", "config", host, "--file", j.path("config.json"))
+	return j.query(ctx, config, append(verb, "--file", j.path("config.json"))...)
 }
 
 // configureOpenStack changes what the site document wants in the cloud, in the form that people write, and waits until

@@ -31,10 +31,10 @@ func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
 func seconds(ms int64) float64 { return float64(ms) / 1000 }
 
-// noteMemory asks both hosts when all is done.
+// noteMemory asks the first controller, and the worker if it runs, when all is done.
 func (j *Journey) noteMemory(ctx context.Context) error {
 	limits := map[string]int{"worker-0": 60, "controller-0": 150}
-	if j.worker == nil {
+	if j.worker == nil || !j.worker.Running() {
 		delete(limits, "worker-0")
 	}
 	for name, limit := range limits {

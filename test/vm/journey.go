@@ -19,6 +19,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/crypto/ssh"
+
 	"roost/test/lab"
 )
 
@@ -44,6 +46,8 @@ type Journey struct {
 	worker     *lab.Machine
 	tree       string // where the release's root is mounted, for its programs
 	kernel     string // of release 1, where another follows
+	source     string // where roost runs, and finds its sources; empty: here
+	login      ssh.Signer
 	fleet      []*lab.Machine
 	seed       *exec.Cmd
 	seedOut    *os.File
@@ -113,7 +117,7 @@ func (j *Journey) Run(ctx context.Context) (err error) {
 		fmt.Fprintf(j.Out, "[%d/%d] %s\n", i+1, len(j.phases()), p.name)
 		begin := time.Now()
 		if err := p.run(ctx); err != nil {
-			fmt.Fprint(j.Out, j.evidence()) // first: what went wrong is then the last that a person reads
+			fmt.Fprint(j.Out, j.evidence(ctx)) // first: what went wrong is then the last that a person reads
 			return fmt.Errorf("phase %d (%s) failed after %s: %w", i+1, p.name, since(begin), err)
 		}
 		fmt.Fprintf(j.Out, "      done in %s\n", since(begin))
@@ -151,6 +155,7 @@ func (j *Journey) close() error {
 // command prepares roost with the site's context.
 func (j *Journey) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, j.Roost, args...)
+	cmd.Dir = j.source
 	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+j.path("config"), "ROOST_SITE=journey")
 	return cmd
 }
@@ -193,13 +198,17 @@ func (j *Journey) query(ctx context.Context, into any, args ...string) error {
 	return json.Unmarshal(out.Bytes(), into)
 }
 
-// evidence is the end of every machine's console and of the seed's log.
-func (j *Journey) evidence() string {
+// evidence is the end of every machine's console, of the daemons' journals in containers, and of the seed's log.
+func (j *Journey) evidence(ctx context.Context) string {
 	var b strings.Builder
 	files := []string{}
 	for _, m := range append([]*lab.Machine{j.controller, j.worker}, j.fleet...) {
-		if m != nil {
-			files = append(files, m.ConsoleLog())
+		if m == nil {
+			continue
+		}
+		files = append(files, m.ConsoleLog())
+		if said, err := j.inside(ctx, m, "journalctl -q -n 40 -u roostd -u roost-control"); err == nil {
+			fmt.Fprintf(&b, "--- journal of %s\n%s\n", m.Name, said)
 		}
 	}
 	if j.seedOut != nil {

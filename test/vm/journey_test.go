@@ -1,11 +1,14 @@
 package vm
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"testing"
+	"time"
 
 	"roost/test/lab"
 )
@@ -45,6 +48,17 @@ func walk(t *testing.T, j *Journey) {
 	}
 }
 
+var containers sync.Mutex // held by the one journey of containers that runs beside TestJourney
+
+// walkBeside is walk for journeys of containers. They mostly wait, so they take turns beside TestJourney, which
+// mostly keeps one processor busy. Those that wait for their turn count against go test -parallel.
+func walkBeside(t *testing.T, j *Journey) {
+	t.Parallel()
+	containers.Lock()
+	defer containers.Unlock()
+	walk(t, j)
+}
+
 // soak is for walks that take long, or build what takes long the first time: Kubernetes is compiled in 20 minutes.
 func soak(t *testing.T) {
 	if os.Getenv("ROOST_TEST_SOAK") == "" {
@@ -61,6 +75,7 @@ func soakWalk(t *testing.T, j *Journey, phases func(*Journey) []phase) {
 
 // TestJourney walks the main job with the real command, firmware, kernel and systemd.
 func TestJourney(t *testing.T) {
+	t.Parallel()
 	walk(t, &Journey{Lab: "tjourney", Short: os.Getenv("ROOST_TEST_SOAK") == "", Cuts: 5})
 }
 
@@ -76,7 +91,7 @@ func TestPowerCuts(t *testing.T) {
 func TestContained(t *testing.T) {
 	j := &Journey{Lab: "tcontain", Short: true}
 	j.walk = j.containedPhases
-	walk(t, j)
+	walkBeside(t, j)
 }
 
 // TestCutOff gives a host an address at which it cannot reach its site: it goes back to the one before by itself.
@@ -143,6 +158,11 @@ func TestVolumes(t *testing.T) {
 	soakWalk(t, &Journey{Lab: "tvolume", machine: true}, (*Journey).volumesPhases)
 }
 
+// TestSharedVolume is the part of TestVolumes in which two pods share a volume through the kernel's client.
+func TestSharedVolume(t *testing.T) {
+	soakWalk(t, &Journey{Lab: "tshared", machine: true}, (*Journey).kernelClientPhases)
+}
+
 // TestKernels installs Kubernetes in a virtual machine and takes it to a release with another kernel of Debian's and
 // back: a deployment, its service and its network policy answer on both, and state declared to be restored is.
 func TestKernels(t *testing.T) {
@@ -184,7 +204,39 @@ func TestAllInOne(t *testing.T) {
 // TestControllers makes a site of three controllers in containers of the lab, and takes them away one by one: by their power,
 // in order, for an update, and for good.
 func TestControllers(t *testing.T) {
-	j := &Journey{Lab: "tcontrol"}
+	j := &Journey{Lab: "tcontrol", Short: os.Getenv("ROOST_TEST_SOAK") == ""}
 	j.walk = j.controllersPhases
-	walk(t, j)
+	walkBeside(t, j)
+}
+
+// TestWitness makes a site of two controllers and a witness in containers of the lab, and takes each of them away,
+// also during a storm of alarms.
+func TestWitness(t *testing.T) {
+	j := &Journey{Lab: "twitness"}
+	j.walk = j.witnessPhases
+	walkBeside(t, j)
+}
+
+// TestKernelFaults puts faults into a virtual machine that only a kernel and devices of its own can show.
+func TestKernelFaults(t *testing.T) {
+	soakWalk(t, &Journey{Lab: "tfaults", Short: true, machine: true}, (*Journey).kernelFaultPhases)
+}
+
+// TestRecovery brings a site of containers back from one controller, and from a backup.
+func TestRecovery(t *testing.T) {
+	soakWalk(t, &Journey{Lab: "trecover"}, (*Journey).recoveryPhases)
+}
+
+// TestGrown takes a site of the first release to three controllers, which are virtual machines.
+func TestGrown(t *testing.T) {
+	soakWalk(t, &Journey{Lab: "tgrown", machine: true}, (*Journey).grownPhases)
+}
+
+// TestQuiet leaves a site of containers alone until its hourly work has come round, or for ROOST_TEST_QUIET: 24h.
+func TestQuiet(t *testing.T) {
+	length, err := time.ParseDuration(cmp.Or(os.Getenv("ROOST_TEST_QUIET"), "62m"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	soakWalk(t, &Journey{Lab: "tquiet"}, func(j *Journey) []phase { return j.quietPhases(length) })
 }

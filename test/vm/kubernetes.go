@@ -28,6 +28,7 @@ func (j *Journey) kubernetesPhases() []phase {
 		{"a service answers by its name", j.callService},
 		{"a network policy lets one client in", j.callPoliced},
 		{"what node and pods use can be read", j.readMetrics},
+		{"pods that crash are one alarm", j.crashPods},
 		{"the control plane comes back after its power went", j.restartKubernetes},
 	}
 }

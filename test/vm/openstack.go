@@ -32,6 +32,7 @@ func (j *Journey) openstackPhases() []phase {
 		{"the operator makes a network in a browser", j.openDashboard},
 		{"what the site document wants is in the cloud, and changes with it", j.wishCloud},
 		{"a volume has nowhere to be, and cinder says so", j.refuseVolume},
+		{"a service that does not answer is an alarm", j.breakUnit("openstack-glance.service", "openstack-silent")},
 		{"all is back after its power went", j.restartOpenStack},
 	}
 }

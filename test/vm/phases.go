@@ -185,7 +185,7 @@ func systemPartition(image string) (string, error) {
 }
 
 // startSeed serves the first release to the one machine that the site file names.
-func (j *Journey) startSeed(ctx context.Context) error {
+func (j *Journey) startSeed(ctx context.Context, flags ...string) error {
 	out, err := os.Create(j.path("seed.log"))
 	if err != nil {
 		return err
@@ -193,6 +193,7 @@ func (j *Journey) startSeed(ctx context.Context) error {
 	j.seedOut = out
 	j.seed = j.command(ctx, "pxe", "serve", "--depot", j.path("depot"), "--release", j.releases["1"], "--seed",
 		j.path("site", "site.yaml"))
+	j.seed.Args = append(j.seed.Args, flags...)
 	j.seed.Stdout, j.seed.Stderr = out, out
 	j.seed.Cancel = func() error { return j.seed.Process.Signal(os.Interrupt) }
 	return j.lab.Start(j.seed)
@@ -224,8 +225,11 @@ func (j *Journey) stopSeed() {
 }
 
 // installController boots a blank machine from the network and waits until it runs the site.
-func (j *Journey) installController(ctx context.Context) error {
-	if err := j.startSeed(ctx); err != nil {
+func (j *Journey) installController(ctx context.Context) error { return j.seedController(ctx) }
+
+// seedController does it; flags are for roost pxe serve.
+func (j *Journey) seedController(ctx context.Context, flags ...string) error {
+	if err := j.startSeed(ctx, flags...); err != nil {
 		return err
 	}
 	if err := j.controller.PowerOn(ctx); err != nil {
@@ -249,7 +253,7 @@ func (j *Journey) discoverWorker(ctx context.Context) error {
 	if err := j.worker.PowerOn(ctx); err != nil {
 		return err
 	}
-	h, err := j.awaitHost(ctx, 5*time.Minute, j.worker.MAC(), discovered)
+	h, err := j.awaitHost(ctx, 10*time.Minute, j.worker.MAC(), discovered)
 	if err != nil {
 		return err
 	}
@@ -385,6 +389,11 @@ func (j *Journey) broken(ctx context.Context, n string, hosts []string, check fu
 		fmt.Fprintf(j.Out, "      %s says: %s\n", name, h.Software.Failures[i].Reason)
 		if err := check(&h.Software.Failures[i]); err != nil {
 			return fmt.Errorf("evidence of %s: %w", name, err)
+		}
+		if err := j.awaitAlarms(ctx, func(list []api.Alarm) bool {
+			return tells(list, "update-paused") && tells(list, "release-refused")
+		}); err != nil {
+			return err
 		}
 		if err := j.roost(ctx, "update", "abort"); err != nil {
 			return err

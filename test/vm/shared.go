@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+
+	"roost/test/lab"
 )
 
 // sharedPhases have two pods write to one volume in the file system of Ceph. A virtual machine mounts it with its
@@ -20,6 +22,17 @@ func (j *Journey) sharedPhases() []phase {
 		return list
 	}
 	return append([]phase{{"the container gets ceph-fuse", j.lendFuse}}, list...)
+}
+
+// kernelClientPhases are the least that shows sharedPhases in a virtual machine: one disk, and one boot.
+func (j *Journey) kernelClientPhases() []phase {
+	host := lab.Spec{Disks: []int64{10 << 30}, Memory: 6 << 30}
+	flags := []string{"--kubernetes", "--ceph", j.disk(1), "--ceph-copies", "1", "--ceph-files"}
+	return append([]phase{
+		{"build the release kubernetes-ceph", j.buildShipped("kubernetes-ceph")},
+		{"make the site and a lab of one machine", j.makeSingle(host, flags...)},
+		{"discover and install the controller", j.bringUp(j.patience(5*time.Minute), "ceph", "kubernetes")},
+	}, j.sharedPhases()...)
 }
 
 // lendFuse puts this computer's ceph-fuse in the place of the container's mount.ceph until the container's power goes.

@@ -16,18 +16,16 @@ import (
 type cluster struct {
 	Quorum []string `json:"quorum_names"`
 	Health struct {
-		Status string `json:"status"`
-		Checks map[string]struct {
-			Summary struct {
-				Message string `json:"message"`
-			} `json:"summary"`
-		} `json:"checks"`
+		Status string                 `json:"status"`
+		Checks map[string]healthCheck `json:"checks"`
 	} `json:"health"`
 	Placement struct {
 		Groups []struct {
 			State string `json:"state_name"`
 			Count int    `json:"count"`
 		} `json:"pgs_by_state"`
+		Used  float64 `json:"bytes_used"`
+		Total float64 `json:"bytes_total"`
 	} `json:"pgmap"`
 	Manager struct {
 		Available bool              `json:"available"`
@@ -47,6 +45,15 @@ type cluster struct {
 
 	OSDs  []member `json:"-"`
 	Pools []pool   `json:"-"`
+}
+
+// healthCheck is something that the cluster warns of.
+type healthCheck struct {
+	Severity string `json:"severity"` // HEALTH_WARN or HEALTH_ERR
+	Summary  struct {
+		Message string `json:"message"`
+	} `json:"summary"`
+	Muted bool `json:"muted"` // somebody does not want to hear of it
 }
 
 // member is an OSD as the cluster sees it.

@@ -46,6 +46,7 @@ type Host struct {
 	Signatures  func(path string) ([]string, error) // known formats on a disk
 	Node        string                              // name of this host
 	Control     bool                                // a controller
+	DiskName    func(path string) string            // by which alarms know a disk; nil: the last element of its path
 	Controllers []string
 	Now         func() time.Time
 	// how the gateway is reached; nil outside of tests

@@ -1,4 +1,4 @@
-// Package componenttest has a site's authority for tests of components.
+// Package componenttest has what tests of components share: a site's authority, and conditions as text.
 package componenttest
 
 import (

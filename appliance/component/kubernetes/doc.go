@@ -21,6 +21,10 @@
 // kubernetes.audit selects what is logged, kubernetes.oidc accepts tokens besides certificates, and kubernetes.kubelet
 // sets limits for pods.
 //
+// Alarms ([Host.Checks]) come from what is there anyway: the enforcer watches all pods, and a kubelet measures volumes. Pods
+// of one Deployment have one alarm, whose text says how many fail and why. Each host tells what the cluster thinks of its own
+// node; the rest is found on the controller.
+//
 // On controllers this daemon serves the metrics API ([Meter]) with the figures of the kubelets.
 //
 // If the release has HAProxy (parts/kubernetes-ingress.yaml), controllers route requests at their ports 80 and 443 by

@@ -23,6 +23,14 @@ func (h *Host) Drain(ctx context.Context, c *spec.Config, force bool) (left []st
 		left, err = drain(ctx, r, h.Node, force)
 		return err
 	})
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.refused = refusals{at: h.Now()}
+	for _, pod := range left {
+		if !strings.HasSuffix(pod, ending) {
+			h.refused.pods = append(h.refused.pods, pod)
+		}
+	}
 	return left, err
 }
 
@@ -122,6 +130,8 @@ func (g guest) stays() bool {
 
 func (g guest) ended() bool { return g.Status.Phase == "Succeeded" || g.Status.Phase == "Failed" }
 
+const ending = " is ending" // what leave returns for a pod that obeys
+
 // leave asks a pod to leave the node, and returns why it is still there.
 func (g guest) leave(ctx context.Context, r *remote, force bool) string {
 	path := "/api/v1/namespaces/" + url.PathEscape(g.Metadata.Namespace) + "/pods/" + url.PathEscape(g.Metadata.Name)
@@ -150,5 +160,5 @@ func (g guest) leave(ctx context.Context, r *remote, force bool) string {
 		}
 		return fmt.Sprintf("pod %s cannot leave: %s", g, why)
 	}
-	return fmt.Sprintf("pod %s is ending", g)
+	return "pod " + g.String() + ending
 }

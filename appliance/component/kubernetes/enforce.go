@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"path/filepath"
 	"sync"
 	"time"
@@ -41,6 +42,7 @@ type Enforcer struct {
 	changed chan struct{} // closed and replaced when the target changes
 	loaded  string        // the program in force
 	trouble error
+	pods    *collection[pod] // of the target
 }
 
 // target is whose policies to enforce.
@@ -58,7 +60,7 @@ func (e *Enforcer) follow(t *target) {
 	if t == nil && e.target == nil || t != nil && e.target != nil && t.key == e.target.key {
 		return
 	}
-	e.target, e.loaded, e.trouble = t, "", nil
+	e.target, e.loaded, e.trouble, e.pods = t, "", nil, nil
 	if e.changed != nil {
 		close(e.changed)
 	}
@@ -123,6 +125,11 @@ func (e *Enforcer) enforce(ctx context.Context, t *target) {
 		nudge: nudge}
 	policies := &collection[policy]{path: "/apis/networking.k8s.io/v1/networkpolicies",
 		name: func(p *policy) meta { return p.Metadata }, nudge: nudge}
+	e.mu.Lock()
+	if e.target == t {
+		e.pods = pods
+	}
+	e.mu.Unlock()
 	var group sync.WaitGroup
 	defer group.Wait()
 	for _, follow := range []func(context.Context, *remote, func(error)){pods.follow, spaces.follow, policies.follow} {
@@ -163,6 +170,17 @@ func (e *Enforcer) enforce(ctx context.Context, t *target) {
 		case <-time.After(settle):
 		}
 	}
+}
+
+// known returns all pods of the cluster by namespace/name, and whether they were ever read.
+func (e *Enforcer) known() (map[string]pod, bool) {
+	e.mu.Lock()
+	pods := e.pods
+	e.mu.Unlock()
+	if pods == nil {
+		return nil, false
+	}
+	return pods.all()
 }
 
 func (e *Enforcer) load(ctx context.Context, t *target, program string) {
@@ -241,25 +259,35 @@ func (c *collection[T]) key(item *T) string {
 	return m.Namespace + "/" + m.Name
 }
 
+const pageSize = 500 // objects; all pods of a large cluster at once are many megabytes
+
 func (c *collection[T]) list(ctx context.Context, api *remote) (version string, err error) {
-	page := struct {
-		Metadata struct {
-			ResourceVersion string `json:"resourceVersion"`
-		} `json:"metadata"`
-		Items []T `json:"items"`
-	}{}
-	if err := api.get(ctx, c.path, &page); err != nil {
-		return "", err
-	}
-	items := make(map[string]T, len(page.Items))
-	for i := range page.Items {
-		items[c.key(&page.Items[i])] = page.Items[i]
+	items := map[string]T{}
+	for next := ""; ; {
+		page := struct {
+			Metadata struct {
+				ResourceVersion string `json:"resourceVersion"`
+				Continue        string `json:"continue"`
+			} `json:"metadata"`
+			Items []T `json:"items"`
+		}{}
+		path := fmt.Sprintf("%s?limit=%d&continue=%s", c.path, pageSize, url.QueryEscape(next))
+		if err := api.get(ctx, path, &page); err != nil {
+			return "", err
+		}
+		for i := range page.Items {
+			items[c.key(&page.Items[i])] = page.Items[i]
+		}
+		if next = page.Metadata.Continue; next == "" {
+			version = page.Metadata.ResourceVersion
+			break
+		}
 	}
 	c.mu.Lock()
 	c.items = items
 	c.mu.Unlock()
 	c.changed()
-	return page.Metadata.ResourceVersion, nil
+	return version, nil
 }
 
 // watch follows changes after a version until the server ends the stream, as it does every few minutes.

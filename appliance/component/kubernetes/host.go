@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"roost/appliance/api"
@@ -63,6 +64,9 @@ type Host struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	naming component.Naming
+
+	mu      sync.Mutex // guards the field below
+	refused refusals
 }
 
 // Name is that of the component.

@@ -222,6 +222,8 @@ type cluster struct {
 	mu      sync.Mutex // guards objects
 	objects map[string]json.RawMessage
 	server  *httptest.Server
+	gone    <-chan struct{} // closed when nobody is served any more
+	leave   func()          // ends the cluster, with its watches
 }
 
 func (c *cluster) serve(secrets component.Secrets) {
@@ -241,10 +243,12 @@ func (c *cluster) serve(secrets component.Secrets) {
 	c.server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: clients,
 		ClientAuth: tls.RequireAndVerifyClientCert}
 	c.server.StartTLS()
-	c.t.Cleanup(func() {
-		c.server.CloseClientConnections()
+	ctx, end := context.WithCancel(context.Background())
+	c.gone, c.leave = ctx.Done(), func() {
+		end()
 		c.server.Close()
-	})
+	}
+	c.t.Cleanup(c.leave)
 }
 
 func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -256,7 +260,10 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Query().Get("watch") != "":
 		w.(http.Flusher).Flush()
 		c.mu.Unlock()
-		<-r.Context().Done()
+		select {
+		case <-r.Context().Done():
+		case <-c.gone:
+		}
 		c.mu.Lock()
 	case who == "CN=roost:policy" && r.Method == http.MethodGet:
 		fmt.Fprint(w, `{"metadata":{"resourceVersion":"1"},"items":[]}`)

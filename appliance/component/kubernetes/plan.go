@@ -289,7 +289,7 @@ func (p plan) apiserver() component.Unit {
 			"--service-account-key-file=%d/" + accountKey, "--service-account-signing-key-file=%d/" + accountKey,
 			"--service-cluster-ip-range=" + p.spec.Services,
 		}, more...),
-		Lines: append(append([]string{"Type=notify", "TimeoutStartSec=2min"}, always()...), confinement()...),
+		Lines: append(append([]string{"Type=notify", "TimeoutStartSec=10min"}, always()...), confinement()...),
 	}
 }
 

@@ -5,14 +5,22 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 )
 
-// The objects that policies speak of, as much of them as decides (core/v1, networking.k8s.io/v1).
+// The objects that policies and alarms speak of, as much of them as decides (core/v1, networking.k8s.io/v1).
 
 type meta struct {
 	Namespace string            `json:"namespace"`
 	Name      string            `json:"name"`
 	Labels    map[string]string `json:"labels"`
+
+	Created time.Time `json:"creationTimestamp,omitzero"`
+	Deleted time.Time `json:"deletionTimestamp,omitzero"` // when it should have ended
+	Owners  []struct {
+		Kind string `json:"kind"`
+		Name string `json:"name"`
+	} `json:"ownerReferences,omitempty"`
 }
 
 type pod struct {
@@ -22,10 +30,18 @@ type pod struct {
 		HostNetwork    bool        `json:"hostNetwork"`
 		Containers     []container `json:"containers"`
 		InitContainers []container `json:"initContainers"`
+		Volumes        []struct {
+			Claim *struct {
+				Name string `json:"claimName"`
+			} `json:"persistentVolumeClaim"`
+		} `json:"volumes"`
 	} `json:"spec"`
 	Status struct {
-		Phase string `json:"phase"`
-		PodIP string `json:"podIP"`
+		Phase          string           `json:"phase"`
+		PodIP          string           `json:"podIP"`
+		Conditions     []podCondition   `json:"conditions"`
+		Containers     []containerState `json:"containerStatuses"`
+		InitContainers []containerState `json:"initContainerStatuses"`
 	} `json:"status"`
 }
 

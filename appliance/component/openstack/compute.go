@@ -43,13 +43,10 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 	if h.Locked != nil && h.Locked() {
 		return []component.Step{h.vacant()}
 	}
-	address, err := h.reached(c)
+	b, err := h.begin(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	// The first steps complete the plan with secrets, before any other step needs them.
-	b := &hosting{part{Host: &h.Host, plan: plan{spec: c.OpenStack.Defaults(), node: h.Node, address: address},
-		user: "nova", project: "service"}}
 	reserved, cpus, err := b.divide(c)
 	if err != nil {
 		return []component.Step{component.Impossible("division of the host", err)}
@@ -83,11 +80,24 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 		}},
 		// Python that loads modules; before, it would hold up the APIs.
 		{Name: "workers", Parallel: [][]component.Step{
-			{b.start(unitCompute), b.throttled(component.Step{Name: "hypervisor", Check: b.hasHypervisor, Limit: 3 * time.Minute}), b.start(unitConsole)},
-			{b.start(unitMetadata), b.throttled(component.Step{Name: "network", Check: b.hasNetwork, Limit: 3 * time.Minute})},
+			{b.start(unitCompute), b.throttled(component.Step{Name: stepHypervisor, Check: b.hasHypervisor, Limit: 3 * time.Minute}), b.start(unitConsole)},
+			{b.start(unitMetadata), b.throttled(component.Step{Name: stepNetwork, Check: b.hasNetwork, Limit: 3 * time.Minute})},
 			{b.throttled(component.Step{Name: "physical networks", Check: b.hasUplinks, Apply: b.makeUplinks})},
 		}},
 	}...)
+}
+
+// Steps whose answer is also an alarm's.
+const (
+	stepHypervisor = "hypervisor"
+	stepNetwork    = "network"
+)
+
+// begin returns the plan of this host without secrets, which the first steps add before any other step needs them.
+func (h *Compute) begin(c *spec.Config) (*hosting, error) {
+	address, err := h.reached(c)
+	return &hosting{part{Host: &h.Host, plan: plan{spec: c.OpenStack.Defaults(), node: h.Node, address: address},
+		user: "nova", project: "service"}}, err
 }
 
 // hosting are the facts and acts of a host that runs virtual machines.
@@ -217,7 +227,7 @@ func (b *hosting) hasNetwork(ctx context.Context) error {
 	}
 	for _, binary := range []string{"ovn-controller", "neutron-ovn-metadata-agent"} {
 		if !alive[binary] {
-			return fmt.Errorf("%s has not reported to neutron yet", binary)
+			return unheard(binary + " has not reported to neutron yet")
 		}
 	}
 	return nil
@@ -244,7 +254,7 @@ func (b *hosting) hasHypervisor(ctx context.Context) error {
 			return nil
 		}
 	}
-	return errors.New("this host has not registered as a hypervisor with nova yet")
+	return unheard("this host has not registered as a hypervisor with nova yet")
 }
 
 // virsh speaks to libvirt.

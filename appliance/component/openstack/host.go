@@ -17,7 +17,9 @@ type Controller struct {
 	Control bool                                  // it is a controller
 	Open    func(socket string) (Database, error) // the database; nil outside of tests
 
-	heads map[string][]string // of the image's migrations, which do not change; guarded by the host's mutex
+	// The host's mutex guards these.
+	heads map[string][]string // of the image's migrations, which do not change
+	ends  map[string]string   // what libvirt says of virtual machines that are off
 }
 
 // Name returns the name of the component in the image.
@@ -31,14 +33,10 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 	if !h.Wanted(c) {
 		return h.leaves(everything(), caFile)
 	}
-	address, err := h.reached(c)
+	b, err := h.begin(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	// The first steps complete the plan with secrets, before any other step needs them.
-	b := &bringUp{part: part{Host: &h.Host, plan: plan{spec: c.OpenStack.Defaults(), node: h.Node, address: address},
-		user: "admin", project: "admin"}, controller: h}
-	b.has = &b.plan
 	steps := append([]component.Step{{Name: "keys", Check: b.hasKeys, Apply: b.makeKeys}},
 		h.naming.Steps(c, certServer, h.Keys, h.Now, h.Join)...)
 	if h.hasCeph(c) {
@@ -69,6 +67,15 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 		b.throttled(component.Step{Name: "declared resources", Check: b.hasResources, Apply: b.makeResources,
 			Limit:  2 * time.Minute,
 			Serves: component.Always})) // all APIs work by then
+}
+
+// begin returns the plan of the control plane without secrets, which the first steps add before any other step needs them.
+func (h *Controller) begin(c *spec.Config) (*bringUp, error) {
+	address, err := h.reached(c)
+	b := &bringUp{part: part{Host: &h.Host, plan: plan{spec: c.OpenStack.Defaults(), node: h.Node, address: address},
+		user: "admin", project: "admin"}, controller: h}
+	b.has = &b.plan
+	return b, err
 }
 
 // lanes returns the steps of each project: its schemas, its API, and what belongs before and after them.

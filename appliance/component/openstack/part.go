@@ -54,6 +54,8 @@ type Host struct {
 	held  map[string]held // answers of throttled steps, by name
 	cloud *cloud
 
+	answered map[string]time.Time // when the API of a project last did
+
 	naming component.Naming
 }
 
@@ -202,6 +204,7 @@ func (b *part) answers(x project) func(context.Context) error {
 		if answer.StatusCode >= 500 {
 			return fmt.Errorf("%s answers %s", x.name, answer.Status)
 		}
+		b.heard(x.name)
 		return nil
 	}
 }

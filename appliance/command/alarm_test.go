@@ -1,0 +1,60 @@
+package command
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// TestAlarmTable: who looks at the list sees first what is worst, and why something needs nobody.
+func TestAlarmTable(t *testing.T) {
+	now := time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
+	alarm := func(severity api.Severity, kind string, state api.State, age time.Duration) api.Alarm {
+		return api.Alarm{Condition: api.Condition{Severity: severity, Kind: kind, Text: "x\x1b[2J"}, State: state, Raised: now.Add(-age)}
+	}
+	shelved := alarm(api.Major, "shelved", api.Standing, 3*time.Hour)
+	shelved.Shelved = &api.Mark{Until: now.Add(-time.Second)}
+	taken := alarm(api.Major, "taken", api.Standing, 50*time.Hour)
+	taken.Acknowledged = &api.Mark{By: "operator/ann"}
+	table := alarmTable([]api.Alarm{
+		alarm(api.Critical, "over", api.Ended, time.Minute), alarm(api.Minor, "small", api.Standing, 0), taken, shelved,
+		alarm(api.Critical, "large", api.Standing, 5*time.Minute),
+	}, now)
+	want := [][]string{
+		{"critical", "large", "standing", "5m"}, {"major", "shelved", "standing", "3h"}, {"major", "taken", "acknowledged by ann", "2d"},
+		{"minor", "small", "standing", "0s"}, {"critical", "over", "ended", "60s"},
+	}
+	for i, row := range table.Rows {
+		if got := []string{row[0], row[1], row[3], row[4]}; !slices.Equal(got, want[i]) {
+			t.Errorf("row %d is %q, want %q", i, got, want[i])
+		}
+		if row[6] != `x\x1b[2J` || row[7] != "roost alarm explain "+row[1] {
+			t.Errorf("row %d says %q, and next %q", i, row[6], row[7])
+		}
+	}
+}
+
+// TestSwitched switches kinds of alarms off and on beside other changes of theirs.
+func TestSwitched(t *testing.T) {
+	have := spec.Alarms{"disk-worn": {After: "1h"}, "link-unstable": {Off: "old cables"}}
+	for _, test := range []struct {
+		kind, reason string
+		keep         bool
+		want         spec.Alarms
+	}{
+		{"disk-worn", "replaced", false, spec.Alarms{"disk-worn": {After: "1h", Off: "replaced"}, "link-unstable": {Off: "old cables"}}},
+		{"link-unstable", "", false, spec.Alarms{"disk-worn": {After: "1h"}}},
+		{"link-unstable", "", true, spec.Alarms{"disk-worn": {After: "1h"}, "link-unstable": {}}}, // the site has it off, this host on
+	} {
+		if got := switched(have, test.kind, test.reason, test.keep); !reflect.DeepEqual(got, test.want) {
+			t.Errorf("%s: %+v, want %+v", test.kind, got, test.want)
+		}
+	}
+	if have["link-unstable"].Off == "" {
+		t.Error("the alarms that stood are changed, too")
+	}
+}

@@ -1,0 +1,145 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/client"
+	"roost/appliance/fault/catalogue"
+	"roost/images"
+	"roost/images/depot"
+)
+
+func startUpdate() *cobra.Command {
+	var want api.Update
+	var wait waitFlag
+	c := &cobra.Command{
+		Use:   "start NAME:VERSION|DIGEST|DEPOT",
+		Short: "Roll out a release to the site: workers first, the active controller last",
+		Long: "Roll out a release to the site: workers first, the active controller last.\n\n" +
+			"The release is in the site's depot (see roost release list), or in any other depot that this computer can\n" +
+			"read. In that case it is copied to the site's depot first, so that hosts need no access to the other one. If\n" +
+			"that depot holds several releases, the newest is used; append :NAME:VERSION to select another.\n\n" +
+			"A host with an alarm is updated last, and alone. The update waits while another restart could take the last\n" +
+			"copy of some data, and says which alarm it waits for. --dry-run tells so before it starts.",
+		Args: Exact(1),
+		Example: "  roost update start edge:2.0.0\n  roost update start out/depot --dry-run\n" +
+			"  roost update start archive:edge.roost:edge:2.0.0\n" +
+			"  roost update start docker://registry.example/os/edge:2.0.0 --wait",
+		ValidArgsFunction: first(releasesOrFiles),
+	}
+	format := WideFlag(c)
+	f := c.Flags()
+	f.IntVar(&want.Parallelism, "parallelism", 1, "number of workers to update at the same time")
+	f.StringSliceVar(&want.Only, "only", nil, "hosts to update; all installed hosts when empty")
+	Offer(c, "only", hosts)
+	f.BoolVar(&want.Force, "force", false, "allow an older version")
+	f.BoolVarP(&want.DryRun, "dry-run", "n", false, "only show what the update would meet on each host")
+	despiteFlag(c, &want.Despite)
+	wait.define(c, "wait until the update is done or paused, and fail if a host was not updated")
+	c.MarkFlagsMutuallyExclusive("dry-run", "wait")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		for _, host := range want.Only { // before a release is copied for nothing
+			if _, err := site.Host(c.Context(), host); err != nil {
+				return err
+			}
+		}
+		if want.Release, err = releaseFor(c, site, args[0], want.DryRun); err != nil {
+			return err
+		}
+		u, err := site.StartUpdate(c.Context(), want)
+		if err != nil {
+			return err
+		}
+		if want.DryRun {
+			return obstacles(u).Print(c.OutOrStdout(), *format)
+		}
+		return wait.show(c, site, u, *format)
+	}
+	return c
+}
+
+// obstacles lists what an update would meet.
+func obstacles(u *api.Update) Table {
+	t := Table{Head: []string{"HOST", "RELEASE", "WHAT IT WOULD MEET"}, Value: u}
+	for _, h := range u.Hosts {
+		what := "nothing"
+		if h.Note != "" {
+			what = Printable(h.Note)
+		}
+		t.Rows = append(t.Rows, []string{h.Name, u.Release.Name + " " + string(u.Release.Version), what})
+	}
+	return t
+}
+
+// despiteFlag adds the flag for alarms that hold back an update no more.
+func despiteFlag(c *cobra.Command, kinds *[]string) {
+	c.Flags().StringSliceVar(kinds, "despite", nil, "alarms that do not hold back the update")
+	Offer(c, "despite", func(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
+		for _, k := range catalogue.All() {
+			if k.Holds != "" {
+				names = append(names, cobra.CompletionWithDesc(k.ID, k.Title))
+			}
+		}
+		return names, cobra.ShellCompDirectiveNoFileComp
+	})
+}
+
+func resumeUpdate() *cobra.Command {
+	var despite []string
+	c := &cobra.Command{
+		Use:   "resume [UPDATE]",
+		Short: "Resume a paused update, or one that an alarm holds back",
+		Long: "Resume a paused update. With --despite, an update that waits for an alarm to end goes on although the alarm\n" +
+			"stands; roost update status names the alarm.",
+		Example: "  roost update resume\n  roost update resume --despite ceph-copies-missing",
+		Args:    cobra.MaximumNArgs(1),
+	}
+	despiteFlag(c, &despite)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return steerUpdate(c, args, "table", func(site *client.Client, ctx context.Context, id string) (*api.Update, error) {
+			if len(despite) > 0 {
+				u, err := site.ContinueUpdate(ctx, id, despite)
+				if err != nil || u.State != api.Paused {
+					return u, err
+				}
+			}
+			return site.ResumeUpdate(ctx, id)
+		})
+	}
+	return c
+}
+
+// releaseFor resolves ref to a release in the site's depot. If ref names another depot, it first copies the release, unless this
+// is a dry run.
+func releaseFor(c *cobra.Command, site *client.Client, ref string, dry bool) (out api.Release, err error) {
+	name, version, named := strings.Cut(ref, ":")
+	switch {
+	case strings.Contains(ref, "/") || name == string(depot.KindLayout) || name == string(depot.KindArchive):
+		if dry {
+			err := WithRelease(c, ref, "", func(r *depot.Release) error {
+				d := r.Document
+				out = api.Release{Digest: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture}
+				return nil
+			})
+			return out, err
+		}
+		r, err := pushRelease(c, site, ref, "", false)
+		if err != nil {
+			return api.Release{}, err
+		}
+		fmt.Fprintf(c.ErrOrStderr(), "%s %s is in the site's depot\n", r.Document.Name, r.Document.Version)
+		return api.Release{Digest: r.Manifest.Digest}, nil
+	case named && name != "sha256":
+		return api.Release{Name: name, Version: images.Version(version)}, nil
+	}
+	return api.Release{Digest: images.Digest(ref)}, nil
+}

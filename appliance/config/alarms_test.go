@@ -1,0 +1,57 @@
+package config
+
+import (
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// TestAlarms gives a site and one of its hosts limits of their own.
+func TestAlarms(t *testing.T) {
+	o := newTown(t, map[string]*spec.Config{"c": {}, "w": {}})
+	limit := func(value float64) func(*spec.SiteConfig) {
+		return func(c *spec.SiteConfig) { c.Alarms = spec.Alarms{"filesystem-full": {Limit: &value}} }
+	}
+	check := func(what string, host string, full float64, off string) {
+		t.Helper()
+		alarms := o.has(host).Alarms
+		if got := alarms["filesystem-full"].Limit; got == nil || *got != full || alarms["disk-worn"].Off != off {
+			t.Errorf("%s: host %s has %+v", what, host, alarms)
+		}
+	}
+	if _, err := o.change(limit(90)); err != nil {
+		t.Fatal(err)
+	}
+	own := clone(o.has("w"))
+	own.Alarms["disk-worn"] = spec.AlarmKind{Off: "it is replaced"}
+	if _, err := o.Change(t.Context(), ann, "w", own); err != nil {
+		t.Fatal(err)
+	}
+	check("the first limit", "w", 90, "it is replaced")
+	if _, err := o.change(limit(92)); err != nil {
+		t.Fatal(err)
+	}
+	check("another limit", "w", 92, "it is replaced")
+	check("another limit", "c", 92, "")
+
+	// A controller of an earlier release writes the configuration of a host, and leaves out what it does not know.
+	earlier := clone(o.has("w"))
+	earlier.Alarms, earlier.DNS = nil, servers("10.0.0.7")
+	o.update(func(tx *store.Tx) { store.Configs().PutAs(tx, "w", earlier) })
+	if err := o.Ensure(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	check("after an earlier release", "w", 92, "it is replaced")
+
+	if _, err := o.change(limit(200)); !api.Invalid.In(err) || !strings.Contains(err.Error(), "200 is no limit") {
+		t.Errorf("a site with a limit of 200 %%: %v", err)
+	}
+	own = clone(o.has("w"))
+	own.Alarms["disk-wrn"] = spec.AlarmKind{Off: "x"}
+	if _, err := o.Change(t.Context(), ann, "w", own); !api.Invalid.In(err) || !strings.Contains(err.Error(), "did you mean disk-worn?") {
+		t.Errorf("a host with an unknown alarm: %v", err)
+	}
+}

@@ -1,0 +1,211 @@
+package console
+
+import (
+	"context"
+	"flag"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/chromedp"
+
+	"roost/appliance/api"
+	"roost/appliance/console/consoletest"
+)
+
+var shots = flag.String("shots", "", "directory for pictures of all pages; empty: none are made")
+
+// serve runs a console of a site that was made up.
+func serve(t *testing.T, h *harbour) *httptest.Server {
+	t.Helper()
+	s := httptest.NewUnstartedServer(New(Config{
+		API: h, Sessions: h, Unknown: http.NotFoundHandler(), Now: clockOfTests,
+	}))
+	s.EnableHTTP2 = true
+	s.StartTLS()
+	t.Cleanup(func() {
+		s.CloseClientConnections()
+		s.Close()
+	})
+	return s
+}
+
+// browser returns the context of a Chromium that reaches this computer alone.
+func browser(t *testing.T) context.Context {
+	t.Helper()
+	return consoletest.Browser(t, "127.0.0.1", t.TempDir(), chromedp.IgnoreCertErrors)
+}
+
+// open returns a tab of its own, signed in at the site.
+func open(t *testing.T, parent context.Context, site string) *consoletest.Tab {
+	t.Helper()
+	b := consoletest.Open(t, parent, site)
+	b.Do(chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+		_, err := chromedp.Call(ctx, network.SetCookie, network.SetCookieParams{
+			Name: cookie, Value: "secret", URL: site + "/", Path: "/", Secure: new(true),
+		})
+		return err
+	}))
+	return b
+}
+
+// sites are made up in the conditions that a page must show well.
+func sites() map[string]func() *harbour {
+	return map[string]func() *harbour{"healthy": healthy, "broken": broken, "fresh": fresh, "stormy": stormy}
+}
+
+// addresses are one of each page.
+func addresses() map[string]string {
+	return map[string]string{
+		"site": "/", "hosts": "/hosts", "host": "/hosts/controller-0", "restart": "/hosts/controller-0/restart",
+		"alarms": "/alarms", "alarm": "/alarms/a2", "updates": "/updates", "error": "/hosts/none",
+		"enter": "/enter/good", "approve": "/hosts/new-9c1f03be/approve", "events": "/events?host=worker-0",
+		"start": "/releases/kubernetes-ceph:2.2.0/start", "services": "/services", "service": "/services/ceph",
+		"configuration": "/configuration", "edit": "/configuration/edit", "ntp": "/configuration/edit?setting=ntp",
+		"forget": "/hosts/worker-1/forget", "off": "/hosts/controller-0/shutdown", "force": "/hosts/controller-0/lock/force",
+		"some":   "/releases/kubernetes-ceph:2.2.0/start?some=yes&host=controller-0",
+		"access": "/access", "help": "/help",
+		"failed": "/hosts/worker-0",
+	}
+}
+
+// TestPages looks at every page of every site, at the width of a small phone and of a desk, light and dark: what
+// reads pages aloud must understand them, nothing sticks out, no script complains, and nobody else is asked.
+func TestPages(t *testing.T) {
+	parent := browser(t)
+	for condition, make := range sites() {
+		site := serve(t, make())
+		for name, address := range addresses() {
+			if condition == "stormy" && !slices.Contains([]string{"site", "hosts", "alarms", "events", "updates"}, name) {
+				continue // it has long lists, and the other pages are as elsewhere
+			}
+			switch name {
+			case "alarm", "approve", "failed":
+				if condition != "broken" {
+					continue // there is none
+				}
+			case "service", "forget":
+				if condition == "fresh" {
+					continue // likewise
+				}
+			}
+			t.Run(condition+"/"+name, func(t *testing.T) {
+				b := open(t, parent, site.URL)
+				if *shots != "" {
+					b.Do(chromedp.Navigate(site.URL + address))
+					b.Photograph(*shots, condition+"-"+name)
+					return
+				}
+				b.Inspect(address)
+				if name != "error" { // of which the browser speaks, too
+					b.Clean(address)
+				}
+			})
+		}
+	}
+}
+
+// TestLive changes a host while somebody looks: the page shows it, and leaves open what they opened, and focus where
+// it was.
+func TestLive(t *testing.T) {
+	h := healthy()
+	site := serve(t, h)
+	b := open(t, browser(t), site.URL)
+	b.Do(chromedp.Navigate(site.URL + "/hosts/worker-0"))
+	b.Within(10*time.Second, `document.querySelector('.live.on') !== null`)
+	consoletest.Eval[bool](
+		b,
+		`document.querySelector('#hardware details').open = true; document.querySelector('#state a, .path a').focus(); true`,
+	)
+	changed := machine("worker-0", "worker", 40)
+	changed.Availability, changed.Reason = api.Failed, "a gate does not hold"
+	h.change("GET /v1/hosts/worker-0", "host", changed)
+	took := b.Within(5*time.Second, `document.querySelector('h1').innerText.includes('failed')`)
+	t.Logf("a change is on the page after %s", took)
+	h.change("GET /v1/hosts/worker-0/inventory", "inventory", &api.Inventory{Disks: []api.Disk{{Path: "/dev/new"}}})
+	b.Within(5*time.Second, `document.querySelector('#hardware').innerText.includes('/dev/new')`)
+	if !consoletest.Eval[bool](
+		b,
+		`document.querySelector('#hardware details').open && document.activeElement.textContent === 'Hosts'`,
+	) {
+		t.Error("a change closed what was open, or took the focus")
+	}
+	b.Clean("a page that changes")
+}
+
+// TestControllerLeaves: the page says that its controller is away, goes on when it is back, and loads itself anew
+// where the controller has another build.
+func TestControllerLeaves(t *testing.T) {
+	h := healthy()
+	console := New(Config{API: h, Sessions: h, Unknown: http.NotFoundHandler(), Now: clockOfTests})
+	stopping, stop := context.WithCancel(t.Context())
+	site := httptest.NewUnstartedServer(console)
+	site.Config.BaseContext = func(net.Listener) context.Context { return stopping }
+	site.StartTLS()
+	address := site.Listener.Addr().String()
+	b := open(t, browser(t), site.URL)
+	b.Do(chromedp.Navigate(site.URL + "/"))
+	b.Within(10*time.Second, `document.querySelector('.live.on') !== null`)
+	consoletest.Eval[bool](b, `window.before = true`)
+	stop()
+	b.Within(10*time.Second, `document.querySelector('#live').innerText.includes('controller restarts')`)
+	site.CloseClientConnections()
+	site.Close()
+
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	next := New(Config{API: h, Sessions: h, Unknown: http.NotFoundHandler(), Now: clockOfTests})
+	next.files.build = "another"
+	again := httptest.NewUnstartedServer(next)
+	again.Listener.Close()
+	again.Listener = listener
+	again.StartTLS()
+	t.Cleanup(func() {
+		again.CloseClientConnections()
+		again.Close()
+	})
+	b.Within(30*time.Second, `window.before === undefined && document.querySelector('.live.on') !== null`)
+}
+
+// TestWithoutScript signs in, looks at a host and leaves, with scripts switched off.
+func TestWithoutScript(t *testing.T) {
+	site := serve(t, broken())
+	b := consoletest.Open(t, browser(t), site.URL)
+	b.DisableScripts()
+	b.Do(
+		chromedp.Navigate(site.URL+"/enter/good"),
+		chromedp.Click("form button"),
+		chromedp.WaitVisible(".verdict"),
+		chromedp.Click(`//nav/a[text()="Hosts"]`),
+		chromedp.Click(`//a[text()="worker-0"]`),
+		chromedp.WaitVisible(`//h1[contains(., "worker-0")]`),
+		chromedp.Click(".menu summary"),
+		chromedp.Click(`//button[text()="Sign out"]`),
+		chromedp.WaitVisible(`//h1[text()="Sign in to this site"]`),
+	)
+}
+
+// TestKeyboard lets a machine join by keys alone, and sees where the focus is at every step.
+func TestKeyboard(t *testing.T) {
+	h := broken()
+	const path = "/hosts/new-9c1f03be"
+	h.answers["POST /v1"+path+"/approve"] = &api.Host{}
+	site := serve(t, h)
+	b := open(t, browser(t), site.URL)
+	b.Do(chromedp.Navigate(site.URL + path))
+	b.Press("Let it join")
+	b.Within(10*time.Second, `document.querySelector('#name') !== null`)
+	b.Press("Let new-9c1f03be join")
+	b.Within(10*time.Second, `location.pathname === '/hosts'`)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.calls) != 1 {
+		t.Errorf("the keys made the calls %q", h.calls)
+	}
+}

@@ -1,0 +1,60 @@
+package consoletest
+
+import (
+	_ "embed"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/chromedp/chromedp"
+)
+
+//go:embed axe.min.js
+var axe string // axe-core, MPL-2.0
+
+// Inspect loads a page, and looks at it on a small light screen and a large dark one: screen readers must understand
+// it, no panel has failed, and nothing sticks out.
+func (b *Tab) Inspect(path string) {
+	b.t.Helper()
+	b.Visit(path)
+	Eval[bool](b, axe+"; true")
+	if failed := Eval[string](b, `document.querySelector('.failed')?.innerText ?? ''`); failed != "" {
+		b.t.Errorf("%s: %s", path, failed)
+	}
+	for _, element := range Eval[[]string](b, unreachable) {
+		b.t.Errorf("%s: no key leads to %s", path, element)
+	}
+	for scheme, width := range map[string]int64{"light": 320, "dark": 1280} {
+		where := fmt.Sprintf("%s, %s, %d pixels", path, scheme, width)
+		b.Size(width, scheme)
+		if wide := Eval[int64](b, `document.documentElement.scrollWidth`); wide > width {
+			b.t.Errorf("%s: the page is %d pixels wide", where, wide)
+		}
+		for _, v := range Eval[[]string](b, violations) {
+			b.t.Errorf("%s: %s", where, v)
+		}
+	}
+}
+
+const unreachable = `[...document.querySelectorAll('a, button, summary, select, textarea, input:not([type=hidden])')]
+	.filter(e => e.tabIndex < 0 || e.matches('a:not([href])')).map(e => e.outerHTML)`
+
+const violations = `axe.run({runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice']})
+	.then(r => r.violations.flatMap(v => v.nodes.map(n => v.id + ': ' + n.html + ' ' + n.failureSummary)))`
+
+// Photograph saves pictures of the page at three widths, light and dark.
+func (b *Tab) Photograph(dir, name string) {
+	for _, width := range []int64{360, 800, 1280} {
+		for _, scheme := range []string{"light", "dark"} {
+			b.Size(width, scheme)
+			picture, err := chromedp.Run(b.Context, chromedp.FullScreenshot(100))
+			if err != nil {
+				b.t.Fatal(err)
+			}
+			file := filepath.Join(dir, fmt.Sprintf("%s-%d-%s.png", name, width, scheme))
+			if err := os.WriteFile(file, picture, 0o644); err != nil {
+				b.t.Fatal(err)
+			}
+		}
+	}
+}

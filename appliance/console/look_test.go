@@ -1,0 +1,208 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"flag"
+	"fmt"
+	"image"
+	"image/color"
+	"image/png"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"roost/appliance/api"
+	"roost/appliance/console/consoletest"
+)
+
+var (
+	pictures = flag.String("pictures", "", "directory for pictures of the main pages; empty: they are thrown away")
+	rewrite  = flag.Bool("rewrite", false, "write testdata/layout.txt anew")
+)
+
+// mainPages are those that people look at most.
+func mainPages() map[string]string {
+	return map[string]string{
+		"site": "/", "host": "/hosts/worker-0", "alarms": "/alarms", "updates": "/updates", "configuration": "/configuration",
+	}
+}
+
+// working is a site in the middle of an update, on which a disk fails.
+func working() *harbour {
+	controller := machine("controller-0", "controller", 22)
+	first, second := machine("worker-0", "worker", 31), machine("worker-1", "worker", 28)
+	first.Software.Running, first.Software.Fallback = release("2.2.0"), release("2.1.0")
+	second.Software.Wanted, second.Software.Phase, second.Software.Progress = release("2.2.0"), "fetched", 64
+	disk := alarm(
+		"a2", "disk-failing", "Disk is failing", api.Major, first, "/disk/S6XNNS0T312",
+		"4 % of its spare blocks are left, its limit is 10 %",
+		"Order a disk of at least this size today, and replace this one before it stops", 5*time.Minute,
+	)
+	clock := alarm(
+		"a3", "no-time", "No time server answers", api.Minor, controller, "", "10.0.0.5 has not answered for 5 h",
+		"Check the addresses of the time servers", 5*time.Hour,
+	)
+	clock.Acknowledged = &api.Mark{By: "operator/ben", Time: before(4 * time.Hour), Note: "firewall, ticket 4411"}
+	update := &api.Update{
+		Schema: 1, ID: "18a3f2", Release: *release("2.2.0"), Parallelism: 1, State: api.Running, By: "operator/anna",
+		Started: before(14 * time.Minute), Hosts: []api.HostUpdate{
+			{Host: first.ID, Name: first.Name, State: "done", Started: before(14 * time.Minute),
+				Finished: before(7 * time.Minute)},
+			{Host: second.ID, Name: second.Name, State: "running", Phase: "fetched", Progress: 64,
+				Started: before(7 * time.Minute)},
+			{Host: controller.ID, Name: controller.Name, State: "waiting", Note: "goes last"},
+		},
+	}
+	return site([]*api.Host{controller, first, second}, []*api.Alarm{disk, clock}, update)
+}
+
+// TestLayout compares the columns in which the main parts of the main pages stand, and sees that none lies on the next.
+// Pixels were not compared, for they depend on the fonts of the computer.
+func TestLayout(t *testing.T) {
+	site := serve(t, working())
+	b := open(t, browser(t), site.URL)
+	var got strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(mainPages())) {
+		b.Do(chromedp.Navigate(site.URL + mainPages()[name]))
+		for _, width := range []int64{360, 800, 1280} {
+			b.Size(width, "light")
+			for _, box := range consoletest.Eval[[]string](b, boxes) {
+				fmt.Fprintf(&got, "%s %d: %s\n", name, width, box)
+			}
+		}
+	}
+	const file = "testdata/layout.txt"
+	if *rewrite {
+		if err := os.WriteFile(file, []byte(got.String()), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got.String() != string(want) {
+		t.Errorf("the pages are laid out otherwise; if that is wanted, run this with -rewrite:\n%s", got.String())
+	}
+}
+
+// boxes are left edge and width of each part, and what lies on what comes before it.
+const boxes = `(() => {
+	const box = e => e.getBoundingClientRect();
+	const name = e => e.tagName.toLowerCase() + (e.id ? '#' + e.id : '');
+	const parts = [...document.querySelectorAll('.top, .strip, main, main > section, main .cards, main table, main .filter, footer')]
+		.filter(e => box(e).height > 0).map(e => name(e) + ' ' + Math.round(box(e).left) + ' ' + Math.round(box(e).width));
+	const rows = [...document.querySelectorAll('main > *')].filter(e => box(e).height > 0);
+	const covered = rows.filter((e, i) => i > 0 && box(e).top < box(rows[i - 1]).bottom - 1).map(e => name(e) + ' covers');
+	return [...new Set(parts), ...covered];
+})()`
+
+// TestPictures makes the pictures of the main pages that the README shows, which must stay small.
+func TestPictures(t *testing.T) {
+	dir := cmp.Or(*pictures, t.TempDir())
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	site := serve(t, working())
+	b := open(t, browser(t), site.URL)
+	b.Size(1200, "light")
+	sum := 0
+	for name, address := range mainPages() {
+		b.Do(chromedp.Navigate(site.URL + address))
+		b.Within(10*time.Second, `document.querySelector('.live.on') !== null`)
+		shot, err := chromedp.Run(b.Context, chromedp.FullScreenshot(100))
+		if err != nil {
+			t.Fatal(err)
+		}
+		whole, err := png.Decode(bytes.NewReader(shot))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var small bytes.Buffer
+		encoder := png.Encoder{CompressionLevel: png.BestCompression}
+		if err := encoder.Encode(&small, reduce(whole, 860)); err != nil {
+			t.Fatal(err)
+		}
+		sum += small.Len()
+		if err := os.WriteFile(filepath.Join(dir, name+".png"), small.Bytes(), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if most := 400 << 10; sum > most {
+		t.Errorf("the pictures have %d bytes, at most %d", sum, most)
+	}
+}
+
+// reduce returns the upper part of a picture in its 256 most frequent colours. Pages have few more.
+func reduce(whole image.Image, height int) image.Image {
+	bounds := whole.Bounds()
+	bounds.Max.Y = min(bounds.Max.Y, bounds.Min.Y+height)
+	at := func(x, y int) color.RGBA { return color.RGBAModel.Convert(whole.At(x, y)).(color.RGBA) }
+	count := map[color.RGBA]int{}
+	for y := bounds.Min.Y; y < bounds.Max.Y; y++ {
+		for x := bounds.Min.X; x < bounds.Max.X; x++ {
+			count[at(x, y)]++
+		}
+	}
+	colours := slices.SortedFunc(maps.Keys(count), func(a, b color.RGBA) int {
+		return cmp.Or(count[b]-count[a], int(a.R)-int(b.R), int(a.G)-int(b.G), int(a.B)-int(b.B))
+	})
+	var palette color.Palette
+	for _, c := range colours[:min(256, len(colours))] {
+		palette = append(palette, c)
+	}
+	index := map[color.RGBA]uint8{}
+	for _, c := range colours {
+		index[c] = uint8(palette.Index(c))
+	}
+	out := image.NewPaletted(bounds, palette)
+	for y := bounds.Min.Y; y < bounds.Max.Y; y++ {
+		for x := bounds.Min.X; x < bounds.Max.X; x++ {
+			out.SetColorIndex(x, y, index[at(x, y)])
+		}
+	}
+	return out
+}
+
+// TestKeys goes through the console by keys of one letter, and switches them off.
+func TestKeys(t *testing.T) {
+	site := serve(t, healthy())
+	b := open(t, browser(t), site.URL)
+	b.Do(chromedp.Navigate(site.URL + "/"))
+	ready := func(path string) {
+		t.Helper()
+		b.Within(10*time.Second, `location.pathname === '`+path+`' && document.querySelector('.live.on') !== null`)
+	}
+	ready("/")
+	b.Do(chromedp.KeyEvent("g"), chromedp.KeyEvent("a"))
+	ready("/alarms")
+	const pressed = `document.body.dispatchEvent(new KeyboardEvent('keydown', { key: '/', bubbles: true, cancelable: true }))`
+	if consoletest.Eval[bool](b, pressed) {
+		t.Error("the key that leads to a field is typed into it, too")
+	}
+	b.Do(chromedp.KeyEvent("g"), chromedp.KeyEvent("h"))
+	got := consoletest.Eval[string](b, `document.activeElement.id + ' ' + document.activeElement.value`)
+	if got != "q gh" {
+		t.Errorf("what is typed goes to %q", got)
+	}
+	consoletest.Eval[bool](b, `document.activeElement.blur();
+		navigator.clipboard.writeText = async text => { window.copied = text }; true`)
+	b.Do(chromedp.KeyEvent("c"))
+	b.Within(10*time.Second, `window.copied === 'roost alarm list --all'`)
+	b.Do(chromedp.KeyEvent("?"))
+	ready("/help")
+	b.Do(chromedp.Click("#keys"))
+	if !consoletest.Eval[bool](b, pressed) {
+		t.Error("the keys cannot be switched off")
+	}
+	b.Do(chromedp.Click("#keys"), chromedp.KeyEvent("/"))
+	ready("/hosts")
+	b.Within(10*time.Second, `document.activeElement.id === 'q'`)
+}

@@ -1,0 +1,32 @@
+package control
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"roost/appliance/linux"
+)
+
+// TestIdleManagerIsNotStuck: the watchdog lets a manager wait for its next round, but not hang in one.
+func TestIdleManagerIsNotStuck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := slog.New(slog.DiscardHandler)
+		watchdog, rounds := linux.NewWatchdog(time.Now, log), 0
+		m := manager{name: "hourly", every: time.Hour, ensure: func(ctx context.Context) error {
+			if rounds++; rounds == 2 {
+				<-ctx.Done()
+			}
+			return nil
+		}}
+		go m.run(t.Context(), nil, watchdog, log) // it follows no records
+		if time.Sleep(59 * time.Minute); !watchdog.Alive() {
+			t.Error("a manager that waits counts as stuck")
+		}
+		if time.Sleep(2*time.Minute + linux.RoundLimit); watchdog.Alive() {
+			t.Error("a manager that hangs counts as alive")
+		}
+	})
+}

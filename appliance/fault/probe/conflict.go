@@ -1,0 +1,199 @@
+package probe
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/bits"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/mdlayher/arp"
+	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
+)
+
+// conflicts listens for machines that use an address of this host. Whoever has an address tells it to the whole
+// network whenever it looks for a neighbour, so nothing needs to be sent. For IPv6 the kernel looks before it takes
+// an address.
+type conflicts struct {
+	probes *Probes
+	ears   map[string]*ear // by the interface's name
+}
+
+// ear hears who else says that it has one of some addresses.
+type ear struct {
+	socket    int
+	addresses string
+}
+
+const conflictTold = 10 * time.Minute // after it was heard last
+
+func (l *conflicts) find(_ context.Context, f *finds) {
+	t := tree(l.probes.Root)
+	for _, i := range t.links(l.probes.Contained) {
+		of := part("link/" + i.name)
+		for _, w := range f.config.Interfaces {
+			if !strings.EqualFold(w.MAC, i.mac) {
+				continue
+			}
+			for address, mac := range l.heard(i.name, w.Addresses) {
+				if !t.isOwn(mac) {
+					f.count("conflict "+address, 1, conflictTold)
+					f.Names["conflict "+address] = mac
+				}
+			}
+			for _, a := range w.Addresses {
+				address, _, _ := strings.Cut(a, "/")
+				if n, since := f.count("conflict "+address, 0, conflictTold); n > 0 {
+					f.add("address-conflict", of, f.Names["conflict "+address]+" also uses "+address).Since = since
+				}
+			}
+		}
+		if address := refusedAddress(t.text("proc/net/if_inet6"), i.name); address != "" {
+			f.add("address-conflict", of, "another machine already uses "+address)
+		}
+	}
+}
+
+func (l *conflicts) close() {
+	for _, e := range l.ears {
+		unix.Close(e.socket)
+	}
+}
+
+// isOwn reports whether a MAC address is of this host, which may have several interfaces in one network.
+func (t tree) isOwn(mac string) bool {
+	for _, pattern := range []string{"sys/class/net/*/address", "sys/class/net/*/bonding_slave/perm_hwaddr"} {
+		for _, file := range t.names(pattern) {
+			if strings.EqualFold(t.text(file), mac) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// refusedAddress returns an address of IPv6 that the kernel does not use, because somebody else has it.
+func refusedAddress(table, link string) string {
+	const failed = 0x08 // IFA_F_DADFAILED of linux/if_addr.h
+	for line := range strings.Lines(table) {
+		var raw, name string
+		var index, length, scope, flags int
+		n, _ := fmt.Sscanf(line, "%s %x %x %x %x %s", &raw, &index, &length, &scope, &flags, &name)
+		if n < 6 || name != link || flags&failed == 0 || len(raw) != 32 {
+			continue
+		}
+		var groups []string
+		for i := 0; i < 32; i += 4 {
+			groups = append(groups, raw[i:i+4])
+		}
+		if address, err := netip.ParseAddr(strings.Join(groups, ":")); err == nil {
+			return address.String()
+		}
+	}
+	return ""
+}
+
+// heard returns who said since the last look that it has one of our addresses, by the address.
+func (l *conflicts) heard(link string, addresses []string) map[string]string {
+	var own []netip.Addr
+	for _, a := range addresses {
+		if prefix, err := netip.ParsePrefix(a); err == nil && prefix.Addr().Is4() {
+			own = append(own, prefix.Addr())
+		}
+	}
+	e := l.ears[link]
+	if e != nil && e.addresses != joined(own) {
+		unix.Close(e.socket)
+		delete(l.ears, link)
+		e = nil
+	}
+	if e == nil && len(own) > 0 {
+		socket, err := listen(link, own)
+		if err != nil {
+			l.probes.Log.Debug("cannot listen for conflicts of addresses", "link", link, "error", err)
+			return nil
+		}
+		if l.ears == nil {
+			l.ears = map[string]*ear{}
+		}
+		e = &ear{socket, joined(own)}
+		l.ears[link] = e
+	}
+	if e == nil {
+		return nil
+	}
+	return claims(func(b []byte) (int, error) {
+		n, _, err := unix.Recvfrom(e.socket, b, 0)
+		return n, err
+	})
+}
+
+// claims reads packets until there are no more.
+func claims(read func([]byte) (int, error)) map[string]string {
+	out, buffer := map[string]string{}, make([]byte, 128)
+	for {
+		n, err := read(buffer)
+		if errors.Is(err, unix.EINTR) {
+			continue
+		}
+		if err != nil {
+			return out
+		}
+		var p arp.Packet
+		if p.UnmarshalBinary(buffer[:n]) == nil {
+			out[p.SenderIP.String()] = p.SenderHardwareAddr.String()
+		}
+	}
+}
+
+// listen opens a socket that gets only packets of ARP whose sender says that it has one of some addresses.
+func listen(link string, own []netip.Addr) (socket int, err error) {
+	at, err := net.InterfaceByName(link)
+	if err != nil {
+		return 0, err
+	}
+	const senderIP = 14 // RFC 826, for Ethernet and IPv4
+	program := []bpf.Instruction{bpf.LoadAbsolute{Off: senderIP, Size: 4}}
+	for _, address := range own {
+		raw := address.As4()
+		program = append(program,
+			bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: binary.BigEndian.Uint32(raw[:]), SkipTrue: 1},
+			bpf.RetConstant{Val: 1 << 16},
+		)
+	}
+	raw, err := bpf.Assemble(append(program, bpf.RetConstant{Val: 0}))
+	if err != nil {
+		return 0, err
+	}
+	filter := make([]unix.SockFilter, len(raw))
+	for i, r := range raw {
+		filter[i] = unix.SockFilter{Code: r.Op, Jt: r.Jt, Jf: r.Jf, K: r.K}
+	}
+	// Without a protocol it gets nothing before the filter is there.
+	socket, err = unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return 0, err
+	}
+	err = unix.SetsockoptSockFprog(socket, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER,
+		&unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]})
+	if err == nil {
+		err = unix.Bind(socket, &unix.SockaddrLinklayer{Protocol: networkOrder(unix.ETH_P_ARP), Ifindex: at.Index})
+	}
+	if err != nil {
+		unix.Close(socket)
+		return 0, err
+	}
+	return socket, nil
+}
+
+func networkOrder(n uint16) uint16 {
+	if binary.NativeEndian.Uint16([]byte{1, 0}) == 1 {
+		return bits.ReverseBytes16(n)
+	}
+	return n
+}

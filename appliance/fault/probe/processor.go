@@ -1,0 +1,92 @@
+package probe
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// processors looks at how busy the platform's processors are, and whether heat slows them down.
+type processors struct {
+	probes *Probes
+	last   work
+	slowed map[string]uint64 // ms since boot, by file
+	at     time.Time
+}
+
+// work is time of processors since boot, in ticks of 10 ms.
+type work struct{ busy, all uint64 }
+
+func (l *processors) find(_ context.Context, f *finds) {
+	t := tree(l.probes.Root)
+	now := t.work(string(f.config.Processors.Platform))
+	if before := l.last; before.all > 0 && now.all > before.all && now.busy >= before.busy {
+		share := min(100, 100*float64(now.busy-before.busy)/float64(now.all-before.all))
+		f.measure("cpu-busy", "", share, 5, func(shown float64) string {
+			return fmt.Sprintf("services of the platform use about %.0f %% of its processors", shown)
+		})
+	}
+	l.last = now
+	if !l.probes.Contained {
+		l.heat(t, f)
+	}
+}
+
+// work returns what the platform does. Where it has processors of its own, that is all that runs there; else it is
+// what its services use, because pods and virtual machines may use the rest to the full.
+func (t tree) work(platform string) (w work) {
+	own := map[string]bool{}
+	for part := range strings.SplitSeq(platform, ",") {
+		first, last, isRange := strings.Cut(part, "-")
+		if !isRange {
+			last = first
+		}
+		from, err := strconv.Atoi(first)
+		to, bad := strconv.Atoi(last)
+		for n := from; err == nil && bad == nil && n <= to; n++ {
+			own["cpu"+strconv.Itoa(n)] = true
+		}
+	}
+	if len(own) == 0 {
+		own["cpu"] = true // the sum
+	}
+	for line := range strings.Lines(t.text("proc/stat")) {
+		fields := strings.Fields(line)
+		if len(fields) < 8 || !own[fields[0]] {
+			continue
+		}
+		// user, nice, system, idle, waiting for disks, interrupts of two kinds (proc_stat(5))
+		for i, field := range fields[1:8] {
+			n, _ := strconv.ParseUint(field, 10, 64)
+			w.all += n
+			if i != 3 && i != 4 {
+				w.busy += n
+			}
+		}
+	}
+	if own["cpu"] {
+		w.busy = t.pairs("sys/fs/cgroup/system.slice/cpu.stat")["usage_usec"] / 10_000
+	}
+	return w
+}
+
+const hot = 10 // percent of the time that processors are slowed down; for moments, small machines are it all the time
+
+// heat finds processors that are slowed down (Linux: arch/x86/kernel/cpu/mce/therm_throt.c).
+func (l *processors) heat(t tree, f *finds) {
+	now, most := map[string]uint64{}, uint64(0)
+	for _, file := range t.names("sys/devices/system/cpu/cpu*/thermal_throttle/*_throttle_total_time_ms") {
+		n, known := t.number(file)
+		if before, had := l.slowed[file]; known && had && n > before {
+			most = max(most, n-before)
+		}
+		now[file] = n
+	}
+	took := f.now.Sub(l.at).Milliseconds()
+	if l.slowed != nil && took > 0 && most*100 >= uint64(took)*hot {
+		f.add("cpu-throttled", "", "its processors are too hot, and slowed down")
+	}
+	l.slowed, l.at = now, f.now
+}

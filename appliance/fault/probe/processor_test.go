@@ -1,0 +1,58 @@
+package probe
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+func TestProcessors(t *testing.T) {
+	h := newHost(t, nil)
+	l := &processors{probes: h.Probes}
+	total, services := 0, 0
+	// run has four processors work for a minute: services with a share of them, and pods with the rest.
+	run := func(share float64, d time.Duration) string {
+		services += int(share * 24_000)
+		total += 24_000
+		h.set(map[string]string{
+			"proc/stat":                           fmt.Sprintf("cpu  %d 0 0 0 0 0 0 0 0 0\ncpu0 1 2 3 4 5 6 7 8 0 0\nintr 5\n", total),
+			"sys/fs/cgroup/system.slice/cpu.stat": fmt.Sprintf("usage_usec %d\nuser_usec 0\n", services*10_000),
+		})
+		return h.after(d, l.find)
+	}
+	h.want("at first", run(1, 0))
+	h.want("busy pods", run(0.3, time.Minute))
+	h.want("busy services", run(0.94, time.Minute),
+		"minor cpu-busy: worker-0: services of the platform use about 95 % of its processors")
+	h.want("busier", run(1, time.Minute),
+		"major cpu-busy: worker-0: services of the platform use about 100 % of its processors")
+	h.want("at rest", run(0.1, time.Minute))
+}
+
+func TestPlatformProcessors(t *testing.T) {
+	h := newHost(t, map[string]string{"proc/stat": `cpu  1000 0 0 0 0 0 0 0 0 0
+cpu0 10 1 5 100 50 2 3 7 0 0
+cpu1 20 0 0 200 0 0 0 0 0 0
+cpu2 900 0 0 0 0 0 0 0 0 0
+cpu12 900 0 0 0 0 0 0 0 0 0
+`})
+	if w := tree(h.Root).work("0-1"); w != (work{busy: 41, all: 391}) {
+		t.Errorf("%+v", w)
+	}
+	if w := tree(h.Root).work("0,2"); w.busy != 921 {
+		t.Errorf("%+v", w)
+	}
+}
+
+func TestHeat(t *testing.T) {
+	const slowed = "sys/devices/system/cpu/cpu3/thermal_throttle/package_throttle_total_time_ms"
+	h := newHost(t, map[string]string{slowed: "90000"})
+	l := &processors{probes: h.Probes}
+	h.want("at first", h.after(0, l.find))
+	h.set(map[string]string{slowed: "90900"})
+	h.want("for a moment", h.after(time.Minute, l.find))
+	h.set(map[string]string{slowed: "120000"})
+	h.want("for half a minute", h.after(time.Minute, l.find),
+		"minor cpu-throttled: worker-0: its processors are too hot, and slowed down")
+	h.want("cool again", h.after(time.Minute, l.find))
+}

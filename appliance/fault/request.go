@@ -1,0 +1,168 @@
+package fault
+
+import (
+	"context"
+	"sort"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+const (
+	longestNote    = 500 // bytes
+	longestShelved = 30 * 24 * time.Hour
+)
+
+// List is the alarms as people read them, with their names and causes. It lists those that stand, follow from no other and are not
+// shelved; with All also the others, conditions that do not count yet, and what ended within the last day.
+type List struct {
+	All      bool
+	State    api.State    // only those in this state; empty: see All
+	Severity api.Severity // only those that are at least so severe
+	Entity   string       // only those on it and below it: host/worker-0, ceph
+}
+
+// Page returns at most limit alarms (0: no limit) whose ids sort after after, and the id to continue from if there are more.
+func (l List) Page(tx *store.Tx, after string, limit int) (items []*api.Alarm, next string) {
+	all := read(tx)
+	l.Entity = all.names.path(l.Entity)
+	first := sort.Search(len(all.alarms), func(i int) bool { return all.alarms[i].ID > after })
+	for _, a := range all.alarms[first:] {
+		if !l.matches(a, all, tx.Now()) {
+			continue
+		}
+		if limit > 0 && len(items) == limit {
+			return items, items[limit-1].ID
+		}
+		items = append(items, all.show(a))
+	}
+	return items, ""
+}
+
+func (l List) matches(a *api.Alarm, all *reading, now time.Time) bool {
+	switch {
+	case l.State != "" && a.State != l.State, l.State == "" && !l.All && a.State != api.Standing:
+		return false
+	case a.Severity.Rank() < l.Severity.Rank():
+		return false
+	case l.Entity != "" && !isWithin(a.Entity, l.Entity):
+		return false
+	}
+	return l.All || (a.Shelved == nil || !now.Before(a.Shelved.Until)) && all.causes.of(a) == ""
+}
+
+// isWithin reports whether a path is another one or below it.
+func isWithin(path, other string) bool {
+	rest, begins := strings.CutPrefix(path, other)
+	return begins && (rest == "" || rest[0] == '/')
+}
+
+// reading is what it takes to show an alarm.
+type reading struct {
+	alarms []*api.Alarm // in the order of their ids, and shared
+	names  rootNames
+	causes causes
+}
+
+func read(tx *store.Tx) *reading {
+	alarms := store.Alarms().Scan(tx)
+	return &reading{alarms, namesOf(tx), causesAmong(alarms)}
+}
+
+// show returns an alarm with all that people read.
+func (r *reading) show(a *api.Alarm) *api.Alarm {
+	out := *a
+	describe(&out, kindOf(a.Kind))
+	out.Name, out.Cause = r.names.of(a.Entity), r.causes.of(a)
+	return &out
+}
+
+// Find returns the alarm that ref names: its id, a beginning of that which no other has, or its kind if one alarm of it stands.
+func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
+	all := read(tx)
+	var found []*api.Alarm
+	for _, a := range all.alarms {
+		if a.ID == ref {
+			return all.show(a), nil
+		}
+		if a.Kind == ref && a.State == api.Standing || len(ref) >= 4 && strings.HasPrefix(a.ID, ref) {
+			found = append(found, a)
+		}
+	}
+	switch len(found) {
+	case 0:
+		problem := api.NotFound.Errorf("cannot find alarm %q: none of this id or kind stands", ref)
+		problem.Hint = "roost alarm list --all shows all"
+		return nil, problem
+	case 1:
+		return all.show(found[0]), nil
+	}
+	var ids []string
+	for _, a := range found[:min(len(found), 5)] {
+		ids = append(ids, a.ID+" on "+all.names.of(a.Entity))
+	}
+	return nil, api.Conflict.Errorf("cannot choose one of %d alarms %q; name it by its id: %s", len(found), ref, strings.Join(ids, ", "))
+}
+
+// Acknowledge notes that somebody is on an alarm. That holds until it gets worse, or is raised again.
+func (m *Manager) Acknowledge(ctx context.Context, by store.Actor, ref string, in *api.Mark) (*api.Alarm, error) {
+	return m.mark(ctx, by, ref, acknowledged, in, func(a *api.Alarm, mark *api.Mark) error {
+		mark.Until, a.Acknowledged = time.Time{}, mark
+		return nil
+	})
+}
+
+// Shelve takes an alarm out of sight until a time, or until it becomes critical. It still holds back updates.
+func (m *Manager) Shelve(ctx context.Context, by store.Actor, ref string, in *api.Mark) (*api.Alarm, error) {
+	return m.mark(ctx, by, ref, shelved, in, func(a *api.Alarm, mark *api.Mark) error {
+		switch left := mark.Until.Sub(mark.Time); {
+		case left <= 0 || left > longestShelved:
+			return api.Invalid.Errorf("cannot shelve alarm %s: want a time within the next 30 days", a.ID)
+		case a.Severity == api.Critical:
+			problem := api.Conflict.Errorf("cannot shelve alarm %s: it is critical", a.ID)
+			problem.Hint = "roost alarm acknowledge tells others that you are on it"
+			return problem
+		}
+		mark.Until, a.Shelved = mark.Until.UTC(), mark
+		return nil
+	})
+}
+
+// Unshelve shows a shelved alarm again.
+func (m *Manager) Unshelve(ctx context.Context, by store.Actor, ref string) (*api.Alarm, error) {
+	return m.mark(ctx, by, ref, unshelved, &api.Mark{}, func(a *api.Alarm, _ *api.Mark) error {
+		a.Shelved = nil
+		return nil
+	})
+}
+
+func (m *Manager) mark(
+	ctx context.Context, by store.Actor, ref, change string, in *api.Mark, do func(*api.Alarm, *api.Mark) error,
+) (out *api.Alarm, err error) {
+	if len(in.Note) > longestNote {
+		return nil, api.Invalid.Errorf("cannot keep a note of %d bytes: want at most %d", len(in.Note), longestNote)
+	}
+	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		found, err := Find(tx, ref)
+		if err != nil {
+			return err
+		}
+		if found.State == api.Ended {
+			return api.Conflict.Errorf("cannot change alarm %s: it has ended", found.ID)
+		}
+		a := store.Alarms().Get(tx, found.ID)
+		mark := &api.Mark{By: by.Name, Time: tx.Now(), Until: in.Until, Note: in.Note}
+		if err := do(a, mark); err != nil {
+			return err
+		}
+		store.Alarms().Put(tx, a)
+		tell(tx, a, change, mark)
+		tx.Audit(by, strings.TrimSuffix(change, "d")+" alarm", "alarm/"+a.ID, a.Kind+" on "+found.Name)
+		found.Acknowledged, found.Shelved, found.Revision = a.Acknowledged, a.Shelved, 0
+		out = found
+		return nil
+	})
+	return out, err
+}

@@ -1,0 +1,23 @@
+package fault
+
+import (
+	"fmt"
+	"time"
+
+	"roost/appliance/api"
+)
+
+const (
+	manyBoots = 3 // within bootsTime
+	bootsTime = time.Hour
+)
+
+// restarts finds a host that restarts again and again although nobody asks for it.
+func (f *findings) restarts(h *api.Host) {
+	n := len(h.Boots)
+	if n < manyBoots || f.facts.Time.Sub(h.Boots[n-manyBoots]) > bootsTime {
+		return
+	}
+	f.add(fromRecords, "host-restarts", "host/"+h.ID, names{"HOST": h.Name},
+		fmt.Sprintf("%s: it restarted %d times within an hour, and nobody asked for it", h.Name, manyBoots))
+}

@@ -1,0 +1,196 @@
+package server
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+	"roost/images"
+)
+
+// browse sends a request as a browser does that has no certificate, but may have a session.
+func (o *office) browse(method, path, session string, headers ...string) *httptest.ResponseRecorder {
+	r := httptest.NewRequest(method, path, nil)
+	r.RemoteAddr, r.TLS = "10.0.0.9:1234", o.callers["nobody"]
+	r.Header.Set("Accept", "text/html")
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
+	if session != "" {
+		r.AddCookie(&http.Cookie{Name: "__Host-roost", Value: session})
+	}
+	w := httptest.NewRecorder()
+	o.handler.ServeHTTP(w, r)
+	return w
+}
+
+// ticket is the address that lets a browser in as somebody.
+func (o *office) ticket(caller, role string) string {
+	o.t.Helper()
+	w := o.call(caller, http.MethodPost, "/v1/operator/ticket", `{"role":"`+role+`"}`)
+	var t api.Ticket
+	if err := json.Unmarshal(w.Body.Bytes(), &t); err != nil || w.Code != http.StatusOK || t.Certificate == "" {
+		o.t.Fatalf("%v in %d %s", err, w.Code, w.Body)
+	}
+	return "/enter/" + t.Ticket
+}
+
+// signIn returns the secret of a new session.
+func (o *office) signIn(caller, role string) string {
+	o.t.Helper()
+	w := o.browse(http.MethodPost, o.ticket(caller, role), "")
+	if w.Code != http.StatusSeeOther || len(w.Result().Cookies()) != 1 {
+		o.t.Fatalf("%d %s", w.Code, w.Body)
+	}
+	c := w.Result().Cookies()[0]
+	if !c.Secure || !c.HttpOnly || c.SameSite != http.SameSiteStrictMode || c.Path != "/" || c.Domain != "" ||
+		c.MaxAge != 12*3600 {
+		o.t.Errorf("the cookie is %v", c)
+	}
+	return c.Value
+}
+
+// TestSignIn: a ticket lets one browser in, and not before somebody wants it to.
+func TestSignIn(t *testing.T) {
+	o := newOffice(t)
+	if w := o.browse(http.MethodGet, "/", ""); w.Code != http.StatusUnauthorized ||
+		!strings.Contains(w.Body.String(), "roost console") {
+		t.Errorf("a stranger gets %d %s", w.Code, w.Body)
+	}
+	door := o.ticket("operator", "")
+	for range 2 { // looking does not use it up
+		w := o.browse(http.MethodGet, door, "")
+		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "Sign in as operator?") ||
+			len(w.Result().Cookies()) > 0 {
+			t.Errorf("the door shows %d %s", w.Code, w.Body)
+		}
+	}
+	if w := o.browse(http.MethodPost, door, "", "Sec-Fetch-Site", "cross-site"); w.Code != http.StatusForbidden {
+		t.Errorf("another site signs in: %d", w.Code)
+	}
+	session := o.signIn("operator", "")
+	first := o.browse(http.MethodPost, door, session) // takes the place of the other session
+	if again := o.browse(http.MethodPost, door, ""); first.Code != http.StatusSeeOther ||
+		again.Code != http.StatusForbidden {
+		t.Errorf("a ticket lets in with %d, and then with %d", first.Code, again.Code)
+	}
+	if w := o.browse(http.MethodGet, "/", session); w.Code != http.StatusUnauthorized {
+		t.Errorf("the session that was replaced gets %d", w.Code)
+	}
+	session = first.Result().Cookies()[0].Value
+	if w := o.browse(http.MethodGet, "/", session); w.Code != http.StatusOK ||
+		!strings.Contains(w.Body.String(), "lab") {
+		t.Errorf("who signed in gets %d %s", w.Code, w.Body)
+	}
+	thief := httptest.NewRequest(http.MethodGet, "/", nil)
+	thief.RemoteAddr, thief.TLS = "10.0.0.10:1234", o.callers["nobody"]
+	thief.AddCookie(&http.Cookie{Name: "__Host-roost", Value: session})
+	got := httptest.NewRecorder()
+	if o.handler.ServeHTTP(got, thief); got.Code != http.StatusUnauthorized {
+		t.Errorf("who copied the cookie to another computer gets %d", got.Code)
+	}
+	if w := o.browse(http.MethodPost, "/leave", session); w.Code != http.StatusSeeOther {
+		t.Errorf("signing out: %d", w.Code)
+	}
+	if w := o.browse(http.MethodGet, "/", session); w.Code != http.StatusUnauthorized {
+		t.Errorf("who signed out gets %d", w.Code)
+	}
+}
+
+// TestSessionsHaveTheRightsOfTheirOperator, or fewer, and no right at all that goes with a certificate.
+func TestSessionsHaveTheRightsOfTheirOperator(t *testing.T) {
+	o := newOffice(t)
+	reads := o.signIn("admin", "reader")
+	who, err := o.server.config.Trust.Session(t.Context(), reads)
+	if err != nil || who.Operator != "admin" || who.Role != "reader" {
+		t.Fatalf("%+v, %v", who, err)
+	}
+	calls := consoleAPI{o.server, o.handler}
+	post := func(who *api.Session, path string) error {
+		return calls.Call(t.Context(), who, http.MethodPost, path, struct{}{}, nil)
+	}
+	if err := post(who, "/v1/hosts/host/unlock"); !api.Denied.In(err) {
+		t.Errorf("an admin who signed in to read unlocks a host: %v", err)
+	}
+	if who, err = o.server.config.Trust.Session(t.Context(), o.signIn("operator", "admin")); err != nil ||
+		who.Role != "operator" {
+		t.Errorf("an operator signed in as admin gets %+v, %v", who, err)
+	}
+	for _, path := range []string{"/v1/operator/certificate", "/v1/operator/ticket", "/v1/node/report"} {
+		if err := post(who, path); !api.Denied.In(err) {
+			t.Errorf("%s through the console: %v", path, err)
+		}
+	}
+	if w := o.browse(http.MethodGet, "/v1/hosts", reads); w.Code != http.StatusForbidden {
+		t.Errorf("the cookie opens the API: %d", w.Code)
+	}
+}
+
+// TestSessionsEndWithTheirOperator, for good: who is added again begins anew.
+func TestSessionsEndWithTheirOperator(t *testing.T) {
+	o := newOffice(t)
+	session := o.signIn("reader", "")
+	var site api.Site
+	if err := json.Unmarshal(o.call("admin", http.MethodGet, "/v1/site", "").Body.Bytes(), &site); err != nil {
+		t.Fatal(err)
+	}
+	var key images.Digest
+	for k, name := range site.Operators {
+		if name == "reader reader" {
+			key = k
+		}
+	}
+	if w := o.call("admin", http.MethodDelete, "/v1/site/operators/"+string(key), ""); w.Code != http.StatusOK {
+		t.Fatalf("%d %s", w.Code, w.Body)
+	}
+	if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
+		store.Sites().Put(tx, &site)
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if w := o.browse(http.MethodGet, "/", session); w.Code != http.StatusUnauthorized {
+		t.Errorf("the session came back with its operator: %d", w.Code)
+	}
+}
+
+// TestProgramsGetProblems: they get what they got before there was a console.
+func TestProgramsGetProblems(t *testing.T) {
+	o := newOffice(t)
+	w := o.browse(http.MethodGet, "/nothing", "", "Accept", "*/*")
+	if w.Code != http.StatusNotFound || w.Header().Get("Content-Type") != "application/problem+json" {
+		t.Errorf("%d %s", w.Code, w.Header())
+	}
+}
+
+// TestConsoleLeavesConnection: who shows a certificate is known by it, also on a connection over which the console
+// was read before.
+func TestConsoleLeavesConnection(t *testing.T) {
+	o := newOffice(t)
+	connection := remember(t.Context(), nil)
+	_ = consoleAPI{o.server, o.handler}.Call(connection, &api.Session{Source: "10.0.0.1"}, http.MethodGet, "/v1/hosts",
+		nil, nil) // refused
+	r := httptest.NewRequestWithContext(connection, http.MethodGet, "/v1/hosts", nil)
+	r.TLS = o.callers["reader"]
+	w := httptest.NewRecorder()
+	if o.handler.ServeHTTP(w, r); w.Code != http.StatusOK {
+		t.Errorf("the reader gets %d: %s", w.Code, w.Body)
+	}
+}
+
+// TestOtherSitesCannotUseCertificates: a browser shows its certificate whichever page makes it send a request.
+func TestOtherSitesCannotUseCertificates(t *testing.T) {
+	o := newOffice(t)
+	r := httptest.NewRequest(http.MethodPost, "/v1/events", strings.NewReader(`{"text":"it was me"}`))
+	r.RemoteAddr, r.TLS = "10.0.0.9:1234", o.callers["operator"]
+	r.Header.Set("Sec-Fetch-Site", "cross-site")
+	r.Header.Set("Origin", "https://elsewhere.example")
+	w := httptest.NewRecorder()
+	if o.handler.ServeHTTP(w, r); w.Code != http.StatusForbidden {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+}

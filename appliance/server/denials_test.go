@@ -1,0 +1,41 @@
+package server
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+)
+
+// TestRefused counts who is refused: strangers, not operators who may do less.
+func TestRefused(t *testing.T) {
+	o := newOffice(t)
+	for range 3 {
+		o.call("stranger", http.MethodGet, "/v1/hosts", "")
+		o.call("reader", http.MethodPost, "/v1/hosts/host/lock", "{}")
+	}
+	total := 0
+	for _, n := range o.server.Refused() {
+		total += n
+	}
+	if total != 3 {
+		t.Errorf("refused are %v, want the stranger three times", o.server.Refused())
+	}
+}
+
+// TestDenialsAreBounded has strangers come from many addresses, and one ask without end.
+func TestDenialsAreBounded(t *testing.T) {
+	var d denials
+	now := time.Unix(0, 0)
+	for n := range 10 * deniedAddresses {
+		d.add(fmt.Sprint(n), now)
+		d.add("one", now)
+	}
+	if len(d.by) != deniedAddresses || len(d.by["one"]) != denialsKept {
+		t.Errorf("%d addresses are remembered, %d times of one", len(d.by), len(d.by["one"]))
+	}
+	now = now.Add(2 * denialTime)
+	if d.add("new", now); len(d.by) != 1 {
+		t.Errorf("%d addresses are remembered for ever", len(d.by)-1)
+	}
+}

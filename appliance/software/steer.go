@@ -1,0 +1,100 @@
+package software
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+// Pause keeps further hosts from starting. Hosts that have started finish.
+func (m *Manager) Pause(ctx context.Context, by store.Actor, id string) (*api.Update, error) {
+	return m.change(ctx, by, id, "pause update", func(_ *store.Tx, u *api.Update) error {
+		if u.State != api.Running {
+			return api.Conflict.Errorf("cannot pause update %s: it is %s", u.ID, u.State)
+		}
+		u.State, u.PausedBy, u.Reason = api.Paused, by.Name, "requested by "+by.Name
+		return nil
+	})
+}
+
+// Resume continues a paused update. It retries a failed host if the failure was cleared, and skips it otherwise.
+func (m *Manager) Resume(ctx context.Context, by store.Actor, id string) (*api.Update, error) {
+	return m.change(ctx, by, id, "resume update", func(tx *store.Tx, u *api.Update) error {
+		if u.State != api.Paused {
+			return api.Conflict.Errorf("cannot resume update %s: it is %s", u.ID, u.State)
+		}
+		for i := range u.Hosts {
+			hu := &u.Hosts[i]
+			if hu.State != failed {
+				continue
+			}
+			hu.State = waiting
+			if h := store.Hosts().Get(tx, hu.Host); h == nil || slices.Contains(refusals(h), u.Release.Digest) {
+				hu.State = skipped
+			}
+		}
+		u.State, u.PausedBy, u.Reason = api.Running, "", ""
+		return nil
+	})
+}
+
+// Continue has an update go on despite alarms of some kinds. One that is paused stays so.
+func (m *Manager) Continue(ctx context.Context, by store.Actor, id string, want *api.Despite) (*api.Update, error) {
+	if err := holding(want.Kinds); err != nil {
+		return nil, err
+	}
+	if len(want.Kinds) == 0 {
+		return nil, api.Invalid.Errorf("cannot continue update %s: want kinds of alarms", id)
+	}
+	action := "continue update despite " + strings.Join(want.Kinds, ", ")
+	return m.change(ctx, by, id, action, func(tx *store.Tx, u *api.Update) error {
+		if u.State == api.Done {
+			return api.Conflict.Errorf("cannot continue update %s: it is %s", u.ID, u.State)
+		}
+		u.Despite = slices.Compact(slices.Sorted(slices.Values(slices.Concat(u.Despite, want.Kinds))))
+		return nil
+	})
+}
+
+// Abort ends an update. A host on trial finishes its trial; the others keep their current release.
+func (m *Manager) Abort(ctx context.Context, by store.Actor, id string) (*api.Update, error) {
+	return m.change(ctx, by, id, "abort update", func(tx *store.Tx, u *api.Update) error {
+		if u.State == api.Done {
+			return api.Conflict.Errorf("cannot abort update %s: it is done", u.ID)
+		}
+		for i := range u.Hosts {
+			hu := &u.Hosts[i]
+			if hu.State == running {
+				if h := store.Hosts().Get(tx, hu.Host); h != nil {
+					store.SetTarget(tx, h.ID, withdrawn(h))
+				}
+			}
+			if hu.State == waiting || hu.State == running {
+				hu.State, hu.Finished = skipped, tx.Now()
+			}
+		}
+		u.PausedBy = ""
+		u.State, u.Finished, u.Reason = api.Done, tx.Now(), "aborted by "+by.Name+": "+summary(u)
+		return nil
+	})
+}
+
+func (m *Manager) change(
+	ctx context.Context, by store.Actor, id, action string, f func(*store.Tx, *api.Update) error,
+) (u *api.Update, err error) {
+	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		if u, err = Find(tx, id); err != nil {
+			return err
+		}
+		if err := f(tx, u); err != nil {
+			return err
+		}
+		store.Updates().Put(tx, u)
+		tx.Audit(by, action, "update/"+u.ID, u.Reason)
+		return nil
+	})
+	return u, err
+}

@@ -1,0 +1,201 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/chromedp"
+
+	"roost/appliance/api"
+	certs "roost/appliance/certificate"
+	"roost/appliance/config"
+	"roost/appliance/control"
+	"roost/appliance/enrol"
+	"roost/appliance/fault/message"
+	"roost/appliance/host"
+	"roost/appliance/journal"
+	"roost/appliance/server"
+	"roost/appliance/software"
+	"roost/appliance/store"
+	"roost/appliance/trust"
+	"roost/images"
+)
+
+const consoleCookie = "__Host-roost"
+
+// pages measures the web console while many alarms stand, of each of which the event log tells.
+func (b *bench) pages(ctx context.Context) ([]Row, error) {
+	b.say("the web console of a site with %d standing alarms", standing)
+	key, err := certs.NewKey()
+	if err != nil {
+		return nil, err
+	}
+	root, err := trust.NewRoot("bench", key, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	anna := images.DigestOf([]byte("anna"))
+	s, faults, err := b.storm(ctx, &control.Config{
+		Authority: root, Site: api.Site{Name: "bench", Operators: map[images.Digest]string{anna: "anna admin"}},
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	people := trust.New(s, root)
+	secret, err := signIn(ctx, people, anna)
+	if err != nil {
+		return nil, err
+	}
+	site := server.New(server.Config{
+		Store: s, Authority: root, Depot: noReleases{}, Configs: config.New(config.Config{Store: s}), Trust: people,
+		Enrol:    enrol.New(enrol.Config{Store: s, Authority: root, Depot: noReleases{}}),
+		Host:     host.New(host.Config{Store: s}),
+		Software: software.New(software.Config{Store: s, Depot: noReleases{}}),
+		Faults:   faults,
+		Messages: message.New(message.Config{Store: s}),
+		Journal:  journal.New(s, journal.Limits{}),
+	})
+	handler := site.Handler()
+	var rows []Row
+	var failures []error
+	for _, path := range []string{"/alarms?from=5000", "/events"} {
+		name, _, _ := strings.Cut(path[1:], "?")
+		took, err := slowest(100, func(int) error { return visit(handler, path, secret) })
+		failures = append(failures, err)
+		rows = append(rows, Row{
+			What: fmt.Sprintf("%d %s, a page of the console", standing, name), Unit: Seconds, Target: Target{Limit: 0.05},
+			Results: []Result{sideOf(ours, took.Seconds(), "in the server, the 99th of 100", err)},
+		})
+	}
+	kept, err := keeps(site, secret)
+	failures = append(failures, err)
+	rows = append(rows, Row{
+		What: "memory that the console keeps", Unit: Megabytes, Target: Target{Limit: 10},
+		Results: []Result{sideOf(ours, kept, "of the heap, after 200 pages", err)},
+	})
+	paint, err := b.firstPaint(ctx, handler, secret)
+	failures = append(failures, err)
+	rows = append(rows, Row{
+		What: "first paint of the console", Unit: Seconds, Target: Target{Limit: 0.3},
+		Results: []Result{sideOf(ours, paint.Seconds(), "Site page in Chromium, median of 20", err)},
+	})
+	return rows, errors.Join(failures...)
+}
+
+type noReleases struct{}
+
+func (noReleases) Release(_ context.Context, d images.Digest) (*api.Release, *images.Needs, error) {
+	return nil, nil, api.NotFound.Errorf("cannot find release %s", d)
+}
+
+func (noReleases) Releases(context.Context) ([]api.Release, error) { return nil, nil }
+
+// signIn returns the secret of a session of the operator with a key.
+func signIn(ctx context.Context, people *trust.Manager, key images.Digest) (string, error) {
+	ticket, err := people.IssueTicket(ctx, store.Actor{Name: "operator/anna", Source: "127.0.0.1"}, key, &api.Ticket{})
+	if err != nil {
+		return "", err
+	}
+	secret, _, err := people.BeginSession(ctx, ticket.Ticket, "", &api.Session{Source: "127.0.0.1"})
+	return secret, err
+}
+
+// visit makes one page.
+func visit(handler http.Handler, path, secret string) error {
+	r := httptest.NewRequest(http.MethodGet, path, nil)
+	r.RemoteAddr, r.TLS = "127.0.0.1:1", &tls.ConnectionState{}
+	r.Header.Set("Accept-Encoding", "gzip")
+	r.AddCookie(&http.Cookie{Name: consoleCookie, Value: secret})
+	w := httptest.NewRecorder()
+	if handler.ServeHTTP(w, r); w.Code != http.StatusOK {
+		return fmt.Errorf("%s is answered with %d", path, w.Code)
+	}
+	return nil
+}
+
+// keeps returns by how many megabytes a second console makes the heap larger. What the first one had the store
+// remember is there.
+func keeps(site *server.Server, secret string) (float64, error) {
+	heap := func() float64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // frees what the first one finalized
+		runtime.ReadMemStats(&m)
+		return float64(m.HeapAlloc) / 1e6
+	}
+	before := heap()
+	handler := site.Handler()
+	for range 50 {
+		for _, path := range []string{"/", "/hosts", "/alarms", "/events"} {
+			if err := visit(handler, path, secret); err != nil {
+				return 0, err
+			}
+		}
+	}
+	after := heap()
+	runtime.KeepAlive(handler)
+	return max(0, after-before), nil
+}
+
+// firstPaint returns after what time a browser shows something of the Site page, from the press of a link on.
+func (b *bench) firstPaint(ctx context.Context, handler http.Handler, secret string) (time.Duration, error) {
+	program, err := exec.LookPath("chromium-headless-shell")
+	if err != nil {
+		return 0, err
+	}
+	site := httptest.NewUnstartedServer(handler)
+	site.EnableHTTP2 = true
+	site.StartTLS()
+	defer site.Close()
+	defer site.CloseClientConnections()
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	defer cancel()
+	ctx, stop := chromedp.NewExecAllocator(ctx, append(chromedp.DefaultExecAllocatorOptions[:],
+		chromedp.ExecPath(program), chromedp.IgnoreCertErrors, chromedp.Env("HOME="+filepath.Join(b.dir, "browser")),
+		chromedp.Flag("no-sandbox", true), chromedp.Flag("disable-gpu", true),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"),
+	)...)
+	defer stop()
+	ctx, leave := chromedp.NewContext(ctx)
+	defer leave()
+	err = chromedp.Do(ctx, chromedp.Func(func(ctx context.Context, _ *chromedp.Target) error {
+		_, err := chromedp.Call(ctx, network.SetCookie, network.SetCookieParams{
+			Name: consoleCookie, Value: secret, URL: site.URL + "/", Path: "/", Secure: new(true),
+		})
+		return err
+	}))
+	var took []time.Duration
+	for range 21 { // the first one fills the browser's cache
+		if err == nil {
+			err = chromedp.Do(ctx, chromedp.Navigate(site.URL+"/"))
+		}
+		var ms float64
+		if err == nil {
+			ms, err = chromedp.Run(ctx, chromedp.Evaluate[float64](painted, chromedp.EvalAwaitPromise))
+		}
+		if err != nil {
+			return 0, err
+		}
+		took = append(took, time.Duration(ms*float64(time.Millisecond)))
+	}
+	took = took[1:]
+	slices.Sort(took)
+	return took[len(took)/2], nil
+}
+
+const painted = `new Promise(done => new PerformanceObserver(list => {
+	const paint = list.getEntriesByName('first-contentful-paint')[0];
+	if (paint) done(paint.startTime);
+}).observe({ type: 'paint', buffered: true }))`

@@ -1,0 +1,52 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// SetDiskWarning sets the critical warning that the NVMe disk of a virtual machine reports (NVM Express Base
+// Specification 2.0, section 5.16.1.3); 0 is none.
+func (m *Machine) SetDiskWarning(ctx context.Context, bits uint8) error {
+	var commands []qmpCommand
+	for _, controller := range []string{"path0", "path1"} {
+		commands = append(commands, qmpCommand{"qom-set", map[string]any{
+			"path": "/machine/peripheral/" + controller, "property": "smart_critical_warning", "value": bits,
+		}})
+	}
+	return vm{m}.control(ctx, commands...)
+}
+
+// SetCarrier gives the n-th further card of a virtual machine its signal, or takes it away.
+func (m *Machine) SetCarrier(ctx context.Context, n int, up bool) error {
+	return vm{m}.control(ctx, qmpCommand{"set_link", map[string]any{"name": fmt.Sprint("card", n), "up": up}})
+}
+
+// LimitState gives a container that has not run yet a /var of so many bytes, in memory. A test can fill it without
+// filling this computer's disk.
+func (m *Machine) LimitState(size int64) error {
+	if err := unix.Mount("tmpfs", m.statePath(), "tmpfs", 0, fmt.Sprint("mode=0755,size=", size)); err != nil {
+		return fmt.Errorf("cannot limit /var of %s: %v", m.Name, err)
+	}
+	return nil
+}
+
+// releaseState undoes LimitState, if it was called.
+func (m *Machine) releaseState() error {
+	err := unix.Unmount(m.statePath(), unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
+	if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("cannot unmount /var of %s: %v", m.Name, err)
+	}
+	return nil
+}
+
+// Path returns where this computer finds a file of a container, until that restarts.
+func (m *Machine) Path(name string) string {
+	return filepath.Join("/proc", strconv.Itoa(m.initPID()), "root", name)
+}

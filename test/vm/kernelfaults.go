@@ -1,0 +1,186 @@
+package vm
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"roost/appliance/spec"
+	"roost/test/lab"
+)
+
+// kernelFaultPhases put faults into a worker that has a kernel and devices of its own. Its controller is a container.
+func (j *Journey) kernelFaultPhases() []phase {
+	return []phase{
+		{"build a release in which root can log in", func(ctx context.Context) error {
+			if err := j.prepareBuild(ctx); err != nil {
+				return err
+			}
+			return j.releaseOf(ctx, j.recipe("root"), "1")
+		}},
+		{"make the site, a container and a virtual machine", j.makeMixed},
+		{"discover and install the first controller", j.installController},
+		{"give the site an SSH key", j.allowLogin},
+		{"discover the worker", j.discoverWorker},
+		{"approve and install the worker", j.installWorker},
+		{"the site names faults of disks, memory and links", j.nameKernelFaults},
+		{"the site names a panic", j.namePanic},
+	}
+}
+
+func (j *Journey) makeMixed(ctx context.Context) error {
+	if err := j.makeLab(ctx); err != nil {
+		return err
+	}
+	root, err := j.unpack(ctx, "1")
+	if err != nil {
+		return err
+	}
+	if j.controller, err = j.lab.Add(lab.Spec{Name: "c1", Kind: lab.Container, Root: root}); err != nil {
+		return err
+	}
+	j.worker, err = j.lab.Add(lab.Spec{
+		Name: "m2", Memory: 3 << 30, DiskKind: "nvme", Disks: []int64{64 << 20, 64 << 20}, Cards: 1,
+	})
+	if err != nil {
+		return err
+	}
+	return j.initSite(ctx)
+}
+
+// useDevices puts file systems on the further disks, and an address on the card whose MAC address is in $mac.
+const useDevices = `
+for n in 1 2; do
+	mkdir /var/disk$n
+	mkfs.ext4 -q -N 256 /dev/disk/by-id/virtio-m2-disk$n
+	mount -o errors=remount-ro /dev/disk/by-id/virtio-m2-disk$n /var/disk$n
+done
+card=$(grep -l $mac /sys/class/net/*/address | cut -d/ -f5)
+printf '[Match]\nName=spare\n[Network]\nAddress=192.0.2.9/24\n' >/run/systemd/network/10-spare.network
+networkctl reload
+ip link set $card down; ip link set $card name spare up
+ethtool -s spare speed 1000 duplex full
+until ip route | grep -q 192.0.2.9; do sleep 1; done`
+
+func (j *Journey) nameKernelFaults(ctx context.Context) error {
+	root, err := j.logIn(ctx, "root", "worker-0")
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	if err := root.run(ctx, "mkdir -p /run/systemd/network; mac="+j.worker.CardMAC(1)+useDevices); err != nil {
+		return err
+	}
+	return errors.Join(j.nameFaults(ctx, j.kernelFaults(root)), j.nameFaults(ctx, j.systemFaults(root)))
+}
+
+func (j *Journey) kernelFaults(root shell) []siteFault {
+	in := root.step
+	warn := func(bits uint8) func(context.Context) error { // the daemon asks disks at its start, then rarely
+		return func(ctx context.Context) error {
+			return errors.Join(j.worker.SetDiskWarning(ctx, bits), root.run(ctx, "systemctl restart roostd.service"))
+		}
+	}
+	carrier := func(up bool) func(context.Context) error {
+		return func(ctx context.Context) error { return j.worker.SetCarrier(ctx, 1, up) }
+	}
+	const files, half = "worker-0/filesystem/var/disk", 30 * time.Second
+	return []siteFault{
+		{
+			// The site compares clocks once a new host has sent eight reports, and then every ten seconds.
+			kind: "clock-apart", on: "worker-0", says: "its clock is 36", looks: 50 * time.Second,
+			put: in("date -s '3650 seconds'"), lasts: time.Hour, // nothing here sets it right to half a second
+		},
+		{
+			kind: "disk-failing", on: "worker-0/disk/" + j.Lab + "-m2", says: "no longer reliable",
+			put: warn(1 << 2), mend: warn(0),
+		},
+		{
+			kind: "filesystem-full", on: files + "1", says: "of /var/disk1 is used", looks: half,
+			put: in("fallocate -l 52M /var/disk1/large"), mend: in("rm /var/disk1/large"),
+		},
+		{
+			kind: "filesystem-files", on: files + "1", says: "of the files that it can", looks: half,
+			put: in("cd /var/disk1; touch $(seq 240)"), mend: in("cd /var/disk1; rm $(seq 240)"),
+		},
+		{
+			kind: "disk-errors", on: "worker-0/disk/m2-disk2", says: "file system has errors", looks: 10 * time.Second,
+			put:  in("echo test >/sys/fs/ext4/$(basename $(findmnt -no SOURCE /var/disk2))/trigger_fs_error"),
+			mend: in("umount /var/disk2"),
+		},
+		{kind: "filesystem-read-only", on: files + "2", says: "stopped writing", looks: half},
+		{
+			kind: "memory-exhausted", on: "worker-0", says: "the kernel ended tail", looks: 10 * time.Second,
+			put: in("! systemd-run --wait --collect -p MemoryMax=16M tail /dev/zero"), lasts: 10 * time.Minute,
+		},
+		{
+			kind: "memory-short", on: "worker-0", says: "of its memory is available", looks: 15 * time.Second,
+			put: in(`mkdir /run/hog; mount -t tmpfs -o size=100% hog /run/hog
+fallocate -l $(awk '/MemAvailable/ {print $2 - 140000}' /proc/meminfo)K /run/hog/all`),
+			mend: in("rm /run/hog/all"),
+		},
+		{kind: "link-down", on: "worker-0/link/spare", says: "has no signal", put: carrier(false), mend: carrier(true)},
+	}
+}
+
+// systemFaults follow the others, which they would slow down.
+func (j *Journey) systemFaults(root shell) []siteFault {
+	in := root.step
+	const pages = "/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages"
+	const uplink = "$(ip -o route get " + lab.Controller + " | cut -d' ' -f3)"
+	return []siteFault{
+		{
+			kind: "memory-pages-missing", on: "worker-0", says: "0 of 4 huge pages", looks: 80 * time.Second,
+			put: func(ctx context.Context) error { // a host sets them aside only when it starts
+				want := []spec.HugePages{{Size: "2Mi", Count: 4}}
+				return j.changeConfig(ctx, "worker-0", func(c *spec.Config) { c.HugePages = want })
+			},
+			mend: in("echo 4 >" + pages),
+		},
+		{
+			kind: "daemon-stuck", on: "worker-0", says: "crashed at least twice", lasts: time.Hour,
+			put: in("for i in 1 2; do systemctl kill -s KILL roostd; sleep 1; systemctl start roostd; sleep 10; done"),
+		},
+		{
+			kind: "link-slow", on: "worker-0/link/spare", says: "runs at 100 Mbit/s", looks: time.Minute,
+			put: in("ethtool -s spare speed 100 duplex full"), mend: in("ethtool -s spare speed 1000 duplex full"),
+		},
+		{
+			kind: "names-unanswered", on: "worker-0", says: "10.77.0.53", looks: 2*time.Minute + 10*time.Second,
+			put: in("resolvectl dns " + uplink + " 10.77.0.53"), mend: in("resolvectl revert " + uplink),
+		},
+		{
+			kind: "cpu-busy", on: "worker-0", says: "of its processors", looks: 2 * time.Minute, // a whole minute counts
+			put:  in("systemd-run --unit=busy -p CPUWeight=1 sh -c 'while :; do :; done'"),
+			mend: in("systemctl stop busy"),
+		},
+	}
+}
+
+// namePanic keeps the machine from the site until that has missed it.
+func (j *Journey) namePanic(ctx context.Context) error {
+	root, err := j.logIn(ctx, "root", "worker-0")
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	crash := func(ctx context.Context) error {
+		const script = "systemd-run --on-active=5 --timer-property=AccuracySec=1 sh -c 'echo c >/proc/sysrq-trigger'"
+		return errors.Join(root.run(ctx, script), j.worker.SetCable(false))
+	}
+	back := func(ctx context.Context) error {
+		if err := j.worker.SetCable(true); err != nil {
+			return err
+		}
+		_, err := j.awaitHost(ctx, 10*time.Minute, "worker-0", serving)
+		return err
+	}
+	return errors.Join(
+		j.nameFaults(ctx, []siteFault{
+			{kind: "host-offline", on: "worker-0", put: crash, looks: 30 * time.Second, lasts: time.Hour},
+		}),
+		j.nameFaults(ctx, []siteFault{
+			{kind: "host-crashed", on: "worker-0", says: "sysrq triggered crash", put: back, lasts: time.Hour},
+		}),
+	)
+}
