@@ -161,28 +161,30 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 	c.roster = &roster{store: c.store, log: config.Log}
 	c.trust = trust.New(c.store, config.Authority)
 	c.configs = c.newConfigs()
+	var releases, choice software.Depot = c.releases, c.releases // of this controller, and of the site
+	if config.own {
+		releases = ownDepot{c.releases}
+		c.mirror = software.NewMirror(software.MirrorConfig{
+			Store: c.store, Depot: releases, To: c.depot, Peers: config.peers, Trusted: c.releases.trusted, Room: config.full,
+			Now: config.Now, Log: config.Log,
+		})
+		choice = c.mirror
+	}
 	e := config.Enrol
 	if e.Configure == nil && config.Self != nil {
 		e.Configure = c.configs.Admit
 	}
 	e.Choosing = &sync.Mutex{}
-	e.Store, e.Authority, e.Depot, e.Registry, e.Now, e.Log = c.store, config.Authority, c.releases, config.Registry, config.Now, config.Log
+	e.Store, e.Authority, e.Depot, e.Registry, e.Now, e.Log = c.store, config.Authority, choice, config.Registry, config.Now, config.Log
 	e.Removable = c.removable
 	c.enrol = enrol.New(e)
 	c.host = host.New(host.Config{Store: c.store, Beat: config.Beat, Now: config.Now, Log: config.Log})
-	var releases software.Depot = c.releases
 	var safeguard func(context.Context) error
 	if config.own {
 		config.dissolve = func(ctx context.Context) error { return c.quorum.Dissolve(ctx) }
-		releases, c.backups = ownDepot{c.releases}, config.backups(c.store, c.configs.BackupTarget)
+		c.backups = config.backups(c.store, c.configs.BackupTarget)
 		safeguard = func(ctx context.Context) error { return c.backups.Safeguard(ctx, "before an update") }
-	}
-	if config.own {
 		c.quorum = c.newQuorum()
-		c.mirror = software.NewMirror(software.MirrorConfig{
-			Store: c.store, Depot: releases, To: c.depot, Peers: config.peers, Trusted: c.releases.trusted, Room: config.full,
-			Now: config.Now, Log: config.Log,
-		})
 	}
 	c.software = software.New(
 		software.Config{
@@ -190,6 +192,7 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 
 			Store:     c.store,
 			Depot:     releases,
+			Site:      choice,
 			Choosing:  e.Choosing,
 			Safeguard: safeguard,
 			Now:       config.Now,
@@ -224,7 +227,7 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 		c.managers = append(c.managers, c.watchFaults()...)
 		c.local = append(c.local, c.watchSelf(), manager{name: "backups", ensure: c.backups.Ensure, every: time.Minute})
 	}
-	c.server = c.newServer(registry)
+	c.server = c.newServer(registry, choice)
 	return c, nil
 }
 
@@ -245,7 +248,7 @@ func (c *Control) hasRoom(_ *http.Request, push bool, _ string) error {
 }
 
 // newServer makes the server of the site's API. Its certificate outlives a restart, unless the disk is full.
-func (c *Control) newServer(registry http.Handler) *server.Server {
+func (c *Control) newServer(registry http.Handler, releases software.Depot) *server.Server {
 	var keep trust.Dir
 	if dir, err := durable.Open(filepath.Join(c.config.Dir, "tls"), 0o600); err == nil {
 		keep = dir
@@ -254,7 +257,7 @@ func (c *Control) newServer(registry http.Handler) *server.Server {
 	}
 	return server.New(server.Config{
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
-		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: c.releases,
+		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
 		Journal: journal.New(c.store, journal.Limits{}),
 		Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored, Handover: c.config.Handover,
 		Registry: registry, Addresses: c.config.Addresses, Keep: keep, Now: c.config.Now, Log: c.config.Log,

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"roost/appliance/api"
+	"roost/appliance/software"
 	"roost/images"
 	"roost/images/depot"
 	"roost/images/release"
@@ -69,7 +70,7 @@ func (s *Depot) Release(ctx context.Context, digest images.Digest) (*api.Release
 		return nil, nil, err
 	}
 	needs := r.Document.Needs
-	return describe(r), &needs, nil
+	return software.Describe(r), &needs, nil
 }
 
 // Releases lists the depot, without releases that cannot be read or verified. The registry lists those too.
@@ -90,17 +91,7 @@ func (s *Depot) Releases(ctx context.Context) ([]api.Release, error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, *describe(r))
+		out = append(out, *software.Describe(r))
 	}
 	return out, nil
-}
-
-func describe(r *depot.Release) *api.Release {
-	d := r.Document
-	out := &api.Release{Digest: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture, Kernel: d.Kernel,
-		RootHash: d.RootHash, Created: d.Created}
-	for _, part := range r.Manifest.Parts {
-		out.Size += part.Size
-	}
-	return out
 }

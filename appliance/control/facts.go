@@ -9,6 +9,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fault"
+	"roost/appliance/software"
 	"roost/pxe"
 )
 
@@ -78,7 +79,7 @@ func (s *Depot) state(ctx context.Context, full func() error) (*fault.Depot, err
 		case err != nil:
 			return nil, err
 		default:
-			out.Largest = max(out.Largest, describe(r).Size)
+			out.Largest = max(out.Largest, software.Describe(r).Size)
 		}
 	}
 	if full != nil {

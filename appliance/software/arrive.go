@@ -145,7 +145,7 @@ func (m *Manager) takeStock(ctx context.Context) error {
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, r := range store.Releases().Scan(tx) {
-			if !slices.ContainsFunc(releases, func(a api.Release) bool { return a.Digest == r.Digest }) {
+			if !holds(releases, r.Digest) {
 				store.Releases().Delete(tx, string(r.Digest))
 			}
 		}

@@ -42,7 +42,8 @@ type Depot interface {
 // Config of a manager. Store and Depot are required.
 type Config struct {
 	Store *store.Store
-	Depot Depot
+	Depot Depot         // of this controller
+	Site  Depot         // the releases that can be chosen, see [Mirror.Release]; nil: those of Depot
 	Limit time.Duration // for the update of one host; 1 h when zero
 	// Now measures how long a host takes, so it must not jump. nil: time.Now, whose differences are monotonic.
 	Now func() time.Time
@@ -76,6 +77,9 @@ type Manager struct {
 func New(config Config) *Manager {
 	if config.Limit == 0 {
 		config.Limit = time.Hour
+	}
+	if config.Site == nil {
+		config.Site = config.Depot
 	}
 	if config.Now == nil {
 		config.Now = time.Now

@@ -99,7 +99,7 @@ func (m *Mirror) ensure(ctx context.Context) error {
 	}
 	failures := []error{m.drop(ctx, have, wanted, inUse)}
 	for _, r := range wanted {
-		if !slices.ContainsFunc(have, func(h api.Release) bool { return h.Digest == r.Digest }) {
+		if !holds(have, r.Digest) {
 			failures = append(failures, m.fetch(ctx, others, r))
 		}
 	}
@@ -152,20 +152,29 @@ func (m *Mirror) fetch(ctx context.Context, others []string, r *store.Release) e
 	return fmt.Errorf("cannot fetch release %s %s: %w", r.Name, r.Version, errors.Join(failures...))
 }
 
+// open finds a release at another controller and checks its signature. The caller closes the depot.
+func (m *Mirror) open(ctx context.Context, controller string, r *store.Release) (*depot.Release, *depot.Depot, error) {
+	from, err := m.config.Peers.open(ctx, controller, r.Name)
+	if err != nil {
+		return nil, nil, err
+	}
+	found, err := m.config.Peers.get(ctx, from, r)
+	if err == nil {
+		err = m.config.Trusted(found.Bundle)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, from.Close())
+	}
+	return found, from, nil
+}
+
 // copy copies a release from one controller. It pauses when the disk runs short of room.
 func (m *Mirror) copy(ctx context.Context, controller string, r *store.Release) error {
-	from, err := m.config.Peers.open(ctx, controller, r.Name)
+	found, from, err := m.open(ctx, controller, r)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	found, err := m.config.Peers.get(ctx, from, r)
-	if err != nil {
-		return err
-	}
-	if err := m.config.Trusted(found.Bundle); err != nil {
-		return err
-	}
 	limited, pause := context.WithCancelCause(ctx)
 	defer pause(nil)
 	_, err = depot.Copy(limited, found, m.config.To, depot.CopyOptions{Replace: true, Progress: func(depot.Progress) {

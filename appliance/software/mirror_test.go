@@ -32,6 +32,9 @@ type directory struct {
 
 func (d directory) Release(ctx context.Context, digest images.Digest) (*api.Release, *images.Needs, error) {
 	r, err := d.Get(ctx, string(digest))
+	if errors.Is(err, depot.ErrNotFound) {
+		return nil, nil, api.NotFound.Wrap(err)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

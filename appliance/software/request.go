@@ -151,10 +151,10 @@ func propose(tx *store.Tx, want *api.Update, release *api.Release) (*api.Update,
 // find looks up a release in the site's depot.
 func (m *Manager) find(ctx context.Context, want api.Release) (*api.Release, error) {
 	if want.Digest != "" {
-		release, _, err := m.config.Depot.Release(ctx, want.Digest)
+		release, _, err := m.config.Site.Release(ctx, want.Digest)
 		return release, err
 	}
-	releases, err := m.config.Depot.Releases(ctx)
+	releases, err := m.config.Site.Releases(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -285,7 +285,7 @@ func Find(tx *store.Tx, id string) (*api.Update, error) {
 func (m *Manager) SetCurrent(ctx context.Context, by store.Actor, digest images.Digest) (*api.Site, error) {
 	m.config.Choosing.Lock()
 	defer m.config.Choosing.Unlock()
-	release, _, err := m.config.Depot.Release(ctx, digest)
+	release, _, err := m.config.Site.Release(ctx, digest)
 	if err != nil {
 		return nil, err
 	}

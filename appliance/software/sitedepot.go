@@ -1,0 +1,140 @@
+package software
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+	"roost/images"
+	"roost/images/depot"
+)
+
+// askLimit is how long other controllers have to describe the releases that this one has not fetched yet.
+const askLimit = 5 * time.Second
+
+// Release implements [Depot] for the whole site. A controller can take over before it has fetched a release, which
+// takes minutes on a slow link. The release can be chosen meanwhile: another controller describes it, and hosts ask for
+// it again until it is here.
+func (m *Mirror) Release(ctx context.Context, digest images.Digest) (*api.Release, *images.Needs, error) {
+	own, needs, missing := m.config.Depot.Release(ctx, digest)
+	if !api.NotFound.In(missing) {
+		return own, needs, missing
+	}
+	others, recorded, err := m.records(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	i := slices.IndexFunc(recorded, func(r *store.Release) bool { return r.Digest == digest })
+	if i < 0 || len(others) == 0 {
+		return nil, nil, missing
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	found, err := m.ask(ctx, others, recorded[i])
+	if err != nil {
+		return nil, nil, unavailable(recorded[i], err)
+	}
+	return Describe(found), &found.Document.Needs, nil
+}
+
+// Releases implements [Depot] for the whole site. It leaves out releases that no controller within reach has.
+func (m *Mirror) Releases(ctx context.Context) ([]api.Release, error) {
+	out, err := m.config.Depot.Releases(ctx)
+	if err != nil {
+		return nil, err
+	}
+	others, recorded, err := m.records(ctx)
+	if err != nil || len(others) == 0 {
+		return out, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	for _, r := range recorded {
+		if holds(out, r.Digest) {
+			continue
+		}
+		if found, err := m.ask(ctx, others, r); err == nil {
+			// It takes the place of a build that it has replaced, as it will in the depot.
+			replaced := func(own api.Release) bool { return own.Name == r.Name && own.Version == r.Version }
+			out = append(slices.DeleteFunc(out, replaced), *Describe(found))
+		}
+	}
+	return out, nil
+}
+
+// records returns the URLs of the other controllers, and the releases that the site has.
+func (m *Mirror) records(ctx context.Context) (others []string, recorded []*store.Release, err error) {
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		others, recorded = m.config.Peers.others(tx), store.Releases().Scan(tx)
+		return nil
+	})
+	return others, recorded, err
+}
+
+// ask returns the description of a release from the first controller that answers with it. It asks all at once, since
+// one of them has usually just been lost. The parts of the result cannot be read.
+func (m *Mirror) ask(ctx context.Context, others []string, r *store.Release) (*depot.Release, error) {
+	type answer struct {
+		found *depot.Release
+		err   error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := make(chan answer)
+	for _, controller := range others {
+		go func() {
+			found, from, err := m.open(ctx, controller, r)
+			if err == nil {
+				err = from.Close()
+			}
+			answers <- answer{found, err}
+		}()
+	}
+	var found *depot.Release
+	var failures []error
+	for range others {
+		a := <-answers
+		if a.err != nil {
+			failures = append(failures, a.err)
+			continue
+		}
+		found = a.found
+		cancel()
+	}
+	if found == nil {
+		return nil, errors.Join(failures...)
+	}
+	return found, nil
+}
+
+// unavailable explains why a release that is on record cannot be used.
+func unavailable(r *store.Release, cause error) error {
+	return &api.Problem{
+		Kind: api.NotFound,
+		Detail: fmt.Sprintf("cannot use release %s %s: no controller that answers has it: %s",
+			r.Name, r.Version, strings.ReplaceAll(cause.Error(), "\n", "; ")),
+		Hint: "bring back the controllers that roost site status calls silent, or push it again with roost release push",
+	}
+}
+
+func holds(releases []api.Release, digest images.Digest) bool {
+	return slices.ContainsFunc(releases, func(r api.Release) bool { return r.Digest == digest })
+}
+
+// Describe returns a release of a depot as the API shows it.
+func Describe(r *depot.Release) *api.Release {
+	d := r.Document
+	out := &api.Release{
+		Digest: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture, Kernel: d.Kernel,
+		RootHash: d.RootHash, Created: d.Created,
+	}
+	for _, part := range r.Manifest.Parts {
+		out.Size += part.Size
+	}
+	return out
+}
