@@ -2,27 +2,18 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/google/uuid"
-	"golang.org/x/sync/errgroup"
-
-	"roost/appliance/api"
-	"roost/appliance/client"
-	"roost/appliance/host"
 	"roost/appliance/linux"
-	"roost/appliance/trust"
+	"roost/test/simulated"
 )
 
 const (
-	simulated = 200         // hosts
+	crowdSize = 200         // hosts
 	watched   = time.Minute // the controller that they report to
 )
 
@@ -35,7 +26,7 @@ func (b *bench) hosts(ctx context.Context) ([]Row, error) {
 	})
 	note := fmt.Sprintf("the active one of three controllers, over %v; hosts report every five seconds and do no more",
 		watched)
-	what := fmt.Sprintf("active controller of %d hosts, ", simulated)
+	what := fmt.Sprintf("active controller of %d hosts, ", crowdSize)
 	return []Row{
 		{What: what + "resident", Unit: Megabytes, Target: Target{Limit: 150},
 			Results: []Result{sideOf(ours, float64(used.resident)/1e6, note, err)}},
@@ -53,7 +44,7 @@ type usage struct {
 
 // crowd calls measure while the simulated hosts report to three controllers.
 func (b *bench) crowd(ctx context.Context, heard *epochs, measure func(s *site, active string) error) error {
-	b.say("a site of three controllers and %d hosts", simulated)
+	b.say("a site of three controllers and %d hosts", crowdSize)
 	h, err := layHub(ctx)
 	if err != nil {
 		return err
@@ -67,81 +58,18 @@ func (b *bench) crowd(ctx context.Context, heard *epochs, measure func(s *site, 
 	if err := s.grow(ctx); err != nil {
 		return err
 	}
-	reporting, off := context.WithCancel(ctx)
-	var reports sync.WaitGroup
-	defer reports.Wait()
-	defer off()
-	admitting, admitted := errgroup.WithContext(ctx)
-	admitting.SetLimit(4)
-	for n := range simulated {
-		admitting.Go(func() error {
-			mac := fmt.Sprintf("52:54:00:02:%02x:%02x", n>>8, n&0xff)
-			dial := h.dial("client", machineAddress(n%machines))
-			return s.admit(admitted, joining{
-				name: fmt.Sprintf("worker-%d", n), personality: "worker", mac: mac, dial: dial,
-				install: func(key *trust.Key, a *api.Assignment) error {
-					id := &trust.Identity{Assignment: a, Node: key.Node, Chain: a.Certificate}
-					site, err := host.Connect(id, nil, func(c *client.Config) { c.Dial = dial })
-					if err != nil {
-						return err
-					}
-					reports.Go(func() {
-						defer site.Close()
-						agent := worker(site, mac)
-						agent.Parts = append(agent.Parts, heard)
-						_ = agent.Run(reporting) // returns nil when off
-					})
-					return nil
-				},
-			})
-		})
-	}
-	if err := admitting.Wait(); err != nil {
+	dial := func(i int) simulated.Dial { return h.dial("client", machineAddress(i%machines)) }
+	stop, err := s.machines().Workers(ctx, crowdSize, dial, heard)
+	if err != nil {
 		return err
 	}
-	if err := s.serving(ctx, simulated); err != nil {
-		return err
-	}
+	defer stop()
 	active, err := s.whole(ctx)
 	if err != nil {
 		return err
 	}
 	b.say("all hosts report to %s", active)
 	return measure(s, active)
-}
-
-// worker is the agent of a host that has nothing to do but report.
-func worker(site *client.Client, mac string) *host.Agent {
-	boot := uuid.NewString()
-	return &host.Agent{
-		Site: site, Log: slog.New(slog.DiscardHandler),
-		Hardware: func() (*api.Inventory, error) { return hardware(mac), nil },
-		Parts: []host.Part{host.Facts(func(_ context.Context, r *api.Report) error {
-			r.BootID, r.Origin, r.Healthy = boot, "disk", true
-			return nil
-		})},
-	}
-}
-
-// serving waits until so many hosts are in service.
-func (s *site) serving(ctx context.Context, want int) error {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
-	defer cancel()
-	for {
-		all, _, err := s.admin.Hosts(ctx)
-		n := 0
-		for _, h := range all {
-			if h.Phase == api.InService {
-				n++
-			}
-		}
-		if n >= want {
-			return nil
-		}
-		if !linux.Sleep(ctx, time.Second) {
-			return fmt.Errorf("%d of %d hosts are in service: %w", n, want, errors.Join(ctx.Err(), err))
-		}
-	}
 }
 
 // watch returns what a process uses for as long as watched says.

@@ -29,6 +29,7 @@ import (
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images/durable"
+	"roost/test/simulated"
 )
 
 const (
@@ -58,7 +59,7 @@ func (h *hosting) run(ctx context.Context, stderr io.Writer) error {
 		return err
 	}
 	defer site.Close()
-	daemon := worker(site, h.Root)
+	daemon := simulated.Worker(site, h.Root)
 	group, ctx := errgroup.WithContext(ctx)
 	if h.Alarms {
 		log := slog.New(slog.NewTextHandler(stderr, nil))
@@ -149,7 +150,7 @@ func (b *bench) measurePrograms(ctx context.Context) (m alarming, err error) {
 		return m, err
 	}
 	defer plain.stop()
-	if err := s.serving(ctx, 2); err != nil {
+	if err := s.machines().Serving(ctx, "worker-0", "worker-1"); err != nil {
 		return m, err
 	}
 	b.say("two hosts without work, of which one takes alarms")
@@ -175,9 +176,10 @@ func (s *site) host(ctx context.Context, name string, alarms bool) (*service, er
 	if err := os.MkdirAll(filepath.Join(root, "run/roost"), 0o755); err != nil {
 		return nil, err
 	}
-	err := s.admit(ctx, joining{
-		name: name, personality: "worker", mac: "52:54:00:02:00:0" + name[len(name)-1:], dial: s.hub.dial("client", ""),
-		install: func(key *trust.Key, a *api.Assignment) error {
+	err := s.machines().Admit(ctx, simulated.Machine{
+		Name: name, Personality: "worker", MAC: "52:54:00:02:00:0" + name[len(name)-1:],
+		Dial: s.hub.dial("client", ""),
+		Install: func(key *trust.Key, a *api.Assignment) error {
 			identity, err := durable.Open(filepath.Join(root, linux.IdentityDir), 0o600)
 			if err != nil {
 				return err

@@ -26,6 +26,7 @@ import (
 	"roost/images/depot"
 	"roost/images/durable"
 	"roost/images/imagestest"
+	"roost/test/simulated"
 )
 
 // controlling is a role: the control plane of the machine whose files lie below Root, as roostd runs it.
@@ -226,109 +227,18 @@ func (s *site) start(ctx context.Context, side string) error {
 	return err
 }
 
-// joining is a blank machine that becomes a host.
-type joining struct {
-	name        string
-	personality api.Personality
-	mac         string
-	dial        func(ctx context.Context, network, address string) (net.Conn, error)
-	install     func(key *trust.Key, a *api.Assignment) error
-}
-
-// admit enrols a machine and approves it.
-func (s *site) admit(ctx context.Context, j joining) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	defer cancel()
-	pin, err := trust.RootFingerprint(s.file.Root)
-	if err != nil {
-		return err
-	}
-	key, err := trust.Enrol(time.Now())
-	if err != nil {
-		return err
-	}
-	machine, err := client.New(client.Config{
-		URL: s.file.Controller, Root: []byte(s.file.Root), Certificate: key.Certificate, Dial: j.dial,
-	})
-	if err != nil {
-		return err
-	}
-	defer machine.Close()
-	e := api.Enrolment{Origin: "network", BootMAC: j.mac, BootID: uuid.NewString(), Inventory: *hardware(j.mac)}
-	if err := key.Requests(&e); err != nil {
-		return err
-	}
-	var h *api.Host
-	if err := persist(ctx, func() (err error) { h, err = machine.Enrol(ctx, e); return err }); err != nil {
-		return err
-	}
-	approval := api.Approval{Personality: j.personality, Name: j.name}
-	if j.personality.RunsControlPlane() {
-		request, err := s.admin.AuthorityRequest(ctx, h.ID)
-		if err != nil {
-			return err
-		}
-		if approval.Authority, err = s.root.Controller(request, key.Fingerprint(), time.Now()); err != nil {
-			return err
-		}
-	}
-	if err := s.approve(ctx, h.ID, approval); err != nil {
-		return err
-	}
-	var grant *api.Grant
-	err = persist(ctx, func() (err error) { grant, err = machine.AwaitGrant(ctx, 10*time.Second); return err })
-	if err == nil && grant == nil {
-		err = errors.New("the site approved it and gives no grant")
-	}
-	if err != nil {
-		return err
-	}
-	a, err := trust.Open(grant, trust.Expect{Root: pin, Key: key.Fingerprint(), Nonce: key.Nonce})
-	if err != nil {
-		return err
-	}
-	return j.install(key, a)
-}
-
-func (s *site) approve(ctx context.Context, id string, approval api.Approval) error {
-	again := false
-	return persist(ctx, func() error {
-		_, err := s.admin.Approve(ctx, id, approval)
-		if again && api.Conflict.In(err) { // the site has heard the request whose answer was lost
-			return nil
-		}
-		again = true
-		return err
-	})
-}
-
-// persist calls f until the site answers: on a busy computer connections are given up for lost.
-func persist(ctx context.Context, f func() error) error {
-	for {
-		err := f()
-		var answer *api.Problem
-		if err == nil || errors.As(err, &answer) || !linux.Sleep(ctx, 100*time.Millisecond) {
-			return err
-		}
-	}
-}
-
-func hardware(mac string) *api.Inventory {
-	i := &api.Inventory{Schema: 1, Memory: 4 << 30}
-	i.System.UUID = uuid.NewSHA1(uuid.Nil, []byte(mac)).String()
-	i.Firmware.Kind, i.Firmware.SecureBoot = "uefi", "enabled"
-	i.CPU.Architecture, i.CPU.Threads = "amd64", 4
-	i.NICs = []api.NIC{{Name: "eth0", MAC: mac}}
-	i.Disks = []api.Disk{{Path: "/dev/vda", Size: 20 << 30}}
-	return i
+// machines returns the site as simulated machines know it.
+func (s *site) machines() *simulated.Site {
+	return &simulated.Site{URL: s.file.Controller, Root: s.file.Root, Authority: s.root, Admin: s.admin}
 }
 
 // grow adds the controllers of the other sides.
 func (s *site) grow(ctx context.Context) error {
 	for n, side := range holders[1:] {
-		err := s.admit(ctx, joining{
-			name: side, personality: "controller", mac: fmt.Sprintf("52:54:00:01:00:%02x", n+1), dial: s.hub.dial(side, ""),
-			install: func(key *trust.Key, a *api.Assignment) error { return s.install(side, key, a) },
+		err := s.machines().Admit(ctx, simulated.Machine{
+			Name: side, Personality: "controller", MAC: fmt.Sprintf("52:54:00:01:00:%02x", n+1),
+			Dial:    s.hub.dial(side, ""),
+			Install: func(key *trust.Key, a *api.Assignment) error { return s.install(side, key, a) },
 		})
 		if err != nil {
 			return fmt.Errorf("cannot add controller %s: %w", side, err)

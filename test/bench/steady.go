@@ -45,7 +45,7 @@ func (b *bench) steady(ctx context.Context) ([]Row, error) {
 		})
 	})
 	note := fmt.Sprintf("three controllers and %d hosts, beside a cgroup with %d busy processes for each processor",
-		simulated, overload)
+		crowdSize, overload)
 	return []Row{
 		{What: "an hour under load, needless takeovers", Unit: Count, Target: Target{Zero: true},
 			Results: []Result{sideOf(ours, float64(takeovers), note, err)}},

@@ -1,0 +1,209 @@
+// Package simulated plays machines that enrol in a real site and report to it, hundreds in one process.
+//
+// They speak through the same client and agent as real hosts, each with a key and a connection of its own. They have no
+// disk, no components and no alarms, and they take no updates.
+package simulated
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+	"golang.org/x/sync/errgroup"
+
+	"roost/appliance/api"
+	"roost/appliance/client"
+	"roost/appliance/host"
+	"roost/appliance/linux"
+	"roost/appliance/trust"
+)
+
+// Dial connects a machine to its site.
+type Dial = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// Site is a running site, as an administrator knows it.
+type Site struct {
+	URL       string           // of a controller
+	Root      string           // certificate, PEM
+	Authority *trust.Authority // with the root key; only new controllers need it
+	Admin     *client.Client
+}
+
+// Machine is a blank machine that becomes a host.
+type Machine struct {
+	Name        string
+	Personality api.Personality
+	MAC         string
+	Dial        Dial
+	Install     func(key *trust.Key, a *api.Assignment) error
+}
+
+// Workers admits n workers, and returns once all are in service. They report, with these further parts, until stop is
+// called. dial gives each its way to the site.
+func (s *Site) Workers(ctx context.Context, n int, dial func(i int) Dial, parts ...host.Part) (stop func(), err error) {
+	reporting, off := context.WithCancel(ctx)
+	var reports sync.WaitGroup
+	stop = func() { off(); reports.Wait() }
+	admitting, admitted := errgroup.WithContext(ctx)
+	admitting.SetLimit(4)
+	var names []string
+	for i := range n {
+		m := Machine{
+			Name: fmt.Sprintf("simulated-%d", i), Personality: "worker",
+			MAC: fmt.Sprintf("52:54:00:02:%02x:%02x", i>>8, i&0xff), Dial: dial(i),
+		}
+		m.Install = func(key *trust.Key, a *api.Assignment) error {
+			id := &trust.Identity{Assignment: a, Node: key.Node, Chain: a.Certificate}
+			site, err := host.Connect(id, nil, func(c *client.Config) { c.Dial = m.Dial })
+			if err != nil {
+				return err
+			}
+			reports.Go(func() {
+				defer site.Close()
+				agent := Worker(site, m.MAC)
+				agent.Parts = append(agent.Parts, parts...)
+				_ = agent.Run(reporting) // returns nil when off
+			})
+			return nil
+		}
+		names = append(names, m.Name)
+		admitting.Go(func() error { return s.Admit(admitted, m) })
+	}
+	if err = admitting.Wait(); err == nil {
+		err = s.Serving(ctx, names...)
+	}
+	if err != nil {
+		stop()
+		return nil, err
+	}
+	return stop, nil
+}
+
+// Worker returns the agent of a host that has nothing to do but report.
+func Worker(site *client.Client, mac string) *host.Agent {
+	boot := uuid.NewString()
+	return &host.Agent{
+		Site: site, Log: slog.New(slog.DiscardHandler),
+		Hardware: func() (*api.Inventory, error) { return hardware(mac), nil },
+		Parts: []host.Part{host.Facts(func(_ context.Context, r *api.Report) error {
+			r.BootID, r.Origin, r.Healthy = boot, "disk", true
+			return nil
+		})},
+	}
+}
+
+// Serving waits until the named hosts are in service.
+func (s *Site) Serving(ctx context.Context, names ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	defer cancel()
+	for {
+		all, _, err := s.Admin.Hosts(ctx)
+		n := 0
+		for _, h := range all {
+			if slices.Contains(names, h.Name) && h.Phase == api.InService {
+				n++
+			}
+		}
+		if n == len(names) {
+			return nil
+		}
+		if !linux.Sleep(ctx, time.Second) {
+			return fmt.Errorf("%d of %d hosts are in service: %w", n, len(names), errors.Join(ctx.Err(), err))
+		}
+	}
+}
+
+// Admit enrols a machine and approves it.
+func (s *Site) Admit(ctx context.Context, m Machine) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	pin, err := trust.RootFingerprint(s.Root)
+	if err != nil {
+		return err
+	}
+	key, err := trust.Enrol(time.Now())
+	if err != nil {
+		return err
+	}
+	machine, err := client.New(client.Config{
+		URL: s.URL, Root: []byte(s.Root), Certificate: key.Certificate, Dial: m.Dial,
+	})
+	if err != nil {
+		return err
+	}
+	defer machine.Close()
+	e := api.Enrolment{Origin: "network", BootMAC: m.MAC, BootID: uuid.NewString(), Inventory: *hardware(m.MAC)}
+	if err := key.Requests(&e); err != nil {
+		return err
+	}
+	var h *api.Host
+	if err := persist(ctx, func() (err error) { h, err = machine.Enrol(ctx, e); return err }); err != nil {
+		return err
+	}
+	approval := api.Approval{Personality: m.Personality, Name: m.Name}
+	if m.Personality.RunsControlPlane() {
+		request, err := s.Admin.AuthorityRequest(ctx, h.ID)
+		if err != nil {
+			return err
+		}
+		if approval.Authority, err = s.Authority.Controller(request, key.Fingerprint(), time.Now()); err != nil {
+			return err
+		}
+	}
+	if err := s.approve(ctx, h.ID, approval); err != nil {
+		return err
+	}
+	var grant *api.Grant
+	err = persist(ctx, func() (err error) { grant, err = machine.AwaitGrant(ctx, 10*time.Second); return err })
+	if err == nil && grant == nil {
+		err = errors.New("the site approved it and gives no grant")
+	}
+	if err != nil {
+		return err
+	}
+	a, err := trust.Open(grant, trust.Expect{Root: pin, Key: key.Fingerprint(), Nonce: key.Nonce})
+	if err != nil {
+		return err
+	}
+	return m.Install(key, a)
+}
+
+func (s *Site) approve(ctx context.Context, id string, approval api.Approval) error {
+	again := false
+	return persist(ctx, func() error {
+		_, err := s.Admin.Approve(ctx, id, approval)
+		if again && api.Conflict.In(err) { // the site has heard the request whose answer was lost
+			return nil
+		}
+		again = true
+		return err
+	})
+}
+
+// persist calls f until the site answers: on a busy computer connections are given up for lost, and
+// the site slows down machines that enrol from one address.
+func persist(ctx context.Context, f func() error) error {
+	for {
+		err := f()
+		var answer *api.Problem
+		if err == nil || errors.As(err, &answer) && answer.Kind != api.Busy || !linux.Sleep(ctx, 100*time.Millisecond) {
+			return err
+		}
+	}
+}
+
+func hardware(mac string) *api.Inventory {
+	i := &api.Inventory{Schema: 1, Memory: 4 << 30}
+	i.System.UUID = uuid.NewSHA1(uuid.Nil, []byte(mac)).String()
+	i.Firmware.Kind, i.Firmware.SecureBoot = "uefi", "enabled"
+	i.CPU.Architecture, i.CPU.Threads = "amd64", 4
+	i.NICs = []api.NIC{{Name: "eth0", MAC: mac}}
+	i.Disks = []api.Disk{{Path: "/dev/vda", Size: 20 << 30}}
+	return i
+}
