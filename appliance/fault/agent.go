@@ -225,10 +225,12 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// send sends all that the site does not know, in as many requests as it takes.
+// send sends all that the site does not know, in as many requests as it takes. Each source goes once: one that changes
+// meanwhile waits for the next call, or it could keep the site busy without a pause.
 func (a *Agent) send(ctx context.Context) error {
+	done := map[string]bool{}
 	for {
-		request, versions := a.next()
+		request, versions := a.next(done)
 		if len(versions) == 0 {
 			return nil
 		}
@@ -240,14 +242,14 @@ func (a *Agent) send(ctx context.Context) error {
 		}
 		a.mu.Lock()
 		for name, version := range versions {
-			a.sources[name].sent = version
+			a.sources[name].sent, done[name] = version, true
 		}
 		a.mu.Unlock()
 	}
 }
 
-// next returns what is to be sent now, and which version of each source that is.
-func (a *Agent) next() (request api.HostAlarms, versions map[string]int64) {
+// next returns what is to be sent now of the sources that are not done, and which version of each source that is.
+func (a *Agent) next(done map[string]bool) (request api.HostAlarms, versions map[string]int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.serial++
@@ -260,7 +262,7 @@ func (a *Agent) next() (request api.HostAlarms, versions map[string]int64) {
 	size := 0
 	for _, name := range names {
 		s := a.sources[name]
-		if s.sent == s.version {
+		if s.sent == s.version || done[name] {
 			continue
 		}
 		for i := range s.wrong {

@@ -15,6 +15,8 @@ import (
 
 // remembering is a site that knows what it was told last.
 type remembering struct {
+	delay time.Duration // of each answer
+
 	mu       sync.Mutex // guards the fields below
 	err      error
 	requests int
@@ -22,6 +24,7 @@ type remembering struct {
 }
 
 func (r *remembering) SendAlarms(_ context.Context, in api.HostAlarms) error {
+	time.Sleep(r.delay)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.requests++
@@ -117,21 +120,22 @@ func TestAgentExpects(t *testing.T) {
 		agent := NewAgent(nil, slog.New(slog.DiscardHandler))
 		agent.Expect("kubernetes")
 		time.Sleep(firstLook)
-		if request, _ := agent.next(); fmt.Sprint(request.Names) != "[kubernetes]" || len(request.Sources) > 0 {
+		if request, _ := agent.next(nil); fmt.Sprint(request.Names) != "[kubernetes]" || len(request.Sources) > 0 {
 			t.Errorf("before it speaks: %+v", request)
 		}
 		agent.Settle("kubernetes", nil)
 		agent.Expect("kubernetes")
-		if request, _ := agent.next(); len(request.Sources) != 1 {
+		if request, _ := agent.next(nil); len(request.Sources) != 1 {
 			t.Errorf("all is well: %+v", request)
 		}
 	})
 }
 
-// TestAgentSparesSite has a source that changes a thousand times a second.
+// TestAgentSparesSite has a source that changes a thousand times a second, also while a request is under way.
 func TestAgentSparesSite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agent, site := running(t)
+		site.delay = 5 * time.Millisecond
 		for i := range 60_000 {
 			agent.Settle("storm", []api.Condition{{Kind: "custom", Entity: fmt.Sprintf("host/a/program/x/%d", i), Text: fmt.Sprint(i)}})
 			time.Sleep(time.Millisecond)
