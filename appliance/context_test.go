@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"roost/appliance/client"
+	"roost/appliance/linux/linuxtest"
 )
 
 // TestSiteIsFoundWithoutItsFirstController: a person's context names a controller that is gone. The one that it knows beside
@@ -17,7 +18,7 @@ func TestSiteIsFoundWithoutItsFirstController(t *testing.T) {
 	l.startController(m)
 
 	file := filepath.Join(t.TempDir(), "lab.json")
-	gone := "https://" + freeAddress(t)
+	gone := "https://" + linuxtest.Port(t)
 	own := client.Context{
 		Site: "lab", URL: gone, Controllers: []string{gone, l.file.Controller}, Root: l.file.Root,
 		Certificate: l.secrets.OperatorCertificate, Key: string(l.secrets.OperatorKey),

@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/control"
+	"roost/appliance/linux/linuxtest"
 	"roost/appliance/seed"
 	"roost/appliance/trust"
 	"roost/images"
@@ -166,7 +167,7 @@ func (l *lab) found(ctx context.Context, controller *machine) *depot.Release {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	address := freeAddress(l.t)
+	address := linuxtest.Port(l.t)
 	seed, err := seed.Open(ctx, seed.Config{Site: l.file, RootKey: rootKey, Dir: filepath.Join(l.dir, "seed"), Depot: depotDir,
 		Release: one.Manifest.Digest, Address: address, Log: l.log})
 	if err != nil {

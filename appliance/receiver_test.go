@@ -104,7 +104,7 @@ func TestScrapeConfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own.Controllers = []string{l.file.Controller, "https://10.9.9.9:7443"} // the latter moves between controllers
+	own.Controllers = []string{l.file.Controller, "https://127.0.0.9:7443"} // the latter moves between controllers
 	if err := own.Save(reader); err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestScrapeConfig(t *testing.T) {
 		t.Errorf("%v: others may read the key: %v", err, info)
 	}
 
-	if text, err := os.ReadFile(in("prometheus.yml")); err != nil || strings.Contains(string(text), "10.9.9.9") {
+	if text, err := os.ReadFile(in("prometheus.yml")); err != nil || strings.Contains(string(text), "127.0.0.9") {
 		t.Errorf("%v: it reads one controller twice:\n%s", err, text)
 	}
 

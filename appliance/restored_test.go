@@ -22,6 +22,7 @@ import (
 	"roost/appliance/config"
 	"roost/appliance/control"
 	"roost/appliance/linux"
+	"roost/appliance/linux/linuxtest"
 	"roost/appliance/seed"
 	"roost/appliance/trust"
 	"roost/pxe"
@@ -191,7 +192,7 @@ func TestRestoredOnBlankMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.file.First.MAC = mac(2)
-	address := freeAddress(t)
+	address := linuxtest.Port(t)
 	config := seed.Config{
 		Site: l.file, RootKey: rootKey, Dir: filepath.Join(l.dir, "seed"), Depot: filepath.Join(l.dir, "depot"),
 		Release: one.Manifest.Digest, Address: address, Restore: path, Log: l.log,

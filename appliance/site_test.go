@@ -24,6 +24,7 @@ import (
 	"roost/appliance/enrol"
 	"roost/appliance/host"
 	"roost/appliance/linux"
+	"roost/appliance/linux/linuxtest"
 	"roost/appliance/software"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
@@ -62,7 +63,7 @@ func newLab(t *testing.T) *lab {
 	if testing.Verbose() && os.Getenv("LAB_LOG") != "" {
 		l.log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	}
-	l.address = freeAddress(t)
+	l.address = linuxtest.Port(t)
 	l.file = &trust.SiteFile{Name: "lab", Controller: "https://" + l.address, First: trust.Selector{MAC: mac(0)}}
 	l.file.Config.AuthorizedKeys = []string{"ssh-ed25519 AAAA ann"}
 	secrets, err := trust.NewSite(l.file, "ann", time.Now())
@@ -80,16 +81,6 @@ func newLab(t *testing.T) *lab {
 		}
 	})
 	return l
-}
-
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	return listener.Addr().String()
 }
 
 func mac(n int) string { return fmt.Sprintf("52:54:00:00:%02x:%02x", n>>8, n&0xff) }

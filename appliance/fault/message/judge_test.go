@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/linux/linuxtest"
 )
 
 // judge returns a command of a Debian package that make test unpacks, and that ends with the test.
@@ -42,23 +43,15 @@ func judge(t *testing.T, program string, args ...string) *exec.Cmd {
 	return c
 }
 
-// free returns a port of the loopback that nobody uses now.
-func free(t *testing.T, network string) string {
+// freeUDP returns a port of the loopback that nobody uses now.
+func freeUDP(t *testing.T) string {
 	t.Helper()
-	if network == "udp" {
-		c, err := net.ListenPacket("udp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		return c.LocalAddr().String()
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	c, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
+	defer c.Close()
+	return c.LocalAddr().String()
 }
 
 var disk = api.AlarmNotice{
@@ -69,7 +62,7 @@ var disk = api.AlarmNotice{
 
 // TestSnmptrapd has Debian's receiver acknowledge informs and read traps by our MIB.
 func TestSnmptrapd(t *testing.T) {
-	dir, at := t.TempDir(), free(t, "udp")
+	dir, at := t.TempDir(), freeUDP(t)
 	mibs, err := filepath.Abs("testdata/mibs")
 	ours, _ := filepath.Abs("../mib")
 	config := filepath.Join(dir, "snmptrapd.conf")
@@ -90,8 +83,10 @@ func TestSnmptrapd(t *testing.T) {
 		t.Fatal(err)
 	}
 	lines := bufio.NewScanner(out)
-	if !lines.Scan() { // it says its version when it listens
-		t.Fatalf("snmptrapd does not start: %s", &noise)
+	for !strings.Contains(lines.Text(), "NET-SNMP version") { // then it listens
+		if !lines.Scan() {
+			t.Fatalf("snmptrapd does not start: %s", &noise)
+		}
 	}
 	r := newRig(t)
 	to := &api.Receiver{Type: api.SNMP, URL: "snmp://" + at, Secret: "hunter2"}
@@ -128,7 +123,7 @@ func TestSnmptrapd(t *testing.T) {
 
 // TestAlertmanager has Debian's Alertmanager take an alarm and its end, across an hour in which it was away.
 func TestAlertmanager(t *testing.T) {
-	dir, at := t.TempDir(), free(t, "tcp")
+	dir, at := t.TempDir(), linuxtest.Port(t)
 	config := filepath.Join(dir, "alertmanager.yml")
 	if err := os.WriteFile(config, []byte("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n"), 0o644); err != nil {
 		t.Fatal(err)

@@ -55,7 +55,7 @@ func TestNames(t *testing.T) {
 
 // TestAskNameServer asks a server of this test, which repeats what it hears.
 func TestAskNameServer(t *testing.T) {
-	server, err := net.ListenPacket("udp", "127.0.0.1:0")
+	server, err := net.ListenPacket("udp", "127.0.0.2:0") // not the address that questions come from
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,12 +68,12 @@ func TestAskNameServer(t *testing.T) {
 		}
 	}()
 	_, port, _ := net.SplitHostPort(server.LocalAddr().String())
-	local := netip.MustParseAddr("127.0.0.1")
+	local := netip.MustParseAddr("127.0.0.2")
 	if err := askNameServer(port)(t.Context(), local); err != nil {
 		t.Error(err)
 	}
-	<-done
 	server.Close()
+	<-done
 	if err := askNameServer(port)(t.Context(), local); err == nil {
 		t.Error("a closed port answers")
 	}

@@ -75,7 +75,7 @@ func testEvents(t *testing.T, ns netns.NsHandle) {
 	h := newHost(t, nil)
 	h.Contained = true
 	ctx, cancel := context.WithCancel(t.Context())
-	changed, ended := make(chan struct{}), make(chan error, 1)
+	changed, ended := make(chan struct{}, 1), make(chan error, 1)
 	go func() {
 		defer cancel()
 		for { // the first ones may be before the subscription

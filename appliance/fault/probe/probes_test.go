@@ -16,7 +16,6 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/fault/catalogue"
 	"roost/appliance/spec"
-	"roost/images/durable"
 )
 
 // host is a host whose /proc and /sys are made up.
@@ -28,19 +27,30 @@ type host struct {
 	past   *history
 }
 
+// memoryState is a disk that is never slow: probes do not wait long for a write.
+type memoryState struct{ files sync.Map }
+
+func (m *memoryState) Read(name string) ([]byte, error) {
+	if b, ok := m.files.Load(name); ok {
+		return b.([]byte), nil
+	}
+	return nil, os.ErrNotExist
+}
+
+func (m *memoryState) Write(name string, b []byte) error {
+	m.files.Store(name, b)
+	return nil
+}
+
 func newHost(t *testing.T, files map[string]string) *host {
 	t.Helper()
-	state, err := durable.Open(t.TempDir(), 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
 	h := &host{t: t, config: spec.Config{Hostname: "worker-0"}, time: time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)}
 	h.Probes = &Probes{
 		Root:     t.TempDir(),
 		ID:       "h1",
 		Config:   func() (*spec.Config, error) { return &h.config, nil },
 		Hardware: func() (*api.Inventory, error) { return &api.Inventory{}, nil },
-		State:    state,
+		State:    &memoryState{},
 		Settle:   func(string, []api.Condition) {},
 		Now:      func() time.Time { return h.time },
 		Log:      slog.New(slog.DiscardHandler),
