@@ -86,6 +86,7 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.listener != nil {
 		defer context.AfterFunc(ctx, func() { s.listener.Close() })()
 		s.accept(ctx, &connections)
+		s.listener.Close() // or its file could be removed after the next server has made it anew
 	}
 	<-ctx.Done()
 	connections.Wait()

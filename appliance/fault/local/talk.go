@@ -2,8 +2,10 @@ package local
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"net"
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -25,7 +27,8 @@ type talk struct {
 	in   *bufio.Reader
 	out  *bufio.Writer
 	wait time.Duration
-	deaf bool // it gets no more answers
+	deaf bool          // it gets no more answers
+	rest *bytes.Reader // what had arrived when its time was over; nil before
 }
 
 func newTalk(conn *net.UnixConn) *talk {
@@ -37,10 +40,37 @@ func newTalk(conn *net.UnixConn) *talk {
 // next returns the next notice, or what is wrong with it. Without a notice the connection is over.
 func (t *talk) next() (*api.Notice, error) { return api.ReadNotice(t.in) }
 
-// Read is for the buffer.
+// Read is for the buffer. When the deadline has passed, it still returns what had arrived by then: on a busy machine
+// the deadline can be over before the first try.
 func (t *talk) Read(p []byte) (int, error) {
 	t.flush()
-	return t.conn.Read(p)
+	if t.rest == nil {
+		n, err := t.conn.Read(p)
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return n, err
+		}
+		t.rest = bytes.NewReader(t.arrived())
+	}
+	if t.rest.Len() == 0 {
+		return 0, os.ErrDeadlineExceeded
+	}
+	return t.rest.Read(p)
+}
+
+// arrived takes what is in the socket now, without waiting.
+func (t *talk) arrived() (b []byte) {
+	raw, err := t.conn.SyscallConn()
+	if err != nil {
+		return nil
+	}
+	_ = raw.Control(func(fd uintptr) { // nothing has arrived on a connection that is closed
+		if size, err := unix.IoctlGetInt(int(fd), unix.SIOCINQ); err == nil {
+			b = make([]byte, size)
+			n, _ := unix.Read(int(fd), b)
+			b = b[:max(n, 0)]
+		}
+	})
+	return b
 }
 
 func (t *talk) flush() {

@@ -2,31 +2,59 @@ package local
 
 import (
 	"bufio"
+	"errors"
+	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
 )
 
-// TestPatience: a caller gets its answer however late the daemon comes to write it. One that reads none is not waited for.
-func TestPatience(t *testing.T) {
+// connected returns both ends of a connection.
+func connected(t *testing.T) (caller net.Conn, daemon *talk) {
+	t.Helper()
 	path := filepath.Join(t.TempDir(), "s")
 	listener, err := net.Listen("unix", path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	caller, err := net.Dial("unix", path)
+	caller, err = net.Dial("unix", path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer caller.Close()
+	t.Cleanup(func() { caller.Close() })
 	conn, err := listener.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
-	to := newTalk(conn.(*net.UnixConn))
+	t.Cleanup(func() { conn.Close() })
+	return caller, newTalk(conn.(*net.UnixConn))
+}
+
+// TestLateRead: what a caller wrote in time is read, however late the daemon comes to it. What it writes later is not.
+func TestLateRead(t *testing.T) {
+	caller, from := connected(t)
+	if _, err := io.WriteString(caller, "in time"); err != nil {
+		t.Fatal(err)
+	}
+	if err := from.conn.SetReadDeadline(time.Now().Add(-time.Second)); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"in time", ""} {
+		if got, err := io.ReadAll(from); string(got) != want || !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("read %q, %v; want %q and the deadline", got, err, want)
+		}
+		if _, err := io.WriteString(caller, "too late"); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestPatience: a caller gets its answer however late the daemon comes to write it. One that reads none is not waited for.
+func TestPatience(t *testing.T) {
+	caller, to := connected(t)
 	to.wait = -time.Second // it is over before the first try
 	to.answer(nil)
 	to.flush()
