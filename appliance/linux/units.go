@@ -41,15 +41,22 @@ func (m Machine) UnitState(ctx context.Context, unit string) (string, error) {
 }
 
 // FailedUnits returns the names of units that failed, sorted.
-func (m Machine) FailedUnits(ctx context.Context) ([]string, error) {
+func (m Machine) FailedUnits(ctx context.Context) ([]string, error) { return unitsIn(ctx, "failed") }
+
+// RestartingUnits returns the names of services that wait for systemd to start them again, sorted.
+func (m Machine) RestartingUnits(ctx context.Context) ([]string, error) {
+	return unitsIn(ctx, "auto-restart", "auto-restart-queued")
+}
+
+func unitsIn(ctx context.Context, states ...string) ([]string, error) {
 	conn, err := bus(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	units, err := conn.ListUnitsFilteredContext(ctx, []string{"failed"})
+	units, err := conn.ListUnitsFilteredContext(ctx, states)
 	if err != nil {
-		return nil, fmt.Errorf("cannot list failed units: %w", err)
+		return nil, fmt.Errorf("cannot list %s units: %w", states[0], err)
 	}
 	var names []string
 	for _, u := range units {

@@ -38,6 +38,8 @@ type Probes struct {
 // Units is what systemd knows of services; linux.Machine has it.
 type Units interface {
 	FailedUnits(ctx context.Context) ([]string, error)
+	// RestartingUnits returns the services that wait to be started again.
+	RestartingUnits(ctx context.Context) ([]string, error)
 	// Restarts returns how often systemd has restarted a service since somebody started it.
 	Restarts(ctx context.Context, unit string) (int, error)
 }

@@ -29,6 +29,10 @@ func (l *services) find(ctx context.Context, f *finds) {
 		return
 	}
 	failed, err := l.probes.Units.FailedUnits(ctx)
+	var waiting []string // these have no control group, and one that crashes at its start hardly ever has
+	if err == nil {
+		waiting, err = l.probes.Units.RestartingUnits(ctx)
+	}
 	if err != nil {
 		f.blind = true
 		l.probes.Log.Debug("cannot look for failed services", "error", err)
@@ -38,7 +42,7 @@ func (l *services) find(ctx context.Context, f *finds) {
 		f.add("service-failed", part("service/"+unit), unit+" failed")
 	}
 	first := l.groups == nil
-	for _, unit := range l.changed(tree(l.probes.Root)) {
+	for _, unit := range append(l.changed(tree(l.probes.Root)), waiting...) {
 		if n, err := l.probes.Units.Restarts(ctx, unit); err == nil {
 			f.restarted(unit, uint64(n), first)
 		}

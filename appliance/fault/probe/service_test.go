@@ -12,11 +12,14 @@ import (
 // units is a systemd that is made up.
 type units struct {
 	failed   []string
+	waiting  []string
 	restarts map[string]int
 	asked    int
 }
 
 func (u *units) FailedUnits(context.Context) ([]string, error) { return u.failed, nil }
+
+func (u *units) RestartingUnits(context.Context) ([]string, error) { return u.waiting, nil }
 
 func (u *units) Restarts(_ context.Context, unit string) (int, error) {
 	u.asked++
@@ -63,6 +66,18 @@ func TestServices(t *testing.T) {
 	if len(h.past.Counts) != 1 {
 		t.Errorf("services that never restarted are remembered: %v", h.past.Counts)
 	}
+}
+
+// TestServiceThatNeverRuns: one that crashes at its start has no control group at any look.
+func TestServiceThatNeverRuns(t *testing.T) {
+	h := newHost(t, nil)
+	u := &units{}
+	h.Units = u
+	l := &services{probes: h.Probes}
+	h.want("at first", h.after(0, l.find))
+	u.waiting, u.restarts = []string{"a.service"}, map[string]int{"a.service": 4}
+	h.want("between two starts", h.after(10*time.Second, l.find),
+		"minor service-restarts service/a.service: worker-0: a.service restarted at least 3 times within 10 minutes")
 }
 
 // TestOpenFiles: a made-up process shows the number of its open files as the size of a file.
