@@ -80,10 +80,10 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 				return
 			}
 			err = send("alive", clock())
-		case <-ctx.Done():
-			send("leaving", clock()) // a browser that has left does not hear it
-			return
 		case <-done:
+			if ctx.Err() != nil {
+				send("leaving", clock()) // a browser that has left does not hear it
+			}
 			return // the browser comes back by itself
 		}
 		if err != nil {
