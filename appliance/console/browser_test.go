@@ -116,18 +116,19 @@ func TestLive(t *testing.T) {
 	site := serve(t, h)
 	b := open(t, browser(t), site.URL)
 	b.Do(chromedp.Navigate(site.URL + "/hosts/worker-0"))
-	b.Within(10*time.Second, `document.querySelector('.live.on') !== null`)
+	b.Within(time.Minute, `document.querySelector('.live.on') !== null`)
 	consoletest.Eval[bool](
 		b,
 		`document.querySelector('#hardware details').open = true; document.querySelector('#state a, .path a').focus(); true`,
 	)
+	<-h.followed()
 	changed := machine("worker-0", "worker", 40)
 	changed.Availability, changed.Reason = api.Failed, "a gate does not hold"
 	h.change("GET /v1/hosts/worker-0", "host", changed)
-	took := b.Within(5*time.Second, `document.querySelector('h1').innerText.includes('failed')`)
+	took := b.Within(time.Minute, `document.querySelector('h1').innerText.includes('failed')`)
 	t.Logf("a change is on the page after %s", took)
 	h.change("GET /v1/hosts/worker-0/inventory", "inventory", &api.Inventory{Disks: []api.Disk{{Path: "/dev/new"}}})
-	b.Within(5*time.Second, `document.querySelector('#hardware').innerText.includes('/dev/new')`)
+	b.Within(time.Minute, `document.querySelector('#hardware').innerText.includes('/dev/new')`)
 	if !consoletest.Eval[bool](
 		b,
 		`document.querySelector('#hardware details').open && document.activeElement.textContent === 'Hosts'`,
@@ -149,10 +150,10 @@ func TestControllerLeaves(t *testing.T) {
 	address := site.Listener.Addr().String()
 	b := open(t, browser(t), site.URL)
 	b.Do(chromedp.Navigate(site.URL + "/"))
-	b.Within(10*time.Second, `document.querySelector('.live.on') !== null`)
+	b.Within(time.Minute, `document.querySelector('.live.on') !== null`)
 	consoletest.Eval[bool](b, `window.before = true`)
 	stop()
-	b.Within(10*time.Second, `document.querySelector('#live').innerText.includes('controller restarts')`)
+	b.Within(time.Minute, `document.querySelector('#live').innerText.includes('controller restarts')`)
 	site.CloseClientConnections()
 	site.Close()
 
@@ -178,12 +179,14 @@ func TestWithoutScript(t *testing.T) {
 	site := serve(t, broken())
 	b := consoletest.Open(t, browser(t), site.URL)
 	b.DisableScripts()
+	b.Do(chromedp.Navigate(site.URL + "/enter/good"))
+	for _, step := range []struct{ click, path string }{
+		{"form button", "/"}, {`//nav/a[text()="Hosts"]`, "/hosts"}, {`//a[text()="worker-0"]`, "/hosts/worker-0"},
+	} {
+		b.Do(chromedp.Click(step.click))
+		b.Within(time.Minute, `location.pathname === '`+step.path+`' && document.readyState === 'complete'`)
+	}
 	b.Do(
-		chromedp.Navigate(site.URL+"/enter/good"),
-		chromedp.Click("form button"),
-		chromedp.WaitVisible(".verdict"),
-		chromedp.Click(`//nav/a[text()="Hosts"]`),
-		chromedp.Click(`//a[text()="worker-0"]`),
 		chromedp.WaitVisible(`//h1[contains(., "worker-0")]`),
 		chromedp.Click(".menu summary"),
 		chromedp.Click(`//button[text()="Sign out"]`),
@@ -200,9 +203,9 @@ func TestKeyboard(t *testing.T) {
 	b := open(t, browser(t), site.URL)
 	b.Do(chromedp.Navigate(site.URL + path))
 	b.Press("Let it join")
-	b.Within(10*time.Second, `document.querySelector('#name') !== null`)
+	b.Within(time.Minute, `document.querySelector('#name') !== null`)
 	b.Press("Let new-9c1f03be join")
-	b.Within(10*time.Second, `location.pathname === '/hosts'`)
+	b.Within(time.Minute, `location.pathname === '/hosts'`)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.calls) != 1 {

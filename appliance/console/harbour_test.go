@@ -26,15 +26,16 @@ func before(d time.Duration) time.Time { return today.Add(-d) }
 
 // harbour is a site that tests make up: the API and the sessions of a console.
 type harbour struct {
-	mu      sync.Mutex // guards what follows
-	role    string
-	answers map[string]any // by method and path without query
-	calls   []string       // that changed something: method, path and body
-	watch   []chan []api.Event
-	source  string        // that the session is good for; empty: that of tests
-	begun   time.Time     // the session; zero: just now
-	left    time.Duration // of the session; 0: all of it
-	moved   chan string   // addresses from which it went on; nil: nobody listens
+	mu        sync.Mutex // guards what follows
+	role      string
+	answers   map[string]any // by method and path without query
+	calls     []string       // that changed something: method, path and body
+	watch     []chan []api.Event
+	following chan struct{}
+	source    string        // that the session is good for; empty: that of tests
+	begun     time.Time     // the session; zero: just now
+	left      time.Duration // of the session; 0: all of it
+	moved     chan string   // addresses from which it went on; nil: nobody listens
 }
 
 func (h *harbour) Call(_ context.Context, who *api.Session, method, path string, in, out any) error {
@@ -108,6 +109,10 @@ func (h *harbour) Follow(ctx context.Context, _ int64, tell func([]api.Event) er
 	h.mu.Lock()
 	h.watch = append(h.watch, events)
 	h.mu.Unlock()
+	select {
+	case h.followed() <- struct{}{}:
+	default:
+	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -118,6 +123,16 @@ func (h *harbour) Follow(ctx context.Context, _ int64, tell func([]api.Event) er
 			}
 		}
 	}
+}
+
+// followed holds a token once somebody follows the changes. Unlike a site, the harbour does not replay earlier ones.
+func (h *harbour) followed() chan struct{} {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.following == nil {
+		h.following = make(chan struct{}, 1)
+	}
+	return h.following
 }
 
 // change makes an answer another one, and tells who watches.

@@ -110,6 +110,7 @@ func TestHostsFollowTheActiveController(t *testing.T) {
 	until(t, func() error { return followed(0) })
 	site := clientOf(t, root, key, urls[0])
 	defer site.Close()
+	until(t, func() error { _, err := site.Status(ctx); return err }) // two controllers are enough for the hosts
 	active, err := site.Active(ctx)
 	if err != nil || processes[active] == nil {
 		t.Fatalf("active is %s, %v", active, err)

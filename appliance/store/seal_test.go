@@ -112,7 +112,13 @@ func TestWitness(t *testing.T) {
 		until(t, func() error { return a.Promote(t.Context(), name) })
 	}
 	keep(t, a, "late", "hunter-6")
-	until(t, func() error { return a.Handover(t.Context(), "") })
+	until(t, func() error {
+		err := a.Handover(t.Context(), "")
+		if err == nil || b.Leads() { // also after an attempt that a gave up on
+			return nil
+		}
+		return api.Busy.Errorf("%v", err) // b may have answered late
+	})
 	if !b.Leads() {
 		t.Error("not the other controller leads after a handover")
 	}
@@ -149,9 +155,11 @@ func testWitnessYields(t *testing.T, active, w *Store) {
 	ctx, cancel := context.WithCancel(t.Context())
 	yielded := make(chan struct{})
 	from, to := active.etcd.Server, w.etcd.Server.MemberID()
-	if err := from.MoveLeader(t.Context(), uint64(from.MemberID()), uint64(to)); err != nil {
-		t.Fatal(err)
-	}
+	until(t, func() error { // raft gives a transfer up after an election's time, and MoveLeader would wait for ever
+		limited, stop := context.WithTimeout(ctx, 2*time.Second)
+		defer stop()
+		return api.Busy.Wrap(from.MoveLeader(limited, uint64(from.Leader()), uint64(to)))
+	})
 	go func() { defer close(yielded); w.Yield(ctx) }()
 	until(t, func() error {
 		if leader := w.etcd.Server.Leader(); leader == 0 || leader == w.etcd.Server.MemberID() {

@@ -38,13 +38,20 @@ func Browser(t *testing.T, address, home string, more ...chromedp.ExecAllocatorO
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE "+address),
 	}
 	options = slices.Concat(chromedp.DefaultExecAllocatorOptions[:], options, more)
-	ctx, stop := chromedp.NewExecAllocator(t.Context(), options...)
+	ctx, stop := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), options...)
 	t.Cleanup(stop)
 	ctx, leave := chromedp.NewContext(ctx)
 	t.Cleanup(leave)
 	if err := chromedp.Do(ctx); err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { // a signal would reach only the script that Debian starts Chromium with
+		limited, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		if err := chromedp.Cancel(limited); err != nil {
+			t.Logf("the browser does not end in order: %v", err)
+		}
+	})
 	return ctx
 }
 
@@ -65,7 +72,7 @@ func Open(t *testing.T, browser context.Context, site string) *Tab {
 	t.Helper()
 	ctx, leave := chromedp.NewContext(browser)
 	t.Cleanup(leave)
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Minute) // an update of a real site fits
+	ctx, cancel := context.WithTimeout(ctx, time.Hour) // installations and updates of a real site fit
 	t.Cleanup(cancel)
 	b := &Tab{Context: ctx, Close: leave, t: t, site: site}
 	if err := chromedp.Listen(ctx, b.listen); err != nil {
