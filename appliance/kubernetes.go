@@ -17,7 +17,7 @@ func makeKubernetes(p *place) (component.Component, func(context.Context) error,
 	if err != nil {
 		return nil, nil, err
 	}
-	enforcer := &kubernetes.Enforcer{Root: p.root, Firewall: p.machine, Log: p.log}
+	enforcer := &kubernetes.Enforcer{Root: p.root, Firewall: p.machine, Routes: p.machine, Log: p.log}
 	a := p.assignment
 	host := &kubernetes.Host{
 		Root: p.root, Machine: p.machine, Keys: keys, Enforcer: enforcer, Node: a.Name, Control: a.HoldsComponents(), RunsWorkloads: a.Personality.RunsWorkloads(), Controllers: a.Controllers,

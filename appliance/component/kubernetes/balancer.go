@@ -184,11 +184,8 @@ func balancerNodes(ctx context.Context, r *remote) (nodes []balancerNode, err er
 		Items []struct {
 			Metadata meta `json:"metadata"`
 			Status   struct {
-				Conditions []condition `json:"conditions"`
-				Addresses  []struct {
-					Type    string `json:"type"`
-					Address string `json:"address"`
-				} `json:"addresses"`
+				Conditions []condition   `json:"conditions"`
+				Addresses  []nodeAddress `json:"addresses"`
 			} `json:"status"`
 		} `json:"items"`
 	}{}

@@ -30,11 +30,12 @@ const (
 	maxEvent = 4 << 20                // bytes; an object of Kubernetes has at most 1.5 MB
 )
 
-// Enforcer keeps the packet filter of this node as the network policies of the cluster want it. What was in force
-// stays while it or the API server is away.
+// Enforcer keeps the packet filter of this node as the network policies of the cluster want it, and the routes to the
+// pods of other nodes. What was in force stays while it or the API server is away.
 type Enforcer struct {
 	Root     string // of the machine; / on one
 	Firewall Firewall
+	Routes   Routes // nil: none are set
 	Log      *slog.Logger
 
 	mu      sync.Mutex // guards the fields below
@@ -48,6 +49,7 @@ type Enforcer struct {
 // target is whose policies to enforce.
 type target struct {
 	api     *remote
+	nodes   *remote // with the right to watch nodes
 	node    string
 	network string
 	key     string // tells targets apart
@@ -92,13 +94,19 @@ func (e *Enforcer) Run(ctx context.Context) error {
 	if e.Log == nil {
 		e.Log = slog.New(slog.DiscardHandler)
 	}
-	for ctx.Err() == nil {
+	for followed := false; ctx.Err() == nil; {
 		e.mu.Lock()
 		if e.changed == nil {
 			e.changed = make(chan struct{})
 		}
 		t, changed := e.target, e.changed
 		e.mu.Unlock()
+		if followed && t == nil && e.Routes != nil {
+			if err := e.Routes.SetPodRoutes(nil); err != nil {
+				e.Log.Warn("routes to pods stay until the next restart", "error", err)
+			}
+		}
+		followed = t != nil
 		within, cancel := context.WithCancel(ctx)
 		go func() {
 			select {
@@ -134,6 +142,9 @@ func (e *Enforcer) enforce(ctx context.Context, t *target) {
 	defer group.Wait()
 	for _, follow := range []func(context.Context, *remote, func(error)){pods.follow, spaces.follow, policies.follow} {
 		group.Go(func() { follow(ctx, t.api, e.note) })
+	}
+	if e.Routes != nil {
+		group.Go(func() { e.route(ctx, t) })
 	}
 	var soon <-chan time.Time // another look; nil: when something changes
 	for {

@@ -585,7 +585,7 @@ func (b *bringUp) policed(ctx context.Context) error {
 }
 
 func (b *bringUp) policyKey() string {
-	sum := sha256.Sum256(b.read(certPolicy + ".crt"))
+	sum := sha256.Sum256(slices.Concat(b.read(certPolicy+".crt"), b.read(certProxy+".crt")))
 	return strings.Join([]string{b.server, b.node, b.spec.Pods, hex.EncodeToString(sum[:])}, " ")
 }
 
@@ -594,7 +594,12 @@ func (b *bringUp) police(context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.Enforcer.follow(&target{api: r, node: b.node, network: b.spec.Pods, key: b.policyKey()})
+	// kube-proxy may watch nodes in every cluster. A new right would come only with the controller's update, the last.
+	nodes, err := b.api(certProxy)
+	if err != nil {
+		return err
+	}
+	b.Enforcer.follow(&target{api: r, nodes: nodes, node: b.node, network: b.spec.Pods, key: b.policyKey()})
 	return nil
 }
 

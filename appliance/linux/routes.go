@@ -1,0 +1,58 @@
+package linux
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// podRoutes is the routing protocol number that marks the routes of [Machine.SetPodRoutes]: ip route show proto 82.
+// Neither the kernel nor iproute2 assigns it.
+const podRoutes = 82
+
+// SetPodRoutes makes the machine reach IPv4 networks through these gateways, and removes the routes of earlier calls
+// that are no longer wanted. Routes that somebody else made stay, also for the same network. A route that cannot be set
+// does not keep the others from it.
+func (m Machine) SetPodRoutes(via map[netip.Prefix]netip.Addr) error {
+	have, err := netlink.RouteListFiltered(
+		netlink.FAMILY_V4, &netlink.Route{Protocol: podRoutes}, netlink.RT_FILTER_PROTOCOL,
+	)
+	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // some changed meanwhile; the next call sees them
+		return fmt.Errorf("cannot list routes: %w", err)
+	}
+	var failures []error
+	missing := maps.Clone(via)
+	for _, route := range have {
+		network, _ := netip.ParsePrefix(route.Dst.String()) // the zero prefix is not wanted
+		if gateway, wanted := via[network]; wanted && route.Gw.Equal(gateway.AsSlice()) {
+			delete(missing, network)
+			continue
+		}
+		old := &netlink.Route{Dst: route.Dst, Gw: route.Gw, Protocol: podRoutes}
+		if err := netlink.RouteDel(old); err != nil && !errors.Is(err, unix.ESRCH) {
+			failures = append(failures, fmt.Errorf("cannot remove the route to %s: %w", network, err))
+		}
+	}
+	for _, network := range slices.SortedFunc(maps.Keys(missing), netip.Prefix.Compare) {
+		failures = append(failures, addPodRoute(network, missing[network]))
+	}
+	return errors.Join(failures...)
+}
+
+func addPodRoute(network netip.Prefix, gateway netip.Addr) error {
+	to := &net.IPNet{IP: network.Addr().AsSlice(), Mask: net.CIDRMask(network.Bits(), 32)}
+	err := netlink.RouteAdd(&netlink.Route{Dst: to, Gw: gateway.AsSlice(), Protocol: podRoutes})
+	switch {
+	case err == nil, errors.Is(err, unix.EEXIST):
+		return nil
+	case errors.Is(err, unix.ENETUNREACH):
+		return fmt.Errorf("cannot route %s: %s is not in a network of this host", network, gateway)
+	}
+	return fmt.Errorf("cannot route %s through %s: %w", network, gateway, err)
+}
