@@ -63,7 +63,7 @@ func (j *Journey) makeContainedSite(ctx context.Context) error {
 }
 
 // makeContainers makes the site and a lab of two containers that begin with these releases.
-func (j *Journey) makeContainers(ctx context.Context, controller, worker string) error {
+func (j *Journey) makeContainers(ctx context.Context, controller, worker string, flags ...string) error {
 	l, err := lab.Up(ctx, lab.Config{Name: j.Lab, Dir: j.path("lab")})
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (j *Journey) makeContainers(ctx context.Context, controller, worker string)
 			return err
 		}
 	}
-	return j.initSite(ctx)
+	return j.initSite(ctx, flags...)
 }
 
 // unpack makes the root of containers from release n.

@@ -42,8 +42,11 @@ func (j *Journey) buildTwo(ctx context.Context) error {
 
 // makeControllers makes a lab whose machines are c1, the first controller; c2, the worker; c3 and c4, later controllers;
 // c5, which replaces one; and c6, which is never installed.
-func (j *Journey) makeControllers(ctx context.Context) error {
-	if err := j.makeContainers(ctx, "1", "1"); err != nil {
+func (j *Journey) makeControllers(ctx context.Context) error { return j.makeControllersWith(ctx) }
+
+// makeControllersWith does it; flags are for roost site init.
+func (j *Journey) makeControllersWith(ctx context.Context, flags ...string) error {
+	if err := j.makeContainers(ctx, "1", "1", flags...); err != nil {
 		return err
 	}
 	root, err := j.unpack(ctx, "1")

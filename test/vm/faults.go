@@ -22,6 +22,7 @@ func (j *Journey) awaitAlarms(ctx context.Context, want func([]api.Alarm) bool) 
 func (j *Journey) awaitAlarmsFor(ctx context.Context, limit time.Duration, want func([]api.Alarm) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	start := time.Now()
 	cmd := j.command(ctx, "alarm", "list", "--all", "--watch", "-o", "json")
 	out, err := cmd.StdoutPipe()
 	if err != nil {
@@ -38,7 +39,7 @@ func (j *Journey) awaitAlarmsFor(ctx context.Context, limit time.Duration, want 
 	for decoder := json.NewDecoder(out); ; {
 		var alarms []api.Alarm
 		if err := decoder.Decode(&alarms); err != nil {
-			return fmt.Errorf("alarms are not as wanted after %s: %w: %v", limit, err, last)
+			return fmt.Errorf("alarms are not as wanted after %s: %w: %v", since(start), err, last)
 		}
 		if want(alarms) {
 			return nil

@@ -5,11 +5,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
 	"time"
 
-	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/test/lab"
 )
 
@@ -26,7 +23,6 @@ func (j *Journey) grownPhases() []phase {
 		{"install the first controller with it", j.withFirst(j.installController)},
 		{"update to release 2, of these sources", j.updateAll("2", "controller-0")},
 		{"approve two more controllers", j.growToThree},
-		{"each of them fetches the releases", j.awaitCopies},
 		{"the active controller loses its power: another takes over", j.cycleActive},
 		{"update one controller at a time", j.updateAll("next", "controller-0", "controller-1", "controller-2")},
 		{"all three vote again", func(ctx context.Context) error { return j.awaitVotes(ctx, 3) }},
@@ -85,21 +81,4 @@ func (j *Journey) makePlain(ctx context.Context) error {
 	}
 	j.controller, j.fleet = j.fleet[0], j.fleet[1:]
 	return j.initSite(ctx)
-}
-
-// awaitCopies waits until all three controllers have all releases. The site counts as safe with two copies, but a
-// controller that takes over cannot use a release before it has fetched it.
-func (j *Journey) awaitCopies(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
-	defer cancel()
-	for {
-		var releases []api.Release
-		err := j.query(ctx, &releases, "release", "list")
-		if err == nil && !slices.ContainsFunc(releases, func(r api.Release) bool { return len(r.Controllers) < 3 }) {
-			return nil
-		}
-		if !linux.Sleep(ctx, 5*time.Second) {
-			return fmt.Errorf("not every controller has the releases %+v: %v", releases, err)
-		}
-	}
 }

@@ -40,6 +40,7 @@ type Journey struct {
 
 	walk       func() []phase // what else is walked instead of the main job
 	machine    bool           // walk volumes on a kernel of their own, not in a container
+	slack      time.Duration  // beyond the time that an alarm may take, where other tests share the computer
 	blanks     int            // how many blank machines a fleet has
 	lab        *lab.Lab
 	controller *lab.Machine

@@ -54,6 +54,9 @@ var containers sync.Mutex // held by the one journey of containers that runs bes
 // mostly keeps one processor busy. Those that wait for their turn count against go test -parallel.
 func walkBeside(t *testing.T, j *Journey) {
 	t.Parallel()
+	if os.Getenv("ROOST_TEST_SOAK") == "" { // make soak demands the figures as they are promised
+		j.slack = 30 * time.Second
+	}
 	containers.Lock()
 	defer containers.Unlock()
 	walk(t, j)
@@ -232,11 +235,27 @@ func TestGrown(t *testing.T) {
 	soakWalk(t, &Journey{Lab: "tgrown", machine: true}, (*Journey).grownPhases)
 }
 
-// TestQuiet leaves a site of containers alone until its hourly work has come round, or for ROOST_TEST_QUIET: 24h.
-func TestQuiet(t *testing.T) {
-	length, err := time.ParseDuration(cmp.Or(os.Getenv("ROOST_TEST_QUIET"), "62m"))
+// TestGrownCluster does the same with Kubernetes, in containers: the kubeconfig of the first day stays good.
+func TestGrownCluster(t *testing.T) {
+	soakWalk(t, &Journey{Lab: "tcluster"}, (*Journey).grownClusterPhases)
+}
+
+// length returns how long a site is watched: until its hourly work has come round, or as a variable says.
+func length(t *testing.T, variable string) time.Duration {
+	d, err := time.ParseDuration(cmp.Or(os.Getenv(variable), "62m"))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%s: %v", variable, err)
 	}
-	soakWalk(t, &Journey{Lab: "tquiet"}, func(j *Journey) []phase { return j.quietPhases(length) })
+	return d
+}
+
+// TestQuiet leaves a site of containers alone for an hour, or for ROOST_TEST_QUIET: 24h.
+func TestQuiet(t *testing.T) {
+	soakWalk(t, &Journey{Lab: "tquiet"}, func(j *Journey) []phase { return j.quietPhases(length(t, "ROOST_TEST_QUIET")) })
+}
+
+// TestBusy has 200 simulated hosts report to three controllers with a busy Kubernetes for an hour, or for
+// ROOST_TEST_BUSY: 24h.
+func TestBusy(t *testing.T) {
+	soakWalk(t, &Journey{Lab: "tbusy"}, func(j *Journey) []phase { return j.busyPhases(length(t, "ROOST_TEST_BUSY")) })
 }

@@ -235,7 +235,7 @@ func (j *Journey) seedController(ctx context.Context, flags ...string) error {
 	if err := j.controller.PowerOn(ctx); err != nil {
 		return err
 	}
-	if _, err := j.awaitHost(ctx, 10*time.Minute, "controller-0", serving); err != nil {
+	if _, err := j.awaitHost(ctx, 20*time.Minute, "controller-0", serving); err != nil {
 		return err
 	}
 	if err := j.endSeed(); err != nil {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"roost/appliance/api"
+	"roost/appliance/linux"
 	"roost/test/lab"
 )
 
@@ -106,4 +108,21 @@ func (j *Journey) replaceMachines() error {
 	changed := strings.ReplaceAll(string(text), j.controller.MAC(), blanks[0].MAC())
 	j.controller, j.fleet = blanks[0], slices.Concat(blanks[1:], j.fleet[2:])
 	return os.WriteFile(file, []byte(changed), 0o644)
+}
+
+// awaitCopies waits until all three controllers have all releases. The site counts as safe with two copies, which
+// is not enough where two controllers are lost.
+func (j *Journey) awaitCopies(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	defer cancel()
+	for {
+		var releases []api.Release
+		err := j.query(ctx, &releases, "release", "list")
+		if err == nil && !slices.ContainsFunc(releases, func(r api.Release) bool { return len(r.Controllers) < 3 }) {
+			return nil
+		}
+		if !linux.Sleep(ctx, 5*time.Second) {
+			return fmt.Errorf("not every controller has the releases %+v: %v", releases, err)
+		}
+	}
 }

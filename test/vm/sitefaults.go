@@ -51,43 +51,58 @@ func (j *Journey) nameFaults(ctx context.Context, faults []siteFault) error {
 	if err := j.query(ctx, &before, "alarm", "list", "--all"); err != nil {
 		return err
 	}
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	named, watched := make([]*api.Alarm, len(faults)), make(chan error, 1)
+	// From the start, since a later fault may change the text of an earlier one's alarm, and with it its time.
+	go func() { watched <- j.awaitNames(watching, faults, named) }()
 	begun := make([]time.Time, len(faults))
 	for i, f := range faults {
 		if f.put != nil {
 			if err := f.put(ctx); err != nil {
+				stop()
+				<-watched
 				return fmt.Errorf("%s: %w", f.kind, err)
 			}
 		}
 		begun[i] = time.Now()
 	}
-	named := make([]*api.Alarm, len(faults))
+	defer time.AfterFunc(alarmLimit, stop).Stop()
+	if err := <-watched; err != nil {
+		return err
+	}
 	var wrong []error
-	if err := j.awaitAlarms(ctx, func(list []api.Alarm) bool {
-		for i, f := range faults {
-			a := f.isIn(list)
-			if a == nil || named[i] != nil || !strings.Contains(a.Text, f.says) {
-				continue
-			}
-			named[i] = a
-			took, limit := max(0, a.Changed.Sub(begun[i])), f.looks+namedWithin
-			fmt.Fprintf(j.Out, "      after %s: %s %s: %s\n", took.Round(100*time.Millisecond), a.Kind, a.State, a.Text)
-			if took > limit {
-				wrong = append(wrong, fmt.Errorf("%s was named after %s, wanted %s", f.kind, took, limit))
-			}
+	for i, a := range named {
+		took, limit := max(0, a.Changed.Sub(begun[i])), faults[i].looks+namedWithin+j.slack
+		fmt.Fprintf(j.Out, "      after %s: %s %s: %s\n", took.Round(100*time.Millisecond), a.Kind, a.State, a.Text)
+		if took > limit {
+			wrong = append(wrong, fmt.Errorf("%s was named after %s, wanted %s", a.Kind, took, limit))
 		}
-		return !slices.Contains(named, nil)
-	}); err != nil {
-		var missing []string
-		for i, f := range faults {
-			if named[i] == nil {
-				missing = append(missing, fmt.Sprintf("%s on %s with %q", f.kind, f.on, f.says))
-			}
-		}
-		return fmt.Errorf("%d of %d faults are not named: %s: %w", len(missing), len(faults),
-			strings.Join(missing, ", "), err)
 	}
 	wrong = append(wrong, j.falseAlarms(ctx, before, faults), j.takeAdvice(ctx, named), j.mendFaults(ctx, faults))
 	return errors.Join(wrong...)
+}
+
+// awaitNames fills in the alarm of each fault as it was when it first named it.
+func (j *Journey) awaitNames(ctx context.Context, faults []siteFault, named []*api.Alarm) error {
+	err := j.awaitAlarmsFor(ctx, time.Hour, func(list []api.Alarm) bool {
+		for i, f := range faults {
+			if a := f.isIn(list); a != nil && named[i] == nil && strings.Contains(a.Text, f.says) {
+				named[i] = a
+			}
+		}
+		return !slices.Contains(named, nil)
+	})
+	if err == nil {
+		return nil
+	}
+	var missing []string
+	for i, f := range faults {
+		if named[i] == nil {
+			missing = append(missing, fmt.Sprintf("%s on %s with %q", f.kind, f.on, f.says))
+		}
+	}
+	return fmt.Errorf("%d of %d faults are not named: %s: %w", len(missing), len(faults), strings.Join(missing, ", "), err)
 }
 
 // falseAlarms returns those that stand and name none of the faults.
@@ -147,7 +162,7 @@ func (j *Journey) mendFaults(ctx context.Context, faults []siteFault) error {
 		return nil
 	}
 	for _, f := range faults {
-		limit = max(limit, f.looks+f.lasts+2*namedWithin)
+		limit = max(limit, f.looks+f.lasts+2*namedWithin+j.slack)
 	}
 	var left []string
 	err := j.awaitAlarmsFor(ctx, limit, func(list []api.Alarm) bool {
@@ -166,7 +181,7 @@ func (j *Journey) mendFaults(ctx context.Context, faults []siteFault) error {
 	return nil
 }
 
-// siteFaults are those of the site itself while its first controller is active.
+// siteFaults are those of the site itself.
 func (j *Journey) siteFaults() []siteFault {
 	roost := func(args ...string) func(context.Context) error {
 		return func(ctx context.Context) error { return j.roost(ctx, args...) }
@@ -175,7 +190,7 @@ func (j *Journey) siteFaults() []siteFault {
 	return []siteFault{
 		{
 			kind: "host-locked-long", on: "worker-0", says: "locked by operator/admin",
-			put: roost("host", "lock", "worker-0"), mend: roost("host", "unlock", "worker-0"),
+			put: roost("host", "lock", "worker-0", "--wait"), mend: roost("host", "unlock", "worker-0"),
 		},
 		{
 			kind: "access-refused-often", on: "address/" + lab.Gateway, says: "refused 20 times", put: j.knock,
@@ -200,13 +215,21 @@ func (j *Journey) siteFaults() []siteFault {
 
 // knock asks the active controller for its hosts, as somebody whom the site does not know.
 func (j *Journey) knock(ctx context.Context) error {
+	status, err := j.siteStatus(ctx)
+	if err != nil {
+		return err
+	}
+	active := slices.IndexFunc(status.Store.Members, func(m api.Vote) bool { return m.Host == status.Store.Active })
+	if active < 0 {
+		return fmt.Errorf("no controller is active: %+v", status.Store)
+	}
 	stranger := http.Client{Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 		DialContext:     j.dial,
 	}}
 	defer stranger.CloseIdleConnections()
 	for range 20 {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+lab.Controller+":7443/v1/hosts", nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, status.Store.Members[active].URL+"/v1/hosts", nil)
 		if err != nil {
 			return err
 		}
