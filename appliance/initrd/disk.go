@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -159,7 +160,10 @@ func (m *machine) prepareState() error {
 		m.con.step("formatting the state partition %s", m.root.state)
 		return format(sysroot+m.root.state, func() error {
 			return m.con.dog.during(func() error {
-				return runInRoot("/usr/sbin/mkfs.ext4", "-q", "-F", "-L", "state", m.root.state, stateBlocks(m.root.state))
+				// A card may take minutes to discard the partition, and nothing was on it.
+				return runInRoot(
+					"/usr/sbin/mkfs.ext4", "-q", "-F", "-E", "nodiscard", "-L", "state", m.root.state, stateBlocks(m.root.state),
+				)
 			})
 		})
 	}
@@ -242,7 +246,8 @@ func isFresh(node string) (bool, error) {
 		return false, fmt.Errorf("cannot read the state partition: %v", err)
 	}
 	mark := []byte(disk.FreshMark)
-	return bytes.HasPrefix(head, mark) || bytes.HasPrefix(tail, mark) && !bytes.ContainsFunc(head, func(r rune) bool { return r != 0 }), nil
+	written := func(b byte) bool { return b != 0 && b != 0xff } // erased flash may read as either
+	return bytes.HasPrefix(head, mark) || bytes.HasPrefix(tail, mark) && !slices.ContainsFunc(head, written), nil
 }
 
 // stateBlocks is mkfs.ext4's size argument: all but the tail that stays free.

@@ -395,7 +395,7 @@ func TestFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 	power := errors.New("the power went")
-	for _, end := range []error{power, power, nil} {
+	for i, end := range []error{power, power, nil} {
 		if fresh, err := isFresh(node); err != nil || !fresh {
 			t.Errorf("fresh: %v, %v", fresh, err)
 		}
@@ -404,7 +404,7 @@ func TestFormat(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			_, err = f.Write(make([]byte, 1024)) // as mkfs begins
+			_, err = f.Write(bytes.Repeat([]byte{byte(i % 2 * 0xff)}, 1024)) // as mkfs begins, or a card erases
 			return errors.Join(err, f.Close(), end)
 		})
 		if !errors.Is(err, end) {

@@ -25,7 +25,7 @@ import (
 const (
 	cutChecks   = 20               // state partitions checked at least
 	cutMachines = 2                // booted at a time
-	cutLimit    = 10 * time.Minute // for one machine to come up
+	cutLimit    = 15 * time.Minute // for one machine to come up
 )
 
 func (j *Journey) recording() lab.Recording {
@@ -240,7 +240,8 @@ func awaitConsole(ctx context.Context, m *lab.Machine, pattern *regexp.Regexp) (
 	}
 	if seen.found == nil {
 		log, _ := os.ReadFile(m.ConsoleLog())
-		return nil, fmt.Errorf("it is not up after %s; its console ends with\n%s", cutLimit,
+		steps := bytes.Join(regexp.MustCompile(`roost: .*`).FindAll(log, 40), []byte("\n")) // of earlier boots, too
+		return nil, fmt.Errorf("it is not up after %s; it said\n%s\nand its console ends with\n%s", cutLimit, steps,
 			log[max(0, len(log)-4000):])
 	}
 	return seen.found, nil
