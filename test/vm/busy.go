@@ -27,7 +27,7 @@ func (j *Journey) busyPhases(length time.Duration) []phase {
 	controllers := []string{"controller-0", "controller-1", "controller-2"}
 	return []phase{
 		{"build the release kubernetes", j.buildShipped("kubernetes")},
-		{"make a site that wants Kubernetes, and a lab of containers", j.makeCluster},
+		{"make a site that wants Kubernetes, and a lab of containers", j.makeCluster("1")},
 		{"discover and install the first controller", j.installController},
 		{"approve two more controllers", j.growToThree},
 		{"each is a node", j.awaitNodes(controllers...)},

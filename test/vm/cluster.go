@@ -16,7 +16,7 @@ func (j *Journey) grownClusterPhases() []phase {
 		{"compile roost of " + firstRelease, j.compileFirst},
 		{"build the release kubernetes with it", j.withFirst(j.buildShipped("kubernetes"))},
 		{"build release 2, of these sources", j.buildSecond("kubernetes-next")},
-		{"make a site that wants Kubernetes with it, and a lab of containers", j.withFirst(j.makeCluster)},
+		{"make a site that wants Kubernetes with it, and a lab of containers", j.withFirst(j.makeCluster("2"))},
 		{"install the first controller with it", j.withFirst(j.installController)},
 		{"Kubernetes comes up", j.withFirst(j.awaitNodes("controller-0"))},
 		{"a service answers by its name", j.withFirst(j.callService)},
@@ -31,8 +31,10 @@ func (j *Journey) grownClusterPhases() []phase {
 	}
 }
 
-func (j *Journey) makeCluster(ctx context.Context) error {
-	return j.makeControllersWith(ctx, "--kubernetes")
+// makeCluster returns a phase that makes the site and its lab. A container does not boot from the network, so those of
+// later controllers are made with the release that the site will offer by then.
+func (j *Journey) makeCluster(later string) func(context.Context) error {
+	return func(ctx context.Context) error { return j.makeControllersWith(ctx, later, "--kubernetes") }
 }
 
 // awaitNodes returns a phase that waits until Kubernetes is ready on these hosts.

@@ -42,14 +42,14 @@ func (j *Journey) buildTwo(ctx context.Context) error {
 
 // makeControllers makes a lab whose machines are c1, the first controller; c2, the worker; c3 and c4, later controllers;
 // c5, which replaces one; and c6, which is never installed.
-func (j *Journey) makeControllers(ctx context.Context) error { return j.makeControllersWith(ctx) }
+func (j *Journey) makeControllers(ctx context.Context) error { return j.makeControllersWith(ctx, "1") }
 
-// makeControllersWith does it; flags are for roost site init.
-func (j *Journey) makeControllersWith(ctx context.Context, flags ...string) error {
+// makeControllersWith does it. Machines from c3 on begin with the release later; flags are for roost site init.
+func (j *Journey) makeControllersWith(ctx context.Context, later string, flags ...string) error {
 	if err := j.makeContainers(ctx, "1", "1", flags...); err != nil {
 		return err
 	}
-	root, err := j.unpack(ctx, "1")
+	root, err := j.unpack(ctx, later)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (j *Journey) joinController(ctx context.Context, name string) error {
 	if err := m.PowerOn(ctx); err != nil {
 		return err
 	}
-	h, err := j.awaitHost(ctx, 10*time.Minute, m.MAC(), discovered)
+	h, err := j.awaitHost(ctx, installLimit, m.MAC(), discovered)
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (j *Journey) joinController(ctx context.Context, name string) error {
 		"--root-key", j.path("site", "root.key")); err != nil {
 		return err
 	}
-	_, err = j.awaitHost(ctx, 10*time.Minute, name, serving)
+	_, err = j.awaitHost(ctx, installLimit, name, serving)
 	return err
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"time"
 
 	"roost/test/lab"
 )
@@ -59,7 +58,7 @@ func (j *Journey) updateAll(n string, hosts ...string) func(context.Context) err
 			return err
 		}
 		for _, name := range hosts {
-			if _, err := j.awaitHost(ctx, 10*time.Minute, name, j.runs(n)); err != nil {
+			if _, err := j.awaitHost(ctx, installLimit, name, j.runs(n)); err != nil {
 				return err
 			}
 		}

@@ -25,6 +25,9 @@ import (
 // controllerAddress is that of the site's first controller in the lab. What machines get follows from it.
 const controllerAddress = lab.Controller + "/24"
 
+// installLimit is for a boot, an installation or an update. Emulated on a slow and busy computer, one takes 12 minutes.
+const installLimit = 25 * time.Minute
+
 // build makes keys, the first release, and the images for machines that boot from a disk or a disc.
 func (j *Journey) build(ctx context.Context) error {
 	if err := j.prepareBuild(ctx); err != nil {
@@ -127,7 +130,8 @@ func (j *Journey) initSite(ctx context.Context, more ...string) error {
 
 // bootMedia boots the disk image, from SATA, from USB and from a card, and the ISO image on machines without a
 // network. None belongs to a site, and each says what it needs next. The firmware has no driver for cards, and the
-// emulator no eMMC: so the disc gives that machine its image, which finds the card as it would find eMMC.
+// emulator no eMMC: so the disc gives that machine its image, which finds the card as it would find eMMC. A short journey
+// leaves out USB and the card.
 func (j *Journey) bootMedia(ctx context.Context) error {
 	partition, err := systemPartition(j.path("edge.disk"))
 	if err != nil {
@@ -143,6 +147,9 @@ func (j *Journey) bootMedia(ctx context.Context) error {
 		{Name: "iso", CDROM: disc, Disk: -1}: regexp.MustCompile(
 			`roost: no boot server of a site answered`),
 	} {
+		if j.Short && (spec.Name == "usb" || spec.Name == "card") {
+			continue
+		}
 		group.Go(func() error {
 			start := time.Now()
 			m, err := j.lab.Add(*spec)
@@ -235,7 +242,7 @@ func (j *Journey) seedController(ctx context.Context, flags ...string) error {
 	if err := j.controller.PowerOn(ctx); err != nil {
 		return err
 	}
-	if _, err := j.awaitHost(ctx, 20*time.Minute, "controller-0", serving); err != nil {
+	if _, err := j.awaitHost(ctx, installLimit, "controller-0", serving); err != nil {
 		return err
 	}
 	if err := j.endSeed(); err != nil {
@@ -253,7 +260,7 @@ func (j *Journey) discoverWorker(ctx context.Context) error {
 	if err := j.worker.PowerOn(ctx); err != nil {
 		return err
 	}
-	h, err := j.awaitHost(ctx, 10*time.Minute, j.worker.MAC(), discovered)
+	h, err := j.awaitHost(ctx, installLimit, j.worker.MAC(), discovered)
 	if err != nil {
 		return err
 	}
@@ -276,7 +283,7 @@ func (j *Journey) installWorker(ctx context.Context) error {
 	if err := j.roost(ctx, "host", "approve", h.Name, "--personality", "worker", "--as", "worker-0"); err != nil {
 		return err
 	}
-	if _, err := j.awaitHost(ctx, 10*time.Minute, "worker-0", serving); err != nil {
+	if _, err := j.awaitHost(ctx, installLimit, "worker-0", serving); err != nil {
 		return err
 	}
 	return j.roost(ctx, "host", "list")
@@ -294,7 +301,7 @@ func (j *Journey) update(ctx context.Context) error {
 		return err
 	}
 	for _, name := range []string{"worker-0", "controller-0"} {
-		if _, err := j.awaitHost(ctx, 10*time.Minute, name, j.runs("2")); err != nil {
+		if _, err := j.awaitHost(ctx, installLimit, name, j.runs("2")); err != nil {
 			return err
 		}
 	}
@@ -370,7 +377,7 @@ func (j *Journey) broken(ctx context.Context, n string, hosts []string, check fu
 		if err == nil {
 			err = fmt.Errorf("release %s was taken by %s", n, name)
 		} else {
-			h, err = j.awaitHost(ctx, 10*time.Minute, name, j.runs("2"))
+			h, err = j.awaitHost(ctx, installLimit, name, j.runs("2"))
 		}
 		stop()
 		at := <-fell
@@ -423,7 +430,7 @@ func (j *Journey) requestedRollback(ctx context.Context) error {
 	if err := j.roost(ctx, "update", "start", j.releases["2"], "--only", "worker-0", "--wait"); err != nil {
 		return err
 	}
-	if _, err := j.awaitHost(ctx, 10*time.Minute, "worker-0", j.runs("2")); err != nil {
+	if _, err := j.awaitHost(ctx, installLimit, "worker-0", j.runs("2")); err != nil {
 		return err
 	}
 	return j.stopRecording(ctx)
@@ -440,7 +447,7 @@ func (j *Journey) rollBack(ctx context.Context) error {
 		}
 		return j.runs("1")(h)
 	}
-	if _, err := j.awaitHost(ctx, 10*time.Minute, "worker-0", back); err != nil {
+	if _, err := j.awaitHost(ctx, installLimit, "worker-0", back); err != nil {
 		return err
 	}
 	return j.roost(ctx, "host", "list")
