@@ -1,6 +1,7 @@
 package vm
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -113,6 +114,7 @@ func (j *Journey) growToThree(ctx context.Context) error {
 func (j *Journey) awaitVotes(ctx context.Context, want int, named ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, j.patience(3*time.Minute))
 	defer cancel()
+	var last error // that the time limit has not caused
 	for {
 		status, err := j.siteStatus(ctx)
 		if err == nil {
@@ -123,15 +125,19 @@ func (j *Journey) awaitVotes(ctx context.Context, want int, named ...string) err
 					missing = slices.DeleteFunc(missing, func(name string) bool { return name == m.Name })
 				}
 			}
-			if votes == want && len(status.Store.Members) == want && !status.Store.Fragile && len(status.Single) == 0 &&
-				len(missing) == 0 {
+			// Components stay on one controller for good; releases only until they are fetched.
+			fetching := slices.ContainsFunc(status.Single, func(s string) bool { return strings.HasPrefix(s, "release ") })
+			if votes == want && len(status.Store.Members) == want && !status.Store.Fragile && !fetching && len(missing) == 0 {
 				return j.roost(ctx, "site", "status")
 			}
 			err = fmt.Errorf("%d controllers vote: %+v, single %q", votes, status.Store, status.Single)
 		}
+		if ctx.Err() == nil {
+			last = err
+		}
 		select {
 		case <-ctx.Done():
-			return err
+			return cmp.Or(last, err)
 		case <-time.After(time.Second):
 		}
 	}
