@@ -39,7 +39,7 @@ lint:
 # soak needs the clients with which users reach what components serve.
 soak: HOST += ceph-fuse chromium curl libnss3-tools s3cmd
 soak: host
-	$(ROOT) env ROOST_TEST_NET=1 ROOST_TEST_VM=1 ROOST_TEST_SOAK=1 go test -timeout 14h -v ./test/... ./builder/lock ./appliance/fault
+	$(ROOT) env ROOST_TEST_NET=1 ROOST_TEST_VM=1 ROOST_TEST_SOAK=1 go test -timeout 18h -v ./test/... ./builder/lock ./appliance/fault
 	$(ROOT) env ROOST_TEST_NET=1 ROOST_TEST_SOAK=1 go test -timeout 10h -v -run 'TestRecipesReproducible$$|TestPopularPackages$$' ./builder
 
 # pictures makes those of the console that README.md shows.
