@@ -165,8 +165,8 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 	if config.own {
 		releases = ownDepot{c.releases}
 		c.mirror = software.NewMirror(software.MirrorConfig{
-			Store: c.store, Depot: releases, To: c.depot, Peers: config.peers, Trusted: c.releases.trusted, Room: config.full,
-			Now: config.Now, Log: config.Log,
+			Store: c.store, Depot: releases, To: c.depot, Peers: config.peers, Trusted: c.releases.trusted,
+			Room: config.full, Now: config.Now, Log: config.Log,
 		})
 		choice = c.mirror
 	}
@@ -175,7 +175,8 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 		e.Configure = c.configs.Admit
 	}
 	e.Choosing = &sync.Mutex{}
-	e.Store, e.Authority, e.Depot, e.Registry, e.Now, e.Log = c.store, config.Authority, choice, config.Registry, config.Now, config.Log
+	e.Store, e.Authority, e.Depot, e.Registry = c.store, config.Authority, choice, config.Registry
+	e.Now, e.Log = config.Now, config.Log
 	e.Removable = c.removable
 	c.enrol = enrol.New(e)
 	c.host = host.New(host.Config{Store: c.store, Beat: config.Beat, Now: config.Now, Log: config.Log})

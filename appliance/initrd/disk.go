@@ -162,7 +162,8 @@ func (m *machine) prepareState() error {
 			return m.con.dog.during(func() error {
 				// A card may take minutes to discard the partition, and nothing was on it.
 				return runInRoot(
-					"/usr/sbin/mkfs.ext4", "-q", "-F", "-E", "nodiscard", "-L", "state", m.root.state, stateBlocks(m.root.state),
+					"/usr/sbin/mkfs.ext4", "-q", "-F", "-E", "nodiscard", "-L", "state",
+					m.root.state, stateBlocks(m.root.state),
 				)
 			})
 		})

@@ -72,7 +72,7 @@ func (j *Journey) keepBusy(ctx context.Context, length time.Duration, controller
 		size, err := j.inside(ctx, m, "du -m /var/lib/roost/control/etcd/member/snap/db | cut -f1")
 		j.note("  store on "+m.Name, size+" MiB")
 		if n, bad := strconv.Atoi(size); err != nil || bad != nil || n > storeQuota/2 {
-			wrong = append(wrong, fmt.Errorf("the store of %s has %q MiB, want half its quota at most: %w", name, size, err))
+			wrong = append(wrong, fmt.Errorf("%s has a store of %q MiB, over half its quota: %w", name, size, err))
 		}
 	}
 	return errors.Join(wrong...)
@@ -99,8 +99,8 @@ func (j *Journey) simulation() (*simulated.Site, error) {
 func (j *Journey) churn(ctx context.Context, round int) error {
 	var objects strings.Builder
 	for i := range busyObjects {
-		fmt.Fprintf(&objects, "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: busy-%d}, data: {round: '%01000d'}}\n",
-			i, round)
+		const object = "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: busy-%d}, data: {round: '%01000d'}}\n"
+		fmt.Fprintf(&objects, object, i, round)
 	}
 	if _, err := j.kubectl(ctx, objects.String(), "apply", "--server-side", "-f", "-"); err != nil {
 		return err

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// grownClusterPhases make a site with Kubernetes with the first release of Roost, in containers of the lab. It is updated
-// to these sources and grows to three controllers. All of it is judged through the kubeconfig of the first day.
+// grownClusterPhases make a site with Kubernetes with the first release of Roost, in containers of the lab. It is
+// updated to these sources and grows to three controllers. All is judged through the kubeconfig of the first day.
 func (j *Journey) grownClusterPhases() []phase {
 	all := []string{"controller-0", "controller-1", "controller-2", "worker-0"}
 	return []phase{
@@ -56,7 +56,8 @@ func (j *Journey) withoutRestart(run func(context.Context) error, hosts ...strin
 			return err
 		}
 		running := func() (string, error) {
-			state, err := j.kubectl(ctx, "", "get", "pod", "friend-0", "-o", "jsonpath={.status.containerStatuses[0].state}")
+			const path = "jsonpath={.status.containerStatuses[0].state}"
+			state, err := j.kubectl(ctx, "", "get", "pod", "friend-0", "-o", path)
 			for _, name := range hosts {
 				h, failed := j.awaitHost(ctx, time.Minute, name, serving)
 				if failed != nil {
@@ -98,7 +99,8 @@ func (j *Journey) callEverywhere(nodes int) func(context.Context) error {
 			if out, err := j.callPort(ctx, "friend", pod, 8080); err != nil || out != "OK" {
 				return fmt.Errorf("the friend gets %q from %s: %w", out, pod, err)
 			}
-			if _, err := j.callPort(ctx, "stranger", pod, 8080); err == nil || !strings.Contains(err.Error(), "exit code 124") {
+			_, err := j.callPort(ctx, "stranger", pod, 8080)
+			if err == nil || !strings.Contains(err.Error(), "exit code 124") {
 				return fmt.Errorf("the stranger is not held off from %s: %w", pod, err)
 			}
 		}

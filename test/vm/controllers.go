@@ -126,8 +126,9 @@ func (j *Journey) awaitVotes(ctx context.Context, want int, named ...string) err
 				}
 			}
 			// Components stay on one controller for good; releases only until they are fetched.
-			fetching := slices.ContainsFunc(status.Single, func(s string) bool { return strings.HasPrefix(s, "release ") })
-			if votes == want && len(status.Store.Members) == want && !status.Store.Fragile && !fetching && len(missing) == 0 {
+			isRelease := func(single string) bool { return strings.HasPrefix(single, "release ") }
+			if votes == want && len(status.Store.Members) == want && !status.Store.Fragile && len(missing) == 0 &&
+				!slices.ContainsFunc(status.Single, isRelease) {
 				return j.roost(ctx, "site", "status")
 			}
 			err = fmt.Errorf("%d controllers vote: %+v, single %q", votes, status.Store, status.Single)

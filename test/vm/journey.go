@@ -31,7 +31,8 @@ type Journey struct {
 	Dir     string    // work directory; kept after a failure, for a look
 	Out     io.Writer // progress for a person
 	Lab     string    // name of the lab; default "journey"
-	Short   bool      // each bad release meets one machine instead of both; no early panic, no rollback on request, fewer media
+	// each bad release meets one machine instead of both; no early panic, no rollback on request, fewer media
+	Short bool
 	// power cuts during the worker's update after which a machine is really booted; 0: its disk is not recorded
 	Cuts int
 	// Recording is the directory for that record; empty: below Dir. One that is whole there already takes the place of

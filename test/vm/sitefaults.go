@@ -102,7 +102,8 @@ func (j *Journey) awaitNames(ctx context.Context, faults []siteFault, named []*a
 			missing = append(missing, fmt.Sprintf("%s on %s with %q", f.kind, f.on, f.says))
 		}
 	}
-	return fmt.Errorf("%d of %d faults are not named: %s: %w", len(missing), len(faults), strings.Join(missing, ", "), err)
+	return fmt.Errorf("%d of %d faults are not named: %s: %w", len(missing), len(faults),
+		strings.Join(missing, ", "), err)
 }
 
 // falseAlarms returns those that stand and name none of the faults.

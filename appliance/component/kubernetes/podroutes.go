@@ -37,7 +37,9 @@ type nodeAddress struct {
 // but is no failure of this host: the routers of such a site may know the way.
 func (e *Enforcer) route(ctx context.Context, t *target) {
 	nudge := make(chan struct{}, 1)
-	nodes := &collection[peerNode]{path: "/api/v1/nodes", name: func(n *peerNode) meta { return n.Metadata }, nudge: nudge}
+	nodes := &collection[peerNode]{
+		path: "/api/v1/nodes", name: func(n *peerNode) meta { return n.Metadata }, nudge: nudge,
+	}
 	var group sync.WaitGroup
 	defer group.Wait()
 	group.Go(func() {

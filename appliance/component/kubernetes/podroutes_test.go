@@ -75,7 +75,8 @@ func TestRoutesFollowNodes(t *testing.T) {
 		}
 		if r.URL.Query().Get("watch") == "" {
 			fmt.Fprintf(w, `{"items":[%s,%s]}`,
-				nodeText("two", 2026, "10.244.1.0/24", "10.77.0.3"), nodeText("three", 2026, "10.244.2.0/24", "10.77.0.4"))
+				nodeText("two", 2026, "10.244.1.0/24", "10.77.0.3"),
+				nodeText("three", 2026, "10.244.2.0/24", "10.77.0.4"))
 			return
 		}
 		for {

@@ -52,7 +52,8 @@ func TestLateRead(t *testing.T) {
 	}
 }
 
-// TestPatience: a caller gets its answer however late the daemon comes to write it. One that reads none is not waited for.
+// TestPatience: a caller gets its answer however late the daemon comes to write it. One that reads none is not
+// waited for.
 func TestPatience(t *testing.T) {
 	caller, to := connected(t)
 	to.wait = -time.Second // it is over before the first try
