@@ -367,6 +367,10 @@ func (g *Registry) patient(w http.ResponseWriter, r *http.Request) io.Reader {
 	control := http.NewResponseController(w)
 	return readerFunc(func(p []byte) (int, error) {
 		_ = control.SetReadDeadline(time.Now().Add(g.config.Stall)) // a connection without deadlines has no stall time
+		// Whoever ends a request cancels it and then sets a deadline, which the line above may just have replaced.
+		if err := r.Context().Err(); err != nil {
+			return 0, err
+		}
 		return r.Body.Read(p)
 	})
 }
