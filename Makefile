@@ -24,11 +24,13 @@ deb:
 run: host build
 	$(ROOT) go run ./test/journey -roost out/roost
 
+# test must fit into an hour on two slow cores without KVM. What does not is in soak.
 test: HOST += chromium-headless-shell fonts-dejavu-core libnss3-tools
 test: host out/docker-registry out/judges
 	$(ROOT) env ROOST_TEST_NET=1 go test -timeout 25m $(shell go list ./... | grep -v /test/vm)
-	$(ROOT) env ROOST_TEST_VM=1 go test -p 1 -timeout 60m -v -run 'TestFirmware$$|FirmwareBoots|IPXE|UNDI|ModelIsTheLoader|CutLoader|CosignVerifies|FirstHour' ./test/lab ./pxe ./test/powercut ./images/depot ./test/bare
-	$(ROOT) env ROOST_TEST_VM=1 go test -timeout 80m -parallel 5 -v -run 'Test(Journey|Contained|Controllers|Witness|Console)$$' ./test/vm
+	$(ROOT) env ROOST_TEST_VM=1 go test -p 2 -timeout 20m -v -run 'Test(Firmware|FirmwareBoots|IPXE|UNDI|ModelIsTheLoader|CutLoader)$$' \
+	 ./test/powercut ./pxe ./test/lab
+	$(ROOT) env ROOST_TEST_VM=1 go test -timeout 60m -parallel 5 -v -run 'Test(Worker|Contained|Controllers|Witness|Console)$$' ./test/vm
 
 lint:
 	test -z "$$(gofmt -l $$(git ls-files '*.go'))"
@@ -38,8 +40,9 @@ lint:
 
 # soak needs the clients with which users reach what components serve.
 soak: HOST += ceph-fuse chromium curl libnss3-tools s3cmd
-soak: host
-	$(ROOT) env ROOST_TEST_NET=1 ROOST_TEST_VM=1 ROOST_TEST_SOAK=1 go test -timeout 18h -v ./test/... ./builder/lock ./appliance/fault
+soak: host out/docker-registry out/judges
+	$(ROOT) env ROOST_TEST_NET=1 ROOST_TEST_VM=1 ROOST_TEST_SOAK=1 go test -timeout 18h -v ./test/... \
+	 ./appliance/fault ./builder/lock ./images/depot ./pxe ./updater
 	$(ROOT) env ROOST_TEST_NET=1 ROOST_TEST_SOAK=1 go test -timeout 10h -v -run 'TestRecipesReproducible$$|TestPopularPackages$$' ./builder
 
 # pictures makes those of the console that README.md shows.

@@ -31,7 +31,7 @@ type Journey struct {
 	Dir     string    // work directory; kept after a failure, for a look
 	Out     io.Writer // progress for a person
 	Lab     string    // name of the lab; default "journey"
-	// each bad release meets one machine instead of both; no early panic, no rollback on request, fewer media
+	// each bad release meets the worker only; one update is recorded; faults that take long are left out
 	Short bool
 	// power cuts during the worker's update after which a machine is really booted; 0: its disk is not recorded
 	Cuts int
@@ -71,35 +71,23 @@ func (j *Journey) phases() []phase {
 	if j.walk != nil {
 		return j.walk()
 	}
-	list := []phase{
+	return []phase{
 		{"build release 1 and its disk and ISO images", j.build},
 		{"make the site and the lab", j.makeSite},
 		{"boot the disk and the ISO image", j.bootMedia},
 		{"discover and install the first controller by network boot", j.installController},
 		{"discover the worker", j.discoverWorker},
 		{"approve and install the worker", j.installWorker},
+		{"refuse release 2 while the worker's EFI system partition is full", j.fillPartition},
+		{"update both machines to release 2, the controller last", j.update},
+		{"roll back on request, and take release 2 again", j.requestedRollback},
+		{"refuse bad requests", j.refuseRequests},
+		{"release 3 fails its health gate: roll back", j.failedGate},
+		{"release 4 panics while it starts: roll back", j.panicLate},
+		{"release 5 panics before any record can be kept: roll back", j.panicEarly},
+		{"refuse to approve a machine that left", j.approveAbsent},
+		{"cut the power at every moment of the worker's update", j.powerCuts},
 	}
-	if !j.Short {
-		list = append(list, phase{"refuse release 2 while the worker's EFI system partition is full", j.fillPartition})
-	}
-	list = append(list, phase{"update both machines to release 2, the controller last", j.update})
-	if !j.Short {
-		list = append(list, phase{"roll back on request, and take release 2 again", j.requestedRollback})
-	}
-	list = append(list,
-		phase{"refuse bad requests", j.refuseRequests},
-		phase{"release 3 fails its health gate: roll back", j.failedGate},
-		phase{"release 4 panics while it starts: roll back", j.panicLate},
-	)
-	if !j.Short {
-		list = append(list,
-			phase{"release 5 panics before any record can be kept: roll back", j.panicEarly},
-			phase{"refuse to approve a machine that left", j.approveAbsent})
-	}
-	if j.Cuts > 0 {
-		list = append(list, phase{"cut the power at every moment of the worker's update", j.powerCuts})
-	}
-	return list
 }
 
 // victims are the machines that a bad release is rolled out to.

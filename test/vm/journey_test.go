@@ -48,9 +48,9 @@ func walk(t *testing.T, j *Journey) {
 	}
 }
 
-var containers sync.Mutex // held by the one journey of containers that runs beside TestJourney
+var containers sync.Mutex // held by the one journey of containers that runs beside TestWorker
 
-// walkBeside is walk for journeys of containers. They mostly wait, so they take turns beside TestJourney, which
+// walkBeside is walk for journeys of containers. They mostly wait, so they take turns beside TestWorker, which
 // mostly keeps one processor busy. Those that wait for their turn count against go test -parallel.
 func walkBeside(t *testing.T, j *Journey) {
 	t.Parallel()
@@ -78,8 +78,16 @@ func soakWalk(t *testing.T, j *Journey, phases func(*Journey) []phase) {
 
 // TestJourney walks the main job with the real command, firmware, kernel and systemd.
 func TestJourney(t *testing.T) {
+	soak(t)
+	walk(t, &Journey{Lab: "tjourney", Cuts: 5})
+}
+
+// TestWorker is the part of TestJourney that fits into make test: only the worker has firmware and a kernel of its own.
+func TestWorker(t *testing.T) {
 	t.Parallel()
-	walk(t, &Journey{Lab: "tjourney", Short: os.Getenv("ROOST_TEST_SOAK") == "", Cuts: 5})
+	j := &Journey{Lab: "tworker", Short: true, Cuts: 2}
+	j.walk = j.workerPhases
+	walk(t, j)
 }
 
 // TestPowerCuts records what an update, a rollback and another update write to a disk, and boots a machine from each

@@ -18,7 +18,9 @@ func (j *Journey) kernelFaultPhases() []phase {
 			}
 			return j.releaseOf(ctx, j.recipe("root"), "1")
 		}},
-		{"make the site, a container and a virtual machine", j.makeMixed},
+		{"make the site, a container and a virtual machine", j.makeMixed(lab.Spec{
+			Name: "m2", Memory: 3 << 30, DiskKind: "nvme", Disks: []int64{64 << 20, 64 << 20}, Cards: 1,
+		})},
 		{"discover and install the first controller", j.installController},
 		{"give the site an SSH key", j.allowLogin},
 		{"discover the worker", j.discoverWorker},
@@ -26,26 +28,6 @@ func (j *Journey) kernelFaultPhases() []phase {
 		{"the site names faults of disks, memory and links", j.nameKernelFaults},
 		{"the site names a panic", j.namePanic},
 	}
-}
-
-func (j *Journey) makeMixed(ctx context.Context) error {
-	if err := j.makeLab(ctx); err != nil {
-		return err
-	}
-	root, err := j.unpack(ctx, "1")
-	if err != nil {
-		return err
-	}
-	if j.controller, err = j.lab.Add(lab.Spec{Name: "c1", Kind: lab.Container, Root: root}); err != nil {
-		return err
-	}
-	j.worker, err = j.lab.Add(lab.Spec{
-		Name: "m2", Memory: 3 << 30, DiskKind: "nvme", Disks: []int64{64 << 20, 64 << 20}, Cards: 1,
-	})
-	if err != nil {
-		return err
-	}
-	return j.initSite(ctx)
 }
 
 // useDevices puts file systems on the further disks, and an address on the card whose MAC address is in $mac.

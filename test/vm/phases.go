@@ -130,8 +130,7 @@ func (j *Journey) initSite(ctx context.Context, more ...string) error {
 
 // bootMedia boots the disk image, from SATA, from USB and from a card, and the ISO image on machines without a
 // network. None belongs to a site, and each says what it needs next. The firmware has no driver for cards, and the
-// emulator no eMMC: so the disc gives that machine its image, which finds the card as it would find eMMC. A short
-// journey leaves out USB and the card.
+// emulator no eMMC: so the disc gives that machine its image, which finds the card as it would find eMMC.
 func (j *Journey) bootMedia(ctx context.Context) error {
 	partition, err := systemPartition(j.path("edge.disk"))
 	if err != nil {
@@ -147,9 +146,6 @@ func (j *Journey) bootMedia(ctx context.Context) error {
 		{Name: "iso", CDROM: disc, Disk: -1}: regexp.MustCompile(
 			`roost: no boot server of a site answered`),
 	} {
-		if j.Short && (spec.Name == "usb" || spec.Name == "card") {
-			continue
-		}
 		group.Go(func() error {
 			start := time.Now()
 			m, err := j.lab.Add(*spec)
