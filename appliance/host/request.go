@@ -21,12 +21,12 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	var near []api.Peer
 	var news bool
 	// Most reports change nothing, so a transaction to write is opened only if needed.
-	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		if h = store.Hosts().Get(tx, id); h != nil {
+	err := m.config.Store.Recent(ctx, func(tx *store.Tx) error {
+		if h = store.Hosts().Peek(tx, id); h != nil {
 			news = absorb(h, report, tx.Now()) != nil || report.Inventory != nil
 			near = m.ring.near(tx, id, m.config.Now())
 		}
-		config = store.Configs().Get(tx, id)
+		config = store.Configs().Peek(tx, id)
 		return nil
 	})
 	if err != nil {

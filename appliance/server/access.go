@@ -113,8 +113,8 @@ func (s *Server) permitNode(c *call) error {
 	if c.caller.Kind != "node" {
 		return api.Denied.Errorf("cannot do this as %s: only hosts of the site can", c.by.Name)
 	}
-	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		h := store.Hosts().Get(tx, c.caller.ID)
+	return s.config.Store.Recent(c.ctx, func(tx *store.Tx) error {
+		h := store.Hosts().Peek(tx, c.caller.ID)
 		switch {
 		case h == nil:
 			return api.Gone.Errorf("cannot serve host %s: it is no longer part of this site", c.caller.ID)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -11,10 +12,11 @@ import (
 
 // cache keeps decoded objects by key and revision, for [Table.Scan].
 type cache struct {
-	mu    sync.Mutex // guards the fields below
-	kinds map[string]map[string]decoded
-	last  map[string]string // kind: the greatest id that was seen
-	whole map[string]*whole // by kind
+	mu     sync.Mutex // guards the fields below
+	kinds  map[string]map[string]decoded
+	last   map[string]string // kind: the greatest id that was seen
+	whole  map[string]*whole // by kind
+	stills map[string]*still // likewise
 }
 
 type decoded struct {
@@ -22,10 +24,11 @@ type decoded struct {
 	object   any
 }
 
-// Scan returns all objects in the order of their ids, as List does, without decoding again what has not changed. The objects
-// are shared: they must not be changed, not even in part. What is to be changed is read again with Get. It is for looking
-// through many objects often; a thousand hosts cost a millisecond. The active controller, which makes all changes, keeps tables
-// without parts in memory: there Scan reads nothing, and returns the same slice until something in it changes.
+// Scan returns all objects in the order of their ids, as List does, without decoding again what has not changed. The
+// objects are shared: they must not be changed, not even in part. What is to be changed is read again with Get. It is
+// for looking through many objects often; a thousand hosts cost a millisecond. The active controller, which makes all
+// changes, keeps tables in memory: there Scan reads nothing until something in the table changes. Of a table without
+// parts whose objects know their ids it returns the same slice until then.
 func (t Table[T]) Scan(tx *Tx) []*T {
 	for key := range tx.writes {
 		if strings.HasPrefix(key, t.key("")) {
@@ -40,7 +43,11 @@ func (t Table[T]) committed(tx *Tx) []*T {
 	if items, known := t.recall(tx); known {
 		return items
 	}
-	answer, err := tx.client.Get(tx.ctx, t.key(""), clientv3.WithPrefix(), clientv3.WithRev(tx.revision), clientv3.WithSerializable())
+	if _, items, known := t.recallStill(tx); known {
+		return slices.Clone(items)
+	}
+	answer, err := tx.client.Get(tx.ctx, t.key(""), clientv3.WithPrefix(), clientv3.WithRev(tx.revision),
+		clientv3.WithSerializable())
 	if err != nil {
 		tx.fail(fmt.Errorf("cannot list %ss: %w", t.kind, err))
 		return nil
@@ -50,6 +57,7 @@ func (t Table[T]) committed(tx *Tx) []*T {
 		items = t.parts.refresh(tx, items, true)
 	}
 	t.remember(tx, items)
+	t.rememberStill(tx, answer.Kvs, items)
 	return items
 }
 

@@ -94,6 +94,7 @@ type Store struct {
 	claiming  sync.Mutex // one claim at a time
 	claimFull time.Time  // when a claim last made room; guarded by claiming
 	claim     atomic.Pointer[claim]
+	confirmed atomic.Pointer[confirmation]
 
 	company *company // nil for one that has no peers
 	vault   *vault
@@ -379,16 +380,19 @@ func (s *Store) read(ctx context.Context, how ...clientv3.OpOption) (tx *Tx, see
 	if err != nil {
 		return nil, 0, fmt.Errorf("cannot read store: %w", err)
 	}
-	now := s.now().UTC()
-	moment := now.UnixNano()
+	at := head{revision: answer.Header.Revision}
 	if len(answer.Kvs) > 0 {
-		seen = answer.Kvs[0].ModRevision
-		last, _ := strconv.ParseInt(string(answer.Kvs[0].Value), 10, 64) // empty from a release that did not say
-		moment = max(moment, last+1)
+		at.guard = answer.Kvs[0].ModRevision
+		at.before, _ = strconv.ParseInt(string(answer.Kvs[0].Value), 10, 64) // empty from a release that did not say
 	}
-	tx = &Tx{
-		ctx: ctx, client: s.client, decoded: &s.decoded, revision: answer.Header.Revision, guard: seen, now: now, moment: moment,
+	return s.open(ctx, at), at.guard, nil
+}
+
+// open begins a transaction that reads one state.
+func (s *Store) open(ctx context.Context, at head) *Tx {
+	now := s.now().UTC()
+	return &Tx{
+		ctx: ctx, client: s.client, decoded: &s.decoded, head: at, now: now, moment: max(now.UnixNano(), at.before+1),
 		writes: map[string][]byte{}, encrypted: s.vault.key.Load() != nil,
 	}
-	return tx, seen, nil
 }

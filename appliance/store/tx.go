@@ -20,18 +20,25 @@ import (
 // Tx is one transaction: a fixed revision to read and a set of writes to commit. It sees its own writes. It belongs to
 // the function it was given to and holds that call's context, which is why the accessors of [Table] take none.
 type Tx struct {
-	ctx      context.Context
-	client   *clientv3.Client
-	decoded  *cache
-	revision int64
-	guard    int64 // revision of the transaction before
-	now      time.Time
-	moment   int64             // now in nanoseconds, but after that of every transaction before, whatever the clock says
-	serial   int               // of objects whose id this transaction made
-	writes   map[string][]byte // nil: delete
-	err      error             // first failure of an accessor; fails the transaction
+	head
+
+	ctx     context.Context
+	client  *clientv3.Client
+	decoded *cache
+	now     time.Time
+	moment  int64             // now in nanoseconds, but after that of every transaction before, whatever the clock says
+	serial  int               // of objects whose id this transaction made
+	writes  map[string][]byte // nil: delete
+	err     error             // first failure of an accessor; fails the transaction
 
 	encrypted bool
+}
+
+// head names the state of the store that a transaction reads.
+type head struct {
+	revision int64
+	guard    int64 // revision of the transaction before
+	before   int64 // moment of that one
 }
 
 // Revision returns the revision the transaction reads.

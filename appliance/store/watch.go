@@ -57,7 +57,7 @@ func (s *Store) present(ctx context.Context, events []api.Event) []api.Event {
 
 // hostAt returns the host as it was at the event, or nil when that is not known any more.
 func (s *Store) hostAt(ctx context.Context, e api.Event) json.RawMessage {
-	tx := &Tx{ctx: ctx, client: s.client, decoded: &s.decoded, revision: e.Revision}
+	tx := &Tx{ctx: ctx, client: s.client, decoded: &s.decoded, head: head{revision: e.Revision}}
 	h := Hosts().Get(tx, e.ID)
 	if h == nil || tx.err != nil {
 		return nil

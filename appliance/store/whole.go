@@ -87,6 +87,15 @@ func (t Table[T]) remember(tx *Tx, items []*T) {
 func (c *cache) follow(tx *Tx, revision int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	for kind, s := range c.stills {
+		switch {
+		case s.guard != tx.guard:
+		case s.touchedBy(tx):
+			delete(c.stills, kind)
+		default:
+			s.guard = revision
+		}
+	}
 	for kind, w := range c.whole {
 		if w.guard != tx.guard {
 			continue
