@@ -281,6 +281,12 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		Log: d.log,
 	}
 	configuration.Load()
+	reading, err := host.Connect(id, d.identity, func(c *client.Config) { c.Silence = journal.Silence })
+	if err != nil {
+		return err
+	}
+	defer reading.Close()
+	journals := &journal.Agent{Site: reading, Log: d.log}
 	probes := d.probes(id.Assignment.Host)
 	agent := &host.Agent{
 		Site:     p.site,
@@ -305,14 +311,10 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			d.locks,
 			d.faults,
 			probes,
+			journals,
 			p.updates,
 		},
 	}
-	reading, err := host.Connect(id, d.identity)
-	if err != nil {
-		return err
-	}
-	defer reading.Close()
 	group, ctx := errgroup.WithContext(ctx)
 	for _, run := range append(loops,
 		restarts.Run,
@@ -325,7 +327,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		agent.Run,
 		p.engine.Run,
 		components.Run,
-		(&journal.Agent{Site: reading, Log: d.log}).Run,
+		journals.Run,
 		func(ctx context.Context) error { return d.liftLimit(ctx, p.engine) },
 	) {
 		group.Go(func() error { return run(ctx) })

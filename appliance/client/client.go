@@ -13,6 +13,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -54,6 +55,9 @@ type Config struct {
 	// own certificate, asked for at each handshake; nil: none
 	Certificate func() (*tls.Certificate, error)
 	Dial        func(ctx context.Context, network, address string) (net.Conn, error) // nil: a plain dialer
+	// Silence is how long a connection to one of several controllers may be silent before it is probed; 2 s when zero.
+	// Every probe wakes the controller, so clients of which there are hundreds wait longer.
+	Silence time.Duration
 }
 
 // Client talks to a site. It is safe for concurrent use.
@@ -90,7 +94,7 @@ func New(config Config) (*Client, error) {
 	return &Client{
 		controllers: known,
 		agent:       ThisProgram().UserAgent(),
-		http:        &http.Client{Transport: newWay(known, config.Retired, conf)},
+		http:        &http.Client{Transport: newWay(known, config.Retired, conf, cmp.Or(config.Silence, 2*time.Second))},
 		bulk:        newBulkWay(known, config.Retired, conf),
 	}, nil
 }
@@ -176,7 +180,7 @@ func (c *Client) Active(ctx context.Context) (url string, err error) {
 // controllers go to the one that answered last.
 func (c *Client) Transport() http.RoundTripper { return c.bulk }
 
-// Close drops idle connections.
+// Close drops idle connections, and leaves the others to the requests that they carry. Later requests connect anew.
 func (c *Client) Close() {
 	c.http.CloseIdleConnections()
 	c.bulk.CloseIdleConnections()

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -252,5 +253,33 @@ func TestControllersAreKept(t *testing.T) {
 	}
 	if names, _ := os.ReadDir(filepath.Dir(file)); len(names) != 1 {
 		t.Errorf("files are left over: %v", names)
+	}
+}
+
+// TestCloseLeavesBusyConnections: a connection that is in use, and may be dead, gets no request after Close.
+func TestCloseLeavesBusyConnections(t *testing.T) {
+	a := newAuthority(t)
+	from, release := make(chan string, 2), make(chan struct{})
+	defer close(release)
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if from <- r.RemoteAddr; r.Method == http.MethodPut {
+			<-release
+		}
+		if r.ProtoMajor == 2 { // in HTTP/1 no two requests share a connection anyway
+			site(w, r)
+		}
+	}))
+	server.TLS, server.EnableHTTP2 = a.settings(ServerName, true), true
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	c := newClient(t, a, server.URL)
+	go c.SetCurrent(t.Context(), "x")
+	busy := <-from
+	c.Close()
+	if _, err := c.Site(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if <-from == busy {
+		t.Error("the connection is used again")
 	}
 }

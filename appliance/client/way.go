@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -31,12 +32,24 @@ type way struct {
 	*controllers
 	retired *Retired
 
+	open  func() *pools
+	pools atomic.Pointer[pools]
+}
+
+// pools keep the connections of a way.
+type pools struct {
 	alone  *http.Transport // while one controller is known
 	choice *http.Transport // notices soon that a controller is gone, for there are others
 }
 
+func wayOf(c *controllers, retired *Retired, open func() *pools) *way {
+	w := &way{controllers: c, retired: retired, open: open}
+	w.pools.Store(open())
+	return w
+}
+
 // newWay makes the way for API requests, in HTTP/2.
-func newWay(c *controllers, retired *Retired, conf *tls.Config) *way {
+func newWay(c *controllers, retired *Retired, conf *tls.Config, quiet time.Duration) *way {
 	conf = conf.Clone()
 	conf.NextProtos = []string{"h2", "http/1.1"}
 	transport := func(silence, ping time.Duration) *http.Transport {
@@ -47,7 +60,9 @@ func newWay(c *controllers, retired *Retired, conf *tls.Config) *way {
 			HTTP2: &http.HTTP2Config{SendPingTimeout: silence, PingTimeout: ping},
 		}
 	}
-	return &way{c, retired, transport(15*time.Second, 10*time.Second), transport(2*time.Second, 2*time.Second)}
+	return wayOf(c, retired, func() *pools {
+		return &pools{transport(max(quiet, 15*time.Second), 10*time.Second), transport(quiet, 2*time.Second)}
+	})
 }
 
 // newBulkWay makes the way for releases, in HTTP/1.1: Go pulls large files 1.7 times as fast without streams within a
@@ -55,18 +70,22 @@ func newWay(c *controllers, retired *Retired, conf *tls.Config) *way {
 func newBulkWay(c *controllers, retired *Retired, conf *tls.Config) *way {
 	conf = conf.Clone()
 	conf.NextProtos = []string{"http/1.1"}
-	transport := &http.Transport{
-		IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 4, Protocols: new(http.Protocols),
-		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) { return c.dial(ctx, conf, address) },
-	}
-	transport.Protocols.SetHTTP1(true)
-	return &way{c, retired, transport, transport}
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return c.dial(ctx, conf, address) }
+	return wayOf(c, retired, func() *pools {
+		transport := &http.Transport{
+			IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 4, Protocols: new(http.Protocols),
+			DialTLSContext: dial,
+		}
+		transport.Protocols.SetHTTP1(true)
+		return &pools{transport, transport}
+	})
 }
 
-// CloseIdleConnections is what [http.Client] calls.
+// CloseIdleConnections is what [http.Client] calls. Connections that are in use get no further request.
 func (w *way) CloseIdleConnections() {
-	w.alone.CloseIdleConnections()
-	w.choice.CloseIdleConnections()
+	old := w.pools.Swap(w.open())
+	old.alone.CloseIdleConnections()
+	old.choice.CloseIdleConnections()
 }
 
 // RoundTrip implements [http.RoundTripper].
@@ -125,9 +144,9 @@ func (w *way) send(r *http.Request, to string, again bool) (*http.Response, erro
 		request.Body = body
 	}
 	if len(w.places()) == 1 {
-		return w.alone.RoundTrip(request)
+		return w.pools.Load().alone.RoundTrip(request)
 	}
-	return w.choice.RoundTrip(request)
+	return w.pools.Load().choice.RoundTrip(request)
 }
 
 // repeatable reports whether a request can be sent a second time: a body that is a stream cannot.

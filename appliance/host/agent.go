@@ -67,12 +67,15 @@ const (
 	factsLimit    = 20 * time.Second
 	exchangeLimit = 30 * time.Second
 	shortestBeat  = 50 * time.Millisecond
+	usualBeat     = 5 * time.Second
+	// secondTry follows the first report that gets no answer: its connection may have led to a controller that is gone.
+	secondTry = 250 * time.Millisecond
 )
 
 // Run sends heartbeats until ctx ends. If the site is unreachable, the host continues to work as configured.
 func (a *Agent) Run(ctx context.Context) error {
 	if a.Beat == 0 {
-		a.Beat = 5 * time.Second
+		a.Beat = usualBeat
 	}
 	silent, waits := false, false
 	for {
@@ -93,12 +96,20 @@ func (a *Agent) Run(ctx context.Context) error {
 		case err == nil && silent:
 			a.Log.Info("reports to the controller again")
 		}
+		if !silent && errors.As(err, &unanswered{}) {
+			next = min(next, secondTry)
+		}
 		silent, waits = err != nil, errors.Is(err, errWaits)
 		if !linux.Sleep(ctx, next) {
 			return nil
 		}
 	}
 }
+
+// unanswered is why a report got no answer.
+type unanswered struct{ error }
+
+func (u unanswered) Unwrap() error { return u.error }
 
 // beat sends one report and applies the answer. It returns the time until the next report.
 func (a *Agent) beat(ctx context.Context) (next time.Duration, err error) {
@@ -117,6 +128,9 @@ func (a *Agent) beat(ctx context.Context) (next time.Duration, err error) {
 	defer cancel()
 	report.Time = time.Now().UTC()
 	orders, err := a.Site.Report(ctx, *report)
+	if answer := (*api.Problem)(nil); err != nil && !errors.As(err, &answer) {
+		return a.Beat, unanswered{err}
+	}
 	if api.Gone.In(err) {
 		err = a.comeBack(ctx, report, inventory, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -77,6 +78,24 @@ func TestStuckAgentStopsFeeding(t *testing.T) {
 		cancel()
 		if err := <-done; err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// TestSecondTry: the first report without an answer is repeated soon; after that the host keeps its beat.
+func TestSecondTry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		called, start := 0, time.Now()
+		var reports []time.Duration
+		ctx, cancel := context.WithTimeout(t.Context(), 2*usualBeat)
+		defer cancel()
+		a := unreachable(t, &called, Facts(func(context.Context, *api.Report) error {
+			reports = append(reports, time.Since(start))
+			return nil
+		}))
+		err := a.Run(ctx)
+		if want := []time.Duration{0, secondTry, secondTry + usualBeat}; err != nil || !slices.Equal(reports, want) {
+			t.Errorf("reports after %v, want %v: %v", reports, want, err)
 		}
 	})
 }

@@ -22,6 +22,7 @@ func Connect(id *trust.Identity, dir trust.Dir, changes ...func(*client.Config))
 		return nil, fmt.Errorf("cannot reach site %s: no controller is known", id.Assignment.Site)
 	}
 	config := siteOf(id, dir)
+	config.Silence = usualBeat + usualBeat/10 // the reports show that the connection works
 	for _, change := range changes {
 		change(&config)
 	}

@@ -65,7 +65,7 @@ type heard struct {
 // New makes a manager.
 func New(config Config) *Manager {
 	if config.Beat == 0 {
-		config.Beat = 5 * time.Second
+		config.Beat = usualBeat
 	}
 	if config.Offline == 0 {
 		config.Offline = 6 * config.Beat

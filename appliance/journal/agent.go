@@ -36,7 +36,7 @@ type Site interface {
 	AwaitJournal(ctx context.Context, d time.Duration) (*api.JournalRequest, error)
 	// SendJournal sends lines until they end, or the reader has gone.
 	SendJournal(ctx context.Context, id string, lines io.Reader) error
-	// Close gives up idle connections, so that the next is made with the newest certificate.
+	// Close gives up the connections, so that the next is made anew and with the newest certificate.
 	Close()
 }
 
@@ -46,6 +46,11 @@ type Agent struct {
 	// starts journalctl and returns its output, which fails as the program does; nil: that of the machine
 	Start func(ctx context.Context, args ...string) (io.ReadCloser, error)
 	Log   *slog.Logger
+
+	mu      sync.Mutex // guards the fields below
+	epoch   int64      // of the last orders
+	reports int        // since then
+	leave   func()     // ends the open question; nil before the first
 }
 
 // Run answers until ctx ends.
@@ -57,11 +62,12 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer group.Wait()
 	room := make(chan struct{}, readers)
 	for ctx.Err() == nil {
-		request, err := a.Site.AwaitJournal(ctx, poll)
+		request, err := a.await(ctx)
 		if err != nil {
 			a.Site.Close()
 		}
 		switch {
+		case errors.Is(err, errBroken):
 		case api.NotFound.In(err):
 			linux.Sleep(ctx, older)
 		case err != nil:

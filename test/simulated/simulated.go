@@ -1,16 +1,18 @@
 // Package simulated plays machines that enrol in a real site and report to it, hundreds in one process.
 //
-// They speak through the same client and agent as real hosts, each with a key and a connection of its own. They have no
-// disk, no components and no alarms, and they take no updates.
+// They speak through the same clients and agents as real hosts, each with a key and connections of its own. They have
+// no disk, no components and no alarms, and they take no updates.
 package simulated
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +22,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/host"
+	"roost/appliance/journal"
 	"roost/appliance/linux"
 	"roost/appliance/trust"
 )
@@ -60,16 +63,11 @@ func (s *Site) Workers(ctx context.Context, n int, dial func(i int) Dial, parts 
 		}
 		m.Install = func(key *trust.Key, a *api.Assignment) error {
 			id := &trust.Identity{Assignment: a, Node: key.Node, Chain: a.Certificate}
-			site, err := host.Connect(id, nil, func(c *client.Config) { c.Dial = m.Dial })
+			run, err := m.daemon(id, parts)
 			if err != nil {
 				return err
 			}
-			reports.Go(func() {
-				defer site.Close()
-				agent := Worker(site, m.MAC)
-				agent.Parts = append(agent.Parts, parts...)
-				_ = agent.Run(reporting) // returns nil when off
-			})
+			reports.Go(func() { run(reporting) })
 			return nil
 		}
 		names = append(names, m.Name)
@@ -83,6 +81,32 @@ func (s *Site) Workers(ctx context.Context, n int, dial func(i int) Dial, parts 
 		return nil, err
 	}
 	return stop, nil
+}
+
+// daemon returns what keeps a controller busy of a host: its reports, and the open question who wants its journal.
+func (m *Machine) daemon(id *trust.Identity, parts []host.Part) (run func(context.Context), err error) {
+	site, err := host.Connect(id, nil, func(c *client.Config) { c.Dial = m.Dial })
+	if err != nil {
+		return nil, err
+	}
+	reading, err := host.Connect(id, nil, func(c *client.Config) { c.Dial, c.Silence = m.Dial, journal.Silence })
+	if err != nil {
+		return nil, err
+	}
+	agent := Worker(site, m.MAC)
+	journals := &journal.Agent{Site: reading, Log: agent.Log}
+	journals.Start = func(context.Context, ...string) (io.ReadCloser, error) {
+		return io.NopCloser(strings.NewReader("")), nil
+	}
+	agent.Parts = slices.Concat(agent.Parts, parts, []host.Part{journals})
+	return func(ctx context.Context) {
+		defer site.Close()
+		defer reading.Close()
+		var loops sync.WaitGroup
+		loops.Go(func() { _ = journals.Run(ctx) }) // both return nil, when ctx ends
+		loops.Go(func() { _ = agent.Run(ctx) })
+		loops.Wait()
+	}, nil
 }
 
 // Worker returns the agent of a host that has nothing to do but report.
