@@ -23,7 +23,7 @@
 //
 // A witness votes and keeps a copy that it cannot read: before the first one joins, [Store.Seal] encrypts all records.
 //
-// The stored form is the JSON of package api. Memory stays small: the history is compacted hourly, few log entries are
+// The stored form is the JSON of package api. Memory stays small: five minutes of history and few log entries are
 // kept, and only hosts that control a site open a store.
 package store
 
@@ -52,6 +52,10 @@ const (
 
 	quota     = 512 << 20        // bytes, history included; a site of 200 hosts needs a few MB
 	fullPause = 10 * time.Minute // before a store that stayed full is tidied again
+
+	// history is how long old revisions are kept at least, as in Kubernetes. They count as memory, because the engine
+	// maps its file: a busy cluster adds 2.5 MB a minute to every controller.
+	history = "5m"
 
 	retries = 16 // attempts of an update against other processes' updates
 )
@@ -228,7 +232,7 @@ func engineConfig(config Config) *embed.Config {
 	c.InitialClusterToken = rand.Text() // only a new store takes it: two stores have two ids
 	c.TickMs, c.ElectionMs = 60, 300    // a lone voter waits one election at every restart
 	c.QuotaBackendBytes = config.Quota
-	c.AutoCompactionMode, c.AutoCompactionRetention = "periodic", "1h"
+	c.AutoCompactionMode, c.AutoCompactionRetention = "periodic", history
 	c.SnapshotCount, c.SnapshotCatchUpEntries = 5000, 500
 	c.MaxSnapFiles, c.MaxWalFiles = 2, 2
 	c.MaxLearners = 2  // two join, then both vote: a store of two votes stops with either
