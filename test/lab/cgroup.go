@@ -144,9 +144,13 @@ func removeCgroups(lab string) error {
 	return cgroup{filepath.Join(root, "roost-"+lab)}.remove()
 }
 
-// removeTree removes cgroups from the leaves up. Their files are no files and go by themselves.
+// removeTree removes cgroups from the leaves up. Their files are no files and go by themselves. A container's keeper
+// may be removing the same ones.
 func removeTree(dir string) error {
 	entries, err := os.ReadDir(dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("cannot remove cgroup %s: %v", dir, err)
 	}
@@ -157,7 +161,7 @@ func removeTree(dir string) error {
 			}
 		}
 	}
-	if err := unix.Rmdir(dir); err != nil {
+	if err := unix.Rmdir(dir); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("cannot remove cgroup %s: %v", dir, err)
 	}
 	return nil
