@@ -56,7 +56,8 @@ type Config struct {
 	Certificate func() (*tls.Certificate, error)
 	Dial        func(ctx context.Context, network, address string) (net.Conn, error) // nil: a plain dialer
 	// Silence is how long a connection to one of several controllers may be silent before it is probed; 2 s when zero.
-	// Every probe wakes the controller, so clients of which there are hundreds wait longer.
+	// Every probe wakes the controller, so clients of which there are hundreds wait longer. A connection to the
+	// only controller gets at least 15 s.
 	Silence time.Duration
 }
 

@@ -14,12 +14,12 @@ import (
 
 // commitFull goes on after the engine has said that it is full. It says so of a transaction that it has committed, too,
 // when its data grew meanwhile.
-func (s *Store) commitFull(ctx context.Context, tx *Tx, seen int64, full error) (revision int64, done bool, err error) {
+func (s *Store) commitFull(ctx context.Context, tx *Tx, full error) (revision int64, done bool, err error) {
 	answer, err := s.client.Get(ctx, guard)
 	if err != nil {
 		return 0, false, fmt.Errorf("cannot commit to store: %w; %w", full, err)
 	}
-	if len(answer.Kvs) > 0 && answer.Kvs[0].ModRevision > seen &&
+	if len(answer.Kvs) > 0 && answer.Kvs[0].ModRevision > tx.guard &&
 		string(answer.Kvs[0].Value) == strconv.FormatInt(tx.moment, 10) {
 		revision, done = answer.Kvs[0].ModRevision, true
 		s.committed = revision

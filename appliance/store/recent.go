@@ -29,7 +29,7 @@ func (s *Store) Recent(ctx context.Context, f func(tx *Tx) error) error {
 	if last := s.confirmed.Load(); last.holds(&now) {
 		return s.open(ctx, last.head).run(f)
 	}
-	tx, _, err := s.begin(ctx)
+	tx, err := s.begin(ctx)
 	if err != nil {
 		return err
 	}

@@ -275,11 +275,11 @@ func (s *Store) Update(ctx context.Context, f func(tx *Tx) error) (int64, error)
 		}
 		// It waits when the engine has no quorum. So it is done before the turn: all who wait then do so side by side, and
 		// are told together.
-		tx, seen, err := s.begin(ctx)
+		tx, err := s.begin(ctx)
 		if err != nil {
 			return 0, err
 		}
-		revision, done, err := s.commit(ctx, tx, seen, held, faults, f)
+		revision, done, err := s.commit(ctx, tx, held, faults, f)
 		if done || err != nil {
 			return revision, err
 		}
@@ -290,7 +290,7 @@ func (s *Store) Update(ctx context.Context, f func(tx *Tx) error) (int64, error)
 // commit runs f and commits, when it is this update's turn. It is not done when another update came first, or when the
 // engine failed one since this one began.
 func (s *Store) commit(
-	ctx context.Context, tx *Tx, seen int64, held *claim, faults int64, f func(tx *Tx) error,
+	ctx context.Context, tx *Tx, held *claim, faults int64, f func(tx *Tx) error,
 ) (revision int64, done bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -302,8 +302,8 @@ func (s *Store) commit(
 			s.faults.Add(1)
 		}
 	}()
-	if s.committed > seen { // while this one waited for its turn
-		if tx, seen, err = s.begin(ctx); err != nil {
+	if s.committed > tx.guard { // while this one waited for its turn
+		if tx, err = s.begin(ctx); err != nil {
 			return 0, false, err
 		}
 	}
@@ -313,7 +313,7 @@ func (s *Store) commit(
 	if len(tx.writes) == 0 {
 		return tx.revision, true, nil
 	}
-	unchanged := []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(guard), "=", seen)}
+	unchanged := []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(guard), "=", tx.guard)}
 	if s.host != "" {
 		unchanged = append(unchanged, clientv3.Compare(clientv3.ModRevision(activeKey), "=", held.revision))
 	}
@@ -322,7 +322,7 @@ func (s *Store) commit(
 		Then(append(s.vault.encrypt(tx.operations()), clientv3.OpPut(guard, strconv.FormatInt(tx.moment, 10)))...).
 		Else(clientv3.OpGet(activeKey, clientv3.WithKeysOnly())).Commit()
 	if errors.Is(err, rpctypes.ErrNoSpace) {
-		return s.commitFull(ctx, tx, seen, err)
+		return s.commitFull(ctx, tx, err)
 	}
 	if err != nil {
 		return 0, false, fmt.Errorf("cannot commit to store: %w", err)
@@ -347,13 +347,13 @@ func unavailable(err error) bool {
 
 // View runs f on the newest revision. Puts and deletes in f are discarded.
 func (s *Store) View(ctx context.Context, f func(tx *Tx) error) error {
-	tx, _, err := s.begin(ctx)
+	tx, err := s.begin(ctx)
 	return view(tx, err, f)
 }
 
 // Recall runs f on what this member has, which may be old. Unlike View it needs no majority.
 func (s *Store) Recall(ctx context.Context, f func(tx *Tx) error) error {
-	tx, _, err := s.read(ctx, clientv3.WithSerializable())
+	tx, err := s.read(ctx, clientv3.WithSerializable())
 	return view(tx, err, f)
 }
 
@@ -365,31 +365,31 @@ func view(tx *Tx, err error, f func(tx *Tx) error) error {
 }
 
 // begin reads the guard linearizably, which fixes the revision all other reads of the transaction are made at.
-func (s *Store) begin(ctx context.Context) (tx *Tx, seen int64, err error) {
+func (s *Store) begin(ctx context.Context) (tx *Tx, err error) {
 	for {
 		if err := s.quorate(ctx); err != nil {
-			return nil, 0, err
+			return nil, err
 		}
-		if tx, seen, err = s.read(ctx); !errors.Is(err, rpctypes.ErrLeaderChanged) {
-			return tx, seen, err
+		if tx, err = s.read(ctx); !errors.Is(err, rpctypes.ErrLeaderChanged) {
+			return tx, err
 		}
 	}
 }
 
-func (s *Store) read(ctx context.Context, how ...clientv3.OpOption) (tx *Tx, seen int64, err error) {
+func (s *Store) read(ctx context.Context, how ...clientv3.OpOption) (tx *Tx, err error) {
 	answer, err := s.client.Get(ctx, guard, how...)
 	if unavailable(err) {
-		return nil, 0, fmt.Errorf("%w: %w", errAway, err)
+		return nil, fmt.Errorf("%w: %w", errAway, err)
 	}
 	if err != nil {
-		return nil, 0, fmt.Errorf("cannot read store: %w", err)
+		return nil, fmt.Errorf("cannot read store: %w", err)
 	}
 	at := head{revision: answer.Header.Revision}
 	if len(answer.Kvs) > 0 {
 		at.guard = answer.Kvs[0].ModRevision
 		at.before, _ = strconv.ParseInt(string(answer.Kvs[0].Value), 10, 64) // empty from a release that did not say
 	}
-	return s.open(ctx, at), at.guard, nil
+	return s.open(ctx, at), nil
 }
 
 // open begins a transaction that reads one state.

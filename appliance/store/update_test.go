@@ -33,13 +33,13 @@ func TestUpdatesWaitSideBySide(t *testing.T) {
 		t.Errorf("one that gave up is told %v", err)
 	}
 	s.mu.Unlock()
-	tx, seen, err := s.begin(t.Context())
+	tx, err := s.begin(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	faults := s.faults.Load()
 	s.faults.Add(1) // the one before could not be decided about
-	if _, done, err := s.commit(t.Context(), tx, seen, nil, faults, note); done || called || err != nil {
+	if _, done, err := s.commit(t.Context(), tx, nil, faults, note); done || called || err != nil {
 		t.Errorf("the next waits for the engine in its turn: %v %v %v", done, called, err)
 	}
 	if _, err := s.Update(t.Context(), note); err != nil || !called {
