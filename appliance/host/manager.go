@@ -6,6 +6,9 @@
 // owns a host's operational and availability states from the first report with the host's own certificate; before
 // that, package enrol owns them.
 //
+// The answer also says when the next report is due. That is on a whole second of the controller's clock, so that many
+// hosts wake it once.
+//
 // Promises: a report that changes anything is stored before it is answered. A host that is silent for longer than the
 // limit is marked offline within a second, regardless of the number of hosts and of changes of the controller's clock.
 // After a restart, the controller waits one full limit before it marks any host offline. If most hosts fall silent
@@ -168,8 +171,13 @@ func (m *Manager) see(ctx context.Context, now time.Time, known map[string]bool)
 		m.noted = now
 	}
 	m.mu.Unlock()
+	var listed *store.Tx
+	var ids []string
 	return m.config.Store.Each(ctx, slices.Sorted(maps.Keys(fresh)), func(tx *store.Tx, id string) error {
-		if store.Hosts().Get(tx, id) != nil {
+		if tx != listed {
+			listed, ids = tx, store.Hosts().IDs(tx)
+		}
+		if _, there := slices.BinarySearch(ids, id); there {
 			store.See(tx, store.Sighting{Host: id, LastSeen: tx.Now().Add(fresh[id].at.Sub(now)), Vitals: fresh[id].vitals})
 		}
 		return nil

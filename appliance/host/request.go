@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/linux"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -41,7 +42,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 			return nil, err
 		}
 	}
-	out := orders(h, config, report, m.config.Beat)
+	out := orders(h, config, report, linux.Gather(m.config.Now(), m.config.Beat))
 	out.Peers = near
 	return out, nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/linux"
 )
 
 // Watch calls each for every change after the given revision, in the order of commits, until each returns an error, which
@@ -83,9 +84,8 @@ func (s *Store) Follow(ctx context.Context, kinds []string, pause, every time.Du
 		}
 	}()
 	defer func() { <-watching }()
-	tick := time.NewTicker(every)
-	defer tick.Stop()
 	for {
+		due := time.After(linux.Gather(time.Now(), every))
 		each(ctx)
 		select {
 		case <-ctx.Done():
@@ -96,7 +96,7 @@ func (s *Store) Follow(ctx context.Context, kinds []string, pause, every time.Du
 		case <-ctx.Done():
 			return
 		case <-changed:
-		case <-tick.C:
+		case <-due:
 		}
 	}
 }
