@@ -9,12 +9,15 @@ import (
 // votes for no other during one election timeout, which is twice as long.
 const trusted = 500 * time.Millisecond
 
-// confirmation is a read that a majority has vouched for.
+// confirmation is a read that a majority is asked to vouch for.
 type confirmation struct {
 	asked time.Time // before the others were
 	held  *claim
 	index uint64 // of the last entry of the engine's log that was committed before
-	head  head
+
+	answered chan struct{} // closed when the fields below are set
+	given    bool
+	head     head
 }
 
 // Recent is View for requests that every host makes every few seconds. View asks the other members each time whether
@@ -26,16 +29,27 @@ func (s *Store) Recent(ctx context.Context, f func(tx *Tx) error) error {
 	if now.held == nil || !s.leads() || s.etcd.Server.Term() != now.held.term {
 		return s.View(ctx, f)
 	}
-	if last := s.confirmed.Load(); last.holds(&now) {
+	if last := s.confirmed.Load(); last.holds(&now) && last.await(ctx) {
 		return s.open(ctx, last.head).run(f)
 	}
+	now.answered = make(chan struct{})
+	s.confirmed.Store(&now) // hosts report together, and one of them asks for all
 	tx, err := s.begin(ctx)
-	if err != nil {
-		return err
+	if now.given = err == nil; now.given {
+		now.head = tx.head
 	}
-	now.head = tx.head
-	s.confirmed.Store(&now)
-	return tx.run(f)
+	close(now.answered)
+	return view(tx, err, f)
+}
+
+// await reports whether the majority has given its word.
+func (c *confirmation) await(ctx context.Context) bool {
+	select {
+	case <-c.answered:
+		return c.given
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // holds may be called without a confirmation.
