@@ -27,6 +27,7 @@ type self struct {
 	saves    []saves     // the last ones, the oldest first
 	have     map[string]api.Severity
 	kinds    *fault.Kinds // as the site and this host judge them
+	revision int64        // of the store, at which they were read
 }
 
 // saves is how often changes were saved until a moment, by the seconds that it took at most.
@@ -54,12 +55,17 @@ func (s *self) Ensure(ctx context.Context) error {
 		epoch = active.Epoch
 	}
 	leaderless := c.leaderless(ctx)
-	var kinds *fault.Kinds
-	unread := c.store.Recall(ctx, func(tx *store.Tx) error { kinds = fault.ReadKinds(tx); return nil })
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	kinds, revision := s.kinds, s.revision
+	unread := c.store.Recall(ctx, func(tx *store.Tx) error {
+		if tx.Revision() != revision {
+			kinds, revision = fault.ReadKinds(tx), tx.Revision()
+		}
+		return nil
+	})
 	if unread == nil {
-		s.kinds = kinds
+		s.kinds, s.revision = kinds, revision
 		c.faults.Learn(kinds)
 	}
 	site := s.site(leaderless, epoch, now)

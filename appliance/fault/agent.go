@@ -46,6 +46,7 @@ type Agent struct {
 	mu      sync.Mutex // guards the fields below
 	sources map[string]*source
 	began   time.Time
+	whole   time.Time // when everything was last to be sent
 	serial  int64
 	epoch   int64 // of the controller that answered last
 }
@@ -59,8 +60,10 @@ type source struct {
 
 // NewAgent makes an agent. Its sources may settle before it runs.
 func NewAgent(site Site, log *slog.Logger) *Agent {
+	now := time.Now()
 	return &Agent{
-		site: site, log: log, run: rand.Text(), changed: make(chan struct{}, 1), sources: map[string]*source{}, began: time.Now(),
+		site: site, log: log, run: rand.Text(), changed: make(chan struct{}, 1), sources: map[string]*source{},
+		began: now, whole: now,
 	}
 }
 
@@ -157,12 +160,13 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	return nil
 }
 
-// Apply sends everything again when another controller has become active.
+// Apply sends everything again when another controller has become active, and else now and then: right after a report
+// the controller is awake anyway.
 func (a *Agent) Apply(_ context.Context, o *api.Orders) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if o.Epoch != a.epoch {
-		a.epoch = o.Epoch
+	if o.Epoch != a.epoch || time.Since(a.whole) >= wholeEvery {
+		a.epoch, a.whole = o.Epoch, time.Now()
 		a.forget()
 	}
 	return nil
@@ -179,16 +183,10 @@ func (a *Agent) forget() {
 // Run sends what changes until ctx ends.
 func (a *Agent) Run(ctx context.Context) error {
 	pace := rate.NewLimiter(rate.Every(time.Second), quickSends)
-	whole := time.NewTicker(wholeEvery)
-	defer whole.Stop()
 	var failed error
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
-		case <-whole.C:
-			a.mu.Lock()
-			a.forget()
-			a.mu.Unlock()
 		case <-a.changed:
 			pause(ctx, burst)
 			if pace.Wait(ctx) != nil {

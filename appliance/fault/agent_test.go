@@ -88,13 +88,21 @@ func TestAgentSendsChanges(t *testing.T) {
 				t.Errorf("%s: %d requests and %q, want %d and %q", step, n, texts, requests, want)
 			}
 		}
+		answered := func(epoch int64) {
+			t.Helper()
+			if err := agent.Apply(t.Context(), &api.Orders{Epoch: epoch}); err != nil {
+				t.Fatal(err)
+			}
+		}
 		for percent := range 5 {
 			agent.Settle("probe", full(85+percent))
 		}
 		expect("a burst", burst, 1, "89 % used")
 		agent.Settle("probe", full(91))
 		expect("another number", time.Second, 0, "89 % used")
-		expect("a minute later", wholeEvery, 1, "91 % used")
+		expect("a minute later", wholeEvery, 0, "89 % used")
+		answered(0)
+		expect("with the next report", 2*burst, 1, "91 % used")
 		site.set(errors.New("away"))
 		agent.Settle("probe", nil)
 		expect("the site is away", 9*time.Second, 5, "91 % used")
@@ -102,13 +110,9 @@ func TestAgentSendsChanges(t *testing.T) {
 		expect("it is back", 2*resend, 1)
 		agent.Settle("probe", full(86))
 		expect("a change", burst, 1, "86 % used")
-		if err := agent.Apply(t.Context(), &api.Orders{Epoch: 2}); err != nil {
-			t.Fatal(err)
-		}
+		answered(2)
 		expect("another controller", burst, 1, "86 % used")
-		if err := agent.Apply(t.Context(), &api.Orders{Epoch: 2}); err != nil {
-			t.Fatal(err)
-		}
+		answered(2)
 		expect("the same controller", burst, 0, "86 % used")
 	})
 }

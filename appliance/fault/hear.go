@@ -44,8 +44,8 @@ func (m *Manager) Hear(ctx context.Context, host string, said *api.HostAlarms) e
 		return ctx.Err()
 	}
 	var wrong map[Scope][]api.Condition
-	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		h := store.Hosts().Get(tx, host)
+	err := m.config.Store.Recent(ctx, func(tx *store.Tx) error { // mostly nothing is wrong, and nothing was
+		h := store.Hosts().Peek(tx, host)
 		if h == nil {
 			return api.Gone.Errorf("cannot take alarms of host %s: it is no longer part of this site", host)
 		}
@@ -60,7 +60,7 @@ func (m *Manager) Hear(ctx context.Context, host string, said *api.HostAlarms) e
 		}
 		return nil
 	})
-	if err == nil {
+	if err == nil && len(wrong) > 0 {
 		err = m.settle(ctx, wrong)
 	}
 	if err == nil {
