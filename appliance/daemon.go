@@ -113,9 +113,12 @@ func (d *daemon) reachController(ctx context.Context) error {
 	return d.ask(ctx, site)
 }
 
-// ask asks the site for its facts. On a controller the answer comes from this very machine, which knows better why
-// there is none.
+// ask asks the site for its facts, unless it has just answered a report. On a controller the answer comes from this
+// very machine, which knows better why there is none.
 func (d *daemon) ask(ctx context.Context, site *client.Client) error {
+	if !d.controls && site.Reported(10*time.Second) {
+		return nil
+	}
 	_, err := site.Site(ctx)
 	if err != nil && d.controls {
 		if why := control.Trouble(ctx, d.machine, d.root); why != nil {

@@ -4,9 +4,9 @@
 // It promises that a server is believed only under the site's own root certificate (never the machine's trust store),
 // that errors come back as [api.Problem], and that a watch resumes where it broke off.
 //
-// One controller is enough to begin with. Every answer lists the others, and the client turns to one of them when its own
-// cannot be reached. It sends a request again only when no controller can have processed it, or when it only reads: of
-// all others the caller knows whether a second try is wanted.
+// One controller is enough to begin with. Every answer lists the others, and the client turns to one of them when its
+// own cannot be reached. It sends a request again only when no controller can have processed it, when it only reads, or
+// when it tells the state of a host: of all others the caller knows whether a second try is wanted.
 //
 // A program on a host needs none of this to raise an alarm: see [Local].
 package client
@@ -65,7 +65,8 @@ type Config struct {
 type Client struct {
 	controllers *controllers
 	http        *http.Client
-	bulk        *way   // for releases
+	plain       *way // in HTTP/1.1
+	routine     routine
 	agent       string // User-Agent
 	advice      string // what a person does when the controller cannot be reached; empty where none reads it
 }
@@ -96,7 +97,7 @@ func New(config Config) (*Client, error) {
 		controllers: known,
 		agent:       ThisProgram().UserAgent(),
 		http:        &http.Client{Transport: newWay(known, config.Retired, conf, cmp.Or(config.Silence, 2*time.Second))},
-		bulk:        newBulkWay(known, config.Retired, conf),
+		plain:       newPlainWay(known, config.Retired, conf),
 	}, nil
 }
 
@@ -179,16 +180,20 @@ func (c *Client) Active(ctx context.Context) (url string, err error) {
 
 // Transport returns the authenticated transport for the registry beside the API. Requests for any of the site's
 // controllers go to the one that answered last.
-func (c *Client) Transport() http.RoundTripper { return c.bulk }
+func (c *Client) Transport() http.RoundTripper { return c.plain }
 
 // Close drops idle connections, and leaves the others to the requests that they carry. Later requests connect anew.
 func (c *Client) Close() {
 	c.http.CloseIdleConnections()
-	c.bulk.CloseIdleConnections()
+	c.plain.CloseIdleConnections()
 }
 
 // call sends in (unless nil) and decodes the answer into out (unless nil).
 func (c *Client) call(ctx context.Context, method, path string, in, out any) (status int, err error) {
+	return c.callOver(ctx, c.http, method, path, in, out)
+}
+
+func (c *Client) callOver(ctx context.Context, over *http.Client, method, path string, in, out any) (int, error) {
 	var body io.Reader
 	if in != nil {
 		b, err := json.Marshal(in)
@@ -204,7 +209,7 @@ func (c *Client) call(ctx context.Context, method, path string, in, out any) (st
 	if in != nil {
 		request.Header.Set("Content-Type", "application/json")
 	}
-	response, err := c.do(request)
+	response, err := c.doOver(over, request)
 	if err != nil {
 		return 0, err
 	}
@@ -222,14 +227,16 @@ func (c *Client) call(ctx context.Context, method, path string, in, out any) (st
 }
 
 // do sends a request and returns the answer, whose body the caller closes.
-func (c *Client) do(request *http.Request) (*http.Response, error) {
+func (c *Client) do(request *http.Request) (*http.Response, error) { return c.doOver(c.http, request) }
+
+func (c *Client) doOver(over *http.Client, request *http.Request) (*http.Response, error) {
 	if !repeatable(request) && len(c.controllers.places()) > 1 {
 		if _, err := c.Active(request.Context()); err != nil {
 			return nil, err
 		}
 	}
 	request.Header.Set("User-Agent", c.agent)
-	response, err := c.http.Do(request)
+	response, err := over.Do(request)
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach controller: %w%s", err, c.advice)
 	}

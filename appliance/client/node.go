@@ -26,19 +26,6 @@ func (c *Client) AwaitGrant(ctx context.Context, d time.Duration) (*api.Grant, e
 	return grant, nil
 }
 
-// Report sends the facts of this host and returns what the site wants of it.
-func (c *Client) Report(ctx context.Context, report api.Report) (*api.Orders, error) {
-	orders := &api.Orders{}
-	_, err := c.call(ctx, http.MethodPost, "/v1/node/report", report, orders)
-	return orders, err
-}
-
-// SendAlarms tells the site what this host finds wrong.
-func (c *Client) SendAlarms(ctx context.Context, alarms api.HostAlarms) error {
-	_, err := c.call(ctx, http.MethodPost, "/v1/node/alarms", alarms, nil)
-	return err
-}
-
 // SendLog sends what programs on this host logged.
 func (c *Client) SendLog(ctx context.Context, log api.HostLog) error {
 	_, err := c.call(ctx, http.MethodPost, "/v1/node/log", log, nil)

@@ -65,9 +65,9 @@ func newWay(c *controllers, retired *Retired, conf *tls.Config, quiet time.Durat
 	})
 }
 
-// newBulkWay makes the way for releases, in HTTP/1.1: Go pulls large files 1.7 times as fast without streams within a
-// connection.
-func newBulkWay(c *controllers, retired *Retired, conf *tls.Config) *way {
+// newPlainWay makes the way for releases and for reports, in HTTP/1.1: Go pulls large files 1.7 times as fast without
+// streams within a connection.
+func newPlainWay(c *controllers, retired *Retired, conf *tls.Config) *way {
 	conf = conf.Clone()
 	conf.NextProtos = []string{"http/1.1"}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return c.dial(ctx, conf, address) }
