@@ -24,8 +24,8 @@ func (b *bench) hosts(ctx context.Context) ([]Row, error) {
 		used, err = watch(ctx, s.running[active].cmd.Process.Pid)
 		return err
 	})
-	note := fmt.Sprintf("the active one of three controllers, over %v; hosts report every five seconds and wait for "+
-		"readers of their journals", watched)
+	note := fmt.Sprintf("the active one of three controllers, over %v; hosts report every five seconds, repeat their "+
+		"alarms every minute and wait for readers of their journals", watched)
 	what := fmt.Sprintf("active controller of %d hosts, ", crowdSize)
 	return []Row{
 		{What: what + "resident", Unit: Megabytes, Target: Target{Limit: 150},

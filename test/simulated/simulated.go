@@ -1,7 +1,7 @@
 // Package simulated plays machines that enrol in a real site and report to it, hundreds in one process.
 //
 // They speak through the same clients and agents as real hosts, each with a key and connections of its own. They have
-// no disk, no components and no alarms, and they take no updates.
+// no disk and no components, find nothing wrong, and take no updates.
 package simulated
 
 import (
@@ -21,6 +21,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
+	"roost/appliance/fault"
 	"roost/appliance/host"
 	"roost/appliance/journal"
 	"roost/appliance/linux"
@@ -83,7 +84,11 @@ func (s *Site) Workers(ctx context.Context, n int, dial func(i int) Dial, parts 
 	return stop, nil
 }
 
-// daemon returns what keeps a controller busy of a host: its reports, and the open question who wants its journal.
+// sources is about how many parts of a real host tell the site that they find nothing wrong.
+const sources = 20
+
+// daemon returns what keeps a controller busy of a host: its reports, the state of its alarms, and the open question
+// who wants its journal.
 func (m *Machine) daemon(id *trust.Identity, parts []host.Part) (run func(context.Context), err error) {
 	site, err := host.Connect(id, nil, func(c *client.Config) { c.Dial = m.Dial })
 	if err != nil {
@@ -98,13 +103,18 @@ func (m *Machine) daemon(id *trust.Identity, parts []host.Part) (run func(contex
 	journals.Start = func(context.Context, ...string) (io.ReadCloser, error) {
 		return io.NopCloser(strings.NewReader("")), nil
 	}
-	agent.Parts = slices.Concat(agent.Parts, parts, []host.Part{journals})
+	faults := fault.NewAgent(site, agent.Log)
+	for i := range sources {
+		faults.Settle(fmt.Sprintf("source-%d", i), nil)
+	}
+	agent.Parts = slices.Concat(agent.Parts, parts, []host.Part{faults, journals})
 	return func(ctx context.Context) {
 		defer site.Close()
 		defer reading.Close()
 		var loops sync.WaitGroup
-		loops.Go(func() { _ = journals.Run(ctx) }) // both return nil, when ctx ends
-		loops.Go(func() { _ = agent.Run(ctx) })
+		for _, run := range []func(context.Context) error{journals.Run, faults.Run, agent.Run} {
+			loops.Go(func() { _ = run(ctx) }) // all return nil, when ctx ends
+		}
 		loops.Wait()
 	}, nil
 }
@@ -117,6 +127,7 @@ func Worker(site *client.Client, mac string) *host.Agent {
 		Hardware: func() (*api.Inventory, error) { return hardware(mac), nil },
 		Parts: []host.Part{host.Facts(func(_ context.Context, r *api.Report) error {
 			r.BootID, r.Origin, r.Healthy = boot, "disk", true
+			r.Vitals = &api.Vitals{Daemon: 40 << 20, Used: 300 << 20, Peak: 400 << 20, Kernel: 900, Userspace: 3000}
 			return nil
 		})},
 	}
