@@ -71,6 +71,9 @@ func (s *self) Ensure(ctx context.Context) error {
 	site := s.site(leaderless, epoch, now)
 	own := s.own(c.store.Used(), s.slowest(now))
 	c.faults.Keep(slices.Concat(site, own))
+	if !c.store.Leads() { // the active one raises these itself
+		own = append(own, s.kinds.RefusedBy(c.config.Self, c.server.Refused())...)
+	}
 	c.found.Store(&own)
 	return err
 }

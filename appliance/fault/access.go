@@ -2,10 +2,17 @@ package fault
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
+
+	"roost/appliance/api"
 )
 
-const manyRefused = 20 // requests within ten minutes
+const (
+	manyRefused = 20 // requests within ten minutes
+	mostNamed   = 10 // addresses, by a controller that is not the active one
+)
 
 // access finds addresses from which somebody may be trying to get in.
 func (f *findings) access() {
@@ -16,6 +23,18 @@ func (f *findings) access() {
 				fmt.Sprintf("%s was refused %d times within ten minutes", address, n))
 		}
 	}
+}
+
+// RefusedBy returns the same for a controller that is not the active one. Its host tells the site, so the addresses are
+// named below that.
+func (k *Kinds) RefusedBy(controller *api.Host, refused map[string]int) (wrong []api.Condition) {
+	for _, address := range slices.Sorted(maps.Keys(refused)) {
+		if n := refused[address]; n >= manyRefused && len(wrong) < mostNamed {
+			wrong = append(wrong, k.Condition("access-refused-often", "host/"+controller.ID+"/address/"+address, nil,
+				fmt.Sprintf("%s: %s was refused %d times within ten minutes", controller.Name, address, n)))
+		}
+	}
+	return wrong
 }
 
 // console finds the end of the certificate that was installed for the console. The site cannot renew it by itself.

@@ -41,7 +41,11 @@ func (f *siteFault) isIn(list []api.Alarm) *api.Alarm {
 }
 
 func (j *Journey) nameAll(ctx context.Context) error {
-	return j.nameFaults(ctx, slices.Concat(j.hostFaults(), j.siteFaults()))
+	strangers, err := j.strangers(ctx)
+	if err != nil {
+		return err
+	}
+	return j.nameFaults(ctx, slices.Concat(j.hostFaults(), strangers, j.siteFaults()))
 }
 
 // nameFaults puts faults into the site, all at once, and demands that it names each, pending or standing, and nothing
@@ -194,10 +198,6 @@ func (j *Journey) siteFaults() []siteFault {
 			put: roost("host", "lock", "worker-0", "--wait"), mend: roost("host", "unlock", "worker-0"),
 		},
 		{
-			kind: "access-refused-often", on: "address/" + lab.Gateway, says: "refused 20 times", put: j.knock,
-			looks: 10 * time.Second, lasts: 10 * time.Minute,
-		},
-		{
 			kind: "messages-undelivered", on: "receiver/office", says: "connection refused",
 			put:  roost("receiver", "add", "office", "webhook", "http://"+lab.Gateway+":8025/", "--heartbeat"),
 			mend: roost("receiver", "remove", "office"),
@@ -214,23 +214,35 @@ func (j *Journey) siteFaults() []siteFault {
 	}
 }
 
-// knock asks the active controller for its hosts, as somebody whom the site does not know.
-func (j *Journey) knock(ctx context.Context) error {
+// strangers knock at each controller.
+func (j *Journey) strangers(ctx context.Context) (faults []siteFault, err error) {
 	status, err := j.siteStatus(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	active := slices.IndexFunc(status.Store.Members, func(m api.Vote) bool { return m.Host == status.Store.Active })
-	if active < 0 {
-		return fmt.Errorf("no controller is active: %+v", status.Store)
+	for _, m := range status.Store.Members {
+		on := "address/" + lab.Gateway
+		if m.Host != status.Store.Active {
+			on = m.Name + "/" + on
+		}
+		faults = append(faults, siteFault{
+			kind: "access-refused-often", on: on, says: "refused 20 times",
+			put:   func(ctx context.Context) error { return j.knock(ctx, m.URL) },
+			looks: 10 * time.Second, lasts: 10 * time.Minute,
+		})
 	}
+	return faults, nil
+}
+
+// knock asks a controller for its hosts, as somebody whom the site does not know.
+func (j *Journey) knock(ctx context.Context, url string) error {
 	stranger := http.Client{Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 		DialContext:     j.dial,
 	}}
 	defer stranger.CloseIdleConnections()
 	for range 20 {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, status.Store.Members[active].URL+"/v1/hosts", nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/v1/hosts", nil)
 		if err != nil {
 			return err
 		}

@@ -1679,7 +1679,7 @@
       entity: address
       severity: minor
       quiet: 1h
-      means: The site refused this address 20 times within ten minutes.
+      means: A controller refused this address 20 times within ten minutes.
       effect: Nobody got in. Somebody may be trying to.
       remedy:
         - do: Find out whose address it is.
