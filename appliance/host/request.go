@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -42,7 +41,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 			return nil, err
 		}
 	}
-	out := orders(h, config, report, linux.Gather(m.config.Now(), m.config.Beat))
+	out := orders(h, config, report, store.Gather(m.config.Now(), m.config.Beat))
 	out.Peers = near
 	return out, nil
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/appliance/store"
 )
 
@@ -214,7 +213,7 @@ func (m *Manager) pass(ctx context.Context, r *reading, limit time.Duration, eac
 
 // Await gives a host the next request for its journal; nil when there is none in that time.
 func (m *Manager) Await(ctx context.Context, host string, d time.Duration) *api.JournalRequest {
-	timer := time.NewTimer(linux.Gather(time.Now(), d))
+	timer := time.NewTimer(store.Gather(time.Now(), d))
 	defer timer.Stop()
 	select {
 	case r := <-m.door(host):

@@ -20,8 +20,8 @@ import (
 	"roost/images/durable"
 )
 
-// ErrNewer says that data have a form that only a later release reads.
-var ErrNewer = errors.New("the data are of a later release")
+// errNewer says that data have a form that only a later release reads.
+var errNewer = errors.New("the data are of a later release")
 
 // Snapshot writes a copy of the store, for [Restore]. Everything up to the revision that it returns is in it. engine is
 // the version of the engine whose form it has.
@@ -119,7 +119,7 @@ func readable(engine string) error {
 	if own.LessThan(*form) {
 		return fmt.Errorf(
 			"%w: they have the form of engine %s, and this release has %s; use that release or a later one",
-			ErrNewer, engine, ownEngine,
+			errNewer, engine, ownEngine,
 		)
 	}
 	return nil

@@ -89,7 +89,7 @@ func TestRestoreRefuses(t *testing.T) {
 	s.Close()
 	newer, short := from, from
 	newer.Engine = "99.0.0"
-	if err := Restore(Config{Dir: t.TempDir(), Name: "c"}, newer); !errors.Is(err, ErrNewer) {
+	if err := Restore(Config{Dir: t.TempDir(), Name: "c"}, newer); !errors.Is(err, errNewer) {
 		t.Errorf("a copy of a later release: %v", err)
 	}
 	if err := os.Truncate(short.File, 20000); err != nil {

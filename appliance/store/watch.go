@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 )
 
 // Watch calls each for every change after the given revision, in the order of commits, until each returns an error, which
@@ -85,7 +84,7 @@ func (s *Store) Follow(ctx context.Context, kinds []string, pause, every time.Du
 	}()
 	defer func() { <-watching }()
 	for {
-		due := time.After(linux.Gather(time.Now(), every))
+		due := time.After(Gather(time.Now(), every))
 		each(ctx)
 		select {
 		case <-ctx.Done():
