@@ -72,7 +72,9 @@ func imageCommand() *cobra.Command {
 		Short: "Check a release: signature, digests, Secure Boot signatures, every block of the root image",
 		Args:  command.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return command.WithRelease(c, args[0], which, func(r *depot.Release) error { return verifyRelease(c, r, key, cert) })
+			return command.WithRelease(c, args[0], which, func(r *depot.Release) error {
+				return verifyRelease(c, r, key, cert)
+			})
 		},
 	}
 	verify.Flags().
@@ -90,7 +92,9 @@ func imageCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			value := map[string]any{"digest": r.Manifest.Digest, "signatures": len(r.Bundle.Signatures), "release": r.Document}
+			value := map[string]any{
+				"digest": r.Manifest.Digest, "signatures": len(r.Bundle.Signatures), "release": r.Document,
+			}
 			if *format == "table" { // the document does not fit into a table
 				*format = "yaml"
 				return errors.Join(
@@ -158,7 +162,9 @@ func verifyRelease(c *cobra.Command, r *depot.Release, keyFile, certFile string)
 	}
 	// check again with an independent implementation of the same specification
 	if where := r.Reference(); where.Kind == depot.KindRegistry {
-		if err := policy.Check(c.Context(), where.String(), text, v.Release.Name, policy.Options{Keychain: authn.DefaultKeychain}); err != nil {
+		if err := policy.Check(
+			c.Context(), where.String(), text, v.Release.Name, policy.Options{Keychain: authn.DefaultKeychain},
+		); err != nil {
 			return err
 		}
 	}

@@ -24,8 +24,8 @@ import (
 	"roost/images/keys"
 )
 
-// smallRelease packs a small tree, signs it and publishes it: all parts of a release, made as real ones are. It returns the
-// depot, an OCI layout directory, and the key set.
+// smallRelease packs a small tree, signs it and publishes it: all parts of a release, made as real ones are. It returns
+// the depot, an OCI layout directory, and the key set.
 func smallRelease(t *testing.T) (depotDir, set string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -43,7 +43,10 @@ func smallRelease(t *testing.T) (depotDir, set string) {
 	if _, err := os.Stat(efi); err != nil {
 		t.Skipf("needs what make host installs: %v", err)
 	}
-	files := map[string]string{"/usr/lib/os-release": "ID=roost\nIMAGE_ID=roost-small\nIMAGE_VERSION=1.0\n", "/usr/bin/tool": strings.Repeat("tool", 90000)}
+	files := map[string]string{
+		"/usr/lib/os-release": "ID=roost\nIMAGE_ID=roost-small\nIMAGE_VERSION=1.0\n",
+		"/usr/bin/tool":       strings.Repeat("tool", 90000),
+	}
 	for _, index := range []string{"dep", "alias", "softdep"} {
 		files["/usr/lib/modules/"+kernel+"/modules."+index] = "# nothing\n"[:len("# nothing\n")*len(index)/7]
 	}
@@ -62,7 +65,9 @@ func smallRelease(t *testing.T) (depotDir, set string) {
 		t.Fatal(err)
 	}
 	image, err := store.PutBytes(bytes.Repeat([]byte("kernel"), 9000))
-	if err := errors.Join(err, keys.Init(set, "Test"), os.WriteFile(filepath.Join(dir, "init"), []byte("#!init\n"), 0o755)); err != nil {
+	if err := errors.Join(
+		err, keys.Init(set, "Test"), os.WriteFile(filepath.Join(dir, "init"), []byte("#!init\n"), 0o755),
+	); err != nil {
 		t.Fatal(err)
 	}
 	pair, err := keys.Open(set)
@@ -71,14 +76,19 @@ func smallRelease(t *testing.T) (depotDir, set string) {
 	}
 	signer, cert := pair.SecureBootDB()
 	a, err := pack.Image(t.Context(), pack.Input{
-		Name: "small", Version: "1.0", Architecture: "amd64", Created: time.Unix(1_790_000_000, 0), Lock: images.DigestOf(nil), Tree: made, Store: store,
-		Kernel: pack.Kernel{Version: kernel, Image: image}, Init: filepath.Join(dir, "init"), Stub: efi + "linuxx64.efi.stub", Loader: efi + "systemd-bootx64.efi",
-		Slot: 64 << 20, Verity: 4 << 20, State: 128 << 20, Memory: 1 << 30, Update: images.Update{Tries: 2, GateSeconds: 300}, Signer: signer, Cert: cert, Cache: cache,
+		Name: "small", Version: "1.0", Architecture: "amd64", Created: time.Unix(1_790_000_000, 0),
+		Lock: images.DigestOf(nil), Tree: made, Store: store,
+		Kernel: pack.Kernel{Version: kernel, Image: image}, Init: filepath.Join(dir, "init"),
+		Stub: efi + "linuxx64.efi.stub", Loader: efi + "systemd-bootx64.efi",
+		Slot: 64 << 20, Verity: 4 << 20, State: 128 << 20, Memory: 1 << 30,
+		Update: images.Update{Tries: 2, GateSeconds: 300}, Signer: signer, Cert: cert, Cache: cache,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := depot.Publication{Document: a.Release, Parts: map[images.Kind]string{}, Papers: map[string][]byte{}, Signer: pair.Release()}
+	p := depot.Publication{
+		Document: a.Release, Parts: map[images.Kind]string{}, Papers: map[string][]byte{}, Signer: pair.Release(),
+	}
 	for kind, f := range a.Blobs() {
 		p.Parts[kind] = f.Path
 	}
@@ -98,19 +108,25 @@ func smallRelease(t *testing.T) (depotDir, set string) {
 	return depotDir, set
 }
 
-// TestDamagedRelease flips a bit of each file of a depot, cuts it in half, empties it, takes it away, and lets each verb of
-// roost image at what is left. A verb that needs the file says what is wrong and what to do, and makes nothing; a verb that
-// does not need it makes the same as of the sound release.
+// TestDamagedRelease flips a bit of each file of a depot, cuts it in half, empties it, takes it away, and lets each
+// verb of roost image at what is left. A verb that needs the file says what is wrong and what to do, and makes nothing;
+// a verb that does not need it makes the same as of the sound release.
 func TestDamagedRelease(t *testing.T) {
 	depotDir, set := smallRelease(t)
-	out, err := os.MkdirTemp("/dev/shm", "roost-test-") // what is made is on the disk before it has its name: a hundred times
+	// what is made is on the disk before it has its name: a hundred times
+	out, err := os.MkdirTemp("/dev/shm", "roost-test-")
 	if err != nil {
 		out = t.TempDir()
 	}
 	t.Cleanup(func() { os.RemoveAll(out) })
 	verbs := map[string][]string{
-		"inspect": {"image", "inspect", depotDir}, "verify": {"image", "verify", depotDir, "--key", filepath.Join(set, "release.pub"), "--cert", filepath.Join(set, "db.crt")},
-		"disk": {"image", "disk", depotDir, filepath.Join(out, "made")}, "iso": {"image", "iso", depotDir, filepath.Join(out, "made")},
+		"inspect": {"image", "inspect", depotDir},
+		"verify": {
+			"image", "verify", depotDir, "--key", filepath.Join(set, "release.pub"), "--cert",
+			filepath.Join(set, "db.crt"),
+		},
+		"disk": {"image", "disk", depotDir, filepath.Join(out, "made")},
+		"iso":  {"image", "iso", depotDir, filepath.Join(out, "made")},
 	}
 	slow := regexp.MustCompile(`(?m)^ *\d+:\d\d  .*\n`) // progress, which only work of over a second shows
 	// attempt runs a verb and returns what it said, or printed and made.
@@ -145,7 +161,9 @@ func TestDamagedRelease(t *testing.T) {
 		}
 		flipped := bytes.Clone(content)
 		flipped[len(flipped)/2] ^= 4
-		for damage, left := range map[string][]byte{"a flipped bit": flipped, "half of it": content[:len(content)/2], "nothing in it": {}, "no such file": nil} {
+		for damage, left := range map[string][]byte{
+			"a flipped bit": flipped, "half of it": content[:len(content)/2], "nothing in it": {}, "no such file": nil,
+		} {
 			err := os.WriteFile(file, left, 0o644)
 			if left == nil {
 				err = os.Remove(file)
@@ -157,7 +175,8 @@ func TestDamagedRelease(t *testing.T) {
 				want, known := needed[filepath.Base(file)]
 				status, result := attempt(verb)
 				switch {
-				case status == 0 && result != sound[verb] && (verb != "inspect" || filepath.Base(file) != "index.json"): // may list no papers
+				case status == 0 && result != sound[verb] && (verb != "inspect" || filepath.Base(file) != "index.json"):
+					// may list no papers
 					t.Errorf("%s: %s: %s of it goes wrong in silence: %s", file, damage, verb, result)
 				case status == 0 && known && strings.Contains(want, verb):
 					t.Errorf("%s: %s: %s does not notice", file, damage, verb)
@@ -217,7 +236,9 @@ func neededBy(t *testing.T, depotDir string) (files []string, needed map[string]
 	if err != nil || len(papers) != 2 {
 		t.Fatalf("%d papers, %v", len(papers), err)
 	}
-	needed = map[string]string{r.Manifest.Digest.Hex(): "inspect verify disk iso", r.Manifest.Config.Digest.Hex(): "inspect verify disk iso"}
+	needed = map[string]string{
+		r.Manifest.Digest.Hex(): "inspect verify disk iso", r.Manifest.Config.Digest.Hex(): "inspect verify disk iso",
+	}
 	for _, kind := range images.Kinds() {
 		needed[r.Manifest.Parts[kind].Digest.Hex()] = "verify disk iso"
 	}

@@ -97,7 +97,8 @@ func keysEnroll() *cobra.Command {
 					c.ErrOrStderr(),
 					args[2],
 					r,
-					"It enrols the keys of "+args[0]+". Put the machine's firmware into Setup Mode and boot from it once.",
+					"It enrols the keys of "+args[0]+
+						". Put the machine's firmware into Setup Mode and boot from it once.",
 				)
 			})
 		},

@@ -62,8 +62,8 @@ func commands(stdout io.Writer) *cobra.Command {
 		buildCommand(), lockCommand(), recipeCommand(), imageCommand(), pxeCommand(), cacheCommand(), keysCommand(),
 		command.Site(), command.Operator(), command.Session(), command.Host(), command.Release(), command.Update(),
 		command.Alarm(), command.Event(),
-		command.Receiver(), command.Kubernetes(), command.Ceph(), command.OpenStack(), command.Audit(), command.Support(),
-		command.Console(), virtual, versionCommand(), manualCommand(),
+		command.Receiver(), command.Kubernetes(), command.Ceph(), command.OpenStack(), command.Audit(),
+		command.Support(), command.Console(), virtual, versionCommand(), manualCommand(),
 		command.Text("exit-codes", "Exit status of roost", statuses),
 	)
 	root.PersistentFlags().String("site", "",

@@ -80,7 +80,8 @@ func TestLabNext(t *testing.T) {
 			}
 			var out strings.Builder
 			words[0] = "--help=true" // instead of roost
-			if status := run(t.Context(), words, strings.NewReader(""), &out, io.Discard); status != 0 || !strings.Contains(out.String(), "Usage:") {
+			if status := run(t.Context(), words, strings.NewReader(""), &out, io.Discard); status != 0 ||
+				!strings.Contains(out.String(), "Usage:") {
 				t.Errorf("%s: status %d", line, status)
 			}
 		}
@@ -113,7 +114,8 @@ func TestRemedies(t *testing.T) {
 	}
 }
 
-// TestConsoleVerbs: every command that stands at the foot of a page of the console exists, with these flags and arguments.
+// TestConsoleVerbs: every command that stands at the foot of a page of the console exists, with these flags and
+// arguments.
 func TestConsoleVerbs(t *testing.T) {
 	for _, verb := range console.Verbs() {
 		if err := conforms(verb, true); err != nil {

@@ -109,7 +109,8 @@ func (p *progress) watch(e builder.Event) {
 	case e.Warning:
 		p.print("roost: warning: " + e.Text)
 	case e.Begin:
-		p.running = append(p.running, &stage{name: e.Stage, about: e.Text, said: time.Now().Add(time.Second - sayAgain)})
+		p.running = append(p.running,
+			&stage{name: e.Stage, about: e.Text, said: time.Now().Add(time.Second - sayAgain)})
 	case e.Done:
 		if at >= 0 {
 			p.running = slices.Delete(p.running, at, at+1)

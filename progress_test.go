@@ -70,7 +70,9 @@ func TestProgressOnTerminal(t *testing.T) {
 		if got := strings.Join(stays, "\n"); got != want {
 			t.Errorf("it leaves\n%s\nwant\n%s", got, want)
 		}
-		for _, line := range []string{"   0:05  compile 2 programs; assemble e", "   0:42  compile 12 of 640 packages; as"} {
+		for _, line := range []string{
+			"   0:05  compile 2 programs; assemble e", "   0:42  compile 12 of 640 packages; as",
+		} {
 			if !drawn[line] {
 				t.Errorf("it never shows %q", line)
 			}

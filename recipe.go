@@ -120,7 +120,8 @@ func recipeCopy() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Wrote %s and %s.\nNext: change %s, then run roost lock %s and roost build %s\n",
+			fmt.Fprintf(c.OutOrStdout(),
+				"Wrote %s and %s.\nNext: change %s, then run roost lock %s and roost build %s\n",
 				file, builder.LockPath(file), file, file, file)
 			return nil
 		},

@@ -118,13 +118,17 @@ func TestAdministration(t *testing.T) {
 
 	// A lock waits for the pod, says so, needs --force where no other host takes the pod, and can be taken back.
 	pods.set("pod a/web is ending")
-	s.expects([]string{"no other host can run its loads meanwhile: 1 pods", "--force overrides this"}, "host", "lock", "worker-0")
+	s.expects([]string{"no other host can run its loads meanwhile: 1 pods", "--force overrides this"}, "host", "lock",
+		"worker-0")
 	s.prints([]string{"must leave", "1 pods", "needs --force"}, "host", "lock", "worker-0", "--dry-run")
-	s.prints([]string{"overridden by --force: no other host", "worker-0", "locked"}, "host", "lock", "worker-0", "--force", "--wait=1m")
+	s.prints([]string{"overridden by --force: no other host", "worker-0", "locked"}, "host", "lock", "worker-0",
+		"--force", "--wait=1m")
 	s.prints([]string{"worker-0"}, "host", "unlock", "worker-0")
 	l.await("worker-0", func(h *api.Host) bool { return serving(h) && h.Lock == nil })
 	s.prints([]string{"worker-0"}, "host", "lock", "worker-0", "--force")
-	before := l.await("worker-0", func(h *api.Host) bool { return h.Administrative == api.Locked && h.Availability == api.Available })
+	before := l.await("worker-0", func(h *api.Host) bool {
+		return h.Administrative == api.Locked && h.Availability == api.Available
+	})
 	s.prints([]string{"worker-0"}, "host", "reboot", "worker-0", "--wait=1m")
 	after := l.await("worker-0", func(h *api.Host) bool { return h.Availability == api.Available && h.Restart == nil })
 	if after.BootID == before.BootID || after.Administrative != api.Locked || !pods.cordoned {
@@ -196,7 +200,10 @@ func (s *refusing) archives(t *testing.T) {
 		}
 	}
 	all := strings.Join(names, " ")
-	for _, name := range []string{"site.json", "hosts.json", "audit.json", "updates.json", "config.json", "hosts/worker-0/inventory.json", "errors.txt"} {
+	for _, name := range []string{
+		"site.json", "hosts.json", "audit.json", "updates.json", "config.json", "hosts/worker-0/inventory.json",
+		"errors.txt",
+	} {
 		if !strings.Contains(all, "support/"+name) {
 			t.Errorf("the archive has no %s: %s", name, all)
 		}

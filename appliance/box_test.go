@@ -37,8 +37,8 @@ import (
 	"roost/updater/slot"
 )
 
-// box is a machine whose disk is a file. Everything that decides, fetches, installs or writes is what a real machine runs;
-// pretended are the firmware, the kernel and the file system of the EFI system partition.
+// box is a machine whose disk is a file. Everything that decides, fetches, installs or writes is what a real machine
+// runs; pretended are the firmware, the kernel and the file system of the EFI system partition.
 type box struct {
 	*machine
 	daemon *daemon
@@ -129,7 +129,9 @@ func (l *lab) box(n int) *box {
 }
 
 // install is what a discovered machine does, with the identity also where this process finds it.
-func (b *box) install(ctx context.Context, key *trust.Key, a *api.Assignment, site *client.Client, progress func(int64, int64)) (string, error) {
+func (b *box) install(
+	ctx context.Context, key *trust.Key, a *api.Assignment, site *client.Client, progress func(int64, int64),
+) (string, error) {
 	advice, err := b.daemon.installer().Install(ctx, key, a, site, progress)
 	if err != nil {
 		return "", err
@@ -154,7 +156,10 @@ func (b *box) install(ctx context.Context, key *trust.Key, a *api.Assignment, si
 	if err := state.Write(linux.ConfigFile, []byte(`{"schema":1,"hostname":"x"}`)); err != nil {
 		return "", err
 	}
-	installed := slot.Installed{Manifest: source.Manifest, Name: r.Name, Version: r.Version, RootHash: r.RootHash, UKI: r.UKI, File: boot.BaseName(r.Name, string(r.Version))}
+	installed := slot.Installed{
+		Manifest: source.Manifest, Name: r.Name, Version: r.Version, RootHash: r.RootHash, UKI: r.UKI,
+		File: boot.BaseName(r.Name, string(r.Version)),
+	}
 	if err := (slot.Records{Dir: state}).Put(installed, func(slot.Installed) bool { return true }); err != nil {
 		return "", err
 	}
@@ -201,13 +206,15 @@ func (b *box) live(ctx context.Context) error {
 	}
 	defer site.Close()
 	b.road.RoundTripper = site.Transport()
-	engine := &updater.Updater{Journal: state, Slots: disk, Boot: b, Gates: b, Host: b, Log: b.lab.log, Now: time.Now, Pause: time.Millisecond,
+	engine := &updater.Updater{Journal: state, Slots: disk, Boot: b, Gates: b, Host: b, Log: b.lab.log, Now: time.Now,
+		Pause:   time.Millisecond,
 		Fetcher: b}
 	if err := engine.Start(ctx); err != nil {
 		return err
 	}
 	facts, _ := b.Facts(ctx)
-	agent := &software.Agent{Engine: engine, Files: state, RootHash: facts.RootHash, Slot: runningSlot(disk, facts.RootHash),
+	agent := &software.Agent{Engine: engine, Files: state, RootHash: facts.RootHash, Slot: runningSlot(disk,
+		facts.RootHash),
 		Records: slot.Records{Dir: state}.List, Timeout: time.Second, Log: b.lab.log}
 	if err := agent.Load(); err != nil {
 		return err
@@ -265,8 +272,9 @@ func (b *box) Facts(context.Context) (updater.Facts, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	name, _ := boot.ParseName(b.boot.file)
-	return updater.Facts{Boot: b.boot.id, Uptime: time.Hour, Architecture: "amd64", RootHash: b.lab.roots[b.boot.version],
-		Started: boot.Started{Entry: name, Trial: name.Counted}}, nil
+	return updater.Facts{Boot: b.boot.id, Uptime: time.Hour, Architecture: "amd64",
+		RootHash: b.lab.roots[b.boot.version],
+		Started:  boot.Started{Entry: name, Trial: name.Counted}}, nil
 }
 
 func (b *box) Evidence(context.Context, string) (updater.Found, error) { return updater.Found{}, nil }
@@ -362,7 +370,10 @@ func (l *lab) real(version images.Version, change func(*images.Release)) depot.P
 		l.t.Fatal(err)
 	}
 	_, uki := boottest.UKI("edge", string(version))
-	parts := map[images.Kind][]byte{images.KindUKI: uki, images.KindRoot: root, images.KindVerity: verity.Bytes(), images.KindLoader: imagestest.Content(r, images.KindLoader)}
+	parts := map[images.Kind][]byte{
+		images.KindUKI: uki, images.KindRoot: root, images.KindVerity: verity.Bytes(),
+		images.KindLoader: imagestest.Content(r, images.KindLoader),
+	}
 	r.RootHash, r.CommandLine = tree.RootHash(), "roothash="+tree.RootHash()
 	r.UKI, r.Root, r.Verity = partOf(uki), partOf(root), partOf(verity.Bytes())
 	r.Needs = images.Needs{Slot: 2 << 20, Verity: 1 << 20, ESP: 40 << 20, Disk: 200 << 20, Memory: 1 << 30}

@@ -21,8 +21,8 @@ func makeCeph(p *place) (component.Component, func(context.Context) error, error
 	}
 	a := p.assignment
 	return &ceph.Host{
-		Root: p.root, Machine: p.machine, Keys: keys, Join: p.join("ceph"), Node: a.Name, Control: a.HoldsComponents(), Controllers: a.Controllers,
-		OpenDisk: p.openDisk, DiskName: p.diskNames(), Now: time.Now,
+		Root: p.root, Machine: p.machine, Keys: keys, Join: p.join("ceph"), Node: a.Name, Control: a.HoldsComponents(),
+		Controllers: a.Controllers, OpenDisk: p.openDisk, DiskName: p.diskNames(), Now: time.Now,
 		Signatures: func(path string) ([]string, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), diskLimit)
 			defer cancel()
@@ -31,8 +31,8 @@ func makeCeph(p *place) (component.Component, func(context.Context) error, error
 	}, nil, nil
 }
 
-// diskNames returns a function from the path of a disk to what alarms call it. Of a disk that was there since the daemon
-// started, it stays the same when the disk is missing, so that the one alarm explains the other.
+// diskNames returns a function from the path of a disk to what alarms call it. Of a disk that was there since the
+// daemon started, it stays the same when the disk is missing, so that the one alarm explains the other.
 func (p *place) diskNames() func(path string) string {
 	disks := &probe.Probes{Hardware: p.inventory}
 	var mu sync.Mutex // guards known

@@ -49,7 +49,9 @@ func (p *place) join(component string) func(context.Context, api.CredentialReque
 }
 
 // components puts together what brings up the components of this host, and what else of them runs.
-func (d *daemon) components(id *trust.Identity, site *client.Client) (*component.Agent, []func(context.Context) error, error) {
+func (d *daemon) components(
+	id *trust.Identity, site *client.Client,
+) (*component.Agent, []func(context.Context) error, error) {
 	image, err := linux.ImageComponents(d.root)
 	if err != nil {
 		return nil, nil, err

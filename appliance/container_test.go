@@ -25,7 +25,10 @@ import (
 func contained(t *testing.T, rootHash string) *daemon {
 	t.Helper()
 	root := t.TempDir()
-	d := &daemon{root: root, boot: &linux.Boot{Origin: "container", RootHash: rootHash}, bootID: "b1", log: slog.New(slog.DiscardHandler)}
+	d := &daemon{
+		root: root, boot: &linux.Boot{Origin: "container", RootHash: rootHash}, bootID: "b1",
+		log: slog.New(slog.DiscardHandler),
+	}
 	for dir, path := range map[**durable.Dir]string{&d.state: linux.StateDir, &d.identity: linux.IdentityDir} {
 		opened, err := durable.Open(filepath.Join(root, path), 0o600)
 		if err != nil {
@@ -48,11 +51,15 @@ func TestContainerIsInstalled(t *testing.T) {
 		Authority: "-----BEGIN CERTIFICATE-----", // a controller's
 	}
 	source := &updater.Source{Manifest: images.DigestOf([]byte("one"))}
-	source.Release = images.Release{Name: "edge", Version: "1.0", RootHash: "aa", Gates: []images.Gate{{Name: "units", Kind: "units"}}}
+	source.Release = images.Release{
+		Name: "edge", Version: "1.0", RootHash: "aa", Gates: []images.Gate{{Name: "units", Kind: "units"}},
+	}
 
 	d := contained(t, "aa")
 	installer := d.installer()
-	installer.Fetch = func(context.Context, *api.Assignment, *client.Client) (*updater.Source, error) { return source, nil }
+	installer.Fetch = func(context.Context, *api.Assignment, *client.Client) (*updater.Source, error) {
+		return source, nil
+	}
 	for range 2 { // a crash repeats it
 		if _, err := installer.Install(t.Context(), key, a, nil, func(int64, int64) {}); err != nil {
 			t.Fatal(err)
@@ -67,14 +74,16 @@ func TestContainerIsInstalled(t *testing.T) {
 	if gates, err := d.gatesOf(updater.State{}); err != nil || len(gates) != 1 || gates[0].Name != "units" {
 		t.Errorf("gates: %v, %v", gates, err)
 	}
-	if list, err := (slot.Records{Dir: d.state}).List(); err != nil || len(list) != 1 || list[0].Manifest != source.Manifest || list[0].RootHash != "aa" {
+	if list, err := (slot.Records{Dir: d.state}).List(); err != nil || len(list) != 1 ||
+		list[0].Manifest != source.Manifest || list[0].RootHash != "aa" {
 		t.Errorf("records: %+v, %v", list, err)
 	}
 	if !linux.Exists(filepath.Join(d.root, linux.ControlDir, linux.FoundFile)) {
 		t.Error("the controller may not found its site")
 	}
 	a.Disk = "/dev/loop3"
-	if _, err := installer.Install(t.Context(), key, a, nil, nil); !errors.Is(err, linux.ErrContainer) || !strings.Contains(err.Error(), "--disk /var") {
+	if _, err := installer.Install(t.Context(), key, a, nil, nil); !errors.Is(err, linux.ErrContainer) ||
+		!strings.Contains(err.Error(), "--disk /var") {
 		t.Errorf("a disk: %v", err)
 	}
 }

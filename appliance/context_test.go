@@ -9,8 +9,8 @@ import (
 	"roost/appliance/linux/linuxtest"
 )
 
-// TestSiteIsFoundWithoutItsFirstController: a person's context names a controller that is gone. The one that it knows beside
-// it answers, and says which controllers the site has now.
+// TestSiteIsFoundWithoutItsFirstController: a person's context names a controller that is gone. The one that it knows
+// beside it answers, and says which controllers the site has now.
 func TestSiteIsFoundWithoutItsFirstController(t *testing.T) {
 	l := newLab(t)
 	m := l.machine(0)

@@ -37,7 +37,9 @@ func TestWorkerOfChangedSite(t *testing.T) {
 		t.Fatal(err)
 	}
 	go worker.discover(ctx, l.address)
-	waiting := l.await(mac(1), func(h *api.Host) bool { return h.Phase == api.Discovered && h.Availability == api.Online })
+	waiting := l.await(mac(1), func(h *api.Host) bool {
+		return h.Phase == api.Discovered && h.Availability == api.Online
+	})
 	if _, err := l.admin.Approve(ctx, waiting.ID, api.Approval{Personality: "worker", Name: "worker-0"}); err != nil {
 		t.Fatal(err)
 	}

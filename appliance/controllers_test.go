@@ -46,7 +46,9 @@ func TestLaterController(t *testing.T) {
 	l.push(filepath.Join(l.dir, "depot"), one)
 	installed := make(chan error, 1)
 	go func() { installed <- second.discover(t.Context(), l.address) }()
-	waiting := l.await(mac(1), func(h *api.Host) bool { return h.Phase == api.Discovered && h.Availability == api.Online })
+	waiting := l.await(mac(1), func(h *api.Host) bool {
+		return h.Phase == api.Discovered && h.Availability == api.Online
+	})
 
 	otherKey, err := certificate.NewKey()
 	if err != nil {

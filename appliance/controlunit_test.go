@@ -52,7 +52,8 @@ func TestLostStoreIsNoNewSite(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 2 {
-			if _, err := u.Open(t.Context()); !errors.Is(err, store.ErrLost) || !strings.Contains(err.Error(), "Put "+dir+" back") {
+			if _, err := u.Open(t.Context()); !errors.Is(err, store.ErrLost) ||
+				!strings.Contains(err.Error(), "Put "+dir+" back") {
 				t.Errorf("without %s: %v", lost, err)
 			}
 		}

@@ -204,8 +204,8 @@ func (d *daemon) inventory() (*api.Inventory, error) {
 	return d.hardware, nil
 }
 
-// serve is the life of an installed host. The update engine starts first: it must know in which boot it finds itself before
-// anything depends on the version.
+// serve is the life of an installed host. The update engine starts first: it must know in which boot it finds itself
+// before anything depends on the version.
 func (d *daemon) serve(ctx context.Context, id *trust.Identity) error {
 	d.controls = id.Authority != nil
 	site, err := host.Connect(id, d.identity)
@@ -237,7 +237,8 @@ func (d *daemon) serve(ctx context.Context, id *trust.Identity) error {
 	if err := engine.Start(ctx); err != nil {
 		return err
 	}
-	updates := &software.Agent{Engine: engine, Files: d.state, RootHash: d.boot.RootHash, Slot: runningSlot(slots, d.boot.RootHash),
+	updates := &software.Agent{Engine: engine, Files: d.state, RootHash: d.boot.RootHash, Slot: runningSlot(slots,
+		d.boot.RootHash),
 		Records: slot.Records{Dir: d.state}.List, Begin: machine.Begin, Log: d.log}
 	if engine.Kept != nil {
 		updates.Kept = engine.Kept.Record
@@ -348,8 +349,8 @@ func (d *daemon) programs(id *trust.Identity, site *client.Client) *local.Server
 		name = id.Assignment.Name
 	}
 	return local.New(local.Config{
-		Root: d.root, Host: id.Assignment.Host, Name: name, Disk: d.state, Site: site, Settle: d.faults.Settle, Wrong: d.faults.Wrong,
-		Log: d.log,
+		Root: d.root, Host: id.Assignment.Host, Name: name, Disk: d.state, Site: site, Settle: d.faults.Settle,
+		Wrong: d.faults.Wrong, Log: d.log,
 	})
 }
 
@@ -392,8 +393,8 @@ func (d *daemon) tellComponents(components *component.Agent, r *api.Report) {
 	}
 }
 
-// gatesOf returns the gates of the running release: the update engine knows those of what it installed, and the installer
-// left those of the first.
+// gatesOf returns the gates of the running release: the update engine knows those of what it installed, and the
+// installer left those of the first.
 func (d *daemon) gatesOf(state updater.State) ([]images.Gate, error) {
 	if state.Target != nil && state.Target.RootHash == d.boot.RootHash {
 		return state.Target.Gates, nil

@@ -30,7 +30,10 @@ func TestRender(t *testing.T) {
 		root := t.TempDir()
 		if strings.Contains(test.name, "after") {
 			former := `{"schema":1,"hostname":"w0","interfaces":[{"mac":"52:54:00:00:00:01","addresses":["10.0.0.4/24"]}]}`
-			if err := errors.Join(os.MkdirAll(filepath.Join(root, linux.StateDir), 0o700), os.WriteFile(filepath.Join(root, linux.StateDir, "config.former.json"), []byte(former), 0o600)); err != nil {
+			if err := errors.Join(
+				os.MkdirAll(filepath.Join(root, linux.StateDir), 0o700),
+				os.WriteFile(filepath.Join(root, linux.StateDir, "config.former.json"), []byte(former), 0o600),
+			); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -38,7 +41,9 @@ func TestRender(t *testing.T) {
 			if err := os.MkdirAll(filepath.Join(root, linux.StateDir), 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile(filepath.Join(root, linux.StateDir, linux.ConfigFile), []byte(test.config), 0o600); err != nil {
+			if err := os.WriteFile(
+				filepath.Join(root, linux.StateDir, linux.ConfigFile), []byte(test.config), 0o600,
+			); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -60,11 +65,14 @@ func TestRender(t *testing.T) {
 func TestRenderTemplates(t *testing.T) {
 	root := t.TempDir()
 	for name, text := range map[string]string{
-		"etc/a/name": "I am {{hostname}}", "etc/address": "at {{address}}", "etc/name": "iqn:{{id}}", "etc/future": "{{colour}}",
-		"etc/site": "{{site}} {{controller}} {{nameserver}} {{nameservers}} {{timeserver}} {{timeservers}}",
+		"etc/a/name": "I am {{hostname}}", "etc/address": "at {{address}}", "etc/name": "iqn:{{id}}",
+		"etc/future": "{{colour}}",
+		"etc/site":   "{{site}} {{controller}} {{nameserver}} {{nameservers}} {{timeserver}} {{timeservers}}",
 	} {
 		path := filepath.Join(root, images.TemplatesPath, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o640)); err != nil {
+		if err := errors.Join(
+			os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o640),
+		); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -77,7 +85,8 @@ func TestRenderTemplates(t *testing.T) {
 		t.Errorf("wrote %q, %v", got, err)
 	}
 	for _, name := range []string{"/etc/address", "/etc/name", "/etc/future", "/etc/site"} {
-		if _, err := os.Stat(filepath.Join(root, name)); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(said.String(), name) {
+		if _, err := os.Stat(filepath.Join(root, name)); !errors.Is(err, fs.ErrNotExist) ||
+			!strings.Contains(said.String(), name) {
 			t.Errorf("%s without its value: %v; said %s", name, err, said.String())
 		}
 	}
@@ -90,7 +99,8 @@ func TestRenderTemplates(t *testing.T) {
 		t.Fatal(err)
 	}
 	info, err := os.Stat(filepath.Join(root, "etc/address"))
-	if got, _ := os.ReadFile(filepath.Join(root, "etc/address")); err != nil || string(got) != "at 10.0.0.5" || info.Mode().Perm() != 0o640 {
+	if got, _ := os.ReadFile(filepath.Join(root, "etc/address")); err != nil || string(got) != "at 10.0.0.5" ||
+		info.Mode().Perm() != 0o640 {
 		t.Errorf("wrote %q, %v, %v", got, info, err)
 	}
 	key, err := trust.Enrol(time.Now())
@@ -101,7 +111,9 @@ func TestRenderTemplates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := key.Save(dir, &api.Assignment{Host: "6c6f-1", Site: "lab", Controllers: []string{"https://10.0.0.2:7443"}}); err != nil {
+	if err := key.Save(
+		dir, &api.Assignment{Host: "6c6f-1", Site: "lab", Controllers: []string{"https://10.0.0.2:7443"}},
+	); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := render(root, log); err != nil {
@@ -130,7 +142,10 @@ func TestRenderTemplates(t *testing.T) {
 }
 
 func TestPartitionNames(t *testing.T) {
-	for disk, want := range map[string]string{"/dev/vda": "/dev/vda1", "/dev/nvme0n1": "/dev/nvme0n1p1", "/dev/mmcblk0": "/dev/mmcblk0p1", "/dev/sdz": "/dev/sdz1"} {
+	for disk, want := range map[string]string{
+		"/dev/vda": "/dev/vda1", "/dev/nvme0n1": "/dev/nvme0n1p1", "/dev/mmcblk0": "/dev/mmcblk0p1",
+		"/dev/sdz": "/dev/sdz1",
+	} {
 		if got := partition(disk, 1); got != want {
 			t.Errorf("%s: %s, want %s", disk, got, want)
 		}

@@ -26,13 +26,17 @@ func (d *daemon) openDisk() (updater.Slots, updater.Boot, io.Closer, error) {
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	esp := &boot.Partition{Device: bootPartition(variables(d.root, d.boot), d.boot.Disk), Dir: "/run/roost/esp", Log: d.log}
+	esp := &boot.Partition{
+		Device: bootPartition(variables(d.root, d.boot), d.boot.Disk), Dir: "/run/roost/esp", Log: d.log,
+	}
 	updates := d.watchdog.Part("updates")
 	return &slot.Disk{Device: device, Progress: func(int64, int64) { updates(linux.UpdateLimit) }}, esp, closer, nil
 }
 
 // openEngine makes the update engine of this machine.
-func openEngine(d *daemon, slots updater.Slots, esp updater.Boot, fetcher updater.Fetcher, gates updater.Gates) (*updater.Updater, *software.Host, error) {
+func openEngine(
+	d *daemon, slots updater.Slots, esp updater.Boot, fetcher updater.Fetcher, gates updater.Gates,
+) (*updater.Updater, *software.Host, error) {
 	store, err := keptState(d.root, d.boot, d.state, d.log)
 	if err != nil {
 		return nil, nil, err
@@ -45,9 +49,9 @@ func openEngine(d *daemon, slots updater.Slots, esp updater.Boot, fetcher update
 		Kept:     keptFor(d.root),
 	}
 	return &updater.Updater{
-		Journal: d.state, Fetcher: fetcher, Slots: slots, Gates: gates, Log: d.log, Now: time.Now, Pause: 5 * time.Second,
-		Expect: d.watchdog.Part("updates"),
-		Boot:   esp, Host: host, Kept: store,
+		Journal: d.state, Fetcher: fetcher, Slots: slots, Gates: gates, Log: d.log, Now: time.Now,
+		Pause: 5 * time.Second, Expect: d.watchdog.Part("updates"),
+		Boot: esp, Host: host, Kept: store,
 	}, host, nil
 }
 
@@ -59,7 +63,8 @@ func variables(root string, started *linux.Boot) boot.Variables {
 	return boot.Variables{Dir: filepath.Join("/", root, boot.EFIVars)}
 }
 
-// bootPartition is the EFI system partition that the firmware started us from, or, where it does not say, the first of the disk.
+// bootPartition is the EFI system partition that the firmware started us from, or, where it does not say, the first of
+// the disk.
 func bootPartition(vars boot.Variables, disk string) string {
 	if started, err := vars.Started(); err == nil && started.Partition != "" {
 		path := "/dev/disk/by-partuuid/" + started.Partition

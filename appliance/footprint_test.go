@@ -54,7 +54,9 @@ func runHalf(half, dir string) error {
 		if err != nil {
 			return err
 		}
-		m := &machine{lab: &lab{key: key, log: slog.New(slog.DiscardHandler)}, dir: dir, boots: 1, n: 1, engine: &engine{}}
+		m := &machine{
+			lab: &lab{key: key, log: slog.New(slog.DiscardHandler)}, dir: dir, boots: 1, n: 1, engine: &engine{},
+		}
 		return m.run(ctx)
 	}
 	config, err := control.Installed(id)

@@ -15,7 +15,10 @@ func PrintGates(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	gates := &software.Gates{System: d.machine, Controller: d.reachController, Component: func(name string) error { return readStatus(d.root, name) }}
+	gates := &software.Gates{
+		System: d.machine, Controller: d.reachController,
+		Component: func(name string) error { return readStatus(d.root, name) },
+	}
 	state, err := software.ReadState(d.state.Read)
 	if err != nil {
 		return err

@@ -12,9 +12,9 @@ import (
 	"roost/updater/slot"
 )
 
-// Grow makes the state partition and its file system as large as the disk allows; a virtual disk may have grown, or an image
-// was copied to a larger one. It does nothing where nothing grew, and goes on where it was cut off: the partition table is
-// written so that one copy is always whole, the kernel is told, and a mounted ext4 grows under its journal.
+// Grow makes the state partition and its file system as large as the disk allows; a virtual disk may have grown, or an
+// image was copied to a larger one. It does nothing where nothing grew, and goes on where it was cut off: the partition
+// table is written so that one copy is always whole, the kernel is told, and a mounted ext4 grows under its journal.
 //
 // It runs before the daemon, the only other writer of the partition table.
 func Grow(ctx context.Context, root string, log *slog.Logger) error {

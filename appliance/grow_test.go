@@ -15,8 +15,8 @@ import (
 	"roost/images/disk"
 )
 
-// TestGrow has the disk under a state partition grow, by a loop device, and cuts the work off after the partition table was
-// written. The partition is mounted where this process may resize what is mounted, which containers often forbid.
+// TestGrow has the disk under a state partition grow, by a loop device, and cuts the work off after the partition table
+// was written. The partition is mounted where this process may resize what is mounted, which containers often forbid.
 func TestGrow(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root for loop devices")
@@ -55,7 +55,8 @@ func TestGrow(t *testing.T) {
 	t.Cleanup(func() { run("losetup", "--detach", loop) })
 	state, _ := table.Find(disk.State)
 	part := partition(loop, state.Number)
-	run("addpart", loop, strconv.Itoa(state.Number), strconv.FormatInt(state.Offset/512, 10), strconv.FormatInt(state.Size/512, 10))
+	run("addpart", loop, strconv.Itoa(state.Number), strconv.FormatInt(state.Offset/512, 10),
+		strconv.FormatInt(state.Size/512, 10))
 	t.Cleanup(func() { run("delpart", loop, strconv.Itoa(state.Number)) })
 	run("mkfs.ext4", "-q", "-F", "-b", "4096", part, "100m")
 	dir := t.TempDir()
@@ -97,7 +98,9 @@ func TestGrow(t *testing.T) {
 		}
 		const block = 4096
 		blocks := run("dumpe2fs", "-h", part)
-		if want := (p.Size - disk.StateTail) / block; !strings.Contains(strings.ReplaceAll(blocks, " ", ""), "Blockcount:"+strconv.FormatInt(want, 10)+"\n") {
+		if want := (p.Size - disk.StateTail) / block; !strings.Contains(
+			strings.ReplaceAll(blocks, " ", ""), "Blockcount:"+strconv.FormatInt(want, 10)+"\n",
+		) {
 			t.Errorf("want %d blocks of %d:\n%s", want, block, blocks)
 		}
 	}

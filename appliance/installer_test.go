@@ -20,7 +20,9 @@ func TestDiskOfSomebody(t *testing.T) {
 	if err := os.MkdirAll(vars, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink("/nonexistent/full", filepath.Join(vars, "BootOrder-8be4df61-93ca-11d2-aa0d-00e098032b8c")); err != nil {
+	if err := os.Symlink(
+		"/nonexistent/full", filepath.Join(vars, "BootOrder-8be4df61-93ca-11d2-aa0d-00e098032b8c"),
+	); err != nil {
 		t.Fatal(err)
 	}
 	f, err := os.OpenFile(b.path, os.O_WRONLY, 0)

@@ -37,8 +37,8 @@ func (l *lab) startController(m *machine) {
 	l.control, l.stop = c, l.serve(c, l.address)
 }
 
-// TestJourney walks a site through its life: the seed makes the controller, the controller admits a worker, releases are
-// rolled out, one fails and is rolled back, the controller restarts and knows all.
+// TestJourney walks a site through its life: the seed makes the controller, the controller admits a worker, releases
+// are rolled out, one fails and is rolled back, the controller restarts and knows all.
 func TestJourney(t *testing.T) {
 	l := newLab(t)
 	controller, worker := l.machine(0), l.machine(1)
@@ -66,7 +66,9 @@ func TestJourney(t *testing.T) {
 
 	// A worker is discovered, refused without a release, approved and installed.
 	go worker.discover(ctx, l.address)
-	waiting := l.await(mac(1), func(h *api.Host) bool { return h.Phase == api.Discovered && h.Availability == api.Online })
+	waiting := l.await(mac(1), func(h *api.Host) bool {
+		return h.Phase == api.Discovered && h.Availability == api.Online
+	})
 	approval := api.Approval{Personality: "worker", Name: "worker-0"}
 	if _, err := l.admin.Approve(ctx, waiting.ID, approval); !api.NotFound.In(err) {
 		t.Errorf("approval without a release in the depot: %v", err)
@@ -88,7 +90,8 @@ func TestJourney(t *testing.T) {
 	// Release 2 goes to the worker first and the controller last.
 	two := l.publishSite(seedDepot, "2.0")
 	update := l.update(two, api.Done)
-	if len(update.Hosts) != 2 || update.Hosts[0].Name != "worker-0" || update.Hosts[1].Name != "controller-0" || update.Hosts[1].Started.Before(update.Hosts[0].Finished) {
+	if len(update.Hosts) != 2 || update.Hosts[0].Name != "worker-0" || update.Hosts[1].Name != "controller-0" ||
+		update.Hosts[1].Started.Before(update.Hosts[0].Finished) {
 		t.Errorf("rollout: %+v", update.Hosts)
 	}
 	for _, name := range []string{"worker-0", "controller-0"} {
@@ -99,10 +102,14 @@ func TestJourney(t *testing.T) {
 	if site, err := l.admin.Site(ctx); err != nil || site.Current != two.Manifest.Digest {
 		t.Errorf("release for new machines after the rollout: %v, %v", site, err)
 	}
-	if _, err := l.admin.StartUpdate(ctx, api.Update{Release: api.Release{Digest: two.Manifest.Digest}}); !api.Conflict.In(err) {
+	if _, err := l.admin.StartUpdate(
+		ctx, api.Update{Release: api.Release{Digest: two.Manifest.Digest}},
+	); !api.Conflict.In(err) {
 		t.Errorf("the same release twice: %v", err)
 	}
-	if _, err := l.admin.StartUpdate(ctx, api.Update{Release: api.Release{Digest: one.Manifest.Digest}}); !api.Conflict.In(err) {
+	if _, err := l.admin.StartUpdate(
+		ctx, api.Update{Release: api.Release{Digest: one.Manifest.Digest}},
+	); !api.Conflict.In(err) {
 		t.Errorf("an older release: %v", err)
 	}
 
@@ -141,8 +148,9 @@ func TestSeedFollowsItsFile(t *testing.T) {
 		controller := "https://10.0.0." + string(version[:1]) + ":7443"
 		l.file.Controller = controller
 		release := l.publish("oci:"+depotDir, version).Manifest.Digest
-		seed, err := seed.Open(t.Context(), seed.Config{Site: l.file, RootKey: rootKey, Dir: filepath.Join(l.dir, "seed"), Depot: depotDir,
-			Release: release, Address: l.address, Log: l.log})
+		seed, err := seed.Open(t.Context(),
+			seed.Config{Site: l.file, RootKey: rootKey, Dir: filepath.Join(l.dir, "seed"), Depot: depotDir,
+				Release: release, Address: l.address, Log: l.log})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -153,7 +161,8 @@ func TestSeedFollowsItsFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		if site.Current != release || site.Controllers[0] != controller {
-			t.Errorf("%s: the first controller would get %s and look for its site at %s", version, site.Current, site.Controllers[0])
+			t.Errorf("%s: the first controller would get %s and look for its site at %s",
+				version, site.Current, site.Controllers[0])
 		}
 	}
 }
@@ -168,8 +177,9 @@ func (l *lab) found(ctx context.Context, controller *machine) *depot.Release {
 		l.t.Fatal(err)
 	}
 	address := linuxtest.Port(l.t)
-	seed, err := seed.Open(ctx, seed.Config{Site: l.file, RootKey: rootKey, Dir: filepath.Join(l.dir, "seed"), Depot: depotDir,
-		Release: one.Manifest.Digest, Address: address, Log: l.log})
+	seed, err := seed.Open(ctx,
+		seed.Config{Site: l.file, RootKey: rootKey, Dir: filepath.Join(l.dir, "seed"), Depot: depotDir,
+			Release: one.Manifest.Digest, Address: address, Log: l.log})
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -198,43 +208,55 @@ func (l *lab) failingRelease(depotDir string, worker *machine, good *depot.Relea
 	three := l.publishSite(depotDir, "3.0")
 	update := l.update(three, api.Paused)
 	failure := update.Hosts[0].Failure
-	if update.Hosts[0].State != "failed" || failure == nil || failure.Gate == "" || len(failure.Log) == 0 || update.Hosts[1].State != "waiting" {
+	if update.Hosts[0].State != "failed" || failure == nil || failure.Gate == "" || len(failure.Log) == 0 ||
+		update.Hosts[1].State != "waiting" {
 		l.t.Errorf("paused update: %+v, failure %+v", update.Hosts, failure)
 	}
 	l.await("worker-0", func(h *api.Host) bool {
-		return serving(h) && h.Software.Running.Digest == good.Manifest.Digest && h.Software.Refuses(three.Manifest.Digest)
+		return serving(h) && h.Software.Running.Digest == good.Manifest.Digest &&
+			h.Software.Refuses(three.Manifest.Digest)
 	})
-	if _, err := l.admin.StartUpdate(ctx, api.Update{Release: api.Release{Digest: three.Manifest.Digest}}); !api.Conflict.In(err) {
+	if _, err := l.admin.StartUpdate(
+		ctx, api.Update{Release: api.Release{Digest: three.Manifest.Digest}},
+	); !api.Conflict.In(err) {
 		l.t.Errorf("a second update while one is paused: %v", err)
 	}
 	if _, err := l.admin.AbortUpdate(ctx, update.ID); err != nil {
 		l.t.Error(err)
 	}
-	if _, err := l.admin.StartUpdate(ctx, api.Update{Release: api.Release{Digest: three.Manifest.Digest}}); !api.Conflict.In(err) || !strings.Contains(err.Error(), "refuses") {
+	if _, err := l.admin.StartUpdate(
+		ctx, api.Update{Release: api.Release{Digest: three.Manifest.Digest}},
+	); !api.Conflict.In(err) || !strings.Contains(err.Error(), "refuses") {
 		l.t.Errorf("a failed release again: %v", err)
 	}
 	if _, err := l.admin.Clear(ctx, "worker-0", ""); err != nil {
 		l.t.Error(err)
 	}
-	l.await("worker-0", func(h *api.Host) bool { return !h.Software.Refuses(three.Manifest.Digest) && h.Software.Cleared == nil })
+	l.await("worker-0", func(h *api.Host) bool {
+		return !h.Software.Refuses(three.Manifest.Digest) && h.Software.Cleared == nil
+	})
 }
 
 func (l *lab) requestedRollback(one, two *depot.Release) {
 	l.t.Helper()
 	ctx := context.Background()
 	four := l.publishSite(filepath.Join(l.dir, "depot"), "4.0")
-	if _, err := l.admin.StartUpdate(ctx, api.Update{Release: api.Release{Digest: four.Manifest.Digest}, Only: []string{"worker-0"}}); err != nil {
+	if _, err := l.admin.StartUpdate(
+		ctx, api.Update{Release: api.Release{Digest: four.Manifest.Digest}, Only: []string{"worker-0"}},
+	); err != nil {
 		l.t.Fatal(err)
 	}
 	l.await("worker-0", func(h *api.Host) bool {
-		return serving(h) && h.Software.Running.Digest == four.Manifest.Digest && !h.Software.Trial && h.Software.Fallback != nil
+		return serving(h) && h.Software.Running.Digest == four.Manifest.Digest && !h.Software.Trial &&
+			h.Software.Fallback != nil
 	})
 	l.settled(api.Done)
 	if _, err := l.admin.Rollback(ctx, "worker-0"); err != nil {
 		l.t.Fatal(err)
 	}
 	l.await("worker-0", func(h *api.Host) bool {
-		return serving(h) && h.Software.Running.Digest == two.Manifest.Digest && h.Software.Rollback == "" && h.Software.Refuses(four.Manifest.Digest)
+		return serving(h) && h.Software.Running.Digest == two.Manifest.Digest && h.Software.Rollback == "" &&
+			h.Software.Refuses(four.Manifest.Digest)
 	})
 }
 
@@ -260,7 +282,8 @@ func (l *lab) restart(controller *machine, two *depot.Release) {
 	for _, r := range after {
 		actions[r.Action+" "+r.Result] = true
 	}
-	for _, want := range []string{"discover host ok", "approve host ok", "approve host not-found", "start update ok", "start update conflict",
+	for _, want := range []string{"discover host ok", "approve host ok", "approve host not-found", "start update ok",
+		"start update conflict",
 		"update is paused ok", "abort update ok", "clear failures of host ok", "roll back host ok"} {
 		if !actions[want] {
 			l.t.Errorf("the audit record does not say %q; it says %v", want, actions)
@@ -271,7 +294,8 @@ func (l *lab) restart(controller *machine, two *depot.Release) {
 // push copies a release to the site over the operator's connection, as roost release push does.
 func (l *lab) push(depotDir string, r *depot.Release) {
 	l.t.Helper()
-	to, err := depot.Open(context.Background(), "docker://"+l.address+"/edge", depot.Options{Transport: l.admin.Transport()})
+	to, err := depot.Open(context.Background(), "docker://"+l.address+"/edge",
+		depot.Options{Transport: l.admin.Transport()})
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -291,7 +315,9 @@ func (l *lab) publishSite(depotDir string, version images.Version) *depot.Releas
 // update rolls a release out and waits until the update is in the wanted state.
 func (l *lab) update(r *depot.Release, want api.State) *api.Update {
 	l.t.Helper()
-	if _, err := l.admin.StartUpdate(context.Background(), api.Update{Release: api.Release{Version: r.Document.Version}}); err != nil {
+	if _, err := l.admin.StartUpdate(
+		context.Background(), api.Update{Release: api.Release{Version: r.Document.Version}},
+	); err != nil {
 		l.t.Fatal(err)
 	}
 	return l.settled(want)

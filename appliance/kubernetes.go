@@ -20,7 +20,8 @@ func makeKubernetes(p *place) (component.Component, func(context.Context) error,
 	enforcer := &kubernetes.Enforcer{Root: p.root, Firewall: p.machine, Routes: p.machine, Log: p.log}
 	a := p.assignment
 	host := &kubernetes.Host{
-		Root: p.root, Machine: p.machine, Keys: keys, Enforcer: enforcer, Node: a.Name, Control: a.HoldsComponents(), RunsWorkloads: a.Personality.RunsWorkloads(), Controllers: a.Controllers,
+		Root: p.root, Machine: p.machine, Keys: keys, Enforcer: enforcer, Node: a.Name, Control: a.HoldsComponents(),
+		RunsWorkloads: a.Personality.RunsWorkloads(), Controllers: a.Controllers,
 		Image: p.image, Now: time.Now, Log: p.log, Join: p.join("kubernetes"), Ceph: p.join("ceph"), Storage: p.storage,
 	}
 	if !a.HoldsComponents() {

@@ -20,8 +20,8 @@ import (
 	"roost/appliance/trust"
 )
 
-// TestManyMachines lets a thousand machines report at once, as after a power cut at a site: all get known, each waits for its
-// grant, and one approval wakes only what it is for.
+// TestManyMachines lets a thousand machines report at once, as after a power cut at a site: all get known, each waits
+// for its grant, and one approval wakes only what it is for.
 func TestManyMachines(t *testing.T) {
 	const machines = 1000
 	l := newLab(t)
@@ -31,8 +31,9 @@ func TestManyMachines(t *testing.T) {
 	}
 	depotDir := filepath.Join(l.dir, "depot")
 	one := l.publish("oci:"+depotDir, "1.0")
-	seed, err := seed.Open(t.Context(), seed.Config{Site: l.file, RootKey: rootKey, Dir: filepath.Join(l.dir, "seed"), Depot: depotDir,
-		Release: one.Manifest.Digest, Address: l.address, Log: l.log})
+	seed, err := seed.Open(t.Context(),
+		seed.Config{Site: l.file, RootKey: rootKey, Dir: filepath.Join(l.dir, "seed"), Depot: depotDir,
+			Release: one.Manifest.Digest, Address: l.address, Log: l.log})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +85,9 @@ func TestManyMachines(t *testing.T) {
 	if after > 600<<20 {
 		t.Errorf("both sides hold %d MB", after>>20)
 	}
-	if _, err := l.admin.Approve(context.Background(), hosts[machines/2].ID, api.Approval{Personality: "worker"}); err != nil {
+	if _, err := l.admin.Approve(
+		context.Background(), hosts[machines/2].ID, api.Approval{Personality: "worker"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	if err := polls.Wait(); err != nil {
@@ -102,7 +105,10 @@ func reportAs(ctx context.Context, m *machine, address string) (*client.Client, 
 		return nil, err
 	}
 	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 1, byte(m.n>>8), byte(m.n))}}
-	config := client.Config{URL: "https://" + address, Root: []byte(m.lab.file.Root), Certificate: key.Certificate, Dial: dialer.DialContext}
+	config := client.Config{
+		URL: "https://" + address, Root: []byte(m.lab.file.Root), Certificate: key.Certificate,
+		Dial: dialer.DialContext,
+	}
 	site, err := client.New(config)
 	if err != nil {
 		return nil, err

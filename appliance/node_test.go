@@ -8,7 +8,8 @@ import (
 	"roost/appliance/trust"
 )
 
-// TestDaemonStartsWithoutConfiguration holds that components are neither brought up nor taken away by one that cannot be used.
+// TestDaemonStartsWithoutConfiguration holds that components are neither brought up nor taken away by one that cannot
+// be used.
 func TestDaemonStartsWithoutConfiguration(t *testing.T) {
 	d := contained(t, "aa")
 	if err := d.state.Write(linux.ConfigFile, []byte(`{"schema":1,"dns":["x"]}`)); err != nil {

@@ -32,7 +32,8 @@ func makeCompute(p *place) (component.Component, func(context.Context) error, er
 }
 
 func openstackHost(p *place, keys component.Files) openstack.Host {
-	return openstack.Host{Root: p.root, Machine: p.machine, Keys: keys, Join: p.join(openstack.Name), Ceph: p.join("ceph"), Image: p.image,
+	return openstack.Host{Root: p.root, Machine: p.machine, Keys: keys, Join: p.join(openstack.Name),
+		Ceph: p.join("ceph"), Image: p.image,
 		Node: p.assignment.Name, Controllers: p.assignment.Controllers, Storage: p.storage, Now: time.Now}
 }
 

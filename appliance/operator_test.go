@@ -149,7 +149,9 @@ func (l *lab) upload(by *client.Client) string {
 // get in, and have new certificates soon.
 func TestYearsApart(t *testing.T) {
 	const year = 365 * 24 * time.Hour
-	for name, apart := range map[string]time.Duration{"three years later": 3 * year, "eleven years later": 11 * year, "a clock without a battery": -20 * year} {
+	for name, apart := range map[string]time.Duration{
+		"three years later": 3 * year, "eleven years later": 11 * year, "a clock without a battery": -20 * year,
+	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
 			controller := l.machine(0)
@@ -178,7 +180,8 @@ func TestYearsApart(t *testing.T) {
 			if err := <-ended; err != nil {
 				t.Error(err)
 			}
-			if own, err := controller.identity.Certificate(); err != nil || apart > 0 && own.Leaf.NotAfter.Before(l.now()) {
+			if own, err := controller.identity.Certificate(); err != nil ||
+				apart > 0 && own.Leaf.NotAfter.Before(l.now()) {
 				t.Errorf("the host was not given a new certificate: %v", err)
 			}
 		})

@@ -38,9 +38,11 @@ func TestVerbsOnHost(t *testing.T) {
 	}
 	log := slog.New(slog.DiscardHandler)
 	faults := fault.NewAgent(away{}, log)
-	faults.Settle("probe", []api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major, Text: "disk x says so"}})
+	faults.Settle("probe",
+		[]api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major, Text: "disk x says so"}})
 	programs := local.New(local.Config{
-		Root: root, Host: "a", Name: "worker-0", Disk: disk, Site: away{}, Settle: faults.Settle, Wrong: faults.Wrong, Log: log,
+		Root: root, Host: "a", Name: "worker-0", Disk: disk, Site: away{}, Settle: faults.Settle, Wrong: faults.Wrong,
+		Log: log,
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -66,7 +68,10 @@ func TestVerbsOnHost(t *testing.T) {
 		args      []string
 		want, not string
 	}{
-		{[]string{"alarm", "raise", "backup-failed", "status 3", "--severity", "minor", "--program", "backup"}, "", "cannot"},
+		{
+			[]string{"alarm", "raise", "backup-failed", "status 3", "--severity", "minor", "--program", "backup"}, "",
+			"cannot",
+		},
 		{[]string{"alarm", "log", "it was moved"}, "", "cannot"},
 		{[]string{"alarm", "list"}, "status 3", "nothing"},
 		{[]string{"alarm", "list"}, "disk x says so", "nothing"},
@@ -75,7 +80,8 @@ func TestVerbsOnHost(t *testing.T) {
 		{[]string{"alarm", "clear", "backup-failed", "--program", "backup"}, "", "cannot"},
 		{[]string{"alarm", "list", "-o", "json"}, `"disk-failing"`, "backup"},
 	} {
-		if got := roost(step.args...); !strings.Contains(got, step.want) || step.not != "" && strings.Contains(got, step.not) {
+		if got := roost(step.args...); !strings.Contains(got, step.want) ||
+			step.not != "" && strings.Contains(got, step.not) {
 			t.Errorf("roost %q prints %q, want %q", step.args, got, step.want)
 		}
 	}
@@ -88,7 +94,8 @@ func TestSocketOfAlarms(t *testing.T) {
 		t.Fatal(names, err)
 	}
 	for _, name := range names {
-		r, err := recipe.Loader{Shipped: recipes.FS()}.Load(recipe.Shipped + strings.TrimSuffix(name, ".lock") + ".yaml")
+		shipped := recipe.Shipped + strings.TrimSuffix(name, ".lock") + ".yaml"
+		r, err := recipe.Loader{Shipped: recipes.FS()}.Load(shipped)
 		if err != nil {
 			t.Fatal(err)
 		}

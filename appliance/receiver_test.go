@@ -67,7 +67,8 @@ func TestReceivers(t *testing.T) {
 	l.expects(true, "Nobody is told of alarms", "", command.Receiver(), "list")
 	add := func(works bool, want string, args ...string) {
 		t.Helper()
-		l.expects(works, want, "hunter", command.Receiver(), append([]string{"add", "--secret-file", secret}, args...)...)
+		l.expects(works, want, "hunter", command.Receiver(),
+			append([]string{"add", "--secret-file", secret}, args...)...)
 	}
 	add(false, "its secret would be readable", "x", "ntfy", hook.URL)
 	add(true, hook.URL, "on-call", "webhook", hook.URL+"/hunter2", "--heartbeat")

@@ -133,8 +133,8 @@ func (s *refusing) damage(r *depot.Release, kind images.Kind, how func([]byte) [
 func flipped(b []byte) []byte { b[len(b)/2] ^= 4; return b }
 func halved(b []byte) []byte  { return b[:len(b)/2] }
 
-// TestRefusedAtTheDesk: what the site can judge it refuses before a host is asked: with the reason, and the next command
-// where there is one. No host hears of it.
+// TestRefusedAtTheDesk: what the site can judge it refuses before a host is asked: with the reason, and the next
+// command where there is one. No host hears of it.
 func TestRefusedAtTheDesk(t *testing.T) {
 	s := newRefusing(t)
 	before := s.worker.state()
@@ -146,7 +146,8 @@ func TestRefusedAtTheDesk(t *testing.T) {
 	says(t, s.tryPush(a), "cannot copy release edge 2.0", "not signed")
 	says(t, s.tryPush(b), "cannot copy release edge 2.1", "signed by a key that is not trusted")
 	// The manifest without a name is there, but of no use.
-	says(t, s.begin(a.Manifest.Digest), "cannot use release edge 2.0", "not signed", "no host of this site would take it")
+	says(t, s.begin(a.Manifest.Digest), "cannot use release edge 2.0", "not signed",
+		"no host of this site would take it")
 	_, err := s.admin.SetCurrent(s.ctx, b.Manifest.Digest)
 	says(t, err, "cannot use release edge 2.1", "not trusted")
 	// One that was smuggled past the registry is not listed either.
@@ -159,8 +160,8 @@ func TestRefusedAtTheDesk(t *testing.T) {
 		t.Errorf("the depot shows %+v, %v", releases, err)
 	}
 
-	// A depot that was damaged on the way to the site. Each has a version of its own, and so an UKI: a part that the site has
-	// already, from another push that broke off, is not copied again.
+	// A depot that was damaged on the way to the site. Each has a version of its own, and so an UKI: a part that the
+	// site has already, from another push that broke off, is not copied again.
 	for version, damage := range map[images.Version]struct {
 		kind images.Kind
 		how  func([]byte) []byte
@@ -197,7 +198,8 @@ func TestRefusedAtTheDesk(t *testing.T) {
 	}
 	says(t, s.tryPush(rb), "another release has this version")
 	says(t, s.begin(images.DigestOf([]byte("nothing"))), "cannot find release", "roost release push")
-	_, err = s.admin.StartUpdate(s.ctx, api.Update{Release: api.Release{Digest: s.good.Manifest.Digest}, Only: []string{"worker-9"}})
+	_, err = s.admin.StartUpdate(s.ctx,
+		api.Update{Release: api.Release{Digest: s.good.Manifest.Digest}, Only: []string{"worker-9"}})
 	says(t, err, `cannot find host "worker-9"`, "roost host list")
 
 	s.refuseApprovals(arm)
@@ -220,13 +222,32 @@ func (s *refusing) refuseApprovals(arm *depot.Release) {
 		approval api.Approval
 		want     []string
 	}{
-		{host.ID, api.Approval{Personality: "king", Release: good}, []string{`cannot use personality "king"`, "want one of controller, worker"}},
-		{host.ID, api.Approval{Personality: "controller", Release: good}, []string{"the site's root key must sign", "--root-key FILE"}},
-		{host.ID, api.Approval{Personality: "worker", Release: good, Fingerprint: images.DigestOf([]byte("another"))}, []string{"cannot approve host " + host.Name, "its key is"}},
-		{host.ID, api.Approval{Personality: "worker", Release: arm.Manifest.Digest}, []string{"is for arm64, the machine is amd64"}},
+		{
+			host.ID, api.Approval{Personality: "king", Release: good},
+			[]string{`cannot use personality "king"`, "want one of controller, worker"},
+		},
+		{
+			host.ID, api.Approval{Personality: "controller", Release: good},
+			[]string{"the site's root key must sign", "--root-key FILE"},
+		},
+		{
+			host.ID,
+			api.Approval{Personality: "worker", Release: good, Fingerprint: images.DigestOf([]byte("another"))},
+			[]string{"cannot approve host " + host.Name, "its key is"},
+		},
+		{
+			host.ID, api.Approval{Personality: "worker", Release: arm.Manifest.Digest},
+			[]string{"is for arm64, the machine is amd64"},
+		},
 		{host.ID, api.Approval{Personality: "worker", Release: good, Disk: "/dev/sdz"}, []string{"no such disk"}},
-		{host.ID, api.Approval{Personality: "worker", Release: good, Name: "worker-0"}, []string{" as worker-0: another host has this name already"}},
-		{"nobody", api.Approval{Personality: "worker", Release: good}, []string{`cannot find host "nobody"`, "roost host list"}},
+		{
+			host.ID, api.Approval{Personality: "worker", Release: good, Name: "worker-0"},
+			[]string{" as worker-0: another host has this name already"},
+		},
+		{
+			"nobody", api.Approval{Personality: "worker", Release: good},
+			[]string{`cannot find host "nobody"`, "roost host list"},
+		},
 		{"worker-0", api.Approval{Personality: "worker", Release: good}, []string{"it is in service", "forget it"}},
 	} {
 		_, err := s.admin.Approve(s.ctx, test.host, test.approval)
@@ -239,7 +260,8 @@ func (s *refusing) refuseApprovals(arm *depot.Release) {
 		_, err := s.admin.Approve(s.ctx, host.ID, api.Approval{Personality: "king", Release: good})
 		says(t, err, "king") // never approved by the polling of this test
 		time.Sleep(s.limits.OfflineAfter / 4)
-		_, err = s.admin.Approve(s.ctx, host.ID, api.Approval{Personality: "worker", Release: good, Fingerprint: host.Fingerprint})
+		_, err = s.admin.Approve(s.ctx, host.ID,
+			api.Approval{Personality: "worker", Release: good, Fingerprint: host.Fingerprint})
 		if err == nil {
 			t.Error("a machine that left was approved")
 			return
@@ -265,8 +287,8 @@ func (s *refusing) paused(texts ...string) {
 	}
 }
 
-// TestRefusedByTheHost: what goes wrong on the way to a host or on it leaves the host on the version that it runs, says why,
-// and does not keep it from the next release.
+// TestRefusedByTheHost: what goes wrong on the way to a host or on it leaves the host on the version that it runs, says
+// why, and does not keep it from the next release.
 func TestRefusedByTheHost(t *testing.T) {
 	s := newRefusing(t)
 	two := s.shelve(s.real("2.0", nil))
@@ -299,7 +321,9 @@ func TestRefusedByTheHost(t *testing.T) {
 			s.worker.road.trust(releasetest.Key(t))
 			return func() { s.worker.road.trust(s.key) }
 		}, []string{"cannot install 2.0", "not signed by a trusted key"}},
-		{"root flipped", two, func() func() { return s.damage(two, images.KindRoot, flipped) }, []string{"root", "does not match its digest"}},
+		{"root flipped", two, func() func() {
+			return s.damage(two, images.KindRoot, flipped)
+		}, []string{"root", "does not match its digest"}},
 		{"root truncated", two, func() func() { return s.damage(two, images.KindRoot, halved) }, []string{"root"}},
 		{"verity flipped", two, func() func() { return s.damage(two, images.KindVerity, flipped) }, []string{"verity"}},
 		{"registry that stalls for ever", two, func() func() {
@@ -310,16 +334,24 @@ func TestRefusedByTheHost(t *testing.T) {
 			s.worker.fill(1000)
 			return func() { s.worker.fill(100 << 20) }
 		}, []string{"EFI system partition", updater.ErrDoesNotFit.Error()}},
-		{"root larger than the slot", huge, func() func() { return func() {} }, []string{"into a slot of", updater.ErrDoesNotFit.Error()}},
-		{"UKI flipped", two, func() func() { return s.damage(two, images.KindUKI, flipped) }, []string{"cannot arm edge_2.0", "does not match its digest"}},
-		{"UKI truncated", two, func() func() { return s.damage(two, images.KindUKI, halved) }, []string{"cannot arm edge_2.0"}},
+		{
+			"root larger than the slot", huge, func() func() { return func() {} },
+			[]string{"into a slot of", updater.ErrDoesNotFit.Error()},
+		},
+		{"UKI flipped", two, func() func() {
+			return s.damage(two, images.KindUKI, flipped)
+		}, []string{"cannot arm edge_2.0", "does not match its digest"}},
+		{"UKI truncated", two, func() func() {
+			return s.damage(two, images.KindUKI, halved)
+		}, []string{"cannot arm edge_2.0"}},
 	} {
 		t.Log(test.name)
 		mend := test.spoil()
 		if err := s.begin(test.release.Manifest.Digest); err != nil {
 			t.Fatalf("%s: %v", test.name, err)
 		}
-		says(t, s.begin(test.release.Manifest.Digest), "cannot start update: update", "roost update status", "roost update abort")
+		says(t, s.begin(test.release.Manifest.Digest), "cannot start update: update", "roost update status",
+			"roost update abort")
 		s.paused(test.want...)
 		mend()
 		if after := s.worker.state(); after != before {
@@ -342,8 +374,8 @@ func (s *refusing) stall(blob images.Digest) func(*http.Request, *http.Response)
 	}
 }
 
-// silentRegistry has the registry stall before the host knows what it is asked for: the update says what keeps it, the host
-// stays in service, and aborting needs no answer from it.
+// silentRegistry has the registry stall before the host knows what it is asked for: the update says what keeps it, the
+// host stays in service, and aborting needs no answer from it.
 func (s *refusing) silentRegistry(two *depot.Release) {
 	s.t.Helper()
 	s.worker.road.set(s.stall(two.Manifest.Config.Digest))
@@ -394,8 +426,8 @@ func (s *refusing) partitionFillsUp(two *depot.Release, before string) {
 	}
 }
 
-// survives rolls the same release out while the connection breaks again and again and the controller restarts meanwhile: what
-// is there is not fetched again, and the host takes the release at last.
+// survives rolls the same release out while the connection breaks again and again and the controller restarts
+// meanwhile: what is there is not fetched again, and the host takes the release at last.
 func (s *refusing) survives(three *depot.Release) {
 	s.t.Helper()
 	var offsets []string
@@ -452,8 +484,8 @@ func (t *torn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestInstallFromBadRegistry: a machine that is being installed says what is wrong, keeps trying, and is installed when the
-// registry is mended, without another word from the operator.
+// TestInstallFromBadRegistry: a machine that is being installed says what is wrong, keeps trying, and is installed when
+// the registry is mended, without another word from the operator.
 func TestInstallFromBadRegistry(t *testing.T) {
 	s := newRefusing(t)
 	for n, test := range []struct {
@@ -466,7 +498,9 @@ func TestInstallFromBadRegistry(t *testing.T) {
 		gone := make(chan error, 1)
 		go func() { gone <- b.discover(s.ctx, s.address) }()
 		s.await(mac(b.n), func(h *api.Host) bool { return h.Phase == api.Discovered })
-		if _, err := s.admin.Approve(s.ctx, mac2id(s, b.n), api.Approval{Personality: "worker", Name: name, Release: s.good.Manifest.Digest}); err != nil {
+		if _, err := s.admin.Approve(
+			s.ctx, mac2id(s, b.n), api.Approval{Personality: "worker", Name: name, Release: s.good.Manifest.Digest},
+		); err != nil {
 			t.Fatal(err)
 		}
 		told := s.await(name, func(h *api.Host) bool { return strings.Contains(h.Reason, "cannot install edge 1.1") })

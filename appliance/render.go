@@ -14,9 +14,9 @@ import (
 	"roost/appliance/trust"
 )
 
-// Render writes the generated part of the machine's /etc from the last committed configuration, and has systemd, which read
-// its units before, take in what of it is theirs. A machine that has no configuration which this release can use gets that of a
-// machine in discovery: addresses by DHCP, so that it can be reached and repaired.
+// Render writes the generated part of the machine's /etc from the last committed configuration, and has systemd, which
+// read its units before, take in what of it is theirs. A machine that has no configuration which this release can use
+// gets that of a machine in discovery: addresses by DHCP, so that it can be reached and repaired.
 func Render(ctx context.Context, log *slog.Logger) error {
 	c, err := render("/", log)
 	if c.Processors.Platform != "" {

@@ -273,8 +273,8 @@ func (l *lab) takesBack(ctx context.Context, m *machine) {
 	l.hears(m, h.Name)
 }
 
-// TestHostsAfterTheBackupReturn restores a site to a backup that is older than two of its hosts. One is taken back as it is,
-// without a reboot; the other one was removed on purpose since, and stays away.
+// TestHostsAfterTheBackupReturn restores a site to a backup that is older than two of its hosts. One is taken back as
+// it is, without a reboot; the other one was removed on purpose since, and stays away.
 func TestHostsAfterTheBackupReturn(t *testing.T) {
 	l := newLab(t)
 	controller, worker, removed := l.machine(0), l.machine(1), l.machine(2)
@@ -398,7 +398,8 @@ func TestBackupVerbs(t *testing.T) {
 		PXE:  pxe.Config{Interfaces: []pxe.Interface{{Name: "lo", Address: netip.MustParseAddr("127.0.0.1")}}},
 		Seed: &seed.Config{Site: l.file, Restore: file},
 	}
-	if err := again.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "it still runs at "+l.file.Controller) {
+	if err := again.Run(t.Context()); err == nil ||
+		!strings.Contains(err.Error(), "it still runs at "+l.file.Controller) {
 		t.Errorf("a second controller beside the first: %v", err)
 	}
 

@@ -59,7 +59,9 @@ type lab struct {
 }
 
 func newLab(t *testing.T) *lab {
-	l := &lab{t: t, dir: t.TempDir(), roots: map[string]string{}, key: releasetest.Key(t), log: slog.New(slog.DiscardHandler)}
+	l := &lab{
+		t: t, dir: t.TempDir(), roots: map[string]string{}, key: releasetest.Key(t), log: slog.New(slog.DiscardHandler),
+	}
 	if testing.Verbose() && os.Getenv("LAB_LOG") != "" {
 		l.log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	}
@@ -71,7 +73,10 @@ func newLab(t *testing.T) *lab {
 		t.Fatal(err)
 	}
 	l.secrets = secrets
-	context := client.Context{Site: "lab", URL: l.file.Controller, Root: l.file.Root, Certificate: secrets.OperatorCertificate, Key: string(secrets.OperatorKey)}
+	context := client.Context{
+		Site: "lab", URL: l.file.Controller, Root: l.file.Root, Certificate: secrets.OperatorCertificate,
+		Key: string(secrets.OperatorKey),
+	}
 	if l.admin, err = context.Client(); err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +131,10 @@ type machine struct {
 }
 
 func (l *lab) machine(n int) *machine {
-	return &machine{lab: l, n: n, dir: filepath.Join(l.dir, fmt.Sprintf("machine%d", n)), disk: api.Disk{Path: "/dev/vda", Size: 20 << 30}}
+	return &machine{
+		lab: l, n: n, dir: filepath.Join(l.dir, fmt.Sprintf("machine%d", n)),
+		disk: api.Disk{Path: "/dev/vda", Size: 20 << 30},
+	}
 }
 
 func (m *machine) inventory() (*api.Inventory, error) {
@@ -159,8 +167,8 @@ func (m *machine) discover(ctx context.Context, enrolAt string) error {
 		write = m.install
 	}
 	d := &enrol.Agent{
-		Boot: boot, BootID: fmt.Sprintf("boot-%d-%d", m.n, m.boots), Inventory: m.inventory, Now: time.Now, Log: m.lab.log,
-		Timeout: time.Second, Pause: 20 * time.Millisecond, Install: write, Console: m.say,
+		Boot: boot, BootID: fmt.Sprintf("boot-%d-%d", m.n, m.boots), Inventory: m.inventory, Now: time.Now,
+		Log: m.lab.log, Timeout: time.Second, Pause: 20 * time.Millisecond, Install: write, Console: m.say,
 		Reboot: func(context.Context) error { installed = true; off(); return nil },
 	}
 	err = d.Run(ctx)
@@ -177,8 +185,12 @@ func (m *machine) say(line string) {
 }
 
 // install verifies and reads the release as the installer would, and keeps the identity.
-func (m *machine) install(ctx context.Context, key *trust.Key, a *api.Assignment, site *client.Client, progress func(int64, int64)) (string, error) {
-	fetcher := &software.Fetcher{Registry: a.Registry, Transport: site.Transport(), Keys: []*ecdsa.PublicKey{&m.lab.key.PublicKey}}
+func (m *machine) install(
+	ctx context.Context, key *trust.Key, a *api.Assignment, site *client.Client, progress func(int64, int64),
+) (string, error) {
+	fetcher := &software.Fetcher{
+		Registry: a.Registry, Transport: site.Transport(), Keys: []*ecdsa.PublicKey{&m.lab.key.PublicKey},
+	}
 	source, err := fetcher.Open(ctx, a.Repository+"@"+string(a.Release))
 	if err != nil {
 		return "", err
@@ -201,7 +213,10 @@ func (m *machine) install(ctx context.Context, key *trust.Key, a *api.Assignment
 }
 
 func installed(s *updater.Source) slot.Installed {
-	return slot.Installed{Manifest: s.Manifest, Name: s.Release.Name, Version: s.Release.Version, RootHash: s.Release.RootHash, File: s.Release.Name + "_" + string(s.Release.Version)}
+	return slot.Installed{
+		Manifest: s.Manifest, Name: s.Release.Name, Version: s.Release.Version, RootHash: s.Release.RootHash,
+		File: s.Release.Name + "_" + string(s.Release.Version),
+	}
 }
 
 // run boots the machine from its disk as a host of the site, again after every reboot, until ctx ends.
@@ -240,7 +255,10 @@ func (m *machine) boot(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
-	m.engine.start(bootID, off, &software.Fetcher{Registry: m.identity.Assignment.Controllers[0], Transport: client.Transport(), Keys: []*ecdsa.PublicKey{&m.lab.key.PublicKey}})
+	m.engine.start(bootID, off, &software.Fetcher{
+		Registry: m.identity.Assignment.Controllers[0], Transport: client.Transport(),
+		Keys: []*ecdsa.PublicKey{&m.lab.key.PublicKey},
+	})
 	agent := &software.Agent{Engine: m.engine, Files: state, RootHash: m.engine.root(), Slot: "a", Log: m.lab.log,
 		Records: func() ([]slot.Installed, error) { return []slot.Installed{m.engine.current()}, nil }}
 	if err := agent.Load(); err != nil {
@@ -262,7 +280,9 @@ func (m *machine) boot(ctx context.Context) error {
 }
 
 // agent is the heart of an installed machine, whose health gates all hold.
-func (m *machine) agent(dir, state *durable.Dir, site *client.Client, updates *software.Agent, bootID string) *host.Agent {
+func (m *machine) agent(
+	dir, state *durable.Dir, site *client.Client, updates *software.Agent, bootID string,
+) *host.Agent {
 	configuration := &config.Agent{
 		State:  state,
 		Rename: func(name string) error { return m.identity.Rename(dir, name) },
@@ -306,7 +326,10 @@ func (e *engine) start(bootID string, reboot func(), fetcher *software.Fetcher) 
 	if e.state.Phase == "" {
 		e.state.Phase = updater.Idle
 	}
-	e.tellLocked(updater.Started{Boot: bootID, RootHash: e.running.RootHash, File: e.running.File, Trial: e.state.Phase == updater.Armed, Option: -1})
+	e.tellLocked(updater.Started{
+		Boot: bootID, RootHash: e.running.RootHash, File: e.running.File, Trial: e.state.Phase == updater.Armed,
+		Option: -1,
+	})
 }
 
 func (e *engine) root() string { return e.current().RootHash }
@@ -339,7 +362,9 @@ func (e *engine) Update(ctx context.Context, reference string, force bool) error
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.tellLocked(updater.Request{Reference: reference, Manifest: source.Manifest, Release: source.Release, Force: force, Machine: e.machine()})
+	return e.tellLocked(updater.Request{
+		Reference: reference, Manifest: source.Manifest, Release: source.Release, Force: force, Machine: e.machine(),
+	})
 }
 
 func (e *engine) Rollback(context.Context) error {
@@ -462,7 +487,8 @@ func (l *lab) await(name string, check func(h *api.Host) bool) *api.Host {
 }
 
 func serving(h *api.Host) bool {
-	return h.Phase == api.InService && h.Administrative == api.Unlocked && h.Operational == api.Enabled && h.Availability == api.Available
+	return h.Phase == api.InService && h.Administrative == api.Unlocked && h.Operational == api.Enabled &&
+		h.Availability == api.Available
 }
 
 // load reads the identity that the installation left.

@@ -52,7 +52,8 @@ fi`))
 `, "site", "config", "--file", next, "--dry-run")
 	run("10.0.0.53", "site", "config")
 	run("ntp: [\"10.0.0.1\"]\n    on controller-0, worker-0\n", "site", "config", "--file", next)
-	run(`"field": "ntp"`, "site", "config", "--file", file("none.yaml", "dns: [10.0.0.54]\n"), "--dry-run", "-o", "json")
+	run(`"field": "ntp"`, "site", "config", "--file", file("none.yaml", "dns: [10.0.0.54]\n"), "--dry-run", "-o",
+		"json")
 	misplaced := file("x.yaml", "hostname: x\n")
 	run("roost: cannot read configuration: line 1: unknown field", "site", "config", "--file", misplaced)
 

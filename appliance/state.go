@@ -21,9 +21,9 @@ const (
 	keptFile = "run/roost/kept" // seconds that this boot took for a copy
 )
 
-// State keeps the state of components when a new release starts for the first time, and puts it back when the release before
-// runs again. It comes before any unit that has state. A trial whose copy cannot be taken ends at once: the machine starts
-// again, and when the tries are used up the release before, whose state is untouched.
+// State keeps the state of components when a new release starts for the first time, and puts it back when the release
+// before runs again. It comes before any unit that has state. A trial whose copy cannot be taken ends at once: the
+// machine starts again, and when the tries are used up the release before, whose state is untouched.
 func State(root string, log *slog.Logger) error {
 	machine := linux.Machine{Root: root}
 	started, err := machine.Boot()
@@ -79,7 +79,9 @@ func noteKept(root string, took time.Duration) error {
 	if took == 0 {
 		return nil
 	}
-	if err := os.WriteFile(filepath.Join(root, keptFile), fmt.Appendln(nil, int(took.Seconds()+0.5)), 0o600); err != nil {
+	if err := os.WriteFile(
+		filepath.Join(root, keptFile), fmt.Appendln(nil, int(took.Seconds()+0.5)), 0o600,
+	); err != nil {
 		return fmt.Errorf("cannot note how long the copy took: %w", err)
 	}
 	return nil

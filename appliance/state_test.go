@@ -28,7 +28,9 @@ func testState(t *testing.T, installed string) {
 	write := func(name, text string) {
 		t.Helper()
 		path := filepath.Join(root, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		if err := errors.Join(
+			os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o600),
+		); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -61,7 +63,9 @@ func testState(t *testing.T, installed string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := store.Prepare(kept.Release{RootHash: "one", Version: "1"}, kept.Release{RootHash: "two", Version: "2"}); err != nil {
+	if err := store.Prepare(
+		kept.Release{RootHash: "one", Version: "1"}, kept.Release{RootHash: "two", Version: "2"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	for _, origin := range []string{"network", "iso"} {

@@ -27,7 +27,10 @@ import (
 // roost runs a verb of the roost command as an operator of the site, and returns all that it prints, its error last.
 func (s *refusing) roost(args ...string) (out string, ok bool) {
 	s.t.Helper()
-	verbs := map[string]func() *cobra.Command{"release": command.Release, "update": command.Update, "host": command.Host, "site": command.Site, "support": command.Support, "console": command.Console}
+	verbs := map[string]func() *cobra.Command{
+		"release": command.Release, "update": command.Update, "host": command.Host, "site": command.Site,
+		"support": command.Support, "console": command.Console,
+	}
 	var b bytes.Buffer
 	c := verbs[args[0]]()
 	c.SetArgs(args[1:])
@@ -42,8 +45,9 @@ func (s *refusing) roost(args ...string) (out string, ok bool) {
 	return b.String(), err == nil
 }
 
-// TestRefusedOnTheCommandLine walks an operator through bad releases and requests with the real verbs: each is refused with
-// what is wrong, where, what the host runs, and what to type next; the host stays as it is, and takes the next good release.
+// TestRefusedOnTheCommandLine walks an operator through bad releases and requests with the real verbs: each is refused
+// with what is wrong, where, what the host runs, and what to type next; the host stays as it is, and takes the next
+// good release.
 func TestRefusedOnTheCommandLine(t *testing.T) {
 	s := newRefusing(t)
 	s.saveContext()
@@ -54,7 +58,8 @@ func TestRefusedOnTheCommandLine(t *testing.T) {
 	depot := filepath.Join(s.dir, "operator")
 	bits, half := s.shelve(s.real("2.2", nil)), s.shelve(s.real("2.3", nil))
 	spoil := map[string]func([]byte) []byte{
-		bits.Manifest.Parts[images.KindUKI].Digest.Hex(): flipped, half.Manifest.Parts[images.KindRoot].Digest.Hex(): halved}
+		bits.Manifest.Parts[images.KindUKI].Digest.Hex():  flipped,
+		half.Manifest.Parts[images.KindRoot].Digest.Hex(): halved}
 	for name, how := range spoil {
 		file := filepath.Join(depot, "blobs", "sha256", name)
 		data, err := os.ReadFile(file)
@@ -74,32 +79,67 @@ func TestRefusedOnTheCommandLine(t *testing.T) {
 		args []string
 		want []string // nil: it works
 	}{
-		{[]string{"release", "push", depot, "--release", "2.0"}, []string{"cannot copy release edge 2.0", "release is not signed"}},
-		{[]string{"release", "push", depot, "--release", "2.1", "--current"}, []string{"cannot copy release edge 2.1", "signed by a key that is not trusted"}},
-		{[]string{"release", "push", depot, "--release", "2.2"}, []string{"cannot copy part uki", "does not match its digest"}},
-		{[]string{"release", "push", depot, "--release", "2.3"}, []string{"cannot copy part root", "does not match its digest"}},
-		{[]string{"update", "start", "edge:2.0"}, []string{"release edge 2.0 is not in the site's depot", "roost release push"}},
+		{
+			[]string{"release", "push", depot, "--release", "2.0"},
+			[]string{"cannot copy release edge 2.0", "release is not signed"},
+		},
+		{
+			[]string{"release", "push", depot, "--release", "2.1", "--current"},
+			[]string{"cannot copy release edge 2.1", "signed by a key that is not trusted"},
+		},
+		{
+			[]string{"release", "push", depot, "--release", "2.2"},
+			[]string{"cannot copy part uki", "does not match its digest"},
+		},
+		{
+			[]string{"release", "push", depot, "--release", "2.3"},
+			[]string{"cannot copy part root", "does not match its digest"},
+		},
+		{
+			[]string{"update", "start", "edge:2.0"},
+			[]string{"release edge 2.0 is not in the site's depot", "roost release push"},
+		},
 		{[]string{"release", "push", depot, "--release", "2.4"}, nil},
 		{[]string{"update", "start", string(arm.Manifest.Digest)}, []string{"release edge 2.4 is for arm64, host"}},
 		{[]string{"release", "push", depot, "--release", "1.0"}, nil},
-		{[]string{"update", "start", string(old.Manifest.Digest), "--only", "worker-0"}, []string{"1.0 is older than 1.1, which host worker-0 runs", "--force"}},
+		{
+			[]string{"update", "start", string(old.Manifest.Digest), "--only", "worker-0"},
+			[]string{"1.0 is older than 1.1, which host worker-0 runs", "--force"},
+		},
 		{[]string{"update", "start", "edge:1.1", "--only", "worker-0"}, []string{"all hosts already run edge 1.1"}},
 		{[]string{"update", "start", depot + ":edge:3.0", "--only", "nobody"}, []string{`cannot find host "nobody"`}},
-		{[]string{"host", "approve", "0123456789abcdef", "--personality", "worker"}, []string{`cannot find host "0123456789abcdef"`, "roost host list"}},
-		{[]string{"host", "approve", "worker-0", "--personality", "king"}, []string{`cannot use personality "king"`, "want one of"}},
-		{[]string{"host", "approve", "worker-0", "--personality", "worker"}, []string{"cannot approve host worker-0: it is in service", "forget it"}},
-		{[]string{"host", "rollback", "worker-0"}, []string{"cannot roll back host worker-0: its other slot holds no bootable release"}},
+		{
+			[]string{"host", "approve", "0123456789abcdef", "--personality", "worker"},
+			[]string{`cannot find host "0123456789abcdef"`, "roost host list"},
+		},
+		{
+			[]string{"host", "approve", "worker-0", "--personality", "king"},
+			[]string{`cannot use personality "king"`, "want one of"},
+		},
+		{
+			[]string{"host", "approve", "worker-0", "--personality", "worker"},
+			[]string{"cannot approve host worker-0: it is in service", "forget it"},
+		},
+		{
+			[]string{"host", "rollback", "worker-0"},
+			[]string{"cannot roll back host worker-0: its other slot holds no bootable release"},
+		},
 		{[]string{"release", "push", depot, "--release", "3.0"}, nil},
 		{[]string{"update", "start", depot + ":edge:9.9"}, []string{"cannot read release 9.9 in ", "not in the depot"}},
-		{[]string{"update", "start", "oci:" + depot + "x"}, []string{"cannot open depot", "is no OCI layout directory"}},
+		{
+			[]string{"update", "start", "oci:" + depot + "x"},
+			[]string{"cannot open depot", "is no OCI layout directory"},
+		},
 	} {
 		s.expects(step.want, step.args...)
 	}
 
 	// A disk that is full pauses the update; a second one has to wait; mended, the same goes on.
 	s.worker.breakDisk(syscall.ENOSPC)
-	s.expects([]string{"is paused: host worker-0 cannot install 3.0: cannot write slot b", "no space left on device; it runs 1.1",
-		"roost host show worker-0", "roost update resume", "roost update abort"}, "update", "start", "edge:3.0", "--only", "worker-0", "--wait")
+	s.expects([]string{"is paused: host worker-0 cannot install 3.0: cannot write slot b",
+		"no space left on device; it runs 1.1",
+		"roost host show worker-0", "roost update resume", "roost update abort"}, "update", "start", "edge:3.0",
+		"--only", "worker-0", "--wait")
 	s.expects([]string{"is paused", "roost update status", "roost update abort"}, "update", "start", "edge:3.0")
 	s.expects([]string{"is paused: host worker-0 cannot install 3.0"}, "update", "status", "--wait")
 	if after := s.worker.state(); after != before {
@@ -125,7 +165,9 @@ func TestReleasesOfOtherDepots(t *testing.T) {
 	s.expects(nil, "release", "push", registry)
 	s.expects(nil, "update", "start", filepath.Join(s.dir, "operator")+":edge:2.0", "--only", "worker-0", "--wait")
 	s.expects(nil, "update", "start", registry+":3.0", "--only", "worker-0", "--wait")
-	s.await("worker-0", func(h *api.Host) bool { return serving(h) && h.Software.Running.Digest == third.Manifest.Digest })
+	s.await("worker-0", func(h *api.Host) bool {
+		return serving(h) && h.Software.Running.Digest == third.Manifest.Digest
+	})
 
 	s.expects(nil, "release", "use", "edge:2.0")
 	s.expects(
@@ -145,10 +187,12 @@ func TestReleasesOfOtherDepots(t *testing.T) {
 	if out, ok := s.roost("host", "logs", "worker-0"); !ok || !strings.HasSuffix(out, `pod.go:8] \x1b[2Jroom`+"\n") {
 		t.Errorf("roost host logs says\n%s", out)
 	}
-	if out, ok := s.roost("host", "logs", "worker-0", "--priority", "crit"); !ok || out != "The journal of worker-0 has no matching lines.\n" {
+	if out, ok := s.roost("host", "logs", "worker-0", "--priority", "crit"); !ok ||
+		out != "The journal of worker-0 has no matching lines.\n" {
 		t.Errorf("roost host logs without a line says\n%s", out)
 	}
-	if out, ok := s.roost("host", "logs", "worker-0", "--priority", "err", "--since", "1h"); !ok || strings.Count(out, "\n") != 1 {
+	if out, ok := s.roost("host", "logs", "worker-0", "--priority", "err", "--since", "1h"); !ok ||
+		strings.Count(out, "\n") != 1 {
 		t.Errorf("roost host logs --priority err says\n%s", out)
 	}
 
@@ -180,7 +224,9 @@ func (s *refusing) journal(messages ...string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	agent := &journal.Agent{Site: site, Log: s.log, Start: func(_ context.Context, args ...string) (io.ReadCloser, error) {
+	agent := &journal.Agent{Site: site, Log: s.log, Start: func(
+		_ context.Context, args ...string,
+	) (io.ReadCloser, error) {
 		if slices.Contains(args, "--reverse") {
 			lines := bytes.SplitAfter(bytes.TrimSpace(entries), []byte("\n"))
 			slices.Reverse(lines)
@@ -203,7 +249,10 @@ func (s *refusing) journal(messages ...string) {
 // saveContext gives the operator's verbs their site.
 func (s *refusing) saveContext() {
 	s.t.Helper()
-	context := client.Context{Site: "lab", URL: s.file.Controller, Root: s.file.Root, Certificate: s.secrets.OperatorCertificate, Key: string(s.secrets.OperatorKey)}
+	context := client.Context{
+		Site: "lab", URL: s.file.Controller, Root: s.file.Root, Certificate: s.secrets.OperatorCertificate,
+		Key: string(s.secrets.OperatorKey),
+	}
 	if err := context.Save(filepath.Join(s.dir, "context.json")); err != nil {
 		s.t.Fatal(err)
 	}

@@ -77,7 +77,9 @@ func TestThreeYears(t *testing.T) {
 		release := l.publishSite(filepath.Join(l.dir, "depot"), version)
 		l.update(release, api.Done)
 		for _, m := range append(workers, controller) {
-			l.await(m.name(), func(h *api.Host) bool { return serving(h) && h.Software.Running.Digest == release.Manifest.Digest })
+			l.await(m.name(), func(h *api.Host) bool {
+				return serving(h) && h.Software.Running.Digest == release.Manifest.Digest
+			})
 			l.valid(m)
 		}
 		l.tidy()
@@ -147,7 +149,9 @@ func (l *lab) renewOperator() {
 		l.t.Fatal(err)
 	}
 	l.secrets.OperatorCertificate = chain
-	context := client.Context{Site: "lab", URL: l.file.Controller, Root: l.file.Root, Certificate: chain, Key: string(l.secrets.OperatorKey)}
+	context := client.Context{
+		Site: "lab", URL: l.file.Controller, Root: l.file.Root, Certificate: chain, Key: string(l.secrets.OperatorKey),
+	}
 	if l.admin, err = context.Client(); err != nil {
 		l.t.Fatal(err)
 	}
@@ -158,7 +162,9 @@ func (l *lab) fail(m *machine, version images.Version) {
 	l.t.Helper()
 	m.engine.fails(version)
 	l.publishSite(filepath.Join(l.dir, "depot"), version)
-	if _, err := l.admin.StartUpdate(l.t.Context(), api.Update{Release: api.Release{Version: version}, Only: []string{m.name()}}); err != nil {
+	if _, err := l.admin.StartUpdate(
+		l.t.Context(), api.Update{Release: api.Release{Version: version}, Only: []string{m.name()}},
+	); err != nil {
 		l.t.Fatal(err)
 	}
 	if _, err := l.admin.AbortUpdate(l.t.Context(), l.settled(api.Paused).ID); err != nil {
@@ -181,14 +187,16 @@ func (l *lab) valid(m *machine) {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	connection, err := tls.Dial("tcp", l.address, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{*own}})
+	connection, err := tls.Dial("tcp", l.address,
+		&tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{*own}})
 	if err != nil {
 		l.t.Fatal(err)
 	}
 	defer connection.Close()
 	for _, cert := range []*x509.Certificate{own.Leaf, connection.ConnectionState().PeerCertificates[0]} {
 		if cert.NotAfter.Before(l.now()) {
-			l.t.Errorf("%s: the certificate of %s ended on %s, and it is %s", m.name(), cert.Subject, cert.NotAfter, l.now())
+			l.t.Errorf("%s: the certificate of %s ended on %s, and it is %s",
+				m.name(), cert.Subject, cert.NotAfter, l.now())
 		}
 	}
 }
@@ -205,7 +213,9 @@ func (l *lab) tidy() {
 // grown tells of what a site keeps more of than in the year before.
 func (u usage) grown(t *testing.T, before usage) {
 	t.Helper()
-	for name, sizes := range map[string][2]int64{"depot": {before.Depot, u.Depot}, "hosts": {before.Hosts, u.Hosts}, "store": {before.Store, u.Store}} {
+	for name, sizes := range map[string][2]int64{
+		"depot": {before.Depot, u.Depot}, "hosts": {before.Hosts, u.Hosts}, "store": {before.Store, u.Store},
+	} {
 		if sizes[1] > sizes[0]*5/4 {
 			t.Errorf("%s: %d bytes, a year before %d", name, sizes[1], sizes[0])
 		}
@@ -232,7 +242,8 @@ func (l *lab) usage(controller *machine, workers []*machine) usage {
 	for _, m := range append(workers, controller) {
 		u.Hosts += l.size(filepath.Join(m.dir, "state")) + l.size(filepath.Join(m.dir, "identity"))
 	}
-	db, err := bbolt.Open(filepath.Join(controller.dir, "control", "etcd", "member", "snap", "db"), 0o600, &bbolt.Options{ReadOnly: true})
+	db, err := bbolt.Open(filepath.Join(controller.dir, "control", "etcd", "member", "snap", "db"), 0o600,
+		&bbolt.Options{ReadOnly: true})
 	if err != nil {
 		l.t.Fatal(err)
 	}

@@ -78,7 +78,8 @@ func programVersion(p recipe.Program, l *lock.Lock) string {
 func contentsOf(r *recipe.Recipe, l *lock.Lock, image assemble.Result) *images.Contents {
 	contents := &images.Contents{Schema: 1}
 	for _, u := range image.Units {
-		if e, _ := image.Tree.Lookup("/etc/systemd/system/" + u); e.Target != "/dev/null" { // masked, though something wants it
+		if e, _ := image.Tree.Lookup("/etc/systemd/system/" + u); e.Target != "/dev/null" {
+			// masked, though something wants it
 			contents.Units = append(contents.Units, u)
 		}
 	}

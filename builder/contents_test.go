@@ -34,9 +34,15 @@ func TestContents(t *testing.T) {
 	}}
 	d := tree.NewDraft()
 	for _, e := range []tree.Entry{
-		{Path: "/usr/lib/libc.so", Mode: 0o644, Size: 1000}, {Path: "/usr/bin/ceph-mon", Mode: 0o755, Size: 2000}, {Path: "/usr/bin/tool", Mode: 0o755, Size: 500},
-		{Path: "/usr/bin/su", Mode: 0o4755, Size: 1}, {Path: "/usr/bin/ping", Mode: 0o755, Size: 1, Xattrs: []tree.Xattr{{Name: "security.capability", Value: []byte{1}}}},
-		{Path: "/usr/lib/systemd/system/ceph-mon@.service", Mode: 0o644, Size: 10}, {Path: "/usr/lib/systemd/system/tool.service", Mode: 0o644, Size: 20},
+		{Path: "/usr/lib/libc.so", Mode: 0o644, Size: 1000}, {Path: "/usr/bin/ceph-mon", Mode: 0o755, Size: 2000},
+		{Path: "/usr/bin/tool", Mode: 0o755, Size: 500},
+		{Path: "/usr/bin/su", Mode: 0o4755, Size: 1},
+		{
+			Path: "/usr/bin/ping", Mode: 0o755, Size: 1,
+			Xattrs: []tree.Xattr{{Name: "security.capability", Value: []byte{1}}},
+		},
+		{Path: "/usr/lib/systemd/system/ceph-mon@.service", Mode: 0o644, Size: 10},
+		{Path: "/usr/lib/systemd/system/tool.service", Mode: 0o644, Size: 20},
 	} {
 		e.Type, e.Blob = tree.File, images.DigestOf([]byte(e.Path))
 		if err := d.Put(e); err != nil {

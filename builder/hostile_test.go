@@ -53,7 +53,9 @@ func TestHostileMirror(t *testing.T) {
 			w.files = w.suite.Files(t)
 		}, "(archive <archive@example.org>) expired on "},
 		{"index changed", func() { w.flip(t, packagesIndex) }, "cannot fetch Packages.xz: " + w.mirror.URL},
-		{".deb changed", func() { w.flip(t, "tools_1_amd64.deb") }, "another mirror may have the right file (--mirror)"},
+		{".deb changed", func() {
+			w.flip(t, "tools_1_amd64.deb")
+		}, "another mirror may have the right file (--mirror)"},
 		{".deb cut short", func() {
 			for name := range w.files {
 				if strings.Contains(name, "tools_1_amd64.deb") {

@@ -33,8 +33,12 @@ func BenchmarkDORA(b *testing.B) {
 		rate  int
 		start func(w *wire, dir string)
 	}{
-		{"roost", 20000, func(w *wire, dir string) { w.serve(errand{Interfaces: own(nil), Leases: dir, Probe: time.Hour}) }},
-		{"roost/at-3000", 3000, func(w *wire, dir string) { w.serve(errand{Interfaces: own(nil), Leases: dir, Probe: time.Hour}) }},
+		{"roost", 20000, func(w *wire, dir string) {
+			w.serve(errand{Interfaces: own(nil), Leases: dir, Probe: time.Hour})
+		}},
+		{"roost/at-3000", 3000, func(w *wire, dir string) {
+			w.serve(errand{Interfaces: own(nil), Leases: dir, Probe: time.Hour})
+		}},
 		{"kea/memory", 20000, func(w *wire, dir string) { kea(w, dir, false) }},
 		{"kea/lease-file", 20000, func(w *wire, dir string) { kea(w, dir, true) }},
 		{"dnsmasq", 20000, func(w *wire, dir string) {

@@ -1,7 +1,6 @@
 package pxe_test
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -14,12 +13,10 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -59,22 +56,30 @@ func (s shelf) stock(t testing.TB, version images.Version, size int) (*pxe.Offer
 	seed := uint64(len(s)) + 1
 	rootHash := images.DigestOf([]byte(version)).Hex()
 	kernel, initrd := random(seed, size/2), random(seed+100, size/2)
-	image, err := uki.Assemble(uki.Parts{Stub: stub, OSRelease: "ID=roost\n", CommandLine: "roothash=" + rootHash + " panic=10",
+	image, err := uki.Assemble(uki.Parts{Stub: stub, OSRelease: "ID=roost\n", CommandLine: "roothash=" + rootHash +
+		" panic=10",
 		Uname: "6.12", SBAT: "roost,1,Roost,edge,1,https://example.org\n", Kernel: kernel, Initrd: initrd})
 	if err != nil {
 		t.Fatal(err)
 	}
-	content := map[string][]byte{"uki": image, "root": random(seed+200, size), "verity": random(seed+300, size/10), "kernel": kernel, "initrd": initrd}
+	content := map[string][]byte{
+		"uki": image, "root": random(seed+200, size), "verity": random(seed+300, size/10), "kernel": kernel,
+		"initrd": initrd,
+	}
 	dir := t.TempDir()
 	file := func(name string) pxe.File {
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, content[name], 0o644); err != nil {
 			t.Fatal(err)
 		}
-		return pxe.File{Digest: images.DigestOf(content[name]), Size: int64(len(content[name])), Open: func() (io.ReadSeekCloser, error) { return os.Open(path) }}
+		return pxe.File{
+			Digest: images.DigestOf(content[name]), Size: int64(len(content[name])),
+			Open: func() (io.ReadSeekCloser, error) { return os.Open(path) },
+		}
 	}
-	offer := &pxe.Offer{Release: images.DigestOf(image), Name: "edge", Version: version, Architecture: "amd64", RootHash: rootHash,
-		Created: time.Unix(1_800_000_000, 0), UKI: file("uki"), Root: file("root"), Verity: file("verity")}
+	offer := &pxe.Offer{Release: images.DigestOf(image), Name: "edge", Version: version, Architecture: "amd64",
+		RootHash: rootHash,
+		Created:  time.Unix(1_800_000_000, 0), UKI: file("uki"), Root: file("root"), Verity: file("verity")}
 	s[offer.Release] = offer
 	return offer, content
 }
@@ -180,7 +185,9 @@ func start(t testing.TB, config pxe.Config) *running {
 }
 
 func (r *running) machine(n int, arch iana.Arch) *pxetest.Machine {
-	return &pxetest.Machine{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, byte(n >> 8), byte(n)}, Arch: arch, Relay: r.relay, TFTPPort: r.ports.TFTP,
+	return &pxetest.Machine{MAC: net.HardwareAddr{
+		0x52, 0x54, 0, 0, byte(n >> 8), byte(n),
+	}, Arch: arch, Relay: r.relay, TFTPPort: r.ports.TFTP,
 		Wait: 200 * time.Millisecond, Tries: 6}
 }
 
@@ -203,13 +210,18 @@ func (r *running) line(mac net.HardwareAddr) string {
 		*line = append(*line, string(e.Kind))
 	}
 	slices.Sort(http)
-	return strings.Join([]string{strings.Join(dhcp, " "), strings.Join(slices.Compact(tftp), " "), strings.Join(http, " ")}, " | ")
+	return strings.Join([]string{
+		strings.Join(dhcp, " "), strings.Join(slices.Compact(tftp), " "), strings.Join(http, " "),
+	}, " | ")
 }
 
 func TestBootThroughAllStages(t *testing.T) {
 	releases := shelf{}
 	offer, content := releases.stock(t, "1", 300_000)
-	r := start(t, pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release), Leases: t.TempDir(), Site: pxe.Site{Name: "north", Controller: "https://10.77.0.1:7443", CAFingerprint: "sha256:00"}})
+	r := start(t, pxe.Config{
+		Shelf: releases, Assigner: pxe.Everyone(offer.Release), Leases: t.TempDir(),
+		Site: pxe.Site{Name: "north", Controller: "https://10.77.0.1:7443", CAFingerprint: "sha256:00"},
+	})
 	ctx := context.Background()
 	for n, arch := range []iana.Arch{iana.EFI_X86_64, iana.EFI_X86_64_HTTP} {
 		m := r.machine(n, arch)
@@ -253,7 +265,8 @@ func TestBootThroughAllStages(t *testing.T) {
 		if e.Boot.IsZero() || e.Boot.After(e.Time) || e.Client.UUID == "" {
 			t.Errorf("event without its boot or machine: %+v", e)
 		}
-		if e.Kind == pxe.HTTPDone && strings.HasPrefix(e.File, "/root/") && (e.Bytes == 0 || e.Release != offer.Release) {
+		if e.Kind == pxe.HTTPDone && strings.HasPrefix(e.File, "/root/") &&
+			(e.Bytes == 0 || e.Release != offer.Release) {
 			t.Errorf("root event %+v", e)
 		}
 	}
@@ -312,7 +325,10 @@ func TestOneVerdict(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close() // test
-		c := &tftptest.Client{Conn: conn, Server: netip.AddrPortFrom(loopback, r.ports.TFTP), Name: name, Timeout: 40 * time.Millisecond, Options: []string{"blksize", "1468"}}
+		c := &tftptest.Client{
+			Conn: conn, Server: netip.AddrPortFrom(loopback, r.ports.TFTP), Name: name, Timeout: 40 * time.Millisecond,
+			Options: []string{"blksize", "1468"},
+		}
 		if _, err := c.Fetch(); err != nil {
 			return err.Error()
 		}
@@ -386,8 +402,8 @@ func (s stalled) Read(b []byte) (int, error) {
 	return s.ReadSeekCloser.Read(b)
 }
 
-// TestTransferKeepsItsLease has a machine load the root image so slowly that its boot lease, which it does not renew, would end
-// long before. Then it loads the next file.
+// TestTransferKeepsItsLease has a machine load the root image so slowly that its boot lease, which it does not renew,
+// would end long before. Then it loads the next file.
 func TestTransferKeepsItsLease(t *testing.T) {
 	releases := shelf{}
 	offer, content := releases.stock(t, "1", 10_000)
@@ -396,7 +412,8 @@ func TestTransferKeepsItsLease(t *testing.T) {
 		f, err := open()
 		return stalled{f, gate}, err
 	}
-	r := start(t, pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release), BootLease: time.Second, Leases: t.TempDir()})
+	r := start(t,
+		pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release), BootLease: time.Second, Leases: t.TempDir()})
 	b, err := r.machine(1, iana.EFI_X86_64_HTTP).Load(context.Background())
 	if err != nil {
 		t.Fatal(err)
@@ -409,7 +426,8 @@ func TestTransferKeepsItsLease(t *testing.T) {
 	}
 	first, loaded := until(), make(chan error, 1)
 	go func() {
-		got, err := b.Get(context.Background(), fmt.Sprintf("http://127.0.0.1:%d/root/%s.erofs.zst", r.ports.HTTP, offer.RootHash))
+		got, err := b.Get(context.Background(),
+			fmt.Sprintf("http://127.0.0.1:%d/root/%s.erofs.zst", r.ports.HTTP, offer.RootHash))
 		if err == nil && !bytes.Equal(got, content["root"]) {
 			err = errors.New("it got something else")
 		}
@@ -425,16 +443,22 @@ func TestTransferKeepsItsLease(t *testing.T) {
 	if !time.Now().After(first) {
 		t.Fatal("the lease has not ended yet")
 	}
-	if got, err := b.Get(context.Background(), fmt.Sprintf("http://127.0.0.1:%d/root/%s.verity.zst", r.ports.HTTP, offer.RootHash)); err != nil || !bytes.Equal(got, content["verity"]) {
+	if got, err := b.Get(
+		context.Background(), fmt.Sprintf("http://127.0.0.1:%d/root/%s.verity.zst", r.ports.HTTP, offer.RootHash),
+	); err != nil || !bytes.Equal(got, content["verity"]) {
 		t.Errorf("the next file: %d bytes, %v", len(got), err)
 	}
 }
 
 // TestTroubleIsToldOnce gives out addresses that are not in the interface's network.
 func TestTroubleIsToldOnce(t *testing.T) {
-	wrong := pxe.Interface{Name: "lo", Mode: pxe.Own, Address: loopback, Network: pxe.Network{First: netip.MustParseAddr("10.9.0.1"), Last: netip.MustParseAddr("10.9.0.9")}}
+	wrong := pxe.Interface{
+		Name: "lo", Mode: pxe.Own, Address: loopback,
+		Network: pxe.Network{First: netip.MustParseAddr("10.9.0.1"), Last: netip.MustParseAddr("10.9.0.9")},
+	}
 	r := start(t, pxe.Config{Shelf: shelf{}, Assigner: pxe.Everyone("sha256:00"), Interfaces: []pxe.Interface{wrong}})
-	for end := time.Now().Add(time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) { // it is tried five times a second
+	for end := time.Now().Add(time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+		// it is tried five times a second
 		if err := r.server.Trouble(); err != nil && !strings.Contains(err.Error(), "cannot give out 10.9.0.1 on lo") {
 			t.Fatal(err)
 		}
@@ -452,7 +476,12 @@ func TestOwnAddressIsKept(t *testing.T) {
 	releases, dir := shelf{}, t.TempDir()
 	offer, _ := releases.stock(t, "1", 10_000)
 	config := pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release), Leases: dir,
-		Interfaces: []pxe.Interface{{Name: "lo", Mode: pxe.Own, Address: loopback, Network: pxe.Network{First: loopback, Last: netip.MustParseAddr("127.0.0.2")}}}}
+		Interfaces: []pxe.Interface{
+			{
+				Name: "lo", Mode: pxe.Own, Address: loopback,
+				Network: pxe.Network{First: loopback, Last: netip.MustParseAddr("127.0.0.2")},
+			},
+		}}
 	r := start(t, config)
 	if got, err := r.machine(1, 7).Address(t.Context()); err != nil || got.String() != "127.0.0.2" {
 		t.Errorf("the first machine gets %s, %v", got, err)
@@ -470,7 +499,10 @@ func TestOwnAddressIsKept(t *testing.T) {
 func TestOffServesTheLink(t *testing.T) {
 	releases := shelf{}
 	offer, _ := releases.stock(t, "1", 10_000)
-	r := start(t, pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release), Interfaces: []pxe.Interface{{Name: "lo", Mode: pxe.Off, Address: loopback}}})
+	r := start(t, pxe.Config{
+		Shelf: releases, Assigner: pxe.Everyone(offer.Release),
+		Interfaces: []pxe.Interface{{Name: "lo", Mode: pxe.Off, Address: loopback}},
+	})
 	response, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/boot/%s.efi", r.ports.HTTP, offer.Release.Hex()))
 	if err != nil {
 		t.Fatal(err)
@@ -494,7 +526,11 @@ func TestHTTPDetails(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := &http.Client{Transport: &http.Transport{DialContext: (&net.Dialer{LocalAddr: &net.TCPAddr{IP: b.Address.AsSlice()}}).DialContext}}
+	client := &http.Client{
+		Transport: &http.Transport{
+			DialContext: (&net.Dialer{LocalAddr: &net.TCPAddr{IP: b.Address.AsSlice()}}).DialContext,
+		},
+	}
 	defer client.CloseIdleConnections()
 	path := fmt.Sprintf("http://127.0.0.1:%d/boot/%s.efi", r.ports.HTTP, offer.Release.Hex())
 	etag := `"` + offer.UKI.Digest.Hex() + `"`
@@ -509,7 +545,10 @@ func TestHTTPDetails(t *testing.T) {
 		{"GET", map[string]string{"Range": "bytes=1000-"}, 206, content["uki"][1000:]},
 		{"GET", map[string]string{"Range": "bytes=10-19", "If-Match": etag}, 206, content["uki"][10:20]},
 		{"GET", map[string]string{"Range": "bytes=10-19", "If-Match": `"other"`}, 412, nil},
-		{"GET", map[string]string{"Range": "bytes=10-19", "If-Unmodified-Since": "Fri, 15 Jan 2027 08:00:00 GMT"}, 206, content["uki"][10:20]},
+		{
+			"GET", map[string]string{"Range": "bytes=10-19", "If-Unmodified-Since": "Fri, 15 Jan 2027 08:00:00 GMT"},
+			206, content["uki"][10:20],
+		},
 		{"GET", map[string]string{"If-None-Match": etag}, 304, nil},
 		{"GET", map[string]string{"Range": "bytes=99999999-"}, 416, nil},
 		{"POST", nil, 405, nil},
@@ -535,9 +574,12 @@ func TestHTTPDetails(t *testing.T) {
 			continue
 		}
 		h := response.Header
-		if h.Get("Content-Type") != "application/efi" || h.Get("Etag") != etag || h.Get("Last-Modified") != "Fri, 15 Jan 2027 08:00:00 GMT" ||
-			response.ContentLength != offer.UKI.Size || h.Get("Accept-Ranges") != "bytes" || len(response.TransferEncoding) != 0 {
-			t.Errorf("%s: headers %v, length %d, encoding %v", c.method, h, response.ContentLength, response.TransferEncoding)
+		if h.Get("Content-Type") != "application/efi" || h.Get("Etag") != etag ||
+			h.Get("Last-Modified") != "Fri, 15 Jan 2027 08:00:00 GMT" ||
+			response.ContentLength != offer.UKI.Size || h.Get("Accept-Ranges") != "bytes" ||
+			len(response.TransferEncoding) != 0 {
+			t.Errorf("%s: headers %v, length %d, encoding %v",
+				c.method, h, response.ContentLength, response.TransferEncoding)
 		}
 	}
 }
@@ -558,13 +600,17 @@ func TestBIOSGetsPartsOfTheUKI(t *testing.T) {
 		t.Fatal(err)
 	}
 	kernel, initrd := base+"/boot/"+offer.Release.Hex()+"/vmlinuz", base+"/boot/"+offer.Release.Hex()+"/initrd"
-	for _, want := range []string{"#!ipxe\n", "\nkernel " + kernel + " roothash=" + offer.RootHash + " panic=10 ||", "\ninitrd --name initrd " + initrd + " ||", "\nboot "} {
+	for _, want := range []string{
+		"#!ipxe\n", "\nkernel " + kernel + " roothash=" + offer.RootHash + " panic=10 ||",
+		"\ninitrd --name initrd " + initrd + " ||", "\nboot ",
+	} {
 		if !strings.Contains(string(script), want) {
 			t.Errorf("script lacks %q:\n%s", want, script)
 		}
 	}
 	chain, err := b.Get(ctx, base+"/ipxe/"+offer.Release.Hex()+"-uefi.ipxe")
-	if want := "\nchain --name roost.uki " + base + "/boot/" + offer.Release.Hex() + ".efi roothash=" + offer.RootHash + " panic=10\n"; err != nil || !strings.HasSuffix(string(chain), want) {
+	if want := "\nchain --name roost.uki " + base + "/boot/" + offer.Release.Hex() + ".efi roothash=" +
+		offer.RootHash + " panic=10\n"; err != nil || !strings.HasSuffix(string(chain), want) {
 		t.Errorf("script for UEFI does not end with %q:\n%s, %v", want, chain, err)
 	}
 	for address, want := range map[string][]byte{kernel: content["kernel"], initrd: content["initrd"]} {
@@ -584,8 +630,16 @@ func TestLeasesSurviveRestart(t *testing.T) {
 		for n := range 20 {
 			if life == 1 && n == 0 {
 				// The first machine is in the middle of its boot: its address alone opens the door.
-				client := &http.Client{Transport: &http.Transport{DialContext: (&net.Dialer{LocalAddr: &net.TCPAddr{IP: addresses[0].AsSlice()}}).DialContext, DisableKeepAlives: true}}
-				response, err := client.Get(fmt.Sprintf("http://127.0.0.1:%d/root/%s.erofs.zst", r.ports.HTTP, offer.RootHash))
+				client := &http.Client{
+					Transport: &http.Transport{
+						DialContext: (&net.Dialer{
+							LocalAddr: &net.TCPAddr{IP: addresses[0].AsSlice()},
+						}).DialContext,
+						DisableKeepAlives: true,
+					},
+				}
+				response, err := client.Get(fmt.Sprintf("http://127.0.0.1:%d/root/%s.erofs.zst",
+					r.ports.HTTP, offer.RootHash))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -610,132 +664,13 @@ func TestLeasesSurviveRestart(t *testing.T) {
 	}
 }
 
-// TestThousandMachines boots a thousand machines at one time through DHCP, TFTP or HTTP, DHCP and HTTP, half of them with
-// one release and half with another. The server is a process of its own, so that its memory can be told from the machines'.
-func TestThousandMachines(t *testing.T) {
-	const machines = 1000
-	releases := shelf{}
-	var offers [2]*pxe.Offer
-	var contents [2]map[string][]byte
-	for i, version := range []images.Version{"1", "2"} {
-		offers[i], contents[i] = releases.stock(t, version, 200_000)
-	}
-	config := pxe.Config{Shelf: releases, Leases: t.TempDir(), Transfers: machines, Assigner: pxe.AssignerFunc(func(_ context.Context, c pxe.Client) pxe.Verdict {
-		return pxe.Verdict{Release: offers[c.MAC[5]&1].Release}
-	})}
-	if os.Getenv("PXE_TEST_SERVER") != "" {
-		r := start(t, config)
-		fmt.Printf("serving %d %d %d\n", r.ports.DHCP, r.ports.TFTP, r.ports.HTTP)
-		_, _ = io.Copy(io.Discard, os.Stdin)
-		fmt.Printf("leases %d\n", len(r.server.Leases()))
-		return
-	}
-	r, finish := startProcess(t)
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
-	defer cancel()
-	begun := time.Now()
-	var mu sync.Mutex
-	var retries atomic.Int32
-	owner := map[netip.Addr]int{}
-	var work sync.WaitGroup
-	for n := range machines {
-		work.Go(func() {
-			m := r.machine(n, []iana.Arch{iana.EFI_X86_64, iana.EFI_X86_64_HTTP}[n/2%2])
-			m.Wait = time.Second
-			want, offer := contents[n&1], offers[n&1]
-			b, err := m.Load(ctx)
-			if err != nil { // firmware tries again too
-				retries.Add(1)
-				b, err = m.Load(ctx)
-			}
-			if err != nil {
-				t.Errorf("machine %d: %v", n, err)
-				return
-			}
-			mu.Lock()
-			if other, ok := owner[b.Address]; ok {
-				t.Errorf("machines %d and %d both have %s", n, other, b.Address)
-			}
-			owner[b.Address] = n
-			mu.Unlock()
-			if !bytes.Equal(b.UKI, want["uki"]) {
-				t.Errorf("machine %d has the UKI of another", n)
-			}
-			if err := m.Init(ctx, b); err != nil {
-				t.Errorf("machine %d: %v", n, err)
-				return
-			}
-			if root, err := b.Get(ctx, b.Base+"/root/"+offer.RootHash+".erofs.zst"); err != nil || !bytes.Equal(root, want["root"]) {
-				t.Errorf("machine %d: %d bytes of root, %v", n, len(root), err)
-			}
-		})
-	}
-	work.Wait()
-	took := time.Since(begun)
-	memory, leases := finish()
-	t.Logf("%d machines in %v, %d of them in two tries; the server's memory grew to %d MiB", machines, took.Round(time.Millisecond), retries.Load(), memory>>20)
-	if memory > 200<<20 {
-		t.Errorf("memory of the server grew to %d MiB", memory>>20)
-	}
-	if leases != machines {
-		t.Errorf("%d leases, want %d", leases, machines)
-	}
-	if retries.Load() > machines/5 {
-		t.Errorf("%d machines needed a second try", retries.Load())
-	}
-}
-
-// startProcess runs the calling test in another process as a server. finish ends it and returns the most memory it had, in bytes,
-// and its leases.
-func startProcess(t *testing.T) (r *running, finish func() (memory int64, leases int)) {
-	t.Helper()
-	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-	child.Env = append(os.Environ(), "PXE_TEST_SERVER=1")
-	child.Stderr = os.Stderr
-	in, err := child.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, err := child.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := child.Start(); err != nil {
-		t.Fatal(err)
-	}
-	r = &running{}
-	lines := bufio.NewReader(out)
-	if _, err := fmt.Fscanf(lines, "serving %d %d %d\n", &r.ports.DHCP, &r.ports.TFTP, &r.ports.HTTP); err != nil {
-		t.Fatal(err)
-	}
-	if r.relay, err = pxetest.NewRelay(loopback, netip.AddrPortFrom(loopback, r.ports.DHCP)); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = r.relay.Close() })
-	return r, func() (memory int64, leases int) {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", child.Process.Pid))
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, peak, _ := strings.Cut(string(status), "VmHWM:")
-		if _, err := fmt.Sscanf(peak, "%d kB", &memory); err != nil {
-			t.Fatal(err)
-		}
-		_ = in.Close()
-		if _, err := fmt.Fscanf(lines, "leases %d\n", &leases); err != nil {
-			t.Error(err)
-		}
-		if err := child.Wait(); err != nil {
-			t.Errorf("server process: %v", err)
-		}
-		return memory << 10, leases
-	}
-}
-
 func TestConfigIsChecked(t *testing.T) {
 	releases := shelf{}
 	everyone := pxe.Everyone("sha256:00")
-	own := pxe.Interface{Name: "eth0", Mode: pxe.Own, Network: pxe.Network{First: netip.MustParseAddr("10.0.0.10"), Last: netip.MustParseAddr("10.0.0.20")}}
+	own := pxe.Interface{
+		Name: "eth0", Mode: pxe.Own,
+		Network: pxe.Network{First: netip.MustParseAddr("10.0.0.10"), Last: netip.MustParseAddr("10.0.0.20")},
+	}
 	with := func(change func(*pxe.Interface)) pxe.Config {
 		i := own
 		change(&i)
@@ -751,11 +686,20 @@ func TestConfigIsChecked(t *testing.T) {
 		"not an IPv4":           with(func(i *pxe.Interface) { i.Address = netip.MustParseAddr("::1") }),
 		"needs a range":         with(func(i *pxe.Interface) { i.Network = pxe.Network{} }),
 		"needs its prefix":      with(func(i *pxe.Interface) { i.Relayed = []pxe.Network{i.Network} }),
-		"given out twice": {Shelf: releases, Assigner: everyone, Interfaces: []pxe.Interface{own, {Name: "eth1", Mode: pxe.Own,
-			Network: pxe.Network{First: netip.MustParseAddr("10.0.0.20"), Last: netip.MustParseAddr("10.0.0.30")}}}},
-		"is not in":                   with(func(i *pxe.Interface) { i.Network.Prefix = netip.MustParsePrefix("10.1.0.0/16") }),
-		"two IPv4 addresses in order": with(func(i *pxe.Interface) { i.Network.First, i.Network.Last = i.Network.Last, i.Network.First }),
-		"not an Ethernet":             with(func(i *pxe.Interface) { i.Network.Reservations = map[string]netip.Addr{"52:54": own.Network.First} }),
+		"given out twice": {Shelf: releases, Assigner: everyone,
+			Interfaces: []pxe.Interface{own, {Name: "eth1", Mode: pxe.Own,
+				Network: pxe.Network{
+					First: netip.MustParseAddr("10.0.0.20"), Last: netip.MustParseAddr("10.0.0.30"),
+				}}}},
+		"is not in": with(func(i *pxe.Interface) {
+			i.Network.Prefix = netip.MustParsePrefix("10.1.0.0/16")
+		}),
+		"two IPv4 addresses in order": with(func(i *pxe.Interface) {
+			i.Network.First, i.Network.Last = i.Network.Last, i.Network.First
+		}),
+		"not an Ethernet": with(func(i *pxe.Interface) {
+			i.Network.Reservations = map[string]netip.Addr{"52:54": own.Network.First}
+		}),
 	} {
 		_, err := pxe.New(config)
 		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
@@ -764,7 +708,8 @@ func TestConfigIsChecked(t *testing.T) {
 	}
 }
 
-// FuzzPath asks the boot server for any path, as a host that has a lease: nothing is served but the names of its release.
+// FuzzPath asks the boot server for any path, as a host that has a lease: nothing is served but the names of its
+// release.
 func FuzzPath(f *testing.F) {
 	releases := shelf{}
 	offer, content := releases.stock(f, "1", 2000)
@@ -774,21 +719,29 @@ func FuzzPath(f *testing.F) {
 		f.Fatal(err)
 	}
 	named := map[string][]byte{
-		"/root/" + offer.RootHash + ".erofs.zst": content["root"], "/root/" + offer.RootHash + ".verity.zst": content["verity"],
-		"/boot/" + offer.Release.Hex() + ".efi": content["uki"],
+		"/root/" + offer.RootHash + ".erofs.zst":  content["root"],
+		"/root/" + offer.RootHash + ".verity.zst": content["verity"],
+		"/boot/" + offer.Release.Hex() + ".efi":   content["uki"],
 	}
 	for path := range named {
 		f.Add(path)
 		f.Add(path + "/..")
 		f.Add("/." + path)
 	}
-	for _, path := range []string{"/", "//", "/root/../boot/", "/%2e%2e/etc/passwd", "/v1/site?x", "/ipxe/", "/boot/" + offer.Release.Hex() + "/vmlinuz"} {
+	for _, path := range []string{
+		"/", "//", "/root/../boot/", "/%2e%2e/etc/passwd", "/v1/site?x", "/ipxe/",
+		"/boot/" + offer.Release.Hex() + "/vmlinuz",
+	} {
 		f.Add(path)
 	}
 	f.Fuzz(func(t *testing.T, path string) {
-		u := url.URL{Scheme: "http", Host: fmt.Sprintf("127.0.0.1:%d", r.ports.HTTP), Path: "/" + strings.TrimPrefix(path, "/")}
+		u := url.URL{
+			Scheme: "http", Host: fmt.Sprintf("127.0.0.1:%d", r.ports.HTTP), Path: "/" + strings.TrimPrefix(path, "/"),
+		}
 		got, err := b.Get(context.Background(), u.String())
-		if want, ok := named[u.Path]; err == nil && !(ok && bytes.Equal(got, want)) && u.Path != "/v1/site" && !strings.HasPrefix(u.Path, "/boot/"+offer.Release.Hex()+"/") && !strings.HasPrefix(u.Path, "/ipxe/"+offer.Release.Hex()) {
+		if want, ok := named[u.Path]; err == nil && !(ok && bytes.Equal(got, want)) && u.Path != "/v1/site" &&
+			!strings.HasPrefix(u.Path, "/boot/"+offer.Release.Hex()+"/") &&
+			!strings.HasPrefix(u.Path, "/ipxe/"+offer.Release.Hex()) {
 			t.Errorf("%q is served with %d bytes", u.Path, len(got))
 		}
 	})

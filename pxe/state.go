@@ -16,7 +16,8 @@ type State struct {
 	Foreign map[string][]Foreign
 	// addresses that are left for new machines, by interface; of several networks on one, those of the shortest
 	Free map[string]int
-	// machines that booted so often in a row as Repeats says, by MAC address, with the time when the first of these boots began
+	// machines that booted so often in a row as Repeats says, by MAC address, with the time when the first of these
+	// boots began
 	Repeated map[string]time.Time
 }
 

@@ -15,8 +15,8 @@ import (
 // onMachines are kinds that need a kernel which the tests of packages do not have: the device mapper.
 var onMachines = []string{"slot-damaged"}
 
-// TestAlarmsAreRaised holds the catalogue against the code: each kind of alarm is planned, or something raises it and a test has
-// seen that.
+// TestAlarmsAreRaised holds the catalogue against the code: each kind of alarm is planned, or something raises it and a
+// test has seen that.
 func TestAlarmsAreRaised(t *testing.T) {
 	word := regexp.MustCompile(`[a-z0-9]+(-[a-z0-9]+)+|custom`)
 	raised, seen := map[string]bool{}, map[string]bool{}

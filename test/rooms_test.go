@@ -7,6 +7,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -14,11 +15,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
-// mayImport says which of our packages a package may import. A key ending in /... stands for every package below it that
-// has no entry of its own; in a value it stands for the package itself and everything below it. "main" is the roost
-// command. Test files of a package follow the same rule, but may also import fakes that stand beside what they fake.
+// mayImport says which of our packages a package may import. A key ending in /... stands for every package below it
+// that has no entry of its own; in a value it stands for the package itself and everything below it. "main" is the
+// roost command. Test files of a package follow the same rule, but may also import fakes that stand beside what they
+// fake.
 var mayImport = map[string][]string{
 	"main": {"..."},
 
@@ -54,12 +57,14 @@ var mayImport = map[string][]string{
 		"builder/toolchain",
 	},
 	"builder/toolchain": {"images/patient", "builder/archive"},
-	"builder/container": {"images", "images/certificates", "images/patient", "builder/archive", "builder/recipe", "builder/lock"},
-	"builder/install":   {"builder", "builder/archive", "builder/program", "recipes"},
-	"builder/tree":      {"images"},
-	"builder/cores":     {},
-	"builder/assemble":  {"images", "builder/recipe", "builder/lock", "builder/deb", "builder/tree", "builder/cores"},
-	"builder/pack":      {"images/...", "builder/archive", "builder/recipe", "builder/tree", "builder/cores"},
+	"builder/container": {
+		"images", "images/certificates", "images/patient", "builder/archive", "builder/recipe", "builder/lock",
+	},
+	"builder/install":  {"builder", "builder/archive", "builder/program", "recipes"},
+	"builder/tree":     {"images"},
+	"builder/cores":    {},
+	"builder/assemble": {"images", "builder/recipe", "builder/lock", "builder/deb", "builder/tree", "builder/cores"},
+	"builder/pack":     {"images/...", "builder/archive", "builder/recipe", "builder/tree", "builder/cores"},
 
 	"pxe/...": {"images/...", "pxe/..."},
 
@@ -168,7 +173,9 @@ var mayImport = map[string][]string{
 		"images/patient",
 	},
 	"appliance/component/volume": {},
-	"appliance/config":           {"appliance/api", "appliance/fault/catalogue", "appliance/linux", "appliance/spec", "appliance/store", "images"},
+	"appliance/config": {
+		"appliance/api", "appliance/fault/catalogue", "appliance/linux", "appliance/spec", "appliance/store", "images",
+	},
 	"appliance/console": {"appliance/api", "appliance/document", "appliance/fault/hold", "appliance/spec",
 		"images"},
 	"appliance/control": {
@@ -219,10 +226,13 @@ var mayImport = map[string][]string{
 		"updater/labdisk",
 		"updater/slot",
 	},
-	"appliance/fault/local": {"appliance/api", "appliance/client", "appliance/fault/catalogue"}, // its tests are a program
+	// its tests are a program
+	"appliance/fault/local": {"appliance/api", "appliance/client", "appliance/fault/catalogue"},
 	"appliance/fault/message": {"appliance/api", "appliance/fault", "appliance/fault/catalogue", "appliance/spec",
 		"appliance/store"},
-	"appliance/fault":           {"appliance/api", "appliance/fault/catalogue", "appliance/spec", "appliance/store", "images"},
+	"appliance/fault": {
+		"appliance/api", "appliance/fault/catalogue", "appliance/spec", "appliance/store", "images",
+	},
 	"appliance/fault/catalogue": {"appliance/spec", "images/spelling"},
 	"appliance/fault/hold":      {"appliance/api", "appliance/fault/catalogue"},
 	"appliance/fault/mib":       {},
@@ -244,8 +254,10 @@ var mayImport = map[string][]string{
 	"appliance/journal":   {"appliance/api", "appliance/linux", "appliance/store"},
 	"appliance/leases":    {"appliance/store", "pxe/lease"},
 	"appliance/linux":     {"appliance/api", "images", "images/release"},
-	"appliance/quorum":    {"appliance/api", "appliance/certificate", "appliance/component", "appliance/linux", "appliance/store"},
-	"appliance/roostd":    {"appliance", "appliance/command", "appliance/control", "appliance/linux"},
+	"appliance/quorum": {
+		"appliance/api", "appliance/certificate", "appliance/component", "appliance/linux", "appliance/store",
+	},
+	"appliance/roostd": {"appliance", "appliance/command", "appliance/control", "appliance/linux"},
 	"appliance/seed": {
 		"appliance/api",
 		"appliance/backup",
@@ -312,8 +324,8 @@ var mayImport = map[string][]string{
 	"test":     {"..."},
 }
 
-// mayWrite says which package writes what in the site's store. A record that holds fields of several managers has a function in
-// package store for each of them; its table is its first writer's.
+// mayWrite says which package writes what in the site's store. A record that holds fields of several managers has a
+// function in package store for each of them; its table is its first writer's.
 var mayWrite = map[string]string{
 	"Hosts":         "appliance/enrol", // a machine until it is a host, and its removal
 	"Forget":        "appliance/enrol",
@@ -356,7 +368,8 @@ func sources(t *testing.T) []source {
 			return err
 		}
 		name := d.Name()
-		if d.IsDir() && p != root && (strings.HasPrefix(name, ".") || name == "testdata" || name == "out" || isModule(p)) {
+		if d.IsDir() && p != root && (strings.HasPrefix(name, ".") || name == "testdata" || name == "out" ||
+			isModule(p)) {
 			return filepath.SkipDir
 		}
 		if d.IsDir() || !strings.HasSuffix(name, ".go") {
@@ -490,8 +503,8 @@ func TestWriters(t *testing.T) {
 	}
 }
 
-// written returns what a call writes: the table of store.Table().Put and its like, or the function of package store that is called
-// with a transaction and is no table; empty for other nodes.
+// written returns what a call writes: the table of store.Table().Put and its like, or the function of package store
+// that is called with a transaction and is no table; empty for other nodes.
 func written(n ast.Node) string {
 	call, ok := n.(*ast.CallExpr)
 	if !ok {
@@ -501,7 +514,8 @@ func written(n ast.Node) string {
 	if !ok {
 		return ""
 	}
-	if table, ok := method.X.(*ast.CallExpr); ok && slices.Contains([]string{"Put", "PutAs", "Delete"}, method.Sel.Name) {
+	if table, ok := method.X.(*ast.CallExpr); ok &&
+		slices.Contains([]string{"Put", "PutAs", "Delete"}, method.Sel.Name) {
 		return ofStore(table.Fun)
 	}
 	if name := ofStore(call.Fun); mayWrite[name] != "" && len(call.Args) > 0 {
@@ -541,7 +555,9 @@ func TestRoomsRule(t *testing.T) {
 		if !ok {
 			t.Fatalf("no rule for %s", test.pkg)
 		}
-		if got := slices.ContainsFunc(allowed, func(a string) bool { return covers(a, test.target) }); got != test.want {
+		if got := slices.ContainsFunc(allowed, func(a string) bool {
+			return covers(a, test.target)
+		}); got != test.want {
 			t.Errorf("%s may import %s: %v, want %v", test.pkg, test.target, got, test.want)
 		}
 	}
@@ -552,6 +568,8 @@ const (
 	maxFunctionLines = 120
 	p90FunctionLines = 40
 	maxFileLines     = 800
+	maxColumns       = 120
+	longString       = 80 // bytes
 	maxExported      = 50
 	// exported names of a vocabulary package: each is a word of the wire, and a lower limit made names worse
 	maxVocabulary = 110
@@ -599,6 +617,53 @@ func TestBudget(t *testing.T) {
 	if p90 := lengths[len(lengths)*9/10]; p90 > p90FunctionLines {
 		t.Errorf("nine of ten functions have up to %d lines, at most %d", p90, p90FunctionLines)
 	}
+}
+
+// TestColumns checks the width of lines, with tabs of four columns. A long string stays whole, so that people
+// find the message that they search for; its lines may be wider, and so may a table of long strings. Examples in
+// comments are laid out by hand.
+func TestColumns(t *testing.T) {
+	for _, s := range sources(t) {
+		text, err := os.ReadFile(filepath.Join("..", s.path))
+		if err != nil {
+			t.Fatal(err)
+		}
+		byHand := map[int]bool{}
+		spare := func(n ast.Node) {
+			for line := s.set.Position(n.Pos()).Line; line <= s.set.Position(n.End()).Line; line++ {
+				byHand[line] = true
+			}
+		}
+		ast.Inspect(s.file, func(n ast.Node) bool {
+			switch n := n.(type) {
+			case *ast.BasicLit:
+				if len(n.Value) > longString || strings.Contains(n.Value, "\n") {
+					spare(n)
+				}
+			case *ast.CompositeLit:
+				if slices.ContainsFunc(n.Elts, isLongPair) {
+					spare(n)
+				}
+			}
+			return true
+		})
+		for i, line := range strings.Split(string(text), "\n") {
+			width := utf8.RuneCountInString(line) + 3*strings.Count(line, "\t")
+			if width > maxColumns && !byHand[i+1] && !strings.HasPrefix(strings.TrimSpace(line), "//\t") {
+				t.Errorf("%s:%d: %d columns, at most %d", s.path, i+1, width, maxColumns)
+			}
+		}
+	}
+}
+
+func isLongPair(element ast.Expr) bool {
+	pair, ok := element.(*ast.KeyValueExpr)
+	if !ok {
+		return false
+	}
+	key, ok := pair.Key.(*ast.BasicLit)
+	value, both := pair.Value.(*ast.BasicLit)
+	return ok && (len(key.Value) > longString || both && len(key.Value)+len(value.Value) > longString)
 }
 
 // exportedNames counts top-level exported names; constants of one block that share a type count once, methods not.

@@ -78,10 +78,18 @@ func TestEvidence(t *testing.T) {
 		behaviour
 		want []string
 	}{
-		"gate": {behaviour{failing: []string{"daemon"}}, []string{"left: gate, held before the update and not after it: daemon, tries 1",
-			"gate daemon: daemon is broken", "last words of boot-2", "refused: 2, gate"}},
-		"panic":    {behaviour{outcome: boot.Reset}, []string{"left: panic, the kernel panicked; 2 boot attempts used up, tries 2", "Kernel panic - not syncing"}},
-		"firmware": {behaviour{outcome: boot.Refused}, []string{"left: firmware, the firmware did not load the kernel image"}},
+		"gate": {behaviour{failing: []string{"daemon"}},
+			[]string{"left: gate, held before the update and not after it: daemon, tries 1",
+				"gate daemon: daemon is broken", "last words of boot-2", "refused: 2, gate"}},
+		"panic": {
+			behaviour{outcome: boot.Reset},
+			[]string{
+				"left: panic, the kernel panicked; 2 boot attempts used up, tries 2", "Kernel panic - not syncing",
+			},
+		},
+		"firmware": {
+			behaviour{outcome: boot.Refused}, []string{"left: firmware, the firmware did not load the kernel image"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := start(t)

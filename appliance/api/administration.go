@@ -2,8 +2,8 @@ package api
 
 import "time"
 
-// Names of what hosts of earlier releases do not know: requests that a host acts on, and that it tells by itself what is wrong
-// with it. A host reports those that it supports.
+// Names of what hosts of earlier releases do not know: requests that a host acts on, and that it tells by itself what
+// is wrong with it. A host reports those that it supports.
 const (
 	Locks     = "lock"
 	Shutdowns = "shutdown"

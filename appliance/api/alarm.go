@@ -47,7 +47,8 @@ func (c *Condition) Root() string {
 	return c.Entity[:len(kind)+len("/")+len(id)]
 }
 
-// AlarmID returns the id of the condition's alarm. It begins alike for all that has one root, so that these are read together.
+// AlarmID returns the id of the condition's alarm. It begins alike for all that has one root, so that these are read
+// together.
 func (c *Condition) AlarmID() string {
 	root := sha256.Sum256([]byte(c.Root()))
 	return hex.EncodeToString(root[:2]) + c.Digest()
@@ -112,14 +113,15 @@ type Mark struct {
 	Note  string    `json:"note,omitempty"`
 }
 
-// Entry is one line of the event log: what became of an alarm, what a program logged, or who did what. The latter are lines of the
-// audit record, of which they have Change, Entity, Text, By and Result.
+// Entry is one line of the event log: what became of an alarm, what a program logged, or who did what. The latter are
+// lines of the audit record, of which they have Change, Entity, Text, By and Result.
 type Entry struct {
 	Schema int       `json:"schema"` // 1
 	ID     string    `json:"id"`     // grows with time
 	Time   time.Time `json:"time"`
-	Change string    `json:"change"`          // raised, worse, better, unstable, cleared, acknowledged, shelved, unshelved, logged
-	Alarm  string    `json:"alarm,omitempty"` // id
+	// raised, worse, better, unstable, cleared, acknowledged, shelved, unshelved, logged
+	Change string `json:"change"`
+	Alarm  string `json:"alarm,omitempty"` // id
 
 	Condition
 	Title  string    `json:"title,omitempty"`
@@ -136,8 +138,9 @@ type HostAlarms struct {
 	Run     string        `json:"run"`    // of the host's daemon
 	Serial  int64         `json:"serial"` // grows with each request of a run, so that one that arrives late is known
 	Sources []AlarmSource `json:"sources,omitempty"`
-	Names   []string      `json:"names,omitempty"` // of all sources on the host: others have ended. Empty: not known yet
-	Now     time.Time     `json:"now,omitzero"`    // by the host's clock, which may be wrong
+	// of all sources on the host: others have ended. Empty: not known yet
+	Names []string  `json:"names,omitempty"`
+	Now   time.Time `json:"now,omitzero"` // by the host's clock, which may be wrong
 }
 
 // AlarmSource is everything that one source on a host finds wrong now.
@@ -146,7 +149,8 @@ type AlarmSource struct {
 	Wrong []Condition `json:"wrong,omitempty"`
 }
 
-// HostLog is what programs on a host logged, and the body of POST /v1/node/log. What the site has of it already is passed over.
+// HostLog is what programs on a host logged, and the body of POST /v1/node/log. What the site has of it already is
+// passed over.
 type HostLog struct {
 	Schema   int       `json:"schema"` // 1
 	Spool    string    `json:"spool"`  // in which the messages are numbered
@@ -165,8 +169,8 @@ type Message struct {
 	More     int       `json:"more,omitempty"` // messages of the program that were left out before it
 }
 
-// Remark is what an operator saw: an alarm to raise, and the body of POST /v1/alarms; or a message for the event log, and the body of
-// POST /v1/events.
+// Remark is what an operator saw: an alarm to raise, and the body of POST /v1/alarms; or a message for the event log,
+// and the body of POST /v1/events.
 type Remark struct {
 	Host     string   `json:"host,omitempty"` // that it is about; empty: the site
 	Name     string   `json:"name,omitempty"` // of the alarm, unique on its host

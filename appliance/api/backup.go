@@ -4,9 +4,10 @@ import "time"
 
 // SiteStatus says how safe a site is.
 type SiteStatus struct {
-	Site   string       `json:"site"`
-	Store  *StoreStatus `json:"store,omitempty"`  // its controllers; nil from a release before
-	Single []string     `json:"single,omitempty"` // what runs on one host only, and stops with it: kubernetes on controller-0
+	Site  string       `json:"site"`
+	Store *StoreStatus `json:"store,omitempty"` // its controllers; nil from a release before
+	// what runs on one host only, and stops with it: kubernetes on controller-0
+	Single []string     `json:"single,omitempty"`
 	Backup BackupStatus `json:"backup"`
 	// when the site was last restored; nil: never
 	Restored *Restoration `json:"restored,omitempty"`

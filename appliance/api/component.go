@@ -23,8 +23,8 @@ type Component struct {
 	Serves bool      `json:"serves,omitempty"` // it is not ready, but does its work
 }
 
-// CredentialRequest asks the site for access to one component: for certificates over keys that the requester, a host or an
-// operator, made itself. The site derives what else is in a certificate from its name and from who requests it.
+// CredentialRequest asks the site for access to one component: for certificates over keys that the requester, a host or
+// an operator, made itself. The site derives what else is in a certificate from its name and from who requests it.
 type CredentialRequest struct {
 	Schema   int               `json:"schema"`             // 1
 	Requests map[string]string `json:"requests,omitempty"` // name of the certificate: request, PEM
@@ -33,11 +33,13 @@ type CredentialRequest struct {
 
 // Credentials is the answer to a [CredentialRequest].
 type Credentials struct {
-	Schema       int               `json:"schema"`                 // 1
-	Address      string            `json:"address,omitempty"`      // where the component's service of the site is reached
+	Schema int `json:"schema"` // 1
+	// where the component's service of the site is reached
+	Address      string            `json:"address,omitempty"`
 	Certificates map[string]string `json:"certificates,omitempty"` // for every request, PEM
 	Authorities  map[string]string `json:"authorities,omitempty"`  // whom to trust for what, PEM
-	Secrets      map[string][]byte `json:"secrets,omitempty"`      // what the hosts that run the component have in common
+	// what the hosts that run the component have in common
+	Secrets map[string][]byte `json:"secrets,omitempty"`
 }
 
 // Component returns the named component's state; nil when the host does not speak of it.

@@ -11,7 +11,8 @@ type HostConfigPlan struct {
 	ID      string        `json:"id"`
 	Name    string        `json:"name"`
 	Changes []FieldChange `json:"changes,omitempty"`
-	Own     []string      `json:"own,omitempty"` // fields in which the host keeps a value of its own, whatever the site's
+	// fields in which the host keeps a value of its own, whatever the site's
+	Own []string `json:"own,omitempty"`
 }
 
 // FieldChange is another value of one field, without passwords.
@@ -23,5 +24,6 @@ type FieldChange struct {
 
 // FollowRequest names fields in which a host gives up its own value for the site's.
 type FollowRequest struct {
-	Fields []string `json:"fields"` // as in [HostConfigPlan]; a group stands for all that is in it, and all for everything
+	// as in [HostConfigPlan]; a group stands for all that is in it, and all for everything
+	Fields []string `json:"fields"`
 }

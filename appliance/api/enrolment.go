@@ -10,10 +10,12 @@ import (
 // Enrolment is what an unknown machine tells the site: public facts only. The TLS connection that carries it is made
 // with the same key as the request for a certificate.
 type Enrolment struct {
-	Schema     int           `json:"schema"`              // 1
-	Request    string        `json:"request"`             // certificate request of the node key, PEM
-	Authority  string        `json:"authority,omitempty"` // certificate request of another key, PEM; used only if the machine becomes a controller
-	Nonce      string        `json:"nonce"`               // 32 random bytes in hexadecimal, fresh for every boot; the grant repeats it
+	Schema  int    `json:"schema"`  // 1
+	Request string `json:"request"` // certificate request of the node key, PEM
+	// certificate request of another key, PEM; used only if the machine becomes a controller
+	Authority string `json:"authority,omitempty"`
+	// 32 random bytes in hexadecimal, fresh for every boot; the grant repeats it
+	Nonce      string        `json:"nonce"`
 	Origin     string        `json:"origin"`
 	Release    images.Digest `json:"release,omitempty"` // what it booted
 	BootMAC    string        `json:"bootMAC,omitempty"`
@@ -37,7 +39,8 @@ type Grant struct {
 // Assignment makes a machine a host of the site. Node key, nonce, host, disk, release and time are bound by the grant's
 // signature, so no part can be replayed to another machine or another boot.
 type Assignment struct {
-	Schema      int           `json:"schema"` // 1; 2 with Restore, 3 with JoinAuthority: earlier releases would pass over them
+	// 1; 2 with Restore, 3 with JoinAuthority: earlier releases would pass over them
+	Schema      int           `json:"schema"`
 	Site        string        `json:"site"`
 	Root        string        `json:"root"` // root CA certificate, PEM
 	Host        string        `json:"host"` // id
@@ -51,11 +54,13 @@ type Assignment struct {
 	Repository  string        `json:"repository"` // name of the release, as the registry lists it
 	Registry    string        `json:"registry"`   // base URL of the registry that has it
 	Controllers []string      `json:"controllers"`
-	Certificate string        `json:"certificate"`         // PEM chain of the node: leaf first, without the root
-	Authority   string        `json:"authority,omitempty"` // PEM: the intermediate CA of a new controller, over the key it asked for
-	Operators   []string      `json:"operators,omitempty"` // "fingerprint name role"; given to the first controller only
-	Config      spec.Config   `json:"config"`
-	Time        time.Time     `json:"time"`
+	Certificate string        `json:"certificate"` // PEM chain of the node: leaf first, without the root
+	// PEM: the intermediate CA of a new controller, over the key it asked for
+	Authority string `json:"authority,omitempty"`
+	// "fingerprint name role"; given to the first controller only
+	Operators []string    `json:"operators,omitempty"`
+	Config    spec.Config `json:"config"`
+	Time      time.Time   `json:"time"`
 
 	// authorities of the first controllers before this one, by fingerprint
 	Retired []images.Digest `json:"retired,omitempty"`
@@ -71,8 +76,8 @@ type Assignment struct {
 // HoldsComponents reports whether the machine runs the control planes of the site's components.
 func (a *Assignment) HoldsComponents() bool { return a.Personality.RunsControlPlane() && !a.Later }
 
-// Adoption is how a host asks a site to take it back as it is. The site was restored from a backup that is older than the
-// host.
+// Adoption is how a host asks a site to take it back as it is. The site was restored from a backup that is older than
+// the host.
 type Adoption struct {
 	Schema      int         `json:"schema"` // 1
 	Name        string      `json:"name"`
@@ -84,20 +89,21 @@ type Adoption struct {
 
 // Report is what a host tells its controller at every beat.
 type Report struct {
-	Schema     int        `json:"schema"`        // 1
-	Time       time.Time  `json:"time,omitzero"` // by the host's clock, when it was sent
-	Phase      Phase      `json:"phase"`         // Installing, Installed or InService
-	BootID     string     `json:"bootID"`
-	Origin     string     `json:"origin,omitempty"`
-	SecureBoot string     `json:"secureBoot,omitempty"`
-	Addresses  []string   `json:"addresses,omitempty"`
-	Healthy    bool       `json:"healthy"`          // every gate holds
-	Serves     bool       `json:"serves,omitempty"` // those that do not are of components that do their work all the same
-	Reason     string     `json:"reason,omitempty"` // which gate does not, or what else does not work
-	Vitals     *Vitals    `json:"vitals,omitempty"`
-	Software   Software   `json:"software"`            // facts only; a target in it is ignored
-	Inventory  *Inventory `json:"inventory,omitempty"` // at the first beat of a boot and on change
-	Config     int64      `json:"config,omitempty"`    // revision of the committed configuration
+	Schema     int       `json:"schema"`        // 1
+	Time       time.Time `json:"time,omitzero"` // by the host's clock, when it was sent
+	Phase      Phase     `json:"phase"`         // Installing, Installed or InService
+	BootID     string    `json:"bootID"`
+	Origin     string    `json:"origin,omitempty"`
+	SecureBoot string    `json:"secureBoot,omitempty"`
+	Addresses  []string  `json:"addresses,omitempty"`
+	Healthy    bool      `json:"healthy"` // every gate holds
+	// those that do not are of components that do their work all the same
+	Serves    bool       `json:"serves,omitempty"`
+	Reason    string     `json:"reason,omitempty"` // which gate does not, or what else does not work
+	Vitals    *Vitals    `json:"vitals,omitempty"`
+	Software  Software   `json:"software"`            // facts only; a target in it is ignored
+	Inventory *Inventory `json:"inventory,omitempty"` // at the first beat of a boot and on change
+	Config    int64      `json:"config,omitempty"`    // revision of the committed configuration
 
 	Components []Component `json:"components,omitempty"`
 
@@ -146,6 +152,7 @@ type Orders struct {
 	Peers    []Peer          `json:"peers,omitempty"`    // some hosts that this one is to reach
 	Beat     int             `json:"beat"`               // milliseconds until the next report is due
 
-	// of the controller that answers; a host obeys none with a lower one than it has heard. 0: from before there were epochs
+	// of the controller that answers; a host obeys none with a lower one than it has heard. 0: from before there were
+	// epochs
 	Epoch int64 `json:"epoch,omitempty"`
 }

@@ -6,8 +6,8 @@ import (
 	"roost/appliance/spec"
 )
 
-// Fits checks valid resources against this hardware. The platform needs some of the memory, in bytes. What the inventory
-// does not tell is not checked.
+// Fits checks valid resources against this hardware. The platform needs some of the memory, in bytes. What the
+// inventory does not tell is not checked.
 func (i *Inventory) Fits(r *spec.Resources, platform int64) error {
 	if err := i.fitsProcessors(&r.Processors); err != nil {
 		return err
@@ -19,7 +19,8 @@ func (i *Inventory) Fits(r *spec.Resources, platform int64) error {
 		if err != nil {
 			return err
 		}
-		if flags := i.CPU.Flags; h.Size == "1Gi" && i.CPU.Architecture == "amd64" && len(flags) > 0 && !slices.Contains(flags, "pdpe1gb") {
+		if flags := i.CPU.Flags; h.Size == "1Gi" && i.CPU.Architecture == "amd64" && len(flags) > 0 &&
+			!slices.Contains(flags, "pdpe1gb") {
 			return Invalid.Errorf("cannot set huge pages of 1Gi aside: the processor has none of this size")
 		}
 		bytes := size * int64(h.Count)
@@ -29,10 +30,12 @@ func (i *Inventory) Fits(r *spec.Resources, platform int64) error {
 		}
 		n := slices.IndexFunc(i.NUMA, func(n NUMANode) bool { return n.ID == *h.Node })
 		if n < 0 {
-			return Invalid.Errorf("cannot set huge pages of %s aside%s: the machine has no such node", h.Size, h.Where())
+			return Invalid.Errorf("cannot set huge pages of %s aside%s: the machine has no such node",
+				h.Size, h.Where())
 		}
 		if onNode[*h.Node] += bytes; onNode[*h.Node] > i.NUMA[n].Memory {
-			return Invalid.Errorf("cannot set %d MiB of huge pages aside%s: it has %d MiB", onNode[*h.Node]>>20, h.Where(), i.NUMA[n].Memory>>20)
+			return Invalid.Errorf("cannot set %d MiB of huge pages aside%s: it has %d MiB",
+				onNode[*h.Node]>>20, h.Where(), i.NUMA[n].Memory>>20)
 		}
 	}
 	if total > 0 && i.Memory > 0 && total+platform > i.Memory {
@@ -62,17 +65,20 @@ func (i *Inventory) fitsProcessors(p *spec.Processors) error {
 	}
 	for _, n := range list {
 		if !have[n] {
-			return Invalid.Errorf("cannot give the platform processors %q: the machine has no processor %d", string(p.Platform), n)
+			return Invalid.Errorf("cannot give the platform processors %q: the machine has no processor %d",
+				string(p.Platform), n)
 		}
 	}
 	machines, _ := p.Machines.Numbers() // none, or valid
 	for _, n := range machines {
 		if !have[n] {
-			return Invalid.Errorf("cannot give virtual machines processors %q: the machine has no processor %d", string(p.Machines), n)
+			return Invalid.Errorf("cannot give virtual machines processors %q: the machine has no processor %d",
+				string(p.Machines), n)
 		}
 	}
 	if len(list) >= i.CPU.Threads {
-		return Invalid.Errorf("cannot give the platform processors %q: these are all that the machine has", string(p.Platform))
+		return Invalid.Errorf("cannot give the platform processors %q: these are all that the machine has",
+			string(p.Platform))
 	}
 	return nil
 }

@@ -20,7 +20,9 @@ func pages(t *testing.T, list ...string) (out []spec.HugePages) {
 }
 
 func TestResources(t *testing.T) {
-	machine := &Inventory{Memory: 8 << 30, NUMA: []NUMANode{{ID: 0, CPUs: "0-1", Memory: 4 << 30}, {ID: 2, CPUs: "4-5", Memory: 4 << 30}}}
+	machine := &Inventory{
+		Memory: 8 << 30, NUMA: []NUMANode{{ID: 0, CPUs: "0-1", Memory: 4 << 30}, {ID: 2, CPUs: "4-5", Memory: 4 << 30}},
+	}
 	machine.CPU.Architecture, machine.CPU.Threads, machine.CPU.Flags = "amd64", 4, []string{"pdpe1gb"}
 	small := &Inventory{Memory: 8 << 30}
 	small.CPU.Architecture, small.CPU.Threads, small.CPU.Flags = "amd64", 1, []string{"aes"}
@@ -46,7 +48,10 @@ func TestResources(t *testing.T) {
 		{"on a node and everywhere", "", pages(t, "2Mi=1@0", "2Mi=2"), machine, "twice"},
 		{"node below zero", "", pages(t, "2Mi=1@-1"), machine, "there is none"},
 		{"missing node", "", pages(t, "2Mi=1@1"), machine, "no such node"},
-		{"more than a node", "", pages(t, "1Gi=4@0", "2Mi=1@0"), machine, "4098 MiB of huge pages aside on NUMA node 0"},
+		{
+			"more than a node", "", pages(t, "1Gi=4@0", "2Mi=1@0"), machine,
+			"4098 MiB of huge pages aside on NUMA node 0",
+		},
 		{"more than the platform leaves", "", pages(t, "1Gi=6", "2Mi=1"), machine, "the platform needs 2048"},
 		{"no pages of a gibibyte", "", pages(t, "1Gi=1"), small, "none of this size"},
 	} {
@@ -55,7 +60,8 @@ func TestResources(t *testing.T) {
 		if err == nil {
 			err = test.machine.Fits(&r, 2<<30)
 		}
-		if test.want == "" && err != nil || test.want != "" && (!Invalid.In(err) || !strings.Contains(err.Error(), test.want)) {
+		if test.want == "" && err != nil ||
+			test.want != "" && (!Invalid.In(err) || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%s: %v, want %q", test.name, err, test.want)
 		}
 	}
@@ -68,18 +74,25 @@ func TestShares(t *testing.T) {
 	for _, test := range []struct {
 		platform, machines spec.CPUs
 		want               string // of the error; empty: it fits
-	}{{"0", "", ""}, {"0", "2-3", ""}, {"", "2-3", "the platform runs there too"}, {"0-1", "1-3", "1 is there twice"}, {"0", "3-4", "no processor 4"}, {"0", "x", "no number"}} {
+	}{
+		{"0", "", ""}, {"0", "2-3", ""}, {"", "2-3", "the platform runs there too"}, {"0-1", "1-3", "1 is there twice"},
+		{"0", "3-4", "no processor 4"}, {"0", "x", "no number"},
+	} {
 		r := spec.Resources{Processors: spec.Processors{Platform: test.platform, Machines: test.machines}}
 		err := Invalid.Wrap(r.Validate())
 		if err == nil {
 			err = machine.Fits(&r, 0)
 		}
-		if test.want == "" && err != nil || test.want != "" && (!Invalid.In(err) || !strings.Contains(err.Error(), test.want)) {
+		if test.want == "" && err != nil ||
+			test.want != "" && (!Invalid.In(err) || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%+v: %v", test, err)
 		}
 	}
-	for _, test := range [][4]int{{16384, 0, 6656, 6656}, {16384, 1000, 1000, 12312}, {16384, 99999, 13312, 0}, {2048, 0, 0, 0}} {
-		if machines, pods := (spec.Memory{Machines: test[1]}).Shares(test[0], 0); machines != test[2] || pods != test[3] {
+	for _, test := range [][4]int{
+		{16384, 0, 6656, 6656}, {16384, 1000, 1000, 12312}, {16384, 99999, 13312, 0}, {2048, 0, 0, 0},
+	} {
+		if machines, pods := (spec.Memory{Machines: test[1]}).Shares(test[0], 0); machines != test[2] ||
+			pods != test[3] {
 			t.Errorf("%v: got %d, %d", test, machines, pods)
 		}
 	}

@@ -21,9 +21,10 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 func TestGolden(t *testing.T) {
 	values := []any{
 		&Administration{}, &Administered{}, &Health{},
-		&Host{}, &Inventory{}, &Release{}, &Update{}, &Despite{}, &Site{}, &spec.Config{}, &Record{}, &Event{}, &List[Record]{},
-		&Approval{}, &Enrolment{}, &Grant{}, &Assignment{}, &Report{}, &Orders{}, &Problem{}, &CredentialRequest{}, &Credentials{}, &Operator{},
-		&JournalQuery{}, &JournalRequest{}, &JournalLine{},
+		&Host{}, &Inventory{}, &Release{}, &Update{}, &Despite{}, &Site{}, &spec.Config{}, &Record{}, &Event{},
+		&List[Record]{},
+		&Approval{}, &Enrolment{}, &Grant{}, &Assignment{}, &Report{}, &Orders{}, &Problem{}, &CredentialRequest{},
+		&Credentials{}, &Operator{}, &JournalQuery{}, &JournalRequest{}, &JournalLine{},
 		&SiteStatus{}, &ConfigPlan{}, &spec.SiteConfig{}, &spec.SiteRevision{}, &spec.Difference{},
 		&VoteRequest{}, &Membership{}, &Vote{}, &StoreStatus{},
 		&AuthorityRequest{}, &Handover{}, &Adoption{},

@@ -69,28 +69,32 @@ type Host struct {
 	Name     string `json:"name"`   // unique on the site; a DNS label
 	Revision int64  `json:"revision,omitempty"`
 
-	Phase          Phase       `json:"phase"`
-	Personality    Personality `json:"personality,omitempty"` // empty until approved, unless it was a host of the site before
-	Later          bool        `json:"later,omitempty"`       // a controller that does not run the components' control planes
-	Administrative State       `json:"administrative"`
-	Operational    State       `json:"operational"`
-	Availability   State       `json:"availability"`
-	Reason         string      `json:"reason,omitempty"` // why it is not available, or what it waits for; one sentence
+	Phase Phase `json:"phase"`
+	// empty until approved, unless it was a host of the site before
+	Personality Personality `json:"personality,omitempty"`
+	// a controller that does not run the components' control planes
+	Later          bool   `json:"later,omitempty"`
+	Administrative State  `json:"administrative"`
+	Operational    State  `json:"operational"`
+	Availability   State  `json:"availability"`
+	Reason         string `json:"reason,omitempty"` // why it is not available, or what it waits for; one sentence
 
-	Fingerprint images.Digest `json:"fingerprint"`         // of the node key: SHA-256 of its PKIX public key
-	PublicKey   []byte        `json:"publicKey,omitempty"` // of the node, PKIX; of controllers that read encrypted records
-	UUID        string        `json:"uuid,omitempty"`      // SMBIOS system UUID; may be shared or absent on poor boards
-	Serial      string        `json:"serial,omitempty"`    // SMBIOS system serial
-	Product     string        `json:"product,omitempty"`
-	MACs        []string      `json:"macs"` // lower case, sorted; the boot interface is BootMAC
-	BootMAC     string        `json:"bootMAC,omitempty"`
-	Rivals      []string      `json:"rivals,omitempty"` // ids of live hosts that claim the same UUID or MAC with another key
-	Addresses   []string      `json:"addresses,omitempty"`
-	Origin      string        `json:"origin,omitempty"`     // of the running boot: disk, network, iso, container
-	SecureBoot  string        `json:"secureBoot,omitempty"` // enabled, disabled, setup, unsupported
-	BootID      string        `json:"bootID,omitempty"`     // of the running kernel
-	Boots       []time.Time   `json:"boots,omitempty"`      // the last three restarts that nobody asked for
-	Config      int64         `json:"config,omitempty"`     // revision of the configuration that it uses
+	Fingerprint images.Digest `json:"fingerprint"` // of the node key: SHA-256 of its PKIX public key
+	// of the node, PKIX; of controllers that read encrypted records
+	PublicKey []byte   `json:"publicKey,omitempty"`
+	UUID      string   `json:"uuid,omitempty"`   // SMBIOS system UUID; may be shared or absent on poor boards
+	Serial    string   `json:"serial,omitempty"` // SMBIOS system serial
+	Product   string   `json:"product,omitempty"`
+	MACs      []string `json:"macs"` // lower case, sorted; the boot interface is BootMAC
+	BootMAC   string   `json:"bootMAC,omitempty"`
+	// ids of live hosts that claim the same UUID or MAC with another key
+	Rivals     []string    `json:"rivals,omitempty"`
+	Addresses  []string    `json:"addresses,omitempty"`
+	Origin     string      `json:"origin,omitempty"`     // of the running boot: disk, network, iso, container
+	SecureBoot string      `json:"secureBoot,omitempty"` // enabled, disabled, setup, unsupported
+	BootID     string      `json:"bootID,omitempty"`     // of the running kernel
+	Boots      []time.Time `json:"boots,omitempty"`      // the last three restarts that nobody asked for
+	Config     int64       `json:"config,omitempty"`     // revision of the configuration that it uses
 
 	Processors int    `json:"processors,omitempty"` // logical CPUs
 	Memory     int64  `json:"memory,omitempty"`     // bytes
@@ -125,9 +129,11 @@ func (h *Host) HoldsComponents() bool { return h.Personality.RunsControlPlane() 
 
 // Vitals is what a boot of a machine cost. Zero is unknown.
 type Vitals struct {
-	Daemon int64 `json:"daemon,omitempty"` // resident memory of roostd in bytes, on a controller with the control plane's
-	Used   int64 `json:"used,omitempty"`   // memory in use on the machine in bytes, all that is not available for programs
-	Peak   int64 `json:"peak,omitempty"`   // the most of it that the daemon has seen in this boot
+	// resident memory of roostd in bytes, on a controller with the control plane's
+	Daemon int64 `json:"daemon,omitempty"`
+	// memory in use on the machine in bytes, all that is not available for programs
+	Used int64 `json:"used,omitempty"`
+	Peak int64 `json:"peak,omitempty"` // the most of it that the daemon has seen in this boot
 	// Boot phases in milliseconds. Firmware and loader are as the firmware's clock has them.
 	Firmware  int64 `json:"firmware,omitempty"`  // until the boot loader
 	Loader    int64 `json:"loader,omitempty"`    // until the kernel
@@ -143,15 +149,19 @@ type Software struct {
 	Slot     string   `json:"slot,omitempty"`     // a or b
 	Trial    bool     `json:"trial,omitempty"`    // the running boot is not committed yet
 
-	Wanted   *Release        `json:"wanted,omitempty"`   // the target; nil: stay with what runs
-	Force    bool            `json:"force,omitempty"`    // the wanted release may be older
-	Attempt  string          `json:"attempt,omitempty"`  // names the target; one set again gets another name
-	Rollback string          `json:"rollback,omitempty"` // id of a requested rollback, until the host reports it as handled
-	Cleared  []images.Digest `json:"cleared,omitempty"`  // failures an operator cleared, until the host no longer reports them
+	Wanted  *Release `json:"wanted,omitempty"`  // the target; nil: stay with what runs
+	Force   bool     `json:"force,omitempty"`   // the wanted release may be older
+	Attempt string   `json:"attempt,omitempty"` // names the target; one set again gets another name
+	// id of a requested rollback, until the host reports it as handled
+	Rollback string `json:"rollback,omitempty"`
+	// failures an operator cleared, until the host no longer reports them
+	Cleared []images.Digest `json:"cleared,omitempty"`
 
-	Attempted string `json:"attempted,omitempty"` // the last target that the host acted on; the fields below are its result
+	// the last target that the host acted on; the fields below are its result
+	Attempted string `json:"attempted,omitempty"`
 
-	Phase    string    `json:"phase,omitempty"`    // of the update engine, see package updater; or "refused", when it did not begin
+	// of the update engine, see package updater; or "refused", when it did not begin
+	Phase    string    `json:"phase,omitempty"`
 	Progress int       `json:"progress,omitempty"` // percent of the phase
 	Error    string    `json:"error,omitempty"`    // why the phase does not move
 	Failures []Failure `json:"failures,omitempty"` // releases this host refuses until cleared, newest first
@@ -174,11 +184,12 @@ type KeptState struct {
 type Failure struct {
 	Release images.Digest  `json:"release"` // manifest digest
 	Version images.Version `json:"version,omitempty"`
-	Gate    string         `json:"gate,omitempty"`   // name of the gate that did not pass; empty when the kernel never spoke
-	Reason  string         `json:"reason"`           // one sentence
-	Log     []string       `json:"log,omitempty"`    // last lines of the failed boot, oldest first
-	Source  string         `json:"source,omitempty"` // where Log was found: journal, pstore
-	Time    time.Time      `json:"time"`
+	// name of the gate that did not pass; empty when the kernel never spoke
+	Gate   string    `json:"gate,omitempty"`
+	Reason string    `json:"reason"`           // one sentence
+	Log    []string  `json:"log,omitempty"`    // last lines of the failed boot, oldest first
+	Source string    `json:"source,omitempty"` // where Log was found: journal, pstore
+	Time   time.Time `json:"time"`
 }
 
 // Refuses reports whether the host will not take the release until an operator clears it.
@@ -186,24 +197,25 @@ func (s *Software) Refuses(release images.Digest) bool {
 	return slices.ContainsFunc(s.Failures, func(f Failure) bool { return f.Release == release })
 }
 
-// Approval is an operator's decision to admit a machine, and the body of POST /v1/hosts/{host}/approve. For one that was a
-// host of the site before, it can be empty: that one is taken back as it is.
+// Approval is an operator's decision to admit a machine, and the body of POST /v1/hosts/{host}/approve. For one that
+// was a host of the site before, it can be empty: that one is taken back as it is.
 type Approval struct {
-	Personality Personality     `json:"personality"`
-	Name        string          `json:"name,omitempty"`        // keep the host's name when empty
-	Fingerprint images.Digest   `json:"fingerprint,omitempty"` // must equal the host's when given; required when it has rivals
-	Release     images.Digest   `json:"release,omitempty"`     // the site's current release when empty
-	Disk        string          `json:"disk,omitempty"`        // the smallest sufficient disk when empty
-	Wipe        bool            `json:"wipe,omitempty"`        // the disk may hold something
-	Vote        bool            `json:"vote,omitempty"`        // see spec.Config
-	Resources   *spec.Resources `json:"resources,omitempty"`   // those of the site's configuration when nil
-	Authority   string          `json:"authority,omitempty"`   // PEM: answer to the AuthorityRequest of a controller
-	By          string          `json:"by,omitempty"`          // set by the server
-	Time        time.Time       `json:"time,omitzero"`         // set by the server
+	Personality Personality `json:"personality"`
+	Name        string      `json:"name,omitempty"` // keep the host's name when empty
+	// must equal the host's when given; required when it has rivals
+	Fingerprint images.Digest   `json:"fingerprint,omitempty"`
+	Release     images.Digest   `json:"release,omitempty"`   // the site's current release when empty
+	Disk        string          `json:"disk,omitempty"`      // the smallest sufficient disk when empty
+	Wipe        bool            `json:"wipe,omitempty"`      // the disk may hold something
+	Vote        bool            `json:"vote,omitempty"`      // see spec.Config
+	Resources   *spec.Resources `json:"resources,omitempty"` // those of the site's configuration when nil
+	Authority   string          `json:"authority,omitempty"` // PEM: answer to the AuthorityRequest of a controller
+	By          string          `json:"by,omitempty"`        // set by the server
+	Time        time.Time       `json:"time,omitzero"`       // set by the server
 }
 
-// Validate checks what can be checked without the host: the personality, the resources, and the name, which must be one DNS
-// label so that it can be a host name and part of a file name.
+// Validate checks what can be checked without the host: the personality, the resources, and the name, which must be one
+// DNS label so that it can be a host name and part of a file name.
 func (a *Approval) Validate() error {
 	if err := a.Personality.Validate(); err != nil {
 		return err

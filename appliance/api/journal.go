@@ -27,7 +27,8 @@ func (q *JournalQuery) Validate() error {
 	const most = 10000 // lines; they are held in the host's memory
 	switch {
 	case q.Priority != "" && !slices.Contains(Priorities(), q.Priority):
-		return Invalid.Errorf("cannot read journal: priority %q is not one of %s", q.Priority, strings.Join(Priorities(), ", "))
+		return Invalid.Errorf("cannot read journal: priority %q is not one of %s",
+			q.Priority, strings.Join(Priorities(), ", "))
 	case q.Lines < 0 || q.Lines > most:
 		return Invalid.Errorf("cannot read journal: %d lines are not between 0 and %d", q.Lines, most)
 	case q.Component != "" && len(q.Units) > 0:
@@ -36,7 +37,8 @@ func (q *JournalQuery) Validate() error {
 		return Invalid.Errorf("cannot read journal: want 32 units at most")
 	}
 	for _, unit := range q.Units {
-		if unit == "" || len(unit) > 255 || strings.ContainsFunc(unit, func(r rune) bool { return r <= ' ' || r == '/' || r > '~' }) {
+		if unit == "" || len(unit) > 255 ||
+			strings.ContainsFunc(unit, func(r rune) bool { return r <= ' ' || r == '/' || r > '~' }) {
 			return Invalid.Errorf("cannot read journal: %q is not the name of a unit", unit)
 		}
 	}

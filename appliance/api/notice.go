@@ -15,22 +15,24 @@ import (
 // NoticeSocket is where programs on a host send notices.
 const NoticeSocket = "/run/roost/alarm"
 
-// Notice is what a program on a host says to the daemon there: that something is wrong, or is well again, or happened; or a question.
+// Notice is what a program on a host says to the daemon there: that something is wrong, or is well again, or happened;
+// or a question.
 //
-// It is written as lines of KEY=VALUE, as sd_notify has them, and ends with an empty line or the end of the stream. A value goes to
-// the end of its line and is not quoted:
+// It is written as lines of KEY=VALUE, as sd_notify has them, and ends with an empty line or the end of the stream. A
+// value goes to the end of its line and is not quoted:
 //
 //	RAISE=backup-failed
 //	SEVERITY=major
 //	TEXT=the backup of last night ended with status 3
 //
-// The answer to each notice is a line: OK, or ERROR= and what is wrong with it. That to LIST has the alarms before it, as the notices
-// that raise them.
+// The answer to each notice is a line: OK, or ERROR= and what is wrong with it. That to LIST has the alarms before it,
+// as the notices that raise them.
 type Notice struct {
 	Verb string `json:"-"` // Raise, Clear, Log or Ask
 	// of the alarm that is raised or cleared, unique within its program: letters, digits and -._:@/
 	Name string `json:"name"`
-	// whose alarm it is; empty: that of the service that the caller is, or else its user. Only root may name any other one
+	// whose alarm it is; empty: that of the service that the caller is, or else its user. Only root may name any other
+	// one
 	Program  string   `json:"program,omitempty"`
 	Severity Severity `json:"severity,omitempty"` // empty: major for an alarm, none for a message
 	Title    string   `json:"title,omitempty"`    // empty: the same for all alarms of programs
@@ -103,7 +105,8 @@ func ReadNotice(r *bufio.Reader) (*Notice, error) {
 	}
 }
 
-// readLine reads a line without its end, and returns how long it was. Of one that no notice can have, it returns the beginning.
+// readLine reads a line without its end, and returns how long it was. Of one that no notice can have, it returns the
+// beginning.
 func readLine(r *bufio.Reader) (line string, length int, err error) {
 	var b []byte
 	for {
@@ -148,19 +151,22 @@ func (n *Notice) set(key, value string) (err error) {
 			err = errors.New("SINCE wants a time such as 2026-12-20T03:00:00Z")
 		}
 	default:
-		err = errors.New("the key " + Legible(key, 40) + " is unknown; there are RAISE, CLEAR, LOG, LIST, PROGRAM, SEVERITY, " +
+		err = errors.New("the key " + Legible(key, 40) +
+			" is unknown; there are RAISE, CLEAR, LOG, LIST, PROGRAM, SEVERITY, " +
 			"TITLE, TEXT, REMEDY and EXPIRES")
 	}
 	return err
 }
 
-// Validate checks a notice, gives it the severity that it leaves out, and makes its texts printable and short enough to be kept.
+// Validate checks a notice, gives it the severity that it leaves out, and makes its texts printable and short enough to
+// be kept.
 func (n *Notice) Validate() error {
 	isName := func(s string) bool { return len(s) <= longestName && namePattern.MatchString(s) }
 	if (n.Verb == Raise || n.Verb == "") && n.Severity == "" {
 		n.Severity = Major
 	}
-	n.Title, n.Text, n.Remedy = Legible(n.Title, longestName), Legible(n.Text, longestWords), Legible(n.Remedy, longestWords)
+	n.Title, n.Text, n.Remedy = Legible(n.Title, longestName), Legible(n.Text, longestWords), Legible(n.Remedy,
+		longestWords)
 	switch {
 	case n.Verb == "":
 		return Invalid.Errorf("cannot read notice: it has none of RAISE, CLEAR, LOG and LIST")
@@ -171,9 +177,11 @@ func (n *Notice) Validate() error {
 	case n.Verb == Ask && n.Name != "" && n.Name != Everything:
 		return Invalid.Errorf("cannot list %q: want nothing, or all", Legible(n.Name, 40))
 	case n.Program != "" && (!isName(n.Program) || strings.Contains(n.Program, "/")):
-		return Invalid.Errorf("cannot use program name %q: want at most %d letters, digits and -._:@", Legible(n.Program, 40), longestName)
+		return Invalid.Errorf("cannot use program name %q: want at most %d letters, digits and -._:@",
+			Legible(n.Program, 40), longestName)
 	case n.Severity != "" && n.Severity.Rank() == 0:
-		return Invalid.Errorf("cannot use severity %q: want warning, minor, major or critical", Legible(string(n.Severity), 40))
+		return Invalid.Errorf("cannot use severity %q: want warning, minor, major or critical",
+			Legible(string(n.Severity), 40))
 	case (n.Verb == Raise || n.Verb == Log) && n.Text == "":
 		return Invalid.Errorf("cannot take notice: it has no text that says what is wrong or happened")
 	case n.Expires < 0 || n.Expires > longestExpiry:

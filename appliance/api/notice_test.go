@@ -37,7 +37,9 @@ func TestReadNotice(t *testing.T) {
 	}{
 		"an alarm": {
 			text: "RAISE=backup-failed\nTEXT=status = 3\nSEVERITY=minor\nEXPIRES=25h\n\n",
-			want: []*Notice{{Verb: Raise, Name: "backup-failed", Text: "status = 3", Severity: Minor, Expires: 25 * time.Hour}},
+			want: []*Notice{
+				{Verb: Raise, Name: "backup-failed", Text: "status = 3", Severity: Minor, Expires: 25 * time.Hour},
+			},
 		},
 		"several, the last one without an end": {
 			text: "\n\r\nCLEAR=a\r\n\r\n\n\nLOG=moved to site B\n\nLIST=",
@@ -51,8 +53,11 @@ func TestReadNotice(t *testing.T) {
 			text: "LOG=" + strings.Repeat("ä", 400) + "\n",
 			want: []*Notice{{Verb: Log, Text: strings.Repeat("ä", 248) + "…"}},
 		},
-		"nothing":             {text: "\n\n"},
-		"no pair":             {text: "RAISE a\n\nCLEAR=a\n\n", want: []*Notice{{Verb: Clear, Name: "a"}}, wrong: `"RAISE a" is not KEY=VALUE`},
+		"nothing": {text: "\n\n"},
+		"no pair": {
+			text: "RAISE a\n\nCLEAR=a\n\n", want: []*Notice{{Verb: Clear, Name: "a"}},
+			wrong: `"RAISE a" is not KEY=VALUE`,
+		},
 		"no verb":             {text: "TEXT=a\n\n", wrong: "it has none of RAISE, CLEAR, LOG and LIST"},
 		"two verbs":           {text: "RAISE=a\nCLEAR=a\n", wrong: "it has RAISE and CLEAR"},
 		"a key twice":         {text: "RAISE=a\nTEXT=a\nTEXT=b\n", wrong: "TEXT is there twice"},
@@ -71,7 +76,8 @@ func TestReadNotice(t *testing.T) {
 		if !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s: read %+v, want %+v", name, got, test.want)
 		}
-		if all := strings.Join(wrong, "\n"); test.wrong == "" != (all == "") || !strings.Contains(all, test.wrong) || len(wrong) > 1 {
+		if all := strings.Join(wrong, "\n"); test.wrong == "" != (all == "") || !strings.Contains(all, test.wrong) ||
+			len(wrong) > 1 {
 			t.Errorf("%s: errors are %q, want one: %q", name, wrong, test.wrong)
 		}
 	}

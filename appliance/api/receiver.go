@@ -39,12 +39,13 @@ type Receiver struct {
 	Name   string `json:"name"`
 	Type   string `json:"type"`
 
-	// Where messages go: https://HOST[:PORT]/PATH, smtp://HOST[:PORT] or snmp://HOST[:PORT]. The site does not show it, since services put keys into it, and keeps the
-	// one that it has when it is left out. Address is what everybody may see of it.
+	// Where messages go: https://HOST[:PORT]/PATH, smtp://HOST[:PORT] or snmp://HOST[:PORT]. The site does not show it,
+	// since services put keys into it, and keeps the one that it has when it is left out. Address is what everybody may
+	// see of it.
 	URL     string `json:"url,omitempty"`
 	Address string `json:"address,omitempty"`
-	// Signs the messages of a webhook. For others it is the password of User, the token, or the community. The site does not
-	// show it, and keeps it while URL is left out.
+	// Signs the messages of a webhook. For others it is the password of User, the token, or the community. The site
+	// does not show it, and keeps it while URL is left out.
 	Secret    string   `json:"secret,omitempty"`
 	Authority string   `json:"authority,omitempty"` // trusted to certify the receiver, besides public authorities; PEM
 	Severity  Severity `json:"severity,omitempty"`  // the least that it is told of; empty: all
@@ -87,7 +88,8 @@ func (r *Receiver) validate() error {
 			strings.Join(slices.Sorted(maps.Keys(types)), ", "))
 	}
 	u, err := url.Parse(r.URL) // its error may show a key
-	isPlace := err == nil && slices.Contains(schemes, u.Scheme) && u.Hostname() != "" && u.User == nil && u.Fragment == ""
+	isPlace := err == nil && slices.Contains(schemes, u.Scheme) && u.Hostname() != "" && u.User == nil &&
+		u.Fragment == ""
 	hasPath := isPlace && strings.Trim(u.Path, "/")+u.RawQuery != ""
 	isWeb := schemes[0] == "https"
 	proves := r.Secret != "" && r.Type != Webhook && r.Type != SNMP

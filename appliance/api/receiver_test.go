@@ -6,7 +6,9 @@ import (
 )
 
 func TestReceiver(t *testing.T) {
-	good := Receiver{Name: "on-call", Type: Webhook, URL: "https://alarms.example.org:8443/hunter2?a=hunter2", Secret: "hunter2"}
+	good := Receiver{
+		Name: "on-call", Type: Webhook, URL: "https://alarms.example.org:8443/hunter2?a=hunter2", Secret: "hunter2",
+	}
 	if err := good.Validate(); err != nil {
 		t.Fatal(err)
 	}
@@ -29,11 +31,15 @@ func TestReceiver(t *testing.T) {
 		"a secret of lines": {func(r *Receiver) { r.Secret = "hunter2\nx" }, "a secret of one line"},
 		"a token in clear":  {func(r *Receiver) { r.Type, r.URL = Ntfy, "http://h/alarms" }, "readable on the way"},
 		"a relay with path": {func(r *Receiver) { r.Type, r.URL = Mail, "smtp://h/hunter2" }, "smtp://HOST"},
-		"letters to nobody": {func(r *Receiver) { r.Type, r.URL, r.User = Mail, "smtp://h", "u" }, "addresses to write to"},
+		"letters to nobody": {func(r *Receiver) {
+			r.Type, r.URL, r.User = Mail, "smtp://h", "u"
+		}, "addresses to write to"},
 		"a bad address": {func(r *Receiver) {
 			r.Type, r.URL, r.User, r.To = Mail, "smtp://h", "u", []string{"a@b\r\nBcc: c@d"}
 		}, "is not an address"},
-		"letters by SNMP":    {func(r *Receiver) { r.Type, r.URL, r.To = SNMP, "snmp://h", []string{"a@b"} }, "only receivers of type mail"},
+		"letters by SNMP": {func(r *Receiver) {
+			r.Type, r.URL, r.To = SNMP, "snmp://h", []string{"a@b"}
+		}, "only receivers of type mail"},
 		"a signed heartbeat": {func(r *Receiver) { r.Type = Heartbeat }, "takes no secret"},
 	} {
 		r := good

@@ -36,15 +36,17 @@ type Update struct {
 	ID       string `json:"id"`     // grows with time
 	Revision int64  `json:"revision,omitempty"`
 
-	Release     Release      `json:"release"`
-	Parallelism int          `json:"parallelism"`       // workers that may be out of service at once; controllers go one by one, last
-	Only        []string     `json:"only,omitempty"`    // host ids or names; every installed host when empty
-	Force       bool         `json:"force,omitempty"`   // allow an older version
-	Despite     []string     `json:"despite,omitempty"` // kinds of alarms that hold it back no more
-	DryRun      bool         `json:"dryRun,omitempty"`  // in a request: change nothing, and note at each host what it would meet
-	State       State        `json:"state"`             // Running, Paused, Done
-	Reason      string       `json:"reason,omitempty"`  // why it waits or is paused, or how it ended other than well
-	Hosts       []HostUpdate `json:"hosts"`             // in rollout order
+	Release Release `json:"release"`
+	// workers that may be out of service at once; controllers go one by one, last
+	Parallelism int      `json:"parallelism"`
+	Only        []string `json:"only,omitempty"`    // host ids or names; every installed host when empty
+	Force       bool     `json:"force,omitempty"`   // allow an older version
+	Despite     []string `json:"despite,omitempty"` // kinds of alarms that hold it back no more
+	// in a request: change nothing, and note at each host what it would meet
+	DryRun bool         `json:"dryRun,omitempty"`
+	State  State        `json:"state"`            // Running, Paused, Done
+	Reason string       `json:"reason,omitempty"` // why it waits or is paused, or how it ended other than well
+	Hosts  []HostUpdate `json:"hosts"`            // in rollout order
 
 	By       string    `json:"by,omitempty"`
 	PausedBy string    `json:"pausedBy,omitempty"` // empty while paused: a host failed
@@ -52,7 +54,8 @@ type Update struct {
 	Finished time.Time `json:"finished,omitzero"`
 }
 
-// Despite is the body of POST /v1/updates/{update}/despite: the update goes on although alarms of these kinds hold it back.
+// Despite is the body of POST /v1/updates/{update}/despite: the update goes on although alarms of these kinds hold it
+// back.
 type Despite struct {
 	Kinds []string `json:"kinds"`
 }

@@ -73,15 +73,17 @@ type Record struct {
 
 // Event is one change of a stored object, as the watch delivers it.
 type Event struct {
-	Revision int64           `json:"revision"` // resume after this one
-	Kind     string          `json:"kind"`     // host, update, site, alarm, event, audit; "resync": list again, older events are gone
-	ID       string          `json:"id"`
-	Object   json.RawMessage `json:"object,omitempty"` // absent when the object was removed
+	Revision int64 `json:"revision"` // resume after this one
+	// host, update, site, alarm, event, audit; "resync": list again, older events are gone
+	Kind   string          `json:"kind"`
+	ID     string          `json:"id"`
+	Object json.RawMessage `json:"object,omitempty"` // absent when the object was removed
 }
 
 // List is one page of objects.
 type List[T any] struct {
-	Items    []T    `json:"items"`
-	Next     string `json:"next,omitempty"` // value of ?after= (of events: ?before=) for the next page; empty on the last
-	Revision int64  `json:"revision"`       // watch from here to miss nothing
+	Items []T `json:"items"`
+	// value of ?after= (of events: ?before=) for the next page; empty on the last
+	Next     string `json:"next,omitempty"`
+	Revision int64  `json:"revision"` // watch from here to miss nothing
 }

@@ -2,8 +2,8 @@ package api
 
 import "time"
 
-// VoteRequest asks the active controller for a place among those that keep the site's store. A controller asks again until
-// it has one, and later to renew its certificate.
+// VoteRequest asks the active controller for a place among those that keep the site's store. A controller asks again
+// until it has one, and later to renew its certificate.
 type VoteRequest struct {
 	Schema  int    `json:"schema"`  // 1; of a witness 2: earlier releases would give it records that are not encrypted
 	Request string `json:"request"` // for a certificate, over a new key of the host, PEM

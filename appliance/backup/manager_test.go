@@ -114,7 +114,8 @@ func TestEnsure(t *testing.T) {
 	}
 }
 
-// TestRepairTakesTheLatestRecords has a clock run ten years ahead while a backup is made, and set right before the next.
+// TestRepairTakesTheLatestRecords has a clock run ten years ahead while a backup is made, and set right before the
+// next.
 func TestRepairTakesTheLatestRecords(t *testing.T) {
 	k := keep(t)
 	for _, now := range []time.Time{day.AddDate(10, 0, 0), day} {
@@ -209,7 +210,8 @@ func TestSendToBucket(t *testing.T) {
 	k.copies(t)
 	k.Send(t.Context())
 	status, err := k.Status(t.Context())
-	if err != nil || !strings.Contains(status.Backup.TargetTrouble, "AccessDenied: no") || status.Backup.Outside != nil {
+	if err != nil || !strings.Contains(status.Backup.TargetTrouble, "AccessDenied: no") ||
+		status.Backup.Outside != nil {
 		t.Errorf("after a refusal: %+v, %v", status, err)
 	}
 	k.Send(t.Context()) // too early

@@ -68,7 +68,9 @@ func open(file io.ReaderAt, size int64, root *x509.Certificate) (*Backup, error)
 		return nil, errors.New("it is cut short, or no backup of a site; fetch it again with roost site backup")
 	}
 	entries := archive.File
-	if !slices.EqualFunc(entries, []string{storeName, manifestName, signatureName}, func(f *zip.File, name string) bool {
+	if !slices.EqualFunc(entries, []string{
+		storeName, manifestName, signatureName,
+	}, func(f *zip.File, name string) bool {
 		return f.Name == name
 	}) {
 		return nil, errors.New("it is no backup of a site, which roost site backup makes")
@@ -176,7 +178,8 @@ func (b *Backup) siteKey(key string) ([]byte, error) {
 func decrypt(w io.Writer, r io.Reader, key string) error {
 	identity, err := age.ParseX25519Identity(key)
 	if err != nil {
-		return errors.New("cannot open backup: this is not the key of a backup") // the library's error may show a part of it
+		// the library's error may show a part of it
+		return errors.New("cannot open backup: this is not the key of a backup")
 	}
 	plain, err := age.Decrypt(r, identity)
 	if err != nil {

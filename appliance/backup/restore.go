@@ -168,7 +168,8 @@ func (m *Manager) Repair(ctx context.Context, reason string) (*api.Restoration, 
 func (m *Manager) latestFirst(copies []Copy) {
 	revisions := map[string]int64{}
 	for _, c := range copies {
-		if manifest, err := Look(c.Path, m.config.Authority.Root()); err == nil { // who restores it says what is wrong with it
+		if manifest, err := Look(c.Path, m.config.Authority.Root()); err == nil {
+			// who restores it says what is wrong with it
 			revisions[c.Path] = manifest.Revision
 		}
 	}

@@ -16,7 +16,9 @@ func authority(t testing.TB, name string, now time.Time) Issuer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	root := &x509.Certificate{Subject: pkix.Name{CommonName: name}, BasicConstraintsValid: true, IsCA: true, KeyUsage: x509.KeyUsageCertSign}
+	root := &x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, BasicConstraintsValid: true, IsCA: true, KeyUsage: x509.KeyUsageCertSign,
+	}
 	cert, err := Issuer{Key: key}.Sign(root, key.Public(), now, LifeRoot)
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +67,8 @@ func TestUsable(t *testing.T) {
 		"authority not a PEM": {chain, "x", key, "10.0.0.2", now, "authority's certificate"},
 	} {
 		err := Usable([]byte(test.chain), test.key, []byte(test.root), test.address, test.now)
-		if test.says == "" && err != nil || test.says != "" && (err == nil || !strings.Contains(err.Error(), test.says)) {
+		if test.says == "" && err != nil ||
+			test.says != "" && (err == nil || !strings.Contains(err.Error(), test.says)) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

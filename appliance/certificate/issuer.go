@@ -29,14 +29,17 @@ type Issuer struct {
 
 // Sign completes a template with a serial number and its validity, which begins a day before now, and signs it over a
 // public key.
-func (i Issuer) Sign(template *x509.Certificate, public crypto.PublicKey, now time.Time, life time.Duration) (*x509.Certificate, error) {
+func (i Issuer) Sign(
+	template *x509.Certificate, public crypto.PublicKey, now time.Time, life time.Duration,
+) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
 		return nil, fmt.Errorf("cannot sign certificate: %w", err)
 	}
 	template.SerialNumber = serial
 	template.NotBefore, template.NotAfter = now.Add(-Backdate).UTC(), now.Add(life).UTC()
-	parent := i.Certificate // its end does not shorten the certificate's life: one that ends at once would be renewed at every beat
+	// its end does not shorten the certificate's life: one that ends at once would be renewed at every beat
+	parent := i.Certificate
 	if parent == nil {
 		parent = template
 	}
@@ -95,8 +98,8 @@ func Renewable(cert *x509.Certificate, now time.Time) bool {
 	return now.After(cert.NotBefore.Add(life / 3 * 2))
 }
 
-// Usable returns nil if a certificate needs no renewal: it is over the key, leads to the root and, unless address is empty,
-// is for that address. All are PEM. Like [Verify] it does not mind a clock that is behind.
+// Usable returns nil if a certificate needs no renewal: it is over the key, leads to the root and, unless address is
+// empty, is for that address. All are PEM. Like [Verify] it does not mind a clock that is behind.
 func Usable(chain, key, root []byte, address string, now time.Time) error {
 	if len(chain) == 0 || len(key) == 0 {
 		return errors.New("there is no certificate yet")

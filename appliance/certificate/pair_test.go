@@ -14,7 +14,8 @@ func TestPair(t *testing.T) {
 	root := authority(t, "root", now)
 	between := authority(t, "between", now)
 	ca := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "between"}, BasicConstraintsValid: true, IsCA: true, KeyUsage: x509.KeyUsageCertSign,
+		Subject: pkix.Name{CommonName: "between"}, BasicConstraintsValid: true, IsCA: true,
+		KeyUsage: x509.KeyUsageCertSign,
 	}
 	signed, err := root.Sign(ca, between.Key.Public(), now, LifeRoot)
 	if err != nil {
@@ -72,7 +73,8 @@ func TestPair(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := Pair([]byte(good), key, now.Add(-72*time.Hour)); err == nil || !strings.Contains(err.Error(), "clock") {
+	if _, err := Pair([]byte(good), key, now.Add(-72*time.Hour)); err == nil ||
+		!strings.Contains(err.Error(), "clock") {
 		t.Errorf("before its begin: %v", err)
 	}
 }

@@ -21,8 +21,8 @@ func NewKey() (*ecdsa.PrivateKey, error) {
 	return key, nil
 }
 
-// Request makes a request for a certificate over key, PEM (RFC 2986). It says nothing of its sender but that they hold the
-// key.
+// Request makes a request for a certificate over key, PEM (RFC 2986). It says nothing of its sender but that they hold
+// the key.
 func Request(key crypto.Signer) (string, error) {
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"roost/appliance/api"
 )
 
-// Alarms returns what needs attention, and the revision from which a watch continues. With all it returns also alarms that follow
-// from others, are shelved, do not count yet, or ended within the last day.
+// Alarms returns what needs attention, and the revision from which a watch continues. With all it returns also alarms
+// that follow from others, are shelved, do not count yet, or ended within the last day.
 func (c *Client) Alarms(ctx context.Context, all bool) ([]api.Alarm, int64, error) {
 	path := "/v1/alarms"
 	if all {
@@ -67,9 +67,11 @@ func (c *Client) markAlarm(ctx context.Context, alarm, verb string, in any) (*ap
 	return out, err
 }
 
-// Events returns what happened since a time, of the host that is named, or of all: at most lines of it (0: all), the newest first.
-// It also returns the revision from which a watch continues.
-func (c *Client) Events(ctx context.Context, host string, since time.Time, lines int) (events []api.Entry, revision int64, err error) {
+// Events returns what happened since a time, of the host that is named, or of all: at most lines of it (0: all), the
+// newest first. It also returns the revision from which a watch continues.
+func (c *Client) Events(
+	ctx context.Context, host string, since time.Time, lines int,
+) (events []api.Entry, revision int64, err error) {
 	query := url.Values{}
 	if host != "" {
 		query.Set("host", host)

@@ -96,14 +96,17 @@ func New(config Config) (*Client, error) {
 	return &Client{
 		controllers: known,
 		agent:       ThisProgram().UserAgent(),
-		http:        &http.Client{Transport: newWay(known, config.Retired, conf, cmp.Or(config.Silence, 2*time.Second))},
-		plain:       newPlainWay(known, config.Retired, conf),
+		http: &http.Client{
+			Transport: newWay(known, config.Retired, conf, cmp.Or(config.Silence, 2*time.Second)),
+		},
+		plain: newPlainWay(known, config.Retired, conf),
 	}, nil
 }
 
 // tls returns how to know the site's controllers, and what to show them.
 func (config Config) tls() (*tls.Config, error) {
-	conf := &tls.Config{MinVersion: tls.VersionTLS13, ServerName: ServerName, InsecureSkipVerify: true} // VerifyConnection verifies
+	// VerifyConnection verifies
+	conf := &tls.Config{MinVersion: tls.VersionTLS13, ServerName: ServerName, InsecureSkipVerify: true}
 	switch {
 	case len(config.Root) > 0:
 		roots, err := parseCertificates(config.Root)
@@ -122,7 +125,9 @@ func (config Config) tls() (*tls.Config, error) {
 		return nil, errors.New("cannot trust any controller: neither a root certificate nor its fingerprint is known")
 	}
 	if config.Certificate != nil {
-		conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return config.Certificate() }
+		conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return config.Certificate()
+		}
 	}
 	return conf, nil
 }
@@ -167,8 +172,8 @@ func parseCertificates(text []byte) (out []*x509.Certificate, err error) {
 // URL returns the base URL of the controller that answered last.
 func (c *Client) URL() string { return "https://" + c.controllers.places()[0] }
 
-// Active finds the active controller, which alone takes changes, and returns its URL. What is sent as a stream, such as a
-// release, begins with it, for it cannot be sent twice.
+// Active finds the active controller, which alone takes changes, and returns its URL. What is sent as a stream, such as
+// a release, begins with it, for it cannot be sent twice.
 func (c *Client) Active(ctx context.Context) (url string, err error) {
 	_, err = c.call(ctx, http.MethodGet, "/v1/site/status", nil, nil)
 	var p *api.Problem

@@ -39,7 +39,9 @@ func newAuthority(t *testing.T) *authority {
 	t.Helper()
 	a := &authority{t: t, life: time.Hour}
 	a.key, _ = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true}
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
+	}
 	a.cert = a.sign(template, template, &a.key.PublicKey)
 	return a
 }
@@ -65,7 +67,8 @@ func (a *authority) pem() []byte {
 func (a *authority) person() (certificate, key string) {
 	a.t.Helper()
 	private, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	cert := a.sign(&x509.Certificate{SerialNumber: big.NewInt(3), NotAfter: time.Now().Add(time.Hour)}, a.cert, &private.PublicKey)
+	cert := a.sign(&x509.Certificate{SerialNumber: big.NewInt(3), NotAfter: time.Now().Add(time.Hour)}, a.cert,
+		&private.PublicKey)
 	der, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
 		a.t.Fatal(err)
@@ -146,7 +149,10 @@ func TestWhoIsBelieved(t *testing.T) {
 			t.Errorf("%s: %v", test.name, err)
 		}
 	}
-	for _, bad := range []Config{{URL: good}, {URL: "http://10.0.0.1", Pin: pin}, {URL: "10.0.0.1:7443", Pin: pin}, {URL: good, Root: []byte("x")}} {
+	for _, bad := range []Config{
+		{URL: good}, {URL: "http://10.0.0.1", Pin: pin}, {URL: "10.0.0.1:7443", Pin: pin},
+		{URL: good, Root: []byte("x")},
+	} {
 		if _, err := New(bad); err == nil {
 			t.Errorf("%+v is accepted", bad)
 		}
@@ -179,14 +185,17 @@ func (l lines) Accept() (net.Conn, error) {
 func (l lines) Close() error   { return nil }
 func (l lines) Addr() net.Addr { return &net.TCPAddr{} }
 
-// TestDeadConnection cuts the connection to a controller without a word, as a new address or a cut cable does: another is made.
+// TestDeadConnection cuts the connection to a controller without a word, as a new address or a cut cable does: another
+// is made.
 func TestDeadConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, far := newAuthority(t), make(lines)
 		server := &http.Server{Handler: http.HandlerFunc(site), TLSConfig: a.settings(ServerName, true)}
 		go server.ServeTLS(far, "", "")
 		var cut *atomic.Bool // the newest connection
-		c, err := New(Config{URL: "https://10.0.0.1:7443", Root: a.pem(), Dial: func(context.Context, string, string) (net.Conn, error) {
+		c, err := New(Config{URL: "https://10.0.0.1:7443", Root: a.pem(), Dial: func(
+			context.Context, string, string,
+		) (net.Conn, error) {
 			here, there := net.Pipe()
 			far <- there
 			cut = new(atomic.Bool)
@@ -243,8 +252,8 @@ func TestProblemsComeBack(t *testing.T) {
 	}
 }
 
-// TestWatchReconnects breaks the stream after each event and expects the client to ask on after the last transaction that it has
-// seen whole.
+// TestWatchReconnects breaks the stream after each event and expects the client to ask on after the last transaction
+// that it has seen whole.
 func TestWatchReconnects(t *testing.T) {
 	a := newAuthority(t)
 	var asked []string

@@ -107,7 +107,9 @@ func TestNoControllerAnswers(t *testing.T) {
 	a := newAuthority(t)
 	gone, foreign := a.gone(), newAuthority(t).controller(site)
 	_, err := newClient(t, a, gone, foreign.url).Site(t.Context())
-	for _, part := range []string{"cannot reach controller", gone + ": ", "refused", foreign.url + ": ", "certificate"} {
+	for _, part := range []string{
+		"cannot reach controller", gone + ": ", "refused", foreign.url + ": ", "certificate",
+	} {
 		if err == nil || !strings.Contains(err.Error(), part) {
 			t.Errorf("%q is missing in: %v", part, err)
 		}
@@ -115,8 +117,8 @@ func TestNoControllerAnswers(t *testing.T) {
 	foreign.want(t)
 }
 
-// TestActiveController: a change that a controller refuses goes to the one that it names, and the client stays there. While
-// none is named, it asks again.
+// TestActiveController: a change that a controller refuses goes to the one that it names, and the client stays there.
+// While none is named, it asks again.
 func TestActiveController(t *testing.T) {
 	a := newAuthority(t)
 	active := a.controller(site)
@@ -219,8 +221,8 @@ func TestJournalGoesOnElsewhere(t *testing.T) {
 	second.want(t, `POST /v1/hosts/h/journal {"since":"2026-12-20T10:00:01.2Z","follow":true}`)
 }
 
-// TestControllersAreKept: a person's context file holds the controllers that the site names, so the next command finds the
-// site without the first one. What a release before reads in the file stays as it was.
+// TestControllersAreKept: a person's context file holds the controllers that the site names, so the next command finds
+// the site without the first one. What a release before reads in the file stays as it was.
 func TestControllersAreKept(t *testing.T) {
 	a := newAuthority(t)
 	second := a.controller(site)

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Direct returns a transport whose requests go to the controller that they name, and to no other: for who compares them.
+// Direct returns a transport whose requests go to the controller that they name, and to no other: for who compares
+// them.
 func Direct(config Config) (http.RoundTripper, error) {
 	if config.Retired == nil {
 		config.Retired = &Retired{}

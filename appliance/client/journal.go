@@ -23,7 +23,9 @@ const longestLine = 8 << 20
 // Journal calls each for every line of a host's journal that is asked for, oldest first, as they come. It returns the
 // error of each, or why there is no more where the journal was cut. When the controller that passes on new lines goes
 // away, another one does.
-func (c *Client) Journal(ctx context.Context, host string, query api.JournalQuery, each func(*api.JournalLine) error) error {
+func (c *Client) Journal(
+	ctx context.Context, host string, query api.JournalQuery, each func(*api.JournalLine) error,
+) error {
 	var newest time.Time
 	var said []string // at that moment
 	resumed := false
@@ -63,7 +65,8 @@ func (c *Client) journal(
 	if err != nil {
 		return fmt.Errorf("cannot encode request: %w", err)
 	}
-	response, err := c.send(ctx, "/v1/hosts/"+url.PathEscape(host)+"/journal", "application/json", bytes.NewReader(body))
+	response, err := c.send(ctx, "/v1/hosts/"+url.PathEscape(host)+"/journal", "application/json",
+		bytes.NewReader(body))
 	if api.NotFound.In(err) && strings.Contains(err.Error(), "no such route") {
 		return errors.New(
 			"cannot read journal: the release of the site's controller is too old to pass journals on; update the site first",

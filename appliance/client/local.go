@@ -20,7 +20,8 @@ const (
 	localRetry = 100 * time.Millisecond
 )
 
-// Local is the daemon of the host on which this program runs. It needs no site and no certificate. The zero value is ready.
+// Local is the daemon of the host on which this program runs. It needs no site and no certificate. The zero value is
+// ready.
 type Local struct {
 	Socket string // when empty, that in the environment's ROOST_SOCKET, or else api.NoticeSocket
 }
@@ -33,8 +34,8 @@ func (l Local) IsThere() bool {
 	return err == nil
 }
 
-// Tell raises or clears an alarm, logs a message, or asks for alarms, which are returned as the notices that raise them. When it
-// returns nil, the daemon sees to the rest, through restarts and the loss of the site.
+// Tell raises or clears an alarm, logs a message, or asks for alarms, which are returned as the notices that raise
+// them. When it returns nil, the daemon sees to the rest, through restarts and the loss of the site.
 func (l Local) Tell(ctx context.Context, n api.Notice) ([]api.Notice, error) {
 	if err := n.Validate(); err != nil {
 		return nil, err
@@ -85,5 +86,6 @@ func readAnswer(conn net.Conn) (all []api.Notice, err error) {
 			all = append(all, *n)
 		}
 	}
-	return nil, fmt.Errorf("cannot tell whether it was taken: this host's daemon gives no answer: %w", cmp.Or(lines.Err(), errors.New("it hung up")))
+	return nil, fmt.Errorf("cannot tell whether it was taken: this host's daemon gives no answer: %w",
+		cmp.Or(lines.Err(), errors.New("it hung up")))
 }

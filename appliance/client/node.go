@@ -32,8 +32,8 @@ func (c *Client) SendLog(ctx context.Context, log api.HostLog) error {
 	return err
 }
 
-// Adopt asks a site that was restored from a backup to take this host back, and returns the record under which it waits for
-// an operator.
+// Adopt asks a site that was restored from a backup to take this host back, and returns the record under which it waits
+// for an operator.
 func (c *Client) Adopt(ctx context.Context, adoption api.Adoption) (*api.Host, error) {
 	host := &api.Host{}
 	_, err := c.call(ctx, http.MethodPost, "/v1/node/adopt", adoption, host)

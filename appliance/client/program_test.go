@@ -10,7 +10,9 @@ import (
 
 // TestProgram: what the toolchain writes into a file says which sources a program was built from.
 func TestProgram(t *testing.T) {
-	built := &debug.BuildInfo{GoVersion: "go1.26.8", Path: "roost/appliance/roostd", Main: debug.Module{Version: "v1.2.3"}}
+	built := &debug.BuildInfo{
+		GoVersion: "go1.26.8", Path: "roost/appliance/roostd", Main: debug.Module{Version: "v1.2.3"},
+	}
 	built.Settings = []debug.BuildSetting{
 		{Key: "GOOS", Value: "linux"}, {Key: "GOARCH", Value: "amd64"},
 		{Key: "vcs.revision", Value: "83cf8bc"}, {Key: "vcs.modified", Value: "true"},

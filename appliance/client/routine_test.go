@@ -108,7 +108,8 @@ func TestReported(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		got := []bool{before, r.Reported(5 * time.Second), r.Reported(4 * time.Second)}
 		r.expect(t, "a refusal", func() { r.refuses = true }, 0, 1)
-		if got, want := append(got, r.Reported(time.Hour)), []bool{false, true, false, false}; !slices.Equal(got, want) {
+		if got, want := append(got, r.Reported(time.Hour)), []bool{false, true, false, false}; !slices.Equal(got,
+			want) {
 			t.Errorf("before any report, in time, too late, after a refusal: got %v, want %v", got, want)
 		}
 	})

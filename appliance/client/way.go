@@ -55,7 +55,9 @@ func newWay(c *controllers, retired *Retired, conf *tls.Config, quiet time.Durat
 	transport := func(silence, ping time.Duration) *http.Transport {
 		return &http.Transport{
 			ForceAttemptHTTP2: true, IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 4,
-			DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) { return c.dial(ctx, conf, address) },
+			DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+				return c.dial(ctx, conf, address)
+			},
 			// else a dead connection is used for a quarter of an hour
 			HTTP2: &http.HTTP2Config{SendPingTimeout: silence, PingTimeout: ping},
 		}

@@ -20,8 +20,8 @@ import (
 func Alarm() *cobra.Command {
 	return Noun(
 		"alarm", "Show what is wrong on a site, since when, and what to do",
-		alarmListCommand(), alarmExplainCommand(), alarmAcknowledgeCommand(), alarmShelveCommand(), alarmUnshelveCommand(),
-		alarmRaiseCommand(), alarmClearCommand(), alarmLogCommand(),
+		alarmListCommand(), alarmExplainCommand(), alarmAcknowledgeCommand(), alarmShelveCommand(),
+		alarmUnshelveCommand(), alarmRaiseCommand(), alarmClearCommand(), alarmLogCommand(),
 		alarmKindsCommand(), alarmDisableCommand(), alarmEnableCommand(),
 	)
 }
@@ -68,7 +68,10 @@ func alarmListCommand() *cobra.Command {
 		if err != nil || !*watch {
 			return err
 		}
-		return site.Watch(c.Context(), revision, []string{"alarm"}, func(api.Event) error { _, err := show(); return err })
+		return site.Watch(c.Context(), revision, []string{"alarm"}, func(api.Event) error {
+			_, err := show()
+			return err
+		})
 	}
 	return c
 }
@@ -76,7 +79,8 @@ func alarmListCommand() *cobra.Command {
 func alarmTable(alarms []api.Alarm, now time.Time) Table {
 	slices.SortStableFunc(alarms, func(a, b api.Alarm) int {
 		return cmp.Or(
-			cmp.Compare(order(a.State), order(b.State)), cmp.Compare(b.Severity.Rank(), a.Severity.Rank()), b.Raised.Compare(a.Raised),
+			cmp.Compare(order(a.State), order(b.State)), cmp.Compare(b.Severity.Rank(), a.Severity.Rank()),
+			b.Raised.Compare(a.Raised),
 		)
 	})
 	t := Table{

@@ -14,7 +14,10 @@ import (
 func TestAlarmTable(t *testing.T) {
 	now := time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
 	alarm := func(severity api.Severity, kind string, state api.State, age time.Duration) api.Alarm {
-		return api.Alarm{Condition: api.Condition{Severity: severity, Kind: kind, Text: "x\x1b[2J"}, State: state, Raised: now.Add(-age)}
+		return api.Alarm{
+			Condition: api.Condition{Severity: severity, Kind: kind, Text: "x\x1b[2J"}, State: state,
+			Raised: now.Add(-age),
+		}
 	}
 	shelved := alarm(api.Major, "shelved", api.Standing, 3*time.Hour)
 	shelved.Shelved = &api.Mark{Until: now.Add(-time.Second)}
@@ -25,7 +28,8 @@ func TestAlarmTable(t *testing.T) {
 		alarm(api.Critical, "large", api.Standing, 5*time.Minute),
 	}, now)
 	want := [][]string{
-		{"critical", "large", "standing", "5m"}, {"major", "shelved", "standing", "3h"}, {"major", "taken", "acknowledged by ann", "2d"},
+		{"critical", "large", "standing", "5m"}, {"major", "shelved", "standing", "3h"},
+		{"major", "taken", "acknowledged by ann", "2d"},
 		{"minor", "small", "standing", "0s"}, {"critical", "over", "ended", "60s"},
 	}
 	for i, row := range table.Rows {
@@ -46,9 +50,13 @@ func TestSwitched(t *testing.T) {
 		keep         bool
 		want         spec.Alarms
 	}{
-		{"disk-worn", "replaced", false, spec.Alarms{"disk-worn": {After: "1h", Off: "replaced"}, "link-unstable": {Off: "old cables"}}},
+		{
+			"disk-worn", "replaced", false,
+			spec.Alarms{"disk-worn": {After: "1h", Off: "replaced"}, "link-unstable": {Off: "old cables"}},
+		},
 		{"link-unstable", "", false, spec.Alarms{"disk-worn": {After: "1h"}}},
-		{"link-unstable", "", true, spec.Alarms{"disk-worn": {After: "1h"}, "link-unstable": {}}}, // the site has it off, this host on
+		// the site has it off, this host on
+		{"link-unstable", "", true, spec.Alarms{"disk-worn": {After: "1h"}, "link-unstable": {}}},
 	} {
 		if got := switched(have, test.kind, test.reason, test.keep); !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s: %+v, want %+v", test.kind, got, test.want)

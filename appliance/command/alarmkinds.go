@@ -162,7 +162,8 @@ func switchAlarm(c *cobra.Command, kind, host, reason string) error {
 	return err
 }
 
-// switched returns alarms with one kind off for a reason, or on. An entry that changes nothing is removed unless it is kept.
+// switched returns alarms with one kind off for a reason, or on. An entry that changes nothing is removed unless it is
+// kept.
 func switched(alarms spec.Alarms, kind, reason string, keep bool) spec.Alarms {
 	out := spec.Alarms{}
 	for id, change := range alarms {

@@ -18,7 +18,8 @@ func siteCertificate() *cobra.Command {
 		"certificate", "Give the web console a certificate that browsers know",
 		installCertificate(),
 		certificateVerb(
-			"show", "Show the certificate that was installed for the web console", "", (*client.Client).ConsoleCertificate,
+			"show", "Show the certificate that was installed for the web console", "",
+			(*client.Client).ConsoleCertificate,
 		),
 		certificateVerb("remove", "Remove the certificate that was installed for the web console",
 			"Remove the certificate that was installed for the web console. Browsers then see that of the site's authority\n"+

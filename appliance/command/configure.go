@@ -29,7 +29,8 @@ func hostConfigCommand() *cobra.Command {
 			"minutes and reports it.\n\n" +
 			"Values that differ from roost site config stay as they are when the site's configuration changes. With\n" +
 			"--follow, the host returns to the site's values of the given fields.\n\n" +
-			"Fields: " + strings.Join(fieldsOf[spec.Config](), ", ") + ". Leave out fields that the host does not need.",
+			"Fields: " + strings.Join(fieldsOf[spec.Config](), ", ") +
+			". Leave out fields that the host does not need.",
 		Example: "  roost host config controller-0 > config.yaml\n  roost host config controller-0 --file config.yaml\n" +
 			"  roost host config worker-0 --follow dns,kubernetes.kubelet",
 		Args: Exact(1),
@@ -37,7 +38,8 @@ func hostConfigCommand() *cobra.Command {
 		ValidArgsFunction: first(hosts),
 	}
 	config.Flags().StringVar(&file, "file", "", "YAML or JSON with the new configuration; - for standard input")
-	config.Flags().StringSliceVar(&follow, "follow", nil, "return these fields to the site's values; all for every field")
+	config.Flags().StringSliceVar(&follow, "follow", nil,
+		"return these fields to the site's values; all for every field")
 	config.MarkFlagsMutuallyExclusive("file", "follow")
 	fields := append(fieldsOf[spec.SiteConfig]()[2:], "all")
 	Offer(config, "follow", cobra.FixedCompletions(fields, cobra.ShellCompDirectiveNoFileComp))

@@ -52,7 +52,8 @@ func Console() *cobra.Command {
 	f := c.Flags()
 	f.VarP(choice{&role, []string{"admin", "operator", "reader"}}, "role", "",
 		"the most that the session may do: admin, operator or reader; your own role when empty")
-	Offer(c, "role", cobra.FixedCompletions([]string{"admin", "operator", "reader"}, cobra.ShellCompDirectiveNoFileComp))
+	Offer(c, "role",
+		cobra.FixedCompletions([]string{"admin", "operator", "reader"}, cobra.ShellCompDirectiveNoFileComp))
 	f.BoolVar(&code, "qr", false, "also print the link as a QR code, which a phone can read")
 	f.BoolVar(&device, "device", false, "enrol a device of your own, such as a phone, for 90 days")
 	f.StringVar(

@@ -16,7 +16,8 @@ import (
 
 // Event returns the verbs for what happened on a site.
 func Event() *cobra.Command {
-	return Noun("event", "Show what happened on a site: alarms that came and went, and who did what", eventListCommand())
+	return Noun("event", "Show what happened on a site: alarms that came and went, and who did what",
+		eventListCommand())
 }
 
 func eventListCommand() *cobra.Command {
@@ -84,8 +85,8 @@ func happened(id string) time.Time {
 	return time.Unix(0, moment)
 }
 
-// printEvents prints those of events that came after last, the newest last, and returns the id of that. The first call, which has no
-// last, prints the head of the table.
+// printEvents prints those of events that came after last, the newest last, and returns the id of that. The first call,
+// which has no last, prints the head of the table.
 func printEvents(w io.Writer, events []api.Entry, format, last string) (string, error) {
 	events = slices.DeleteFunc(events, func(e api.Entry) bool { return e.ID <= last })
 	slices.Reverse(events)

@@ -10,11 +10,14 @@ import (
 	"roost/appliance/api"
 )
 
-// TestEventTable: what happened fits a terminal, whatever hosts and programs write into it, and later lines stand below the first.
+// TestEventTable: what happened fits a terminal, whatever hosts and programs write into it, and later lines stand below
+// the first.
 func TestEventTable(t *testing.T) {
 	at := time.Date(2026, 12, 20, 3, 37, 0, 0, time.Local)
 	entry := func(n int, change, by, text string) api.Entry {
-		e := api.Entry{ID: fmt.Sprintf("%016x01", at.UnixNano()+int64(n)), Time: at, Change: change, By: by, Name: "worker-0"}
+		e := api.Entry{
+			ID: fmt.Sprintf("%016x01", at.UnixNano()+int64(n)), Time: at, Change: change, By: by, Name: "worker-0",
+		}
 		e.Text = text
 		return e
 	}

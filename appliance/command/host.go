@@ -64,7 +64,8 @@ func hostTable(hosts []api.Host) Table {
 			release += " (trial)"
 		}
 		t.Rows = append(t.Rows, []string{
-			h.Name, dash(string(h.Personality)), hostState(h), release, update, string(h.Phase), string(h.Administrative),
+			h.Name, dash(string(h.Personality)), hostState(h), release, update, string(h.Phase),
+			string(h.Administrative),
 			string(h.Operational), string(h.Availability), dash(h.Software.Slot), ago(h.LastSeen),
 			short(h.Fingerprint.Hex()), dash(h.Reason), dash(whyFailed(&h)),
 		})
@@ -107,10 +108,11 @@ func hostListCommand() *cobra.Command {
 	list.MarkFlagsMutuallyExclusive("watch", allSites)
 	list.RunE = func(c *cobra.Command, _ []string) error {
 		if *all {
-			return atEverySite(c, *format, hostTable, func(ctx context.Context, site *client.Client) ([]api.Host, error) {
-				hosts, _, err := site.Hosts(ctx)
-				return hosts, err
-			})
+			return atEverySite(c, *format,
+				hostTable, func(ctx context.Context, site *client.Client) ([]api.Host, error) {
+					hosts, _, err := site.Hosts(ctx)
+					return hosts, err
+				})
 		}
 		site, err := connect(c)
 		if err != nil {
@@ -127,7 +129,10 @@ func hostListCommand() *cobra.Command {
 		if err != nil || !*watch {
 			return err
 		}
-		return site.Watch(c.Context(), revision, []string{"host"}, func(api.Event) error { _, err := show(); return err })
+		return site.Watch(c.Context(), revision, []string{"host"}, func(api.Event) error {
+			_, err := show()
+			return err
+		})
 	}
 	return list
 }
@@ -159,44 +164,45 @@ func hostApproveCommand() *cobra.Command {
 	var wait time.Duration
 	var shares resourceFlags
 	const what = "Approve a discovered machine: install it and add it to the site"
-	approve := onHost("approve HOST", what, func(c *cobra.Command, site *client.Client, host string) (*api.Host, error) {
-		if approval.Personality == "" {
-			h, err := site.Host(c.Context(), host)
-			if err == nil && !h.IsFormer() {
-				err = noPersonality(c)
+	approve := onHost("approve HOST",
+		what, func(c *cobra.Command, site *client.Client, host string) (*api.Host, error) {
+			if approval.Personality == "" {
+				h, err := site.Host(c.Context(), host)
+				if err == nil && !h.IsFormer() {
+					err = noPersonality(c)
+				}
+				if err != nil {
+					return nil, err
+				}
 			}
-			if err != nil {
-				return nil, err
+			if c.Flags().Changed(platformFlag) || c.Flags().Changed(pagesFlag) {
+				resources, err := shares.parse()
+				if err != nil {
+					return nil, usage(c, err)
+				}
+				approval.Resources = resources
 			}
-		}
-		if c.Flags().Changed(platformFlag) || c.Flags().Changed(pagesFlag) {
-			resources, err := shares.parse()
-			if err != nil {
+			var err error
+			if approval.Fingerprint, err = parseFingerprint(fingerprint); err != nil {
 				return nil, usage(c, err)
 			}
-			approval.Resources = resources
-		}
-		var err error
-		if approval.Fingerprint, err = parseFingerprint(fingerprint); err != nil {
-			return nil, usage(c, err)
-		}
-		if rootKey != "" && !approval.Personality.RunsControlPlane() {
-			return nil, usage(c, errors.New("--root-key is for --personality controller"))
-		}
-		if approval.Release, err = findRelease(c, site, install); err != nil {
-			return nil, err
-		}
-		if rootKey != "" {
-			if approval.Authority, err = signAuthority(c, site, host, rootKey, approval.Fingerprint); err != nil {
+			if rootKey != "" && !approval.Personality.RunsControlPlane() {
+				return nil, usage(c, errors.New("--root-key is for --personality controller"))
+			}
+			if approval.Release, err = findRelease(c, site, install); err != nil {
 				return nil, err
 			}
-		}
-		h, err := site.Approve(c.Context(), host, approval)
-		if err != nil || wait == 0 {
-			return h, err
-		}
-		return awaitHost(c, site, h.ID, wait)
-	})
+			if rootKey != "" {
+				if approval.Authority, err = signAuthority(c, site, host, rootKey, approval.Fingerprint); err != nil {
+					return nil, err
+				}
+			}
+			h, err := site.Approve(c.Context(), host, approval)
+			if err != nil || wait == 0 {
+				return h, err
+			}
+			return awaitHost(c, site, h.ID, wait)
+		})
 	approve.PreRunE = func(c *cobra.Command, _ []string) error {
 		name, err := c.Flags().GetString("site")
 		if err == nil {

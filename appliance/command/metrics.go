@@ -45,7 +45,8 @@ func siteMetrics() *cobra.Command {
 		if err := writeScrape(own, urls, dir); err != nil {
 			return fmt.Errorf("cannot write what Prometheus needs: %w", err)
 		}
-		_, err = fmt.Fprintf(c.OutOrStdout(), "Prometheus can read site %s by %s.\n", own.Site, filepath.Join(dir, "prometheus.yml"))
+		_, err = fmt.Fprintf(c.OutOrStdout(), "Prometheus can read site %s by %s.\n",
+			own.Site, filepath.Join(dir, "prometheus.yml"))
 		return err
 	}
 	return c
@@ -75,8 +76,8 @@ func writeScrape(own *client.Context, urls []string, dir string) error {
 	config, err := yaml.Marshal(object{"scrape_configs": []object{{
 		"job_name": "roost-" + own.Site, "scheme": "https", "static_configs": []object{{"targets": targets}},
 		"tls_config": object{
-			"ca_file": filepath.Join(dir, "ca.pem"), "cert_file": filepath.Join(dir, "certificate.pem"), "key_file": filepath.Join(dir, "key.pem"),
-			"server_name": client.ServerName,
+			"ca_file": filepath.Join(dir, "ca.pem"), "cert_file": filepath.Join(dir, "certificate.pem"),
+			"key_file": filepath.Join(dir, "key.pem"), "server_name": client.ServerName,
 		},
 	}}})
 	if err != nil {
@@ -86,7 +87,8 @@ func writeScrape(own *client.Context, urls []string, dir string) error {
 		name, text string
 		mode       os.FileMode
 	}{
-		{"ca.pem", own.Root, 0o644}, {"certificate.pem", own.Certificate, 0o644}, {"key.pem", own.Key, 0o600}, {"prometheus.yml", string(config), 0o644},
+		{"ca.pem", own.Root, 0o644}, {"certificate.pem", own.Certificate, 0o644}, {"key.pem", own.Key, 0o600},
+		{"prometheus.yml", string(config), 0o644},
 	} {
 		files, err := durable.Open(dir, f.mode) // a file that it replaces may have had another mode
 		if err != nil {

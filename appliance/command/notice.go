@@ -19,7 +19,8 @@ func OnHost() *cobra.Command {
 		Long: "Report what is wrong on this host. All else is done with roost on your own computer.",
 	}
 	root.AddCommand(Noun(
-		"alarm", "Raise, clear and list alarms of this host", hereCommand(), alarmRaiseCommand(), alarmClearCommand(), alarmLogCommand(),
+		"alarm", "Raise, clear and list alarms of this host", hereCommand(), alarmRaiseCommand(), alarmClearCommand(),
+		alarmLogCommand(),
 	))
 	Conform(root)
 	return root
@@ -33,7 +34,8 @@ type notice struct {
 
 // flags adds those that all of these verbs have.
 func (n *notice) flags(c *cobra.Command) {
-	c.Flags().StringVar(&n.Program, "program", "", "on a host: whose alarm it is; default the service that runs this, or the user")
+	c.Flags().StringVar(&n.Program, "program", "",
+		"on a host: whose alarm it is; default the service that runs this, or the user")
 	c.Flags().StringVar(&n.host, "host", "", "elsewhere: the host that it is about; default the site as a whole")
 	c.MarkFlagsMutuallyExclusive("program", "host")
 }

@@ -47,7 +47,9 @@ func operatorList() *cobra.Command {
 	list.MarkFlagsMutuallyExclusive("root-key", allSites)
 	list.RunE = func(c *cobra.Command, _ []string) error {
 		if *all {
-			read := func(ctx context.Context, site *client.Client) ([]api.Operator, error) { return site.Operators(ctx) }
+			read := func(ctx context.Context, site *client.Client) ([]api.Operator, error) {
+				return site.Operators(ctx)
+			}
 			return atEverySite(c, *format, operatorTable, read)
 		}
 		_, site, err := administer(c, rootKey)
@@ -185,7 +187,8 @@ func operatorRenew() *cobra.Command {
 			if err := own.Save(path); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Your certificate for site %s is valid until %s.\n", own.Site, day(own.Expires()))
+			fmt.Fprintf(c.OutOrStdout(), "Your certificate for site %s is valid until %s.\n",
+				own.Site, day(own.Expires()))
 			return nil
 		},
 	}

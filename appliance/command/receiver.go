@@ -27,15 +27,17 @@ func Receiver() *cobra.Command {
 
 func receiverList() *cobra.Command {
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List who is told of alarms, and what became of the last message", Args: Exact(0),
+		Use: "list", Aliases: []string{"ls"}, Short: "List who is told of alarms, and what became of the last message",
+		Args: Exact(0),
 	}
 	format := WideFlag(c)
 	everywhere := allSitesFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if *everywhere {
-			return atEverySite(c, *format, receiverTable, func(ctx context.Context, site *client.Client) ([]api.Receiver, error) {
-				return site.Receivers(ctx)
-			})
+			return atEverySite(c, *format,
+				receiverTable, func(ctx context.Context, site *client.Client) ([]api.Receiver, error) {
+					return site.Receivers(ctx)
+				})
 		}
 		site, err := connect(c)
 		if err != nil {
@@ -56,7 +58,8 @@ func receiverList() *cobra.Command {
 
 func receiverTable(receivers []api.Receiver) Table {
 	t := Table{
-		Head: []string{"NAME", "TYPE", "AT", "FROM SEVERITY", "LAST MESSAGE", "PROBLEM"}, Wide: []string{"FROM SEVERITY"}, Value: receivers,
+		Head: []string{"NAME", "TYPE", "AT", "FROM SEVERITY", "LAST MESSAGE", "PROBLEM"},
+		Wide: []string{"FROM SEVERITY"}, Value: receivers,
 	}
 	for _, r := range receivers {
 		last := "none yet"
@@ -114,11 +117,13 @@ func receiverAdd() *cobra.Command {
 	f.StringSliceVar(&r.To, "to", nil, "addresses that a mail relay is to write to")
 	f.StringVar(&r.From, "from", "", "sender of letters (default the first address of --to)")
 	f.BoolVar(&r.Trap, "trap", false, "send SNMP traps, which may be lost unseen, in place of informs")
-	Offer(c, "severity", cobra.FixedCompletions([]string{"critical", "major", "minor", "warning"}, cobra.ShellCompDirectiveNoFileComp))
+	Offer(c, "severity",
+		cobra.FixedCompletions([]string{"critical", "major", "minor", "warning"}, cobra.ShellCompDirectiveNoFileComp))
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		r.Name, r.Type, r.URL, r.Severity = args[0], args[1], args[2], api.Severity(severity)
 		if r.URL == "-" && secret == "-" {
-			return usage(c, errors.New("cannot read both URL and secret from standard input; give the secret in a file"))
+			return usage(c,
+				errors.New("cannot read both URL and secret from standard input; give the secret in a file"))
 		}
 		if r.URL == "-" {
 			if r.URL, err = readLine(c.InOrStdin(), "-"); err != nil {
@@ -186,7 +191,8 @@ func receiverRemove() *cobra.Command {
 }
 
 func receiverTest() *cobra.Command {
-	c := receiverVerb("test NAME", "Send a message to a receiver now, and tell whether it was accepted", (*client.Client).TestReceiver)
+	c := receiverVerb("test NAME", "Send a message to a receiver now, and tell whether it was accepted",
+		(*client.Client).TestReceiver)
 	c.Long = "Send a message to a receiver now, and tell whether it was accepted. The site's active controller sends it."
 	return c
 }
@@ -204,7 +210,9 @@ func receiverMIB() *cobra.Command {
 	}
 }
 
-func receiverVerb(use, short string, do func(*client.Client, context.Context, string) (*api.Receiver, error)) *cobra.Command {
+func receiverVerb(
+	use, short string, do func(*client.Client, context.Context, string) (*api.Receiver, error),
+) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, Args: Exact(1), ValidArgsFunction: first(receivers)}
 	format := WideFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {

@@ -34,9 +34,10 @@ func Release() *cobra.Command {
 			return usage(c, errors.New("want a depot or --all-sites, not both"))
 		}
 		if *all {
-			return atEverySite(c, *format, releaseTable, func(ctx context.Context, site *client.Client) ([]api.Release, error) {
-				return site.Releases(ctx)
-			})
+			return atEverySite(c, *format,
+				releaseTable, func(ctx context.Context, site *client.Client) ([]api.Release, error) {
+					return site.Releases(ctx)
+				})
 		}
 		if len(args) > 0 {
 			return listDepot(c, args[0], *format)
@@ -95,7 +96,9 @@ func addresses(urls []string) (out []string) {
 
 func releaseTable(releases []api.Release) Table {
 	t := Table{
-		Head:  []string{"NAME", "VERSION", "ARCHITECTURE", "KERNEL", "SIZE", "CREATED", "CURRENT", "CONTROLLERS", "DIGEST"},
+		Head: []string{
+			"NAME", "VERSION", "ARCHITECTURE", "KERNEL", "SIZE", "CREATED", "CURRENT", "CONTROLLERS", "DIGEST",
+		},
 		Wide:  []string{"ARCHITECTURE", "CONTROLLERS", "DIGEST"},
 		Value: releases,
 	}
@@ -156,7 +159,8 @@ func push() *cobra.Command {
 			"(archive:FILE), or any OCI registry (docker://HOST/REPOSITORY). Registry credentials come from docker login.",
 		Args: Exact(1),
 	}
-	c.Flags().StringVar(&which, "release", "", "release to copy: digest, version or NAME:VERSION; the newest when empty")
+	c.Flags().StringVar(&which, "release", "",
+		"release to copy: digest, version or NAME:VERSION; the newest when empty")
 	c.Flags().BoolVar(&replace, "replace", false, "replace a different build of the same version")
 	c.Flags().BoolVar(&current, "current", false, "make it the release that new machines install")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -224,7 +228,8 @@ func copyVerb() *cobra.Command {
 			"  roost release copy archive:edge.roost docker://registry.example/os/edge",
 		Args: Exact(2),
 	}
-	c.Flags().StringVar(&which, "release", "", "release to copy: digest, version or NAME:VERSION; the newest when empty")
+	c.Flags().StringVar(&which, "release", "",
+		"release to copy: digest, version or NAME:VERSION; the newest when empty")
 	c.Flags().BoolVar(&replace, "replace", false, "replace a different build of the same version")
 	c.Flags().BoolVar(&plain, "plain-http", false, "use HTTP without TLS for registries on other machines")
 	c.RunE = func(c *cobra.Command, args []string) error {

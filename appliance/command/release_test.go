@@ -21,20 +21,23 @@ import (
 // TestReleaseCopy carries a release from a layout over a file into a registry and back, as an operator would to a site
 // without a network.
 func TestReleaseCopy(t *testing.T) {
-	g, err := depot.NewRegistry(filepath.Join(t.TempDir(), "registry"), depot.RegistryConfig{Allow: func(*http.Request, bool, string) error { return nil }})
+	g, err := depot.NewRegistry(filepath.Join(t.TempDir(), "registry"),
+		depot.RegistryConfig{Allow: func(*http.Request, bool, string) error { return nil }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	server := httptest.NewServer(g)
 	defer server.Close()
 	dir := t.TempDir()
-	layout, file, back := "oci:"+filepath.Join(dir, "layout"), "archive:"+filepath.Join(dir, "edge.roost"), filepath.Join(dir, "back")
+	layout, file := "oci:"+filepath.Join(dir, "layout"), "archive:"+filepath.Join(dir, "edge.roost")
+	back := filepath.Join(dir, "back")
 	registry := "docker://" + strings.TrimPrefix(server.URL, "http://") + "/os/edge"
 	key := releasetest.Key(t)
 	depottest.Publish(t, layout, imagestest.Release("edge", "1"), key)
 	want := depottest.Publish(t, layout, imagestest.Release("edge", "2"), key)
 	for _, args := range [][]string{
-		{"copy", layout, file}, {"copy", file, registry}, {"copy", file, registry}, {"copy", registry + ":2", back}, {"copy", "--release", "1", layout, back},
+		{"copy", layout, file}, {"copy", file, registry}, {"copy", file, registry}, {"copy", registry + ":2", back},
+		{"copy", "--release", "1", layout, back},
 	} {
 		if out, err := runRelease(t, args...); err != nil || !strings.Contains(out, "is in "+args[len(args)-1]) {
 			t.Errorf("release %s: %v\n%s", strings.Join(args, " "), err, out)
@@ -49,16 +52,19 @@ func TestReleaseCopy(t *testing.T) {
 	if entries, err := depottest.Open(t, back).List(context.Background()); err != nil || len(entries) != 2 {
 		t.Errorf("copied back: %v, %v", entries, err)
 	}
-	if out, err := runRelease(t, "list", back); err != nil || !strings.HasPrefix(out, "NAME") || strings.Count(out, "edge") != 2 {
+	if out, err := runRelease(t, "list", back); err != nil || !strings.HasPrefix(out, "NAME") ||
+		strings.Count(out, "edge") != 2 {
 		t.Errorf("release list %s: %v\n%s", back, err, out)
 	}
 	c := &cobra.Command{}
 	c.SetContext(t.Context())
-	if err := command.WithRelease(c, layout, "9", nil); err == nil || !strings.Contains(err.Error(), "; roost release list "+layout+" shows what it holds") {
+	if err := command.WithRelease(c, layout, "9", nil); err == nil ||
+		!strings.Contains(err.Error(), "; roost release list "+layout+" shows what it holds") {
 		t.Errorf("a release that is not there: %v", err)
 	}
 	for _, args := range [][]string{
-		{"copy", layout}, {"copy", layout, "Not/A:Depot:x:y"}, {"copy", "oci:" + filepath.Join(dir, "missing"), file}, {"copy", "--release", "9", layout, file},
+		{"copy", layout}, {"copy", layout, "Not/A:Depot:x:y"}, {"copy", "oci:" + filepath.Join(dir, "missing"), file},
+		{"copy", "--release", "9", layout, file},
 	} {
 		if out, err := runRelease(t, args...); err == nil {
 			t.Errorf("release %s: accepted\n%s", strings.Join(args, " "), out)
@@ -71,7 +77,9 @@ func TestReleaseCopyLocked(t *testing.T) {
 	dir := t.TempDir()
 	depottest.Publish(t, filepath.Join(dir, "layout"), imagestest.Release("edge", "1"), releasetest.Key(t))
 	registry := "docker://" + depottest.Locked(t) + "/os/edge"
-	for _, args := range [][]string{{"copy", filepath.Join(dir, "layout"), registry}, {"copy", registry, filepath.Join(dir, "back")}} {
+	for _, args := range [][]string{
+		{"copy", filepath.Join(dir, "layout"), registry}, {"copy", registry, filepath.Join(dir, "back")},
+	} {
 		if out, err := runRelease(t, args...); err != nil {
 			t.Errorf("release %s: %v\n%s", strings.Join(args, " "), err, out)
 		}

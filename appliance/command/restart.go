@@ -72,8 +72,8 @@ func hostRestartCommand() *cobra.Command {
 	return c
 }
 
-// riskOfRestart names the alarm because of which the host may have the last copy of something; empty: there is none, or the site
-// cannot say.
+// riskOfRestart names the alarm because of which the host may have the last copy of something; empty: there is none, or
+// the site cannot say.
 func riskOfRestart(ctx context.Context, site *client.Client, h *api.Host) string {
 	alarms, _, err := site.Alarms(ctx, true)
 	if err != nil || len(alarms) == 0 {

@@ -16,18 +16,35 @@ func TestReturned(t *testing.T) {
 		now  api.Host
 		want string // how it ends; empty: it has returned
 	}{
-		{"not begun", api.Host{BootID: "a", Availability: api.Available, Software: api.Software{Running: two, Rollback: "7"}}, "not yet"},
-		{"refused", api.Host{BootID: "a", Availability: api.Available, Software: api.Software{Running: two, Phase: "refused", Error: "no room"}},
+		{
+			"not begun",
+			api.Host{BootID: "a", Availability: api.Available, Software: api.Software{Running: two, Rollback: "7"}},
+			"not yet",
+		},
+		{"refused", api.Host{
+			BootID: "a", Availability: api.Available,
+			Software: api.Software{Running: two, Phase: "refused", Error: "no room"},
+		},
 			"host  refuses: no room"},
 		{"starts", api.Host{BootID: "b", Availability: api.Failed, Software: api.Software{Running: one}}, "not yet"},
-		{"gathers", api.Host{BootID: "b", Availability: api.Available, Software: api.Software{Running: one, Phase: "returned"}}, "not yet"},
-		{"there", api.Host{BootID: "b", Availability: api.Available, Software: api.Software{Running: one, Phase: "rolled-back"}}, ""},
+		{
+			"gathers",
+			api.Host{BootID: "b", Availability: api.Available, Software: api.Software{Running: one, Phase: "returned"}},
+			"not yet",
+		},
+		{
+			"there",
+			api.Host{
+				BootID: "b", Availability: api.Available, Software: api.Software{Running: one, Phase: "rolled-back"},
+			}, "",
+		},
 		{"not there", api.Host{BootID: "b", Availability: api.Available, Software: api.Software{Running: two}},
 			"host  restarted, but runs edge 2; for details, run roost host show "},
 	} {
 		err := returned(before, &test.now)
 		var end *gaveUp
-		if got := errors.As(err, &end); err != nil && err.Error() != test.want || err == nil && test.want != "" || got != (test.want != "" && test.want != "not yet") {
+		if got := errors.As(err, &end); err != nil && err.Error() != test.want || err == nil && test.want != "" ||
+			got != (test.want != "" && test.want != "not yet") {
 			t.Errorf("%s: %v, for good: %v; want %q", test.name, err, got, test.want)
 		}
 	}

@@ -88,7 +88,8 @@ func Site() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Site %s created in %s; your certificate is in %s.\n", file.Name, args[0], path)
+			fmt.Fprintf(c.OutOrStdout(), "Site %s created in %s; your certificate is in %s.\n",
+				file.Name, args[0], path)
 			if file.Config.PXE == "dhcp" {
 				fmt.Fprintf(c.OutOrStdout(), "Machines that boot from its network get %s; change this with --range.\n",
 					file.Config.Range)
@@ -158,10 +159,11 @@ func showSite() *cobra.Command {
 	all := allSitesFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if *all {
-			return atEverySite(c, *format, siteTable, func(ctx context.Context, site *client.Client) ([]*api.Site, error) {
-				facts, err := site.Site(ctx)
-				return []*api.Site{facts}, err
-			})
+			return atEverySite(c, *format,
+				siteTable, func(ctx context.Context, site *client.Client) ([]*api.Site, error) {
+					facts, err := site.Site(ctx)
+					return []*api.Site{facts}, err
+				})
 		}
 		site, err := connect(c)
 		if err != nil {
@@ -240,7 +242,9 @@ func fillSite(file *trust.SiteFile, address, gateway string) error {
 	file.Config.Schema = 1
 	file.Config.Hostname = file.First.Name
 	file.Config.Provisioning = mac.String()
-	file.Config.Interfaces = []spec.Interface{{MAC: mac.String(), Addresses: []string{prefix.String()}, Gateway: gateway}}
+	file.Config.Interfaces = []spec.Interface{
+		{MAC: mac.String(), Addresses: []string{prefix.String()}, Gateway: gateway},
+	}
 	if file.Config.PXE == "dhcp" && file.Config.Range == "" {
 		if file.Config.Range = freeRange(prefix, gateway); file.Config.Range == "" {
 			return fmt.Errorf(

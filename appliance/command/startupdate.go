@@ -105,21 +105,22 @@ func resumeUpdate() *cobra.Command {
 	}
 	despiteFlag(c, &despite)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return steerUpdate(c, args, "table", func(site *client.Client, ctx context.Context, id string) (*api.Update, error) {
-			if len(despite) > 0 {
-				u, err := site.ContinueUpdate(ctx, id, despite)
-				if err != nil || u.State != api.Paused {
-					return u, err
+		return steerUpdate(c, args,
+			"table", func(site *client.Client, ctx context.Context, id string) (*api.Update, error) {
+				if len(despite) > 0 {
+					u, err := site.ContinueUpdate(ctx, id, despite)
+					if err != nil || u.State != api.Paused {
+						return u, err
+					}
 				}
-			}
-			return site.ResumeUpdate(ctx, id)
-		})
+				return site.ResumeUpdate(ctx, id)
+			})
 	}
 	return c
 }
 
-// releaseFor resolves ref to a release in the site's depot. If ref names another depot, it first copies the release, unless this
-// is a dry run.
+// releaseFor resolves ref to a release in the site's depot. If ref names another depot, it first copies the release,
+// unless this is a dry run.
 func releaseFor(c *cobra.Command, site *client.Client, ref string, dry bool) (out api.Release, err error) {
 	name, version, named := strings.Cut(ref, ":")
 	switch {
@@ -127,7 +128,9 @@ func releaseFor(c *cobra.Command, site *client.Client, ref string, dry bool) (ou
 		if dry {
 			err := WithRelease(c, ref, "", func(r *depot.Release) error {
 				d := r.Document
-				out = api.Release{Digest: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture}
+				out = api.Release{
+					Digest: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture,
+				}
 				return nil
 			})
 			return out, err

@@ -17,8 +17,8 @@ import (
 	"roost/appliance/api"
 )
 
-// TestSurveyIsBounded asks 60 sites of which some hang: that takes as long as one that hangs, and the others' answers are
-// there in order.
+// TestSurveyIsBounded asks 60 sites of which some hang: that takes as long as one that hangs, and the others' answers
+// are there in order.
 func TestSurveyIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var names []string
@@ -45,14 +45,16 @@ func TestSurveyIsBounded(t *testing.T) {
 			t.Errorf("it ends with %v", err)
 		}
 		lines := strings.Split(out.String(), "\n")
-		if !strings.HasPrefix(lines[0], "SITE     NAME ") || !strings.HasPrefix(lines[1], "site-01  host-1 ") || len(lines) != 56 {
+		if !strings.HasPrefix(lines[0], "SITE     NAME ") || !strings.HasPrefix(lines[1], "site-01  host-1 ") ||
+			len(lines) != 56 {
 			t.Errorf("it prints\n%s", out)
 		}
 		out.Reset()
 		_ = found.print(c, "json", hostTable) // the same error
 		var records []struct{ Site, Name, Error string }
 		if err := json.Unmarshal([]byte(out.String()), &records); err != nil || len(records) != 60 ||
-			records[0].Site != "site-01" || records[0].Name != "host-1" || records[59].Site != "site-50" || records[59].Error == "" {
+			records[0].Site != "site-01" || records[0].Name != "host-1" || records[59].Site != "site-50" ||
+			records[59].Error == "" {
 			t.Errorf("%v\n%s", err, out)
 		}
 	})
@@ -60,13 +62,18 @@ func TestSurveyIsBounded(t *testing.T) {
 
 func TestBriefly(t *testing.T) {
 	request := func(err error) error {
-		return fmt.Errorf("cannot reach controller: %w; see that it is on", &url.Error{Op: "Get", URL: "https://10.0.0.1:7443/v1/site", Err: err})
+		return fmt.Errorf("cannot reach controller: %w; see that it is on",
+			&url.Error{Op: "Get", URL: "https://10.0.0.1:7443/v1/site", Err: err})
 	}
 	for want, err := range map[string]error{
-		"no answer from 10.0.0.1:7443: connection refused": request(&net.OpError{Op: "dial", Err: errors.New("connection refused")}),
-		"no answer from 10.0.0.1:7443 in time":             request(context.DeadlineExceeded),
-		"cannot do this as operator/bob":                   &api.Problem{Kind: api.Denied, Detail: "cannot do this as operator/bob", Hint: "ask ann"},
-		"cannot read context file":                         errors.New("cannot read context file"),
+		"no answer from 10.0.0.1:7443: connection refused": request(&net.OpError{
+			Op: "dial", Err: errors.New("connection refused"),
+		}),
+		"no answer from 10.0.0.1:7443 in time": request(context.DeadlineExceeded),
+		"cannot do this as operator/bob": &api.Problem{
+			Kind: api.Denied, Detail: "cannot do this as operator/bob", Hint: "ask ann",
+		},
+		"cannot read context file": errors.New("cannot read context file"),
 	} {
 		if got := briefly(err); got != want {
 			t.Errorf("%v: %q, want %q", err, got, want)

@@ -69,7 +69,9 @@ func pauseUpdate() *cobra.Command {
 
 // everyHost reports whether an update is done on all its hosts.
 func everyHost(u *api.Update) bool {
-	return u.State == api.Done && !slices.ContainsFunc(u.Hosts, func(h api.HostUpdate) bool { return h.State != "done" })
+	return u.State == api.Done && !slices.ContainsFunc(u.Hosts, func(h api.HostUpdate) bool {
+		return h.State != "done"
+	})
 }
 
 // unfinished returns the error of an update that is not done on all its hosts, with the next commands.

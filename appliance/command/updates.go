@@ -23,10 +23,11 @@ func listUpdates() *cobra.Command {
 	all := allSitesFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if *all {
-			return atEverySite(c, *format, updatesTable, func(ctx context.Context, site *client.Client) ([]api.Update, error) {
-				updates, _, err := site.Updates(ctx)
-				return updates, err
-			})
+			return atEverySite(c, *format,
+				updatesTable, func(ctx context.Context, site *client.Client) ([]api.Update, error) {
+					updates, _, err := site.Updates(ctx)
+					return updates, err
+				})
 		}
 		site, err := connect(c)
 		if err != nil {

@@ -32,7 +32,9 @@ func (c *checked) set(used float64, err error) {
 }
 
 func (c *checked) Checks() []Check {
-	return []Check{{Source: "store", Silent: "ceph-silent", Find: func(_ context.Context, _ *spec.Config, f *Faults) error {
+	return []Check{{Source: "store", Silent: "ceph-silent", Find: func(
+		_ context.Context, _ *spec.Config, f *Faults,
+	) error {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		f.Measure("ceph-full", "ceph", nil, c.used, fmt.Sprintf("%g %% full", c.used))
@@ -70,7 +72,10 @@ func (s *settled) is(t *testing.T, when string, want map[string][]string) {
 // TestChecks follows a component from its start to its end: silence is an alarm of its own, and clears no other.
 func TestChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &machine{facts: map[string]bool{}, broken: map[string]string{}, slow: map[string]time.Duration{"one": 40 * time.Second}}
+		m := &machine{
+			facts: map[string]bool{}, broken: map[string]string{},
+			slow: map[string]time.Duration{"one": 40 * time.Second},
+		}
 		c := &checked{fake: fake{machine: m, names: []string{"one"}}, used: 90}
 		got := &settled{said: map[string][]string{}}
 		var expected []string
@@ -125,7 +130,8 @@ func TestCertificates(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cert, err := certificate.Issuer{Key: key}.Sign(&x509.Certificate{}, key.Public(), now.Add(-age), certificate.LifeLeaf)
+		cert, err := certificate.Issuer{Key: key}.Sign(&x509.Certificate{}, key.Public(), now.Add(-age),
+			certificate.LifeLeaf)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,8 +13,9 @@ import (
 // lateSoon is the time before the end of a certificate in which it must be renewed the same day.
 const lateSoon = 7 * 24 * time.Hour
 
-// Certificates adds a condition if one of a component's certificates, PEM by name, should have been renewed long ago. It is
-// due after two thirds of its life (see [certificate.Renewable]), and late after another ninth: ten days of ninety.
+// Certificates adds a condition if one of a component's certificates, PEM by name, should have been renewed long ago.
+// It is due after two thirds of its life (see [certificate.Renewable]), and late after another ninth: ten days of
+// ninety.
 func (f *Faults) Certificates(component string, chains map[string][]byte) {
 	var first time.Time
 	text := ""
@@ -27,7 +28,8 @@ func (f *Faults) Certificates(component string, chains map[string][]byte) {
 		left, life := leaf.NotAfter.Sub(f.Now), leaf.NotAfter.Sub(leaf.NotBefore)
 		if left < life*2/9 && (first.IsZero() || leaf.NotAfter.Before(first)) {
 			first = leaf.NotAfter
-			text = fmt.Sprintf("%s: certificate %s of %s ends on %s", f.Node, name, component, first.UTC().Format(time.DateOnly))
+			text = fmt.Sprintf("%s: certificate %s of %s ends on %s",
+				f.Node, name, component, first.UTC().Format(time.DateOnly))
 		}
 	}
 	if text == "" {

@@ -48,7 +48,9 @@ func TestManager(t *testing.T) {
 	}
 	_, err := s.Update(t.Context(), func(tx *store.Tx) error {
 		store.Sites().Put(tx, &api.Site{Schema: 1, Name: "edge"})
-		for id, config := range map[string]*spec.Config{"h1": {Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}, "h2": {}} {
+		for id, config := range map[string]*spec.Config{
+			"h1": {Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}, "h2": {},
+		} {
 			store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: id})
 			store.Configs().PutAs(tx, id, config)
 		}
@@ -72,12 +74,18 @@ func TestManager(t *testing.T) {
 		"host that left": {func() (*api.Credentials, error) {
 			return m.Join(t.Context(), store.Actor{Name: "host/h3"}, "vault", join)
 		}, api.Gone},
-		"unknown component": {func() (*api.Credentials, error) { return m.Join(t.Context(), store.Actor{Name: "host/h1"}, "x", join) }, api.NotFound},
+		"unknown component": {func() (*api.Credentials, error) {
+			return m.Join(t.Context(), store.Actor{Name: "host/h1"}, "x", join)
+		}, api.NotFound},
 		"another schema": {func() (*api.Credentials, error) {
 			return m.Join(t.Context(), store.Actor{Name: "host/h1"}, "vault", &api.CredentialRequest{})
 		}, api.Invalid},
-		"administrator": {func() (*api.Credentials, error) { return m.Access(t.Context(), by, "admin", "vault", join) }, ""},
-		"reader":        {func() (*api.Credentials, error) { return m.Access(t.Context(), by, "reader", "vault", join) }, api.Denied},
+		"administrator": {func() (*api.Credentials, error) {
+			return m.Access(t.Context(), by, "admin", "vault", join)
+		}, ""},
+		"reader": {func() (*api.Credentials, error) {
+			return m.Access(t.Context(), by, "reader", "vault", join)
+		}, api.Denied},
 	} {
 		out, err := test.do()
 		switch {

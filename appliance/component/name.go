@@ -15,8 +15,8 @@ import (
 )
 
 // Naming renews the certificate of a server that does not name the site's addresses, from where the active controller
-// forwards to it. The server does not wait for that: a controller with an earlier release signs no such certificate, and
-// is asked again later.
+// forwards to it. The server does not wait for that: a controller with an earlier release signs no such certificate,
+// and is asked again later.
 type Naming struct {
 	mu    sync.Mutex // guards the field below
 	asked time.Time  // for a certificate, the last time
@@ -27,8 +27,8 @@ const (
 	nameLimit = 10 * time.Second // for an answer
 )
 
-// Steps returns what a host with the configuration does for the certificate that it requests by the name cert, and keeps
-// as cert.crt and cert.key: nothing while the site has no addresses.
+// Steps returns what a host with the configuration does for the certificate that it requests by the name cert, and
+// keeps as cert.crt and cert.key: nothing while the site has no addresses.
 func (n *Naming) Steps(
 	c *spec.Config, cert string, keys Files, now func() time.Time,
 	join func(context.Context, api.CredentialRequest) (*api.Credentials, error),

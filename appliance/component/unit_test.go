@@ -64,14 +64,34 @@ func TestAddress(t *testing.T) {
 		controllers []string
 		node, serve string
 	}{
-		"one network":                     {[]string{site}, []string{"10.0.0.2"}, []string{"https://10.0.0.2:7443"}, "10.0.0.2", "10.0.0.2"},
-		"site's network first":            {[]string{site, lan}, nil, []string{"https://10.0.0.2:7443"}, "10.0.0.2", "10.0.0.2"},
-		"site's network second":           {[]string{lan, site}, nil, []string{"https://10.0.0.2:7443"}, "192.168.5.2", "10.0.0.2"},
-		"site's address by DHCP":          {[]string{lan}, []string{"192.168.5.2", "10.0.0.2"}, []string{"https://10.0.0.2:7443"}, "192.168.5.2", "10.0.0.2"},
-		"all by DHCP":                     {nil, []string{"fe80::1", "192.168.5.2", "10.0.0.2"}, []string{"https://10.0.0.2:7443"}, "192.168.5.2", "10.0.0.2"},
-		"worker":                          {[]string{lan}, []string{"192.168.5.2", "10.0.0.3"}, []string{"https://10.0.0.2:7443"}, "192.168.5.2", "192.168.5.2"},
-		"second controller":               {[]string{lan, site}, nil, []string{"https://10.0.0.1:7443", "https://10.0.0.2:7443"}, "192.168.5.2", "10.0.0.2"},
-		"controller by name":              {[]string{lan, site}, nil, []string{"https://one.example:7443"}, "192.168.5.2", "192.168.5.2"},
+		"one network": {
+			[]string{site}, []string{"10.0.0.2"}, []string{"https://10.0.0.2:7443"}, "10.0.0.2", "10.0.0.2",
+		},
+		"site's network first": {
+			[]string{site, lan}, nil, []string{"https://10.0.0.2:7443"}, "10.0.0.2", "10.0.0.2",
+		},
+		"site's network second": {
+			[]string{lan, site}, nil, []string{"https://10.0.0.2:7443"}, "192.168.5.2", "10.0.0.2",
+		},
+		"site's address by DHCP": {
+			[]string{lan}, []string{"192.168.5.2", "10.0.0.2"}, []string{"https://10.0.0.2:7443"}, "192.168.5.2",
+			"10.0.0.2",
+		},
+		"all by DHCP": {
+			nil, []string{"fe80::1", "192.168.5.2", "10.0.0.2"}, []string{"https://10.0.0.2:7443"}, "192.168.5.2",
+			"10.0.0.2",
+		},
+		"worker": {
+			[]string{lan}, []string{"192.168.5.2", "10.0.0.3"}, []string{"https://10.0.0.2:7443"}, "192.168.5.2",
+			"192.168.5.2",
+		},
+		"second controller": {
+			[]string{lan, site}, nil, []string{"https://10.0.0.1:7443", "https://10.0.0.2:7443"}, "192.168.5.2",
+			"10.0.0.2",
+		},
+		"controller by name": {
+			[]string{lan, site}, nil, []string{"https://one.example:7443"}, "192.168.5.2", "192.168.5.2",
+		},
 		"machine without IPv4":            {nil, []string{"fd00::2"}, []string{"https://10.0.0.2:7443"}, "", ""},
 		"machine without any address yet": {nil, nil, nil, "", ""},
 	} {

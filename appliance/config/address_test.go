@@ -58,7 +58,9 @@ func TestSiteAddresses(t *testing.T) {
 		{"c", "", func(c *spec.Config) { c.SiteAddresses, c.DNS = nil, []string{"10.77.0.9"} }}, // an older command
 		{"c", "siteAddresses belong to the site", func(c *spec.Config) { c.SiteAddresses = []string{"10.77.0.51/24"} }},
 		{"w", "siteAddresses belong to the site", func(c *spec.Config) { c.SiteAddresses = addresses }},
-		{"w", "host w has it as its own", func(c *spec.Config) { c.Interfaces = nic("52:54:00:00:00:02", "10.77.0.50/24") }},
+		{"w", "host w has it as its own", func(c *spec.Config) {
+			c.Interfaces = nic("52:54:00:00:00:02", "10.77.0.50/24")
+		}},
 	} {
 		c := *o.has(test.host)
 		test.change(&c)
@@ -84,7 +86,8 @@ func TestSiteAddresses(t *testing.T) {
 	if _, err := o.Return(t.Context(), ann, shown.Revision); err != nil {
 		t.Error(err)
 	}
-	if _, err := o.change(func(c *spec.SiteConfig) { c.Addresses = nil }); err != nil || o.has("c").SiteAddresses != nil {
+	if _, err := o.change(func(c *spec.SiteConfig) { c.Addresses = nil }); err != nil ||
+		o.has("c").SiteAddresses != nil {
 		t.Errorf("controller keeps %q, %v", o.has("c").SiteAddresses, err)
 	}
 }

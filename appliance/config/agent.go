@@ -18,8 +18,8 @@ type Files interface {
 	Write(name string, b []byte) error
 }
 
-// Agent commits the configuration that the site wants of this host, tries its network out, and applies it. The last committed
-// one is kept for the next boot, and the one before it for a release that cannot use the last.
+// Agent commits the configuration that the site wants of this host, tries its network out, and applies it. The last
+// committed one is kept for the next boot, and the one before it for a release that cannot use the last.
 type Agent struct {
 	State   Files                                     // keeps the configurations
 	Rename  func(hostname string) error               // changes the name in the host's identity
@@ -46,8 +46,8 @@ func (a *Agent) Load() {
 	}
 }
 
-// note keeps what is wrong with the newest configuration, nil when nothing is. The site shows it as the host's reason. The
-// daemon does not end for it: it would meet the same configuration at its next start.
+// note keeps what is wrong with the newest configuration, nil when nothing is. The site shows it as the host's reason.
+// The daemon does not end for it: it would meet the same configuration at its next start.
 func (a *Agent) note(err error) {
 	if err != nil && (a.fault == nil || a.fault.Error() != err.Error()) {
 		a.Log.Error("cannot use a configuration", "error", err)
@@ -64,8 +64,8 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	return nil
 }
 
-// Apply takes another configuration. One that cannot be used changes nothing: the host keeps the one that it has, and the site
-// is told.
+// Apply takes another configuration. One that cannot be used changes nothing: the host keeps the one that it has, and
+// the site is told.
 func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 	a.heard = time.Now()
 	next := orders.Config

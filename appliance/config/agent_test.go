@@ -49,7 +49,8 @@ func (a *Agent) order(t *testing.T, c *spec.Config) {
 	a.heard = heard
 }
 
-// TestAgentKeepsItsConfiguration sends a host configurations that it cannot use: it works on with the last good one and says so.
+// TestAgentKeepsItsConfiguration sends a host configurations that it cannot use: it works on with the last good one and
+// says so.
 func TestAgentKeepsItsConfiguration(t *testing.T) {
 	state := memory{}
 	var applied []int64
@@ -66,7 +67,10 @@ func TestAgentKeepsItsConfiguration(t *testing.T) {
 		fault  string // that the site hears of
 	}{
 		{spec.Config{Revision: 1, Hostname: "w1"}, 1, ""},
-		{spec.Config{Revision: 2, Hostname: "w1", DNS: []string{"dns.example"}}, 1, "cannot use configuration 2: cannot use name server"},
+		{
+			spec.Config{Revision: 2, Hostname: "w1", DNS: []string{"dns.example"}}, 1,
+			"cannot use configuration 2: cannot use name server",
+		},
 		{spec.Config{Revision: 3, Hostname: "w1"}, 3, ""},
 		{spec.Config{Revision: 4, Hostname: "stuck"}, 4, "configuration 4 takes effect at the next boot: no networkd"},
 		{spec.Config{Revision: 5, Hostname: "w5"}, 5, ""},
@@ -76,7 +80,8 @@ func TestAgentKeepsItsConfiguration(t *testing.T) {
 		if err != nil || node.revision != test.holds || stored.Revision != test.holds {
 			t.Errorf("after %d: goes by %d, stored %+v, %v", test.config.Revision, node.revision, stored, err)
 		}
-		if got := node.fault; (got == nil) != (test.fault == "") || got != nil && !strings.Contains(got.Error(), test.fault) {
+		if got := node.fault; (got == nil) != (test.fault == "") ||
+			got != nil && !strings.Contains(got.Error(), test.fault) {
 			t.Errorf("after %d the site hears %v, want %q", test.config.Revision, got, test.fault)
 		}
 	}
@@ -91,8 +96,8 @@ func TestAgentKeepsItsConfiguration(t *testing.T) {
 	}
 }
 
-// TestNetworkOnTrial gives a host other networks. One that cuts it off is left again, also when the daemon starts anew in between;
-// a site that is down for a while speaks against neither.
+// TestNetworkOnTrial gives a host other networks. One that cuts it off is left again, also when the daemon starts anew
+// in between; a site that is down for a while speaks against neither.
 func TestNetworkOnTrial(t *testing.T) {
 	network := func(n int) []spec.Interface {
 		return []spec.Interface{{MAC: "52:54:00:00:00:01", Addresses: []string{fmt.Sprintf("10.0.0.%d/24", n)}}}
@@ -125,7 +130,9 @@ func TestNetworkOnTrial(t *testing.T) {
 			wanted = &spec.Config{Revision: 2, Hostname: "w1", Interfaces: network(2)}
 			n.order(t, wanted)
 			beat := func(down bool) {
-				if !down && slices.ContainsFunc(test.works, func(i int) bool { return reflect.DeepEqual(has, network(i)) }) {
+				if !down && slices.ContainsFunc(test.works, func(i int) bool {
+					return reflect.DeepEqual(has, network(i))
+				}) {
 					n.heard = time.Now()
 					if n.revision != wanted.Revision {
 						n.order(t, wanted)
@@ -140,7 +147,8 @@ func TestNetworkOnTrial(t *testing.T) {
 				}
 				beat(time.Since(began) < test.down)
 			}
-			if n.revision != test.holds || !reflect.DeepEqual(has, network(int(test.holds))) || n.trial != nil || (n.fault != nil) != (test.holds == 1) {
+			if n.revision != test.holds || !reflect.DeepEqual(has, network(int(test.holds))) || n.trial != nil ||
+				(n.fault != nil) != (test.holds == 1) {
 				t.Errorf("%s: goes by %d with %v, on trial: %v, says %v", test.name, n.revision, has, n.trial, n.fault)
 			}
 			if again := start(); again.revision != n.revision || fmt.Sprint(again.fault) != fmt.Sprint(n.fault) {

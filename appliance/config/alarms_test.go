@@ -51,7 +51,8 @@ func TestAlarms(t *testing.T) {
 	}
 	own = clone(o.has("w"))
 	own.Alarms["disk-wrn"] = spec.AlarmKind{Off: "x"}
-	if _, err := o.Change(t.Context(), ann, "w", own); !api.Invalid.In(err) || !strings.Contains(err.Error(), "did you mean disk-worn?") {
+	if _, err := o.Change(t.Context(), ann, "w", own); !api.Invalid.In(err) ||
+		!strings.Contains(err.Error(), "did you mean disk-worn?") {
 		t.Errorf("a host with an unknown alarm: %v", err)
 	}
 }

@@ -23,8 +23,8 @@ type last struct {
 	Refused int64 `json:"refused,omitempty"` // revision after it that made the site unreachable
 }
 
-// Committed returns the configuration that this machine uses: the last committed one or, where the running release cannot use
-// that, the one before. It is nil when there is none. The error says why it is not the last.
+// Committed returns the configuration that this machine uses: the last committed one or, where the running release
+// cannot use that, the one before. It is nil when there is none. The error says why it is not the last.
 func Committed(read func(name string) ([]byte, error)) (*spec.Config, error) {
 	c, err := usable(read, lastFile)
 	if err == nil {

@@ -173,8 +173,8 @@ func rebase(patch document, from, to *spec.SiteConfig) document {
 	return out
 }
 
-// derive returns the configuration of a host: the site's with what differs there. Only controllers have the addresses of
-// the site.
+// derive returns the configuration of a host: the site's with what differs there. Only controllers have the addresses
+// of the site.
 func derive(site *spec.SiteConfig, patch document, controller bool) (*spec.Config, error) {
 	text, err := json.Marshal(merge(shared(site), patch))
 	if err != nil {

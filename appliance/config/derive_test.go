@@ -205,7 +205,8 @@ func TestChangesArePublic(t *testing.T) {
 // FuzzPatch holds that the difference between two documents makes the one of the other.
 func FuzzPatch(f *testing.F) {
 	for _, seed := range []string{
-		`{}`, `{"a":1}`, `{"a":{"b":1,"c":[{"d":null}]}}`, `{"a":{}}`, `{"a":null,"b":{"c":null}}`, `{"a":{"b":{"c":1e400}}}`,
+		`{}`, `{"a":1}`, `{"a":{"b":1,"c":[{"d":null}]}}`, `{"a":{}}`, `{"a":null,"b":{"c":null}}`,
+		`{"a":{"b":{"c":1e400}}}`,
 	} {
 		f.Add(seed, `{"a":{"b":2}}`)
 	}

@@ -163,9 +163,11 @@ func TestRefusedSite(t *testing.T) {
 		change func(*spec.SiteConfig)
 		says   string
 	}{
-		"no name server":   {func(c *spec.SiteConfig) { c.DNS = servers("x") }, "name server"},
-		"another revision": {func(c *spec.SiteConfig) { c.Revision, c.DNS = 1, servers("10.0.0.1") }, "changed meanwhile"},
-		"another network":  {func(c *spec.SiteConfig) { c.Kubernetes.Pods = "10.32.0.0/16" }, "it was made with"},
+		"no name server": {func(c *spec.SiteConfig) { c.DNS = servers("x") }, "name server"},
+		"another revision": {func(c *spec.SiteConfig) {
+			c.Revision, c.DNS = 1, servers("10.0.0.1")
+		}, "changed meanwhile"},
+		"another network": {func(c *spec.SiteConfig) { c.Kubernetes.Pods = "10.32.0.0/16" }, "it was made with"},
 		"no password": {func(c *spec.SiteConfig) {
 			c.Kubernetes.Registries = []spec.Registry{{Name: "a.b", Username: "u"}}
 		}, "want the password"},
@@ -195,7 +197,9 @@ func TestSitePasswords(t *testing.T) {
 	o := newTown(t, map[string]*spec.Config{"c": {}, "w": {}})
 	with := func(password string) func(*spec.SiteConfig) {
 		return func(c *spec.SiteConfig) {
-			c.Kubernetes = &spec.Kubernetes{Registries: []spec.Registry{{Name: "a.b", Username: "u", Password: password}}}
+			c.Kubernetes = &spec.Kubernetes{
+				Registries: []spec.Registry{{Name: "a.b", Username: "u", Password: password}},
+			}
 		}
 	}
 	for _, given := range []string{"secret", ""} {

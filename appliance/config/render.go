@@ -24,24 +24,33 @@ func Render(c *spec.Config) []File {
 	files := []File{
 		{"etc/hostname", 0o644, hostname + "\n"},
 		{"etc/hosts", 0o644, hosts(hostname, c.Hosts)},
-		{"etc/systemd/network/90-roost-default.network", 0o644, fallback(len(c.Interfaces) == 0)}, // replaces the image's own
-		{"etc/ssh/authorized_keys.d/admin", 0o644, lines(c.AuthorizedKeys)},                       // where the image's sshd looks
+		// replaces the image's own
+		{"etc/systemd/network/90-roost-default.network", 0o644, fallback(len(c.Interfaces) == 0)},
+		// where the image's sshd looks
+		{"etc/ssh/authorized_keys.d/admin", 0o644, lines(c.AuthorizedKeys)},
 	}
 	for n, i := range c.Interfaces {
-		files = append(files, File{fmt.Sprintf("etc/systemd/network/10-roost-%02d.network", n), 0o644, network(&i, c.SiteAddresses)})
+		files = append(files,
+			File{fmt.Sprintf("etc/systemd/network/10-roost-%02d.network", n), 0o644, network(&i, c.SiteAddresses)})
 	}
 	if len(c.DNS) > 0 {
-		files = append(files, File{"etc/systemd/resolved.conf.d/roost.conf", 0o644, "[Resolve]\nDNS=" + strings.Join(c.DNS, " ") + "\n"})
+		files = append(files,
+			File{"etc/systemd/resolved.conf.d/roost.conf", 0o644, "[Resolve]\nDNS=" + strings.Join(c.DNS, " ") + "\n"})
 	}
 	if len(c.NTP) > 0 {
-		files = append(files, File{"etc/systemd/timesyncd.conf.d/roost.conf", 0o644, "[Time]\nNTP=" + strings.Join(c.NTP, " ") + "\n"})
+		files = append(files,
+			File{"etc/systemd/timesyncd.conf.d/roost.conf", 0o644, "[Time]\nNTP=" + strings.Join(c.NTP, " ") + "\n"})
 	}
 	return append(files, resources(&c.Resources)...)
 }
 
-// optional returns patterns of network files that not every configuration has. Those that [Render] does not return are removed.
+// optional returns patterns of network files that not every configuration has. Those that [Render] does not return are
+// removed.
 func optional() []string {
-	return []string{"etc/systemd/network/10-roost-*.network", "etc/systemd/resolved.conf.d/roost.conf", "etc/systemd/timesyncd.conf.d/roost.conf"}
+	return []string{
+		"etc/systemd/network/10-roost-*.network", "etc/systemd/resolved.conf.d/roost.conf",
+		"etc/systemd/timesyncd.conf.d/roost.conf",
+	}
 }
 
 func lines(list []string) string {
@@ -55,7 +64,8 @@ func hosts(hostname string, more []string) string {
 	return "127.0.0.1 localhost\n127.0.1.1 " + hostname + "\n::1 localhost ip6-localhost ip6-loopback\n" + lines(more)
 }
 
-// fallback is for interfaces that nothing else configures: by DHCP, or, where the configuration names interfaces, not at all.
+// fallback is for interfaces that nothing else configures: by DHCP, or, where the configuration names interfaces, not
+// at all.
 func fallback(dhcp bool) string {
 	if !dhcp {
 		return "[Match]\nKind=!*\nType=ether\n\n[Network]\nLinkLocalAddressing=no\n\n[Link]\nRequiredForOnline=no\n"
@@ -66,9 +76,9 @@ func fallback(dhcp bool) string {
 // The boot firmware and the initrd ask with the MAC address as client id; asking with the same keeps the lease.
 const dhcpSection = "[DHCPv4]\nClientIdentifier=mac\n"
 
-// keepSiteAddress has systemd-networkd leave addresses alone that others set for a limited time, as the control plane does
-// those of the site. On an interface with DHCP it would also keep leases after their end; there, the control plane puts its
-// addresses back.
+// keepSiteAddress has systemd-networkd leave addresses alone that others set for a limited time, as the control plane
+// does those of the site. On an interface with DHCP it would also keep leases after their end; there, the control plane
+// puts its addresses back.
 const keepSiteAddress = "KeepConfiguration=dhcp\n"
 
 func network(i *spec.Interface, siteAddresses []string) string {

@@ -17,9 +17,12 @@ func text(files []File) string {
 
 func TestRender(t *testing.T) {
 	c := &spec.Config{
-		Hostname: "controller-0", DNS: []string{"10.0.0.53"}, NTP: []string{"10.0.0.1", "ntp.example"}, Hosts: []string{"10.77.0.2 controller"},
-		AuthorizedKeys: []string{"ssh-ed25519 AAAA ann"},
-		Interfaces:     []spec.Interface{{MAC: "52:54:00:AA:00:01", Addresses: []string{"10.77.0.2/24"}, Gateway: "10.77.0.1", MTU: 9000}, {MAC: "52:54:00:aa:00:02", DHCP: true}},
+		Hostname: "controller-0", DNS: []string{"10.0.0.53"}, NTP: []string{"10.0.0.1", "ntp.example"},
+		Hosts: []string{"10.77.0.2 controller"}, AuthorizedKeys: []string{"ssh-ed25519 AAAA ann"},
+		Interfaces: []spec.Interface{
+			{MAC: "52:54:00:AA:00:01", Addresses: []string{"10.77.0.2/24"}, Gateway: "10.77.0.1", MTU: 9000},
+			{MAC: "52:54:00:aa:00:02", DHCP: true},
+		},
 	}
 	if err := c.Validate(); err != nil {
 		t.Fatal(err)
@@ -58,7 +61,9 @@ func TestResources(t *testing.T) {
 				"w- /proc/irq/default_smp_affinity - - - - 00000002,00000003\n" +
 				"w- /proc/irq/*/smp_affinity_list - - - - 0-1,33\n" +
 				"w- /sys/devices/virtual/workqueue/cpumask - - - - 00000002,00000003\n"},
-		{"huge pages", spec.Resources{HugePages: []spec.HugePages{{Size: "2Mi", Count: 512}, {Size: "1Gi", Count: 2, Node: &one}}},
+		{"huge pages", spec.Resources{
+			HugePages: []spec.HugePages{{Size: "2Mi", Count: 512}, {Size: "1Gi", Count: 2, Node: &one}},
+		},
 			"-- etc/tmpfiles.d/roost.conf --\n" +
 				"w- /sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages - - - - 512\n" +
 				"w- /sys/devices/system/node/node1/hugepages/hugepages-1048576kB/nr_hugepages - - - - 2\n"},
@@ -84,7 +89,9 @@ func FuzzRender(f *testing.F) {
 			return
 		}
 		plain := &spec.Config{Hostname: "x", NTP: []string{"x"}, AuthorizedKeys: []string{"ssh-rsa x"},
-			Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:01", Addresses: []string{"10.0.0.1/24"}, Gateway: gateway}}}
+			Interfaces: []spec.Interface{
+				{MAC: "52:54:00:00:00:01", Addresses: []string{"10.0.0.1/24"}, Gateway: gateway},
+			}}
 		if got, want := strings.Count(text(Render(c)), "\n"), strings.Count(text(Render(plain)), "\n"); got != want {
 			t.Errorf("%d lines, want %d:\n%s", got, want, text(Render(c)))
 		}

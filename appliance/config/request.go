@@ -175,7 +175,8 @@ func reachable(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 	if !reflect.DeepEqual(next.Interfaces, have.Interfaces) {
 		for _, i := range next.Interfaces {
 			if mac, err := net.ParseMAC(i.MAC); err != nil || !slices.Contains(machine.MACs(), mac.String()) {
-				return api.Invalid.Errorf("cannot configure host %s: it has no interface %s, only %s", h.Name, i.MAC, strings.Join(machine.MACs(), ", "))
+				return api.Invalid.Errorf("cannot configure host %s: it has no interface %s, only %s",
+					h.Name, i.MAC, strings.Join(machine.MACs(), ", "))
 			}
 		}
 	}

@@ -20,9 +20,14 @@ func TestChange(t *testing.T) {
 		for _, id := range []string{"h1", "h2"} {
 			store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: "host-" + id})
 		}
-		store.Configs().PutAs(tx, "h1", &spec.Config{Schema: 1, Hostname: "host-h1", Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:01", Addresses: []string{"10.77.0.2/24"}}}})
+		store.Configs().PutAs(tx, "h1", &spec.Config{
+			Schema: 1, Hostname: "host-h1",
+			Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:01", Addresses: []string{"10.77.0.2/24"}}},
+		})
 		store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab", Controllers: []string{"https://10.77.0.2:7443"}})
-		machine := &api.Inventory{Schema: 1, Memory: 4 << 30, NICs: []api.NIC{{MAC: "52:54:00:00:00:01"}, {MAC: "52:54:00:00:00:02"}}}
+		machine := &api.Inventory{
+			Schema: 1, Memory: 4 << 30, NICs: []api.NIC{{MAC: "52:54:00:00:00:01"}, {MAC: "52:54:00:00:00:02"}},
+		}
 		store.Inventories().PutAs(tx, "h1", machine)
 		return nil
 	})
@@ -45,7 +50,9 @@ func TestChange(t *testing.T) {
 		kind       api.Kind // empty: it is taken
 	}{
 		{"a name server that is none", "h1", with(func(c *spec.Config) { c.DNS = []string{"x"} }), api.Invalid},
-		{"a disk that is none", "h1", with(func(c *spec.Config) { c.Ceph = &spec.Ceph{Copies: 1, Disks: []spec.CephDisk{{Path: "x"}}} }), api.Invalid},
+		{"a disk that is none", "h1", with(func(c *spec.Config) {
+			c.Ceph = &spec.Ceph{Copies: 1, Disks: []spec.CephDisk{{Path: "x"}}}
+		}), api.Invalid},
 		{"another name", "h1", with(func(c *spec.Config) { c.Hostname = "other" }), api.Invalid},
 		{"another address for the site's controller", "h1", with(func(c *spec.Config) {
 			c.Interfaces = []spec.Interface{{MAC: "52:54:00:00:00:01", Addresses: []string{"10.77.0.3/24"}}}
@@ -53,28 +60,38 @@ func TestChange(t *testing.T) {
 		{"an interface that the machine lacks", "h1", with(func(c *spec.Config) {
 			c.Interfaces = []spec.Interface{{MAC: "52:54:00:00:00:03", Addresses: []string{"10.77.0.2/24"}}}
 		}), api.Invalid},
-		{"all memory in huge pages", "h1", with(func(c *spec.Config) { c.HugePages = []spec.HugePages{{Size: "2Mi", Count: 2048}} }), api.Invalid},
+		{"all memory in huge pages", "h1", with(func(c *spec.Config) {
+			c.HugePages = []spec.HugePages{{Size: "2Mi", Count: 2048}}
+		}), api.Invalid},
 		{"a name server", "h1", with(func(c *spec.Config) { c.DNS = []string{"10.0.0.1"} }), ""},
 		{"the same file once more", "h1", with(func(c *spec.Config) { c.DNS = []string{"10.0.0.1"} }), ""},
 		{"from the first again", "h1", with(func(c *spec.Config) { c.DNS = nil }), api.Conflict},
 		{"from whatever there is", "h1", with(func(c *spec.Config) { c.DNS, c.Revision = nil, 0 }), ""},
 		{"the site's address on another interface", "h1", with(func(c *spec.Config) {
-			c.Revision, c.Interfaces = 0, []spec.Interface{{MAC: "52-54-00-00-00-02", Addresses: []string{"10.77.0.2/24"}}}
+			c.Revision, c.Interfaces = 0, []spec.Interface{
+				{MAC: "52-54-00-00-00-02", Addresses: []string{"10.77.0.2/24"}},
+			}
 		}), ""},
 		{"Kubernetes", "h1", with(func(c *spec.Config) { c.Kubernetes, c.Revision = &spec.Kubernetes{}, 0 }), ""},
-		{"the same in full", "h1", with(func(c *spec.Config) { c.Kubernetes, c.Revision = &spec.Kubernetes{Domain: "cluster.local"}, 0 }), ""},
-		{"other addresses of its services", "h1", with(func(c *spec.Config) { c.Kubernetes, c.Revision = &spec.Kubernetes{Services: "10.97.0.0/16"}, 0 }), api.Invalid},
+		{"the same in full", "h1", with(func(c *spec.Config) {
+			c.Kubernetes, c.Revision = &spec.Kubernetes{Domain: "cluster.local"}, 0
+		}), ""},
+		{"other addresses of its services", "h1", with(func(c *spec.Config) {
+			c.Kubernetes, c.Revision = &spec.Kubernetes{Services: "10.97.0.0/16"}, 0
+		}), api.Invalid},
 		{"a host that was not admitted", "h2", first, api.NotFound},
 		{"no host", "h3", first, api.NotFound},
 	} {
 		got, err := m.Change(t.Context(), by, test.host, test.want)
-		if test.kind == "" && (err != nil || got.Revision <= first.Revision || len(got.DNS) != len(test.want.DNS)) || test.kind != "" && !test.kind.In(err) {
+		if test.kind == "" && (err != nil || got.Revision <= first.Revision || len(got.DNS) != len(test.want.DNS)) ||
+			test.kind != "" && !test.kind.In(err) {
 			t.Errorf("%s: got %+v, %v", test.what, got, err)
 		}
 	}
 }
 
-// TestPasswords shows no password of a registry, and keeps those that a configuration made from the one shown leaves out.
+// TestPasswords shows no password of a registry, and keeps those that a configuration made from the one shown leaves
+// out.
 func TestPasswords(t *testing.T) {
 	s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "one"})
 	if err != nil {
@@ -92,7 +109,10 @@ func TestPasswords(t *testing.T) {
 	m, by := New(Config{Store: s}), store.Actor{Name: "operator/ann"}
 	for _, test := range []struct {
 		given, kept string // user:password
-	}{{"edge:one", "edge:one"}, {"edge:", "edge:one"}, {"edge:two", "edge:two"}, {"other:", ""}, {"", ""}, {"edge:", ""}} {
+	}{
+		{"edge:one", "edge:one"}, {"edge:", "edge:one"}, {"edge:two", "edge:two"}, {"other:", ""}, {"", ""},
+		{"edge:", ""},
+	} {
 		r := spec.Registry{Name: "registry.site"}
 		r.Username, r.Password, _ = strings.Cut(test.given, ":")
 		want := &spec.Config{Hostname: "one"}

@@ -8,8 +8,8 @@ import (
 	"roost/appliance/spec"
 )
 
-// Where systemd has its own division of the machine. Kubernetes' pods and virtual machines are in slices of their own, which
-// have every processor, and so is what an operator starts with systemd-run --slice.
+// Where systemd has its own division of the machine. Kubernetes' pods and virtual machines are in slices of their own,
+// which have every processor, and so is what an operator starts with systemd-run --slice.
 const (
 	unitDir  = "etc/systemd/system/"
 	dropIn   = ".d/50-roost.conf"
@@ -22,8 +22,11 @@ func resources(r *spec.Resources) (files []File) {
 	var b strings.Builder
 	set := func(path, value string) { fmt.Fprintf(&b, "w- %s - - - - %s\n", path, value) }
 	if cpus := string(r.Processors.Platform); cpus != "" {
-		for _, unit := range []struct{ name, section string }{{"init.scope", "Scope"}, {"system.slice", "Slice"}, {"user.slice", "Slice"}} {
-			files = append(files, File{unitDir + unit.name + dropIn, 0o644, "[" + unit.section + "]\nAllowedCPUs=" + cpus + "\n"})
+		for _, unit := range []struct{ name, section string }{
+			{"init.scope", "Scope"}, {"system.slice", "Slice"}, {"user.slice", "Slice"},
+		} {
+			files = append(files,
+				File{unitDir + unit.name + dropIn, 0o644, "[" + unit.section + "]\nAllowedCPUs=" + cpus + "\n"})
 		}
 		list, _ := r.Processors.Platform.Numbers() // they are valid
 		set("/proc/irq/default_smp_affinity", mask(list))
@@ -44,7 +47,8 @@ func resources(r *spec.Resources) (files []File) {
 	return files
 }
 
-// mask writes sorted processors as the kernel does (cpuset(7), mask format): words of 32 bits in hexadecimal, the highest first.
+// mask writes sorted processors as the kernel does (cpuset(7), mask format): words of 32 bits in hexadecimal, the
+// highest first.
 func mask(cpus []int) string {
 	words := make([]uint32, cpus[len(cpus)-1]/32+1)
 	for _, n := range cpus {

@@ -18,8 +18,9 @@ import (
 	"roost/images"
 )
 
-// writeTemplates writes the files that components of the image declare with values of the machine and its site in them. A file
-// whose values this machine does not have is left out and logged: whatever needs it does not start, everything else does.
+// writeTemplates writes the files that components of the image declare with values of the machine and its site in them.
+// A file whose values this machine does not have is left out and logged: whatever needs it does not start, everything
+// else does.
 func writeTemplates(root string, c *spec.Config, site map[string]string, log *slog.Logger) error {
 	values := templateValues(c)
 	maps.Copy(values, site)
@@ -33,7 +34,8 @@ func writeTemplates(root string, c *spec.Config, site map[string]string, log *sl
 // templateValues are those of [images.TemplateNames] that a configuration has.
 func templateValues(c *spec.Config) map[string]string {
 	values := map[string]string{
-		"hostname": cmp.Or(c.Hostname, "roost"), "nameservers": strings.Join(c.DNS, ","), "timeservers": strings.Join(c.NTP, ","),
+		"hostname": cmp.Or(c.Hostname, "roost"), "nameservers": strings.Join(c.DNS, ","),
+		"timeservers": strings.Join(c.NTP, ","),
 	}
 	values["nameserver"], _, _ = strings.Cut(values["nameservers"], ",")
 	values["timeserver"], _, _ = strings.Cut(values["timeservers"], ",")
@@ -63,8 +65,8 @@ func eachTemplate(root string, visit func(from, target string)) error {
 	return nil
 }
 
-// writeTemplate writes one file with the owner and mode that its template has. One that is so already is left alone, so that a
-// path unit can tell when a program must read it again.
+// writeTemplate writes one file with the owner and mode that its template has. One that is so already is left alone, so
+// that a path unit can tell when a program must read it again.
 func writeTemplate(from, to string, values map[string]string) error {
 	text, err := os.ReadFile(from)
 	if err != nil {

@@ -10,9 +10,10 @@ import (
 	"roost/appliance/spec"
 )
 
-// A configuration that changes the network is on trial until the site answers under it. Otherwise a wrong address, gateway or
-// MTU would cut the host off for good, and somebody would have to drive there. While the site is silent, the host alternates
-// between the new network and the former one. If the site answers under the former, the whole configuration is refused.
+// A configuration that changes the network is on trial until the site answers under it. Otherwise a wrong address,
+// gateway or MTU would cut the host off for good, and somebody would have to drive there. While the site is silent, the
+// host alternates between the new network and the former one. If the site answers under the former, the whole
+// configuration is refused.
 const (
 	settle  = 30 * time.Second // until an answer of the site cannot have come over the former network
 	timeout = 3 * time.Minute  // for the site to answer, under each of the two networks
@@ -72,7 +73,8 @@ func cutOff(revision int64) error {
 	return fmt.Errorf("configuration %d made the controller unreachable and was rolled back; check its interfaces", revision)
 }
 
-// resume continues a trial that a restart of the daemon or the machine interrupted. The machine boots with the new network.
+// resume continues a trial that a restart of the daemon or the machine interrupted. The machine boots with the new
+// network.
 func (a *Agent) resume() {
 	kept := &last{}
 	b, err := a.State.Read(lastFile)
@@ -90,7 +92,8 @@ func (a *Agent) resume() {
 	}
 }
 
-// newTrial returns the trial of a configuration whose network differs from that of the one before; nil where it is the same.
+// newTrial returns the trial of a configuration whose network differs from that of the one before; nil where it is the
+// same.
 func newTrial(next, former *spec.Config) *trial {
 	if former == nil || reflect.DeepEqual(next.Interfaces, former.Interfaces) {
 		return nil

@@ -14,7 +14,8 @@ import (
 // majority: after a power cut that one controller does not survive, such a vote and the site would wait for each other.
 func mayVote(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 	if next.Vote && h.Personality.RunsControlPlane() {
-		return api.Invalid.Errorf("cannot configure host %s: the site gives controllers their votes; remove vote", h.Name)
+		return api.Invalid.Errorf("cannot configure host %s: the site gives controllers their votes; remove vote",
+			h.Name)
 	}
 	fixed := slices.ContainsFunc(next.Interfaces, func(i spec.Interface) bool { return len(i.Addresses) > 0 })
 	unchanged := have.Vote == next.Vote && reflect.DeepEqual(have.Interfaces, next.Interfaces)

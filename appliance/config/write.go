@@ -18,8 +18,8 @@ func Write(root string, c *spec.Config, values map[string]string, log *slog.Logg
 	return errors.Join(writeFiles(root, c), writeTemplates(root, c, values, log))
 }
 
-// writeFiles replaces files: some of the image, and those that the initrd wrote, cannot be written to. /etc is volatile, so an
-// interrupted write is repeated at the next boot.
+// writeFiles replaces files: some of the image, and those that the initrd wrote, cannot be written to. /etc is
+// volatile, so an interrupted write is repeated at the next boot.
 func writeFiles(root string, c *spec.Config) error {
 	if err := c.Validate(); err != nil {
 		return err

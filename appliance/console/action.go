@@ -32,7 +32,8 @@ type action struct {
 func actions() []action {
 	return []action{
 		{
-			path: "/hosts/{host}/approve", title: "Let {host} join", verb: "roost host approve {host} --personality worker",
+			path: "/hosts/{host}/approve", title: "Let {host} join",
+			verb: "roost host approve {host} --personality worker",
 			back: "/hosts", form: "approval", body: approval, effect: approving,
 		},
 		{
@@ -50,7 +51,8 @@ func actions() []action {
 		{path: "/hosts/{host}/unlock", back: "/hosts/{host}", body: nobody},
 		{
 			path: "/hosts/{host}/shutdown", title: "Switch {host} off", verb: "roost host shutdown {host}",
-			back: "/hosts/{host}", body: nobody, effect: func(p *page) (*effect, error) { return switchingOff(p, false) },
+			back: "/hosts/{host}", body: nobody,
+			effect: func(p *page) (*effect, error) { return switchingOff(p, false) },
 		},
 		{
 			path: "/hosts/{host}/shutdown/force", title: "Switch {host} off all the same",
@@ -182,7 +184,8 @@ func (c *Console) question(w http.ResponseWriter, r *http.Request, p *page, a ac
 		c.fail(w, r, p.who, err)
 		return
 	}
-	p.place.title = p.fill(a.title, func(name string) string { return strings.Replace(name, ":", " ", 1) }) // of a release
+	// of a release
+	p.place.title = p.fill(a.title, func(name string) string { return strings.Replace(name, ":", " ", 1) })
 	q.effect, q.Seal, q.Back, q.Form = e, e.seal(), p.fill(a.back, escape), a.form
 	if a.typed {
 		got := ""
@@ -274,7 +277,9 @@ func approval(p *page) any {
 	}
 	out := api.Approval{Fingerprint: h.Fingerprint}
 	if !h.IsFormer() {
-		out.Personality, out.Name = api.Personality(p.request.PostFormValue("personality")), p.request.PostFormValue("name")
+		out.Personality, out.Name = api.Personality(
+			p.request.PostFormValue("personality"),
+		), p.request.PostFormValue("name")
 	}
 	return out
 }
@@ -294,7 +299,9 @@ func approving(p *page) (*effect, error) {
 		Undo:    "Remove it from the site with roost host forget " + h.Name + ".",
 	}
 	if h.IsFormer() {
-		e.Happens, e.Stays = []string{h.Name + " returns to the site as it is"}, []string{"its release, configuration and data"}
+		e.Happens, e.Stays = []string{
+			h.Name + " returns to the site as it is",
+		}, []string{"its release, configuration and data"}
 	}
 	return e, nil
 }
@@ -321,7 +328,8 @@ func returning(p *page) (*effect, error) {
 	}
 	e := &effect{
 		Happens: []string{
-			h.Name + " restarts into " + version(h.Software.Fallback) + ", and refuses " + h.Running() + " from then on",
+			h.Name + " restarts into " + version(h.Software.Fallback) + ", and refuses " + h.Running() +
+				" from then on",
 		},
 		Undo: "Clear the refusal with roost host clear " + h.Name + ", and update again.",
 	}

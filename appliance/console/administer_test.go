@@ -58,7 +58,8 @@ func TestAllTheSame(t *testing.T) {
 	}
 	question, status := agree(t, h, path+"/force", url.Values{"typed": {"worker-0"}})
 	if status != http.StatusSeeOther || !strings.Contains(question, "No other host can run its loads.") ||
-		h.calls[len(h.calls)-1] != call+` {"force":true}` || !slices.Contains(h.calls, call+` {"force":true,"dryRun":true}`) {
+		h.calls[len(h.calls)-1] != call+` {"force":true}` ||
+		!slices.Contains(h.calls, call+` {"force":true,"dryRun":true}`) {
 		t.Errorf("%d, %q, %s", status, h.calls, question)
 	}
 	h.answers[call] = &api.Administered{Objections: []api.Objection{{Reason: "it is offline", Final: true}}}
@@ -74,7 +75,8 @@ func TestAllTheSame(t *testing.T) {
 func TestSomeHosts(t *testing.T) {
 	h := healthy()
 	const path = "/releases/kubernetes-ceph:2.2.0/start"
-	if page := ask(h, path+"?some=yes").Body.String(); !strings.Contains(page, "No host is chosen.") || len(h.calls) > 0 {
+	if page := ask(h, path+"?some=yes").Body.String(); !strings.Contains(page, "No host is chosen.") ||
+		len(h.calls) > 0 {
 		t.Errorf("without a host: %q, %s", h.calls, page)
 	}
 	question, status := agree(t, h, path+"?some=yes&host=worker-0&host=worker-1", nil)
@@ -90,7 +92,8 @@ func TestSomeHosts(t *testing.T) {
 		t.Errorf("who is asked again reads a command with --only %d times: %s", n, again)
 	}
 	h.answers["POST /v1/updates"] = &api.Problem{
-		Kind: api.Conflict, Detail: "cannot start update: host worker-0 refuses it", Hint: "run roost host clear worker-0",
+		Kind: api.Conflict, Detail: "cannot start update: host worker-0 refuses it",
+		Hint: "run roost host clear worker-0",
 	}
 	if w := ask(h, path); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "refuses it") ||
 		!strings.Contains(w.Body.String(), `value="worker-1"`) {

@@ -66,7 +66,8 @@ func addresses() map[string]string {
 		"enter": "/enter/good", "approve": "/hosts/new-9c1f03be/approve", "events": "/events?host=worker-0",
 		"start": "/releases/kubernetes-ceph:2.2.0/start", "services": "/services", "service": "/services/ceph",
 		"configuration": "/configuration", "edit": "/configuration/edit", "ntp": "/configuration/edit?setting=ntp",
-		"forget": "/hosts/worker-1/forget", "off": "/hosts/controller-0/shutdown", "force": "/hosts/controller-0/lock/force",
+		"forget": "/hosts/worker-1/forget", "off": "/hosts/controller-0/shutdown",
+		"force":  "/hosts/controller-0/lock/force",
 		"some":   "/releases/kubernetes-ceph:2.2.0/start?some=yes&host=controller-0",
 		"access": "/access", "help": "/help",
 		"failed": "/hosts/worker-0",
@@ -80,7 +81,8 @@ func TestPages(t *testing.T) {
 	for condition, make := range sites() {
 		site := serve(t, make())
 		for name, address := range addresses() {
-			if condition == "stormy" && !slices.Contains([]string{"site", "hosts", "alarms", "events", "updates"}, name) {
+			if condition == "stormy" &&
+				!slices.Contains([]string{"site", "hosts", "alarms", "events", "updates"}, name) {
 				continue // it has long lists, and the other pages are as elsewhere
 			}
 			switch name {

@@ -346,7 +346,8 @@ func returningTo(p *page) (*effect, error) {
 	}
 	for _, d := range differences(&plan) {
 		before, after := join(orElse(d.Before, "not set")), join(orElse(d.After, "not set"))
-		e.Happens = append(e.Happens, fmt.Sprintf("%s %s: %s instead of %s. %s", d.Name, d.Where, after, before, d.Means))
+		e.Happens = append(e.Happens,
+			fmt.Sprintf("%s %s: %s instead of %s. %s", d.Name, d.Where, after, before, d.Means))
 	}
 	if backups := ofBackups(have.Backup, want.Backup); backups != nil {
 		text := "Backups, from the next one on: " + join(backups.After)

@@ -17,7 +17,9 @@ func standing() *spec.SiteConfig {
 	return &spec.SiteConfig{
 		Schema: 1, Revision: 14, NTP: []string{"10.0.0.5", "10.0.0.6"},
 		AuthorizedKeys: []string{"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 anna@laptop"},
-		Components:     spec.Components{Kubernetes: &spec.Kubernetes{}, Ceph: &spec.Ceph{Disks: make([]spec.CephDisk, 6)}},
+		Components: spec.Components{
+			Kubernetes: &spec.Kubernetes{}, Ceph: &spec.Ceph{Disks: make([]spec.CephDisk, 6)},
+		},
 	}
 }
 
@@ -74,7 +76,8 @@ func TestConfigure(t *testing.T) {
 		t.Errorf("planned was %+v", planned)
 	}
 	form.Set("seal", "another")
-	if w := press(h, path, form); w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "Nothing was done") {
+	if w := press(h, path, form); w.Code != http.StatusConflict ||
+		!strings.Contains(w.Body.String(), "Nothing was done") {
 		t.Errorf("what nobody has read: %d %s", w.Code, w.Body)
 	}
 	form.Set("seal", sealed.FindStringSubmatch(page)[1])
@@ -157,7 +160,8 @@ func TestColleagues(t *testing.T) {
 	w := press(h, "/configuration/edit", url.Values{"revision": {"14"}, "text": {text}})
 	page := w.Body.String()
 	for _, want := range []string{
-		`name="revision" value="15"`, "dns:\n  - 10.0.0.53", "ntp:\n  - 10.0.0.7", "copies: 2", "You both changed Time servers.",
+		`name="revision" value="15"`, "dns:\n  - 10.0.0.53", "ntp:\n  - 10.0.0.7", "copies: 2",
+		"You both changed Time servers.",
 	} {
 		if w.Code != http.StatusConflict || !strings.Contains(page, want) {
 			t.Errorf("%d: there is no %q in %s", w.Code, want, page)

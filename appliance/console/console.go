@@ -51,7 +51,9 @@ type API interface {
 type Sessions interface {
 	Ticket(ctx context.Context, ticket string) (*api.Session, error) // leaves the ticket as it is
 	// of from, Source and Agent are read; the session with the former secret ends
-	BeginSession(ctx context.Context, ticket, former string, from *api.Session) (secret string, s *api.Session, err error)
+	BeginSession(
+		ctx context.Context, ticket, former string, from *api.Session,
+	) (secret string, s *api.Session, err error)
 	Session(ctx context.Context, secret string) (*api.Session, error)
 	ProlongSession(ctx context.Context, secret string) (*api.Session, error)
 	// proof is the session's Home, which its pages were given

@@ -99,7 +99,8 @@ func TestEndOfEvents(t *testing.T) {
 
 // TestHostileNames: what a machine says of itself stays text, in pages and in panels alone.
 func TestHostileNames(t *testing.T) {
-	for _, path := range []string{"/", "/hosts", "/hosts/new-0b5e1100", "/?panel=needs", "/hosts/new-0b5e1100?panel=machine",
+	for _, path := range []string{"/", "/hosts", "/hosts/new-0b5e1100", "/?panel=needs",
+		"/hosts/new-0b5e1100?panel=machine",
 		"/hosts/new-0b5e1100/approve"} {
 		page := ask(broken(), path).Body.String()
 		if strings.Contains(page, "<img") || strings.Contains(page, "<script>") {
@@ -222,7 +223,8 @@ func TestUnknownPages(t *testing.T) {
 
 // TestHtmx: the script is the released one, whose digest stands here.
 func TestHtmx(t *testing.T) {
-	const want = "a0abb04f2f45a1f89d1d4844023245537e5e6014c87b144553e0607b4cc32130" // dist/htmx.min.js of htmx.org 4.0.1
+	// dist/htmx.min.js of htmx.org 4.0.1
+	const want = "a0abb04f2f45a1f89d1d4844023245537e5e6014c87b144553e0607b4cc32130"
 	sum := sha256.Sum256(readFiles().whole["htmx.min.js"])
 	if got := hex.EncodeToString(sum[:]); got != want {
 		t.Errorf("htmx.min.js has the digest %s, want %s", got, want)

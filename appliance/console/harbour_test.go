@@ -229,8 +229,9 @@ func release(version string) *api.Release {
 func machine(name string, personality api.Personality, used int64) *api.Host {
 	id := images.DigestOf([]byte(name)).Hex()
 	h := &api.Host{
-		Schema: 1, ID: id[:36], Name: name, Phase: api.InService, Personality: personality, Administrative: api.Unlocked,
-		Operational: api.Enabled, Availability: api.Available, Fingerprint: images.DigestOf([]byte(id)),
+		Schema: 1, ID: id[:36], Name: name, Phase: api.InService, Personality: personality,
+		Administrative: api.Unlocked,
+		Operational:    api.Enabled, Availability: api.Available, Fingerprint: images.DigestOf([]byte(id)),
 		Serial:  "7Q2F8X" + id[:1],
 		Product: "Dell Inc. PowerEdge XR11", MACs: []string{"52:54:00:44:74:62"}, Addresses: []string{"10.77.0.11/24"},
 		Origin: "disk", SecureBoot: "enabled", Processors: 32, Memory: 64 << 30, Storage: 4 << 40,
@@ -243,7 +244,8 @@ func machine(name string, personality api.Personality, used int64) *api.Host {
 			Progress: 100,
 		},
 		Components: []api.Component{
-			{Name: "kubernetes", State: api.Ready, Done: 12, Steps: 12}, {Name: "ceph", State: api.Ready, Done: 9, Steps: 9},
+			{Name: "kubernetes", State: api.Ready, Done: 12, Steps: 12},
+			{Name: "ceph", State: api.Ready, Done: 9, Steps: 9},
 		},
 		Stop: &api.Stop{
 			Stops: []string{"14 pods on this host, until others run in their place"}, Stays: []string{"all volumes"},
@@ -269,10 +271,15 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 		"GET /v1/hosts":  &api.List[*api.Host]{Items: hosts},
 		"GET /v1/alarms": &api.List[*api.Alarm]{Items: alarms},
 		"GET /v1/sessions": &api.List[api.Session]{Items: []api.Session{
-			{ID: "5e55", Operator: "anna", Role: "admin", Source: "127.0.0.1", Begun: today, Expires: today.Add(time.Hour)},
 			{
-				ID: "f0e1", Operator: "bert", Role: "reader", Source: "10.0.0.9", Agent: "<img src=x> iPhone Safari/604.1",
-				Begun: before(50 * time.Hour), Expires: today.Add(2000 * time.Hour), Used: before(time.Hour), Device: true,
+				ID: "5e55", Operator: "anna", Role: "admin", Source: "127.0.0.1", Begun: today,
+				Expires: today.Add(time.Hour),
+			},
+			{
+				ID: "f0e1", Operator: "bert", Role: "reader", Source: "10.0.0.9",
+				Agent: "<img src=x> iPhone Safari/604.1",
+				Begun: before(50 * time.Hour), Expires: today.Add(2000 * time.Hour), Used: before(time.Hour),
+				Device: true,
 			},
 		}},
 	}}
@@ -322,11 +329,17 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 // events are what led to the alarms, and what people did, the newest first.
 func events(hosts []*api.Host, alarms []*api.Alarm) (out []*api.Entry) {
 	for _, a := range alarms {
-		e := &api.Entry{Schema: 1, Time: a.Raised, Change: "raised", Alarm: a.ID, Condition: a.Condition, Title: a.Title, Name: a.Name}
+		e := &api.Entry{
+			Schema: 1, Time: a.Raised, Change: "raised", Alarm: a.ID, Condition: a.Condition, Title: a.Title,
+			Name: a.Name,
+		}
 		out = append(out, e)
 	}
 	for i, h := range hosts {
-		e := &api.Entry{Schema: 1, Time: before(time.Duration(i+9) * time.Hour), Change: "approve host", By: "operator/anna", Name: h.Name}
+		e := &api.Entry{
+			Schema: 1, Time: before(time.Duration(i+9) * time.Hour), Change: "approve host", By: "operator/anna",
+			Name: h.Name,
+		}
 		e.Text = "with the smallest disk"
 		if i == 1 {
 			e.Result = "denied"
@@ -388,7 +401,9 @@ func broken() *harbour {
 		"worker",
 		0,
 	)
-	second.Availability, second.LastSeen, second.Reason = api.Offline, before(26*time.Minute), "no report for 26 minutes"
+	second.Availability, second.LastSeen, second.Reason = api.Offline, before(
+		26*time.Minute,
+	), "no report for 26 minutes"
 	second.Vitals = nil
 	first.Availability, first.Reason = api.Degraded, "disk nvme0n1 is failing"
 	first.Software.Failures = []api.Failure{{
@@ -400,7 +415,8 @@ func broken() *harbour {
 		},
 	}}
 	first.Components[0] = api.Component{
-		Name: "kubernetes", State: api.Failed, Step: "kubelet", Done: 6, Steps: 12, Reason: "<b>no answer</b> within 30 s",
+		Name: "kubernetes", State: api.Failed, Step: "kubelet", Done: 6, Steps: 12,
+		Reason: "<b>no answer</b> within 30 s",
 	}
 	joining := machine("new-9c1f03be", "", 0)
 	hostile := machine("new-0b5e1100", "", 0)
@@ -518,7 +534,8 @@ func stormy() *harbour {
 			a := alarm(
 				fmt.Sprintf("d%02d%d", i, disk), "disk-slow", "Disk is slow", api.Minor, h,
 				fmt.Sprintf("/disk/S6XNNS0T%02d%d", i, disk),
-				"it needs 80 ms for a write, its limit is 40 ms", "Look at what writes to it", time.Duration(i)*time.Minute,
+				"it needs 80 ms for a write, its limit is 40 ms", "Look at what writes to it",
+				time.Duration(i)*time.Minute,
 			)
 			alarms = append(alarms, a)
 		}

@@ -149,7 +149,8 @@ func (h hostView) Wish() string {
 	}
 	switch {
 	case h.isOff() && h.Availability == api.Offline:
-		return fmt.Sprintf("%s had it switched off. It returns by itself once somebody switches it on.", person(h.Restart.By))
+		return fmt.Sprintf("%s had it switched off. It returns by itself once somebody switches it on.",
+			person(h.Restart.By))
 	case h.isOff():
 		return asked("Shutdown", h.Restart.By, h.Restart.Time)
 	case h.Restart != nil:

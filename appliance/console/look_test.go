@@ -30,7 +30,8 @@ var (
 // mainPages are those that people look at most.
 func mainPages() map[string]string {
 	return map[string]string{
-		"site": "/", "host": "/hosts/worker-0", "alarms": "/alarms", "updates": "/updates", "configuration": "/configuration",
+		"site": "/", "host": "/hosts/worker-0", "alarms": "/alarms", "updates": "/updates",
+		"configuration": "/configuration",
 	}
 }
 

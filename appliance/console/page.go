@@ -37,7 +37,10 @@ func places() []place {
 		{"/alarms/{alarm}", "Alarms", "", "alarm", "roost alarm list --all", "/v1/alarms/{alarm}", ""},
 		{"/events", "Events", "Events", "events", "roost event list", "/v1/events", ""},
 		{"/updates", "Updates", "Updates", "updates", "roost update status", "/v1/updates/latest", ""},
-		{"/configuration", "Configuration", "Configuration", "configuration", "roost site config", "/v1/site/config", ""},
+		{
+			"/configuration", "Configuration", "Configuration", "configuration", "roost site config", "/v1/site/config",
+			"",
+		},
 		{
 			"/configuration/edit", "Configuration", "Change the configuration", "edit", "roost site config --edit",
 			"/v1/site/config", "",

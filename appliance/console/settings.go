@@ -90,7 +90,9 @@ func ofCeph(c *spec.Ceph) []string {
 		return []string{"Off"}
 	}
 	full := c.Defaults()
-	out := []string{fmt.Sprintf("%d copies on %s", full.Copies, plural(len(c.Disks), "disk")), "Pools " + join(full.Pools)}
+	out := []string{
+		fmt.Sprintf("%d copies on %s", full.Copies, plural(len(c.Disks), "disk")), "Pools " + join(full.Pools),
+	}
 	if c.Files {
 		out = append(out, "A file system")
 	}
@@ -108,7 +110,10 @@ func ofOpenStack(o *spec.OpenStack) []string {
 	for _, part := range []struct {
 		n    int
 		noun string
-	}{{len(o.Projects), "project"}, {len(o.Networks), "network"}, {len(o.Images), "image"}, {len(o.Routers), "router"}} {
+	}{
+		{len(o.Projects), "project"}, {len(o.Networks), "network"}, {len(o.Images), "image"},
+		{len(o.Routers), "router"},
+	} {
 		if part.n > 0 {
 			out = append(out, plural(part.n, part.noun))
 		}
@@ -206,7 +211,9 @@ func differences(plan *api.ConfigPlan) (out []difference) {
 				continue // it is there already
 			}
 			delete(where, at(c))
-			d := difference{Name: fieldName(c.Field), Before: values(c.Before), After: values(c.After), Means: meaning(c)}
+			d := difference{
+				Name: fieldName(c.Field), Before: values(c.Before), After: values(c.After), Means: meaning(c),
+			}
 			if slices.Equal(d.Before, d.After) { // no password is shown
 				d.Before, d.After = nil, append(d.After, "with another password")
 			}
@@ -223,7 +230,8 @@ func differences(plan *api.ConfigPlan) (out []difference) {
 func fieldName(field string) string {
 	top, rest, _ := strings.Cut(field, ".")
 	name := map[string]string{
-		"siteAddresses": "Addresses of the site", "hugePages": "Huge pages", "memory": "Memory", "processors": "Processors",
+		"siteAddresses": "Addresses of the site", "hugePages": "Huge pages", "memory": "Memory",
+		"processors": "Processors",
 	}[top]
 	for _, s := range settings(&spec.SiteConfig{}) {
 		if s.ID == top && name == "" {

@@ -15,7 +15,8 @@ import (
 func rollout(p *page, dry bool) *api.Update {
 	name, version, _ := strings.Cut(p.request.PathValue("release"), ":")
 	return &api.Update{
-		Release: api.Release{Name: name, Version: images.Version(version)}, Only: p.request.URL.Query()["host"], DryRun: dry,
+		Release: api.Release{Name: name, Version: images.Version(version)}, Only: p.request.URL.Query()["host"],
+		DryRun: dry,
 	}
 }
 

@@ -17,8 +17,8 @@ import (
 	"roost/appliance/trust"
 )
 
-// Alone makes this controller the only one of its site, after most of the site's controllers were lost for good. A person
-// types the site's name first. The control plane is stopped meanwhile.
+// Alone makes this controller the only one of its site, after most of the site's controllers were lost for good. A
+// person types the site's name first. The control plane is stopped meanwhile.
 func Alone(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) error {
 	if os.Geteuid() != 0 {
 		return delegateAlone(ctx, aloneSocket, in, out)

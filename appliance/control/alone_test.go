@@ -42,7 +42,9 @@ func TestLastController(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := key.Save(identity, &api.Assignment{Site: "lab", Host: "a", Name: "controller-0", Authority: "chain"}); err != nil {
+	if err := key.Save(
+		identity, &api.Assignment{Site: "lab", Host: "a", Name: "controller-0", Authority: "chain"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	confirm("lab\n", "the only controller of site lab already")

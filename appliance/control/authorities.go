@@ -11,5 +11,7 @@ import (
 
 // authorities are what the site knows of each component that this release can run.
 func authorities(site *trust.Authority) []component.Authority {
-	return []component.Authority{kubernetes.Authority{}, ceph.Authority{Signer: site}, openstack.Authority{Signer: site}, quorum.Authority{}}
+	return []component.Authority{
+		kubernetes.Authority{}, ceph.Authority{Signer: site}, openstack.Authority{Signer: site}, quorum.Authority{},
+	}
 }

@@ -1,13 +1,13 @@
 // Package control is the control plane of a site in one process: store, managers, API, depot and boot server.
 //
-// [Open] puts it together from a [Config], in the order in which the parts depend on each other. Its managers are one list: each has
-// a function that compares what is wanted with the facts, and a pace. An installed controller runs it as a program of its own,
-// [Run]; the seed, which makes a site's first controller, opens the same control plane with the site's root key and a selector in
-// place of an operator's approval.
+// [Open] puts it together from a [Config], in the order in which the parts depend on each other. Its managers are one
+// list: each has a function that compares what is wanted with the facts, and a pace. An installed controller runs it as
+// a program of its own, [Run]; the seed, which makes a site's first controller, opens the same control plane with the
+// site's root key and a selector in place of an operator's approval.
 //
-// Promises: a control plane that cannot run does not stop the host on which it runs, and says why in a file that the host reads; a
-// store that was there once is never replaced by an empty one; while an update is on trial, the store keeps the form that the release
-// before can open.
+// Promises: a control plane that cannot run does not stop the host on which it runs, and says why in a file that the
+// host reads; a store that was there once is never replaced by an empty one; while an update is on trial, the store
+// keeps the form that the release before can open.
 package control
 
 import (
@@ -53,13 +53,14 @@ type Config struct {
 	Dir       string // holds the store and, unless Depot names another place, the depot
 	Depot     string // OCI layout directory with the site's releases; Dir/depot when empty
 	Authority *trust.Authority
-	Site      api.Site           // what is recorded: at the first start, or, on the seed, at each
-	Self      *api.Host          // this controller's own record at the first start; nil on the seed
-	Config    *spec.Config       // and its configuration
-	Registry  string             // base URL that machines pull from
-	Keys      []*ecdsa.PublicKey // releases must be signed by one of them to be pushed, rolled out or installed; nil: only hosts judge
-	Addresses []net.IP           // in the server's certificate
-	Enrol     enrol.Config       // Configure (on a seed), Auto, Restore and Limits are taken from it
+	Site      api.Site     // what is recorded: at the first start, or, on the seed, at each
+	Self      *api.Host    // this controller's own record at the first start; nil on the seed
+	Config    *spec.Config // and its configuration
+	Registry  string       // base URL that machines pull from
+	// releases must be signed by one of them to be pushed, rolled out or installed; nil: only hosts judge
+	Keys      []*ecdsa.PublicKey
+	Addresses []net.IP     // in the server's certificate
+	Enrol     enrol.Config // Configure (on a seed), Auto, Restore and Limits are taken from it
 	// Handover writes the backup that a seed's controller starts with, encrypted for the holder of a key; nil: none
 	Handover func(w io.Writer, to crypto.PublicKey) error
 	Beat     time.Duration
@@ -202,34 +203,45 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 	)
 	c.components = component.New(
 		component.Config{
-			Store: c.store, Authorities: authorities(config.Authority), Site: c.configs.Components, Now: config.Now, Log: config.Log,
+			Store: c.store, Authorities: authorities(config.Authority), Site: c.configs.Components, Now: config.Now,
+			Log: config.Log,
 		},
 	)
-	c.faults, c.messages = c.newFaults(), message.New(message.Config{Store: c.store, Allow: config.Allow, Log: config.Log})
+	c.faults = c.newFaults()
+	c.messages = message.New(message.Config{Store: c.store, Allow: config.Allow, Log: config.Log})
+	c.listManagers()
+	c.server = c.newServer(registry, choice)
+	return c, nil
+}
+
+// listManagers gives each manager its pace.
+func (c *Control) listManagers() {
 	c.managers = []manager{
-		{name: "configuration", ensure: c.configs.Ensure, follows: []string{"siteconfig", "config"}, pause: time.Second, every: time.Hour},
+		{
+			name: "configuration", ensure: c.configs.Ensure, follows: []string{"siteconfig", "config"},
+			pause: time.Second, every: time.Hour,
+		},
 		{name: "enrolment", ensure: c.enrol.Ensure, every: time.Minute, takeOver: c.enrol.TakeOver},
 		{name: "hosts", ensure: c.host.Ensure, every: time.Second, takeOver: c.host.TakeOver},
 		{
-			name: "updates", ensure: c.software.Ensure, follows: []string{"host", "update", "alarm"}, pause: 20 * time.Millisecond,
-			every: 10 * time.Second, takeOver: c.software.TakeOver,
+			name: "updates", ensure: c.software.Ensure, follows: []string{"host", "update", "alarm"},
+			pause: 20 * time.Millisecond, every: 10 * time.Second, takeOver: c.software.TakeOver,
 		},
 		{name: "copies", ensure: c.software.CountCopies, every: 5 * time.Second},
 		{name: "releases", ensure: c.software.Tidy, every: time.Minute},
 	}
 	c.local = []manager{{ // so that the next active controller knows at once
-		name: "boot server", ensure: c.roster.Ensure, follows: []string{"host", "site", "config"}, pause: 100 * time.Millisecond,
-		every: time.Minute,
+		name: "boot server", ensure: c.roster.Ensure, follows: []string{"host", "site", "config"},
+		pause: 100 * time.Millisecond, every: time.Minute,
 	}}
-	if config.own {
+	if c.config.own {
 		c.managers = append(c.managers, manager{
-			name: "controllers", ensure: c.ensureControllers, follows: []string{"vote", "host"}, pause: time.Second, every: 5 * time.Second,
+			name: "controllers", ensure: c.ensureControllers, follows: []string{"vote", "host"}, pause: time.Second,
+			every: 5 * time.Second,
 		})
 		c.managers = append(c.managers, c.watchFaults()...)
 		c.local = append(c.local, c.watchSelf(), manager{name: "backups", ensure: c.backups.Ensure, every: time.Minute})
 	}
-	c.server = c.newServer(registry, choice)
-	return c, nil
 }
 
 func (c *Control) newConfigs() *config.Manager {

@@ -14,7 +14,8 @@ import (
 	"roost/images/release"
 )
 
-// Depot shows the site's depot to managers and boot server. A digest always names the same release, so each is read once.
+// Depot shows the site's depot to managers and boot server. A digest always names the same release, so each is read
+// once.
 type Depot struct {
 	depot *depot.Depot
 	dir   string             // of the layout
@@ -28,7 +29,8 @@ func NewDepot(d *depot.Depot, dir string, keys []*ecdsa.PublicKey) *Depot {
 	return &Depot{depot: d, dir: dir, keys: keys, known: map[images.Digest]*depot.Release{}}
 }
 
-// trusted checks the signature that hosts of this site will ask for. Each host verifies it again with the keys of its own image.
+// trusted checks the signature that hosts of this site will ask for. Each host verifies it again with the keys of its
+// own image.
 func (s *Depot) trusted(b release.Bundle) error {
 	if s.keys == nil {
 		return nil
@@ -48,13 +50,17 @@ func (s *Depot) get(ctx context.Context, digest images.Digest) (*depot.Release, 
 	}
 	r, err := s.depot.Get(ctx, string(digest))
 	if errors.Is(err, depot.ErrNotFound) {
-		return nil, &api.Problem{Kind: api.NotFound, Detail: fmt.Sprintf("cannot find release %s in the site's depot", digest), Hint: "push it with roost release push"}
+		return nil, &api.Problem{
+			Kind: api.NotFound, Detail: fmt.Sprintf("cannot find release %s in the site's depot", digest),
+			Hint: "push it with roost release push",
+		}
 	}
 	if err != nil {
 		return nil, err
 	}
 	if err := s.trusted(r.Bundle); err != nil { // not remembered: it may be signed later
-		return nil, &api.Problem{Kind: api.Invalid, Detail: fmt.Sprintf("cannot use release %s %s: %v", r.Document.Name, r.Document.Version, err),
+		return nil, &api.Problem{Kind: api.Invalid, Detail: fmt.Sprintf("cannot use release %s %s: %v",
+			r.Document.Name, r.Document.Version, err),
 			Hint: "build it with the release key of this site's images and push it again"}
 	}
 	s.mu.Lock()

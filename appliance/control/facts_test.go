@@ -53,7 +53,8 @@ func TestFactsArrive(t *testing.T) {
 	}
 	found := kinds(t, c)
 	for _, want := range []string{
-		"release-untrusted", "boot-server-down", "boot-rival", "boot-addresses-short", "boot-repeated", "certificate-expired",
+		"release-untrusted", "boot-server-down", "boot-rival", "boot-addresses-short", "boot-repeated",
+		"certificate-expired",
 	} {
 		if !slices.Contains(found, want) {
 			t.Errorf("%s is not among %q", want, found)

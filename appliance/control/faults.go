@@ -20,8 +20,8 @@ func (c *Control) newFaults() *fault.Manager {
 	return fault.New(config)
 }
 
-// watchFaults returns the two rounds of the fault manager: one compares the records with the alarms, the other follows from time.
-// Beside them, receivers are told.
+// watchFaults returns the two rounds of the fault manager: one compares the records with the alarms, the other follows
+// from time. Beside them, receivers are told.
 func (c *Control) watchFaults() []manager {
 	c.Beside(c.messages.Run)
 	return []manager{
@@ -30,8 +30,8 @@ func (c *Control) watchFaults() []manager {
 			pause: 50 * time.Millisecond, every: 10 * time.Second,
 		},
 		{
-			name: "delays of alarms", ensure: c.faults.Advance, follows: []string{"alarm"}, pause: 20 * time.Millisecond,
-			every: time.Second, takeOver: c.faults.TakeOver,
+			name: "delays of alarms", ensure: c.faults.Advance, follows: []string{"alarm"},
+			pause: 20 * time.Millisecond, every: time.Second, takeOver: c.faults.TakeOver,
 		},
 	}
 }

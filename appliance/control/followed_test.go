@@ -169,8 +169,8 @@ func foundSite(t *testing.T, places []store.Config, key images.Digest, hosts int
 		}
 		for i := range hosts {
 			store.Hosts().Put(tx, &api.Host{
-				Schema: 1, ID: hostID(i), Name: hostID(i), Phase: api.InService, Personality: "worker", Fingerprint: key,
-				Administrative: api.Unlocked, Operational: api.Enabled, Availability: api.Available,
+				Schema: 1, ID: hostID(i), Name: hostID(i), Phase: api.InService, Personality: "worker",
+				Fingerprint: key, Administrative: api.Unlocked, Operational: api.Enabled, Availability: api.Available,
 			})
 		}
 		return nil

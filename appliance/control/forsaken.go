@@ -47,8 +47,8 @@ func (u *Unit) among(ctx context.Context, dir string, open func(context.Context)
 }
 
 // belongs returns [store.ErrLeft] when the site goes on without this controller's store, and nil when ctx ends. Members
-// tell one that they removed. But where the site was restored while this one was off, the others are those of another store
-// now, and it would wait for their votes for ever.
+// tell one that they removed. But where the site was restored while this one was off, the others are those of another
+// store now, and it would wait for their votes for ever.
 func (u *Unit) belongs(ctx context.Context, dir string, led func(context.Context) bool) error {
 	for linux.Sleep(ctx, u.forsaken) {
 		if led(ctx) {
@@ -61,7 +61,8 @@ func (u *Unit) belongs(ctx context.Context, dir string, led func(context.Context
 	return nil
 }
 
-// inquire asks the active controller for this one's place as who has it already. The error is of kind gone when it has none.
+// inquire asks the active controller for this one's place as who has it already. The error is of kind gone when it has
+// none.
 func (u *Unit) inquire(ctx context.Context, dir string) error {
 	member, _, err := store.MemberIn(dir)
 	if err != nil || member == "" {

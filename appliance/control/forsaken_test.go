@@ -20,8 +20,8 @@ import (
 	"roost/appliance/trust"
 )
 
-// TestForsaken starts one of two voters after the site was restored without it. Nobody votes for it any more, and the store of
-// the other one does not know that it ever was a member.
+// TestForsaken starts one of two voters after the site was restored without it. Nobody votes for it any more, and the
+// store of the other one does not know that it ever was a member.
 func TestForsaken(t *testing.T) {
 	t.Parallel()
 	u := NewUnit(t.TempDir(), slog.New(slog.DiscardHandler))
@@ -73,7 +73,8 @@ func siteThat(t *testing.T, answers *api.Problem) *trust.Identity {
 	}
 }
 
-// TestLastDataStay has a controller fail to open its store. Its data are put away once another one is active, and not before.
+// TestLastDataStay has a controller fail to open its store. Its data are put away once another one is active, and not
+// before.
 func TestLastDataStay(t *testing.T) {
 	t.Parallel()
 	u := NewUnit(t.TempDir(), slog.New(slog.DiscardHandler))

@@ -66,7 +66,8 @@ func TestGrow(t *testing.T) {
 	}
 	joins := func() {
 		t.Helper()
-		if place, err := c.quorum.Join(t.Context(), "b", &api.VoteRequest{Schema: 1}, "127.0.0.2"); place != nil || err != nil {
+		if place, err := c.quorum.Join(t.Context(), "b", &api.VoteRequest{Schema: 1}, "127.0.0.2"); place != nil ||
+			err != nil {
 			t.Fatalf("it gets %v, %v", place, err)
 		}
 	}
@@ -91,7 +92,10 @@ func TestGrow(t *testing.T) {
 func TestForgottenControllerStaysForgotten(t *testing.T) {
 	c := only(t, nil)
 	config := c.config
-	if _, err := c.store.Update(t.Context(), func(tx *store.Tx) error { store.Hosts().Delete(tx, "a"); return nil }); err != nil {
+	if _, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
+		store.Hosts().Delete(tx, "a")
+		return nil
+	}); err != nil {
 		t.Fatal(err)
 	}
 	c.Close()

@@ -42,7 +42,10 @@ func newStorage(t *testing.T) *storage {
 	o := &storage{t, s, fault.New(fault.Config{Store: s}), software.New(software.Config{Store: s, Depot: depot})}
 	o.change(func(tx *store.Tx) {
 		for _, name := range []string{"c0", "w1", "w2"} {
-			h := &api.Host{Schema: 1, ID: name, Name: name, Phase: api.InService, Personality: "worker", Availability: api.Available}
+			h := &api.Host{
+				Schema: 1, ID: name, Name: name, Phase: api.InService, Personality: "worker",
+				Availability: api.Available,
+			}
 			if name == "c0" {
 				h.Personality = "controller"
 			}
@@ -65,7 +68,9 @@ func (o *storage) change(f func(tx *store.Tx)) {
 func (o *storage) says(wrong ...api.Condition) (u *api.Update) {
 	o.t.Helper()
 	o.change(func(tx *store.Tx) { tx.Settle("ceph", "ceph", wrong) })
-	for _, ensure := range []func(context.Context) error{o.faults.Ensure, o.faults.Advance, o.updates.Ensure, o.updates.Ensure} {
+	for _, ensure := range []func(context.Context) error{
+		o.faults.Ensure, o.faults.Advance, o.updates.Ensure, o.updates.Ensure,
+	} {
 		if err := ensure(o.t.Context()); err != nil {
 			o.t.Fatal(err)
 		}
@@ -99,15 +104,19 @@ func TestUpdateWaitsForStorage(t *testing.T) {
 	o := newStorage(t)
 	ann := store.Actor{Name: "operator/ann"}
 	damaged := api.Condition{
-		Kind: "ceph-damaged", Entity: "ceph", Severity: api.Major, Text: "2 placement groups are damaged", Next: "ceph health detail",
+		Kind: "ceph-damaged", Entity: "ceph", Severity: api.Major, Text: "2 placement groups are damaged",
+		Next: "ceph health detail",
 	}
-	missing := api.Condition{Kind: "ceph-copies-missing", Entity: "ceph", Severity: api.Major, Text: "12 % of the data lacks a copy"}
+	missing := api.Condition{
+		Kind: "ceph-copies-missing", Entity: "ceph", Severity: api.Major, Text: "12 % of the data lacks a copy",
+	}
 	o.says(damaged)
 
 	// Before it starts, a person learns what it will meet, and nothing changes.
 	want := &api.Update{Release: api.Release{Version: "2"}, DryRun: true}
 	plan, err := o.updates.Start(t.Context(), ann, want)
-	if err != nil || len(plan.Hosts) != 3 || !strings.Contains(plan.Hosts[0].Note, "ceph-damaged") || o.says(damaged) != nil {
+	if err != nil || len(plan.Hosts) != 3 || !strings.Contains(plan.Hosts[0].Note, "ceph-damaged") ||
+		o.says(damaged) != nil {
 		t.Fatalf("the dry run says %+v, %v", plan, err)
 	}
 	want.DryRun = false
@@ -121,10 +130,14 @@ func TestUpdateWaitsForStorage(t *testing.T) {
 	}
 
 	// Somebody decides to go on.
-	if _, err := o.updates.Continue(t.Context(), ann, "latest", &api.Despite{Kinds: []string{"ceph-damage"}}); !api.Invalid.In(err) {
+	if _, err := o.updates.Continue(
+		t.Context(), ann, "latest", &api.Despite{Kinds: []string{"ceph-damage"}},
+	); !api.Invalid.In(err) {
 		t.Errorf("an alarm that does not exist is overridden: %v", err)
 	}
-	if _, err := o.updates.Continue(t.Context(), ann, "latest", &api.Despite{Kinds: []string{"ceph-damaged"}}); err != nil {
+	if _, err := o.updates.Continue(
+		t.Context(), ann, "latest", &api.Despite{Kinds: []string{"ceph-damaged"}},
+	); err != nil {
 		t.Fatal(err)
 	}
 	if u := o.says(damaged); u.Reason != "" || states(u) != "w1 running, w2 waiting, c0 waiting" {
@@ -137,7 +150,8 @@ func TestUpdateWaitsForStorage(t *testing.T) {
 		{"w2", "w1 done, w2 done, c0 waiting", "w1 done, w2 done, c0 running"},
 	} {
 		o.restarts(step.host)
-		if u := o.says(damaged, missing); states(u) != step.while || !strings.Contains(u.Reason, "ceph-copies-missing") {
+		if u := o.says(damaged, missing); states(u) != step.while ||
+			!strings.Contains(u.Reason, "ceph-copies-missing") {
 			t.Errorf("%s: %s", states(u), u.Reason)
 		}
 		if u := o.says(damaged); states(u) != step.then {

@@ -47,7 +47,8 @@ func (s *status) hangs(host, name string, now time.Time) []api.Condition {
 	if len(s.Hung) < manyHangs || now.Sub(s.Hung[0]) > hangTime {
 		return nil
 	}
-	return []api.Condition{fault.NewCondition("daemon-stuck", "host/"+host+"/service/"+UnitName, map[string]string{"HOST": name},
+	return []api.Condition{fault.NewCondition("daemon-stuck", "host/"+host+"/service/"+UnitName,
+		map[string]string{"HOST": name},
 		fmt.Sprintf("%s: %s hung %d times within an hour, and was restarted", name, UnitName, manyHangs))}
 }
 

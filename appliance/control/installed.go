@@ -8,8 +8,8 @@ import (
 	"roost/images"
 )
 
-// Installed returns what the control plane of an installed controller is made of. At its first start the site's record, its
-// operators and the controller's own record come from the assignment that the seed signed.
+// Installed returns what the control plane of an installed controller is made of. At its first start the site's record,
+// its operators and the controller's own record come from the assignment that the seed signed.
 func Installed(id *trust.Identity) (Config, error) {
 	authority, err := id.OpenAuthority()
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"roost/appliance/store"
 )
 
-// manager is one manager of the site as the control plane runs it: a function that compares what is wanted with the facts, in
-// any order, any number of times.
+// manager is one manager of the site as the control plane runs it: a function that compares what is wanted with the
+// facts, in any order, any number of times.
 type manager struct {
 	name    string
 	ensure  func(context.Context) error

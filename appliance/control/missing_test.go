@@ -20,8 +20,8 @@ import (
 	"roost/images"
 )
 
-// TestWhoIsMissing loses one of two voters. An operator who asks the other one for the state of the site hears which, and sees the
-// alarm that cannot be stored; somebody else does not.
+// TestWhoIsMissing loses one of two voters. An operator who asks the other one for the state of the site hears which,
+// and sees the alarm that cannot be stored; somebody else does not.
 func TestWhoIsMissing(t *testing.T) {
 	t.Parallel()
 	key, err := certificate.NewKey()
@@ -69,8 +69,10 @@ func TestWhoIsMissing(t *testing.T) {
 	}
 	s.Close()
 	c, err := Open(t.Context(), Config{
-		Dir: places[0].Dir, Authority: root, Registry: "https://127.0.0.1:7443", Site: api.Site{Name: "lab"}, existing: true,
-		Self: &api.Host{Schema: 1, ID: "a", Name: "controller-a", Personality: "controller"}, own: true, node: key, place: place,
+		Dir: places[0].Dir, Authority: root, Registry: "https://127.0.0.1:7443", Site: api.Site{Name: "lab"},
+		existing: true,
+		Self:     &api.Host{Schema: 1, ID: "a", Name: "controller-a", Personality: "controller"}, own: true, node: key,
+		place: place,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +108,8 @@ func TestWhoIsMissing(t *testing.T) {
 			if a.Stored == nil || *a.Stored || !strings.Contains(a.Text, want) || a.State != api.Standing {
 				t.Errorf("the alarm is %+v", a)
 			}
-			t.Logf("the alarm stands %v after the loss began, %v after it was complete", time.Since(lost), time.Since(closed))
+			t.Logf("the alarm stands %v after the loss began, %v after it was complete",
+				time.Since(lost), time.Since(closed))
 			break
 		}
 		if time.Now().After(deadline) {
@@ -125,7 +128,8 @@ func TestWhoIsMissing(t *testing.T) {
 			t.Fatalf("an operator hears %v", err)
 		}
 	}
-	if _, err := stranger.Status(t.Context()); !errors.As(err, new(*api.Problem)) || strings.Contains(fmt.Sprint(err), "controller-b") {
+	if _, err := stranger.Status(t.Context()); !errors.As(err, new(*api.Problem)) ||
+		strings.Contains(fmt.Sprint(err), "controller-b") {
 		t.Errorf("a stranger hears %v", err)
 	}
 	if alarms, _, err := stranger.Alarms(t.Context(), false); !api.Denied.In(err) {

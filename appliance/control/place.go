@@ -76,7 +76,8 @@ func keepPlace(dir string, key []byte, m *api.Membership) (*place, error) {
 		name    string
 		content []byte
 	}{
-		{store.PeerAuthority, []byte(m.Authority)}, {store.PeerKey, key}, {store.PeerCertificate, []byte(m.Certificate)},
+		{store.PeerAuthority, []byte(m.Authority)}, {store.PeerKey, key},
+		{store.PeerCertificate, []byte(m.Certificate)},
 		{placeFile, append(b, '\n')},
 	} {
 		if err := files.Write(file.name, file.content); err != nil {
@@ -111,8 +112,8 @@ func memberAPI(member string) string {
 	return "https://" + net.JoinHostPort(u.Hostname(), Port)
 }
 
-// api returns the URL of this controller's API. The site's first controller keeps the one that is given, at which hosts look for
-// their site, if it has a name in it: the site's record has it, too.
+// api returns the URL of this controller's API. The site's first controller keeps the one that is given, at which hosts
+// look for their site, if it has a name in it: the site's record has it, too.
 func (p *place) api(first string, isFirst bool) string {
 	u, err := url.Parse(first)
 	if err == nil && isFirst {
@@ -147,8 +148,8 @@ func (u *Unit) moved(p *place) bool {
 	return err == nil && !slices.Contains(u.machine.Addresses(), own.Hostname())
 }
 
-// displaced reports whether this controller is to ask for another place, because its host has lost the address of this one.
-// Who votes alone goes on where it is: nobody else could give it a place.
+// displaced reports whether this controller is to ask for another place, because its host has lost the address of this
+// one. Who votes alone goes on where it is: nobody else could give it a place.
 func (u *Unit) displaced(dir string, p *place) bool {
 	if !u.moved(p) {
 		return false
@@ -181,8 +182,9 @@ func (u *Unit) petition(ctx context.Context, member string) (key []byte, m *api.
 	return key, m, err
 }
 
-// ask asks for a place until there is one. Who had a former place goes on there when the host has its address again, and
-// also when no controller is active for long: the others may have no majority without this one, whom they can still answer.
+// ask asks for a place until there is one. Who had a former place goes on there when the host has its address again,
+// and also when no controller is active for long: the others may have no majority without this one, whom they can still
+// answer.
 func (u *Unit) ask(ctx context.Context, dir, member string, former *place) (*place, error) {
 	if err := u.machine.Notify(true, "joins the site's other controllers"); err != nil {
 		u.log.Warn("cannot tell systemd", "error", err)
@@ -213,8 +215,8 @@ func (u *Unit) ask(ctx context.Context, dir, member string, former *place) (*pla
 	}
 }
 
-// resettle gets a controller another place, and reports whether it did. Until then it goes on in its former one. The active
-// one hands over first, for the others do not find it any more.
+// resettle gets a controller another place, and reports whether it did. Until then it goes on in its former one. The
+// active one hands over first, for the others do not find it any more.
 func (u *Unit) resettle(ctx context.Context, s *store.Store, dir string) (done bool, err error) {
 	if s.Leads() {
 		return false, s.Handover(ctx, "")
@@ -233,8 +235,9 @@ func (u *Unit) resettle(ctx context.Context, s *store.Store, dir string) (done b
 	return err == nil, err
 }
 
-// rejoin puts away what is left of a store that the other controllers go on without, and asks for a place anew. While none of
-// them is active they do not go on: the data may be needed for a majority, and the next start tries to open them again.
+// rejoin puts away what is left of a store that the other controllers go on without, and asks for a place anew. While
+// none of them is active they do not go on: the data may be needed for a majority, and the next start tries to open
+// them again.
 func (u *Unit) rejoin(ctx context.Context, dir string, cause error) error {
 	if err := u.inquire(ctx, dir); err != nil && !api.Gone.In(err) {
 		u.log.Warn("this controller cannot open its store, and no other one is active", "cause", cause, "error", err)

@@ -15,8 +15,8 @@ import (
 	"roost/appliance/trust"
 )
 
-// TestOnlyVoterKeepsItsPlace has a controller lose its address. If it alone votes, no other one could give it a new place, and
-// the site needs it.
+// TestOnlyVoterKeepsItsPlace has a controller lose its address. If it alone votes, no other one could give it a new
+// place, and the site needs it.
 func TestOnlyVoterKeepsItsPlace(t *testing.T) {
 	u := NewUnit(t.TempDir(), slog.New(slog.DiscardHandler))
 	u.Identity = &trust.Identity{Assignment: &api.Assignment{Site: "lab"}}
@@ -39,8 +39,8 @@ func TestOnlyVoterKeepsItsPlace(t *testing.T) {
 	}
 }
 
-// TestPlaceIsWhole ends a controller after each file of its next place. What it finds is the place before or the next one, and
-// the certificate of either is that of its key.
+// TestPlaceIsWhole ends a controller after each file of its next place. What it finds is the place before or the next
+// one, and the certificate of either is that of its key.
 func TestPlaceIsWhole(t *testing.T) {
 	before, next := t.TempDir(), t.TempDir()
 	placesOf(t, before)
@@ -75,14 +75,16 @@ func TestPlaceIsWhole(t *testing.T) {
 			t.Errorf("after %s its place is %+v, %v", name, p, err)
 		}
 		files := filepath.Join(before, placeDir)
-		if _, err := tls.LoadX509KeyPair(filepath.Join(files, store.PeerCertificate), filepath.Join(files, store.PeerKey)); err != nil {
+		if _, err := tls.LoadX509KeyPair(
+			filepath.Join(files, store.PeerCertificate), filepath.Join(files, store.PeerKey),
+		); err != nil {
 			t.Errorf("after %s: %v", name, err)
 		}
 	}
 }
 
-// TestMovedControllerIsNeeded starts a controller at another address while no other one is active. Without it there may be no
-// majority that could give it a place.
+// TestMovedControllerIsNeeded starts a controller at another address while no other one is active. Without it there may
+// be no majority that could give it a place.
 func TestMovedControllerIsNeeded(t *testing.T) {
 	t.Parallel()
 	places := placesOf(t, t.TempDir(), t.TempDir())
@@ -102,8 +104,8 @@ func TestMovedControllerIsNeeded(t *testing.T) {
 	}
 }
 
-// TestURLAmongOthers has a controller know itself in the site's record. Else it takes its own depot for that of another one, and
-// a release that it alone has for one that two have.
+// TestURLAmongOthers has a controller know itself in the site's record. Else it takes its own depot for that of another
+// one, and a release that it alone has for one that two have.
 func TestURLAmongOthers(t *testing.T) {
 	p := &place{URL: "https://10.0.0.2:7444"}
 	for _, test := range []struct {

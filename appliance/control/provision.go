@@ -21,8 +21,8 @@ import (
 	"roost/pxe"
 )
 
-// provisioner runs the boot server of a controller as the host's configuration wants it, also after a change. Nothing depends
-// on it: one that cannot serve says so on the host and tries again.
+// provisioner runs the boot server of a controller as the host's configuration wants it, also after a change. Nothing
+// depends on it: one that cannot serve says so on the host and tries again.
 type provisioner struct {
 	open func(*provisioning) (bootServer, error) // nil when none is wanted
 	log  *slog.Logger
@@ -88,7 +88,9 @@ func newProvisioner(root string, control *Control, a *api.Assignment, log *slog.
 func (p *provisioner) Configure(c *spec.Config, fixed map[string]netip.Addr) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	next := provisioning{spec.Config{Provisioning: c.Provisioning, PXE: c.PXE, Range: c.Range, Interfaces: c.Interfaces}, fixed}
+	next := provisioning{
+		spec.Config{Provisioning: c.Provisioning, PXE: c.PXE, Range: c.Range, Interfaces: c.Interfaces}, fixed,
+	}
 	if reflect.DeepEqual(next, p.wanted) {
 		return
 	}

@@ -33,8 +33,8 @@ func (s bootStub) Run(ctx context.Context) error {
 	return nil
 }
 
-// TestProvisionerFollowsConfiguration changes what is wanted of a boot server, and has it fail: it is told, tried again, and
-// never ends what runs beside it.
+// TestProvisionerFollowsConfiguration changes what is wanted of a boot server, and has it fail: it is told, tried
+// again, and never ends what runs beside it.
 func TestProvisionerFollowsConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said []string
@@ -83,7 +83,9 @@ func TestProvisionerFollowsConfiguration(t *testing.T) {
 }
 
 func TestBootInterface(t *testing.T) {
-	if _, err := bootInterface(&provisioning{Config: spec.Config{PXE: "dhcp", Provisioning: "52:54:00:00:00:99", Range: "10.0.0.10-10.0.0.20"}}); err == nil {
+	if _, err := bootInterface(&provisioning{
+		Config: spec.Config{PXE: "dhcp", Provisioning: "52:54:00:00:00:99", Range: "10.0.0.10-10.0.0.20"},
+	}); err == nil {
 		t.Error("an interface that is not there is served")
 	}
 	list, err := net.Interfaces()
@@ -98,13 +100,19 @@ func TestBootInterface(t *testing.T) {
 			"52:54:00:00:00:02": netip.MustParseAddr("10.0.0.2"), "52:54:00:00:00:12": netip.MustParseAddr("10.0.0.12"),
 			"52:54:00:00:00:13": netip.MustParseAddr("10.9.0.13"),
 		}
-		config := &provisioning{fixed: fixed, Config: spec.Config{PXE: "dhcp", Provisioning: strings.ToUpper(i.HardwareAddr.String()), Range: "10.0.0.10-10.0.0.20",
-			Interfaces: []spec.Interface{{MAC: i.HardwareAddr.String(), Addresses: []string{"10.0.0.2/24"}, Gateway: "10.0.0.1"}}}}
+		config := &provisioning{fixed: fixed,
+			Config: spec.Config{PXE: "dhcp", Provisioning: strings.ToUpper(i.HardwareAddr.String()),
+				Range: "10.0.0.10-10.0.0.20",
+				Interfaces: []spec.Interface{
+					{MAC: i.HardwareAddr.String(), Addresses: []string{"10.0.0.2/24"}, Gateway: "10.0.0.1"},
+				}}}
 		got, err := bootInterface(config)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if text := fmt.Sprintln(got.Mode, got.Address, got.Network.Prefix, got.Network.First, got.Network.Last, got.Network.Router); text != "own 10.0.0.2 10.0.0.0/24 10.0.0.10 10.0.0.20 10.0.0.1\n" {
+		if text := fmt.Sprintln(
+			got.Mode, got.Address, got.Network.Prefix, got.Network.First, got.Network.Last, got.Network.Router,
+		); text != "own 10.0.0.2 10.0.0.0/24 10.0.0.10 10.0.0.20 10.0.0.1\n" {
 			t.Errorf("got %s", text)
 		}
 		if r := got.Network.Reservations; len(r) != 2 || r["52:54:00:00:00:12"] != fixed["52:54:00:00:00:12"] {

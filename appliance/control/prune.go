@@ -11,8 +11,8 @@ import (
 	"roost/images/depot"
 )
 
-// ownDepot is the depot of an installed controller, which may delete releases. The seed serves an operator's depot, which it must
-// not touch.
+// ownDepot is the depot of an installed controller, which may delete releases. The seed serves an operator's depot,
+// which it must not touch.
 type ownDepot struct{ *Depot }
 
 // Arrived returns when the release's manifest was written, which is the last part of it to come.

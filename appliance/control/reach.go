@@ -24,8 +24,8 @@ type door struct {
 	answers func(site netip.Addr) bool // by itself, when that controller has this address of the site
 }
 
-// doors returns all doors. Ceph's monitors and OSDs are not among them: their clients name the address that they mean to
-// reach, and they refuse any other than their own (messenger v1 and v2).
+// doors returns all doors. Ceph's monitors and OSDs are not among them: their clients name the address that they mean
+// to reach, and they refuse any other than their own (messenger v1 and v2).
 func doors() []door {
 	everywhere := func(netip.Addr) bool { return true }
 	atItsOwn := func(netip.Addr) bool { return false }

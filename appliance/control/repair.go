@@ -18,8 +18,8 @@ import (
 // startsFile has one line, the id of the boot, for each consecutive start that failed while the store was opened.
 const startsFile = "starts"
 
-// patience is how many such starts within one boot mean that the data are damaged: the store's engine exits when it cannot
-// read them. Starts that a power cut ended do not count.
+// patience is how many such starts within one boot mean that the data are damaged: the store's engine exits when it
+// cannot read them. Starts that a power cut ended do not count.
 const patience = 3
 
 // openOrRepair opens the control plane. If the store is lost or damaged, it restores the newest backup on this

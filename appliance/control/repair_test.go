@@ -2,8 +2,8 @@ package control
 
 import "testing"
 
-// TestPowerCutsAreNoDamage cuts the power at three starts: the store is not replaced for that. Three starts that fail within one
-// boot mean that its data are damaged.
+// TestPowerCutsAreNoDamage cuts the power at three starts: the store is not replaced for that. Three starts that fail
+// within one boot mean that its data are damaged.
 func TestPowerCutsAreNoDamage(t *testing.T) {
 	dir := t.TempDir()
 	for n, boot := range []string{"a", "b", "c", "c", "c"} {

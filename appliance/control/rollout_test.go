@@ -17,8 +17,8 @@ import (
 	"roost/images"
 )
 
-// crew is a site of three controllers in this process. Their stores speak over the loopback, and their machines are simulated:
-// who is told to run another release restarts.
+// crew is a site of three controllers in this process. Their stores speak over the loopback, and their machines are
+// simulated: who is told to run another release restarts.
 type crew struct {
 	t    *testing.T
 	all  []*member
@@ -164,7 +164,10 @@ func (m *member) stop() {
 // step ends the controller that leads the update, if it is due. It starts again like any service.
 func (c *crew) step(ctx context.Context, m *member, s *store.Store) {
 	var revision int64
-	if err := s.View(ctx, func(tx *store.Tx) error { revision = store.Updates().Last(tx).Revision; return nil }); err != nil {
+	if err := s.View(ctx, func(tx *store.Tx) error {
+		revision = store.Updates().Last(tx).Revision
+		return nil
+	}); err != nil {
 		return
 	}
 	c.mu.Lock()
@@ -225,7 +228,8 @@ func (c *crew) machine(host string, release images.Digest) {
 		}
 		c.change(func(tx *store.Tx) error {
 			h := store.Hosts().Get(tx, host)
-			h.Software.Attempted, h.Software.Phase, h.Software.Running = h.Software.Attempt, "committed", h.Software.Wanted
+			h.Software.Attempted, h.Software.Phase = h.Software.Attempt, "committed"
+			h.Software.Running = h.Software.Wanted
 			store.Hosts().Put(tx, h)
 			return nil
 		})
@@ -233,8 +237,8 @@ func (c *crew) machine(host string, release images.Digest) {
 	}
 }
 
-// TestUpdateOutlivesItsLeader updates a worker and three controllers again and again, and ends the active controller one step
-// later each time. Every update ends as if nothing had happened, and controllers restart one at a time.
+// TestUpdateOutlivesItsLeader updates a worker and three controllers again and again, and ends the active controller
+// one step later each time. Every update ends as if nothing had happened, and controllers restart one at a time.
 func TestUpdateOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	c := newCrew(t)
@@ -242,7 +246,10 @@ func TestUpdateOutlivesItsLeader(t *testing.T) {
 	c.change(func(tx *store.Tx) error {
 		store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab"})
 		for _, id := range hosts {
-			h := &api.Host{Schema: 1, ID: id, Name: id, Phase: api.InService, Personality: "controller", Availability: api.Available}
+			h := &api.Host{
+				Schema: 1, ID: id, Name: id, Phase: api.InService, Personality: "controller",
+				Availability: api.Available,
+			}
 			if id == "w" {
 				h.Personality = "worker"
 			}
@@ -256,7 +263,9 @@ func TestUpdateOutlivesItsLeader(t *testing.T) {
 		c.steps, c.fatal = 0, fatal
 		c.mu.Unlock()
 		c.change(func(tx *store.Tx) error {
-			u := &api.Update{Schema: 1, ID: tx.NextID(), Release: release, Parallelism: 1, State: api.Running, Started: tx.Now()}
+			u := &api.Update{
+				Schema: 1, ID: tx.NextID(), Release: release, Parallelism: 1, State: api.Running, Started: tx.Now(),
+			}
 			for _, id := range hosts {
 				u.Hosts = append(u.Hosts, api.HostUpdate{Host: id, Name: id, State: "waiting"})
 			}

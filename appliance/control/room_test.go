@@ -35,7 +35,8 @@ func TestRoom(t *testing.T) {
 		}
 		told, refused := r.look(), r.short()
 		if linux.Exists(r.path) != test.kept || (told != nil) != test.short || (refused != nil) != test.short {
-			t.Errorf("%s: reserve kept %v, told %v, pushes refused with %v", test.name, linux.Exists(r.path), told, refused)
+			t.Errorf("%s: reserve kept %v, told %v, pushes refused with %v",
+				test.name, linux.Exists(r.path), told, refused)
 		}
 	}
 }

@@ -30,8 +30,8 @@ type roster struct {
 	fixed   map[string]netip.Addr // MAC address: the address that its host is configured with
 }
 
-// Assign decides for a machine that boots from the network: the site's current release while it is unknown or on its way to
-// be installed. A host in service gets nothing, so that a lost disk never leads to a silent new installation.
+// Assign decides for a machine that boots from the network: the site's current release while it is unknown or on its
+// way to be installed. A host in service gets nothing, so that a lost disk never leads to a silent new installation.
 func (r *roster) Assign(_ context.Context, c pxe.Client) pxe.Verdict {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -61,8 +61,8 @@ func (r *roster) Ensure(ctx context.Context) error {
 	})
 }
 
-// Fixed returns the IPv4 addresses that hosts are configured with, by MAC address: they are not handed out to others. The
-// caller does not change it.
+// Fixed returns the IPv4 addresses that hosts are configured with, by MAC address: they are not handed out to others.
+// The caller does not change it.
 func (r *roster) Fixed() map[string]netip.Addr {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -75,7 +75,8 @@ func fixedAddresses(configs []*spec.Config) map[string]netip.Addr {
 		for _, i := range c.Interfaces {
 			for _, text := range i.Addresses {
 				prefix, err := netip.ParsePrefix(text)
-				if mac := strings.ToLower(i.MAC); err == nil && prefix.Addr().Is4() && !taken[prefix.Addr()] && !out[mac].IsValid() {
+				if mac := strings.ToLower(i.MAC); err == nil && prefix.Addr().Is4() && !taken[prefix.Addr()] &&
+					!out[mac].IsValid() {
 					out[mac], taken[prefix.Addr()] = prefix.Addr(), true
 				}
 			}
@@ -109,14 +110,21 @@ func (s *Depot) Offer(ctx context.Context, digest images.Digest) (*pxe.Offer, er
 		return nil, err
 	}
 	d := r.Document
-	out := &pxe.Offer{Release: digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture, RootHash: d.RootHash, Created: d.Created}
-	for kind, file := range map[images.Kind]*pxe.File{images.KindUKI: &out.UKI, images.KindRoot: &out.Root, images.KindVerity: &out.Verity} {
+	out := &pxe.Offer{
+		Release: digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture, RootHash: d.RootHash,
+		Created: d.Created,
+	}
+	for kind, file := range map[images.Kind]*pxe.File{
+		images.KindUKI: &out.UKI, images.KindRoot: &out.Root, images.KindVerity: &out.Verity,
+	} {
 		part, ok := r.Manifest.Parts[kind]
 		if !ok {
 			return nil, fmt.Errorf("cannot offer release %s: it has no %s", digest, kind)
 		}
 		path := filepath.Join(s.dir, "blobs", "sha256", part.Digest.Hex())
-		*file = pxe.File{Digest: part.Digest, Size: part.Size, Open: func() (io.ReadSeekCloser, error) { return os.Open(path) }}
+		*file = pxe.File{
+			Digest: part.Digest, Size: part.Size, Open: func() (io.ReadSeekCloser, error) { return os.Open(path) },
+		}
 	}
 	return out, nil
 }

@@ -33,8 +33,8 @@ func (c *Config) store() store.Config {
 	return out
 }
 
-// begin records the site, and this controller as a host, unless they are on record. A seed records its site file at every
-// start, since it may have been corrected.
+// begin records the site, and this controller as a host, unless they are on record. A seed records its site file at
+// every start, since it may have been corrected.
 func (c *Control) begin(ctx context.Context) error {
 	record := func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
@@ -73,8 +73,8 @@ func (c *Control) joined(ctx context.Context) error {
 // Beside adds what runs only on the active controller, beside the managers.
 func (c *Control) Beside(run ...func(context.Context) error) { c.beside = append(c.beside, run...) }
 
-// Run serves the API on listener, and runs the managers while this controller is the active one, until ctx ends or a part
-// fails. It closes what Open opened.
+// Run serves the API on listener, and runs the managers while this controller is the active one, until ctx ends or a
+// part fails. It closes what Open opened.
 func (c *Control) Run(ctx context.Context, listener net.Listener) error {
 	defer c.Close()
 	group, ctx := errgroup.WithContext(ctx)

@@ -30,7 +30,8 @@ func TestLateReader(t *testing.T) {
 		if _, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
 			store.Hosts().Put(tx, &api.Host{
 				Schema: 1, ID: host, Name: host, Personality: "controller", Phase: api.InService,
-				PublicKey: public, Fingerprint: trust.Fingerprint(key.Public()), Software: api.Software{Rollback: rollback},
+				PublicKey: public, Fingerprint: trust.Fingerprint(key.Public()),
+				Software: api.Software{Rollback: rollback},
 			})
 			return nil
 		}); err != nil {

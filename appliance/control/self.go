@@ -16,8 +16,8 @@ import (
 	"roost/appliance/store"
 )
 
-// self looks at how this controller keeps the site's store. Every controller does so: what it finds is in memory at once, and the
-// host's daemon reports what concerns this host.
+// self looks at how this controller keeps the site's store. Every controller does so: what it finds is in memory at
+// once, and the host's daemon reports what concerns this host.
 type self struct {
 	control *Control
 
@@ -78,8 +78,8 @@ func (s *self) Ensure(ctx context.Context) error {
 	return err
 }
 
-// site returns what is wrong with the site's controllers together: why none of them is active, if that is so, and how often that
-// changed. The epoch is 0 where there is one controller.
+// site returns what is wrong with the site's controllers together: why none of them is active, if that is so, and how
+// often that changed. The epoch is 0 where there is one controller.
 func (s *self) site(leaderless string, epoch int64, now time.Time) (wrong []api.Condition) {
 	if leaderless != "" {
 		wrong = append(wrong, s.kinds.Condition("quorum-lost", "site", nil, leaderless))
@@ -91,7 +91,8 @@ func (s *self) site(leaderless string, epoch int64, now time.Time) (wrong []api.
 	return wrong
 }
 
-// own returns what is wrong with the store on this host: used in percent of its limit, and the seconds of its slowest changes.
+// own returns what is wrong with the store on this host: used in percent of its limit, and the seconds of its slowest
+// changes.
 func (s *self) own(used, slowest float64) (wrong []api.Condition) {
 	host := s.control.config.Self
 	for _, m := range []struct {
@@ -103,7 +104,8 @@ func (s *self) own(used, slowest float64) (wrong []api.Condition) {
 		{"store-slow", slowest, fmt.Sprintf("one in a hundred changes takes over %.2g s to save", slowest)},
 	} {
 		c, is := s.kinds.Measure(
-			m.kind, "host/"+host.ID, map[string]string{"HOST": host.Name}, m.value, s.have[m.kind], host.Name+": "+m.text,
+			m.kind, "host/"+host.ID, map[string]string{"HOST": host.Name}, m.value, s.have[m.kind],
+			host.Name+": "+m.text,
 		)
 		if s.have[m.kind] = c.Severity; is {
 			wrong = append(wrong, c)
@@ -112,7 +114,8 @@ func (s *self) own(used, slowest float64) (wrong []api.Condition) {
 	return wrong
 }
 
-// slowest returns the seconds that the slowest hundredth of the last minutes' changes takes at least; 0 if that is not known.
+// slowest returns the seconds that the slowest hundredth of the last minutes' changes takes at least; 0 if that is not
+// known.
 func (s *self) slowest(now time.Time) float64 {
 	if len(s.saves) == 0 || now.Sub(s.saves[len(s.saves)-1].at) >= savesEvery {
 		by, err := s.control.store.Saves()

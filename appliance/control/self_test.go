@@ -34,7 +34,8 @@ func TestSlowest(t *testing.T) {
 // TestSelf holds what a controller says of its store, also while a value is close to its limit.
 func TestSelf(t *testing.T) {
 	s := &self{
-		control: &Control{config: Config{Self: &api.Host{ID: "a", Name: "controller-0"}}}, have: map[string]api.Severity{},
+		control: &Control{config: Config{Self: &api.Host{ID: "a", Name: "controller-0"}}},
+		have:    map[string]api.Severity{},
 	}
 	for _, step := range []struct {
 		used, slowest float64
@@ -66,7 +67,8 @@ func TestOwnLimits(t *testing.T) {
 	}
 	defer db.Close()
 	s := &self{
-		control: &Control{config: Config{Self: &api.Host{ID: "a", Name: "controller-0"}}}, have: map[string]api.Severity{},
+		control: &Control{config: Config{Self: &api.Host{ID: "a", Name: "controller-0"}}},
+		have:    map[string]api.Severity{},
 	}
 	limit := 60.0
 	_, err = db.Update(t.Context(), func(tx *store.Tx) error {
@@ -119,7 +121,8 @@ func TestDamaged(t *testing.T) {
 	s := &status{root: root}
 	s.find(slog.New(slog.DiscardHandler), damaged(&api.Assignment{Host: "a", Name: "controller-0"}, store.ErrDamaged))
 	said, err := Wrong(root)
-	if err != nil || len(said) != 1 || said[0].Kind != "store-damaged" || said[0].Severity != api.Critical || said[0].Entity != "host/a" {
+	if err != nil || len(said) != 1 || said[0].Kind != "store-damaged" || said[0].Severity != api.Critical ||
+		said[0].Entity != "host/a" {
 		t.Errorf("the daemon hears %+v, %v", said, err)
 	}
 }
@@ -168,7 +171,8 @@ func TestOwnStore(t *testing.T) {
 	}
 	after, err := s.Saves()
 	if all := math.Inf(1); err != nil || after[all] <= before[all] || len(after) < 10 {
-		t.Errorf("saved %d times before a change and %d after it, by %d limits: %v", before[all], after[all], len(after), err)
+		t.Errorf("saved %d times before a change and %d after it, by %d limits: %v",
+			before[all], after[all], len(after), err)
 	}
 	if used := s.Used(); used <= 0 || used > 5 {
 		t.Errorf("a new store uses %g %% of its limit", used)

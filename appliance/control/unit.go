@@ -28,9 +28,9 @@ import (
 	"roost/appliance/trust"
 )
 
-// Unit is the control plane of a site on this machine, a program of its own beside the daemon: what ends it, a full or damaged
-// disk or a fault of the store's engine, does not end the host. The two speak as any host and its controller do. What else one
-// has to know of the other lies in files that only their owner writes.
+// Unit is the control plane of a site on this machine, a program of its own beside the daemon: what ends it, a full or
+// damaged disk or a fault of the store's engine, does not end the host. The two speak as any host and its controller
+// do. What else one has to know of the other lies in files that only their owner writes.
 type Unit struct {
 	Identity *trust.Identity
 	Boot     *linux.Boot
@@ -103,7 +103,8 @@ func (u *Unit) run(ctx context.Context) (err error) {
 	return group.Wait()
 }
 
-// repeat serves the site until ctx ends, or a control plane ends for another cause than those after which it starts anew.
+// repeat serves the site until ctx ends, or a control plane ends for another cause than those after which it starts
+// anew.
 func repeat(ctx context.Context, serve func(context.Context) error) error {
 	err := errCommitted
 	for slices.ContainsFunc(again, func(cause error) bool { return errors.Is(err, cause) }) {

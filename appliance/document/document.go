@@ -17,8 +17,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Read reads a document into a structure whose fields have names in JSON. Unknown fields are errors: what is misspelt must
-// not pass as absent.
+// Read reads a document into a structure whose fields have names in JSON. Unknown fields are errors: what is misspelt
+// must not pass as absent.
 func Read(text []byte, out any) error {
 	if line := notUTF8(text); line > 0 {
 		return fmt.Errorf("line %d is not UTF-8; save the file as UTF-8", line)

@@ -19,8 +19,8 @@ var (
 	readsText = reflect.TypeFor[encoding.TextUnmarshaler]()
 )
 
-// fit holds a part of a document against the type that it is for, and has texts be as they are written. The error is the
-// first thing that does not fit; name is the field that the part is the value of.
+// fit holds a part of a document against the type that it is for, and has texts be as they are written. The error is
+// the first thing that does not fit; name is the field that the part is the value of.
 func fit(n *yaml.Node, name string, t reflect.Type) error {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()

@@ -25,8 +25,8 @@ func adoptions() store.Table[adoption] { return store.PerHost[adoption]("adoptio
 type Former struct {
 	ID  string
 	Key images.Digest
-	// A controller that has left the site signed it. That one's key may be in anybody's hands, so the certificate proves
-	// no more than that of an unknown machine.
+	// A controller that has left the site signed it. That one's key may be in anybody's hands, so the certificate
+	// proves no more than that of an unknown machine.
 	Retired bool
 }
 
@@ -48,20 +48,21 @@ func forget(tx *store.Tx, h *api.Host) {
 	remove(tx, h.ID)
 }
 
-// pardon lets hosts that were removed before a backup ask to be taken back. Nobody knows whether they were admitted again
-// after it.
+// pardon lets hosts that were removed before a backup ask to be taken back. Nobody knows whether they were admitted
+// again after it.
 func pardon(tx *store.Tx) {
 	for _, id := range removals().IDs(tx) {
 		removals().Delete(tx, id)
 	}
 }
 
-// Adopt records a host that was admitted after the backup from which the site was restored. It waits for an operator, as
-// unknown machines do, and has no access until then. Who takes back one with a certificate of a former controller has
-// to name its key.
+// Adopt records a host that was admitted after the backup from which the site was restored. It waits for an operator,
+// as unknown machines do, and has no access until then. Who takes back one with a certificate of a former controller
+// has to name its key.
 func (m *Manager) Adopt(ctx context.Context, by store.Actor, who Former, a *api.Adoption) (host *api.Host, err error) {
 	if !m.allow(by.Source, m.config.Now()) {
-		return nil, api.Busy.Errorf("cannot take host back: too many requests from %s; try again in a few seconds", by.Source)
+		return nil, api.Busy.Errorf("cannot take host back: too many requests from %s; try again in a few seconds",
+			by.Source)
 	}
 	if err := checkAdoption(a); err != nil {
 		return nil, err
@@ -116,7 +117,8 @@ func known(tx *store.Tx, who Former) (*api.Host, error) {
 	switch {
 	case h != nil && h.Fingerprint != who.Key:
 		return nil, api.Denied.Errorf("cannot take host %s back: its key has been replaced", h.Name)
-	case h == nil && removed != nil && (removed.Key == "" || removed.Key == who.Key): // else it was somebody in its name
+	case h == nil && removed != nil && (removed.Key == "" || removed.Key == who.Key):
+		// else it was somebody in its name
 		return nil, api.Gone.Errorf("cannot take host %s back: an operator has removed it from the site", who.ID)
 	}
 	return h, nil
@@ -134,11 +136,13 @@ func (m *Manager) adopt(ctx context.Context, by store.Actor, who Former, a *api.
 		if err != nil {
 			return err
 		}
-		evicted = cmp.Or(decision.evicts, decision.host) // the latter is this machine, which was about to be installed anew
+		// the latter is this machine, which was about to be installed anew
+		evicted = cmp.Or(decision.evicts, decision.host)
 		evict(tx, evicted)
 		if host == nil {
 			host = &api.Host{Schema: 1, ID: id, Phase: api.Discovered, Fingerprint: who.Key, FirstSeen: tx.Now()}
-			tx.Audit(by, "ask to be taken back", "host/"+id, fmt.Sprintf("name %s, key %s", a.Name, trust.Show(who.Key)))
+			tx.Audit(by, "ask to be taken back", "host/"+id,
+				fmt.Sprintf("name %s, key %s", a.Name, trust.Show(who.Key)))
 		}
 		remember(host, a, by.Source)
 		if who.Retired {
@@ -203,7 +207,8 @@ func (m *Manager) takeBack(
 		if a.Retired && approval.Fingerprint == "" {
 			return &api.Problem{
 				Kind: api.Conflict,
-				Detail: "cannot take host " + host.Name + " back: a controller that has left the site signed its certificate, " +
+				Detail: "cannot take host " + host.Name +
+					" back: a controller that has left the site signed its certificate, " +
 					"and others may have that one's key",
 				Hint: "find the host's key in its own journal, with journalctl -u roostd, and give it with --fingerprint",
 			}

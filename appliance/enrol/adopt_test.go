@@ -28,8 +28,8 @@ func (d *desk) adoptAs(who enrol.Former, mac string, change func(*api.Adoption))
 	return d.manager.Adopt(d.t.Context(), store.Actor{Name: "host/" + who.ID, Source: "10.0.0.1"}, who, a)
 }
 
-// TestFormerHostsWait: hosts that a restored site does not know are held to the limits of unknown machines, and their records
-// never go over to another key.
+// TestFormerHostsWait: hosts that a restored site does not know are held to the limits of unknown machines, and their
+// records never go over to another key.
 func TestFormerHostsWait(t *testing.T) {
 	d := newDesk(t, func(c *enrol.Config) { c.Limits = enrol.Limits{Share: 2, Burst: 8} })
 	for name, change := range map[string]func(*api.Adoption){
@@ -37,7 +37,9 @@ func TestFormerHostsWait(t *testing.T) {
 		"cannot take controller": func(a *api.Adoption) { a.Personality = "controller" },
 		"want a-z, 0-9":          func(a *api.Adoption) { a.Name = "../x" },
 		"reports no network":     func(a *api.Adoption) { a.Report.Inventory = nil },
-		"facts are larger than":  func(a *api.Adoption) { a.Report.Inventory.System.Serial = strings.Repeat("x", 200<<10) },
+		"facts are larger than": func(a *api.Adoption) {
+			a.Report.Inventory.System.Serial = strings.Repeat("x", 200<<10)
+		},
 		"cannot use name server": func(a *api.Adoption) { a.Config.DNS = []string{"x"} },
 	} {
 		if _, err := d.adopt("1", macA, change); err == nil || !strings.Contains(err.Error(), name) {

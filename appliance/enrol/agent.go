@@ -87,7 +87,8 @@ func (a *Agent) Run(ctx context.Context) error {
 // restartLater restarts a machine that found no site, or none that it trusts: the initrd looks for one at every boot.
 func (a *Agent) restartLater(ctx context.Context, why string) error {
 	a.Console("roost: " + why)
-	a.Console(fmt.Sprintf("roost: connect it to the network of its site; it restarts in %s to look again", restartPause))
+	a.Console(fmt.Sprintf("roost: connect it to the network of its site; it restarts in %s to look again",
+		restartPause))
 	a.Expect(restartPause + roundLimit)
 	if !linux.Sleep(ctx, restartPause) {
 		return ctx.Err()
@@ -102,7 +103,8 @@ func (a *Agent) greet() (*trust.Key, error) {
 		return nil, fmt.Errorf("cannot trust site %s: %w", site.Name, err)
 	}
 	if len(a.Pins) > 0 && !slices.Contains(a.Pins, site.CAFingerprint) {
-		return nil, fmt.Errorf("cannot trust site %s: this image does not trust its root %s", site.Name, site.CAFingerprint)
+		return nil, fmt.Errorf("cannot trust site %s: this image does not trust its root %s",
+			site.Name, site.CAFingerprint)
 	}
 	key, err := trust.Enrol(a.Now())
 	if err != nil {
@@ -211,7 +213,8 @@ func (a *Agent) install(ctx context.Context, key *trust.Key, assignment *api.Ass
 	stop()
 	<-stopped
 	if err != nil {
-		reporter.report(ctx, api.Installing, 0, err.Error()) // if this fails, too, the site learns of it at the next enrolment
+		// if this fails, too, the site learns of it at the next enrolment
+		reporter.report(ctx, api.Installing, 0, err.Error())
 		return err
 	}
 	a.Console("roost: installed; restarting from " + assignment.Disk)

@@ -110,8 +110,9 @@ func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, appro
 			return err
 		}
 		found.settle(tx, by)
-		tx.Audit(by, "approve host", "host/"+h.ID, fmt.Sprintf("name %s, personality %s, key %s, disk %s, release %s %s",
-			h.Name, h.Personality, trust.Show(h.Fingerprint), h.Disk, release.Name, release.Version))
+		tx.Audit(by, "approve host", "host/"+h.ID,
+			fmt.Sprintf("name %s, personality %s, key %s, disk %s, release %s %s",
+				h.Name, h.Personality, trust.Show(h.Fingerprint), h.Disk, release.Name, release.Version))
 		host = h
 		return nil
 	})

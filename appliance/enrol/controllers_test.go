@@ -140,9 +140,11 @@ func TestControllerRefused(t *testing.T) {
 		authority   string
 		want        string
 	}{
-		"none":                   {"controller", "", "--root-key FILE"},
-		"of another site":        {"controller", sign(otherRoot, nil), "not signed with the root key of site lab"},
-		"of another host":        {"controller", sign(c.root, func(r *api.AuthorityRequest) { r.Host = "c0" }), "names another host"},
+		"none":            {"controller", "", "--root-key FILE"},
+		"of another site": {"controller", sign(otherRoot, nil), "not signed with the root key of site lab"},
+		"of another host": {
+			"controller", sign(c.root, func(r *api.AuthorityRequest) { r.Host = "c0" }), "names another host",
+		},
 		"over another key":       {"controller", wrongKey, "over another key"},
 		"of a host":              {"controller", worker, "no certificate of a controller's authority"},
 		"not PEM":                {"controller", "x", "not one certificate"},
@@ -159,7 +161,9 @@ func TestControllerRefused(t *testing.T) {
 	if _, err := c.root.Controller(r, key.Fingerprint(), epoch); err == nil {
 		t.Error("the root signs a key that the machine did not ask for")
 	}
-	if _, err := c.root.Controller(c.request(h.ID), "sha256:"+images.Digest(strings.Repeat("0", 64)), epoch); err == nil {
+	if _, err := c.root.Controller(
+		c.request(h.ID), "sha256:"+images.Digest(strings.Repeat("0", 64)), epoch,
+	); err == nil {
 		t.Error("the root signs for a machine with another fingerprint")
 	}
 }
@@ -219,7 +223,9 @@ func TestForgetFirstController(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.manager = enrol.New(enrol.Config{Store: c.store, Authority: authority, Depot: depot{}, Registry: "https://c1:7443"})
+	c.manager = enrol.New(enrol.Config{
+		Store: c.store, Authority: authority, Depot: depot{}, Registry: "https://c1:7443",
+	})
 	by := store.Actor{Name: "operator/ann"}
 	if err := c.manager.Forget(t.Context(), by, "c0"); err == nil || !strings.Contains(err.Error(), "Kubernetes") {
 		t.Errorf("forget the controller that runs Kubernetes: %v", err)

@@ -35,7 +35,10 @@ func (d *desk) ensure() {
 
 func (d *desk) hosts() (hosts []*api.Host) {
 	d.t.Helper()
-	if err := d.store.View(d.t.Context(), func(tx *store.Tx) error { hosts = store.Hosts().List(tx); return nil }); err != nil {
+	if err := d.store.View(d.t.Context(), func(tx *store.Tx) error {
+		hosts = store.Hosts().List(tx)
+		return nil
+	}); err != nil {
 		d.t.Fatal(err)
 	}
 	return hosts
@@ -43,7 +46,10 @@ func (d *desk) hosts() (hosts []*api.Host) {
 
 func (d *desk) lines() (lines []*api.Record) {
 	d.t.Helper()
-	if err := d.store.View(d.t.Context(), func(tx *store.Tx) error { lines = store.Records().List(tx); return nil }); err != nil {
+	if err := d.store.View(d.t.Context(), func(tx *store.Tx) error {
+		lines = store.Records().List(tx)
+		return nil
+	}); err != nil {
 		d.t.Fatal(err)
 	}
 	return lines
@@ -151,7 +157,9 @@ func TestStrangerCannotTakeAllPlaces(t *testing.T) {
 func TestFalseClaimsLeaveNothing(t *testing.T) {
 	d := newDesk(t, func(c *enrol.Config) { c.Limits = enrol.Limits{Burst: 1000} })
 	if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
-		store.Hosts().Put(tx, &api.Host{Schema: 1, ID: "victim", Name: "worker-0", Phase: api.InService, UUID: uuidA, MACs: []string{macA}})
+		store.Hosts().Put(tx, &api.Host{
+			Schema: 1, ID: "victim", Name: "worker-0", Phase: api.InService, UUID: uuidA, MACs: []string{macA},
+		})
 		return nil
 	}); err != nil {
 		t.Fatal(err)
@@ -205,7 +213,9 @@ func TestApprovedRecordKeepsItsKey(t *testing.T) {
 // TestClockJumps sets the controller's clock while machines wait: the desk's clock only runs on, the store's is the
 // wall's.
 func TestClockJumps(t *testing.T) {
-	for name, jump := range map[string]time.Duration{"ahead ten years": 10 * 365 * 24 * time.Hour, "back ten years": -10 * 365 * 24 * time.Hour} {
+	for name, jump := range map[string]time.Duration{
+		"ahead ten years": 10 * 365 * 24 * time.Hour, "back ten years": -10 * 365 * 24 * time.Hour,
+	} {
 		now := epoch
 		d := newDesk(t, func(c *enrol.Config) { c.Now = func() time.Time { return now } })
 		_, h := d.enrol(uuidA, macA)

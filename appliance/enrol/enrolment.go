@@ -104,8 +104,8 @@ func flagRivals(tx *store.Tx, hosts []*api.Host, host *api.Host) {
 	}
 }
 
-// shorten reports whether what a machine says of itself may be stored. If it is too long, the largest part of the hardware is
-// left out; the machine reports it again when it joins.
+// shorten reports whether what a machine says of itself may be stored. If it is too long, the largest part of the
+// hardware is left out; the machine reports it again when it joins.
 func shorten(facts any, hardware *api.Inventory) bool {
 	if size(facts) <= enrolmentLimit {
 		return true
@@ -133,7 +133,8 @@ func (m *Manager) record(tx *store.Tx, decision admission, c claim) *api.Host {
 		tx.Audit(actor, "discover host", "host/"+id, "key "+trust.Show(c.key))
 		return &api.Host{
 			Schema: 1, ID: id, Name: "new-" + id[:8], Phase: api.Discovered, Fingerprint: c.key, FirstSeen: tx.Now(),
-			Administrative: api.Locked, Operational: api.Disabled, Availability: api.Online, Reason: "waits for approval",
+			Administrative: api.Locked, Operational: api.Disabled, Availability: api.Online,
+			Reason: "waits for approval",
 		}
 	}
 	h := store.Hosts().Get(tx, decision.host)

@@ -76,7 +76,8 @@ func (i *Installer) Install(
 }
 
 func (i *Installer) installDisk(
-	ctx context.Context, a *api.Assignment, source *updater.Source, files []install.File, progress func(done, total int64),
+	ctx context.Context, a *api.Assignment, source *updater.Source, files []install.File,
+	progress func(done, total int64),
 ) (advice string, err error) {
 	path, err := filepath.EvalSymlinks(a.Disk)
 	if err != nil {
@@ -141,7 +142,8 @@ func (i *Installer) sector(name, path string) int {
 	return 0
 }
 
-// filesOf returns what the first boot finds in its state. The identity comes last: without it a machine is not installed.
+// filesOf returns what the first boot finds in its state. The identity comes last: without it a machine is not
+// installed.
 func filesOf(key *trust.Key, a *api.Assignment, r *images.Release) ([]install.File, error) {
 	var files fileList
 	for _, file := range []struct {

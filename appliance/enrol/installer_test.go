@@ -21,7 +21,9 @@ func TestFirstFiles(t *testing.T) {
 	}
 	release := &images.Release{Gates: []images.Gate{{Name: "units", Kind: "units"}}}
 	for _, authority := range []string{"", "a chain"} {
-		a := &api.Assignment{Schema: 1, Site: "lab", Host: "6c6f0000-0000-4000-8000-000000000001", Name: "w1", Authority: authority}
+		a := &api.Assignment{
+			Schema: 1, Site: "lab", Host: "6c6f0000-0000-4000-8000-000000000001", Name: "w1", Authority: authority,
+		}
 		a.Config.Hostname = "w1"
 		files, err := filesOf(key, a, release)
 		if err != nil {
@@ -38,7 +40,8 @@ func TestFirstFiles(t *testing.T) {
 			t.Errorf("%s comes last", last)
 		}
 		var gates []images.Gate
-		if err := json.Unmarshal([]byte(content["lib/roost/gates.json"]), &gates); err != nil || !slices.EqualFunc(gates, release.Gates, func(a, b images.Gate) bool { return a.Name == b.Name }) {
+		if err := json.Unmarshal([]byte(content["lib/roost/gates.json"]), &gates); err != nil ||
+			!slices.EqualFunc(gates, release.Gates, func(a, b images.Gate) bool { return a.Name == b.Name }) {
 			t.Errorf("gates: %v, %v", gates, err)
 		}
 		if !strings.Contains(content["lib/roost/config.json"], `"hostname": "w1"`) {

@@ -59,7 +59,8 @@ func ownMACs(i *api.Inventory) []string {
 	return slices.Compact(own)
 }
 
-// onUSB reports whether a card is on USB, by its bus address (the kernel writes 1-14:1.0) or, without one, by its driver.
+// onUSB reports whether a card is on USB, by its bus address (the kernel writes 1-14:1.0) or, without one, by its
+// driver.
 func onUSB(nic api.NIC) bool {
 	port, configuration, found := strings.Cut(nic.Bus, ":")
 	if bus, _, dash := strings.Cut(port, "-"); found && dash && digits(bus) && strings.Contains(configuration, ".") {

@@ -4,9 +4,9 @@
 // it with a personality, a disk and a release. The answer is a grant, signed by package trust; the machine verifies it,
 // has [Installer] write the release and its identity to the disk, and reboots as a host.
 //
-// A host that was admitted after the backup from which its site was restored shows its certificate and its configuration
-// ([Manager.Adopt]). It waits in the same way, and an approval takes it back as it is. One that an operator removed can
-// ask only if the site was restored since.
+// A host that was admitted after the backup from which its site was restored shows its certificate and its
+// configuration ([Manager.Adopt]). It waits in the same way, and an approval takes it back as it is. One that an
+// operator removed can ask only if the site was restored since.
 //
 // Promises: strangers cannot fill the store, take all places or erase the audit record ([Limits]); the record of an
 // approved machine never goes over to another key; a machine that claims the hardware of another one is admitted only
@@ -35,7 +35,8 @@ type Limits struct {
 	OfflineAfter time.Duration // without a request of the machine; 60 s
 	Expiry       time.Duration // without a request of the machine, until its record is removed; 24 h
 	Records      int           // audit lines of operators and managers to keep; 10000
-	Others       int           // audit lines to keep of hosts, as many of unknown machines, and of refused requests; 2000
+	// audit lines to keep of hosts, as many of unknown machines, and of refused requests; 2000
+	Others int
 }
 
 // Depot says what a release needs; the depot of the site implements it.
@@ -44,7 +45,8 @@ type Depot interface {
 	Release(ctx context.Context, digest images.Digest) (*api.Release, *images.Needs, error)
 }
 
-// Auto approves a machine without a person, as the selector of a seed does. It returns nil to leave that to an operator.
+// Auto approves a machine without a person, as the selector of a seed does. It returns nil to leave that to an
+// operator.
 type Auto func(host *api.Host, inventory *api.Inventory) *api.Approval
 
 // Config of a manager. Store, Authority, Depot and Registry are needed.
@@ -57,8 +59,8 @@ type Config struct {
 	Configure func(tx *store.Tx, host string) *spec.Config
 	Auto      Auto // nil: operators approve
 	Restore   bool // controllers begin with a backup of the site
-	// Removable returns why the site cannot do without the vote of a controller, given the id of its host. Hosts that have
-	// no vote are removable. Nil: all are.
+	// Removable returns why the site cannot do without the vote of a controller, given the id of its host. Hosts that
+	// have no vote are removable. Nil: all are.
 	Removable func(ctx context.Context, host string) error
 	Limits    Limits
 	// measures elapsed time only, so it must not jump; nil: time.Now

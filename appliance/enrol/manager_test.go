@@ -57,7 +57,9 @@ func (depot) Release(_ context.Context, d images.Digest) (*api.Release, *images.
 	if d != release {
 		return nil, nil, api.NotFound.Errorf("cannot find release %s", d)
 	}
-	return &api.Release{Digest: d, Name: "edge", Version: "1", Architecture: "amd64"}, &images.Needs{Disk: 10, Memory: 2 << 30}, nil
+	return &api.Release{
+		Digest: d, Name: "edge", Version: "1", Architecture: "amd64",
+	}, &images.Needs{Disk: 10, Memory: 2 << 30}, nil
 }
 
 func newDesk(t *testing.T, change func(*enrol.Config)) *desk {
@@ -71,7 +73,8 @@ func newDesk(t *testing.T, change func(*enrol.Config)) *desk {
 	t.Cleanup(s.Close)
 	_, controller := site(t)
 	if _, err := s.Update(t.Context(), func(tx *store.Tx) error {
-		store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab", Current: release, Controllers: []string{"https://c:7443"}})
+		store.Sites().Put(tx,
+			&api.Site{Schema: 1, Name: "lab", Current: release, Controllers: []string{"https://c:7443"}})
 		return nil
 	}); err != nil {
 		t.Fatal(err)
@@ -96,7 +99,9 @@ func machine(t *testing.T, uuid, mac string) (*trust.Key, *api.Enrolment) {
 	e.Inventory.System.UUID = uuid
 	e.Inventory.Firmware.Kind, e.Inventory.CPU.Architecture = "uefi", "amd64"
 	e.Inventory.NICs = []api.NIC{{Name: "eth0", MAC: mac}}
-	e.Inventory.Disks = []api.Disk{{Path: "/dev/sda", Size: 100}, {Path: "/dev/sdb", Size: 50}, {Path: "/dev/sdc", Size: 5}}
+	e.Inventory.Disks = []api.Disk{
+		{Path: "/dev/sda", Size: 100}, {Path: "/dev/sdb", Size: 50}, {Path: "/dev/sdc", Size: 5},
+	}
 	if err := key.Requests(e); err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +127,10 @@ func (d *desk) approve(ref string, a api.Approval) (*api.Host, error) {
 
 func (d *desk) host(id string) (h *api.Host) {
 	d.t.Helper()
-	if err := d.store.View(d.t.Context(), func(tx *store.Tx) error { h = store.Hosts().Get(tx, id); return nil }); err != nil {
+	if err := d.store.View(d.t.Context(), func(tx *store.Tx) error {
+		h = store.Hosts().Get(tx, id)
+		return nil
+	}); err != nil {
 		d.t.Fatal(err)
 	}
 	return h
@@ -177,10 +185,23 @@ func TestApproveResources(t *testing.T) {
 		{name: "the site's are all it has", threads: 2, refused: "all that the machine has (give it its own resources"},
 		{name: "its own", threads: 2, own: &spec.Resources{Processors: spec.Processors{Platform: "0"}}, want: "0"},
 		{name: "none", threads: 1, own: &spec.Resources{}},
-		{name: "too many", threads: 2, own: &spec.Resources{Processors: spec.Processors{Platform: "0,2"}}, refused: "no processor 2"},
-		{name: "no list", threads: 2, own: &spec.Resources{Processors: spec.Processors{Platform: "all"}}, refused: "no number of a processor"},
-		{name: "pages of the platform's", threads: 4, own: &spec.Resources{HugePages: []spec.HugePages{{Size: "1Gi", Count: 3}}}, refused: "of which the platform needs 2048"},
-		{name: "pages beside the platform's", threads: 4, own: &spec.Resources{HugePages: []spec.HugePages{{Size: "1Gi", Count: 2}}}},
+		{
+			name: "too many", threads: 2, own: &spec.Resources{Processors: spec.Processors{Platform: "0,2"}},
+			refused: "no processor 2",
+		},
+		{
+			name: "no list", threads: 2, own: &spec.Resources{Processors: spec.Processors{Platform: "all"}},
+			refused: "no number of a processor",
+		},
+		{
+			name: "pages of the platform's", threads: 4,
+			own:     &spec.Resources{HugePages: []spec.HugePages{{Size: "1Gi", Count: 3}}},
+			refused: "of which the platform needs 2048",
+		},
+		{
+			name: "pages beside the platform's", threads: 4,
+			own: &spec.Resources{HugePages: []spec.HugePages{{Size: "1Gi", Count: 2}}},
+		},
 	} {
 		key, e := machine(t, "", fmt.Sprintf("52:54:00:01:00:%02x", n))
 		e.Inventory.CPU.Threads, e.Inventory.Memory = test.threads, 4<<30
@@ -218,12 +239,14 @@ func TestAutoApprovalTellsWhyNot(t *testing.T) {
 		}
 	})
 	_, h := d.enrol("u1", "52:54:00:00:00:01")
-	if h.Phase != api.Discovered || !strings.Contains(h.Reason, "cannot install to /dev/sdx: the machine has no such disk") {
+	if h.Phase != api.Discovered ||
+		!strings.Contains(h.Reason, "cannot install to /dev/sdx: the machine has no such disk") {
 		t.Errorf("%s: %q", h.Phase, h.Reason)
 	}
 }
 
-// TestAutoApprovalIsTriedAgain restarts a machine in the middle of its installation, so fast that its former self seems alive.
+// TestAutoApprovalIsTriedAgain restarts a machine in the middle of its installation, so fast that its former self seems
+// alive.
 func TestAutoApprovalIsTriedAgain(t *testing.T) {
 	d := newDesk(t, func(c *enrol.Config) {
 		c.Auto = func(h *api.Host, _ *api.Inventory) *api.Approval {
@@ -232,7 +255,10 @@ func TestAutoApprovalIsTriedAgain(t *testing.T) {
 	})
 	_, before := d.enrol(uuidA, macA)
 	before.Phase = api.Installing
-	if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error { store.Hosts().Put(tx, before); return nil }); err != nil {
+	if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
+		store.Hosts().Put(tx, before)
+		return nil
+	}); err != nil {
 		t.Fatal(err)
 	}
 	d.now = d.now.Add(30 * time.Second)
@@ -298,7 +324,8 @@ func TestApproveGone(t *testing.T) {
 	}
 	// It comes back with a new key: the same record, discovered anew.
 	_, again := d.enrol(uuidA, macA)
-	if again.ID != h.ID || again.Fingerprint == h.Fingerprint || again.Availability != api.Online || len(again.Rivals) != 0 {
+	if again.ID != h.ID || again.Fingerprint == h.Fingerprint || again.Availability != api.Online ||
+		len(again.Rivals) != 0 {
 		t.Errorf("back as %+v", again)
 	}
 	if _, err := d.approve(h.ID, api.Approval{}); err != nil {
@@ -329,10 +356,12 @@ func TestRivals(t *testing.T) {
 	if second.ID == first.ID || len(second.Rivals) != 1 || len(d.host(first.ID).Rivals) != 1 {
 		t.Fatalf("a second live claimant: %+v", second)
 	}
-	if _, err := d.approve(first.ID, api.Approval{}); !api.Conflict.In(err) || !strings.Contains(err.Error(), "fingerprint") {
+	if _, err := d.approve(first.ID, api.Approval{}); !api.Conflict.In(err) ||
+		!strings.Contains(err.Error(), "fingerprint") {
 		t.Errorf("approved without comparing: %v", err)
 	}
-	if _, err := d.manager.Approve(t.Context(), store.Actor{Name: "manager/trust"}, first.ID, &api.Approval{Personality: "worker", Fingerprint: first.Fingerprint}); !api.Conflict.In(err) ||
+	if _, err := d.manager.Approve(t.Context(), store.Actor{Name: "manager/trust"}, first.ID,
+		&api.Approval{Personality: "worker", Fingerprint: first.Fingerprint}); !api.Conflict.In(err) ||
 		!strings.Contains(err.Error(), "alive") {
 		t.Errorf("a rule approved beside a live twin: %v", err)
 	}
@@ -380,7 +409,8 @@ func TestEnrolIsBounded(t *testing.T) {
 		}
 	}
 	large := *e
-	large.Inventory.PCI = make([]api.Device, 8192) // a machine may have them; the site hears of them again when it joins
+	// a machine may have them; the site hears of them again when it joins
+	large.Inventory.PCI = make([]api.Device, 8192)
 	if _, err := d.manager.Enrol(t.Context(), key.Fingerprint(), "10.0.0.7", &large); err != nil {
 		t.Errorf("a large machine: %v", err)
 	}

@@ -14,8 +14,8 @@ func (m *Manager) Heard(host string) {
 }
 
 // quiet returns the time since the last request of the host. LastSeen of its record is read only once, for a host that
-// this manager has not heard of itself; after that elapsed time counts. So setting the clock, by years when a time server
-// first answers, does not change the result. A LastSeen in the future means now.
+// this manager has not heard of itself; after that elapsed time counts. So setting the clock, by years when a time
+// server first answers, does not change the result. A LastSeen in the future means now.
 func (m *Manager) quiet(h *api.Host, wall time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()

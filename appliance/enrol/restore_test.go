@@ -33,7 +33,9 @@ func TestFirstStart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		found := slices.ContainsFunc(files, func(f install.File) bool { return strings.HasSuffix(f.Path, "/"+linux.FoundFile) })
+		found := slices.ContainsFunc(files, func(f install.File) bool {
+			return strings.HasSuffix(f.Path, "/"+linux.FoundFile)
+		})
 		if found != test.founds {
 			t.Errorf("%s may make a store: %v", name, found)
 		}
@@ -42,7 +44,9 @@ func TestFirstStart(t *testing.T) {
 
 // TestInherit gives a controller the configuration of the one that it replaces.
 func TestInherit(t *testing.T) {
-	had := &spec.Config{Revision: 7, Hostname: "c", Provisioning: "52:54:00:00:00:01", DNS: []string{"10.0.0.53"}, Range: "old"}
+	had := &spec.Config{
+		Revision: 7, Hostname: "c", Provisioning: "52:54:00:00:00:01", DNS: []string{"10.0.0.53"}, Range: "old",
+	}
 	same := inherit(had, &spec.Config{Hostname: "c", Provisioning: "52:54:00:00:00:01", Range: "new"})
 	if same.Range != "old" || same.Revision != 0 || len(same.DNS) != 1 {
 		t.Errorf("the same machine has %+v", same)

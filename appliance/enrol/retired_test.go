@@ -18,8 +18,11 @@ func TestSeedRetires(t *testing.T) {
 	pin := images.DigestOf(root.Root().Raw)
 	var former []images.Digest
 	for i, mac := range []string{"52:54:00:00:00:01", "52:54:00:00:00:02"} {
-		key, h := d.enrol([]string{"aaaaaaaa-0000-4000-8000-000000000001", "bbbbbbbb-0000-4000-8000-000000000002"}[i], mac)
-		if _, err := d.manager.Approve(t.Context(), store.Actor{Name: "manager/trust"}, h.ID, &api.Approval{Personality: "controller"}); err != nil {
+		key, h := d.enrol([]string{"aaaaaaaa-0000-4000-8000-000000000001", "bbbbbbbb-0000-4000-8000-000000000002"}[i],
+			mac)
+		if _, err := d.manager.Approve(
+			t.Context(), store.Actor{Name: "manager/trust"}, h.ID, &api.Approval{Personality: "controller"},
+		); err != nil {
 			t.Fatal(err)
 		}
 		grant, err := d.manager.Await(t.Context(), key.Fingerprint(), 0)
@@ -43,7 +46,8 @@ func TestForgetRetires(t *testing.T) {
 	authority := images.DigestOf([]byte("its authority"))
 	if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
 		trust.Appoint(tx, "h1", authority, nil)
-		store.Hosts().Put(tx, &api.Host{Schema: 1, ID: "h1", Name: "controller-0", Phase: api.InService, Personality: "controller"})
+		store.Hosts().Put(tx,
+			&api.Host{Schema: 1, ID: "h1", Name: "controller-0", Phase: api.InService, Personality: "controller"})
 		return nil
 	}); err != nil {
 		t.Fatal(err)

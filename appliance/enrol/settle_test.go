@@ -8,13 +8,15 @@ import (
 	"roost/appliance/spec"
 )
 
-// A further controller serves new machines as the active one does. It keeps the address that the site gave it, but goes on
-// asking a foreign DHCP server.
+// A further controller serves new machines as the active one does. It keeps the address that the site gave it, but goes
+// on asking a foreign DHCP server.
 func TestFurtherControllersServeMachines(t *testing.T) {
 	const mac = "52:54:00:00:00:01"
 	active := &spec.Config{
 		Provisioning: "52:54:00:00:00:00", PXE: "dhcp", Range: "10.0.0.10-10.0.0.20",
-		Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:00", Addresses: []string{"10.0.0.2/24"}, Gateway: "10.0.0.1"}},
+		Interfaces: []spec.Interface{
+			{MAC: "52:54:00:00:00:00", Addresses: []string{"10.0.0.2/24"}, Gateway: "10.0.0.1"},
+		},
 	}
 	fixed := []spec.Interface{{MAC: mac, Addresses: []string{"10.0.0.12/24"}, Gateway: "10.0.0.1", Kept: true}}
 	for name, test := range map[string]struct {
@@ -29,7 +31,8 @@ func TestFurtherControllersServeMachines(t *testing.T) {
 			active.PXE = test.pxe
 			config := &spec.Config{}
 			settle(config, active, &api.Host{BootMAC: mac, Addresses: []string{test.address}})
-			if config.Provisioning != mac || config.PXE != test.pxe || !reflect.DeepEqual(config.Interfaces, test.want) {
+			if config.Provisioning != mac || config.PXE != test.pxe ||
+				!reflect.DeepEqual(config.Interfaces, test.want) {
 				t.Errorf("got %+v", config)
 			}
 			if err := config.ValidateProvisioning(); err != nil {

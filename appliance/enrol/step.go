@@ -25,9 +25,9 @@ const mostRivals = 8
 // power-cycled comes back with a new key while its old self is silent, two machines that claim one identity are both
 // heard.
 //
-// Only the record of a machine that waits goes over to the new key. A record that an operator approved does not, nor does
-// that of a former host, whoever asks: that it is silent may mean that it restarts from its new disk. The operator approves the new record,
-// after comparing.
+// Only the record of a machine that waits goes over to the new key. A record that an operator approved does not, nor
+// does that of a former host, whoever asks: that it is silent may mean that it restarts from its new disk. The operator
+// approves the new record, after comparing.
 func admit(c claim, source string, hosts []*api.Host, live func(id string) bool, limits Limits) (admission, error) {
 	var out admission
 	var rivals []*api.Host
@@ -121,7 +121,9 @@ func longestGone(hosts []*api.Host, live func(id string) bool) (gone *api.Host) 
 // approvable decides whether h, with the hardware of claim c, may be admitted now. rivals are the hosts that claim the
 // same. A person who compared the fingerprint knows which machine they admit, whatever others claim; a rule does not,
 // and waits until those are silent.
-func approvable(h *api.Host, c claim, a *api.Approval, rivals []*api.Host, live func(id string) bool, person bool) error {
+func approvable(
+	h *api.Host, c claim, a *api.Approval, rivals []*api.Host, live func(id string) bool, person bool,
+) error {
 	switch {
 	case h.Phase == api.InService:
 		return &api.Problem{
@@ -133,7 +135,8 @@ func approvable(h *api.Host, c claim, a *api.Approval, rivals []*api.Host, live 
 		return api.Conflict.Errorf("cannot approve host %s: it is %s already", h.Name, h.Phase)
 	case a.Fingerprint != "" && a.Fingerprint != h.Fingerprint:
 		return api.Conflict.Errorf(
-			"cannot approve host %s: its key is %s, not %s", h.Name, trust.Show(h.Fingerprint), trust.Show(a.Fingerprint),
+			"cannot approve host %s: its key is %s, not %s", h.Name, trust.Show(h.Fingerprint),
+			trust.Show(a.Fingerprint),
 		)
 	case !live(h.ID):
 		return &api.Problem{
@@ -154,9 +157,10 @@ func approvable(h *api.Host, c claim, a *api.Approval, rivals []*api.Host, live 
 		twin := slices.ContainsFunc(c.macs, func(mac string) bool { return slices.Contains(rival.MACs, mac) })
 		if !person && twin && live(rival.ID) {
 			return &api.Problem{
-				Kind:   api.Conflict,
-				Detail: "cannot approve host " + h.Name + ": host " + rival.Name + " has the same MAC address and is alive",
-				Hint:   "compare the fingerprint on the machine's console and approve it with --fingerprint",
+				Kind: api.Conflict,
+				Detail: "cannot approve host " + h.Name + ": host " + rival.Name +
+					" has the same MAC address and is alive",
+				Hint: "compare the fingerprint on the machine's console and approve it with --fingerprint",
 			}
 		}
 	}
@@ -176,7 +180,8 @@ func chooseDisk(inventory *api.Inventory, wanted string, need int64) (string, er
 				continue
 			}
 			if disk.Size < need {
-				return "", api.Invalid.Errorf("cannot install to %s: it has %d bytes, the release needs %d", wanted, disk.Size, need)
+				return "", api.Invalid.Errorf("cannot install to %s: it has %d bytes, the release needs %d",
+					wanted, disk.Size, need)
 			}
 			return stable(disk), nil
 		}

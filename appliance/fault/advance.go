@@ -32,8 +32,8 @@ const (
 	unshelved    = "unshelved"
 )
 
-// advance returns what time makes of an alarm that has been as it is for age, and the change to tell of; empty: none. It returns
-// the alarm itself if nothing changes, and nil when it is to be forgotten.
+// advance returns what time makes of an alarm that has been as it is for age, and the change to tell of; empty: none.
+// It returns the alarm itself if nothing changes, and nil when it is to be forgotten.
 func advance(a *api.Alarm, kind catalogue.Kind, age time.Duration, now time.Time) (next *api.Alarm, change string) {
 	copied := *a
 	next = &copied
@@ -157,8 +157,8 @@ type phase struct {
 	began   time.Time // by the clock that does not jump
 }
 
-// of returns the age of an alarm at steady, which is now by the clock that does not jump. Of an alarm that is new to it, the
-// record's own time counts.
+// of returns the age of an alarm at steady, which is now by the clock that does not jump. Of an alarm that is new to
+// it, the record's own time counts.
 func (g ages) of(a *api.Alarm, steady, now time.Time) time.Duration {
 	p, known := g[a.ID]
 	if at := entered(a); !known || p.state != a.State || !p.entered.Equal(at) {

@@ -15,11 +15,16 @@ var start = time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
 
 // TestAdvance holds what becomes of an alarm with time.
 func TestAdvance(t *testing.T) {
-	kind := catalogue.Kind{ID: "link-down", Title: "Link is down", After: catalogue.Duration(time.Minute), Quiet: catalogue.Duration(5 * time.Minute)}
+	kind := catalogue.Kind{
+		ID: "link-down", Title: "Link is down", After: catalogue.Duration(time.Minute),
+		Quiet: catalogue.Duration(5 * time.Minute),
+	}
 	manual := kind
 	manual.Manual = true
 	pending := api.Alarm{Condition: api.Condition{Severity: api.Major}, State: api.Pending, Raised: start}
-	standing := api.Alarm{Condition: api.Condition{Severity: api.Major}, State: api.Standing, Raised: start, Logged: api.Major}
+	standing := api.Alarm{
+		Condition: api.Condition{Severity: api.Major}, State: api.Standing, Raised: start, Logged: api.Major,
+	}
 	gone, ended, often, flapping, worsened := standing, standing, pending, standing, standing
 	gone.Quiet = start
 	ended.State, ended.Cleared = api.Ended, start
@@ -100,7 +105,8 @@ func TestExpired(t *testing.T) {
 		{"", 10, 150, 50}, // there is no room for them
 	} {
 		if got := len(expired(ids, test.told, now, test.least, test.most)); got != test.want {
-			t.Errorf("of 200 events %d are dropped, want %d, when %d to %d are kept", got, test.want, test.least, test.most)
+			t.Errorf("of 200 events %d are dropped, want %d, when %d to %d are kept",
+				got, test.want, test.least, test.most)
 		}
 	}
 }
@@ -109,7 +115,8 @@ func TestExpired(t *testing.T) {
 func TestCauses(t *testing.T) {
 	alarm := func(kind, entity string, severity api.Severity) *api.Alarm {
 		return &api.Alarm{
-			ID: kind + " " + entity, Condition: api.Condition{Kind: kind, Entity: entity, Severity: severity}, State: api.Standing,
+			ID: kind + " " + entity, Condition: api.Condition{Kind: kind, Entity: entity, Severity: severity},
+			State: api.Standing,
 		}
 	}
 	offline := alarm("host-offline", "host/a", api.Major)
@@ -143,8 +150,14 @@ func TestConsequencesAreNoWorse(t *testing.T) {
 	for _, kind := range catalogue.All() {
 		for _, id := range kind.Causes {
 			cause, _ := catalogue.Get(id)
-			a := &api.Alarm{ID: "a", Condition: api.Condition{Kind: kind.ID, Severity: api.Severity(kind.Severity)}, State: api.Standing}
-			b := &api.Alarm{ID: "b", Condition: api.Condition{Kind: id, Severity: api.Severity(cause.Severity)}, State: api.Standing}
+			a := &api.Alarm{
+				ID: "a", Condition: api.Condition{Kind: kind.ID, Severity: api.Severity(kind.Severity)},
+				State: api.Standing,
+			}
+			b := &api.Alarm{
+				ID: "b", Condition: api.Condition{Kind: id, Severity: api.Severity(cause.Severity)},
+				State: api.Standing,
+			}
 			a.Entity, b.Entity = sample(kind.Entity), sample(cause.Entity)
 			hidden, worse := causesAmong([]*api.Alarm{a, b}).of(a) != "", !cause.Severity.AtLeast(kind.Severity)
 			if hidden == worse {

@@ -35,8 +35,8 @@ type Site interface {
 	SendAlarms(ctx context.Context, alarms api.HostAlarms) error
 }
 
-// Agent is the half on a host. It keeps what each source there finds wrong, and sees to it that the site knows the same. It is also
-// a part of the host's heartbeat, which tells when another controller became active.
+// Agent is the half on a host. It keeps what each source there finds wrong, and sees to it that the site knows the
+// same. It is also a part of the host's heartbeat, which tells when another controller became active.
 type Agent struct {
 	site    Site
 	log     *slog.Logger
@@ -77,8 +77,8 @@ func (a *Agent) Expect(name string) {
 	}
 }
 
-// Settle takes everything that source finds wrong now; what it does not say any more is over. Each source calls it every time it
-// looks. It never blocks and never fails: the site gets the newest state as soon as it can be reached.
+// Settle takes everything that source finds wrong now; what it does not say any more is over. Each source calls it
+// every time it looks. It never blocks and never fails: the site gets the newest state as soon as it can be reached.
 func (a *Agent) Settle(name string, wrong []api.Condition) {
 	wrong = bounded(wrong)
 	a.mu.Lock()
@@ -118,7 +118,8 @@ func bounded(wrong []api.Condition) []api.Condition {
 	wrong = slices.Clone(wrong)
 	slices.SortFunc(wrong, func(a, b api.Condition) int {
 		return cmp.Or(
-			cmp.Compare(b.Severity.Rank(), a.Severity.Rank()), strings.Compare(a.Kind, b.Kind), strings.Compare(a.Entity, b.Entity),
+			cmp.Compare(b.Severity.Rank(), a.Severity.Rank()), strings.Compare(a.Kind, b.Kind),
+			strings.Compare(a.Entity, b.Entity),
 		)
 	})
 	size := 0
@@ -134,7 +135,8 @@ func sizeOf(c *api.Condition) int {
 	return 100 + len(c.Kind) + len(c.Entity) + len(c.Text) + len(c.Next)
 }
 
-// isNews reports whether the site must know at once. Other numbers in a text can wait: a busy processor has new ones every time.
+// isNews reports whether the site must know at once. Other numbers in a text can wait: a busy processor has new ones
+// every time.
 func isNews(before, now []api.Condition) bool {
 	return !slices.EqualFunc(before, now, func(a, b api.Condition) bool {
 		if a.Kind != custom {

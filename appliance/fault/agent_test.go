@@ -74,7 +74,12 @@ func running(t *testing.T) (*Agent, *remembering) {
 }
 
 func full(percent int) []api.Condition {
-	return []api.Condition{{Kind: "filesystem-full", Entity: "host/a/filesystem/var", Severity: api.Major, Text: fmt.Sprintf("%d %% used", percent)}}
+	return []api.Condition{
+		{
+			Kind: "filesystem-full", Entity: "host/a/filesystem/var", Severity: api.Major,
+			Text: fmt.Sprintf("%d %% used", percent),
+		},
+	}
 }
 
 // TestAgentSendsChanges counts what a site hears of a host: each change at once, nothing while nothing changes.
@@ -141,7 +146,8 @@ func TestAgentSparesSite(t *testing.T) {
 		agent, site := running(t)
 		site.delay = 5 * time.Millisecond
 		for i := range 60_000 {
-			agent.Settle("storm", []api.Condition{{Kind: "custom", Entity: fmt.Sprintf("host/a/program/x/%d", i), Text: fmt.Sprint(i)}})
+			agent.Settle("storm",
+				[]api.Condition{{Kind: "custom", Entity: fmt.Sprintf("host/a/program/x/%d", i), Text: fmt.Sprint(i)}})
 			time.Sleep(time.Millisecond)
 		}
 		time.Sleep(2 * time.Second)
@@ -158,7 +164,9 @@ func TestAgentSplits(t *testing.T) {
 		agent, site := running(t)
 		var many []api.Condition
 		for i := range 20_000 {
-			many = append(many, api.Condition{Kind: "kubernetes-pod-failing", Entity: fmt.Sprintf("kubernetes/pod/a/%d", i), Severity: api.Minor})
+			many = append(many, api.Condition{
+				Kind: "kubernetes-pod-failing", Entity: fmt.Sprintf("kubernetes/pod/a/%d", i), Severity: api.Minor,
+			})
 		}
 		many[19_999].Severity = api.Critical
 		for _, name := range []string{"a", "b", "c"} {
@@ -167,7 +175,8 @@ func TestAgentSplits(t *testing.T) {
 		time.Sleep(burst)
 		n, _ := site.told("a")
 		for _, name := range []string{"a", "b", "c"} {
-			if wrong := site.wrong[name]; len(wrong) < 1000 || len(wrong) == len(many) || wrong[0].Severity != api.Critical {
+			if wrong := site.wrong[name]; len(wrong) < 1000 || len(wrong) == len(many) ||
+				wrong[0].Severity != api.Critical {
 				t.Errorf("of source %s the site knows %d conditions", name, len(wrong))
 			}
 		}

@@ -7,8 +7,8 @@ import (
 	"roost/appliance/api"
 )
 
-// causes tells what an alarm follows from: when a host is switched off, people are to see one alarm, not those of its disks and
-// services. That depends on all alarms, so it is worked out when they are read.
+// causes tells what an alarm follows from: when a host is switched off, people are to see one alarm, not those of its
+// disks and services. That depends on all alarms, so it is worked out when they are read.
 type causes map[causeKey][]*api.Alarm
 
 // causeKey is a kind, and the host that an alarm is on, or one of these.
@@ -41,8 +41,8 @@ func causesAmong(alarms []*api.Alarm) causes {
 	return found
 }
 
-// of returns the id of the alarm that a standing one follows from; empty if there is none. Of one that is more severe than its cause
-// people must hear, too.
+// of returns the id of the alarm that a standing one follows from; empty if there is none. Of one that is more severe
+// than its cause people must hear, too.
 func (c causes) of(a *api.Alarm) string {
 	if a.State != api.Standing || len(c) == 0 {
 		return ""

@@ -14,8 +14,8 @@ type Contact struct {
 	Apart   *time.Duration // by which its clock is ahead of the controller's; nil: not known yet
 }
 
-// contacts finds hosts whose certificates are not renewed, and those whose clocks are wrong. Of a host that has not reported to
-// this controller it says nothing.
+// contacts finds hosts whose certificates are not renewed, and those whose clocks are wrong. Of a host that has not
+// reported to this controller it says nothing.
 func (f *findings) contacts() {
 	for _, h := range f.facts.Hosts {
 		c, known := f.facts.Contacts[h.ID]
@@ -37,11 +37,13 @@ func (f *findings) certificate(h *api.Host, expires time.Time) {
 	entity, fill := "host/"+h.ID, names{"HOST": h.Name}
 	day := expires.UTC().Format(time.DateOnly)
 	if !f.facts.Time.Before(expires) {
-		f.add(fromCertificates, "certificate-expired", entity, fill, h.Name+": its certificate ended on "+day).Since = expires
+		f.add(fromCertificates, "certificate-expired", entity, fill, h.Name+": its certificate ended on "+day).
+			Since = expires
 		return
 	}
 	f.measure(
-		fromCertificates, "certificate-late", entity, fill, f.daysUntil(expires), h.Name+": its certificate ends on "+day+
+		fromCertificates, "certificate-late", entity, fill, f.daysUntil(expires),
+		h.Name+": its certificate ends on "+day+
 			" and should have been renewed",
 	)
 }

@@ -26,7 +26,8 @@ func Events() store.Table[api.Entry] { return store.PerHost[api.Entry]("event") 
 // tell adds a change of an alarm to the event log; mark is that of a person, or nil.
 func tell(tx *store.Tx, a *api.Alarm, change string, mark *api.Mark) {
 	e := api.Entry{
-		Schema: 1, ID: tx.NextID(), Time: tx.Now(), Change: change, Alarm: a.ID, Condition: a.Condition, Title: a.Title, Raised: a.Raised,
+		Schema: 1, ID: tx.NextID(), Time: tx.Now(), Change: change, Alarm: a.ID, Condition: a.Condition, Title: a.Title,
+		Raised: a.Raised,
 	}
 	e.OwnTitle, e.OwnRemedy = "", "" // the alarm has them
 	if mark != nil {

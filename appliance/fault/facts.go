@@ -128,7 +128,8 @@ func (f *findings) finish() {
 // names are what the words in capitals in the commands of the catalogue stand for.
 type names map[string]string
 
-// add adds a condition, with the severity and the command that the catalogue has for its kind, and returns it for corrections.
+// add adds a condition, with the severity and the command that the catalogue has for its kind, and returns it for
+// corrections.
 func (f *findings) add(source, kind, entity string, fill names, text string) *api.Condition {
 	c := f.facts.kinds.Condition(kind, entity, fill, text)
 	at := Scope{source, c.Root()}
@@ -136,8 +137,8 @@ func (f *findings) add(source, kind, entity string, fill names, text string) *ap
 	return &f.wrong[at][len(f.wrong[at])-1]
 }
 
-// NewCondition returns a condition with the severity and the command that the catalogue has for its kind. fill has what the words in
-// capitals in the command stand for.
+// NewCondition returns a condition with the severity and the command that the catalogue has for its kind. fill has what
+// the words in capitals in the command stand for.
 func NewCondition(kind, entity string, fill map[string]string, text string) api.Condition {
 	k := kindOf(kind)
 	c := api.Condition{Kind: kind, Entity: entity, Severity: api.Severity(k.Severity), Text: text}
@@ -172,7 +173,8 @@ func (f *findings) site() {
 	}
 	if len(admins) == 1 {
 		for name := range admins {
-			f.add(fromRecords, "administrator-single", "site", nil, "only one person, "+name+", may administer the site")
+			f.add(fromRecords, "administrator-single", "site", nil,
+				"only one person, "+name+", may administer the site")
 		}
 	}
 	if end := endOf(site.Root); !end.IsZero() {
@@ -200,7 +202,8 @@ func (f *findings) releases() {
 	}
 	versions := map[string][]images.Version{} // of each release, by its name
 	for _, h := range f.facts.Hosts {
-		if r := h.Software.Running; r != nil && h.Phase == api.InService && !slices.Contains(versions[r.Name], r.Version) {
+		if r := h.Software.Running; r != nil && h.Phase == api.InService &&
+			!slices.Contains(versions[r.Name], r.Version) {
 			versions[r.Name] = append(versions[r.Name], r.Version)
 		}
 	}
@@ -221,7 +224,8 @@ func (f *findings) operators() {
 		if o.Expires.IsZero() {
 			continue
 		}
-		f.measure(fromRecords, "operator-certificate-expiring", entity, names{"OPERATOR": o.Name}, f.daysUntil(o.Expires),
+		f.measure(fromRecords, "operator-certificate-expiring", entity, names{"OPERATOR": o.Name},
+			f.daysUntil(o.Expires),
 			"the certificate of "+o.Name+" ends on "+o.Expires.UTC().Format(time.DateOnly))
 	}
 }

@@ -22,7 +22,10 @@ func TestConditions(t *testing.T) {
 		}, []string{"critical host-offline host/a: roost host list -o wide"}},
 		{"a host restarts", func(_ *Facts, h *api.Host) { h.Availability, h.Restart = api.Offline, &api.Restart{} },
 			[]string{"major host-restart-late host/a: roost host health worker-0"}},
-		{"a host is shut down", func(_ *Facts, h *api.Host) { h.Availability, h.Restart = api.Offline, &api.Restart{Off: true} }, nil},
+		{
+			"a host is shut down",
+			func(_ *Facts, h *api.Host) { h.Availability, h.Restart = api.Offline, &api.Restart{Off: true} }, nil,
+		},
 		{"somebody switches off a host to work on it", func(_ *Facts, h *api.Host) {
 			h.Availability, h.Administrative = api.Offline, api.Locked
 		}, []string{"warning host-locked-long host/a: roost host unlock worker-0"}},
@@ -34,23 +37,32 @@ func TestConditions(t *testing.T) {
 		{"a component starts for ever", starts(startTime, "kubernetes"),
 			[]string{"major host-unhealthy host/a: roost host health worker-0"}},
 		{"a component fails", func(_ *Facts, h *api.Host) {
-			h.Components = []api.Component{{Name: "openstack-compute", State: api.Failed}, {Name: "kubernetes", State: api.Starting}}
+			h.Components = []api.Component{
+				{Name: "openstack-compute", State: api.Failed}, {Name: "kubernetes", State: api.Starting},
+			}
 		}, []string{"major openstack-not-ready host/a: roost host health worker-0"}},
 		{"a unit fails", func(_ *Facts, h *api.Host) {
-			h.Findings = []api.Finding{{Kind: api.UnitFinding, Name: "cron.service"}, {Kind: api.GateFinding, Name: "boot"}}
+			h.Findings = []api.Finding{
+				{Kind: api.UnitFinding, Name: "cron.service"}, {Kind: api.GateFinding, Name: "boot"},
+			}
 		}, []string{"major service-failed host/a/service/cron.service: roost host logs worker-0 --unit cron.service"}},
 		{"a disk fills up", func(_ *Facts, h *api.Host) {
 			h.Findings = []api.Finding{{Kind: api.DiskFinding, Name: "/var", Problem: "more than 95 % of it is used"}}
 		}, []string{"critical filesystem-full host/a/filesystem/var: roost host logs worker-0 --priority warning"}},
 		{"memory is short", func(_ *Facts, h *api.Host) { h.Memory, h.Vitals = 100, &api.Vitals{Used: 92} },
 			[]string{"major memory-short host/a: roost host lock worker-0 --wait"}},
-		{"a machine is not installed", func(_ *Facts, h *api.Host) { h.Phase, h.Availability = api.Installing, api.Offline },
+		{"a machine is not installed", func(_ *Facts, h *api.Host) {
+			h.Phase, h.Availability = api.Installing, api.Offline
+		},
 			[]string{"major host-installation-stuck host/a: "}},
 		{"a release failed", func(_ *Facts, h *api.Host) {
-			h.Software.Failures = []api.Failure{{Release: "sha256:12", Version: "2.0.0"}, {Release: "sha256:34", Version: "0.9"}}
+			h.Software.Failures = []api.Failure{
+				{Release: "sha256:12", Version: "2.0.0"}, {Release: "sha256:34", Version: "0.9"},
+			}
 		}, []string{"minor release-refused host/a/release/12: roost host health worker-0"}},
 		{"a host tries a release, and went back from an older one before", func(_ *Facts, h *api.Host) {
-			h.Software = api.Software{Trial: true, Running: &api.Release{Version: "3.0"}, Fallback: &api.Release{Version: "2.1"},
+			h.Software = api.Software{Trial: true, Running: &api.Release{Version: "3.0"},
+				Fallback: &api.Release{Version: "2.1"},
 				Failures: []api.Failure{{Release: "sha256:12", Version: "2.0"}}}
 		}, nil},
 		{"an update is paused", func(f *Facts, _ *api.Host) { f.Update = &api.Update{ID: "u1", State: api.Paused} },
@@ -70,20 +82,32 @@ func TestConditions(t *testing.T) {
 		{"the only admin has two keys", func(f *Facts, _ *api.Host) { f.Site.Operators["sha256:2"] = "ann admin" },
 			[]string{"warning administrator-single site: roost operator add NAME --role admin"}},
 		{"a certificate ends soon", func(f *Facts, _ *api.Host) {
-			f.Operators = []*api.Operator{{Fingerprint: "sha256:1", Name: "ann", Expires: start.Add(29 * 24 * time.Hour)}}
+			f.Operators = []*api.Operator{
+				{Fingerprint: "sha256:1", Name: "ann", Expires: start.Add(29 * 24 * time.Hour)},
+			}
 		}, []string{"warning operator-certificate-expiring operator/1: roost operator renew"}},
 		{"a vote is silent", func(f *Facts, _ *api.Host) {
-			f.Store = &api.StoreStatus{Fragile: true, Members: []api.Vote{{Name: "c1", State: api.Voter, Silent: start}}}
+			f.Store = &api.StoreStatus{
+				Fragile: true, Members: []api.Vote{{Name: "c1", State: api.Voter, Silent: start}},
+			}
 		}, []string{"major quorum-at-risk site: roost site status"}},
-		{"there never were votes to spare", func(f *Facts, _ *api.Host) { f.Store = &api.StoreStatus{Fragile: true} }, nil},
-		{"the last backup is old", func(f *Facts, _ *api.Host) { f.Backup = &api.BackupStatus{Newest: start.Add(-31 * 24 * time.Hour)} },
+		{
+			"there never were votes to spare",
+			func(f *Facts, _ *api.Host) { f.Store = &api.StoreStatus{Fragile: true} }, nil,
+		},
+		{"the last backup is old", func(f *Facts, _ *api.Host) {
+			f.Backup = &api.BackupStatus{Newest: start.Add(-31 * 24 * time.Hour)}
+		},
 			[]string{"major backup-old site: roost site backup FILE"}},
-		{"no backup can be made", func(f *Facts, _ *api.Host) { f.Backup = &api.BackupStatus{Trouble: "the disk is full"} },
+		{"no backup can be made", func(f *Facts, _ *api.Host) {
+			f.Backup = &api.BackupStatus{Trouble: "the disk is full"}
+		},
 			[]string{"minor backup-old site: roost site backup FILE"}},
 		{"the first backup is not made yet", func(f *Facts, _ *api.Host) { f.Backup = &api.BackupStatus{} }, nil},
 		{"no backup leaves the site any more", func(f *Facts, _ *api.Host) {
 			f.Backup = &api.BackupStatus{
-				Newest: start, TargetTrouble: "it refuses", Outside: &api.OutsideBackup{Time: start.Add(-8 * 24 * time.Hour)},
+				Newest: start, TargetTrouble: "it refuses",
+				Outside: &api.OutsideBackup{Time: start.Add(-8 * 24 * time.Hour)},
 			}
 		}, []string{"minor backup-old site: roost site backup FILE"}},
 		{"no backup ever left the site", func(f *Facts, _ *api.Host) {
@@ -123,7 +147,9 @@ func find(t *testing.T, cases []factCase) {
 			Software: api.Software{Running: &api.Release{Name: "edge", Version: "1.0.0"}},
 		}
 		facts := &Facts{Time: start, Hosts: []*api.Host{h}, Site: &api.Site{
-			Operators: map[images.Digest]string{"sha256:1": "ann admin", "sha256:2": "bob admin", "sha256:3": "eve reader"},
+			Operators: map[images.Digest]string{
+				"sha256:1": "ann admin", "sha256:2": "bob admin", "sha256:3": "eve reader",
+			},
 		}}
 		test.change(facts, h)
 		var got []string

@@ -35,7 +35,8 @@ func (t *turns) of(host string) *turn {
 	return t.hosts[host]
 }
 
-// Hear settles what a host finds wrong. A host speaks of itself, and of the components that it runs; all else is left out.
+// Hear settles what a host finds wrong. A host speaks of itself, and of the components that it runs; all else is left
+// out.
 func (m *Manager) Hear(ctx context.Context, host string, said *api.HostAlarms) error {
 	last := m.turns.of(host)
 	last.mu.Lock()
@@ -89,7 +90,8 @@ func (m *Manager) said(h *api.Host, all *api.HostAlarms, shift time.Duration) ma
 			wrong[at] = append(wrong[at], c)
 		}
 		if refused != "" {
-			m.config.Log.Warn("a host tells of what it does not run", "host", h.Name, "source", s.Name, "entity", refused)
+			m.config.Log.Warn("a host tells of what it does not run", "host", h.Name, "source", s.Name, "entity",
+				refused)
 		}
 	}
 	return wrong

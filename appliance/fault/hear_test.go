@@ -28,7 +28,9 @@ func TestHear(t *testing.T) {
 		if !late {
 			serial++
 		}
-		if err := r.manager.Hear(t.Context(), "a", &api.HostAlarms{Run: "x", Serial: serial, Names: names, Sources: sources}); err != nil {
+		if err := r.manager.Hear(
+			t.Context(), "a", &api.HostAlarms{Run: "x", Serial: serial, Names: names, Sources: sources},
+		); err != nil {
 			t.Fatal(err)
 		}
 		r.after(time.Second)
@@ -46,7 +48,12 @@ func TestHear(t *testing.T) {
 		}
 	}
 	hear(false, nil,
-		api.AlarmSource{Name: "probe", Wrong: []api.Condition{failing("host/a/disk/x"), failing("host/b/disk/x"), failing("site"), failing("host")}},
+		api.AlarmSource{
+			Name: "probe",
+			Wrong: []api.Condition{
+				failing("host/a/disk/x"), failing("host/b/disk/x"), failing("site"), failing("host"),
+			},
+		},
 		api.AlarmSource{Name: "checks", Wrong: []api.Condition{failing("ceph"), failing("kubernetes/pod/a/b")}},
 	)
 	expect("a host speaks of itself and its components", "ceph", "host/a/disk/x")
@@ -68,16 +75,21 @@ func TestHear(t *testing.T) {
 	}
 }
 
-// TestHostThatTells: what a host tells by itself is not also found in its record, or two sources would fight over one alarm.
+// TestHostThatTells: what a host tells by itself is not also found in its record, or two sources would fight over one
+// alarm.
 func TestHostThatTells(t *testing.T) {
-	h := &api.Host{ID: "a", Phase: api.InService, Availability: api.Available, Memory: 100, Vitals: &api.Vitals{Used: 99}}
+	h := &api.Host{
+		ID: "a", Phase: api.InService, Availability: api.Available, Memory: 100, Vitals: &api.Vitals{Used: 99},
+	}
 	h.Findings = []api.Finding{{Kind: api.UnitFinding, Name: "cron.service"}, {Kind: api.DiskFinding, Name: "/var"}}
 	for _, test := range []struct {
 		supports []string
 		want     int
 	}{{nil, 3}, {[]string{api.Locks}, 3}, {[]string{api.Locks, api.Alarms}, 0}} {
 		h.Supports = test.supports
-		if found := (&Facts{Hosts: []*api.Host{h}}).Conditions()[Scope{fromRecords, "host/a"}]; len(found) != test.want {
+		if found := (&Facts{Hosts: []*api.Host{h}}).Conditions()[Scope{
+			fromRecords, "host/a",
+		}]; len(found) != test.want {
 			t.Errorf("%d conditions of a host that supports %q, want %d", len(found), test.supports, test.want)
 		}
 	}
@@ -109,7 +121,8 @@ func TestHostRollsBack(t *testing.T) {
 	}
 }
 
-// TestHearLog: each message is in the event log once, with the time at which it happened, though the host's clock is an hour off.
+// TestHearLog: each message is in the event log once, with the time at which it happened, though the host's clock is an
+// hour off.
 func TestHearLog(t *testing.T) {
 	r := newRig(t)
 	r.update(func(tx *store.Tx) {
@@ -118,7 +131,8 @@ func TestHearLog(t *testing.T) {
 	wrongly := r.clock.Add(-time.Hour)
 	var all []api.Message
 	for i := range 2*pieceOfLog + 1 {
-		all = append(all, api.Message{Serial: int64(i + 1), Time: wrongly.Add(-time.Minute), Program: "backup", Text: "x"})
+		all = append(all,
+			api.Message{Serial: int64(i + 1), Time: wrongly.Add(-time.Minute), Program: "backup", Text: "x"})
 	}
 	all[2*pieceOfLog].More = 7
 	for _, test := range []struct {
@@ -132,7 +146,9 @@ func TestHearLog(t *testing.T) {
 		{"all again", "s", all, len(all)},
 		{"of a host that was installed anew", "t", all[:1], len(all) + 1},
 	} {
-		if err := r.manager.HearLog(t.Context(), "a", &api.HostLog{Spool: test.spool, Now: wrongly, Messages: test.send}); err != nil {
+		if err := r.manager.HearLog(
+			t.Context(), "a", &api.HostLog{Spool: test.spool, Now: wrongly, Messages: test.send},
+		); err != nil {
 			t.Fatal(err)
 		}
 		if got := len(r.events()); got != test.want {
@@ -158,17 +174,24 @@ func TestOwnWords(t *testing.T) {
 	r.update(func(tx *store.Tx) {
 		store.Hosts().Put(tx, &api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available})
 	})
-	c := api.Condition{Kind: custom, Entity: "host/a/program/backup/failed", Severity: api.Minor, OwnTitle: "Backup failed", OwnRemedy: "Look."}
+	c := api.Condition{
+		Kind: custom, Entity: "host/a/program/backup/failed", Severity: api.Minor, OwnTitle: "Backup failed",
+		OwnRemedy: "Look.",
+	}
 	for serial, text := range []string{"1 file is missing", "2 files are missing", "3 files are missing"} {
 		c.Text = text
-		said := &api.HostAlarms{Run: "x", Serial: int64(serial + 1), Sources: []api.AlarmSource{{Name: "programs", Wrong: []api.Condition{c}}}}
+		said := &api.HostAlarms{
+			Run: "x", Serial: int64(serial + 1),
+			Sources: []api.AlarmSource{{Name: "programs", Wrong: []api.Condition{c}}},
+		}
 		if err := r.manager.Hear(t.Context(), "a", said); err != nil {
 			t.Fatal(err)
 		}
 		r.after(time.Second)
 	}
 	got := r.list(false)
-	if len(got) != 1 || got[0].Title != "Backup failed" || got[0].Remedy != "Look." || got[0].Text != c.Text || got[0].Name != "worker-0/program/backup/failed" {
+	if len(got) != 1 || got[0].Title != "Backup failed" || got[0].Remedy != "Look." || got[0].Text != c.Text ||
+		got[0].Name != "worker-0/program/backup/failed" {
 		t.Errorf("alarms are %+v", got)
 	}
 }

@@ -20,11 +20,12 @@ type known struct {
 	Serial int64  `json:"serial"`
 }
 
-// knownLogs says, by host id, what the site has. It is written together with the messages, so each is in the event log once.
+// knownLogs says, by host id, what the site has. It is written together with the messages, so each is in the event log
+// once.
 func knownLogs() store.Table[known] { return store.PerHost[known]("host-log") }
 
-// HearLog writes what programs on a host logged to the event log. An entry has the time at which it happened, and its place in the
-// log is that of its arrival: who reads on from the last one misses none.
+// HearLog writes what programs on a host logged to the event log. An entry has the time at which it happened, and its
+// place in the log is that of its arrival: who reads on from the last one misses none.
 func (m *Manager) HearLog(ctx context.Context, host string, said *api.HostLog) error {
 	for messages := range slices.Chunk(said.Messages, pieceOfLog) {
 		_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {

@@ -23,8 +23,8 @@ const (
 	historyReads = 10
 )
 
-// Page returns at most limit lines whose ids sort before before, and the id to continue from, if there may be more. It can be
-// shorter than limit though there are more.
+// Page returns at most limit lines whose ids sort before before, and the id to continue from, if there may be more. It
+// can be shorter than limit though there are more.
 func (h History) Page(tx *store.Tx, before string, limit int) (items []*api.Entry, next string) {
 	since := ""
 	if !h.Since.IsZero() {

@@ -44,7 +44,8 @@ func (f *findings) host(h *api.Host) {
 	}
 	if !tells && h.Memory > 0 && h.Vitals != nil && h.Vitals.Used > 0 {
 		free := 100 - 100*float64(h.Vitals.Used)/float64(h.Memory)
-		f.measure(fromRecords, "memory-short", entity, fill, free, fmt.Sprintf("%s: %.0f %% of its memory is available", h.Name, free))
+		f.measure(fromRecords, "memory-short", entity, fill, free,
+			fmt.Sprintf("%s: %.0f %% of its memory is available", h.Name, free))
 	}
 	if h.SecureBoot == "disabled" || h.SecureBoot == "setup" {
 		add("secure-boot-off", "", "it started without Secure Boot")
@@ -118,7 +119,8 @@ func (f *findings) installation(h *api.Host) {
 	entity, fill := "host/"+h.ID, names{"HOST": h.Name}
 	switch {
 	case h.Phase == api.Approved && h.Approval != nil:
-		c := f.add(fromRecords, "host-installation-stuck", entity, fill, h.Name+": it was approved and has not begun its installation")
+		c := f.add(fromRecords, "host-installation-stuck", entity, fill,
+			h.Name+": it was approved and has not begun its installation")
 		c.Since = h.Approval.Time
 	case (h.Phase == api.Installing || h.Phase == api.Installed) && h.Availability == api.Offline:
 		f.add(fromRecords, "host-installation-stuck", entity, fill, h.Name+": "+h.Reason).Since = h.LastSeen
@@ -131,12 +133,14 @@ func (f *findings) finding(h *api.Host, found api.Finding) {
 	device, isDevice := strings.CutPrefix(found.Name, "/dev/")
 	switch {
 	case found.Kind == api.UnitFinding:
-		f.add(fromRecords, "service-failed", entity+"/service/"+found.Name, names{"HOST": h.Name, "SERVICE": found.Name}, text)
+		f.add(fromRecords, "service-failed", entity+"/service/"+found.Name,
+			names{"HOST": h.Name, "SERVICE": found.Name}, text)
 	case found.Kind == api.DiskFinding && isDevice:
 		f.add(fromRecords, "disk-errors", entity+"/disk/"+device, names{"HOST": h.Name}, text)
 	case found.Kind == api.DiskFinding:
 		c := f.add(
-			fromRecords, "filesystem-full", entity+"/filesystem/"+strings.Trim(found.Name, "/"), names{"HOST": h.Name}, text,
+			fromRecords, "filesystem-full", entity+"/filesystem/"+strings.Trim(found.Name, "/"), names{"HOST": h.Name},
+			text,
 		)
 		if strings.Contains(found.Problem, "95 %") {
 			c.Severity = api.Critical
@@ -168,6 +172,7 @@ func (f *findings) software(h *api.Host) {
 		f.add(fromRecords, "release-for-development", entity, fill, h.Name+": it runs release "+s.Running.Name)
 	}
 	if s.Phase == "committed" && s.Fallback == nil && !s.Trial {
-		f.add(fromRecords, "fallback-missing", entity, fill, h.Name+": its other system slot holds nothing that can start")
+		f.add(fromRecords, "fallback-missing", entity, fill,
+			h.Name+": its other system slot holds nothing that can start")
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"roost/appliance/store"
 )
 
-// kept is what a controller finds wrong with the site's store. It is in memory, for the store may not take it just then.
+// kept is what a controller finds wrong with the site's store. It is in memory, for the store may not take it just
+// then.
 type kept struct {
 	mu    sync.Mutex               // guards found
 	found map[string]keptCondition // by alarm
@@ -20,11 +21,13 @@ type keptCondition struct {
 	ended time.Time // likewise; zero: it is there
 }
 
-// keptOn is how long a condition is remembered after its end. In this time the store can be written again, and learns of it.
+// keptOn is how long a condition is remembered after its end. In this time the store can be written again, and learns
+// of it.
 const keptOn = 5 * time.Second
 
-// Keep takes everything that this controller finds wrong with the site's store. People see it at once in [Manager.Unstored]; what
-// concerns the site is settled as soon as the store can be written, though it may be over by then.
+// Keep takes everything that this controller finds wrong with the site's store. People see it at once in
+// [Manager.Unstored]; what concerns the site is settled as soon as the store can be written, though it may be over by
+// then.
 func (m *Manager) Keep(wrong []api.Condition) {
 	steady := m.config.Steady()
 	m.kept.mu.Lock()
@@ -105,7 +108,8 @@ func (m *Manager) Unstored(tx *store.Tx, l List) (alarms []*api.Alarm) {
 	for id, k := range m.kept.found {
 		began := tx.Now().Add(-steady.Sub(k.began))
 		a := &api.Alarm{
-			Schema: 1, ID: id, Condition: k.Condition, Source: fromMemory, State: api.Pending, Raised: began, Changed: began, Stored: &stored,
+			Schema: 1, ID: id, Condition: k.Condition, Source: fromMemory, State: api.Pending, Raised: began,
+			Changed: began, Stored: &stored,
 		}
 		if m.stands(&k, steady) {
 			a.State = api.Standing

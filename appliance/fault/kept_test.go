@@ -9,7 +9,8 @@ import (
 	"roost/appliance/store"
 )
 
-// TestKept follows the loss of most controllers: people see it while nothing can be stored, and later it is in the event log.
+// TestKept follows the loss of most controllers: people see it while nothing can be stored, and later it is in the
+// event log.
 func TestKept(t *testing.T) {
 	r := newRig(t)
 	lost := []api.Condition{NewCondition("quorum-lost", "site", nil, "c2 and c3 cannot be reached")}

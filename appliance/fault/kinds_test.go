@@ -16,11 +16,14 @@ func TestSiteJudges(t *testing.T) {
 	r := newRig(t)
 	const unused = "host-configuration-refused" // no host takes its configuration here
 	worn := func(host string) api.Condition {
-		return api.Condition{Kind: "disk-worn", Entity: "host/" + host + "/disk/x", Severity: api.Warning, Text: "it is worn"}
+		return api.Condition{
+			Kind: "disk-worn", Entity: "host/" + host + "/disk/x", Severity: api.Warning, Text: "it is worn",
+		}
 	}
 	configure := func(site, host spec.Alarms) {
 		r.update(func(tx *store.Tx) {
-			store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: tx.Revision() + 1, Config: &spec.SiteConfig{Alarms: site}})
+			store.SiteRevisions().Put(tx,
+				&spec.SiteRevision{Revision: tx.Revision() + 1, Config: &spec.SiteConfig{Alarms: site}})
 			for name, alarms := range map[string]spec.Alarms{"a": site, "b": host} {
 				store.Configs().PutAs(tx, name, &spec.Config{Hostname: "name-" + name, Alarms: alarms})
 			}
@@ -41,11 +44,14 @@ func TestSiteJudges(t *testing.T) {
 	}
 	r.update(func(tx *store.Tx) {
 		for _, id := range []string{"a", "b"} {
-			h := &api.Host{ID: id, Name: "name-" + id, Phase: api.InService, Availability: api.Available, LastSeen: start}
+			h := &api.Host{
+				ID: id, Name: "name-" + id, Phase: api.InService, Availability: api.Available, LastSeen: start,
+			}
 			store.Hosts().Put(tx, h)
 			tx.Settle("host/"+id+"/disks", "host/"+id, []api.Condition{worn(id)})
 		}
-		tx.Settle("ceph", "ceph", []api.Condition{{Kind: "ceph-slow", Entity: "ceph", Severity: api.Minor, Text: "it is slow"}})
+		tx.Settle("ceph", "ceph",
+			[]api.Condition{{Kind: "ceph-slow", Entity: "ceph", Severity: api.Minor, Text: "it is slow"}})
 	})
 	off := spec.AlarmKind{Off: "all disks are replaced in March"}
 	configure(spec.Alarms{"disk-worn": off, "ceph-slow": {After: "2h"}}, nil)
@@ -67,7 +73,10 @@ func TestSiteJudges(t *testing.T) {
 			t.Errorf("what is gone is %s", a.State)
 		}
 	}
-	want := []string{"raised disk-worn", "raised ceph-slow", "raised disk-worn", "cleared disk-worn", "cleared disk-worn", "raised disk-worn"}
+	want := []string{
+		"raised disk-worn", "raised ceph-slow", "raised disk-worn", "cleared disk-worn", "cleared disk-worn",
+		"raised disk-worn",
+	}
 	got := slices.DeleteFunc(r.events(), func(e string) bool { return strings.HasSuffix(e, " "+unused) })
 	slices.Sort(want)
 	slices.Sort(got)

@@ -24,17 +24,28 @@ func TestRecords(t *testing.T) {
 		{"Secure Boot is off", func(_ *Facts, h *api.Host) { h.SecureBoot = "disabled" },
 			[]string{"minor secure-boot-off host/a: "}},
 		{"components fail", func(_ *Facts, h *api.Host) {
-			h.Components = []api.Component{{Name: "ceph", State: api.Failed}, {Name: "kubernetes-node", State: api.Failed}, {Name: "other", State: api.Failed}}
-		}, []string{"major ceph-not-ready host/a: roost host health worker-0", "major kubernetes-not-ready host/a: roost host health worker-0"}},
+			h.Components = []api.Component{
+				{Name: "ceph", State: api.Failed}, {Name: "kubernetes-node", State: api.Failed},
+				{Name: "other", State: api.Failed},
+			}
+		},
+			[]string{
+				"major ceph-not-ready host/a: roost host health worker-0",
+				"major kubernetes-not-ready host/a: roost host health worker-0",
+			}},
 		{"a host cannot go back", func(_ *Facts, h *api.Host) { h.Software.Phase = "committed" },
 			[]string{"minor fallback-missing host/a: roost update start RELEASE --only worker-0"}},
-		{"data were not copied", func(_ *Facts, h *api.Host) { h.Software.Kept = &api.KeptState{Trouble: "the disk is full"} },
+		{"data were not copied", func(_ *Facts, h *api.Host) {
+			h.Software.Kept = &api.KeptState{Trouble: "the disk is full"}
+		},
 			[]string{"minor state-copy-failed host/a: roost host logs worker-0 --component roost --priority warning"}},
 		{"an update waits", func(f *Facts, _ *api.Host) {
 			f.Update = &api.Update{ID: "u1", State: api.Running, Reason: "worker-0 is offline"}
 		},
 			[]string{"minor update-waiting update/u1: roost update status u1"}},
-		{"the site's authority ends", func(f *Facts, _ *api.Host) { f.Site.Root = authority(t, start.Add(29*24*time.Hour)) },
+		{"the site's authority ends", func(f *Facts, _ *api.Host) {
+			f.Site.Root = authority(t, start.Add(29*24*time.Hour))
+		},
 			[]string{"major authority-expiring site: roost site backup FILE"}},
 		{"a host restarts by itself", func(_ *Facts, h *api.Host) {
 			h.Boots = []time.Time{start.Add(-59 * time.Minute), start.Add(-10 * time.Minute), start.Add(-time.Minute)}
@@ -42,15 +53,25 @@ func TestRecords(t *testing.T) {
 		{"it did so long ago", func(_ *Facts, h *api.Host) {
 			h.Boots = []time.Time{start.Add(-61 * time.Minute), start.Add(-10 * time.Minute), start.Add(-time.Minute)}
 		}, nil},
-		{"a configuration is refused", func(f *Facts, h *api.Host) { f.Configs, h.Config = map[string]int64{"a": 7}, 5 },
+		{"a configuration is refused", func(f *Facts, h *api.Host) {
+			f.Configs, h.Config = map[string]int64{"a": 7}, 5
+		},
 			[]string{"major host-configuration-refused host/a: roost host config worker-0"}},
-		{"it is not known which configuration is in use", func(f *Facts, _ *api.Host) { f.Configs = map[string]int64{"a": 7} }, nil},
-		{"a configuration is in use", func(f *Facts, h *api.Host) { f.Configs, h.Config = map[string]int64{"a": 7}, 7 }, nil},
+		{
+			"it is not known which configuration is in use",
+			func(f *Facts, _ *api.Host) { f.Configs = map[string]int64{"a": 7} }, nil,
+		},
+		{
+			"a configuration is in use",
+			func(f *Facts, h *api.Host) { f.Configs, h.Config = map[string]int64{"a": 7}, 7 }, nil,
+		},
 		{"a host that is shut down does not have its configuration yet", func(f *Facts, h *api.Host) {
-			f.Configs, h.Config, h.Availability, h.Restart = map[string]int64{"a": 7}, 5, api.Offline, &api.Restart{Off: true}
+			f.Configs, h.Config = map[string]int64{"a": 7}, 5
+			h.Availability, h.Restart = api.Offline, &api.Restart{Off: true}
 		}, nil},
 		{"a host that refused its configuration is shut down", func(f *Facts, h *api.Host) {
-			f.Configs, h.Config, h.Availability, h.Restart = map[string]int64{"a": 7}, 5, api.Offline, &api.Restart{Off: true}
+			f.Configs, h.Config = map[string]int64{"a": 7}, 5
+			h.Availability, h.Restart = api.Offline, &api.Restart{Off: true}
 			f.Have = map[string]api.Severity{"host-configuration-refused host/a": api.Major}
 		}, []string{"major host-configuration-refused host/a: roost host config worker-0"}},
 		{"a host runs a release for debugging", func(_ *Facts, h *api.Host) { h.Software.Running.Name = "edge-debug" },
@@ -68,17 +89,25 @@ func TestLearned(t *testing.T) {
 		{"a certificate is renewed", contact(Contact{Expires: start.Add(90 * 24 * time.Hour)}), nil},
 		{"a certificate has ended", contact(Contact{Expires: start}),
 			[]string{"major certificate-expired host/a: roost host logs worker-0 --component roost --priority warning"}},
-		{"a clock is behind", clock(-600 * time.Millisecond), []string{"minor clock-apart host/a: roost site config --edit"}},
+		{
+			"a clock is behind", clock(-600 * time.Millisecond),
+			[]string{"minor clock-apart host/a: roost site config --edit"},
+		},
 		{"a clock is far ahead", clock(time.Hour), []string{"major clock-apart host/a: roost site config --edit"}},
 		{"a clock is right", clock(400 * time.Millisecond), nil},
 		{"a release is not signed", func(f *Facts, _ *api.Host) {
-			f.Depot = &Depot{Free: 3e9, Largest: 1e9, Untrusted: []Untrusted{{Release: "sha256:12", Name: "edge 3.0.0", Reason: "it has no signature"}}}
+			f.Depot = &Depot{
+				Free: 3e9, Largest: 1e9,
+				Untrusted: []Untrusted{{Release: "sha256:12", Name: "edge 3.0.0", Reason: "it has no signature"}},
+			}
 		}, []string{"major release-untrusted release/12: roost audit"}},
 		{"a release is damaged", func(f *Facts, _ *api.Host) {
 			f.Depot = &Depot{Free: 3e9, Largest: 1e9,
 				Untrusted: []Untrusted{{Name: "edge:3.0.0", Reason: "its manifest is lost"}}}
 		}, []string{"major release-untrusted release/edge:3.0.0: roost audit"}},
-		{"the depot has room for one release", func(f *Facts, _ *api.Host) { f.Depot = &Depot{Free: 1.5e9, Largest: 1e9} },
+		{"the depot has room for one release", func(f *Facts, _ *api.Host) {
+			f.Depot = &Depot{Free: 1.5e9, Largest: 1e9}
+		},
 			[]string{"minor depot-full site: roost release prune --keep 1"}},
 		{"the depot has no room", func(f *Facts, _ *api.Host) { f.Depot = &Depot{Free: 0.5e9, Largest: 1e9} },
 			[]string{"major depot-full site: roost release prune --keep 1"}},
@@ -86,9 +115,13 @@ func TestLearned(t *testing.T) {
 			f.Depot = &Depot{Free: 3e9, Full: errors.New("the disk is short of room")}
 		},
 			[]string{"major depot-full site: roost release prune --keep 1"}},
-		{"the boot server cannot serve", func(f *Facts, _ *api.Host) { f.Boots = &BootServer{Host: "a", Trouble: errors.New("port 67 is taken")} },
+		{"the boot server cannot serve", func(f *Facts, _ *api.Host) {
+			f.Boots = &BootServer{Host: "a", Trouble: errors.New("port 67 is taken")}
+		},
 			[]string{"minor boot-server-down host/a: roost host logs worker-0 --unit roost-control.service --priority warning"}},
-		{"another DHCP server answers", func(f *Facts, _ *api.Host) { f.Boots = &BootServer{Host: "a", Rivals: []Rival{{Interface: "eth0"}}} },
+		{"another DHCP server answers", func(f *Facts, _ *api.Host) {
+			f.Boots = &BootServer{Host: "a", Rivals: []Rival{{Interface: "eth0"}}}
+		},
 			[]string{"major boot-rival host/a/link/eth0: roost host config worker-0 --file FILE"}},
 		{"addresses run out", func(f *Facts, _ *api.Host) {
 			f.Boots = &BootServer{Host: "a", Free: map[string]int{"eth0": 2, "eth1": 3}}
@@ -97,10 +130,13 @@ func TestLearned(t *testing.T) {
 		{"machines boot again and again", func(f *Facts, h *api.Host) {
 			h.MACs = []string{"52:54:00:00:00:01"}
 			f.Boots = &BootServer{Host: "a", Repeated: map[string]time.Time{
-				"52:54:00:00:00:01": start, "52:54:00:00:00:02": start.Add(-29 * time.Minute), "52:54:00:00:00:03": start.Add(-time.Hour),
+				"52:54:00:00:00:01": start, "52:54:00:00:00:02": start.Add(-29 * time.Minute),
+				"52:54:00:00:00:03": start.Add(-time.Hour),
 			}}
 		}, []string{"minor boot-repeated machine/52:54:00:00:00:02: "}},
-		{"somebody tries to get in", func(f *Facts, _ *api.Host) { f.Refused = map[string]int{"10.0.0.9": 20, "10.0.0.8": 19} },
+		{"somebody tries to get in", func(f *Facts, _ *api.Host) {
+			f.Refused = map[string]int{"10.0.0.9": 20, "10.0.0.8": 19}
+		},
 			[]string{"minor access-refused-often address/10.0.0.9: roost audit"}},
 		{"the console's certificate ends soon", console(20 * 24 * time.Hour),
 			[]string{"minor console-certificate-expiring site: roost site certificate install CERTIFICATE KEY"}},
@@ -142,7 +178,8 @@ func clock(apart time.Duration) func(*Facts, *api.Host) {
 func TestScopes(t *testing.T) {
 	over := map[string]api.Severity{
 		"boot-rival host/old/link/eth0": api.Major, "boot-repeated machine/52:54:00:00:00:02": api.Minor,
-		"access-refused-often address/10.0.0.9": api.Minor, "release-untrusted release/12": api.Major, "clock-apart host/a": api.Minor,
+		"access-refused-often address/10.0.0.9": api.Minor, "release-untrusted release/12": api.Major,
+		"clock-apart host/a": api.Minor,
 	}
 	hosts := []*api.Host{{ID: "a", Name: "controller-0", Phase: api.InService}}
 	apart := time.Duration(0)
@@ -154,7 +191,8 @@ func TestScopes(t *testing.T) {
 		"the boot server has just started": {Facts{Boots: &BootServer{Host: "a"}}, nil},
 		"all is known": {
 			Facts{
-				Boots: &BootServer{Host: "a", Rivals: []Rival{}, Repeated: map[string]time.Time{}}, Refused: map[string]int{}, Depot: &Depot{},
+				Boots:   &BootServer{Host: "a", Rivals: []Rival{}, Repeated: map[string]time.Time{}},
+				Refused: map[string]int{}, Depot: &Depot{},
 				Contacts: map[string]Contact{"a": {Expires: start.Add(time.Hour * 9999), Apart: &apart}},
 			},
 			[]Scope{

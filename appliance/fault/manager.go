@@ -75,7 +75,9 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		facts.read(tx, alarms)
 		wrong = facts.Conditions()
 		known := cover(wrong, alarms, facts)
-		maps.DeleteFunc(wrong, func(at Scope, conditions []api.Condition) bool { return !known[at] && len(conditions) == 0 })
+		maps.DeleteFunc(wrong, func(at Scope, conditions []api.Condition) bool {
+			return !known[at] && len(conditions) == 0
+		})
 		return nil
 	})
 	if err != nil {
@@ -194,8 +196,8 @@ func cover(wrong map[Scope][]api.Condition, alarms []*api.Alarm, facts *Facts) m
 	return known
 }
 
-// Advance does what time asks for: it makes alarms of conditions that last, ends alarms, tells of both in the event log, and drops
-// old events.
+// Advance does what time asks for: it makes alarms of conditions that last, ends alarms, tells of both in the event
+// log, and drops old events.
 func (m *Manager) Advance(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -239,8 +241,8 @@ type aged struct {
 	age      time.Duration
 }
 
-// review returns, by their ids, the alarms of which time makes something else now. It looks at none as long as they are the same and
-// none is due.
+// review returns, by their ids, the alarms of which time makes something else now. It looks at none as long as they are
+// the same and none is due.
 func (m *Manager) review(alarms []*api.Alarm, kinds *Kinds, steady, now time.Time) map[string]aged {
 	if len(alarms) == 0 && len(m.ages) == 0 || same(alarms, m.alarms) && kinds == m.judged && steady.Before(m.due) {
 		return nil

@@ -24,7 +24,8 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t, steady: start, clock: start}
 	var err error
-	r.store, err = store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "c1", Now: func() time.Time { return r.clock }})
+	r.store, err = store.Open(t.Context(),
+		store.Config{Dir: t.TempDir(), Name: "c1", Now: func() time.Time { return r.clock }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +86,10 @@ func (r *rig) events() (changes []string) {
 // TestHostGoesAndReturns follows a host that is switched off, from the alarm to the events that stay.
 func TestHostGoesAndReturns(t *testing.T) {
 	r := newRig(t)
-	h := &api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Offline, LastSeen: start.Add(-29 * time.Second)}
+	h := &api.Host{
+		ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Offline,
+		LastSeen: start.Add(-29 * time.Second),
+	}
 	h.Findings = []api.Finding{{Kind: api.UnitFinding, Name: "cron.service", Problem: "it failed"}}
 	r.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) })
 	r.after(0)
@@ -95,7 +99,8 @@ func TestHostGoesAndReturns(t *testing.T) {
 	r.after(time.Second) // 30 s of silence
 	r.after(time.Minute) // the unit's delay
 	got := r.list(false)
-	if len(got) != 1 || got[0].Kind != "host-offline" || got[0].Name != "worker-0" || got[0].Title == "" || !got[0].Raised.Equal(h.LastSeen) {
+	if len(got) != 1 || got[0].Kind != "host-offline" || got[0].Name != "worker-0" || got[0].Title == "" ||
+		!got[0].Raised.Equal(h.LastSeen) {
 		t.Fatalf("alarms are %+v; want one about the host, since it was last seen", got)
 	}
 	if all := r.list(true); len(all) != 2 {
@@ -123,7 +128,8 @@ func TestForgottenHost(t *testing.T) {
 	r := newRig(t)
 	r.update(func(tx *store.Tx) {
 		store.Hosts().Put(tx, &api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available})
-		tx.Settle("host/a", "host/a", []api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major}})
+		tx.Settle("host/a", "host/a",
+			[]api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major}})
 	})
 	r.after(time.Second)
 	if got := r.list(false); len(got) != 1 {
@@ -142,8 +148,10 @@ func TestMarks(t *testing.T) {
 	r := newRig(t)
 	say := func(severity api.Severity) {
 		r.update(func(tx *store.Tx) {
-			store.Hosts().Put(tx, &api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available})
-			tx.Settle("host/a", "host/a", []api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: severity}})
+			store.Hosts().Put(tx,
+				&api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available})
+			tx.Settle("host/a", "host/a",
+				[]api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: severity}})
 		})
 		r.after(time.Second)
 	}
@@ -153,7 +161,9 @@ func TestMarks(t *testing.T) {
 	if err != nil || a.Acknowledged.By != "operator/ann" {
 		t.Fatalf("%+v, %v", a, err)
 	}
-	if _, err := r.manager.Shelve(t.Context(), ann, a.ID[:8], &api.Mark{Until: r.clock.Add(31 * 24 * time.Hour)}); !api.Invalid.In(err) {
+	if _, err := r.manager.Shelve(
+		t.Context(), ann, a.ID[:8], &api.Mark{Until: r.clock.Add(31 * 24 * time.Hour)},
+	); !api.Invalid.In(err) {
 		t.Errorf("it is shelved for ever: %v", err)
 	}
 	if _, err := r.manager.Shelve(t.Context(), ann, a.ID[:8], &api.Mark{Until: r.clock.Add(time.Hour)}); err != nil {
@@ -167,7 +177,9 @@ func TestMarks(t *testing.T) {
 	if len(got) != 1 || got[0].Acknowledged != nil || got[0].Shelved != nil {
 		t.Errorf("a critical alarm stays aside: %+v", got)
 	}
-	if _, err := r.manager.Shelve(t.Context(), ann, a.ID, &api.Mark{Until: r.clock.Add(time.Hour)}); !api.Conflict.In(err) {
+	if _, err := r.manager.Shelve(
+		t.Context(), ann, a.ID, &api.Mark{Until: r.clock.Add(time.Hour)},
+	); !api.Conflict.In(err) {
 		t.Errorf("a critical alarm is shelved: %v", err)
 	}
 	if _, err := r.manager.Acknowledge(t.Context(), ann, "host-offline", &api.Mark{}); !api.NotFound.In(err) {
@@ -187,7 +199,10 @@ func TestBudget(t *testing.T) {
 	r.update(func(tx *store.Tx) {
 		store.Hosts().Put(tx, &api.Host{ID: id, Name: "worker-0", Phase: api.InService, Availability: api.Available})
 		tx.Settle("host/"+id+"/program", "host/"+id, []api.Condition{
-			{Kind: long, Entity: "host/" + id + "/" + long, Severity: api.Critical, Text: long, Next: long, OwnTitle: long, OwnRemedy: long},
+			{
+				Kind: long, Entity: "host/" + id + "/" + long, Severity: api.Critical, Text: long, Next: long,
+				OwnTitle: long, OwnRemedy: long,
+			},
 		})
 	})
 	r.after(time.Hour)
@@ -207,7 +222,8 @@ func TestBudget(t *testing.T) {
 		}
 		const quarter = 512 << 20 / 4
 		if all := 20_000*size(alarm[0]) + mostEvents*size(event[0]); all > quarter {
-			t.Errorf("they take %d bytes, at most %d: an alarm %d, an event %d", all, quarter, size(alarm[0]), size(event[0]))
+			t.Errorf("they take %d bytes, at most %d: an alarm %d, an event %d",
+				all, quarter, size(alarm[0]), size(event[0]))
 		}
 		return nil
 	})

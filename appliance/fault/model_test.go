@@ -24,15 +24,16 @@ type model struct {
 	serial   int64
 }
 
-// TestModel changes what is wrong at random, restarts controllers, lets others take over, loses transactions and sets the clock. After
-// a quiet time exactly that stands which is wrong. With ROOST_TEST_SOAK it goes on for long.
+// TestModel changes what is wrong at random, restarts controllers, lets others take over, loses transactions and sets
+// the clock. After a quiet time exactly that stands which is wrong. With ROOST_TEST_SOAK it goes on for long.
 func TestModel(t *testing.T) {
 	rounds := 20
 	if os.Getenv("ROOST_TEST_SOAK") != "" {
 		rounds = 2000
 	}
 	m := &model{
-		rig: newRig(t), random: rand.New(rand.NewPCG(18, 20)), wrong: map[string]map[string]api.Condition{"a": {}, "b": {}, "c": {}},
+		rig: newRig(t), random: rand.New(rand.NewPCG(18, 20)),
+		wrong: map[string]map[string]api.Condition{"a": {}, "b": {}, "c": {}},
 	}
 	for range 2 {
 		m.restart()
@@ -57,7 +58,8 @@ func TestModel(t *testing.T) {
 func (m *model) host(id string, state api.State) {
 	m.update(func(tx *store.Tx) {
 		store.Hosts().Put(tx, &api.Host{
-			ID: id, Name: "worker-" + id, Phase: api.InService, Availability: state, Components: []api.Component{{Name: "ceph"}},
+			ID: id, Name: "worker-" + id, Phase: api.InService, Availability: state,
+			Components: []api.Component{{Name: "ceph"}},
 		})
 	})
 }
@@ -85,7 +87,9 @@ func (m *model) step() {
 		}
 		m.host("c", state)
 	default:
-		c := api.Condition{Kind: "disk-failing", Entity: fmt.Sprintf("host/%s/disk/%d", host, m.random.IntN(4)), Severity: api.Major}
+		c := api.Condition{
+			Kind: "disk-failing", Entity: fmt.Sprintf("host/%s/disk/%d", host, m.random.IntN(4)), Severity: api.Major,
+		}
 		if m.random.IntN(3) == 0 { // both say it
 			c = api.Condition{Kind: "ceph-full", Entity: "ceph", Severity: api.Major, Text: "host " + host + " says so"}
 		}
@@ -97,7 +101,9 @@ func (m *model) step() {
 	}
 	dying := m.dying()
 	m.say(dying, host)
-	m.steady, m.clock = m.steady.Add(time.Duration(m.random.IntN(90))*time.Second), m.clock.Add(time.Duration(m.random.IntN(90))*time.Second)
+	m.steady, m.clock = m.steady.Add(
+		time.Duration(m.random.IntN(90))*time.Second,
+	), m.clock.Add(time.Duration(m.random.IntN(90))*time.Second)
 	_ = m.manager.Ensure(dying) // what it fails to do, it does later
 	_ = m.manager.Advance(dying)
 	dying.end()

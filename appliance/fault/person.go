@@ -42,7 +42,8 @@ func (m *Manager) Raise(ctx context.Context, by store.Actor, in *api.Remark) (ou
 		}
 		all := append(raisedByPeople(tx, &c), c)
 		if len(all) > mostFromPeople {
-			return api.Conflict.Errorf("cannot raise alarm %s: people raised %d on %s already; clear some", n.Name, mostFromPeople, about)
+			return api.Conflict.Errorf("cannot raise alarm %s: people raised %d on %s already; clear some",
+				n.Name, mostFromPeople, about)
 		}
 		tx.Settle(fromPeople, c.Root(), all)
 		known := read(tx)
@@ -65,7 +66,8 @@ func (m *Manager) Raise(ctx context.Context, by store.Actor, in *api.Remark) (ou
 // raisedByPeople returns the alarms of people that stand beside c.
 func raisedByPeople(tx *store.Tx, c *api.Condition) (others []api.Condition) {
 	for _, a := range store.Alarms().Scan(tx) {
-		if a.Source == fromPeople && a.Root() == c.Root() && a.Entity != c.Entity && a.State != api.Ended && a.Quiet.IsZero() {
+		if a.Source == fromPeople && a.Root() == c.Root() && a.Entity != c.Entity && a.State != api.Ended &&
+			a.Quiet.IsZero() {
 			others = append(others, a.Condition)
 		}
 	}
@@ -81,7 +83,8 @@ func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string) (out *a
 		}
 		past := kindOf(a.Kind).Manual && a.State == api.Standing
 		if a.Source != fromPeople && !past {
-			problem := api.Conflict.Errorf("cannot clear alarm %s on %s: it stands as long as its cause", a.Kind, a.Name)
+			problem := api.Conflict.Errorf("cannot clear alarm %s on %s: it stands as long as its cause",
+				a.Kind, a.Name)
 			problem.Hint = "roost alarm acknowledge tells others that you are on it"
 			if a.Kind == custom {
 				problem.Hint = "the program that raised it clears it; so does roost alarm clear on that host"

@@ -15,10 +15,12 @@ func TestPastEvent(t *testing.T) {
 	r := newRig(t)
 	say := func(crash time.Time) {
 		r.update(func(tx *store.Tx) {
-			store.Hosts().Put(tx, &api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available})
+			store.Hosts().Put(tx,
+				&api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available})
 			var wrong []api.Condition
 			if !crash.IsZero() {
-				wrong = []api.Condition{{Kind: "host-crashed", Entity: "host/a", Severity: api.Minor, Text: "it crashed",
+				wrong = []api.Condition{{Kind: "host-crashed", Entity: "host/a", Severity: api.Minor,
+					Text:  "it crashed",
 					Since: crash}}
 			}
 			tx.Settle("host/a/boot", "host/a", wrong)
@@ -60,8 +62,9 @@ func TestNoRoomForPeople(t *testing.T) {
 	for part := range 4 {
 		r.update(func(tx *store.Tx) {
 			for i := range 2500 {
-				store.Alarms().Put(tx, &api.Alarm{ID: fmt.Sprintf("%016x", 10_000*part+i), Condition: api.Condition{Kind: custom,
-					Entity: "host/a"}})
+				store.Alarms().Put(tx,
+					&api.Alarm{ID: fmt.Sprintf("%016x", 10_000*part+i), Condition: api.Condition{Kind: custom,
+						Entity: "host/a"}})
 			}
 		})
 	}

@@ -15,8 +15,8 @@ const (
 	longestShelved = 30 * 24 * time.Hour
 )
 
-// List is the alarms as people read them, with their names and causes. It lists those that stand, follow from no other and are not
-// shelved; with All also the others, conditions that do not count yet, and what ended within the last day.
+// List is the alarms as people read them, with their names and causes. It lists those that stand, follow from no other
+// and are not shelved; with All also the others, conditions that do not count yet, and what ended within the last day.
 type List struct {
 	All      bool
 	State    api.State    // only those in this state; empty: see All
@@ -24,7 +24,8 @@ type List struct {
 	Entity   string       // only those on it and below it: host/worker-0, ceph
 }
 
-// Page returns at most limit alarms (0: no limit) whose ids sort after after, and the id to continue from if there are more.
+// Page returns at most limit alarms (0: no limit) whose ids sort after after, and the id to continue from if there are
+// more.
 func (l List) Page(tx *store.Tx, after string, limit int) (items []*api.Alarm, next string) {
 	all := read(tx)
 	l.Entity = all.names.path(l.Entity)
@@ -79,7 +80,8 @@ func (r *reading) show(a *api.Alarm) *api.Alarm {
 	return &out
 }
 
-// Find returns the alarm that ref names: its id, a beginning of that which no other has, or its kind if one alarm of it stands.
+// Find returns the alarm that ref names: its id, a beginning of that which no other has, or its kind if one alarm of it
+// stands.
 func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 	all := read(tx)
 	var found []*api.Alarm
@@ -103,7 +105,8 @@ func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 	for _, a := range found[:min(len(found), 5)] {
 		ids = append(ids, a.ID+" on "+all.names.of(a.Entity))
 	}
-	return nil, api.Conflict.Errorf("cannot choose one of %d alarms %q; name it by its id: %s", len(found), ref, strings.Join(ids, ", "))
+	return nil, api.Conflict.Errorf("cannot choose one of %d alarms %q; name it by its id: %s",
+		len(found), ref, strings.Join(ids, ", "))
 }
 
 // Acknowledge notes that somebody is on an alarm. That holds until it gets worse, or is raised again.

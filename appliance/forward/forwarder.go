@@ -158,7 +158,9 @@ func (f *Forwarder) serve(ctx context.Context, r Route) error {
 	defer listener.Close()
 	defer context.AfterFunc(ctx, func() { listener.Close() })()
 	f.tell(r, nil)
-	line := &line{route: r, log: f.log, dialer: net.Dialer{Timeout: patience, KeepAliveConfig: alive, Control: f.elsewhere}}
+	line := &line{
+		route: r, log: f.log, dialer: net.Dialer{Timeout: patience, KeepAliveConfig: alive, Control: f.elsewhere},
+	}
 	places := make(chan struct{}, most)
 	for {
 		c, err := listener.Accept()

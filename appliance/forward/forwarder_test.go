@@ -152,7 +152,8 @@ func TestTargetAway(t *testing.T) {
 	}
 }
 
-// TestConfigure replaces a route: its connections end, those of a route that stays go on, and so does nothing after Run.
+// TestConfigure replaces a route: its connections end, those of a route that stays go on, and so does nothing after
+// Run.
 func TestConfigure(t *testing.T) {
 	x, y := newTarget(t), newTarget(t)
 	stays, goes := x.at("127.0.0.2"), x.at("127.0.0.3")

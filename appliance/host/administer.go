@@ -88,7 +88,8 @@ func (m *Manager) administer(
 		out = &api.Administered{Host: h}
 		if !a.done(h) {
 			all := store.Hosts().Scan(tx)
-			out.Objections = a.against(h, surroundings{all, store.Votes().Scan(tx), hold.Of(store.Alarms().Scan(tx), all, nil)})
+			out.Objections = a.against(h,
+				surroundings{all, store.Votes().Scan(tx), hold.Of(store.Alarms().Scan(tx), all, nil)})
 		}
 		return nil
 	}

@@ -50,18 +50,21 @@ func TestLockFollowsTheLoads(t *testing.T) {
 	leaving := func(left ...string) func(*api.Report) {
 		return func(r *api.Report) { r.Locked, r.Left = first.Lock.ID, left }
 	}
-	if orders := w.modern("h000", leaving("pod a/web is ending")); orders.Lock == nil || orders.Lock.ID != first.Lock.ID {
+	if orders := w.modern("h000", leaving("pod a/web is ending")); orders.Lock == nil ||
+		orders.Lock.ID != first.Lock.ID {
 		t.Errorf("the host is told %+v", orders.Lock)
 	}
 	h := w.host("h000")
-	if h.Administrative != api.Unlocked || h.Availability != api.Available || !strings.Contains(h.Reason, "pod a/web is ending") {
+	if h.Administrative != api.Unlocked || h.Availability != api.Available ||
+		!strings.Contains(h.Reason, "pod a/web is ending") {
 		t.Errorf("while a pod is left: %s %s %q", h.Administrative, h.Availability, h.Reason)
 	}
 	w.modern("h000", leaving())
 	if h = w.host("h000"); h.Administrative != api.Locked || h.Reason != "locked by ann" {
 		t.Errorf("once all have left: %s %q", h.Administrative, h.Reason)
 	}
-	w.modern("h000", func(r *api.Report) { r.BootID = "b2" }) // it has just restarted, and has not looked at its loads yet
+	// it has just restarted, and has not looked at its loads yet
+	w.modern("h000", func(r *api.Report) { r.BootID = "b2" })
 	if h = w.host("h000"); h.Administrative != api.Locked {
 		t.Error("a restart unlocks the host")
 	}
@@ -95,7 +98,8 @@ func TestShutDownIsNoFault(t *testing.T) {
 	if h := w.host("h000"); h.Availability != api.Offline || h.Reason != "shut down by ann" {
 		t.Errorf("%s: %s", h.Availability, h.Reason)
 	}
-	if _, err := w.Restart(t.Context(), ann, "h000", &api.Restart{}); err == nil || !strings.Contains(err.Error(), "switch it on") {
+	if _, err := w.Restart(t.Context(), ann, "h000", &api.Restart{}); err == nil ||
+		!strings.Contains(err.Error(), "switch it on") {
 		t.Errorf("restart of a host that is off: %v", err)
 	}
 	w.modern("h000", func(r *api.Report) { r.BootID, r.Restarted = "b2", orders.Shutdown.ID })
@@ -137,10 +141,14 @@ func TestObjections(t *testing.T) {
 		"followed by one":    {2, none, "", only, []api.State{api.Voter, api.Learner}},
 		"one of three votes": {4, none, "", "", []api.State{api.Voter, api.Voter, api.Voter, api.Learner}},
 		"without loads":      {3, func(h *api.Host) { h.Stop = nil }, "", "", nil},
-		"with the only data": {3, func(h *api.Host) { h.Stop = &api.Stop{Unreachable: []string{"all data in Ceph"}} }, "", data, nil},
+		"with the only data": {3, func(h *api.Host) {
+			h.Stop = &api.Stop{Unreachable: []string{"all data in Ceph"}}
+		}, "", data, nil},
 		"during its update": {3, func(h *api.Host) { h.Software.Phase = "written" },
 			"its update is under way (written)", "its update is under way (written)", nil},
-		"offline": {3, func(h *api.Host) { h.Availability, h.Reason = api.Offline, "no report" }, "", "it is offline: no report", nil},
+		"offline": {3, func(h *api.Host) {
+			h.Availability, h.Reason = api.Offline, "no report"
+		}, "", "it is offline: no report", nil},
 		"waits for approval": {3, func(h *api.Host) { h.Phase = api.Discovered },
 			"it is discovered, not in service", "it is discovered, not in service", nil},
 	} {
@@ -157,7 +165,8 @@ func TestObjections(t *testing.T) {
 		}
 	}
 	soft, firm := []api.Objection{{Reason: "x"}}, []api.Objection{{Reason: "x"}, {Reason: "y", Final: true}}
-	if refusal("lock", "h", soft, true) != nil || refusal("lock", "h", soft, false) == nil || refusal("lock", "h", firm, true) == nil {
+	if refusal("lock", "h", soft, true) != nil || refusal("lock", "h", soft, false) == nil ||
+		refusal("lock", "h", firm, true) == nil {
 		t.Error("--force overrides what can be overridden, and nothing else")
 	}
 }

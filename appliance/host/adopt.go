@@ -13,7 +13,8 @@ import (
 // errWaits is why a host gets no orders while it waits to be taken back.
 var errWaits = errors.New("the site was restored from a backup that does not know this host")
 
-// comeBack asks the site to take this host back. refused is why it did not accept a report. The error says what is missing.
+// comeBack asks the site to take this host back. refused is why it did not accept a report. The error says what is
+// missing.
 func (a *Agent) comeBack(ctx context.Context, report *api.Report, inventory *api.Inventory, refused error) error {
 	if a.Identity == nil || a.Config == nil {
 		return refused
@@ -30,7 +31,8 @@ func (a *Agent) comeBack(ctx context.Context, report *api.Report, inventory *api
 	adoption.Report.Inventory, a.reported = inventory, nil
 	waiting, err := a.Site.Adopt(ctx, adoption)
 	switch {
-	case api.Gone.In(err) || api.NotFound.In(err): // removed on purpose, or the site runs a release that takes none back
+	case api.Gone.In(err) || api.NotFound.In(err):
+		// removed on purpose, or the site runs a release that takes none back
 		return refused
 	case err != nil:
 		return err

@@ -62,8 +62,8 @@ type Agent struct {
 }
 
 const (
-	// factsLimit is how long the parts, including health gates, may take to report. It is shorter than the silence after
-	// which a host is offline: a gate that hangs for longer counts as failed, and the host still gets its orders.
+	// factsLimit is how long the parts, including health gates, may take to report. It is shorter than the silence
+	// after which a host is offline: a gate that hangs for longer counts as failed, and the host still gets its orders.
 	factsLimit    = 20 * time.Second
 	exchangeLimit = 30 * time.Second
 	shortestBeat  = 50 * time.Millisecond

@@ -8,8 +8,8 @@ import (
 
 const bootsKept = 3
 
-// unplanned returns the last restarts of a host that nobody asked for, with the one that its report shows. On a locked host
-// somebody is at work.
+// unplanned returns the last restarts of a host that nobody asked for, with the one that its report shows. On a locked
+// host somebody is at work.
 func unplanned(h *api.Host, r *api.Report, now time.Time) []time.Time {
 	known := h.Phase == api.InService && h.BootID != "" && r.BootID != "" && r.BootID != h.BootID
 	if !known || h.Restart != nil || h.Administrative == api.Locked || changes(&h.Software) || changes(&r.Software) {

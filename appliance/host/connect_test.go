@@ -19,8 +19,8 @@ import (
 	"roost/images/durable"
 )
 
-// TestFirstControllerGone: a host that was installed when its site had one controller reports to another one with the next
-// beat after the first is gone, and finds it after its own restart.
+// TestFirstControllerGone: a host that was installed when its site had one controller reports to another one with the
+// next beat after the first is gone, and finds it after its own restart.
 func TestFirstControllerGone(t *testing.T) {
 	key, err := certificate.NewKey()
 	if err != nil {

@@ -14,8 +14,8 @@ type Contact struct {
 	Apart *time.Duration
 }
 
-// clockSamples is how many reports tell the difference of two clocks. A request takes its time, and now and then a long one, so
-// the fastest of them counts.
+// clockSamples is how many reports tell the difference of two clocks. A request takes its time, and now and then a long
+// one, so the fastest of them counts.
 const clockSamples = 8
 
 // Meet notes until when the certificate of a reporting host is valid, and when it sent its report by its own clock.

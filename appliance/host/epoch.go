@@ -10,8 +10,8 @@ import (
 // epochFile holds the highest epoch of a controller that this host has obeyed.
 const epochFile = "epoch.json"
 
-// Epochs keeps a host from obeying a controller that is not the active one any more: one that was paused or cut off, or one
-// of a site that was restored on other machines.
+// Epochs keeps a host from obeying a controller that is not the active one any more: one that was paused or cut off, or
+// one of a site that was restored on other machines.
 type Epochs struct {
 	Dir trust.Dir // of the identity
 

@@ -6,7 +6,8 @@ import (
 	"roost/images/durable"
 )
 
-// A host obeys no controller of an earlier epoch, after its own restart neither. One that says none is of a release before.
+// A host obeys no controller of an earlier epoch, after its own restart neither. One that says none is of a release
+// before.
 func TestEpochsOnlyGrow(t *testing.T) {
 	dir, err := durable.Open(t.TempDir(), 0o600)
 	if err != nil {

@@ -30,14 +30,25 @@ func TestHealth(t *testing.T) {
 			}
 			h.Software.Failures = []api.Failure{{Version: "2.0", Reason: "panic"}}
 		}, []api.Finding{
-			{Kind: "component", Name: "openstack-compute", Problem: "failed at step keys: no key", Next: "roost host logs w1 --component openstack"},
+			{
+				Kind: "component", Name: "openstack-compute", Problem: "failed at step keys: no key",
+				Next: "roost host logs w1 --component openstack",
+			},
 			{Kind: "gate", Name: "network", Problem: "no route", Next: "roost host logs w1 --priority warning"},
 			{Kind: "unit", Name: "x.service", Problem: "it failed", Next: "roost host logs w1 --unit x.service"},
-			{Kind: "disk", Name: "/dev/sda2", Problem: "3 errors", Next: "roost host logs w1 --component kernel --priority warning"},
+			{
+				Kind: "disk", Name: "/dev/sda2", Problem: "3 errors",
+				Next: "roost host logs w1 --component kernel --priority warning",
+			},
 			{Kind: "release", Name: "2.0", Problem: "panic", Next: "roost host clear w1 lets it be tried again"},
 		}},
 		"an earlier release": {func(h *api.Host) { h.Availability, h.Reason = api.Failed, "health gate x failed" },
-			[]api.Finding{{Kind: "host", Name: "w1", Problem: "health gate x failed", Next: "roost host logs w1 --priority warning"}}},
+			[]api.Finding{
+				{
+					Kind: "host", Name: "w1", Problem: "health gate x failed",
+					Next: "roost host logs w1 --priority warning",
+				},
+			}},
 	} {
 		h := joined()
 		h.Name = "w1"

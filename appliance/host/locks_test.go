@@ -53,10 +53,12 @@ func TestLockOutlivesRestarts(t *testing.T) {
 			return before, after
 		}
 		order := &api.Orders{Lock: &api.Lock{ID: "7"}}
-		if before, after := during(order); before.Locked != "" || after.Locked != "7" || !reflect.DeepEqual(after.Left, []string{"a", "b"}) {
+		if before, after := during(order); before.Locked != "" || after.Locked != "7" ||
+			!reflect.DeepEqual(after.Left, []string{"a", "b"}) {
 			t.Errorf("first boot: %+v, then %+v", before, after)
 		}
-		if before, after := during(nil); before.Locked != "" || after.Locked != "7" || !reflect.DeepEqual(after.Left, []string{"b"}) {
+		if before, after := during(nil); before.Locked != "" || after.Locked != "7" ||
+			!reflect.DeepEqual(after.Left, []string{"b"}) {
 			t.Errorf("second boot, without a site: %+v, then %+v", before, after)
 		}
 		if _, after := during(nil); after.Locked != "7" || len(after.Left) > 0 || !loads.cordoned {

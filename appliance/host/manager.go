@@ -41,7 +41,8 @@ type Config struct {
 	Store   *store.Store
 	Beat    time.Duration // interval of reports; 5 s when zero
 	Offline time.Duration // silence after which a host is offline; 6 beats when zero
-	// Now measures how long a host has been silent, so it must not jump. nil: time.Now, whose differences are monotonic.
+	// Now measures how long a host has been silent, so it must not jump. nil: time.Now, whose differences are
+	// monotonic.
 	Now func() time.Time
 	Log *slog.Logger
 }
@@ -178,7 +179,8 @@ func (m *Manager) see(ctx context.Context, now time.Time, known map[string]bool)
 			listed, ids = tx, store.Hosts().IDs(tx)
 		}
 		if _, there := slices.BinarySearch(ids, id); there {
-			store.See(tx, store.Sighting{Host: id, LastSeen: tx.Now().Add(fresh[id].at.Sub(now)), Vitals: fresh[id].vitals})
+			store.See(tx,
+				store.Sighting{Host: id, LastSeen: tx.Now().Add(fresh[id].at.Sub(now)), Vitals: fresh[id].vitals})
 		}
 		return nil
 	})

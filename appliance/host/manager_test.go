@@ -23,7 +23,8 @@ type watchtower struct {
 func newWatchtower(t *testing.T, hosts int) *watchtower {
 	t.Helper()
 	w := &watchtower{t: t, wall: noon, now: noon}
-	s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "c", Now: func() time.Time { return w.wall }})
+	s, err := store.Open(t.Context(),
+		store.Config{Dir: t.TempDir(), Name: "c", Now: func() time.Time { return w.wall }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +65,10 @@ func (w *watchtower) ensure() {
 
 func (w *watchtower) host(id string) (h *api.Host) {
 	w.t.Helper()
-	if err := w.store.View(w.t.Context(), func(tx *store.Tx) error { h = store.Hosts().Get(tx, id); return nil }); err != nil {
+	if err := w.store.View(w.t.Context(), func(tx *store.Tx) error {
+		h = store.Hosts().Get(tx, id)
+		return nil
+	}); err != nil {
 		w.t.Fatal(err)
 	}
 	return h
@@ -95,7 +99,8 @@ func TestManySilent(t *testing.T) {
 // TestClockJumps sets the controller's clock, as its time server does when it first answers.
 func TestClockJumps(t *testing.T) {
 	for name, jump := range map[string]time.Duration{
-		"back a day": -24 * time.Hour, "back ten years": -10 * 365 * 24 * time.Hour, "ahead ten years": 10 * 365 * 24 * time.Hour,
+		"back a day": -24 * time.Hour, "back ten years": -10 * 365 * 24 * time.Hour,
+		"ahead ten years": 10 * 365 * 24 * time.Hour,
 	} {
 		w := newWatchtower(t, 1)
 		w.report("h000")
@@ -133,7 +138,9 @@ func TestIdleSiteWritesLittle(t *testing.T) {
 		}
 		r.Software.Failures = append(
 			r.Software.Failures,
-			api.Failure{Release: "sha256:bad", Reason: fmt.Sprint(i), Log: log, Time: noon.Add(time.Duration(i) * time.Hour)},
+			api.Failure{
+				Release: "sha256:bad", Reason: fmt.Sprint(i), Log: log, Time: noon.Add(time.Duration(i) * time.Hour),
+			},
 		)
 	}
 	report := func() {

@@ -77,7 +77,8 @@ func updating(h *api.Host) []api.Objection {
 	return []api.Objection{{Reason: "its update is under way (" + h.Software.Phase + ")"}}
 }
 
-// controls objects if too few votes would be left to change anything at the site. Controllers that only follow have none.
+// controls objects if too few votes would be left to change anything at the site. Controllers that only follow have
+// none.
 func controls(h *api.Host, site surroundings) []api.Objection {
 	all, left := 0, 0
 	for _, other := range site.hosts {

@@ -15,7 +15,9 @@ func TestPeers(t *testing.T) {
 	_, err := w.store.Update(t.Context(), func(tx *store.Tx) error {
 		for _, h := range store.Hosts().List(tx) {
 			address := "10.0.0." + h.ID[3:]
-			config := &spec.Config{Hostname: h.Name, Interfaces: []spec.Interface{{Addresses: []string{address + "/24"}}}}
+			config := &spec.Config{
+				Hostname: h.Name, Interfaces: []spec.Interface{{Addresses: []string{address + "/24"}}},
+			}
 			switch h.ID {
 			case "h000":
 				h.Restart = &api.Restart{}

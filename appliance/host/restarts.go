@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// waitLimit is how long a planned restart waits for running work. Then the host restarts anyway: an update that never
-	// ends is worse, and the work is designed to survive a power loss.
+	// waitLimit is how long a planned restart waits for running work. Then the host restarts anyway: an update that
+	// never ends is worse, and the work is designed to survive a power loss.
 	waitLimit = 30 * time.Minute
 	waitLook  = 10 * time.Second // interval of checks
 )

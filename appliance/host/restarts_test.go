@@ -95,7 +95,9 @@ func TestRestartWaitsForALimitedTime(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 				defer cancel()
 				if test.force > 0 {
-					time.AfterFunc(test.force, func() { _ = r.Apply(ctx, &api.Orders{Restart: &api.Restart{ID: "7", Now: true}}) })
+					time.AfterFunc(test.force, func() {
+						_ = r.Apply(ctx, &api.Orders{Restart: &api.Restart{ID: "7", Now: true}})
+					})
 				}
 				done := make(chan struct{})
 				go func() { defer close(done); _ = r.Run(ctx) }()

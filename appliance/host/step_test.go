@@ -12,12 +12,16 @@ import (
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 func joined() *api.Host {
-	return &api.Host{ID: "h", Phase: api.InService, Administrative: api.Unlocked, Operational: api.Enabled, Availability: api.Available,
-		BootID: "b1", Origin: "disk", LastSeen: noon}
+	return &api.Host{ID: "h", Phase: api.InService, Administrative: api.Unlocked, Operational: api.Enabled,
+		Availability: api.Available,
+		BootID:       "b1", Origin: "disk", LastSeen: noon}
 }
 
 func TestJoin(t *testing.T) {
-	h := &api.Host{ID: "h", Phase: api.Approved, Administrative: api.Locked, Operational: api.Disabled, Availability: api.Online, LastSeen: noon}
+	h := &api.Host{
+		ID: "h", Phase: api.Approved, Administrative: api.Locked, Operational: api.Disabled, Availability: api.Online,
+		LastSeen: noon,
+	}
 	for _, step := range []struct {
 		report       api.Report
 		phase        api.Phase
@@ -25,24 +29,34 @@ func TestJoin(t *testing.T) {
 		operational  api.State
 		availability api.State
 	}{
-		{api.Report{Phase: api.Installing, Reason: "writes slot a"}, api.Installing, api.Locked, api.Disabled, api.Online},
+		{
+			api.Report{Phase: api.Installing, Reason: "writes slot a"}, api.Installing, api.Locked, api.Disabled,
+			api.Online,
+		},
 		{api.Report{Phase: api.Installed}, api.Installed, api.Locked, api.Disabled, api.Online},
-		{api.Report{Phase: api.Installing}, api.Installed, api.Locked, api.Disabled, api.Online}, // a late report does not lead back
+		// a late report does not lead back
+		{api.Report{Phase: api.Installing}, api.Installed, api.Locked, api.Disabled, api.Online},
 		{api.Report{Phase: api.InService, Reason: "gate x"}, api.InService, api.Unlocked, api.Disabled, api.Failed},
 		{api.Report{Phase: api.InService, Healthy: true}, api.InService, api.Unlocked, api.Enabled, api.Available},
-		{api.Report{Phase: api.InService, Serves: true, Reason: "disk"}, api.InService, api.Unlocked, api.Enabled, api.Degraded},
+		{
+			api.Report{Phase: api.InService, Serves: true, Reason: "disk"}, api.InService, api.Unlocked, api.Enabled,
+			api.Degraded,
+		},
 		{api.Report{Phase: api.Installing}, api.InService, api.Unlocked, api.Disabled, api.Failed},
 	} {
 		if next := absorb(h, &step.report, noon); next != nil {
 			h = next
 		}
-		if h.Phase != step.phase || h.Administrative != step.admin || h.Operational != step.operational || h.Availability != step.availability {
+		if h.Phase != step.phase || h.Administrative != step.admin || h.Operational != step.operational ||
+			h.Availability != step.availability {
 			t.Fatalf("after %+v: %s %s %s %s", step.report, h.Phase, h.Administrative, h.Operational, h.Availability)
 		}
 	}
 	locked := joined()
 	locked.Administrative = api.Locked
-	if next := absorb(locked, &api.Report{Phase: api.InService, Healthy: true, BootID: "b2"}, noon); next.Administrative != api.Locked {
+	if next := absorb(
+		locked, &api.Report{Phase: api.InService, Healthy: true, BootID: "b2"}, noon,
+	); next.Administrative != api.Locked {
 		t.Error("a report unlocked a host that an operator locked")
 	}
 }
@@ -57,7 +71,8 @@ func TestAbsorbWritesOnlyNews(t *testing.T) {
 		t.Error("the record is written anew for the time alone")
 	}
 	r.Reason = "cannot use configuration 7"
-	if next := absorb(h, r, noon.Add(5*time.Second)); next == nil || next.Availability != api.Available || next.Reason != r.Reason {
+	if next := absorb(h, r, noon.Add(5*time.Second)); next == nil || next.Availability != api.Available ||
+		next.Reason != r.Reason {
 		t.Errorf("a host that serves with a fault: %+v", next)
 	}
 	r.Reason, r.Software.Progress = "", 40
@@ -69,16 +84,22 @@ func TestAbsorbWritesOnlyNews(t *testing.T) {
 func TestWishesOutliveReports(t *testing.T) {
 	bad := images.Digest("sha256:bad")
 	h := joined()
-	h.Software = api.Software{Wanted: &api.Release{Digest: "sha256:new"}, Force: true, Attempt: "7", Rollback: "9", Cleared: []images.Digest{bad}}
+	h.Software = api.Software{
+		Wanted: &api.Release{Digest: "sha256:new"}, Force: true, Attempt: "7", Rollback: "9",
+		Cleared: []images.Digest{bad},
+	}
 	r := &api.Report{Phase: api.InService, Healthy: true, Software: api.Software{
-		Wanted: &api.Release{Digest: "sha256:evil"}, Attempt: "8", Attempted: "6", Rollback: "8", Failures: []api.Failure{{Release: bad}}}}
+		Wanted: &api.Release{Digest: "sha256:evil"}, Attempt: "8", Attempted: "6", Rollback: "8",
+		Failures: []api.Failure{{Release: bad}}}}
 	next := absorb(h, r, noon)
 	s := next.Software
-	if s.Wanted.Digest != "sha256:new" || !s.Force || s.Attempt != "7" || s.Rollback != "9" || len(s.Cleared) != 1 || s.Attempted != "6" {
+	if s.Wanted.Digest != "sha256:new" || !s.Force || s.Attempt != "7" || s.Rollback != "9" || len(s.Cleared) != 1 ||
+		s.Attempted != "6" {
 		t.Errorf("orders after a report: %+v", s)
 	}
 	o := orders(next, nil, r, 5*time.Second)
-	if o.Wanted.Digest != "sha256:new" || o.Attempt != "7" || o.Rollback != "9" || len(o.Cleared) != 1 || o.Beat != 5000 {
+	if o.Wanted.Digest != "sha256:new" || o.Attempt != "7" || o.Rollback != "9" || len(o.Cleared) != 1 ||
+		o.Beat != 5000 {
 		t.Errorf("orders: %+v", o)
 	}
 	r.Software.Rollback, r.Software.Failures = "9", nil

@@ -16,15 +16,18 @@ func TestDeviceAliases(t *testing.T) {
 	root := t.TempDir()
 	const controller = "pci:v00008086d00005ACCsv00008086sd00007270bc08sc05i01"
 	for name, content := range map[string]string{
-		"pci0000:00/0000:00:1c.0/modalias":                       controller + "\n",
-		"pci0000:00/0000:00:1c.0/uevent":                         "DRIVER=sdhci-pci\nPCI_CLASS=80501\nMODALIAS=" + controller + "\n",
+		"pci0000:00/0000:00:1c.0/modalias": controller + "\n",
+		"pci0000:00/0000:00:1c.0/uevent": "DRIVER=sdhci-pci\nPCI_CLASS=80501\nMODALIAS=" +
+			controller + "\n",
 		"pci0000:00/0000:00:1c.0/mmc_host/mmc0/uevent":           "",
 		"pci0000:00/0000:00:1c.0/mmc_host/mmc0/mmc0:0001/type":   "MMC\n",
 		"pci0000:00/0000:00:1c.0/mmc_host/mmc0/mmc0:0001/uevent": "MMC_TYPE=MMC\nMMC_NAME=DF4064\nMODALIAS=mmc:block\n",
 		"LNXSYSTM:00/LNXSYBUS:00/INT33D5:00/uevent":              "MODALIAS=acpi:INT33D5:\nMODALIAS=of:Nx\n",
 	} {
 		path := filepath.Join(root, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(content), 0o644)); err != nil {
+		if err := errors.Join(
+			os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(content), 0o644),
+		); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -42,7 +45,9 @@ func TestNetworkModules(t *testing.T) {
 			"kernel/drivers/net/ethernet/intel/ice/ice.ko:\nkernel/drivers/net/virtio_net.ko:\nkernel/drivers/nvme/host/nvme.ko:\nkernel/net/802/garp.ko:\n",
 		),
 	)
-	for name, want := range map[string]bool{"ice": true, "virtio-net": true, "nvme": false, "garp": false, "unknown": false} {
+	for name, want := range map[string]bool{
+		"ice": true, "virtio-net": true, "nvme": false, "garp": false, "unknown": false,
+	} {
 		if x.isNetwork(name) != want {
 			t.Errorf("%s is a driver of a network card: %t", name, !want)
 		}

@@ -50,7 +50,8 @@ func (m *machine) acquireLease() (*lease, error) {
 	case l := <-results:
 		return l, nil
 	default:
-		return nil, fmt.Errorf("cannot find a boot server: no DHCP answer of class %s on %s within %d s", vendorClass, linkNames(links), int(askFor.Seconds()))
+		return nil, fmt.Errorf("cannot find a boot server: no DHCP answer of class %s on %s within %d s",
+			vendorClass, linkNames(links), int(askFor.Seconds()))
 	}
 }
 
@@ -73,7 +74,9 @@ func (m *machine) raiseLinks() ([]netlink.Link, error) {
 }
 
 // awaitLinks looks at the interfaces again after each update.
-func (m *machine) awaitLinks(list func() ([]netlink.Link, error), updates <-chan netlink.LinkUpdate) ([]netlink.Link, error) {
+func (m *machine) awaitLinks(
+	list func() ([]netlink.Link, error), updates <-chan netlink.LinkUpdate,
+) ([]netlink.Link, error) {
 	limit, found := time.After(carrierWait), false
 	for {
 		links, err := list()
@@ -159,7 +162,8 @@ func (x *exchange) options() []dhcpv4.Modifier {
 		dhcpv4.WithBroadcast(true),
 		dhcpv4.WithOption(dhcpv4.OptClassIdentifier(vendorClass)),
 		dhcpv4.WithOption(dhcpv4.OptClientIdentifier(id)),
-		dhcpv4.WithRequestedOptions(dhcpv4.OptionSubnetMask, dhcpv4.OptionRouter, dhcpv4.OptionBootfileName, dhcpv4.OptionClassIdentifier),
+		dhcpv4.WithRequestedOptions(dhcpv4.OptionSubnetMask, dhcpv4.OptionRouter, dhcpv4.OptionBootfileName,
+			dhcpv4.OptionClassIdentifier),
 	}
 }
 
@@ -253,7 +257,8 @@ func (x *exchange) receive(id dhcpv4.TransactionID, wait time.Duration, accept f
 			return fmt.Errorf("cannot receive DHCP answers: %v", err)
 		}
 		p, err := dhcpv4.FromBytes(bytes.Clone(buf[:n]))
-		if err != nil || p.OpCode != dhcpv4.OpcodeBootReply || p.TransactionID != id || !bytes.Equal(p.ClientHWAddr, x.link.HardwareAddr) {
+		if err != nil || p.OpCode != dhcpv4.OpcodeBootReply || p.TransactionID != id ||
+			!bytes.Equal(p.ClientHWAddr, x.link.HardwareAddr) {
 			continue // noise on the wire
 		}
 		if accept(p) {

@@ -65,7 +65,8 @@ func (m *machine) useDisk(node string, table *disk.Table, root, verity disk.GUID
 	data, okData := table.FindUUID(root)
 	tree, okTree := table.FindUUID(verity)
 	if !okData || !okTree {
-		return fmt.Errorf("cannot find the root image %.16s… on %s, the disk this machine booted from", m.args.rootHash, node)
+		return fmt.Errorf("cannot find the root image %.16s… on %s, the disk this machine booted from",
+			m.args.rootHash, node)
 	}
 	m.root = rootSource{data: partitionNode(node, data.Number), verity: partitionNode(node, tree.Number)}
 	if state, ok := table.Find(disk.State); ok {
@@ -173,8 +174,8 @@ func (m *machine) prepareState() error {
 	})
 }
 
-// checkState has e2fsck repair the state partition: what is safe to repair, and where that is not enough, all else too. There is
-// nobody to be asked, and a machine that does not start gives nothing back.
+// checkState has e2fsck repair the state partition: what is safe to repair, and where that is not enough, all else too.
+// There is nobody to be asked, and a machine that does not start gives nothing back.
 func checkState(con *console, check func(flags ...string) error) error {
 	const repaired, left = 1 | 2, 4 // errors, as e2fsck(8) exits
 	var exit *exitError
@@ -190,8 +191,8 @@ func checkState(con *console, check func(flags ...string) error) error {
 	return err
 }
 
-// format makes the file system of a fresh state partition. mkfs would overwrite the mark that says so first. It moves to the tail, where
-// no file system is, so that a machine whose power goes in between begins again.
+// format makes the file system of a fresh state partition. mkfs would overwrite the mark that says so first. It moves
+// to the tail, where no file system is, so that a machine whose power goes in between begins again.
 func format(node string, mkfs func() error) error {
 	f, err := os.OpenFile(node, os.O_RDWR, 0)
 	if err != nil {
@@ -228,7 +229,8 @@ func writeBlock(f *os.File, text string, at int64) error {
 	return f.Sync()
 }
 
-// isFresh looks for the mark. One in the tail counts only where no file system begins: it may be left from before an installation.
+// isFresh looks for the mark. One in the tail counts only where no file system begins: it may be left from before an
+// installation.
 func isFresh(node string) (bool, error) {
 	f, err := os.Open(node)
 	if err != nil {

@@ -41,7 +41,8 @@ func TestParseCmdline(t *testing.T) {
 	} {
 		got, err := parseCmdline(test.in)
 		if got.rootHash != test.want || !errorHas(err, test.err) {
-			t.Errorf("parseCmdline(%q) = %q, %v; want %q, error with %q", test.in, got.rootHash, err, test.want, test.err)
+			t.Errorf("parseCmdline(%q) = %q, %v; want %q, error with %q",
+				test.in, got.rootHash, err, test.want, test.err)
 		}
 	}
 }
@@ -148,7 +149,8 @@ func FuzzModuleIndex(f *testing.F) {
 	f.Add("a:a\n", "alias [ x", "softdep a pre: a", "[")
 	f.Fuzz(func(t *testing.T, dep, alias, soft, modalias string) {
 		x, err := readModuleIndex(fstest.MapFS{
-			"modules.dep": {Data: []byte(dep)}, "modules.alias": {Data: []byte(alias)}, "modules.softdep": {Data: []byte(soft)},
+			"modules.dep": {Data: []byte(dep)}, "modules.alias": {Data: []byte(alias)},
+			"modules.softdep": {Data: []byte(soft)},
 		}, "/")
 		if err != nil {
 			t.Fatal(err)
@@ -207,7 +209,9 @@ func TestAwaitLinks(t *testing.T) {
 			}
 			links, err := (&machine{}).awaitLinks(func() (links []netlink.Link, _ error) {
 				for _, name := range slices.Sorted(maps.Keys(test.carrier)) {
-					a := netlink.LinkAttrs{Name: name, HardwareAddr: net.HardwareAddr{2, 0, 0, 0, 0, 1}, Flags: net.FlagUp}
+					a := netlink.LinkAttrs{
+						Name: name, HardwareAddr: net.HardwareAddr{2, 0, 0, 0, 0, 1}, Flags: net.FlagUp,
+					}
 					if time.Since(began) >= test.carrier[name] {
 						a.RawFlags = unix.IFF_LOWER_UP
 					}
@@ -215,7 +219,8 @@ func TestAwaitLinks(t *testing.T) {
 				}
 				return links, nil
 			}, updates)
-			if got := strings.ReplaceAll(linkNames(links), ",", ""); got != test.want || (err == nil) != (test.want != "") || time.Since(began) != test.took {
+			if got := strings.ReplaceAll(linkNames(links), ",", ""); got != test.want ||
+				(err == nil) != (test.want != "") || time.Since(began) != test.took {
 				t.Errorf("%v: got %q after %s, %v", test.carrier, got, time.Since(began), err)
 			}
 		})
@@ -293,8 +298,8 @@ func TestImageGivesUp(t *testing.T) {
 	}
 }
 
-// TestImageSurvivesForgetfulServer has a boot server that forgets the machine under way: it is asked for the address again, and
-// for the rest of the file. One that goes on refusing is believed.
+// TestImageSurvivesForgetfulServer has a boot server that forgets the machine under way: it is asked for the address
+// again, and for the rest of the file. One that goes on refusing is believed.
 func TestImageSurvivesForgetfulServer(t *testing.T) {
 	want := bytes.Repeat([]byte("block of the root image. "), 40000)
 	enc, err := zstd.NewWriter(nil)
@@ -364,7 +369,9 @@ func TestWriteIdentity(t *testing.T) {
 	if err := writeIdentity(root); err != nil {
 		t.Errorf("a machine without identity: %v", err)
 	}
-	if err := os.WriteFile(filepath.Join(root, "var/lib/roost/identity/machine-id"), []byte("abc\n"), 0o600); err != nil {
+	if err := os.WriteFile(
+		filepath.Join(root, "var/lib/roost/identity/machine-id"), []byte("abc\n"), 0o600,
+	); err != nil {
 		t.Fatal(err)
 	}
 	if err := writeIdentity(root); err != nil {
@@ -387,8 +394,8 @@ func TestLimitTrial(t *testing.T) {
 	}
 }
 
-// TestFormat cuts the power while the file system of a fresh partition is made: the next start makes it again, and only that one. A
-// file system that somebody installs meanwhile stays.
+// TestFormat cuts the power while the file system of a fresh partition is made: the next start makes it again, and only
+// that one. A file system that somebody installs meanwhile stays.
 func TestFormat(t *testing.T) {
 	node := filepath.Join(t.TempDir(), "state")
 	if err := os.WriteFile(node, append([]byte(disk.FreshMark), make([]byte, 64<<10)...), 0o600); err != nil {
@@ -457,19 +464,29 @@ func TestCheckState(t *testing.T) {
 }
 
 func TestPartitionNode(t *testing.T) {
-	for in, want := range map[string]string{"/dev/vda": "/dev/vda3", "/dev/nvme0n1": "/dev/nvme0n1p3", "/dev/mmcblk0": "/dev/mmcblk0p3", "/dev/sdb": "/dev/sdb3"} {
+	for in, want := range map[string]string{
+		"/dev/vda": "/dev/vda3", "/dev/nvme0n1": "/dev/nvme0n1p3", "/dev/mmcblk0": "/dev/mmcblk0p3",
+		"/dev/sdb": "/dev/sdb3",
+	} {
 		if got := partitionNode(in, 3); got != want {
 			t.Errorf("partitionNode(%s, 3) = %s, want %s", in, got, want)
 		}
 	}
 }
 
-// FuzzAnswer takes DHCP answers from anyone on the wire: no answer may stop the initrd, and a boot server is an http URL of a host.
+// FuzzAnswer takes DHCP answers from anyone on the wire: no answer may stop the initrd, and a boot server is an http
+// URL of a host.
 func FuzzAnswer(f *testing.F) {
 	for _, options := range [][]dhcpv4.Modifier{
 		nil,
-		{dhcpv4.WithOption(dhcpv4.OptBootFileName("http://10.77.0.1:8069")), dhcpv4.WithOption(dhcpv4.OptClassIdentifier("Roost"))},
-		{dhcpv4.WithYourIP(net.IPv4(10, 77, 0, 9)), dhcpv4.WithNetmask(net.CIDRMask(24, 32)), dhcpv4.WithRouter(net.IPv4(10, 77, 0, 1))},
+		{
+			dhcpv4.WithOption(dhcpv4.OptBootFileName("http://10.77.0.1:8069")),
+			dhcpv4.WithOption(dhcpv4.OptClassIdentifier("Roost")),
+		},
+		{
+			dhcpv4.WithYourIP(net.IPv4(10, 77, 0, 9)), dhcpv4.WithNetmask(net.CIDRMask(24, 32)),
+			dhcpv4.WithRouter(net.IPv4(10, 77, 0, 1)),
+		},
 	} {
 		p, err := dhcpv4.New(append(options, dhcpv4.WithReply(&dhcpv4.DHCPv4{}))...)
 		if err != nil {

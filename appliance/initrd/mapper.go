@@ -95,7 +95,9 @@ func attachLoop(file string) (string, error) {
 		return "", fmt.Errorf("cannot open the file for a loop device: %v", err)
 	}
 	defer backing.Close()
-	config := unix.LoopConfig{Fd: uint32(backing.Fd()), Size: 4096, Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_READ_ONLY}}
+	config := unix.LoopConfig{
+		Fd: uint32(backing.Fd()), Size: 4096, Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_READ_ONLY},
+	}
 	if err := unix.IoctlLoopConfigure(int(loop.Fd()), &config); err != nil {
 		return "", fmt.Errorf("cannot attach %s to %s: %v", file, node, err)
 	}

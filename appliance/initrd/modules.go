@@ -30,7 +30,10 @@ type moduleAlias struct{ pattern, module string }
 // readModuleIndex reads modules.dep, modules.alias and modules.softdep in dir. A missing alias or softdep file means no
 // entries; a missing modules.dep is an error.
 func readModuleIndex(fsys fs.FS, dir string) (*moduleIndex, error) {
-	x := &moduleIndex{dir: dir, files: map[string]string{}, needs: map[string][]string{}, soft: map[string][]string{}, loaded: map[string]bool{}}
+	x := &moduleIndex{
+		dir: dir, files: map[string]string{}, needs: map[string][]string{}, soft: map[string][]string{},
+		loaded: map[string]bool{},
+	}
 	dep, err := fs.ReadFile(fsys, "modules.dep")
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the module index: %v", err)
@@ -142,7 +145,8 @@ func (x *moduleIndex) loadWith(name string, insert func(file string) error) erro
 	x.loaded[name] = true
 	for _, pre := range x.soft[name] {
 		for _, provider := range append([]string{pre}, x.match(pre)...) {
-			_ = x.loadWith(provider, insert) // one of several may do, such as crc32c_intel or crc32c_generic: what misses all of them says so
+			// one of several may do, such as crc32c_intel or crc32c_generic: what misses all of them says so
+			_ = x.loadWith(provider, insert)
 		}
 	}
 	// modules.dep lists the nearest dependency first: the last one must go in first.

@@ -41,8 +41,8 @@ func mountEarly() error {
 	return nil
 }
 
-// mountVariables makes EFI variables readable; their file system is a module in Debian's kernels. Without EFI there are none,
-// and every reader of them treats that as absent.
+// mountVariables makes EFI variables readable; their file system is a module in Debian's kernels. Without EFI there are
+// none, and every reader of them treats that as absent.
 func mountVariables() error {
 	err := unix.Mount("efivarfs", boot.EFIVars, "efivarfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "")
 	if err != nil && !isAbsent(err) {

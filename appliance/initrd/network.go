@@ -114,7 +114,9 @@ func (m *machine) renew(l *lease) error {
 
 func newHTTPClient() *http.Client {
 	dialer := &net.Dialer{Timeout: 10 * time.Second}
-	return &http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, ResponseHeaderTimeout: 20 * time.Second}}
+	return &http.Client{
+		Transport: &http.Transport{DialContext: dialer.DialContext, ResponseHeaderTimeout: 20 * time.Second},
+	}
 }
 
 // fetcher reads from the boot server. What it reads is not trusted: dm-verity judges every block of an image later.
@@ -161,7 +163,8 @@ func (f *fetcher) image(address, path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot fetch %s: %v", address, err)
 	}
-	f.con.step("fetched %s: %d MB, unpacked to %d MB, in %.1f s", filepath.Base(path), body.offset>>20, n>>20, time.Since(start).Seconds())
+	f.con.step("fetched %s: %d MB, unpacked to %d MB, in %.1f s",
+		filepath.Base(path), body.offset>>20, n>>20, time.Since(start).Seconds())
 	return path, out.Close()
 }
 

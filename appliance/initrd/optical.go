@@ -25,7 +25,9 @@ func (m *machine) findRootOnOptical() (bool, error) {
 		return false, fmt.Errorf("cannot make %s: %v", opticalMount, err)
 	}
 	for _, drive := range drives {
-		if unix.Mount(drive, opticalMount, "iso9660", unix.MS_RDONLY|unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "") != nil {
+		if unix.Mount(
+			drive, opticalMount, "iso9660", unix.MS_RDONLY|unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "",
+		) != nil {
 			continue // no disc, or another kind of disc
 		}
 		data, verity := filepath.Join(opticalMount, "root.img"), filepath.Join(opticalMount, "verity.img")

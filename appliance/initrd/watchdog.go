@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watchdog is the machine's hardware watchdog, armed for the whole boot: what hangs before systemd takes over is reset, and
-// counts as a failed attempt in a trial. It is fed by progress alone (a line on the console, a program that runs), never by
-// a clock; so a slow network does not reset a machine, and a hung one does.
+// watchdog is the machine's hardware watchdog, armed for the whole boot: what hangs before systemd takes over is reset,
+// and counts as a failed attempt in a trial. It is fed by progress alone (a line on the console, a program that runs),
+// never by a clock; so a slow network does not reset a machine, and a hung one does.
 type watchdog struct {
 	f interface {
 		Write([]byte) (int, error)

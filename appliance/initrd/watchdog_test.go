@@ -32,7 +32,8 @@ func TestWatchdogIsFedByProgress(t *testing.T) {
 		}
 		con.step("something happens")
 		con.warn("something is odd")
-		if b.fed != 2 || b.last[0] == 'V' { // the magic character would switch it off (Documentation/watchdog/watchdog-api.rst)
+		if b.fed != 2 || b.last[0] == 'V' {
+			// the magic character would switch it off (Documentation/watchdog/watchdog-api.rst)
 			t.Errorf("two lines fed it %d times, with %q", b.fed, b.last)
 		}
 		con.dog.leave()

@@ -12,8 +12,8 @@ import (
 	"roost/appliance/api"
 )
 
-// nics lists interfaces with hardware of their own behind them. Bridges, bonds and tunnels have none; virtual functions,
-// and the ends that a card's switch has for them, come and go, with an address made up each time.
+// nics lists interfaces with hardware of their own behind them. Bridges, bonds and tunnels have none; virtual
+// functions, and the ends that a card's switch has for them, come and go, with an address made up each time.
 func (r reader) nics() []api.NIC {
 	out := []api.NIC{}
 	addresses := interfaceAddresses(r.root)
@@ -31,9 +31,10 @@ func (r reader) nics() []api.NIC {
 			address = r.text(base + "address")
 		}
 		nic := api.NIC{
-			Name: name, MAC: strings.ToLower(address), Driver: r.target(base + "device/driver"), Bus: r.target(base + "device"),
-			Carrier: r.text(base+"carrier") == "1", NUMA: r.node(base + "device/numa_node"), VFs: int(r.number(base + "device/sriov_totalvfs")),
-			Addresses: addresses[name],
+			Name: name, MAC: strings.ToLower(address), Driver: r.target(base + "device/driver"),
+			Bus:     r.target(base + "device"),
+			Carrier: r.text(base+"carrier") == "1", NUMA: r.node(base + "device/numa_node"),
+			VFs: int(r.number(base + "device/sriov_totalvfs")), Addresses: addresses[name],
 		}
 		if nic.Driver == "virtio_net" {
 			nic.Bus = filepath.Base(filepath.Dir(r.resolve(base + "device")))
@@ -54,8 +55,8 @@ func (r reader) resolve(name string) string {
 	return where
 }
 
-// interfaceAddresses asks the kernel, for the running machine only. Deprecated addresses are left out: those of the site
-// move between its controllers.
+// interfaceAddresses asks the kernel, for the running machine only. Deprecated addresses are left out: those of the
+// site move between its controllers.
 func interfaceAddresses(root string) map[string][]string {
 	out := map[string][]string{}
 	if root != "/" {
@@ -89,7 +90,8 @@ func (r reader) devices() (out []api.Device) {
 			continue
 		}
 		out = append(out, api.Device{
-			Address: address, Class: class, Vendor: strings.TrimPrefix(r.text(dir+"vendor"), "0x"), Device: strings.TrimPrefix(r.text(dir+"device"), "0x"),
+			Address: address, Class: class, Vendor: strings.TrimPrefix(r.text(dir+"vendor"), "0x"),
+			Device: strings.TrimPrefix(r.text(dir+"device"), "0x"),
 			Driver: r.target(dir + "driver"), NUMA: r.node(dir + "numa_node"),
 		})
 	}

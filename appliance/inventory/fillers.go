@@ -37,6 +37,7 @@ func filler(text string) bool {
 	}
 	const up = "012345678901234567890"
 	digits := strings.TrimLeftFunc(plain, unicode.IsLetter)
-	what := []string{"", "sn", "bsn", "csn", "psn", "ssn", "atn", "mb", "sys"} // serial number of the board, asset tag, …
+	// serial number of the board, asset tag, …
+	what := []string{"", "sn", "bsn", "csn", "psn", "ssn", "atn", "mb", "sys"}
 	return len(digits) >= 5 && strings.Contains(up, digits) && slices.Contains(what, strings.TrimSuffix(plain, digits))
 }

@@ -1,14 +1,14 @@
 // Package inventory reads what hardware a machine has.
 //
-// It reads sysfs, procfs and the SMBIOS strings that the kernel shows, in Go, with no other program: a discovery image then
-// needs no lshw, dmidecode or ethtool, and reading takes milliseconds. The root directory is a parameter, so tests read
-// recorded trees.
+// It reads sysfs, procfs and the SMBIOS strings that the kernel shows, in Go, with no other program: a discovery image
+// then needs no lshw, dmidecode or ethtool, and reading takes milliseconds. The root directory is a parameter, so tests
+// read recorded trees.
 //
 // Promises: a fact the machine does not tell stays empty; one unreadable file does not lose the rest; the order of all
 // lists is fixed, so two readings of one machine compare equal.
 //
-// Rejected: ghw (it runs programs, and pulls a plist and a WMI decoder), parsing /sys/firmware/dmi/tables ourselves (the
-// kernel's /sys/class/dmi has what we show).
+// Rejected: ghw (it runs programs, and pulls a plist and a WMI decoder), parsing /sys/firmware/dmi/tables ourselves
+// (the kernel's /sys/class/dmi has what we show).
 package inventory
 
 import (
@@ -25,8 +25,8 @@ import (
 // reader reads one tree.
 type reader struct{ root string }
 
-// Read returns the hardware of the machine whose file system begins at root. It does not fail: what cannot be read is not
-// reported, and a machine without /sys is a machine without hardware.
+// Read returns the hardware of the machine whose file system begins at root. It does not fail: what cannot be read is
+// not reported, and a machine without /sys is a machine without hardware.
 func Read(root string) *api.Inventory {
 	r := reader{root: root}
 	out := &api.Inventory{Schema: 1, Disks: []api.Disk{}, NICs: []api.NIC{}}
@@ -166,7 +166,10 @@ func (r reader) firmware(out *api.Inventory) {
 
 // interesting returns the processor flags that decide what workloads a host can take.
 func interesting() []string {
-	return []string{"vmx", "svm", "avx2", "avx512f", "amx_tile", "aes", "sha_ni", "pdpe1gb", "1gb", "constant_tsc", "nonstop_tsc", "sgx", "sev_snp", "tdx_host_platform", "hypervisor"}
+	return []string{
+		"vmx", "svm", "avx2", "avx512f", "amx_tile", "aes", "sha_ni", "pdpe1gb", "1gb", "constant_tsc", "nonstop_tsc",
+		"sgx", "sev_snp", "tdx_host_platform", "hypervisor",
+	}
 }
 
 func (r reader) processors(out *api.Inventory) {
@@ -247,7 +250,9 @@ func (r reader) nodes() (out []api.NUMANode) {
 		if err != nil || !strings.HasPrefix(name, "node") {
 			continue
 		}
-		node := api.NUMANode{ID: id, CPUs: r.text(base + name + "/cpulist"), Memory: r.meminfo(base+name+"/meminfo", "MemTotal")}
+		node := api.NUMANode{
+			ID: id, CPUs: r.text(base + name + "/cpulist"), Memory: r.meminfo(base+name+"/meminfo", "MemTotal"),
+		}
 		for _, size := range r.names(base + name + "/hugepages") {
 			kilobytes, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimPrefix(size, "hugepages-"), "kB"), 10, 64)
 			if pages := int(r.number(base + name + "/hugepages/" + size + "/nr_hugepages")); err == nil && pages > 0 {

@@ -81,7 +81,8 @@ func plant(t *testing.T, archive *txtar.Archive) string {
 		}
 		text := string(file.Data)
 		if target, ok := strings.CutPrefix(strings.TrimSpace(text), "-> "); ok {
-			if err := os.MkdirAll(filepath.Join(filepath.Dir(path), target), 0o755); err != nil && !strings.Contains(target, ".") {
+			if err := os.MkdirAll(filepath.Join(filepath.Dir(path), target), 0o755); err != nil &&
+				!strings.Contains(target, ".") {
 				t.Fatal(err)
 			}
 			if err := os.Symlink(target, path); err != nil {
@@ -120,8 +121,10 @@ func TestReadNothing(t *testing.T) {
 
 // TestFiller tells what makers leave in SMBIOS from what they mean.
 func TestFiller(t *testing.T) {
-	for _, text := range []string{"", "To Be Filled By O.E.M.", "To be filled by OEM", "Default_string", "N/A", "00000000", "XXXXXXXX", "0123456789",
-		"123456789", "..............", "Chassis Serial Number", "éééé", "12345", "BSN12345678901234567", "SYS-1234567890", "All Series", "*"} {
+	for _, text := range []string{"", "To Be Filled By O.E.M.", "To be filled by OEM", "Default_string", "N/A",
+		"00000000", "XXXXXXXX", "0123456789",
+		"123456789", "..............", "Chassis Serial Number", "éééé", "12345", "BSN12345678901234567",
+		"SYS-1234567890", "All Series", "*"} {
 		if !filler(text) {
 			t.Errorf("%q is taken for real", text)
 		}
@@ -139,7 +142,8 @@ func FuzzUnitSerial(f *testing.F) {
 	f.Add([]byte("\x00\x80\x00\x04\x1b[2J"))
 	f.Fuzz(func(t *testing.T, page []byte) {
 		serial := unitSerial(page)
-		if strings.ContainsFunc(serial, unicode.IsControl) || strings.TrimSpace(serial) != serial || len(serial) > 3*len(page) {
+		if strings.ContainsFunc(serial, unicode.IsControl) || strings.TrimSpace(serial) != serial ||
+			len(serial) > 3*len(page) {
 			t.Errorf("% x gives %q", page, serial)
 		}
 	})

@@ -236,7 +236,8 @@ func arguments(q *api.JournalQuery) ([]string, error) {
 	case "openstack":
 		units = []string{"openstack*.service"}
 	default:
-		return nil, fmt.Errorf("component %q is not known: want kubernetes, ceph, openstack, roost or kernel", q.Component)
+		return nil, fmt.Errorf("component %q is not known: want kubernetes, ceph, openstack, roost or kernel",
+			q.Component)
 	}
 	for _, unit := range units {
 		args = append(args, "--unit="+unit)

@@ -4,8 +4,8 @@
 // anybody want to read my journal? The controller answers it when an operator asks ([Manager]), the host sends the
 // lines in a request of its own, and the controller passes them on as they come. Nothing of them is kept.
 //
-// Promises: what is read is bounded in size and time, and the reader is told where it was cut; the host ends its part as
-// soon as the reader is gone; every reading is in the audit record.
+// Promises: what is read is bounded in size and time, and the reader is told where it was cut; the host ends its part
+// as soon as the reader is gone; every reading is in the audit record.
 //
 // Journals are for operators, not for readers: programs write passwords, tokens and what their users do into them.
 //

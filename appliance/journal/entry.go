@@ -43,8 +43,8 @@ func parse(text []byte) (line api.JournalLine, cursor string, err error) {
 	return line, first("__CURSOR"), nil
 }
 
-// field returns the text of a field: a string, an array of bytes when it is not UTF-8, an array of values when there are
-// several, or null when it is too long.
+// field returns the text of a field: a string, an array of bytes when it is not UTF-8, an array of values when there
+// are several, or null when it is too long.
 func field(raw json.RawMessage) string {
 	var s string
 	if len(raw) == 0 || json.Unmarshal(raw, &s) == nil {

@@ -45,7 +45,10 @@ func TestGravity(t *testing.T) {
 func TestParse(t *testing.T) {
 	line, cursor, err := parse([]byte(`{"__CURSOR":"s=1","__REALTIME_TIMESTAMP":"1700000000000001","MESSAGE":[104,105,255],"_COMM":"x",` +
 		`"PRIORITY":"3","_PID":"7","_SYSTEMD_UNIT":["x.service","y.service"]}`))
-	want := api.JournalLine{Time: time.UnixMicro(1700000000000001).UTC(), Unit: "x.service", Source: "x", PID: 7, Priority: "err", Message: "hi\uFFFD"}
+	want := api.JournalLine{
+		Time: time.UnixMicro(1700000000000001).UTC(), Unit: "x.service", Source: "x", PID: 7, Priority: "err",
+		Message: "hi\uFFFD",
+	}
 	if err != nil || cursor != "s=1" || line != want {
 		t.Errorf("%+v, %q, %v", line, cursor, err)
 	}
@@ -127,8 +130,10 @@ func site(t *testing.T, limits Limits) *Manager {
 	}
 	t.Cleanup(func() { s.Close() })
 	_, err = s.Update(t.Context(), func(tx *store.Tx) error {
-		store.Hosts().Put(tx, &api.Host{Schema: 1, ID: "h1", Name: "worker-0", Phase: api.InService, Availability: api.Available})
-		store.Hosts().Put(tx, &api.Host{Schema: 1, ID: "h2", Name: "worker-1", Phase: api.InService, Availability: api.Offline})
+		store.Hosts().Put(tx,
+			&api.Host{Schema: 1, ID: "h1", Name: "worker-0", Phase: api.InService, Availability: api.Available})
+		store.Hosts().Put(tx,
+			&api.Host{Schema: 1, ID: "h2", Name: "worker-1", Phase: api.InService, Availability: api.Offline})
 		return nil
 	})
 	if err != nil {
@@ -167,19 +172,24 @@ func TestRead(t *testing.T) {
 		return text, err
 	}
 	text, err := read(api.JournalQuery{Lines: 3, Priority: "err"}, 0)
-	if err != nil || strings.Count(text, "\n") != 3 || !strings.Contains(text, "entry 970") || !strings.HasSuffix(text, "entry 990\"}\n") {
+	if err != nil || strings.Count(text, "\n") != 3 || !strings.Contains(text, "entry 970") ||
+		!strings.HasSuffix(text, "entry 990\"}\n") {
 		t.Errorf("the last 3 errors: %v\n%s", err, text)
 	}
-	if text, err = read(api.JournalQuery{Lines: 1, Follow: true, Component: "ceph"}, 3); err != nil || !strings.Contains(text, "entry 1001") {
+	if text, err = read(api.JournalQuery{Lines: 1, Follow: true, Component: "ceph"}, 3); err != nil ||
+		!strings.Contains(text, "entry 1001") {
 		t.Errorf("followed: %v\n%s", err, text)
 	}
-	if last := host.asked[len(host.asked)-1]; !slices.Contains(last, "--after-cursor=999") || !slices.Contains(last, "--unit=ceph*.service") {
+	if last := host.asked[len(host.asked)-1]; !slices.Contains(last, "--after-cursor=999") ||
+		!slices.Contains(last, "--unit=ceph*.service") {
 		t.Errorf("followed with %q", last)
 	}
-	if text, err = read(api.JournalQuery{}, 0); err != nil || !strings.Contains(text, "entry 0\"") || !strings.Contains(text, `{"cut":"the site passes on`) {
+	if text, err = read(api.JournalQuery{}, 0); err != nil || !strings.Contains(text, "entry 0\"") ||
+		!strings.Contains(text, `{"cut":"the site passes on`) {
 		t.Errorf("all of it: %v\n%s", err, text)
 	}
-	if text, err = read(api.JournalQuery{Component: "ship"}, 0); err != nil || !strings.Contains(text, `{"cut":"component \"ship\" is not known`) {
+	if text, err = read(api.JournalQuery{Component: "ship"}, 0); err != nil ||
+		!strings.Contains(text, `{"cut":"component \"ship\" is not known`) {
 		t.Errorf("another component: %v\n%s", err, text)
 	}
 	if _, err = read(api.JournalQuery{Units: []string{"a b"}}, 0); !api.Invalid.In(err) {
@@ -201,7 +211,8 @@ func TestRead(t *testing.T) {
 func TestNobodyAnswers(t *testing.T) {
 	m := site(t, Limits{Host: time.Millisecond})
 	for host, want := range map[string]string{
-		"worker-1": "it is offline", "worker-0": "the host does not ask whether anybody wants to", "worker-2": "cannot find host",
+		"worker-1": "it is offline", "worker-0": "the host does not ask whether anybody wants to",
+		"worker-2": "cannot find host",
 	} {
 		err := m.Read(t.Context(), store.Actor{Name: "operator/ann"}, host, &api.JournalQuery{}, nil)
 		if err == nil || !strings.Contains(err.Error(), want) {

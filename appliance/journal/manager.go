@@ -66,7 +66,9 @@ func New(s *store.Store, limits Limits) *Manager {
 
 // Read asks a host for lines of its journal and hands them over, each a [api.JournalLine] as JSON, with its line feed.
 // more says whether the next one is here already. It returns an error only when nothing was handed over.
-func (m *Manager) Read(ctx context.Context, by store.Actor, ref string, q *api.JournalQuery, each func(line []byte, more bool) error) error {
+func (m *Manager) Read(
+	ctx context.Context, by store.Actor, ref string, q *api.JournalQuery, each func(line []byte, more bool) error,
+) error {
 	if err := q.Validate(); err != nil {
 		return err
 	}
@@ -95,7 +97,9 @@ func (m *Manager) Read(ctx context.Context, by store.Actor, ref string, q *api.J
 }
 
 // permit finds the host, says why it cannot answer, and notes who reads.
-func (m *Manager) permit(ctx context.Context, by store.Actor, ref string, q *api.JournalQuery) (h *api.Host, err error) {
+func (m *Manager) permit(
+	ctx context.Context, by store.Actor, ref string, q *api.JournalQuery,
+) (h *api.Host, err error) {
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
 		if h, err = store.FindHost(tx, ref); err != nil {
 			return err

@@ -48,7 +48,8 @@ func TestQuestionFollowsReports(t *testing.T) {
 			a.Apply(t.Context(), &api.Orders{Epoch: step.epoch})
 			synctest.Wait()
 			if site.asked != step.asked || site.closed != step.asked-1 {
-				t.Errorf("%s: %d questions on %d connections, want %d", step.name, site.asked, site.closed+1, step.asked)
+				t.Errorf("%s: %d questions on %d connections, want %d",
+					step.name, site.asked, site.closed+1, step.asked)
 			}
 		}
 	})

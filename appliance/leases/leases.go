@@ -87,8 +87,8 @@ func (r *Records) Save(ctx context.Context, changed []lease.Lease) error {
 			}
 			for _, l := range piece {
 				table().PutAs(tx, l.Address.String(), &record{
-					Address: l.Address, Machine: hex.EncodeToString([]byte(l.Key)), State: l.State, Until: l.Until.UTC(), Host: l.Host,
-					Change: tx.NextID(),
+					Address: l.Address, Machine: hex.EncodeToString([]byte(l.Key)), State: l.State,
+					Until: l.Until.UTC(), Host: l.Host, Change: tx.NextID(),
 				})
 			}
 			return nil

@@ -41,7 +41,8 @@ type server struct {
 func serve(t *testing.T, s *store.Store) server {
 	t.Helper()
 	table, err := lease.Open(lease.Config{
-		Ranges: []lease.Range{{First: address("10.0.0.1"), Last: address("10.0.1.254")}}, Records: New(s, slog.New(slog.DiscardHandler)),
+		Ranges:  []lease.Range{{First: address("10.0.0.1"), Last: address("10.0.1.254")}},
+		Records: New(s, slog.New(slog.DiscardHandler)),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -60,14 +61,16 @@ func (s server) ask(now time.Time, k lease.Key, want netip.Addr) (netip.Addr, <-
 		told <- lease.ErrTaken
 		return a, told
 	}
-	if err := s.Bind(now, 0, lease.Lease{Address: a, Key: k, Until: now.Add(10 * time.Minute)}, func(err error) { told <- err }); err != nil {
+	if err := s.Bind(
+		now, 0, lease.Lease{Address: a, Key: k, Until: now.Add(10 * time.Minute)}, func(err error) { told <- err },
+	); err != nil {
 		told <- err
 	}
 	return a, told
 }
 
-// TestTakeovers has 500 machines ask for addresses while one controller after another is lost. Nobody's address is given away,
-// and who has one keeps it.
+// TestTakeovers has 500 machines ask for addresses while one controller after another is lost. Nobody's address is
+// given away, and who has one keeps it.
 func TestTakeovers(t *testing.T) {
 	dir, random := t.TempDir(), rand.New(rand.NewPCG(1, 1))
 	now := time.Unix(1_800_000_000, 0)
@@ -145,7 +148,9 @@ func TestLogIsTakenOver(t *testing.T) {
 	s := open(t, t.TempDir())
 	defer s.Close()
 	for _, with := range []durable.Medium{medium, medium, nil} { // twice with the log, then without
-		table, err := lease.Open(lease.Config{Ranges: ranges, Medium: with, Records: New(s, slog.New(slog.DiscardHandler))})
+		table, err := lease.Open(lease.Config{
+			Ranges: ranges, Medium: with, Records: New(s, slog.New(slog.DiscardHandler)),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

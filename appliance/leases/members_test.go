@@ -40,7 +40,8 @@ func members(t *testing.T) (all []*store.Store) {
 	must(err)
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		store.PeerAuthority: certificate.Encode(authority), store.PeerCertificate: certificate.Encode(leaf), store.PeerKey: string(key),
+		store.PeerAuthority: certificate.Encode(authority), store.PeerCertificate: certificate.Encode(leaf),
+		store.PeerKey: string(key),
 	} {
 		must(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
@@ -86,7 +87,8 @@ func eventually(t *testing.T, f func() error) {
 	}
 }
 
-// TestThreeControllers hands the boot server's work from one controller to the next, while the one before still answers.
+// TestThreeControllers hands the boot server's work from one controller to the next, while the one before still
+// answers.
 func TestThreeControllers(t *testing.T) {
 	all, now := members(t), time.Now()
 	holder := map[netip.Addr]lease.Key{}
@@ -94,7 +96,9 @@ func TestThreeControllers(t *testing.T) {
 	for turn := range 6 {
 		active := all[turn%3]
 		if !active.Leads() {
-			eventually(t, func() error { return all[(turn+2)%3].Handover(t.Context(), []string{"a", "b", "c"}[turn%3]) })
+			eventually(t, func() error {
+				return all[(turn+2)%3].Handover(t.Context(), []string{"a", "b", "c"}[turn%3])
+			})
 		}
 		current := serve(t, active)
 		defer current.stop()

@@ -6,8 +6,9 @@ import (
 	"roost/appliance/api"
 )
 
-// Contained reports whether this machine is a container of the lab: real systemd on a root image, but the kernel and the hardware
-// of the computer that the lab runs on. It keeps its state in [ContainerState], and has the disk of package labdisk.
+// Contained reports whether this machine is a container of the lab: real systemd on a root image, but the kernel and
+// the hardware of the computer that the lab runs on. It keeps its state in [ContainerState], and has the disk of
+// package labdisk.
 func (b *Boot) Contained() bool { return b.Origin == "container" }
 
 // ContainerState is what a container has for a disk to be installed to.
@@ -22,5 +23,6 @@ func (b *Boot) Describe(i *api.Inventory) {
 	if !b.Contained() || b.Hardware == nil {
 		return
 	}
-	i.System, i.Firmware, i.Disks, i.NICs, i.PCI, i.BMC = b.Hardware.System, b.Hardware.Firmware, b.Hardware.Disks, b.Hardware.NICs, nil, ""
+	i.System, i.Firmware, i.Disks, i.NICs = b.Hardware.System, b.Hardware.Firmware, b.Hardware.Disks, b.Hardware.NICs
+	i.PCI, i.BMC = nil, ""
 }

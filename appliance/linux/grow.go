@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ResizePartition tells the kernel the new size in bytes of a partition, which the partition table already has. Partitions in
-// use can grow. Offset and size are in bytes; where the kernel knows them, nothing is done.
+// ResizePartition tells the kernel the new size in bytes of a partition, which the partition table already has.
+// Partitions in use can grow. Offset and size are in bytes; where the kernel knows them, nothing is done.
 func (m Machine) ResizePartition(disk string, number int, offset, size int64) error {
 	name := filepath.Base(disk)
 	for _, separator := range []string{"", "p"} {
@@ -31,7 +31,10 @@ func (m Machine) ResizePartition(disk string, number int, offset, size int64) er
 	}
 	defer f.Close()
 	partition := unix.BlkpgPartition{Start: offset, Length: size, Pno: int32(number)}
-	argument := unix.BlkpgIoctlArg{Op: unix.BLKPG_RESIZE_PARTITION, Datalen: int32(unsafe.Sizeof(partition)), Data: (*byte)(unsafe.Pointer(&partition))}
+	argument := unix.BlkpgIoctlArg{
+		Op: unix.BLKPG_RESIZE_PARTITION, Datalen: int32(unsafe.Sizeof(partition)),
+		Data: (*byte)(unsafe.Pointer(&partition)),
+	}
 	_, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), unix.BLKPG, uintptr(unsafe.Pointer(&argument)))
 	runtime.KeepAlive(&partition)
 	if errno != 0 {
@@ -40,9 +43,9 @@ func (m Machine) ResizePartition(disk string, number int, offset, size int64) er
 	return nil
 }
 
-// GrowExt4 makes an ext4 file system, mounted or not, as large as size bytes, and reports whether it was smaller. It never
-// shrinks one. Growing a mounted file system is a row of journaled steps of the kernel: a power cut leaves it whole, of a size
-// in between.
+// GrowExt4 makes an ext4 file system, mounted or not, as large as size bytes, and reports whether it was smaller. It
+// never shrinks one. Growing a mounted file system is a row of journaled steps of the kernel: a power cut leaves it
+// whole, of a size in between.
 func (m Machine) GrowExt4(ctx context.Context, node string, size int64) (bool, error) {
 	have, block, err := ext4Size(m.path(node))
 	if err != nil {
@@ -51,14 +54,17 @@ func (m Machine) GrowExt4(ctx context.Context, node string, size int64) (bool, e
 	if want := size / block * block; have >= want {
 		return false, nil
 	}
-	out, err := exec.CommandContext(ctx, "resize2fs", m.path(node), strconv.FormatInt(size>>10, 10)+"k").CombinedOutput()
+	out, err := exec.CommandContext(ctx, "resize2fs", m.path(node), strconv.FormatInt(size>>10, 10)+"k").
+		CombinedOutput()
 	if err != nil {
-		return false, fmt.Errorf("cannot grow file system on %s: resize2fs: %w: %s", node, err, strings.TrimSpace(string(out)))
+		return false, fmt.Errorf("cannot grow file system on %s: resize2fs: %w: %s",
+			node, err, strings.TrimSpace(string(out)))
 	}
 	return true, nil
 }
 
-// ext4Size reads the size of a file system, and of its blocks, in bytes (Linux, Documentation/filesystems/ext4/super.rst).
+// ext4Size reads the size of a file system, and of its blocks, in bytes (Linux,
+// Documentation/filesystems/ext4/super.rst).
 func ext4Size(path string) (size, block int64, err error) {
 	f, err := os.Open(path)
 	if err != nil {

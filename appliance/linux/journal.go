@@ -12,18 +12,21 @@ import (
 	"strings"
 )
 
-// Journal returns the last n lines of a boot's journal, oldest first, and the id of that boot. boot is the kernel's boot id;
-// empty means the last boot before this one that left a journal. The journal has no reader in Go that follows its format's changes, so journalctl is asked.
+// Journal returns the last n lines of a boot's journal, oldest first, and the id of that boot. boot is the kernel's
+// boot id; empty means the last boot before this one that left a journal. The journal has no reader in Go that follows
+// its format's changes, so journalctl is asked.
 func (m Machine) Journal(ctx context.Context, boot string, n int) (lines []string, id string, err error) {
 	if boot == "" {
 		boot = "-1"
 	}
-	command := exec.CommandContext(ctx, "journalctl", "--boot="+boot, "--lines="+strconv.Itoa(n), "--output=json", "--no-pager", "--quiet")
+	command := exec.CommandContext(ctx, "journalctl", "--boot="+boot, "--lines="+strconv.Itoa(n), "--output=json",
+		"--no-pager", "--quiet")
 	var errs bytes.Buffer
 	command.Stderr = &errs
 	out, err := command.Output()
 	if err != nil {
-		return nil, "", fmt.Errorf("cannot read journal of boot %s: %w: %s", boot, err, strings.TrimSpace(errs.String()))
+		return nil, "", fmt.Errorf("cannot read journal of boot %s: %w: %s",
+			boot, err, strings.TrimSpace(errs.String()))
 	}
 	return parseJournal(bytes.NewReader(out))
 }

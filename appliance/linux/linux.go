@@ -1,7 +1,8 @@
 // Package linux is the running machine: its boot, its units, its journal, and the way to restart it.
 //
-// It is the only door from the control plane to the operating system. Each consumer declares the few methods it needs as
-// an interface; [Machine] has them all. systemd is the executor, reached over D-Bus; nothing here supervises a process.
+// It is the only door from the control plane to the operating system. Each consumer declares the few methods it needs
+// as an interface; [Machine] has them all. systemd is the executor, reached over D-Bus; nothing here supervises a
+// process.
 //
 // Rejected: calling systemctl (its output is for people, and it costs a process each time); a home-made reboot (systemd
 // ends services in order and syncs; the kernel's own is the last resort).
@@ -32,10 +33,11 @@ func (m Machine) path(elem ...string) string {
 
 // Boot is how this boot came about, as the initrd wrote it to /run/roost/boot.json. It is information, not authority.
 type Boot struct {
-	Origin     string        `json:"origin"` // disk, network, iso or container
-	RootHash   string        `json:"rootHash"`
-	Trial      bool          `json:"trial"`
-	Began      int64         `json:"began"` // when the initrd's program started, and when systemd did, in ms since the kernel started
+	Origin   string `json:"origin"` // disk, network, iso or container
+	RootHash string `json:"rootHash"`
+	Trial    bool   `json:"trial"`
+	// when the initrd's program started, and when systemd did, in ms since the kernel started
+	Began      int64         `json:"began"`
 	Ended      int64         `json:"ended"`
 	Disk       string        `json:"disk"`
 	Interface  string        `json:"interface"`
@@ -102,7 +104,8 @@ func (m Machine) BootID() (string, error) {
 	return strings.ReplaceAll(strings.TrimSpace(string(b)), "-", ""), nil
 }
 
-// Uptime returns the time since the first process started: a container has the kernel of a computer that may have run for long.
+// Uptime returns the time since the first process started: a container has the kernel of a computer that may have run
+// for long.
 func (m Machine) Uptime() (time.Duration, error) {
 	b, err := os.ReadFile(m.path("proc/uptime"))
 	if err != nil {
@@ -158,11 +161,14 @@ func (m Machine) SecureBoot() string {
 	return "disabled"
 }
 
-// Pstore returns the records that the kernel left in persistent storage when it died, by the path of each. They are looked
-// for where systemd-pstore moves them, and where the kernel shows them.
+// Pstore returns the records that the kernel left in persistent storage when it died, by the path of each. They are
+// looked for where systemd-pstore moves them, and where the kernel shows them.
 func (m Machine) Pstore() (map[string]string, error) {
 	out := map[string]string{}
-	for _, pattern := range []string{"var/lib/systemd/pstore/*/dmesg.txt", "var/lib/systemd/pstore/*/*/dmesg.txt", "var/lib/systemd/pstore/dmesg-*", "sys/fs/pstore/dmesg-*"} {
+	for _, pattern := range []string{
+		"var/lib/systemd/pstore/*/dmesg.txt", "var/lib/systemd/pstore/*/*/dmesg.txt", "var/lib/systemd/pstore/dmesg-*",
+		"sys/fs/pstore/dmesg-*",
+	} {
 		found, err := filepath.Glob(m.path(pattern))
 		if err != nil {
 			return nil, fmt.Errorf("cannot look for crash records: %w", err)

@@ -59,20 +59,27 @@ func TestDescribe(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		i := &api.Inventory{Memory: 7, BMC: "/dev/ipmi0", Disks: []api.Disk{{Path: "/dev/sda"}}, NICs: []api.NIC{{MAC: "h"}}, PCI: []api.Device{{}}}
+		i := &api.Inventory{
+			Memory: 7, BMC: "/dev/ipmi0", Disks: []api.Disk{{Path: "/dev/sda"}}, NICs: []api.NIC{{MAC: "h"}},
+			PCI: []api.Device{{}},
+		}
 		i.System.UUID, i.Firmware.Kind = "host", "uefi"
 		boot.Describe(i)
-		if got := strings.Join([]string{i.System.UUID, i.Firmware.Kind, i.Disks[0].Path, i.NICs[0].MAC}, " "); got != want || i.Memory != 7 {
+		if got := strings.Join(
+			[]string{i.System.UUID, i.Firmware.Kind, i.Disks[0].Path, i.NICs[0].MAC}, " ",
+		); got != want || i.Memory != 7 {
 			t.Errorf("%s: got %s, want %s", origin, got, want)
 		}
-		if contained := origin == "container"; boot.Contained() != contained || (i.BMC == "") != contained || (i.PCI == nil) != contained {
+		if contained := origin == "container"; boot.Contained() != contained || (i.BMC == "") != contained ||
+			(i.PCI == nil) != contained {
 			t.Errorf("%s: contained %v, %+v", origin, boot.Contained(), i)
 		}
 	}
 }
 
 func TestImage(t *testing.T) {
-	m := tree(t, map[string]string{"usr/lib/roost/release.json": `{"lock":"sha256:aa","name":"edge","version":"2.0.0"}`})
+	m := tree(t,
+		map[string]string{"usr/lib/roost/release.json": `{"lock":"sha256:aa","name":"edge","version":"2.0.0"}`})
 	if image, err := m.Image(); err != nil || image.String() != "edge 2.0.0" {
 		t.Errorf("image %+v, %v", image, err)
 	}
@@ -88,9 +95,21 @@ func TestSecureBoot(t *testing.T) {
 		want  string
 	}{
 		{nil, "unsupported"},
-		{map[string]string{dir + "SecureBoot" + guid: "\x06\x00\x00\x00\x01", dir + "SetupMode" + guid: "\x06\x00\x00\x00\x00"}, "enabled"},
-		{map[string]string{dir + "SecureBoot" + guid: "\x06\x00\x00\x00\x00", dir + "SetupMode" + guid: "\x06\x00\x00\x00\x00"}, "disabled"},
-		{map[string]string{dir + "SecureBoot" + guid: "\x06\x00\x00\x00\x00", dir + "SetupMode" + guid: "\x06\x00\x00\x00\x01"}, "setup"},
+		{
+			map[string]string{
+				dir + "SecureBoot" + guid: "\x06\x00\x00\x00\x01", dir + "SetupMode" + guid: "\x06\x00\x00\x00\x00",
+			}, "enabled",
+		},
+		{
+			map[string]string{
+				dir + "SecureBoot" + guid: "\x06\x00\x00\x00\x00", dir + "SetupMode" + guid: "\x06\x00\x00\x00\x00",
+			}, "disabled",
+		},
+		{
+			map[string]string{
+				dir + "SecureBoot" + guid: "\x06\x00\x00\x00\x00", dir + "SetupMode" + guid: "\x06\x00\x00\x00\x01",
+			}, "setup",
+		},
 		{map[string]string{dir + "SecureBoot" + guid: "\x06"}, "unsupported"},
 	} {
 		if got := tree(t, test.files).SecureBoot(); got != test.want {
@@ -107,7 +126,9 @@ func TestPstore(t *testing.T) {
 		"sys/fs/pstore/console-ramoops":               "no",
 	})
 	got, err := m.Pstore()
-	want := map[string]string{"/var/lib/systemd/pstore/1700000000/dmesg.txt": "old panic", "/sys/fs/pstore/dmesg-efi-1": "new panic"}
+	want := map[string]string{
+		"/var/lib/systemd/pstore/1700000000/dmesg.txt": "old panic", "/sys/fs/pstore/dmesg-efi-1": "new panic",
+	}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, %v", got, err)
 	}
@@ -119,7 +140,8 @@ func TestParseJournal(t *testing.T) {
 
 {"MESSAGE":null,"SYSLOG_IDENTIFIER":"y","_BOOT_ID":"b1"}
 `))
-	if want := []string{"kernel: one", "x: hi\uFFFD", "y: "}; err != nil || id != "b1" || !reflect.DeepEqual(lines, want) {
+	if want := []string{"kernel: one", "x: hi\uFFFD", "y: "}; err != nil || id != "b1" ||
+		!reflect.DeepEqual(lines, want) {
 		t.Errorf("got %q of %s, %v", lines, id, err)
 	}
 }

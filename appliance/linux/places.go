@@ -20,8 +20,8 @@ const (
 const (
 	ConfigFile = "config.json" // in StateDir: the last committed configuration
 	GatesFile  = "gates.json"  // in StateDir: the health gates of the first release
-	// FoundFile lies in ControlDir where an installer made a controller, until its site is on record. Without it a missing
-	// store is a lost one.
+	// FoundFile lies in ControlDir where an installer made a controller, until its site is on record. Without it a
+	// missing store is a lost one.
 	FoundFile = "found"
 )
 

@@ -22,13 +22,21 @@ func TestRebootIsAsKindAsCanBe(t *testing.T) {
 		want   string
 		within time.Duration
 	}{
-		"logind takes the order and forgets it":  {ask: take, order: take, want: "ask order", within: delay},
-		"logind refuses":                         {ask: refuse, order: take, want: "ask order", within: 0},
-		"logind hangs":                           {ask: hang, order: take, want: "ask order", within: patience},
-		"systemd refuses, then dies by force":    {ask: refuse, order: refuse, want: "ask order force kernel", within: patience},
-		"systemd refuses all":                    {ask: refuse, order: refuse, force: refused, want: "ask order force kernel", within: 0},
-		"all hang: it is over all the same":      {ask: hang, order: hang, want: "ask order force kernel", within: 3 * patience},
-		"logind forgets, and then systemd hangs": {ask: take, order: hang, want: "ask order force kernel", within: delay + 2*patience},
+		"logind takes the order and forgets it": {ask: take, order: take, want: "ask order", within: delay},
+		"logind refuses":                        {ask: refuse, order: take, want: "ask order", within: 0},
+		"logind hangs":                          {ask: hang, order: take, want: "ask order", within: patience},
+		"systemd refuses, then dies by force": {
+			ask: refuse, order: refuse, want: "ask order force kernel", within: patience,
+		},
+		"systemd refuses all": {
+			ask: refuse, order: refuse, force: refused, want: "ask order force kernel", within: 0,
+		},
+		"all hang: it is over all the same": {
+			ask: hang, order: hang, want: "ask order force kernel", within: 3 * patience,
+		},
+		"logind forgets, and then systemd hangs": {
+			ask: take, order: hang, want: "ask order force kernel", within: delay + 2*patience,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -60,9 +68,15 @@ func TestRebootThatEndsTheDaemonIsNotForced(t *testing.T) {
 		"logind delays the restart": func(r *restart, end func()) {
 			r.ask = func(context.Context) error { time.AfterFunc(time.Second, end); return nil }
 		},
-		"the bus goes while it is used": func(r *restart, end func()) { r.ask = func(ctx context.Context) error { end(); return ctx.Err() } },
-		"systemd takes a second order":  func(r *restart, end func()) { r.order = func(ctx context.Context) error { end(); return ctx.Err() } },
-		"force is awaited":              func(r *restart, end func()) { r.force = func() error { time.AfterFunc(time.Second, end); return nil } },
+		"the bus goes while it is used": func(r *restart, end func()) {
+			r.ask = func(ctx context.Context) error { end(); return ctx.Err() }
+		},
+		"systemd takes a second order": func(r *restart, end func()) {
+			r.order = func(ctx context.Context) error { end(); return ctx.Err() }
+		},
+		"force is awaited": func(r *restart, end func()) {
+			r.force = func() error { time.AfterFunc(time.Second, end); return nil }
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -8,8 +8,9 @@ import (
 	"path/filepath"
 )
 
-// Replace writes a file in one piece, and makes its directory. The file is for this boot: it does not survive a power cut, for
-// which package durable is there. Nobody who may not read it ever can: it has its mode, and what adjust gives it, before its text.
+// Replace writes a file in one piece, and makes its directory. The file is for this boot: it does not survive a power
+// cut, for which package durable is there. Nobody who may not read it ever can: it has its mode, and what adjust gives
+// it, before its text.
 func Replace(path string, text []byte, mode fs.FileMode, adjust ...func(*os.File) error) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("cannot write %s: %w", path, err)
@@ -17,7 +18,8 @@ func Replace(path string, text []byte, mode fs.FileMode, adjust ...func(*os.File
 	next := path + ".new"
 	err := os.Remove(next) // what a crash left must not lend its mode to this text
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = fill(next, text, append([]func(*os.File) error{func(f *os.File) error { return f.Chmod(mode) }}, adjust...))
+		err = fill(next, text,
+			append([]func(*os.File) error{func(f *os.File) error { return f.Chmod(mode) }}, adjust...))
 	}
 	if err == nil {
 		err = os.Rename(next, path)

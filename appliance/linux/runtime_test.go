@@ -31,7 +31,9 @@ END
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", root+":"+os.Getenv("PATH"))
-	if err := (Machine{Root: root}).ImportContainers(t.Context(), []string{"/all.tar"}, []string{"roost.local/pause:1.0", "roost.local/coredns:1.14.6"}); err != nil {
+	if err := (Machine{Root: root}).ImportContainers(
+		t.Context(), []string{"/all.tar"}, []string{"roost.local/pause:1.0", "roost.local/coredns:1.14.6"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	b, err := os.ReadFile(filepath.Join(root, "said"))

@@ -66,8 +66,8 @@ func unitsIn(ctx context.Context, states ...string) ([]string, error) {
 	return names, nil
 }
 
-// RunConfined runs a program to its end as a transient unit of an unprivileged, throw-away user who can write nothing, and
-// returns an error unless it exits 0. Its output goes to the journal.
+// RunConfined runs a program to its end as a transient unit of an unprivileged, throw-away user who can write nothing,
+// and returns an error unless it exits 0. Its output goes to the journal.
 func (m Machine) RunConfined(ctx context.Context, name string, argv []string, limit time.Duration) error {
 	if len(argv) == 0 {
 		return errors.New("cannot run program: none is named")
@@ -84,8 +84,10 @@ func (m Machine) RunConfined(ctx context.Context, name string, argv []string, li
 	ended := make(chan string, 1)
 	_, err = conn.StartTransientUnitContext(ctx, unit, "replace", []dbus.Property{
 		dbus.PropDescription("Roost gate " + name), dbus.PropType("oneshot"), dbus.PropExecStart(argv, false),
-		property("DynamicUser", true), property("NoNewPrivileges", true), property("ProtectSystem", "strict"), property("ProtectHome", "yes"),
-		property("PrivateTmp", true), property("TimeoutStartUSec", uint64(limit/time.Microsecond)), property("CollectMode", "inactive-or-failed"),
+		property("DynamicUser", true), property("NoNewPrivileges", true), property("ProtectSystem", "strict"),
+		property("ProtectHome", "yes"),
+		property("PrivateTmp", true), property("TimeoutStartUSec", uint64(limit/time.Microsecond)),
+		property("CollectMode", "inactive-or-failed"),
 	}, ended)
 	if err != nil {
 		return fmt.Errorf("cannot run %s: %w", argv[0], err)

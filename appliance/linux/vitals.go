@@ -47,8 +47,8 @@ func (m Machine) kilobytes(file, name string) (int64, error) {
 	return 0, fmt.Errorf("cannot read %s: /%s does not tell", name, file)
 }
 
-// BootTimes are moments of this boot as systemd knows them (org.freedesktop.systemd1(5)), in milliseconds. The first two are
-// before the kernel's start, the others after it; 0 is unknown, or not yet.
+// BootTimes are moments of this boot as systemd knows them (org.freedesktop.systemd1(5)), in milliseconds. The first
+// two are before the kernel's start, the others after it; 0 is unknown, or not yet.
 type BootTimes struct {
 	Firmware, Loader, Userspace, Finish int64
 }
@@ -60,7 +60,9 @@ func (m Machine) BootTimes(ctx context.Context) (t BootTimes, err error) {
 		return t, err
 	}
 	defer conn.Close()
-	for name, field := range map[string]*int64{"Firmware": &t.Firmware, "Loader": &t.Loader, "Userspace": &t.Userspace, "Finish": &t.Finish} {
+	for name, field := range map[string]*int64{
+		"Firmware": &t.Firmware, "Loader": &t.Loader, "Userspace": &t.Userspace, "Finish": &t.Finish,
+	} {
 		value, err := conn.GetManagerProperty(name + "TimestampMonotonic")
 		if err != nil {
 			return t, fmt.Errorf("cannot ask systemd for boot times: %w", err)

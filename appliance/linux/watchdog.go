@@ -13,10 +13,12 @@ const (
 	UpdateLimit = 30 * time.Minute // of one action of an update, counted anew with each block written
 )
 
-// Watchdog knows whether the daemon makes progress. Each part announces when it will report again; a part that does not is stuck, and
-// then systemd's watchdog is fed no more: the daemon is ended with a dump of what it waited for, and started anew.
+// Watchdog knows whether the daemon makes progress. Each part announces when it will report again; a part that does not
+// is stuck, and then systemd's watchdog is fed no more: the daemon is ended with a dump of what it waited for, and
+// started anew.
 //
-// It must not be fed by the clock: a loop that hangs in a call, or two that wait for each other, leave the clock running.
+// It must not be fed by the clock: a loop that hangs in a call, or two that wait for each other, leave the clock
+// running.
 type Watchdog struct {
 	now func() time.Time
 	log *slog.Logger
@@ -30,8 +32,8 @@ func NewWatchdog(now func() time.Time, log *slog.Logger) *Watchdog {
 	return &Watchdog{now: now, log: log, due: map[string]time.Time{}}
 }
 
-// Part returns what a part calls whenever it gets on: it will do so again within the given time; 0 means that it waits for
-// something to do, or ended. A nil Watchdog returns a function that does nothing.
+// Part returns what a part calls whenever it gets on: it will do so again within the given time; 0 means that it waits
+// for something to do, or ended. A nil Watchdog returns a function that does nothing.
 func (p *Watchdog) Part(name string) func(within time.Duration) {
 	if p == nil {
 		return func(time.Duration) {}

@@ -62,7 +62,9 @@ func (Authority) EnsureSecrets(secrets component.Secrets, site *api.Site, _ time
 }
 
 // Issue refuses: [Manager.Join] decides who gets a certificate.
-func (Authority) Issue(component.Secrets, component.Requester, *api.CredentialRequest, time.Time) (*api.Credentials, error) {
+func (Authority) Issue(
+	component.Secrets, component.Requester, *api.CredentialRequest, time.Time,
+) (*api.Credentials, error) {
 	return nil, api.Denied.Errorf("cannot issue credentials of the site's store: only controllers get them, when they join")
 }
 

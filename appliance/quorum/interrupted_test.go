@@ -117,7 +117,8 @@ func (w *town) active(f func(c *controller)) {
 	}
 }
 
-// Enabled, Handle, WithAttrs and WithGroup make the town the log of its managers, which tell of each change before they make it.
+// Enabled, Handle, WithAttrs and WithGroup make the town the log of its managers, which tell of each change before they
+// make it.
 func (w *town) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelInfo }
 func (w *town) WithAttrs([]slog.Attr) slog.Handler               { return w }
 func (w *town) WithGroup(string) slog.Handler                    { return w }
@@ -151,7 +152,9 @@ const mostEnds = 16
 func (w *town) settles(want ...string) {
 	w.t.Helper()
 	is := ""
-	for deadline := time.Now().Add(3 * time.Minute); is != strings.Join(want, ", "); linux.Sleep(w.t.Context(), 100*time.Millisecond) {
+	for deadline := time.Now().Add(3 * time.Minute); is != strings.Join(want, ", "); linux.Sleep(
+		w.t.Context(), 100*time.Millisecond,
+	) {
 		if time.Now().After(deadline) {
 			w.t.Fatalf("the store is kept by %s, want %s", is, strings.Join(want, ", "))
 		}
@@ -187,8 +190,8 @@ func (w *town) change(f func(tx *store.Tx)) {
 	})
 }
 
-// TestInterruptedChanges has controllers join a site and leave it, while one of them ends at every change of the members. The site
-// ends up as without that.
+// TestInterruptedChanges has controllers join a site and leave it, while one of them ends at every change of the
+// members. The site ends up as without that.
 func TestInterruptedChanges(t *testing.T) {
 	t.Parallel()
 	w := &town{t: t, seen: map[string]bool{}}

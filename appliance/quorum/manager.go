@@ -35,11 +35,13 @@ type Config struct {
 	Seal func(ctx context.Context) error
 	// Share gives the key of encrypted records to a controller that joins; nil: they never are
 	Share func(ctx context.Context, host string) error
-	// Listen is called when another controller wants to join, and this one's store was opened without a [store.Peer]. It
-	// returns at once. This controller then asks for its own place by [Manager.Join], and opens the store again with that.
+	// Listen is called when another controller wants to join, and this one's store was opened without a [store.Peer].
+	// It returns at once. This controller then asks for its own place by [Manager.Join], and opens the store again with
+	// that.
 	Listen func()
 
-	// Now measures how long a member has been silent, so it must not jump. nil: time.Now, whose differences are monotonic
+	// Now measures how long a member has been silent, so it must not jump. nil: time.Now, whose differences are
+	// monotonic
 	Now func() time.Time
 	Log *slog.Logger // nil: silent
 }
@@ -68,7 +70,9 @@ func New(config Config) *Manager {
 //
 // A host that runs a member names it, and gets a certificate anew. It is refused with kind gone when the others have
 // removed that member: its data are to be put away.
-func (m *Manager) Join(ctx context.Context, host string, request *api.VoteRequest, source string) (*api.Membership, error) {
+func (m *Manager) Join(
+	ctx context.Context, host string, request *api.VoteRequest, source string,
+) (*api.Membership, error) {
 	address, err := parseSource(source)
 	if err != nil {
 		return nil, api.Invalid.Errorf("cannot join the site's store: %v", err)
@@ -335,7 +339,8 @@ func (m *Manager) seatSelf(tx *store.Tx, members []store.Member) {
 		return
 	}
 	peer := members[at].URL
-	put(tx, api.Vote{Schema: 1, Host: h.ID, Name: h.Name, URL: strings.TrimSuffix(peer, peerPort) + apiPort, Peer: peer})
+	put(tx,
+		api.Vote{Schema: 1, Host: h.ID, Name: h.Name, URL: strings.TrimSuffix(peer, peerPort) + apiPort, Peer: peer})
 }
 
 // observe brings a record in line with the member that it is about.

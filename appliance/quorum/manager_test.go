@@ -208,7 +208,9 @@ func TestSiteGrowsAndShrinks(t *testing.T) {
 		}
 		left.store.Close()
 	}
-	if _, err := a.votes.Join(t.Context(), "c", &api.VoteRequest{Schema: 1, Member: old}, c.address); !api.Gone.In(err) {
+	if _, err := a.votes.Join(
+		t.Context(), "c", &api.VoteRequest{Schema: 1, Member: old}, c.address,
+	); !api.Gone.In(err) {
 		t.Errorf("a member that was removed: %v", err)
 	}
 	if err := store.PutAway(c.config.Dir, time.Now()); err != nil {
@@ -303,7 +305,8 @@ func testRefusals(t *testing.T, a, b *controller) {
 		"a member of long ago": {"b", b.address, api.VoteRequest{Schema: 1, Member: "1"}, api.Gone},
 		"no request":           {"a", a.address, api.VoteRequest{Schema: 1}, api.Invalid},
 	} {
-		if place, err := a.votes.Join(t.Context(), test.host, &test.request, test.source); !test.want.In(err) || place != nil {
+		if place, err := a.votes.Join(t.Context(), test.host, &test.request, test.source); !test.want.In(err) ||
+			place != nil {
 			t.Errorf("%s: %v, %v", name, place, err)
 		}
 	}
@@ -318,7 +321,8 @@ func TestCertificatesOutliveClocks(t *testing.T) {
 	for _, signed := range []time.Time{time.Unix(0, 0), now.AddDate(-20, 0, 0), now, now.AddDate(20, 0, 0)} {
 		secrets := component.Secrets{}
 		for _, want := range []bool{true, false} {
-			if made, err := (Authority{}).EnsureSecrets(secrets, &api.Site{Name: "lab"}, signed); err != nil || made != want {
+			if made, err := (Authority{}).EnsureSecrets(secrets, &api.Site{Name: "lab"}, signed); err != nil ||
+				made != want {
 				t.Fatalf("made %v, %v", made, err)
 			}
 		}

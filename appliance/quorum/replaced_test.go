@@ -28,7 +28,8 @@ func TestReplacedControllerReturns(t *testing.T) {
 		v.Silent = tx.Now().AddDate(-1, 0, 0) // as another controller noted it a moment ago
 		store.Votes().PutAs(tx, "b", v)
 	})
-	if place, err := a.votes.Join(t.Context(), "d", &api.VoteRequest{Schema: 1}, d.address); place != nil || err != nil {
+	if place, err := a.votes.Join(t.Context(), "d", &api.VoteRequest{Schema: 1}, d.address); place != nil ||
+		err != nil {
 		t.Errorf("while b has its vote: %v, %v", place, err)
 	}
 	if is := memberOf(t, a, "b"); is != former {
@@ -55,7 +56,8 @@ func TestReplacementAtTheSameAddress(t *testing.T) {
 	all := newSite(t, "a")
 	a := all[0]
 	change(t, a.store, func(tx *store.Tx) {
-		store.Votes().PutAs(tx, "b", &api.Vote{Schema: 1, Host: "b", Name: "host-b", Peer: "https://127.0.0.9:" + peerPort})
+		store.Votes().PutAs(tx, "b",
+			&api.Vote{Schema: 1, Host: "b", Name: "host-b", Peer: "https://127.0.0.9:" + peerPort})
 		store.Hosts().Put(tx, &api.Host{Schema: 1, ID: "c", Name: "host-c", Personality: "controller"})
 	})
 	_, request, err := certificate.NewRequest()

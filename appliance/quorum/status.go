@@ -23,7 +23,8 @@ func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
 	out.Fragile, out.Reason = fragile(members)
 	if out.Active == "" { // the records cannot be read
 		for _, known := range members {
-			out.Members = append(out.Members, observe(api.Vote{Schema: 1, Host: known.Name, Peer: known.URL}, members, m.config.Now().UTC()))
+			out.Members = append(out.Members,
+				observe(api.Vote{Schema: 1, Host: known.Name, Peer: known.URL}, members, m.config.Now().UTC()))
 		}
 		return out, nil
 	}

@@ -56,8 +56,8 @@ func step(s state) action {
 	return action{}
 }
 
-// resign hands over where the member that decides has no seat any more: its host was removed from the site just before it
-// became the active controller. Nobody believes it, and it cannot remove itself.
+// resign hands over where the member that decides has no seat any more: its host was removed from the site just before
+// it became the active controller. Nobody believes it, and it cannot remove itself.
 func (s state) resign() (action, bool) {
 	for _, m := range s.members {
 		if held := s.seatOf(m); s.leaves && !m.Self && !m.Learner && m.Answers && held != nil && !held.witness {
@@ -106,7 +106,10 @@ func (s state) replace() (action, bool) {
 	}
 	for _, m := range s.members {
 		if held := s.seatOf(m); held != nil && held.silent && !m.Learner && !m.Self && s.safeWithout(m) {
-			return action{remove: &m, host: held.host, ask: true, why: "it does not answer, and another controller takes its vote"}, true
+			return action{
+				remove: &m, host: held.host, ask: true,
+				why: "it does not answer, and another controller takes its vote",
+			}, true
 		}
 	}
 	return action{}, false
@@ -135,7 +138,9 @@ func (s state) shrink() (action, bool) {
 	}
 	for _, m := range s.members {
 		if !m.Self && m.Answers {
-			return action{remove: &m, host: s.seatOf(m).host, ask: true, why: "of two controllers one votes and one follows"}, true
+			return action{
+				remove: &m, host: s.seatOf(m).host, ask: true, why: "of two controllers one votes and one follows",
+			}, true
 		}
 	}
 	return action{}, false
@@ -148,7 +153,9 @@ func (s state) admit() (action, bool) {
 			continue
 		}
 		if len(s.members)-s.voters() >= maxLearners {
-			return action{host: next.host, why: fmt.Sprintf("%d others follow already, or are about to", maxLearners)}, !s.electable()
+			return action{
+				host: next.host, why: fmt.Sprintf("%d others follow already, or are about to", maxLearners),
+			}, !s.electable()
 		}
 		return action{invite: &next, host: next.host, why: "it asked to join"}, true
 	}

@@ -11,8 +11,9 @@ import (
 )
 
 // parse reads members and seats as words: a member is its host's name with marks, * for the one that decides, ~ for a
-// learner, ! for one that does not answer, ? for one that has not started; a seat is a host's name with marks, + for one that
-// lost its data, ! for one that is silent for long, ? for one that was invited long ago. The host w is a witness.
+// learner, ! for one that does not answer, ? for one that has not started; a seat is a host's name with marks, + for
+// one that lost its data, ! for one that is silent for long, ? for one that was invited long ago. The host w is a
+// witness.
 func parse(members, seats string) (s state) {
 	at := func(host string) string { return "https://" + host + ":7444" }
 	for _, word := range strings.Fields(members) {
@@ -200,7 +201,8 @@ func apply(s state, a action) (next state) {
 	return next
 }
 
-// TestSilenceAfterWrongClock has a member that does not answer since a time that is yet to come. It is not waited for until then.
+// TestSilenceAfterWrongClock has a member that does not answer since a time that is yet to come. It is not waited for
+// until then.
 func TestSilenceAfterWrongClock(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	late := now.AddDate(10, 0, 0)

@@ -19,8 +19,8 @@ import (
 	"roost/pxe"
 )
 
-// BootServer is a boot server on an operator's machine. With a seed it also takes the report of a site's first controller
-// and admits it; without, it only serves a release.
+// BootServer is a boot server on an operator's machine. With a seed it also takes the report of a site's first
+// controller and admits it; without, it only serves a release.
 type BootServer struct {
 	PXE     pxe.Config    // Interfaces, Leases, Ports and OnEvent are taken from it
 	Depot   string        // OCI layout directory
@@ -29,8 +29,8 @@ type BootServer struct {
 	Log     *slog.Logger
 }
 
-// Run serves until ctx ends. With a seed it returns nil, too, once the site's first controller has taken over: both would give
-// out the same addresses.
+// Run serves until ctx ends. With a seed it returns nil, too, once the site's first controller has taken over: both
+// would give out the same addresses.
 func (b *BootServer) Run(ctx context.Context) error {
 	if b.Seed == nil {
 		d, err := depot.Open(ctx, "oci:"+b.Depot, depot.Options{})
@@ -59,7 +59,9 @@ func (b *BootServer) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	b.PXE.Site = pxe.Site{Name: seed.Site.Name, Controller: "https://" + seed.Address, CAFingerprint: string(fingerprint)}
+	b.PXE.Site = pxe.Site{
+		Name: seed.Site.Name, Controller: "https://" + seed.Address, CAFingerprint: string(fingerprint),
+	}
 	control, err := Open(ctx, seed)
 	if err != nil {
 		return err
@@ -81,8 +83,8 @@ func (b *BootServer) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// AwaitController returns when the first controller of a site answers, or ctx ends. Nobody else can answer in its place: only it
-// has a certificate under the site's root.
+// AwaitController returns when the first controller of a site answers, or ctx ends. Nobody else can answer in its
+// place: only it has a certificate under the site's root.
 func AwaitController(ctx context.Context, site *trust.SiteFile) error {
 	controller, err := client.New(client.Config{URL: site.Controller, Root: []byte(site.Root)})
 	if err != nil {

@@ -20,9 +20,9 @@ import (
 	"roost/images"
 )
 
-// openBackup checks the backup of a seed. It returns a function that writes it for the new controller, and the directory
-// in which the seed remembers that one: it must not take it for the lost one, whose name it gets. The file stays open
-// until the process ends.
+// openBackup checks the backup of a seed. It returns a function that writes it for the new controller, and the
+// directory in which the seed remembers that one: it must not take it for the lost one, whose name it gets. The file
+// stays open until the process ends.
 func openBackup(
 	config Config, root *trust.Authority,
 ) (handover func(io.Writer, crypto.PublicKey) error, dir string, err error) {

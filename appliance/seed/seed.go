@@ -1,8 +1,8 @@
 // Package seed is the boot server on an operator's computer.
 //
-// [BootServer] offers a release to machines that boot from the network. With a [Config] it also makes the first controller of a site:
-// it runs a control plane that holds the site's root key and admits the one machine that the site file selects, and it ends when that
-// controller answers. The root key never leaves the operator's computer.
+// [BootServer] offers a release to machines that boot from the network. With a [Config] it also makes the first
+// controller of a site: it runs a control plane that holds the site's root key and admits the one machine that the site
+// file selects, and it ends when that controller answers. The root key never leaves the operator's computer.
 package seed
 
 import (
@@ -37,8 +37,8 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// OpenSeed opens the control plane that makes a site's first controller: it takes any machine's report and admits the one
-// that the site file selects. Operators can look at it as at a controller.
+// OpenSeed opens the control plane that makes a site's first controller: it takes any machine's report and admits the
+// one that the site file selects. Operators can look at it as at a controller.
 func Open(ctx context.Context, config Config) (*control.Control, error) {
 	root, err := trust.OpenAuthority([]byte(config.Site.Root), config.RootKey)
 	if err != nil {
@@ -71,7 +71,10 @@ func Open(ctx context.Context, config Config) (*control.Control, error) {
 }
 
 func siteRecord(file *trust.SiteFile) api.Site {
-	site := api.Site{Schema: 1, Name: file.Name, Root: file.Root, Controllers: []string{file.Controller}, Operators: map[images.Digest]string{}}
+	site := api.Site{
+		Schema: 1, Name: file.Name, Root: file.Root, Controllers: []string{file.Controller},
+		Operators: map[images.Digest]string{},
+	}
 	if fingerprint, err := trust.RootFingerprint(file.Root); err == nil {
 		site.ID = fingerprint.Hex()
 	}
@@ -87,7 +90,9 @@ func admits(s *trust.Selector) enrol.Auto {
 		if !s.Matches(h) {
 			return nil
 		}
-		a := &api.Approval{Personality: "controller", Name: "controller-0", Fingerprint: h.Fingerprint, Disk: s.Disk, Wipe: s.Wipe}
+		a := &api.Approval{
+			Personality: "controller", Name: "controller-0", Fingerprint: h.Fingerprint, Disk: s.Disk, Wipe: s.Wipe,
+		}
 		if s.Personality != "" {
 			a.Personality = api.Personality(s.Personality)
 		}

@@ -19,9 +19,9 @@ type Serving struct {
 	Router string // with dhcp, default gateway of the machines; may be empty
 }
 
-// BootInterfaces reads what to serve: NIC=dhcp:FIRST-LAST or NIC=dhcp:FIRST-LAST:ROUTER, NIC=proxy, NIC=off, or the name alone,
-// which is served as usual says. What usual leaves out follows from the site, if there is one: it is served as its controller will
-// serve it, on the interface that is in its network.
+// BootInterfaces reads what to serve: NIC=dhcp:FIRST-LAST or NIC=dhcp:FIRST-LAST:ROUTER, NIC=proxy, NIC=off, or the
+// name alone, which is served as usual says. What usual leaves out follows from the site, if there is one: it is served
+// as its controller will serve it, on the interface that is in its network.
 func BootInterfaces(texts []string, usual Serving, site *trust.SiteFile) ([]pxe.Interface, error) {
 	if site != nil {
 		usual = usual.as(&site.Config)
@@ -64,7 +64,8 @@ func (s Serving) as(c *spec.Config) Serving {
 	if s.Mode == "" {
 		s.Mode = c.PXE
 		if s.Mode == "off" {
-			s.Mode = "proxy" // somebody else gives addresses there, but the first controller has to be booted all the same
+			// somebody else gives addresses there, but the first controller has to be booted all the same
+			s.Mode = "proxy"
 		}
 	}
 	if s.Range == "" {

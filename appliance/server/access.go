@@ -206,7 +206,8 @@ func (s *Server) registry() http.Handler {
 		if !reads && strings.Contains(r.URL.Path, "/manifests/") {
 			recorder := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
 			s.config.Registry.ServeHTTP(recorder, c.request.WithContext(software.WithActor(c.request.Context(), c.by)))
-			s.audit(c, strings.ToLower(r.Method)+" manifest", "registry"+strings.TrimPrefix(r.URL.Path, "/v2"), recorder.status)
+			s.audit(c, strings.ToLower(r.Method)+" manifest", "registry"+strings.TrimPrefix(r.URL.Path, "/v2"),
+				recorder.status)
 			return
 		}
 		s.config.Registry.ServeHTTP(w, c.request)

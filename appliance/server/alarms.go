@@ -29,13 +29,16 @@ func (s *Server) alarmRoutes() []route {
 		on(post, "/v1/alarms/{alarm}/acknowledge", operator, "acknowledge alarm", change("alarm", faults.Acknowledge)),
 		on(post, "/v1/alarms/{alarm}/shelve", operator, "shelve alarm", change("alarm", faults.Shelve)),
 		on(post, "/v1/alarms/{alarm}/unshelve", operator, "unshelve alarm", act("alarm", faults.Unshelve)),
-		on(post, "/v1/alarms/{alarm}/clear", operator, "clear alarm that an operator raised", act("alarm", faults.Clear)),
-		on(post, "/v1/node/alarms", node, "report what the host finds wrong", func(c *call, in *api.HostAlarms) (nothing, error) {
-			return nothing{}, faults.Hear(c.ctx, c.caller.ID, in)
-		}).atMost(hostAlarmsLimit).leniently(),
-		on(post, "/v1/node/log", node, "report what programs on the host logged", func(c *call, in *api.HostLog) (nothing, error) {
-			return nothing{}, faults.HearLog(c.ctx, c.caller.ID, in)
-		}).atMost(hostAlarmsLimit).leniently(),
+		on(post, "/v1/alarms/{alarm}/clear", operator, "clear alarm that an operator raised",
+			act("alarm", faults.Clear)),
+		on(post, "/v1/node/alarms", node,
+			"report what the host finds wrong", func(c *call, in *api.HostAlarms) (nothing, error) {
+				return nothing{}, faults.Hear(c.ctx, c.caller.ID, in)
+			}).atMost(hostAlarmsLimit).leniently(),
+		on(post, "/v1/node/log", node,
+			"report what programs on the host logged", func(c *call, in *api.HostLog) (nothing, error) {
+				return nothing{}, faults.HearLog(c.ctx, c.caller.ID, in)
+			}).atMost(hostAlarmsLimit).leniently(),
 		on(get, "/v1/alarm-kinds", reader, "list kinds of alarm", s.alarmKinds),
 		on(get, "/v1/events", reader, "list events and the audit record, newest first", s.events).
 			reads("before", "since", "host", "entity", "match", "limit").watched("event"),
@@ -46,7 +49,10 @@ func (s *Server) alarmRoutes() []route {
 // alarms lists what needs attention, and with ?all=true whatever is known.
 func (s *Server) alarms(c *call, in *nothing) (*api.List[*api.Alarm], error) {
 	query := c.request.URL.Query()
-	list := fault.List{Entity: query.Get("entity"), State: api.State(query.Get("state")), Severity: api.Severity(query.Get("severity"))}
+	list := fault.List{
+		Entity: query.Get("entity"), State: api.State(query.Get("state")),
+		Severity: api.Severity(query.Get("severity")),
+	}
 	switch all := query.Get("all"); all {
 	case "", "false":
 	case "true":
@@ -55,7 +61,8 @@ func (s *Server) alarms(c *call, in *nothing) (*api.List[*api.Alarm], error) {
 		return nil, api.Invalid.Errorf("cannot list: all is %q, not true or false", all)
 	}
 	if list.Severity != "" && list.Severity.Rank() == 0 {
-		return nil, api.Invalid.Errorf("cannot list: severity %q is not warning, minor, major or critical", list.Severity)
+		return nil, api.Invalid.Errorf("cannot list: severity %q is not warning, minor, major or critical",
+			list.Severity)
 	}
 	if !slices.Contains([]api.State{"", api.Pending, api.Standing, api.Ended}, list.State) {
 		return nil, api.Invalid.Errorf("cannot list: state %q is not pending, standing or ended", list.State)

@@ -19,7 +19,10 @@ func TestAlarms(t *testing.T) {
 	o := newOffice(t)
 	_, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
 		tx.Settle("host/host", "host/host", []api.Condition{
-			{Kind: "disk-failing", Entity: "host/host/disk/S6X", Severity: api.Major, Text: "host: disk S6X says that it fails"},
+			{
+				Kind: "disk-failing", Entity: "host/host/disk/S6X", Severity: api.Major,
+				Text: "host: disk S6X says that it fails",
+			},
 		})
 		return nil
 	})
@@ -35,11 +38,13 @@ func TestAlarms(t *testing.T) {
 		t.Fatalf("%v in %s; want one alarm", err, w.Body)
 	}
 	a := list.Items[0]
-	if a.Name != "host/disk/S6X" || a.Title != "Disk is failing" || a.Remedy == "" || a.Holds != "last" || a.State != api.Standing {
+	if a.Name != "host/disk/S6X" || a.Title != "Disk is failing" || a.Remedy == "" || a.Holds != "last" ||
+		a.State != api.Standing {
 		t.Errorf("the alarm is %+v", a)
 	}
 	w = o.call("operator", http.MethodPost, "/v1/alarms/"+a.ID+"/acknowledge", `{"note":"ordered"}`)
-	if err := json.Unmarshal(w.Body.Bytes(), &a); err != nil || a.Acknowledged == nil || a.Acknowledged.By != "operator/operator" {
+	if err := json.Unmarshal(w.Body.Bytes(), &a); err != nil || a.Acknowledged == nil ||
+		a.Acknowledged.By != "operator/operator" {
 		t.Errorf("%v: it is acknowledged as %s", err, w.Body)
 	}
 	w = o.call("reader", http.MethodGet, "/v1/events", "")
@@ -53,7 +58,8 @@ func TestAlarms(t *testing.T) {
 	}
 }
 
-// TestRemarks: operators raise and clear alarms of their own, and write to the event log. All of it is in the audit record.
+// TestRemarks: operators raise and clear alarms of their own, and write to the event log. All of it is in the audit
+// record.
 func TestRemarks(t *testing.T) {
 	o := newOffice(t)
 	var a api.Alarm
@@ -67,17 +73,21 @@ func TestRemarks(t *testing.T) {
 	}
 	post("reader", "/v1/alarms", `{"name":"leak","text":"water"}`, http.StatusForbidden, "needs the role operator")
 	post("operator", "/v1/alarms", `{"name":"<b>","text":"water"}`, http.StatusBadRequest, "cannot use alarm name")
-	post("operator", "/v1/alarms", `{"name":"leak","text":"water","host":"none"}`, http.StatusNotFound, "cannot find host")
+	post("operator", "/v1/alarms", `{"name":"leak","text":"water","host":"none"}`, http.StatusNotFound,
+		"cannot find host")
 	post("operator", "/v1/alarms", `{"name":"heat","text":"30 degrees"}`, http.StatusOK, "site/person/heat")
-	body := post("operator", "/v1/alarms", `{"name":"leak","text":"water","host":"host","severity":"critical"}`, http.StatusOK, `"critical"`)
-	if err := json.Unmarshal([]byte(body), &a); err != nil || a.Entity != "host/host/person/leak" || a.Title != "Operator reports a problem" {
+	body := post("operator", "/v1/alarms", `{"name":"leak","text":"water","host":"host","severity":"critical"}`,
+		http.StatusOK, `"critical"`)
+	if err := json.Unmarshal([]byte(body), &a); err != nil || a.Entity != "host/host/person/leak" ||
+		a.Title != "Operator reports a problem" {
 		t.Fatalf("%v: the alarm is %+v", err, a)
 	}
 	if err := o.server.config.Faults.Advance(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	post("operator", "/v1/alarms/"+a.ID+"/clear", "", http.StatusOK, a.ID)
-	post("operator", "/v1/events", `{"text":"changed the pump","host":"host"}`, http.StatusOK, `"by":"operator/operator"`)
+	post("operator", "/v1/events", `{"text":"changed the pump","host":"host"}`, http.StatusOK,
+		`"by":"operator/operator"`)
 	list := o.call("reader", http.MethodGet, "/v1/alarms", "").Body.String()
 	if !strings.Contains(list, "site/person/heat") || !strings.Contains(list, `"quiet"`) {
 		t.Errorf("one alarm stands and the other one is about to end: %s", list)
@@ -110,19 +120,22 @@ func TestEvents(t *testing.T) {
 		tx.Audit(store.Actor{Name: "operator/ann"}, "approve host", "host/a", "name worker-0")
 	})
 	o.update(func(tx *store.Tx) {
-		tx.Settle("records", "host/a", []api.Condition{{Kind: "host-crashed", Entity: "host/a", Severity: api.Minor, Text: "it crashed"}})
+		tx.Settle("records", "host/a",
+			[]api.Condition{{Kind: "host-crashed", Entity: "host/a", Severity: api.Minor, Text: "it crashed"}})
 	})
 	if err := o.server.config.Faults.Advance(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	o.update(func(tx *store.Tx) {
-		tx.AuditResult(store.Actor{Name: "operator/bob"}, "lock host", "hosts/worker-0/lock", "conflict", "it is locked")
+		tx.AuditResult(store.Actor{Name: "operator/bob"}, "lock host", "hosts/worker-0/lock", "conflict",
+			"it is locked")
 		tx.Audit(store.Actor{Name: "operator/ann"}, "start update", "update/u1", "")
 	})
 	all := []string{"start update", "lock host", "raised", "approve host"}
 	for query, want := range map[string][]string{
-		"host=worker-0": all[1:], "entity=host/a": all[1:], "host=a&limit=2": all[1:3], "host=worker-1": nil, "entity=update": all[:1],
-		"limit=1": all[:1], "since=" + begun.Add(-time.Minute).UTC().Format(time.RFC3339) + "&host=a": all[1:],
+		"host=worker-0": all[1:], "entity=host/a": all[1:], "host=a&limit=2": all[1:3], "host=worker-1": nil,
+		"entity=update": all[:1],
+		"limit=1":       all[:1], "since=" + begun.Add(-time.Minute).UTC().Format(time.RFC3339) + "&host=a": all[1:],
 		"since=" + begun.Add(time.Hour).UTC().Format(time.RFC3339): nil,
 	} {
 		var list api.List[api.Entry]
@@ -158,7 +171,8 @@ func TestAlarmFilters(t *testing.T) {
 	o.update(func(tx *store.Tx) {
 		store.Hosts().Put(tx, &api.Host{ID: "a", Name: "worker-0"})
 		tx.Settle("records", "host/a", []api.Condition{
-			{Kind: "host-crashed", Entity: "host/a", Severity: api.Minor}, {Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major},
+			{Kind: "host-crashed", Entity: "host/a", Severity: api.Minor},
+			{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major},
 			{Kind: "host-offline", Entity: "host/a", Severity: api.Major}, // not yet: it takes 30 s
 		})
 		tx.Settle("records", "ceph", []api.Condition{{Kind: "ceph-damaged", Entity: "ceph", Severity: api.Critical}})
@@ -167,8 +181,10 @@ func TestAlarmFilters(t *testing.T) {
 		t.Fatal(err)
 	}
 	for query, want := range map[string]int{
-		"": 3, "all=true": 4, "severity=major": 2, "severity=critical": 1, "state=pending": 1, "state=ended": 0, "entity=ceph": 1,
-		"entity=host/worker-0": 2, "entity=host/a/disk": 1, "entity=host/worker": 0, "entity=host/a&severity=major&all=true": 2,
+		"": 3, "all=true": 4, "severity=major": 2, "severity=critical": 1, "state=pending": 1, "state=ended": 0,
+		"entity=ceph":          1,
+		"entity=host/worker-0": 2, "entity=host/a/disk": 1, "entity=host/worker": 0,
+		"entity=host/a&severity=major&all=true": 2,
 	} {
 		var list api.List[api.Alarm]
 		w := o.call("reader", http.MethodGet, "/v1/alarms?"+query, "")
@@ -180,7 +196,8 @@ func TestAlarmFilters(t *testing.T) {
 		"limit=1": 3} {
 		var all api.Overview
 		w := o.call("reader", http.MethodGet, "/v1/alarm-overview?"+query, "")
-		if err := json.Unmarshal(w.Body.Bytes(), &all); err != nil || all.Found != want || all.Standing[api.Major] != 1 ||
+		if err := json.Unmarshal(w.Body.Bytes(), &all); err != nil || all.Found != want ||
+			all.Standing[api.Major] != 1 ||
 			all.Revision == 0 {
 			t.Errorf("%q: %v, %d alarms; want %d", query, err, all.Found, want)
 		}

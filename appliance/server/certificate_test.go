@@ -42,7 +42,8 @@ func TestConsoleCertificate(t *testing.T) {
 	}
 	until := func(name, says string) {
 		t.Helper()
-		for began := time.Now(); !strings.Contains(shown(name).Issuer.String(), says); time.Sleep(10 * time.Millisecond) {
+		for began := time.Now(); !strings.Contains(shown(name).
+			Issuer.String(), says); time.Sleep(10 * time.Millisecond) {
 			if time.Since(began) > time.Minute {
 				t.Fatalf("who asks for %s sees a certificate of %s", name, shown(name).Issuer)
 			}

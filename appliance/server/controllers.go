@@ -46,8 +46,8 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 	return out, err
 }
 
-// single lists the components whose control plane runs on one host, and the releases that only one of several controllers
-// has yet.
+// single lists the components whose control plane runs on one host, and the releases that only one of several
+// controllers has yet.
 func single(hosts []*api.Host, releases []*store.Release, controllers int) (out []string) {
 	for _, r := range releases {
 		if controllers > 1 && len(r.Controllers) < 2 {

@@ -54,8 +54,8 @@ func (d *denials) trim(now time.Time) {
 	}
 }
 
-// Refused returns how many requests of each address were refused within the last ten minutes, because whoever made them may not do
-// so. It counts to 20.
+// Refused returns how many requests of each address were refused within the last ten minutes, because whoever made them
+// may not do so. It counts to 20.
 func (s *Server) Refused() map[string]int {
 	s.denials.mu.Lock()
 	defer s.denials.mu.Unlock()

@@ -22,7 +22,8 @@ func (s *Server) enrolmentRoutes() []route {
 		on(post, "/v1/enrolment", enrolling, "report an unknown machine", s.enrol).atMost(inventoryLimit).leniently(),
 		on(get, "/v1/enrolment", enrolling, "wait for the grant", s.await).atActive().
 			reads("wait").orPending("Nothing is decided yet."),
-		on(post, "/v1/node/report", node, "report the host's status and get its orders", s.report).atMost(inventoryLimit).leniently(),
+		on(post, "/v1/node/report", node, "report the host's status and get its orders", s.report).
+			atMost(inventoryLimit).leniently(),
 		on(post, "/v1/node/adopt", former, "ask a restored site to take this host back", s.adopt).
 			atMost(inventoryLimit).leniently(),
 		on(post, "/v1/node/certificate", node, "renew certificate", s.renew),

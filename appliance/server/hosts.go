@@ -12,12 +12,14 @@ func (s *Server) hostRoutes() []route {
 	get, post, put, del := http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
 	configs, hosts := s.config.Configs, s.config.Host
 	return []route{
-		on(get, "/v1/hosts", reader, "list hosts", page[api.Host](s, store.Hosts())).reads("after", "limit").watched("host"),
+		on(get, "/v1/hosts", reader, "list hosts", page[api.Host](s, store.Hosts())).reads("after", "limit").
+			watched("host"),
 		on(get, "/v1/hosts/{host}", reader, "show host", s.host),
 		on(get, "/v1/hosts/{host}/health", reader, "show health of host", s.health),
 		on(get, "/v1/hosts/{host}/inventory", reader, "show hardware of host", s.inventory).watched("inventory"),
 		on(get, "/v1/hosts/{host}/config", reader, "show configuration of host", show("host", configs.Show)),
-		on(put, "/v1/hosts/{host}/config", operator, "configure host", change("host", configs.Change)).atMost(siteConfigLimit),
+		on(put, "/v1/hosts/{host}/config", operator, "configure host", change("host", configs.Change)).
+			atMost(siteConfigLimit),
 		on(post, "/v1/hosts/{host}/config/follow", operator, "let host follow its site", s.followSite),
 		on(post, "/v1/hosts/{host}/approve", operator, "approve host", change("host", s.config.Enrol.Approve)),
 		on(get, "/v1/hosts/{host}/authority", admin, "show the authority that a machine asks for as a controller",

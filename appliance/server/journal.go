@@ -23,7 +23,10 @@ func (s *Server) journalRoutes() []route {
 		},
 		on(get, "/v1/node/journal", node, "wait for a reader of the journal", s.awaitJournal).atActive().
 			reads("wait").orPending("Nobody has asked yet."),
-		{method: post, path: "/v1/node/journal/{reading}", access: node, summary: "send journal", stream: s.takeJournal},
+		{
+			method: post, path: "/v1/node/journal/{reading}", access: node, summary: "send journal",
+			stream: s.takeJournal,
+		},
 	}
 }
 

@@ -16,7 +16,8 @@ const exposition = "text/plain; version=0.0.4"
 
 func (s *Server) metricRoutes() []route {
 	return []route{{
-		method: http.MethodGet, path: "/metrics", access: reader, summary: "read metrics", stream: s.metrics, media: exposition,
+		method: http.MethodGet, path: "/metrics", access: reader, summary: "read metrics", stream: s.metrics,
+		media: exposition,
 	}}
 }
 
@@ -44,8 +45,10 @@ func (s *Server) metrics(c *call, w http.ResponseWriter) error {
 	if err != nil {
 		return err
 	}
-	failing := g.add("receiver_failing", "Whether a receiver of alarms did not take the last message.", "receiver", "type")
-	delivered := g.add("receiver_last_delivery_timestamp_seconds", "When a receiver of alarms took the last message.", "receiver", "type")
+	failing := g.add("receiver_failing", "Whether a receiver of alarms did not take the last message.", "receiver",
+		"type")
+	delivered := g.add("receiver_last_delivery_timestamp_seconds", "When a receiver of alarms took the last message.",
+		"receiver", "type")
 	for _, r := range receivers.Items {
 		failing(truth(r.Problem != ""), r.Name, r.Type)
 		if !r.Delivered.IsZero() {
@@ -64,12 +67,14 @@ func (s *Server) metrics(c *call, w http.ResponseWriter) error {
 
 // count adds what the records show.
 func (s *Server) count(g gauges, tx *store.Tx) {
-	alarms := g.add("alarms", "Alarms that stand, without those that follow from others or are shelved.", "kind", "severity")
+	alarms := g.add("alarms", "Alarms that stand, without those that follow from others or are shelved.", "kind",
+		"severity")
 	list, _ := fault.List{}.Page(tx, "", 0)
 	for _, a := range list {
 		alarms(1, a.Kind, string(a.Severity))
 	}
-	hosts := g.add("hosts", "Machines that the site knows, by their phase and how well they work.", "phase", "availability")
+	hosts := g.add("hosts", "Machines that the site knows, by their phase and how well they work.", "phase",
+		"availability")
 	up := g.add("host_up", "Whether a host in service is heard of.", "host")
 	release := g.add("host_release_info", "The release that a host runs.", "host", "release", "version")
 	for _, h := range store.Hosts().Scan(tx) {

@@ -15,19 +15,23 @@ import (
 func TestMetrics(t *testing.T) {
 	o := newOffice(t)
 	_, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
-		tx.Settle("ceph", "ceph", []api.Condition{{Kind: "ceph-stopped", Entity: "ceph", Severity: api.Critical, Text: "x"}})
+		tx.Settle("ceph", "ceph",
+			[]api.Condition{{Kind: "ceph-stopped", Entity: "ceph", Severity: api.Critical, Text: "x"}})
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w := o.call("admin", http.MethodPut, "/v1/receivers/am", `{"type":"alertmanager","url":"https://am.example/hunter2"}`); w.Code != http.StatusOK {
+	if w := o.call(
+		"admin", http.MethodPut, "/v1/receivers/am", `{"type":"alertmanager","url":"https://am.example/hunter2"}`,
+	); w.Code != http.StatusOK {
 		t.Fatalf("a receiver is refused: %s", w.Body)
 	}
 	w := o.call("reader", http.MethodGet, "/metrics", "")
 	text := w.Body.String()
 	for _, want := range []string{
-		`roost_host_up{host="host"} 1`, `roost_receiver_failing{receiver="am",type="alertmanager"} 0`, `roost_updates{state="running"} 0`,
+		`roost_host_up{host="host"} 1`, `roost_receiver_failing{receiver="am",type="alertmanager"} 0`,
+		`roost_updates{state="running"} 0`,
 	} {
 		if !strings.Contains(text, want+"\n") {
 			t.Errorf("there is no %s in\n%s", want, text)

@@ -31,8 +31,8 @@ func (o *outage) lasts(active bool, now time.Time) bool {
 	return !active && now.Sub(o.since) > takeover
 }
 
-// refer returns nil at the active controller, and else who takes the request. Where nobody does, operators are told which
-// controllers are missing. Strangers are not.
+// refer returns nil at the active controller, and else who takes the request. Where nobody does, operators are told
+// which controllers are missing. Strangers are not.
 func (s *Server) refer(c *call) error {
 	err := s.config.Store.Refer(c.ctx)
 	var p *api.Problem
@@ -52,7 +52,8 @@ func (s *Server) refer(c *call) error {
 		return err
 	}
 	out := *p
-	out.Detail = "cannot change the site: no controller is active, for " + strings.Join(missing, " and ") + " cannot be reached"
+	out.Detail = "cannot change the site: no controller is active, for " +
+		strings.Join(missing, " and ") + " cannot be reached"
 	out.Hint = "hosts go on as they are; switch on the controllers that are off, or see to their network"
 	return &out
 }

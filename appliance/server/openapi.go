@@ -87,7 +87,9 @@ func describe(r route, schemas *schemaSet, problem object) object {
 	case r.media == archive:
 		responses["200"] = object{"description": "A backup of the site.", "content": object{r.media: object{}}}
 	case r.media == exposition:
-		responses["200"] = object{"description": "Metrics, as Prometheus reads them.", "content": object{"text/plain": object{}}}
+		responses["200"] = object{
+			"description": "Metrics, as Prometheus reads them.", "content": object{"text/plain": object{}},
+		}
 	case r.media != "":
 		description := "One JSON value after the other, a line each."
 		if r.media == eventStream {

@@ -38,7 +38,9 @@ func pageFrom[T any](s *Server, position string, table pages[T]) func(*call, *no
 		}
 		out := &api.List[*T]{Items: []*T{}}
 		err := s.view(c, func(tx *store.Tx) error {
-			items, next := fitting(func(limit int) ([]*T, string) { return table.Page(tx, query.Get(position), limit) }, limit)
+			items, next := fitting(func(limit int) ([]*T, string) {
+				return table.Page(tx, query.Get(position), limit)
+			}, limit)
 			out.Items, out.Next, out.Revision = append(out.Items, items...), next, tx.Revision()
 			return nil
 		})

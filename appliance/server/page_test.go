@@ -20,7 +20,8 @@ func TestPagesFit(t *testing.T) {
 	}
 	log := strings.Split(strings.Repeat(strings.Repeat("x", 999)+"\n", 300), "\n")
 	if err := o.store.Each(t.Context(), ids, func(tx *store.Tx, id string) error {
-		store.Hosts().Put(tx, &api.Host{ID: id, Software: api.Software{Failures: []api.Failure{{Release: "sha256:bad", Log: log}}}})
+		store.Hosts().Put(tx,
+			&api.Host{ID: id, Software: api.Software{Failures: []api.Failure{{Release: "sha256:bad", Log: log}}}})
 		return nil
 	}); err != nil {
 		t.Fatal(err)

@@ -55,7 +55,8 @@ func TestQuestionsAreNoAttempts(t *testing.T) {
 	}
 }
 
-// A controller that restarts in the middle of a request says so: the client then reads elsewhere, and does not repeat a change.
+// A controller that restarts in the middle of a request says so: the client then reads elsewhere, and does not repeat a
+// change.
 func TestInterruptedRequests(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	stop()

@@ -40,20 +40,23 @@ type route struct {
 	kind         string       // of the records it shows, if changes of them can be watched
 	handle       func(c *call, in any) (any, error)
 	stream       func(c *call, w http.ResponseWriter) error // instead of handle
-	media        string                                     // content type of what stream writes; empty: nothing, or out
-	takes        string                                     // content type of what stream reads, unless that is in
+	// content type of what stream writes; empty: nothing, or out
+	media string
+	takes string // content type of what stream reads, unless that is in
 }
 
 // table is the API, of whose routes each file here has those of its noun.
 func (s *Server) table() []route {
 	describe := route{
-		method: http.MethodGet, path: "/v1/openapi.json", access: anyone, summary: "describe this API", handle: s.openAPI,
+		method: http.MethodGet, path: "/v1/openapi.json", access: anyone, summary: "describe this API",
+		handle: s.openAPI,
 	}
 	return slices.Concat(
 		s.siteRoutes(), s.controllerRoutes(), s.backupRoutes(),
 		s.siteConfigRoutes(), s.operatorRoutes(), s.certificateRoutes(), s.sessionRoutes(),
 		s.enrolmentRoutes(), s.hostRoutes(), s.journalRoutes(),
-		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(), s.recordRoutes(),
+		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(),
+		s.recordRoutes(),
 		[]route{describe},
 	)
 }
@@ -197,7 +200,8 @@ func (s *Server) guard(r route) http.Handler {
 		}
 		body, err := io.ReadAll(http.MaxBytesReader(w, request.Body, limit))
 		if err != nil {
-			s.refuse(c, r, w, api.Invalid.Errorf("cannot read request: its body is cut short or larger than %d bytes", limit))
+			s.refuse(c, r, w,
+				api.Invalid.Errorf("cannot read request: its body is cut short or larger than %d bytes", limit))
 			return
 		}
 		out, err := s.answer(c, r, body)
@@ -244,14 +248,15 @@ func onlyAsks(r route, in any) bool {
 	return strings.HasSuffix(r.path, "/plan")
 }
 
-// interrupted answers a request that this controller began and cannot end, because it restarts. What only reads can be sent to
-// another one.
+// interrupted answers a request that this controller began and cannot end, because it restarts. What only reads can be
+// sent to another one.
 func interrupted(method string) error {
 	if method == http.MethodGet {
 		return api.Misdirected.Errorf("cannot answer: this controller restarts")
 	}
 	return &api.Problem{
-		Kind: api.Busy, Detail: "cannot say whether this was done: the controller restarts", Hint: "look, and try again if it was not",
+		Kind: api.Busy, Detail: "cannot say whether this was done: the controller restarts",
+		Hint: "look, and try again if it was not",
 	}
 }
 

@@ -197,7 +197,8 @@ func (s *Server) Handler() http.Handler {
 	unknown := func(w http.ResponseWriter, r *http.Request) {
 		fail(w, api.NotFound.Errorf("cannot %s %s: no such route; /v1/openapi.json lists them", r.Method, r.URL.Path))
 	}
-	protection := http.NewCrossOriginProtection() // a browser shows its certificate whichever page makes it send a request
+	// a browser shows its certificate whichever page makes it send a request
+	protection := http.NewCrossOriginProtection()
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fail(w, api.Denied.Errorf("cannot do this: another site asked for it"))
 	}))
@@ -209,7 +210,8 @@ func (s *Server) Handler() http.Handler {
 	}
 	mux.HandleFunc("/v1/", unknown)
 	mux.Handle("/", console.New(console.Config{
-		API: consoleAPI{s, mux}, Sessions: s.config.Trust, Unknown: http.HandlerFunc(unknown), Now: s.config.Now, Log: s.config.Log,
+		API: consoleAPI{s, mux}, Sessions: s.config.Trust, Unknown: http.HandlerFunc(unknown), Now: s.config.Now,
+		Log: s.config.Log,
 	}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if notices := s.notices.Load(); notices != nil {

@@ -83,13 +83,16 @@ func newOffice(t *testing.T) *office {
 			t.Fatal(err)
 		}
 		o.callers[id] = connection(t, cert)
-		hosts[id] = &api.Host{Schema: 1, ID: id, Name: id, Phase: api.InService, Fingerprint: trust.Fingerprint(key.Public())}
+		hosts[id] = &api.Host{
+			Schema: 1, ID: id, Name: id, Phase: api.InService, Fingerprint: trust.Fingerprint(key.Public()),
+		}
 	}
 	hosts["replaced"].Fingerprint = "sha256:other"
 	delete(hosts, "removed")
 	stranger, _ := trust.Enrol(time.Now())
 	self, _ := stranger.Certificate()
-	o.callers["stranger"] = connection(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: self.Certificate[0]})))
+	o.callers["stranger"] = connection(t,
+		string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: self.Certificate[0]})))
 	if _, err := s.Update(t.Context(), func(tx *store.Tx) error {
 		store.Sites().Put(tx, site)
 		for _, h := range hosts {
@@ -143,7 +146,9 @@ func (o *office) call(caller, method, path, body string) *httptest.ResponseRecor
 func TestAccess(t *testing.T) {
 	o := newOffice(t)
 	may := map[access][]string{
-		anyone:    {"nobody", "stranger", "host", "replaced", "removed", "reader", "operator", "admin", "dismissed", "root"},
+		anyone: {
+			"nobody", "stranger", "host", "replaced", "removed", "reader", "operator", "admin", "dismissed", "root",
+		},
 		enrolling: {"stranger", "host", "replaced", "removed", "reader", "operator", "admin", "dismissed", "root"},
 		node:      {"host"},
 		former:    {"host", "replaced", "removed"},
@@ -155,7 +160,8 @@ func TestAccess(t *testing.T) {
 		path := inPath.ReplaceAllString(r.path, "nothing")
 		for caller := range o.callers {
 			w := o.call(caller, r.method, path, "{}")
-			refused := w.Code == http.StatusForbidden || w.Code == http.StatusGone && caller == "removed" && r.access == node
+			refused := w.Code == http.StatusForbidden || w.Code == http.StatusGone && caller == "removed" &&
+				r.access == node
 			allowed := slices.Contains(may[r.access], caller) ||
 				caller == "root" && strings.HasPrefix(r.path, "/v1/site/operators")
 			if refused == allowed {
@@ -166,7 +172,10 @@ func TestAccess(t *testing.T) {
 	for _, test := range []struct {
 		method string
 		may    string
-	}{{http.MethodGet, "host reader operator admin"}, {http.MethodPut, "operator admin"}, {http.MethodPost, "operator admin"}, {http.MethodDelete, "operator admin"}} {
+	}{
+		{http.MethodGet, "host reader operator admin"}, {http.MethodPut, "operator admin"},
+		{http.MethodPost, "operator admin"}, {http.MethodDelete, "operator admin"},
+	} {
 		for caller := range o.callers {
 			w := o.call(caller, test.method, "/v2/edge/blobs/uploads/", "")
 			if allowed := strings.Contains(" "+test.may+" ", " "+caller+" "); (w.Code == http.StatusOK) != allowed {
@@ -191,7 +200,8 @@ func TestFormerHostsHaveNoAccess(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range o.server.routes {
-		if w := o.call("removed", r.method, inPath.ReplaceAllString(r.path, "x"), "{}"); r.access == node && w.Code != http.StatusGone {
+		if w := o.call("removed", r.method, inPath.ReplaceAllString(r.path, "x"), "{}"); r.access == node &&
+			w.Code != http.StatusGone {
 			t.Errorf("%s %s: %d %s", r.method, r.path, w.Code, w.Body)
 		}
 	}
@@ -269,7 +279,8 @@ func TestProblems(t *testing.T) {
 			t.Errorf("%s %s: %v in %s", test.method, test.path, err, w.Body)
 			continue
 		}
-		if w.Code != test.status || p.Status != test.status || p.Kind != test.kind || p.Type != "urn:roost:problem:"+string(test.kind) ||
+		if w.Code != test.status || p.Status != test.status || p.Kind != test.kind ||
+			p.Type != "urn:roost:problem:"+string(test.kind) ||
 			w.Header().Get("Content-Type") != "application/problem+json" || !strings.HasPrefix(p.Detail, "cannot ") {
 			t.Errorf("%s %s: %d %+v", test.method, test.path, w.Code, p)
 		}
@@ -277,7 +288,8 @@ func TestProblems(t *testing.T) {
 	// Refused mutations of operators are in the audit record; those of strangers are not.
 	o.call("stranger", "POST", "/v1/hosts/host/approve", "{}")
 	w := o.call("reader", "GET", "/v1/audit", "")
-	if !strings.Contains(w.Body.String(), `"action":"roll back host"`) || strings.Contains(w.Body.String(), "enrolling/") {
+	if !strings.Contains(w.Body.String(), `"action":"roll back host"`) ||
+		strings.Contains(w.Body.String(), "enrolling/") {
 		t.Errorf("audit record: %s", w.Body)
 	}
 }
@@ -350,7 +362,8 @@ func TestOpenAPI(t *testing.T) {
 			ID     string `json:"operationId"`
 			Access string `json:"x-access"`
 		}
-		if err := json.Unmarshal(raw, &operation); err != nil || operation.Access != string(r.access) || ids[operation.ID] {
+		if err := json.Unmarshal(raw, &operation); err != nil || operation.Access != string(r.access) ||
+			ids[operation.ID] {
 			t.Errorf("%s %s is described as %s", r.method, r.path, raw)
 		}
 		ids[operation.ID] = true
@@ -441,7 +454,8 @@ func TestWatchTransaction(t *testing.T) {
 	if err := out.send([]api.Event{{Revision: 7, Kind: "host"}, {Revision: 7, Kind: "update"}}); err != nil {
 		t.Fatal(err)
 	}
-	if text := w.Body.String(); strings.Count(text, "data: ") != 2 || strings.Count(text, "id: 7\n") != 1 || !strings.Contains(text, "id: 7\nevent: update\n") {
+	if text := w.Body.String(); strings.Count(text, "data: ") != 2 || strings.Count(text, "id: 7\n") != 1 ||
+		!strings.Contains(text, "id: 7\nevent: update\n") {
 		t.Errorf("sent %s", text)
 	}
 }
@@ -450,8 +464,10 @@ func TestWatchTransaction(t *testing.T) {
 // JSON.
 func FuzzBody(f *testing.F) {
 	routes := (&Server{}).table()
-	for _, seed := range []string{`{}`, `{"personality":"worker","name":"w1"}`, `{"release":{"digest":"sha256:00"},"only":["a"],"parallelism":3}`,
-		`{"schema":1,"inventory":{"nics":[{"mac":"52:54:00:00:00:01"}]}}`, `{"schema":1,"software":{"failures":[{"log":["x"]}]}}`, `{} {}`, `[`, `null`} {
+	for _, seed := range []string{`{}`, `{"personality":"worker","name":"w1"}`,
+		`{"release":{"digest":"sha256:00"},"only":["a"],"parallelism":3}`,
+		`{"schema":1,"inventory":{"nics":[{"mac":"52:54:00:00:00:01"}]}}`,
+		`{"schema":1,"software":{"failures":[{"log":["x"]}]}}`, `{} {}`, `[`, `null`} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {

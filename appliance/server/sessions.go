@@ -37,7 +37,8 @@ func (s *Server) endSession(c *call, _ *nothing) (*api.Session, error) {
 	}
 	for _, other := range known.Items {
 		if other.ID == c.path("session") && rank(access(other.Role)) > rank(c.role) {
-			return nil, api.Denied.Errorf("cannot end session %q: its role is %s, and yours is %s", other.ID, other.Role, c.role)
+			return nil, api.Denied.Errorf("cannot end session %q: its role is %s, and yours is %s",
+				other.ID, other.Role, c.role)
 		}
 	}
 	return s.config.Trust.RevokeSession(c.ctx, c.by, whose(c), c.path("session"))

@@ -20,8 +20,10 @@ func (s *Server) siteConfigRoutes() []route {
 		on(post, "/v1/site/config/plan", reader, "plan configuration of site", s.planSite).atMost(siteConfigLimit),
 		on(get, "/v1/site/config/revisions", reader, "list revisions of site's configuration", list(configs.History)),
 		on(get, "/v1/site/config/revisions/{revision}", reader, "show earlier configuration of site", s.siteConfig),
-		on(post, "/v1/site/config/revisions/{revision}/plan", reader, "plan return to configuration of site", s.planReturn),
-		on(post, "/v1/site/config/revisions/{revision}/restore", operator, "return to configuration of site", s.returnSite),
+		on(post, "/v1/site/config/revisions/{revision}/plan", reader, "plan return to configuration of site",
+			s.planReturn),
+		on(post, "/v1/site/config/revisions/{revision}/restore", operator, "return to configuration of site",
+			s.returnSite),
 	}
 }
 

@@ -15,7 +15,8 @@ func (r route) always() route {
 	return r
 }
 
-// view runs f on the newest records; for a route that always answers, on those that this controller has if there is no majority.
+// view runs f on the newest records; for a route that always answers, on those that this controller has if there is no
+// majority.
 func (s *Server) view(c *call, f func(tx *store.Tx) error) error {
 	if !c.recalls {
 		return s.config.Store.View(c.ctx, f)

@@ -17,7 +17,8 @@ func (s *Server) updateRoutes() []route {
 		on(get, "/v1/updates/{update}", reader, "show update", s.update),
 		on(post, "/v1/updates/{update}/pause", operator, "pause update", act("update", s.config.Software.Pause)),
 		on(post, "/v1/updates/{update}/resume", operator, "resume update", act("update", s.config.Software.Resume)),
-		on(post, "/v1/updates/{update}/despite", operator, "continue update despite alarms", change("update", s.config.Software.Continue)),
+		on(post, "/v1/updates/{update}/despite", operator, "continue update despite alarms",
+			change("update", s.config.Software.Continue)),
 		on(post, "/v1/updates/{update}/abort", operator, "abort update", act("update", s.config.Software.Abort)),
 	}
 }

@@ -275,7 +275,9 @@ func (a *Agent) remember(state *updater.State) error {
 
 func failure(state *updater.State) api.Failure {
 	left := state.Left
-	out := api.Failure{Release: state.Target.Manifest, Version: state.Target.Version, Reason: left.Detail, Time: state.Since}
+	out := api.Failure{
+		Release: state.Target.Manifest, Version: state.Target.Version, Reason: left.Detail, Time: state.Since,
+	}
 	if len(left.Gates) > 0 {
 		out.Gate = left.Gates[0].Name
 		if left.Gates[0].Output != "" {
@@ -299,7 +301,9 @@ func failure(state *updater.State) api.Failure {
 func (a *Agent) failures(state *updater.State) (out []api.Failure) {
 	for _, r := range state.Refused {
 		f := api.Failure{Release: r.Manifest, Version: r.Version, Reason: string(r.Cause), Time: r.At}
-		if i := slices.IndexFunc(a.journal.Failures, func(f api.Failure) bool { return f.Release == r.Manifest }); i >= 0 {
+		if i := slices.IndexFunc(a.journal.Failures, func(f api.Failure) bool {
+			return f.Release == r.Manifest
+		}); i >= 0 {
 			f = a.journal.Failures[i]
 		}
 		out = append(out, f)
@@ -311,7 +315,8 @@ func (a *Agent) failures(state *updater.State) (out []api.Failure) {
 // progress returns the approximate progress of an update in percent.
 func progress(phase updater.Phase) int {
 	order := []updater.Phase{
-		updater.Fetched, updater.Written, updater.Verified, updater.Armed, updater.Trial, updater.Healthy, updater.Committed,
+		updater.Fetched, updater.Written, updater.Verified, updater.Armed, updater.Trial, updater.Healthy,
+		updater.Committed,
 	}
 	return (slices.Index(order, phase) + 1) * 100 / len(order)
 }

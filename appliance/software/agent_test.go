@@ -186,19 +186,25 @@ func TestEvidenceIsKept(t *testing.T) {
 	fail := func(release images.Digest, at time.Time, left updater.Evidence) {
 		e.state.Phase, e.state.Since, e.state.Left = updater.RolledBack, at, &left
 		e.state.Target = &updater.Target{Installed: slot.Installed{Manifest: release, Version: "9"}}
-		e.state.Refused = append(e.state.Refused, updater.Refusal{Manifest: release, Version: "9", Cause: left.Cause, At: at})
+		e.state.Refused = append(e.state.Refused,
+			updater.Refusal{Manifest: release, Version: "9", Cause: left.Cause, At: at})
 	}
 	a := newAgent(t, e, files)
-	fail("sha256:a", noon, updater.Evidence{Cause: updater.CauseGate, Detail: "held before the update and not after it: web",
-		Gates: []updater.Result{{Name: "web", Output: "not listening"}}, Log: []string{"web: oops"}})
+	fail("sha256:a", noon,
+		updater.Evidence{Cause: updater.CauseGate, Detail: "held before the update and not after it: web",
+			Gates: []updater.Result{{Name: "web", Output: "not listening"}}, Log: []string{"web: oops"}})
 	f := facts(t, a)
-	if len(f.Failures) != 1 || f.Failures[0].Gate != "web" || f.Failures[0].Source != "journal" || !strings.Contains(f.Failures[0].Reason, "not listening") {
+	if len(f.Failures) != 1 || f.Failures[0].Gate != "web" || f.Failures[0].Source != "journal" ||
+		!strings.Contains(f.Failures[0].Reason, "not listening") {
 		t.Fatalf("first failure: %+v", f.Failures)
 	}
-	fail("sha256:b", noon.Add(time.Hour), updater.Evidence{Cause: updater.CausePanic, Detail: "the kernel panicked", Log: []string{"x"}, Pstore: []string{"Kernel panic"}})
+	fail("sha256:b", noon.Add(time.Hour), updater.Evidence{
+		Cause: updater.CausePanic, Detail: "the kernel panicked", Log: []string{"x"}, Pstore: []string{"Kernel panic"},
+	})
 	a = newAgent(t, e, files)
 	f = facts(t, a)
-	if len(f.Failures) != 2 || f.Failures[0].Release != "sha256:b" || f.Failures[0].Source != "pstore" || f.Failures[1].Log[0] != "web: oops" {
+	if len(f.Failures) != 2 || f.Failures[0].Release != "sha256:b" || f.Failures[0].Source != "pstore" ||
+		f.Failures[1].Log[0] != "web: oops" {
 		t.Fatalf("both failures: %+v", f.Failures)
 	}
 	e.state.Refused = e.state.Refused[1:]

@@ -19,7 +19,8 @@ func WithActor(ctx context.Context, by store.Actor) context.Context {
 }
 
 // Arrived records a release that was pushed to the depot. Where other controllers can be reached, it returns once one
-// of them has fetched the release, and fails when that takes longer: until then the release can be lost with this controller.
+// of them has fetched the release, and fails when that takes longer: until then the release can be lost with this
+// controller.
 func (m *Manager) Arrived(ctx context.Context, digest images.Digest) error {
 	if _, own := m.config.Depot.(Prunable); !own {
 		return nil // an operator's depot, which the site does not keep
@@ -78,7 +79,8 @@ func (m *Manager) shared(ctx context.Context, r *store.Release, others []string)
 			return ctx.Err()
 		case time.Now().Before(deadline):
 		case reached == 0:
-			m.config.Log.Warn("a release is on this controller alone, for no other can be reached", "release", r.Name, "version", r.Version)
+			m.config.Log.Warn("a release is on this controller alone, for no other can be reached", "release", r.Name,
+				"version", r.Version)
 			return nil
 		default:
 			return api.Busy.Errorf("release %s %s is on one controller only so far; the others are still fetching it", r.Name, r.Version)

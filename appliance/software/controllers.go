@@ -15,9 +15,11 @@ type Controllers struct {
 	Votes  map[string]bool // ids of the hosts whose stores vote: whether they keep up
 }
 
-// turn decides about a controller whose turn it is. The active one waits for the others; then it hands over to one of them
-// and goes last, so that the site can be changed all the time. blocked says for whose vote the update has to wait.
-func (c Controllers) turn(u *api.Update, h *api.Host, hosts map[string]*api.Host) (now bool, successor, blocked string) {
+// turn decides about a controller whose turn it is. The active one waits for the others; then it hands over to one of
+// them and goes last, so that the site can be changed all the time. blocked says for whose vote the update has to wait.
+func (c Controllers) turn(
+	u *api.Update, h *api.Host, hosts map[string]*api.Host,
+) (now bool, successor, blocked string) {
 	if blocked = c.needs(h, hosts); blocked != "" {
 		return false, "", blocked
 	}
@@ -25,7 +27,8 @@ func (c Controllers) turn(u *api.Update, h *api.Host, hosts map[string]*api.Host
 		return true, "", ""
 	}
 	for _, hu := range u.Hosts {
-		if other := hosts[hu.Host]; other != nil && other != h && other.Personality.RunsControlPlane() && hu.State == waiting {
+		if other := hosts[hu.Host]; other != nil && other != h && other.Personality.RunsControlPlane() &&
+			hu.State == waiting {
 			return false, "", ""
 		}
 	}

@@ -36,7 +36,9 @@ func (f *Fetcher) Open(ctx context.Context, reference string) (*updater.Source, 
 	if _, err := images.ParseDigest(digest); err != nil || !ok {
 		return nil, fmt.Errorf("cannot fetch %q: want NAME@sha256:…", reference)
 	}
-	options := depot.Options{Transport: f.Transport, Stall: f.Retry.Stall, Retries: f.Retry.Retries, Pause: f.Retry.Pause}
+	options := depot.Options{
+		Transport: f.Transport, Stall: f.Retry.Stall, Retries: f.Retry.Retries, Pause: f.Retry.Pause,
+	}
 	site, err := depot.Open(ctx, "docker://"+base.Host+"/"+name, options)
 	if err != nil {
 		return nil, err

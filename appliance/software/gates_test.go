@@ -34,8 +34,10 @@ func TestGates(t *testing.T) {
 	site := errors.New("no answer")
 	g := &Gates{System: system, Controller: func(context.Context) error { return site }}
 	list := []images.Gate{
-		{Name: "ssh", Kind: "unit", Unit: "ssh.service"}, {Name: "web", Kind: "unit", Unit: "web.service"}, {Name: "units", Kind: "units"},
-		{Name: "site", Kind: "controller"}, {Name: "check", Kind: "program", Exec: []string{"/bin/true"}}, {Name: "later", Kind: "moon"},
+		{Name: "ssh", Kind: "unit", Unit: "ssh.service"}, {Name: "web", Kind: "unit", Unit: "web.service"},
+		{Name: "units", Kind: "units"},
+		{Name: "site", Kind: "controller"}, {Name: "check", Kind: "program", Exec: []string{"/bin/true"}},
+		{Name: "later", Kind: "moon"},
 	}
 	outcome := func() string {
 		var out []string
@@ -50,7 +52,8 @@ func TestGates(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	system.failed, system.exit, site = []string{"a.service", "b.mount"}, errors.New("exit 1"), nil
-	if got := outcome(); !strings.Contains(got, "units: failed: a.service, b.mount; check: exit 1") || strings.Contains(got, "site:") {
+	if got := outcome(); !strings.Contains(got, "units: failed: a.service, b.mount; check: exit 1") ||
+		strings.Contains(got, "site:") {
 		t.Errorf("got %s", got)
 	}
 }
@@ -80,12 +83,19 @@ func TestHealthIsFresh(t *testing.T) {
 	}
 }
 
-// TestServesThoughNotHealthy: a warning of a component is no failure of its host, unless another gate does not hold either.
+// TestServesThoughNotHealthy: a warning of a component is no failure of its host, unless another gate does not hold
+// either.
 func TestServesThoughNotHealthy(t *testing.T) {
 	system := &fakeSystem{states: map[string]string{"ssh.service": "active"}}
 	trouble := map[string]error{}
-	g := &Gates{System: system, Component: func(name string) error { return trouble[name] }, Serves: func(name string) bool { return name == "ceph" }}
-	list := []images.Gate{{Name: "ceph", Kind: "component"}, {Name: "kubernetes", Kind: "component"}, {Name: "ssh", Kind: "unit", Unit: "ssh.service"}}
+	g := &Gates{
+		System: system, Component: func(name string) error { return trouble[name] },
+		Serves: func(name string) bool { return name == "ceph" },
+	}
+	list := []images.Gate{
+		{Name: "ceph", Kind: "component"}, {Name: "kubernetes", Kind: "component"},
+		{Name: "ssh", Kind: "unit", Unit: "ssh.service"},
+	}
 	for _, step := range []struct {
 		ceph, kubernetes error
 		ssh              string
@@ -94,13 +104,17 @@ func TestServesThoughNotHealthy(t *testing.T) {
 	}{
 		{nil, nil, "active", true, false, ""},
 		{errors.New("a disk is gone"), nil, "active", false, true, "health gate ceph failed: a disk is gone"},
-		{errors.New("a disk is gone"), errors.New("no API"), "active", false, false, "health gate kubernetes failed: no API"},
+		{
+			errors.New("a disk is gone"), errors.New("no API"), "active", false, false,
+			"health gate kubernetes failed: no API",
+		},
 		{errors.New("a disk is gone"), nil, "failed", false, false, "health gate ssh failed: ssh.service is failed"},
 		{nil, errors.New("no API"), "failed", false, false, "health gate kubernetes failed: no API"},
 	} {
 		trouble["ceph"], trouble["kubernetes"], system.states["ssh.service"] = step.ceph, step.kubernetes, step.ssh
 		g.at = time.Time{} // ask anew
-		if healthy, serves, reason := g.Healthy(t.Context(), list, time.Now()); healthy != step.healthy || serves != step.serves || reason != step.reason {
+		if healthy, serves, reason := g.Healthy(t.Context(), list, time.Now()); healthy != step.healthy ||
+			serves != step.serves || reason != step.reason {
 			t.Errorf("%+v: healthy %v, serves %v, %q", step, healthy, serves, reason)
 		}
 	}

@@ -29,7 +29,11 @@ func past(t testing.TB, updates int) *store.Store {
 	change(func(tx *store.Tx) {
 		for i := range siteHosts {
 			store.Hosts().
-				Put(tx, &api.Host{ID: fmt.Sprintf("aaaaaaaa-0000-4000-8000-%012d", i), Name: fmt.Sprint("worker-", i), Phase: api.InService})
+				Put(tx, &api.Host{
+					ID:    fmt.Sprintf("aaaaaaaa-0000-4000-8000-%012d", i),
+					Name:  fmt.Sprint("worker-", i),
+					Phase: api.InService,
+				})
 		}
 	})
 	for range updates {
@@ -38,7 +42,8 @@ func past(t testing.TB, updates int) *store.Store {
 			for i := range siteHosts {
 				u.Hosts = append(
 					u.Hosts,
-					api.HostUpdate{Host: fmt.Sprintf("aaaaaaaa-0000-4000-8000-%012d", i), Name: fmt.Sprint("worker-", i), State: done,
+					api.HostUpdate{Host: fmt.Sprintf("aaaaaaaa-0000-4000-8000-%012d", i),
+						Name: fmt.Sprint("worker-", i), State: done,
 						Phase: "committed", Progress: 100, Started: tx.Now(), Finished: tx.Now()},
 				)
 			}
@@ -78,14 +83,18 @@ func TestOldUpdatesAreForgotten(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := m.Start(t.Context(), store.Actor{}, &api.Update{Release: api.Release{Version: "2"}}); !api.Conflict.In(err) {
+	if _, err := m.Start(
+		t.Context(), store.Actor{}, &api.Update{Release: api.Release{Version: "2"}},
+	); !api.Conflict.In(err) {
 		t.Errorf("a second update beside the running one: %v", err)
 	}
 }
 
 // TestClockJumpsInUpdate sets the controller's clock while a host is on its way.
 func TestClockJumpsInUpdate(t *testing.T) {
-	for name, jump := range map[string]time.Duration{"ahead ten years": 10 * 365 * 24 * time.Hour, "back ten years": -10 * 365 * 24 * time.Hour} {
+	for name, jump := range map[string]time.Duration{
+		"ahead ten years": 10 * 365 * 24 * time.Hour, "back ten years": -10 * 365 * 24 * time.Hour,
+	} {
 		now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 		wall, hu := now, &api.HostUpdate{Host: "a", Started: now}
 		m := New(Config{Now: func() time.Time { return now }})
@@ -108,14 +117,18 @@ func TestWithdraw(t *testing.T) {
 	s := past(t, 0)
 	if _, err := s.Update(t.Context(), func(tx *store.Tx) error {
 		store.Sites().Put(tx, &api.Site{Current: "current"})
-		store.Hosts().Put(tx, &api.Host{ID: "h", Name: "w1", Phase: api.InService, Software: api.Software{Running: &api.Release{Digest: "runs"}}})
+		store.Hosts().Put(tx, &api.Host{
+			ID: "h", Name: "w1", Phase: api.InService, Software: api.Software{Running: &api.Release{Digest: "runs"}},
+		})
 		return nil
 	}); err != nil {
 		t.Fatal(err)
 	}
 	m := New(Config{Store: s})
 	removed := errors.New("removed")
-	for release, want := range map[images.Digest]string{"current": "new machines", "runs": "host w1", "other": "removed"} {
+	for release, want := range map[images.Digest]string{
+		"current": "new machines", "runs": "host w1", "other": "removed",
+	} {
 		err := m.Withdraw(t.Context(), release, func() error { return removed })
 		if err == nil || !strings.Contains(err.Error(), want) || (err == removed) != (release == "other") {
 			t.Errorf("%s: %v", release, err)

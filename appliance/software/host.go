@@ -76,7 +76,9 @@ func (h *Host) Facts(context.Context) (updater.Facts, error) {
 		return updater.Facts{}, err
 	}
 	uptime -= h.Kept // copying does not count against the time limit of gates
-	return updater.Facts{Boot: id, Uptime: uptime, Architecture: runtime.GOARCH, RootHash: h.RootHash, Started: started}, nil
+	return updater.Facts{
+		Boot: id, Uptime: uptime, Architecture: runtime.GOARCH, RootHash: h.RootHash, Started: started,
+	}, nil
 }
 
 // Evidence collects the evidence of a failed boot within a time limit. A boot that ended early may have left little,

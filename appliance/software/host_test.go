@@ -35,7 +35,8 @@ func TestCrashNotes(t *testing.T) {
 	}
 	put("var/lib/systemd/pstore/2/dmesg.txt", "a new panic")
 	for range 2 { // gathering may run twice
-		if found, err := h.Evidence(t.Context(), "none"); err != nil || len(found.Pstore) != 1 || found.Pstore[0] != "a new panic" {
+		if found, err := h.Evidence(t.Context(), "none"); err != nil || len(found.Pstore) != 1 ||
+			found.Pstore[0] != "a new panic" {
 			t.Errorf("after the crash: %q %v", found.Pstore, err)
 		}
 	}

@@ -12,8 +12,9 @@
 // and no further host starts; healthy hosts are not rolled back. The cost of [Manager.Ensure] does not grow with the
 // number of past updates.
 //
-// The site's releases are records, and each controller has them all: [Manager.Arrived] records what was pushed, and [Mirror]
-// keeps the depot of each controller as the records want it. A push is done when a second controller has the release.
+// The site's releases are records, and each controller has them all: [Manager.Arrived] records what was pushed, and
+// [Mirror] keeps the depot of each controller as the records want it. A push is done when a second controller has the
+// release.
 //
 // Rejected: a plan that is computed once and then executed, because hosts join, leave and fail meanwhile; automatic
 // retries of a failed host, because the engine has already retried what can succeed, and a failed gate needs an

@@ -72,8 +72,8 @@ func (m *Mirror) Trouble() error {
 	return m.trouble
 }
 
-// Ensure removes releases that were withdrawn, and fetches those that are missing. What an earlier attempt left of one is
-// not fetched again. The depot of a site's only controller stays as it is.
+// Ensure removes releases that were withdrawn, and fetches those that are missing. What an earlier attempt left of one
+// is not fetched again. The depot of a site's only controller stays as it is.
 func (m *Mirror) Ensure(ctx context.Context) error {
 	err := m.ensure(ctx)
 	m.mu.Lock()
@@ -107,11 +107,15 @@ func (m *Mirror) ensure(ctx context.Context) error {
 }
 
 // drop removes releases without a record that nobody uses.
-func (m *Mirror) drop(ctx context.Context, have []api.Release, wanted []*store.Release, inUse map[images.Digest]string) error {
+func (m *Mirror) drop(
+	ctx context.Context, have []api.Release, wanted []*store.Release, inUse map[images.Digest]string,
+) error {
 	own, now := m.config.Depot.(Prunable), m.config.Now()
 	dropped := false
 	for _, h := range have {
-		if inUse[h.Digest] != "" || slices.ContainsFunc(wanted, func(r *store.Release) bool { return r.Digest == h.Digest }) {
+		if inUse[h.Digest] != "" || slices.ContainsFunc(wanted, func(r *store.Release) bool {
+			return r.Digest == h.Digest
+		}) {
 			continue
 		}
 		arrived, err := own.Arrived(ctx, h.Digest)
@@ -144,7 +148,8 @@ func (m *Mirror) fetch(ctx context.Context, others []string, r *store.Release) e
 		}
 		err := m.copy(ctx, controller, r)
 		if err == nil {
-			m.config.Log.Info("a release was fetched from another controller", "release", r.Name, "version", r.Version, "from", controller)
+			m.config.Log.Info("a release was fetched from another controller", "release", r.Name, "version", r.Version,
+				"from", controller)
 			return nil
 		}
 		failures = append(failures, err)

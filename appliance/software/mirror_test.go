@@ -155,7 +155,10 @@ func newPair(t *testing.T) *pair {
 
 func (p *pair) site(t *testing.T, site *api.Site) {
 	t.Helper()
-	if _, err := p.records.Update(t.Context(), func(tx *store.Tx) error { store.Sites().Put(tx, site); return nil }); err != nil {
+	if _, err := p.records.Update(t.Context(), func(tx *store.Tx) error {
+		store.Sites().Put(tx, site)
+		return nil
+	}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -174,8 +177,8 @@ func (p *pair) place(t *testing.T, version images.Version, key *ecdsa.PrivateKey
 	return r.Manifest.Digest
 }
 
-// TestPushReachesTwoControllers pushes a release to one controller. When that is done another one has it, too; when it is
-// withdrawn it goes from both, unless the site uses it.
+// TestPushReachesTwoControllers pushes a release to one controller. When that is done another one has it, too; when it
+// is withdrawn it goes from both, unless the site uses it.
 func TestPushReachesTwoControllers(t *testing.T) {
 	p := newPair(t)
 	ctx, stop := context.WithCancel(t.Context())
@@ -185,10 +188,12 @@ func TestPushReachesTwoControllers(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	shop, site := "oci:"+filepath.Join(t.TempDir(), "shop"), depottest.Open(t, "docker://"+strings.TrimPrefix(p.url, "http://"))
+	shop, site := "oci:"+filepath.Join(t.TempDir(), "shop"), depottest.Open(t,
+		"docker://"+strings.TrimPrefix(p.url, "http://"))
 	var pushed []*depot.Release
 	for _, version := range []images.Version{"1", "2"} {
-		r, err := depot.Copy(t.Context(), depottest.Publish(t, shop, imagestest.Release("edge", version), p.key), site, depot.CopyOptions{})
+		r, err := depot.Copy(t.Context(), depottest.Publish(t, shop, imagestest.Release("edge", version), p.key), site,
+			depot.CopyOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -216,7 +221,10 @@ func TestPushReachesTwoControllers(t *testing.T) {
 		}
 	}
 	used := pushed[1].Manifest.Digest
-	if _, err := p.records.Update(t.Context(), func(tx *store.Tx) error { store.SetCurrent(tx, used); return nil }); err != nil {
+	if _, err := p.records.Update(t.Context(), func(tx *store.Tx) error {
+		store.SetCurrent(tx, used)
+		return nil
+	}); err != nil {
 		t.Fatal(err)
 	}
 	p.ahead.Store(int64(time.Hour))
@@ -238,7 +246,8 @@ func TestPushToOneControllerAlone(t *testing.T) {
 	}
 	defer site.Close()
 	made := depottest.Publish(t, "oci:"+filepath.Join(t.TempDir(), "shop"), imagestest.Release("edge", "1"), p.key)
-	if _, err = depot.Copy(t.Context(), made, site, depot.CopyOptions{}); err == nil || !strings.Contains(err.Error(), "on one controller only") {
+	if _, err = depot.Copy(t.Context(), made, site, depot.CopyOptions{}); err == nil ||
+		!strings.Contains(err.Error(), "on one controller only") {
 		t.Errorf("the push ended with %v", err)
 	}
 	if err := p.mirror.Ensure(t.Context()); err != nil || !p.second.has(t, made.Manifest.Digest) {

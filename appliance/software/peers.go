@@ -19,7 +19,8 @@ type Peers struct {
 	Self      string            // URL of this controller, as the site's record has it
 	Transport http.RoundTripper // with the certificate of this controller's host
 	Retry     depot.Options     // Stall, Retries and Pause; zero: a controller that is away is given up after seconds
-	Patience  time.Duration     // how long a push waits for a second controller before its client has to ask again; 0: 20 s
+	// how long a push waits for a second controller before its client has to ask again; 0: 20 s
+	Patience time.Duration
 }
 
 // others returns the URLs of the other controllers. Nil peers have none.

@@ -47,7 +47,9 @@ func (s *memoryDepot) names() string {
 // TestPrune has a depot of ten releases, of which hosts, the site and an update name some.
 func TestPrune(t *testing.T) {
 	now := time.Date(2026, 1, 9, 12, 0, 0, 0, time.UTC)
-	records, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "x", Now: func() time.Time { return now }, Log: slog.New(slog.DiscardHandler)})
+	records, err := store.Open(t.Context(), store.Config{
+		Dir: t.TempDir(), Name: "x", Now: func() time.Time { return now }, Log: slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +61,13 @@ func TestPrune(t *testing.T) {
 	s.releases = append(s.releases, api.Release{Name: "other", Version: "1", Digest: "o1"})
 	_, err = records.Update(t.Context(), func(tx *store.Tx) error {
 		store.Sites().Put(tx, &api.Site{Current: "v2"})
-		store.Hosts().Put(tx, &api.Host{ID: "h1", Software: api.Software{Running: &api.Release{Digest: "v1"}, Fallback: &api.Release{Digest: "v4"}, Wanted: &api.Release{Digest: "v5"}}})
+		store.Hosts().Put(tx, &api.Host{
+			ID: "h1",
+			Software: api.Software{
+				Running: &api.Release{Digest: "v1"}, Fallback: &api.Release{Digest: "v4"},
+				Wanted: &api.Release{Digest: "v5"},
+			},
+		})
 		store.Updates().Put(tx, &api.Update{ID: "1", State: api.Paused, Release: api.Release{Digest: "v6"}})
 		return nil
 	})

@@ -15,8 +15,8 @@ import (
 
 const maxParallelism = 64
 
-// Start starts a rollout of want.Release, given by digest or by name and version. With want.DryRun, it only returns the update
-// that would start.
+// Start starts a rollout of want.Release, given by digest or by name and version. With want.DryRun, it only returns the
+// update that would start.
 func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (*api.Update, error) {
 	if want.DryRun {
 		return m.plan(ctx, want)
@@ -58,8 +58,8 @@ func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (
 	return update, nil
 }
 
-// plan returns the update that would start, with a note at each host that it would wait for or update last. The release may be
-// one that the site does not have yet, if the request describes it.
+// plan returns the update that would start, with a note at each host that it would wait for or update last. The release
+// may be one that the site does not have yet, if the request describes it.
 func (m *Manager) plan(ctx context.Context, want *api.Update) (update *api.Update, err error) {
 	release, err := m.find(ctx, want.Release)
 	if api.NotFound.In(err) && want.Release.Architecture != "" {
@@ -102,7 +102,8 @@ func meets(h *api.Host, site surroundings) string {
 // valid checks what can be checked without the site.
 func valid(want *api.Update) error {
 	if want.Parallelism < 0 || want.Parallelism > maxParallelism {
-		return api.Invalid.Errorf("cannot start update: parallelism %d is not between 1 and %d", want.Parallelism, maxParallelism)
+		return api.Invalid.Errorf("cannot start update: parallelism %d is not between 1 and %d",
+			want.Parallelism, maxParallelism)
 	}
 	return holding(want.Despite)
 }
@@ -125,8 +126,9 @@ func holding(kinds []string) error {
 func propose(tx *store.Tx, want *api.Update, release *api.Release) (*api.Update, error) {
 	if other := current(tx); other != nil {
 		return nil, &api.Problem{
-			Kind:   api.Conflict,
-			Detail: fmt.Sprintf("cannot start update: update %s to %s is %s", other.ID, other.Release.Version, other.State),
+			Kind: api.Conflict,
+			Detail: fmt.Sprintf("cannot start update: update %s to %s is %s",
+				other.ID, other.Release.Version, other.State),
 			Hint: "roost update status " + other.ID + " shows its progress; wait for it, or abort it with " +
 				"roost update abort " + other.ID,
 		}
@@ -167,9 +169,10 @@ func (m *Manager) find(ctx context.Context, want api.Release) (*api.Release, err
 	switch len(found) {
 	case 0:
 		return nil, &api.Problem{
-			Kind:   api.NotFound,
-			Detail: fmt.Sprintf("cannot start update: release %s %s is not in the site's depot", want.Name, want.Version),
-			Hint:   "push it with roost release push, or give the depot that has it; roost release list shows what the site has",
+			Kind: api.NotFound,
+			Detail: fmt.Sprintf("cannot start update: release %s %s is not in the site's depot",
+				want.Name, want.Version),
+			Hint: "push it with roost release push, or give the depot that has it; roost release list shows what the site has",
 		}
 	case 1:
 		return &found[0], nil
@@ -246,9 +249,10 @@ func admissible(tx *store.Tx, hosts []*api.Host, release *api.Release, force boo
 			}
 		case running.Name == release.Name && release.Version.Compare(running.Version) == 0:
 			return &api.Problem{
-				Kind:   api.Conflict,
-				Detail: fmt.Sprintf("cannot start update: host %s runs a different build of version %s", h.Name, release.Version),
-				Hint:   "give the new build a new version, or use --force",
+				Kind: api.Conflict,
+				Detail: fmt.Sprintf("cannot start update: host %s runs a different build of version %s",
+					h.Name, release.Version),
+				Hint: "give the new build a new version, or use --force",
 			}
 		}
 	}

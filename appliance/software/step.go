@@ -36,8 +36,8 @@ type surroundings struct {
 
 // step advances an update, based on the current state of its hosts. It returns the new update and the targets to
 // write. Called again after the targets were written, with the same facts, it returns the same update and no targets.
-// overdue reports whether a host exceeded its time limit, and the limit. successor is the controller that has to take over
-// before the update can go on; empty: none.
+// overdue reports whether a host exceeded its time limit, and the limit. successor is the controller that has to take
+// over before the update can go on; empty: none.
 func step(u *api.Update, site surroundings, overdue overdueFunc) (_ *api.Update, _ []target, successor string) {
 	next := *u
 	next.Hosts = slices.Clone(u.Hosts)
@@ -109,8 +109,11 @@ func observe(
 		hu.State, hu.Finished, hu.Phase, hu.Progress = done, now, "committed", 100
 		return []target{{hu.Host, false}}, ""
 	case answered && (h.Software.Phase == "refused" || h.Software.Phase == "failed"):
-		hu.Failure = &api.Failure{Release: u.Release.Digest, Version: u.Release.Version, Reason: h.Software.Error, Time: now}
-		fault = fmt.Sprintf("host %s cannot install %s: %s%s", h.Name, u.Release.Version, h.Software.Error, stillRuns(h))
+		hu.Failure = &api.Failure{
+			Release: u.Release.Digest, Version: u.Release.Version, Reason: h.Software.Error, Time: now,
+		}
+		fault = fmt.Sprintf("host %s cannot install %s: %s%s",
+			h.Name, u.Release.Version, h.Software.Error, stillRuns(h))
 	case late:
 		why := fmt.Sprintf("no result after %s, last phase %s", limit, orNone(hu.Phase))
 		if !answered && h.Software.Error != "" {
@@ -152,9 +155,9 @@ func stillRuns(h *api.Host) string {
 	return "; it runs " + string(h.Software.Running.Version)
 }
 
-// start starts waiting hosts, healthy ones first. An unhealthy host, or one with an alarm, starts alone, when no other can:
-// the release may repair it, and the update engine requires only those gates that passed before. blocked says what the
-// update is waiting for.
+// start starts waiting hosts, healthy ones first. An unhealthy host, or one with an alarm, starts alone, when no other
+// can: the release may repair it, and the update engine requires only those gates that passed before. blocked says what
+// the update is waiting for.
 func start(u *api.Update, site surroundings) (targets []target, successor, blocked string) {
 	targets, successor, blocked, last := startHealthy(u, site)
 	if last == nil || count(u, running) > 0 {
@@ -171,7 +174,9 @@ func begin(hu *api.HostUpdate, unhealthy bool, now time.Time) target {
 
 // startHealthy starts healthy hosts, up to the update's parallelism. Controllers wait for all others and go one by
 // one, the active one last. last is the first host that would have started if nothing were wrong with it.
-func startHealthy(u *api.Update, site surroundings) (targets []target, successor, blocked string, last *api.HostUpdate) {
+func startHealthy(
+	u *api.Update, site surroundings,
+) (targets []target, successor, blocked string, last *api.HostUpdate) {
 	hosts := site.hosts
 	for i := range u.Hosts {
 		hu := &u.Hosts[i]

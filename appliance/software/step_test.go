@@ -52,7 +52,10 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.hosts[name] = h
 		return ""
 	case "update": // update parallelism=2
-		s.update = &api.Update{ID: "u", State: api.Running, Parallelism: 1, Release: api.Release{Digest: wantedDigest, Version: "2"}, Started: s.now}
+		s.update = &api.Update{
+			ID: "u", State: api.Running, Parallelism: 1, Release: api.Release{Digest: wantedDigest, Version: "2"},
+			Started: s.now,
+		}
 		if d.HasArg("parallelism") {
 			d.ScanArgs(t, "parallelism", &s.update.Parallelism)
 		}
@@ -120,8 +123,10 @@ func (s *script) overdue(hu *api.HostUpdate) (bool, time.Duration) {
 
 func (s *script) alarm(t *testing.T, d *datadriven.TestData) {
 	a := &api.Alarm{
-		Condition: api.Condition{Kind: d.CmdArgs[0].Key, Entity: d.CmdArgs[1].Key, Severity: api.Major, Text: "it is so", Next: "look"},
-		State:     api.Standing,
+		Condition: api.Condition{
+			Kind: d.CmdArgs[0].Key, Entity: d.CmdArgs[1].Key, Severity: api.Major, Text: "it is so", Next: "look",
+		},
+		State: api.Standing,
 	}
 	s.alarms = slices.DeleteFunc(s.alarms, func(b *api.Alarm) bool { return a.Kind == b.Kind && a.Entity == b.Entity })
 	if d.HasArg("severity") {
@@ -173,7 +178,9 @@ func (s *script) fact(t *testing.T, d *datadriven.TestData) {
 
 func (s *script) surroundings() surroundings {
 	all := slices.Collect(maps.Values(s.hosts))
-	return surroundings{hosts: s.hosts, controllers: s.controllers, holds: hold.Of(s.alarms, all, s.update.Despite), now: s.now}
+	return surroundings{
+		hosts: s.hosts, controllers: s.controllers, holds: hold.Of(s.alarms, all, s.update.Despite), now: s.now,
+	}
 }
 
 // step steps until nothing changes, writing targets as the manager does, and checks that it comes to rest.

@@ -21,7 +21,8 @@ func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string) (*ap
 		case h.Software.Rollback != "":
 			return t, api.Conflict.Errorf("cannot roll back host %s: a rollback is already requested", h.Name)
 		case u != nil && u.State == api.Running:
-			return t, api.Conflict.Errorf("cannot roll back host %s: update %s is running; abort it first", h.Name, u.ID)
+			return t, api.Conflict.Errorf("cannot roll back host %s: update %s is running; abort it first",
+				h.Name, u.ID)
 		}
 		if why := unreadable(tx, h, h.Software.Fallback); why != nil {
 			why.Detail = fmt.Sprintf("cannot roll back host %s: %s", h.Name, why.Detail)

@@ -63,7 +63,8 @@ func (b *S3Bucket) validate() error {
 	usable := err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Host != "" && u.User == nil
 	switch {
 	case !usable || strings.Trim(u.Path, "/") != "":
-		return errors.New("cannot send backups: the endpoint of s3 is not https://HOST[:PORT]") // it may hold a password
+		// it may hold a password
+		return errors.New("cannot send backups: the endpoint of s3 is not https://HOST[:PORT]")
 	case !bucketName.MatchString(b.Bucket):
 		return fmt.Errorf("cannot send backups: %q is not the name of a bucket", b.Bucket)
 	case b.Prefix != "" && !bucketPrefix.MatchString(b.Prefix):

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Ceph is the storage cluster of a site: its first controller runs the monitor and the manager, and every listed disk is an OSD of
-// the host that has it. All hosts of a site have the same settings.
+// Ceph is the storage cluster of a site: its first controller runs the monitor and the manager, and every listed disk
+// is an OSD of the host that has it. All hosts of a site have the same settings.
 type Ceph struct {
 	// in which clients reach Ceph; that of the host's first address when empty
 	Network string `json:"network,omitempty"`
@@ -17,7 +17,8 @@ type Ceph struct {
 	Copies int        `json:"copies,omitempty"`
 	Disks  []CephDisk `json:"disks,omitempty"`
 	Pools  []string   `json:"pools,omitempty"` // of block devices (RBD); volumes when empty
-	// a file system (CephFS), named cephfs; on a site with Kubernetes pods have shared volumes in it (storage class ceph-files)
+	// a file system (CephFS), named cephfs; on a site with Kubernetes pods have shared volumes in it (storage class
+	// ceph-files)
 	Files bool `json:"files,omitempty"`
 	// a gateway that speaks S3 over TLS, at port 7480 of the first controller
 	Objects bool `json:"objects,omitempty"`
@@ -25,11 +26,14 @@ type Ceph struct {
 
 // CephDisk is a disk that Ceph may have, whole.
 type CephDisk struct {
-	Path    string `json:"path"`              // of the device; one below /dev/disk/by-id stays the disk's own
-	Host    string `json:"host,omitempty"`    // name of the host that has it; every one that is to run Ceph when empty
-	Wipe    bool   `json:"wipe,omitempty"`    // take it even if it holds something, which is lost; never an OSD of this site
-	Encrypt bool   `json:"encrypt,omitempty"` // LUKS, from when it is made an OSD; the site keeps the key
-	Gone    bool   `json:"gone,omitempty"`    // it is dead or was taken out: once it does not answer, or another is in its place, its OSD leaves the cluster for good
+	Path string `json:"path"`           // of the device; one below /dev/disk/by-id stays the disk's own
+	Host string `json:"host,omitempty"` // name of the host that has it; every one that is to run Ceph when empty
+	// take it even if it holds something, which is lost; never an OSD of this site
+	Wipe    bool `json:"wipe,omitempty"`
+	Encrypt bool `json:"encrypt,omitempty"` // LUKS, from when it is made an OSD; the site keeps the key
+	// it is dead or was taken out: once it does not answer, or another is in its place, its OSD leaves the cluster for
+	// good
+	Gone bool `json:"gone,omitempty"`
 }
 
 const (
@@ -88,7 +92,8 @@ func (c Ceph) validateDisks() error {
 		return fmt.Errorf("cannot use %d disks for Ceph: want at most %d", len(c.Disks), cephDisksMax)
 	}
 	for i, d := range c.Disks {
-		if !strings.HasPrefix(d.Path, "/dev/") || path.Clean(d.Path) != d.Path || strings.ContainsFunc(d.Path, notInPath) {
+		if !strings.HasPrefix(d.Path, "/dev/") || path.Clean(d.Path) != d.Path ||
+			strings.ContainsFunc(d.Path, notInPath) {
 			return fmt.Errorf("cannot use disk %q for Ceph: want the path of a device, like /dev/disk/by-id/…", d.Path)
 		}
 		if CheckName(d.Host) != nil {
@@ -105,7 +110,8 @@ func (c Ceph) validateDisks() error {
 	}
 	// One that is gone counts: its copies lack until it is replaced, as Ceph says.
 	if n := len(c.Disks); n < c.Copies {
-		return fmt.Errorf("cannot keep %d copies in Ceph on %d disks: name more disks, or say copies: %d", c.Copies, n, max(n, 1))
+		return fmt.Errorf("cannot keep %d copies in Ceph on %d disks: name more disks, or say copies: %d",
+			c.Copies, n, max(n, 1))
 	}
 	return nil
 }

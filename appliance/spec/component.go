@@ -33,7 +33,8 @@ func (c *Components) Validate(interfaces []Interface) error {
 
 // Kubernetes is the cluster of a site: every host runs pods, controllers its control plane too.
 type Kubernetes struct {
-	Pods     string `json:"pods,omitempty"`     // network of the pods, each node gets a /24 of it; 10.244.0.0/16 when empty
+	// network of the pods, each node gets a /24 of it; 10.244.0.0/16 when empty
+	Pods     string `json:"pods,omitempty"`
 	Services string `json:"services,omitempty"` // network of the services; 10.96.0.0/16 when empty
 	Domain   string `json:"domain,omitempty"`   // DNS domain of the cluster; cluster.local when empty
 
@@ -65,7 +66,8 @@ func (k Kubernetes) Validate(interfaces []Interface) error {
 		return fmt.Errorf("cannot use network of pods %q: want an IPv4 network of /22 or larger, each node gets a /24 of it", k.Pods)
 	}
 	services, err := netip.ParsePrefix(k.Services)
-	if err != nil || !services.Addr().Is4() || services.Masked() != services || services.Bits() > 24 || services.Bits() < 12 {
+	if err != nil || !services.Addr().Is4() || services.Masked() != services || services.Bits() > 24 ||
+		services.Bits() < 12 {
 		return fmt.Errorf("cannot use network of services %q: want an IPv4 network between /12 and /24", k.Services)
 	}
 	if pods.Overlaps(services) {
@@ -75,7 +77,8 @@ func (k Kubernetes) Validate(interfaces []Interface) error {
 		for _, a := range i.Addresses {
 			host, err := netip.ParsePrefix(a)
 			if err == nil && (host.Overlaps(pods) || host.Overlaps(services)) {
-				return fmt.Errorf("cannot use networks %s and %s: the host itself is in %s (interface %s)", pods, services, host.Masked(), i.MAC)
+				return fmt.Errorf("cannot use networks %s and %s: the host itself is in %s (interface %s)",
+					pods, services, host.Masked(), i.MAC)
 			}
 		}
 	}
@@ -84,7 +87,9 @@ func (k Kubernetes) Validate(interfaces []Interface) error {
 			return fmt.Errorf("cannot use cluster domain %q: want labels of a-z, 0-9 and inner hyphens", k.Domain)
 		}
 	}
-	for _, err := range []error{validateRegistries(k.Registries), k.Kubelet.validate(), k.OIDC.validate(), k.Audit.validate()} {
+	for _, err := range []error{
+		validateRegistries(k.Registries), k.Kubelet.validate(), k.OIDC.validate(), k.Audit.validate(),
+	} {
 		if err != nil {
 			return err
 		}

@@ -19,9 +19,10 @@ type Config struct {
 	NTP            []string    `json:"ntp,omitempty"`
 	Hosts          []string    `json:"hosts,omitempty"`          // "address name…" lines for /etc/hosts
 	AuthorizedKeys []string    `json:"authorizedKeys,omitempty"` // of the user admin
-	Provisioning   string      `json:"provisioning,omitempty"`   // MAC of the interface on which a controller serves new machines
-	PXE            string      `json:"pxe,omitempty"`            // there: dhcp, proxy, or off
-	Range          string      `json:"range,omitempty"`          // addresses handed out when PXE is dhcp: first-last
+	// MAC of the interface on which a controller serves new machines
+	Provisioning string `json:"provisioning,omitempty"`
+	PXE          string `json:"pxe,omitempty"`   // there: dhcp, proxy, or off
+	Range        string `json:"range,omitempty"` // addresses handed out when PXE is dhcp: first-last
 
 	Vote bool `json:"vote,omitempty"` // a worker or storage host is also the witness of two controllers
 
@@ -45,8 +46,8 @@ type Interface struct {
 	Kept bool `json:"kept,omitempty"`
 }
 
-// Validate checks all that can be checked without the host. It is the one judge of configurations: for the operator before
-// anything is written, for the site before it keeps one, and for the host before it takes one up.
+// Validate checks all that can be checked without the host. It is the one judge of configurations: for the operator
+// before anything is written, for the site before it keeps one, and for the host before it takes one up.
 func (c *Config) Validate() error {
 	if err := CheckName(c.Hostname); err != nil {
 		return err
@@ -87,7 +88,8 @@ func (c *Config) validateInterfaces() error {
 		for _, a := range i.Addresses {
 			address := netip.MustParsePrefix(a).Addr() // checked just now
 			if other, ok := taken[address]; ok {
-				return fmt.Errorf("cannot use address %s twice: interfaces %s and %s; give one of them another", address, other, i.MAC)
+				return fmt.Errorf("cannot use address %s twice: interfaces %s and %s; give one of them another",
+					address, other, i.MAC)
 			}
 			taken[address] = i.MAC
 		}
@@ -99,7 +101,9 @@ func (c *Config) validateInterfaces() error {
 func (c *Config) Has(host string) bool {
 	address, err := netip.ParseAddr(host)
 	return err == nil && slices.ContainsFunc(c.Interfaces, func(i Interface) bool {
-		return slices.ContainsFunc(i.Addresses, func(a string) bool { return netip.MustParsePrefix(a).Addr() == address })
+		return slices.ContainsFunc(i.Addresses, func(a string) bool {
+			return netip.MustParsePrefix(a).Addr() == address
+		})
 	})
 }
 
@@ -140,7 +144,8 @@ func (c *Config) validateLines() error {
 		}
 	}
 	for _, line := range c.Hosts {
-		if words := strings.Fields(line); len(words) < 2 || !isAddress(words[0]) || strings.ContainsAny(line, notInLine) {
+		if words := strings.Fields(line); len(words) < 2 || !isAddress(words[0]) ||
+			strings.ContainsAny(line, notInLine) {
 			return fmt.Errorf("cannot use %q (hosts): want an address and names, for example 10.77.0.9 registry.example", line)
 		}
 	}

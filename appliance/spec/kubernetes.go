@@ -17,8 +17,8 @@ type Kubelet struct {
 	ContainerLogMaxFiles int    `json:"containerLogMaxFiles,omitempty"` // of one container; 5 when 0
 	// For pods to end when the host goes down, the critical ones among them; 3m when empty.
 	ShutdownGracePeriod string `json:"shutdownGracePeriod,omitempty"`
-	// What pods leave free of the host, as a quantity or in percent: below it, pods are evicted. Signals that are left out
-	// keep Roost's own thresholds.
+	// What pods leave free of the host, as a quantity or in percent: below it, pods are evicted. Signals that are left
+	// out keep Roost's own thresholds.
 	EvictionHard map[string]string `json:"evictionHard,omitempty"`
 }
 
@@ -39,7 +39,8 @@ var (
 	logSize         = regexp.MustCompile(`^[1-9][0-9]{0,5}(Ki|Mi|Gi)$`)
 	evictionAmount  = regexp.MustCompile(`^([0-9]{1,9}(Ki|Mi|Gi|Ti)?|[0-9]{1,2}(\.[0-9]+)?%)$`)
 	evictionSignals = []string{
-		"imagefs.available", "imagefs.inodesFree", "memory.available", "nodefs.available", "nodefs.inodesFree", "pid.available",
+		"imagefs.available", "imagefs.inodesFree", "memory.available", "nodefs.available", "nodefs.inodesFree",
+		"pid.available",
 	}
 )
 
@@ -62,7 +63,8 @@ func (k *Kubelet) validate() error {
 	if k.ShutdownGracePeriod != "" {
 		d, err := time.ParseDuration(k.ShutdownGracePeriod)
 		if err != nil || d < time.Second || d > MaxShutdownGrace {
-			return fail("shutdownGracePeriod", k.ShutdownGracePeriod, "1s to 3m, for a machine that goes down waits no longer")
+			return fail("shutdownGracePeriod", k.ShutdownGracePeriod,
+				"1s to 3m, for a machine that goes down waits no longer")
 		}
 	}
 	for signal, amount := range k.EvictionHard {
@@ -123,8 +125,8 @@ func (o *OIDC) validate() error {
 
 // ClusterAudit is what the API server writes into the journal of the requests that it gets.
 type ClusterAudit struct {
-	// The first rule that a request matches decides. Without any, changes are noted and reads are not, nor what the cluster
-	// does to itself.
+	// The first rule that a request matches decides. Without any, changes are noted and reads are not, nor what the
+	// cluster does to itself.
 	Rules []AuditRule `json:"rules,omitempty"`
 }
 

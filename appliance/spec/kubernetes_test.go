@@ -14,7 +14,9 @@ func TestKubernetesSettings(t *testing.T) {
 		{Kubernetes{Kubelet: &Kubelet{}, Audit: &ClusterAudit{}}, ""},
 		{Kubernetes{Kubelet: &Kubelet{
 			MaxPods: 250, ContainerLogMaxSize: "20Mi", ContainerLogMaxFiles: 2, ShutdownGracePeriod: "1m30s",
-			EvictionHard: map[string]string{"memory.available": "5%", "nodefs.available": "2Gi", "pid.available": "100"},
+			EvictionHard: map[string]string{
+				"memory.available": "5%", "nodefs.available": "2Gi", "pid.available": "100",
+			},
 		}}, ""},
 		{Kubernetes{Kubelet: &Kubelet{MaxPods: 251}}, "1 to 250"},
 		{Kubernetes{Kubelet: &Kubelet{ContainerLogMaxSize: "10MB"}}, "such as 10Mi"},
@@ -38,7 +40,10 @@ func TestKubernetesSettings(t *testing.T) {
 		{rule(AuditRule{Level: "None", NonResourceURLs: []string{"/*/a"}}), "only at their end"},
 		{rule(AuditRule{Level: "None", NonResourceURLs: []string{"/a"}, Namespaces: []string{"b"}}), "two rules"},
 		{rule(AuditRule{Level: "None", Resources: []AuditResource{{Group: "apps/v1"}}}), "without version"},
-		{rule(AuditRule{Level: "None", Resources: []AuditResource{{ResourceNames: []string{"a"}}}}), "without resources"},
+		{
+			rule(AuditRule{Level: "None", Resources: []AuditResource{{ResourceNames: []string{"a"}}}}),
+			"without resources",
+		},
 	} {
 		err := test.spec.Validate(nil)
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {

@@ -2,8 +2,8 @@ package spec
 
 import "fmt"
 
-// CheckName checks a name of a host, which must be one DNS label so that it can be a host name and part of a file name. An
-// empty name passes: it leaves the choice to the site.
+// CheckName checks a name of a host, which must be one DNS label so that it can be a host name and part of a file name.
+// An empty name passes: it leaves the choice to the site.
 func CheckName(name string) error {
 	if len(name) > 63 {
 		return fmt.Errorf("cannot use host name %q: longer than 63 characters", name)

@@ -10,17 +10,18 @@ import (
 	"strings"
 )
 
-// OpenStack is the cloud of a site: controllers run its control plane, hosts that carry loads run virtual machines. What the maps
-// name is made and kept as they say; whatever else people make through the APIs stays as it is.
+// OpenStack is the cloud of a site: controllers run its control plane, hosts that carry loads run virtual machines.
+// What the maps name is made and kept as they say; whatever else people make through the APIs stays as it is.
 type OpenStack struct {
-	Region   string                    `json:"region,omitempty"`   // RegionOne when empty
-	Projects map[string]map[string]int `json:"projects,omitempty"` // by name, with quotas by the names of the openstack command: cores, ram, instances, networks …
+	Region string `json:"region,omitempty"` // RegionOne when empty
+	// by name, with quotas by the names of the openstack command: cores, ram, instances, networks …
+	Projects map[string]map[string]int `json:"projects,omitempty"`
 	Flavors  map[string]cloudFlavor    `json:"flavors,omitempty"`  // by name; tiny to large when nil
 	Networks map[string]CloudNetwork   `json:"networks,omitempty"` // by name, shared by all projects
 	Images   map[string]cloudImage     `json:"images,omitempty"`   // by name, public
 	Routers  map[string]cloudRouter    `json:"routers,omitempty"`  // by name
-	// Physical says by name of a physical network which interface of the host leads there: its MAC address, or empty for a switch
-	// that leads nowhere else. The interface is the network's alone.
+	// Physical says by name of a physical network which interface of the host leads there: its MAC address, or empty
+	// for a switch that leads nowhere else. The interface is the network's alone.
 	Physical map[string]string `json:"physical,omitempty"`
 }
 
@@ -33,9 +34,10 @@ type cloudFlavor struct {
 
 // CloudNetwork is a network of virtual machines with one subnet.
 type CloudNetwork struct {
-	Subnet   string   `json:"subnet"`             // CIDR
-	Gateway  string   `json:"gateway,omitempty"`  // the subnet's first address when empty
-	Range    string   `json:"range,omitempty"`    // addresses that are the cloud's to give: first-last; all of the subnet when empty
+	Subnet  string `json:"subnet"`            // CIDR
+	Gateway string `json:"gateway,omitempty"` // the subnet's first address when empty
+	// addresses that are the cloud's to give: first-last; all of the subnet when empty
+	Range    string   `json:"range,omitempty"`
 	DNS      []string `json:"dns,omitempty"`      // name servers handed out
 	Physical string   `json:"physical,omitempty"` // name of the physical network that it is on; an overlay when empty
 	VLAN     int      `json:"vlan,omitempty"`     // on the physical network; untagged when 0
@@ -44,7 +46,8 @@ type CloudNetwork struct {
 
 // cloudRouter leads between networks of the document, and out of the cloud. What else people lead over it stays.
 type cloudRouter struct {
-	External string   `json:"external,omitempty"` // the external network that it leads to, whose addresses can be given to machines as floating ones
+	// the external network that it leads to, whose addresses can be given to machines as floating ones
+	External string   `json:"external,omitempty"`
 	Networks []string `json:"networks,omitempty"` // whose machines it serves
 }
 
@@ -61,7 +64,9 @@ func (o OpenStack) Defaults() OpenStack {
 		o.Region = "RegionOne"
 	}
 	if o.Flavors == nil {
-		o.Flavors = map[string]cloudFlavor{"tiny": {1, 512, 1}, "small": {1, 2048, 20}, "medium": {2, 4096, 40}, "large": {4, 8192, 80}}
+		o.Flavors = map[string]cloudFlavor{
+			"tiny": {1, 512, 1}, "small": {1, 2048, 20}, "medium": {2, 4096, 40}, "large": {4, 8192, 80},
+		}
 	}
 	return o
 }
@@ -75,7 +80,8 @@ func (o OpenStack) Validate(interfaces []Interface) error {
 		names = append(names, name)
 		for quota, n := range quotas {
 			if n < -1 {
-				return fmt.Errorf("cannot use quota %s of project %s: %d; want a number, or -1 for no limit", quota, name, n)
+				return fmt.Errorf("cannot use quota %s of project %s: %d; want a number, or -1 for no limit",
+					quota, name, n)
 			}
 		}
 		if name == "service" {
@@ -101,7 +107,8 @@ func (o OpenStack) Validate(interfaces []Interface) error {
 		names = append(names, name)
 		u, err := url.Parse(i.URL)
 		if err != nil || u.Scheme != "file" && (u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
-			return fmt.Errorf("cannot use image %s of OpenStack: want a URL of http, https or file, not %q", name, i.URL)
+			return fmt.Errorf("cannot use image %s of OpenStack: want a URL of http, https or file, not %q",
+				name, i.URL)
 		}
 		if sum, err := hex.DecodeString(i.SHA256); err != nil || len(sum) != 32 {
 			return fmt.Errorf("cannot use image %s of OpenStack: want its SHA-256 as 64 hexadecimal digits", name)
@@ -121,8 +128,8 @@ func (o OpenStack) Validate(interfaces []Interface) error {
 	return o.validateRouters()
 }
 
-// validatePhysical checks whose interfaces physical networks are given. That a network is on one which is not there is for the
-// bring-up to say: a stored configuration has to stay valid.
+// validatePhysical checks whose interfaces physical networks are given. That a network is on one which is not there is
+// for the bring-up to say: a stored configuration has to stay valid.
 func (o OpenStack) validatePhysical(interfaces []Interface) error {
 	plain := regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,10}$`) // part of the name of a network interface
 	taken := map[string]string{}
@@ -152,7 +159,8 @@ func (o OpenStack) validatePhysical(interfaces []Interface) error {
 func (o OpenStack) validateRouters() error {
 	for name, r := range o.Routers {
 		if r.External != "" && !o.Networks[r.External].External {
-			return fmt.Errorf("cannot use router %s of OpenStack: the document has no external network %q", name, r.External)
+			return fmt.Errorf("cannot use router %s of OpenStack: the document has no external network %q",
+				name, r.External)
 		}
 		for _, network := range r.Networks {
 			if _, ok := o.Networks[network]; !ok || network == r.External {
@@ -176,7 +184,8 @@ func (n CloudNetwork) validate() error {
 	if gateway, err := netip.ParseAddr(n.Gateway); err == nil && !subnet.Contains(gateway) {
 		return fmt.Errorf("gateway %s is not in %s", gateway, subnet)
 	}
-	if first, last, err := n.Pool(); n.Range != "" && (err != nil || !subnet.Contains(first) || !subnet.Contains(last) || last.Less(first)) {
+	if first, last, err := n.Pool(); n.Range != "" &&
+		(err != nil || !subnet.Contains(first) || !subnet.Contains(last) || last.Less(first)) {
 		return fmt.Errorf("range %q is not FIRST-LAST of addresses in %s", n.Range, subnet)
 	}
 	if n.VLAN < 0 || n.VLAN > 4094 || n.VLAN > 0 && n.Physical == "" {

@@ -12,7 +12,9 @@ func TestValidateOpenStack(t *testing.T) {
 	const card, own = "52:54:00:00:00:0a", "52:54:00:00:00:0b"
 	physical := func(m map[string]string) OpenStack { return OpenStack{Physical: m} }
 	router := func(r cloudRouter) OpenStack {
-		return OpenStack{Networks: map[string]CloudNetwork{"out": {Subnet: "10.1.0.0/24", External: true}, "lab": {Subnet: "10.2.0.0/24"}},
+		return OpenStack{Networks: map[string]CloudNetwork{
+			"out": {Subnet: "10.1.0.0/24", External: true}, "lab": {Subnet: "10.2.0.0/24"},
+		},
 			Routers: map[string]cloudRouter{"door": r}}
 	}
 	for name, test := range map[string]struct {
@@ -26,7 +28,9 @@ func TestValidateOpenStack(t *testing.T) {
 		"name of two lines":  {OpenStack{Region: "a\nb"}, false},
 		"flavor":             {OpenStack{Flavors: map[string]cloudFlavor{"x": {CPUs: 1, Memory: 64}}}, true},
 		"flavor of no CPU":   {OpenStack{Flavors: map[string]cloudFlavor{"x": {Memory: 64}}}, false},
-		"network":            {network(CloudNetwork{Subnet: "10.1.0.0/24", Gateway: "10.1.0.254", DNS: []string{"10.1.0.1"}}), true},
+		"network": {
+			network(CloudNetwork{Subnet: "10.1.0.0/24", Gateway: "10.1.0.254", DNS: []string{"10.1.0.1"}}), true,
+		},
 		"host bits":          {network(CloudNetwork{Subnet: "10.1.0.1/24"}), false},
 		"gateway elsewhere":  {network(CloudNetwork{Subnet: "10.1.0.0/24", Gateway: "10.2.0.1"}), false},
 		"VLAN of no network": {network(CloudNetwork{Subnet: "10.1.0.0/24", VLAN: 5}), false},
@@ -44,13 +48,16 @@ func TestValidateOpenStack(t *testing.T) {
 		"physical, long":     {physical(map[string]string{"plant-of-steel": card}), false},
 		"two on one card":    {physical(map[string]string{"plant": card, "yard": strings.ToUpper(card)}), false},
 		"the host's own":     {physical(map[string]string{"plant": strings.ToUpper(own)}), false},
-		"on an unknown one":  {network(CloudNetwork{Subnet: "10.1.0.0/24", Physical: "plant"}), true}, // may be in a store
-		"router":             {router(cloudRouter{External: "out", Networks: []string{"lab"}}), true},
-		"router to nowhere":  {router(cloudRouter{External: "lab"}), false},
-		"router of nobody":   {router(cloudRouter{External: "out", Networks: []string{"labs"}}), false},
-		"router in a ring":   {router(cloudRouter{External: "out", Networks: []string{"out"}}), false},
+		// may be in a store
+		"on an unknown one": {network(CloudNetwork{Subnet: "10.1.0.0/24", Physical: "plant"}), true},
+		"router":            {router(cloudRouter{External: "out", Networks: []string{"lab"}}), true},
+		"router to nowhere": {router(cloudRouter{External: "lab"}), false},
+		"router of nobody":  {router(cloudRouter{External: "out", Networks: []string{"labs"}}), false},
+		"router in a ring":  {router(cloudRouter{External: "out", Networks: []string{"out"}}), false},
 	} {
-		if err := test.spec.Validate([]Interface{{MAC: own, Addresses: []string{"10.0.0.2/24"}}, {MAC: card}}); (err == nil) != test.ok {
+		if err := test.spec.Validate([]Interface{
+			{MAC: own, Addresses: []string{"10.0.0.2/24"}}, {MAC: card},
+		}); (err == nil) != test.ok {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -19,8 +19,8 @@ func (c *Config) HandsOut() (first, last netip.Addr, err error) {
 	return first, last, nil
 }
 
-// ValidateProvisioning checks how a controller serves machines that boot from the network: what passes can be served as soon
-// as the interface is there.
+// ValidateProvisioning checks how a controller serves machines that boot from the network: what passes can be served as
+// soon as the interface is there.
 func (c *Config) ValidateProvisioning() error {
 	switch {
 	case !slices.Contains([]string{"", "dhcp", "proxy", "off"}, c.PXE):
@@ -33,7 +33,9 @@ func (c *Config) ValidateProvisioning() error {
 	if mac, err := net.ParseMAC(c.Provisioning); err != nil || !strings.EqualFold(mac.String(), c.Provisioning) {
 		return fmt.Errorf("cannot serve new machines on %q (provisioning): want the MAC address of an interface, as 52:54:00:12:34:56", c.Provisioning)
 	}
-	if len(c.Interfaces) > 0 && !slices.ContainsFunc(c.Interfaces, func(i Interface) bool { return strings.EqualFold(i.MAC, c.Provisioning) }) {
+	if len(c.Interfaces) > 0 && !slices.ContainsFunc(c.Interfaces, func(i Interface) bool {
+		return strings.EqualFold(i.MAC, c.Provisioning)
+	}) {
 		return fmt.Errorf("cannot serve new machines on %s (provisioning): it is not among interfaces", c.Provisioning)
 	}
 	if c.PXE == "proxy" {
@@ -57,7 +59,8 @@ func (c *Config) ValidateProvisioning() error {
 		}
 		network, err := netip.ParsePrefix(i.Addresses[0])
 		if err == nil && !(network.Contains(first) && network.Contains(last)) {
-			return fmt.Errorf("cannot hand out addresses %s: they are not in the controller's network %s", c.Range, network.Masked())
+			return fmt.Errorf("cannot hand out addresses %s: they are not in the controller's network %s",
+				c.Range, network.Masked())
 		}
 	}
 	return nil

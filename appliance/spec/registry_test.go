@@ -12,7 +12,10 @@ func TestRegistry(t *testing.T) {
 	}{
 		{[]Registry{{Name: "10.77.0.1:5000", PlainHTTP: true}}, ""},
 		{[]Registry{{Name: "docker.io", Mirrors: []string{"10.77.0.1:5000", "harbor/hub"}}}, ""},
-		{[]Registry{{Name: "*", Mirrors: []string{"a.b:443"}}, {Name: "localhost", Username: "a", Password: "x:y"}}, ""},
+		{
+			[]Registry{{Name: "*", Mirrors: []string{"a.b:443"}}, {Name: "localhost", Username: "a", Password: "x:y"}},
+			"",
+		},
 		{[]Registry{{Name: "docker.io"}, {Name: "docker.io"}}, "twice"},
 		{[]Registry{{Name: "https://docker.io"}}, "want HOST or HOST:PORT"},
 		{[]Registry{{Name: "../../x.y"}}, "want HOST or HOST:PORT"},

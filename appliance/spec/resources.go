@@ -16,9 +16,11 @@ type Resources struct {
 	Memory     Memory      `json:"memory,omitzero"`     // the one part that takes effect at once
 }
 
-// Memory says whose a host's memory is where it runs both virtual machines and pods. Neither is offered what is the other's.
+// Memory says whose a host's memory is where it runs both virtual machines and pods. Neither is offered what is the
+// other's.
 type Memory struct {
-	Machines int `json:"machines,omitempty"` // MiB of virtual machines; pods have the rest of what the platform leaves. 0: both have half
+	// MiB of virtual machines; pods have the rest of what the platform leaves. 0: both have half
+	Machines int `json:"machines,omitempty"`
 }
 
 // platformMemory is what the platform has in MiB before anything is shared: the control planes of a site's clouds, and
@@ -40,8 +42,10 @@ func (m Memory) Shares(total, storage int) (machines, pods int) {
 
 // Processors says whose a host's logical processors are.
 type Processors struct {
-	Platform CPUs `json:"platform,omitempty"` // of the platform, and of interrupts; all others are free of both. Empty: everything runs everywhere
-	Machines CPUs `json:"machines,omitempty"` // of virtual machines, which run on no others; pods have the rest. Empty: both share what the platform leaves
+	// of the platform, and of interrupts; all others are free of both. Empty: everything runs everywhere
+	Platform CPUs `json:"platform,omitempty"`
+	// of virtual machines, which run on no others; pods have the rest. Empty: both share what the platform leaves
+	Machines CPUs `json:"machines,omitempty"`
 }
 
 // HugePages is memory that a host sets aside in pages of one size.
@@ -146,7 +150,8 @@ func (r *Resources) Validate() error {
 			return fmt.Errorf("cannot give virtual machines processors %q: the platform runs there too, until it has its own", string(r.Processors.Machines))
 		}
 		if _, err := (r.Processors.Platform + "," + r.Processors.Machines).Numbers(); err != nil {
-			return fmt.Errorf("cannot give virtual machines processors %q beside the platform's: %v", string(r.Processors.Machines), err)
+			return fmt.Errorf("cannot give virtual machines processors %q beside the platform's: %v",
+				string(r.Processors.Machines), err)
 		}
 	}
 	if r.Memory.Machines < 0 {

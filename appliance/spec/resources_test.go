@@ -17,8 +17,10 @@ func TestCPUs(t *testing.T) {
 		}
 	}
 	for text, want := range map[CPUs]string{
-		"": "no number", "a": "no number", "0-": "no number", "-1": "no number", "0,,1": "no number", "0 1": "no number", "+1": "no number", "0x1": "no number",
-		"0-3:1/2": "no number", "0-1\n": "no number", "8192": "no machine", "0-99999999999": "no number", "3-1": "ends before", "0-3,2": "2 is there twice",
+		"": "no number", "a": "no number", "0-": "no number", "-1": "no number", "0,,1": "no number",
+		"0 1": "no number", "+1": "no number", "0x1": "no number",
+		"0-3:1/2": "no number", "0-1\n": "no number", "8192": "no machine", "0-99999999999": "no number",
+		"3-1": "ends before", "0-3,2": "2 is there twice",
 	} {
 		if got, err := text.Numbers(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, %v", text, got, err)
@@ -36,7 +38,8 @@ func FuzzCPUs(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if strings.Trim(text, "0123456789-,") != "" || !slices.IsSorted(list) || len(list) == 0 || len(list) > maxCPU+1 {
+		if strings.Trim(text, "0123456789-,") != "" || !slices.IsSorted(list) || len(list) == 0 ||
+			len(list) > maxCPU+1 {
 			t.Fatalf("%q is %v", text, list)
 		}
 		plain, err := json.Marshal(list)

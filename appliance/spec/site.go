@@ -41,10 +41,11 @@ type SiteRevision struct {
 
 // Difference is what one host has differently from its site, and how the host's configuration was derived last.
 type Difference struct {
-	Schema  int             `json:"schema"`  // 1
-	Site    int64           `json:"site"`    // revision of the site's configuration that the host's was derived from
-	Patch   json.RawMessage `json:"patch"`   // over the site's configuration; a JSON merge patch (RFC 7386)
-	Derived string          `json:"derived"` // SHA-256 of the result; a record with another one was written by somebody else
+	Schema int             `json:"schema"` // 1
+	Site   int64           `json:"site"`   // revision of the site's configuration that the host's was derived from
+	Patch  json.RawMessage `json:"patch"`  // over the site's configuration; a JSON merge patch (RFC 7386)
+	// SHA-256 of the result; a record with another one was written by somebody else
+	Derived string `json:"derived"`
 }
 
 // Shared returns the part of a host's configuration that hosts of a site have in common.

@@ -10,8 +10,8 @@ import (
 	"roost/appliance/api"
 )
 
-// Alarms are what is wrong on the site, and what was within the last day. Conditions get there by [Tx.Settle]; the fault
-// manager writes what follows from time, and what people do about an alarm.
+// Alarms are what is wrong on the site, and what was within the last day. Conditions get there by [Tx.Settle]; the
+// fault manager writes what follows from time, and what people do about an alarm.
 func Alarms() Table[api.Alarm] {
 	return Table[api.Alarm]{kind: "alarm", identify: func(a *api.Alarm) string { return a.ID },
 		stamp: func(a *api.Alarm, r int64) { a.Revision = r }}
@@ -25,12 +25,13 @@ func alarmRange(root string) string {
 	return hex.EncodeToString(sum[:2])
 }
 
-// Settle takes all that source finds wrong now on root, such as host/ID, and below it. What is new is raised, what changed is
-// changed, and what source does not say any more is gone. Alarms of other sources and roots stay as they are. It reports whether
-// there is anything to write, and never fails the change that it is part of: what is malformed is corrected, and what is too
-// much is counted.
+// Settle takes all that source finds wrong now on root, such as host/ID, and below it. What is new is raised, what
+// changed is changed, and what source does not say any more is gone. Alarms of other sources and roots stay as they
+// are. It reports whether there is anything to write, and never fails the change that it is part of: what is malformed
+// is corrected, and what is too much is counted.
 //
-// An alarm that several sources say is that of the first, until it says it no more or is silent. Then the next one has it.
+// An alarm that several sources say is that of the first, until it says it no more or is silent. Then the next one has
+// it.
 //
 // What one transaction cannot hold is left for the next call, which finds it changed.
 func (tx *Tx) Settle(source, root string, wrong []api.Condition) (changed bool) {
@@ -88,8 +89,8 @@ func (tx *Tx) Settle(source, root string, wrong []api.Condition) (changed bool) 
 	return changed
 }
 
-// What the alarms of one transaction weigh at most. The engine refuses 1.5 MiB and 4096 operations; an operation weighs leastWeight
-// more than what it writes.
+// What the alarms of one transaction weigh at most. The engine refuses 1.5 MiB and 4096 operations; an operation weighs
+// leastWeight more than what it writes.
 const (
 	mostWeight  = 1 << 20
 	leastWeight = mostWeight / 4000
@@ -100,7 +101,8 @@ func (tx *Tx) weight() int {
 	return operations*leastWeight + bytes
 }
 
-// silence returns a function that tells whether another source than the given one says nothing now, because its host is away.
+// silence returns a function that tells whether another source than the given one says nothing now, because its host is
+// away.
 func (tx *Tx) silence(source string) func(source string) bool {
 	hostOf := func(source string) string {
 		host, _ := strings.CutPrefix(source, "host/")

@@ -33,14 +33,14 @@ type survivor struct {
 	self   Member
 }
 
-// Survive makes the member in Dir, which must not be open, the only one of its store, after most of the others were lost for
-// good. It refuses while a majority answers. Peer is needed.
+// Survive makes the member in Dir, which must not be open, the only one of its store, after most of the others were
+// lost for good. It refuses while a majority answers. Peer is needed.
 //
-// The member keeps all records that it has. The epoch is raised: hosts that heard of it obey none of the others, should they
-// come back. settle is run in an update. Survive may be called again after a crash.
+// The member keeps all records that it has. The epoch is raised: hosts that heard of it obey none of the others, should
+// they come back. settle is run in an update. Survive may be called again after a crash.
 //
-// One that votes goes on with its data. One that follows cannot: the engine ends without a vote. A new store is made of its
-// copy, and whoever watched the former one lists again.
+// One that votes goes on with its data. One that follows cannot: the engine ends without a vote. A new store is made of
+// its copy, and whoever watched the former one lists again.
 func (c Config) Survive(ctx context.Context, settle func(tx *Tx) error) error {
 	v, err := c.survivor(ctx)
 	if err == nil {
@@ -132,7 +132,8 @@ func storedMembers(path string) (members []*membership.Member, err error) {
 	return members, err
 }
 
-// refuses returns why the member cannot become the only one: the others go on without it, or one of them has newer data.
+// refuses returns why the member cannot become the only one: the others go on without it, or one of them has newer
+// data.
 func (v *survivor) refuses() error {
 	votes, answering := 0, 0
 	var there []string

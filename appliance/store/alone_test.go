@@ -42,8 +42,9 @@ func alone(t *testing.T, config Config, records int, epoch int64) *Store {
 	return s
 }
 
-// TestSurvivorGoesOnAlone loses two of three voters for good. The third one refuses to go on alone while it runs and while the
-// others have a majority; then it keeps all records, and takes in new members. A lost one that comes back is told so.
+// TestSurvivorGoesOnAlone loses two of three voters for good. The third one refuses to go on alone while it runs and
+// while the others have a majority; then it keeps all records, and takes in new members. A lost one that comes back is
+// told so.
 func TestSurvivorGoesOnAlone(t *testing.T) {
 	t.Parallel()
 	v := newVotes(t)

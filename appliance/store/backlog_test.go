@@ -21,7 +21,9 @@ func TestBacklogIsBounded(t *testing.T) {
 			}
 		}()
 		answer := clientv3.WatchResponse{
-			Events: []*clientv3.Event{{Kv: &mvccpb.KeyValue{Key: []byte(prefix + "host/a"), Value: make([]byte, size)}}},
+			Events: []*clientv3.Event{
+				{Kv: &mvccpb.KeyValue{Key: []byte(prefix + "host/a"), Value: make([]byte, size)}},
+			},
 		}
 		for sending := true; sending; {
 			select {

@@ -18,11 +18,11 @@ func (tx *Tx) Moment(t time.Time) string { return stamp(t.UnixNano()) }
 
 func stamp(moment int64) string { return fmt.Sprintf("%016x", max(0, moment)) }
 
-// Before returns at most limit objects, the newest first, whose ids sort before before, or all where that is empty, and not before
-// since. It is for ids that [Tx.NextID] made, and does not see what tx writes.
+// Before returns at most limit objects, the newest first, whose ids sort before before, or all where that is empty, and
+// not before since. It is for ids that [Tx.NextID] made, and does not see what tx writes.
 //
-// The engine answers a descending range by reading and sorting all of it. So this reads spans of time, each longer than the one after
-// it.
+// The engine answers a descending range by reading and sorting all of it. So this reads spans of time, each longer than
+// the one after it.
 func (t Table[T]) Before(tx *Tx, before, since string, limit int) (items []*T) {
 	end, to := tx.moment, clientv3.GetPrefixRangeEnd(t.key(""))
 	if before != "" {
@@ -34,7 +34,8 @@ func (t Table[T]) Before(tx *Tx, before, since string, limit int) (items []*T) {
 	for span := int64(time.Minute); ; span = 8 * min(span, math.MaxInt64/16) {
 		end = t.narrow(tx, end-span, end, to, limit-len(items))
 		from := t.key(max(stamp(end), since))
-		answer, err := tx.client.Get(tx.ctx, from, clientv3.WithRange(to), clientv3.WithRev(tx.revision), clientv3.WithSerializable())
+		answer, err := tx.client.Get(tx.ctx, from, clientv3.WithRange(to), clientv3.WithRev(tx.revision),
+			clientv3.WithSerializable())
 		if err != nil {
 			tx.fail(fmt.Errorf("cannot list %ss: %w", t.kind, err))
 			return nil
@@ -43,7 +44,9 @@ func (t Table[T]) Before(tx *Tx, before, since string, limit int) (items []*T) {
 			if len(items) == limit {
 				return items
 			}
-			if item := t.decode(tx, strings.TrimPrefix(string(kv.Key), t.key("")), kv.Value, kv.ModRevision); item != nil {
+			if item := t.decode(
+				tx, strings.TrimPrefix(string(kv.Key), t.key("")), kv.Value, kv.ModRevision,
+			); item != nil {
 				items = append(items, item)
 			}
 		}

@@ -99,7 +99,8 @@ func puts(request any) (creates, changes bool) {
 // expects reports whether a transaction compares the revision of a key with one that it has read.
 func expects(compare []*pb.Compare, key []byte) bool {
 	for _, c := range compare {
-		if c.Target == pb.Compare_MOD && c.Result == pb.Compare_EQUAL && c.GetModRevision() > 0 && bytes.Equal(c.Key, key) {
+		if c.Target == pb.Compare_MOD && c.Result == pb.Compare_EQUAL && c.GetModRevision() > 0 &&
+			bytes.Equal(c.Key, key) {
 			return true
 		}
 	}

@@ -41,8 +41,8 @@ var ErrLost = errors.New("the store is lost")
 var ErrDamaged = errors.New("its data are damaged")
 
 // ErrLeft says that a member of several has lost its place: it was removed, or its data are missing or damaged. The
-// others have the site's data. So it neither makes a new store nor restores a backup: [PutAway] what it has, and join the
-// others as a new member.
+// others have the site's data. So it neither makes a new store nor restores a backup: [PutAway] what it has, and join
+// the others as a new member.
 var ErrLeft = errors.New("this member has left the store")
 
 var errRemoved = fmt.Errorf("%w: the others have removed it", ErrLeft)
@@ -58,7 +58,8 @@ func lookInto(dir string) (l look, err error) {
 	if l.dir, err = durable.Open(dir, 0o600); err != nil {
 		return l, err
 	}
-	logs, err := filepath.Glob(filepath.Join(dir, "etcd/member/wal/*.wal")) // where there is none, the engine begins anew
+	// where there is none, the engine begins anew
+	logs, err := filepath.Glob(filepath.Join(dir, "etcd/member/wal/*.wal"))
 	if err != nil {
 		return l, err
 	}
@@ -158,10 +159,13 @@ func (l look) raise() error {
 
 // keep notes which store is open, and the version of the engine that may change its form from now on.
 func (l look) keep(now time.Time, cluster, member, engine string) error {
-	next := record{Schema: 1, Cluster: cluster, Member: member, Founded: now.UTC().Truncate(time.Second), Engine: engine}
+	next := record{
+		Schema: 1, Cluster: cluster, Member: member, Founded: now.UTC().Truncate(time.Second), Engine: engine,
+	}
 	if l.record != nil && !l.record.Left {
 		if l.record.Cluster != cluster || l.record.Member != member {
-			return l.blame(fmt.Errorf("%w: the data are those of another store, %s; since %s there was store %s", ErrLost, cluster,
+			return l.blame(fmt.Errorf("%w: the data are those of another store, %s; since %s there was store %s",
+				ErrLost, cluster,
 				l.record.Founded.Format(time.DateTime), l.record.Cluster))
 		}
 		return nil
@@ -169,9 +173,9 @@ func (l look) keep(now time.Time, cluster, member, engine string) error {
 	return l.write(next)
 }
 
-// MemberIn returns the id of the member whose data are in dir, empty when it has left the others or never was there, and
-// the peer URLs, by name, of those that voted beside it when it last ran. Where there are any, no backup may take the place
-// of its data.
+// MemberIn returns the id of the member whose data are in dir, empty when it has left the others or never was there,
+// and the peer URLs, by name, of those that voted beside it when it last ran. Where there are any, no backup may take
+// the place of its data.
 func MemberIn(dir string) (id string, others map[string]string, err error) {
 	l, err := lookInto(dir)
 	if err != nil || l.record == nil {

@@ -21,7 +21,10 @@ import (
 
 func put(t *testing.T, s *Store, id string) {
 	t.Helper()
-	if _, err := s.Update(t.Context(), func(tx *Tx) error { Hosts().Put(tx, &api.Host{ID: id}); return nil }); err != nil {
+	if _, err := s.Update(t.Context(), func(tx *Tx) error {
+		Hosts().Put(tx, &api.Host{ID: id})
+		return nil
+	}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -144,7 +147,10 @@ func TestDamagedStore(t *testing.T) {
 		child := exec.Command(os.Args[0], "-test.run=^TestDamagedStore$")
 		child.Env = append(os.Environ(), "ROOST_TEST_DAMAGED="+dir)
 		out, err := child.CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "told: the store's engine ended: failed to open database: invalid database") {
+		if err == nil ||
+			!strings.Contains(
+				string(out), "told: the store's engine ended: failed to open database: invalid database",
+			) {
 			t.Errorf("%v: %s", err, out)
 		}
 	}
@@ -159,7 +165,8 @@ func TestDamagedStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	run()
-	if _, err := Open(t.Context(), Config{Dir: dir, Name: "c"}); !errors.Is(err, ErrLeft) || !strings.Contains(err.Error(), "invalid database") {
+	if _, err := Open(t.Context(), Config{Dir: dir, Name: "c"}); !errors.Is(err, ErrLeft) ||
+		!strings.Contains(err.Error(), "invalid database") {
 		t.Errorf("a member of several with damaged data: %v", err)
 	}
 }
@@ -203,7 +210,8 @@ func TestTrialKeepsTheFormerEngine(t *testing.T) {
 			}
 		}
 		r := &round{store: s}
-		if err := serverversion.NewMonitor(zap.NewNop(), r).UpdateClusterVersionIfNeeded(); err != nil || r.rises != "" {
+		if err := serverversion.NewMonitor(zap.NewNop(), r).UpdateClusterVersionIfNeeded(); err != nil ||
+			r.rises != "" {
 			t.Errorf("engine %s, trial %v: raises the data to %s, %v", engine, trial, r.rises, err)
 		}
 		if s.Held() != (trial && engine != former) {
@@ -220,7 +228,8 @@ func TestTrialKeepsTheFormerEngine(t *testing.T) {
 	run(later, true, "3.6.0")
 	run(later, false, "3.7.0") // committed
 	ownEngine = former
-	if _, err := Open(t.Context(), Config{Dir: dir, Name: "c"}); err == nil || !strings.Contains(err.Error(), "go back to the later release") {
+	if _, err := Open(t.Context(), Config{Dir: dir, Name: "c"}); err == nil ||
+		!strings.Contains(err.Error(), "go back to the later release") {
 		t.Errorf("the former engine after the commit: %v", err)
 	}
 }

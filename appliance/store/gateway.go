@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Gateway lets a program of this machine into a part of the store by the engine's own protocol: Kubernetes, whose API server
-// speaks no other.
+// Gateway lets a program of this machine into a part of the store by the engine's own protocol: Kubernetes, whose API
+// server speaks no other.
 //
 // It opens what its fields say and nothing else: keys below Prefix and those of Extra, to read, write and watch, and
 // leases. Everything else is refused, compaction too, because the history is everyone's. So are puts once the store is
@@ -107,8 +107,8 @@ func (g Gateway) admitsTxn(r *pb.TxnRequest) bool {
 	return true
 }
 
-// inside reports whether a key, or all keys from key up to end, are below the prefix. An end of one zero byte means all keys
-// there are.
+// inside reports whether a key, or all keys from key up to end, are below the prefix. An end of one zero byte means all
+// keys there are.
 func (g Gateway) inside(key, end []byte) bool {
 	if len(end) == 0 {
 		for _, extra := range g.Extra {
@@ -118,7 +118,8 @@ func (g Gateway) inside(key, end []byte) bool {
 		}
 		return bytes.HasPrefix(key, []byte(g.Prefix))
 	}
-	past := []byte(g.Prefix) // the first key after all that begin with the prefix: it ends in a slash, whose next is a zero
+	// the first key after all that begin with the prefix: it ends in a slash, whose next is a zero
+	past := []byte(g.Prefix)
 	past[len(past)-1]++
 	return bytes.HasPrefix(key, []byte(g.Prefix)) && !bytes.Equal(end, []byte{0}) && bytes.Compare(end, past) <= 0
 }

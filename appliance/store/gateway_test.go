@@ -42,9 +42,11 @@ func gatewayKeys(t *testing.T) (*x509.CertPool, tls.Certificate) {
 		return cert, key
 	}
 	from, to := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	ca, caKey := make(&x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: from, NotAfter: to, Subject: pkix.Name{CommonName: "ca"},
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, nil, nil)
-	leaf, key := make(&x509.Certificate{SerialNumber: big.NewInt(2), NotBefore: from, NotAfter: to, Subject: pkix.Name{CommonName: "kubernetes"},
+	ca, caKey := make(&x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: from, NotAfter: to,
+		Subject: pkix.Name{CommonName: "ca"},
+		IsCA:    true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, nil, nil)
+	leaf, key := make(&x509.Certificate{SerialNumber: big.NewInt(2), NotBefore: from, NotAfter: to,
+		Subject:  pkix.Name{CommonName: "kubernetes"},
 		KeyUsage: x509.KeyUsageDigitalSignature, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}}, ca, caKey)
 	pool := x509.NewCertPool()
@@ -52,7 +54,8 @@ func gatewayKeys(t *testing.T) (*x509.CertPool, tls.Certificate) {
 	return pool, tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key}
 }
 
-// openGateway opens a store and a gateway to its part /kubernetes/, and returns the store, its address and the client's side.
+// openGateway opens a store and a gateway to its part /kubernetes/, and returns the store, its address and the client's
+// side.
 func openGateway(t *testing.T) (*Store, string, *tls.Config) {
 	return openGatewayOf(t, Config{Name: "one"})
 }
@@ -71,9 +74,13 @@ func openGatewayOf(t *testing.T, config Config) (*Store, string, *tls.Config) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	server := &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert, NextProtos: []string{"h2"}}
+	server := &tls.Config{
+		Certificates: []tls.Certificate{pair}, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert,
+		NextProtos: []string{"h2"},
+	}
 	go func() {
-		ended <- s.Serve(ctx, listener, Gateway{Prefix: "/kubernetes/", Extra: []string{"compact_rev_key"}, TLS: server})
+		ended <- s.Serve(ctx, listener,
+			Gateway{Prefix: "/kubernetes/", Extra: []string{"compact_rev_key"}, TLS: server})
 	}()
 	t.Cleanup(func() {
 		cancel()
@@ -87,7 +94,10 @@ func openGatewayOf(t *testing.T, config Config) (*Store, string, *tls.Config) {
 
 func TestGateway(t *testing.T) {
 	s, address, config := openGateway(t)
-	if _, err := s.Update(t.Context(), func(tx *Tx) error { Hosts().Put(tx, &api.Host{ID: "h1", Name: "one"}); return nil }); err != nil {
+	if _, err := s.Update(t.Context(), func(tx *Tx) error {
+		Hosts().Put(tx, &api.Host{ID: "h1", Name: "one"})
+		return nil
+	}); err != nil {
 		t.Fatal(err)
 	}
 	c, err := clientv3.New(clientv3.Config{Endpoints: []string{address}, TLS: config, DialTimeout: 10 * time.Second})
@@ -112,32 +122,39 @@ func TestGateway(t *testing.T) {
 		do func() error
 		ok bool
 	}{
-		"put own":                 {op(func() error { _, err := c.Put(ctx, own, "x"); return err }), true},
-		"put foreign":             {op(func() error { _, err := c.Put(ctx, foreign, "x"); return err }), false},
-		"put beside":              {op(func() error { _, err := c.Put(ctx, "/kubernetes", "x"); return err }), false},
-		"put guard":               {op(func() error { _, err := c.Put(ctx, guard, "x"); return err }), false},
-		"get own":                 {get(own), true},
-		"get all of own":          {get("/kubernetes/", clientv3.WithPrefix()), true},
-		"get foreign":             {get(foreign), false},
-		"get everything":          {get("\x00", clientv3.WithFromKey()), false},
-		"get from own on":         {get(own, clientv3.WithFromKey()), false},
-		"get own and more":        {get(own, clientv3.WithRange("/roost/w")), false},
-		"get before own":          {get("/a", clientv3.WithRange("/kubernetes/z")), false},
-		"get extra":               {get("compact_rev_key"), true},
-		"get extra and more":      {get("compact_rev_key", clientv3.WithPrefix()), false},
-		"delete own":              {del("/kubernetes/b"), true},
-		"delete foreign":          {del("/roost/", clientv3.WithPrefix()), false},
-		"txn own":                 {txn(mine, clientv3.OpPut(own, "y"), clientv3.OpGet(own)), true},
-		"txn foreign then":        {txn(mine, clientv3.OpPut(foreign, "y"), clientv3.OpGet(own)), false},
-		"txn foreign else":        {txn(mine, clientv3.OpGet(own), clientv3.OpDelete(foreign)), false},
-		"txn foreign if":          {txn(clientv3.Compare(clientv3.Value(foreign), "=", "x"), clientv3.OpGet(own), clientv3.OpGet(own)), false},
-		"txn within":              {txn(mine, clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpGet(foreign)}, nil), clientv3.OpGet(own)), false},
-		"lease":                   {op(func() error { _, err := c.Grant(ctx, 60); return err }), true},
-		"status":                  {op(func() error { _, err := c.Status(ctx, address); return err }), true},
-		"compact":                 {op(func() error { _, err := c.Compact(ctx, 1); return err }), false},
-		"list leases":             {op(func() error { _, err := c.Leases(ctx); return err }), false},
-		"list members":            {op(func() error { _, err := c.MemberList(ctx); return err }), false},
-		"add member":              {op(func() error { _, err := c.MemberAdd(ctx, []string{"http://127.0.0.1:1"}); return err }), false},
+		"put own":            {op(func() error { _, err := c.Put(ctx, own, "x"); return err }), true},
+		"put foreign":        {op(func() error { _, err := c.Put(ctx, foreign, "x"); return err }), false},
+		"put beside":         {op(func() error { _, err := c.Put(ctx, "/kubernetes", "x"); return err }), false},
+		"put guard":          {op(func() error { _, err := c.Put(ctx, guard, "x"); return err }), false},
+		"get own":            {get(own), true},
+		"get all of own":     {get("/kubernetes/", clientv3.WithPrefix()), true},
+		"get foreign":        {get(foreign), false},
+		"get everything":     {get("\x00", clientv3.WithFromKey()), false},
+		"get from own on":    {get(own, clientv3.WithFromKey()), false},
+		"get own and more":   {get(own, clientv3.WithRange("/roost/w")), false},
+		"get before own":     {get("/a", clientv3.WithRange("/kubernetes/z")), false},
+		"get extra":          {get("compact_rev_key"), true},
+		"get extra and more": {get("compact_rev_key", clientv3.WithPrefix()), false},
+		"delete own":         {del("/kubernetes/b"), true},
+		"delete foreign":     {del("/roost/", clientv3.WithPrefix()), false},
+		"txn own":            {txn(mine, clientv3.OpPut(own, "y"), clientv3.OpGet(own)), true},
+		"txn foreign then":   {txn(mine, clientv3.OpPut(foreign, "y"), clientv3.OpGet(own)), false},
+		"txn foreign else":   {txn(mine, clientv3.OpGet(own), clientv3.OpDelete(foreign)), false},
+		"txn foreign if": {
+			txn(clientv3.Compare(clientv3.Value(foreign), "=", "x"), clientv3.OpGet(own), clientv3.OpGet(own)), false,
+		},
+		"txn within": {
+			txn(mine, clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpGet(foreign)}, nil), clientv3.OpGet(own)), false,
+		},
+		"lease":        {op(func() error { _, err := c.Grant(ctx, 60); return err }), true},
+		"status":       {op(func() error { _, err := c.Status(ctx, address); return err }), true},
+		"compact":      {op(func() error { _, err := c.Compact(ctx, 1); return err }), false},
+		"list leases":  {op(func() error { _, err := c.Leases(ctx); return err }), false},
+		"list members": {op(func() error { _, err := c.MemberList(ctx); return err }), false},
+		"add member": {op(func() error {
+			_, err := c.MemberAdd(ctx, []string{"http://127.0.0.1:1"})
+			return err
+		}), false},
 		"switch on engine's auth": {op(func() error { _, err := c.UserAdd(ctx, "root", "x"); return err }), false},
 		"hash":                    {op(func() error { _, err := c.HashKV(ctx, address, 0); return err }), false},
 		"snapshot": {op(func() error {
@@ -171,7 +188,8 @@ func TestGateway(t *testing.T) {
 }
 
 func denied(err error) bool {
-	return err != nil && rpctypes.Error(err) != nil && rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(rpctypes.ErrGRPCPermissionDenied)
+	return err != nil && rpctypes.Error(err) != nil &&
+		rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(rpctypes.ErrGRPCPermissionDenied)
 }
 
 // TestGatewayWatch sees own changes and gets nothing of foreign ones.
@@ -195,7 +213,9 @@ func TestGatewayWatch(t *testing.T) {
 	if got := <-own; len(got.Events) != 1 || string(got.Events[0].Kv.Key) != "/kubernetes/a" {
 		t.Errorf("got %v", got)
 	}
-	other, err := clientv3.New(clientv3.Config{Endpoints: []string{address}, TLS: config, DialTimeout: 10 * time.Second})
+	other, err := clientv3.New(clientv3.Config{
+		Endpoints: []string{address}, TLS: config, DialTimeout: 10 * time.Second,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,7 +237,9 @@ func TestGatewayStrangers(t *testing.T) {
 	_, address, config := openGateway(t)
 	_, foreign := gatewayKeys(t)
 	for name, certs := range map[string][]tls.Certificate{"none": nil, "of another authority": {foreign}} {
-		c, err := clientv3.New(clientv3.Config{Endpoints: []string{address}, TLS: &tls.Config{RootCAs: config.RootCAs, Certificates: certs}})
+		c, err := clientv3.New(clientv3.Config{
+			Endpoints: []string{address}, TLS: &tls.Config{RootCAs: config.RootCAs, Certificates: certs},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,14 +21,16 @@ func FindHost(tx *Tx, ref string) (*api.Host, error) {
 		if h.Name == ref {
 			return Hosts().Get(tx, h.ID), nil
 		}
-		if len(ref) >= 6 && (strings.HasPrefix(h.ID, ref) || strings.HasPrefix(h.Fingerprint.Hex(), strings.TrimPrefix(ref, "sha256:"))) {
+		if len(ref) >= 6 && (strings.HasPrefix(h.ID, ref) ||
+			strings.HasPrefix(h.Fingerprint.Hex(), strings.TrimPrefix(ref, "sha256:"))) {
 			found = append(found, h)
 		}
 	}
 	switch len(found) {
 	case 0:
-		return nil, &api.Problem{Kind: api.NotFound, Detail: fmt.Sprintf("cannot find host %q: no host has this name, id or fingerprint", ref),
-			Hint: "roost host list shows all; a machine that left for a day is forgotten until it boots from the network again"}
+		return nil, &api.Problem{Kind: api.NotFound,
+			Detail: fmt.Sprintf("cannot find host %q: no host has this name, id or fingerprint", ref),
+			Hint:   "roost host list shows all; a machine that left for a day is forgotten until it boots from the network again"}
 	case 1:
 		return Hosts().Get(tx, found[0].ID), nil
 	}

@@ -17,7 +17,8 @@ import (
 // activeKey holds the [Active] of the site. It lies outside the objects, so the release before passes over it.
 const activeKey = "/roost/active"
 
-// Active says which controller writes. Every change of the store is refused once another one has claimed the next epoch.
+// Active says which controller writes. Every change of the store is refused once another one has claimed the next
+// epoch.
 type Active struct {
 	Epoch int64     `json:"epoch"`
 	Host  string    `json:"host"` // its id
@@ -226,8 +227,8 @@ func (s *Store) Epoch(ctx context.Context) (int64, error) {
 // leap is far more than the epochs that a site claims between two backups.
 const leap = 1_000_000
 
-// Supersede raises the epoch of a restored store above all that the former one can have reached: hosts that heard of the
-// restored site do not obey a controller of the former one, should it still run.
+// Supersede raises the epoch of a restored store above all that the former one can have reached: hosts that heard of
+// the restored site do not obey a controller of the former one, should it still run.
 func (s *Store) Supersede(ctx context.Context) error {
 	active, _, err := s.readActive(ctx)
 	if err != nil {
@@ -265,7 +266,8 @@ func (s *Store) misdirected(ctx context.Context) error {
 		out.Controller = active.URL
 		return out
 	}
-	out.Detail, out.Hint = "cannot change the site: no controller is active at this moment", "try again in a few seconds"
+	out.Detail = "cannot change the site: no controller is active at this moment"
+	out.Hint = "try again in a few seconds"
 	return out
 }
 

@@ -36,8 +36,8 @@ func led(t *testing.T, dir string) *Store {
 	return s
 }
 
-// A change fails to commit when another controller claimed the next epoch meanwhile. This member leads, so it claims the one
-// after that, and the change is made again on what the other one left.
+// A change fails to commit when another controller claimed the next epoch meanwhile. This member leads, so it claims
+// the one after that, and the change is made again on what the other one left.
 func TestOvertakenEpoch(t *testing.T) {
 	s := led(t, t.TempDir())
 	defer s.Close()

@@ -13,8 +13,8 @@ func (s *Store) Used() float64 {
 	return 100 * float64(server.Backend().SizeInUse()) / float64(server.Cfg.QuotaBackendBytes)
 }
 
-// Saves returns how often the engine has saved changes to its disk since this process began, by the seconds that it took at most.
-// Infinity has all.
+// Saves returns how often the engine has saved changes to its disk since this process began, by the seconds that it
+// took at most. Infinity has all.
 func (s *Store) Saves() (map[float64]uint64, error) {
 	families, err := prometheus.DefaultGatherer.Gather()
 	if err != nil {

@@ -52,9 +52,9 @@ func (s *Store) Members(ctx context.Context) []Member {
 	return out
 }
 
-// mayChange refuses changes of the members where this one does not lead. The engine would pass them on to the one that does,
-// though they may come from a controller that was the active one and has not noticed yet: it would judge by members that
-// were well then, and could take the majority away.
+// mayChange refuses changes of the members where this one does not lead. The engine would pass them on to the one that
+// does, though they may come from a controller that was the active one and has not noticed yet: it would judge by
+// members that were well then, and could take the majority away.
 func (s *Store) mayChange(ctx context.Context) error { return s.Refer(ctx) }
 
 // Listens reports whether other members can join this one: it was opened with a [Peer].
@@ -89,7 +89,8 @@ func (s *Store) Invite(ctx context.Context, name, peerURL string) (Member, error
 		case here && (m.Name == name || m.Name == ""):
 			return Member{ID: m.ID.String(), Name: m.Name, URL: peerURL, Learner: m.IsLearner}, nil
 		case here || m.Name == name:
-			return Member{}, api.Conflict.Errorf("cannot invite member %s at %s: member %s is there as %s at %s; remove it first",
+			return Member{}, api.Conflict.Errorf(
+				"cannot invite member %s at %s: member %s is there as %s at %s; remove it first",
 				name, peerURL, m.ID, m.Name, strings.Join(m.PeerURLs, ", "))
 		}
 	}
@@ -100,8 +101,8 @@ func (s *Store) Invite(ctx context.Context, name, peerURL string) (Member, error
 	return Member{ID: types.ID(answer.Member.ID).String(), URL: peerURL, Learner: true}, nil
 }
 
-// Promote gives a member that follows its vote. Errors of kind busy pass by themselves, as those of [Store.Invite] do: it
-// may not have caught up yet.
+// Promote gives a member that follows its vote. Errors of kind busy pass by themselves, as those of [Store.Invite] do:
+// it may not have caught up yet.
 func (s *Store) Promote(ctx context.Context, ref string) error {
 	if err := s.mayChange(ctx); err != nil {
 		return err
@@ -139,7 +140,8 @@ func memberError(what string, err error) error {
 		return nil
 	}
 	passing := []error{
-		rpctypes.ErrUnhealthy, rpctypes.ErrMemberNotEnoughStarted, rpctypes.ErrMemberLearnerNotReady, rpctypes.ErrTooManyLearners,
+		rpctypes.ErrUnhealthy, rpctypes.ErrMemberNotEnoughStarted, rpctypes.ErrMemberLearnerNotReady,
+		rpctypes.ErrTooManyLearners,
 	}
 	if unavailable(err) || slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) }) {
 		return api.Busy.Errorf("cannot %s yet: %v", what, err)
@@ -162,7 +164,8 @@ func (s *Store) Handover(ctx context.Context, ref string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Duration(server.Cfg.ElectionTicks)*time.Duration(server.Cfg.TickMs)*time.Millisecond)
+	ctx, cancel := context.WithTimeout(ctx,
+		2*time.Duration(server.Cfg.ElectionTicks)*time.Duration(server.Cfg.TickMs)*time.Millisecond)
 	defer cancel()
 	if err := server.MoveLeader(ctx, uint64(server.MemberID()), id); err != nil {
 		return api.Busy.Errorf("cannot hand over to %s: its store does not keep up with this one (%v)", to.Name, err)

@@ -6,9 +6,9 @@ import (
 	"roost/images"
 )
 
-// Some records hold fields of several managers: those of hosts, and that of the site. They stay one record each, because the
-// release before this one reads and writes them whole. So each manager has a function here that writes its own fields and leaves
-// the others as they are stored. test/rooms_test.go says which package calls which.
+// Some records hold fields of several managers: those of hosts, and that of the site. They stay one record each,
+// because the release before this one reads and writes them whole. So each manager has a function here that writes its
+// own fields and leaves the others as they are stored. test/rooms_test.go says which package calls which.
 
 // Target is what the site wants a host to run.
 type Target struct {
@@ -25,8 +25,8 @@ func TargetOf(h *api.Host) Target {
 	return Target{s.Wanted, s.Force, s.Attempt, s.Rollback, s.Cleared}
 }
 
-// Left returns what is left of a target after a host reported these facts: a rollback that was done is gone, and so are cleared
-// failures that the host no longer has.
+// Left returns what is left of a target after a host reported these facts: a rollback that was done is gone, and so are
+// cleared failures that the host no longer has.
 func (t Target) Left(facts *api.Software) Target {
 	if facts.Rollback != "" && facts.Rollback == t.Rollback {
 		t.Rollback = ""

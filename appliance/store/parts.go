@@ -18,8 +18,9 @@ import (
 type parts[T any] struct {
 	kinds []string // of the parts; they go with the object
 	// puts what has a place of its own there, and takes it out of the record
-	split   func(tx *Tx, id string, record *T)
-	join    func(tx *Tx, object *T)                      // adds the parts that are only written together with the record
+	split func(tx *Tx, id string, record *T)
+	// adds the parts that are only written together with the record
+	join    func(tx *Tx, object *T)
 	refresh func(tx *Tx, objects []*T, shared bool) []*T // adds the others; copies what is shared before it changes it
 }
 
@@ -50,7 +51,8 @@ func See(tx *Tx, s Sighting) { sightings().Put(tx, &s) }
 func joinSightings(tx *Tx, hosts []*api.Host, shared bool) []*api.Host {
 	add := func(i int, s *Sighting) {
 		h := hosts[i]
-		if s == nil || s.revision <= h.Revision || h.Revision == 0 { // the record was written later, or in this transaction
+		if s == nil || s.revision <= h.Revision || h.Revision == 0 {
+			// the record was written later, or in this transaction
 			return
 		}
 		if shared {

@@ -64,7 +64,8 @@ func TestHostInParts(t *testing.T) {
 			check("page", page[0])
 		}
 		record := raw().Get(tx, "a")
-		if record.Software.Failures[0].Reason != "gate" || record.Software.Failures[0].Log != nil || !record.LastSeen.Equal(failed) {
+		if record.Software.Failures[0].Reason != "gate" || record.Software.Failures[0].Log != nil ||
+			!record.LastSeen.Equal(failed) {
 			t.Errorf("an older release reads %+v", record)
 		}
 	})
@@ -88,7 +89,9 @@ func TestHostInParts(t *testing.T) {
 	update(t, s, func(tx *store.Tx) { store.Hosts().Delete(tx, "a") })
 	update(t, s, func(tx *store.Tx) {
 		store.Hosts().
-			Put(tx, &api.Host{ID: "a", Software: api.Software{Failures: []api.Failure{{Release: "sha256:bad", Time: failed}}}})
+			Put(tx, &api.Host{
+				ID: "a", Software: api.Software{Failures: []api.Failure{{Release: "sha256:bad", Time: failed}}},
+			})
 	})
 	view(t, s, func(tx *store.Tx) {
 		if h := store.Hosts().Get(tx, "a"); !h.LastSeen.IsZero() || h.Software.Failures[0].Log != nil {
@@ -225,7 +228,8 @@ func TestSlowWatcher(t *testing.T) {
 	}()
 	<-entered
 	for i := 1; i < changes; i++ {
-		put(t, s, api.Host{ID: "a", Processors: i, Reason: strings.Repeat("x", 50<<10)}) // 15 MB in all, 4 of which are kept
+		// 15 MB in all, 4 of which are kept
+		put(t, s, api.Host{ID: "a", Processors: i, Reason: strings.Repeat("x", 50<<10)})
 	}
 	close(release)
 	if err := <-ended; err != done {

@@ -97,8 +97,8 @@ func listens(own *url.URL) url.URL {
 	return url.URL{Scheme: own.Scheme, Host: host + ":" + own.Port()}
 }
 
-// join has a new member join a store whose active controller has invited it. Whatever fails, its place may be out of date,
-// for instance because it was invited long ago: it is to ask for another, which [ErrLeft] says.
+// join has a new member join a store whose active controller has invited it. Whatever fails, its place may be out of
+// date, for instance because it was invited long ago: it is to ask for another, which [ErrLeft] says.
 func (p *Peer) join(c *embed.Config, log *slog.Logger) error {
 	round, err := rafthttp.NewRoundTripper(p.tls(), 5*peerTimeout)
 	if err != nil {
@@ -122,7 +122,8 @@ func (p *Peer) join(c *embed.Config, log *slog.Logger) error {
 		}
 		// One that had started may have voted, and has forgotten it with its data.
 		if !m.IsLearner || m.Name != "" {
-			return fmt.Errorf("%w: it is still listed as member %s, which had data; it must be invited anew", ErrLeft, m.ID)
+			return fmt.Errorf("%w: it is still listed as member %s, which had data; it must be invited anew",
+				ErrLeft, m.ID)
 		}
 		invited = true
 	}

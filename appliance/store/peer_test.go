@@ -62,7 +62,8 @@ func (v *votes) files(t *testing.T, by certificate.Issuer) string {
 	}
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		PeerAuthority: certificate.Encode(v.issuer.Certificate), PeerCertificate: certificate.Encode(cert), PeerKey: string(key),
+		PeerAuthority: certificate.Encode(v.issuer.Certificate), PeerCertificate: certificate.Encode(cert),
+		PeerKey: string(key),
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -144,7 +145,8 @@ func three(t *testing.T, v *votes) (all []*Store, configs []Config) {
 	return all, configs
 }
 
-// TestLoneStoreGrowsAndShrinks takes the data of a lone store to three members and back. All records and revisions stay.
+// TestLoneStoreGrowsAndShrinks takes the data of a lone store to three members and back. All records and revisions
+// stay.
 func TestLoneStoreGrowsAndShrinks(t *testing.T) {
 	t.Parallel()
 	v := newVotes(t)
@@ -209,7 +211,8 @@ func testOnlyLeaderChangesMembers(t *testing.T, follower *Store) {
 	t.Helper()
 	_, invited := follower.Invite(t.Context(), "d", "https://127.0.0.1:7444")
 	for verb, err := range map[string]error{
-		"invites": invited, "promotes": follower.Promote(t.Context(), "c"), "removes": follower.Remove(t.Context(), "c"),
+		"invites": invited, "promotes": follower.Promote(t.Context(), "c"),
+		"removes": follower.Remove(t.Context(), "c"),
 	} {
 		if !api.Misdirected.In(err) {
 			t.Errorf("a follower %s: %v", verb, err)
@@ -265,7 +268,8 @@ func TestLostMemberJoinsAgain(t *testing.T) {
 		t.Error("there are data of a member that was refused")
 	}
 	until(t, func() error { return all[0].Remove(t.Context(), "c") })
-	if _, err := Open(t.Context(), lost); !errors.Is(err, ErrLeft) || !strings.Contains(err.Error(), "have not invited") {
+	if _, err := Open(t.Context(), lost); !errors.Is(err, ErrLeft) ||
+		!strings.Contains(err.Error(), "have not invited") {
 		t.Errorf("without an invitation: %v", err)
 	}
 	all[2] = join(t, all[0], lost)
@@ -281,8 +285,8 @@ func TestLostMemberJoinsAgain(t *testing.T) {
 	}
 }
 
-// TestMemberMoves starts one of three members where the others do not know it, while another one is lost. The two have a majority
-// all the same, and tell each other the new address.
+// TestMemberMoves starts one of three members where the others do not know it, while another one is lost. The two have
+// a majority all the same, and tell each other the new address.
 func TestMemberMoves(t *testing.T) {
 	t.Parallel()
 	v := newVotes(t)

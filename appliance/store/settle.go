@@ -24,8 +24,8 @@ const (
 	longestKind   = 60
 )
 
-// room returns how many alarms the site may have for another one to be kept beside them. The least important are the first for
-// which there is none.
+// room returns how many alarms the site may have for another one to be kept beside them. The least important are the
+// first for which there is none.
 func room(s api.Severity) int {
 	switch s {
 	case api.Warning:
@@ -40,8 +40,8 @@ func room(s api.Severity) int {
 
 const staleNumbers = 10 * time.Minute // in the text of an alarm
 
-// raise returns an alarm that its source says again, or that is new to source: known is nil, has ended, or its own source says
-// nothing any more. It returns known if nothing changed.
+// raise returns an alarm that its source says again, or that is new to source: known is nil, has ended, or its own
+// source says nothing any more. It returns known if nothing changed.
 func raise(known *api.Alarm, c api.Condition, source string, now time.Time) *api.Alarm {
 	began := now
 	if !c.Since.IsZero() && c.Since.Before(now) {
@@ -130,8 +130,8 @@ func leave(known *api.Alarm, source string, silent func(string) bool, now time.T
 	return next
 }
 
-// lapse returns an alarm that its source does not say any more, and nil for one that leaves no trace. It returns known if
-// nothing changed.
+// lapse returns an alarm that its source does not say any more, and nil for one that leaves no trace. It returns known
+// if nothing changed.
 func lapse(known *api.Alarm, now time.Time) *api.Alarm {
 	next := *known
 	switch {
@@ -147,8 +147,8 @@ func lapse(known *api.Alarm, now time.Time) *api.Alarm {
 	return &next
 }
 
-// differs reports whether a condition is news to those who read the alarm. Other numbers alone are none for a while, or a busy
-// processor would write to the store every few seconds. What a program says counts as it is.
+// differs reports whether a condition is news to those who read the alarm. Other numbers alone are none for a while, or
+// a busy processor would write to the store every few seconds. What a program says counts as it is.
 func differs(known *api.Alarm, c api.Condition, now time.Time) bool {
 	if c == known.Condition {
 		return false
@@ -172,7 +172,8 @@ func withoutNumbers(text string) string {
 	return strings.Join(words, " ")
 }
 
-// correct returns a condition that can be kept: on root or below it, of a known severity, and in printable text of limited length.
+// correct returns a condition that can be kept: on root or below it, of a known severity, and in printable text of
+// limited length.
 func correct(c api.Condition, root string) api.Condition {
 	if c.Severity.Rank() == 0 {
 		c.Severity = api.Major
@@ -186,8 +187,8 @@ func correct(c api.Condition, root string) api.Condition {
 	return c
 }
 
-// merge keeps the most severe conditions, known ones first, and one that tells how many there are beside them. Critical ones are all
-// kept, as far as one transaction can hold them. There are so many alarms on the site.
+// merge keeps the most severe conditions, known ones first, and one that tells how many there are beside them. Critical
+// ones are all kept, as far as one transaction can hold them. There are so many alarms on the site.
 func merge(said map[string]api.Condition, known map[string]*api.Alarm, root string, site int) map[string]api.Condition {
 	ids := slices.Collect(maps.Keys(said))
 	isNew := func(id string) int {
@@ -198,7 +199,8 @@ func merge(said map[string]api.Condition, known map[string]*api.Alarm, root stri
 	}
 	slices.SortFunc(ids, func(a, b string) int {
 		return cmp.Or(
-			cmp.Compare(said[b].Severity.Rank(), said[a].Severity.Rank()), cmp.Compare(isNew(a), isNew(b)), strings.Compare(a, b),
+			cmp.Compare(said[b].Severity.Rank(), said[a].Severity.Rank()), cmp.Compare(isNew(a), isNew(b)),
+			strings.Compare(a, b),
 		)
 	})
 	kept := make(map[string]api.Condition, len(ids))

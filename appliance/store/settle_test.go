@@ -17,7 +17,9 @@ func TestSpells(t *testing.T) {
 	at := func(minutes int) time.Time {
 		return time.Unix(1_800_000_000, 0).UTC().Add(time.Duration(minutes) * time.Minute)
 	}
-	major := api.Condition{Kind: "filesystem-full", Entity: "host/a/filesystem/var", Severity: api.Major, Text: "/var is 86 % full"}
+	major := api.Condition{
+		Kind: "filesystem-full", Entity: "host/a/filesystem/var", Severity: api.Major, Text: "/var is 86 % full",
+	}
 	fuller, critical := major, major
 	fuller.Text = "/var is 87 % full"
 	old := major
@@ -25,7 +27,8 @@ func TestSpells(t *testing.T) {
 	critical.Severity, critical.Text = api.Critical, "/var is 96 % full"
 	mark := &api.Mark{By: "operator/ann"}
 	standing := api.Alarm{
-		Schema: 1, Condition: major, Source: "host/a", State: api.Standing, Raised: at(0), Changed: at(0), Acknowledged: mark, Shelved: mark,
+		Schema: 1, Condition: major, Source: "host/a", State: api.Standing, Raised: at(0), Changed: at(0),
+		Acknowledged: mark, Shelved: mark,
 	}
 	with := func(a api.Alarm, change func(*api.Alarm)) *api.Alarm { change(&a); return &a }
 	ended := with(standing, func(a *api.Alarm) { a.State, a.Cleared, a.Quiet, a.Spells = api.Ended, at(5), at(5), 2 })
@@ -47,7 +50,9 @@ func TestSpells(t *testing.T) {
 		}},
 		{"it is said again", &standing, &major, 1, &standing},
 		{"only a number changes", &standing, &fuller, 1, &standing},
-		{"a number is old", &standing, &fuller, 10, with(standing, func(a *api.Alarm) { a.Condition, a.Changed = fuller, at(10) })},
+		{"a number is old", &standing, &fuller, 10, with(standing, func(a *api.Alarm) {
+			a.Condition, a.Changed = fuller, at(10)
+		})},
 		{"it gets worse", &standing, &critical, 1, with(standing, func(a *api.Alarm) {
 			a.Condition, a.Changed, a.Acknowledged, a.Shelved = critical, at(1), nil, nil
 		})},
@@ -57,7 +62,9 @@ func TestSpells(t *testing.T) {
 		{"it returns soon", with(standing, func(a *api.Alarm) { a.Quiet = at(2) }), &major, 3, &standing},
 		{"it went before it counted", with(standing, func(a *api.Alarm) { a.State = api.Pending }), nil, 2, nil},
 		{"it returns after its end", ended, &major, 7, again},
-		{"it goes once more before it counts", again, nil, 8, with(*again, func(a *api.Alarm) { a.State, a.Raised = api.Ended, at(5) })},
+		{"it goes once more before it counts", again, nil, 8, with(*again, func(a *api.Alarm) {
+			a.State, a.Raised = api.Ended, at(5)
+		})},
 	} {
 		var got *api.Alarm
 		if test.said != nil {
@@ -73,7 +80,8 @@ func TestSpells(t *testing.T) {
 
 func TestMalformedConditionIsKept(t *testing.T) {
 	got := correct(api.Condition{
-		Kind: "custom", Entity: "host/b/disk/x", Severity: "terrible", Text: "a\x1b[31m\nb\xff" + strings.Repeat("ä", 400),
+		Kind: "custom", Entity: "host/b/disk/x", Severity: "terrible",
+		Text: "a\x1b[31m\nb\xff" + strings.Repeat("ä", 400),
 	}, "host/a")
 	if got.Entity != "host/a" || got.Severity != api.Major {
 		t.Errorf("entity %q and severity %q; want those that source may speak of", got.Entity, got.Severity)
@@ -120,7 +128,8 @@ func TestMerge(t *testing.T) {
 			count[c.Severity]++
 		}
 		want := map[api.Severity]int{
-			api.Critical: test.critical, api.Major: test.wantMajor, api.Minor: test.wantMinor, api.Warning: test.wantWarning,
+			api.Critical: test.critical, api.Major: test.wantMajor, api.Minor: test.wantMinor,
+			api.Warning: test.wantWarning,
 		}
 		for severity, n := range want {
 			if count[severity] != n {

@@ -13,13 +13,13 @@
 //   - [Store.Watch] delivers every change after a revision, in order, none twice; when the history is no longer there
 //     it fails with kind gone, and the caller lists again.
 //
-// A lone store grows in place: [Store.Invite] adds members that follow, [Store.Promote] lets them vote (members.go). The
-// controller whose member leads is the active one (lead.go).
+// A lone store grows in place: [Store.Invite] adds members that follow, [Store.Promote] lets them vote (members.go).
+// The controller whose member leads is the active one (lead.go).
 //
-// A store that was there once is opened whole or not at all: [Open] makes no new one in its place (founding.go). A member
-// of several that lost its data joins the others anew. While a new release is on trial the data keep the form that the
-// release before can open (version.go). [Store.Snapshot] copies a store for a backup; [Restore] makes a lone store of the
-// copy, and [Exchange] puts that in the place of another.
+// A store that was there once is opened whole or not at all: [Open] makes no new one in its place (founding.go). A
+// member of several that lost its data joins the others anew. While a new release is on trial the data keep the form
+// that the release before can open (version.go). [Store.Snapshot] copies a store for a backup; [Restore] makes a lone
+// store of the copy, and [Exchange] puts that in the place of another.
 //
 // A witness votes and keeps a copy that it cannot read: before the first one joins, [Store.Seal] encrypts all records.
 //
@@ -273,8 +273,8 @@ func (s *Store) Update(ctx context.Context, f func(tx *Tx) error) (int64, error)
 				return 0, err
 			}
 		}
-		// It waits when the engine has no quorum. So it is done before the turn: all who wait then do so side by side, and
-		// are told together.
+		// It waits when the engine has no quorum. So it is done before the turn: all who wait then do so side by side,
+		// and are told together.
 		tx, err := s.begin(ctx)
 		if err != nil {
 			return 0, err
@@ -340,8 +340,8 @@ func (s *Store) commit(
 // unavailable reports whether the engine could not decide about a request, as it cannot without a quorum.
 func unavailable(err error) bool {
 	return slices.ContainsFunc([]error{
-		rpctypes.ErrTimeout, rpctypes.ErrTimeoutDueToLeaderFail, rpctypes.ErrTimeoutDueToConnectionLost, rpctypes.ErrNoLeader,
-		rpctypes.ErrStopped, context.DeadlineExceeded,
+		rpctypes.ErrTimeout, rpctypes.ErrTimeoutDueToLeaderFail, rpctypes.ErrTimeoutDueToConnectionLost,
+		rpctypes.ErrNoLeader, rpctypes.ErrStopped, context.DeadlineExceeded,
 	}, func(target error) bool { return errors.Is(err, target) })
 }
 

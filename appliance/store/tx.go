@@ -187,7 +187,8 @@ func (t Table[T]) List(tx *Tx) []*T {
 	return items
 }
 
-// Page returns at most limit objects (0: no limit) whose ids sort after after, and the id to continue from if there are more.
+// Page returns at most limit objects (0: no limit) whose ids sort after after, and the id to continue from if there are
+// more.
 func (t Table[T]) Page(tx *Tx, after string, limit int) (items []*T, next string) {
 	found := map[string]*T{}
 	ids := t.stored(tx, after, limit, found)
@@ -258,7 +259,8 @@ func (t Table[T]) IDs(tx *Tx) (ids []string) {
 // stored reads one page and one object more from the engine into found.
 func (t Table[T]) stored(tx *Tx, after string, limit int, found map[string]*T) (ids []string) {
 	options := []clientv3.OpOption{
-		clientv3.WithRange(clientv3.GetPrefixRangeEnd(t.key(""))), clientv3.WithRev(tx.revision), clientv3.WithSerializable(),
+		clientv3.WithRange(clientv3.GetPrefixRangeEnd(t.key(""))), clientv3.WithRev(tx.revision),
+		clientv3.WithSerializable(),
 	}
 	if limit > 0 {
 		options = append(options, clientv3.WithLimit(int64(limit)+1))

@@ -25,10 +25,11 @@ const encrypted = "\x00\x01"
 
 // locks is how controllers get the site key, with which the records are encrypted.
 type locks struct {
-	Schema int               `json:"schema"`           // 1
-	Keys   map[string][]byte `json:"keys"`             // the site key, encrypted for each holder, by the holder's name
-	Whole  int64             `json:"whole,omitempty"`  // revision at which no open record was left; 0: some are
-	Turned uint64            `json:"turned,omitempty"` // index of the engine's log at which no member kept older entries
+	Schema int               `json:"schema"`          // 1
+	Keys   map[string][]byte `json:"keys"`            // the site key, encrypted for each holder, by the holder's name
+	Whole  int64             `json:"whole,omitempty"` // revision at which no open record was left; 0: some are
+	// index of the engine's log at which no member kept older entries
+	Turned uint64 `json:"turned,omitempty"`
 }
 
 // errNoKey says that this member cannot read the store that it keeps.

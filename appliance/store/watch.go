@@ -12,9 +12,9 @@ import (
 	"roost/appliance/api"
 )
 
-// Watch calls each for every change after the given revision, in the order of commits, until each returns an error, which
-// it returns, or ctx ends. Changes of one transaction share a revision and come together. It fails with kind gone when
-// the history since then is compacted. An each that takes its time costs a bounded amount of memory.
+// Watch calls each for every change after the given revision, in the order of commits, until each returns an error,
+// which it returns, or ctx ends. Changes of one transaction share a revision and come together. It fails with kind gone
+// when the history since then is compacted. An each that takes its time costs a bounded amount of memory.
 func (s *Store) Watch(ctx context.Context, after int64, each func(events []api.Event) error) error {
 	listening, end := context.WithCancelCause(ctx)
 	defer end(nil)
@@ -70,10 +70,10 @@ func (s *Store) hostAt(ctx context.Context, e api.Event) json.RawMessage {
 	return object
 }
 
-// Follow calls each now, after changes of objects of the given kinds, and at least every so often, until ctx ends. Changes
-// that come while each runs, or within pause of its last call, lead to one call. It is for managers, which compare the wanted
-// state with the facts as a whole; what each fails to do it does at its next call. Without kinds only
-// time counts. That a host was heard of is no change of it.
+// Follow calls each now, after changes of objects of the given kinds, and at least every so often, until ctx ends.
+// Changes that come while each runs, or within pause of its last call, lead to one call. It is for managers, which
+// compare the wanted state with the facts as a whole; what each fails to do it does at its next call. Without kinds
+// only time counts. That a host was heard of is no change of it.
 func (s *Store) Follow(ctx context.Context, kinds []string, pause, every time.Duration, each func(context.Context)) {
 	changed, watching := make(chan struct{}, 1), make(chan struct{})
 	go func() {

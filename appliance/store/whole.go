@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// whole is a table in memory. Each transaction writes the guard, so its revision tells whether the table is still what the engine
-// has: what this process commits is added, and after a change by anybody else the table is read again.
+// whole is a table in memory. Each transaction writes the guard, so its revision tells whether the table is still what
+// the engine has: what this process commits is added, and after a change by anybody else the table is read again.
 type whole struct {
 	guard int64              // revision of the guard for which the following holds
 	items any                // []*T in the order of ids, which nobody changes
@@ -64,7 +64,9 @@ func (t Table[T]) recall(tx *Tx) (items []*T, known bool) {
 
 // search returns where an id is among items, or would be.
 func (t Table[T]) search(items []*T, id string) (int, bool) {
-	return slices.BinarySearchFunc(items, id, func(item *T, id string) int { return strings.Compare(t.identify(item), id) })
+	return slices.BinarySearchFunc(items, id, func(item *T, id string) int {
+		return strings.Compare(t.identify(item), id)
+	})
 }
 
 // remember keeps a table as tx has read it, unless a later state of it is known.

@@ -24,7 +24,8 @@ func TestScanIsExact(t *testing.T) {
 		id := fmt.Sprintf("%02d", random.IntN(30))
 		if random.IntN(5) == 0 { // another member
 			text := fmt.Sprintf(`{"id":%q,"text":"%d"}`, id, step)
-			_, err = s.client.Txn(t.Context()).Then(clientv3.OpPut(Alarms().key(id), text), clientv3.OpPut(guard, "1")).Commit()
+			_, err = s.client.Txn(t.Context()).Then(clientv3.OpPut(Alarms().key(id), text), clientv3.OpPut(guard, "1")).
+				Commit()
 		} else {
 			_, err = s.Update(t.Context(), func(tx *Tx) error {
 				if random.IntN(3) == 0 {
@@ -66,9 +67,14 @@ func TestBefore(t *testing.T) {
 	}
 	defer s.Close()
 	events := PerHost[int]("event")
-	for n, pause := range []time.Duration{0, 300 * 24 * time.Hour, 0, time.Nanosecond, time.Hour, 0, 30 * 24 * time.Hour} {
+	for n, pause := range []time.Duration{
+		0, 300 * 24 * time.Hour, 0, time.Nanosecond, time.Hour, 0, 30 * 24 * time.Hour,
+	} {
 		now = now.Add(pause)
-		if _, err := s.Update(t.Context(), func(tx *Tx) error { events.PutAs(tx, tx.NextID(), &n); return nil }); err != nil {
+		if _, err := s.Update(t.Context(), func(tx *Tx) error {
+			events.PutAs(tx, tx.NextID(), &n)
+			return nil
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -92,7 +98,8 @@ func TestBefore(t *testing.T) {
 				got = append(got, *n)
 			}
 			if !reflect.DeepEqual(got, test.want) {
-				t.Errorf("before %q, since %q, at most %d: %v; want %v", test.before, test.since, test.limit, got, test.want)
+				t.Errorf("before %q, since %q, at most %d: %v; want %v",
+					test.before, test.since, test.limit, got, test.want)
 			}
 		}
 		return nil

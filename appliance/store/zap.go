@@ -73,7 +73,8 @@ func (b *bridge) With(fields []zapcore.Field) zapcore.Core {
 
 // expected are warnings about ports and tokens that this store does not have.
 func expected(message string) bool {
-	return strings.HasPrefix(message, "Running http and grpc server on single port") || strings.HasPrefix(message, "simple token is not")
+	return strings.HasPrefix(message, "Running http and grpc server on single port") ||
+		strings.HasPrefix(message, "simple token is not")
 }
 
 func (b *bridge) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {

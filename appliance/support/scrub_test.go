@@ -21,17 +21,22 @@ func secrets() map[string]string {
 
 func TestScrub(t *testing.T) {
 	for name, secret := range secrets() {
-		for _, line := range []string{"cannot log in with %s", "key=%s;", "amqp://nova:%s@10.0.0.1:5671/", "nova-%s", `{"auth": "%s"}`, "%s"} {
-			if got := Scrub(strings.ReplaceAll(line, "%s", secret)); strings.Contains(got, secret) || strings.Contains(got, secret[:20]) {
+		for _, line := range []string{
+			"cannot log in with %s", "key=%s;", "amqp://nova:%s@10.0.0.1:5671/", "nova-%s", `{"auth": "%s"}`, "%s",
+		} {
+			if got := Scrub(strings.ReplaceAll(line, "%s", secret)); strings.Contains(got, secret) ||
+				strings.Contains(got, secret[:20]) {
 				t.Errorf("%s: %s", name, got)
 			}
 		}
 	}
 	for _, line := range []string{
-		"password=hunter2", `"password": "hunter2"`, `{\"password\":\"hunter2\"}`, "Password: hunter2", "the password is hunter2", "--password hunter2",
-		"mysql://root:hunter2@db/", "https://hunter2@host/", "Authorization: Basic hunter2", "Authorization: Bearer hunter2 x", "X-Auth-Token: hunter2",
-		"secret_key = 'hunter2'", "-----BEGIN EC PRIVATE KEY-----\nhunter2\n-----END EC PRIVATE KEY-----", "-----BEGIN PRIVATE KEY-----\nhunter2",
-		"api-key=hunter2&x=1", "client_secret=hunter2",
+		"password=hunter2", `"password": "hunter2"`, `{\"password\":\"hunter2\"}`, "Password: hunter2",
+		"the password is hunter2", "--password hunter2",
+		"mysql://root:hunter2@db/", "https://hunter2@host/", "Authorization: Basic hunter2",
+		"Authorization: Bearer hunter2 x", "X-Auth-Token: hunter2",
+		"secret_key = 'hunter2'", "-----BEGIN EC PRIVATE KEY-----\nhunter2\n-----END EC PRIVATE KEY-----",
+		"-----BEGIN PRIVATE KEY-----\nhunter2", "api-key=hunter2&x=1", "client_secret=hunter2",
 	} {
 		if got := Scrub(line); strings.Contains(got, "hunter2") {
 			t.Errorf("%q became %q", line, got)
@@ -52,7 +57,9 @@ func TestScrub(t *testing.T) {
 // TestRecords has each type of the configuration that holds a secret.
 func TestRecords(t *testing.T) {
 	config := spec.SiteConfig{Backup: &spec.BackupTarget{S3: &spec.S3Bucket{AccessKey: "hunter2", Password: "hunter2"}}}
-	config.Kubernetes = &spec.Kubernetes{Registries: []spec.Registry{{Name: "a.b", Username: "bob", Password: "hunter2"}}}
+	config.Kubernetes = &spec.Kubernetes{
+		Registries: []spec.Registry{{Name: "a.b", Username: "bob", Password: "hunter2"}},
+	}
 	host := api.Host{Name: "worker-0", Serial: "S3Z1NB0K123456X", Fingerprint: "sha256:ab", Software: api.Software{
 		Failures: []api.Failure{{Reason: "x", Log: []string{"nova: password=hunter2", "token=hunter2"}}}}}
 	for _, value := range []any{config, host, api.Credentials{Secrets: map[string][]byte{"a": []byte("hunter2")}}} {
@@ -63,7 +70,8 @@ func TestRecords(t *testing.T) {
 		if strings.Contains(string(text), "hunter2") || strings.Contains(string(text), "aHVudGVyMg") {
 			t.Errorf("%T tells a secret:\n%s", value, text)
 		}
-		if h, ok := value.(api.Host); ok && (!strings.Contains(string(text), h.Serial) || !strings.Contains(string(text), "sha256:ab")) {
+		if h, ok := value.(api.Host); ok &&
+			(!strings.Contains(string(text), h.Serial) || !strings.Contains(string(text), "sha256:ab")) {
 			t.Errorf("a host without what identifies it:\n%s", text)
 		}
 	}

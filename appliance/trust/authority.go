@@ -142,9 +142,13 @@ func (a *Authority) Intermediate(public crypto.PublicKey, host string, now time.
 }
 
 // Node signs the certificate of a host; the PEM chain goes down to, but not including, the root.
-func (a *Authority) Node(public crypto.PublicKey, host string, personality api.Personality, now time.Time) (chain string, err error) {
+func (a *Authority) Node(
+	public crypto.PublicKey, host string, personality api.Personality, now time.Time,
+) (chain string, err error) {
 	cert, err := a.sign(&x509.Certificate{
-		Subject:     pkix.Name{CommonName: host, Organization: []string{a.site}, OrganizationalUnit: []string{string(personality)}},
+		Subject: pkix.Name{
+			CommonName: host, Organization: []string{a.site}, OrganizationalUnit: []string{string(personality)},
+		},
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		URIs:        []*url.URL{a.uri("host", host)},
@@ -159,7 +163,9 @@ func (a *Authority) Node(public crypto.PublicKey, host string, personality api.P
 // key it is. What they may do, and whether they may still, is in the site's record.
 func (a *Authority) Operator(public crypto.PublicKey, name string, now time.Time) (chain string, err error) {
 	leaf, err := a.sign(&x509.Certificate{
-		Subject:     pkix.Name{CommonName: name, Organization: []string{a.site}, OrganizationalUnit: []string{"operator"}},
+		Subject: pkix.Name{
+			CommonName: name, Organization: []string{a.site}, OrganizationalUnit: []string{"operator"},
+		},
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		URIs:        []*url.URL{a.uri("operator", name)},
@@ -199,7 +205,9 @@ func (a *Authority) uri(kind, id string) *url.URL {
 }
 
 // sign signs a certificate; without a chain yet it is the authority's own.
-func (a *Authority) sign(template *x509.Certificate, public crypto.PublicKey, now time.Time, life time.Duration) (*x509.Certificate, error) {
+func (a *Authority) sign(
+	template *x509.Certificate, public crypto.PublicKey, now time.Time, life time.Duration,
+) (*x509.Certificate, error) {
 	issuer := certificate.Issuer{Key: a.key}
 	if len(a.chain) > 0 {
 		issuer.Certificate = a.chain[0]
@@ -207,8 +215,8 @@ func (a *Authority) sign(template *x509.Certificate, public crypto.PublicKey, no
 	return issuer.Sign(template, public, now, life)
 }
 
-// Service answers a request, PEM, with the certificate of a service that the host offers under its own name and addresses.
-// The API server's name is nobody else's.
+// Service answers a request, PEM, with the certificate of a service that the host offers under its own name and
+// addresses. The API server's name is nobody else's.
 func (a *Authority) Service(request, host string, addresses []net.IP, now time.Time) (chain string, err error) {
 	if host == serverName {
 		return "", fmt.Errorf("cannot sign certificate of a service: the name %s is the API server's", host)

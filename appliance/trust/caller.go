@@ -40,7 +40,8 @@ func Identify(state *tls.ConnectionState, root *x509.Certificate) Caller {
 	}
 	uri := cert.URIs[0]
 	err := certificate.Verify(state.PeerCertificates, []*x509.Certificate{root}, x509.ExtKeyUsageClientAuth, "")
-	if err != nil || uri.Scheme != "roost" || len(root.Subject.Organization) != 1 || uri.Host != root.Subject.Organization[0] {
+	if err != nil || uri.Scheme != "roost" || len(root.Subject.Organization) != 1 ||
+		uri.Host != root.Subject.Organization[0] {
 		return Caller{}
 	}
 	kind, id, _ := strings.Cut(strings.TrimPrefix(uri.Path, "/"), "/")

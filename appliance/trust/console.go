@@ -65,11 +65,13 @@ func (m *Manager) InstallCertificate(
 			return api.Invalid.Errorf("cannot install certificate: %v", err)
 		}
 		if pair.Leaf.VerifyHostname(serverName) == nil {
-			return api.Invalid.Errorf("cannot install certificate: it is for %s, by which hosts know the site", serverName)
+			return api.Invalid.Errorf("cannot install certificate: it is for %s, by which hosts know the site",
+				serverName)
 		}
 		c := &api.ConsoleCertificate{
 			Schema: 1, Chain: want.Chain, Key: want.Key, Names: pair.Leaf.DNSNames, Issuer: pair.Leaf.Issuer.String(),
-			Expires: pair.Leaf.NotAfter.UTC(), Fingerprint: images.DigestOf(pair.Leaf.Raw), Installed: tx.Now(), By: by.Name,
+			Expires: pair.Leaf.NotAfter.UTC(), Fingerprint: images.DigestOf(pair.Leaf.Raw), Installed: tx.Now(),
+			By: by.Name,
 		}
 		certificates().PutAs(tx, ofConsole, c)
 		tx.Audit(by, "install certificate of console", "site",

@@ -25,7 +25,9 @@ func TestManyControllers(t *testing.T) {
 		t.Fatal(err)
 	}
 	joined := &memory{files: map[string][]byte{}, left: -1}
-	if err := machine.Save(joined, &api.Assignment{Schema: 3, Host: "c1", Root: root.RootPEM(), JoinAuthority: chain}); err != nil {
+	if err := machine.Save(
+		joined, &api.Assignment{Schema: 3, Host: "c1", Root: root.RootPEM(), JoinAuthority: chain},
+	); err != nil {
 		t.Fatal(err)
 	}
 	id, err := trust.LoadIdentity(joined)
@@ -56,7 +58,9 @@ func TestManyControllers(t *testing.T) {
 		t.Fatal(err)
 	}
 	pin := images.DigestOf(root.Root().Raw)
-	if _, err := trust.Open(grant, trust.Expect{Root: pin, Key: worker.Fingerprint(), Nonce: worker.Nonce}); err != nil {
+	if _, err := trust.Open(
+		grant, trust.Expect{Root: pin, Key: worker.Fingerprint(), Nonce: worker.Nonce},
+	); err != nil {
 		t.Error(err)
 	}
 }

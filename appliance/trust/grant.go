@@ -86,7 +86,8 @@ func checkCertificate(assignment *api.Assignment, root *x509.Certificate, key im
 	if Fingerprint(chain[0].PublicKey) != key {
 		return errors.New("its certificate is over another key")
 	}
-	if len(chain[0].URIs) != 1 || chain[0].URIs[0].Path != "/host/"+assignment.Host || chain[0].URIs[0].Host != assignment.Site {
+	if len(chain[0].URIs) != 1 || chain[0].URIs[0].Path != "/host/"+assignment.Host ||
+		chain[0].URIs[0].Host != assignment.Site {
 		return errors.New("its certificate names another host")
 	}
 	return nil

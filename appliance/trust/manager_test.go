@@ -56,7 +56,8 @@ func TestRenew(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c := trust.Identify(state(t, chain), d.root); c.Kind != "node" || c.ID != "h1" || c.Fingerprint != key.Fingerprint() {
+	if c := trust.Identify(state(t, chain), d.root); c.Kind != "node" || c.ID != "h1" ||
+		c.Fingerprint != key.Fingerprint() {
 		t.Errorf("the certificate is that of %+v", c)
 	}
 	for name, test := range map[string]struct {

@@ -95,7 +95,9 @@ var operatorName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@+-]{0,63}$`)
 
 // SetOperator adds the operator with a key, or gives one that is there another name or role. Of want, Name, Role, Key
 // and Replace are read. The answer has a certificate where the key was given.
-func (m *Manager) SetOperator(ctx context.Context, by store.Actor, key images.Digest, want *api.Operator) (out *api.Operator, err error) {
+func (m *Manager) SetOperator(
+	ctx context.Context, by store.Actor, key images.Digest, want *api.Operator,
+) (out *api.Operator, err error) {
 	public, err := wantedOperator(key, want)
 	if err != nil {
 		return nil, err
@@ -220,7 +222,9 @@ func (m *Manager) certify(o *api.Operator, public crypto.PublicKey, now time.Tim
 
 // RemoveOperator refuses a key from now on. It returns what was known of its holder: their credentials for components
 // have ends of their own.
-func (m *Manager) RemoveOperator(ctx context.Context, by store.Actor, key images.Digest) (out *api.Operator, err error) {
+func (m *Manager) RemoveOperator(
+	ctx context.Context, by store.Actor, key images.Digest,
+) (out *api.Operator, err error) {
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
 		name, role, ok := OperatorOf(site, key)
@@ -246,7 +250,9 @@ func (m *Manager) RemoveOperator(ctx context.Context, by store.Actor, key images
 }
 
 // RenewOperator signs a new certificate for an operator over the key that they have.
-func (m *Manager) RenewOperator(ctx context.Context, by store.Actor, public crypto.PublicKey) (chain string, err error) {
+func (m *Manager) RenewOperator(
+	ctx context.Context, by store.Actor, public crypto.PublicKey,
+) (chain string, err error) {
 	key := Fingerprint(public)
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")

@@ -79,16 +79,40 @@ func TestWhoMayBeOperator(t *testing.T) {
 		{"another", set(bob), "", "ann admin, bob operator"},
 		{"the same again", set(bob), "", "ann admin, bob operator"},
 		{"a namesake", set(otherBob), api.Conflict, "ann admin, bob operator"},
-		{"a namesake in his place", set(with(otherBob, func(o *api.Operator) { o.Replace = true })), "", "ann admin, bob operator"},
+		{
+			"a namesake in his place", set(with(otherBob, func(o *api.Operator) { o.Replace = true })), "",
+			"ann admin, bob operator",
+		},
 		{"who was replaced", remove(bob), api.NotFound, "ann admin, bob operator"},
-		{"another role, without the key", set(with(otherBob, func(o *api.Operator) { o.Key, o.Role = "", "reader" })), "", "ann admin, bob reader"},
-		{"a stranger without the key", set(with(eve, func(o *api.Operator) { o.Key = "" })), api.Invalid, "ann admin, bob reader"},
-		{"another's key", set(with(eve, func(o *api.Operator) { o.Key = ann.Key })), api.Invalid, "ann admin, bob reader"},
-		{"no such role", set(with(eve, func(o *api.Operator) { o.Role = "king" })), api.Invalid, "ann admin, bob reader"},
-		{"no such name", set(with(eve, func(o *api.Operator) { o.Name = "eve admin" })), api.Invalid, "ann admin, bob reader"},
+		{
+			"another role, without the key",
+			set(with(otherBob, func(o *api.Operator) { o.Key, o.Role = "", "reader" })), "", "ann admin, bob reader",
+		},
+		{
+			"a stranger without the key", set(with(eve, func(o *api.Operator) { o.Key = "" })), api.Invalid,
+			"ann admin, bob reader",
+		},
+		{
+			"another's key", set(with(eve, func(o *api.Operator) { o.Key = ann.Key })), api.Invalid,
+			"ann admin, bob reader",
+		},
+		{
+			"no such role", set(with(eve, func(o *api.Operator) { o.Role = "king" })), api.Invalid,
+			"ann admin, bob reader",
+		},
+		{
+			"no such name", set(with(eve, func(o *api.Operator) { o.Name = "eve admin" })), api.Invalid,
+			"ann admin, bob reader",
+		},
 		{"the last admin", remove(ann), api.Conflict, "ann admin, bob reader"},
-		{"the last admin in another role", set(with(ann, func(o *api.Operator) { o.Role = "reader" })), api.Conflict, "ann admin, bob reader"},
-		{"a second admin", set(with(eve, func(o *api.Operator) { o.Role = "admin" })), "", "ann admin, bob reader, eve admin"},
+		{
+			"the last admin in another role", set(with(ann, func(o *api.Operator) { o.Role = "reader" })), api.Conflict,
+			"ann admin, bob reader",
+		},
+		{
+			"a second admin", set(with(eve, func(o *api.Operator) { o.Role = "admin" })), "",
+			"ann admin, bob reader, eve admin",
+		},
 		{"the first admin", remove(ann), "", "bob reader, eve admin"},
 	} {
 		if err := step.do(); (err == nil) != (step.kind == "") || err != nil && !step.kind.In(err) {
@@ -117,7 +141,10 @@ func TestWhatStaysValid(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, c := range []api.Credential{{Component: "kubernetes", Expires: epoch}, {Component: "ceph"}, {Component: "kubernetes", Expires: epoch.Add(time.Hour)}} {
+	for _, c := range []api.Credential{
+		{Component: "kubernetes", Expires: epoch}, {Component: "ceph"},
+		{Component: "kubernetes", Expires: epoch.Add(time.Hour)},
+	} {
 		if err := d.manager.Issued(t.Context(), bob.Fingerprint, c); err != nil {
 			t.Fatal(err)
 		}
@@ -127,7 +154,8 @@ func TestWhatStaysValid(t *testing.T) {
 		t.Fatal(err)
 	}
 	held := removed.Credentials
-	if len(held) != 2 || held[0].Component != "ceph" || !held[0].Expires.IsZero() || !held[1].Expires.Equal(epoch.Add(time.Hour)) {
+	if len(held) != 2 || held[0].Component != "ceph" || !held[0].Expires.IsZero() ||
+		!held[1].Expires.Equal(epoch.Add(time.Hour)) {
 		t.Errorf("he still has %+v", held)
 	}
 	if err := d.manager.Issued(t.Context(), bob.Fingerprint, api.Credential{Component: "ceph"}); err != nil {
@@ -158,7 +186,9 @@ func FuzzReadKey(f *testing.F) {
 		f.Fatal(err)
 	}
 	word := trust.ShowKey(&key.PublicKey)
-	for _, seed := range []string{word, " " + word + "\n", word[:len(word)-1], strings.ToLower(word), "roost-key-", "roost-key-AAAA", ""} {
+	for _, seed := range []string{
+		word, " " + word + "\n", word[:len(word)-1], strings.ToLower(word), "roost-key-", "roost-key-AAAA", "",
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -169,7 +199,8 @@ func FuzzReadKey(f *testing.F) {
 		if _, err := public.ECDH(); err != nil {
 			t.Errorf("%q is not on the curve", text)
 		}
-		whole := strings.NewReplacer("\r", "", "\n", "").Replace(strings.TrimSpace(text)) // a message may have wrapped it
+		// a message may have wrapped it
+		whole := strings.NewReplacer("\r", "", "\n", "").Replace(strings.TrimSpace(text))
 		if trust.ShowKey(public) != whole {
 			t.Errorf("%q is written as %s", text, trust.ShowKey(public))
 		}

@@ -74,7 +74,8 @@ func retire(tx *store.Tx, a *authorityRecord) {
 	}
 	a.Retired = tx.Now()
 	authorities().PutAs(tx, a.Fingerprint.Hex(), a)
-	tx.Audit(store.Actor{Name: "manager/trust"}, "retire authority", "authority/"+a.Fingerprint.Hex(), "of host "+a.Host)
+	tx.Audit(store.Actor{Name: "manager/trust"}, "retire authority", "authority/"+a.Fingerprint.Hex(),
+		"of host "+a.Host)
 }
 
 // Retire ends the authority of a host that leaves the site. The URL of its API leaves the site's record.

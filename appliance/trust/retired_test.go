@@ -27,7 +27,10 @@ func TestRetired(t *testing.T) {
 	}
 	appoint := func(host string, authority images.Digest, retired ...images.Digest) {
 		t.Helper()
-		if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error { trust.Appoint(tx, host, authority, retired); return nil }); err != nil {
+		if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
+			trust.Appoint(tx, host, authority, retired)
+			return nil
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -51,7 +54,10 @@ func TestRetired(t *testing.T) {
 	appoint("h2", c, e)
 	now("another controller, whose seed knew an older one", sorted(a, e)...)
 
-	if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error { trust.Retire(tx, "h1"); return nil }); err != nil {
+	if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
+		trust.Retire(tx, "h1")
+		return nil
+	}); err != nil {
 		t.Fatal(err)
 	}
 	now("its host left", sorted(a, b, e)...)

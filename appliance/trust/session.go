@@ -66,7 +66,8 @@ func (m *Manager) IssueTicket(
 		tidySessions(tx, key)
 		out.Expires, out.Name = tx.Now().Add(lifeTicket), nameOfConsole(tx)
 		tickets().PutAs(tx, name, &api.Session{
-			Schema: 1, Key: key, Role: role, Source: by.Source, Begun: tx.Now(), Expires: out.Expires, Device: want.Device,
+			Schema: 1, Key: key, Role: role, Source: by.Source, Begun: tx.Now(), Expires: out.Expires,
+			Device: want.Device,
 		})
 		tx.AuditAccess(by, "make a link to the console", by.Name, described(want))
 		return nil

@@ -172,7 +172,8 @@ func TestSessionsAreListedAndEnded(t *testing.T) {
 		t.Fatalf("%+v, %v", own, err)
 	}
 	by := store.Actor{Name: "operator/bob"}
-	if _, err := h.RevokeSession(t.Context(), by, "sha256:b", h.has(ann).ID); !api.NotFound.In(err) || h.has(ann) == nil {
+	if _, err := h.RevokeSession(t.Context(), by, "sha256:b", h.has(ann).ID); !api.NotFound.In(err) ||
+		h.has(ann) == nil {
 		t.Errorf("bob ends ann's session: %v", err)
 	}
 	if _, err := h.RevokeSession(t.Context(), by, "sha256:b", own.Items[0].ID); err != nil || h.has(bob) != nil {

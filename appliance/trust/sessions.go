@@ -95,13 +95,14 @@ func (m *Manager) ProlongSession(ctx context.Context, secret string) (*api.Sessi
 
 // MoveSession lets the session with a secret go on from another address, if the browser shows the second secret, too.
 func (m *Manager) MoveSession(ctx context.Context, secret, proof, source string) (*api.Session, error) {
-	return m.changeSession(ctx, secret, "go on in console from another address", func(_ *store.Tx, s *api.Session) error {
-		if s.Home == "" || !hmac.Equal([]byte(home(s, secret)), []byte(proof)) {
-			return errNoSession
-		}
-		s.Source = source
-		return nil
-	})
+	return m.changeSession(ctx, secret,
+		"go on in console from another address", func(_ *store.Tx, s *api.Session) error {
+			if s.Home == "" || !hmac.Equal([]byte(home(s, secret)), []byte(proof)) {
+				return errNoSession
+			}
+			s.Source = source
+			return nil
+		})
 }
 
 func (m *Manager) changeSession(

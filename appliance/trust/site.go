@@ -99,7 +99,9 @@ func (f *SiteFile) checkAddresses() error {
 			}
 			four := p.Addr().As4()
 			host := binary.BigEndian.Uint32(four[:]) & (1<<(32-p.Bits()) - 1)
-			if what := map[uint32]string{0: "the network itself", 1<<(32-p.Bits()) - 1: "its broadcasts"}[host]; what != "" {
+			if what := map[uint32]string{
+				0: "the network itself", 1<<(32-p.Bits()) - 1: "its broadcasts",
+			}[host]; what != "" {
 				return fmt.Errorf(
 					"cannot use address %s: in %s it stands for %s; give the machine another one",
 					p.Addr(),
@@ -172,7 +174,8 @@ func (f *SiteFile) hasController() error {
 		return err
 	}
 	_, name := netip.ParseAddr(u.Hostname())
-	dynamic := len(f.Config.Interfaces) == 0 || slices.ContainsFunc(f.Config.Interfaces, func(i spec.Interface) bool { return i.DHCP })
+	dynamic := len(f.Config.Interfaces) == 0 ||
+		slices.ContainsFunc(f.Config.Interfaces, func(i spec.Interface) bool { return i.DHCP })
 	if name != nil || dynamic || f.Config.Has(u.Hostname()) {
 		return nil
 	}

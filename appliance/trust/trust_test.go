@@ -88,12 +88,30 @@ func TestIdentify(t *testing.T) {
 		{"operator of the controller", must(controller.Operator(key.Public(), "ann", epoch)), "operator", "ann"},
 		{"the root itself", root.RootPEM(), "root", ""},
 		{"enrolling", selfPEM, "enrolling", ""},
-		{"node that was off for a year", must(controller.Node(key.Public(), "h1", "worker", epoch.Add(-year))), "node", "h1"},
-		{"node of before the controller's clock fell back", must(controller.Node(key.Public(), "h1", "worker", epoch.Add(year))), "node", "h1"},
-		{"node of a controller whose clock is at its beginning", must(controller.Node(key.Public(), "h1", "worker", time.Unix(0, 0))), "node", "h1"},
-		{"node of a controller in its eleventh year", must(controller.Node(key.Public(), "h1", "worker", epoch.Add(11*year))), "node", "h1"},
-		{"operator after three years away", must(root.Operator(key.Public(), "ann", epoch.Add(-3*year))), "operator", "ann"},
-		{"operator whose certificate begins tomorrow", must(root.Operator(key.Public(), "ann", epoch.Add(48*time.Hour))), "operator", "ann"},
+		{
+			"node that was off for a year", must(controller.Node(key.Public(), "h1", "worker", epoch.Add(-year))),
+			"node", "h1",
+		},
+		{
+			"node of before the controller's clock fell back",
+			must(controller.Node(key.Public(), "h1", "worker", epoch.Add(year))), "node", "h1",
+		},
+		{
+			"node of a controller whose clock is at its beginning",
+			must(controller.Node(key.Public(), "h1", "worker", time.Unix(0, 0))), "node", "h1",
+		},
+		{
+			"node of a controller in its eleventh year",
+			must(controller.Node(key.Public(), "h1", "worker", epoch.Add(11*year))), "node", "h1",
+		},
+		{
+			"operator after three years away", must(root.Operator(key.Public(), "ann", epoch.Add(-3*year))), "operator",
+			"ann",
+		},
+		{
+			"operator whose certificate begins tomorrow",
+			must(root.Operator(key.Public(), "ann", epoch.Add(48*time.Hour))), "operator", "ann",
+		},
 		{"node of a namesake site", must(otherController.Node(key.Public(), "h1", "worker", epoch)), "", ""},
 		{"operator of a namesake site", must(otherRoot.Operator(key.Public(), "ann", epoch)), "", ""},
 		{"the root of a namesake site", otherRoot.RootPEM(), "enrolling", ""},
@@ -124,7 +142,8 @@ func TestGrantBinds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return &api.Assignment{Schema: 1, Site: "lab", Root: root.RootPEM(), Host: "h1", Name: "w1", Personality: "worker",
+		return &api.Assignment{Schema: 1, Site: "lab", Root: root.RootPEM(), Host: "h1", Name: "w1",
+			Personality: "worker",
 			Fingerprint: key.Fingerprint(), Nonce: key.Nonce, Disk: "/dev/vda", Certificate: chain, Time: epoch}
 	}
 	for _, signer := range []*trust.Authority{root, controller} {
@@ -211,7 +230,8 @@ func TestIdentitySurvivesCrash(t *testing.T) {
 	key, _ := trust.Enrol(epoch)
 	chain, _ := root.Node(key.Node.Public(), "6c6f0000-0000-4000-8000-00000000abcd", "controller", epoch)
 	authority, _ := root.Intermediate(key.Authority.Public(), "c0", epoch)
-	a := &api.Assignment{Schema: 1, Site: "lab", Root: root.RootPEM(), Host: "6c6f0000-0000-4000-8000-00000000abcd", Name: "c0",
+	a := &api.Assignment{Schema: 1, Site: "lab", Root: root.RootPEM(), Host: "6c6f0000-0000-4000-8000-00000000abcd",
+		Name:        "c0",
 		Fingerprint: key.Fingerprint(), Certificate: chain, Authority: authority}
 	for crash := 0; ; crash++ {
 		dir := &memory{files: map[string][]byte{}, left: crash}
@@ -243,9 +263,13 @@ func TestIdentitySurvivesCrash(t *testing.T) {
 }
 
 func TestSiteFile(t *testing.T) {
-	file := &trust.SiteFile{Name: "lab", Controller: "https://10.77.0.2:7443", First: trust.Selector{MAC: "52:54:00:AA:00:01"}}
+	file := &trust.SiteFile{
+		Name: "lab", Controller: "https://10.77.0.2:7443", First: trust.Selector{MAC: "52:54:00:AA:00:01"},
+	}
 	file.Config.NTP = []string{"10.77.0.1"}
-	file.Config.Interfaces = []spec.Interface{{MAC: "52:54:00:aa:00:01", Addresses: []string{"10.77.0.2/24", "10.78.0.2/24"}}}
+	file.Config.Interfaces = []spec.Interface{
+		{MAC: "52:54:00:aa:00:01", Addresses: []string{"10.77.0.2/24", "10.78.0.2/24"}},
+	}
 	file.Config.Processors.Platform = "0"
 	file.Config.HugePages = []spec.HugePages{{Size: "2Mi", Count: 64}}
 	secrets, err := trust.NewSite(file, "ann", epoch)
@@ -256,7 +280,8 @@ func TestSiteFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(string(text), "PRIVATE") || !strings.Contains(string(text), "\nname: lab\n") && !strings.HasPrefix(string(text), "name: lab\n") {
+	if strings.Contains(string(text), "PRIVATE") || !strings.Contains(string(text), "\nname: lab\n") &&
+		!strings.HasPrefix(string(text), "name: lab\n") {
 		t.Errorf("site file:\n%s", text)
 	}
 	back, err := trust.ParseSite(text)
@@ -291,7 +316,8 @@ func TestSiteFile(t *testing.T) {
 			t.Errorf("accepted:\n%s", bad)
 		}
 	}
-	if back, err = trust.ParseSite([]byte(strings.Replace(string(text), `platform: "0"`, "platform: 0", 1))); err != nil || back.Config.Processors.Platform != "0" {
+	if back, err = trust.ParseSite([]byte(strings.Replace(string(text), `platform: "0"`, "platform: 0", 1))); err !=
+		nil || back.Config.Processors.Platform != "0" {
 		t.Errorf("a bare number: %v", err)
 	}
 	for _, test := range []struct {
@@ -333,7 +359,9 @@ func FuzzParseSite(f *testing.F) {
 func FuzzOpen(f *testing.F) {
 	f.Add([]byte(`{"schema":1}`), []byte{1}, "")
 	f.Fuzz(func(t *testing.T, document, signature []byte, chain string) {
-		if _, err := trust.Open(&api.Grant{Document: document, Signature: signature, Chain: chain}, trust.Expect{Root: "x"}); err == nil {
+		if _, err := trust.Open(
+			&api.Grant{Document: document, Signature: signature, Chain: chain}, trust.Expect{Root: "x"},
+		); err == nil {
 			t.Errorf("accepted %q", document)
 		}
 	})

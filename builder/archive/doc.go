@@ -8,8 +8,8 @@
 //   - Nothing enters the cache under a digest that it does not have; a half-written file never has a final name.
 //   - Bytes are trusted only through a signature of the given keyring, or a digest that such a signature covers, or a
 //     digest that the caller's lock names. The mirror, proxies and the transport are trusted with nothing.
-//   - A transfer that stalls, breaks or is cut short is continued where it stopped; only a transfer that makes no progress
-//     again and again fails, and the error says what each mirror answered.
+//   - A transfer that stalls, breaks or is cut short is continued where it stopped; only a transfer that makes no
+//     progress again and again fails, and the error says what each mirror answered.
 //   - Several processes may use one cache; two that want one file transfer it once.
 //
 // No mirror is named here: it comes from the command line, the environment or the host's own apt configuration. The

@@ -98,28 +98,58 @@ func TestFetchFaults(t *testing.T) {
 		want     string   // part of the error; "" when it must succeed
 		left     string   // where something stays after an error
 	}{
-		{name: "cut short", faults: []fault{cutAfter(30_000), cutAfter(30_000)}, requests: []string{"", " from 30000", " from 60000"}},
+		{
+			name: "cut short", faults: []fault{cutAfter(30_000), cutAfter(30_000)},
+			requests: []string{"", " from 30000", " from 60000"},
+		},
 		{name: "cut short again and again", faults: []fault{cutAfter(20_000)}, sticky: true,
 			requests: []string{"", " from 20000", " from 40000", " from 60000", " from 80000"}},
-		{name: "stalls", faults: []fault{stallAfter(50_000), stallAfter(0)}, requests: []string{"", " from 50000", " from 50000"}},
+		{
+			name: "stalls", faults: []fault{stallAfter(50_000), stallAfter(0)},
+			requests: []string{"", " from 50000", " from 50000"},
+		},
 		{name: "stalls for ever", faults: []fault{stallAfter(0)}, sticky: true, requests: []string{"", "", ""},
 			want: "no byte came for 100ms (after 3 attempts)", left: "partial"},
-		{name: "breaks for ever", faults: []fault{cutAfter(0)}, sticky: true, requests: []string{"", "", ""}, want: "(after 3 attempts)", left: "partial"},
+		{
+			name: "breaks for ever", faults: []fault{cutAfter(0)}, sticky: true, requests: []string{"", "", ""},
+			want: "(after 3 attempts)", left: "partial",
+		},
 		{name: "ignores ranges", faults: []fault{cutAfter(30_000), ignoreRange}, requests: []string{"", " from 30000"}},
-		{name: "refuses ranges", faults: []fault{cutAfter(30_000), status(416)}, requests: []string{"", " from 30000", ""}},
+		{
+			name: "refuses ranges", faults: []fault{cutAfter(30_000), status(416)},
+			requests: []string{"", " from 30000", ""},
+		},
 		{name: "answers another range", faults: []fault{cutAfter(30_000),
 			func(w http.ResponseWriter, _ *http.Request, content []byte) {
 				w.Header().Set("Content-Range", "bytes 20000-99999/100000")
 				w.WriteHeader(http.StatusPartialContent)
 				w.Write(content[20_000:])
 			}}, requests: []string{"", " from 30000", ""}},
-		{name: "is busy", faults: []fault{status(503), status(500), status(429, "Retry-After", "0")}[:2], requests: []string{"", "", ""}},
-		{name: "is busy for ever", faults: []fault{status(503)}, sticky: true, requests: []string{"", "", ""}, want: "503 Service Unavailable (after 3 attempts)", left: "partial"},
-		{name: "has no such file", faults: []fault{status(404)}, requests: []string{""}, want: "404 Not Found; the mirror no longer has this version", left: "partial"},
+		{
+			name: "is busy", faults: []fault{status(503), status(500), status(429, "Retry-After", "0")}[:2],
+			requests: []string{"", "", ""},
+		},
+		{
+			name: "is busy for ever", faults: []fault{status(503)}, sticky: true, requests: []string{"", "", ""},
+			want: "503 Service Unavailable (after 3 attempts)", left: "partial",
+		},
+		{
+			name: "has no such file", faults: []fault{status(404)}, requests: []string{""},
+			want: "404 Not Found; the mirror no longer has this version", left: "partial",
+		},
 		{name: "forbids", faults: []fault{status(403)}, requests: []string{""}, want: "403 Forbidden", left: "partial"},
-		{name: "has other bytes", faults: []fault{send(other, false)}, requests: []string{""}, want: "refusing what the mirror sent: the content has digest sha256:", left: "partial"},
-		{name: "has a shorter file", faults: []fault{send(other[:50_000], false)}, requests: []string{""}, want: "the file has 50000 bytes, want 100000", left: "partial"},
-		{name: "has a longer file", faults: []fault{send(append(other, 1), true)}, requests: []string{""}, want: "more than the expected 100000 bytes came", left: "partial"},
+		{
+			name: "has other bytes", faults: []fault{send(other, false)}, requests: []string{""},
+			want: "refusing what the mirror sent: the content has digest sha256:", left: "partial",
+		},
+		{
+			name: "has a shorter file", faults: []fault{send(other[:50_000], false)}, requests: []string{""},
+			want: "the file has 50000 bytes, want 100000", left: "partial",
+		},
+		{
+			name: "has a longer file", faults: []fault{send(append(other, 1), true)}, requests: []string{""},
+			want: "more than the expected 100000 bytes came", left: "partial",
+		},
 		{name: "earlier part is sound", part: content[:70_000], requests: []string{" from 70000"}},
 		{name: "earlier part is complete", part: content, requests: nil},
 		{name: "earlier part is damaged", part: other[:70_000], requests: []string{" from 70000", ""}},

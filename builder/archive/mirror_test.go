@@ -25,7 +25,10 @@ func TestParseMirror(t *testing.T) {
 		{"http://m.test/debian/", "main http://m.test/debian; security http://m.test/debian-security"},
 		{"https://m.test/archive/debian/20260101T000000Z", "main https://m.test/archive/debian/20260101T000000Z; security https://m.test/archive/debian-security/20260101T000000Z"},
 		{"http://a.test/debian, http://b.test/pub/debian", "main http://a.test/debian http://b.test/pub/debian; security http://a.test/debian-security http://b.test/pub/debian-security"},
-		{"http://a.test/debian http://b.test/debian-security", "main http://a.test/debian; security http://b.test/debian-security"},
+		{
+			"http://a.test/debian http://b.test/debian-security",
+			"main http://a.test/debian; security http://b.test/debian-security",
+		},
 		{"http://a.test/d security=http://b.test/s", "main http://a.test/d; security http://b.test/s"},
 		{"http://a.test/mirror", "main http://a.test/mirror; security http://a.test/mirror"},
 		{"file:///srv/debian", "main file:///srv/debian; security file:///srv/debian-security"},
@@ -87,7 +90,10 @@ func TestFindMirror(t *testing.T) {
 			"sources.list.d/g.list",
 			"deb mirror+file:/etc/m /debian trixie\ndeb cdrom:[x] trixie main\ndeb http://good.test/debian sid main"),
 			"main http://good.test/debian; security http://good.test/debian-security"},
-		{"none", "", "", sources("sources.list.d/e.list", "deb http://archive.test/ubuntu noble main"), "this host's apt sources name none; name one with --mirror or ROOST_MIRROR"},
+		{
+			"none", "", "", sources("sources.list.d/e.list", "deb http://archive.test/ubuntu noble main"),
+			"this host's apt sources name none; name one with --mirror or ROOST_MIRROR",
+		},
 		{"no apt", "", "", fstest.MapFS{}, "name one with --mirror"},
 	} {
 		getenv := func(name string) string {

@@ -216,32 +216,47 @@ func TestSnapshotRefuses(t *testing.T) {
 			s.suite.Keys = []*debtest.Key{debtest.NewKey(t, "evil", s.now.AddDate(-1, 0, 0), 0)}
 			maps.Copy(s.files, s.suite.Files(t))
 		}, "is not in the keyring"},
-		{"InRelease unsigned", func(t *testing.T, s *site) { s.files[inRelease] = s.suite.Release(map[string][]byte{"a": nil}) }, "does not begin with"},
+		{"InRelease unsigned", func(t *testing.T, s *site) {
+			s.files[inRelease] = s.suite.Release(map[string][]byte{"a": nil})
+		}, "does not begin with"},
 		{"InRelease with a weak hash", func(t *testing.T, s *site) {
 			s.files[inRelease] = debtest.Sign(t, s.suite.Release(map[string][]byte{"a": nil}), s.now,
 				crypto.SHA1, s.suite.Keys...)
 		}, "weak hash SHA-1"},
-		{"InRelease too large", func(t *testing.T, s *site) { s.files[inRelease] = make([]byte, maxInRelease+1) }, "it is larger than"},
+		{"InRelease too large", func(t *testing.T, s *site) {
+			s.files[inRelease] = make([]byte, maxInRelease+1)
+		}, "it is larger than"},
 		{"InRelease of another suite", func(t *testing.T, s *site) {
 			s.suite.Codename = "bookworm"
 			s.files[inRelease] = s.suite.Files(t)["dists/bookworm/InRelease"]
 		}, "the release file is that of bookworm"},
-		{"key expired", func(t *testing.T, s *site) { s.now = s.now.AddDate(3, 0, 0) }, "(archive <archive@example.org>) expired on 2027-09-12 08:00:00 UTC"},
+		{"key expired", func(t *testing.T, s *site) {
+			s.now = s.now.AddDate(3, 0, 0)
+		}, "(archive <archive@example.org>) expired on 2027-09-12 08:00:00 UTC"},
 		{"Valid-Until passed", func(t *testing.T, s *site) {
 			s.suite.ValidUntil = s.now.AddDate(0, 0, 7)
 			maps.Copy(s.files, s.suite.Files(t))
 			s.now = s.now.AddDate(0, 0, 8)
 		}, "it was valid until 2026-09-19T08:00:00Z, and now is 2026-09-20T08:00:00Z"},
 		{"no such suite", func(t *testing.T, s *site) { s.request.Suites = []string{"sid"} }, "404 Not Found"},
-		{"no such component", func(t *testing.T, s *site) { s.request.Components["trixie"] = []string{"main", "extra"} }, `it has no component "extra" for amd64, only main`},
-		{"no such architecture", func(t *testing.T, s *site) { s.request.Architecture = "riscv64" }, `it has no architecture "riscv64", only amd64`},
+		{"no such component", func(t *testing.T, s *site) {
+			s.request.Components["trixie"] = []string{"main", "extra"}
+		}, `it has no component "extra" for amd64, only main`},
+		{"no such architecture", func(t *testing.T, s *site) {
+			s.request.Architecture = "riscv64"
+		}, `it has no architecture "riscv64", only amd64`},
 		{"index changed", func(t *testing.T, s *site) {
 			changed := bytes.Clone(s.files[index])
 			changed[len(changed)/2] ^= 1
 			s.files[s.byHash()], s.files[index] = changed, changed
 		}, "cannot fetch Packages.xz: "},
-		{"index shorter", func(t *testing.T, s *site) { s.files[s.byHash()] = s.files[index][:100] }, "the file has 100 bytes, want"},
-		{"index gone", func(t *testing.T, s *site) { delete(s.files, s.byHash()); delete(s.files, index) }, "404 Not Found"},
+		{"index shorter", func(t *testing.T, s *site) {
+			s.files[s.byHash()] = s.files[index][:100]
+		}, "the file has 100 bytes, want"},
+		{"index gone", func(t *testing.T, s *site) {
+			delete(s.files, s.byHash())
+			delete(s.files, index)
+		}, "404 Not Found"},
 		{"index malformed", func(t *testing.T, s *site) {
 			bad := []byte("Package: ../evil\n")
 			release := s.suite.Release(map[string][]byte{"main/binary-amd64/Packages": bad})
@@ -382,9 +397,15 @@ func TestShippedKeys(t *testing.T) {
 
 func samplePackages() []deb.Package {
 	return []deb.Package{
-		{Name: "hello", Version: "1", Architecture: "amd64", Essential: true, Size: 1 << 40, InstalledSize: 3, Depends: "a, b", Filename: "pool/x", SHA256: "sha256:00"},
+		{
+			Name: "hello", Version: "1", Architecture: "amd64", Essential: true, Size: 1 << 40, InstalledSize: 3,
+			Depends: "a, b", Filename: "pool/x", SHA256: "sha256:00",
+		},
 		{},
-		{MultiArch: "same", Priority: "p", Section: "s", Source: "q", PreDepends: "1", Recommends: "2", Provides: "3", Conflicts: "4", Breaks: "5", Replaces: "6"},
+		{
+			MultiArch: "same", Priority: "p", Section: "s", Source: "q", PreDepends: "1", Recommends: "2",
+			Provides: "3", Conflicts: "4", Breaks: "5", Replaces: "6",
+		},
 	}
 }
 

@@ -145,7 +145,10 @@ func TestRebuilds(t *testing.T) {
 // the store.
 func TestListsWithoutHistory(t *testing.T) {
 	low := []pkg{
-		{name: "one", files: []tarFile{text("./usr/share/f", "1"), text("./usr/share/g", "1"), text("./usr/share/h", "1")}},
+		{
+			name:  "one",
+			files: []tarFile{text("./usr/share/f", "1"), text("./usr/share/g", "1"), text("./usr/share/h", "1")},
+		},
 		{name: "two", control: "Replaces: one\n", files: []tarFile{text("./usr/share/f", "2")}},
 	}
 	top := pkg{name: "top", control: "Replaces: one\n", files: []tarFile{text("./usr/share/g", "2")}}
@@ -181,13 +184,15 @@ func TestEdits(t *testing.T) {
 		Files: []recipe.File{{Path: "/usr/lib/sysusers.d/admin.conf",
 			Content: []byte(
 				"# who\nu! admin 1000 \"The Operator\" /var/home/admin /bin/bash\ng late 1001\nu ranged 1002:late -\nm admin adm\nr - 500-900\n")}, {Path: "/etc/motd", Mode: 0o640, Owner: "ops", Group: "team", Content: []byte("hello\n")},
-			{Path: "/etc/localtime", Link: "../usr/share/zoneinfo/UTC"}, {Path: "/srv/data", Mode: 0o750, Directory: true}},
+			{Path: "/etc/localtime", Link: "../usr/share/zoneinfo/UTC"},
+			{Path: "/srv/data", Mode: 0o750, Directory: true}},
 		Units: recipe.Units{
 			Enable: []string{"a.service", "tick@one.timer"}, Disable: []string{"b.service"},
 			Mask: []string{"c.service"},
 			Define: []recipe.UnitFile{{Name: "a.service",
 				Content: "[Service]\nExecStart=/a\n[Install]\nWantedBy=multi-user.target\nAlias=first.service\nAlso=a.socket\n"},
-				{Name: "a.socket", Content: "[Install]\nRequiredBy=sockets.target\n"}, {Name: "tick@.timer", Content: "[Install]\nWantedBy=timers.target\n"}},
+				{Name: "a.socket", Content: "[Install]\nRequiredBy=sockets.target\n"},
+				{Name: "tick@.timer", Content: "[Install]\nWantedBy=timers.target\n"}},
 		},
 	}
 	b.group("base", aliases, pkg{name: "p", files: []tarFile{text("./usr/share/doc/p/README", "r"),
@@ -240,19 +245,37 @@ func TestBadEdits(t *testing.T) {
 		edit func(*Config)
 		want string
 	}{
-		"unknown unit":       {func(c *Config) { c.Recipe.Units.Enable = []string{"no.service"} }, "cannot find unit no.service"},
-		"nothing to install": {func(c *Config) { c.Recipe.Units.Enable = []string{"static.service"} }, "no [Install] section"},
-		"unknown owner":      {func(c *Config) { c.Recipe.Files = []recipe.File{{Path: "/etc/x", Owner: "ghost"}} }, "no ghost in /etc/passwd"},
-		"file in /var":       {func(c *Config) { c.Recipe.Files = []recipe.File{{Path: "/var/lib/x"}} }, "tmpfiles.d"},
-		"number taken":       {func(c *Config) { c.Recipe.Groups = []recipe.Group{{Name: "g", GID: 4}} }, "adm with number 4"},
-		"unknown group":      {func(c *Config) { c.Recipe.Users = []recipe.User{{Name: "u", UID: 2000, Group: "none"}} }, "no none in /etc/group"},
+		"unknown unit": {func(c *Config) {
+			c.Recipe.Units.Enable = []string{"no.service"}
+		}, "cannot find unit no.service"},
+		"nothing to install": {func(c *Config) {
+			c.Recipe.Units.Enable = []string{"static.service"}
+		}, "no [Install] section"},
+		"unknown owner": {func(c *Config) {
+			c.Recipe.Files = []recipe.File{{Path: "/etc/x", Owner: "ghost"}}
+		}, "no ghost in /etc/passwd"},
+		"file in /var": {func(c *Config) { c.Recipe.Files = []recipe.File{{Path: "/var/lib/x"}} }, "tmpfiles.d"},
+		"number taken": {func(c *Config) {
+			c.Recipe.Groups = []recipe.Group{{Name: "g", GID: 4}}
+		}, "adm with number 4"},
+		"unknown group": {func(c *Config) {
+			c.Recipe.Users = []recipe.User{{Name: "u", UID: 2000, Group: "none"}}
+		}, "no none in /etc/group"},
 		"account without number": {func(c *Config) {
 			c.Recipe.Files = []recipe.File{{Path: "/usr/lib/sysusers.d/x.conf", Content: []byte("u floating -\n")}}
 		}, "floating of sysusers.d: it has no number"},
-		"user without number": {func(c *Config) { c.Recipe.Users = []recipe.User{{Name: "floating", Group: "floating"}} }, "floating: it has no number"},
-		"move of nothing":     {func(c *Config) { c.Recipe.Moves = []recipe.Move{{From: "/var/none", To: "/usr/none"}} }, "no package made it"},
-		"move onto another":   {func(c *Config) { c.Recipe.Moves = []recipe.Move{{From: "/usr/lib/systemd", To: "/usr/bin"}} }, "has both"},
-		"edit of nothing":     {func(c *Config) { c.Recipe.Edits = []recipe.Edit{{Path: "/etc/none", Old: "a", New: "b"}} }, "no file of the image"},
+		"user without number": {func(c *Config) {
+			c.Recipe.Users = []recipe.User{{Name: "floating", Group: "floating"}}
+		}, "floating: it has no number"},
+		"move of nothing": {func(c *Config) {
+			c.Recipe.Moves = []recipe.Move{{From: "/var/none", To: "/usr/none"}}
+		}, "no package made it"},
+		"move onto another": {func(c *Config) {
+			c.Recipe.Moves = []recipe.Move{{From: "/usr/lib/systemd", To: "/usr/bin"}}
+		}, "has both"},
+		"edit of nothing": {func(c *Config) {
+			c.Recipe.Edits = []recipe.Edit{{Path: "/etc/none", Old: "a", New: "b"}}
+		}, "no file of the image"},
 		"edit of what is not there": {func(c *Config) {
 			c.Recipe.Edits = []recipe.Edit{{Path: "/usr/lib/systemd/system/static.service", Old: "zz", New: "b"}}
 		}, "is there 0 times"},
@@ -262,9 +285,15 @@ func TestBadEdits(t *testing.T) {
 		"bad sysusers line": {func(c *Config) {
 			c.Recipe.Files = []recipe.File{{Path: "/usr/lib/sysusers.d/x.conf", Content: []byte("u a 1 \"open\n")}}
 		}, "quote is not closed"},
-		"unknown owner of state": {func(c *Config) { c.Recipe.State = []recipe.State{{Path: "/var/lib/x", Owner: "ghost"}} }, "no ghost in /etc/passwd"},
-		"no such seed":           {func(c *Config) { c.Recipe.State = []recipe.State{{Path: "/var/lib/x", Seed: "/usr/none"}} }, "no directory of the image"},
-		"missing program":        {func(c *Config) { c.Programs = ready(Program{Target: "/usr/bin/x", Path: "/nonexistent/x"}) }, "/nonexistent/x"},
+		"unknown owner of state": {func(c *Config) {
+			c.Recipe.State = []recipe.State{{Path: "/var/lib/x", Owner: "ghost"}}
+		}, "no ghost in /etc/passwd"},
+		"no such seed": {func(c *Config) {
+			c.Recipe.State = []recipe.State{{Path: "/var/lib/x", Seed: "/usr/none"}}
+		}, "no directory of the image"},
+		"missing program": {func(c *Config) {
+			c.Programs = ready(Program{Target: "/usr/bin/x", Path: "/nonexistent/x"})
+		}, "/nonexistent/x"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t).group("base", aliases,

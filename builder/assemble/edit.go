@@ -239,8 +239,10 @@ func (a *assembly) identify(d *tree.Draft) error {
 		return err
 	}
 	ours := [][2]string{
-		{"ID", "roost"}, {"ID_LIKE", "debian"}, {"NAME", "Roost"}, {"PRETTY_NAME", fmt.Sprintf("Roost %s %s", r.Name, r.Version)},
-		{"IMAGE_ID", "roost-" + r.Name}, {"IMAGE_VERSION", string(r.Version)}, {"VERSION_ID", string(r.Version)}, {"VERSION", string(r.Version)},
+		{"ID", "roost"}, {"ID_LIKE", "debian"}, {"NAME", "Roost"},
+		{"PRETTY_NAME", fmt.Sprintf("Roost %s %s", r.Name, r.Version)},
+		{"IMAGE_ID", "roost-" + r.Name}, {"IMAGE_VERSION", string(r.Version)}, {"VERSION_ID", string(r.Version)},
+		{"VERSION", string(r.Version)},
 	}
 	var b strings.Builder
 	for _, v := range ours {

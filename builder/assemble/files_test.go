@@ -76,11 +76,13 @@ func TestFolderStays(t *testing.T) {
 		file recipe.File
 		want string
 	}{
-		"neither":    {recipe.File{Mode: 0o755, KeepMode: true, KeepOwner: true}, "directory 0750 0:42"},
-		"owner":      {recipe.File{Mode: 0o755, KeepMode: true, Owner: "7", Group: "7"}, "directory 0750 7:7"},
-		"mode":       {recipe.File{Mode: 0o711, KeepOwner: true}, "directory 0711 0:42"},
-		"both":       {recipe.File{Mode: 0o711}, "directory 0711 0:0"},
-		"via a link": {recipe.File{Path: "/srv/link", Mode: 0o755, KeepMode: true, KeepOwner: true}, "directory 0750 0:42"},
+		"neither": {recipe.File{Mode: 0o755, KeepMode: true, KeepOwner: true}, "directory 0750 0:42"},
+		"owner":   {recipe.File{Mode: 0o755, KeepMode: true, Owner: "7", Group: "7"}, "directory 0750 7:7"},
+		"mode":    {recipe.File{Mode: 0o711, KeepOwner: true}, "directory 0711 0:42"},
+		"both":    {recipe.File{Mode: 0o711}, "directory 0711 0:0"},
+		"via a link": {
+			recipe.File{Path: "/srv/link", Mode: 0o755, KeepMode: true, KeepOwner: true}, "directory 0750 0:42",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(

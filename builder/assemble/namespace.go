@@ -146,7 +146,8 @@ func mountOverlay(lower, work string) (string, error) {
 	options := fmt.Sprintf("lowerdir=%s,upperdir=%s/upper,workdir=%s/work", escapeOption(lower), escapeOption(work),
 		escapeOption(work))
 	err := unix.Mount("overlay", root, "overlay", 0, options+",redirect_dir=off,metacopy=off")
-	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EINVAL) { // in a user namespace overlay's marks have another name, and both features are off
+	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EINVAL) {
+		// in a user namespace overlay's marks have another name, and both features are off
 		err = unix.Mount("overlay", root, "overlay", 0, options+",userxattr")
 	}
 	if err != nil {

@@ -210,7 +210,8 @@ func TestRunIsCancelled(t *testing.T) {
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v, want that the context is cancelled", err)
 	}
-	if took := time.Since(started); took > 8*time.Second { // a sleeper that lives would hold the pipe until WaitDelay ends
+	if took := time.Since(started); took > 8*time.Second {
+		// a sleeper that lives would hold the pipe until WaitDelay ends
 		t.Errorf("it took %v to end", took)
 	}
 }

@@ -32,8 +32,10 @@ var points = []struct {
 	mode  uint32
 	empty bool
 }{
-	{"/boot", 0o755, true}, {"/dev", 0o755, true}, {"/efi", 0o755, true}, {"/home", 0o755, false}, {"/media", 0o755, true}, {"/mnt", 0o755, true},
-	{"/opt", 0o755, false}, {"/proc", 0o555, true}, {"/root", 0o700, false}, {"/run", 0o755, true}, {"/srv", 0o755, false}, {"/sys", 0o555, true},
+	{"/boot", 0o755, true}, {"/dev", 0o755, true}, {"/efi", 0o755, true}, {"/home", 0o755, false},
+	{"/media", 0o755, true}, {"/mnt", 0o755, true},
+	{"/opt", 0o755, false}, {"/proc", 0o555, true}, {"/root", 0o700, false}, {"/run", 0o755, true},
+	{"/srv", 0o755, false}, {"/sys", 0o555, true},
 	{"/tmp", 0o1777, true}, {"/var", 0o755, true},
 }
 

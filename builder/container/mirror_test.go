@@ -21,9 +21,18 @@ func TestMirrors(t *testing.T) {
 		{"m.example/copies/", "docker.io/library/redis", "m.example/copies/library/redis"},
 		{"docker.io=m.example/hub", "docker.io/library/redis", "m.example/hub/library/redis"},
 		{"docker.io=m.example/hub", "registry.example/a", "registry.example/a"},
-		{"all.example, registry.example=m.example registry.example/a=n.example/x", "registry.example/a/b", "n.example/x/b"},
-		{"all.example, registry.example=m.example registry.example/a=n.example/x", "registry.example/ab", "m.example/ab"},
-		{"all.example, registry.example=m.example registry.example/a=n.example/x", "other.example/ab", "all.example/ab"},
+		{
+			"all.example, registry.example=m.example registry.example/a=n.example/x", "registry.example/a/b",
+			"n.example/x/b",
+		},
+		{
+			"all.example, registry.example=m.example registry.example/a=n.example/x", "registry.example/ab",
+			"m.example/ab",
+		},
+		{
+			"all.example, registry.example=m.example registry.example/a=n.example/x", "other.example/ab",
+			"all.example/ab",
+		},
 		{"registry.example/a=n.example/x", "registry.example/a", "n.example/x"},
 	} {
 		mirrors, err := ParseMirrors(test.mirrors)

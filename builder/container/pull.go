@@ -131,7 +131,8 @@ func (p Puller) open(
 	kind, place, _ := strings.Cut(c.From, ":")
 	if kind == "docker" {
 		image, err := p.remote(ctx, c, strings.TrimPrefix(place, "//"), digest)
-		if err != nil && strings.Contains(err.Error(), "private or link-local address") { // the library has no type for it
+		if err != nil && strings.Contains(err.Error(), "private or link-local address") {
+			// the library has no type for it
 			err = fmt.Errorf("%w; have the registry give its token server a DNS name (GitLab: external_url)", err)
 		}
 		return image, func() {}, err

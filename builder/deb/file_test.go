@@ -154,24 +154,69 @@ func TestOpenErrors(t *testing.T) {
 		{"other magic", append([]byte("!<Arch>\n"), good[8:]...), "not an ar archive"},
 		{"cut in a header", good[:100], "is cut short"},
 		{"cut in a member", good[:len(good)-100], "member data.tar is cut short"},
-		{"no debian-binary", debtest.Ar("control.tar", control, "data.tar", empty), "first member is not debian-binary"},
-		{"format 3", debtest.Ar("debian-binary", []byte("3.0\n"), "control.tar", control, "data.tar", empty), "unknown format version"},
+		{
+			"no debian-binary", debtest.Ar("control.tar", control, "data.tar", empty),
+			"first member is not debian-binary",
+		},
+		{
+			"format 3", debtest.Ar("debian-binary", []byte("3.0\n"), "control.tar", control, "data.tar", empty),
+			"unknown format version",
+		},
 		{"no data", debtest.Ar("debian-binary", two, "control.tar", control), "no control or no data archive"},
-		{"data first", debtest.Ar("debian-binary", two, "data.tar", empty, "control.tar", control), `unexpected member "data.tar"`},
-		{"unknown member", debtest.Ar("debian-binary", two, "extra", empty, "control.tar", control, "data.tar", empty), `unexpected member "extra"`},
-		{"unknown compression", debtest.Ar("debian-binary", two, "control.tar.lz", control, "data.tar", empty), `unexpected member "control.tar.lz"`},
-		{"control is no tar", debtest.Ar("debian-binary", two, "control.tar", bytes.Repeat([]byte("x"), 1024), "data.tar", empty), "control archive"},
+		{
+			"data first", debtest.Ar("debian-binary", two, "data.tar", empty, "control.tar", control),
+			`unexpected member "data.tar"`,
+		},
+		{
+			"unknown member",
+			debtest.Ar("debian-binary", two, "extra", empty, "control.tar", control, "data.tar", empty),
+			`unexpected member "extra"`,
+		},
+		{
+			"unknown compression", debtest.Ar("debian-binary", two, "control.tar.lz", control, "data.tar", empty),
+			`unexpected member "control.tar.lz"`,
+		},
+		{
+			"control is no tar",
+			debtest.Ar("debian-binary", two, "control.tar", bytes.Repeat([]byte("x"), 1024), "data.tar", empty),
+			"control archive",
+		},
 		{"no control file", withControl(debtest.File{Name: "postinst", Body: "x"}), "it has no control file"},
-		{"no version", withControl(debtest.File{Name: "control", Body: "Package: a\nArchitecture: all\n"}), "has no Version"},
-		{"control file with two paragraphs", withControl(debtest.File{Name: "control", Body: "A: 1\n\nB: 1\n"}), "2 paragraphs"},
-		{"huge control file", withControl(debtest.File{Name: "control", Body: strings.Repeat("x", maxControlFile+1)}), "control: 16777217 bytes"},
+		{
+			"no version", withControl(debtest.File{Name: "control", Body: "Package: a\nArchitecture: all\n"}),
+			"has no Version",
+		},
+		{
+			"control file with two paragraphs", withControl(debtest.File{Name: "control", Body: "A: 1\n\nB: 1\n"}),
+			"2 paragraphs",
+		},
+		{
+			"huge control file",
+			withControl(debtest.File{Name: "control", Body: strings.Repeat("x", maxControlFile+1)}),
+			"control: 16777217 bytes",
+		},
 		{"control leads out", withControl(debtest.File{Name: "../control", Body: "x"}), "leads out"},
-		{"conffile relative", withControl(debtest.File{Name: "control", Body: "Package: a\nVersion: 1\nArchitecture: all\n"}, debtest.File{Name: "conffiles", Body: "etc/x"}), `conffile "etc/x"`},
-		{"conffile leads out", withControl(debtest.File{Name: "control", Body: "Package: a\nVersion: 1\nArchitecture: all\n"}, debtest.File{Name: "conffiles", Body: "/etc/../../x"}), "conffile"},
-		{"unknown trigger", withControl(debtest.File{Name: "control", Body: "Package: a\nVersion: 1\nArchitecture: all\n"}, debtest.File{Name: "triggers", Body: "explode now"}), `"explode now" is not a trigger`},
+		{
+			"conffile relative",
+			withControl(debtest.File{Name: "control", Body: "Package: a\nVersion: 1\nArchitecture: all\n"},
+				debtest.File{Name: "conffiles", Body: "etc/x"}), `conffile "etc/x"`,
+		},
+		{
+			"conffile leads out",
+			withControl(debtest.File{Name: "control", Body: "Package: a\nVersion: 1\nArchitecture: all\n"},
+				debtest.File{Name: "conffiles", Body: "/etc/../../x"}), "conffile",
+		},
+		{
+			"unknown trigger",
+			withControl(debtest.File{Name: "control", Body: "Package: a\nVersion: 1\nArchitecture: all\n"},
+				debtest.File{Name: "triggers", Body: "explode now"}), `"explode now" is not a trigger`,
+		},
 		{"size is no number", bytes.Replace(good, []byte("4         `"), []byte("4x        `"), 1), "is not a size"},
 		{"negative size", bytes.Replace(good, []byte("4         `"), []byte("-4        `"), 1), "is not a size"},
-		{"GNU long name", bytes.Replace(good, []byte("debian-binary   "), []byte("//              "), 1), "unusable name"},
+		{
+			"GNU long name", bytes.Replace(good, []byte("debian-binary   "), []byte("//              "), 1),
+			"unusable name",
+		},
 		{"many members", debtest.Ar(manyMembers()...), "more than 64 members"},
 	} {
 		f, err := openBytes(c.data)
@@ -208,8 +253,14 @@ func TestDataErrors(t *testing.T) {
 		{"leads out in the middle", debtest.File{Name: "usr/../../etc/passwd", Body: "x"}, "leads out"},
 		{"dot dot inside", debtest.File{Name: "usr/lib/../bin/x", Body: "x"}, "leads out"},
 		{"absolute", debtest.File{Name: "/etc/passwd", Body: "x"}, "absolute"},
-		{"hard link leads out", debtest.File{Name: "usr/x", Type: tar.TypeLink, Linkname: "../../etc/shadow"}, "hard link usr/x"},
-		{"absolute hard link", debtest.File{Name: "usr/x", Type: tar.TypeLink, Linkname: "/etc/shadow"}, "hard link usr/x"},
+		{
+			"hard link leads out", debtest.File{Name: "usr/x", Type: tar.TypeLink, Linkname: "../../etc/shadow"},
+			"hard link usr/x",
+		},
+		{
+			"absolute hard link", debtest.File{Name: "usr/x", Type: tar.TypeLink, Linkname: "/etc/shadow"},
+			"hard link usr/x",
+		},
 		{"symbolic link without target", debtest.File{Name: "usr/x", Type: tar.TypeSymlink}, "no usable target"},
 		{"unknown type", debtest.File{Name: "usr/x", Type: 'Z'}, "unknown type"},
 	} {

@@ -102,7 +102,10 @@ func TestPackagesErrors(t *testing.T) {
 		{change("Source: ", "Version: "), "line 7: field Version appears twice"},
 		{change("Maintainer: Somebody", "Maintainer"), "line 8: "},
 		{"Package: " + strings.Repeat("x", maxLine+1), "longer than"},
-		{"Package: x\nDepends: a\n" + strings.Repeat(" "+strings.Repeat("x", 1<<19)+"\n", 17), "paragraph is larger than"},
+		{
+			"Package: x\nDepends: a\n" + strings.Repeat(" "+strings.Repeat("x", 1<<19)+"\n", 17),
+			"paragraph is larger than",
+		},
 	} {
 		if all, err := readIndex(strings.NewReader(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%.60q…: %d packages and error %v, want %q", c.text, len(all), err, c.want)

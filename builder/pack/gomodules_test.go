@@ -75,7 +75,9 @@ func TestSBOMModules(t *testing.T) {
 			ids[p.Name] = p.SPDXID
 		}
 	}
-	for _, m := range append(own.Deps, &debug.Module{Path: "stdlib", Version: strings.TrimPrefix(runtime.Version(), "go")}) {
+	for _, m := range append(
+		own.Deps, &debug.Module{Path: "stdlib", Version: strings.TrimPrefix(runtime.Version(), "go")},
+	) {
 		if m.Replace != nil {
 			m = m.Replace
 		}

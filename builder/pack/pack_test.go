@@ -140,7 +140,10 @@ func (w *workshop) input(files map[string]string) pack.Input {
 	return pack.Input{
 		Name: "test", Version: "1.0", Architecture: "amd64", Created: created, Lock: zeroHash, Tree: t, Store: w.store,
 		Packages: []pack.Package{
-			{Name: "tool", Version: "1:2.0+dfsg-1~deb13u1", Architecture: "amd64", Source: "tools", SourceVersion: "2.0", Digest: zeroHash, Files: []string{"/usr/bin/tool", "/usr/bin/link"}},
+			{
+				Name: "tool", Version: "1:2.0+dfsg-1~deb13u1", Architecture: "amd64", Source: "tools",
+				SourceVersion: "2.0", Digest: zeroHash, Files: []string{"/usr/bin/tool", "/usr/bin/link"},
+			},
 			{Name: "empty", Version: "1", Architecture: "all", Source: "empty", SourceVersion: "1", Digest: zeroHash},
 		},
 		Kernel:    pack.Kernel{Version: release, Image: w.blob(strings.Repeat("kernel", 9000))},
@@ -261,9 +264,15 @@ func TestInitrd(t *testing.T) {
 		want  string // modules, sorted
 	}{
 		{"default", nil, "crc32c-fast crc32c_slow ext4 failover jbd2 net_failover virtio_net"},
-		{"one with what it needs", []recipe.Rule{{Keep: true, Pattern: "virtio-net"}}, "crc32c-fast crc32c_slow ext4 failover jbd2 net_failover virtio_net"},
+		{
+			"one with what it needs", []recipe.Rule{{Keep: true, Pattern: "virtio-net"}},
+			"crc32c-fast crc32c_slow ext4 failover jbd2 net_failover virtio_net",
+		},
 		{"by path", []recipe.Rule{{Keep: true, Pattern: "kernel/sound/**"}}, "crc32c-fast crc32c_slow ext4 jbd2 snd"},
-		{"nothing but what init asks for", []recipe.Rule{{Keep: false, Pattern: "**"}}, "crc32c-fast crc32c_slow ext4 jbd2"},
+		{
+			"nothing but what init asks for", []recipe.Rule{{Keep: false, Pattern: "**"}},
+			"crc32c-fast crc32c_slow ext4 jbd2",
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -351,9 +360,11 @@ func TestReproducible(t *testing.T) {
 	defer runtime.GOMAXPROCS(procs)
 	b := w.pack(w.input(files()))
 	for name, pair := range map[string][2]pack.File{
-		"root": {a.Root, b.Root}, "verity": {a.Verity, b.Verity}, "initrd": {a.Initrd, b.Initrd}, "unsigned UKI": {a.UnsignedUKI, b.UnsignedUKI},
-		"UKI": {a.UKI, b.UKI}, "loader": {a.Loader, b.Loader}, "SBOM": {a.SBOM, b.SBOM}, "provenance": {a.Provenance, b.Provenance},
-		"root.zst": {a.RootZstd, b.RootZstd}, "verity.zst": {a.VerityZstd, b.VerityZstd},
+		"root": {a.Root, b.Root}, "verity": {a.Verity, b.Verity}, "initrd": {a.Initrd, b.Initrd},
+		"unsigned UKI": {a.UnsignedUKI, b.UnsignedUKI},
+		"UKI":          {a.UKI, b.UKI}, "loader": {a.Loader, b.Loader}, "SBOM": {a.SBOM, b.SBOM},
+		"provenance": {a.Provenance, b.Provenance},
+		"root.zst":   {a.RootZstd, b.RootZstd}, "verity.zst": {a.VerityZstd, b.VerityZstd},
 	} {
 		if pair[0].Digest != pair[1].Digest {
 			t.Errorf("%s differs between two builds", name)
@@ -424,7 +435,10 @@ func TestImageRefuses(t *testing.T) {
 		{"full slot", func(in *pack.Input) { in.Slot = 1 << 12 }, "do not fit the slot"},
 		{"no init", func(in *pack.Input) { in.Init = "/nonexistent" }, "initrd"},
 		{"no time", func(in *pack.Input) { in.Created = time.Time{} }, "time"},
-		{"two root hashes", func(in *pack.Input) { in.Arguments = []string{"roothash=" + strings.Repeat("0", 64)} }, "exactly one roothash"},
+		{
+			"two root hashes", func(in *pack.Input) { in.Arguments = []string{"roothash=" + strings.Repeat("0", 64)} },
+			"exactly one roothash",
+		},
 		{"no modules", func(in *pack.Input) { in.Kernel.Version = "5.0" }, "modules.dep"},
 		{"compressed module", func(in *pack.Input) {
 			f := files()
@@ -483,7 +497,8 @@ func TestSBOM(t *testing.T) {
 	for _, p := range doc.Packages {
 		name[p.SPDXID] = p.Name
 		if p.Name == "tool" &&
-			p.ExternalRefs[0].ReferenceLocator != "pkg:deb/debian/tool@1:2.0%2Bdfsg-1~deb13u1?arch=amd64&upstream=tools%402.0" {
+			p.ExternalRefs[0].ReferenceLocator !=
+				"pkg:deb/debian/tool@1:2.0%2Bdfsg-1~deb13u1?arch=amd64&upstream=tools%402.0" {
 			t.Errorf("purl %s", p.ExternalRefs[0].ReferenceLocator)
 		}
 	}

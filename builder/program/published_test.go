@@ -315,7 +315,9 @@ func TestPublishedWrong(t *testing.T) {
 		{"no such version", func(p *recipe.Program) { p.Modules[0].Version = "v1.9.0" }, "a.test/big"},
 		{"no such command", func(p *recipe.Program) { p.Commands[0] = "a.test/big/cmd/none" }, "no such directory"},
 		{"library", func(p *recipe.Program) { p.Commands[0] = "a.test/big/library" }, "no function main"},
-		{"foreign command", func(p *recipe.Program) { p.Commands[0] = "b.test/cmd/x" }, "none of the program's modules"},
+		{"foreign command", func(p *recipe.Program) {
+			p.Commands[0] = "b.test/cmd/x"
+		}, "none of the program's modules"},
 		{"embedded files", func(p *recipe.Program) { p.Commands[0] = "a.test/big/cmd/embeds" }, "embeds files"},
 		{"nested left out", func(p *recipe.Program) { p.Modules[0].Nested = "" }, "a.test/nested"},
 	} {

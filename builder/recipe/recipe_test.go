@@ -170,12 +170,17 @@ func TestLayers(t *testing.T) {
 		"version":   {r.Version, images.Version("2.10")},
 		"flavour":   {r.Kernel.Flavour, "standard"},
 		"arguments": {r.Kernel.Arguments, []string{"quiet", "ro"}},
-		"units":     {r.Units, Units{Enable: []string{"m.service", "n.service"}, Disable: r.Units.Disable, Mask: []string{}}},
-		"sysctl":    {[]string{r.Sysctl[0].Key, r.Sysctl[0].Value, r.Sysctl[1].Key}, []string{"a.b", "3", "c.d"}},
-		"update":    {r.Update, Update{Tries: 3, GateSeconds: 60}},
-		"files":     {[]string{r.Files[0].Path, string(r.Files[0].Content), string(r.Files[1].Content)}, []string{"/etc/x", "top", "base"}},
-		"gates":     {r.Gates, []images.Gate{{Name: "g", Kind: "units"}, {Name: "h", Kind: "units"}}},
-		"program":   {r.Programs[0].Directory, "parts/src"},
+		"units": {
+			r.Units, Units{Enable: []string{"m.service", "n.service"}, Disable: r.Units.Disable, Mask: []string{}},
+		},
+		"sysctl": {[]string{r.Sysctl[0].Key, r.Sysctl[0].Value, r.Sysctl[1].Key}, []string{"a.b", "3", "c.d"}},
+		"update": {r.Update, Update{Tries: 3, GateSeconds: 60}},
+		"files": {
+			[]string{r.Files[0].Path, string(r.Files[0].Content), string(r.Files[1].Content)},
+			[]string{"/etc/x", "top", "base"},
+		},
+		"gates":   {r.Gates, []images.Gate{{Name: "g", Kind: "units"}, {Name: "h", Kind: "units"}}},
+		"program": {r.Programs[0].Directory, "parts/src"},
 	}
 	for name, c := range checks {
 		if !reflect.DeepEqual(c[0], c[1]) {
@@ -222,7 +227,10 @@ func TestSource(t *testing.T) {
 // TestHost loads from the host's file system, by relative and absolute name and from beside the working directory.
 func TestHost(t *testing.T) {
 	dir := t.TempDir()
-	for name, data := range map[string]string{"r/recipe.yaml": "include: [../common/base.yaml, \"roost:base.yaml\"]\npackages: [bash]\n", "common/base.yaml": minimal} {
+	for name, data := range map[string]string{
+		"r/recipe.yaml":    "include: [../common/base.yaml, \"roost:base.yaml\"]\npackages: [bash]\n",
+		"common/base.yaml": minimal,
+	} {
 		if err := os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -266,9 +274,16 @@ func TestDigests(t *testing.T) {
 		name, yaml, a string
 		whole, wants  bool
 	}{
-		{"comment", "# new\n" + minimal + "packages:\n  - bash # shell\nfiles: [{path: /etc/a, source: a}]\n", "1", false, false},
+		{
+			"comment", "# new\n" + minimal + "packages:\n  - bash # shell\nfiles: [{path: /etc/a, source: a}]\n", "1",
+			false, false,
+		},
 		{"source content", minimal + "packages: [bash]\nfiles: [{path: /etc/a, source: a}]\n", "2", true, false},
-		{"release version", strings.Replace(minimal, `"1"`, `"2"`, 1) + "packages: [bash]\nfiles: [{path: /etc/a, source: a}]\n", "1", true, false},
+		{
+			"release version",
+			strings.Replace(minimal, `"1"`, `"2"`, 1) + "packages: [bash]\nfiles: [{path: /etc/a, source: a}]\n", "1",
+			true, false,
+		},
 		{"package", minimal + "packages: [bash, dash]\nfiles: [{path: /etc/a, source: a}]\n", "1", true, true},
 		{"pin", minimal + "packages: [bash]\npins: [{package: bash, version: \"5*\"}]\nfiles: [{path: /etc/a, source: a}]\n", "1", true, true},
 		{"kernel", minimal + "packages: [bash]\nkernel: {flavour: cloud}\nfiles: [{path: /etc/a, source: a}]\n", "1", true, true},

@@ -121,12 +121,22 @@ func TestBrokenPulls(t *testing.T) {
 			}
 			partial(w, r, uki, 5000)
 		}, io.EOF},
-		"never answers":  {func(w http.ResponseWriter, r *http.Request, _ int) { <-r.Context().Done() }, depot.ErrStalled},
-		"never goes on":  {func(w http.ResponseWriter, r *http.Request, _ int) { hold(w, r, nil) }, depot.ErrStalled},
-		"other content":  {func(w http.ResponseWriter, r *http.Request, _ int) { _, _ = w.Write(bytes.ToUpper(uki)) }, depot.ErrCorrupt},
-		"other length":   {func(w http.ResponseWriter, r *http.Request, _ int) { _, _ = w.Write(uki[:100]) }, depot.ErrCorrupt},
-		"too much":       {func(w http.ResponseWriter, r *http.Request, _ int) { endless(w, uki) }, depot.ErrCorrupt},
-		"a proxy's page": {func(w http.ResponseWriter, r *http.Request, _ int) { _, _ = io.WriteString(w, "<html>log in</html>") }, depot.ErrCorrupt},
+		"never answers": {
+			func(w http.ResponseWriter, r *http.Request, _ int) { <-r.Context().Done() }, depot.ErrStalled,
+		},
+		"never goes on": {func(w http.ResponseWriter, r *http.Request, _ int) { hold(w, r, nil) }, depot.ErrStalled},
+		"other content": {
+			func(w http.ResponseWriter, r *http.Request, _ int) { _, _ = w.Write(bytes.ToUpper(uki)) },
+			depot.ErrCorrupt,
+		},
+		"other length": {
+			func(w http.ResponseWriter, r *http.Request, _ int) { _, _ = w.Write(uki[:100]) }, depot.ErrCorrupt,
+		},
+		"too much": {func(w http.ResponseWriter, r *http.Request, _ int) { endless(w, uki) }, depot.ErrCorrupt},
+		"a proxy's page": {
+			func(w http.ResponseWriter, r *http.Request, _ int) { _, _ = io.WriteString(w, "<html>log in</html>") },
+			depot.ErrCorrupt,
+		},
 		"other range": {func(w http.ResponseWriter, r *http.Request, attempt int) {
 			if attempt == 1 {
 				partial(w, r, uki, 3000)
@@ -136,10 +146,22 @@ func TestBrokenPulls(t *testing.T) {
 			w.WriteHeader(http.StatusPartialContent)
 			_, _ = w.Write(uki)
 		}, depot.ErrCorrupt},
-		"gone":           {func(w http.ResponseWriter, r *http.Request, _ int) { w.WriteHeader(http.StatusNotFound) }, depot.ErrNotFound},
-		"refused":        {func(w http.ResponseWriter, r *http.Request, _ int) { w.WriteHeader(http.StatusForbidden) }, depot.ErrDenied},
-		"redirect loop":  {func(w http.ResponseWriter, r *http.Request, _ int) { http.Redirect(w, r, r.URL.Path, http.StatusFound) }, errAny},
-		"always failing": {func(w http.ResponseWriter, r *http.Request, _ int) { w.WriteHeader(http.StatusInternalServerError) }, errAny},
+		"gone": {
+			func(w http.ResponseWriter, r *http.Request, _ int) { w.WriteHeader(http.StatusNotFound) },
+			depot.ErrNotFound,
+		},
+		"refused": {
+			func(w http.ResponseWriter, r *http.Request, _ int) { w.WriteHeader(http.StatusForbidden) },
+			depot.ErrDenied,
+		},
+		"redirect loop": {
+			func(w http.ResponseWriter, r *http.Request, _ int) { http.Redirect(w, r, r.URL.Path, http.StatusFound) },
+			errAny,
+		},
+		"always failing": {
+			func(w http.ResponseWriter, r *http.Request, _ int) { w.WriteHeader(http.StatusInternalServerError) },
+			errAny,
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

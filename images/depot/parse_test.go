@@ -11,7 +11,8 @@ import (
 func TestParseReference(t *testing.T) {
 	digest := images.DigestOf(nil)
 	for s, want := range map[string]Reference{
-		"out/depot": {Kind: kindPath, Path: "out/depot"}, "out/depot:edge:1": {Kind: kindPath, Path: "out/depot", Name: "edge", Version: "1"},
+		"out/depot":                 {Kind: kindPath, Path: "out/depot"},
+		"out/depot:edge:1":          {Kind: kindPath, Path: "out/depot", Name: "edge", Version: "1"},
 		"oci:out":                   {Kind: KindLayout, Path: "out"},
 		"oci:/srv/out:edge":         {Kind: KindLayout, Path: "/srv/out", Name: "edge"},
 		"oci:/srv/out:edge:1.2~rc1": {Kind: KindLayout, Path: "/srv/out", Name: "edge", Version: "1.2~rc1"},
@@ -24,8 +25,10 @@ func TestParseReference(t *testing.T) {
 		"docker://[::1]:5000/edge":  {Kind: KindRegistry, Host: "[::1]:5000", Repository: "edge"},
 		"registry.example/edge@" + digest.String(): {Kind: KindRegistry, Host: "registry.example", Repository: "edge",
 			Digest: digest},
-		"docker://10.77.0.1:7443":    {Kind: KindRegistry, Host: "10.77.0.1:7443"},
-		"localhost:5000/edge:1_trc1": {Kind: KindRegistry, Host: "localhost:5000", Repository: "edge", Version: "1_trc1"},
+		"docker://10.77.0.1:7443": {Kind: KindRegistry, Host: "10.77.0.1:7443"},
+		"localhost:5000/edge:1_trc1": {
+			Kind: KindRegistry, Host: "localhost:5000", Repository: "edge", Version: "1_trc1",
+		},
 	} {
 		got, err := ParseReference(s)
 		if err != nil || got != want {

@@ -310,7 +310,9 @@ func TestRegistryManifests(t *testing.T) {
 		resp.Header.Get("OCI-Filters-Applied") != "artifactType" {
 		t.Errorf("filtered referrers: %+v", referrers)
 	}
-	sbom, _, err := release.ParseReferrer([]byte(bodyOf(c.want(http.StatusOK, "GET", "/v2/edge/manifests/"+string(referrers.Manifests[0].Digest), ""))))
+	sbom, _, err := release.ParseReferrer(
+		[]byte(bodyOf(c.want(http.StatusOK, "GET", "/v2/edge/manifests/"+string(referrers.Manifests[0].Digest), ""))),
+	)
 	if err != nil || sbom.Digest != r.Manifest.Digest {
 		t.Errorf("referrer of %s: %v", sbom.Digest, err)
 	}

@@ -28,8 +28,11 @@ func TestVerifyAccepts(t *testing.T) {
 	digest := images.DigestOf(both.Manifest)
 	trusted := []*ecdsa.PublicKey{&key.PublicKey}
 	for name, p := range map[string]release.Policy{
-		"bare":               {Keys: trusted},
-		"all fields":         {Keys: trusted, Name: "edge", Architecture: "amd64", Floor: "1", Current: release.Current{Version: "1.9", Digest: "sha256:x"}},
+		"bare": {Keys: trusted},
+		"all fields": {
+			Keys: trusted, Name: "edge", Architecture: "amd64", Floor: "1",
+			Current: release.Current{Version: "1.9", Digest: "sha256:x"},
+		},
 		"at the floor":       {Keys: trusted, Floor: "2"},
 		"second trusted key": {Keys: []*ecdsa.PublicKey{&releasetest.Key(t).PublicKey, &key.PublicKey}},
 		"forced downgrade":   {Keys: trusted, Current: release.Current{Version: "3"}, Force: true},
@@ -78,26 +81,61 @@ func TestVerifyRefuses(t *testing.T) {
 		{"no signature", changed(func(b *release.Bundle) { b.Signatures = nil }), policy, release.ErrUnsigned},
 		{"wrong key", releasetest.Bundle(t, imagestest.Release("edge", "2"), other), policy, release.ErrWrongKey},
 		{"no trusted key", good, release.Policy{}, release.ErrWrongKey},
-		{"foreign payload of unknown signer", changed(func(b *release.Bundle) { b.Signatures[0].Payload = []byte("{}") }), policy, release.ErrWrongKey},
+		{
+			"foreign payload of unknown signer",
+			changed(func(b *release.Bundle) { b.Signatures[0].Payload = []byte("{}") }), policy, release.ErrWrongKey,
+		},
 		{"manifest flipped", changed(func(b *release.Bundle) { b.Manifest[20] ^= 1 }), policy, release.ErrTampered},
-		{"manifest of another version", changed(func(b *release.Bundle) { b.Manifest, b.Document = next.Manifest, next.Document }), policy, release.ErrTampered},
+		{
+			"manifest of another version",
+			changed(func(b *release.Bundle) { b.Manifest, b.Document = next.Manifest, next.Document }), policy,
+			release.ErrTampered,
+		},
 		{"document flipped", changed(func(b *release.Bundle) { b.Document[20] ^= 1 }), policy, release.ErrTampered},
-		{"document of another version", changed(func(b *release.Bundle) { b.Document = next.Document }), policy, release.ErrTampered},
-		{"signature flipped", changed(func(b *release.Bundle) { b.Signatures[0].Bytes[9] ^= 1 }), policy, release.ErrTampered},
-		{"signature empty", changed(func(b *release.Bundle) { b.Signatures[0].Bytes = nil }), policy, release.ErrTampered},
+		{
+			"document of another version", changed(func(b *release.Bundle) { b.Document = next.Document }), policy,
+			release.ErrTampered,
+		},
+		{
+			"signature flipped", changed(func(b *release.Bundle) { b.Signatures[0].Bytes[9] ^= 1 }), policy,
+			release.ErrTampered,
+		},
+		{
+			"signature empty", changed(func(b *release.Bundle) { b.Signatures[0].Bytes = nil }), policy,
+			release.ErrTampered,
+		},
 		{"payload changed", changed(func(b *release.Bundle) {
 			b.Signatures[0].Payload = bytes.Replace(b.Signatures[0].Payload, []byte("/edge"), []byte("/core"), 1)
 		}), policy, release.ErrTampered},
 		{"another name", renamed, policy, release.ErrIdentity},
-		{"signed under another name", misnamed(t, key), with(func(p *release.Policy) { p.Name = "" }), release.ErrIdentity},
+		{
+			"signed under another name", misnamed(t, key), with(func(p *release.Policy) { p.Name = "" }),
+			release.ErrIdentity,
+		},
 		{"payload of another type", signRaw(good, key, "atomic container signature"), policy, release.ErrIdentity},
 		{"architecture", good, with(func(p *release.Policy) { p.Architecture = "arm64" }), release.ErrArchitecture},
-		{"older", good, with(func(p *release.Policy) { p.Current = release.Current{Version: "2.1"} }), release.ErrOlder},
-		{"rebuilt", good, with(func(p *release.Policy) { p.Current = release.Current{Version: "2", Digest: "sha256:x"} }), release.ErrOlder},
+		{
+			"older", good, with(func(p *release.Policy) { p.Current = release.Current{Version: "2.1"} }),
+			release.ErrOlder,
+		},
+		{
+			"rebuilt", good,
+			with(func(p *release.Policy) { p.Current = release.Current{Version: "2", Digest: "sha256:x"} }),
+			release.ErrOlder,
+		},
 		{"below floor", good, with(func(p *release.Policy) { p.Floor = "2.0.1" }), release.ErrFloor},
-		{"below floor, forced", good, with(func(p *release.Policy) { p.Floor, p.Force = "2.0.1", true }), release.ErrFloor},
-		{"refused", good, with(func(p *release.Policy) { p.Refused = []images.Digest{"sha256:y", digest} }), release.ErrRefused},
-		{"refused, forced", good, with(func(p *release.Policy) { p.Refused, p.Force = []images.Digest{digest}, true }), release.ErrRefused},
+		{
+			"below floor, forced", good, with(func(p *release.Policy) { p.Floor, p.Force = "2.0.1", true }),
+			release.ErrFloor,
+		},
+		{
+			"refused", good, with(func(p *release.Policy) { p.Refused = []images.Digest{"sha256:y", digest} }),
+			release.ErrRefused,
+		},
+		{
+			"refused, forced", good,
+			with(func(p *release.Policy) { p.Refused, p.Force = []images.Digest{digest}, true }), release.ErrRefused,
+		},
 	}
 	verdicts := []error{release.ErrUnsigned, release.ErrWrongKey, release.ErrTampered, release.ErrIdentity,
 		release.ErrArchitecture, release.ErrOlder, release.ErrFloor, release.ErrRefused}

@@ -223,8 +223,19 @@ func TestWriteRefuses(t *testing.T) {
 		{"long name", []rootfs.Entry{directory("."), file(strings.Repeat("n", 256), nil)}, "not a path"},
 		{"no type", []rootfs.Entry{directory("."), {Path: "a", Mode: 0o644}}, "no type"},
 		{"empty link", []rootfs.Entry{directory("."), {Path: "a", Mode: rootfs.TypeSymlink | 0o777}}, "target"},
-		{"odd attribute", []rootfs.Entry{directory("."), {Path: "a", Mode: rootfs.TypeFIFO, Xattrs: map[string]string{"odd.name": ""}}}, "attribute"},
-		{"many attributes", []rootfs.Entry{directory("."), {Path: "a", Mode: rootfs.TypeFIFO, Xattrs: map[string]string{"user.a": strings.Repeat("x", 4096)}}}, "too many"},
+		{
+			"odd attribute",
+			[]rootfs.Entry{
+				directory("."), {Path: "a", Mode: rootfs.TypeFIFO, Xattrs: map[string]string{"odd.name": ""}},
+			}, "attribute",
+		},
+		{
+			"many attributes",
+			[]rootfs.Entry{
+				directory("."),
+				{Path: "a", Mode: rootfs.TypeFIFO, Xattrs: map[string]string{"user.a": strings.Repeat("x", 4096)}},
+			}, "too many",
+		},
 		{"short content", []rootfs.Entry{directory("."), short}, "ends after 10 of 5000"},
 		{"long content", []rootfs.Entry{directory("."), long}, "longer than 9"},
 		{"broken content", []rootfs.Entry{directory("."), {Path: "a", Mode: rootfs.TypeRegular, Size: 9000,

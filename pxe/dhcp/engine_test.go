@@ -37,7 +37,10 @@ type wire struct {
 
 func newWire(t testing.TB, mode Mode) *wire {
 	leases, err := lease.Open(lease.Config{Ranges: []lease.Range{
-		{First: netip.MustParseAddr("10.77.0.100"), Last: netip.MustParseAddr("10.77.0.199"), Reserved: map[lease.Key]netip.Addr{"\x52\x54\x00\x00\x00\x63": netip.MustParseAddr("10.77.0.9")}},
+		{
+			First: netip.MustParseAddr("10.77.0.100"), Last: netip.MustParseAddr("10.77.0.199"),
+			Reserved: map[lease.Key]netip.Addr{"\x52\x54\x00\x00\x00\x63": netip.MustParseAddr("10.77.0.9")},
+		},
 		{First: netip.MustParseAddr("10.78.0.100"), Last: netip.MustParseAddr("10.78.0.199")},
 	}})
 	if err != nil {
@@ -47,7 +50,10 @@ func newWire(t testing.TB, mode Mode) *wire {
 	w.Engine = New(Config{
 		Interface: "eth0", Mode: mode, Server: server, Leases: leases,
 		Subnets: []Subnet{
-			{Prefix: netip.MustParsePrefix("10.77.0.0/24"), Range: 0, Router: server, DNS: []netip.Addr{server}, Domain: "site.example"},
+			{
+				Prefix: netip.MustParsePrefix("10.77.0.0/24"), Range: 0, Router: server, DNS: []netip.Addr{server},
+				Domain: "site.example",
+			},
 			{Prefix: netip.MustParsePrefix("10.78.0.0/16"), Range: 1, Router: netip.MustParseAddr("10.78.0.1")},
 		},
 		Decide: func(c Client) Boot {
@@ -138,11 +144,26 @@ func TestBootAnswers(t *testing.T) {
 		vendor   []byte
 	}{
 		{"plain", nil, "", "", "", nil},
-		{"uefi 7", []dhcpv4.Modifier{firmware(pxeClass, 7)}, "PXEClient", ukiName, ukiName + "\x00", []byte{6, 1, 8, 255}},
-		{"uefi 9", []dhcpv4.Modifier{firmware("PXEClient:Arch:00009", 9)}, "PXEClient", ukiName, ukiName + "\x00", []byte{6, 1, 8, 255}},
-		{"arm 11", []dhcpv4.Modifier{firmware("PXEClient:Arch:00011", 11)}, "PXEClient", ukiName, ukiName + "\x00", []byte{6, 1, 8, 255}},
-		{"architecture only in the class", []dhcpv4.Modifier{dhcpv4.WithOption(dhcpv4.OptClassIdentifier(pxeClass))}, "PXEClient", ukiName, ukiName + "\x00", []byte{6, 1, 8, 255}},
-		{"bios", []dhcpv4.Modifier{firmware("PXEClient:Arch:00000:UNDI:002001", 0)}, "PXEClient", "undionly.kpxe", "undionly.kpxe\x00", []byte{6, 1, 8, 255}},
+		{
+			"uefi 7", []dhcpv4.Modifier{firmware(pxeClass, 7)}, "PXEClient", ukiName, ukiName + "\x00",
+			[]byte{6, 1, 8, 255},
+		},
+		{
+			"uefi 9", []dhcpv4.Modifier{firmware("PXEClient:Arch:00009", 9)}, "PXEClient", ukiName, ukiName + "\x00",
+			[]byte{6, 1, 8, 255},
+		},
+		{
+			"arm 11", []dhcpv4.Modifier{firmware("PXEClient:Arch:00011", 11)}, "PXEClient", ukiName, ukiName + "\x00",
+			[]byte{6, 1, 8, 255},
+		},
+		{
+			"architecture only in the class", []dhcpv4.Modifier{dhcpv4.WithOption(dhcpv4.OptClassIdentifier(pxeClass))},
+			"PXEClient", ukiName, ukiName + "\x00", []byte{6, 1, 8, 255},
+		},
+		{
+			"bios", []dhcpv4.Modifier{firmware("PXEClient:Arch:00000:UNDI:002001", 0)}, "PXEClient", "undionly.kpxe",
+			"undionly.kpxe\x00", []byte{6, 1, 8, 255},
+		},
 		{"ipxe raw", []dhcpv4.Modifier{firmware("PXEClient:Arch:00000:UNDI:002001", 0), option(77, []byte("iPXE")...)},
 			"PXEClient",
 			"http://10.77.0.1:8069/ipxe/x.ipxe", "http://10.77.0.1:8069/ipxe/x.ipxe\x00", []byte{6, 1, 8, 255}},
@@ -150,7 +171,10 @@ func TestBootAnswers(t *testing.T) {
 			"http://10.77.0.1:8069/boot/x.efi", "http://10.77.0.1:8069/boot/x.efi\x00", []byte{6, 1, 8, 255}},
 		{"http 16", []dhcpv4.Modifier{firmware("HTTPClient:Arch:00016:UNDI:003000", 16)}, "HTTPClient",
 			"http://10.77.0.1:8069/boot/x.efi", "http://10.77.0.1:8069/boot/x.efi", nil},
-		{"initrd", []dhcpv4.Modifier{dhcpv4.WithOption(dhcpv4.OptClassIdentifier("Roost"))}, "Roost", "http://10.77.0.1:8069", "http://10.77.0.1:8069", nil},
+		{
+			"initrd", []dhcpv4.Modifier{dhcpv4.WithOption(dhcpv4.OptClassIdentifier("Roost"))}, "Roost",
+			"http://10.77.0.1:8069", "http://10.77.0.1:8069", nil,
+		},
 	} {
 		for _, mode := range []Mode{Own, Proxy} {
 			t.Run(c.name+" "+string(mode), func(t *testing.T) {
@@ -214,18 +238,54 @@ func TestRequests(t *testing.T) {
 		to     string
 		rival  Rivalry
 	}{
-		{"selecting us", []dhcpv4.Modifier{option(54, four("10.77.0.1")...), option(50, four("{leased}")...)}, ack, "255.255.255.255:68", Alone},
-		{"selecting another server", []dhcpv4.Modifier{option(54, four("10.77.0.2")...), option(50, four("10.77.0.50")...)}, none, "", Alone},
+		{
+			"selecting us", []dhcpv4.Modifier{option(54, four("10.77.0.1")...), option(50, four("{leased}")...)}, ack,
+			"255.255.255.255:68", Alone,
+		},
+		{
+			"selecting another server",
+			[]dhcpv4.Modifier{option(54, four("10.77.0.2")...), option(50, four("10.77.0.50")...)}, none, "", Alone,
+		},
 		{"selecting nothing", []dhcpv4.Modifier{option(54, four("10.77.0.1")...)}, none, "", Alone},
-		{"selecting what another has", []dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(54, four("10.77.0.1")...), option(50, four("{leased}")...)}, nak, "255.255.255.255:68", Alone},
+		{
+			"selecting what another has",
+			[]dhcpv4.Modifier{
+				dhcpv4.WithHwAddr(other), option(54, four("10.77.0.1")...), option(50, four("{leased}")...),
+			}, nak, "255.255.255.255:68", Alone,
+		},
 		{"init-reboot", []dhcpv4.Modifier{option(50, four("{leased}")...)}, ack, "255.255.255.255:68", Alone},
-		{"init-reboot on the wrong network", []dhcpv4.Modifier{option(50, four("192.168.1.7")...)}, nak, "255.255.255.255:68", Alone},
-		{"init-reboot with a stranger's address", []dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("{leased}")...)}, nak, "255.255.255.255:68", Alone},
-		{"init-reboot of an unknown client, free address", []dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("10.77.0.150")...)}, ack, "255.255.255.255:68", Alone},
-		{"init-reboot outside the range", []dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("10.77.0.50")...)}, nak, "255.255.255.255:68", Alone},
-		{"the same beside a foreign server", []dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("10.77.0.50")...)}, none, "", Beside},
-		{"renewing", []dhcpv4.Modifier{dhcpv4.WithClientIP(four("{leased}")), dhcpv4.WithBroadcast(false)}, ack, "{leased}:68", Alone},
-		{"renewing a stranger's address", []dhcpv4.Modifier{dhcpv4.WithHwAddr(other), dhcpv4.WithClientIP(four("{leased}"))}, nak, "255.255.255.255:68", Alone},
+		{
+			"init-reboot on the wrong network", []dhcpv4.Modifier{option(50, four("192.168.1.7")...)}, nak,
+			"255.255.255.255:68", Alone,
+		},
+		{
+			"init-reboot with a stranger's address",
+			[]dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("{leased}")...)}, nak, "255.255.255.255:68",
+			Alone,
+		},
+		{
+			"init-reboot of an unknown client, free address",
+			[]dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("10.77.0.150")...)}, ack, "255.255.255.255:68",
+			Alone,
+		},
+		{
+			"init-reboot outside the range",
+			[]dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("10.77.0.50")...)}, nak, "255.255.255.255:68",
+			Alone,
+		},
+		{
+			"the same beside a foreign server",
+			[]dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("10.77.0.50")...)}, none, "", Beside,
+		},
+		{
+			"renewing", []dhcpv4.Modifier{dhcpv4.WithClientIP(four("{leased}")), dhcpv4.WithBroadcast(false)}, ack,
+			"{leased}:68", Alone,
+		},
+		{
+			"renewing a stranger's address",
+			[]dhcpv4.Modifier{dhcpv4.WithHwAddr(other), dhcpv4.WithClientIP(four("{leased}"))}, nak,
+			"255.255.255.255:68", Alone,
+		},
 		{"no address at all", nil, none, "", Alone},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -367,9 +427,18 @@ func TestRelay(t *testing.T) {
 		answered bool
 	}{
 		{"by relay address", circuit, "10.78.0.0/16", "10.77.0.1", "10.78.0.1:67", "10.78.0.1", true},
-		{"link selection", append(bytes.Clone(circuit), 5, 4, 10, 77, 0, 0), "10.77.0.0/24", "10.77.0.1", "10.78.0.1:67", "10.78.0.1", true},
-		{"server override", append(bytes.Clone(circuit), 11, 4, 10, 78, 0, 1), "10.78.0.0/16", "10.78.0.1", "10.78.0.1:67", "10.78.0.1", true},
-		{"source port", append(bytes.Clone(circuit), 19, 0), "10.78.0.0/16", "10.77.0.1", "10.78.0.1:1067", "10.78.0.1", true},
+		{
+			"link selection", append(bytes.Clone(circuit), 5, 4, 10, 77, 0, 0), "10.77.0.0/24", "10.77.0.1",
+			"10.78.0.1:67", "10.78.0.1", true,
+		},
+		{
+			"server override", append(bytes.Clone(circuit), 11, 4, 10, 78, 0, 1), "10.78.0.0/16", "10.78.0.1",
+			"10.78.0.1:67", "10.78.0.1", true,
+		},
+		{
+			"source port", append(bytes.Clone(circuit), 19, 0), "10.78.0.0/16", "10.77.0.1", "10.78.0.1:1067",
+			"10.78.0.1", true,
+		},
 		{"unknown network", circuit, "", "", "", "192.168.5.1", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -482,7 +551,10 @@ func TestInUse(t *testing.T) {
 
 func TestReservation(t *testing.T) {
 	w := newWire(t, Own)
-	offer, _ := w.ask(packet(t, dhcpv4.MessageTypeDiscover, dhcpv4.WithHwAddr(net.HardwareAddr{0x52, 0x54, 0, 0, 0, 0x63})), onLink, false)
+	offer, _ := w.ask(
+		packet(t, dhcpv4.MessageTypeDiscover, dhcpv4.WithHwAddr(net.HardwareAddr{0x52, 0x54, 0, 0, 0, 0x63})), onLink,
+		false,
+	)
 	if offer.YourIPAddr.String() != "10.77.0.9" {
 		t.Errorf("reserved 10.77.0.9, offered %s", offer.YourIPAddr)
 	}
@@ -608,8 +680,15 @@ func FuzzOfferOf(f *testing.F) {
 	transaction := dhcpv4.TransactionID{1, 2, 3, 4}
 	for _, modifiers := range [][]dhcpv4.Modifier{
 		nil,
-		{dhcpv4.WithMessageType(dhcpv4.MessageTypeOffer), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(net.IPv4(10, 77, 0, 3))), dhcpv4.WithYourIP(net.IPv4(10, 77, 2, 1))},
-		{dhcpv4.WithMessageType(dhcpv4.MessageTypeOffer), dhcpv4.WithOption(dhcpv4.OptGeneric(dhcpv4.OptionServerIdentifier, []byte{10}))},
+		{
+			dhcpv4.WithMessageType(dhcpv4.MessageTypeOffer),
+			dhcpv4.WithOption(dhcpv4.OptServerIdentifier(net.IPv4(10, 77, 0, 3))),
+			dhcpv4.WithYourIP(net.IPv4(10, 77, 2, 1)),
+		},
+		{
+			dhcpv4.WithMessageType(dhcpv4.MessageTypeOffer),
+			dhcpv4.WithOption(dhcpv4.OptGeneric(dhcpv4.OptionServerIdentifier, []byte{10})),
+		},
 		{dhcpv4.WithMessageType(dhcpv4.MessageTypeOffer), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(net.IPv4zero))},
 		{dhcpv4.WithMessageType(dhcpv4.MessageTypeAck)},
 	} {

@@ -12,7 +12,8 @@ import (
 	"roost/images/durable"
 )
 
-// journal keeps leases on a medium: files leases-<number>.log, each starting with a snapshot, of which normally one exists.
+// journal keeps leases on a medium: files leases-<number>.log, each starting with a snapshot, of which normally one
+// exists.
 type journal struct {
 	medium   durable.Medium
 	snapshot func() []byte // the live content as lines

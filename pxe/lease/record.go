@@ -30,7 +30,8 @@ type Lease struct {
 	Host    string    // host name as the client gave it, may be empty
 }
 
-// Key is the identity of a client within a range: the six bytes of an Ethernet address, else "id:" and the client identifier.
+// Key is the identity of a client within a range: the six bytes of an Ethernet address, else "id:" and the client
+// identifier.
 type Key string
 
 // String prints Ethernet keys the usual way and others in hexadecimal.

@@ -11,9 +11,11 @@ import (
 // Records keep leases beyond the life of a process, for example in a database that several boot servers share. They are
 // asked one thing at a time. Where servers share them, Save must fail once another server has loaded them.
 type Records interface {
-	// Load returns what was saved, in the order of the changes: of two leases of one address or machine, the last holds.
+	// Load returns what was saved, in the order of the changes: of two leases of one address or machine, the last
+	// holds.
 	Load(ctx context.Context) ([]Lease, error)
-	// Save returns nil when all these leases will be loaded from now on. After an error each may be or not. There may be none.
+	// Save returns nil when all these leases will be loaded from now on. After an error each may be or not. There may
+	// be none.
 	Save(ctx context.Context, changed []Lease) error
 }
 

@@ -131,8 +131,8 @@ func (s *Store) snapshot() []byte {
 	return append(former, lines...)
 }
 
-// Offer picks an address for key and holds it for a short time. want is the address the client would like, or zero. False
-// means that the range is exhausted (or the client's reservation in quarantine).
+// Offer picks an address for key and holds it for a short time. want is the address the client would like, or zero.
+// False means that the range is exhausted (or the client's reservation in quarantine).
 func (s *Store) Offer(now time.Time, index int, key Key, want netip.Addr) (netip.Addr, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +148,8 @@ func (s *Store) Offer(now time.Time, index int, key Key, want netip.Addr) (netip
 	return address, true
 }
 
-// Hold keeps an address out of use for as long as the store lives: it is the server's own. The one held before becomes free.
+// Hold keeps an address out of use for as long as the store lives: it is the server's own. The one held before becomes
+// free.
 func (s *Store) Hold(index int, address netip.Addr) {
 	const own = "id:the server"
 	s.mu.Lock()
@@ -168,9 +169,10 @@ func (s *Store) Withdraw(now time.Time, index int, key Key) {
 	}
 }
 
-// Bind gives l.Address to l.Key until l.Until, renewing what it has or claiming what is free. On ErrTaken nothing has changed and
-// done is not called. Otherwise done is called exactly once, from another goroutine when there is a log: with nil when the
-// binding is durable, else with the reason; in that case the client must not be told it has the address.
+// Bind gives l.Address to l.Key until l.Until, renewing what it has or claiming what is free. On ErrTaken nothing has
+// changed and done is not called. Otherwise done is called exactly once, from another goroutine when there is a log:
+// with nil when the binding is durable, else with the reason; in that case the client must not be told it has the
+// address.
 func (s *Store) Bind(now time.Time, index int, l Lease, done func(error)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -197,7 +199,8 @@ func (s *Store) Extend(now time.Time, address netip.Addr, until time.Time) {
 	}
 }
 
-// Release ends the lease of key on address, if it has one. The machine gets the same address again while nobody needs it.
+// Release ends the lease of key on address, if it has one. The machine gets the same address again while nobody needs
+// it.
 func (s *Store) Release(now time.Time, index int, address netip.Addr, key Key) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -293,8 +296,8 @@ func (s *Store) Leases(now time.Time) []Lease {
 	return all
 }
 
-// Run saves bindings until ctx ends; then it saves what is pending and returns. It fails only when its log does not take
-// that last write. Records may refuse it, for another server's turn has come; no client was told of it.
+// Run saves bindings until ctx ends; then it saves what is pending and returns. It fails only when its log does not
+// take that last write. Records may refuse it, for another server's turn has come; no client was told of it.
 func (s *Store) Run(ctx context.Context) error {
 	if s.records == nil {
 		<-ctx.Done()

@@ -132,7 +132,9 @@ func TestReservations(t *testing.T) {
 	if err := bind(t, s, now, address("10.77.0.12"), key(100), time.Minute); !errors.Is(err, ErrTaken) {
 		t.Errorf("a machine with a reservation binding another address: %v, want ErrTaken", err)
 	}
-	_, err := Open(Config{Ranges: []Range{{Reserved: map[Key]netip.Addr{key(1): address("10.0.0.1"), key(2): address("10.0.0.1")}}}})
+	_, err := Open(Config{
+		Ranges: []Range{{Reserved: map[Key]netip.Addr{key(1): address("10.0.0.1"), key(2): address("10.0.0.1")}}},
+	})
 	if err == nil {
 		t.Error("one address reserved twice is accepted")
 	}
@@ -221,7 +223,10 @@ func TestNeverTwice(t *testing.T) {
 func TestPowerCut(t *testing.T) {
 	acknowledged := map[netip.Addr]Key{}
 	open := func(d *durabletest.Disk) (*Store, error) {
-		return Open(Config{Medium: d.Medium("leases"), Compact: 400, Ranges: []Range{{First: address("10.0.0.1"), Last: address("10.0.0.9")}}})
+		return Open(Config{
+			Medium: d.Medium("leases"), Compact: 400,
+			Ranges: []Range{{First: address("10.0.0.1"), Last: address("10.0.0.9")}},
+		})
 	}
 	life := func(d *durabletest.Disk) error {
 		clear(acknowledged)
@@ -236,7 +241,9 @@ func TestPowerCut(t *testing.T) {
 			if !ok {
 				return errors.New("range exhausted")
 			}
-			if err := s.Bind(start, 0, Lease{Address: a, Key: k, Until: start.Add(time.Hour), Host: "node"}, func(err error) {
+			if err := s.Bind(start, 0, Lease{
+				Address: a, Key: k, Until: start.Add(time.Hour), Host: "node",
+			}, func(err error) {
 				if failed = err; err == nil {
 					acknowledged[a] = k
 				}
@@ -268,12 +275,14 @@ func TestPowerCut(t *testing.T) {
 	durabletest.EveryCut(t, func(*durabletest.Disk) error { return nil }, life, check)
 }
 
-// TestMovedMachinesKeepTheirLease restarts the store after machines have changed their address: what they had before must not count
-// as newer than what they have.
+// TestMovedMachinesKeepTheirLease restarts the store after machines have changed their address: what they had before
+// must not count as newer than what they have.
 func TestMovedMachinesKeepTheirLease(t *testing.T) {
 	d, moved := durabletest.New(), map[netip.Addr]Key{}
 	open := func() *Store {
-		s, err := Open(Config{Medium: d.Medium("leases"), Ranges: []Range{{First: address("10.0.0.1"), Last: address("10.0.0.99")}}})
+		s, err := Open(Config{
+			Medium: d.Medium("leases"), Ranges: []Range{{First: address("10.0.0.1"), Last: address("10.0.0.99")}},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -339,7 +348,8 @@ func (f tightFile) Write(p []byte) (int, error) {
 	return n, errors.Join(err, syscall.ENOSPC)
 }
 
-// TestFullDisk lets others free room on a full disk bit by bit. As soon as the log would fit, machines get addresses again.
+// TestFullDisk lets others free room on a full disk bit by bit. As soon as the log would fit, machines get addresses
+// again.
 func TestFullDisk(t *testing.T) {
 	room := 1 << 20
 	medium := tight{durabletest.New().Medium("leases"), &room}
@@ -373,7 +383,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// TestKill kills a process with SIGKILL while it gives out addresses and compares what it acknowledged with what is found.
+// TestKill kills a process with SIGKILL while it gives out addresses and compares what it acknowledged with what is
+// found.
 func TestKill(t *testing.T) {
 	if dir := os.Getenv("LEASE_TEST_DIRECTORY"); dir != "" {
 		giveOut(dir)
@@ -425,7 +436,9 @@ func wide(t testing.TB, dir string) *Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := Open(Config{Medium: medium, Compact: 64 << 10, Ranges: []Range{{First: address("10.0.0.1"), Last: address("10.0.255.254")}}})
+	s, err := Open(Config{
+		Medium: medium, Compact: 64 << 10, Ranges: []Range{{First: address("10.0.0.1"), Last: address("10.0.255.254")}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -438,7 +451,9 @@ func giveOut(dir string) {
 	if err != nil {
 		panic(err)
 	}
-	s, err := Open(Config{Medium: medium, Compact: 64 << 10, Ranges: []Range{{First: address("10.0.0.1"), Last: address("10.0.255.254")}}})
+	s, err := Open(Config{
+		Medium: medium, Compact: 64 << 10, Ranges: []Range{{First: address("10.0.0.1"), Last: address("10.0.255.254")}},
+	})
 	if err != nil {
 		panic(err)
 	}
@@ -471,7 +486,9 @@ func TestDamagedLinesAreSkipped(t *testing.T) {
 	s := small(t, medium)
 	for n := range 3 {
 		a, _ := s.Offer(start, 0, key(n), netip.Addr{})
-		if err := s.Bind(start, 0, Lease{Address: a, Key: key(n), Until: start.Add(time.Hour)}, func(error) {}); err != nil {
+		if err := s.Bind(
+			start, 0, Lease{Address: a, Key: key(n), Until: start.Add(time.Hour)}, func(error) {},
+		); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.flush(); err != nil {
@@ -513,7 +530,9 @@ func TestRewriteKeepsTheLogSmall(t *testing.T) {
 	a, _ := s.Offer(start, 0, key(1), netip.Addr{})
 	for range 20_000 {
 		told.Add(1)
-		if err := s.Bind(start, 0, Lease{Address: a, Key: key(1), Until: start.Add(time.Hour)}, func(error) { told.Done() }); err != nil {
+		if err := s.Bind(
+			start, 0, Lease{Address: a, Key: key(1), Until: start.Add(time.Hour)}, func(error) { told.Done() },
+		); err != nil {
 			t.Fatal(err)
 		}
 		if rand.IntN(100) == 0 {
@@ -542,7 +561,9 @@ func TestWriteErrorIsTold(t *testing.T) {
 	disk.CutAt(1, false)
 	a, _ := s.Offer(start, 0, key(1), netip.Addr{})
 	var told error
-	if err := s.Bind(start, 0, Lease{Address: a, Key: key(1), Until: start.Add(time.Hour)}, func(err error) { told = err }); err != nil {
+	if err := s.Bind(
+		start, 0, Lease{Address: a, Key: key(1), Until: start.Add(time.Hour)}, func(err error) { told = err },
+	); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.flush(); err == nil || !errors.Is(told, durabletest.ErrPowerCut) {

@@ -37,7 +37,9 @@ type block struct {
 }
 
 func newBlock(r Range) (*block, error) {
-	b := &block{reserved: r.Reserved, owner: map[netip.Addr]Key{}, byAddress: map[netip.Addr]*entry{}, byKey: map[Key]*entry{}}
+	b := &block{
+		reserved: r.Reserved, owner: map[netip.Addr]Key{}, byAddress: map[netip.Addr]*entry{}, byKey: map[Key]*entry{},
+	}
 	for key, address := range r.Reserved {
 		if other, ok := b.owner[address]; ok {
 			return nil, fmt.Errorf("cannot reserve %s for %s: it is reserved for %s", address, key, other)
@@ -101,8 +103,8 @@ func (b *block) available(now time.Time, address netip.Addr, key Key) bool {
 // free reports whether anybody may have the address of e: what is declined or held becomes free when its time is over.
 func (e *entry) free(now time.Time) bool { return e.State == Released || !now.Before(e.Until) }
 
-// choose picks an address for key: its reservation, the one it had, the one it wants, one that its key points at (so that a
-// server that lost its table still gives most machines what they had), any unused, the one longest out of use.
+// choose picks an address for key: its reservation, the one it had, the one it wants, one that its key points at (so
+// that a server that lost its table still gives most machines what they had), any unused, the one longest out of use.
 func (b *block) choose(now time.Time, key Key, want netip.Addr) (netip.Addr, bool) {
 	if address, ok := b.reserved[key]; ok {
 		e := b.byAddress[address]

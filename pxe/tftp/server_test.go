@@ -259,7 +259,8 @@ func TestBounds(t *testing.T) {
 		if _, err := k.Conn.WriteTo(k.Request(), net.UDPAddrFromAddrPort(r.addr)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := k.Conn.WriteTo(k.Request(), net.UDPAddrFromAddrPort(r.addr)); err != nil { // a repeat is not a second transfer
+		if _, err := k.Conn.WriteTo(k.Request(), net.UDPAddrFromAddrPort(r.addr)); err != nil {
+			// a repeat is not a second transfer
 			t.Fatal(err)
 		}
 	}

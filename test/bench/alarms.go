@@ -74,7 +74,8 @@ func (b *bench) storm(ctx context.Context, site *control.Config) (*store.Store, 
 	for n := range standing / perHost {
 		if err == nil {
 			_, err = s.Update(ctx, func(tx *store.Tx) error {
-				enrol.Found(tx, &api.Host{ID: hostID(n), Name: hostID(n), Phase: api.InService, Availability: api.Available}, nil)
+				enrol.Found(tx,
+					&api.Host{ID: hostID(n), Name: hostID(n), Phase: api.InService, Availability: api.Available}, nil)
 				settleHost(tx, n, perHost)
 				return nil
 			})
@@ -147,8 +148,8 @@ func slowest(times int, f func(n int) error) (time.Duration, error) {
 	return took[(times-1)*99/100], nil
 }
 
-// idling returns which part of a core the manager takes in percent while nothing changes. In ten seconds a controller calls Advance ten
-// times and Ensure once; this does it a hundred times, without the pauses.
+// idling returns which part of a core the manager takes in percent while nothing changes. In ten seconds a controller
+// calls Advance ten times and Ensure once; this does it a hundred times, without the pauses.
 func idling(ctx context.Context, m *fault.Manager) (float64, error) {
 	const times = 100
 	before, err := spent(os.Getpid())

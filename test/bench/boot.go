@@ -43,7 +43,9 @@ func (b *bench) boot(ctx context.Context) ([]Row, error) {
 		who, machine, note string
 		make               func(context.Context, *edge) (initrd []byte, err error)
 	}{
-		{ours, "ours", what, func(context.Context, *edge) ([]byte, error) { return os.ReadFile(b.path("ours", "initrd")) }},
+		{ours, "ours", what, func(context.Context, *edge) ([]byte, error) {
+			return os.ReadFile(b.path("ours", "initrd"))
+		}},
 		{debianInitrd, "debian", "MODULES=most; a local-top script calls veritysetup, a local-bottom script lays /var and /etc as ours does", b.debianInitrd},
 	} {
 		var best phases

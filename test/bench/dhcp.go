@@ -128,7 +128,9 @@ func (b *bench) roostDHCP() contender {
 			if err != nil {
 				return nil, err
 			}
-			arguments, err := roleArguments(role{Serve: &serving{Interface: "eth0", Mode: pxe.Own, File: file, Leases: leases}})
+			arguments, err := roleArguments(role{
+				Serve: &serving{Interface: "eth0", Mode: pxe.Own, File: file, Leases: leases},
+			})
 			if err != nil {
 				return nil, err
 			}

@@ -53,7 +53,8 @@ func layHub(ctx context.Context) (*hub, error) {
 		}...)
 	}
 	for n := range machines { // whom the client plays
-		steps = append(steps, []string{"-n", h.space("client"), "address", "add", machineAddress(n) + "/16", "dev", "eth0"})
+		steps = append(steps,
+			[]string{"-n", h.space("client"), "address", "add", machineAddress(n) + "/16", "dev", "eth0"})
 	}
 	for _, step := range steps {
 		if _, err := output(ctx, append([]string{"ip"}, step...)...); err != nil {

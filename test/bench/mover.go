@@ -86,7 +86,8 @@ func pacemaker() mover {
 			text := "totem {\n version: 2\n cluster_name: bench\n}\nquorum {\n provider: corosync_votequorum\n}\n" +
 				"logging {\n to_stderr: yes\n to_syslog: no\n}\nnodelist {\n"
 			for n, side := range holders {
-				text += fmt.Sprintf(" node {\n  nodeid: %d\n  name: %s\n  ring0_addr: %s\n }\n", n+1, side, sideAddress(side))
+				text += fmt.Sprintf(" node {\n  nodeid: %d\n  name: %s\n  ring0_addr: %s\n }\n",
+					n+1, side, sideAddress(side))
 			}
 			return text + "}\n"
 		},
@@ -171,7 +172,9 @@ func (m *moving) start(ctx context.Context, sides ...string) error {
 	}
 	for _, side := range sides {
 		s := m.running[side]
-		if err := s.await(ctx, time.Minute, func() bool { return strings.Contains(s.words.all(), m.ready) }); err != nil {
+		if err := s.await(ctx, time.Minute, func() bool {
+			return strings.Contains(s.words.all(), m.ready)
+		}); err != nil {
 			return err
 		}
 	}

@@ -59,7 +59,9 @@ func ourServer(file string, alonePin bool) contender {
 		c.who = "pin/tftp"
 	}
 	c.begin = func(ctx context.Context, w *wire) (*service, error) {
-		arguments, err := roleArguments(role{Serve: &serving{Interface: "eth0", Mode: pxe.Off, File: file, Pin: alonePin}})
+		arguments, err := roleArguments(role{
+			Serve: &serving{Interface: "eth0", Mode: pxe.Off, File: file, Pin: alonePin},
+		})
 		if err != nil {
 			return nil, err
 		}

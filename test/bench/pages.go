@@ -75,7 +75,8 @@ func (b *bench) pages(ctx context.Context) ([]Row, error) {
 		took, err := slowest(100, func(int) error { return visit(handler, path, secret) })
 		failures = append(failures, err)
 		rows = append(rows, Row{
-			What: fmt.Sprintf("%d %s, a page of the console", standing, name), Unit: Seconds, Target: Target{Limit: 0.05},
+			What: fmt.Sprintf("%d %s, a page of the console", standing, name), Unit: Seconds,
+			Target:  Target{Limit: 0.05},
 			Results: []Result{sideOf(ours, took.Seconds(), "in the server, the 99th of 100", err)},
 		})
 	}

@@ -66,8 +66,8 @@ func (h *hosting) run(ctx context.Context, stderr io.Writer) error {
 		faults := fault.NewAgent(site, log)
 		daemon.Parts = append(daemon.Parts, faults)
 		programs := local.New(local.Config{
-			Root: h.Root, Host: id.Assignment.Host, Name: id.Assignment.Name, Disk: files, Site: site, Settle: faults.Settle,
-			Wrong: faults.Wrong, Log: log,
+			Root: h.Root, Host: id.Assignment.Host, Name: id.Assignment.Name, Disk: files, Site: site,
+			Settle: faults.Settle, Wrong: faults.Wrong, Log: log,
 		})
 		probes := &probe.Probes{
 			Root: "/", ID: id.Assignment.Host, Contained: true, State: files, Settle: faults.Settle, Now: time.Now,
@@ -82,7 +82,8 @@ func (h *hosting) run(ctx context.Context, stderr io.Writer) error {
 	return group.Wait()
 }
 
-// programs measures what programs on a host, and those who watch the site, wait for, and what that costs a host on which all is well.
+// programs measures what programs on a host, and those who watch the site, wait for, and what that costs a host on
+// which all is well.
 func (b *bench) programs(ctx context.Context) ([]Row, error) {
 	m, err := b.measurePrograms(ctx)
 	slices.Sort(m.seen)
@@ -98,7 +99,9 @@ func (b *bench) programs(ctx context.Context) ([]Row, error) {
 		if value != 0 { // it was measured before the rest failed
 			missing = nil
 		}
-		return Row{What: what, Unit: unit, Target: Target{Limit: limit}, Results: []Result{sideOf(ours, value, note, missing)}}
+		return Row{
+			What: what, Unit: unit, Target: Target{Limit: limit}, Results: []Result{sideOf(ours, value, note, missing)},
+		}
 	}
 	const beside = "socket and probes, without those of systemd and the kernel's log, beside a host that has neither"
 	return []Row{
@@ -110,7 +113,8 @@ func (b *bench) programs(ctx context.Context) ([]Row, error) {
 			fmt.Sprintf("median %.0f ms", 1000*at(m.seen, 50))),
 		row("taking alarms on an idle host, of a core", Percent, 0.3,
 			100*(m.with.processor-m.without.processor).Seconds()/max(m.with.over, 1).Seconds(), beside),
-		row("taking alarms on an idle host, resident", Megabytes, 10, float64(m.with.resident-m.without.resident)/1e6, beside),
+		row("taking alarms on an idle host, resident", Megabytes, 10, float64(m.with.resident-m.without.resident)/1e6,
+			beside),
 	}, err
 }
 
@@ -221,7 +225,9 @@ func (s *site) raise(ctx context.Context, socket string) (took []time.Duration, 
 	for n := range raisings {
 		name := fmt.Sprintf("alarm-%d", n)
 		begun := time.Now()
-		if _, err := (client.Local{Socket: socket}).Tell(ctx, api.Notice{Verb: api.Raise, Name: name, Program: "bench", Text: "x"}); err != nil {
+		if _, err := (client.Local{Socket: socket}).Tell(
+			ctx, api.Notice{Verb: api.Raise, Name: name, Program: "bench", Text: "x"},
+		); err != nil {
 			return nil, err
 		}
 		for seen := ""; !strings.HasSuffix(seen, "/"+name); {
@@ -263,7 +269,9 @@ func reportAlone(ctx context.Context, socket, program string) (waits []time.Dura
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for n := 0; ctx.Err() == nil; n++ {
-		notice := api.Notice{Verb: api.Raise, Name: fmt.Sprint(n % 50), Program: program, Text: fmt.Sprintf("it was so %d times", n)}
+		notice := api.Notice{
+			Verb: api.Raise, Name: fmt.Sprint(n % 50), Program: program, Text: fmt.Sprintf("it was so %d times", n),
+		}
 		if n%10 == 0 {
 			notice = api.Notice{Verb: api.Log, Program: program, Text: notice.Text}
 		}

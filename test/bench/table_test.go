@@ -28,16 +28,46 @@ func TestJudge(t *testing.T) {
 		{"over a limit from below", Row{Unit: Rate, Target: Target{Limit: 90}, Results: results(91)}, Met},
 		{"under a limit from below", Row{Unit: Rate, Target: Target{Limit: 90}, Results: results(89)}, Missed},
 		{"twice as fast as the best", Row{Unit: Seconds, Target: Target{Times: 2}, Results: results(10, 30, 20)}, Met},
-		{"not twice as fast as the best", Row{Unit: Seconds, Target: Target{Times: 2}, Results: results(10, 30, 19)}, Missed},
+		{
+			"not twice as fast as the best", Row{Unit: Seconds, Target: Target{Times: 2}, Results: results(10, 30, 19)},
+			Missed,
+		},
 		{"more than the best", Row{Unit: Exchanges, Target: Target{Times: 1}, Results: results(10, 9, 2)}, Met},
 		{"less than the best", Row{Unit: Exchanges, Target: Target{Times: 1}, Results: results(10, 2, 11)}, Missed},
-		{"twice one named peer", Row{Unit: Seconds, Target: Target{Times: 2, Over: "a"}, Results: results(10, 20, 5)}, Met},
-		{"limit met, factor missed", Row{Unit: Seconds, Target: Target{Limit: 90, Times: 2}, Results: results(10, 15)}, Missed},
-		{"limit missed, factor met", Row{Unit: Seconds, Target: Target{Limit: 9, Times: 2}, Results: results(10, 25)}, Missed},
-		{"the only peer failed", Row{Unit: Seconds, Target: Target{Times: 2}, Results: append(results(10), failed)}, Open},
-		{"one of two peers failed", Row{Unit: Seconds, Target: Target{Times: 2}, Results: append(results(10), failed, Result{Who: "b", Value: 20})}, Met},
-		{"the named peer failed", Row{Unit: Seconds, Target: Target{Times: 2, Over: "a"}, Results: append(results(10), failed, Result{Who: "b", Value: 20})}, Open},
-		{"ours failed", Row{Unit: Seconds, Target: Target{Limit: 90}, Results: []Result{{Who: ours, Failure: "broken"}}}, Open},
+		{
+			"twice one named peer",
+			Row{Unit: Seconds, Target: Target{Times: 2, Over: "a"}, Results: results(10, 20, 5)}, Met,
+		},
+		{
+			"limit met, factor missed",
+			Row{Unit: Seconds, Target: Target{Limit: 90, Times: 2}, Results: results(10, 15)}, Missed,
+		},
+		{
+			"limit missed, factor met",
+			Row{Unit: Seconds, Target: Target{Limit: 9, Times: 2}, Results: results(10, 25)}, Missed,
+		},
+		{
+			"the only peer failed", Row{Unit: Seconds, Target: Target{Times: 2}, Results: append(results(10), failed)},
+			Open,
+		},
+		{
+			"one of two peers failed",
+			Row{
+				Unit: Seconds, Target: Target{Times: 2},
+				Results: append(results(10), failed, Result{Who: "b", Value: 20}),
+			}, Met,
+		},
+		{
+			"the named peer failed",
+			Row{
+				Unit: Seconds, Target: Target{Times: 2, Over: "a"},
+				Results: append(results(10), failed, Result{Who: "b", Value: 20}),
+			}, Open,
+		},
+		{
+			"ours failed",
+			Row{Unit: Seconds, Target: Target{Limit: 90}, Results: []Result{{Who: ours, Failure: "broken"}}}, Open,
+		},
 		{"nothing lost", Row{Unit: Percent, Target: Target{Times: 1}, Results: results(0, 3)}, Met},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -28,10 +28,14 @@ func lay(ctx context.Context) (*wire, error) {
 	steps := [][]string{
 		{"netns", "add", w.name + "-server"}, {"netns", "add", w.name + "-client"},
 		{"-n", w.name + "-server", "link", "set", "lo", "up"}, {"-n", w.name + "-client", "link", "set", "lo", "up"},
-		{"-n", w.name + "-server", "link", "add", "eth0", "type", "veth", "peer", "name", "eth0", "netns", w.name + "-client"},
+		{
+			"-n", w.name + "-server", "link", "add", "eth0", "type", "veth", "peer", "name", "eth0", "netns",
+			w.name + "-client",
+		},
 		{"-n", w.name + "-server", "address", "add", serverAddress + "/16", "dev", "eth0"},
 		{"-n", w.name + "-client", "address", "add", "10.77.0.2/16", "dev", "eth0"},
-		{"-n", w.name + "-server", "link", "set", "eth0", "up"}, {"-n", w.name + "-client", "link", "set", "eth0", "up"},
+		{"-n", w.name + "-server", "link", "set", "eth0", "up"},
+		{"-n", w.name + "-client", "link", "set", "eth0", "up"},
 	}
 	for n := range machines {
 		steps = append(steps, []string{"-n", w.name + "-client", "address", "add", machineAddress(n) + "/16",

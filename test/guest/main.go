@@ -173,7 +173,10 @@ func finishChecksums() error {
 		_    [16]byte
 	}{data: unsafe.Pointer(&value)}
 	copy(request.name[:], card)
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(s), unix.SIOCETHTOOL, uintptr(unsafe.Pointer(&request))); errno != 0 && errno != unix.EOPNOTSUPP { // it does so anyway
+	if _, _, errno := unix.Syscall(
+		unix.SYS_IOCTL, uintptr(s), unix.SIOCETHTOOL, uintptr(unsafe.Pointer(&request)),
+	); errno != 0 && errno != unix.EOPNOTSUPP {
+		// it does so anyway
 		return fmt.Errorf("checksums: %w", errno)
 	}
 	return nil

@@ -20,21 +20,25 @@
 // # What a container has, for those who run more in one
 //
 //   - Cgroups: the whole of what it sees is its own to divide (a cgroup name space and a delegated cgroup2 subtree,
-//     roost-LAB/MACHINE): kubelet and containerd nest theirs. It has those controllers that the computer's unified hierarchy
-//     offers; on a computer that keeps them in version 1 (cat /sys/fs/cgroup/cgroup.controllers inside) there is none of cpu,
-//     memory or pids. runc then refuses a container with a limit or a weight of the CPU (kubelet gives every pod one): leave
-//     them out (ctr run --cpu-shares 0), or name a wrapper of runc that does as containerd's BinaryName.
+//     roost-LAB/MACHINE): kubelet and containerd nest theirs. It has those controllers that the computer's unified
+//     hierarchy offers; on a computer that keeps them in version 1 (cat /sys/fs/cgroup/cgroup.controllers inside) there
+//     is none of cpu, memory or pids. runc then refuses a container with a limit or a weight of the CPU (kubelet gives
+//     every pod one): leave them out (ctr run --cpu-shares 0), or name a wrapper of runc that does as containerd's
+//     BinaryName.
 //   - /var is a directory of the lab, on the computer's own file system: overlayfs works on it unless that is itself an
 //     overlay. Mounts are shared from / down, as kubelet wants it.
-//   - /dev is private. Block devices ([Spec].Disks) are sparse files behind loop devices, named as the kernel names them and
-//     /dev/disk/by-id/roost-LAB-MACHINE-diskN; /sys/block shows no others. They need no LVM and no device mapper, which may be
-//     missing. There is no udev: nodes of partitions do not appear by themselves. /dev/fuse and /dev/net/tun are there.
+//   - /dev is private. Block devices ([Spec].Disks) are sparse files behind loop devices, named as the kernel names
+//     them and /dev/disk/by-id/roost-LAB-MACHINE-diskN; /sys/block shows no others. They need no LVM and no device
+//     mapper, which may be missing. There is no udev: nodes of partitions do not appear by themselves. /dev/fuse and
+//     /dev/net/tun are there.
 //   - /dev/kvm is not there on purpose: guests are emulated. /dev/kmsg is null: the kernel's log is the computer's.
-//   - Kernel modules are the computer's; none can be loaded from inside. What a component needs, the computer must have.
-//   - Kernel settings are read-only but for those of its network, and but for a few that Kubernetes insists on writing: it
-//     writes to copies, without effect. The clock cannot be set. The boot id is its own.
+//   - Kernel modules are the computer's; none can be loaded from inside. What a component needs, the computer must
+//     have.
+//   - Kernel settings are read-only but for those of its network, and but for a few that Kubernetes insists on writing:
+//     it writes to copies, without effect. The clock cannot be set. The boot id is its own.
 //   - Units that cannot work there are masked by the list in masked; most know by themselves.
-//   - On a computer that withholds CAP_SYS_RESOURCE, limits can only be lowered; containerd needs restrict_oom_score_adj.
+//   - On a computer that withholds CAP_SYS_RESOURCE, limits can only be lowered; containerd needs
+//     restrict_oom_score_adj.
 //
 // A container is no prison: its root is root of the computer, less a few capabilities. Run in it what you would run
 // beside it.

@@ -79,7 +79,8 @@ func (g *guest) assemble() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("cannot keep mounts to itself: %v", err)
 	}
-	if err := unix.Sethostname([]byte("(none)")); err != nil { // as a kernel that just started; else it is the computer's
+	if err := unix.Sethostname([]byte("(none)")); err != nil {
+		// as a kernel that just started; else it is the computer's
 		return fmt.Errorf("cannot forget the host name: %v", err)
 	}
 	for _, step := range []func() error{g.mountRoot, g.mountState, g.mountEtc, g.mountKernel, g.mountCgroup,

@@ -213,7 +213,8 @@ func (k *keeper) clone(facts, trouble *os.File) (*exec.Cmd, error) {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = k.console.slave, k.console.slave, k.console.slave
 	cmd.ExtraFiles = []*os.File{facts, trouble}
 	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags:  syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC | syscall.CLONE_NEWNET,
+		Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC |
+			syscall.CLONE_NEWNET,
 		UseCgroupFD: true, CgroupFD: int(group.Fd()),
 		Setsid: true, Pdeathsig: syscall.SIGKILL,
 	}
@@ -260,7 +261,8 @@ func plug(port, name, mac string, pid int) error {
 	if err != nil {
 		return fmt.Errorf("cannot find bridge %s: %v", Bridge, err)
 	}
-	if old, err := netlink.LinkByName(port); err == nil { // the kernel takes its time to remove those of an ended namespace
+	if old, err := netlink.LinkByName(port); err == nil {
+		// the kernel takes its time to remove those of an ended namespace
 		if err := netlink.LinkDel(old); err != nil && !errors.Is(err, unix.ENODEV) {
 			return fmt.Errorf("cannot unplug %s: %v", port, err)
 		}

@@ -12,7 +12,7 @@ const (
 )
 
 // fleet lists the machines.
-func fleet() []machine { return slices.Concat(servers(), clusters(), boxes(), virtual()) }
+func fleet() []machine { return slices.Concat(servers(), clusters(), boxes(), gateways(), virtual()) }
 
 func servers() []machine {
 	return []machine{{
@@ -34,7 +34,10 @@ func servers() []machine {
 		ports: []port{
 			{name: "eno1", driver: i40e, at: "pci0000:17/0000:19:00.0", mac: "e4:43:4b:00:0#:10"},
 			{name: "eno2", driver: i40e, at: "pci0000:17/0000:19:00.1", mac: "e4:43:4b:00:0#:11"},
-			{name: "idrac", driver: "net/usb/cdc_ether", at: "pci0000:00/0000:00:14.0/usb1/1-14/1-14.4/1-14.4:1.0", mac: "d0:94:66:00:00:99"},
+			{
+				name: "idrac", driver: "net/usb/cdc_ether", at: "pci0000:00/0000:00:14.0/usb1/1-14/1-14.4/1-14.4:1.0",
+				mac: "d0:94:66:00:00:99",
+			},
 		},
 		root: "/dev/disk/by-id/ata-DELLBOSS_VD_a#dcb5a0f4f70010", storage: 7440,
 	}, {
@@ -63,7 +66,10 @@ func servers() []machine {
 			names: []string{"ata-ThinkSystem_M.2_VD_6d0#78c100000010"}}},
 		ports: []port{
 			{name: "eno1", driver: i40e, at: "pci0000:5d/0000:5e:00.0", mac: "08:94:ef:00:0#:10"},
-			{name: "usb0", driver: "net/usb/cdc_ether", at: "pci0000:00/0000:00:14.0/usb1/1-5/1-5:1.0", mac: "7e:d3:0a:ec:59:5f"},
+			{
+				name: "usb0", driver: "net/usb/cdc_ether", at: "pci0000:00/0000:00:14.0/usb1/1-5/1-5:1.0",
+				mac: "7e:d3:0a:ec:59:5f",
+			},
 		},
 		root: "/dev/disk/by-id/ata-ThinkSystem_M.2_VD_6d0#78c100000010", storage: 128,
 	}, {
@@ -82,8 +88,14 @@ func servers() []machine {
 				names: []string{"ata-SuperMicro_SSD_SMC0515D9#718AAA0001", "wwn-0x5002b2a2000000#0"}},
 		},
 		ports: []port{
-			{name: "eno1", driver: "net/ethernet/intel/ixgbe/ixgbe", at: "pci0000:17/0000:18:00.0", mac: "ac:1f:6b:00:0#:10"},
-			{name: "enxbe3af2b6059f", driver: "net/usb/rndis_host", at: "pci0000:00/0000:00:14.0/usb1/1-10/1-10:1.0", mac: "be:3a:f2:b6:05:9f"},
+			{
+				name: "eno1", driver: "net/ethernet/intel/ixgbe/ixgbe", at: "pci0000:17/0000:18:00.0",
+				mac: "ac:1f:6b:00:0#:10",
+			},
+			{
+				name: "enxbe3af2b6059f", driver: "net/usb/rndis_host", at: "pci0000:00/0000:00:14.0/usb1/1-10/1-10:1.0",
+				mac: "be:3a:f2:b6:05:9f",
+			},
 		},
 		root: "/dev/disk/by-id/wwn-0x5002b2a2000000#0", storage: 1952,
 	}, {
@@ -172,7 +184,10 @@ func clusters() []machine {
 				names: []string{"nvme-INTEL_SSDPE2KX010T8_PHLJ9#400001P0FGN",
 					"nvme-eui.01000000010000005cd2e4#0000001"}},
 			{name: "rbd0", driver: "block/rbd", at: "rbd/0", gb: 10},
-			{name: "sda", driver: "scsi/iscsi_tcp", at: "platform/host9/session1", unit: "9:0:0:1", gb: 20, model: "VIRTUAL-DISK", serial: "beaf11"},
+			{
+				name: "sda", driver: "scsi/iscsi_tcp", at: "platform/host9/session1", unit: "9:0:0:1", gb: 20,
+				model: "VIRTUAL-DISK", serial: "beaf11",
+			},
 		},
 		ports: []port{
 			{name: "eno1", driver: i40e, at: "pci0000:17/0000:18:00.0", mac: "a4:bf:01:00:0#:10",

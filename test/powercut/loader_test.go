@@ -52,15 +52,29 @@ func TestModelIsTheLoader(t *testing.T) {
 	empty := func([]byte) []byte { return nil }
 	half := func(b []byte) []byte { return b[:100] }
 	for name, programs := range map[string][]program{
-		"newest":               {{file: "edge_9.efi", version: "9"}, {file: "edge_10.efi", version: "10"}},
-		"candidate":            {{file: "edge_2~rc1.efi", version: "2~rc1"}, {file: "edge_2.efi", version: "2"}},
-		"trial works":          {{file: "edge_1.efi", version: "1"}, {file: "edge_2+2-0.efi", version: "2"}},
-		"trial panics":         {{file: "edge_1.efi", version: "1"}, {file: "edge_2+2-0.efi", version: "2", outcome: boot.Reset}},
-		"trial is refused":     {{file: "edge_1.efi", version: "1"}, {file: "edge_2+2-0.efi", version: "2", outcome: boot.Refused}},
-		"older demoted":        {{file: "edge_1+0-0.efi", version: "1"}, {file: "edge_0.9+1-0.efi", version: "0.9", outcome: boot.Reset}},
-		"rebuilt panics":       {{file: "edge_2.efi", version: "2"}, {file: "edge_2_r12ab34cd+1-0.efi", version: "2", outcome: boot.Reset}},
-		"truncated":            {{file: "edge_1.efi", version: "1"}, {file: "edge_2.efi", version: "2", damage: empty}, {file: "edge_3.efi", version: "3", damage: half}},
-		"twins":                {{file: "edge_1.efi", version: "1"}, {file: "edge_2+2-0.efi", version: "2"}, {file: "edge_2+1-1.efi", version: "2"}},
+		"newest":      {{file: "edge_9.efi", version: "9"}, {file: "edge_10.efi", version: "10"}},
+		"candidate":   {{file: "edge_2~rc1.efi", version: "2~rc1"}, {file: "edge_2.efi", version: "2"}},
+		"trial works": {{file: "edge_1.efi", version: "1"}, {file: "edge_2+2-0.efi", version: "2"}},
+		"trial panics": {
+			{file: "edge_1.efi", version: "1"}, {file: "edge_2+2-0.efi", version: "2", outcome: boot.Reset},
+		},
+		"trial is refused": {
+			{file: "edge_1.efi", version: "1"}, {file: "edge_2+2-0.efi", version: "2", outcome: boot.Refused},
+		},
+		"older demoted": {
+			{file: "edge_1+0-0.efi", version: "1"}, {file: "edge_0.9+1-0.efi", version: "0.9", outcome: boot.Reset},
+		},
+		"rebuilt panics": {
+			{file: "edge_2.efi", version: "2"}, {file: "edge_2_r12ab34cd+1-0.efi", version: "2", outcome: boot.Reset},
+		},
+		"truncated": {
+			{file: "edge_1.efi", version: "1"}, {file: "edge_2.efi", version: "2", damage: empty},
+			{file: "edge_3.efi", version: "3", damage: half},
+		},
+		"twins": {
+			{file: "edge_1.efi", version: "1"}, {file: "edge_2+2-0.efi", version: "2"},
+			{file: "edge_2+1-1.efi", version: "2"},
+		},
 		"good before counted":  {{file: "edge_2.efi", version: "2"}, {file: "edge_2+1-1.efi", version: "2"}},
 		"counted before good":  {{file: "edge_2+1-1.efi", version: "2"}, {file: "edge_2.efi", version: "2"}},
 		"bad is all there is":  {{file: "edge_2+0-2.efi", version: "2"}},

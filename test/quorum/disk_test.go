@@ -47,7 +47,8 @@ func delayFlushes(delay *atomic.Int64) error {
 	go func() {
 		for {
 			var n notification
-			_, _, errno := unix.Syscall(unix.SYS_IOCTL, calls, unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&n)))
+			_, _, errno := unix.Syscall(unix.SYS_IOCTL, calls, unix.SECCOMP_IOCTL_NOTIF_RECV,
+				uintptr(unsafe.Pointer(&n)))
 			if errno == unix.EINTR || errno == unix.ENOENT { // the call was given up
 				continue
 			}
@@ -55,8 +56,10 @@ func delayFlushes(delay *atomic.Int64) error {
 				panic(fmt.Sprint("cannot delay flushes: ", errno))
 			}
 			time.AfterFunc(time.Duration(delay.Load()), func() {
-				v := verdict{id: n.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE} // when it was given up meanwhile, nobody waits
-				_, _, _ = unix.Syscall(unix.SYS_IOCTL, calls, unix.SECCOMP_IOCTL_NOTIF_SEND, uintptr(unsafe.Pointer(&v)))
+				// when it was given up meanwhile, nobody waits
+				v := verdict{id: n.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
+				_, _, _ = unix.Syscall(unix.SYS_IOCTL, calls, unix.SECCOMP_IOCTL_NOTIF_SEND,
+					uintptr(unsafe.Pointer(&v)))
 			})
 		}
 	}()

@@ -51,8 +51,9 @@ func judgeRegisters(history []operation) (faults []error) {
 	return faults
 }
 
-// bound leaves out the swaps without an answer that nobody saw the result of, and lets the others end when somebody first
-// did. This changes no verdict, as each value is written once, and saves the checker all orders of what may have been.
+// bound leaves out the swaps without an answer that nobody saw the result of, and lets the others end when somebody
+// first did. This changes no verdict, as each value is written once, and saves the checker all orders of what may have
+// been.
 func bound(register []operation) (out []porcupine.Operation) {
 	seen := map[string]int64{} // by value
 	for _, o := range register {
@@ -73,13 +74,14 @@ func bound(register []operation) (out []porcupine.Operation) {
 	return out
 }
 
-// judgeList compares the list at the end with what clients were told: each acknowledged element is there once, one without
-// an answer at most once, none else, and in the order in which they were added.
+// judgeList compares the list at the end with what clients were told: each acknowledged element is there once, one
+// without an answer at most once, none else, and in the order in which they were added.
 func judgeList(history []operation, list []string) (faults []error) {
 	place := map[string]int{} // counted from 1
 	for i, value := range list {
 		if place[value] != 0 {
-			faults = append(faults, fmt.Errorf("element %s is in the list twice, at %d and %d", value, place[value], i+1))
+			faults = append(faults,
+				fmt.Errorf("element %s is in the list twice, at %d and %d", value, place[value], i+1))
 		}
 		place[value] = i + 1
 	}
@@ -101,7 +103,8 @@ func judgeList(history []operation, list []string) (faults []error) {
 			continue
 		}
 		if o.Return < latest.Call {
-			faults = append(faults, fmt.Errorf("element %s comes after %s, and was there before that was asked for", value, latest.Value))
+			faults = append(faults,
+				fmt.Errorf("element %s comes after %s, and was there before that was asked for", value, latest.Value))
 		}
 		if o.Call > latest.Call {
 			latest = o
@@ -129,9 +132,12 @@ func judgeLengths(history []operation, list []string) (faults []error) {
 			last = list[o.Count-1]
 		}
 		if o.Count > len(list) || o.Got != last {
-			faults = append(faults, fmt.Errorf("a client saw %d elements up to %q, and now that one is %q", o.Count, o.Got, last))
+			faults = append(faults,
+				fmt.Errorf("a client saw %d elements up to %q, and now that one is %q", o.Count, o.Got, last))
 		}
-		before, _ := slices.BinarySearchFunc(acknowledged, o.Call, func(a operation, call int64) int { return int(a.Return - call) })
+		before, _ := slices.BinarySearchFunc(acknowledged, o.Call, func(a operation, call int64) int {
+			return int(a.Return - call)
+		})
 		if o.Count < before {
 			faults = append(faults, fmt.Errorf("a client saw %d elements when %d were acknowledged", o.Count, before))
 		}
@@ -143,8 +149,8 @@ func judgeLengths(history []operation, list []string) (faults []error) {
 // nothing in this time. Only the time in which it runs counts.
 const slack = 5 * time.Second
 
-// judgeEpochs checks that each epoch has one holder and begins once, that effects never fall back to an earlier one, and that a
-// former holder soon knows it.
+// judgeEpochs checks that each epoch has one holder and begins once, that effects never fall back to an earlier one,
+// and that a former holder soon knows it.
 func judgeEpochs(notes []note, effects []effect) (faults []error) {
 	holder, taken := map[int64]string{}, map[int64]int64{}
 	for _, n := range notes {
@@ -165,7 +171,8 @@ func judgeEpochs(notes []note, effects []effect) (faults []error) {
 				i, e.Host, e.Epoch, newest.Host, newest.Epoch))
 		}
 		if e.Host != holder[e.Epoch] {
-			faults = append(faults, fmt.Errorf("effect %d is of %s, and epoch %d of %q", i, e.Host, e.Epoch, holder[e.Epoch]))
+			faults = append(faults,
+				fmt.Errorf("effect %d is of %s, and epoch %d of %q", i, e.Host, e.Epoch, holder[e.Epoch]))
 		}
 		newest = e
 	}

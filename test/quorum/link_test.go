@@ -58,8 +58,8 @@ func (g *gate) pass(ctx context.Context) bool {
 	}
 }
 
-// wire carries what one host sends to another, over all their connections. While it is cut nothing arrives, and what was
-// sent comes later, as with TCP over a broken network.
+// wire carries what one host sends to another, over all their connections. While it is cut nothing arrives, and what
+// was sent comes later, as with TCP over a broken network.
 type wire struct {
 	*gate
 	mu    sync.Mutex
@@ -140,8 +140,8 @@ func newNamespace(t *testing.T) netns.NsHandle {
 	return ns
 }
 
-// within runs f in a network namespace. Its thread lives on: processes that f starts are to end with their parent, which
-// for the kernel is the thread.
+// within runs f in a network namespace. Its thread lives on: processes that f starts are to end with their parent,
+// which for the kernel is the thread.
 func within(ns netns.NsHandle, f func() error) error {
 	runtime.LockOSThread()
 	here, err := netns.Get()

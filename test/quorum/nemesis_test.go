@@ -22,7 +22,8 @@ import (
 // TestNemesis has clients write while hosts, their clocks, disks and wires fail in every way that one can arrange. No
 // acknowledged write is lost, no two controllers are active, and in the end all is well by itself.
 //
-// ROOST_TEST_SEED repeats the troubles of a run, though not their exact moments. With ROOST_TEST_SOAK they last an hour.
+// ROOST_TEST_SEED repeats the troubles of a run, though not their exact moments. With ROOST_TEST_SOAK they last an
+// hour.
 func TestNemesis(t *testing.T) { besiege(t, false) }
 
 // TestNemesisWithWitness is the same for a site of two controllers and a witness.
@@ -300,7 +301,8 @@ func (n *nemesis) fill(ctx context.Context, random *rand.Rand) {
 func (n *nemesis) clocks(ctx context.Context, random *rand.Rand) {
 	for _, h := range n.site.hosts {
 		wrong := []time.Duration{
-			0, time.Until(time.Unix(0, 0)), 120 * 24 * time.Hour, time.Duration(random.Int64N(int64(time.Hour))) - 30*time.Minute,
+			0, time.Until(time.Unix(0, 0)), 120 * 24 * time.Hour,
+			time.Duration(random.Int64N(int64(time.Hour))) - 30*time.Minute,
 		}[random.IntN(4)]
 		h.mu.Lock()
 		h.Clock = wrong // after a restart too

@@ -113,8 +113,8 @@ func mount(t *testing.T, disk string) {
 	})
 }
 
-// newVotes makes the certificate with which members know each other, and returns its directory. It names no host, so one
-// serves all.
+// newVotes makes the certificate with which members know each other, and returns its directory. It names no host, so
+// one serves all.
 func newVotes(t *testing.T) string {
 	t.Helper()
 	key, err := certificate.NewKey()
@@ -134,7 +134,8 @@ func newVotes(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaf, err := issuer.Sign(&x509.Certificate{DNSNames: []string{store.PeerName}}, public, time.Now(), certificate.LifeLeaf)
+	leaf, err := issuer.Sign(&x509.Certificate{DNSNames: []string{store.PeerName}}, public, time.Now(),
+		certificate.LifeLeaf)
 	if err != nil {
 		t.Fatal(err)
 	}

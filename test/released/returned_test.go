@@ -52,7 +52,8 @@ func TestReturn(t *testing.T) {
 func TestTakenOver(t *testing.T) {
 	dir := unpack(t)
 	controller := identity(t, dir+"/controller").Assignment
-	s, err := store.Open(t.Context(), store.Config{Dir: dir + "/controller/control", Name: "controller", Existing: true})
+	s, err := store.Open(t.Context(),
+		store.Config{Dir: dir + "/controller/control", Name: "controller", Existing: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,9 @@ func (j *Journey) allInOnePhases() []phase {
 	const disk = 10 << 30 // sparse
 	return []phase{
 		{"build the release all-in-one", j.buildShipped("all-in-one")},
-		{"make a site that wants all of it, and a lab of one container with three disks", j.makeSingle(lab.Spec{Disks: []int64{disk, disk, disk}},
+		{"make a site that wants all of it, and a lab of one container with three disks", j.makeSingle(lab.Spec{
+			Disks: []int64{disk, disk, disk},
+		},
 			"--personality", "all-in-one", "--kubernetes", "--openstack", "--ceph", j.disk(1), "--ceph", j.disk(2),
 			"--ceph", j.disk(3))},
 		{"discover and install the controller", j.bringUp(openstackPatient, wholeCloud()...)},

@@ -26,7 +26,10 @@ const activeTarget = "target 180 s"
 func (j *Journey) cloudPhases() []phase {
 	return []phase{
 		{"build a release with OpenStack's control plane and its virtual machines", j.buildTest("cloud")},
-		{"make a site that wants OpenStack, and a lab of one container", j.makeSingle(lab.Spec{Cards: 1}, "--openstack", "--personality", "all-in-one")},
+		{
+			"make a site that wants OpenStack, and a lab of one container",
+			j.makeSingle(lab.Spec{Cards: 1}, "--openstack", "--personality", "all-in-one"),
+		},
 		{"discover and install the controller", j.bringUp(openstackPatient, cloudComponents()...)},
 		{"measure it", j.measureCloud},
 		{"a virtual machine starts", j.startGuest("first")},

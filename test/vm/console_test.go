@@ -164,8 +164,9 @@ func (o *operator) inspect(ctx context.Context) error {
 		return err
 	}
 	pages := map[string]string{ // with a text that comes from the site
-		"/": "worker-0", "/hosts": "worker-0", "/hosts/worker-0": "Linux 6.", "/services": "Services", "/alarms": markup,
-		o.alarm: markup, "/events": "Push release", "/updates": "edge 2.0.0", "/configuration": floatingAddress,
+		"/": "worker-0", "/hosts": "worker-0", "/hosts/worker-0": "Linux 6.", "/services": "Services",
+		"/alarms": markup,
+		o.alarm:   markup, "/events": "Push release", "/updates": "edge 2.0.0", "/configuration": floatingAddress,
 		"/configuration/edit": "as YAML", "/releases/edge:2.0.0/start": "this page stops",
 		"/hosts/worker-0/forget": "type worker-0", "/access": "admin", "/help": "Filters",
 	}

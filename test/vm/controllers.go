@@ -41,8 +41,8 @@ func (j *Journey) buildTwo(ctx context.Context) error {
 	return j.release(ctx, "2")
 }
 
-// makeControllers makes a lab whose machines are c1, the first controller; c2, the worker; c3 and c4, later controllers;
-// c5, which replaces one; and c6, which is never installed.
+// makeControllers makes a lab whose machines are c1, the first controller; c2, the worker; c3 and c4, later
+// controllers; c5, which replaces one; and c6, which is never installed.
 func (j *Journey) makeControllers(ctx context.Context) error { return j.makeControllersWith(ctx, "1") }
 
 // makeControllersWith does it. Machines from c3 on begin with the release later; flags are for roost site init.
@@ -189,7 +189,9 @@ func (j *Journey) loseActive(ctx context.Context) error {
 			return err
 		}
 	}
-	return j.awaitAlarms(ctx, func(list []api.Alarm) bool { return tells(list, "quorum-at-risk") && tells(list, "host-offline") })
+	return j.awaitAlarms(ctx, func(list []api.Alarm) bool {
+		return tells(list, "quorum-at-risk") && tells(list, "host-offline")
+	})
 }
 
 // loseMajority leaves one controller, which can change nothing but still tells what is wrong.
@@ -286,7 +288,8 @@ func (j *Journey) handOver(ctx context.Context) error {
 	return nil
 }
 
-// restoreControllers returns to a backup with another release for new machines, and demands that all three controllers agree.
+// restoreControllers returns to a backup with another release for new machines, and demands that all three controllers
+// agree.
 func (j *Journey) restoreControllers(ctx context.Context) error {
 	if err := j.roost(ctx, "site", "backup", j.path("site.backup")); err != nil {
 		return err
@@ -299,7 +302,9 @@ func (j *Journey) restoreControllers(ctx context.Context) error {
 	}
 	start := time.Now()
 	// Another controller than the one that made the backup may be the active one.
-	if err := j.roost(ctx, "site", "restore", j.path("site.backup"), "--root-key", j.path("site", "root.key")); err != nil {
+	if err := j.roost(
+		ctx, "site", "restore", j.path("site.backup"), "--root-key", j.path("site", "root.key"),
+	); err != nil {
 		return err
 	}
 	if err := j.awaitVotes(ctx, 3); err != nil {

@@ -116,7 +116,12 @@ func (j *Journey) cloudIs(ctx context.Context, cores, memory, size int, sum stri
 	}{
 		{"flavor", map[string]any{"vcpus": 2, "ram": memory, "disk": 3}},
 		{"network", map[string]any{"shared": true, "router:external": false}},
-		{"subnet", map[string]any{"cidr": "192.168.8.0/24", "gateway_ip": "192.168.8.254", "dns_nameservers": []any{"192.0.2.53"}}},
+		{
+			"subnet",
+			map[string]any{
+				"cidr": "192.168.8.0/24", "gateway_ip": "192.168.8.254", "dns_nameservers": []any{"192.0.2.53"},
+			},
+		},
 		{"image", map[string]any{"status": "active", "size": size, "visibility": "public", "disk_format": "raw"}},
 	} {
 		have := map[string]any{}

@@ -10,8 +10,8 @@ import (
 	"roost/appliance/api"
 )
 
-// alarmLimit is how soon the site must know of a fault that was put in. Whether it lasts long enough to be an alarm, only
-// time tells.
+// alarmLimit is how soon the site must know of a fault that was put in. Whether it lasts long enough to be an alarm,
+// only time tells.
 const alarmLimit = 3 * time.Minute
 
 // awaitAlarms follows the site's list of alarms until it is as wanted.
@@ -55,7 +55,8 @@ func tells(alarms []api.Alarm, kind string) bool {
 
 func isPresent(a api.Alarm) bool { return a.State != api.Ended && a.Quiet.IsZero() }
 
-// tellFault puts a fault in by a shell command in the one host, and demands that the site tells of it until it is mended.
+// tellFault puts a fault in by a shell command in the one host, and demands that the site tells of it until it is
+// mended.
 func (j *Journey) tellFault(ctx context.Context, kind, put, mend string) error {
 	for _, act := range []struct {
 		script, what string

@@ -36,11 +36,14 @@ func (j *Journey) hostFaults() []siteFault {
 		},
 		{
 			kind: "service-failed", on: unit + "broken.service", says: "broken.service failed",
-			put: in("systemd-run --unit=broken /bin/false"), mend: in("systemctl reset-failed broken"), looks: 10 * time.Second,
+			put: in("systemd-run --unit=broken /bin/false"), mend: in("systemctl reset-failed broken"),
+			looks: 10 * time.Second,
 		},
-		{kind: "host-unhealthy", on: "worker-0", says: "broken.service", looks: 10 * time.Second}, // because of that service
+		// because of that service
+		{kind: "host-unhealthy", on: "worker-0", says: "broken.service", looks: 10 * time.Second},
 		{
-			kind: "service-restarts", on: unit + "restless.service", says: "restless.service restarted at least 3 times",
+			kind: "service-restarts", on: unit + "restless.service",
+			says: "restless.service restarted at least 3 times",
 			put:  in("systemd-run --unit=restless -p Restart=always -p RestartSec=1 -p StartLimitIntervalSec=0 sleep 1"),
 			mend: in("systemctl stop restless"), looks: 10 * time.Second, lasts: 10 * time.Minute,
 		},
@@ -56,13 +59,14 @@ systemd-run --unit=greedy -p LimitNOFILE=600 -p WorkingDirectory=/run/many sh -c
 			put: in(silentClock), mend: in("rm -r /run/systemd/timesync"), looks: time.Minute,
 		},
 		{
-			kind: "custom", on: "worker-0/program/backup/copy", says: "the copy ended with status 1", // it ends by itself
+			// it ends by itself
+			kind: "custom", on: "worker-0/program/backup/copy", says: "the copy ended with status 1",
 			put:   in("roost alarm raise copy 'the copy ended with status 1' --severity minor --program backup --expires 5m"),
 			lasts: 5 * time.Minute,
 		},
 		{
-			kind: "link-unstable", on: "worker-0/link/loose", says: "loose", put: in(shakenLink), looks: 5 * time.Second,
-			lasts: 10 * time.Minute,
+			kind: "link-unstable", on: "worker-0/link/loose", says: "loose", put: in(shakenLink),
+			looks: 5 * time.Second, lasts: 10 * time.Minute,
 		},
 		{
 			kind: "link-down", on: "worker-0/link/loose", says: "loose", put: in("ip link set cable down"),

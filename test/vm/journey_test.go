@@ -212,8 +212,8 @@ func TestAllInOne(t *testing.T) {
 	soakWalk(t, &Journey{Lab: "tall"}, (*Journey).allInOnePhases)
 }
 
-// TestControllers makes a site of three controllers in containers of the lab, and takes them away one by one: by their power,
-// in order, for an update, and for good.
+// TestControllers makes a site of three controllers in containers of the lab, and takes them away one by one: by their
+// power, in order, for an update, and for good.
 func TestControllers(t *testing.T) {
 	j := &Journey{Lab: "tcontrol", Short: os.Getenv("ROOST_TEST_SOAK") == ""}
 	j.walk = j.controllersPhases
@@ -259,7 +259,9 @@ func length(t *testing.T, variable string) time.Duration {
 
 // TestQuiet leaves a site of containers alone for an hour, or for ROOST_TEST_QUIET: 24h.
 func TestQuiet(t *testing.T) {
-	soakWalk(t, &Journey{Lab: "tquiet"}, func(j *Journey) []phase { return j.quietPhases(length(t, "ROOST_TEST_QUIET")) })
+	soakWalk(t, &Journey{Lab: "tquiet"}, func(j *Journey) []phase {
+		return j.quietPhases(length(t, "ROOST_TEST_QUIET"))
+	})
 }
 
 // TestBusy has 200 simulated hosts report to three controllers with a busy Kubernetes for an hour, or for

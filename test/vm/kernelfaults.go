@@ -132,7 +132,8 @@ func (j *Journey) systemFaults(root shell) []siteFault {
 			put: in("resolvectl dns " + uplink + " 10.77.0.53"), mend: in("resolvectl revert " + uplink),
 		},
 		{
-			kind: "cpu-busy", on: "worker-0", says: "of its processors", looks: 2 * time.Minute, // a whole minute counts
+			// a whole minute counts
+			kind: "cpu-busy", on: "worker-0", says: "of its processors", looks: 2 * time.Minute,
 			put:  in("systemd-run --unit=busy -p CPUWeight=1 sh -c 'while :; do :; done'"),
 			mend: in("systemctl stop busy"),
 		},

@@ -14,12 +14,18 @@ func (j *Journey) kernelsPhases() []phase {
 	return []phase{
 		{"build the release kubernetes", j.buildShipped("kubernetes")},
 		{"build release 2 of it, with another kernel", j.buildSecond("kubernetes-2")},
-		{"make a site that wants Kubernetes, and a lab of one machine", j.makeSingle(lab.Spec{Memory: 4 << 30}, "--kubernetes")},
+		{
+			"make a site that wants Kubernetes, and a lab of one machine",
+			j.makeSingle(lab.Spec{Memory: 4 << 30}, "--kubernetes"),
+		},
 		{"discover and install the controller", j.bringUp(machineLimit, "kubernetes")},
 		{"a service answers by its name", j.callService},
 		{"a network policy lets one client in", j.callPoliced},
 		{"all of it comes back on release 2, which has another kernel", j.updateKernel("", "kubernetes")},
-		{"all of it comes back on release 1, and the state that release 2 restores", j.rollbackKernel("", "kubernetes")},
+		{
+			"all of it comes back on release 1, and the state that release 2 restores",
+			j.rollbackKernel("", "kubernetes"),
+		},
 	}
 }
 

@@ -109,7 +109,8 @@ func (j *Journey) call(ctx context.Context, client, server string) (string, erro
 }
 
 func (j *Journey) callPort(ctx context.Context, client, server string, port int) (string, error) {
-	script := fmt.Sprintf(`exec 3<>/dev/tcp/%s/%d && printf 'GET /health HTTP/1.0\r\n\r\n' >&3 && cat <&3`, server, port)
+	script := fmt.Sprintf(`exec 3<>/dev/tcp/%s/%d && printf 'GET /health HTTP/1.0\r\n\r\n' >&3 && cat <&3`,
+		server, port)
 	limit := fmt.Sprint(j.patience(5 * time.Second).Seconds())
 	out, err := j.kubectl(ctx, "", "exec", client+"-0", "--", "/usr/bin/timeout", limit, "/usr/bin/bash", "-c", script)
 	return out[strings.LastIndex(out, "\n")+1:], err

@@ -27,8 +27,14 @@ func (j *Journey) machinePhases() []phase {
 		{"the volume grows while the pod has it", j.growInUse},
 		{"what was written last, and not yet flushed, is there after the machine went down and up", j.cycleVolume},
 		{"what was flushed is there after its power went", j.cutVolume},
-		{"all of it comes back on release 2, which has another kernel", j.updateKernel("first second third", "ceph", "kubernetes")},
-		{"all of it comes back on release 1, and the state that release 2 restores", j.rollbackKernel("first second third", "ceph", "kubernetes")},
+		{
+			"all of it comes back on release 2, which has another kernel",
+			j.updateKernel("first second third", "ceph", "kubernetes"),
+		},
+		{
+			"all of it comes back on release 1, and the state that release 2 restores",
+			j.rollbackKernel("first second third", "ceph", "kubernetes"),
+		},
 	}...)
 }
 
@@ -190,7 +196,8 @@ func (j *Journey) holdsVolume(ctx context.Context, start time.Time, lines string
 	var got string
 	var err error
 	limit := time.Now().Add(j.patience(3 * time.Minute))
-	for time.Now().Before(limit) && ctx.Err() == nil { // the record of the pod is of before, so it is called until it answers
+	for time.Now().Before(limit) && ctx.Err() == nil {
+		// the record of the pod is of before, so it is called until it answers
 		if got, err = j.keeper(ctx, "echo $(cat /data/file; stat -c %s /data/large)"); err == nil {
 			break
 		}

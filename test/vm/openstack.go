@@ -119,7 +119,10 @@ func (j *Journey) useOpenStack(ctx context.Context) error {
 		{"flavor", "create", "judge", "--ram", "256", "--disk", "1", "--vcpus", "1"},
 		{"network", "create", "judge"},
 		{"subnet", "create", "judge", "--network", "judge", "--subnet-range", "192.168.7.0/24"},
-		{"image", "create", "judge", "--disk-format", "raw", "--container-format", "bare", "--file", "/run/judge/image"},
+		{
+			"image", "create", "judge", "--disk-format", "raw", "--container-format", "bare", "--file",
+			"/run/judge/image",
+		},
 	} {
 		if err := j.openstack(ctx, nil, args...); err != nil {
 			return err

@@ -9,8 +9,10 @@ import (
 
 func TestComparePorts(t *testing.T) {
 	declared := []images.Port{
-		{Number: 22, Protocol: "tcp"}, {Number: 53, Protocol: "udp", Local: true}, {Number: 68, Protocol: "udp"}, {Number: 7443, Protocol: "tcp"},
-		{Number: 6800, Last: 7568, Protocol: "tcp"}, {Number: 7480, Protocol: "tcp", Local: true}, {Number: 32768, Last: 60999, Protocol: "tcp", Local: true},
+		{Number: 22, Protocol: "tcp"}, {Number: 53, Protocol: "udp", Local: true}, {Number: 68, Protocol: "udp"},
+		{Number: 7443, Protocol: "tcp"},
+		{Number: 6800, Last: 7568, Protocol: "tcp"}, {Number: 7480, Protocol: "tcp", Local: true},
+		{Number: 32768, Last: 60999, Protocol: "tcp", Local: true},
 	}
 	const fine = `
 udp   UNCONN 0      0          127.0.0.54:53         0.0.0.0:*    users:(("systemd-resolve",pid=71,fd=16))
@@ -28,7 +30,10 @@ tcp   LISTEN 0      4096        127.0.0.1:41999      0.0.0.0:*    users:(("conta
 		t.Error(err)
 	}
 	for _, test := range []struct{ line, want string }{
-		{"tcp LISTEN 0 5 0.0.0.0:8443 0.0.0.0:* users:((\"ceph-mgr\",pid=1,fd=2))", "not declared: tcp 0.0.0.0:8443 users:((\"ceph-mgr\""},
+		{
+			"tcp LISTEN 0 5 0.0.0.0:8443 0.0.0.0:* users:((\"ceph-mgr\",pid=1,fd=2))",
+			"not declared: tcp 0.0.0.0:8443 users:((\"ceph-mgr\"",
+		},
 		{"tcp LISTEN 0 5 127.0.0.1:53 0.0.0.0:*", "not declared: tcp 127.0.0.1:53"},
 		{"udp UNCONN 0 0 0.0.0.0:53 0.0.0.0:*", "53/udp is declared to be for the machine only"},
 		{"tcp LISTEN 0 5 *:7480 *:*", "7480/tcp is declared to be for the machine only"},

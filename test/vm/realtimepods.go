@@ -43,7 +43,8 @@ func (j *Journey) ownProcessor(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if want := map[string]string{"1": "0,2", "2": "0-1"}[own]; others != want || want == "" { // others may use the platform's too
+	if want := map[string]string{"1": "0,2", "2": "0-1"}[own]; others != want || want == "" {
+		// others may use the platform's too
 		return fmt.Errorf("the pod runs on processors %s, other pods on %s: want 1 or 2 for it alone", own, others)
 	}
 	j.note("  processors of the platform, the real-time pod, and other pods",

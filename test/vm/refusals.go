@@ -50,10 +50,16 @@ func (j *Journey) refuseRequests(ctx context.Context) error {
 		{start(j.releases["2"], "--only", "worker-9"), []string{`cannot find host "worker-9"`, "roost host list"}},
 		{start(bad["for arm64"], "--only", "worker-0"), []string{"is for arm64, host worker-0 is amd64"}},
 		{push("unsigned"), []string{"cannot copy release edge 2.2.0", "not signed"}},
-		{push("signed by a stranger"), []string{"cannot copy release edge 2.3.0", "signed by a key that is not trusted"}},
+		{
+			push("signed by a stranger"),
+			[]string{"cannot copy release edge 2.3.0", "signed by a key that is not trusted"},
+		},
 		{push("built anew"), []string{"another release has this version"}},
 		{[]string{"host", "approve", "worker-0", "--personality", "worker"}, []string{"it is in service"}},
-		{[]string{"host", "approve", "nobody", "--personality", "worker"}, []string{`cannot find host "nobody"`, "roost host list"}},
+		{
+			[]string{"host", "approve", "nobody", "--personality", "worker"},
+			[]string{`cannot find host "nobody"`, "roost host list"},
+		},
 	} {
 		if err := j.refused(ctx, r.says, r.command...); err != nil {
 			return err
@@ -160,9 +166,15 @@ func (j *Journey) forgeAll(ctx context.Context) (map[string]string, error) {
 			p.Document.Version, p.Document.Architecture = "2.0.1", "arm64"
 			return nil
 		}},
-		{"flipped", set.Release(), func(p *depot.Publication) error { p.Document.Version = "2.1.0"; return j.flipRoot(p) }},
+		{"flipped", set.Release(), func(p *depot.Publication) error {
+			p.Document.Version = "2.1.0"
+			return j.flipRoot(p)
+		}},
 		{"unsigned", nil, func(p *depot.Publication) error { p.Document.Version = "2.2.0"; return nil }},
-		{"signed by a stranger", stranger, func(p *depot.Publication) error { p.Document.Version = "2.3.0"; return nil }},
+		{"signed by a stranger", stranger, func(p *depot.Publication) error {
+			p.Document.Version = "2.3.0"
+			return nil
+		}},
 		{"built anew", set.Release(), func(p *depot.Publication) error {
 			p.Document.Created = p.Document.Created.Add(time.Second)
 			return nil

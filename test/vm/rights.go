@@ -85,7 +85,8 @@ func (j *Journey) judgeRights(ctx context.Context) error {
 
 func (j *Journey) tryReader(ctx context.Context) error {
 	for _, args := range [][]string{
-		{"user", "create", "bob", "--password", "readers-only"}, {"role", "add", "--user", "bob", "--project", "judge", "reader"},
+		{"user", "create", "bob", "--password", "readers-only"},
+		{"role", "add", "--user", "bob", "--project", "judge", "reader"},
 	} {
 		if err := j.openstack(ctx, nil, args...); err != nil {
 			return err

@@ -208,8 +208,8 @@ func (j *Journey) siteFaults() []siteFault {
 			mend: roost("host", "forget", missing),
 		},
 		{
-			kind: "address-conflict", on: "controller-2/link/eth0", says: "02:00:5e:00:53:01 also uses", put: j.takeTwice,
-			looks: 30 * time.Second, lasts: 10 * time.Minute,
+			kind: "address-conflict", on: "controller-2/link/eth0", says: "02:00:5e:00:53:01 also uses",
+			put: j.takeTwice, looks: 30 * time.Second, lasts: 10 * time.Minute,
 		},
 	}
 }

@@ -170,7 +170,8 @@ func (j *Journey) moveVote(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := errors.Join(j.machineOf("witness-0").PowerOff(), j.roost(ctx, "host", "forget", "witness-0")); err != nil {
+	if err := errors.Join(j.machineOf("witness-0").
+		PowerOff(), j.roost(ctx, "host", "forget", "witness-0")); err != nil {
 		return err
 	}
 	if err := j.awaitStore(ctx, "active"); err != nil {

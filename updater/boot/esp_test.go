@@ -58,9 +58,18 @@ func steps() []step {
 	arm := func(e boot.ESP) error { return e.Arm(ctx, two, 2, source(data)) }
 	return []step{
 		{"arm", []string{"edge_1.efi"}, arm, []string{"edge_1.efi", "edge_2+2-0.efi"}, []string{"1", "2"}},
-		{"arm with a third", []string{"edge_0.efi", "edge_1.efi"}, arm, []string{"edge_0.efi", "edge_1.efi", "edge_2+2-0.efi"}, []string{"1", "2"}},
-		{"arm armed", []string{"edge_1.efi", "edge_2+1-1.efi"}, arm, []string{"edge_1.efi", "edge_2+1-1.efi"}, []string{"2"}},
-		{"arm once bad", []string{"edge_1.efi", "edge_2+0-2.efi"}, arm, []string{"edge_1.efi", "edge_2+2-0.efi"}, []string{"1", "2"}},
+		{
+			"arm with a third", []string{"edge_0.efi", "edge_1.efi"}, arm,
+			[]string{"edge_0.efi", "edge_1.efi", "edge_2+2-0.efi"}, []string{"1", "2"},
+		},
+		{
+			"arm armed", []string{"edge_1.efi", "edge_2+1-1.efi"}, arm, []string{"edge_1.efi", "edge_2+1-1.efi"},
+			[]string{"2"},
+		},
+		{
+			"arm once bad", []string{"edge_1.efi", "edge_2+0-2.efi"}, arm, []string{"edge_1.efi", "edge_2+2-0.efi"},
+			[]string{"1", "2"},
+		},
 		{"commit", []string{"edge_1.efi", "edge_2+1-1.efi"}, func(e boot.ESP) error { return e.Commit(ctx, two) },
 			[]string{"edge_1.efi", "edge_2.efi"}, []string{"2"}},
 		{"commit twice", []string{"edge_1.efi", "edge_2.efi"}, func(e boot.ESP) error { return e.Commit(ctx, two) },
@@ -69,13 +78,17 @@ func steps() []step {
 			[]string{"edge_1.efi", "edge_2+0-1.efi"}, []string{"1", "2"}},
 		{"mark good bad", []string{"edge_1.efi", "edge_2.efi"}, func(e boot.ESP) error { return e.MarkBad(two) },
 			[]string{"edge_1.efi", "edge_2+0-1.efi"}, []string{"1", "2"}},
-		{"mark twins bad", []string{"edge_1.efi", "edge_2.efi", "edge_2+1-1.efi"}, func(e boot.ESP) error { return e.MarkBad(two) },
+		{"mark twins bad", []string{
+			"edge_1.efi", "edge_2.efi", "edge_2+1-1.efi",
+		}, func(e boot.ESP) error { return e.MarkBad(two) },
 			[]string{"edge_1.efi", "edge_2+0-1.efi"}, []string{"1", "2"}},
 		{"mark bad twice", []string{"edge_1.efi", "edge_2+0-2.efi"}, func(e boot.ESP) error { return e.MarkBad(two) },
 			[]string{"edge_1.efi", "edge_2+0-2.efi"}, []string{"1"}},
 		{"demote", []string{"edge_1.efi", "edge_2.efi"}, func(e boot.ESP) error { return e.Demote(ctx, two) },
 			[]string{"edge_1.efi", "edge_2+0-0.efi"}, []string{"1", "2"}},
-		{"collect", []string{"edge_0.efi", "edge_1.efi", "edge_0+0-2.efi"}, func(e boot.ESP) error { return e.Collect(one) },
+		{"collect", []string{
+			"edge_0.efi", "edge_1.efi", "edge_0+0-2.efi",
+		}, func(e boot.ESP) error { return e.Collect(one) },
 			[]string{"edge_1.efi"}, []string{"1"}},
 	}
 }
@@ -189,7 +202,9 @@ func TestAlias(t *testing.T) {
 		do   func(boot.ESP) error
 		want []string
 	}{
-		"commit":   {func(e boot.ESP) error { return e.Commit(context.Background(), two) }, []string{"edge_1.efi", "edge_2.efi"}},
+		"commit": {func(e boot.ESP) error {
+			return e.Commit(context.Background(), two)
+		}, []string{"edge_1.efi", "edge_2.efi"}},
 		"mark bad": {func(e boot.ESP) error { return e.MarkBad(two) }, []string{"edge_1.efi", "edge_2+0-1.efi"}},
 		"keep":     {func(e boot.ESP) error { return e.Collect(one, two) }, []string{"EDGE_2~1.EFI", "edge_1.efi"}},
 		"collect":  {func(e boot.ESP) error { return e.Collect(one) }, []string{"edge_1.efi"}},
@@ -271,7 +286,9 @@ func TestDirectory(t *testing.T) {
 		do   func() error
 		want []string
 	}{
-		{func() error { return errors.Join(e.Arm(ctx, one, 1, source(first)), e.Commit(ctx, one)) }, []string{"edge_1.efi"}},
+		{func() error {
+			return errors.Join(e.Arm(ctx, one, 1, source(first)), e.Commit(ctx, one))
+		}, []string{"edge_1.efi"}},
 		{func() error { return e.Arm(ctx, two, 3, source(second)) }, []string{"edge_1.efi", "edge_2+3-0.efi"}},
 		{func() error { return e.Demote(ctx, one) }, []string{"edge_1+0-0.efi", "edge_2+3-0.efi"}},
 		{func() error { return e.Commit(ctx, one) }, []string{"edge_1.efi", "edge_2+3-0.efi"}},

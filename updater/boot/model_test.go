@@ -19,21 +19,53 @@ func TestOrder(t *testing.T) {
 	}{
 		{"newest", []boot.Image{offer("edge_1.efi", "1"), offer("edge_2.efi", "2")}, "edge_2.efi"},
 		{"newest by number", []boot.Image{offer("edge_9.efi", "9"), offer("edge_10.efi", "10")}, "edge_10.efi"},
-		{"release before its candidate", []boot.Image{offer("edge_2~rc1.efi", "2~rc1"), offer("edge_2.efi", "2")}, "edge_2.efi"},
+		{
+			"release before its candidate", []boot.Image{offer("edge_2~rc1.efi", "2~rc1"), offer("edge_2.efi", "2")},
+			"edge_2.efi",
+		},
 		{"trial", []boot.Image{offer("edge_1.efi", "1"), offer("edge_2+2-0.efi", "2")}, "edge_2+2-0.efi"},
 		{"older on trial loses", []boot.Image{offer("edge_2.efi", "2"), offer("edge_1+2-0.efi", "1")}, "edge_2.efi"},
-		{"older on trial beats demoted", []boot.Image{offer("edge_2+0-0.efi", "2"), offer("edge_1+2-0.efi", "1")}, "edge_1+2-0.efi"},
+		{
+			"older on trial beats demoted", []boot.Image{offer("edge_2+0-0.efi", "2"), offer("edge_1+2-0.efi", "1")},
+			"edge_1+2-0.efi",
+		},
 		{"bad is last", []boot.Image{offer("edge_1.efi", "1"), offer("edge_2+0-2.efi", "2")}, "edge_1.efi"},
 		{"bad is better than nothing", []boot.Image{offer("edge_2+0-2.efi", "2")}, "edge_2+0-2.efi"},
-		{"among bad the newest", []boot.Image{offer("edge_1+0-2.efi", "1"), offer("edge_2+0-0.efi", "2")}, "edge_2+0-0.efi"},
-		{"of good and counted the first", []boot.Image{offer("edge_2.efi", "2"), offer("edge_2+1-1.efi", "2")}, "edge_2.efi"},
-		{"of counted and good the first", []boot.Image{offer("edge_2+1-1.efi", "2"), offer("edge_2.efi", "2")}, "edge_2+1-1.efi"},
-		{"more tries left first", []boot.Image{offer("edge_2+1-1.efi", "2"), offer("edge_2+2-0.efi", "2")}, "edge_2+2-0.efi"},
-		{"another build of one version", []boot.Image{offer("edge_2.efi", "2"), offer("edge_2_rab12cd34+2-0.efi", "2")}, "edge_2_rab12cd34+2-0.efi"},
-		{"bad build of one version", []boot.Image{offer("edge_2+0-0.efi", "2"), offer("edge_2_r12ab34cd+0-2.efi", "2")}, "edge_2_r12ab34cd+0-2.efi"},
+		{
+			"among bad the newest", []boot.Image{offer("edge_1+0-2.efi", "1"), offer("edge_2+0-0.efi", "2")},
+			"edge_2+0-0.efi",
+		},
+		{
+			"of good and counted the first", []boot.Image{offer("edge_2.efi", "2"), offer("edge_2+1-1.efi", "2")},
+			"edge_2.efi",
+		},
+		{
+			"of counted and good the first", []boot.Image{offer("edge_2+1-1.efi", "2"), offer("edge_2.efi", "2")},
+			"edge_2+1-1.efi",
+		},
+		{
+			"more tries left first", []boot.Image{offer("edge_2+1-1.efi", "2"), offer("edge_2+2-0.efi", "2")},
+			"edge_2+2-0.efi",
+		},
+		{
+			"another build of one version",
+			[]boot.Image{offer("edge_2.efi", "2"), offer("edge_2_rab12cd34+2-0.efi", "2")}, "edge_2_rab12cd34+2-0.efi",
+		},
+		{
+			"bad build of one version",
+			[]boot.Image{offer("edge_2+0-0.efi", "2"), offer("edge_2_r12ab34cd+0-2.efi", "2")},
+			"edge_2_r12ab34cd+0-2.efi",
+		},
 		{"empty file is not offered", []boot.Image{offer("edge_1.efi", "1"), {File: "edge_2.efi"}}, "edge_1.efi"},
-		{"other files", []boot.Image{offer("edge_1.efi", "1"), offer("edge_2.new", "2"), offer(".edge_3.efi", "3")}, "edge_1.efi"},
-		{"sort key before version", []boot.Image{offer("edge_9.efi", "9"), {File: "a.efi", SortKey: "roost-a", Version: "1", Listed: true}}, "a.efi"},
+		{
+			"other files", []boot.Image{offer("edge_1.efi", "1"), offer("edge_2.new", "2"), offer(".edge_3.efi", "3")},
+			"edge_1.efi",
+		},
+		{
+			"sort key before version",
+			[]boot.Image{offer("edge_9.efi", "9"), {File: "a.efi", SortKey: "roost-a", Version: "1", Listed: true}},
+			"a.efi",
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			order := boot.Model{Images: test.images}.Order()

@@ -47,7 +47,8 @@ func partitionOf(value []byte) string {
 		if length < 4 || length > len(path) {
 			return ""
 		}
-		if path[0] == deviceMedia && path[1] == mediaHardDrive && length == hardDriveLength && path[41] == signatureGUID {
+		if path[0] == deviceMedia && path[1] == mediaHardDrive && length == hardDriveLength &&
+			path[41] == signatureGUID {
 			return uuidOf(path[24:40])
 		}
 		path = path[length:]

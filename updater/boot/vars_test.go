@@ -26,30 +26,44 @@ func TestStarted(t *testing.T) {
 		want Started
 	}{
 		{"no variables", nil, nil, Started{Option: -1}},
-		{"good", map[string]string{"LoaderEntrySelected": "edge_1.efi", "LoaderDevicePartUUID": "0AA4-B"}, []byte{3, 0, 3, 0, 1, 0},
+		{"good", map[string]string{"LoaderEntrySelected": "edge_1.efi", "LoaderDevicePartUUID": "0AA4-B"},
+			[]byte{3, 0, 3, 0, 1, 0},
 			Started{Entry: Name{Base: "edge_1"}, Partition: "0aa4-b"}},
-		{"trial", map[string]string{"LoaderEntrySelected": "edge_2+2-0.efi", "LoaderBootCountPath": `\EFI\Linux\edge_2+1-1.efi`}, []byte{3, 0, 3, 0},
+		{"trial", map[string]string{
+			"LoaderEntrySelected": "edge_2+2-0.efi", "LoaderBootCountPath": `\EFI\Linux\edge_2+1-1.efi`,
+		}, []byte{3, 0, 3, 0},
 			Started{Entry: Name{Base: "edge_2", Counted: true, Left: 1, Done: 1}, Trial: true}},
-		{"second option", map[string]string{"LoaderEntrySelected": "edge_1.efi"}, []byte{1, 0, 3, 0, 1, 0}, Started{Entry: Name{Base: "edge_1"}, Option: 1}},
+		{
+			"second option", map[string]string{"LoaderEntrySelected": "edge_1.efi"}, []byte{1, 0, 3, 0, 1, 0},
+			Started{Entry: Name{Base: "edge_1"}, Option: 1},
+		},
 		{"option not in order", nil, []byte{7, 0, 3, 0}, Started{Option: -1}},
 		{"order of half a number", nil, []byte{3, 0, 3}, Started{Option: -1}},
-		{"good after a trial that the firmware refused", map[string]string{"LoaderEntrySelected": "edge_1.efi", "LoaderBootCountPath": `\EFI\Linux\edge_2+1-1.efi`},
+		{"good after a trial that the firmware refused", map[string]string{
+			"LoaderEntrySelected": "edge_1.efi", "LoaderBootCountPath": `\EFI\Linux\edge_2+1-1.efi`,
+		},
 			[]byte{1, 0, 3, 0, 1, 0}, Started{Entry: Name{Base: "edge_1"}, Option: 1}},
 		{"trial in other letters", map[string]string{"LoaderEntrySelected": "edge_2A+2-0.efi",
 			"LoaderBootCountPath": `\EFI\Linux\Edge_2a+1-1.efi`}, nil,
 			Started{Entry: Name{Base: "Edge_2a", Counted: true, Left: 1, Done: 1}, Trial: true, Option: -1}},
-		{"from the loader's partition", map[string]string{"LoaderEntrySelected": "edge_1.efi", "LoaderDevicePartUUID": "0AA4-B", "StubDevicePartUUID": "0aa4-b"},
+		{"from the loader's partition", map[string]string{
+			"LoaderEntrySelected": "edge_1.efi", "LoaderDevicePartUUID": "0AA4-B", "StubDevicePartUUID": "0aa4-b",
+		},
 			nil, Started{Entry: Name{Base: "edge_1"}, Partition: "0aa4-b", Option: -1}},
 		{"from a stick after the loader", map[string]string{"LoaderEntrySelected": "edge_1+1-0.efi",
 			"LoaderBootCountPath":  `\EFI\Linux\edge_1+0-1.efi`,
 			"LoaderDevicePartUUID": "0AA4-B", "StubDevicePartUUID": "0CC6-D"}, nil,
 			Started{Partition: "0cc6-d", Option: -1}},
-		{"from the network after the loader", map[string]string{"LoaderDevicePartUUID": "0AA4-B", "StubDevicePartUUID": ""}, nil, Started{Option: -1}},
+		{
+			"from the network after the loader",
+			map[string]string{"LoaderDevicePartUUID": "0AA4-B", "StubDevicePartUUID": ""}, nil, Started{Option: -1},
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			dir := t.TempDir()
 			for name, value := range test.set {
-				if name == "StubDevicePartUUID" { // systemd 257 says that it writes this one, and does where there is a partition
+				if name == "StubDevicePartUUID" {
+					// systemd 257 says that it writes this one, and does where there is a partition
 					setVar(t, dir, "StubFeatures", loaderGUID, binary.LittleEndian.AppendUint64(nil, 0x7ff))
 				}
 				if value != "" {

@@ -50,11 +50,18 @@ func TestRelease(t *testing.T) {
 	}{
 		"idle, and may be wiped": {apart: true, runs: []string{"dmsetup remove vg-data", "mdadm --stop /dev/md127"}},
 		"idle":                   {says: "in use: /dev/mapper/vg-data is made of it; name another disk"},
-		"a volume is mounted": {more: map[string]string{"proc/self/mountinfo": "36 35 253:0 / /srv rw,noatime shared:1 - ext4 /dev/mapper/vg-data rw\n"},
+		"a volume is mounted": {more: map[string]string{
+			"proc/self/mountinfo": "36 35 253:0 / /srv rw,noatime shared:1 - ext4 /dev/mapper/vg-data rw\n",
+		},
 			apart: true, says: "in use: /dev/mapper/vg-data is mounted on /srv"},
-		"a partition is mounted, btrfs": {more: map[string]string{"proc/self/mountinfo": "36 35 0:40 / /srv rw - btrfs /dev/sdb1 rw\n"},
+		"a partition is mounted, btrfs": {more: map[string]string{
+			"proc/self/mountinfo": "36 35 0:40 / /srv rw - btrfs /dev/sdb1 rw\n",
+		},
 			apart: true, says: "/dev/sdb1 is mounted on /srv"},
-		"swap": {more: map[string]string{"proc/swaps": "Filename Type Size Used Priority\n/dev/sdb partition 1 0 -2\n"}, apart: true, says: "/dev/sdb is swap space"},
+		"swap": {
+			more:  map[string]string{"proc/swaps": "Filename Type Size Used Priority\n/dev/sdb partition 1 0 -2\n"},
+			apart: true, says: "/dev/sdb is swap space",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			files := map[string]string{}

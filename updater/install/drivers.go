@@ -72,7 +72,8 @@ func moduleOf(sys, device string) string {
 	module, err := filepath.EvalSymlinks(filepath.Join(driver, "module"))
 	name := filepath.Base(module)
 	if err != nil {
-		if filepath.Base(driver) != "mmcblk" { // of eMMC and SD cards: the one driver of disks that does not name its module
+		if filepath.Base(driver) != "mmcblk" {
+			// of eMMC and SD cards: the one driver of disks that does not name its module
 			return ""
 		}
 		name = "mmc_block"

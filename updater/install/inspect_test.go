@@ -22,7 +22,9 @@ func TestDescribe(t *testing.T) {
 		"partitions, and what claims the disk": {[]part{{text: "partition 1", kind: "NTFS"}, {text: "partition 2"}},
 			`{"signatures": [{"type":"gpt"},{"type":"PMBR"},{"type":"isw_raid_member"}]}`,
 			"partition 1, NTFS; partition 2; Intel RAID"},
-		"a table without partitions": {nil, `{"signatures": [{"type":"gpt"}]}`, "partition table (GPT) without partitions, or a damaged one"},
+		"a table without partitions": {
+			nil, `{"signatures": [{"type":"gpt"}]}`, "partition table (GPT) without partitions, or a damaged one",
+		},
 		"a label that would steer a terminal": {nil, `{"signatures": [{"type":"ext4","label":"\u001b[2J"}]}`,
 			`ext4 "\x1b[2J"`},
 	} {

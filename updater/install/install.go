@@ -241,7 +241,8 @@ func (i *Installer) readBack(a disk.Partition, r Request, name string) error {
 		return err
 	}
 	defer file.Close()
-	if err := unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil { // all pages are clean since Format's sync
+	if err := unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
+		// all pages are clean since Format's sync
 		return fmt.Errorf("cannot drop caches of %s: %w", i.Path, err)
 	}
 	volume, err := esp.Read(file, a.Offset, a.Size)

@@ -244,7 +244,9 @@ func TestNotBlank(t *testing.T) {
 		make func(t *testing.T, path string)
 		want string
 	}{
-		"GPT": {func(t *testing.T, path string) { run(t, "sgdisk", "-n", "1:0:+10M", "-c", "1:precious", path) }, `"precious"`},
+		"GPT": {func(t *testing.T, path string) {
+			run(t, "sgdisk", "-n", "1:0:+10M", "-c", "1:precious", path)
+		}, `"precious"`},
 		"MBR": {func(t *testing.T, path string) {
 			sector := make([]byte, 512)
 			sector[446+4], sector[446+13], sector[510], sector[511] = 0x83, 8, 0x55, 0xaa
@@ -260,18 +262,34 @@ func TestNotBlank(t *testing.T) {
 		"bluestore": {func(t *testing.T, path string) { put(t, path, 0, []byte("bluestore block device\n")) }, "Ceph"},
 
 		"LVM in the first sector": {func(t *testing.T, path string) { put(t, path, 0, lvm()) }, "LVM"},
-		"Linux RAID 0.90":         {func(t *testing.T, path string) { put(t, path, size-65536, md(0, 0)) }, "Linux RAID"},
-		"Linux RAID 1.0":          {func(t *testing.T, path string) { put(t, path, size-8192, md(1, size-8192)) }, "Linux RAID"},
-		"Linux RAID 1.1":          {func(t *testing.T, path string) { put(t, path, 0, md(1, 0)) }, "Linux RAID"},
-		"Linux RAID 1.2":          {func(t *testing.T, path string) { put(t, path, 4096, md(1, 4096)) }, "Linux RAID"},
-		"Intel RAID":              {func(t *testing.T, path string) { put(t, path, size-1024, []byte("Intel Raid ISM Cfg Sig. 1.1.00")) }, "Intel RAID"},
-		"DDF":                     {func(t *testing.T, path string) { put(t, path, size-512, []byte("\xde\x11\xde\x11")) }, "DDF"},
-		"ZFS":                     {func(t *testing.T, path string) { zfs(t, path, 0) }, "it holds"},
-		"ZFS, at the end alone":   {func(t *testing.T, path string) { zfs(t, path, size-256<<10) }, "it holds"},
-		"VMFS":                    {func(t *testing.T, path string) { put(t, path, 1*mib, []byte("\x0d\xd0\x01\xc0")) }, "VMFS"},
-		"LUKS, its second header": {func(t *testing.T, path string) { put(t, path, 16384, []byte("SKUL\xba\xbe\x00\x02")) }, "LUKS"},
-		"boot code alone":         {func(t *testing.T, path string) { put(t, path, 0, []byte("\xeb\x63\x90GRUB")) }, "data of an unknown kind"},
-		"data near the end":       {func(t *testing.T, path string) { put(t, path, size-3*mib, []byte("somebody's")) }, "data of an unknown kind"},
+		"Linux RAID 0.90": {func(t *testing.T, path string) {
+			put(t, path, size-65536, md(0, 0))
+		}, "Linux RAID"},
+		"Linux RAID 1.0": {func(t *testing.T, path string) {
+			put(t, path, size-8192, md(1, size-8192))
+		}, "Linux RAID"},
+		"Linux RAID 1.1": {func(t *testing.T, path string) { put(t, path, 0, md(1, 0)) }, "Linux RAID"},
+		"Linux RAID 1.2": {func(t *testing.T, path string) { put(t, path, 4096, md(1, 4096)) }, "Linux RAID"},
+		"Intel RAID": {func(t *testing.T, path string) {
+			put(t, path, size-1024, []byte("Intel Raid ISM Cfg Sig. 1.1.00"))
+		}, "Intel RAID"},
+		"DDF": {func(t *testing.T, path string) {
+			put(t, path, size-512, []byte("\xde\x11\xde\x11"))
+		}, "DDF"},
+		"ZFS":                   {func(t *testing.T, path string) { zfs(t, path, 0) }, "it holds"},
+		"ZFS, at the end alone": {func(t *testing.T, path string) { zfs(t, path, size-256<<10) }, "it holds"},
+		"VMFS": {func(t *testing.T, path string) {
+			put(t, path, 1*mib, []byte("\x0d\xd0\x01\xc0"))
+		}, "VMFS"},
+		"LUKS, its second header": {func(t *testing.T, path string) {
+			put(t, path, 16384, []byte("SKUL\xba\xbe\x00\x02"))
+		}, "LUKS"},
+		"boot code alone": {func(t *testing.T, path string) {
+			put(t, path, 0, []byte("\xeb\x63\x90GRUB"))
+		}, "data of an unknown kind"},
+		"data near the end": {func(t *testing.T, path string) {
+			put(t, path, size-3*mib, []byte("somebody's"))
+		}, "data of an unknown kind"},
 		"RAID and partitions": {func(t *testing.T, path string) {
 			run(t, "sgdisk", "-n", "1:0:+10M", "-c", "1:precious", path)
 			put(t, path, size-65536, md(0, 0))

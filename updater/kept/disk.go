@@ -179,7 +179,8 @@ func (c *copying) attributes(name string, st unix.Stat_t) error {
 		return err
 	}
 	if st.Mode&unix.S_IFMT != unix.S_IFLNK {
-		if err := unix.Fchmodat(unix.AT_FDCWD, to, st.Mode&0o7777, 0); err != nil { // after the owner, which takes set-id bits away
+		if err := unix.Fchmodat(unix.AT_FDCWD, to, st.Mode&0o7777, 0); err != nil {
+			// after the owner, which takes set-id bits away
 			return &fs.PathError{Op: "chmod", Path: to, Err: err}
 		}
 	}

@@ -14,12 +14,12 @@
 // Promises:
 //   - Units of the new release start when the copy is complete on the disk, and not before; those of the old one when
 //     everything is back.
-//   - A power cut at any point leaves each directory as the old or as the new release had it, never a mixture, and the next
-//     boot goes on.
-//   - Each try of a trial begins with the state of before: power, panic or hang may have ended the last one in the middle of
-//     a migration.
-//   - One copy at most. It goes when the next update begins, or an hour after the commit ([Grace]): later, coming back to it
-//     would lose more than it saves, so a return on request is refused then.
+//   - A power cut at any point leaves each directory as the old or as the new release had it, never a mixture, and the
+//     next boot goes on.
+//   - Each try of a trial begins with the state of before: power, panic or hang may have ended the last one in the
+//     middle of a migration.
+//   - One copy at most. It goes when the next update begins, or an hour after the commit ([Grace]): later, coming back
+//     to it would lose more than it saves, so a return on request is refused then.
 //   - What will not fit is refused before anything is fetched.
 //
 // Putting back is renaming: it takes no time and no room. What the new release made is removed later, while the

@@ -17,8 +17,10 @@ var (
 	oldRelease = Release{RootHash: "old", Version: "1"}
 	newRelease = Release{RootHash: "new", Version: "2"}
 	declared   = []images.StateDir{
-		{Path: "/var/lib/db", Rollback: "restore"}, {Path: "/var/lib/db/log", Rollback: "restore"}, {Path: "/var/lib/fresh", Rollback: "restore"},
-		{Path: "/var/lib/cache", Rollback: "drop"}, {Path: "/var/lib", Rollback: "drop"}, {Path: "/var/lib/own", Rollback: "keep"},
+		{Path: "/var/lib/db", Rollback: "restore"}, {Path: "/var/lib/db/log", Rollback: "restore"},
+		{Path: "/var/lib/fresh", Rollback: "restore"},
+		{Path: "/var/lib/cache", Rollback: "drop"}, {Path: "/var/lib", Rollback: "drop"},
+		{Path: "/var/lib/own", Rollback: "keep"},
 	}
 )
 

@@ -32,19 +32,45 @@ func TestAuthority(t *testing.T) {
 		by   component.Requester
 		want string // names of secrets, or of the problem
 	}{
-		"controller":               {component.Requester{Host: &api.Host{Name: "one", Personality: "controller"}, Config: wants}, "client.admin client.bootstrap-osd client.cinder client.files client.glance client.kubernetes client.reader client.rgw.one client.volumes disks fsid mds.one mgr.one mon. osds"},
-		"worker":                   {component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: wants}, "client.bootstrap-osd disks fsid osds"},
-		"node":                     {component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: pods}, "client.kubernetes fsid"},
-		"hypervisor":               {component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: machines}, "client.cinder fsid"},
-		"worker without disks":     {component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: theirs}, "fsid"},
-		"another":                  {component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: not}, "denied"},
-		"administrator":            {component.Requester{Operator: "ann", Role: "admin", Config: wants}, "client.admin fsid"},
-		"operator":                 {component.Requester{Operator: "bob", Role: "operator", Config: not}, "client.volumes fsid"},
-		"reader":                   {component.Requester{Operator: "cem", Role: "reader", Config: wants}, "client.reader fsid"},
-		"administrator of objects": {component.Requester{Operator: "ann", Role: "admin", Config: objects}, "client.admin fsid objects.access objects.endpoint objects.secret"},
-		"operator of objects":      {component.Requester{Operator: "bob", Role: "operator", Config: objects}, "client.files client.volumes fsid objects.access objects.endpoint objects.secret"},
-		"reader of objects":        {component.Requester{Operator: "cem", Role: "reader", Config: objects}, "client.reader fsid"},
-		"worker of objects":        {component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: objects}, "fsid"},
+		"controller": {component.Requester{Host: &api.Host{Name: "one", Personality: "controller"}, Config: wants}, "client.admin client.bootstrap-osd client.cinder client.files client.glance client.kubernetes client.reader client.rgw.one client.volumes disks fsid mds.one mgr.one mon. osds"},
+		"worker": {
+			component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: wants},
+			"client.bootstrap-osd disks fsid osds",
+		},
+		"node": {
+			component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: pods},
+			"client.kubernetes fsid",
+		},
+		"hypervisor": {
+			component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: machines},
+			"client.cinder fsid",
+		},
+		"worker without disks": {
+			component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: theirs}, "fsid",
+		},
+		"another": {
+			component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: not}, "denied",
+		},
+		"administrator": {
+			component.Requester{Operator: "ann", Role: "admin", Config: wants}, "client.admin fsid",
+		},
+		"operator": {
+			component.Requester{Operator: "bob", Role: "operator", Config: not}, "client.volumes fsid",
+		},
+		"reader": {
+			component.Requester{Operator: "cem", Role: "reader", Config: wants}, "client.reader fsid",
+		},
+		"administrator of objects": {
+			component.Requester{Operator: "ann", Role: "admin", Config: objects},
+			"client.admin fsid objects.access objects.endpoint objects.secret",
+		},
+		"operator of objects": {component.Requester{Operator: "bob", Role: "operator", Config: objects}, "client.files client.volumes fsid objects.access objects.endpoint objects.secret"},
+		"reader of objects": {
+			component.Requester{Operator: "cem", Role: "reader", Config: objects}, "client.reader fsid",
+		},
+		"worker of objects": {
+			component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: objects}, "fsid",
+		},
 	} {
 		test.by.Site = site
 		out, err := a.Issue(have, test.by, &api.CredentialRequest{Schema: 1}, time.Now())

@@ -33,34 +33,68 @@ func TestJudge(t *testing.T) {
 		want  action
 		says  string
 	}{
-		"a new blank disk":                   {found: blank, want: create},
-		"a new disk with files":              {found: files, want: refuse, says: "/dev/a contains ext4 and is left untouched; set wipe: true"},
-		"the same, to be wiped":              {disk: spec.CephDisk{Wipe: true}, found: files, want: create},
-		"no disk":                            {want: refuse, says: "cannot use disk /dev/a: there is no such device"},
-		"an OSD that is made":                {noted: made, found: osdOf(mine, fsid, true), want: serve},
-		"the same, and wipe":                 {disk: spec.CephDisk{Wipe: true}, noted: made, found: osdOf(mine, fsid, true), want: serve},
-		"an OSD that was begun":              {noted: begun, found: osdOf(mine, fsid, false), want: create},
-		"an OSD that was about to be":        {noted: begun, found: blank, want: create},
-		"the same, but marked":               {noted: begun, found: &contents{mark: mine, others: "unknown data"}, want: create},
-		"another disk by the same path":      {noted: begun, found: files, want: refuse, says: "contains ext4 and is left untouched"},
-		"another that was marked":            {noted: begun, found: &contents{mark: other, others: "unknown data"}, want: refuse, says: "left untouched"},
-		"another that is to be wiped":        {disk: spec.CephDisk{Wipe: true}, noted: begun, found: files, want: create},
-		"an OSD whose label was lost":        {noted: made, found: &contents{mark: mine, others: "unknown data"}, want: refuse, says: "is not the disk of OSD 2"},
-		"an OSD of another cluster":          {found: osdOf(other, "else", true), want: refuse, says: "OSD 2 of the Ceph cluster else"},
-		"one of another, to be wiped":        {disk: spec.CephDisk{Wipe: true}, found: osdOf(other, "else", true), want: create},
-		"an OSD of this cluster, not noted":  {found: osdOf(other, fsid, true), want: adopt},
-		"not noted, and wipe":                {disk: spec.CephDisk{Wipe: true}, found: osdOf(other, fsid, true), want: adopt},
-		"half an OSD of this cluster":        {found: osdOf(other, fsid, false), want: refuse, says: "wipe: true"},
-		"a dead disk":                        {noted: made, want: refuse, says: "of OSD 2 cannot be read: there is no such device; to replace it"},
-		"another disk in its place":          {noted: made, found: blank, want: refuse, says: "it contains no data"},
-		"another disk in its place, to wipe": {disk: spec.CephDisk{Wipe: true}, noted: made, found: files, want: refuse, says: "it contains ext4"},
-		"gone and dead":                      {disk: spec.CephDisk{Gone: true}, noted: made, want: purge},
-		"gone, another in its place":         {disk: spec.CephDisk{Gone: true}, noted: made, found: blank, want: purge},
-		"said to be gone, but there":         {disk: spec.CephDisk{Gone: true}, noted: made, found: osdOf(mine, fsid, true), want: serve, says: "disconnect the disk"},
-		"gone for long":                      {disk: spec.CephDisk{Gone: true}, want: nothing},
-		"encrypted by somebody":              {found: &contents{others: "LUKS"}, want: refuse, says: "contains LUKS"},
-		"to be encrypted, but too late":      {disk: spec.CephDisk{Encrypt: true}, noted: made, found: osdOf(mine, fsid, true), want: serve, says: "/dev/a is not encrypted, and cannot be encrypted while it has OSD 2"},
-		"encrypted":                          {disk: spec.CephDisk{Encrypt: true}, noted: &osd{UUID: mine, Encrypted: true, Made: true}, found: osdOf(mine, fsid, true), want: serve},
+		"a new blank disk": {found: blank, want: create},
+		"a new disk with files": {
+			found: files, want: refuse, says: "/dev/a contains ext4 and is left untouched; set wipe: true",
+		},
+		"the same, to be wiped": {disk: spec.CephDisk{Wipe: true}, found: files, want: create},
+		"no disk":               {want: refuse, says: "cannot use disk /dev/a: there is no such device"},
+		"an OSD that is made":   {noted: made, found: osdOf(mine, fsid, true), want: serve},
+		"the same, and wipe": {
+			disk: spec.CephDisk{Wipe: true}, noted: made, found: osdOf(mine, fsid, true), want: serve,
+		},
+		"an OSD that was begun":       {noted: begun, found: osdOf(mine, fsid, false), want: create},
+		"an OSD that was about to be": {noted: begun, found: blank, want: create},
+		"the same, but marked": {
+			noted: begun, found: &contents{mark: mine, others: "unknown data"}, want: create,
+		},
+		"another disk by the same path": {
+			noted: begun, found: files, want: refuse, says: "contains ext4 and is left untouched",
+		},
+		"another that was marked": {
+			noted: begun, found: &contents{mark: other, others: "unknown data"}, want: refuse, says: "left untouched",
+		},
+		"another that is to be wiped": {
+			disk: spec.CephDisk{Wipe: true}, noted: begun, found: files, want: create,
+		},
+		"an OSD whose label was lost": {
+			noted: made, found: &contents{mark: mine, others: "unknown data"}, want: refuse,
+			says: "is not the disk of OSD 2",
+		},
+		"an OSD of another cluster": {
+			found: osdOf(other, "else", true), want: refuse, says: "OSD 2 of the Ceph cluster else",
+		},
+		"one of another, to be wiped": {
+			disk: spec.CephDisk{Wipe: true}, found: osdOf(other, "else", true), want: create,
+		},
+		"an OSD of this cluster, not noted": {found: osdOf(other, fsid, true), want: adopt},
+		"not noted, and wipe": {
+			disk: spec.CephDisk{Wipe: true}, found: osdOf(other, fsid, true), want: adopt,
+		},
+		"half an OSD of this cluster": {found: osdOf(other, fsid, false), want: refuse, says: "wipe: true"},
+		"a dead disk": {
+			noted: made, want: refuse, says: "of OSD 2 cannot be read: there is no such device; to replace it",
+		},
+		"another disk in its place": {noted: made, found: blank, want: refuse, says: "it contains no data"},
+		"another disk in its place, to wipe": {
+			disk: spec.CephDisk{Wipe: true}, noted: made, found: files, want: refuse, says: "it contains ext4",
+		},
+		"gone and dead":              {disk: spec.CephDisk{Gone: true}, noted: made, want: purge},
+		"gone, another in its place": {disk: spec.CephDisk{Gone: true}, noted: made, found: blank, want: purge},
+		"said to be gone, but there": {
+			disk: spec.CephDisk{Gone: true}, noted: made, found: osdOf(mine, fsid, true), want: serve,
+			says: "disconnect the disk",
+		},
+		"gone for long":         {disk: spec.CephDisk{Gone: true}, want: nothing},
+		"encrypted by somebody": {found: &contents{others: "LUKS"}, want: refuse, says: "contains LUKS"},
+		"to be encrypted, but too late": {
+			disk: spec.CephDisk{Encrypt: true}, noted: made, found: osdOf(mine, fsid, true), want: serve,
+			says: "/dev/a is not encrypted, and cannot be encrypted while it has OSD 2",
+		},
+		"encrypted": {
+			disk: spec.CephDisk{Encrypt: true}, noted: &osd{UUID: mine, Encrypted: true, Made: true},
+			found: osdOf(mine, fsid, true), want: serve,
+		},
 	} {
 		test.disk.Path = "/dev/a"
 		got, err := decide(test.disk, test.noted, test.found, trouble, fsid)
@@ -80,15 +114,37 @@ func TestDisks(t *testing.T) {
 		osds   string // ids
 		acts   []string
 	}{
-		"a disk is added":       {disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}, {Path: "/dev/c"}, {Path: "/dev/d"}}, osds: "0123"},
-		"a disk is left out":    {disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}}, says: "/dev/c has OSD", osds: "012"},
-		"a missing disk":        {disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}, {Path: "/dev/c"}, {Path: "/dev/x"}}, says: "/dev/x: there is no such device", osds: "012"},
-		"gone, but not":         {disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}, {Path: "/dev/c", Gone: true}}, says: "disconnect the disk", osds: "012"},
-		"one dies":              {before: func(w *world) { delete(w.disks, "/dev/c") }, disks: three().Ceph.Disks, says: "/dev/c of OSD", osds: "012"},
-		"it is purged":          {before: func(w *world) { delete(w.disks, "/dev/c") }, disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}, {Path: "/dev/c", Gone: true}}, osds: "two"},
-		"it is replaced":        {before: func(w *world) { delete(w.disks, "/dev/c") }, disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}, {Path: "/dev/c", Gone: true}, {Path: "/dev/d"}}, osds: "three"},
-		"a disk with files":     {before: func(w *world) { copy(w.disks["/dev/d"], "XFSB") }, disks: append(three().Ceph.Disks, spec.CephDisk{Path: "/dev/d"}), says: "/dev/d contains XFS", osds: "012"},
-		"the same, to be wiped": {before: func(w *world) { copy(w.disks["/dev/d"], "XFSB") }, disks: append(three().Ceph.Disks, spec.CephDisk{Path: "/dev/d", Wipe: true}), osds: "0123"},
+		"a disk is added": {
+			disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}, {Path: "/dev/c"}, {Path: "/dev/d"}},
+			osds:  "0123",
+		},
+		"a disk is left out": {
+			disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}}, says: "/dev/c has OSD", osds: "012",
+		},
+		"a missing disk": {
+			disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}, {Path: "/dev/c"}, {Path: "/dev/x"}},
+			says:  "/dev/x: there is no such device", osds: "012",
+		},
+		"gone, but not": {
+			disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}, {Path: "/dev/c", Gone: true}},
+			says:  "disconnect the disk", osds: "012",
+		},
+		"one dies": {before: func(w *world) {
+			delete(w.disks, "/dev/c")
+		}, disks: three().Ceph.Disks, says: "/dev/c of OSD", osds: "012"},
+		"it is purged": {before: func(w *world) {
+			delete(w.disks, "/dev/c")
+		}, disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}, {Path: "/dev/c", Gone: true}}, osds: "two"},
+		"it is replaced": {before: func(w *world) {
+			delete(w.disks, "/dev/c")
+		}, disks: []spec.CephDisk{{Path: "/dev/a"}, {Path: "/dev/b"}, {Path: "/dev/c", Gone: true}, {Path: "/dev/d"}},
+			osds: "three"},
+		"a disk with files": {before: func(w *world) {
+			copy(w.disks["/dev/d"], "XFSB")
+		}, disks: append(three().Ceph.Disks, spec.CephDisk{Path: "/dev/d"}), says: "/dev/d contains XFS", osds: "012"},
+		"the same, to be wiped": {before: func(w *world) {
+			copy(w.disks["/dev/d"], "XFSB")
+		}, disks: append(three().Ceph.Disks, spec.CephDisk{Path: "/dev/d", Wipe: true}), osds: "0123"},
 		"of another cluster": {before: func(w *world) {
 			copy(w.disks["/dev/d"], finished("11111111-2222-3333-4444-555555555555", "else", "9"))
 		}, disks: append(three().Ceph.Disks, spec.CephDisk{Path: "/dev/d"}), says: "Ceph cluster else", osds: "012"},
@@ -284,7 +340,8 @@ func TestStranger(t *testing.T) {
 // that is given the dead one's OSD leaves, and the others serve all the time.
 func TestShiftedNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for _, told := range []bool{true, false} { // of the change of names, before the document says that the disk is gone
+		for _, told := range []bool{true, false} {
+			// of the change of names, before the document says that the disk is gone
 			w := newWorld(t)
 			if err := w.ensure(w.host(), three()); err != nil {
 				t.Fatal(err)

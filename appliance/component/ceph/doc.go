@@ -29,8 +29,8 @@
 // OpenStack, its images. Namespaces in one pool would need fewer placement groups, but the drivers of OpenStack do not
 // support them. Users are imported before their pool is created, because the monitor may be older than they are.
 //
-// Alarms ([Host.Checks]) are the health checks of the cluster by what they mean for people (kindOf). Those that only say how
-// a small site was built are none. They cost nothing: the steps ask for the same answer.
+// Alarms ([Host.Checks]) are the health checks of the cluster by what they mean for people (kindOf). Those that only
+// say how a small site was built are none. They cost nothing: the steps ask for the same answer.
 //
 // Disks have the layout of ceph-volume raw, which lists them. They are created with ceph-osd directly and in parallel,
 // because ceph-volume handles one at a time and runs several programs for each. Steps that need Ceph's user or access

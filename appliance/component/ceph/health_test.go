@@ -21,7 +21,8 @@ func TestHealth(t *testing.T) {
 	fail := func(code, message string) string {
 		return strings.Replace(warn(code, message), "HEALTH_WARN", "HEALTH_ERR", 1)
 	}
-	const clean, degraded = "active+clean", "Degraded data redundancy: 24/72 objects degraded (33.333%), 17 pgs degraded"
+	const clean = "active+clean"
+	const degraded = "Degraded data redundancy: 24/72 objects degraded (33.333%), 17 pgs degraded"
 	for name, test := range map[string]struct {
 		groups string
 		checks []string
@@ -52,7 +53,10 @@ func TestHealth(t *testing.T) {
 		},
 		"damaged": {
 			"active+clean+inconsistent",
-			[]string{fail("OSD_SCRUB_ERRORS", "1 scrub errors"), fail("PG_DAMAGED", "Possible data damage: 1 pg inconsistent")},
+			[]string{
+				fail("OSD_SCRUB_ERRORS", "1 scrub errors"),
+				fail("PG_DAMAGED", "Possible data damage: 1 pg inconsistent"),
+			},
 			"major ceph-damaged ceph: 1 scrub errors; Possible data damage: 1 pg inconsistent",
 		},
 		"lost": {
@@ -64,14 +68,17 @@ func TestHealth(t *testing.T) {
 			"minor ceph-slow ceph: 3 slow ops, oldest one blocked for 35 sec, osd.2 has slow ops",
 		},
 		"no files": {
-			clean, []string{fail("MDS_ALL_DOWN", "1 filesystem is offline"), warn("FS_DEGRADED", "1 filesystem is degraded")},
+			clean,
+			[]string{fail("MDS_ALL_DOWN", "1 filesystem is offline"), warn("FS_DEGRADED", "1 filesystem is degraded")},
 			"critical ceph-files-down ceph: 1 filesystem is degraded; 1 filesystem is offline",
 		},
 		"paused": {
 			clean, []string{warn("OSDMAP_FLAGS", "pauserd,pausewr flag(s) set")},
 			"critical ceph-stopped ceph: pauserd,pausewr flag(s) set",
 		},
-		"kept":      {clean, []string{warn("OSDMAP_FLAGS", "noout flag(s) set")}, "minor ceph-other ceph: noout flag(s) set"},
+		"kept": {
+			clean, []string{warn("OSDMAP_FLAGS", "noout flag(s) set")}, "minor ceph-other ceph: noout flag(s) set",
+		},
 		"new error": {clean, []string{fail("SOMETHING_NEW", "all is lost")}, "critical ceph-other ceph: all is lost"},
 		"muted":     {clean, []string{strings.Replace(warn("RECENT_CRASH", "1 crashed"), "false", "true", 1)}, ""},
 		"overdue":   {clean, []string{warn("PG_NOT_SCRUBBED", "12 pgs not scrubbed in time")}, ""},
@@ -132,7 +139,8 @@ func TestChecks(t *testing.T) {
 		if err := h.note(&o); err != nil {
 			t.Fatal(err)
 		}
-		locked := "critical disk-locked host/1/disk/" + h.DiskName(path) + ": one: the site has not given the key of disk " + path + "\n"
+		locked := "critical disk-locked host/1/disk/" + h.DiskName(path) +
+			": one: the site has not given the key of disk " + path + "\n"
 		if got := run(config); !strings.HasPrefix(got, locked) {
 			t.Errorf("without the key of disk %s there is %s", path, got)
 		}

@@ -114,21 +114,30 @@ func TestLook(t *testing.T) {
 		names      []string
 		err        error
 	}{
-		"blank":                 {size: 10 << 20, want: "no data"},
-		"small and blank":       {size: 1 << 20, want: "no data"},
-		"an OSD":                {head: finished(uuid, "f", "7"), size: 10 << 20, want: "OSD 7 of the Ceph cluster f"},
-		"a begun OSD":           {head: newLabel(uuid, nil), size: 10 << 20, want: "an unfinished OSD"},
-		"a label that says 999": {head: append(newLabel(uuid, nil)[:62], 0xff, 0xff, 0xff, 0x7f), size: 10 << 20, want: "a damaged BlueStore label"},
+		"blank":           {size: 10 << 20, want: "no data"},
+		"small and blank": {size: 1 << 20, want: "no data"},
+		"an OSD":          {head: finished(uuid, "f", "7"), size: 10 << 20, want: "OSD 7 of the Ceph cluster f"},
+		"a begun OSD":     {head: newLabel(uuid, nil), size: 10 << 20, want: "an unfinished OSD"},
+		"a label that says 999": {
+			head: append(newLabel(uuid, nil)[:62], 0xff, 0xff, 0xff, 0x7f), size: 10 << 20,
+			want: "a damaged BlueStore label",
+		},
 		"encrypted":             {head: newLUKS(uuid, "f", "7"), size: 10 << 20, want: "OSD 7 of the Ceph cluster f"},
 		"about to be encrypted": {head: newLUKS(uuid, "f", ""), size: 10 << 20, want: "an unfinished OSD"},
-		"encrypted by others":   {head: []byte(luksMagic + "\x00\x02"), size: 10 << 20, names: []string{"LUKS"}, want: "LUKS"},
-		"known to others":       {head: []byte("XFSB"), size: 10 << 20, names: []string{"XFS", "swap"}, want: "XFS; swap"},
+		"encrypted by others": {
+			head: []byte(luksMagic + "\x00\x02"), size: 10 << 20, names: []string{"LUKS"}, want: "LUKS",
+		},
+		"known to others": {
+			head: []byte("XFSB"), size: 10 << 20, names: []string{"XFS", "swap"}, want: "XFS; swap",
+		},
 		"something at the end":  {tail: []byte{1}, size: 10 << 20, want: "unknown data"},
 		"something at 3 MiB":    {head: append(make([]byte, 3<<20), 1), size: 10 << 20, want: "unknown data"},
 		"unreadable":            {size: 10 << 20, err: errors.New("medium error")},
 		"erased flash":          {head: ones, tail: ones, size: len(ones), want: "no data"},
 		"a second header alone": {head: half, size: 10 << 20, names: []string{"LUKS"}, want: "LUKS"},
-		"the same, and marked":  {head: half, tail: newMark(uuid), size: 10 << 20, names: []string{"LUKS"}, want: "unknown data"},
+		"the same, and marked": {
+			head: half, tail: newMark(uuid), size: 10 << 20, names: []string{"LUKS"}, want: "unknown data",
+		},
 	} {
 		content := make([]byte, test.size)
 		copy(content, test.head)

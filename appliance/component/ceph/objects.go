@@ -52,7 +52,10 @@ func (b *bringUp) bringObjects() []component.Step {
 	steps := []component.Step{{Name: "certificate", Check: b.hasCertificate, Apply: b.makeCertificate}}
 	return append(append(steps, b.named...),
 		b.startAs(b.runGateway(), "gateway", time.Minute, gateway(b.node)),
-		component.Step{Name: "gateway API", Check: func(ctx context.Context) error { _, err := b.ask(ctx, false); return err }, Limit: 2 * time.Minute},
+		component.Step{
+			Name: "gateway API", Check: func(ctx context.Context) error { _, err := b.ask(ctx, false); return err },
+			Limit: 2 * time.Minute,
+		},
 		component.Step{Name: "gateway user", Check: b.knowsUser, Apply: b.makeUser})
 }
 

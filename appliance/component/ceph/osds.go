@@ -241,7 +241,8 @@ func (b *bringUp) create(ctx context.Context, d disk) (*osd, error) {
 			return nil, err
 		}
 	}
-	if o.ID < 0 { // after marking the disk, so that an OSD that the cluster knows is always found again, whatever its path
+	if o.ID < 0 {
+		// after marking the disk, so that an OSD that the cluster knows is always found again, whatever its path
 		keys, err := b.keys()
 		if err != nil {
 			return nil, err
@@ -310,7 +311,8 @@ func (b *bringUp) format(ctx context.Context, o *osd) error {
 	if err := errors.Join(b.hand(o), u.File().Write(b.Root)); err != nil {
 		return err
 	}
-	if err := b.Machine.StopUnit(ctx, u.Name); err != nil { // left by a daemon that was killed, or by an OSD of the same number
+	if err := b.Machine.StopUnit(ctx, u.Name); err != nil {
+		// left by a daemon that was killed, or by an OSD of the same number
 		return err
 	}
 	if err := b.Machine.StartUnit(ctx, u.Name); err != nil {

@@ -145,7 +145,8 @@ func (Authority) Issue(
 		}
 		kind, ok := known[name]
 		if !ok || kind.control && !control {
-			return nil, api.Denied.Errorf("cannot issue certificate %q of Kubernetes: the requester has no right to it", name)
+			return nil, api.Denied.Errorf("cannot issue certificate %q of Kubernetes: the requester has no right to it",
+				name)
 		}
 		subject, err := kind.subject(by)
 		if err != nil {

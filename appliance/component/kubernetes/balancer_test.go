@@ -62,7 +62,10 @@ func TestBalance(t *testing.T) {
 			[]string{service("a", 1, port(6443, "TCP"))},
 			"a: port 6443/tcp is the host's own (kube-apiserver.service)",
 		},
-		{"within a range", []string{service("a", 1, port(8010, "TCP"))}, "a: port 8010/tcp is the host's own (x.service)"},
+		{
+			"within a range", []string{service("a", 1, port(8010, "TCP"))},
+			"a: port 8010/tcp is the host's own (x.service)",
+		},
 		{"a port of the loopback interface", []string{service("a", 1, port(9000, "TCP"))}, "a: " + all},
 		{
 			"traffic stays on its node",

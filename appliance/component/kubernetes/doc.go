@@ -17,16 +17,16 @@
 // which is replaced in one transaction. A pod without rules has no network. Its address is read from the files of the
 // network plugins before its first container starts, so a pod waits for no more than the transaction.
 //
-// Pods of different nodes reach each other by plain routes, one for each node's range, without encapsulation. That needs
-// the nodes in one layer-2 network, or routers that know the ranges.
+// Pods of different nodes reach each other by plain routes, one for each node's range, without encapsulation. That
+// needs the nodes in one layer-2 network, or routers that know the ranges.
 //
 // The API server logs changes, and who requested them, to the journal of its unit. In the configuration,
 // kubernetes.audit selects what is logged, kubernetes.oidc accepts tokens besides certificates, and kubernetes.kubelet
 // sets limits for pods.
 //
-// Alarms ([Host.Checks]) come from what is there anyway: the enforcer watches all pods, and a kubelet measures volumes. Pods
-// of one Deployment have one alarm, whose text says how many fail and why. Each host tells what the cluster thinks of its own
-// node; the rest is found on the controller.
+// Alarms ([Host.Checks]) come from what is there anyway: the enforcer watches all pods, and a kubelet measures volumes.
+// Pods of one Deployment have one alarm, whose text says how many fail and why. Each host tells what the cluster thinks
+// of its own node; the rest is found on the controller.
 //
 // On controllers this daemon serves the metrics API ([Meter]) with the figures of the kubelets.
 //

@@ -28,7 +28,8 @@ func TestDrain(t *testing.T) {
 		body, _ := io.ReadAll(r.Body)
 		switch {
 		case r.Method == http.MethodPatch && r.URL.Path == "/api/v1/nodes/one":
-			if err := json.Unmarshal(body, &node); err != nil || r.Header.Get("Content-Type") != "application/merge-patch+json" {
+			if err := json.Unmarshal(body, &node); err != nil ||
+				r.Header.Get("Content-Type") != "application/merge-patch+json" {
 				t.Errorf("patch %s: %v", body, err)
 			}
 		case r.URL.Path == "/api/v1/nodes/one" && cordonedByOthers:
@@ -53,7 +54,8 @@ func TestDrain(t *testing.T) {
 	left, err := drain(t.Context(), r, "one", false)
 	want := []string{
 		"pod a/alone has no controller such as a Deployment, so nothing would start it again: delete it, or lock with --force",
-		"pod a/db cannot leave: 429 it would violate the pod's disruption budget", "pod a/old is ending", "pod a/web is ending",
+		"pod a/db cannot leave: 429 it would violate the pod's disruption budget", "pod a/old is ending",
+		"pod a/web is ending",
 	}
 	if err != nil || !reflect.DeepEqual(left, want) {
 		t.Errorf("left: %q, %v", left, err)
@@ -62,7 +64,8 @@ func TestDrain(t *testing.T) {
 		t.Errorf("the cluster was asked for %q", calls)
 	}
 	calls = nil
-	if _, err := drain(t.Context(), r, "one", true); err != nil || !reflect.DeepEqual(calls, []string{"DELETE web", "DELETE db", "DELETE alone"}) {
+	if _, err := drain(t.Context(), r, "one", true); err != nil ||
+		!reflect.DeepEqual(calls, []string{"DELETE web", "DELETE db", "DELETE alone"}) {
 		t.Errorf("forced: %q, %v", calls, err)
 	}
 	if err := uncordon(t.Context(), r, "one"); err != nil || node["spec"].(map[string]any)["unschedulable"] != nil {

@@ -662,7 +662,8 @@ func (h *Host) leave(ctx context.Context) error {
 		return err
 	}
 	program := ""
-	for _, name := range []string{table, "ip kube-proxy", "ip6 kube-proxy"} { // kube-proxy does not remove its tables, which affect ports of this host
+	for _, name := range []string{table, "ip kube-proxy", "ip6 kube-proxy"} {
+		// kube-proxy does not remove its tables, which affect ports of this host
 		program += "table " + name + " {\n}\ndelete table " + name + "\n"
 	}
 	if err := h.Machine.Load(ctx, program); err != nil {

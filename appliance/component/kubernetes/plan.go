@@ -165,7 +165,11 @@ func encryption(key []byte) ([]byte, error) {
 	return json.Marshal(object{
 		"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
 		"resources": []any{object{"resources": []string{"secrets"}, "providers": []any{
-			object{"secretbox": object{"keys": []any{object{"name": "site", "secret": base64.StdEncoding.EncodeToString(key)}}}},
+			object{
+				"secretbox": object{
+					"keys": []any{object{"name": "site", "secret": base64.StdEncoding.EncodeToString(key)}},
+				},
+			},
 			object{"identity": object{}},
 		}}},
 	})
@@ -228,7 +232,8 @@ func (p plan) units() []component.Unit {
 			Lines: agent,
 			Reads: []string{runDir + "/kubelet.yaml", runDir + "/kubelet.conf", keyDir + "/" + certNode + ".crt",
 				keyDir + "/" + certKubelet + ".crt", keyDir + "/" + clusterCA + ".crt"}},
-		{Name: "kube-proxy.service", Description: "Kubernetes service addresses", Head: []string{"StartLimitIntervalSec=0"},
+		{Name: "kube-proxy.service", Description: "Kubernetes service addresses",
+			Head:    []string{"StartLimitIntervalSec=0"},
 			Program: []string{"/usr/bin/kube-proxy", "--config=/" + runDir + "/kube-proxy.yaml"},
 			Lines:   append(always(), p.serviceRoute()...),
 			Reads: []string{runDir + "/kube-proxy.yaml", runDir + "/kube-proxy.conf",

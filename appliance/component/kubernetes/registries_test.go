@@ -15,7 +15,10 @@ func sampleRegistries() []spec.Registry {
 	return []spec.Registry{
 		{Name: "10.77.0.1:5000", PlainHTTP: true},
 		{Name: "registry.site:5001", Authority: "PEM\n", Username: "edge", Password: `a"b\c<`},
-		{Name: "docker.io", Mirrors: []string{"registry.site:5001/hub", "10.77.0.1:5000"}, Username: "u", Password: "p"},
+		{
+			Name: "docker.io", Mirrors: []string{"registry.site:5001/hub", "10.77.0.1:5000"}, Username: "u",
+			Password: "p",
+		},
 		{Name: "*", Mirrors: []string{"mirror.site"}},
 	}
 }

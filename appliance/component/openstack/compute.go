@@ -80,8 +80,15 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 		}},
 		// Python that loads modules; before, it would hold up the APIs.
 		{Name: "workers", Parallel: [][]component.Step{
-			{b.start(unitCompute), b.throttled(component.Step{Name: stepHypervisor, Check: b.hasHypervisor, Limit: 3 * time.Minute}), b.start(unitConsole)},
-			{b.start(unitMetadata), b.throttled(component.Step{Name: stepNetwork, Check: b.hasNetwork, Limit: 3 * time.Minute})},
+			{
+				b.start(unitCompute),
+				b.throttled(component.Step{Name: stepHypervisor, Check: b.hasHypervisor, Limit: 3 * time.Minute}),
+				b.start(unitConsole),
+			},
+			{
+				b.start(unitMetadata),
+				b.throttled(component.Step{Name: stepNetwork, Check: b.hasNetwork, Limit: 3 * time.Minute}),
+			},
 			{b.throttled(component.Step{Name: "physical networks", Check: b.hasUplinks, Apply: b.makeUplinks})},
 		}},
 	}...)

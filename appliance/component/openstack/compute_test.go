@@ -233,8 +233,10 @@ func TestRegistered(t *testing.T) {
 		asks func(context.Context) error
 		then string
 	}{
-		"/v2.0/agents":                {b.hasNetwork, strings.ReplaceAll(answers["/v2.0/agents"], "false", "true")},
-		"/v2.1/os-hypervisors/detail": {b.hasHypervisor, strings.ReplaceAll(answers["/v2.1/os-hypervisors/detail"], "other", "controller-0")},
+		"/v2.0/agents": {b.hasNetwork, strings.ReplaceAll(answers["/v2.0/agents"], "false", "true")},
+		"/v2.1/os-hypervisors/detail": {
+			b.hasHypervisor, strings.ReplaceAll(answers["/v2.1/os-hypervisors/detail"], "other", "controller-0"),
+		},
 	} {
 		if err := test.asks(t.Context()); err == nil {
 			t.Errorf("%s: it holds too early", name)

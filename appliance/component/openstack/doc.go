@@ -34,8 +34,8 @@
 // TLS, and stored there in a directory of root and in settings that one group can read. They are never in arguments,
 // units, logs or images.
 //
-// Alarms ([Controller.Checks], [Compute.Checks]) come from nova's tables, from the answers that the steps get anyway, and
-// from the message queue. A virtual machine that its owner stopped, also from inside, has none.
+// Alarms ([Controller.Checks], [Compute.Checks]) come from nova's tables, from the answers that the steps get anyway,
+// and from the message queue. A virtual machine that its owner stopped, also from inside, has none.
 //
 // Rejected: Debian's init scripts and units (they guess arguments, start eight processes and write world-readable
 // logs); TLS in each uwsgi (a second process each), nginx or haproxy (another package to maintain, while the Go

@@ -48,7 +48,9 @@ func TestQueues(t *testing.T) {
 		want   string
 	}{
 		{[]backlog{{queue: "conductor", consumers: 1}, {queue: "scheduler", consumers: 3}}, nil, ""},
-		{[]backlog{{queue: "conductor", consumers: 1, messages: 7}, {queue: "scheduler"}, {queue: "other", missing: true}}, nil,
+		{[]backlog{
+			{queue: "conductor", consumers: 1, messages: 7}, {queue: "scheduler"}, {queue: "other", missing: true},
+		}, nil,
 			"major openstack-queue-stuck openstack: 7 messages wait in queue conductor; " +
 				"nobody reads queue scheduler; nobody reads queue other\n"},
 		{nil, errors.New("connection refused"),
@@ -124,7 +126,9 @@ func TestMachines(t *testing.T) {
 		},
 		"FROM nova_cell0.instances": {`{"id": "7", "name": "homeless", "state": "error", "task": null, "power": 0,
 				"fault": null, "began": null}`},
-		"FROM nova_api.instance_group_policy": {`{"id": "8", "name": "apart", "host": "controller-0", "machines": "a, b"}`},
+		"FROM nova_api.instance_group_policy": {
+			`{"id": "8", "name": "apart", "host": "controller-0", "machines": "a, b"}`,
+		},
 	}
 	m := &ended{}
 	h := &Controller{Host: Host{Root: t.TempDir(), Machine: m, Node: "controller-0", Now: time.Now}, Control: true}

@@ -74,7 +74,8 @@ func (b *bringUp) makeSchema(s schema) func(context.Context) error {
 			if !slices.Contains(young, name) || hasRevision(ctx, db, name, want) == nil {
 				continue
 			}
-			if err := b.Machine.StopUnit(ctx, syncOf(s)); err != nil { // it may be at work still for a daemon that ended
+			if err := b.Machine.StopUnit(ctx, syncOf(s)); err != nil {
+				// it may be at work still for a daemon that ended
 				return err
 			}
 			if err := execAll(ctx, db, fmt.Sprintf("DROP DATABASE IF EXISTS `%s`", name),

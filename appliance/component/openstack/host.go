@@ -69,7 +69,8 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 			Serves: component.Always})) // all APIs work by then
 }
 
-// begin returns the plan of the control plane without secrets, which the first steps add before any other step needs them.
+// begin returns the plan of the control plane without secrets, which the first steps add before any other step needs
+// them.
 func (h *Controller) begin(c *spec.Config) (*bringUp, error) {
 	address, err := h.reached(c)
 	b := &bringUp{part: part{Host: &h.Host, plan: plan{spec: c.OpenStack.Defaults(), node: h.Node, address: address},

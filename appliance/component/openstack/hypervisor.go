@@ -93,13 +93,16 @@ func (p hypervisor) network() []service {
 			lines: append(append(home, rights(true, "CAP_NET_ADMIN", "CAP_NET_RAW", "CAP_NET_BROADCAST",
 				"CAP_SYS_NICE", "CAP_IPC_LOCK")...), "MemoryDenyWriteExecute=yes",
 				"PrivateDevices=no", "DeviceAllow=/dev/net/tun rw", "RestrictAddressFamilies=AF_PACKET")},
-		{name: unitChassis, description: "OVN, flows of this host", user: switchUser, groups: []string{"neutron"}, wants: []string{unitSwitch},
+		{name: unitChassis, description: "OVN, flows of this host", user: switchUser, groups: []string{"neutron"},
+			wants: []string{unitSwitch},
 			exec: []string{"/usr/bin/ovn-controller", "unix:/" + switchSocket,
 				"--unixctl=/run/openstack-ovn-controller/ctl", "-vsyslog:off"},
 			lines: []string{"Type=exec", "RuntimeDirectory=openstack-ovn-controller", "Environment=OVS_RUNDIR=/" +
 				switchDir, "MemoryDenyWriteExecute=yes"}},
 		// What it starts for each network, and machines speak to, gives up all rights.
-		{name: unitMetadata, description: "OVN, metadata of machines", user: "root", open: true, wants: []string{unitSwitchDatabase}, keys: []string{runDir + "/neutron-metadata.conf"}, uses: []string{caFile},
+		{name: unitMetadata, description: "OVN, metadata of machines", user: "root", open: true,
+			wants: []string{unitSwitchDatabase}, keys: []string{runDir + "/neutron-metadata.conf"},
+			uses: []string{caFile},
 			exec: []string{"/usr/bin/neutron-ovn-metadata-agent", "--config-file=%d/neutron-metadata.conf"},
 			lines: append(agent, rights(false, "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_DAC_READ_SEARCH", "CAP_FOWNER",
 				"CAP_KILL", "CAP_NET_ADMIN", "CAP_NET_BIND_SERVICE",
@@ -118,8 +121,10 @@ func datapath(kernel bool) string {
 // switchSettings are what OVN reads in the switch's database.
 func (p hypervisor) switchSettings() (list []string) {
 	for _, pair := range [][2]string{
-		{"system-id", p.node}, {"hostname", p.node}, {"ovn-remote", "unix:/" + ovnSocket("sb")}, {"ovn-encap-type", "geneve"}, {"ovn-encap-ip", p.address},
-		{"ovn-bridge", "br-int"}, {"ovn-bridge-datapath-type", datapath(p.switching)}, {"ovn-cms-options", "enable-chassis-as-gw"},
+		{"system-id", p.node}, {"hostname", p.node}, {"ovn-remote", "unix:/" + ovnSocket("sb")},
+		{"ovn-encap-type", "geneve"}, {"ovn-encap-ip", p.address},
+		{"ovn-bridge", "br-int"}, {"ovn-bridge-datapath-type", datapath(p.switching)},
+		{"ovn-cms-options", "enable-chassis-as-gw"},
 	} {
 		list = append(list, `external_ids:`+pair[0]+`=\"`+pair[1]+`\"`)
 	}
@@ -131,10 +136,12 @@ func (p hypervisor) switchSettings() (list []string) {
 func (p hypervisor) machines() []service {
 	home := []string{"RuntimeDirectory=libvirt", "RuntimeDirectoryPreserve=yes"}
 	return []service{
-		{name: unitGuestLog, description: "Logs of virtual machines", user: "root", exec: []string{"/usr/sbin/virtlogd"}, writes: []string{instancesDir},
+		{name: unitGuestLog, description: "Logs of virtual machines", user: "root",
+			exec: []string{"/usr/sbin/virtlogd"}, writes: []string{instancesDir},
 			lines: append(home, "Type=notify", "UMask=0077", "LimitNOFILE=65536", "LogsDirectory=libvirt",
 				"PrivateNetwork=yes", "MemoryDenyWriteExecute=yes", "CapabilityBoundingSet=CAP_DAC_OVERRIDE")},
-		{name: unitLibvirt, description: "Virtual machines", user: "root", open: true, wants: []string{unitGuestLog, unitSwitch},
+		{name: unitLibvirt, description: "Virtual machines", user: "root", open: true,
+			wants:      []string{unitGuestLog, unitSwitch},
 			conditions: []string{"After=dbus.service"}, // it ends with the bus, and nobody could ask machines to stop
 			exec:       []string{"/usr/sbin/libvirtd", "--config", "/" + libvirtSet},
 			uses:       []string{libvirtSet, emulatorSet},
@@ -146,7 +153,8 @@ func (p hypervisor) machines() []service {
 					"CAP_NET_ADMIN", "CAP_NET_BIND_SERVICE", "CAP_NET_RAW", "CAP_PERFMON", "CAP_SETGID", "CAP_SETPCAP",
 					"CAP_SETUID", "CAP_SYS_ADMIN", "CAP_SYS_CHROOT", "CAP_SYS_NICE",
 					"CAP_SYS_PTRACE", "CAP_SYS_RESOURCE")...)},
-		{name: unitGuests, description: "Virtual machines stop before the host does", user: "root", open: true, once: true, wants: []string{unitLibvirt, "virt-guest-shutdown.target"},
+		{name: unitGuests, description: "Virtual machines stop before the host does", user: "root", open: true,
+			once: true, wants: []string{unitLibvirt, "virt-guest-shutdown.target"},
 			conditions: []string{"After=" + strings.Join(append(underMachines(), unitChassis), " ")},
 			exec:       []string{"/usr/lib/libvirt/libvirt-guests.sh", "start"},
 			lines: []string{"RemainAfterExit=yes", "ExecStop=/usr/lib/libvirt/libvirt-guests.sh stop",
@@ -162,8 +170,15 @@ func (p hypervisor) files() []component.File {
 			`unix_sock_rw_perms = "0770"`, `auth_unix_ro = "none"`,
 			`auth_unix_rw = "none"`)},
 		// Machines are confined by their user, by seccomp and by devices of their own.
-		{Path: emulatorSet, Mode: 0o644, Text: lines(`user = "libvirt-qemu"`, `group = "kvm"`, `security_driver = "none"`, `vnc_listen = "127.0.0.1"`, `max_core = 0`)},
-		{Path: guestsSet, Mode: 0o644, Text: lines("ON_BOOT=ignore", "ON_SHUTDOWN=shutdown", "PARALLEL_SHUTDOWN=8", "SHUTDOWN_TIMEOUT=60")},
+		{
+			Path: emulatorSet, Mode: 0o644,
+			Text: lines(`user = "libvirt-qemu"`, `group = "kvm"`, `security_driver = "none"`,
+				`vnc_listen = "127.0.0.1"`, `max_core = 0`),
+		},
+		{
+			Path: guestsSet, Mode: 0o644,
+			Text: lines("ON_BOOT=ignore", "ON_SHUTDOWN=shutdown", "PARALLEL_SHUTDOWN=8", "SHUTDOWN_TIMEOUT=60"),
+		},
 	}
 	for _, u := range p.units() {
 		list = append(list, u.unit().File())

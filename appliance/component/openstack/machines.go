@@ -14,8 +14,8 @@ import (
 	"roost/appliance/spec"
 )
 
-// Virtual machines are read from nova's tables: the API would take a second of Python for a thousand of them, and cannot
-// be asked for those that stopped by themselves.
+// Virtual machines are read from nova's tables: the API would take a second of Python for a thousand of them, and
+// cannot be asked for those that stopped by themselves.
 
 // instance is a virtual machine that does not simply run, or do what its owner wants (nova/db/main/models.py).
 type instance struct {
@@ -34,8 +34,8 @@ const (
 )
 
 // instancesIn returns the query for them in one of nova's cells. The last condition is for those that nova recorded as
-// stopped because they were: nobody asked for that action. The last row of a machine is the one with its greatest id; by
-// ORDER BY and LIMIT, MariaDB would read the table backwards for each machine.
+// stopped because they were: nobody asked for that action. The last row of a machine is the one with its greatest id;
+// by ORDER BY and LIMIT, MariaDB would read the table backwards for each machine.
 func instancesIn(cell string) string {
 	return strings.NewReplacer("CELL", cell, "MOST", strconv.Itoa(mostMachines)).Replace(
 		`SELECT JSON_OBJECT('id', i.uuid, 'name', i.display_name, 'state', i.vm_state, 'task', i.task_state,

@@ -77,7 +77,10 @@ func allProjects() []project {
 		{name: "cinder", kind: "volumev3", title: "cinderv3", user: "cinder", port: 8776, path: "/v3/%(project_id)s",
 			script: "cinder-wsgi", args: []string{"--pyargv", "--config-file=%d/cinder.conf"}, health: "/",
 			schemas: []schema{{"cinder", "cinder/db/migrations/versions"}}},
-		{name: "nova-metadata", env: "OS_NOVA_CONFIG_FILES=/etc/nova/api-paste.ini;%d/nova.conf", user: "nova", port: 8775, script: "nova-metadata-wsgi", health: "/"},
+		{
+			name: "nova-metadata", env: "OS_NOVA_CONFIG_FILES=/etc/nova/api-paste.ini;%d/nova.conf", user: "nova",
+			port: 8775, script: "nova-metadata-wsgi", health: "/",
+		},
 		{name: "horizon", user: "horizon", port: 443, script: "/usr/share/openstack-dashboard/wsgi.py",
 			health: "/static/dashboard/manifest.json",
 			args:   []string{"--static-map", "/static=/usr/share/openstack-dashboard/static"}},

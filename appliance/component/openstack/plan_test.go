@@ -55,15 +55,30 @@ func TestIssue(t *testing.T) {
 		kind api.Kind // empty: it works
 		gets int
 	}{
-		"controller":         {controller(), api.CredentialRequest{Requests: map[string]string{certServer: request}}, "", len(have)},
-		"another name":       {controller(), api.CredentialRequest{Requests: map[string]string{"root": request}}, api.Denied, 0},
-		"no request":         {controller(), api.CredentialRequest{Requests: map[string]string{certServer: "x"}}, api.Invalid, 0},
-		"worker":             {worker, api.CredentialRequest{}, api.Denied, 0},
-		"not configured":     {unwilling, api.CredentialRequest{}, api.Denied, 0},
-		"administrator":      {component.Requester{Operator: "ann", Role: "admin", Site: site()}, api.CredentialRequest{}, "", 1},
-		"reader":             {component.Requester{Operator: "bob", Role: "reader", Site: site()}, api.CredentialRequest{}, "", 1},
-		"nobody":             {component.Requester{Operator: "eve", Role: "", Site: site()}, api.CredentialRequest{}, api.Denied, 0},
-		"operator's request": {component.Requester{Operator: "ann", Role: "admin", Site: site()}, api.CredentialRequest{Requests: map[string]string{certServer: request}}, api.Denied, 0},
+		"controller": {
+			controller(), api.CredentialRequest{Requests: map[string]string{certServer: request}}, "", len(have),
+		},
+		"another name": {
+			controller(), api.CredentialRequest{Requests: map[string]string{"root": request}}, api.Denied, 0,
+		},
+		"no request": {
+			controller(), api.CredentialRequest{Requests: map[string]string{certServer: "x"}}, api.Invalid, 0,
+		},
+		"worker":         {worker, api.CredentialRequest{}, api.Denied, 0},
+		"not configured": {unwilling, api.CredentialRequest{}, api.Denied, 0},
+		"administrator": {
+			component.Requester{Operator: "ann", Role: "admin", Site: site()}, api.CredentialRequest{}, "", 1,
+		},
+		"reader": {
+			component.Requester{Operator: "bob", Role: "reader", Site: site()}, api.CredentialRequest{}, "", 1,
+		},
+		"nobody": {
+			component.Requester{Operator: "eve", Role: "", Site: site()}, api.CredentialRequest{}, api.Denied, 0,
+		},
+		"operator's request": {
+			component.Requester{Operator: "ann", Role: "admin", Site: site()},
+			api.CredentialRequest{Requests: map[string]string{certServer: request}}, api.Denied, 0,
+		},
 	} {
 		out, err := a.Issue(have, test.by, &test.join, time.Now())
 		if test.kind != "" {

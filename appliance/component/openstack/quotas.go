@@ -87,7 +87,8 @@ func (c *cloud) quota(ctx context.Context, l limits, project string, desired map
 		return err
 	}
 	for name, want := range desired {
-		if is, ok := have[l.object][name].(json.Number); ok && is.String() == strconv.Itoa(want) { // as gophercloud decodes them
+		if is, ok := have[l.object][name].(json.Number); ok && is.String() == strconv.Itoa(want) {
+			// as gophercloud decodes them
 			delete(desired, name)
 		}
 	}

@@ -265,7 +265,8 @@ func (c *cloud) images(ctx context.Context) error {
 	client := c.service("image")
 	for _, name := range slices.Sorted(maps.Keys(c.plan.spec.Images)) {
 		desired := c.plan.spec.Images[name]
-		page, err := images.List(client, images.ListOpts{Name: name, Visibility: images.ImageVisibilityPublic}).AllPages(ctx)
+		page, err := images.List(client, images.ListOpts{Name: name, Visibility: images.ImageVisibilityPublic}).
+			AllPages(ctx)
 		if err != nil {
 			return fmt.Errorf("cannot read images: %w", err)
 		}

@@ -79,8 +79,10 @@ func TestStopOrder(t *testing.T) {
 	for _, chain := range [][]string{
 		{unitCompute, unitGuests, unitLibvirt, unitSwitch, unitSwitchDatabase},
 		{unitGuests, unitChassis, unitSwitch},
-		{unitGuests, unitDatabase}, {unitGuests, unitQueue}, {unitGuests, unitNorth}, {unitGuests, unitSouth}, {unitGuests, unitNorthd},
-		{unitOf("nova"), unitDatabase}, {unitOf("keystone"), unitDatabase}, {unitWorkers, unitQueue}, {unitWorkers, unitDatabase},
+		{unitGuests, unitDatabase}, {unitGuests, unitQueue}, {unitGuests, unitNorth}, {unitGuests, unitSouth},
+		{unitGuests, unitNorthd},
+		{unitOf("nova"), unitDatabase}, {unitOf("keystone"), unitDatabase}, {unitWorkers, unitQueue},
+		{unitWorkers, unitDatabase},
 	} {
 		for i := range chain[1:] {
 			if !before(chain[i], chain[i+1], 0) {

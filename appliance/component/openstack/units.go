@@ -76,17 +76,23 @@ func (p plan) stores() []service {
 		"SuccessExitStatus=143",
 	}
 	return []service{
-		{name: unitDatabase, description: "Database of OpenStack", user: "mysql", exec: []string{"/usr/sbin/mariadbd", "--defaults-file=/" + databaseSet},
+		{name: unitDatabase, description: "Database of OpenStack", user: "mysql", exec: []string{
+			"/usr/sbin/mariadbd", "--defaults-file=/" + databaseSet,
+		},
 			wants: []string{unitMakeDatabase}, lines: []string{"Type=notify", "TimeoutStartSec=15min",
 				"TimeoutStopSec=15min", "RuntimeDirectory=mysqld", "LimitNOFILE=32768",
 				"Environment=MALLOC_ARENA_MAX=1"},
 			writes: []string{"/var/lib/mysql"}, uses: []string{databaseSet}},
-		{name: unitQueue, description: "Message queue of OpenStack", user: "rabbitmq", exec: []string{"/usr/lib/rabbitmq/bin/rabbitmq-server"},
+		{name: unitQueue, description: "Message queue of OpenStack", user: "rabbitmq", exec: []string{
+			"/usr/lib/rabbitmq/bin/rabbitmq-server",
+		},
 			before: [][]string{{"/usr/bin/install", "-m", "0400", "%d/erlang.cookie",
 				"/run/openstack-queue/.erlang.cookie"}},
 			lines: rabbit, writes: []string{"/var/lib/rabbitmq"}, keys: []string{runDir + "/rabbitmq.conf",
 				runDir + "/definitions.json", runDir + "/erlang.cookie"}},
-		{name: unitCache, description: "Cache of OpenStack", user: "memcache", exec: []string{"/usr/bin/memcached", "-s", "/" + cacheAt, "-a", "0660", "-m", "64"},
+		{name: unitCache, description: "Cache of OpenStack", user: "memcache", exec: []string{
+			"/usr/bin/memcached", "-s", "/" + cacheAt, "-a", "0660", "-m", "64",
+		},
 			lines: []string{"Type=exec", "RuntimeDirectory=memcached", "MemoryDenyWriteExecute=yes"}},
 		ovsdb(unitNorth, "nb"), ovsdb(unitSouth, "sb"),
 		{name: unitNorthd, description: "OVN, from networks to flows", user: "neutron",

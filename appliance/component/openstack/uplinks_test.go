@@ -93,8 +93,14 @@ func TestUplinks(t *testing.T) {
 	}{
 		{nil, "map[br-int:[patch-x]]", ""},
 		{map[string]string{"plant": first}, "map[br-int:[patch-x] phy-plant:[eth1]]", `"plant:phy-plant"`},
-		{map[string]string{"plant": first, "yard": ""}, "map[br-int:[patch-x] phy-plant:[eth1] phy-yard:[]]", `"plant:phy-plant,yard:phy-yard"`},
-		{map[string]string{"plant": second, "yard": first}, "map[br-int:[patch-x] phy-plant:[eth2] phy-yard:[eth1]]", `"plant:phy-plant,yard:phy-yard"`},
+		{
+			map[string]string{"plant": first, "yard": ""}, "map[br-int:[patch-x] phy-plant:[eth1] phy-yard:[]]",
+			`"plant:phy-plant,yard:phy-yard"`,
+		},
+		{
+			map[string]string{"plant": second, "yard": first}, "map[br-int:[patch-x] phy-plant:[eth2] phy-yard:[eth1]]",
+			`"plant:phy-plant,yard:phy-yard"`,
+		},
 		{map[string]string{"yard": second}, "map[br-int:[patch-x] phy-yard:[eth2]]", `"yard:phy-yard"`},
 		{nil, "map[br-int:[patch-x]]", ""},
 	} {
@@ -123,8 +129,13 @@ func TestNoUplink(t *testing.T) {
 		spec spec.OpenStack
 		says string
 	}{
-		"the host's own":  {spec.OpenStack{Physical: map[string]string{"plant": "52:54:00:00:00:0a"}}, "it has address 10.0.0.2 of the host"},
-		"no such card":    {spec.OpenStack{Physical: map[string]string{"plant": "52:54:00:00:00:0f"}}, "no interface 52:54:00:00:00:0f"},
+		"the host's own": {
+			spec.OpenStack{Physical: map[string]string{"plant": "52:54:00:00:00:0a"}},
+			"it has address 10.0.0.2 of the host",
+		},
+		"no such card": {
+			spec.OpenStack{Physical: map[string]string{"plant": "52:54:00:00:00:0f"}}, "no interface 52:54:00:00:00:0f",
+		},
 		"no such network": {spec.OpenStack{Networks: plant}, "cannot create network hall"},
 	} {
 		s := &switches{bridges: map[string][]string{"br-int": {}}}

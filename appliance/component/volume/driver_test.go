@@ -84,7 +84,10 @@ func TestCreate(t *testing.T) {
 		{name: "pvc-1", how: writer(one), id: "kubernetes/pvc-1", size: 1 << 30},
 		{name: "pvc-1", least: 2 << 30, how: writer(one), code: codes.AlreadyExists},
 		{name: "pvc-1", most: mib, how: writer(one), code: codes.AlreadyExists},
-		{name: "pvc-2", least: mib + 1, how: writer(pod), parameters: map[string]string{"pool": "fast"}, id: "fast/pvc-2", size: 2 * mib},
+		{
+			name: "pvc-2", least: mib + 1, how: writer(pod), parameters: map[string]string{"pool": "fast"},
+			id: "fast/pvc-2", size: 2 * mib,
+		},
 		{name: "pvc-3", most: 5*mib + 7, how: raw(many), id: "kubernetes/pvc-3", size: 5 * mib},
 		{name: long, how: writer(one), id: "kubernetes/name-2ba2d0b8c8d66b0e4b3d6a1d8c2f4c3e", size: 1 << 30},
 		{name: "pvc-4", least: mib + 1, most: mib + 2, how: writer(one), code: codes.OutOfRange},

@@ -127,7 +127,8 @@ func (d *Driver) NodePublishVolume(
 	}
 	p := publication{device: device, number: number, staging: r.GetStagingTargetPath(), target: r.GetTargetPath(),
 		block: r.GetVolumeCapability().GetBlock() != nil, readOnly: r.GetReadonly() || how == reading,
-		single: r.GetVolumeCapability().GetAccessMode().GetMode() == csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER}
+		single: r.GetVolumeCapability().GetAccessMode().
+			GetMode() == csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER}
 	if err := p.make(); err != nil {
 		if _, ok := status.FromError(err); ok {
 			return nil, err
@@ -291,7 +292,10 @@ func (d *Driver) NodeGetVolumeStats(
 	}
 	block := s.Bsize
 	out := &csi.NodeGetVolumeStatsResponse{Usage: []*csi.VolumeUsage{
-		{Unit: csi.VolumeUsage_BYTES, Total: int64(s.Blocks) * block, Available: int64(s.Bavail) * block, Used: int64(s.Blocks-s.Bfree) * block},
+		{
+			Unit: csi.VolumeUsage_BYTES, Total: int64(s.Blocks) * block, Available: int64(s.Bavail) * block,
+			Used: int64(s.Blocks-s.Bfree) * block,
+		},
 	}}
 	if !image.shared() { // which has no number of files that it may hold
 		out.Usage = append(out.Usage,

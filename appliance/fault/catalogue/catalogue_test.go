@@ -80,16 +80,22 @@ func TestCauses(t *testing.T) {
 
 func TestValidate(t *testing.T) {
 	for name, test := range map[string]struct{ old, with, want string }{
-		"an id twice":             {"id: disk-missing", "id: disk-failing", "alarm disk-failing: there are two of this id"},
-		"a number as id":          {"id: disk-missing", "id: 100.110", "want an id of words"},
-		"an unknown field":        {"covers:", "cover:", "field cover not found"},
-		"an unknown entity":       {"entity: host/disk", "entity: disk", `its entity "disk" is unknown`},
-		"an unknown cause":        {"[disk-failing]", "[disk-broken]", "its cause disk-broken does not exist"},
-		"a circle":                {"[disk-failing]", "[disk-missing]", "alarm disk-missing: it is among its own causes"},
-		"no remedy":               {"remedy:\n        - do: Push the disk in again.", "remedy: []", "it has no remedy"},
-		"an unknown placeholder":  {"FILE", "PATH", `the placeholder PATH in "roost site backup PATH" is unknown`},
-		"an unknown severity":     {"severity: major", "severity: severe", `not "severe"`},
-		"a lower second severity": {"worse: {severity: critical", "worse: {severity: warning", `it cannot become "warning"`},
+		"an id twice": {
+			"id: disk-missing", "id: disk-failing", "alarm disk-failing: there are two of this id",
+		},
+		"a number as id":    {"id: disk-missing", "id: 100.110", "want an id of words"},
+		"an unknown field":  {"covers:", "cover:", "field cover not found"},
+		"an unknown entity": {"entity: host/disk", "entity: disk", `its entity "disk" is unknown`},
+		"an unknown cause":  {"[disk-failing]", "[disk-broken]", "its cause disk-broken does not exist"},
+		"a circle": {
+			"[disk-failing]", "[disk-missing]", "alarm disk-missing: it is among its own causes",
+		},
+		"no remedy":              {"remedy:\n        - do: Push the disk in again.", "remedy: []", "it has no remedy"},
+		"an unknown placeholder": {"FILE", "PATH", `the placeholder PATH in "roost site backup PATH" is unknown`},
+		"an unknown severity":    {"severity: major", "severity: severe", `not "severe"`},
+		"a lower second severity": {
+			"worse: {severity: critical", "worse: {severity: warning", `it cannot become "warning"`,
+		},
 		"no reason to get worse":  {"limit: 95}", "}", "want one reason"},
 		"limits in wrong order":   {"limit: 95", "limit: 80", "is not beyond the first one"},
 		"a limit that is none":    {"value: 85", "value: .nan", "want a limit with a unit"},
@@ -97,7 +103,9 @@ func TestValidate(t *testing.T) {
 		"service never":           {"worse: {severity: critical, limit: 95}", "", "never reaches"},
 		"a duration without unit": {"after: 1m", "after: 1", "missing unit"},
 		"no full stop":            {"will fail soon.", "will fail soon", "want sentences that end with a full stop"},
-		"a long sentence":         {"will fail soon.", strings.Repeat("maybe ", 20) + "fail.", "a sentence has 26 words, at most 20"},
+		"a long sentence": {
+			"will fail soon.", strings.Repeat("maybe ", 20) + "fail.", "a sentence has 26 words, at most 20",
+		},
 		"two sentences in a step": {"Push the disk in again.", "Wait. Push it.", "a step is one sentence"},
 		"a clause with full stop": {"is replaced", "is replaced.", "are clauses"},
 		"no title":                {"title: Disk is missing", "title: ''", "want a title"},
@@ -180,7 +188,8 @@ func TestJudge(t *testing.T) {
 
 func TestLevels(t *testing.T) {
 	full, _ := Get("ceph-full")
-	if full.Disturbs(Major) || !full.Disturbs(Critical) || full.HoldsAt(Major) != "" || full.HoldsAt(Critical) != HoldAll {
+	if full.Disturbs(Major) || !full.Disturbs(Critical) || full.HoldsAt(Major) != "" ||
+		full.HoldsAt(Critical) != HoldAll {
 		t.Error("full storage stops service and updates at another severity than critical")
 	}
 	worn, _ := Get("disk-worn")

@@ -15,8 +15,8 @@ import (
 	"roost/images/spelling"
 )
 
-// Of returns the kind with an id as a site or a host judges it. A change that this catalogue does not take is left out: it was
-// written with that of another release.
+// Of returns the kind with an id as a site or a host judges it. A change that this catalogue does not take is left out:
+// it was written with that of another release.
 func Of(alarms spec.Alarms, id string) (Kind, bool) {
 	kind, known := Get(id)
 	change, changed := alarms[id]
@@ -29,8 +29,8 @@ func Of(alarms spec.Alarms, id string) (Kind, bool) {
 	return kind, true
 }
 
-// Check returns the first thing that is wrong with the alarms of a configuration. What stood there before may stay, although this
-// catalogue would refuse it.
+// Check returns the first thing that is wrong with the alarms of a configuration. What stood there before may stay,
+// although this catalogue would refuse it.
 func Check(alarms, before spec.Alarms) error {
 	for _, id := range slices.Sorted(maps.Keys(alarms)) {
 		if old, known := before[id]; known && reflect.DeepEqual(old, alarms[id]) {
@@ -92,7 +92,8 @@ func (k *Kind) off(reason string) error {
 	case k.Always():
 		return errors.New("it cannot be switched off (off), because it can be critical or is about security; " +
 			"roost alarm shelve hides one alarm for a while")
-	case len(reason) > longestOff || strings.TrimSpace(reason) == "" || strings.ContainsFunc(reason, func(r rune) bool { return r < ' ' }):
+	case len(reason) > longestOff || strings.TrimSpace(reason) == "" ||
+		strings.ContainsFunc(reason, func(r rune) bool { return r < ' ' }):
 		return fmt.Errorf("off is the reason why it is switched off: want one line of up to %d bytes", longestOff)
 	}
 	k.Off = reason
@@ -178,7 +179,8 @@ func delay(field, text string, now Duration, least, most time.Duration) (Duratio
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < least || d > most {
-		return now, fmt.Errorf("%s is %q: want a duration from %s to %s, for example 5m", field, text, Duration(least), Duration(most))
+		return now, fmt.Errorf("%s is %q: want a duration from %s to %s, for example 5m",
+			field, text, Duration(least), Duration(most))
 	}
 	return Duration(d), nil
 }

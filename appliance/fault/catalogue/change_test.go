@@ -52,7 +52,8 @@ func TestChange(t *testing.T) {
 		}
 	}
 	full, _ := Of(alarms, "filesystem-full")
-	if text := full.Explain(); !strings.Contains(text, "at least 90 % used") || !strings.Contains(text, "after 5 minutes") {
+	if text := full.Explain(); !strings.Contains(text, "at least 90 % used") ||
+		!strings.Contains(text, "after 5 minutes") {
 		t.Errorf("the site's own values are not explained:\n%s", text)
 	}
 	worn, _ := Of(alarms, "disk-worn")

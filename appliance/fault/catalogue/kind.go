@@ -76,7 +76,8 @@ type Kind struct {
 	Effect string `json:"effect" yaml:"effect"`
 	Remedy []Step `json:"remedy" yaml:"remedy"` // the first step can stand alone, in messages and tables
 
-	// After is how long the fault lasts before it is an alarm, and Quiet how long it is gone before the alarm has ended.
+	// After is how long the fault lasts before it is an alarm, and Quiet how long it is gone before the alarm has
+	// ended.
 	After Duration `json:"after,omitempty" yaml:"after"`
 	Quiet Duration `json:"quiet" yaml:"quiet"`
 	Ends  string   `json:"ends,omitempty" yaml:"ends"` // when, where that is not plain; a clause: the disk is replaced

@@ -121,7 +121,8 @@ func (k Kind) checkLevels() (problems []string) {
 		problems = append(problems, fmt.Sprintf("it cannot hold back %q: want last, host or all", k.Holds))
 	}
 	if k.Among != "" && (k.Holds != HoldAll || amongs[k.Among] == "") {
-		problems = append(problems, fmt.Sprintf("it cannot hold back hosts among %q: want all, and ceph or controllers", k.Among))
+		problems = append(problems,
+			fmt.Sprintf("it cannot hold back hosts among %q: want all, and ceph or controllers", k.Among))
 	}
 	if (k.Holds == HoldLast || k.Holds == HoldHost) && k.Entity != "host" && !strings.HasPrefix(k.Entity, "host/") {
 		problems = append(problems, "it can hold back one host only if it is about a host")
@@ -129,7 +130,8 @@ func (k Kind) checkLevels() (problems []string) {
 	if k.After < 0 || k.Quiet <= 0 {
 		problems = append(problems, "its delays are negative")
 	}
-	if l := k.Limit; l != nil && (l.Unit == "" || !(l.Margin >= 0) || math.IsInf(l.Value-l.Margin, 0) || math.IsNaN(l.Value)) {
+	if l := k.Limit; l != nil && (l.Unit == "" || !(l.Margin >= 0) || math.IsInf(l.Value-l.Margin, 0) ||
+		math.IsNaN(l.Value)) {
 		problems = append(problems, "want a limit with a unit, and a margin that is not negative")
 	}
 	if w := k.Worse; w != nil {

@@ -1,9 +1,9 @@
 // Package hold says what alarms keep from updates and restarts, and why, in one sentence.
 //
-// The catalogue has for each kind how much it holds back. Three rules keep a site from being stuck with a release that could
-// mend it: an alarm holds a host back only while its condition is there; one that holds all hosts does so only where another
-// host depends on what this one has; and it never keeps the host that it is about from the release. So a site with one host
-// can be updated whatever is wrong, as long as that host can install a release at all.
+// The catalogue has for each kind how much it holds back. Three rules keep a site from being stuck with a release that
+// could mend it: an alarm holds a host back only while its condition is there; one that holds all hosts does so only
+// where another host depends on what this one has; and it never keeps the host that it is about from the release. So a
+// site with one host can be updated whatever is wrong, as long as that host can install a release at all.
 //
 // The managers of hosts and of updates both ask here, and so do commands that tell beforehand what an update will meet.
 package hold
@@ -32,9 +32,9 @@ type Hold struct {
 	among string
 }
 
-// Of returns the holds of a site with these alarms and hosts, but for alarms of the kinds in despite. An alarm counts although
-// somebody acknowledged or shelved it. One that holds all hosts counts from its first moment: the next host must not restart
-// in the minutes before a lost copy is an alarm.
+// Of returns the holds of a site with these alarms and hosts, but for alarms of the kinds in despite. An alarm counts
+// although somebody acknowledged or shelved it. One that holds all hosts counts from its first moment: the next host
+// must not restart in the minutes before a lost copy is an alarm.
 func Of(alarms []*api.Alarm, hosts []*api.Host, despite []string) *Holds {
 	out := &Holds{hosts: hosts}
 	for _, a := range alarms {
@@ -97,8 +97,8 @@ func shares(h *api.Host, among string) bool {
 	return h.Component(among) != nil
 }
 
-// serves reports whether others lose something while a host restarts. A component that has failed has nothing to lose, and the
-// release may be what mends it.
+// serves reports whether others lose something while a host restarts. A component that has failed has nothing to lose,
+// and the release may be what mends it.
 func serves(h *api.Host, among string) bool {
 	c := h.Component(among)
 	return shares(h, among) && (c == nil || c.State != api.Failed || c.Serves)
@@ -118,5 +118,6 @@ func (h *Hold) HoldsAll() bool { return h != nil && h.Scope == catalogue.HoldAll
 func (h *Hold) String() string {
 	host, _, _ := strings.Cut(h.Where, "/")
 	text := strings.TrimPrefix(h.Alarm.Text, host+": ")
-	return h.Alarm.Kind + " on " + h.Where + ": " + text + "; see " + cmp.Or(h.Alarm.Next, "roost alarm explain "+h.Alarm.Kind)
+	return h.Alarm.Kind + " on " + h.Where + ": " + text + "; see " + cmp.Or(h.Alarm.Next,
+		"roost alarm explain "+h.Alarm.Kind)
 }

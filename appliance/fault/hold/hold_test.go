@@ -12,7 +12,9 @@ import (
 )
 
 func host(id string, components ...string) *api.Host {
-	h := &api.Host{ID: id, Name: "name-of-" + id, Phase: api.InService, Personality: "worker", Availability: api.Available}
+	h := &api.Host{
+		ID: id, Name: "name-of-" + id, Phase: api.InService, Personality: "worker", Availability: api.Available,
+	}
 	for _, name := range components {
 		h.Components = append(h.Components, api.Component{Name: name, State: api.Ready})
 	}
@@ -25,10 +27,12 @@ func alarm(kind, entity string, severity api.Severity) *api.Alarm {
 	}
 }
 
-// TestSingleHost: whatever is wrong, the only host of a site can install the release that may mend it, unless it could install
-// none, or would not come back. The same is so where every host has the same fault.
+// TestSingleHost: whatever is wrong, the only host of a site can install the release that may mend it, unless it could
+// install none, or would not come back. The same is so where every host has the same fault.
 func TestSingleHost(t *testing.T) {
-	cannot := []string{"host-offline", "host-restart-late", "filesystem-read-only", "boot-entry-lost", "boot-measurement-changed"}
+	cannot := []string{
+		"host-offline", "host-restart-late", "filesystem-read-only", "boot-entry-lost", "boot-measurement-changed",
+	}
 	for _, kind := range catalogue.All() {
 		for _, hosts := range [][]*api.Host{{host("a", "ceph")}, {host("a", "ceph"), host("b", "ceph")}} {
 			if len(hosts) > 1 && !strings.HasPrefix(kind.Entity, "host") {
@@ -40,8 +44,11 @@ func TestSingleHost(t *testing.T) {
 				entity := strings.Replace(kind.Entity, "host", "host/"+h.ID, 1)
 				alarms = append(alarms, alarm(kind.ID, entity, api.Critical))
 			}
-			stopped := slices.ContainsFunc(hosts, func(h *api.Host) bool { return Of(alarms, hosts, nil).On(h).Stops() })
-			if want := slices.Contains(cannot, kind.ID) || len(hosts) > 1 && kind.Holds == catalogue.HoldAll; stopped != want {
+			stopped := slices.ContainsFunc(hosts, func(h *api.Host) bool {
+				return Of(alarms, hosts, nil).On(h).Stops()
+			})
+			if want := slices.Contains(cannot, kind.ID) ||
+				len(hosts) > 1 && kind.Holds == catalogue.HoldAll; stopped != want {
 				t.Errorf("%s keeps a site of %d hosts from updates: %v, want %v", kind.ID, len(hosts), stopped, want)
 			}
 			if Of(alarms, hosts, []string{kind.ID}).On(hosts[0]) != nil {
@@ -71,7 +78,10 @@ func TestOn(t *testing.T) {
 		{"that of another host", alarm("disk-failing", "host/b/disk/x", api.Major), a, ""},
 		{"a weak disk, just now", pending(alarm("disk-failing", "host/a/disk/x", api.Major)), a, ""},
 		{"copies are missing", alarm("ceph-copies-missing", "ceph", api.Major), a, catalogue.HoldAll},
-		{"copies are missing, just now", pending(alarm("ceph-copies-missing", "ceph", api.Major)), a, catalogue.HoldAll},
+		{
+			"copies are missing, just now", pending(alarm("ceph-copies-missing", "ceph", api.Major)), a,
+			catalogue.HoldAll,
+		},
 		{"somebody works on it", aside(alarm("ceph-copies-missing", "ceph", api.Major)), a, catalogue.HoldAll},
 		{"copies are there again", gone(alarm("ceph-copies-missing", "ceph", api.Major)), a, ""},
 		{"the host has none", alarm("ceph-copies-missing", "ceph", api.Major), c, ""},
@@ -99,8 +109,8 @@ func TestOn(t *testing.T) {
 func ExampleHolds_On() {
 	a := &api.Host{ID: "3f2a", Name: "worker-0"}
 	alarms := []*api.Alarm{{State: api.Standing, Condition: api.Condition{
-		Kind: "disk-failing", Entity: "host/3f2a/disk/S6X", Severity: api.Major, Text: "worker-0: it has 4 % of its spare blocks left",
-		Next: "roost site backup FILE",
+		Kind: "disk-failing", Entity: "host/3f2a/disk/S6X", Severity: api.Major,
+		Text: "worker-0: it has 4 % of its spare blocks left", Next: "roost site backup FILE",
 	}}}
 	held := Of(alarms, []*api.Host{a}, nil).On(a)
 	fmt.Println(held.Stops(), held)

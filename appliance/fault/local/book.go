@@ -71,7 +71,9 @@ type change struct {
 }
 
 func newBook() *book {
-	return &book{programs: map[string]*program{}, spool: rand.Text(), pace: rate.NewLimiter(rate.Every(pauseOfAll), burstOfAll)}
+	return &book{
+		programs: map[string]*program{}, spool: rand.Text(), pace: rate.NewLimiter(rate.Every(pauseOfAll), burstOfAll),
+	}
 }
 
 // of returns a program, which may be a new one.
@@ -130,7 +132,8 @@ func (b *book) take(name string, n *api.Notice, now time.Time) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.programs[name] == nil && len(b.programs) >= mostPrograms && !b.dropIdle() {
-		return api.Conflict.Errorf("cannot take this of program %s: %d others have alarms; clear some of them", name, mostPrograms)
+		return api.Conflict.Errorf("cannot take this of program %s: %d others have alarms; clear some of them",
+			name, mostPrograms)
 	}
 	switch p := b.of(name); n.Verb {
 	case api.Raise:
@@ -190,13 +193,15 @@ func (b *book) raise(name string, p *program, n *api.Notice, now time.Time) erro
 		return api.Conflict.Errorf(
 			"cannot raise alarm %s: program %s has %d already; clear some, or raise one for all", n.Name, name, mostOfProgram)
 	case b.alarms >= mostAlarms:
-		return api.Conflict.Errorf("cannot raise alarm %s: programs on this host have %d already; clear some", n.Name, mostAlarms)
+		return api.Conflict.Errorf("cannot raise alarm %s: programs on this host have %d already; clear some",
+			n.Name, mostAlarms)
 	}
 	b.do(change{Program: name, Name: n.Name, Alarm: next})
 	return nil
 }
 
-// log keeps a message for the site. Where the program has logged too much, it takes the place of the one that was held back before.
+// log keeps a message for the site. Where the program has logged too much, it takes the place of the one that was held
+// back before.
 func (b *book) log(name string, m *api.Message, now time.Time) {
 	p := b.of(name)
 	if p.held != nil && p.held != m {
@@ -215,7 +220,8 @@ func (b *book) log(name string, m *api.Message, now time.Time) {
 	}
 }
 
-// review does what is due: it ends alarms and releases messages. It returns when it is to be called again, at the latest.
+// review does what is due: it ends alarms and releases messages. It returns when it is to be called again, at the
+// latest.
 func (b *book) review(now time.Time) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -262,8 +268,8 @@ func (b *book) list(name string) (all []api.Notice) {
 		}
 		for key, a := range p.alarms {
 			all = append(all, api.Notice{
-				Verb: api.Raise, Name: key, Program: program, Severity: a.Severity, Title: a.Title, Text: a.Text, Remedy: a.Remedy,
-				Expires: a.Lasts, Since: a.Since,
+				Verb: api.Raise, Name: key, Program: program, Severity: a.Severity, Title: a.Title, Text: a.Text,
+				Remedy: a.Remedy, Expires: a.Lasts, Since: a.Since,
 			})
 		}
 	}

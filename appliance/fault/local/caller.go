@@ -42,8 +42,8 @@ func callerOf(conn *net.UnixConn, root string) (*caller, error) {
 	return who, err
 }
 
-// Accounts of services have ids below the first one of people, and those that systemd makes for a service alone a range of their own
-// (systemd, "Users, Groups, UIDs and GIDs").
+// Accounts of services have ids below the first one of people, and those that systemd makes for a service alone a range
+// of their own (systemd, "Users, Groups, UIDs and GIDs").
 const (
 	firstPerson  = 1000
 	firstDynamic = 61184
@@ -67,7 +67,8 @@ func judge(uid uint32, unit string) (*caller, error) {
 	return c, nil
 }
 
-// unitOf returns the name of the service that a process belongs to, without its ending; empty if it is of none, or has ended.
+// unitOf returns the name of the service that a process belongs to, without its ending; empty if it is of none, or has
+// ended.
 func unitOf(root string, pid int) string {
 	text, err := os.ReadFile(filepath.Join(root, "proc", strconv.Itoa(pid), "cgroup"))
 	if err != nil {

@@ -18,8 +18,8 @@ const (
 	leap = 1_000_000 // far more than the messages that are sent before the disk has them
 )
 
-// journal is a file in memory that every change is appended to before a notice is answered. With it a daemon that was killed knows
-// all that its predecessor had accepted.
+// journal is a file in memory that every change is appended to before a notice is answered. With it a daemon that was
+// killed knows all that its predecessor had accepted.
 type journal struct {
 	path string
 	log  *slog.Logger
@@ -110,7 +110,8 @@ func (b *book) read(text []byte, now time.Time) (damaged int) {
 	return damaged
 }
 
-// open returns the book of the daemon before: from its journal in memory, or after a restart of the machine from the disk.
+// open returns the book of the daemon before: from its journal in memory, or after a restart of the machine from the
+// disk.
 func open(path string, disk Files, log *slog.Logger) *book {
 	b, fromDisk := newBook(), false
 	text, err := os.ReadFile(path)

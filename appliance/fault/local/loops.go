@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// Changes within a burst are passed on together. In a storm that would be all the daemon does, and each notice waits
-	// for it.
+	// Changes within a burst are passed on together. In a storm that would be all the daemon does, and each notice
+	// waits for it.
 	burst        = 10 * time.Millisecond
 	settleEvery  = time.Second / 4
 	quickSettles = 10
@@ -59,7 +59,8 @@ func (s *Server) conditions(now time.Time) []api.Condition {
 	var all []api.Condition
 	for _, n := range s.book.list("") {
 		c := api.Condition{
-			Kind: kind.ID, Entity: entity + n.Program + "/" + n.Name, Severity: n.Severity, Text: n.Text, OwnTitle: n.Title,
+			Kind: kind.ID, Entity: entity + n.Program + "/" + n.Name, Severity: n.Severity, Text: n.Text,
+			OwnTitle:  n.Title,
 			OwnRemedy: n.Remedy, Since: now.Add(n.Since.Sub(now)), // by a clock that was set since
 		}
 		for _, step := range kind.Remedy {

@@ -43,7 +43,8 @@ type Config struct {
 	Name string // of the host
 	Disk Files
 	Site Site
-	// Settle and Wrong are those of fault.Agent: what programs raised goes there, and all that is wrong on the host comes from there
+	// Settle and Wrong are those of fault.Agent: what programs raised goes there, and all that is wrong on the host
+	// comes from there
 	Settle func(source string, wrong []api.Condition)
 	Wrong  func() []api.Condition
 	Log    *slog.Logger
@@ -63,12 +64,13 @@ type Server struct {
 	callers map[string]int // connections by name
 }
 
-// New makes a server that goes on from where the one before it ended. Programs can write from now on, and are answered when it runs.
-// Where it cannot listen, what they reported before is passed on all the same.
+// New makes a server that goes on from where the one before it ended. Programs can write from now on, and are answered
+// when it runs. Where it cannot listen, what they reported before is passed on all the same.
 func New(config Config) *Server {
 	s := &Server{
-		config: config, book: open(filepath.Join(config.Root, journalFile), config.Disk, config.Log), callers: map[string]int{},
-		raised: make(chan struct{}, 1), kept: make(chan struct{}, 1), logged: make(chan struct{}, 1),
+		config: config, book: open(filepath.Join(config.Root, journalFile), config.Disk, config.Log),
+		callers: map[string]int{},
+		raised:  make(chan struct{}, 1), kept: make(chan struct{}, 1), logged: make(chan struct{}, 1),
 	}
 	var err error
 	if s.listener, err = listen(filepath.Join(config.Root, api.NoticeSocket)); err != nil {
@@ -127,8 +129,8 @@ func (s *Server) accept(ctx context.Context, connections *sync.WaitGroup) {
 	}
 }
 
-// serve answers the notices of one connection. A caller that may not write is told so for each: if the connection were closed, the
-// next write would end a program that does not expect that.
+// serve answers the notices of one connection. A caller that may not write is told so for each: if the connection were
+// closed, the next write would end a program that does not expect that.
 func (s *Server) serve(conn *net.UnixConn) {
 	who, refusal := callerOf(conn, s.config.Root)
 	if s.enter(who.name, 1) {

@@ -99,7 +99,8 @@ func (h *host) set(f func()) {
 // start starts the daemon.
 func (h *host) start() {
 	s := New(Config{
-		Root: h.root, Host: "a", Name: "worker-0", Disk: h, Site: h, Settle: h.settle, Log: slog.New(slog.DiscardHandler),
+		Root: h.root, Host: "a", Name: "worker-0", Disk: h, Site: h, Settle: h.settle,
+		Log: slog.New(slog.DiscardHandler),
 		Wrong: func() []api.Condition {
 			return []api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major}}
 		},
@@ -156,16 +157,20 @@ func (h *host) stands(entities ...string) {
 
 func TestProgramRaisesAndClears(t *testing.T) {
 	h := newHost(t)
-	h.tell(api.Notice{Verb: api.Raise, Name: "failed", Program: "backup", Text: "status 3", Title: "Backup failed", Remedy: "Look."})
+	h.tell(api.Notice{
+		Verb: api.Raise, Name: "failed", Program: "backup", Text: "status 3", Title: "Backup failed", Remedy: "Look.",
+	})
 	h.stands("backup/failed")
 	c := h.wrong[0]
-	if c.Kind != "custom" || c.Severity != api.Major || c.Text != "status 3" || c.OwnTitle != "Backup failed" || c.OwnRemedy != "Look." ||
+	if c.Kind != "custom" || c.Severity != api.Major || c.Text != "status 3" || c.OwnTitle != "Backup failed" ||
+		c.OwnRemedy != "Look." ||
 		c.Next != "roost host logs worker-0 --priority warning" || time.Since(c.Since) > time.Minute {
 		t.Errorf("the site is told %+v", c)
 	}
 	h.tell(api.Notice{Verb: api.Raise, Name: "other", Text: "x", Expires: 100 * time.Millisecond})
 	all, err := h.local.Tell(t.Context(), api.Notice{Verb: api.Ask, Program: "backup"})
-	if err != nil || len(all) != 1 || all[0].Name != "failed" || all[0].Program != "backup" || all[0].Text != "status 3" {
+	if err != nil || len(all) != 1 || all[0].Name != "failed" || all[0].Program != "backup" ||
+		all[0].Text != "status 3" {
 		t.Errorf("the program has %+v, %v", all, err)
 	}
 	all, err = h.local.Tell(t.Context(), api.Notice{Verb: api.Ask, Name: api.Everything})
@@ -255,10 +260,14 @@ func TestStorm(t *testing.T) {
 	if err := errors.Join(out.Flush(), conn.Close()); err != nil {
 		t.Fatal(err)
 	}
-	h.await("the last message", func() bool { return strings.Contains(string(h.disk[savedFile]), fmt.Sprintf("message %d", many-1)) })
+	h.await("the last message", func() bool {
+		return strings.Contains(string(h.disk[savedFile]), fmt.Sprintf("message %d", many-1))
+	})
 	h.await("the alarms", func() bool {
 		merged := slices.ContainsFunc(h.wrong, func(c api.Condition) bool { return c.Kind == "alarms-merged" })
-		quiet := slices.ContainsFunc(h.wrong, func(c api.Condition) bool { return strings.HasSuffix(c.Entity, "other/quiet") })
+		quiet := slices.ContainsFunc(h.wrong, func(c api.Condition) bool {
+			return strings.HasSuffix(c.Entity, "other/quiet")
+		})
 		return merged && quiet && len(h.wrong) == mostOfProgram+2
 	})
 	h.await("messages", func() bool { return len(h.messages) >= burstOfLog })
@@ -301,7 +310,8 @@ func TestMerged(t *testing.T) {
 	}
 	b.review(now.Add(pauseOfLog))
 	_, all := b.unsent(mostUnsent)
-	if last := all[len(all)-1]; len(all) != burstOfLog+1 || last.More != 49 || last.Text != "149" || last.Severity != api.Critical {
+	if last := all[len(all)-1]; len(all) != burstOfLog+1 || last.More != 49 || last.Text != "149" ||
+		last.Severity != api.Critical {
 		t.Errorf("there are %d messages, the last one is %+v", len(all), last)
 	}
 }
@@ -343,7 +353,9 @@ func TestUnitOf(t *testing.T) {
 		"": "",
 	} {
 		dir := filepath.Join(root, "proc/7")
-		if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "cgroup"), []byte(text), 0o644)); err != nil {
+		if err := errors.Join(
+			os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "cgroup"), []byte(text), 0o644),
+		); err != nil {
 			t.Fatal(err)
 		}
 		if got := unitOf(root, 7); got != want {

@@ -20,8 +20,8 @@ const (
 	bufferedBytes = 4 << 10
 )
 
-// talk is one connection. Answers go out when there is nothing more to read, so a caller that writes many notices at once is answered
-// at once.
+// talk is one connection. Answers go out when there is nothing more to read, so a caller that writes many notices at
+// once is answered at once.
 type talk struct {
 	conn *net.UnixConn
 	in   *bufio.Reader
@@ -81,8 +81,8 @@ func (t *talk) flush() {
 	t.wait = patience
 }
 
-// sink writes answers to a connection. Only a caller whose buffer is full is waited for, and not for long: on a busy machine a deadline
-// alone would be over before the first try.
+// sink writes answers to a connection. Only a caller whose buffer is full is waited for, and not for long: on a busy
+// machine a deadline alone would be over before the first try.
 type sink struct{ t *talk }
 
 func (s sink) Write(p []byte) (done int, err error) {

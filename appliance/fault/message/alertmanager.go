@@ -25,8 +25,8 @@ type alert struct {
 	EndsAt      time.Time         `json:"endsAt"`
 }
 
-// alerts returns what stands, and what ended since the receiver took alerts last. Alertmanager wants to hear of it all again and
-// again, and does itself what [delivery.next] does for others.
+// alerts returns what stands, and what ended since the receiver took alerts last. Alertmanager wants to hear of it all
+// again and again, and does itself what [delivery.next] does for others.
 func alerts(r *api.Receiver, m *moment, site string, since time.Time) (out []alert) {
 	p := plan{receiver: r, moment: m}
 	for _, a := range m.alarms {
@@ -42,10 +42,13 @@ func alerts(r *api.Receiver, m *moment, site string, since time.Time) (out []ale
 		}
 		out = append(out, alert{
 			Labels: map[string]string{
-				"alertname": a.Kind, "severity": string(a.Severity), "site": site, "entity": a.Entity, "instance": a.Name,
+				"alertname": a.Kind, "severity": string(a.Severity), "site": site, "entity": a.Entity,
+				"instance": a.Name,
 			},
-			Annotations: map[string]string{"summary": a.Title, "description": a.Text, "remedy": a.Remedy, "command": a.Next},
-			StartsAt:    a.Raised.UTC(), EndsAt: ends.UTC(),
+			Annotations: map[string]string{
+				"summary": a.Title, "description": a.Text, "remedy": a.Remedy, "command": a.Next,
+			},
+			StartsAt: a.Raised.UTC(), EndsAt: ends.UTC(),
 		})
 	}
 	slices.SortFunc(out, func(a, b alert) int {

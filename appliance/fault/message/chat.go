@@ -15,7 +15,8 @@ const (
 	longestPush = 4095 // bytes: of more, ntfy makes a file, or refuses it
 )
 
-// chat sends a message in the form that Slack takes, and Mattermost, Rocket.Chat and Discord (at its URL with /slack) as well.
+// chat sends a message in the form that Slack takes, and Mattermost, Rocket.Chat and Discord (at its URL with /slack)
+// as well.
 func (m *Manager) chat(ctx context.Context, r *api.Receiver, n *api.Notification) error {
 	plain := strings.NewReplacer( // else a text could call everybody
 		"&", "&amp;", "<", "&lt;", ">", "&gt;",

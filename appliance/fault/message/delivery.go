@@ -12,8 +12,9 @@ import (
 
 // delivery is how far a receiver was told. It is written before a message is sent, and when it arrived.
 type delivery struct {
-	Schema  int              `json:"schema"`            // 1
-	Cursor  string           `json:"cursor,omitempty"`  // the receiver was told of all that follows from events up to this one
+	Schema int `json:"schema"` // 1
+	// the receiver was told of all that follows from events up to this one
+	Cursor  string           `json:"cursor,omitempty"`
 	Known   map[string]known `json:"known,omitempty"`   // standing alarms that it was told of, by id
 	Counted []string         `json:"counted,omitempty"` // ids of others, of which it was told the number
 	Burst   burst            `json:"burst,omitzero"`
@@ -49,8 +50,8 @@ type moment struct {
 
 const behind = 200 // events by which a place in the log may lag, so that it is seldom written
 
-// next returns the message that a receiver is to get now, how far it was told then, and when to ask again at the latest. Without
-// a message, the record changes only when it is worth writing.
+// next returns the message that a receiver is to get now, how far it was told then, and when to ask again at the
+// latest. Without a message, the record changes only when it is worth writing.
 func (d delivery) next(r *api.Receiver, m *moment) (next delivery, message *api.Notification, again time.Time) {
 	p := plan{delivery: d, receiver: r, moment: m, again: m.now.Add(time.Minute)}
 	p.Known = map[string]known{}

@@ -46,7 +46,8 @@ func (s *scene) tell(a *api.Alarm, change string) {
 
 func (s *scene) raise(kind, entity string, severity api.Severity) *api.Alarm {
 	a := &api.Alarm{
-		ID: kind + " " + entity, Condition: api.Condition{Kind: kind, Entity: entity, Severity: severity}, State: api.Standing, Raised: s.now,
+		ID: kind + " " + entity, Condition: api.Condition{Kind: kind, Entity: entity, Severity: severity},
+		State: api.Standing, Raised: s.now,
 	}
 	s.alarms[a.ID] = a
 	s.tell(a, "raised")
@@ -154,7 +155,8 @@ func TestWaits(t *testing.T) {
 	s.want(24*time.Hour, "21h51m0s summary memory-errors disk-worn")
 }
 
-// TestAway: a receiver that comes back after an hour hears of everything that people had to hear of, and of nothing else.
+// TestAway: a receiver that comes back after an hour hears of everything that people had to hear of, and of nothing
+// else.
 func TestAway(t *testing.T) {
 	s := newScene(t)
 	s.away = true
@@ -197,7 +199,8 @@ func TestMerged(t *testing.T) {
 // TestConsequences: who switches a host off hears of one alarm, and later of what did not come back with it.
 func TestConsequences(t *testing.T) {
 	s := newScene(t)
-	link, service := s.raise("link-down", "host/a/link/eth0", api.Major), s.raise("service-failed", "host/a/service/x", api.Major)
+	link, service := s.raise("link-down", "host/a/link/eth0", api.Major), s.raise("service-failed", "host/a/service/x",
+		api.Major)
 	s.after(5 * time.Second)
 	offline := s.raise("host-offline", "host/a", api.Major)
 	s.want(10*time.Minute, "1m0s raised host-offline")
@@ -249,7 +252,8 @@ func TestBurst(t *testing.T) {
 		}
 	}
 	s.raise("ceph-stopped", "ceph", api.Critical)
-	if got := s.after(15 * time.Second); len(got) != 1 || !strings.HasPrefix(got[0], "10s raised ceph-stopped disk-errors") {
+	if got := s.after(15 * time.Second); len(got) != 1 ||
+		!strings.HasPrefix(got[0], "10s raised ceph-stopped disk-errors") {
 		t.Errorf("the critical alarm is told as %q", got)
 	}
 	for _, a := range s.alarms {

@@ -1,9 +1,9 @@
 // Package message tells people outside the site what is wrong on it, and that the site is alive.
 //
-// The event log is the queue. Each receiver has a record of how far it was told: a place in the log, the standing alarms that it
-// knows, and the message that is on its way. [delivery.next] decides from that record, the log, the alarms and the clock what the
-// receiver gets next; it is a pure function. [Manager.Run] writes the message into the record, sends it until it arrives, and
-// writes that it did.
+// The event log is the queue. Each receiver has a record of how far it was told: a place in the log, the standing
+// alarms that it knows, and the message that is on its way. [delivery.next] decides from that record, the log, the
+// alarms and the clock what the receiver gets next; it is a pure function. [Manager.Run] writes the message into the
+// record, sends it until it arrives, and writes that it did.
 //
 // Promises: each alarm that lasts reaches each receiver at least once, whatever restarts in between, and however long
 // the receiver was away: the log keeps its events for it, and when that is full, the receiver learns how many alarms
@@ -13,9 +13,9 @@
 // unless the relay only put it off; then it is tried for an hour, as long as this controller is active.
 // What a receiver's URL and secret hold is in no answer, log, or error.
 //
-// Receivers are records of their own. In the site's configuration, whose revisions are kept, the secret of a receiver would
-// outlive it.
+// Receivers are records of their own. In the site's configuration, whose revisions are kept, the secret of a receiver
+// would outlive it.
 //
-// Rejected: a queue of messages for each receiver, which grows while one is away, and then tells of what is long over; labels and
-// routing trees, which Alertmanager has.
+// Rejected: a queue of messages for each receiver, which grows while one is away, and then tells of what is long over;
+// labels and routing trees, which Alertmanager has.
 package message

@@ -109,7 +109,9 @@ func (t *tail) read(tx *store.Tx, from string) {
 }
 
 func (t *tail) after(event string) []*api.Entry {
-	i, found := slices.BinarySearchFunc(t.entries, event, func(e *api.Entry, id string) int { return strings.Compare(e.ID, id) })
+	i, found := slices.BinarySearchFunc(t.entries, event, func(e *api.Entry, id string) int {
+		return strings.Compare(e.ID, id)
+	})
 	if found {
 		i++
 	}

@@ -79,7 +79,8 @@ func trusting(r *api.Receiver) (*tls.Config, error) {
 	return config, nil
 }
 
-// call sends one request to a receiver, and fails unless it accepts that. No error holds the URL or what the receiver says.
+// call sends one request to a receiver, and fails unless it accepts that. No error holds the URL or what the receiver
+// says.
 func (m *Manager) call(ctx context.Context, r *api.Receiver, method string, header http.Header, body []byte) error {
 	request, err := http.NewRequestWithContext(ctx, method, r.URL, bytes.NewReader(body))
 	if err != nil {
@@ -95,10 +96,11 @@ func (m *Manager) call(ctx context.Context, r *api.Receiver, method string, head
 	}
 	client := http.Client{
 		Transport: &http.Transport{
-			DialContext: m.dialer().DialContext, TLSClientConfig: conf, TLSHandshakeTimeout: connectLimit, DisableKeepAlives: true,
-			ForceAttemptHTTP2: true, MaxResponseHeaderBytes: 64 << 10,
+			DialContext: m.dialer().DialContext, TLSClientConfig: conf, TLSHandshakeTimeout: connectLimit,
+			DisableKeepAlives: true, ForceAttemptHTTP2: true, MaxResponseHeaderBytes: 64 << 10,
 		},
-		// another place than the one that an administrator chose would get the message, and whatever proves who sends it
+		// another place than the one that an administrator chose would get the message, and whatever proves who sends
+		// it
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	response, err := client.Do(request)

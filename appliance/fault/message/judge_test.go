@@ -35,7 +35,8 @@ func judge(t *testing.T, program string, args ...string) *exec.Cmd {
 		t.Fatal(err)
 	}
 	c := exec.CommandContext(t.Context(), path, args...)
-	c.Env = append(os.Environ(), "LD_LIBRARY_PATH="+strings.Join(libraries, ":"), "SNMP_PERSISTENT_DIR="+t.TempDir(), "SNMPCONFPATH=/nowhere")
+	c.Env = append(os.Environ(), "LD_LIBRARY_PATH="+strings.Join(libraries, ":"), "SNMP_PERSISTENT_DIR="+t.TempDir(),
+		"SNMPCONFPATH=/nowhere")
 	c.Cancel = func() error { return c.Process.Signal(syscall.SIGTERM) }
 	c.WaitDelay = 10 * time.Second
 	// Servers write their state as they end, so they must be gone before the test's directories are removed.
@@ -55,9 +56,11 @@ func freeUDP(t *testing.T) string {
 }
 
 var disk = api.AlarmNotice{
-	ID: "9c1f03be77d2a410", Kind: "disk-failing", Severity: api.Major, Entity: "host/3f/disk/S6X", Name: "worker-0/disk/S6X",
-	Title: "Disk is failing", Text: "worker-0: disk S6X has 4 % of its spare blocks left", Remedy: "Order a disk of at least this size.",
-	Next: "roost host health worker-0", Raised: time.Date(2026, 12, 20, 3, 36, 7, 0, time.UTC),
+	ID: "9c1f03be77d2a410", Kind: "disk-failing", Severity: api.Major, Entity: "host/3f/disk/S6X",
+	Name:  "worker-0/disk/S6X",
+	Title: "Disk is failing", Text: "worker-0: disk S6X has 4 % of its spare blocks left",
+	Remedy: "Order a disk of at least this size.",
+	Next:   "roost host health worker-0", Raised: time.Date(2026, 12, 20, 3, 36, 7, 0, time.UTC),
 }
 
 // TestSnmptrapd has Debian's receiver acknowledge informs and read traps by our MIB.
@@ -72,7 +75,8 @@ func TestSnmptrapd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := judge(t, "sbin/snmptrapd", "-f", "-n", "-Lo", "-C", "-c", config, "-M", mibs+":"+ours, "-m", "ROOST-MIB", "udp:"+at)
+	c := judge(t, "sbin/snmptrapd", "-f", "-n", "-Lo", "-C", "-c", config, "-M", mibs+":"+ours, "-m", "ROOST-MIB",
+		"udp:"+at)
 	var noise bytes.Buffer
 	c.Stderr = &noise
 	out, err := c.StdoutPipe()
@@ -99,10 +103,11 @@ func TestSnmptrapd(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		"ROOST-MIB::roostAlarmRaisedNote", `ROOST-MIB::roostSite.0 = STRING: "harbour"`, "ROOST-MIB::roostAlarmSeverity.0 = INTEGER: major(3)",
+		"ROOST-MIB::roostAlarmRaisedNote", `ROOST-MIB::roostSite.0 = STRING: "harbour"`,
+		"ROOST-MIB::roostAlarmSeverity.0 = INTEGER: major(3)",
 		`ROOST-MIB::roostAlarmText.0 = STRING: "worker-0: disk S6X has 4 % of its spare blocks left"`,
-		`ROOST-MIB::roostAlarmRaised.0 = STRING: "2026-12-20T03:36:07Z"`, "ROOST-MIB::roostAlarmsMoreNote", "ROOST-MIB::roostAlarmsMore.0 = Gauge32: 30",
-		"ROOST-MIB::roostTestNote",
+		`ROOST-MIB::roostAlarmRaised.0 = STRING: "2026-12-20T03:36:07Z"`, "ROOST-MIB::roostAlarmsMoreNote",
+		"ROOST-MIB::roostAlarmsMore.0 = Gauge32: 30", "ROOST-MIB::roostTestNote",
 	}
 	var text strings.Builder
 	for len(want) > 0 && lines.Scan() {
@@ -125,17 +130,23 @@ func TestSnmptrapd(t *testing.T) {
 func TestAlertmanager(t *testing.T) {
 	dir, at := t.TempDir(), linuxtest.Port(t)
 	config := filepath.Join(dir, "alertmanager.yml")
-	if err := os.WriteFile(config, []byte("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n"), 0o644); err != nil {
+	if err := os.WriteFile(
+		config, []byte("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n"), 0o644,
+	); err != nil {
 		t.Fatal(err)
 	}
 	c := judge(
-		t, "bin/prometheus-alertmanager", "--config.file="+config, "--storage.path="+dir, "--web.listen-address="+at, "--cluster.listen-address=",
+		t, "bin/prometheus-alertmanager", "--config.file="+config, "--storage.path="+dir, "--web.listen-address="+at,
+		"--cluster.listen-address=",
 	)
 	if os.Getuid() != 0 {
 		t.Skip("needs root, for a mount namespace in which Alertmanager finds its templates")
 	}
 	share := filepath.Join(filepath.Dir(filepath.Dir(c.Path)), "share")
-	c.Args = append([]string{"unshare", "--mount", "sh", "-c", `mount -t overlay overlay -o "lowerdir=$0:/usr/share" /usr/share && exec "$@"`, share}, c.Args...)
+	c.Args = append([]string{
+		"unshare", "--mount", "sh", "-c",
+		`mount -t overlay overlay -o "lowerdir=$0:/usr/share" /usr/share && exec "$@"`, share,
+	}, c.Args...)
 	path, err := exec.LookPath("unshare")
 	if err != nil {
 		t.Fatal(err)
@@ -174,7 +185,8 @@ func TestAlertmanager(t *testing.T) {
 		}
 		var names []string
 		for _, a := range alerts {
-			names = append(names, fmt.Sprintf("%s %s %s", a.Labels["severity"], a.Labels["alertname"], a.Annotations["description"]))
+			names = append(names,
+				fmt.Sprintf("%s %s %s", a.Labels["severity"], a.Labels["alertname"], a.Annotations["description"]))
 		}
 		return strings.Join(names, ", ")
 	}

@@ -38,11 +38,12 @@ func (m *Manager) mail(ctx context.Context, r *api.Receiver, n *api.Notification
 		}
 	}
 	options := []mail.Option{
-		mail.WithPort(port), mail.WithTLSPolicy(policy), mail.WithTLSConfig(conf), mail.WithDialContextFunc(dial), mail.WithTimeout(sendLimit),
-		mail.WithHELO("localhost"),
+		mail.WithPort(port), mail.WithTLSPolicy(policy), mail.WithTLSConfig(conf), mail.WithDialContextFunc(dial),
+		mail.WithTimeout(sendLimit), mail.WithHELO("localhost"),
 	}
 	if r.User != "" {
-		options = append(options, mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(r.User), mail.WithPassword(r.Secret))
+		options = append(options, mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(r.User),
+			mail.WithPassword(r.Secret))
 	}
 	client, err := mail.NewClient(relay.Hostname(), options...)
 	if err != nil {

@@ -144,9 +144,15 @@ func TestMail(t *testing.T) {
 		{"STARTTLS, credentials", "STARTTLS", false, "smtp://", signed, ""},
 		{"TLS", "TLS", true, "smtps://", api.Receiver{To: office}, ""},
 		{"TLS, credentials", "TLS", false, "smtps://", signed, ""},
-		{"a wrong password", "STARTTLS", false, "smtp://", api.Receiver{To: office, User: "ann", Secret: "hunter3"}, "535"},
+		{
+			"a wrong password", "STARTTLS", false, "smtp://", api.Receiver{To: office, User: "ann", Secret: "hunter3"},
+			"535",
+		},
 		{"no credentials", "TLS", false, "smtps://", api.Receiver{To: office}, "authenticate first"},
-		{"a recipient it refuses", "TLS", true, "smtps://", api.Receiver{To: []string{"a@elsewhere.example"}}, "access denied"},
+		{
+			"a recipient it refuses", "TLS", true, "smtps://", api.Receiver{To: []string{"a@elsewhere.example"}},
+			"access denied",
+		},
 		{"no encryption", "none", true, "smtp://", api.Receiver{To: office}, "does not support STARTTLS"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

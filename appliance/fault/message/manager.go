@@ -87,11 +87,12 @@ func (m *Manager) Run(ctx context.Context) error {
 	m.seen, m.again, m.log = "", time.Time{}, tail{}
 	m.mu.Unlock()
 	defer m.running.Wait()
-	m.config.Store.Follow(ctx, []string{"event", "receiver", "delivery"}, 100*time.Millisecond, time.Second, func(ctx context.Context) {
-		if err := m.round(ctx); err != nil && ctx.Err() == nil {
-			m.config.Log.Warn("cannot tell receivers of alarms, and will try again", "error", err)
-		}
-	})
+	m.config.Store.Follow(ctx, []string{"event", "receiver", "delivery"}, 100*time.Millisecond,
+		time.Second, func(ctx context.Context) {
+			if err := m.round(ctx); err != nil && ctx.Err() == nil {
+				m.config.Log.Warn("cannot tell receivers of alarms, and will try again", "error", err)
+			}
+		})
 	return nil
 }
 
@@ -158,7 +159,10 @@ func (m *Manager) look(tx *store.Tx) (waiting, beats []parcel, decided []decisio
 		due := !now.Before(a.beat) || levels && a.seen != newest && !now.Before(a.retry)
 		if (r.Type == api.Heartbeat || r.Heartbeat || levels) && !a.beating && !m.stuck && due {
 			a.beating, a.seen = true, newest
-			p := parcel{to: r, message: &api.Notification{ID: tx.NextID(), Site: siteName(tx), Time: now.UTC(), Change: heartbeat}}
+			p := parcel{
+				to:      r,
+				message: &api.Notification{ID: tx.NextID(), Site: siteName(tx), Time: now.UTC(), Change: heartbeat},
+			}
 			if levels {
 				p.alerts = alerts(r, m.picture(tx), p.message.Site, a.accepted)
 			}
@@ -295,7 +299,8 @@ func (m *Manager) deliver(ctx context.Context, p parcel) {
 		m.complain(ctx, p, err)
 	}
 	if err != nil && ctx.Err() == nil {
-		m.config.Log.Info("a message did not reach its receiver, and is sent again", "receiver", p.to.Name, "error", err)
+		m.config.Log.Info("a message did not reach its receiver, and is sent again", "receiver", p.to.Name, "error",
+			err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

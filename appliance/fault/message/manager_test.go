@@ -179,8 +179,8 @@ func (r *rig) alarms() (kinds []string) {
 
 var stopped = api.Condition{Kind: "ceph-stopped", Entity: "ceph", Severity: api.Critical, Text: "nothing can be read"}
 
-// TestDelivery takes an alarm to a receiver that is away for a day, across a takeover by another controller. Another receiver hears
-// of both at once.
+// TestDelivery takes an alarm to a receiver that is away for a day, across a takeover by another controller. Another
+// receiver hears of both at once.
 func TestDelivery(t *testing.T) {
 	r := newRig(t)
 	far, near := newInbox(t, "k"), newInbox(t, "")
@@ -255,7 +255,8 @@ func TestHeartbeat(t *testing.T) {
 	}
 }
 
-// TestSecrets: whoever reads answers, alarms or the audit record learns no secret of a receiver, and cannot have one sent elsewhere.
+// TestSecrets: whoever reads answers, alarms or the audit record learns no secret of a receiver, and cannot have one
+// sent elsewhere.
 func TestSecrets(t *testing.T) {
 	r := newRig(t)
 	in := newInbox(t, "hunter2")
@@ -348,10 +349,14 @@ func TestSend(t *testing.T) {
 		{"a redirect", api.Receiver{Type: api.Webhook, URL: bad.URL}, "it answers 307, a redirect"},
 		{"an unknown authority", api.Receiver{Type: api.Webhook, URL: secure.URL}, "unknown authority"},
 		{"its own authority", api.Receiver{Type: api.Webhook, URL: secure.URL, Authority: own}, ""},
-		{"a type of a later release", api.Receiver{Type: "pigeon", URL: secure.URL}, "knows no receiver of type pigeon"},
+		{
+			"a type of a later release", api.Receiver{Type: "pigeon", URL: secure.URL},
+			"knows no receiver of type pigeon",
+		},
 	} {
 		err := r.messages.send(t.Context(), &test.to, &api.Notification{Change: "test"})
-		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
+		if test.want == "" && err != nil ||
+			test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%s: %v, want %q", test.name, err, test.want)
 		}
 	}
@@ -368,7 +373,8 @@ func TestForeign(t *testing.T) {
 	}
 	for address, want := range map[string]bool{
 		"192.0.2.1": true, "10.0.0.1": true, "fd00::1": true, "2001:db8::1": true, "10.77.0.3": true,
-		"127.0.0.1": false, "::1": false, "::ffff:127.0.0.1": false, "169.254.1.1": false, "fe80::1": false, "0.0.0.0": false, "224.0.0.1": false,
+		"127.0.0.1": false, "::1": false, "::ffff:127.0.0.1": false, "169.254.1.1": false, "fe80::1": false,
+		"0.0.0.0": false, "224.0.0.1": false,
 		"10.77.0.2": false, "::ffff:10.77.0.2": false, "fd00::2": false, "fd00::2%eth0": false,
 	} {
 		if err := foreign(netip.MustParseAddr(address), own); (err == nil) != want {
@@ -390,7 +396,8 @@ func TestForeign(t *testing.T) {
 	in := newInbox(t, "")
 	named := strings.Replace(in.URL, "127.0.0.1", "localhost", 1)
 	err = New(Config{}).send(t.Context(), &api.Receiver{Type: api.Webhook, URL: named}, &api.Notification{Change: test})
-	if changes, _ := in.take(t); err == nil || !strings.Contains(err.Error(), "is not the address of another machine") ||
+	if changes, _ := in.take(t); err == nil ||
+		!strings.Contains(err.Error(), "is not the address of another machine") ||
 		len(changes) > 0 {
 		t.Errorf("a name of this machine: %v; messages %q", err, changes)
 	}

@@ -16,8 +16,8 @@ const (
 	gather   = 10 * time.Second // a younger alarm does not go with the message about another one
 	clearing = time.Minute      // alarms that end within it are told of together
 
-	// A receiver is told of so many new alarms within burstTime. Further ones come in one message when it is over, unless they are
-	// more severe than those before.
+	// A receiver is told of so many new alarms within burstTime. Further ones come in one message when it is over,
+	// unless they are more severe than those before.
 	mostNew   = 20
 	burstTime = 5 * time.Minute
 
@@ -124,11 +124,12 @@ func (p *plan) need(event string) {
 	}
 }
 
-// visible reports whether people are to see a standing alarm: it is no consequence of one that is as severe, nobody has put it
-// aside, and nobody works on its host.
+// visible reports whether people are to see a standing alarm: it is no consequence of one that is as severe, nobody has
+// put it aside, and nobody works on its host.
 func (p *plan) visible(a *api.Alarm) bool {
 	cause := p.moment.alarms[a.Cause]
-	if cause != nil && cause.Severity.Rank() >= a.Severity.Rank() || a.Shelved != nil && p.moment.now.Before(a.Shelved.Until) {
+	if cause != nil && cause.Severity.Rank() >= a.Severity.Rank() ||
+		a.Shelved != nil && p.moment.now.Before(a.Shelved.Until) {
 		return false
 	}
 	return p.concerns(a, a.Severity)
@@ -147,7 +148,8 @@ func (p *plan) ended(id string, raised time.Time) news {
 	if end != nil {
 		out.event, out.since = end.ID, end.Time
 		out.alarm = &api.Alarm{
-			ID: id, Condition: end.Condition, Title: end.Title, State: api.Ended, Raised: raised, Cleared: end.Time, Name: end.Entity,
+			ID: id, Condition: end.Condition, Title: end.Title, State: api.Ended, Raised: raised, Cleared: end.Time,
+			Name: end.Entity,
 		}
 		if kind, known := catalogue.Get(end.Kind); known && len(kind.Remedy) > 0 {
 			out.alarm.Remedy = kind.Remedy[0].Do
@@ -218,8 +220,8 @@ func overlap(a, b *api.Alarm) bool {
 	return a.Raised.Before(b.Cleared) && (a.Cleared.IsZero() || b.Raised.Before(a.Cleared))
 }
 
-// due splits news into those that are told of now and the others. None are, before one of them has waited for long enough; then
-// all but the youngest.
+// due splits news into those that are told of now and the others. None are, before one of them has waited for long
+// enough; then all but the youngest.
 func (p *plan) due(list []news) (now, others []news) {
 	isDue := false
 	for _, n := range list {

@@ -57,7 +57,9 @@ func (m *Manager) public(tx *store.Tx, r *api.Receiver) *api.Receiver {
 }
 
 // Set adds a receiver, or changes one. A new one is told of the alarms that stand.
-func (m *Manager) Set(ctx context.Context, by store.Actor, name string, want *api.Receiver) (out *api.Receiver, err error) {
+func (m *Manager) Set(
+	ctx context.Context, by store.Actor, name string, want *api.Receiver,
+) (out *api.Receiver, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		have := receivers().Get(tx, name)
 		r := *want
@@ -149,7 +151,8 @@ func (m *Manager) Test(ctx context.Context, by store.Actor, name string) (out *a
 		return nil, err
 	}
 	if err := m.send(ctx, r, message); err != nil {
-		problem := api.Conflict.Errorf("cannot deliver a message to receiver %s at %s: %v", name, r.Public().Address, err)
+		problem := api.Conflict.Errorf("cannot deliver a message to receiver %s at %s: %v",
+			name, r.Public().Address, err)
 		problem.Hint = "the controller that is active sends it; check its way there, and the receiver's URL"
 		return nil, problem
 	}

@@ -39,8 +39,9 @@ func (m *Manager) snmp(ctx context.Context, r *api.Receiver, n *api.Notification
 		return err
 	}
 	client := &gosnmp.GoSNMP{
-		Target: target.Hostname(), Port: uint16(port), Transport: "udp", Version: gosnmp.Version2c, Community: cmp.Or(r.Secret, "public"),
-		Context: ctx, Timeout: informLimit, Retries: 2, MaxOids: gosnmp.MaxOids, Control: m.dialer().Control,
+		Target: target.Hostname(), Port: uint16(port), Transport: "udp", Version: gosnmp.Version2c,
+		Community: cmp.Or(r.Secret, "public"),
+		Context:   ctx, Timeout: informLimit, Retries: 2, MaxOids: gosnmp.MaxOids, Control: m.dialer().Control,
 	}
 	if err := client.Connect(); err != nil {
 		return err
@@ -49,7 +50,8 @@ func (m *Manager) snmp(ctx context.Context, r *api.Receiver, n *api.Notification
 	ticks := uint32(time.Since(m.began) / (10 * time.Millisecond)) // it begins anew after 497 days, as it must
 	for _, variables := range variables(n) {
 		trap := gosnmp.SnmpTrap{
-			Variables: append([]gosnmp.SnmpPDU{{Name: upTime, Type: gosnmp.TimeTicks, Value: ticks}}, variables...), IsInform: !r.Trap,
+			Variables: append([]gosnmp.SnmpPDU{{Name: upTime, Type: gosnmp.TimeTicks, Value: ticks}}, variables...),
+			IsInform:  !r.Trap,
 		}
 		if _, err := client.SendTrap(trap); err != nil {
 			return err
@@ -70,7 +72,9 @@ func variables(n *api.Notification) (out [][]gosnmp.SnmpPDU) {
 			list = append(list, text(3+i, value))
 		}
 		list = append(list, gosnmp.SnmpPDU{Name: object(5), Type: gosnmp.Integer, Value: a.Severity.Rank()})
-		for i, value := range []string{a.Entity, a.Name, a.Title, a.Text, a.Remedy, moment3339(a.Raised), moment3339(a.Cleared)} {
+		for i, value := range []string{
+			a.Entity, a.Name, a.Title, a.Text, a.Remedy, moment3339(a.Raised), moment3339(a.Cleared),
+		} {
 			list = append(list, text(6+i, value))
 		}
 		out = append(out, list)
@@ -79,14 +83,16 @@ func variables(n *api.Notification) (out [][]gosnmp.SnmpPDU) {
 		out = append(out, begin(traps[n.Change], n))
 	}
 	if rest := n.More - len(n.Others); rest > 0 {
-		out = append(out, append(begin(more, n), gosnmp.SnmpPDU{Name: object(13), Type: gosnmp.Gauge32, Value: uint32(rest)}))
+		out = append(out,
+			append(begin(more, n), gosnmp.SnmpPDU{Name: object(13), Type: gosnmp.Gauge32, Value: uint32(rest)}))
 	}
 	return out
 }
 
 func begin(trap int, n *api.Notification) []gosnmp.SnmpPDU {
 	return []gosnmp.SnmpPDU{
-		{Name: trapName, Type: gosnmp.ObjectIdentifier, Value: enterprise + ".0." + strconv.Itoa(trap)}, text(1, n.Site), text(2, n.ID),
+		{Name: trapName, Type: gosnmp.ObjectIdentifier, Value: enterprise + ".0." + strconv.Itoa(trap)},
+		text(1, n.Site), text(2, n.ID),
 	}
 }
 

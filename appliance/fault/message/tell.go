@@ -23,8 +23,8 @@ func (p *plan) message(change string, about []*api.Alarm) *api.Notification {
 	out := &api.Notification{Time: p.moment.now.UTC(), Change: change, More: len(about) - 1}
 	for i, a := range about[:min(len(about), mostListed)] {
 		notice := api.AlarmNotice{
-			ID: a.ID, Kind: a.Kind, Severity: a.Severity, Entity: a.Entity, Name: a.Name, Title: a.Title, Text: a.Text, Remedy: a.Remedy,
-			Next: a.Next, Raised: a.Raised, Cleared: a.Cleared,
+			ID: a.ID, Kind: a.Kind, Severity: a.Severity, Entity: a.Entity, Name: a.Name, Title: a.Title, Text: a.Text,
+			Remedy: a.Remedy, Next: a.Next, Raised: a.Raised, Cleared: a.Cleared,
 		}
 		if i == 0 {
 			out.Alarm = &notice
@@ -92,7 +92,8 @@ func (p *plan) remind() *api.Notification {
 	var list []news
 	for id, had := range p.Known {
 		a := p.moment.alarms[id]
-		if !p.moment.stands(id) || a.Acknowledged != nil || !a.Quiet.IsZero() || !a.Raised.Equal(had.Raised) || !p.visible(a) {
+		if !p.moment.stands(id) || a.Acknowledged != nil || !a.Quiet.IsZero() || !a.Raised.Equal(had.Raised) ||
+			!p.visible(a) {
 			continue
 		}
 		pause := 24 * time.Hour

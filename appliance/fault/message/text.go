@@ -50,7 +50,8 @@ func brief(n *api.Notification, most int, plain *strings.Replacer) string {
 		if told > n.More {
 			return ""
 		}
-		line := fmt.Sprintf("\nAlarms that are not shown here: %d. All: roost alarm list --site %s\n", n.More+1-told, n.Site)
+		line := fmt.Sprintf("\nAlarms that are not shown here: %d. All: roost alarm list --site %s\n",
+			n.More+1-told, n.Site)
 		return plain.Replace(line)
 	}
 	var text string

@@ -18,9 +18,13 @@ func TestCrash(t *testing.T) {
 		map[string]string{"var/lib/systemd/pstore/1/dmesg.txt": "Panic#1 Part1\n<0>Kernel panic - not syncing: old\n"})
 	h.want("an old record", h.after(0, h.life("1").find))
 	h.want("an orderly restart", h.after(time.Hour, h.life("2").find))
-	h.set(map[string]string{"var/lib/systemd/pstore/2/dmesg.txt": "Oops#1 Part1\n<4>BUG: unable to handle page fault\n"})
+	h.set(map[string]string{
+		"var/lib/systemd/pstore/2/dmesg.txt": "Oops#1 Part1\n<4>BUG: unable to handle page fault\n",
+	})
 	h.want("an oops", h.after(time.Hour, h.life("3").find))
-	h.set(map[string]string{"var/lib/systemd/pstore/3/dmesg.txt": "Panic#1 Part1\n<0>Kernel panic - not syncing: Fatal exception\n<0>x\n"})
+	h.set(map[string]string{
+		"var/lib/systemd/pstore/3/dmesg.txt": "Panic#1 Part1\n<0>Kernel panic - not syncing: Fatal exception\n<0>x\n",
+	})
 	l := h.life("4")
 	crashed := "minor host-crashed: worker-0: it crashed and restarted: Kernel panic: Fatal exception"
 	h.want("a panic", h.after(time.Hour, l.find), crashed)

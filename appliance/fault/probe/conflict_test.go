@@ -171,12 +171,15 @@ func testGateway(t *testing.T) {
 		LinkIndex: link.Attrs().Index, IP: net.IPv4(192, 0, 2, 2), State: netlink.NUD_STALE,
 		HardwareAddr: net.HardwareAddr{2, 0, 0, 0, 0, 9},
 	}
-	if err := errors.Join(netlink.NeighSet(&known), lookFor(gateway{"ours", netip.MustParseAddr("192.0.2.2")})); err != nil {
+	if err := errors.Join(
+		netlink.NeighSet(&known), lookFor(gateway{"ours", netip.MustParseAddr("192.0.2.2")}),
+	); err != nil {
 		t.Fatal(err)
 	}
 	list, err := netlink.NeighList(known.LinkIndex, netlink.FAMILY_V4)
 	if err != nil || !slices.ContainsFunc(list, func(n netlink.Neigh) bool {
-		return n.IP.Equal(known.IP) && n.HardwareAddr.String() == known.HardwareAddr.String() && n.State != netlink.NUD_STALE
+		return n.IP.Equal(known.IP) && n.HardwareAddr.String() == known.HardwareAddr.String() &&
+			n.State != netlink.NUD_STALE
 	}) {
 		t.Errorf("a router that was there is not looked for, or forgotten: %v, %v", list, err)
 	}

@@ -36,7 +36,9 @@ func TestMounts(t *testing.T) {
 		"sys/dev/block/8:17":                        "-> ../../devices/pci0/usb1/block/sdb/sdb1",
 		"sys/devices/virtual/block/loop0/size":      "1", "sys/dev/block/7:0": "-> ../../devices/virtual/block/loop0",
 	})
-	for table, want := range map[string]string{installed: "/var /mnt/with blank", server: "/", "": "", "nonsense\n": ""} {
+	for table, want := range map[string]string{
+		installed: "/var /mnt/with blank", server: "/", "": "", "nonsense\n": "",
+	} {
 		var got []string
 		for _, m := range mounts(table, tree(h.Root).isForeign) {
 			got = append(got, m.Mountpoint)
@@ -62,7 +64,9 @@ func TestStopped(t *testing.T) {
 		{"/data", "rw", "ro", true},
 		{"/data", "ro", "ro", false}, // somebody wanted it so
 	} {
-		if got := isStopped(&mountinfo.Info{Mountpoint: test.point, Options: test.mount, VFSOptions: test.super}); got != test.want {
+		if got := isStopped(&mountinfo.Info{
+			Mountpoint: test.point, Options: test.mount, VFSOptions: test.super,
+		}); got != test.want {
 			t.Errorf("%+v: %v", test, got)
 		}
 	}

@@ -89,8 +89,8 @@ func parseMessage(record string) (m message, ok bool) {
 }
 
 var (
-	// block/blk-core.c, blk_print_req_error: a disk that does not know a command, or is reserved by another host, has no
-	// errors
+	// block/blk-core.c, blk_print_req_error: a disk that does not know a command, or is reserved by another host, has
+	// no errors
 	diskError = regexp.MustCompile(
 		`^(?:blk_update_request: )?(?:I/O|timeout|critical medium|critical target|protection) error, ` +
 			`dev ([^,]+), sector \d+ op 0x[0-9a-f]+:\((?:READ|WRITE|FLUSH)\)`)

@@ -15,7 +15,9 @@ func TestProcessors(t *testing.T) {
 		services += int(share * 24_000)
 		total += 24_000
 		h.set(map[string]string{
-			"proc/stat":                           fmt.Sprintf("cpu  %d 0 0 0 0 0 0 0 0 0\ncpu0 1 2 3 4 5 6 7 8 0 0\nintr 5\n", total),
+			"proc/stat": fmt.Sprintf(
+				"cpu  %d 0 0 0 0 0 0 0 0 0\ncpu0 1 2 3 4 5 6 7 8 0 0\nintr 5\n", total,
+			),
 			"sys/fs/cgroup/system.slice/cpu.stat": fmt.Sprintf("usage_usec %d\nuser_usec 0\n", services*10_000),
 		})
 		return h.after(d, l.find)

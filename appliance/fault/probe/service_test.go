@@ -39,7 +39,9 @@ func TestServices(t *testing.T) {
 	restart := func(n int) {
 		u.restarts["a.service"] = n
 		path := tree(h.Root).path(systemd, "a.service")
-		if err := errors.Join(os.Rename(path, path+".old"), os.Mkdir(path, 0o755), os.RemoveAll(path+".old")); err != nil {
+		if err := errors.Join(
+			os.Rename(path, path+".old"), os.Mkdir(path, 0o755), os.RemoveAll(path+".old"),
+		); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -1,8 +1,8 @@
 // Package gpgme stands in for the cgo binding of GnuPG that containers/image links for its OpenPGP signatures.
 //
 // Roost uses that library for cosign signatures only. With this module in place of the real one it builds without a C
-// compiler, without libgpgme and without build tags. It has what containers/image mentions and nothing else; [New] always
-// fails, so every use of OpenPGP there ends in a clear error and never in a wrong verdict.
+// compiler, without libgpgme and without build tags. It has what containers/image mentions and nothing else; [New]
+// always fails, so every use of OpenPGP there ends in a clear error and never in a wrong verdict.
 package gpgme
 
 import (

@@ -55,7 +55,8 @@ func content(n int) []byte {
 func bootFiles() []esp.File {
 	loader := func() io.Reader { return bytes.NewReader(content(100_001)) }
 	files := esp.Files(loader, "edge_2026.11.1+2-0.efi", bytes.NewReader(content(9<<20+7)))
-	for _, n := range []string{"edge_2026.10.2.efi", "edge_2026.10.1.efi", "edge_2026.9.28+0-2.efi"} { // long names that share a short stem
+	for _, n := range []string{"edge_2026.10.2.efi", "edge_2026.10.1.efi", "edge_2026.9.28+0-2.efi"} {
+		// long names that share a short stem
 		files = append(files, esp.File{Path: "EFI/Linux/" + n, Content: strings.NewReader(n)})
 	}
 	return files
@@ -183,7 +184,10 @@ func TestFormatErrors(t *testing.T) {
 		{"too full", esp.MinSize, []esp.File{{"a", bytes.NewReader(content(esp.MinSize))}}, "no space"},
 		{"bad path", size, []esp.File{{"/a", strings.NewReader("")}}, "not a path"},
 		{"twice", size, []esp.File{{"a/b", strings.NewReader("")}, {"A/B", strings.NewReader("")}}, "twice"},
-		{"file as directory", size, []esp.File{{"a", strings.NewReader("")}, {"a/b", strings.NewReader("")}}, "is a file"},
+		{
+			"file as directory", size, []esp.File{{"a", strings.NewReader("")}, {"a/b", strings.NewReader("")}},
+			"is a file",
+		},
 		{"bad name", size, []esp.File{{"a:b", strings.NewReader("")}}, "character"},
 		{"bad source", size, []esp.File{{"a", fsReader{broken}}}, broken.Error()},
 	}

@@ -42,7 +42,10 @@ func newContent(t *testing.T) content {
 	random.Read(big[:1<<20]) // the rest stays zero: holes
 	entries := []rootfs.Entry{
 		{Path: ".", Mode: rootfs.TypeDirectory | 0o755},
-		{Path: "big", Mode: rootfs.TypeRegular | 0o644, Size: int64(len(big)), Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(big)), nil }},
+		{
+			Path: "big", Mode: rootfs.TypeRegular | 0o644, Size: int64(len(big)),
+			Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(big)), nil },
+		},
 	}
 	var root, verity bytes.Buffer
 	h := rootfs.NewHasher(nil, [16]byte{1})
@@ -183,9 +186,15 @@ func TestDiskRefuses(t *testing.T) {
 	}{
 		{"small disk", layout.MinSize() - 1, nil, "the layout needs"},
 		{"root too large", layout.MinSize(), func(p *media.Parts) { p.Root.Size = layout.Slot + 1 }, "root-a has"},
-		{"root cut", layout.MinSize(), func(p *media.Parts) { p.Root.Content = strings.NewReader("short") }, "ends after 5"},
+		{
+			"root cut", layout.MinSize(), func(p *media.Parts) { p.Root.Content = strings.NewReader("short") },
+			"ends after 5",
+		},
 		{"root longer than said", layout.MinSize(), func(p *media.Parts) { p.Root.Size -= 4096 }, "longer than"},
-		{"UKI too large", layout.MinSize(), func(p *media.Parts) { p.UKI.Content = bytes.NewReader(make([]byte, 41<<20)) }, "no space"},
+		{
+			"UKI too large", layout.MinSize(),
+			func(p *media.Parts) { p.UKI.Content = bytes.NewReader(make([]byte, 41<<20)) }, "no space",
+		},
 		{"no root hash", layout.MinSize(), func(p *media.Parts) { p.RootHash = "" }, "root hash"},
 	}
 	for _, tt := range tests {

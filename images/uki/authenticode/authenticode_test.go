@@ -215,7 +215,9 @@ func sbverify(t *testing.T, program []byte, cert *x509.Certificate, want bool) {
 	if (err == nil) != want {
 		t.Errorf("sbverify: %v, want success %v\n%s", err, want, out)
 	}
-	if f, err := pe.NewFile(bytes.NewReader(program)); err == nil && f.NumberOfSymbols == 0 && strings.Contains(string(out), "warning") { // a symbol table is data after the sections
+	if f, err := pe.NewFile(bytes.NewReader(program)); err == nil && f.NumberOfSymbols == 0 &&
+		strings.Contains(string(out), "warning") {
+		// a symbol table is data after the sections
 		t.Errorf("sbverify warns: %s", out)
 	}
 }

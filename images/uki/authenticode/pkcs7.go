@@ -50,7 +50,8 @@ func indirectData(digest []byte) ([]byte, error) {
 			b.AddASN1BitString(nil)
 			b.AddASN1(explicit(0), func(b *cryptobyte.Builder) { // SpcLink
 				b.AddASN1(explicit(2), func(b *cryptobyte.Builder) { // file
-					b.AddASN1(casn1.Tag(0).ContextSpecific(), func(b *cryptobyte.Builder) { // BMPString, as the specification prescribes
+					b.AddASN1(casn1.Tag(0).ContextSpecific(), func(b *cryptobyte.Builder) {
+						// BMPString, as the specification prescribes
 						for _, c := range []byte("<<<Obsolete>>>") {
 							b.AddUint16(uint16(c))
 						}
