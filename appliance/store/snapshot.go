@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -29,16 +30,22 @@ func (s *Store) Snapshot(ctx context.Context, w io.Writer) (revision int64, engi
 	if err := s.View(ctx, func(tx *Tx) error { revision = tx.Revision(); return nil }); err != nil {
 		return 0, "", err
 	}
-	r, err := s.client.Snapshot(ctx)
-	if err != nil {
-		return 0, "", fmt.Errorf("cannot copy store: %w", err)
+	// The engine's own call writes the same, the database and its digest, but leaves as much garbage as it sends.
+	data, digest := s.etcd.Server.Backend().Snapshot(), sha256.New()
+	defer data.Close() // it only reads
+	if _, err = data.WriteTo(io.MultiWriter(cancellable{ctx}, w, digest)); err == nil {
+		_, err = w.Write(digest.Sum(nil))
 	}
-	defer r.Close()
-	if _, err := io.Copy(w, r); err != nil {
+	if err != nil {
 		return 0, "", fmt.Errorf("cannot copy store: %w", err)
 	}
 	return revision, s.form, nil
 }
+
+// cancellable is a writer that fails when its context has ended.
+type cancellable struct{ ctx context.Context }
+
+func (c cancellable) Write(b []byte) (int, error) { return len(b), c.ctx.Err() }
 
 // Copy is what a store is restored from.
 type Copy struct {

@@ -2,8 +2,11 @@ package store
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -150,5 +153,25 @@ func TestExchange(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(dir, replaced)); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("the store before is still there: %v", err)
 		}
+	}
+}
+
+// TestSnapshotNeedsLittleMemory, whatever the size of the store.
+func TestSnapshotNeedsLittleMemory(t *testing.T) {
+	const megabytes = 16
+	s := led(t, t.TempDir())
+	defer s.Close()
+	for i := range megabytes {
+		if _, err := s.client.Put(t.Context(), fmt.Sprint("/large/", i), strings.Repeat("x", 1<<20)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.etcd.Server.Backend().ForceCommit()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, _, err := s.Snapshot(t.Context(), io.Discard)
+	runtime.ReadMemStats(&after)
+	if took := (after.TotalAlloc - before.TotalAlloc) >> 20; err != nil || took > megabytes/2 {
+		t.Errorf("a copy of %d MiB allocates %d MiB: %v", megabytes, took, err)
 	}
 }
