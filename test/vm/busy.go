@@ -12,6 +12,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/linux"
+	"roost/test/lab"
 	"roost/test/simulated"
 )
 
@@ -19,6 +20,7 @@ const (
 	busyHosts   = 200
 	busyObjects = 50               // ConfigMaps of a kilobyte, each rewritten in every round
 	busyRound   = 10 * time.Second // at least
+	busyMemory  = 150              // MB, of each control plane
 	storeQuota  = 512              // MiB
 )
 
@@ -68,7 +70,7 @@ func (j *Journey) keepBusy(ctx context.Context, length time.Duration, controller
 	var wrong []error
 	for _, name := range controllers {
 		m := j.machineOf(name)
-		wrong = append(wrong, j.undisturbed(ctx, m, start), j.judgeMemory(ctx, m, "roost-control.service", 150))
+		wrong = append(wrong, j.undisturbed(ctx, m, start), j.judgePeak(ctx, m))
 		size, err := j.inside(ctx, m, "du -m /var/lib/roost/control/etcd/member/snap/db | cut -f1")
 		j.note("  store on "+m.Name, size+" MiB")
 		if n, bad := strconv.Atoi(size); err != nil || bad != nil || n > storeQuota/2 {
@@ -76,6 +78,22 @@ func (j *Journey) keepBusy(ctx context.Context, length time.Duration, controller
 		}
 	}
 	return errors.Join(wrong...)
+}
+
+// judgePeak judges the most memory that a control plane has had, which includes its hourly backup.
+func (j *Journey) judgePeak(ctx context.Context, m *lab.Machine) error {
+	const peak = `awk '/^VmHWM/ {print $2}' /proc/$(systemctl show --value -p MainPID roost-control.service)/status`
+	text, err := j.inside(ctx, m, peak)
+	if err != nil {
+		return err
+	}
+	kibibytes, err := strconv.Atoi(text)
+	megabytes := kibibytes << 10 / 1e6
+	j.note("  most memory of the control plane on "+m.Name, fmt.Sprintf("%d MB", megabytes))
+	if err == nil && megabytes > busyMemory {
+		err = fmt.Errorf("the control plane on %s has used %d MB, wanted up to %d", m.Name, megabytes, busyMemory)
+	}
+	return err
 }
 
 // simulation returns the journey's site for simulated machines.
