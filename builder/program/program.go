@@ -41,6 +41,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -81,7 +82,7 @@ func Compile(ctx context.Context, cache *archive.Cache, s Source) (*Binary, erro
 	if err != nil {
 		return nil, err
 	}
-	source, err := sourceDigest(s.Module)
+	source, err := sourceDigest(s)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the sources of %s: %v", s.Package, err)
 	}
@@ -111,7 +112,7 @@ func Compile(ctx context.Context, cache *archive.Cache, s Source) (*Binary, erro
 	if err != nil {
 		return nil, fmt.Errorf("cannot compile %s: %w", s.Package, err)
 	}
-	if now, err := sourceDigest(s.Module); err != nil || now != source {
+	if now, err := sourceDigest(s); err != nil || now != source {
 		return Compile(ctx, cache, s) // somebody edits the sources: nobody knows which of them the compiler has read
 	}
 	if err := cache.PutEntry(Section, key, func(w io.Writer) error { return copyFile(w, out) }); err != nil {
@@ -223,8 +224,13 @@ func copyFile(w io.Writer, path string) error {
 
 // sourceDigest names everything below a module that can take part in a program: all files but tests, their data,
 // documents, hidden files and build output. Of the top directory it takes the Go files alone: people keep logs there.
-func sourceDigest(module string) (images.Digest, error) {
-	h := sha256.New()
+// Roost's directory test counts only for a program that imports it, which those below appliance never do.
+func sourceDigest(s Source) (images.Digest, error) {
+	module, h := s.Module, sha256.New()
+	ignored := []string{filepath.Join(module, "out")}
+	if isRoost(module) && strings.HasPrefix(s.Package, "./appliance/") {
+		ignored = append(ignored, filepath.Join(module, "test"))
+	}
 	err := filepath.WalkDir(module, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -234,7 +240,7 @@ func sourceDigest(module string) (images.Digest, error) {
 		}
 		name := d.Name()
 		if d.IsDir() {
-			if strings.HasPrefix(name, ".") || name == "testdata" || name == "out" && filepath.Dir(path) == module {
+			if strings.HasPrefix(name, ".") || name == "testdata" || slices.Contains(ignored, path) {
 				return filepath.SkipDir
 			}
 			return nil
@@ -278,8 +284,7 @@ func FindModule(starts ...string) (string, error) {
 			return "", fmt.Errorf("cannot find Roost's sources: %v", err)
 		}
 		for ; ; dir = filepath.Dir(dir) {
-			b, err := os.ReadFile(filepath.Join(dir, "go.mod"))
-			if err == nil && strings.HasPrefix(string(b), "module roost\n") {
+			if isRoost(dir) {
 				return dir, nil
 			}
 			if dir == filepath.Dir(dir) {
@@ -289,4 +294,9 @@ func FindModule(starts ...string) (string, error) {
 	}
 	return "", errors.New("cannot find Roost's sources, which hold the programs of an image: " +
 		"run in a checkout, name one with --source, or install roost with make install, which brings them along")
+}
+
+func isRoost(module string) bool {
+	b, err := os.ReadFile(filepath.Join(module, "go.mod"))
+	return err == nil && strings.HasPrefix(string(b), "module roost\n")
 }

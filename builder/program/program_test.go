@@ -94,6 +94,29 @@ func TestUserSettings(t *testing.T) {
 	}
 }
 
+// TestDigestIgnoresTests edits a file below test: only the programs of Roost's images keep their digest.
+func TestDigestIgnoresTests(t *testing.T) {
+	for _, test := range []struct {
+		module, pkg string
+		same        bool
+	}{
+		{"roost", "./appliance/roostd", true},
+		{"roost", "./test/guest", false},
+		{"example.org/agent", "./appliance/agent", false},
+	} {
+		s := Source{Module: t.TempDir(), Package: test.pkg}
+		write(t, filepath.Join(s.Module, "go.mod"), "module "+test.module+"\n")
+		before, err := sourceDigest(s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		write(t, filepath.Join(s.Module, "test/e2e/site.go"), "package e2e\n")
+		if after, err := sourceDigest(s); err != nil || (after == before) != test.same {
+			t.Errorf("%s of %s: the digest went from %s to %s: %v", test.pkg, test.module, before, after, err)
+		}
+	}
+}
+
 func TestCacheFollowsSource(t *testing.T) {
 	dir, cache := module(t), openCache(t)
 	s := Source{Module: dir, Package: "./cmd/hello", Architecture: "amd64"}
