@@ -319,9 +319,10 @@ var mayImport = map[string][]string{
 	},
 	"appliance/volumed": {"appliance/component/volume", "appliance/linux"},
 
-	"test/lab": {"images/...", "appliance/api", "updater/labdisk"},
-	"test/...": {"..."},
-	"test":     {"..."},
+	"test/lab":      {"images/...", "appliance/api", "updater/labdisk"},
+	"test/scenario": {},
+	"test/...":      {"..."},
+	"test":          {"..."},
 }
 
 // mayWrite says which package writes what in the site's store. A record that holds fields of several managers has a
@@ -443,7 +444,7 @@ func TestRooms(t *testing.T) {
 // certificates. The tests of package appliance run whole sites in one process, so they may import everything.
 func testMay(pkg, target string) bool {
 	return pkg == "appliance" || target == "appliance/certificate" || strings.HasPrefix(target, "images/") ||
-		strings.HasSuffix(target, "test") || strings.HasPrefix(target, pkg+"/")
+		strings.HasSuffix(target, "test") || strings.HasPrefix(target, pkg+"/") || target == "test/scenario"
 }
 
 // rule finds the entry of a package: its own, or the longest /... above it.
