@@ -1,49 +1,58 @@
 # Targets are few words; logic is in Go. GO, TAGS and the like come from the environment.
-# What needs root keeps its caches in root's home, so that nobody's own end up with files of root.
-ROOT := $(if $(filter-out 0,$(shell id -u)),sudo -E env PATH="$$PATH" HOME=/root GOENV="$$(go env GOENV)",)
+# Variables of the environment with these names are not meant for make.
+NAME :=
+SEED :=
+BASE :=
+# The program, the programs of images, tests and lint are compiled with these flags, so they share one cache.
+export CGO_ENABLED := 0
+export GOFLAGS := $(sort $(shell go env GOFLAGS) -trimpath)
+ROOT := test/sudo
+RUNNER := go run ./test/runner
 # The emulator that host may unpack there comes before this computer's own.
 export PATH := $(CURDIR)/out:$(PATH)
 HOST := qemu-system-x86 qemu-utils ovmf systemd-boot-efi erofs-utils cryptsetup-bin sbsigntool gdisk dosfstools mtools efitools e2fsprogs iproute2 dnsmasq-base xorriso xz-utils zstd gpgv dbus openssl uidmap ipxe mmdebstrap
 
-.PHONY: run test lint soak pictures bench build install deb host
+.PHONY: run check test lint soak pictures bench build install deb host
 
-# The flags are those of the programs of an image, which then need not compile again what they share with roost.
 build:
 	@echo "Compiling roost: some minutes the first time, and silent; then seconds."
-	CGO_ENABLED=0 go build -trimpath -o out/roost .
+	go build -o out/roost .
 
 # install puts a roost that needs no checkout below PREFIX; deb makes a Debian package of it in out, and a second one of the
 # programs that images have from published modules.
 PREFIX := /usr/local
 install:
-	CGO_ENABLED=0 go run -trimpath ./builder/install -prefix '$(PREFIX)' -destdir '$(DESTDIR)'
+	go run ./builder/install -prefix '$(PREFIX)' -destdir '$(DESTDIR)'
 
 deb:
-	CGO_ENABLED=0 go run -trimpath ./builder/install -deb out -programs
+	go run ./builder/install -deb out -programs
 
-run: host build
-	$(ROOT) go run ./test/journey -roost out/roost
+run: host
+	$(ROOT) $(RUNNER) run
 
-# test must fit into an hour on two slow cores without KVM. What does not is in soak.
-test: HOST += chromium-headless-shell fonts-dejavu-core libnss3-tools
+# The scenarios and what they need are in test/runner/scenarios.yaml; test/README.md describes the targets.
+needs = $(shell GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 $(RUNNER) needs $(1))
+
+check test: HOST += $(call needs,test)
+check: lint host out/docker-registry out/judges
+	$(ROOT) $(RUNNER) check $(BASE)
+
 test: host out/docker-registry out/judges
-	$(ROOT) env ROOST_TEST_NET=1 go test -timeout 25m $(shell go list ./... | grep -v /test/vm)
-	$(ROOT) env ROOST_TEST_VM=1 go test -p 2 -timeout 20m -v -run 'Test(Firmware|FirmwareBoots|IPXE|UNDI|ModelIsTheLoader|CutLoader)$$' \
-	 ./test/powercut ./pxe ./test/lab
-	$(ROOT) env ROOST_TEST_VM=1 go test -timeout 60m -parallel 5 -v -run 'Test(Worker|Contained|Controllers|Witness|Console)$$' ./test/vm
+	$(ROOT) $(RUNNER) test
+
+ifneq ($(NAME),)
+HOST := $(HOST) $(call needs,$(NAME))
+$(if $(filter 0,$(.SHELLSTATUS)),,$(error NAME must be that of a scenario))
+endif
+soak: $(if $(NAME),host out/docker-registry out/judges)
+	$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED)) $(RUNNER) soak $(NAME)
 
 lint:
-	test -z "$$(gofmt -l $$(git ls-files '*.go'))"
+	@unformatted=$$(gofmt -l $$(git ls-files --cached --others --exclude-standard '*.go' | xargs ls -d 2>/dev/null)); \
+	 test -z "$$unformatted" || { echo "Run gofmt -w on:" $$unformatted; exit 1; }
 	go vet ./...
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
-	go test ./test
-
-# soak needs the clients with which users reach what components serve.
-soak: HOST += ceph-fuse chromium curl libnss3-tools s3cmd
-soak: host out/docker-registry out/judges
-	$(ROOT) env ROOST_TEST_NET=1 ROOST_TEST_VM=1 ROOST_TEST_SOAK=1 go test -timeout 18h -v ./test/... \
-	 ./appliance/fault ./builder/lock ./images/depot ./pxe ./updater
-	$(ROOT) env ROOST_TEST_NET=1 ROOST_TEST_SOAK=1 go test -timeout 10h -v -run 'TestRecipesReproducible$$|TestPopularPackages$$' ./builder
+	go test -vet=off ./test ./test/runner
 
 # pictures makes those of the console that README.md shows.
 pictures: HOST += chromium-headless-shell fonts-dejavu-core
@@ -72,6 +81,6 @@ out/judges:
 
 # host installs what this computer lacks, from Debian, and gives it a faster emulator where its own is old.
 host: build
-	@dpkg-query -W -f='$${db:Status-Abbrev}\n' $(HOST) 2>/dev/null | grep -c '^ii' | grep -qx $(words $(HOST)) || \
-	 { $(ROOT) apt-get update -q && $(ROOT) env DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends $(HOST); }
+	@set -- $(sort $(HOST)); dpkg-query -W -f='$${db:Status-Abbrev}\n' "$$@" 2>/dev/null | grep -c '^ii' | grep -qx $$# || \
+	 { $(ROOT) apt-get update -q && $(ROOT) env DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends "$$@"; }
 	out/roost lab emulator out

@@ -1,0 +1,33 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"strings"
+)
+
+// CheckCeph asks the stock client, and ceph-volume for the disks.
+func (s *Site) CheckCeph(ctx context.Context) error {
+	health, err := s.Exec(ctx, s.Controller, "ceph health")
+	if err != nil || health != "HEALTH_OK" {
+		return fmt.Errorf("ceph says %q: %w", health, err)
+	}
+	list, err := s.Exec(ctx, s.Controller, "ceph-volume raw list")
+	if err == nil && strings.Count(list, `"osd_id"`) < 3 {
+		err = fmt.Errorf("ceph-volume sees %s", list)
+	}
+	return err
+}
+
+// WithCephFS mounts the file system for a script, as a user whose keyring is in the directory access. ceph-fuse
+// remounts what it has mounted, which the kernel refuses where mount uses the new system calls.
+func (s *Site) WithCephFS(ctx context.Context, user, script string) error {
+	const mount = `
+		mkdir -p mounted
+		export LIBMOUNT_FORCE_MOUNT2=always
+		ceph-fuse --conf ceph.conf --keyring ceph.client.%[1]s.keyring --id %[1]s --client_mountpoint / mounted >/dev/null
+		trap 'umount mounted' EXIT
+		`
+	_, err := s.Client(ctx, fmt.Sprintf(mount, user)+script)
+	return err
+}

@@ -1,0 +1,177 @@
+package ceph
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/test/e2e"
+	"roost/test/lab"
+)
+
+// TestCeph brings Ceph up in a container on loop devices, from its site file alone, and checks it with the stock
+// clients. Encrypted disks are not shown, because this computer's kernel may have no dm-crypt.
+func TestCeph(t *testing.T) {
+	const size = 10 << 30 // sparse
+	s := start(t, "ceph")
+	s.Build("1", "ceph")
+	s.MakeSingle(lab.Spec{Disks: []int64{size, size, size, size}}, s.CephFlags()...)
+	s.BringUp("ceph")
+	s.Step("measure it", s.measureCeph)
+	s.Step("write and read as the operator", s.useCeph)
+	s.Step("add a file system and a gateway", s.addCephServices)
+	s.Step("a stock client mounts the file system", s.useFiles)
+	s.Step("a stock client of S3 puts and gets objects", s.useObjects)
+	s.Step("a disk whose service fails is an alarm", s.BreakUnit("ceph-osd@1.service", "ceph-disk-down"))
+	s.Step("all is back after a power cut", s.restartCeph)
+	s.Step("a disk with somebody's data is left alone", s.refuseCephDisk)
+	s.Step("it is wiped on request, while the daemon is killed again and again", s.addCephDisk)
+	s.Step("a disk that is gone leaves", s.loseCephDisk)
+}
+
+func (s *site) measureCeph(ctx context.Context) error {
+	took, err := s.TimeToReady(ctx, "ceph")
+	if err != nil {
+		return err
+	}
+	s.Figure("roostd start to HEALTH_OK with three OSDs (target 40 s)", took.String())
+	used, err := s.HostMemory(ctx)
+	if err != nil {
+		return err
+	}
+	s.Figure("memory of the host with Ceph, proportional", fmt.Sprintf("%d MiB", used))
+	return s.CheckCeph(ctx)
+}
+
+// useCeph gives the container the operator's access, and nothing else, and writes and reads with it.
+func (s *site) useCeph(ctx context.Context) error {
+	if err := s.Roost(ctx, "ceph", "access", "--dir", s.Path("access")); err != nil {
+		return err
+	}
+	for _, name := range []string{"ceph.conf", "ceph.client.admin.keyring"} {
+		text, err := os.ReadFile(s.Path("access", name))
+		if err != nil {
+			return err
+		}
+		if err := s.Upload(ctx, name, string(text)); err != nil {
+			return err
+		}
+	}
+	out, err := s.Exec(ctx, s.Controller, cephArgs+`
+rados $A bench 5 write --pool volumes | awk '/^Bandwidth/ {print int($3)}'
+head -c 67108864 /dev/urandom >/var/tmp/image
+rbd $A import /var/tmp/image volumes/judge >/dev/null 2>&1
+rbd $A export volumes/judge - 2>/dev/null | cmp - /var/tmp/image`)
+	if err != nil {
+		return err
+	}
+	s.Figure("rados bench, three copies on one disk of the computer", out+" MB/s written")
+	return nil
+}
+
+const cephArgs = `A="--conf /run/judge/ceph.conf --keyring /run/judge/ceph.client.admin.keyring"`
+
+// restartCeph pulls the plug and demands cluster and data back.
+func (s *site) restartCeph(ctx context.Context) error {
+	if err := s.Controller.PowerOff(); err != nil {
+		return err
+	}
+	start, err := s.PowerOnComponents(ctx, "ceph")
+	if err != nil {
+		return err
+	}
+	s.Figure("power on to HEALTH_OK again", e2e.Since(start))
+	_, err = s.Exec(ctx, s.Controller, "rbd export volumes/judge - 2>/dev/null | cmp - /var/tmp/image")
+	return errors.Join(err, s.checkFiles(ctx), s.checkObjects(ctx), s.CheckCeph(ctx))
+}
+
+// changeCeph changes the host's configuration as an operator does.
+func (s *site) changeCeph(ctx context.Context, change func(*spec.Ceph)) error {
+	return s.ChangeHost(ctx, "controller-0", func(c *spec.Config) { change(c.Ceph) })
+}
+
+func (s *site) refuseCephDisk(ctx context.Context) error {
+	if _, err := s.Exec(ctx, s.Controller, "echo somebody | dd of="+s.Disk(4)+
+		" bs=4096 seek=100 conv=notrunc,sync 2>/dev/null"); err != nil {
+		return err
+	}
+	err := s.changeCeph(ctx, func(c *spec.Ceph) { c.Disks = append(c.Disks, spec.CephDisk{Path: s.Disk(4)}) })
+	if err != nil {
+		return err
+	}
+	want := s.Disk(4) + " contains unknown data and is left untouched"
+	_, err = s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
+		if c := h.Component("ceph"); c == nil || c.State != api.Failed || !strings.Contains(c.Reason, want) {
+			return fmt.Errorf("its Ceph is %+v", c)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	word, err := s.Exec(ctx, s.Controller, "dd if="+s.Disk(4)+" bs=4096 skip=100 count=1 2>/dev/null | head -c 8")
+	if err == nil && word != "somebody" {
+		err = fmt.Errorf("the disk now holds %q", word)
+	}
+	return errors.Join(err, s.CheckCeph(ctx))
+}
+
+// addCephDisk has the fourth disk become an OSD, and kills the daemon every few seconds until it has.
+func (s *site) addCephDisk(ctx context.Context) error {
+	if err := s.changeCeph(ctx, func(c *spec.Ceph) { c.Disks[3].Wipe = true }); err != nil {
+		return err
+	}
+	const kill = "systemctl kill --signal=KILL roostd.service; for i in 1 2 3 4 5; do sleep 1; ceph osd dump | grep -c '^osd.* up ' && break; done | tail -1"
+	for range 4 {
+		if _, err := s.Exec(ctx, s.Controller, kill); err != nil {
+			return err
+		}
+	}
+	// It is healthy for a moment, then not while copies move to the disk, then for good.
+	_, err := s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
+		if n, err := s.Number(ctx, "ceph osd dump | grep -c '^osd.* up '"); err != nil || n != 4 {
+			return fmt.Errorf("%d OSDs are up: %w", n, err)
+		}
+		return errors.Join(e2e.Ready(time.Time{}, "ceph")(h), s.settledCeph(ctx))
+	})
+	return err
+}
+
+// settledCeph demands a healthy cluster that has every copy where it belongs.
+func (s *site) settledCeph(ctx context.Context) error {
+	stray, err := s.Exec(ctx, s.Controller,
+		"ceph pg stat | grep -E 'remapped|degraded|undersized|peering|creating|unknown|backfill|recover' || true")
+	if err == nil && stray != "" {
+		err = fmt.Errorf("copies are not yet where they belong: %s", stray)
+	}
+	return errors.Join(err, s.CheckCeph(ctx))
+}
+
+// loseCephDisk takes a disk away and has its OSD leave. Copies of what it held are made elsewhere.
+func (s *site) loseCephDisk(ctx context.Context) error {
+	if _, err := s.Exec(ctx, s.Controller, "rm "+s.Disk(2)); err != nil {
+		return err
+	}
+	if err := s.changeCeph(ctx, func(c *spec.Ceph) { c.Disks[1].Gone = true }); err != nil {
+		return err
+	}
+	start := time.Now()
+	_, err := s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
+		if n, err := s.Number(ctx, "ceph osd ls | wc -l"); err != nil || n != 3 {
+			return fmt.Errorf("%d OSDs are left: %w", n, err)
+		}
+		return errors.Join(e2e.Ready(time.Time{}, "ceph")(h), s.settledCeph(ctx))
+	})
+	if err != nil {
+		return err
+	}
+	s.Figure("a lost disk's OSD purged and HEALTH_OK again", e2e.Since(start))
+	_, err = s.Exec(ctx, s.Controller, "rbd export volumes/judge - 2>/dev/null | cmp - /var/tmp/image")
+	return errors.Join(err, s.CheckCeph(ctx))
+}

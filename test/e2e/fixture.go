@@ -1,0 +1,149 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Fixture is what the scenarios of one run share: the roost command, a key set, and releases. Each is made by the first
+// scenario that needs it. Nothing outlives the run, so no scenario can see the program of earlier sources.
+type Fixture struct {
+	Source string // the checkout
+	Dir    string // where the command and the releases are kept
+	Keys   string // directory of the key set
+}
+
+// Release is a release of the fixture. Each has a depot of its own, because several have the same version.
+type Release struct {
+	Depot    string
+	Digest   string // of the manifest
+	Relocked bool   // the mirror has dropped a package of the committed lock
+}
+
+// Roost returns the path of the command.
+func (f *Fixture) Roost() string { return filepath.Join(f.Dir, "roost") }
+
+// Release returns the release of a recipe: a file in testdata, or else a shipped one, which gets the version 1.0.0.
+// Progress of a build is written to out.
+func (f *Fixture) Release(ctx context.Context, recipe string, out io.Writer) (r Release, err error) {
+	unlock, err := f.lock()
+	if err != nil {
+		return r, err
+	}
+	defer unlock()
+	if err := f.prepare(ctx, out); err != nil {
+		return r, err
+	}
+	done := filepath.Join(f.Dir, recipe+".json")
+	if text, err := os.ReadFile(done); err == nil {
+		return r, json.Unmarshal(text, &r)
+	}
+	if r, err = f.build(ctx, recipe, out); err != nil {
+		return r, err
+	}
+	text, err := json.Marshal(r)
+	return r, errors.Join(err, os.WriteFile(done, text, 0o644))
+}
+
+// lock excludes the scenarios in other processes.
+func (f *Fixture) lock() (unlock func() error, err error) {
+	if err := os.MkdirAll(f.Dir, 0o755); err != nil {
+		return nil, err
+	}
+	dir, err := os.Open(f.Dir)
+	if err != nil {
+		return nil, err
+	}
+	for err = unix.EINTR; errors.Is(err, unix.EINTR); {
+		err = unix.Flock(int(dir.Fd()), unix.LOCK_EX)
+	}
+	if err != nil {
+		return nil, errors.Join(err, dir.Close())
+	}
+	return dir.Close, nil
+}
+
+// prepare compiles the command and makes the keys, unless they are there.
+func (f *Fixture) prepare(ctx context.Context, out io.Writer) error {
+	if _, err := os.Stat(f.Roost()); err != nil {
+		if err := Compile(ctx, f.Source, ".", f.Roost()); err != nil {
+			return err
+		}
+	}
+	if _, err := os.Stat(f.Keys); err == nil {
+		return nil
+	}
+	_, err := f.roost(ctx, out, "keys", "init", f.Keys, "--name", "Scenarios")
+	return err
+}
+
+// build builds a recipe with its committed lock. If the mirror has dropped a package of that, it locks a copy again.
+func (f *Fixture) build(ctx context.Context, recipe string, out io.Writer) (Release, error) {
+	r := Release{Depot: filepath.Join(f.Dir, recipe+".depot")}
+	flags := []string{"--keys", f.Keys, "--depot", r.Depot, "-o", "json"}
+	file := filepath.Join(f.Source, "test", "e2e", "testdata", recipe+".yaml")
+	name := file
+	if _, err := os.Stat(file); err != nil {
+		file, name = filepath.Join(f.Source, "recipes", recipe+".yaml"), "roost:"+recipe+".yaml"
+		flags = append(flags, "--version", "1.0.0")
+	}
+	built, err := f.roost(ctx, out, append([]string{"build", name}, flags...)...)
+	if r.Relocked = err != nil && strings.Contains(err.Error(), "the mirror no longer has this version"); r.Relocked {
+		fmt.Fprintf(out, "      NOTE: the mirror has dropped a package that %s locks; locking a temporary copy again\n",
+			recipe)
+		if name, err = f.relock(ctx, file, out); err == nil {
+			built, err = f.roost(ctx, out, append([]string{"build", name}, flags...)...)
+		}
+	}
+	if err != nil {
+		return r, err
+	}
+	var result struct{ Digest string }
+	err = json.Unmarshal(built, &result)
+	r.Digest = result.Digest
+	return r, err
+}
+
+// relock copies the directory of a recipe, locks the copy against the mirror, and returns its path.
+func (f *Fixture) relock(ctx context.Context, file string, out io.Writer) (string, error) {
+	dir := filepath.Join(f.Dir, filepath.Base(file)+".relocked")
+	if err := Tool(ctx, "cp", "--recursive", "--dereference", filepath.Dir(file), dir); err != nil {
+		return "", err
+	}
+	file = filepath.Join(dir, filepath.Base(file))
+	changes, err := f.roost(ctx, out, "lock", file)
+	fmt.Fprintf(out, "%s", changes)
+	return file, err
+}
+
+// roost runs the command in the checkout, and returns its standard output.
+func (f *Fixture) roost(ctx context.Context, out io.Writer, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, f.Roost(), args...)
+	var stderr bytes.Buffer
+	cmd.Dir, cmd.Stderr = f.Source, io.MultiWriter(out, &stderr)
+	text, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("roost %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	return text, nil
+}
+
+// Compile builds a main package of the module in dir, with the flags of everything else: one cache serves all.
+func Compile(ctx context.Context, dir, pkg, program string) error {
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", program, pkg)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("cannot compile %s in %s: %w\n%s", pkg, dir, err, out)
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"roost/test/e2e"
+	"roost/test/lab"
+)
+
+// TestClaims brings Kubernetes and Ceph up in a container: claims are answered with images in Ceph. No pod uses one,
+// because this computer's kernel may have no block devices of Ceph. Two pods share a volume in Ceph's file system.
+func TestClaims(t *testing.T) {
+	const size = 5 << 30 // sparse
+	s := start(t, "claims")
+	s.Build("1", "kubernetes-ceph")
+	s.Build("2", "kubernetes-ceph-2")
+	s.MakeSingle(lab.Spec{Disks: []int64{size, size, size}, Memory: 6 << 30},
+		s.CephFlags("--kubernetes", "--ceph-files")...)
+	s.BringUp("ceph", "kubernetes")
+	s.Step("csi-sanity checks the driver's part in Ceph", s.judgeDriver)
+	s.Step("a claim is answered with an image in Ceph", s.ClaimVolume)
+	s.Step("the image grows with its claim", s.growVolume)
+	s.Step("the image goes with its claim", s.dropVolume)
+	s.Step("the container gets ceph-fuse", s.lendFuse)
+	s.sharedSteps()
+	s.restartSteps("ceph", "kubernetes")
+}
+
+// judgeDriver runs the suite of the Container Storage Interface inside the container, less what needs block devices.
+func (s *site) judgeDriver(ctx context.Context) error {
+	program := s.Path("csi-sanity")
+	module := filepath.Join(s.Fixture.Source, "test", "tools", "sanity")
+	if err := e2e.Compile(ctx, module, "github.com/kubernetes-csi/csi-test/v5/cmd/csi-sanity", program); err != nil {
+		return err
+	}
+	f, err := os.Open(program)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	const script = `cat >/run/csi-sanity; chmod +x /run/csi-sanity
+		exec /run/csi-sanity -csi.endpoint=unix:/var/lib/kubelet/plugins/rbd.roost.local/csi.sock -csi.testvolumesize=16777216 -csi.testvolumeexpandsize=33554432 \
+			-ginkgo.no-color '-ginkgo.focus=Controller|Identity' '-ginkgo.skip=Node Service'`
+	cmd, err := s.Controller.Command(ctx, "sh", "-ec", script)
+	if err != nil {
+		return err
+	}
+	cmd.Stdin = f
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("csi-sanity: %w: %s", err, out)
+	}
+	for line := range strings.Lines(string(out)) {
+		if strings.HasPrefix(line, "Ran ") || strings.HasPrefix(line, "SUCCESS") {
+			fmt.Fprintf(s.Out, "      %s", line)
+		}
+	}
+	return nil
+}
+
+func (s *site) growVolume(ctx context.Context) error {
+	const larger = `{"spec":{"resources":{"requests":{"storage":"128Mi"}}}}`
+	if _, err := s.Kubectl(ctx, "", "patch", "pvc", "files", "--patch", larger); err != nil {
+		return err
+	}
+	// Its file system would grow when a pod uses it; the image does at once.
+	if _, err := s.Kubectl(ctx, "", "wait", "--for=condition=FileSystemResizePending", "pvc/files",
+		e2e.KubectlTimeout); err != nil {
+		return err
+	}
+	sizes, err := s.ImageSizes(ctx)
+	if err != nil {
+		return err
+	}
+	if strings.Join(sizes, " ") != "67108864 134217728" {
+		return fmt.Errorf("images of %q bytes, want one of 134217728", sizes)
+	}
+	return nil
+}
+
+func (s *site) dropVolume(ctx context.Context) error {
+	if _, err := s.Kubectl(ctx, "", "delete", "pvc", "--all", e2e.KubectlTimeout); err != nil {
+		return err
+	}
+	if _, err := s.Kubectl(ctx, "", "wait", "--for=delete", "pv", "--all", e2e.KubectlTimeout); err != nil {
+		return err
+	}
+	sizes, err := s.ImageSizes(ctx)
+	if err == nil && len(sizes) > 0 {
+		err = fmt.Errorf("images of %q bytes are left", sizes)
+	}
+	return err
+}

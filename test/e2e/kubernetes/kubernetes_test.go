@@ -1,0 +1,99 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/test/e2e"
+	"roost/test/lab"
+)
+
+// idleMemory is the most that everything on a host with Kubernetes may use, in MiB: 1.2 GB.
+const idleMemory = 1144
+
+// TestBuild builds the recipe kubernetes. The first time, that compiles Kubernetes.
+func TestBuild(t *testing.T) { start(t, "kubernetes-build").Build("1", "kubernetes") }
+
+// TestKubernetes brings Kubernetes up in a container, from its site file alone, and checks it with kubectl. The kernel
+// is the computer's, and pods have no limits of memory and CPU there.
+func TestKubernetes(t *testing.T) {
+	s := start(t, "kubernetes")
+	s.Build("1", "kubernetes")
+	s.MakeSingle(lab.Spec{}, "--kubernetes")
+	s.BringUp("kubernetes")
+	s.Step("measure it", s.measureKubernetes)
+	s.StartWorkload()
+	s.Step("the metrics of node and pods can be read", s.readMetrics)
+	s.Step("pods that crash are one alarm", s.crashPods)
+	s.Step("the control plane comes back after a power cut", s.restartKubernetes)
+}
+
+// measureKubernetes tells how long the bring-up took, first roostd start to first pod ready, and what memory it all
+// takes.
+func (s *site) measureKubernetes(ctx context.Context) error {
+	took, err := s.TimeToReady(ctx, "kubernetes")
+	if err != nil {
+		return err
+	}
+	s.Figure("roostd start to the cluster's name server ready (target 20 s)", took.String())
+	used, err := s.HostMemory(ctx)
+	if err != nil {
+		return err
+	}
+	s.Figure("memory of the host with Kubernetes, proportional", fmt.Sprintf("%d MiB", used))
+	if used > idleMemory {
+		return fmt.Errorf("the host uses %d MiB, more than %d MiB", used, idleMemory)
+	}
+	return nil
+}
+
+// readMetrics demands figures of the node and of a pod. The kubelet has them within half a minute of its start.
+func (s *site) readMetrics(ctx context.Context) error {
+	return s.Eventually(ctx, func() error {
+		for _, top := range [][]string{{"top", "node", "--no-headers"}, {"top", "pod", "friend-0", "--no-headers"}} {
+			if out, err := s.Kubectl(ctx, "", top...); err != nil || len(strings.Fields(out)) < 3 {
+				return fmt.Errorf("kubectl %s prints %q: %w", strings.Join(top, " "), out, err)
+			}
+		}
+		return nil
+	})
+}
+
+// restartKubernetes pulls the plug and demands the workload and its policy back.
+func (s *site) restartKubernetes(ctx context.Context) error {
+	if err := s.Controller.PowerOff(); err != nil {
+		return err
+	}
+	start, err := s.PowerOnComponents(ctx, "kubernetes")
+	if err != nil {
+		return err
+	}
+	s.Figure("power on to Kubernetes ready again", e2e.Since(start))
+	return s.CheckWorkload(ctx)
+}
+
+// crashPods makes a deployment whose pods end again and again, and demands one alarm for all of them.
+func (s *site) crashPods(ctx context.Context) error {
+	const kind, entity = "kubernetes-pod-failing", "kubernetes/pod/default/broken"
+	start := time.Now()
+	if _, err := s.Kubectl(ctx, "", "create", "deployment", "broken", "--replicas=5",
+		"--image=roost.local/coredns:1.14.6", "--", "/coredns", "-conf", "/nowhere"); err != nil {
+		return err
+	}
+	if err := s.AwaitAlarms(ctx, func(list []api.Alarm) bool {
+		list = slices.DeleteFunc(list, func(a api.Alarm) bool { return a.Kind != kind })
+		return len(list) == 1 && list[0].Entity == entity
+	}); err != nil {
+		return err
+	}
+	s.Figure("five pods crash, to their alarm", e2e.Since(start))
+	if _, err := s.Kubectl(ctx, "", "delete", "deployment", "broken"); err != nil {
+		return err
+	}
+	return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return !e2e.HasAlarm(list, kind) })
+}

@@ -1,0 +1,21 @@
+// Package kubernetes holds the scenarios of Kubernetes, and of its volumes in Ceph.
+package kubernetes
+
+import (
+	"testing"
+
+	"roost/test/e2e"
+)
+
+func TestMain(m *testing.M) { e2e.Main(m) }
+
+// site adds the steps of this area to those of the harness.
+type site struct {
+	*e2e.Site
+	kernel string // of release 1, where another follows
+}
+
+func start(t *testing.T, scenario string) *site {
+	t.Helper()
+	return &site{Site: e2e.New(t, scenario)}
+}

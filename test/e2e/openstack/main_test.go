@@ -1,0 +1,18 @@
+// Package openstack holds the scenarios of OpenStack, and of all components on one host.
+package openstack
+
+import (
+	"testing"
+
+	"roost/test/e2e"
+)
+
+func TestMain(m *testing.M) { e2e.Main(m) }
+
+// site adds the steps of this area to those of the harness.
+type site struct{ *e2e.Site }
+
+func start(t *testing.T, scenario string) *site {
+	t.Helper()
+	return &site{e2e.New(t, scenario)}
+}

@@ -1,0 +1,81 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"roost/images/depot"
+)
+
+// Build is the step that takes the release of a recipe from the fixture. The scenario calls it release n.
+func (s *Site) Build(n, recipe string) {
+	s.T.Helper()
+	s.Step("build release "+n+" from the recipe "+recipe, func(ctx context.Context) (err error) {
+		s.AllowIdle(time.Hour) // the builder ends a stalled download itself, and Kubernetes compiles for long
+		s.releases[n], err = s.Fixture.Release(ctx, recipe, s.Out)
+		if s.releases[n].Relocked {
+			s.Figure("lock of "+recipe, "made again: the mirror has dropped a package of the committed one")
+		}
+		return err
+	})
+}
+
+// BuildEdge builds the shipped edge as release 1, and edge-N.yaml of testdata for each further number.
+func (s *Site) BuildEdge(more ...string) {
+	s.T.Helper()
+	s.Build("1", "edge")
+	for _, n := range more {
+		s.Build(n, "edge-"+n)
+	}
+}
+
+// Digest returns the manifest digest of release n.
+func (s *Site) Digest(n string) string { return s.release(n).Digest }
+
+// Depot returns the directory of the depot that holds release n.
+func (s *Site) Depot(n string) string { return s.release(n).Depot }
+
+func (s *Site) release(n string) Release {
+	r, ok := s.releases[n]
+	if !ok {
+		s.T.Fatalf("the scenario has not built release %s", n)
+	}
+	return r
+}
+
+// Open returns release n, which can be read until the test ends.
+func (s *Site) Open(ctx context.Context, n string) (*depot.Release, error) {
+	d, err := depot.Open(ctx, s.Depot(n), depot.Options{})
+	if err != nil {
+		return nil, err
+	}
+	s.T.Cleanup(func() { d.Close() })
+	return d.Get(ctx, s.Digest(n))
+}
+
+// firstCommit is the commit of the first release, whose sites every later one must be able to take over.
+const firstCommit = "83cf8bc"
+
+// WithFirstRelease runs steps with the command and the sources of the first release of Roost. The first call must come
+// before any build, so that the keys are those of that release, too.
+func (s *Site) WithFirstRelease(steps func()) {
+	s.T.Helper()
+	current := s.Fixture
+	first := &Fixture{Source: s.Path("first", "source"), Dir: s.Path("first"), Keys: s.Path("keys")}
+	if _, err := os.Stat(first.Source); err != nil {
+		s.Step("check out "+firstCommit, func(ctx context.Context) error {
+			const script = `mkdir -p "$1"; git -c safe.directory="$2" -C "$2" archive "$3" | tar -x -C "$1"`
+			if err := Tool(ctx, "sh", "-ec", script, "sh", first.Source, current.Source, firstCommit); err != nil {
+				return fmt.Errorf("%w; this scenario needs a clone with its history", err)
+			}
+			return nil
+		})
+		current = &Fixture{Source: current.Source, Dir: filepath.Join(s.dir, "current"), Keys: first.Keys}
+	}
+	s.Fixture = first
+	steps()
+	s.Fixture = current
+}

@@ -1,0 +1,178 @@
+// Package e2e is the harness of the end-to-end scenarios: real firmware, kernels and systemd in the lab, driven by the
+// roost command as an operator would drive it. The scenarios are the tests of the packages below this one, by area.
+// This package holds the steps that several areas share.
+//
+// Promises: all scenarios of a run use one roost, one key set and the same releases ([Fixture]). A step fails when the
+// lab makes no progress, however long it has taken ([Site.Step]). The lab is taken down at the end, also after a
+// failure or an interrupt.
+//
+// Rejected: a time limit for each wait (a busy computer exceeds any that finds a hang soon), and one installed site
+// that scenarios share in turn (a failure would depend on which ran before).
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"roost/test/lab"
+	"roost/test/scenario"
+)
+
+// SiteName is the name of the site of every scenario.
+const SiteName = "demo"
+
+// Site is the site of one scenario, with its lab.
+type Site struct {
+	T       *testing.T
+	Name    string    // of the lab
+	Out     io.Writer // progress for a person
+	Fixture *Fixture
+	Virtual bool // components run in a virtual machine, not in a container
+
+	Lab        *lab.Lab
+	Controller *lab.Machine   // the first
+	Worker     *lab.Machine   // nil in a site of one host
+	Fleet      []*lab.Machine // further machines
+
+	ctx      context.Context // ends with the test, at an interrupt, or when there is no progress
+	dir      string
+	watchdog *watchdog
+	watched  atomic.Pointer[lab.Lab] // whose consoles show progress
+	releases map[string]Release      // by the number that the scenario gives them
+	seed     *exec.Cmd
+	tree     string // where the release's root is mounted, for its programs
+	steps    int
+}
+
+// Main is the TestMain of a package of scenarios.
+func Main(m *testing.M) {
+	if status, done := lab.Helper(os.Args); done {
+		os.Exit(status)
+	}
+	os.Exit(m.Run())
+}
+
+// New starts the named scenario, or skips the test if another is selected.
+func New(t *testing.T, name string) *Site {
+	t.Helper()
+	scenario.Require(t, name)
+	run := os.Getenv(scenario.DirVariable)
+	if run == "" {
+		run = t.TempDir()
+	}
+	s := &Site{
+		T:        t,
+		Name:     fmt.Sprintf("t%.7s", strings.ReplaceAll(name, "-", "")),
+		Out:      t.Output(),
+		dir:      filepath.Join(run, name),
+		watchdog: newWatchdog(),
+		releases: map[string]Release{},
+	}
+	source, err := filepath.Abs(filepath.Join("..", "..", ".."))
+	if err := errors.Join(err, os.MkdirAll(s.Path("access"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	s.Fixture = &Fixture{Source: source, Dir: filepath.Join(run, "fixture"), Keys: filepath.Join(run, "keys")}
+
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT)
+	ctx, cancel := context.WithCancelCause(ctx)
+	s.ctx = ctx
+	var background sync.WaitGroup
+	background.Go(func() { cancel(s.watchProgress(ctx)) })
+	t.Cleanup(func() {
+		defer stop()
+		background.Wait()
+		s.close()
+	})
+	return s
+}
+
+// Step runs one step of the scenario, and ends the test if it fails or the lab makes no progress for [IdleLimit].
+func (s *Site) Step(name string, run func(context.Context) error) {
+	s.T.Helper()
+	s.steps++
+	fmt.Fprintf(s.Out, "[%d] %s\n", s.steps, name)
+	start := time.Now()
+	if s.Virtual {
+		s.watchdog.reset(3 * IdleLimit) // the start of a component is silent, and emulated
+	} else {
+		s.watchdog.reset(IdleLimit)
+	}
+	err := run(s.ctx)
+	if err := errors.Join(context.Cause(s.ctx), err); err != nil {
+		s.T.Fatalf("step %d (%s) failed after %s: %v", s.steps, name, Since(start), err)
+	}
+	fmt.Fprintf(s.Out, "      done in %s\n", Since(start))
+	s.Figure(fmt.Sprintf("[%d] %s", s.steps, name), Since(start))
+}
+
+// Figure adds a measurement to the summary and the record of the scenario.
+func (s *Site) Figure(name, value string) { scenario.Figure(s.T, name, value) }
+
+// Since returns the time since t, for a figure.
+func Since(t time.Time) string { return time.Since(t).Round(100 * time.Millisecond).String() }
+
+// Path returns a path in the scenario's work directory.
+func (s *Site) Path(elem ...string) string { return filepath.Join(s.dir, filepath.Join(elem...)) }
+
+// Testdata returns the path of a file that scenarios share.
+func (s *Site) Testdata(name string) string { return filepath.Join("..", "testdata", name) }
+
+// close takes the lab down. After a failure it first saves the logs of its machines.
+func (s *Site) close() {
+	s.stopSeed()
+	if s.Lab == nil {
+		return
+	}
+	if s.T.Failed() {
+		s.saveLogs()
+	}
+	if s.tree != "" {
+		if err := Tool(context.Background(), "umount", s.tree); err != nil {
+			s.T.Error(err)
+		}
+	}
+	if err := s.Lab.Down(); err != nil {
+		s.T.Error(err)
+	}
+}
+
+// saveLogs keeps consoles and journals in the work directory, and prints the end of each.
+func (s *Site) saveLogs() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	save := func(name, text string) {
+		lines := strings.Split(strings.TrimSpace(text), "\n")
+		fmt.Fprintf(s.Out, "--- end of %s\n%s\n", s.Path(name), strings.Join(lines[max(0, len(lines)-25):], "\n"))
+		if err := os.WriteFile(s.Path(name), []byte(text), 0o644); err != nil {
+			s.T.Error(err)
+		}
+	}
+	machines, err := s.Lab.Machines()
+	if err != nil {
+		s.T.Error(err)
+	}
+	for _, m := range machines {
+		if console, err := os.ReadFile(m.ConsoleLog()); err == nil { // a machine that was never on has none
+			save(m.Name+".console", string(console))
+		}
+		if journal, err := s.Exec(ctx, m, "journalctl -q -n 20000"); err == nil { // of containers that run
+			save(m.Name+".journal", journal)
+		}
+	}
+	if log, err := os.ReadFile(s.Path("seed.log")); err == nil {
+		save("seed.log", string(log))
+	}
+}

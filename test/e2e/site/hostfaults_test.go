@@ -1,0 +1,74 @@
+package site
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	// An interface with a cable of its own, to a router that is not there.
+	looseLink = `
+ip link add loose type veth peer name cable
+ip address add 192.0.2.9/24 dev loose; ip link set cable up; ip link set loose up
+ip route add default via 192.0.2.1 dev loose`
+	shakenLink = `
+sleep 3 # until the host has seen that it uses the interface
+for i in 1 2 3 4 5 6; do ip link set cable down; sleep 0.5; ip link set cable up; sleep 0.5; done`
+
+	// What the time service leaves that has had no answer since it started ten minutes ago. Containers have none.
+	silentClock = "mkdir -p /run/systemd/timesync; touch -d '10 minutes ago' /run/systemd/timesync"
+)
+
+// hostFaults are those that a container can show which runs no component.
+func (s *site) hostFaults() []siteFault {
+	in := func(script string) func(context.Context) error {
+		return func(ctx context.Context) error { return s.Script(ctx, s.Worker, script) }
+	}
+	const unit = "worker-0/service/"
+	return []siteFault{
+		{
+			kind: "gateway-unreachable", on: "worker-0", says: "its gateway 192.0.2.1 does not answer",
+			put: in(looseLink), mend: in("ip link delete loose"),
+			// the kernel is asked at one look, has the answer at the next, and forgets it with the signal
+			looks: 90 * time.Second,
+		},
+		{
+			kind: "service-failed", on: unit + "broken.service", says: "broken.service failed",
+			put: in("systemd-run --unit=broken /bin/false"), mend: in("systemctl reset-failed broken"),
+			looks: 10 * time.Second,
+		},
+		// because of that service
+		{kind: "host-unhealthy", on: "worker-0", says: "broken.service", looks: 10 * time.Second},
+		{
+			kind: "service-restarts", on: unit + "restless.service",
+			says: "restless.service restarted at least 3 times",
+			put:  in("systemd-run --unit=restless -p Restart=always -p RestartSec=1 -p StartLimitIntervalSec=0 sleep 1"),
+			mend: in("systemctl stop restless"), looks: 10 * time.Second, lasts: 10 * time.Minute,
+		},
+		{
+			kind: "service-files-short", on: unit + "greedy.service", says: "of the files open",
+			put: in(`
+mkdir -p /run/many; cd /run/many; touch $(seq 570)
+systemd-run --unit=greedy -p LimitNOFILE=600 -p WorkingDirectory=/run/many sh -c 'exec tail -f $(seq 570)'`),
+			mend: in("systemctl stop greedy; rm -r /run/many"), looks: time.Minute,
+		},
+		{
+			kind: "clock-unsynchronised", on: "worker-0", says: "no time server answers",
+			put: in(silentClock), mend: in("rm -r /run/systemd/timesync"), looks: time.Minute,
+		},
+		{
+			// it ends by itself
+			kind: "custom", on: "worker-0/program/backup/copy", says: "the copy ended with status 1",
+			put:   in("roost alarm raise copy 'the copy ended with status 1' --severity minor --program backup --expires 5m"),
+			lasts: 5 * time.Minute,
+		},
+		{
+			kind: "link-unstable", on: "worker-0/link/loose", says: "loose", put: in(shakenLink),
+			looks: 5 * time.Second, lasts: 10 * time.Minute,
+		},
+		{
+			kind: "link-down", on: "worker-0/link/loose", says: "loose", put: in("ip link set cable down"),
+			looks: 5 * time.Second,
+		},
+	}
+}

@@ -1,0 +1,164 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"roost/appliance/spec"
+	"roost/test/e2e"
+	"roost/test/lab"
+)
+
+// TestKernelFaults puts faults into a worker that has a kernel and devices of its own. Its controller is a container.
+func TestKernelFaults(t *testing.T) {
+	s := start(t, "kernel-faults")
+	s.Build("1", "edge-root")
+	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{
+		Name: "m2", Memory: 3 << 30, DiskKind: "nvme", Disks: []int64{64 << 20, 64 << 20}, Cards: 1,
+	})})
+	s.Step("discover and install the first controller", s.InstallController)
+	s.Step("give the site an SSH key", s.allowLogin)
+	s.AddWorker()
+	s.Step("the site reports faults of disks, memory and links", s.nameKernelFaults)
+	s.Step("the site reports a panic", s.namePanic)
+}
+
+// useDevices puts file systems on the further disks, and an address on the card whose MAC address is in $mac.
+const useDevices = `
+for n in 1 2; do
+	mkdir /var/disk$n
+	mkfs.ext4 -q -N 256 /dev/disk/by-id/virtio-m2-disk$n
+	mount -o errors=remount-ro /dev/disk/by-id/virtio-m2-disk$n /var/disk$n
+done
+card=$(grep -l $mac /sys/class/net/*/address | cut -d/ -f5)
+printf '[Match]\nName=spare\n[Network]\nAddress=192.0.2.9/24\n' >/run/systemd/network/10-spare.network
+networkctl reload
+ip link set $card down; ip link set $card name spare up
+ethtool -s spare speed 1000 duplex full
+until ip route | grep -q 192.0.2.9; do sleep 1; done`
+
+func (s *site) nameKernelFaults(ctx context.Context) error {
+	root, err := s.logIn(ctx, "root", "worker-0")
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	if err := root.run(ctx, "mkdir -p /run/systemd/network; mac="+s.Worker.CardMAC(1)+useDevices); err != nil {
+		return err
+	}
+	return errors.Join(s.nameFaults(ctx, s.kernelFaults(root)), s.nameFaults(ctx, s.systemFaults(root)))
+}
+
+func (s *site) kernelFaults(root shell) []siteFault {
+	in := root.step
+	warn := func(bits uint8) func(context.Context) error { // the daemon asks disks at its start, then rarely
+		return func(ctx context.Context) error {
+			return errors.Join(s.Worker.SetDiskWarning(ctx, bits), root.run(ctx, "systemctl restart roostd.service"))
+		}
+	}
+	carrier := func(up bool) func(context.Context) error {
+		return func(ctx context.Context) error { return s.Worker.SetCarrier(ctx, 1, up) }
+	}
+	const files, half = "worker-0/filesystem/var/disk", 30 * time.Second
+	return []siteFault{
+		{
+			// The site compares clocks once a new host has sent eight reports, and then every ten seconds.
+			kind: "clock-apart", on: "worker-0", says: "its clock is 36", looks: 50 * time.Second,
+			put: in("date -s '3650 seconds'"), lasts: time.Hour, // nothing here sets it right to half a second
+		},
+		{
+			kind: "disk-failing", on: "worker-0/disk/" + s.Name + "-m2", says: "no longer reliable",
+			put: warn(1 << 2), mend: warn(0),
+		},
+		{
+			kind: "filesystem-full", on: files + "1", says: "of /var/disk1 is used", looks: half,
+			put: in("fallocate -l 52M /var/disk1/large"), mend: in("rm /var/disk1/large"),
+		},
+		{
+			kind: "filesystem-files", on: files + "1", says: "of the files that it can", looks: half,
+			put: in("cd /var/disk1; touch $(seq 240)"), mend: in("cd /var/disk1; rm $(seq 240)"),
+		},
+		{
+			kind: "disk-errors", on: "worker-0/disk/m2-disk2", says: "file system has errors", looks: 10 * time.Second,
+			put:  in("echo test >/sys/fs/ext4/$(basename $(findmnt -no SOURCE /var/disk2))/trigger_fs_error"),
+			mend: in("umount /var/disk2"),
+		},
+		{kind: "filesystem-read-only", on: files + "2", says: "stopped writing", looks: half},
+		{
+			kind: "memory-exhausted", on: "worker-0", says: "the kernel ended tail", looks: 10 * time.Second,
+			put: in("! systemd-run --wait --collect -p MemoryMax=16M tail /dev/zero"), lasts: 10 * time.Minute,
+		},
+		{
+			kind: "memory-short", on: "worker-0", says: "of its memory is available", looks: 15 * time.Second,
+			put: in(`mkdir /run/hog; mount -t tmpfs -o size=100% hog /run/hog
+fallocate -l $(awk '/MemAvailable/ {print $2 - 140000}' /proc/meminfo)K /run/hog/all`),
+			mend: in("rm /run/hog/all"),
+		},
+		{kind: "link-down", on: "worker-0/link/spare", says: "has no signal", put: carrier(false), mend: carrier(true)},
+	}
+}
+
+// systemFaults follow the others, which they would slow down.
+func (s *site) systemFaults(root shell) []siteFault {
+	in := root.step
+	const pages = "/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages"
+	const uplink = "$(ip -o route get " + lab.Controller + " | cut -d' ' -f3)"
+	return []siteFault{
+		{
+			kind: "memory-pages-missing", on: "worker-0", says: "0 of 4 huge pages", looks: 80 * time.Second,
+			put: func(ctx context.Context) error { // a host sets them aside only when it starts
+				want := []spec.HugePages{{Size: "2Mi", Count: 4}}
+				return s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.HugePages = want })
+			},
+			mend: in("echo 4 >" + pages),
+		},
+		{
+			kind: "daemon-stuck", on: "worker-0", says: "crashed at least twice", lasts: time.Hour,
+			put: in("for i in 1 2; do systemctl kill -s KILL roostd; sleep 1; systemctl start roostd; sleep 10; done"),
+		},
+		{
+			kind: "link-slow", on: "worker-0/link/spare", says: "runs at 100 Mbit/s", looks: time.Minute,
+			put: in("ethtool -s spare speed 100 duplex full"), mend: in("ethtool -s spare speed 1000 duplex full"),
+		},
+		{
+			kind: "names-unanswered", on: "worker-0", says: "10.77.0.53", looks: 2*time.Minute + 10*time.Second,
+			put: in("resolvectl dns " + uplink + " 10.77.0.53"), mend: in("resolvectl revert " + uplink),
+		},
+		{
+			// a whole minute counts
+			kind: "cpu-busy", on: "worker-0", says: "of its processors", looks: 2 * time.Minute,
+			put:  in("systemd-run --unit=busy -p CPUWeight=1 sh -c 'while :; do :; done'"),
+			mend: in("systemctl stop busy"),
+		},
+	}
+}
+
+// namePanic keeps the machine from the site until that has missed it.
+func (s *site) namePanic(ctx context.Context) error {
+	root, err := s.logIn(ctx, "root", "worker-0")
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	crash := func(ctx context.Context) error {
+		const script = "systemd-run --on-active=5 --timer-property=AccuracySec=1 sh -c 'echo c >/proc/sysrq-trigger'"
+		return errors.Join(root.run(ctx, script), s.Worker.SetCable(false))
+	}
+	back := func(ctx context.Context) error {
+		if err := s.Worker.SetCable(true); err != nil {
+			return err
+		}
+		_, err := s.AwaitHost(ctx, "worker-0", e2e.Serving)
+		return err
+	}
+	return errors.Join(
+		s.nameFaults(ctx, []siteFault{
+			{kind: "host-offline", on: "worker-0", put: crash, looks: 30 * time.Second, lasts: time.Hour},
+		}),
+		s.nameFaults(ctx, []siteFault{
+			{kind: "host-crashed", on: "worker-0", says: "sysrq triggered crash", put: back, lasts: time.Hour},
+		}),
+	)
+}

@@ -1,0 +1,4 @@
+# A release after the shipped one, on the same kernel.
+include: ["roost:kubernetes.yaml"]
+name: kubernetes
+version: 2.0.0

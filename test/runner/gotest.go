@@ -1,0 +1,132 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"roost/test/scenario"
+)
+
+// run is one call of the runner, and what its tests have reported.
+type run struct {
+	table  Table
+	dir    string // that its tests share
+	seed   uint64
+	stderr io.Writer // of the go command; nil: none
+
+	mu      sync.Mutex // guards the fields below
+	out     io.Writer
+	results []result
+	figures []Figure
+}
+
+// test runs go test for a scenario. Lines of its output begin with prefix.
+func (r *run) test(ctx context.Context, s Scenario, prefix string) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() { cancel(exceed(ctx, s.Limit)) }()
+
+	cmd := exec.CommandContext(ctx, "go", s.arguments()...)
+	cmd.Env = append(os.Environ(), scenario.NameVariable+"="+s.Name, scenario.DirVariable+"="+r.dir,
+		fmt.Sprint(scenario.SeedVariable, "=", r.seed))
+	if s.Race {
+		cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { // at either signal, end-to-end scenarios take their labs down
+		if errors.Is(context.Cause(ctx), errLimit) {
+			return syscall.Kill(-cmd.Process.Pid, syscall.SIGQUIT) // other tests print their goroutines
+		}
+		return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT)
+	}
+	cmd.WaitDelay = 3 * time.Minute
+	cmd.Stderr = r.stderr
+	events, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("cannot start go test: %w", err)
+	}
+	report := newReport(r.table, s, func(text string) { r.print(prefix, text) })
+	read := report.read(events)
+	exit := cmd.Wait()
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.results, r.figures = append(r.results, report.results...), append(r.figures, report.figures...)
+	if err := cmp.Or(context.Cause(ctx), errors.Join(read, report.verdict()), exit); err != nil {
+		return fmt.Errorf("%s: %w", s.Name, err)
+	}
+	return nil
+}
+
+// arguments are those of the go command. make lint runs go vet, and the runner keeps the time.
+func (s Scenario) arguments() []string {
+	args := []string{"test", "-json", "-count=1", "-vet=off", "-timeout=0", "-p=4", "-parallel=8"}
+	if s.Race {
+		args = append(args, "-race")
+	}
+	if len(s.Tests) > 0 {
+		args = append(args, "-run=^("+strings.Join(s.Tests, "|")+")$")
+	}
+	return append(args, s.Packages...)
+}
+
+var errLimit = errors.New("the time limit has passed")
+
+// exceed returns an error once the limit has passed. On a busy computer the time counts less.
+func exceed(ctx context.Context, limit time.Duration) error {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for used := time.Duration(0); used < limit; used += time.Duration(float64(time.Second) / scenario.Slowdown()) {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+	}
+	return fmt.Errorf("%w: %s", errLimit, limit)
+}
+
+func (r *run) print(prefix, text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for line := range strings.Lines(text) {
+		fmt.Fprintln(r.out, prefix+strings.TrimSuffix(line, "\n"))
+	}
+}
+
+// summarize prints the figures of the run, its slowest tests, and the counts.
+func (r *run) summarize(took time.Duration) {
+	if len(r.figures) > 0 {
+		fmt.Fprintln(r.out)
+	}
+	for _, f := range r.figures {
+		fmt.Fprintf(r.out, "  %-96s %s\n", f.Name, f.Value)
+	}
+	counts := map[string]int{}
+	for _, t := range r.results {
+		counts[t.Action]++
+	}
+	top := slices.DeleteFunc(slices.Clone(r.results), func(t result) bool { return strings.Contains(t.Test, "/") })
+	if len(top) > 10 {
+		slices.SortFunc(top, func(a, b result) int { return cmp.Compare(b.Elapsed, a.Elapsed) })
+		fmt.Fprintln(r.out, "\nThe slowest tests:")
+		for _, t := range top[:10] {
+			fmt.Fprintf(r.out, "  %6.1f s  %s %s\n", t.Elapsed, t.Package, t.Test)
+		}
+	}
+	fmt.Fprintf(r.out, "\n%s in all.\n%d passed, %d failed, %d skipped\n", took.Round(time.Second),
+		counts["pass"], counts["fail"], counts["skip"])
+}

@@ -1,0 +1,162 @@
+// Command runner runs Roost's tests for the Makefile.
+//
+//	runner check [BASE]    the tests of the packages that changed
+//	runner test            the tests of all packages, then the scenarios of that tier
+//	runner run             the scenario that shows the main job
+//	runner soak [NAME]     one scenario, with a record; without a name, the list
+//	runner needs NAME      the Debian packages that a scenario or a tier needs beyond those of make host
+//
+// Promises: no result comes from Go's test cache, which cannot see what a test compiles or boots. A run fails if a test
+// that the table names does not run, or if a test is skipped without being on the list. It imports nothing of the
+// product, so it starts even when that does not compile.
+//
+// Rejected: gotestsum (the skip list, the table and the records would each have to read its JSON again).
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"roost/test/scenario"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	args := append(os.Args[1:], "", "")
+	err := dispatch(ctx, args[0], args[1])
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "FAIL:", err)
+		os.Exit(1)
+	}
+}
+
+func dispatch(ctx context.Context, verb, arg string) error {
+	table, err := readTable()
+	if err != nil {
+		return err
+	}
+	r := &run{table: table, seed: scenario.FixedSeed, out: os.Stdout, stderr: os.Stderr}
+	switch {
+	case verb == "check":
+		return r.check(ctx, arg)
+	case verb == "test":
+		return r.do(func() error { return r.testAll(ctx) })
+	case verb == "run":
+		return r.do(func() error { return r.sideBySide(ctx, table.ofTier(tierRun)) })
+	case verb == "soak" && arg == "":
+		return table.list(os.Stdout, ".")
+	case verb == "soak":
+		return r.soak(ctx, arg)
+	case verb == "needs":
+		if len(table.ofTier(arg)) == 0 {
+			_, err = table.find(arg)
+		}
+		fmt.Println(strings.Join(table.needs(arg), " "))
+		return err
+	}
+	return errors.New("want check, test, run, soak or needs")
+}
+
+// do gives tests a shared directory, and prints their summary. The directory is kept after a failure.
+func (r *run) do(tests func() error) (err error) {
+	if r.dir, err = os.MkdirTemp("", "roost-run-"); err != nil {
+		return err
+	}
+	start := time.Now()
+	err = tests()
+	r.summarize(time.Since(start))
+	if err == nil {
+		return os.RemoveAll(r.dir)
+	}
+	for _, name := range []string{"fixture", "alarms"} { // they are large, or no evidence
+		err = errors.Join(err, os.RemoveAll(filepath.Join(r.dir, name)))
+	}
+	if os.Remove(r.dir) != nil {
+		fmt.Fprintf(r.out, "The logs of this run are in %s.\n", r.dir)
+	}
+	return err
+}
+
+func (r *run) check(ctx context.Context, base string) error {
+	s, err := r.table.find(packagesName)
+	if err != nil {
+		return err
+	}
+	if s.Packages, err = changedPackages(".", base); err != nil {
+		return err
+	}
+	if len(s.Packages) == 0 {
+		fmt.Fprintln(r.out, "No package has changed; make check BASE=<commit> compares with an earlier commit.")
+		return nil
+	}
+	fmt.Fprintln(r.out, "Changed:", strings.Join(s.Packages, " "))
+	return r.do(func() error { return r.test(ctx, s, "") })
+}
+
+// testAll runs the packages first: they fail sooner, and their timers do not share the CPUs with an emulator.
+func (r *run) testAll(ctx context.Context) error {
+	tier := r.table.ofTier(tierTest)
+	if err := r.test(ctx, tier[0], ""); err != nil {
+		return err
+	}
+	return r.sideBySide(ctx, tier[1:])
+}
+
+// sideBySide runs scenarios at the same time. The first failure ends the others.
+func (r *run) sideBySide(ctx context.Context, list Table) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for _, s := range list {
+		prefix := ""
+		if len(list) > 1 {
+			prefix = fmt.Sprintf("%-8s| ", s.Name)
+		}
+		group.Go(func() error { return r.test(ctx, s, prefix) })
+	}
+	return group.Wait()
+}
+
+// soak runs one scenario and replaces its record, unless it is interrupted.
+func (r *run) soak(ctx context.Context, name string) error {
+	s, err := r.table.find(name)
+	if err != nil {
+		return err
+	}
+	r.seed, err = strconv.ParseUint(cmp.Or(os.Getenv(scenario.SeedVariable), fmt.Sprint(rand.Uint32())), 10, 64)
+	if err != nil {
+		return fmt.Errorf("cannot use the seed %q: want a whole number", os.Getenv(scenario.SeedVariable))
+	}
+	record, err := newRecord(".", name, r.seed)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(r.out, "%s: %s\nTo repeat this run: make soak NAME=%[1]s SEED=%[3]d\n\n", name, s.Shows, r.seed)
+	return r.do(func() (err error) {
+		if s.After != "" {
+			first, _ := r.table.find(s.After) // TestTable has checked the name
+			err = r.test(ctx, first, "")
+		}
+		start := time.Now()
+		if err == nil {
+			r.figures = nil
+			err = r.test(ctx, s, "")
+		}
+		if ctx.Err() != nil {
+			return errors.New("interrupted; the record is unchanged")
+		}
+		record.finish(err, time.Since(start), r.figures)
+		return errors.Join(err, record.write("."))
+	})
+}

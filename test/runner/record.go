@@ -1,0 +1,130 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"text/tabwriter"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const recordsDir = "test/records"
+
+// Results of a scenario.
+const (
+	passed = "passed"
+	failed = "failed"
+)
+
+// Record is the last run of a scenario. It is committed, so it holds no log: logs have paths and addresses.
+type Record struct {
+	Scenario string    `json:"scenario"`
+	Commit   string    `json:"commit"`
+	Modified bool      `json:"modified,omitempty"` // the checkout had uncommitted changes
+	Date     time.Time `json:"date"`               // of the start
+	Machine  string    `json:"machine"`
+	Seed     uint64    `json:"seed"`
+	Result   string    `json:"result"`
+	Duration string    `json:"duration"`
+	Figures  []Figure  `json:"figures"` // the time of each step that passed, and what it measured
+}
+
+// Figure is a measurement, with its unit.
+type Figure struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
+}
+
+// newRecord describes a run that starts now.
+func newRecord(root, name string, seed uint64) (*Record, error) {
+	commit, err := git(root, "rev-parse", "HEAD")
+	if err != nil {
+		return nil, fmt.Errorf("cannot find the commit for the record; run in a clone: %w", err)
+	}
+	changed, err := changedFiles(root, "HEAD")
+	return &Record{Scenario: name, Commit: commit, Modified: len(changed) > 0,
+		Date: time.Now().UTC().Truncate(time.Second), Machine: machine(), Seed: seed}, err
+}
+
+// machine describes this computer.
+func machine() string {
+	model := runtime.GOARCH
+	cpus, _ := os.ReadFile("/proc/cpuinfo") // without it, the architecture has to do
+	if found := regexp.MustCompile(`model name\s*: (.*)`).FindSubmatch(cpus); found != nil {
+		model = string(found[1])
+	}
+	var info unix.Sysinfo_t
+	_ = unix.Sysinfo(&info) // it fails only for a bad address
+	return fmt.Sprintf("%d CPUs (%s), %.0f GiB", runtime.NumCPU(), model, float64(info.Totalram)/(1<<30))
+}
+
+func (r *Record) finish(err error, took time.Duration, figures []Figure) {
+	r.Result, r.Duration, r.Figures = passed, took.Round(time.Second).String(), append([]Figure{}, figures...)
+	if err != nil {
+		r.Result = failed
+	}
+}
+
+func recordPath(root, name string) string { return filepath.Join(root, recordsDir, name+".json") }
+
+func (r *Record) write(root string) error {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetIndent("", "  ")
+	encoder.SetEscapeHTML(false)
+	path := recordPath(root, r.Scenario)
+	if err := errors.Join(encoder.Encode(r), os.WriteFile(path, text.Bytes(), 0o644)); err != nil {
+		return fmt.Errorf("cannot write the record: %w", err)
+	}
+	return nil
+}
+
+// readRecord returns the record of a scenario, or nil if it has never run.
+func readRecord(root, name string) (*Record, error) {
+	text, err := os.ReadFile(recordPath(root, name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	r := &Record{}
+	if err == nil {
+		err = json.Unmarshal(text, r)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the record of %s: %w; make soak NAME=%[1]s replaces it", name, err)
+	}
+	return r, nil
+}
+
+// list prints each scenario with its last result, and how many commits ago that was.
+func (t Table) list(out io.Writer, root string) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NAME\tTIER\tLIMIT\tRESULT\tTOOK\tAGE\tSHOWS")
+	var problems []error
+	for _, s := range t {
+		result, took, age := "never run", "-", "-"
+		if r, err := readRecord(root, s.Name); err != nil {
+			result, problems = "unreadable", append(problems, err)
+		} else if r != nil {
+			result, took, age = r.Result, r.Duration, "unknown"
+			if n, err := git(root, "rev-list", "--count", "--end-of-options", r.Commit+"..HEAD"); err == nil {
+				age = n + " commits"
+				if n == "1" {
+					age = "1 commit"
+				}
+			}
+		}
+		fmt.Fprintf(table, "%s\t%s\t%.0fm\t%s\t%s\t%s\t%s\n",
+			s.Name, s.Tier, s.Limit.Minutes(), result, took, age, s.Shows)
+	}
+	fmt.Fprintln(table, "\nRun one with make soak NAME=<name>.")
+	return errors.Join(append(problems, table.Flush())...)
+}

@@ -1,0 +1,135 @@
+# The table of scenarios. A test belongs to one by scenario.Require or e2e.New.
+#
+#   tier      the target of the Makefile that runs it: run, test or soak. make soak NAME=... runs any.
+#   limit     on two idle CPUs without KVM; at most an hour. On a busy computer the time counts less.
+#   needs     Debian packages, beyond those of make host
+#   after     a scenario that must pass first, in the same run; its time does not count
+#   tests     each must pass; without any, all tests of the packages run
+
+# make run
+- {name: demo, tier: run, limit: 60m,
+   packages: [./test/e2e/boot], tests: [TestDemo],
+   shows: "the main job: network boot with Secure Boot, discovery, installation, update, rollback"}
+
+# make test: the packages, with the slowest first; then the others side by side
+- {name: packages, tier: test, limit: 40m, needs: &browser [chromium-headless-shell, fonts-dejavu-core, libnss3-tools],
+   packages: [./appliance, ./test/quorum, ./...],
+   shows: "the tests of all packages, and the power-cut model"}
+- {name: alarms, tier: test, limit: 10m, needs: *browser, after: packages,
+   packages: [./test], tests: [TestAlarmsAreRaised],
+   shows: "those tests have seen each kind of alarm raised"}
+- {name: netboot, tier: test, limit: 40m,
+   packages: [./test/e2e/boot], tests: [TestNetworkBoot],
+   shows: "a VM boots from the network with Secure Boot, becomes a controller and is updated"}
+- {name: site, tier: test, limit: 40m, needs: *browser,
+   packages: [./test/e2e/site], tests: [TestSite],
+   shows: "containers: console, update, rollback, health gate, failover, restore"}
+
+# Virtual machines
+- {name: media, tier: soak, limit: 30m,
+   packages: [./test/e2e/boot], tests: [TestMedia],
+   shows: "VMs boot the disk image from SATA, USB and a card, and the ISO image"}
+- {name: vm-site, tier: soak, limit: 60m,
+   packages: [./test/e2e/boot], tests: [TestVirtualSite],
+   shows: "two VMs: seed, update, bad releases on the controller"}
+- {name: vm-rollback, tier: soak, limit: 60m,
+   packages: [./test/e2e/boot], tests: [TestBadReleases],
+   shows: "a VM refuses bad releases, and returns after a gate or a panic"}
+- {name: vm-fleet, tier: soak, limit: 60m,
+   packages: [./test/e2e/boot], tests: [TestManyMachines],
+   shows: "up to eight VMs are discovered at once, and one with BIOS"}
+- {name: power-cuts, tier: soak, limit: 60m,
+   packages: [./test/e2e/boot], tests: [TestPowerCuts],
+   shows: "power cuts during a recorded update; 50 of the disks are booted"}
+- {name: realtime, tier: soak, limit: 40m,
+   packages: [./test/e2e/boot], tests: [TestRealtime],
+   shows: "a VM with the real-time kernel divides its CPUs and memory"}
+
+# Roost's control plane
+- {name: hosts, tier: soak, limit: 30m,
+   packages: [./test/e2e/site], tests: [TestHosts],
+   shows: "containers: power cut, ordered restart, lost store, crashing daemon"}
+- {name: controllers, tier: soak, limit: 40m,
+   packages: [./test/e2e/site], tests: [TestControllers],
+   shows: "three controllers: quorum loss, handover, update, replacement"}
+- {name: witness, tier: soak, limit: 40m,
+   packages: [./test/e2e/site], tests: [TestWitness],
+   shows: "two controllers and a witness, also in a storm of alarms"}
+- {name: recovery, tier: soak, limit: 40m,
+   packages: [./test/e2e/site], tests: [TestRecovery],
+   shows: "recovery from one controller, and from a backup on blank machines"}
+- {name: console, tier: soak, limit: 40m, needs: *browser,
+   packages: [./test/e2e/site], tests: [TestConsole],
+   shows: "a site is run from a browser, by keys alone"}
+- {name: faults, tier: soak, limit: 40m,
+   packages: [./test/e2e/site], tests: [TestFaults],
+   shows: "faults in containers raise their alarms, which end with them"}
+- {name: kernel-faults, tier: soak, limit: 60m,
+   packages: [./test/e2e/site], tests: [TestKernelFaults],
+   shows: "the same for disks, memory, links and a panic of a VM"}
+- {name: cut-off, tier: soak, limit: 30m,
+   packages: [./test/e2e/site], tests: [TestCutOff],
+   shows: "a host returns from an address that cuts it off from its site"}
+- {name: quiet, tier: soak, limit: 50m,
+   packages: [./test/e2e/site], tests: [TestQuiet],
+   shows: "an idle site: no restart, no failover, no alarm, an hourly backup"}
+- {name: upgrade, tier: soak, limit: 60m,
+   packages: [./test/e2e/site], tests: [TestUpgrade],
+   shows: "a VM of the first release is updated, and gets two more controllers"}
+
+# Kubernetes and its volumes
+- {name: kubernetes-build, tier: soak, limit: 60m,
+   packages: [./test/e2e/kubernetes], tests: [TestBuild],
+   shows: "the recipe kubernetes builds; the first run compiles Kubernetes"}
+- {name: kubernetes, tier: soak, limit: 30m, after: kubernetes-build,
+   packages: [./test/e2e/kubernetes], tests: [TestKubernetes],
+   shows: "a container: service, network policy, metrics, power cut"}
+- {name: kubernetes-busy, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./test/e2e/kubernetes], tests: [TestBusy],
+   shows: "three controllers with a busy Kubernetes and 200 simulated hosts"}
+- {name: kubernetes-upgrade, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./test/e2e/kubernetes], tests: [TestUpgrade],
+   shows: "a cluster of the first release is updated, and gets two more controllers"}
+- {name: kubernetes-kernels, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./test/e2e/kubernetes], tests: [TestKernels],
+   shows: "a VM with Kubernetes is updated to another kernel, and back"}
+- {name: kubernetes-realtime, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./test/e2e/kubernetes], tests: [TestRealtimePods],
+   shows: "a pod in a VM has a CPU and huge pages of its own"}
+- {name: claims, tier: soak, limit: 50m, needs: [ceph-fuse, curl, s3cmd], after: kubernetes-build,
+   packages: [./test/e2e/kubernetes], tests: [TestClaims],
+   shows: "a container: claims in Ceph, a shared volume, ordered restarts"}
+- {name: volumes, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./test/e2e/kubernetes], tests: [TestVolumes],
+   shows: "a pod in a VM keeps its encrypted volume through a power cut"}
+- {name: volumes-update, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./test/e2e/kubernetes], tests: [TestVolumeUpdate],
+   shows: "the same through an update to another kernel, and back"}
+- {name: volumes-shared, tier: soak, limit: 60m, needs: [ceph-fuse, curl, s3cmd], after: kubernetes-build,
+   packages: [./test/e2e/kubernetes], tests: [TestSharedVolume],
+   shows: "two pods in a VM share a volume"}
+
+# Ceph and OpenStack
+- {name: ceph, tier: soak, limit: 40m, needs: [ceph-fuse, curl, s3cmd],
+   packages: [./test/e2e/ceph], tests: [TestCeph],
+   shows: "a container: block devices, file system, S3, power cut, disk changes"}
+- {name: openstack, tier: soak, limit: 50m, needs: [chromium, libnss3-tools],
+   packages: [./test/e2e/openstack], tests: [TestOpenStack],
+   shows: "a container: the control plane and its dashboard"}
+- {name: openstack-ceph, tier: soak, limit: 50m,
+   packages: [./test/e2e/openstack], tests: [TestStorage],
+   shows: "a container: images and volumes in Ceph"}
+- {name: openstack-compute, tier: soak, limit: 60m, needs: [curl],
+   packages: [./test/e2e/openstack], tests: [TestCompute],
+   shows: "a container runs a VM, which is reached from outside"}
+- {name: openstack-volumes, tier: soak, limit: 60m,
+   packages: [./test/e2e/openstack], tests: [TestComputeVolumes],
+   shows: "a container runs a VM from a volume in Ceph"}
+- {name: all-in-one, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./test/e2e/openstack], tests: [TestAllInOne],
+   shows: "a container with all components: power cut, update, rollback"}
+
+# Long tests of packages
+- {name: race, tier: soak, limit: 60m, needs: [gcc, libc6-dev], race: true,
+   packages: [./appliance/store, ./appliance/control, ./appliance/quorum, ./test/quorum, ./appliance/fault/..., ./pxe/...],
+   shows: "store, control, quorum, fault and pxe with the race detector"}

@@ -1,0 +1,31 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"roost/test/scenario"
+)
+
+// allowedSkips are the tests that may be skipped, each with the reason that it must give. Any other skip fails the run.
+var allowedSkips = []struct{ pkg, test, reason string }{
+	// Sandboxes of CI withhold this capability from root. The scenario volumes grows a volume in a virtual machine.
+	{"./appliance/component/volume", "TestExpand", "needs CAP_SYS_RESOURCE"},
+}
+
+// maySkip reports whether a test may be skipped while a scenario runs: it is on the list, or it belongs to another
+// scenario that really runs it.
+func (t Table) maySkip(running Scenario, pkg, test, output string) bool {
+	top, _, _ := strings.Cut(test, "/")
+	for _, s := range allowedSkips {
+		if importPath(s.pkg) == pkg && s.test == top && strings.Contains(output, s.reason) {
+			return true
+		}
+	}
+	_, names, _ := strings.Cut(output, scenario.SkipPrefix)
+	names, _, _ = strings.Cut(names, "\n")
+	return slices.ContainsFunc(strings.Split(names, ", "), func(name string) bool {
+		s, err := t.find(name)
+		return err == nil && name != running.Name && s.runs(pkg, top)
+	})
+}

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"bytes"
+	_ "embed"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+)
+
+//go:embed scenarios.yaml
+var tableText []byte
+
+// Tiers say which target of the Makefile runs a scenario.
+const (
+	tierRun  = "run"
+	tierTest = "test"
+	tierSoak = "soak"
+)
+
+// packagesName is the scenario of all tests that belong to no other.
+const packagesName = "packages"
+
+// Scenario is a row of scenarios.yaml, which explains the fields.
+type Scenario struct {
+	Name, Tier, After, Shows string
+	Limit                    time.Duration
+	Needs, Packages, Tests   []string
+	Race                     bool
+}
+
+// Table is all scenarios.
+type Table []Scenario
+
+func readTable() (t Table, err error) {
+	decoder := yaml.NewDecoder(bytes.NewReader(tableText))
+	decoder.KnownFields(true)
+	if err := decoder.Decode(&t); err != nil {
+		return nil, fmt.Errorf("cannot read scenarios.yaml: %w", err)
+	}
+	return t, nil
+}
+
+func (t Table) find(name string) (Scenario, error) {
+	i := slices.IndexFunc(t, func(s Scenario) bool { return s.Name == name })
+	if i < 0 {
+		return Scenario{}, fmt.Errorf("there is no scenario %q; make soak lists them", name)
+	}
+	return t[i], nil
+}
+
+func (t Table) ofTier(tier string) Table {
+	return slices.DeleteFunc(slices.Clone(t), func(s Scenario) bool { return s.Tier != tier })
+}
+
+// needs returns the Debian packages of the scenarios that have one of these names or tiers.
+func (t Table) needs(selectors ...string) (packages []string) {
+	for _, s := range t {
+		if slices.Contains(selectors, s.Name) || slices.Contains(selectors, s.Tier) {
+			packages = append(packages, s.Needs...)
+		}
+	}
+	slices.Sort(packages)
+	return slices.Compact(packages)
+}
+
+// runs reports whether the scenario names a test of the package with this import path.
+func (s Scenario) runs(pkg, test string) bool {
+	return slices.Contains(s.Tests, test) &&
+		slices.ContainsFunc(s.Packages, func(dir string) bool { return importPath(dir) == pkg })
+}

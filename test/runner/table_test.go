@@ -1,0 +1,139 @@
+package main
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+const root = "../.."
+
+func table(t *testing.T) Table {
+	t.Helper()
+	table, err := readTable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return table
+}
+
+// eachFile calls do for each file of the tree whose name has a suffix, with its path from the root.
+func eachFile(t *testing.T, suffix string, do func(path, text string)) {
+	t.Helper()
+	tree := os.DirFS(root)
+	err := fs.WalkDir(tree, ".", func(path string, d fs.DirEntry, err error) error {
+		if path == "out" || path == ".git" {
+			return fs.SkipDir
+		}
+		if err != nil || !strings.HasSuffix(path, suffix) {
+			return err
+		}
+		text, err := fs.ReadFile(tree, path)
+		do(path, string(text))
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestTable checks each row, and that the tests it names exist.
+func TestTable(t *testing.T) {
+	exists := map[string]bool{}
+	eachFile(t, "_test.go", func(path, text string) {
+		for _, found := range regexp.MustCompile(`(?m)^func (Test\w+)\(`).FindAllStringSubmatch(text, -1) {
+			exists[importPath(filepath.Dir(path))+" "+found[1]] = true
+		}
+	})
+	all, names := table(t), map[string]bool{}
+	if first := all.ofTier(tierTest)[0].Name; first != packagesName {
+		t.Errorf("make test begins with %s", first)
+	}
+	for _, s := range all {
+		if names[s.Name] || !regexp.MustCompile(`^[a-z0-9-]+$`).MatchString(s.Name) || len(all.ofTier(s.Name)) > 0 {
+			t.Errorf("%q: want a name of its own, in lower case", s.Name)
+		}
+		if s.After != "" && !names[s.After] {
+			t.Errorf("%s comes after %s, which is not above it", s.Name, s.After)
+		}
+		names[s.Name] = true
+		if s.Tier != tierRun && s.Tier != tierTest && s.Tier != tierSoak || s.Shows == "" || len(s.Packages) == 0 {
+			t.Errorf("%s needs a tier, packages and a description", s.Name)
+		}
+		if s.Limit < time.Minute || s.Limit > time.Hour {
+			t.Errorf("%s has a limit of %s; split what takes over an hour", s.Name, s.Limit)
+		}
+		for _, test := range s.Tests {
+			found := false
+			for _, dir := range s.Packages {
+				found = found || exists[importPath(dir)+" "+test]
+			}
+			if !found {
+				t.Errorf("%s names %s, which is not in %v", s.Name, test, s.Packages)
+			}
+		}
+	}
+}
+
+// TestVariantsAreScenarios finds long variants of tests that no scenario selects. They are not skipped, so a run cannot
+// notice them.
+func TestVariantsAreScenarios(t *testing.T) {
+	all, calls := table(t), 0
+	eachFile(t, "_test.go", func(path, text string) {
+		for _, call := range regexp.MustCompile(`scenario\.Is\([^)]*\)`).FindAllString(text, -1) {
+			for _, name := range regexp.MustCompile(`"([^"]+)"`).FindAllStringSubmatch(call, -1) {
+				calls++
+				if _, err := all.find(name[1]); err != nil {
+					t.Errorf("%s: %v", path, err)
+				}
+			}
+		}
+	})
+	if calls == 0 {
+		t.Error("found no test with a long variant")
+	}
+}
+
+// citation matches the ways in which a text names a scenario: its record, its command, or the word.
+var citation = regexp.MustCompile("records/([a-z0-9-]+)\\.json|NAME=([a-z0-9-]+)|[Ss]cenario\\s+`([a-z0-9-]+)`")
+
+// TestDocsCitePassingScenarios keeps documents from resting on a scenario that has failed or never run.
+func TestDocsCitePassingScenarios(t *testing.T) {
+	cited := 0
+	eachFile(t, ".md", func(path, text string) {
+		for _, found := range citation.FindAllStringSubmatch(text, -1) {
+			cited++
+			name := strings.Join(found[1:], "")
+			if r, err := readRecord(root, name); err != nil || r == nil || r.Result != passed {
+				t.Errorf("%s cites the scenario %s, which has no passing record: %v", path, name, err)
+			}
+		}
+	})
+	if cited == 0 {
+		t.Error("no document cites a scenario")
+	}
+}
+
+// TestRecords checks that each record belongs to a scenario, and holds nothing of the computer that wrote it.
+func TestRecords(t *testing.T) {
+	all := table(t)
+	eachFile(t, ".json", func(path, text string) {
+		if filepath.Dir(path) != recordsDir {
+			return
+		}
+		name := strings.TrimSuffix(filepath.Base(path), ".json")
+		if _, err := all.find(name); err != nil {
+			t.Errorf("%s: %v", path, err)
+		}
+		if r, err := readRecord(root, name); err != nil || r.Scenario != name || len(r.Commit) < 40 {
+			t.Errorf("%s is no record of %s: %v", path, name, err)
+		}
+		if found := regexp.MustCompile(`://\S+|[" ]/(tmp|home|root)/\S+`).FindString(text); found != "" {
+			t.Errorf("%s has the address or path %s", path, found)
+		}
+	})
+}

@@ -1,4 +1,0 @@
-# A release after the shipped one, on the same kernel.
-include: ["roost:kubernetes.yaml"]
-name: kubernetes
-version: 0.2.0
