@@ -31,9 +31,9 @@ run: host
 	$(ROOT) $(RUNNER) run
 
 # The scenarios and what they need are in test/runner/scenarios.yaml; test/README.md describes the targets.
-needs = $(shell GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 $(RUNNER) needs $(1))
+NEEDS := GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 $(RUNNER) needs
 
-check test: HOST += $(call needs,test)
+check test: HOST += $(shell $(NEEDS) test)
 check: lint host out/docker-registry out/judges
 	$(ROOT) $(RUNNER) check $(BASE)
 
@@ -41,7 +41,7 @@ test: host out/docker-registry out/judges
 	$(ROOT) $(RUNNER) test
 
 ifneq ($(NAME),)
-HOST := $(HOST) $(call needs,$(NAME))
+HOST := $(HOST) $(shell $(NEEDS) '$(NAME)')
 $(if $(filter 0,$(.SHELLSTATUS)),,$(error NAME must be that of a scenario))
 endif
 soak: $(if $(NAME),host out/docker-registry out/judges)

@@ -28,7 +28,7 @@ func (s *Site) Command(ctx context.Context, args ...string) *exec.Cmd {
 func (s *Site) Roost(ctx context.Context, args ...string) error {
 	cmd := s.Command(ctx, args...)
 	var stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = io.MultiWriter(s.Out, progressWriter{s}), io.MultiWriter(&stderr, progressWriter{s})
+	cmd.Stdout, cmd.Stderr = progressWriter{s}, io.MultiWriter(&stderr, progressWriter{s})
 	fmt.Fprintf(s.Out, "      $ roost %s\n", strings.Join(args, " "))
 	if err := s.Run(cmd); err != nil {
 		return fmt.Errorf("roost %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(stderr.String()))
@@ -40,7 +40,7 @@ type progressWriter struct{ site *Site }
 
 func (w progressWriter) Write(b []byte) (int, error) {
 	w.site.Progress(withoutNumbers(string(b)))
-	return len(b), nil
+	return w.site.Out.Write(b)
 }
 
 // Run runs a program of this computer inside the lab's network, once there is a lab.

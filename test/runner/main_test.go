@@ -72,7 +72,8 @@ func TestVerdicts(t *testing.T) {
 	checkout(t, files)
 	table := Table{{Name: "long", Packages: []string{"./moved"}, Tests: []string{"TestA"}}}
 	for _, test := range tests {
-		s := Scenario{Name: "short", Limit: time.Hour, Packages: []string{"./" + test.name}, Tests: strings.Fields(test.test)}
+		s := Scenario{Name: "short", Limit: time.Hour, Packages: []string{"./" + test.name}}
+		s.Tests = strings.Fields(test.test)
 		if test.name == "hangs" {
 			s.Limit = time.Millisecond
 		}

@@ -53,7 +53,8 @@ func (s *site) goOnAlone(ctx context.Context) error {
 	if err := errors.Join(s.Controller.PowerOff(), s.MachineOf("controller-3").PowerOff()); err != nil {
 		return err
 	}
-	const stranger = "echo " + e2e.SiteName + " | setpriv --reuid=65534 --regid=65534 --clear-groups roostd control alone"
+	const stranger = "echo " + e2e.SiteName +
+		" | setpriv --reuid=65534 --regid=65534 --clear-groups roostd control alone"
 	for want, err := range map[string]error{
 		"not the name of the site": admin.run(ctx, "echo other | roostd control alone"),
 		"as the user admin":        s.Script(ctx, s.MachineOf("controller-1"), stranger),
