@@ -7,6 +7,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/certificate"
+	"roost/test/scenario"
 )
 
 // TestLateCertificates follows a certificate of 90 days that nobody renews.
@@ -28,6 +29,7 @@ func TestLateCertificates(t *testing.T) {
 		f.Certificates("kubernetes", map[string][]byte{"kubelet": []byte(certificate.Encode(cert))})
 		got := api.Severity("")
 		for _, c := range f.Conditions() {
+			scenario.SawAlarm(t, c.Kind)
 			if got = c.Severity; c.Kind != "component-certificate-late" || c.Entity != "host/1/component/kubernetes" {
 				t.Errorf("after %d days it has %+v", test.days, c)
 			}

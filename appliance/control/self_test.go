@@ -11,6 +11,7 @@ import (
 	"roost/appliance/fault"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/test/scenario"
 )
 
 func TestSlowest(t *testing.T) {
@@ -49,6 +50,7 @@ func TestSelf(t *testing.T) {
 	} {
 		var got []string
 		for _, c := range s.own(step.used, step.slowest) {
+			scenario.SawAlarm(t, c.Kind)
 			if got = append(got, string(c.Severity)+" "+c.Kind); c.Entity != "host/a" || c.Text == "" {
 				t.Errorf("a condition is %+v", c)
 			}
@@ -106,6 +108,7 @@ func TestTakeovers(t *testing.T) {
 		for n, epoch := range test.epochs {
 			got = nil
 			for _, c := range s.site(test.leaderless, epoch, now.Add(time.Duration(n)*test.every)) {
+				scenario.SawAlarm(t, c.Kind)
 				got = append(got, c.Kind)
 			}
 		}
@@ -123,8 +126,9 @@ func TestDamaged(t *testing.T) {
 	said, err := Wrong(root)
 	if err != nil || len(said) != 1 || said[0].Kind != "store-damaged" || said[0].Severity != api.Critical ||
 		said[0].Entity != "host/a" {
-		t.Errorf("the daemon hears %+v, %v", said, err)
+		t.Fatalf("the daemon hears %+v, %v", said, err)
 	}
+	scenario.SawAlarm(t, said[0].Kind)
 }
 
 // TestHangs has the watchdog end a control plane twice. The next one, and the daemon, know it from a file.

@@ -9,6 +9,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/fault/catalogue"
 	"roost/images"
+	"roost/test/scenario"
 )
 
 // TestConditions: a fact in, what is wrong out. Each line is severity, kind, entity and command.
@@ -158,6 +159,7 @@ func find(t *testing.T, cases []factCase) {
 				t.Errorf("%s: the scope %+v is read as %+v", test.name, at, written)
 			}
 			for _, c := range conditions {
+				scenario.SawAlarm(t, c.Kind)
 				got = append(got, string(c.Severity)+" "+c.Kind+" "+c.Entity+": "+c.Next)
 				if kind, known := catalogue.Get(c.Kind); !known || kind.Planned {
 					t.Errorf("%s: the catalogue has no %s", test.name, c.Kind)

@@ -91,7 +91,7 @@ func TestHealth(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		c.faults(f, true)
-		if got := strings.TrimSuffix(componenttest.Lines(f.Conditions()), "\n"); got != test.want {
+		if got := strings.TrimSuffix(componenttest.Lines(t, f.Conditions()), "\n"); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
 		f = &component.Faults{}
@@ -111,9 +111,9 @@ func TestChecks(t *testing.T) {
 			for _, check := range h.Checks() {
 				f := &component.Faults{Host: "host/1", Node: "one", Now: time.Now()}
 				if err := check.Find(t.Context(), config, f); err != nil {
-					text += check.Silent + "\n"
+					text += componenttest.Failure(t, check, err)
 				}
-				text += componenttest.Lines(f.Conditions())
+				text += componenttest.Lines(t, f.Conditions())
 			}
 			return text
 		}
@@ -157,14 +157,14 @@ func TestChecks(t *testing.T) {
 		}
 		w.osds[0].Up = 1
 		delete(w.units, gatewayUnit)
-		if got := run(config); got != "ceph-objects-down\n" {
+		if got := run(config); !strings.HasPrefix(got, "major ceph-objects-down ceph: ") {
 			t.Errorf("without the gateway there is %s", got)
 		}
 		if got := run(three()); got != "" {
 			t.Errorf("a site without it misses the gateway: %s", got)
 		}
 		delete(w.units, "ceph-mon@one.service")
-		if got := run(three()); got != "ceph-silent\n" {
+		if got := run(three()); !strings.HasPrefix(got, "critical ceph-silent ceph: ") {
 			t.Errorf("without the monitor there is %s", got)
 		}
 	})

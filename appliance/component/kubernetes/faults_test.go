@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -14,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
@@ -61,7 +61,7 @@ func TestPods(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := componenttest.Lines(f.Conditions()); got != string(want) {
+	if got := componenttest.Lines(t, f.Conditions()); got != string(want) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	if next := f.Conditions()[3].Next; next != "kubectl describe pod keyless-5f7b9c6d8-9xk2p --namespace shop" {
@@ -105,7 +105,7 @@ func TestNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		node.tell(f)
-		if got := componenttest.Lines(f.Conditions()); got != test.want {
+		if got := componenttest.Lines(t, f.Conditions()); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
 	}
@@ -140,7 +140,7 @@ func TestVolumesFull(t *testing.T) {
 	const want = `minor kubernetes-volume-full kubernetes/volume/shop/data: volume data in shop is 90 % full
 critical kubernetes-volume-full kubernetes/volume/shop/logs: volume logs in shop is 98 % full
 `
-	if got := componenttest.Lines(f.Conditions()); got != want {
+	if got := componenttest.Lines(t, f.Conditions()); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
@@ -197,8 +197,10 @@ func TestChecks(t *testing.T) {
 			f := collect()
 			f.Now = time.Now()
 			if err := check.Find(t.Context(), wanted(), f); err != nil {
-				got[check.Source] = cmp.Or(check.Silent, "unknown")
-			} else if text := componenttest.Lines(f.Conditions()); text != "" {
+				synctest.Test(t, func(t *testing.T) {
+					got[check.Source], _, _ = strings.Cut(componenttest.Failure(t, check, err), ":")
+				})
+			} else if text := componenttest.Lines(t, f.Conditions()); text != "" {
 				got[check.Source] = text
 			}
 		}
@@ -210,7 +212,9 @@ func TestChecks(t *testing.T) {
 	names = false
 	c.leave()
 	want := map[string]string{
-		"kubernetes": "kubernetes-silent", "kubernetes-names": "kubernetes-names-silent", "kubernetes-node": "unknown",
+		"kubernetes":       "critical kubernetes-silent kubernetes",
+		"kubernetes-names": "major kubernetes-names-silent kubernetes",
+		"kubernetes-node":  "", // the check fails, and raises no second alarm
 	}
 	if got := run(); !maps.Equal(got, want) {
 		t.Errorf("without a cluster there is %v", got)
@@ -227,8 +231,8 @@ func TestRefusals(t *testing.T) {
 	} {
 		f := collect()
 		f.Now = faultTime.Add(after)
-		if err := h.findDrain(t.Context(), nil, f); err != nil || componenttest.Lines(f.Conditions()) != want {
-			t.Errorf("after %s: got %q, %v", after, componenttest.Lines(f.Conditions()), err)
+		if err := h.findDrain(t.Context(), nil, f); err != nil || componenttest.Lines(t, f.Conditions()) != want {
+			t.Errorf("after %s: got %q, %v", after, componenttest.Lines(t, f.Conditions()), err)
 		}
 	}
 }

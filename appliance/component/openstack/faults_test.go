@@ -6,8 +6,10 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"roost/appliance/component"
@@ -34,7 +36,7 @@ major openstack-silent openstack/service/horizon: horizon does not answer: timeo
 	} {
 		f := collect()
 		tellAPIs(f, projects, test.silent)
-		if got := componenttest.Lines(f.Conditions()); got != test.want {
+		if got := componenttest.Lines(t, f.Conditions()); got != test.want {
 			t.Errorf("%v: got %s", test.silent, got)
 		}
 	}
@@ -58,7 +60,7 @@ func TestQueues(t *testing.T) {
 	} {
 		f := collect()
 		tellQueues(f, test.queues, test.err)
-		if got := componenttest.Lines(f.Conditions()); got != test.want {
+		if got := componenttest.Lines(t, f.Conditions()); got != test.want {
 			t.Errorf("%v: got %s", test.queues, got)
 		}
 	}
@@ -148,7 +150,7 @@ minor machines-together openstack/group/8: virtual machines a, b of group apart 
 		if err := h.findMachines(t.Context(), config, f); err != nil {
 			t.Fatal(err)
 		}
-		if got := componenttest.Lines(f.Conditions()); got != want {
+		if got := componenttest.Lines(t, f.Conditions()); got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	}
@@ -156,12 +158,14 @@ minor machines-together openstack/group/8: virtual machines a, b of group apart 
 		t.Errorf("libvirt was asked %d times, want once about each of two that are off, and twice about four others", m.asked)
 	}
 	db = nil
-	for _, check := range h.Checks() {
-		if check.Silent == "openstack-database-down" && check.Find(t.Context(), config, collect()) != nil {
-			return
+	checks := h.Checks()
+	check := checks[slices.IndexFunc(checks, func(c component.Check) bool { return c.Source == "openstack-machines" })]
+	err := check.Find(t.Context(), config, collect())
+	synctest.Test(t, func(t *testing.T) {
+		if got := componenttest.Failure(t, check, err); !strings.HasPrefix(got, "critical openstack-database-down ") {
+			t.Errorf("without a database there is %q", got)
 		}
-	}
-	t.Error("a silent database has no machines")
+	})
 }
 
 // TestUplinks pulls the cable of a physical network.
@@ -192,7 +196,7 @@ func TestUplinksCut(t *testing.T) {
 	const cut = "major provider-network-cut openstack/network/"
 	want := cut + "lost: controller-0 has no interface 52:54:00:00:00:0d, which leads to the physical network lost\n" +
 		cut + "outside: interface eth1 of controller-0, which leads to the physical network outside, has no signal\n"
-	if got := componenttest.Lines(f.Conditions()); got != want {
+	if got := componenttest.Lines(t, f.Conditions()); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
@@ -225,7 +229,7 @@ func TestDown(t *testing.T) {
 			if err := check.Find(t.Context(), config, f); err != nil {
 				text += check.Source + ": " + err.Error() + "\n"
 			}
-			text += componenttest.Lines(f.Conditions())
+			text += componenttest.Lines(t, f.Conditions())
 		}
 		return text
 	}

@@ -19,6 +19,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
+	"roost/test/scenario"
 )
 
 // host is a machine whose daemon can be killed, and whose power can be cut.
@@ -149,6 +150,7 @@ func (h *host) stands(entities ...string) {
 	h.await(fmt.Sprintf("alarms %q", entities), func() bool {
 		var got []string
 		for _, c := range h.wrong {
+			scenario.SawAlarm(h.t, c.Kind)
 			got = append(got, strings.TrimPrefix(c.Entity, "host/a/program/"))
 		}
 		return slices.Equal(got, entities)
@@ -264,6 +266,9 @@ func TestStorm(t *testing.T) {
 		return strings.Contains(string(h.disk[savedFile]), fmt.Sprintf("message %d", many-1))
 	})
 	h.await("the alarms", func() bool {
+		for _, c := range h.wrong {
+			scenario.SawAlarm(t, c.Kind)
+		}
 		merged := slices.ContainsFunc(h.wrong, func(c api.Condition) bool { return c.Kind == "alarms-merged" })
 		quiet := slices.ContainsFunc(h.wrong, func(c api.Condition) bool {
 			return strings.HasSuffix(c.Entity, "other/quiet")

@@ -23,6 +23,7 @@ import (
 	"roost/appliance/fault"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/test/scenario"
 )
 
 // inbox is a receiver that keeps what it takes.
@@ -168,6 +169,9 @@ func (r *rig) alarms() (kinds []string) {
 		list, _ := fault.List{}.Page(tx, "", 0)
 		for _, a := range list {
 			kinds = append(kinds, string(a.Severity)+" "+a.Kind)
+			if a.Source == source { // the others come from the test
+				scenario.SawAlarm(r.t, a.Kind)
+			}
 		}
 		return nil
 	})

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/moby/sys/mountinfo"
+
+	"roost/test/scenario"
 )
 
 // tables are mounts of real machines, as the daemon sees them in its sandbox.
@@ -81,6 +83,7 @@ func TestSpace(t *testing.T) {
 		f.space("filesystem/var", "/var", s)
 		var kinds []string
 		for _, c := range f.end() {
+			scenario.SawAlarm(t, c.Kind)
 			kinds = append(kinds, string(c.Severity)+" "+c.Kind+": "+c.Text)
 		}
 		return strings.Join(kinds, "\n")
@@ -130,6 +133,7 @@ func TestFilling(t *testing.T) {
 			f.space("filesystem/var", "/var", Space{Blocks: 10_000, Free: 10_000 - used, Available: 10_000 - used})
 			got = false
 			for _, c := range f.end() {
+				scenario.SawAlarm(t, c.Kind)
 				got = got || c.Kind == "filesystem-filling"
 			}
 			if got && minutes < 120 {

@@ -16,6 +16,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/fault/catalogue"
 	"roost/appliance/spec"
+	"roost/test/scenario"
 )
 
 // host is a host whose /proc and /sys are made up.
@@ -89,6 +90,7 @@ func (h *host) after(d time.Duration, find func(context.Context, *finds)) string
 	var lines []string
 	for _, c := range f.end() {
 		h.check(c)
+		scenario.SawAlarm(h.t, c.Kind)
 		entity := strings.TrimPrefix(strings.TrimPrefix(c.Entity, "host/h1"), "/")
 		lines = append(lines, strings.Join(strings.Fields(string(c.Severity)+" "+c.Kind+" "+entity), " ")+": "+c.Text)
 	}
