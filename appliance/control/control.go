@@ -64,6 +64,7 @@ type Config struct {
 	// Handover writes the backup that a seed's controller starts with, encrypted for the holder of a key; nil: none
 	Handover func(w io.Writer, to crypto.PublicKey) error
 	Beat     time.Duration
+	Offline  time.Duration          // silence after which a host is offline; 6 beats when zero
 	Allow    func(netip.Addr) error // judges the addresses of receivers of alarms, as [message.Config] has it
 	Now      func() time.Time
 	Log      *slog.Logger
@@ -180,7 +181,9 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 	e.Now, e.Log = config.Now, config.Log
 	e.Removable = c.removable
 	c.enrol = enrol.New(e)
-	c.host = host.New(host.Config{Store: c.store, Beat: config.Beat, Now: config.Now, Log: config.Log})
+	c.host = host.New(host.Config{
+		Store: c.store, Beat: config.Beat, Offline: config.Offline, Now: config.Now, Log: config.Log,
+	})
 	var safeguard func(context.Context) error
 	if config.own {
 		config.dissolve = func(ctx context.Context) error { return c.quorum.Dissolve(ctx) }
