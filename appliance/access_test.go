@@ -15,6 +15,7 @@ import (
 // TestAccessOfSite turns the S3 gateway on, for the controller and for the site: operators are told of it, whatever
 // the ids of other hosts are, and whatever those have.
 func TestAccessOfSite(t *testing.T) {
+	t.Parallel()
 	for _, worker := range []string{"0worker", "zworker"} {
 		s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "one"})
 		if err != nil {

@@ -54,8 +54,9 @@ func (l *load) Uncordon(context.Context) error {
 // TestAdministration locks, restarts, unlocks and shuts down a worker with the verbs of an operator, and collects an
 // archive for support, in which no secret of the site is.
 func TestAdministration(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
-	l.limits.OfflineAfter = 1500 * time.Millisecond
+	l.offline = time.Minute
 	controller, worker := l.machine(0), l.machine(1)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 2)
@@ -71,6 +72,7 @@ func TestAdministration(t *testing.T) {
 	worker.more = func(boot context.Context, node *host.Agent, state *durable.Dir, bootID string, off func()) {
 		select {
 		case <-isOff:
+			l.advance(l.offline)
 			select {
 			case <-switchedOn:
 			case <-boot.Done():
@@ -98,11 +100,7 @@ func TestAdministration(t *testing.T) {
 		loops.Go(func() { _ = locks.Run(boot) })
 		loops.Go(func() { _ = restarts.Run(boot) })
 	}
-	go worker.discover(ctx, l.address)
-	waiting := l.await(mac(1), func(h *api.Host) bool { return h.Phase == api.Discovered })
-	if _, err := l.admin.Approve(ctx, waiting.ID, api.Approval{Personality: "worker", Name: "worker-0"}); err != nil {
-		t.Fatal(err)
-	}
+	l.admit(ctx, worker)
 	l.await("worker-0", func(h *api.Host) bool { return h.Phase == api.Installed })
 	go func() { ended <- worker.run(ctx) }()
 	t.Cleanup(func() {
@@ -122,24 +120,26 @@ func TestAdministration(t *testing.T) {
 		"worker-0")
 	s.prints([]string{"must leave", "1 pods", "needs --force"}, "host", "lock", "worker-0", "--dry-run")
 	s.prints([]string{"overridden by --force: no other host", "worker-0", "locked"}, "host", "lock", "worker-0",
-		"--force", "--wait=1m")
+		"--force", "--wait=10m")
 	s.prints([]string{"worker-0"}, "host", "unlock", "worker-0")
 	l.await("worker-0", func(h *api.Host) bool { return serving(h) && h.Lock == nil })
 	s.prints([]string{"worker-0"}, "host", "lock", "worker-0", "--force")
 	before := l.await("worker-0", func(h *api.Host) bool {
 		return h.Administrative == api.Locked && h.Availability == api.Available
 	})
-	s.prints([]string{"worker-0"}, "host", "reboot", "worker-0", "--wait=1m")
+	s.prints([]string{"worker-0"}, "host", "reboot", "worker-0", "--wait=10m")
 	after := l.await("worker-0", func(h *api.Host) bool { return h.Availability == api.Available && h.Restart == nil })
 	if after.BootID == before.BootID || after.Administrative != api.Locked || !pods.cordoned {
 		t.Errorf("after a restart the locked host is %s, cordoned %v", after.Administrative, pods.cordoned)
 	}
-	s.expects(nil, "host", "unlock", "worker-0", "--wait=1m")
+	s.expects(nil, "host", "unlock", "worker-0", "--wait=10m")
 	s.prints([]string{"none, it is available"}, "host", "health", "worker-0")
 
+	s.journal(controller) // it fails, which the archive records
+	s.journal(worker, "started")
 	s.archives(t)
 
-	s.prints([]string{"shut down by ann"}, "host", "shutdown", "worker-0", "--force", "--wait=1m")
+	s.prints([]string{"shut down by ann"}, "host", "shutdown", "worker-0", "--force", "--wait=10m")
 	s.expects([]string{"cannot restart host worker-0: it is shut down; switch it on"}, "host", "restart", "worker-0")
 	close(switchedOn)
 	l.await("worker-0", func(h *api.Host) bool { return serving(h) && h.Restart == nil && h.Reason == "" })

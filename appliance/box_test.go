@@ -31,6 +31,7 @@ import (
 	"roost/images/imagestest"
 	"roost/images/release/releasetest"
 	"roost/images/rootfs"
+	"roost/test/scenario"
 	"roost/updater"
 	"roost/updater/boot"
 	"roost/updater/boot/boottest"
@@ -63,12 +64,16 @@ type road struct {
 	mu    sync.Mutex
 	fault func(*http.Request, *http.Response) // of what is read of a blob; nil: none
 	keys  []*ecdsa.PublicKey                  // that the machine trusts
+	retry depot.Options
 }
 
 // Open is the machine's fetcher.
 func (b *box) Open(ctx context.Context, reference string) (*updater.Source, error) {
-	f := &software.Fetcher{Registry: b.identity.Assignment.Controllers[0], Transport: &b.road, Keys: b.road.trusted(),
-		Retry: depot.Options{Stall: 300 * time.Millisecond, Retries: 8, Pause: 20 * time.Millisecond}}
+	b.road.mu.Lock()
+	f := &software.Fetcher{
+		Registry: b.identity.Assignment.Controllers[0], Transport: &b.road, Keys: b.road.keys, Retry: b.road.retry,
+	}
+	b.road.mu.Unlock()
 	return f.Open(ctx, reference)
 }
 
@@ -100,6 +105,19 @@ func (r *road) set(fault func(*http.Request, *http.Response)) {
 	r.fault = fault
 }
 
+// limit sets how long a connection may stall, and how often it is retried. The pause between retries doubles, so
+// manyRetries take minutes.
+func (r *road) limit(stall time.Duration, retries int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.retry = depot.Options{Stall: stall, Retries: retries, Pause: 20 * time.Millisecond}
+}
+
+const (
+	fewRetries  = 2
+	manyRetries = 14
+)
+
 const boxDisk = 256 << 20
 
 // box makes machine n with a blank disk.
@@ -107,6 +125,7 @@ func (l *lab) box(n int) *box {
 	l.t.Helper()
 	b := &box{machine: l.machine(n)}
 	b.road.trust(l.key)
+	b.road.limit(stepLimit, manyRetries)
 	root := filepath.Join(b.dir, "root")
 	trustFile := filepath.Join(root, linux.ReleaseKeysFile)
 	b.path = filepath.Join(b.dir, "disk")
@@ -353,7 +372,7 @@ func (b *box) state() string {
 func (l *lab) real(version images.Version, change func(*images.Release)) depot.Publication {
 	l.t.Helper()
 	r := imagestest.Release("edge", version)
-	root, source := make([]byte, 1<<20), rand.New(rand.NewPCG(7, uint64(len(l.roots))))
+	root, source := make([]byte, 1<<20), rand.New(rand.NewPCG(scenario.Seed(l.t), uint64(len(l.roots))))
 	for i := range root {
 		root[i] = byte(source.Uint32())
 	}

@@ -17,6 +17,7 @@ import (
 
 // TestConsoleOfARealSite: who follows the link of roost console sees the site on every page, and hears of its changes.
 func TestConsoleOfARealSite(t *testing.T) {
+	t.Parallel()
 	s := newRefusing(t)
 	s.saveContext()
 	out, ok := s.roost("console", "-o", "json")

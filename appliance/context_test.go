@@ -12,6 +12,7 @@ import (
 // TestSiteIsFoundWithoutItsFirstController: a person's context names a controller that is gone. The one that it knows
 // beside it answers, and says which controllers the site has now.
 func TestSiteIsFoundWithoutItsFirstController(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	m := l.machine(0)
 	l.found(t.Context(), m)

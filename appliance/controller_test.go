@@ -7,12 +7,12 @@ import (
 	"reflect"
 	"testing"
 
-	"roost/appliance/api"
 	"roost/appliance/spec"
 )
 
 // TestWorkerOfChangedSite changes the configuration of a site's controller and admits a worker after that.
 func TestWorkerOfChangedSite(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	controller, worker := l.machine(0), l.machine(1)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -36,13 +36,7 @@ func TestWorkerOfChangedSite(t *testing.T) {
 	if _, err := l.admin.Configure(ctx, "controller-0", c); err != nil {
 		t.Fatal(err)
 	}
-	go worker.discover(ctx, l.address)
-	waiting := l.await(mac(1), func(h *api.Host) bool {
-		return h.Phase == api.Discovered && h.Availability == api.Online
-	})
-	if _, err := l.admin.Approve(ctx, waiting.ID, api.Approval{Personality: "worker", Name: "worker-0"}); err != nil {
-		t.Fatal(err)
-	}
+	l.admit(ctx, worker)
 	w, err := l.admin.Config(ctx, "worker-0")
 	if err != nil {
 		t.Fatal(err)

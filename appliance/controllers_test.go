@@ -39,6 +39,7 @@ func (l *lab) run(verb *cobra.Command, args ...string) (string, error) {
 
 // TestLaterController has an operator make a second controller of a discovered machine, and remove it again.
 func TestLaterController(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	first, second := l.machine(0), l.machine(1)
 	one := l.found(t.Context(), first)

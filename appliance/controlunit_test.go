@@ -32,6 +32,7 @@ func unitOf(t *testing.T, m *machine, root string) *control.Unit {
 // TestLostStoreIsNoNewSite loses the store of a controller in service. Its control plane does not open, so no host is
 // told that it left the site, and no machine is offered to join anew.
 func TestLostStoreIsNoNewSite(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	m := l.machine(0)
 	l.found(t.Context(), m)

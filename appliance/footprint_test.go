@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/certificate"
 	"roost/appliance/control"
+	"roost/appliance/host"
 	"roost/appliance/trust"
 	"roost/images/durable"
 )
@@ -57,13 +59,23 @@ func runHalf(half, dir string) error {
 		m := &machine{
 			lab: &lab{key: key, log: slog.New(slog.DiscardHandler)}, dir: dir, boots: 1, n: 1, engine: &engine{},
 		}
+		beats := 0
+		count := host.Facts(func(context.Context, *api.Report) error {
+			if beats++; beats == 50 {
+				fmt.Println("fifty beats")
+			}
+			return nil
+		})
+		m.more = func(_ context.Context, node *host.Agent, _ *durable.Dir, _ string, _ func()) {
+			node.Parts = append(node.Parts, count)
+		}
 		return m.run(ctx)
 	}
 	config, err := control.Installed(id)
 	if err != nil {
 		return err
 	}
-	config.Dir, config.Beat = filepath.Join(dir, "control"), 100*time.Millisecond
+	config.Dir, config.Beat = filepath.Join(dir, "control"), 50*time.Millisecond
 	c, err := control.Open(ctx, config)
 	if err != nil {
 		return err
@@ -77,6 +89,8 @@ func runHalf(half, dir string) error {
 
 // TestFootprint holds the memory of a controller and of a worker, each in a process of its own, after fifty beats. The
 // programs are this test's, a little larger than the daemon.
+//
+// It is not parallel: until a child process executes, it holds the listeners and file locks of all other tests.
 func TestFootprint(t *testing.T) {
 	l := newLab(t)
 	controller, worker := l.machine(0), l.machine(1)
@@ -95,12 +109,14 @@ func TestFootprint(t *testing.T) {
 	l.stop()
 	l.stop = nil
 
-	halves := map[string]int{"controller": l.half("controller", controller.dir), "worker": l.half("worker", worker.dir)}
+	halves := map[string]int{}
+	halves["controller"], _ = l.half("controller", controller.dir)
+	l.await("worker-0", func(*api.Host) bool { return true }) // the controller answers before the first beat
+	pid, output := l.half("worker", worker.dir)
+	halves["worker"] = pid
 	l.await("worker-0", serving)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second) // fifty beats
-	defer cancel()
-	if err := l.admin.Watch(ctx, 0, nil, func(api.Event) error { return nil }); ctx.Err() == nil {
-		t.Fatal(err)
+	if _, err := bufio.NewReader(output).ReadString('\n'); err != nil {
+		t.Fatalf("the worker ended before fifty beats: %v", err)
 	}
 	for name, limit := range map[string]int64{"controller": 150 << 20, "worker": 60 << 20} {
 		got := residentOf(t, halves[name])
@@ -111,14 +127,18 @@ func TestFootprint(t *testing.T) {
 	}
 }
 
-// half starts one half of the site and returns its process id.
-func (l *lab) half(half, dir string) int {
+// half starts one half of the site and returns its process id and its standard output.
+func (l *lab) half(half, dir string) (int, io.Reader) {
 	t := l.t
 	t.Helper()
 	command := exec.Command(os.Args[0])
 	command.Env = append(os.Environ(), "ROOST_FOOTPRINT="+half, "ROOST_FOOTPRINT_DIR="+dir, "GOGC=50")
 	command.Stderr = os.Stderr
 	input, err := command.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	output, err := command.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +149,7 @@ func (l *lab) half(half, dir string) int {
 		input.Close()
 		command.Wait()
 	})
-	return command.Process.Pid
+	return command.Process.Pid, output
 }
 
 func residentOf(t *testing.T, pid int) int64 {

@@ -14,6 +14,7 @@ import (
 // The disk is left alone until an operator, who does what the site says, allows wiping it. Then the machine is
 // installed, and the site says what may be missing.
 func TestDiskOfSomebody(t *testing.T) {
+	t.Parallel()
 	s := newRefusing(t)
 	b := s.box(2)
 	vars := filepath.Join(b.daemon.root, boot.EFIVars)

@@ -30,6 +30,7 @@ func (l *lab) startController(m *machine) {
 	config.Dir, config.Addresses = filepath.Join(m.dir, "control"), []net.IP{net.IPv4(127, 0, 0, 1)}
 	config.Keys, config.Enrol.Limits = []*ecdsa.PublicKey{&l.key.PublicKey}, l.limits
 	config.Beat, config.Now, config.Log, config.Allow = 100*time.Millisecond, l.now, l.log, l.allow
+	config.Offline = l.offline
 	c, err := control.Open(context.Background(), config)
 	if err != nil {
 		l.t.Fatal(err)
@@ -40,6 +41,7 @@ func (l *lab) startController(m *machine) {
 // TestJourney walks a site through its life: the seed makes the controller, the controller admits a worker, releases
 // are rolled out, one fails and is rolled back, the controller restarts and knows all.
 func TestJourney(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	controller, worker := l.machine(0), l.machine(1)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -65,7 +67,8 @@ func TestJourney(t *testing.T) {
 	l.await("controller-0", serving)
 
 	// A worker is discovered, refused without a release, approved and installed.
-	go worker.discover(ctx, l.address)
+	installed := make(chan error, 1)
+	go func() { installed <- worker.discover(ctx, l.address) }()
 	waiting := l.await(mac(1), func(h *api.Host) bool {
 		return h.Phase == api.Discovered && h.Availability == api.Online
 	})
@@ -81,6 +84,9 @@ func TestJourney(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.await("worker-0", func(h *api.Host) bool { return h.Phase == api.Installed })
+	if err := <-installed; err != nil {
+		t.Fatal(err)
+	}
 	if !strings.Contains(worker.text(), trust.Show(waiting.Fingerprint)) {
 		t.Errorf("the console does not show the machine's fingerprint:\n%s", worker.text())
 	}
@@ -120,6 +126,7 @@ func TestJourney(t *testing.T) {
 
 // TestSeedHandsOver holds that a seed's work ends when the first controller answers, and not before.
 func TestSeedHandsOver(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	controller := l.machine(0)
 	handed := make(chan error, 1)
@@ -138,6 +145,7 @@ func TestSeedHandsOver(t *testing.T) {
 
 // TestSeedFollowsItsFile starts a seed again after its operator has corrected the site file and chosen another release.
 func TestSeedFollowsItsFile(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	rootKey, err := trust.ParseKey(l.secrets.RootKey)
 	if err != nil {

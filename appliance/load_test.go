@@ -22,6 +22,8 @@ import (
 
 // TestManyMachines lets a thousand machines report at once, as after a power cut at a site: all get known, each waits
 // for its grant, and one approval wakes only what it is for.
+//
+// It is not parallel, because it measures the memory of this process.
 func TestManyMachines(t *testing.T) {
 	const machines = 1000
 	l := newLab(t)

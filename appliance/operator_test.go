@@ -52,6 +52,7 @@ func (l *lab) operator(name, role string) (*client.Client, *api.Operator) {
 
 // TestRemovedWhileConnected has somebody watch the site and push a release while they are removed: both end at once.
 func TestRemovedWhileConnected(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	controller := l.machine(0)
 	l.found(t.Context(), controller)
@@ -148,15 +149,16 @@ func (l *lab) upload(by *client.Client) string {
 // TestYearsApart starts a site that was off for three years, and one whose controller lost its clock: hosts and people
 // get in, and have new certificates soon.
 func TestYearsApart(t *testing.T) {
-	const year = 365 * 24 * time.Hour
+	t.Parallel()
 	for name, apart := range map[string]time.Duration{
 		"three years later": 3 * year, "eleven years later": 11 * year, "a clock without a battery": -20 * year,
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			l := newLab(t)
 			controller := l.machine(0)
 			l.found(t.Context(), controller)
-			l.now = func() time.Time { return time.Now().Add(apart) }
+			l.advance(apart)
 			l.startController(controller)
 			ctx, off := context.WithCancel(t.Context())
 			ended := make(chan error, 1)

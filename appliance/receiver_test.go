@@ -36,6 +36,7 @@ func (l *lab) expects(works bool, want, not string, verb *cobra.Command, args ..
 
 // TestReceivers has an operator add somebody who is told of alarms, test that, and remove them again.
 func TestReceivers(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	l.allow = func(a netip.Addr) error {
 		if !a.IsLoopback() {
@@ -87,6 +88,8 @@ func TestReceivers(t *testing.T) {
 }
 
 // TestScrapeConfig has Debian's promtool judge what Prometheus is to be started with, and reads metrics by it.
+//
+// It is not parallel, because it starts a process; see TestFootprint.
 func TestScrapeConfig(t *testing.T) {
 	l := newLab(t)
 	controller := l.machine(0)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/linux"
 	"roost/images"
 	"roost/images/depot"
 	"roost/images/depot/depottest"
@@ -32,7 +33,6 @@ type refusing struct {
 // newRefusing makes the site and installs the worker for real, from its network boot on.
 func newRefusing(t *testing.T) *refusing {
 	s := &refusing{lab: newLab(t)}
-	s.limits.OfflineAfter = 1500 * time.Millisecond // a machine that waits for approval has left after a sixth of it
 	s.controller, s.worker = s.machine(0), s.box(1)
 	ctx, cancel := context.WithCancel(context.Background())
 	s.ctx = ctx
@@ -136,6 +136,7 @@ func halved(b []byte) []byte  { return b[:len(b)/2] }
 // TestRefusedAtTheDesk: what the site can judge it refuses before a host is asked: with the reason, and the next
 // command where there is one. No host hears of it.
 func TestRefusedAtTheDesk(t *testing.T) {
+	t.Parallel()
 	s := newRefusing(t)
 	before := s.worker.state()
 
@@ -255,26 +256,19 @@ func (s *refusing) refuseApprovals(arm *depot.Release) {
 	}
 	leave()
 	<-gone
-	deadline := time.Now().Add(20 * time.Second)
-	for { // the site takes it for gone a moment after its last poll
-		_, err := s.admin.Approve(s.ctx, host.ID, api.Approval{Personality: "king", Release: good})
-		says(t, err, "king") // never approved by the polling of this test
-		time.Sleep(s.limits.OfflineAfter / 4)
-		_, err = s.admin.Approve(s.ctx, host.ID,
-			api.Approval{Personality: "worker", Release: good, Fingerprint: host.Fingerprint})
-		if err == nil {
-			t.Error("a machine that left was approved")
-			return
-		}
-		if strings.Contains(err.Error(), "the machine has left") {
-			says(t, err, "it was last heard of at", "boot it from the network again")
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Errorf("a machine that left: %v", err)
-			return
+	// The site notices the closed connection a moment later. Until then, the missing disk prevents the approval.
+	ctx, cancel := context.WithTimeout(s.ctx, stepLimit)
+	defer cancel()
+	approval := api.Approval{Personality: "worker", Release: good, Fingerprint: host.Fingerprint, Disk: "/dev/sdz"}
+	for linux.Sleep(ctx, 20*time.Millisecond) {
+		s.advance(10 * time.Second) // after which a machine that waits for approval has left
+		if _, err := s.admin.Approve(ctx, host.ID, approval); api.Gone.In(err) {
+			break
 		}
 	}
+	approval.Disk = ""
+	_, err := s.admin.Approve(s.ctx, host.ID, approval)
+	says(t, err, "the machine has left", "it was last heard of at", "boot it from the network again")
 }
 
 // paused waits until the update pauses, checks that the reason says what happened and what the host runs, and aborts.
@@ -290,6 +284,7 @@ func (s *refusing) paused(texts ...string) {
 // TestRefusedByTheHost: what goes wrong on the way to a host or on it leaves the host on the version that it runs, says
 // why, and does not keep it from the next release.
 func TestRefusedByTheHost(t *testing.T) {
+	t.Parallel()
 	s := newRefusing(t)
 	two := s.shelve(s.real("2.0", nil))
 	huge := s.shelve(s.real("2.1", func(r *images.Release) {
@@ -327,6 +322,7 @@ func TestRefusedByTheHost(t *testing.T) {
 		{"root truncated", two, func() func() { return s.damage(two, images.KindRoot, halved) }, []string{"root"}},
 		{"verity flipped", two, func() func() { return s.damage(two, images.KindVerity, flipped) }, []string{"verity"}},
 		{"registry that stalls for ever", two, func() func() {
+			s.worker.road.limit(300*time.Millisecond, fewRetries)
 			s.worker.road.set(s.stall(two.Manifest.Parts[images.KindRoot].Digest))
 			return func() { s.worker.road.set(nil) }
 		}, []string{"stopped sending"}},
@@ -346,6 +342,7 @@ func TestRefusedByTheHost(t *testing.T) {
 		}, []string{"cannot arm edge_2.0"}},
 	} {
 		t.Log(test.name)
+		s.worker.road.limit(stepLimit, fewRetries)
 		mend := test.spoil()
 		if err := s.begin(test.release.Manifest.Digest); err != nil {
 			t.Fatalf("%s: %v", test.name, err)
@@ -358,6 +355,7 @@ func TestRefusedByTheHost(t *testing.T) {
 			t.Fatalf("%s: the worker was %s\nand is %s", test.name, before, after)
 		}
 	}
+	s.worker.road.limit(stepLimit, manyRetries)
 	s.partitionFillsUp(two, before)
 	s.silentRegistry(two)
 	if !t.Failed() {
@@ -382,7 +380,7 @@ func (s *refusing) silentRegistry(two *depot.Release) {
 	if err := s.begin(two.Manifest.Digest); err != nil {
 		s.t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(s.ctx, stepLimit)
 	defer cancel()
 	_, revision, err := s.admin.Updates(ctx)
 	noted := errors.New("noted")
@@ -487,6 +485,7 @@ func (t *torn) Read(p []byte) (int, error) {
 // TestInstallFromBadRegistry: a machine that is being installed says what is wrong, keeps trying, and is installed when
 // the registry is mended, without another word from the operator.
 func TestInstallFromBadRegistry(t *testing.T) {
+	t.Parallel()
 	s := newRefusing(t)
 	for n, test := range []struct {
 		kind images.Kind

@@ -31,6 +31,7 @@ import (
 // TestRestoredSite goes back to a backup: what was changed since is gone, the host in service stays so, who watched is
 // told to list again, and whoever was retired stays retired.
 func TestRestoredSite(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	m := l.machine(0)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -117,6 +118,7 @@ func (l *lab) hears(m *machine, name string) {
 // TestLostStoreIsRestored loses and damages the store of a controller, which restores its newest backup by itself and
 // reports its time.
 func TestLostStoreIsRestored(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	m := l.machine(0)
 	l.found(t.Context(), m)
@@ -126,7 +128,7 @@ func TestLostStoreIsRestored(t *testing.T) {
 			return os.WriteFile(filepath.Join(dir, "starts"), []byte("\n\n\n"), 0o600)
 		},
 	} {
-		root := t.TempDir()
+		root, begun := t.TempDir(), time.Now().Truncate(time.Second)
 		u := unitOf(t, m, root)
 		c, err := u.Open(t.Context())
 		if err != nil {
@@ -146,7 +148,7 @@ func TestLostStoreIsRestored(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		r := c.Repaired(t.Context())
-		if r == nil || time.Since(r.From) > stepLimit || !strings.Contains(r.Reason, "store") {
+		if r == nil || r.From.Before(begun) || !strings.Contains(r.Reason, "store") {
 			t.Errorf("%s: restored %+v", name, r)
 		}
 		c.Close()
@@ -156,6 +158,7 @@ func TestLostStoreIsRestored(t *testing.T) {
 // TestRestoredOnBlankMachine loses the controller for good. A seed gives its place to another machine, with the backup;
 // the worker comes back without being installed, and so does one that the backup does not know.
 func TestRestoredOnBlankMachine(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	lost, worker, next, late := l.machine(0), l.machine(1), l.machine(2), l.machine(3)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -276,6 +279,7 @@ func (l *lab) takesBack(ctx context.Context, m *machine) {
 // TestHostsAfterTheBackupReturn restores a site to a backup that is older than two of its hosts. One is taken back as
 // it is, without a reboot; the other one was removed on purpose since, and stays away.
 func TestHostsAfterTheBackupReturn(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	controller, worker, removed := l.machine(0), l.machine(1), l.machine(2)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -349,6 +353,7 @@ func TestHostsAfterTheBackupReturn(t *testing.T) {
 
 // TestBackupVerbs backs a site up and restores it as an operator does.
 func TestBackupVerbs(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	m := l.machine(0)
 	l.found(t.Context(), m)

@@ -17,6 +17,7 @@ import (
 // TestRetiredController installs a site's controller anew and then starts its former disk at the same address: people
 // and hosts who have heard of the new one do not believe the old one, also after their own restart.
 func TestRetiredController(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	former := l.machine(0)
 	l.found(t.Context(), former)

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,7 +50,8 @@ type lab struct {
 	log     *slog.Logger
 
 	limits  enrol.Limits
-	now     func() time.Time       // the controller's clock; nil: the true one
+	offline time.Duration          // silence after which a host is offline
+	ahead   atomic.Int64           // nanoseconds that the controller's clock is ahead
 	allow   func(netip.Addr) error // judges where receivers of alarms may be; nil: on other machines
 	roots   map[string]string      // root hash by version, of releases made to be installed for real
 	address string                 // of the controller, the same after its restart
@@ -61,6 +63,7 @@ type lab struct {
 func newLab(t *testing.T) *lab {
 	l := &lab{
 		t: t, dir: t.TempDir(), roots: map[string]string{}, key: releasetest.Key(t), log: slog.New(slog.DiscardHandler),
+		offline: 100 * year, // neither a busy machine nor a step of the clock takes a host offline
 	}
 	if testing.Verbose() && os.Getenv("LAB_LOG") != "" {
 		l.log = slog.New(slog.NewTextHandler(os.Stderr, nil))
@@ -87,6 +90,12 @@ func newLab(t *testing.T) *lab {
 	})
 	return l
 }
+
+// now is the controller's clock.
+func (l *lab) now() time.Time { return time.Now().Add(time.Duration(l.ahead.Load())) }
+
+// advance steps the controller's clock.
+func (l *lab) advance(d time.Duration) { l.ahead.Add(int64(d)) }
 
 func mac(n int) string { return fmt.Sprintf("52:54:00:00:%02x:%02x", n>>8, n&0xff) }
 
@@ -441,7 +450,7 @@ func (e *engine) advance() bool {
 	return true
 }
 
-// stepLimit is how long a step of a site may take on a computer that is busy with other things.
+// stepLimit ends a step that hangs. It is far longer than any step takes on a busy machine.
 const stepLimit = 2 * time.Minute
 
 // await watches the site until check holds of the host.

@@ -49,6 +49,7 @@ func (s *refusing) roost(args ...string) (out string, ok bool) {
 // with what is wrong, where, what the host runs, and what to type next; the host stays as it is, and takes the next
 // good release.
 func TestRefusedOnTheCommandLine(t *testing.T) {
+	t.Parallel()
 	s := newRefusing(t)
 	s.saveContext()
 	before := s.worker.state()
@@ -155,6 +156,8 @@ func TestRefusedOnTheCommandLine(t *testing.T) {
 
 // TestReleasesOfOtherDepots has an operator push and roll out releases that only their own computer can read: from a
 // directory, and from a registry that asks for a password. Shells complete what the site has.
+//
+// It is not parallel, because the registry's password is found through the environment.
 func TestReleasesOfOtherDepots(t *testing.T) {
 	s := newRefusing(t)
 	s.saveContext()
@@ -183,7 +186,8 @@ func TestReleasesOfOtherDepots(t *testing.T) {
 		t.Errorf("roost host rollback --wait says\n%s", out)
 	}
 
-	s.journal("E1220 10:00:00.000000 1 pod.go:7] no room", "I1220 10:00:00.000000 1 pod.go:8] \x1b[2Jroom")
+	s.journal(s.worker.machine,
+		"E1220 10:00:00.000000 1 pod.go:7] no room", "I1220 10:00:00.000000 1 pod.go:8] \x1b[2Jroom")
 	if out, ok := s.roost("host", "logs", "worker-0"); !ok || !strings.HasSuffix(out, `pod.go:8] \x1b[2Jroom`+"\n") {
 		t.Errorf("roost host logs says\n%s", out)
 	}
@@ -209,24 +213,28 @@ func TestReleasesOfOtherDepots(t *testing.T) {
 	}
 }
 
-// journal has the worker answer who reads its journal, as its daemon does, with these messages in it.
-func (s *refusing) journal(messages ...string) {
+// journal has a host answer who reads its journal, as its daemon does, with these messages in it. Without
+// messages, reading fails.
+func (s *refusing) journal(m *machine, messages ...string) {
 	s.t.Helper()
 	var entries []byte
-	for _, m := range messages {
-		entry, err := json.Marshal(map[string]string{"MESSAGE": m, "SYSLOG_IDENTIFIER": "kubelet"})
+	for _, text := range messages {
+		entry, err := json.Marshal(map[string]string{"MESSAGE": text, "SYSLOG_IDENTIFIER": "kubelet"})
 		if err != nil {
 			s.t.Fatal(err)
 		}
 		entries = append(append(entries, entry...), '\n')
 	}
-	site, err := host.Connect(s.worker.identity, nil)
+	site, err := host.Connect(m.identity, nil)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	agent := &journal.Agent{Site: site, Log: s.log, Start: func(
 		_ context.Context, args ...string,
 	) (io.ReadCloser, error) {
+		if len(messages) == 0 {
+			return nil, os.ErrNotExist
+		}
 		if slices.Contains(args, "--reverse") {
 			lines := bytes.SplitAfter(bytes.TrimSpace(entries), []byte("\n"))
 			slices.Reverse(lines)

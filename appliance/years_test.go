@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -11,7 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,20 +29,22 @@ import (
 
 const (
 	months = 36
-	month  = 3 * 365 * 24 * time.Hour / months
+	year   = 365 * 24 * time.Hour
+	month  = year / 12
 )
 
 // TestThreeYears takes a site through 36 releases in three years of its clock, some of which fail at first. Nobody is
 // locked out, nothing that the site holds is out of date, and what it keeps on its disks is as much in the last year as
 // in the one before.
 func TestThreeYears(t *testing.T) {
-	if info, err := os.Stat("/dev/shm"); err == nil && info.IsDir() {
-		t.Setenv("TMPDIR", "/dev/shm") // it writes as much as in three years
+	t.Parallel()
+	memory, err := os.MkdirTemp("/dev/shm", "roost") // it writes as much as in three years
+	if err == nil {
+		t.Cleanup(func() { os.RemoveAll(memory) })
 	}
 	l := newLab(t)
+	l.dir = cmp.Or(memory, l.dir)
 	l.limits = enrol.Limits{Records: 100, Others: 20}
-	var later atomic.Int64
-	l.now = func() time.Time { return time.Now().Add(time.Duration(later.Load())) }
 	controller, workers := l.machine(0), []*machine{l.machine(1), l.machine(2)}
 	ctx, off := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -67,7 +69,7 @@ func TestThreeYears(t *testing.T) {
 
 	var before usage
 	for n := 1; n <= months; n++ {
-		later.Add(int64(month))
+		l.advance(month)
 		l.age(controller.dir, month)
 		l.renewOperator()
 		version := images.Version(fmt.Sprintf("2.%d", n))
