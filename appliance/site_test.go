@@ -50,6 +50,7 @@ type lab struct {
 	log     *slog.Logger
 
 	limits  enrol.Limits
+	beat    time.Duration          // between heartbeats
 	offline time.Duration          // silence after which a host is offline
 	ahead   atomic.Int64           // nanoseconds that the controller's clock is ahead
 	allow   func(netip.Addr) error // judges where receivers of alarms may be; nil: on other machines
@@ -63,6 +64,7 @@ type lab struct {
 func newLab(t *testing.T) *lab {
 	l := &lab{
 		t: t, dir: t.TempDir(), roots: map[string]string{}, key: releasetest.Key(t), log: slog.New(slog.DiscardHandler),
+		beat:    100 * time.Millisecond,
 		offline: 100 * year, // neither a busy machine nor a step of the clock takes a host offline
 	}
 	if testing.Verbose() && os.Getenv("LAB_LOG") != "" {

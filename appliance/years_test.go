@@ -44,6 +44,7 @@ func TestThreeYears(t *testing.T) {
 	}
 	l := newLab(t)
 	l.dir = cmp.Or(memory, l.dir)
+	l.beat = 50 * time.Millisecond // each step of each update waits for one
 	l.limits = enrol.Limits{Records: 100, Others: 20}
 	controller, workers := l.machine(0), []*machine{l.machine(1), l.machine(2)}
 	ctx, off := context.WithCancel(context.Background())
@@ -268,9 +269,11 @@ func (l *lab) usage(controller *machine, workers []*machine) usage {
 		l.t.Fatal(err)
 	}
 	for key, size := range live {
-		u.Store += int64(size)
 		kind, _, _ := strings.Cut(strings.TrimPrefix(key, "/roost/v1/"), "/")
 		u.Records[kind]++
+		if kind != "alarm" && kind != "event" { // their number depends on timing, and has a bound of its own
+			u.Store += int64(size)
+		}
 	}
 	return u
 }
