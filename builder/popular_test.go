@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"roost/images/keys"
+	"roost/test/scenario"
 )
 
 // small is what a popular package stands on.
@@ -32,32 +33,31 @@ slot: {root: 4GiB, verity: 64MiB, state: 1GiB}
 
 // TestPopularPackages builds an image with each package of testdata/popular.txt, which server administrators install
 // often, and prints the table of those that fail. A line of that file that goes on with a reason names one that cannot
-// be built. It leaves about 50 GB in the build cache, which roost cache prune frees.
+// be built. All shards together leave about 50 GB in the build cache, which roost cache prune frees.
 func TestPopularPackages(t *testing.T) {
-	if os.Getenv("ROOST_TEST_SOAK") == "" {
-		t.Skip("takes long: set ROOST_TEST_SOAK=1")
-	}
 	list, err := os.ReadFile(filepath.Join("testdata", "popular.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}
+	lines := shard(t, "popular", 8, slices.Collect(strings.Lines(string(list))))
 	source, err := filepath.Abs("..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
 	roost, set := filepath.Join(dir, "roost"), filepath.Join(dir, "keys")
-	command(t, source, "go", "build", "-o", roost, ".")
+	compileRoost(t, source, roost)
 	if err := keys.Init(set, "Test"); err != nil {
 		t.Fatal(err)
 	}
 	var mu sync.Mutex // guards table
 	var table []string
 	t.Cleanup(func() {
+		scenario.Figure(t, "packages built", fmt.Sprintf("%d of %d", len(lines)-len(table), len(lines)))
 		slices.Sort(table)
 		t.Logf("not built:\n%s", strings.Join(table, "\n"))
 	})
-	for line := range strings.Lines(string(list)) {
+	for _, line := range lines {
 		name, reason, _ := strings.Cut(strings.TrimSpace(line), " ")
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

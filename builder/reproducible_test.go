@@ -20,11 +20,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/builder/archive"
+	"roost/builder/program"
 	"roost/images"
 	"roost/images/depot"
 	"roost/images/keys"
 	"roost/images/uki"
 	"roost/images/uki/authenticode"
+	"roost/test/scenario"
 )
 
 // site is one of the places where the same lock is built: a checkout, what the build keeps, and what surrounds it.
@@ -36,29 +38,48 @@ type site struct {
 	shell                    string   // what happens before roost starts
 }
 
-// run runs roost in the site's checkout and returns what it printed.
-func (s site) run(t *testing.T, args ...string) string {
-	t.Helper()
+// command returns roost as it runs in the site's checkout.
+func (s site) command(t *testing.T, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), "/bin/sh",
 		append([]string{"-ec", s.shell + "\nexec \"$@\"", "sh", s.roost}, args...)...)
 	cmd.Dir, cmd.Env = s.source, append(os.Environ(), s.environment...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUTS}
-	out, err := cmd.CombinedOutput()
+	return cmd
+}
+
+// run runs roost in the site's checkout and returns what it printed.
+func (s site) run(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := s.command(t, args...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("roost %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
 	return string(out)
 }
 
+// release builds the recipe from its committed lock. If the mirror has dropped a locked package, it locks again in the
+// site's copy of the checkout.
+func (s site) release(t *testing.T, depotDir string) {
+	t.Helper()
+	file := "recipes/" + s.recipe + ".yaml"
+	args := append([]string{"build", file, "--keys", s.keys, "--depot", depotDir}, s.arguments...)
+	out, err := s.command(t, args...).CombinedOutput()
+	if err != nil && bytes.Contains(out, []byte("the mirror no longer has this version")) {
+		t.Logf("the mirror has dropped a locked package; locked again:\n%s", s.run(t, "lock", file))
+		out, err = s.command(t, args...).CombinedOutput()
+	}
+	if err != nil {
+		t.Fatalf("roost %s: %v\n%s", strings.Join(args, " "), err, out)
+	}
+	t.Logf("%s", out)
+}
+
 // build builds the recipe, makes its media, and returns the SHA-256 of all that must not depend on the site, by name.
 func (s site) build(t *testing.T) map[string]string {
 	t.Helper()
-	started := time.Now()
 	depotDir, disk, iso := filepath.Join(s.dir, "depot"), filepath.Join(s.dir, "disk.raw"),
 		filepath.Join(s.dir, "disc.iso")
-	out := s.run(t, append([]string{"build", "recipes/" + s.recipe + ".yaml", "--keys", s.keys, "--depot", depotDir},
-		s.arguments...)...)
-	t.Logf("built in %v\n%s", time.Since(started).Round(time.Second), out)
+	s.release(t, depotDir)
 	s.run(t, "image", "disk", depotDir, disk)
 	s.run(t, "image", "iso", depotDir, iso)
 	sums := map[string]string{"disk image": sumSparse(t, disk), "ISO image": sumSparse(t, iso)}
@@ -158,35 +179,31 @@ func sumSparse(t *testing.T, path string) string {
 // processors, no network, and later. Then the image is looked at by its own programs, and built again with nothing
 // changed.
 func TestReproducible(t *testing.T) {
-	first := buildTwice(t, "edge")
+	scenario.Require(t, "reproducible-edge")
+	first := buildTwice(t, "edge", archive.SectionBlobs)
 	started := time.Now()
 	first.run(t, "build", "recipes/edge.yaml", "--keys", first.keys, "--depot", filepath.Join(first.dir, "depot"))
-	t.Logf("built with nothing changed in %v", time.Since(started))
+	scenario.Figure(t, "build with nothing changed", time.Since(started).Round(time.Millisecond).String())
 }
 
-// TestRecipesReproducible does so with every other recipe that ships. Kubernetes is compiled twice from nothing: this
-// takes an hour and more.
+// TestRecipesReproducible does so with every other recipe that ships, except that the two builds share compiled
+// programs: TestReproducible and TestProgramsReproducible compile those again.
 func TestRecipesReproducible(t *testing.T) {
-	if os.Getenv("ROOST_TEST_SOAK") == "" {
-		t.Skip("takes long: set ROOST_TEST_SOAK=1")
+	locks, err := filepath.Glob("../recipes/*.lock")
+	if err != nil || len(locks) < 2 {
+		t.Fatalf("found recipes %v, %v", locks, err)
 	}
-	recipes, err := filepath.Glob("../recipes/*.lock")
-	if err != nil || len(recipes) < 2 {
-		t.Fatalf("found recipes %v, %v", recipes, err)
-	}
-	for _, lock := range recipes {
-		if name := strings.TrimSuffix(filepath.Base(lock), ".lock"); name != "edge" {
-			t.Run(name, func(t *testing.T) { buildTwice(t, name) })
-		}
+	locks = slices.DeleteFunc(locks, func(lock string) bool { return filepath.Base(lock) == "edge.lock" })
+	for _, lock := range shard(t, "reproducible", 5, locks) {
+		name := strings.TrimSuffix(filepath.Base(lock), ".lock")
+		t.Run(name, func(t *testing.T) { buildTwice(t, name, archive.SectionBlobs, program.Section) })
 	}
 }
 
-// buildTwice builds a shipped recipe here and elsewhere, compares, and has the image's own programs look at it.
-func buildTwice(t *testing.T, recipe string) site {
+// buildTwice builds a shipped recipe here and elsewhere, compares, and has the image's own programs look at it. The
+// builds share the named sections of the cache.
+func buildTwice(t *testing.T, recipe string, shared ...string) site {
 	t.Helper()
-	if os.Getenv("ROOST_TEST_NET") == "" {
-		t.Skip("needs a Debian mirror: set ROOST_TEST_NET=1")
-	}
 	if os.Geteuid() != 0 {
 		t.Skip("needs root for namespaces; CI has it")
 	}
@@ -197,16 +214,17 @@ func buildTwice(t *testing.T, recipe string) site {
 	dir := t.TempDir()
 	first := site{roost: filepath.Join(dir, "roost"), source: filepath.Join(dir, "checkout"),
 		keys: filepath.Join(dir, "keys"), dir: filepath.Join(dir, "1"), recipe: recipe}
-	command(t, source, "go", "build", "-o", first.roost, ".")
+	compileRoost(t, source, first.roost)
 	if err := errors.Join(keys.Init(first.keys, "Test"), os.Mkdir(first.dir, 0o755),
 		os.Mkdir(first.source, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	copyCheckout(t, source, first.source)
-	// Packages that the archive replaced since the lock was committed are gone from it.
-	t.Logf("changed in the archive since the shipped lock:\n%s", first.run(t, "lock", "recipes/"+recipe+".yaml"))
 	want := first.build(t)
-	got := elsewhere(t, first, filepath.Join(dir, "another place", "deeper")).build(t)
+	second := elsewhere(t, first, filepath.Join(dir, "another place", "deeper"), shared)
+	started := time.Now()
+	got := second.build(t)
+	scenario.Figure(t, recipe+", second build with media", time.Since(started).Round(time.Second).String())
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		if got[name] != want[name] {
 			t.Errorf("%s differs: %s, then %s", name, want[name], got[name])
@@ -219,8 +237,9 @@ func buildTwice(t *testing.T, recipe string) site {
 	return first
 }
 
-// elsewhere is a site that has nothing in common with first but the command, the keys, and what was downloaded.
-func elsewhere(t *testing.T, first site, dir string) site {
+// elsewhere is a site that has nothing in common with first but the command, the keys, Go's modules, and the named
+// sections of the cache.
+func elsewhere(t *testing.T, first site, dir string, shared []string) site {
 	t.Helper()
 	s := site{roost: first.roost, recipe: first.recipe, keys: first.keys, source: filepath.Join(dir, "checkout"),
 		dir: filepath.Join(dir, "out"), arguments: []string{"--offline"}}
@@ -243,9 +262,10 @@ func elsewhere(t *testing.T, first site, dir string) site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(filepath.Join(common, archive.SectionBlobs),
-		filepath.Join(cache, archive.SectionBlobs)); err != nil {
-		t.Fatal(err)
+	for _, section := range shared {
+		if err := os.Symlink(filepath.Join(common, section), filepath.Join(cache, section)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return s
 }
@@ -290,6 +310,12 @@ func inspect(t *testing.T, s site) {
 	command(t, s.dir, "unshare", "--mount", "--uts", "--net", "--ipc", "--pid", "--fork", "--kill-child", "sh", "-ec",
 		`mount --bind /dev "$1/dev"; mount -t proc proc "$1/proc"; exec chroot "$1" /bin/sh -exc "$2"`,
 		"sh", root, checkScript)
+}
+
+// compileRoost compiles the command with the flags of make build, so that both use the same entries of Go's cache.
+func compileRoost(t *testing.T, source, file string) {
+	t.Helper()
+	command(t, source, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", file, ".")
 }
 
 // command runs a program and returns what it printed, without the last newline.

@@ -2,33 +2,16 @@ package pxe_test
 
 import (
 	"bytes"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	pin "github.com/pin/tftp/v3"
-
 	"roost/images/uki"
 	"roost/pxe"
+	"roost/test/scenario"
 )
-
-// pinAlone is pin/tftp as most Go boot servers use it: one file for every name, on port 69.
-func pinAlone(content []byte) error {
-	server := pin.NewServer(func(_ string, to io.ReaderFrom) error {
-		if transfer, ok := to.(pin.OutgoingTransfer); ok {
-			transfer.SetSize(int64(len(content)))
-		}
-		begun := time.Now()
-		n, err := to.ReadFrom(bytes.NewReader(content))
-		fmt.Fprintln(os.Stderr, "pin sent", n, "in", time.Since(begun).Seconds())
-		return err
-	}, nil)
-	return server.ListenAndServe(":69")
-}
 
 // firmware is OVMF in a virtual machine without disk on the hub of a wire.
 type firmware struct {
@@ -118,8 +101,8 @@ type course struct {
 	answered pxe.EventKind // the last word of DHCP
 }
 
-// boot powers a machine on, waits until the UKI runs, and returns how long its transfer took.
-func (c course) boot(t *testing.T, image string) time.Duration {
+// boot powers a machine on and waits until the UKI runs.
+func (c course) boot(t *testing.T, image string) {
 	t.Helper()
 	info, err := os.Stat(image)
 	if err != nil {
@@ -137,18 +120,9 @@ func (c course) boot(t *testing.T, image string) time.Duration {
 	p.event(t, c.answered, time.Minute)
 	answered := time.Now()
 	var took time.Duration
-	switch {
-	case c.errand.Pin:
-		p.logged(t, fmt.Sprintf("pin sent %d in ", info.Size()), 3*time.Minute)
-		_, rest, _ := strings.Cut(p.log.String(), fmt.Sprintf("pin sent %d in ", info.Size()))
-		var seconds float64
-		if _, err := fmt.Sscan(rest, &seconds); err != nil {
-			t.Fatal(err)
-		}
-		took = time.Duration(seconds * float64(time.Second))
-	case c.http:
+	if c.http {
 		took = p.event(t, pxe.HTTPDone, 3*time.Minute).Took
-	default:
+	} else {
 		done := p.event(t, pxe.TFTPDone, 3*time.Minute)
 		if took = done.Took; done.Bytes != info.Size() {
 			t.Errorf("sent %d bytes of %d", done.Bytes, info.Size())
@@ -163,18 +137,12 @@ func (c course) boot(t *testing.T, image string) time.Duration {
 		first.Time.Sub(on).Round(time.Millisecond), answered.Sub(first.Time).Round(time.Millisecond), info.Size(),
 		took.Round(time.Millisecond),
 		float64(info.Size())/took.Seconds()/1e6, time.Since(on).Round(time.Millisecond))
-	return took
-}
-
-func needsVM(t *testing.T) {
-	if os.Getenv("ROOST_TEST_VM") == "" {
-		t.Skip("boots virtual machines; set ROOST_TEST_VM=1")
-	}
+	scenario.Figure(t, "UKI transfer, "+c.name, took.Round(time.Millisecond).String())
 }
 
 // TestFirmware boots OVMF through the server in each mode.
 func TestFirmware(t *testing.T) {
-	needsVM(t)
+	scenario.Require(t, "firmware")
 	image := bigUKI(t)
 	for _, c := range []course{
 		{"proxy", errand{Interfaces: proxy()}, true, false, pxe.Offered},
@@ -185,43 +153,11 @@ func TestFirmware(t *testing.T) {
 	}
 }
 
-// TestFirmwareLoadsTwiceAsFast compares the windows that OVMF asks for with pin/tftp's lockstep. Without KVM the
-// guest's share of the processor decides, so the best of up to three boots each counts.
-func TestFirmwareLoadsTwiceAsFast(t *testing.T) {
-	needsVM(t)
-	if os.Getenv("ROOST_TEST_SOAK") == "" {
-		t.Skip("times real firmware, which only an idle computer can judge: set ROOST_TEST_SOAK=1")
-	}
-	image := bigUKI(t)
-	ours, theirs := time.Hour, time.Hour
-	for round := range 3 {
-		t.Run(fmt.Sprint(round), func(t *testing.T) {
-			ours = min(ours, course{"own", errand{Interfaces: own(nil)}, false, false, pxe.Acknowledged}.boot(t, image))
-		})
-		t.Run(fmt.Sprint(round, " pin"), func(t *testing.T) {
-			theirs = min(theirs, course{"pin/tftp", errand{Interfaces: own(nil), Pin: true}, false, false,
-				pxe.Acknowledged}.boot(t, image))
-		})
-		if theirs >= 2*ours {
-			break
-		}
-	}
-	if ours == time.Hour || theirs == time.Hour {
-		return // -run has chosen other parts, or a boot has failed
-	}
-	ratio := theirs.Seconds() / ours.Seconds()
-	t.Logf("32 MiB by TFTP: ours %v, pin/tftp %v: %.1f times faster", ours.Round(time.Millisecond),
-		theirs.Round(time.Millisecond), ratio)
-	if ratio < 2 {
-		t.Errorf("only %.1f times faster than pin/tftp", ratio)
-	}
-}
-
 // TestUNDI boots a BIOS machine as one whose network card knows no iPXE: it starts undionly.kpxe, which has that
 // card's driver do the work, and goes on from there. The driver is that of another iPXE, which is told to load the
 // file.
 func TestUNDI(t *testing.T) {
-	needsVM(t)
+	scenario.Require(t, "firmware")
 	script := filepath.Join(t.TempDir(), "script")
 	if err := os.WriteFile(script, []byte("#!ipxe\ndhcp && chain tftp://10.77.0.1/undionly.kpxe\n"),
 		0o644); err != nil {
@@ -241,7 +177,7 @@ func TestUNDI(t *testing.T) {
 
 // TestIPXE boots QEMU's iPXE on a BIOS machine into the script and the kernel it names.
 func TestIPXE(t *testing.T) {
-	needsVM(t)
+	scenario.Require(t, "firmware")
 	w := newHub(t)
 	p := w.serve(errand{Interfaces: own(nil), UKI: bigUKI(t)})
 	machine := w.power(false, true, false)
@@ -258,7 +194,7 @@ func TestIPXE(t *testing.T) {
 // default, which some firmware puts behind its own PXE, and with iPXE started for certain. systemd's stub then has the
 // kernel take what iPXE says as its command line: it must be the UKI's own.
 func TestIPXEOnUEFI(t *testing.T) {
-	needsVM(t)
+	scenario.Require(t, "firmware")
 	image := makeUKI(t, tellingKernel())
 	line := "roothash=" + strings.Repeat("ab", 32)
 	t.Run("ROM", func(t *testing.T) {

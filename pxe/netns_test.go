@@ -32,7 +32,6 @@ type errand struct {
 	Interfaces []pxe.Interface
 	UKI        string // path; served as release, and as root and verity too
 	IPXE       string // path
-	Pin        bool   // TFTP by pin/tftp alone, for comparison
 	Ports      pxe.Ports
 	Leases     string
 	Probe      time.Duration
@@ -100,10 +99,6 @@ func runErrand(text string) error {
 		if config.IPXE, err = os.ReadFile(e.IPXE); err != nil {
 			return err
 		}
-	}
-	if e.Pin {
-		config.Ports.TFTP = 6969
-		go func() { _ = pinAlone(content) }()
 	}
 	out := json.NewEncoder(os.Stdout)
 	config.OnEvent = func(event pxe.Event) { _ = out.Encode(event) }

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
 	"roost/images/durable/durabletest"
+	"roost/test/scenario"
 	"roost/updater"
 	"roost/updater/boot"
 	"roost/updater/boot/boottest"
@@ -88,11 +88,11 @@ func cut(err error) bool {
 }
 
 // TestPowerCutAnywhere cuts the power at every durable operation of every journey, and once more at every operation of
-// the recovery (of those pairs every seventeenth, all with ROOST_TEST_SOAK set), with what survives picked at worst.
+// the recovery (every seventeenth pair; all in the scenario updater-crashes), with what survives picked at worst.
 // The machine must always come up, end on the right version with the right memory, and then take another update.
 func TestPowerCutAnywhere(t *testing.T) {
 	stride, seeds := 17, uint64(3)
-	if os.Getenv("ROOST_TEST_SOAK") != "" {
+	if scenario.Is("updater-crashes") {
 		stride, seeds = 1, 12
 	}
 	for name, b := range journeys() {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -13,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/store"
+	"roost/test/scenario"
 )
 
 // model knows only what is wrong now: by host, by what the host's source says.
@@ -25,14 +25,14 @@ type model struct {
 }
 
 // TestModel changes what is wrong at random, restarts controllers, lets others take over, loses transactions and sets
-// the clock. After a quiet time exactly that stands which is wrong. With ROOST_TEST_SOAK it goes on for long.
+// the clock. After a quiet time exactly that stands which is wrong. The scenario alarm-model runs more rounds.
 func TestModel(t *testing.T) {
 	rounds := 20
-	if os.Getenv("ROOST_TEST_SOAK") != "" {
+	if scenario.Is("alarm-model") {
 		rounds = 2000
 	}
 	m := &model{
-		rig: newRig(t), random: rand.New(rand.NewPCG(18, 20)),
+		rig: newRig(t), random: rand.New(rand.NewPCG(scenario.Seed(t), 20)),
 		wrong: map[string]map[string]api.Condition{"a": {}, "b": {}, "c": {}},
 	}
 	for range 2 {

@@ -121,7 +121,7 @@ func TestStoreOfAnotherIsLost(t *testing.T) {
 // TestDamagedStore damages the data as a bad disk would. The engine ends the process, which is a child here; why is
 // told before, and nothing is made anew.
 func TestDamagedStore(t *testing.T) {
-	dir := os.Getenv("ROOST_TEST_DAMAGED")
+	dir := os.Getenv("ROOST_CHILD_DAMAGED")
 	if dir != "" {
 		_, err := Open(t.Context(), Config{Dir: dir, Name: "c", Ends: func(err error) { fmt.Println("told:", err) }})
 		fmt.Println("opened:", err)
@@ -145,7 +145,7 @@ func TestDamagedStore(t *testing.T) {
 	run := func() {
 		t.Helper()
 		child := exec.Command(os.Args[0], "-test.run=^TestDamagedStore$")
-		child.Env = append(os.Environ(), "ROOST_TEST_DAMAGED="+dir)
+		child.Env = append(os.Environ(), "ROOST_CHILD_DAMAGED="+dir)
 		out, err := child.CombinedOutput()
 		if err == nil ||
 			!strings.Contains(

@@ -19,9 +19,9 @@ import (
 
 // TestMain lets the test binary be the process that TestFetchKilled kills.
 func TestMain(m *testing.M) {
-	if dir := os.Getenv("ROOST_TEST_FETCH_INTO"); dir != "" {
-		if err := fetchAsChild(dir, os.Getenv("ROOST_TEST_FETCH_FROM"),
-			os.Getenv("ROOST_TEST_FETCH_ITEMS")); err != nil {
+	if dir := os.Getenv("ROOST_CHILD_FETCH_INTO"); dir != "" {
+		if err := fetchAsChild(dir, os.Getenv("ROOST_CHILD_FETCH_FROM"),
+			os.Getenv("ROOST_CHILD_FETCH_ITEMS")); err != nil {
 			fmt.Println(err)
 			os.Exit(1)
 		}
@@ -88,8 +88,8 @@ func TestFetchKilled(t *testing.T) {
 	}
 	for kills := 0; ; kills++ {
 		child := exec.Command(os.Args[0])
-		child.Env = append(os.Environ(), "ROOST_TEST_FETCH_INTO="+dir, "ROOST_TEST_FETCH_FROM="+s.URL+"/debian",
-			"ROOST_TEST_FETCH_ITEMS="+strings.Join(list, " "))
+		child.Env = append(os.Environ(), "ROOST_CHILD_FETCH_INTO="+dir, "ROOST_CHILD_FETCH_FROM="+s.URL+"/debian",
+			"ROOST_CHILD_FETCH_ITEMS="+strings.Join(list, " "))
 		out, err := child.StdoutPipe()
 		if err != nil {
 			t.Fatal(err)

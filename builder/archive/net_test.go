@@ -16,9 +16,6 @@ import (
 // TestRealMirror takes a snapshot of trixie from the mirror that this host uses, fetches packages, and does both again
 // without network.
 func TestRealMirror(t *testing.T) {
-	if os.Getenv("ROOST_TEST_NET") == "" {
-		t.Skip("needs a Debian mirror: set ROOST_TEST_NET=1")
-	}
 	mirror, err := FindMirror("", os.Getenv, os.DirFS("/"))
 	if err != nil {
 		t.Fatal(err)

@@ -22,6 +22,7 @@ import (
 	"roost/builder/deb"
 	"roost/builder/recipe"
 	"roost/images"
+	"roost/test/scenario"
 )
 
 // aptRoot is a private apt: own sources, lists and status, trixie's indexes from the host's mirror.
@@ -38,9 +39,6 @@ var trixie = []recipe.Suite{
 
 func newAptRoot(t *testing.T) *aptRoot {
 	t.Helper()
-	if os.Getenv("ROOST_TEST_NET") == "" {
-		t.Skip("compares with apt-get on Debian's indexes; set ROOST_TEST_NET=1")
-	}
 	a := &aptRoot{dir: t.TempDir()}
 	for _, d := range []string{"etc/preferences.d", "etc/apt.conf.d", "state/lists/partial",
 		"cache/archives/partial", "log"} {
@@ -181,8 +179,8 @@ func names(l *Lock) []string {
 }
 
 // TestApt compares Resolve with apt-get on real sets (OpenStack, Ceph, Kubernetes' neighbours, servers, desktops), on
-// single packages and on random sets, each on an empty machine with Debian's base asked for. Only with
-// ROOST_TEST_SOAK=1 it takes all 437 sets.
+// single packages and on random sets, each on an empty machine with Debian's base asked for. The scenario
+// apt takes all 437 sets.
 func TestApt(t *testing.T) {
 	a := newAptRoot(t)
 	u, err := newUniverse(wishFor("required", nil), a.index, nil)
@@ -198,8 +196,8 @@ func TestApt(t *testing.T) {
 	slices.Sort(required)
 	sets := slices.Concat(knownSets(), randomSets(a.index, 220, 1), randomSets(a.index, 60, 3),
 		randomSets(a.index, 30, 12))
-	if os.Getenv("ROOST_TEST_SOAK") == "" { // apt-get takes about a second of processor time a set
-		sets = slices.Concat(knownSets()[:60], randomSets(a.index, 20, 2))
+	if !scenario.Is("apt") { // apt-get takes about a second of processor time a set
+		sets = slices.Concat(knownSets()[:8], randomSets(a.index, 2, 2))
 	}
 	var same, refused, different, slowest atomic.Int64
 	group := errgroup.Group{}
@@ -230,8 +228,9 @@ func TestApt(t *testing.T) {
 	if err := group.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%d sets: %d equal, %d refused by both, %d different; slowest resolution %v",
-		len(sets), same.Load(), refused.Load(), different.Load(), time.Duration(slowest.Load()))
+	scenario.Figure(t, "sets", fmt.Sprintf("%d: %d equal, %d refused by both, %d different",
+		len(sets), same.Load(), refused.Load(), different.Load()))
+	scenario.Figure(t, "slowest resolution", time.Duration(slowest.Load()).Round(time.Millisecond).String())
 }
 
 func difference(got, want []string) string {

@@ -17,8 +17,9 @@ import (
 // TestSBOMModules has a Go program in an image twice, and in a container, and finds its modules in the SBOM.
 func TestSBOMModules(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "program")
-	if out, err := exec.Command("go", "build", "-trimpath", "-o", path,
-		"roost/appliance/initrd").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-trimpath", "-o", path, "roost/appliance/initrd")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	program, err := os.ReadFile(path)

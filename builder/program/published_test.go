@@ -16,6 +16,7 @@ import (
 	"roost/builder/lock"
 	"roost/builder/recipe"
 	"roost/builder/toolchain"
+	"roost/test/scenario"
 )
 
 // publish puts a module version into a module proxy that is a directory (go help goproxy).
@@ -225,9 +226,7 @@ func TestWithoutGo(t *testing.T) {
 // TestRealToolchain pins and builds a program with the toolchain that a real proxy has, whose sum lies beside the
 // shipped locks. It is the program that the same version makes where it is installed.
 func TestRealToolchain(t *testing.T) {
-	if os.Getenv("ROOST_TEST_NET") == "" {
-		t.Skip("needs a module proxy with toolchains: set ROOST_TEST_NET=1")
-	}
+	scenario.Require(t, "toolchain")
 	sums, err := os.ReadFile("../../recipes/toolchains.sum")
 	if err != nil {
 		t.Fatal(err)

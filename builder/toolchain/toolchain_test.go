@@ -20,6 +20,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 
 	"roost/builder/archive"
+	"roost/test/scenario"
 )
 
 const madeUp = "go1.99.1"
@@ -225,9 +226,7 @@ func TestNewest(t *testing.T) {
 
 // TestRealProxy fetches a toolchain whose sum roost does not carry: the checksum database states it.
 func TestRealProxy(t *testing.T) {
-	if os.Getenv("ROOST_TEST_NET") == "" {
-		t.Skip("needs a module proxy with toolchains: set ROOST_TEST_NET=1")
-	}
+	scenario.Require(t, "toolchain")
 	proxies, err := exec.Command("go", "env", "GOPROXY").Output()
 	if err != nil {
 		t.Fatal(err)

@@ -11,13 +11,12 @@ import (
 	"roost/images/depot/depottest"
 	"roost/images/imagestest"
 	"roost/images/release/releasetest"
+	"roost/test/scenario"
 )
 
 // TestCosignVerifies has the cosign program itself verify a release in our registry, with a key and no service.
 func TestCosignVerifies(t *testing.T) {
-	if os.Getenv("ROOST_TEST_VM") != "1" {
-		t.Skip("builds cosign, which takes minutes; set ROOST_TEST_VM=1")
-	}
+	scenario.Require(t, "cosign")
 	cosign := buildCosign(t)
 	host, _ := newRegistry(t)
 	key, other := releasetest.Key(t), releasetest.Key(t)

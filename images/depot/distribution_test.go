@@ -133,11 +133,8 @@ var listening = regexp.MustCompile(`listening on (127\.0\.0\.1:\d+)`)
 func startDistribution(t *testing.T, more string) (address string) {
 	t.Helper()
 	program, err := exec.LookPath("docker-registry")
-	if err != nil && os.Getenv("ROOST_TEST_NET") == "" {
-		t.Skip("needs docker-registry, which make test gets from Debian")
-	}
 	if err != nil {
-		t.Fatal(err)
+		t.Skip("needs docker-registry, which make test gets from Debian")
 	}
 	dir := tempDir(t)
 	write(t, filepath.Join(dir, "config.yml"), fmt.Appendf(nil,

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"roost/test/scenario"
 )
 
 // TestFirstHour lives it on Debian 13 and on Debian 12.
 func TestFirstHour(t *testing.T) {
-	if os.Getenv("ROOST_TEST_VM") == "" {
-		t.Skip("makes systems and runs a site in them: set ROOST_TEST_VM=1")
-	}
+	scenario.Require(t, "first-hour")
 	packages := makePackages(t)
 	for _, suite := range []string{"trixie", "bookworm"} {
 		t.Run(suite, func(t *testing.T) {
@@ -63,7 +63,8 @@ func run(t *testing.T, name string, args ...string) {
 	}
 	for line := range strings.Lines(string(out)) {
 		if figure, ok := strings.CutPrefix(line, "figure: "); ok {
-			t.Log(strings.TrimSpace(figure))
+			step, value, _ := strings.Cut(figure, ": ")
+			scenario.Figure(t, filepath.Base(t.Name())+", "+step, value)
 		}
 	}
 }

@@ -9,13 +9,12 @@ import (
 	"time"
 
 	"roost/images/keys"
+	"roost/test/scenario"
 )
 
 // TestFirmwareBoots powers on a blank machine with our keys enrolled and waits until its firmware asks the network.
 func TestFirmwareBoots(t *testing.T) {
-	if os.Getenv("ROOST_TEST_VM") == "" {
-		t.Skip("boots a virtual machine: set ROOST_TEST_VM=1")
-	}
+	scenario.Require(t, "firmware")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	dir := t.TempDir()

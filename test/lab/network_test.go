@@ -9,14 +9,14 @@ import (
 // TestNamespacesStay uses ip-netns for the first time on a computer while a lab is up, which must not cover the lab's
 // network.
 func TestNamespacesStay(t *testing.T) {
-	if os.Getenv("ROOST_TEST_NET") == "" {
-		t.Skip("makes network namespaces: set ROOST_TEST_NET=1")
+	if os.Geteuid() != 0 {
+		t.Skip("needs root, for network namespaces")
 	}
-	if os.Getenv("ROOST_TEST_FRESH") == "" {
+	if os.Getenv("ROOST_CHILD_FRESH") == "" {
 		// In a mount namespace whose /run is empty, as after a start of the computer.
 		cmd := exec.Command("unshare", "--mount", "sh", "-ec",
 			`mount -t tmpfs none /run; exec "$0" -test.run '^TestNamespacesStay$' -test.v`, os.Args[0])
-		cmd.Env = append(os.Environ(), "ROOST_TEST_FRESH=1")
+		cmd.Env = append(os.Environ(), "ROOST_CHILD_FRESH=1")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}

@@ -21,6 +21,7 @@ import (
 	"roost/images/disk/esp"
 	"roost/test/lab"
 	"roost/test/powercut"
+	"roost/test/scenario"
 	"roost/updater/boot"
 )
 
@@ -42,9 +43,7 @@ const (
 // what the model says: which programs are started, in which order, through resets and refusals, and how the files are
 // then named. The boot options are those that the installer writes.
 func TestModelIsTheLoader(t *testing.T) {
-	if os.Getenv("ROOST_TEST_VM") != "1" {
-		t.Skip("boots virtual machines: set ROOST_TEST_VM=1")
-	}
+	scenario.Require(t, "firmware")
 	loader, err := os.ReadFile(loaderPath())
 	if err != nil {
 		t.Fatalf("%v: install systemd-boot-efi or set ROOST_LOADER", err)

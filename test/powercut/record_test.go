@@ -16,15 +16,14 @@ import (
 	"roost/images/disk/esp"
 	"roost/test/lab"
 	"roost/test/powercut"
+	"roost/test/scenario"
 	"roost/updater/boot"
 )
 
 // TestCutLoader records a machine of the lab while its loader counts a version down that crashes, and cuts the power at
 // every moment of it. The version that works must come up from what is left, and the whole record must give the disk.
 func TestCutLoader(t *testing.T) {
-	if os.Getenv("ROOST_TEST_VM") != "1" {
-		t.Skip("boots a virtual machine: set ROOST_TEST_VM=1")
-	}
+	scenario.Require(t, "firmware")
 	loader, err := os.ReadFile(loaderPath())
 	if err != nil {
 		t.Fatalf("%v: install systemd-boot-efi or set ROOST_LOADER", err)

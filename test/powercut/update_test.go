@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"roost/images/disk/esp"
 	"roost/images/rootfs"
 	"roost/test/powercut"
+	"roost/test/scenario"
 	"roost/updater/boot"
 	"roost/updater/slot"
 )
@@ -148,7 +148,7 @@ func readPretended(content []byte) (sortKey, version string, ok bool) {
 // straddle sectors in different ways.
 func TestUpdatePowerCut(t *testing.T) {
 	seeds := 16
-	if os.Getenv("ROOST_TEST_SOAK") != "" {
+	if scenario.Is("power-cut-model") {
 		seeds = 200
 	}
 	for _, padding := range []int{0, 9, 10, 11, 12, 13} {

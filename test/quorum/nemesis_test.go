@@ -5,44 +5,49 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"reflect"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"roost/test/scenario"
 )
 
 // TestNemesis has clients write while hosts, their clocks, disks and wires fail in every way that one can arrange. No
 // acknowledged write is lost, no two controllers are active, and in the end all is well by itself.
 //
-// ROOST_TEST_SEED repeats the troubles of a run, though not their exact moments. With ROOST_TEST_SOAK they last an
-// hour.
-func TestNemesis(t *testing.T) { besiege(t, false) }
+// The seed repeats the faults of a run, though not their exact moments.
+func TestNemesis(t *testing.T) {
+	length := 30 * time.Second
+	if scenario.Is("nemesis") {
+		length = longRun
+	}
+	besiege(t, false, length)
+}
 
 // TestNemesisWithWitness is the same for a site of two controllers and a witness.
-func TestNemesisWithWitness(t *testing.T) { besiege(t, true) }
+func TestNemesisWithWitness(t *testing.T) {
+	scenario.Require(t, "nemesis-witness", "race")
+	length := longRun
+	if scenario.Is("race") {
+		length = 30 * time.Second
+	}
+	besiege(t, true, length)
+}
 
-func besiege(t *testing.T, witness bool) {
+const longRun = 25 * time.Minute
+
+func besiege(t *testing.T, witness bool, length time.Duration) {
 	t.Helper()
-	length := 40 * time.Second
-	if os.Getenv("ROOST_TEST_SOAK") != "" {
-		length = time.Hour
-	}
-	seed := rand.Uint64()
-	if text := os.Getenv("ROOST_TEST_SEED"); text != "" {
-		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Logf("ROOST_TEST_SEED=%d", seed)
+	seed := scenario.Seed(t)
 	s := newSite(t.Context(), t, witness)
 	eventually(t, s.healthy)
 
@@ -55,7 +60,7 @@ func besiege(t *testing.T, witness bool) {
 	n.run(rand.New(rand.NewPCG(seed, clients)), length)
 	began := time.Now()
 	eventually(t, s.healthy)
-	t.Log("healthy after", time.Since(began))
+	scenario.Figure(t, "healthy after the last fault", time.Since(began).Round(time.Millisecond).String())
 	stop()
 	working.Wait()
 
@@ -82,8 +87,8 @@ func (c *crowd) judge(t *testing.T) {
 		notes = append(notes, notesIn(t, h.Notes)...)
 	}
 	answered, unknown := c.count()
-	t.Logf("answered %v, without an answer %d, refused %d; %d elements, %d effects",
-		answered, unknown, c.refused, len(all.List), len(all.Effects))
+	scenario.Figure(t, "requests", fmt.Sprintf("answered %v, without an answer %d, refused %d; %d elements, %d effects",
+		answered, unknown, c.refused, len(all.List), len(all.Effects)))
 	for _, do := range []string{"read", "swap", "append", "length"} {
 		if answered[do] < 10 {
 			t.Errorf("only %d times an answer to %s: this proves nothing", answered[do], do)

@@ -3,6 +3,7 @@ package released
 import (
 	"crypto/x509"
 	"encoding/json"
+	"flag"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,20 +21,22 @@ import (
 // later is when the hosts' certificates are due for renewal.
 var later = stored.Add(62 * 24 * time.Hour)
 
+var hostsDir = flag.String("hosts", "", "directory in which TestHosts leaves its result instead of comparing it")
+
 // TestHosts changes the state partitions of the first released version's hosts as today's daemon does: the site gets
 // another configuration, the certificates are renewed, a controller is retired, the worker is renamed and rolled back
 // to the release before. The result must be what testdata/hosts.tar.zst holds, which the first released version has
 // read: testdata/hosts.json is what it found there, as testdata/hosts_first.txt says.
 //
-// With ROOST_TEST_HOSTS=DIR the test leaves the result in DIR, for
+// With -hosts DIR the test leaves the result in DIR, for
 //
 //	tar -C DIR --sort=name --owner=0 --group=0 --numeric-owner --zstd -cf testdata/hosts.tar.zst .
 func TestHosts(t *testing.T) {
 	dir := unpack(t)
 	changeHosts(t, dir)
-	if to := os.Getenv("ROOST_TEST_HOSTS"); to != "" {
+	if *hostsDir != "" {
 		for _, part := range hostParts {
-			if err := os.CopyFS(filepath.Join(to, part), os.DirFS(filepath.Join(dir, part))); err != nil {
+			if err := os.CopyFS(filepath.Join(*hostsDir, part), os.DirFS(filepath.Join(dir, part))); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"io/fs"
@@ -43,6 +44,8 @@ import (
 	"roost/recipes"
 	"roost/updater/slot"
 )
+
+var rewrite = flag.Bool("rewrite", false, "write testdata/api; only the first released version may do so")
 
 // stored is when the data was made. Tests run at that time, or machines would have left and certificates ended.
 var stored = time.Date(2026, 12, 20, 6, 15, 30, 0, time.UTC)
@@ -149,7 +152,7 @@ func TestSite(t *testing.T) {
 			"api",
 			strings.NewReplacer("/", "_", "?", "_").Replace(strings.TrimPrefix(path, "/v1/"))+".json",
 		)
-		if os.Getenv("ROOST_TEST_RELEASED") != "" { // only the first released version may write them
+		if *rewrite {
 			if err := os.WriteFile(golden, answer, 0o644); err != nil {
 				t.Fatal(err)
 			}

@@ -6,20 +6,20 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"roost/test/scenario"
 )
 
 // TestSanity has the suite of the Container Storage Interface itself judge the driver, with file systems, raw devices
 // and shared volumes.
 func TestSanity(t *testing.T) {
-	if os.Getenv("ROOST_TEST_NET") == "" {
-		t.Skip("builds csi-sanity, whose modules may have to be fetched: set ROOST_TEST_NET=1")
-	}
+	scenario.Require(t, "csi-sanity")
 	needDevices(t)
 	program := filepath.Join(t.TempDir(), "csi-sanity")
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", program,
 		"github.com/kubernetes-csi/csi-test/v5/cmd/csi-sanity")
 	build.Dir = filepath.Join("..", "..", "..", "test", "tools", "sanity")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false", "GOWORK=off")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false", "GOWORK=off")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("cannot build csi-sanity: %v\n%s", err, out)
 	}

@@ -28,7 +28,7 @@ func Browser(t *testing.T, address, home string, more ...chromedp.ExecAllocatorO
 			program = path
 		}
 	}
-	if program == "" && os.Getenv("ROOST_TEST_NET") == "" && os.Getenv("ROOST_TEST_VM") == "" {
+	if program == "" {
 		t.Skip("needs Debian's package chromium-headless-shell")
 	}
 	options := []chromedp.ExecAllocatorOption{
