@@ -7,6 +7,7 @@ import (
 
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/test/scenario"
 )
 
 // values are a name server, a time server, and the limit of pods: two lists and a field deep in a component.
@@ -57,9 +58,7 @@ func (h *modelHost) derive(site values) {
 // the process between two transactions, and changes by the release before, which writes nothing but the records of
 // hosts.
 func TestHistories(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(scenario.Seed(t), 0))
 	ids, site := []string{"c", "v", "w"}, values{"10.0.0.1", "10.0.0.1", "20"}
 	hosts, first := map[string]*modelHost{}, map[string]*spec.Config{}
 	for _, id := range ids {

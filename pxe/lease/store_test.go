@@ -19,6 +19,7 @@ import (
 
 	"roost/images/durable"
 	"roost/images/durable/durabletest"
+	"roost/test/scenario"
 )
 
 var start = time.Unix(1_800_000_000, 0)
@@ -392,6 +393,7 @@ func TestKill(t *testing.T) {
 	}
 	dir := t.TempDir()
 	owner := map[netip.Addr]string{}
+	random := rand.New(rand.NewPCG(scenario.Seed(t), 0))
 	for round := range 3 {
 		child := exec.Command(os.Args[0], "-test.run=^TestKill$")
 		child.Env = append(os.Environ(), "LEASE_TEST_DIRECTORY="+dir, fmt.Sprintf("LEASE_TEST_ROUND=%d", round))
@@ -402,7 +404,7 @@ func TestKill(t *testing.T) {
 		if err := child.Start(); err != nil {
 			t.Fatal(err)
 		}
-		lines, goal := 0, 500+rand.IntN(1500)
+		lines, goal := 0, 500+random.IntN(1500)
 		for scanner := bufio.NewScanner(out); scanner.Scan(); lines++ {
 			text, k, ok := strings.Cut(scanner.Text(), " ")
 			a, err := netip.ParseAddr(text)
@@ -528,6 +530,7 @@ func TestRewriteKeepsTheLogSmall(t *testing.T) {
 	})
 	var told sync.WaitGroup
 	a, _ := s.Offer(start, 0, key(1), netip.Addr{})
+	random := rand.New(rand.NewPCG(scenario.Seed(t), 0))
 	for range 20_000 {
 		told.Add(1)
 		if err := s.Bind(
@@ -535,7 +538,7 @@ func TestRewriteKeepsTheLogSmall(t *testing.T) {
 		); err != nil {
 			t.Fatal(err)
 		}
-		if rand.IntN(100) == 0 {
+		if random.IntN(100) == 0 {
 			told.Wait()
 		}
 	}
