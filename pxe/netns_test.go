@@ -68,7 +68,7 @@ func runErrand(text string) error {
 			if acked, err = ask(e.Ask, e.Keep, e.AskWait); err != nil {
 				return err
 			}
-			if !e.AskOn || time.Since(begun) > 10*time.Second {
+			if !e.AskOn || time.Since(begun) > time.Minute {
 				break
 			}
 		}
@@ -377,7 +377,7 @@ func (w *wire) serve(e errand) *process {
 			w.t.Logf("server:\n%s", p.log)
 		}
 	})
-	p.logged(w.t, "msg=serving", 10*time.Second)
+	p.logged(w.t, "msg=serving", time.Minute)
 	return p
 }
 

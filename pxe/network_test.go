@@ -1,6 +1,7 @@
 package pxe_test
 
 import (
+	"fmt"
 	"net/netip"
 	"os"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"roost/pxe"
+	"roost/test/scenario"
 )
 
 const pxeClass = "PXEClient:Arch:00007:UNDI:003016"
@@ -52,7 +54,7 @@ func TestProxyBesideDHCPServer(t *testing.T) {
 				t.Errorf("REQUEST must be answered by dnsmasq alone:\n%s", got)
 			}
 			// What the proxy saw of that opens TFTP and HTTP for the address, and not for machines that never asked.
-			e := p.event(t, pxe.Requested, 5*time.Second)
+			e := p.event(t, pxe.Requested, time.Minute)
 			source := e.Client.Address.String()
 			run(t, "ip", "-n", w.name+"-client", "address", "add", source+"/16", "dev", "eth0")
 			for side, want := range map[string]string{"client": "200", "other": "403"} {
@@ -70,21 +72,21 @@ func TestForeignServerIsReported(t *testing.T) {
 	w.dnsmasq("other", "--dhcp-authoritative")
 	for _, policy := range []pxe.ForeignPolicy{pxe.Warn, pxe.Refuse} {
 		p := w.serve(errand{Interfaces: own(func(i *pxe.Interface) { i.Foreign = policy }), Probe: time.Minute})
-		e := p.event(t, pxe.ForeignDHCP, 10*time.Second)
+		e := p.event(t, pxe.ForeignDHCP, time.Minute)
 		if e.Foreign.Server != netip.MustParseAddr("10.77.0.3") ||
 			!netip.MustParsePrefix("10.77.2.0/24").Contains(e.Foreign.Offered) {
 			t.Errorf("reported %+v", e.Foreign)
 		}
-		p.logged(t, "a foreign DHCP server is on this network", time.Second)
+		p.logged(t, "a foreign DHCP server is on this network", time.Minute)
 		if policy == pxe.Refuse {
-			p.logged(t, "no addresses are offered to new machines", 2*time.Second)
+			p.logged(t, "no addresses are offered to new machines", time.Minute)
 		}
 		got := w.ask(pxeClass)
 		if offered := strings.Contains(got, "OFFER from 10.77.0.1"); offered != (policy == pxe.Warn) {
 			t.Errorf("policy %q:\n%s", policy, got)
 		}
 		p.stop()
-		p.logged(t, "Foreign:map[eth0:[{Server:10.77.0.3 ", time.Second)
+		p.logged(t, "Foreign:map[eth0:[{Server:10.77.0.3 ", time.Minute)
 	}
 }
 
@@ -119,12 +121,13 @@ func TestPortTaken(t *testing.T) {
 }
 
 // TestInterfaceComesAndGoes takes the link down, the address away and the interface itself; each time machines are
-// answered within two seconds of its return.
+// answered after its return. make bench judges how soon.
 func TestInterfaceComesAndGoes(t *testing.T) {
 	t.Parallel()
 	w := newWire(t)
 	w.serve(errand{Interfaces: own(nil)})
 	server := w.name + "-server"
+	var slowest time.Duration
 	for name, change := range map[string]func(){
 		"link down and up": func() {
 			run(t, "ip", "-n", server, "link", "set", "eth0", "down")
@@ -148,12 +151,9 @@ func TestInterfaceComesAndGoes(t *testing.T) {
 		if err != nil || !strings.Contains(out, "ACK from 10.77.0.1") {
 			t.Fatalf("%s: no answer: %v\n%s", name, err, out)
 		}
-		took := time.Since(begun)
-		t.Logf("%s: answered after %v", name, took.Round(time.Millisecond))
-		if took > 2*time.Second {
-			t.Errorf("%s: answered after %v", name, took)
-		}
+		slowest = max(slowest, time.Since(begun))
 	}
+	scenario.Figure(t, "interface", fmt.Sprintf("%.3f s", slowest.Seconds()))
 }
 
 // TestInterfaceIsRenamed gives a served interface another name, as systemd does while a machine starts.

@@ -173,7 +173,7 @@ func TestControllerLeaves(t *testing.T) {
 		again.CloseClientConnections()
 		again.Close()
 	})
-	b.Within(30*time.Second, `window.before === undefined && document.querySelector('.live.on') !== null`)
+	b.Within(time.Minute, `window.before === undefined && document.querySelector('.live.on') !== null`)
 }
 
 // TestWithoutScript signs in, looks at a host and leaves, with scripts switched off.

@@ -117,7 +117,7 @@ func TestPictures(t *testing.T) {
 	sum := 0
 	for name, address := range mainPages() {
 		b.Do(chromedp.Navigate(site.URL + address))
-		b.Within(10*time.Second, `document.querySelector('.live.on') !== null`)
+		b.Within(time.Minute, `document.querySelector('.live.on') !== null`)
 		shot, err := chromedp.Run(b.Context, chromedp.FullScreenshot(100))
 		if err != nil {
 			t.Fatal(err)
@@ -179,7 +179,7 @@ func TestKeys(t *testing.T) {
 	b.Do(chromedp.Navigate(site.URL + "/"))
 	ready := func(path string) {
 		t.Helper()
-		b.Within(10*time.Second, `location.pathname === '`+path+`' && document.querySelector('.live.on') !== null`)
+		b.Within(time.Minute, `location.pathname === '`+path+`' && document.querySelector('.live.on') !== null`)
 	}
 	ready("/")
 	b.Do(chromedp.KeyEvent("g"), chromedp.KeyEvent("a"))
@@ -196,7 +196,7 @@ func TestKeys(t *testing.T) {
 	consoletest.Eval[bool](b, `document.activeElement.blur();
 		navigator.clipboard.writeText = async text => { window.copied = text }; true`)
 	b.Do(chromedp.KeyEvent("c"))
-	b.Within(10*time.Second, `window.copied === 'roost alarm list --all'`)
+	b.Within(time.Minute, `window.copied === 'roost alarm list --all'`)
 	b.Do(chromedp.KeyEvent("?"))
 	ready("/help")
 	b.Do(chromedp.Click("#keys"))
@@ -205,5 +205,5 @@ func TestKeys(t *testing.T) {
 	}
 	b.Do(chromedp.Click("#keys"), chromedp.KeyEvent("/"))
 	ready("/hosts")
-	b.Within(10*time.Second, `document.activeElement.id === 'q'`)
+	b.Within(time.Minute, `document.activeElement.id === 'q'`)
 }

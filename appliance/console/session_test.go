@@ -17,7 +17,7 @@ func TestAnotherNetwork(t *testing.T) {
 	site := serve(t, h)
 	b := open(t, browser(t), site.URL)
 	b.Do(chromedp.Navigate(site.URL + "/"))
-	b.Within(30*time.Second, `document.querySelector('.live.on') !== null`)
+	b.Within(time.Minute, `document.querySelector('.live.on') !== null`)
 	b.Clean("before")
 	leave := func() {
 		h.mu.Lock()
@@ -31,11 +31,11 @@ func TestAnotherNetwork(t *testing.T) {
 	case <-b.Context.Done():
 		t.Fatal("the page does not show that it is the same browser")
 	}
-	b.Within(30*time.Second, `window.before && stream.readyState === EventSource.OPEN`)
+	b.Within(time.Minute, `window.before && stream.readyState === EventSource.OPEN`)
 	b.Clean("a page that stands")
 	leave()
 	b.Do(chromedp.Navigate(site.URL + "/hosts"))
-	b.Within(30*time.Second, `document.querySelector('h1').innerText === 'Hosts'`)
+	b.Within(time.Minute, `document.querySelector('h1').innerText === 'Hosts'`)
 }
 
 // TestEndOfSession: the page warns 2 minutes before, and one press is enough to stay, with what was typed.
@@ -45,10 +45,10 @@ func TestEndOfSession(t *testing.T) {
 	site := serve(t, h)
 	b := open(t, browser(t), site.URL)
 	b.Do(chromedp.Navigate(site.URL + "/events"))
-	b.Within(30*time.Second, `document.querySelector('#ending').innerText.includes('You will be signed out at')`)
+	b.Within(time.Minute, `document.querySelector('#ending').innerText.includes('You will be signed out at')`)
 	consoletest.Eval[bool](b, `document.querySelector('#q').value = 'work';
 		document.querySelector('#ending button').click(); true`)
-	b.Within(30*time.Second, `document.querySelector('#ending').hidden`)
+	b.Within(time.Minute, `document.querySelector('#ending').hidden`)
 	typed := consoletest.Eval[string](b, `document.querySelector('#q').value`)
 	if s := h.session(); s.Expires.Sub(today) != api.LifeSession || typed != "work" {
 		t.Errorf("the session lasts until %s, and %q is typed", s.Expires, typed)

@@ -58,7 +58,13 @@ func patient(t *testing.T, c net.Conn) *net.TCPConn {
 // run serves routes until the test ends, or end is called.
 func run(t *testing.T, routes ...Route) (f *Forwarder, end func()) {
 	t.Helper()
-	f = New(slog.New(slog.DiscardHandler))
+	return runLogging(t, io.Discard, routes...)
+}
+
+// runLogging is run with a log, which is complete once end has returned.
+func runLogging(t *testing.T, log io.Writer, routes ...Route) (f *Forwarder, end func()) {
+	t.Helper()
+	f = New(slog.New(slog.NewTextHandler(log, nil)))
 	f.Configure(routes)
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -139,16 +145,17 @@ func TestTargetAway(t *testing.T) {
 	away, circle := x.at("127.0.0.2"), x.at("127.0.0.3")
 	circle.To = circle.From.String()
 	x.Close()
-	run(t, away, circle)
+	var log strings.Builder
+	_, end := runLogging(t, &log, away, circle)
 	for _, r := range []Route{away, circle} {
 		client := dial(t, r)
-		began := time.Now()
 		if _, err := io.ReadAll(client); !isReset(err) {
 			t.Errorf("to %s: the client sees %v", r.To, err)
 		}
-		if took := time.Since(began); took >= patience {
-			t.Errorf("to %s: refused after %s", r.To, took)
-		}
+	}
+	end()
+	if got := log.String(); strings.Count(got, " is refused") != 2 || strings.Contains(got, "timeout") {
+		t.Errorf("want two refusals that did not wait for the timeout; the log has:\n%s", got)
 	}
 }
 

@@ -20,6 +20,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/tools/txtar"
+
+	"roost/test/scenario"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected inventories")
@@ -97,13 +99,11 @@ func plant(t *testing.T, archive *txtar.Archive) string {
 	return root
 }
 
-// TestReadHere reads the machine the test runs on: it must be quick and tell at least its processors and memory.
+// TestReadHere reads the machine the test runs on: it must report at least its CPUs and memory.
 func TestReadHere(t *testing.T) {
 	begin := time.Now()
 	i := Read("/")
-	if took := time.Since(begin); took > time.Second {
-		t.Errorf("reading took %s", took)
-	}
+	scenario.Figure(t, "inventory", fmt.Sprintf("%.3f s", time.Since(begin).Seconds()))
 	if i.CPU.Threads == 0 || i.Memory == 0 {
 		t.Errorf("processors %d, memory %d", i.CPU.Threads, i.Memory)
 	}

@@ -332,8 +332,8 @@ func awaitOthers(t *testing.T, dir string, want int) {
 	}
 }
 
-// TestDeadMemberIsReplaced stops the leader of three without a word. Updates go on at another in less than three
-// seconds, the dead one is replaced, and when it comes back it is told that it has left.
+// TestDeadMemberIsReplaced stops the leader of three without a word. Updates go on at another (make bench judges
+// how soon), the dead one is replaced, and when it comes back it is told that it has left.
 func TestDeadMemberIsReplaced(t *testing.T) {
 	t.Parallel()
 	v := newVotes(t)
@@ -353,11 +353,7 @@ func TestDeadMemberIsReplaced(t *testing.T) {
 	began := time.Now()
 	go all[1].etcd.Server.HardStop()
 	leader := <-leads
-	took := time.Since(began)
-	t.Log("updates go on after", took)
-	if took > 10*time.Second { // 1 to 3 on a machine that does nothing else
-		t.Errorf("updates go on after %v", took)
-	}
+	t.Log("updates go on after", time.Since(began))
 	all[1].Close()
 	if err := leader.Handover(t.Context(), "b"); !api.Conflict.In(err) {
 		t.Errorf("handing over to a dead member: %v", err)

@@ -204,15 +204,20 @@ func TestRunIsCancelled(t *testing.T) {
 	_, a, before := toolTree(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	started := time.Now()
-	_, err := a.run(ctx, before, job{name: "sleep", script: "sleep 1000 & echo ready; wait\n",
+	seconds := fmt.Sprint("1000.", os.Getpid()) // identifies the process
+	_, err := a.run(ctx, before, job{name: "sleep", script: "sleep " + seconds + " & echo ready; wait\n",
 		report: func(string) { cancel() }})
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v, want that the context is cancelled", err)
 	}
-	if took := time.Since(started); took > 8*time.Second {
-		// a sleeper that lives would hold the pipe until WaitDelay ends
-		t.Errorf("it took %v to end", took)
+	processes, err := filepath.Glob("/proc/[0-9]*/cmdline")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range processes {
+		if line, _ := os.ReadFile(file); string(line) == "sleep\x00"+seconds+"\x00" { // others end meanwhile
+			t.Errorf("the job's background process still runs: %s", file)
+		}
 	}
 }
 

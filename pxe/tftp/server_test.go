@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"roost/pxe/tftp/tftptest"
+	"roost/test/scenario"
 )
 
 // memory is a file in memory that counts how often it was opened and is open.
@@ -325,12 +326,24 @@ type lossy struct {
 	loss    float64
 	swap    float64
 	delayed []byte
+	faults  int // packets lost or swapped
+	stalls  int // reads that waited for most of the timeout of a second, in vain
+	wait    time.Duration
 }
 
 func (l *lossy) chance(p float64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.random.Float64() < p
+	hit := l.random.Float64() < p
+	if hit {
+		l.faults++
+	}
+	return hit
+}
+
+func (l *lossy) SetReadDeadline(deadline time.Time) error {
+	l.wait = time.Until(deadline)
+	return l.Conn.SetReadDeadline(deadline)
 }
 
 func (l *lossy) Write(b []byte) (int, error) {
@@ -352,6 +365,9 @@ func (l *lossy) Write(b []byte) (int, error) {
 func (l *lossy) Read(b []byte) (int, error) {
 	for {
 		n, err := l.Conn.Read(b)
+		if errors.Is(err, os.ErrDeadlineExceeded) && l.wait > 900*time.Millisecond {
+			l.stalls++
+		}
 		if err != nil || !l.chance(l.loss) {
 			return n, err
 		}
@@ -395,26 +411,24 @@ func deliverOver(
 	return took
 }
 
+// TestLossAndReordering checks that the server repeats at the pace of the round trip, not after its timeout.
 func TestLossAndReordering(t *testing.T) {
 	content := random(2 << 20)
 	for _, c := range []struct {
 		window     int
 		loss, swap float64
-		most       time.Duration
 	}{
-		// A second per lost packet would make 14 of each one in a hundred.
-		{1, 0.01, 0, 12 * time.Second}, {4, 0.01, 0, 12 * time.Second}, {16, 0.01, 0, 12 * time.Second},
-		{4, 0.05, 0, 25 * time.Second}, {16, 0, 0.05, 12 * time.Second}, {16, 0.02, 0.02, 12 * time.Second},
+		{1, 0.01, 0}, {4, 0.01, 0}, {16, 0.01, 0}, {4, 0.05, 0}, {16, 0, 0.05}, {16, 0.02, 0.02},
 	} {
 		t.Run(fmt.Sprintf("window %d loss %v swap %v", c.window, c.loss, c.swap), func(t *testing.T) {
 			t.Parallel()
-			took := deliverOver(t, content, c.window, func(conn net.Conn) net.Conn {
-				return &lossy{Conn: conn, random: rand.New(rand.NewPCG(7, uint64(c.window))),
-					loss: c.loss, swap: c.swap}
+			link := &lossy{random: rand.New(rand.NewPCG(7, uint64(c.window))), loss: c.loss, swap: c.swap}
+			deliverOver(t, content, c.window, func(conn net.Conn) net.Conn {
+				link.Conn = conn
+				return link
 			}, &tftptest.Client{})
-			t.Logf("2 MiB in %v", took)
-			if took > c.most {
-				t.Errorf("took %v, want at most %v", took, c.most)
+			if link.faults == 0 || link.stalls > link.faults/3 {
+				t.Errorf("the server waited for its timeout %d times after %d faults", link.stalls, link.faults)
 			}
 		})
 	}
@@ -468,23 +482,16 @@ func (d *distant) Read(b []byte) (int, error) {
 	}
 }
 
-// TestLossCostsLittle compares a link that loses one packet in a hundred with one that loses none: 1.7 times as long
-// on an idle machine. A busy one gets three tries.
+// TestLossCostsLittle delivers over a link with latency that loses one packet in a hundred, and over one that loses
+// none. make bench judges the difference.
 func TestLossCostsLittle(t *testing.T) {
-	content, ratio := random(4<<20), 0.0
-	for range 3 {
-		clean := deliverOver(t, content, 4,
-			func(conn net.Conn) net.Conn { return newDistant(conn, 500*time.Microsecond) }, &tftptest.Client{})
-		lost := deliverOver(t, content, 4, func(conn net.Conn) net.Conn {
-			return &lossy{Conn: newDistant(conn, 500*time.Microsecond), random: rand.New(rand.NewPCG(3, 3)), loss: 0.01}
-		}, &tftptest.Client{})
-		ratio = lost.Seconds() / clean.Seconds()
-		t.Logf("4 MiB in %v, with loss in %v", clean, lost)
-		if ratio < 2.5 {
-			return
-		}
-	}
-	t.Errorf("losing one packet in a hundred makes it %.1f times as long", ratio)
+	content := random(4 << 20)
+	clean := deliverOver(t, content, 4,
+		func(conn net.Conn) net.Conn { return newDistant(conn, 500*time.Microsecond) }, &tftptest.Client{})
+	lost := deliverOver(t, content, 4, func(conn net.Conn) net.Conn {
+		return &lossy{Conn: newDistant(conn, 500*time.Microsecond), random: rand.New(rand.NewPCG(3, 3)), loss: 0.01}
+	}, &tftptest.Client{})
+	scenario.Figure(t, "loss", fmt.Sprintf("%.0f %%", 100*lost.Seconds()/clean.Seconds()))
 }
 
 // TestNoSorcerersApprentice acknowledges everything twice: the number of packets must not double for ever.

@@ -65,7 +65,7 @@ func (b *bench) prepare(ctx context.Context, e *edge) error {
 	if err := errors.Join(os.MkdirAll(b.path("recipes"), 0o755), os.MkdirAll(b.path("ours"), 0o755)); err != nil {
 		return err
 	}
-	cmd := command(ctx, "go", "build", "-o", b.path("roost"), ".")
+	cmd := command(ctx, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", b.path("roost"), ".")
 	cmd.Dir = b.source
 	if err := finish(cmd, "go build"); err != nil {
 		return err

@@ -50,7 +50,8 @@ func (b *bench) parts() []part {
 	return []part{
 		{"build", b.build}, {"boot", b.boot}, {"firmware", b.firmware}, {"tftp", b.tftp}, {"http", b.http},
 		{"dhcp", b.dhcp}, {"memory", b.memory}, {"takeover", b.takeover}, {"hosts", b.hosts},
-		{"alarms", b.alarms}, {"console", b.pages}, {"programs", b.programs}, {"steady", b.steady},
+		{"alarms", b.alarms}, {"console", b.pages}, {"programs", b.programs}, {"limits", b.limits},
+		{"steady", b.steady},
 	}
 }
 

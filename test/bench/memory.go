@@ -11,11 +11,7 @@ import (
 // memory asks the test that runs a controller and a worker in processes of their own how much they hold.
 func (b *bench) memory(ctx context.Context) ([]Row, error) {
 	b.say("memory of a controller and a worker")
-	cmd := command(ctx, "go", "test", "-count=1", "-v", "-run", "^TestFootprint$", "./appliance")
-	cmd.Dir = b.source
-	text := &tail{}
-	cmd.Stdout, cmd.Stderr = text, text
-	failure := cmd.Run()
+	text, failure := b.goTest(ctx, "./appliance", "TestFootprint")
 	held := parseFootprint(text.all())
 	var rows []Row
 	for _, half := range []struct {

@@ -72,6 +72,15 @@ func TestFootprint(t *testing.T) {
 	}
 }
 
+func TestFigure(t *testing.T) {
+	if got, ok := parseFigure("=== RUN   TestA\n=== ATTR  TestA figure two words\t0.25 s\nPASS\n"); !ok || got != 0.25 {
+		t.Errorf("got %v, %v", got, ok)
+	}
+	if got, ok := parseFigure("--- SKIP: TestA (0.00s)\n"); ok {
+		t.Errorf("got %v from a skipped test", got)
+	}
+}
+
 func console(texts ...string) (lines []consoleLine) {
 	for i, text := range texts {
 		lines = append(lines, consoleLine{time.Unix(int64(i), 0), text})
