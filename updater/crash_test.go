@@ -88,10 +88,10 @@ func cut(err error) bool {
 }
 
 // TestPowerCutAnywhere cuts the power at every durable operation of every journey, and once more at every operation of
-// the recovery (every seventeenth pair; all in the scenario updater-crashes), with what survives picked at worst.
+// the recovery (every 53rd pair; all in the scenario updater-crashes), with what survives picked at worst.
 // The machine must always come up, end on the right version with the right memory, and then take another update.
 func TestPowerCutAnywhere(t *testing.T) {
-	stride, seeds := 17, uint64(3)
+	stride, seeds := 53, uint64(3)
 	if scenario.Is("updater-crashes") {
 		stride, seeds = 1, 12
 	}

@@ -15,6 +15,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/console/consoletest"
+	"roost/test/scenario"
 )
 
 var shots = flag.String("shots", "", "directory for pictures of all pages; empty: none are made")
@@ -76,9 +77,13 @@ func addresses() map[string]string {
 
 // TestPages looks at every page of every site, at the width of a small phone and of a desk, light and dark: what
 // reads pages aloud must understand them, nothing sticks out, no script complains, and nobody else is asked.
+// Outside the scenario console-pages it inspects only the broken site, which has every page.
 func TestPages(t *testing.T) {
 	parent := browser(t)
 	for condition, make := range sites() {
+		if condition != "broken" && *shots == "" && !scenario.Is("console-pages") {
+			continue
+		}
 		site := serve(t, make())
 		for name, address := range addresses() {
 			if condition == "stormy" &&

@@ -230,8 +230,10 @@ var siteAddresses = []string{"10.77.0.100/24", "fd00:77::100/64"}
 
 // TestMoves lets an address move between two controllers: in order, and after the first was killed.
 func TestMoves(t *testing.T) {
+	t.Parallel()
 	for _, address := range siteAddresses {
 		t.Run(address, func(t *testing.T) {
+			t.Parallel()
 			m := network(t, 3)
 			a, b, client := m[0], m[1], m[2]
 			a.serve("a")
@@ -259,8 +261,10 @@ func TestMoves(t *testing.T) {
 
 // TestDuplicate refuses an address that another machine has, and takes it once that machine is gone.
 func TestDuplicate(t *testing.T) {
+	t.Parallel()
 	for n, address := range siteAddresses {
 		t.Run(address, func(t *testing.T) {
+			t.Parallel()
 			m := network(t, 2)
 			a, other := m[0], m[1]
 			taken := must(netlink.ParseAddr(address))
@@ -279,6 +283,7 @@ func TestDuplicate(t *testing.T) {
 
 // TestLateDuplicate gives an address up that another machine turns out to have after a takeover.
 func TestLateDuplicate(t *testing.T) {
+	t.Parallel()
 	m := network(t, 2)
 	a, other := m[0], m[1]
 	a.hold(siteAddresses[0], siteAddresses[0])
@@ -289,6 +294,7 @@ func TestLateDuplicate(t *testing.T) {
 
 // TestRemoved puts an address back that somebody removed, and says so when there is no place for it.
 func TestRemoved(t *testing.T) {
+	t.Parallel()
 	m := network(t, 1)
 	a := m[0]
 	joined := strings.Join(siteAddresses, " ")

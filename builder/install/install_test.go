@@ -19,6 +19,7 @@ import (
 // from source gives, and has its completions and manual pages beside it.
 func TestPackage(t *testing.T) {
 	t.Setenv("ROOST_CACHE", t.TempDir())
+	t.Setenv("DPKG_DEB_COMPRESSOR_TYPE", "none") // xz would take most of the time; the scenario first-hour has it
 	dir := t.TempDir()
 	if _, err := makePackage(t.Context(), dir); err != nil {
 		t.Fatal(err)
