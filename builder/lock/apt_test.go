@@ -179,9 +179,9 @@ func names(l *Lock) []string {
 }
 
 // TestApt compares Resolve with apt-get on real sets (OpenStack, Ceph, Kubernetes' neighbours, servers, desktops), on
-// single packages and on random sets, each on an empty machine with Debian's base asked for. The scenario
-// apt takes all 437 sets.
+// single packages and on random sets, each on an empty machine with Debian's base asked for.
 func TestApt(t *testing.T) {
+	scenario.Require(t, "apt")
 	a := newAptRoot(t)
 	u, err := newUniverse(wishFor("required", nil), a.index, nil)
 	if err != nil {
@@ -196,9 +196,6 @@ func TestApt(t *testing.T) {
 	slices.Sort(required)
 	sets := slices.Concat(knownSets(), randomSets(a.index, 220, 1), randomSets(a.index, 60, 3),
 		randomSets(a.index, 30, 12))
-	if !scenario.Is("apt") { // apt-get takes about a second of processor time a set
-		sets = slices.Concat(knownSets()[:8], randomSets(a.index, 2, 2))
-	}
 	var same, refused, different, slowest atomic.Int64
 	group := errgroup.Group{}
 	group.SetLimit(runtime.GOMAXPROCS(0))
