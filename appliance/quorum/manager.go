@@ -14,6 +14,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/linux"
 	"roost/appliance/store"
 )
 
@@ -438,11 +439,22 @@ func (m *Manager) Dissolve(ctx context.Context) error {
 	others := slices.DeleteFunc(m.config.Store.Members(ctx), func(known store.Member) bool { return known.Self })
 	slices.SortStableFunc(others, func(a, b store.Member) int { return rank(a) - rank(b) })
 	for _, other := range others {
-		if err := m.config.Store.Remove(ctx, other.ID); err != nil {
+		if err := m.removeSoon(ctx, other.ID); err != nil {
 			return fmt.Errorf("cannot take the vote of controller %s: %w", other.Name, err)
 		}
 	}
 	return nil
+}
+
+// removeSoon removes a member, and retries while the store is busy. etcd refuses until the other members have been
+// connected for five seconds, which they are not just after a restart or a failover.
+func (m *Manager) removeSoon(ctx context.Context, id string) error {
+	for deadline := time.Now().Add(15 * time.Second); ; {
+		err := m.config.Store.Remove(ctx, id)
+		if !api.Busy.In(err) || time.Now().After(deadline) || !linux.Sleep(ctx, 250*time.Millisecond) {
+			return err
+		}
+	}
 }
 
 // Restored forgets the places of a site that was restored from a backup. Its controllers ask for them anew.

@@ -228,6 +228,18 @@ func TestSiteGrowsAndShrinks(t *testing.T) {
 	a.store.Close()
 }
 
+// TestDissolveAtOnce dissolves a site whose members have just connected, when the store still refuses to remove one.
+func TestDissolveAtOnce(t *testing.T) {
+	t.Parallel()
+	all := newSite(t, "a", "b", "c")
+	if err := all[0].votes.Dissolve(t.Context()); err != nil {
+		t.Error(err)
+	}
+	if members := all[0].store.Members(t.Context()); len(members) != 1 {
+		t.Errorf("left: %+v", members)
+	}
+}
+
 // TestForgottenControllerHandsOver removes from a site the controller that becomes the active one at this moment.
 func TestForgottenControllerHandsOver(t *testing.T) {
 	t.Parallel()
