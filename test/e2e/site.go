@@ -155,7 +155,10 @@ func (s *Site) saveLogs() {
 	defer cancel()
 	save := func(name, text string) {
 		lines := strings.Split(strings.TrimSpace(text), "\n")
-		fmt.Fprintf(s.Out, "--- end of %s\n%s\n", s.Path(name), strings.Join(lines[max(0, len(lines)-25):], "\n"))
+		fmt.Fprintln(s.Out, "--- end of", s.Path(name))
+		for _, line := range lines[max(0, len(lines)-12):] {
+			fmt.Fprintf(s.Out, "%.200s\n", line)
+		}
 		if err := os.WriteFile(s.Path(name), []byte(text), 0o644); err != nil {
 			s.T.Error(err)
 		}

@@ -61,7 +61,8 @@ func TestVerdicts(t *testing.T) {
 		{"renamed", "", "TestB", "test TestB did not run"},
 		{"skips", `t.Skip("needs root")`, "", "needs root"},
 		{"subtest", `t.Run("b", func(t *testing.T) { t.SkipNow() })`, "", "TestA/b was skipped"},
-		{"moved", `t.Skip("runs in scenario none, long")`, "", ""},
+		{"moved", `t.Skip("runs in scenario long")`, "", ""},
+		{"shard", `t.Skip("runs in scenario long, missing")`, "", "was skipped"},
 		{"orphan", `t.Skip("runs in scenario long")`, "", "was skipped"},
 		{"hangs", `exec.Command("sleep", "60").Run()`, "", "time limit"},
 	}
@@ -70,7 +71,7 @@ func TestVerdicts(t *testing.T) {
 		files[test.name+"/a_test.go"] = testFile(test.body)
 	}
 	checkout(t, files)
-	table := Table{{Name: "long", Packages: []string{"./moved"}, Tests: []string{"TestA"}}}
+	table := Table{{Name: "long", Packages: []string{"./moved", "./shard"}, Tests: []string{"TestA"}}}
 	for _, test := range tests {
 		s := Scenario{Name: "short", Limit: time.Hour, Packages: []string{"./" + test.name}}
 		s.Tests = strings.Fields(test.test)

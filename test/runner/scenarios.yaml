@@ -67,6 +67,9 @@
 - {name: kernel-faults, tier: soak, limit: 60m,
    packages: [./test/e2e/site], tests: [TestKernelFaults],
    shows: "the same for disks, memory, links and a panic of a VM"}
+- {name: verity, tier: soak, limit: 30m,
+   packages: [./test/e2e/site], tests: [TestVerity],
+   shows: "a damaged block of a VM's running slot is refused, and is an alarm"}
 - {name: cut-off, tier: soak, limit: 30m,
    packages: [./test/e2e/site], tests: [TestCutOff],
    shows: "a host returns from an address that cuts it off from its site"}
@@ -133,3 +136,93 @@
 - {name: race, tier: soak, limit: 60m, needs: [gcc, libc6-dev], race: true,
    packages: [./appliance/store, ./appliance/control, ./appliance/quorum, ./test/quorum, ./appliance/fault/..., ./pxe/...],
    shows: "store, control, quorum, fault and pxe with the race detector"}
+- {name: firmware, tier: soak, limit: 30m,
+   packages: [./pxe, ./test/lab, ./test/powercut],
+   tests: [TestFirmware, TestIPXE, TestUNDI, TestIPXEOnUEFI, TestFirmwareBoots, TestModelIsTheLoader, TestCutLoader],
+   shows: "real firmware, iPXE and systemd-boot against the boot server and the model of the loader"}
+- {name: power-cut-model, tier: soak, limit: 45m,
+   packages: [./test/powercut], tests: [TestUpdatePowerCut],
+   shows: "200 torn states of the disk for each flush of an update"}
+- {name: updater-crashes, tier: soak, limit: 60m,
+   packages: [./updater], tests: [TestPowerCutAnywhere],
+   shows: "a power cut at every pair of durable operations of the updater"}
+- {name: nemesis, tier: soak, limit: 40m,
+   packages: [./test/quorum], tests: [TestNemesis],
+   shows: "three controllers under 25 minutes of faults lose no acknowledged write"}
+- {name: nemesis-witness, tier: soak, limit: 40m,
+   packages: [./test/quorum], tests: [TestNemesisWithWitness],
+   shows: "the same for two controllers and a witness"}
+- {name: alarm-model, tier: soak, limit: 45m,
+   packages: [./appliance/fault], tests: [TestModel],
+   shows: "2000 rounds of the model of alarms"}
+- {name: console-pages, tier: soak, limit: 20m, needs: *browser,
+   packages: [./appliance/console], tests: [TestPages],
+   shows: "accessibility and layout of every page of the console, for four sites"}
+- {name: csi-sanity, tier: soak, limit: 20m,
+   packages: [./appliance/component/volume], tests: [TestSanity],
+   shows: "the conformance suite of CSI against the volume driver"}
+- {name: cosign, tier: soak, limit: 30m,
+   packages: [./images/depot], tests: [TestCosignVerifies],
+   shows: "cosign verifies a release"}
+
+# The builder
+- {name: first-hour, tier: soak, limit: 60m,
+   packages: [./test/bare], tests: [TestFirstHour],
+   shows: "README's quick start with the Debian package, on a bare Debian 12 and 13"}
+- {name: relock, tier: soak, limit: 20m,
+   packages: [./test/e2e], tests: [TestRelock],
+   shows: "the fixture locks a copy again when the mirror has dropped a package"}
+- {name: apt, tier: soak, limit: 60m,
+   packages: [./builder/lock], tests: [TestApt],
+   shows: "the resolver against apt-get, on 437 sets of packages"}
+- {name: toolchain, tier: soak, limit: 20m,
+   packages: [./builder/toolchain, ./builder/program], tests: [TestRealProxy, TestRealToolchain],
+   shows: "a downloaded Go toolchain compiles the same bytes"}
+- {name: reproducible-edge, tier: soak, limit: 45m,
+   packages: [./builder], tests: [TestReproducible],
+   shows: "edge is built twice, once with empty caches, to the same bytes"}
+- {name: reproducible-kube, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./builder], tests: [TestProgramsReproducible],
+   shows: "Kubernetes is compiled with an empty Go cache to the same bytes"}
+- {name: reproducible-programs, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./builder], tests: [TestProgramsReproducible],
+   shows: "the same for the other published programs"}
+- {name: reproducible-1, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./builder], tests: [TestRecipesReproducible],
+   shows: "the other recipes are built twice to the same bytes, part 1 of 5"}
+- {name: reproducible-2, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./builder], tests: [TestRecipesReproducible],
+   shows: "the other recipes are built twice to the same bytes, part 2 of 5"}
+- {name: reproducible-3, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./builder], tests: [TestRecipesReproducible],
+   shows: "the other recipes are built twice to the same bytes, part 3 of 5"}
+- {name: reproducible-4, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./builder], tests: [TestRecipesReproducible],
+   shows: "the other recipes are built twice to the same bytes, part 4 of 5"}
+- {name: reproducible-5, tier: soak, limit: 60m, after: kubernetes-build,
+   packages: [./builder], tests: [TestRecipesReproducible],
+   shows: "the other recipes are built twice to the same bytes, part 5 of 5"}
+- {name: popular-1, tier: soak, limit: 60m,
+   packages: [./builder], tests: [TestPopularPackages],
+   shows: "an image builds with each of the popular packages, part 1 of 8"}
+- {name: popular-2, tier: soak, limit: 60m,
+   packages: [./builder], tests: [TestPopularPackages],
+   shows: "an image builds with each of the popular packages, part 2 of 8"}
+- {name: popular-3, tier: soak, limit: 60m,
+   packages: [./builder], tests: [TestPopularPackages],
+   shows: "an image builds with each of the popular packages, part 3 of 8"}
+- {name: popular-4, tier: soak, limit: 60m,
+   packages: [./builder], tests: [TestPopularPackages],
+   shows: "an image builds with each of the popular packages, part 4 of 8"}
+- {name: popular-5, tier: soak, limit: 60m,
+   packages: [./builder], tests: [TestPopularPackages],
+   shows: "an image builds with each of the popular packages, part 5 of 8"}
+- {name: popular-6, tier: soak, limit: 60m,
+   packages: [./builder], tests: [TestPopularPackages],
+   shows: "an image builds with each of the popular packages, part 6 of 8"}
+- {name: popular-7, tier: soak, limit: 60m,
+   packages: [./builder], tests: [TestPopularPackages],
+   shows: "an image builds with each of the popular packages, part 7 of 8"}
+- {name: popular-8, tier: soak, limit: 60m,
+   packages: [./builder], tests: [TestPopularPackages],
+   shows: "an image builds with each of the popular packages, part 8 of 8"}

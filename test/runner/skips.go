@@ -13,8 +13,8 @@ var allowedSkips = []struct{ pkg, test, reason string }{
 	{"./appliance/component/volume", "TestExpand", "needs CAP_SYS_RESOURCE"},
 }
 
-// maySkip reports whether a test may be skipped while a scenario runs: it is on the list, or it belongs to another
-// scenario that really runs it.
+// maySkip reports whether a test may be skipped while a scenario runs: it is on the list, or it belongs to other
+// scenarios, each of which really runs it.
 func (t Table) maySkip(running Scenario, pkg, test, output string) bool {
 	top, _, _ := strings.Cut(test, "/")
 	for _, s := range allowedSkips {
@@ -24,8 +24,8 @@ func (t Table) maySkip(running Scenario, pkg, test, output string) bool {
 	}
 	_, names, _ := strings.Cut(output, scenario.SkipPrefix)
 	names, _, _ = strings.Cut(names, "\n")
-	return slices.ContainsFunc(strings.Split(names, ", "), func(name string) bool {
+	return !slices.ContainsFunc(strings.Split(names, ", "), func(name string) bool {
 		s, err := t.find(name)
-		return err == nil && name != running.Name && s.runs(pkg, top)
+		return err != nil || name == running.Name || !s.runs(pkg, top)
 	})
 }

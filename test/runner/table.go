@@ -66,8 +66,8 @@ func (t Table) needs(selectors ...string) (packages []string) {
 	return slices.Compact(packages)
 }
 
-// runs reports whether the scenario names a test of the package with this import path.
+// runs reports whether the scenario runs a test of the package with this import path.
 func (s Scenario) runs(pkg, test string) bool {
-	return slices.Contains(s.Tests, test) &&
+	return (len(s.Tests) == 0 || slices.Contains(s.Tests, test)) &&
 		slices.ContainsFunc(s.Packages, func(dir string) bool { return importPath(dir) == pkg })
 }

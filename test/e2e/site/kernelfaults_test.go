@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/test/e2e"
 	"roost/test/lab"
@@ -23,6 +24,30 @@ func TestKernelFaults(t *testing.T) {
 	s.AddWorker()
 	s.Step("the site reports faults of disks, memory and links", s.nameKernelFaults)
 	s.Step("the site reports a panic", s.namePanic)
+}
+
+// TestVerity overwrites a block of the running slot. The kernel must refuse to read it, and the site must report that.
+func TestVerity(t *testing.T) {
+	s := start(t, "verity")
+	s.Build("1", "edge-root")
+	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"})})
+	s.Step("discover and install the first controller", s.InstallController)
+	s.Step("give the site an SSH key", s.allowLogin)
+	s.AddWorker()
+	s.Step("a damaged block of the running slot is an alarm", func(ctx context.Context) error {
+		const damage = `last=$(($(blockdev --getsize64 /dev/mapper/root) / 4096 - 1))
+dd if=/dev/urandom of=/dev/disk/by-partlabel/root-a bs=4096 seek=$last count=1 oflag=direct
+! dd if=/dev/mapper/root of=/dev/null bs=4096 skip=$last count=1 iflag=direct`
+		root, err := s.logIn(ctx, "root", "worker-0")
+		if err != nil {
+			return err
+		}
+		defer root.Close()
+		if err := root.run(ctx, damage); err != nil {
+			return err
+		}
+		return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "slot-damaged") })
+	})
 }
 
 // useDevices puts file systems on the further disks, and an address on the card whose MAC address is in $mac.
