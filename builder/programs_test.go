@@ -15,7 +15,7 @@ import (
 	"roost/test/scenario"
 )
 
-// TestProgramsReproducible compiles the published programs of the shipped recipes with empty caches, and compares them
+// TestProgramsReproducible compiles the programs of the shipped recipes with empty caches, and compares them
 // with those of this computer's build cache. Kubernetes takes most of an hour, so it has a scenario of its own.
 func TestProgramsReproducible(t *testing.T) {
 	scenario.Require(t, "reproducible-kube", "reproducible-programs")
@@ -31,11 +31,11 @@ func TestProgramsReproducible(t *testing.T) {
 	for _, file := range files {
 		r, l := loadLocked(t, file)
 		for _, p := range r.Programs {
-			pin, _ := l.Program(p.Name) // TestShipped checks that the lock has it
-			if compared[fmt.Sprint(pin)] || (p.Name == "kube") != scenario.Is("reproducible-kube") {
+			pin, _ := l.Program(p.Name) // Roost's own programs have none
+			if compared[fmt.Sprint(p.Name, pin)] || (p.Name == "kube") != scenario.Is("reproducible-kube") {
 				continue
 			}
-			compared[fmt.Sprint(pin)] = true
+			compared[fmt.Sprint(p.Name, pin)] = true
 			t.Run(p.Name, func(t *testing.T) {
 				want := compileInto(t, common, p, pin)
 				t.Setenv("GOCACHE", t.TempDir())
@@ -79,7 +79,16 @@ func compileInto(t *testing.T, dir string, p recipe.Program, pin lock.Program) *
 		t.Fatal(err)
 	}
 	defer cache.Close()
-	binary, err := program.Compiler{Cache: cache}.Compile(t.Context(), p, pin, "amd64")
+	var binary *program.Binary
+	if _, published := p.Locked(); published {
+		binary, err = program.Compiler{Cache: cache}.Compile(t.Context(), p, pin, "amd64")
+	} else {
+		var source string
+		if source, err = filepath.Abs(".."); err == nil {
+			binary, err = program.Compile(t.Context(), cache,
+				program.Source{Module: source, Package: p.Package, Architecture: "amd64"})
+		}
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
