@@ -7,12 +7,11 @@ BASE :=
 export CGO_ENABLED := 0
 export GOFLAGS := $(sort $(shell go env GOFLAGS) -trimpath)
 ROOT := test/sudo
-RUNNER := go run ./test/runner
 # The emulator that host may unpack there comes before this computer's own.
 export PATH := $(CURDIR)/out:$(PATH)
 HOST := qemu-system-x86 qemu-utils ovmf systemd-boot-efi erofs-utils cryptsetup-bin sbsigntool gdisk dosfstools mtools efitools e2fsprogs iproute2 nftables dnsmasq-base xorriso xz-utils zstd gpgv dbus openssl uidmap ipxe mmdebstrap
 
-.PHONY: run check test lint soak pictures bench build install deb host
+.PHONY: run check test lint soak pictures bench build install deb host runner
 
 build:
 	@echo "Compiling roost: some minutes the first time, and silent; then seconds."
@@ -27,25 +26,28 @@ install:
 deb:
 	go run ./builder/install -deb out -programs
 
-run: host
-	$(ROOT) $(RUNNER) run
+run: host runner
+	$(ROOT) out/runner run
 
 # The scenarios and what they need are in test/runner/scenarios.yaml; test/README.md describes the targets.
-NEEDS := GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 $(RUNNER) needs
+NEEDS := GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 go run ./test/runner needs
 
 check test: HOST += $(shell $(NEEDS) test)
-check: lint host out/docker-registry out/judges
-	$(ROOT) $(RUNNER) check $(BASE)
+check: lint host runner out/docker-registry out/judges
+	$(ROOT) out/runner check $(BASE)
 
-test: host out/docker-registry out/judges
-	$(ROOT) $(RUNNER) test
+test: host runner out/docker-registry out/judges
+	$(ROOT) out/runner test
 
 ifneq ($(NAME),)
 HOST := $(HOST) $(shell $(NEEDS) '$(NAME)')
 $(if $(filter 0,$(.SHELLSTATUS)),,$(error NAME must be that of a scenario))
 endif
-soak: $(if $(NAME),host out/docker-registry out/judges)
-	$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED)) $(RUNNER) soak $(NAME)
+soak: runner $(if $(NAME),host out/docker-registry out/judges)
+	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED)) out/runner soak $(NAME)
+
+runner:
+	@go build -o out/runner ./test/runner
 
 lint:
 	@unformatted=$$(gofmt -l $$(git ls-files --cached --others --exclude-standard '*.go' | xargs ls -d 2>/dev/null)); \

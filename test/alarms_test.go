@@ -1,9 +1,11 @@
 package test
 
 import (
+	"bytes"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +25,12 @@ var raisedInScenario = map[string]string{
 func TestAlarmsAreRaised(t *testing.T) {
 	scenario.Require(t, "alarms")
 	seen := scenario.SawAlarms(t)
+	for kind, name := range raisedInScenario {
+		record, err := os.ReadFile("records/" + name + ".json")
+		if !bytes.Contains(record, []byte(`"result": "passed"`)) {
+			t.Errorf("%s is left to the scenario %s, which has no passing record: %v", kind, name, err)
+		}
+	}
 	for _, k := range catalogue.All() {
 		switch raised := slices.Contains(seen, k.ID); {
 		case k.Planned && raised:

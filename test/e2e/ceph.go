@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -16,7 +17,9 @@ func (s *Site) CheckCeph(ctx context.Context) error {
 	if err == nil && strings.Count(list, `"osd_id"`) < 3 {
 		err = fmt.Errorf("ceph-volume sees %s", list)
 	}
-	return err
+	// The script may have been killed, and the cluster may not answer.
+	unmounted := Tool(context.WithoutCancel(ctx), "umount", "--force", "--lazy", s.Path("access", "mounted"))
+	return errors.Join(err, unmounted)
 }
 
 // WithCephFS mounts the file system for a script, as a user whose keyring is in the directory access. ceph-fuse
@@ -26,8 +29,9 @@ func (s *Site) WithCephFS(ctx context.Context, user, script string) error {
 		mkdir -p mounted
 		export LIBMOUNT_FORCE_MOUNT2=always
 		ceph-fuse --conf ceph.conf --keyring ceph.client.%[1]s.keyring --id %[1]s --client_mountpoint / mounted >/dev/null
-		trap 'umount mounted' EXIT
 		`
-	_, err := s.Client(ctx, fmt.Sprintf(mount, user)+script)
-	return err
+	_, err := s.Client(ctx, fmt.Sprintf(mount, user)+script+"\nsync --file-system mounted")
+	// The script may have been killed, and the cluster may not answer.
+	unmounted := Tool(context.WithoutCancel(ctx), "umount", "--force", "--lazy", s.Path("access", "mounted"))
+	return errors.Join(err, unmounted)
 }

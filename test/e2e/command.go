@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -36,15 +37,20 @@ func (s *Site) Roost(ctx context.Context, args ...string) error {
 	return nil
 }
 
+// clock is the elapsed time with which roost begins a line of progress.
+var clock = regexp.MustCompile(`(?m)^ *[0-9:]+ `)
+
+// progressWriter shows the output of roost, and counts it as progress.
 type progressWriter struct{ site *Site }
 
 func (w progressWriter) Write(b []byte) (int, error) {
-	w.site.Progress(withoutNumbers(string(b)))
+	w.site.Progress(string(clock.ReplaceAll(b, nil)))
 	return w.site.Out.Write(b)
 }
 
 // Run runs a program of this computer inside the lab's network, once there is a lab.
 func (s *Site) Run(cmd *exec.Cmd) error {
+	defer s.Progress(strings.Join(cmd.Args, " "))
 	if s.Lab == nil {
 		return cmd.Run()
 	}
@@ -97,6 +103,7 @@ func (s *Site) Exec(ctx context.Context, m *lab.Machine, script string) (string,
 	var errs bytes.Buffer
 	cmd.Stderr = &errs
 	out, err := cmd.Output()
+	s.Progress(script)
 	if err != nil {
 		return "", fmt.Errorf("in %s: %s: %w: %s", m.Name, script, err, strings.TrimSpace(errs.String()))
 	}

@@ -43,6 +43,7 @@ func (s *Site) Kubectl(ctx context.Context, input string, args ...string) (strin
 	cmd.Args = append(cmd.Args, args...)
 	cmd.Stdin = strings.NewReader(strings.Join(strings.Fields(string(access)), " ") + "\n" + input)
 	out, err := cmd.CombinedOutput()
+	s.Progress("kubectl " + strings.Join(args, " "))
 	if err != nil {
 		return "", fmt.Errorf("kubectl %s: %w: %s", strings.Join(args, " "), err, out)
 	}

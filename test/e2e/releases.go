@@ -14,8 +14,8 @@ import (
 func (s *Site) Build(n, recipe string) {
 	s.T.Helper()
 	s.Step("build release "+n+" from the recipe "+recipe, func(ctx context.Context) (err error) {
-		s.AllowIdle(time.Hour) // the builder ends a stalled download itself, and Kubernetes compiles for long
-		s.releases[n], err = s.Fixture.Release(ctx, recipe, s.Out)
+		s.AllowIdle(25 * time.Minute) // the compiler is silent, and so is the wait for another scenario's build
+		s.releases[n], err = s.Fixture.Release(ctx, recipe, progressWriter{s})
 		if s.releases[n].Relocked {
 			s.Figure("lock of "+recipe, "made again: the mirror has dropped a package of the committed one")
 		}

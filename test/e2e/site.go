@@ -14,6 +14,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"os/exec"
@@ -48,6 +49,7 @@ type Site struct {
 
 	ctx      context.Context // ends with the test, at an interrupt, or when there is no progress
 	dir      string
+	logs     string // directory for the logs of a failure, which outlives the run
 	watchdog *watchdog
 	watched  atomic.Pointer[lab.Lab] // whose consoles show progress
 	releases map[string]Release      // by the number that the scenario gives them
@@ -74,14 +76,15 @@ func New(t *testing.T, name string) *Site {
 	}
 	s := &Site{
 		T:        t,
-		Name:     fmt.Sprintf("t%.7s", strings.ReplaceAll(name, "-", "")),
+		Name:     fmt.Sprintf("t%07x", crc32.ChecksumIEEE([]byte(name))>>4),
 		Out:      t.Output(),
 		dir:      filepath.Join(run, name),
 		watchdog: newWatchdog(),
 		releases: map[string]Release{},
 	}
 	source, err := filepath.Abs(filepath.Join("..", "..", ".."))
-	if err := errors.Join(err, os.MkdirAll(s.Path("access"), 0o700)); err != nil {
+	s.logs = filepath.Join(source, "out", "logs", name)
+	if err := errors.Join(err, os.RemoveAll(s.logs), os.MkdirAll(s.Path("access"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	s.Fixture = &Fixture{Source: source, Dir: filepath.Join(run, "fixture"), Keys: filepath.Join(run, "keys")}
@@ -149,22 +152,22 @@ func (s *Site) close() {
 	}
 }
 
-// saveLogs keeps consoles and journals in the work directory, and prints the end of each.
+// saveLogs keeps consoles and journals below out/logs, and prints the end of each.
 func (s *Site) saveLogs() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	save := func(name, text string) {
 		lines := strings.Split(strings.TrimSpace(text), "\n")
-		fmt.Fprintln(s.Out, "--- end of", s.Path(name))
+		fmt.Fprintln(s.Out, "--- end of", filepath.Join(s.logs, name))
 		for _, line := range lines[max(0, len(lines)-12):] {
 			fmt.Fprintf(s.Out, "%.200s\n", line)
 		}
-		if err := os.WriteFile(s.Path(name), []byte(text), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(s.logs, name), []byte(text), 0o644); err != nil {
 			s.T.Error(err)
 		}
 	}
 	machines, err := s.Lab.Machines()
-	if err != nil {
+	if err := errors.Join(err, os.MkdirAll(s.logs, 0o755)); err != nil {
 		s.T.Error(err)
 	}
 	for _, m := range machines {

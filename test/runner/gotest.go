@@ -34,7 +34,9 @@ type run struct {
 func (r *run) test(ctx context.Context, s Scenario, prefix string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	go func() { cancel(exceed(ctx, s.Limit)) }()
+	if s.Limit > 0 {
+		go func() { cancel(exceed(ctx, s.Limit)) }()
+	}
 
 	cmd := exec.CommandContext(ctx, "go", s.arguments()...)
 	cmd.Env = append(os.Environ(), scenario.NameVariable+"="+s.Name, scenario.DirVariable+"="+r.dir,

@@ -21,7 +21,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -33,7 +32,9 @@ import (
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	// Labs outlive a process that is killed, so also a closed pipe ends the tests in order.
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP,
+		syscall.SIGPIPE)
 	args := append(os.Args[1:], "", "")
 	err := dispatch(ctx, args[0], args[1])
 	stop()
@@ -70,7 +71,7 @@ func dispatch(ctx context.Context, verb, arg string) error {
 	return errors.New("want check, test, run, soak or needs")
 }
 
-// do gives tests a shared directory, and prints their summary. The directory is kept after a failure.
+// do gives tests a shared directory, and prints their summary.
 func (r *run) do(tests func() error) (err error) {
 	if r.dir, err = os.MkdirTemp("", "roost-run-"); err != nil {
 		return err
@@ -78,16 +79,7 @@ func (r *run) do(tests func() error) (err error) {
 	start := time.Now()
 	err = tests()
 	r.summarize(time.Since(start))
-	if err == nil {
-		return os.RemoveAll(r.dir)
-	}
-	for _, name := range []string{"fixture", "alarms"} { // they are large, or no evidence
-		err = errors.Join(err, os.RemoveAll(filepath.Join(r.dir, name)))
-	}
-	if os.Remove(r.dir) != nil {
-		fmt.Fprintf(r.out, "The logs of this run are in %s.\n", r.dir)
-	}
-	return err
+	return errors.Join(err, os.RemoveAll(r.dir))
 }
 
 func (r *run) check(ctx context.Context, base string) error {

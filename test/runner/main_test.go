@@ -14,7 +14,6 @@ import (
 func checkout(t *testing.T, files map[string]string) {
 	t.Chdir(t.TempDir())
 	write(t, "go.mod", "module roost\n\ngo 1.26\n")
-	write(t, recordsDir+"/.keep", "")
 	for name, text := range files {
 		write(t, name, text)
 	}
@@ -91,7 +90,7 @@ func TestSoak(t *testing.T) {
 		if exec.Command("test", "-e", "broken").Run() == nil { t.Fail() }`
 	checkout(t, map[string]string{"p/a_test.go": testFile(body)})
 	t.Setenv("ROOST_SEED", "7")
-	table := Table{{Name: "long", Limit: time.Hour, Packages: []string{"./p"}}, {Name: "other"}}
+	table := Table{{Name: "long", Limit: time.Hour, Packages: []string{"./p"}, Tests: []string{"TestA"}}, {Name: "b"}}
 	soak := func(want string, modified bool) {
 		t.Helper()
 		err := (&run{table: table, out: io.Discard}).soak(t.Context(), "long")

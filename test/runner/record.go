@@ -82,7 +82,9 @@ func (r *Record) write(root string) error {
 	encoder.SetIndent("", "  ")
 	encoder.SetEscapeHTML(false)
 	path := recordPath(root, r.Scenario)
-	if err := errors.Join(encoder.Encode(r), os.WriteFile(path, text.Bytes(), 0o644)); err != nil {
+	err := errors.Join(encoder.Encode(r), os.MkdirAll(filepath.Dir(path), 0o755),
+		os.WriteFile(path, text.Bytes(), 0o644))
+	if err != nil {
 		return fmt.Errorf("cannot write the record: %w", err)
 	}
 	return nil
@@ -110,7 +112,10 @@ func (t Table) list(out io.Writer, root string) error {
 	fmt.Fprintln(table, "NAME\tTIER\tLIMIT\tRESULT\tTOOK\tAGE\tSHOWS")
 	var problems []error
 	for _, s := range t {
-		result, took, age := "never run", "-", "-"
+		result, took, age, limit := "never run", "-", "-", "-"
+		if s.Limit > 0 {
+			limit = fmt.Sprintf("%.0fm", s.Limit.Minutes())
+		}
 		if r, err := readRecord(root, s.Name); err != nil {
 			result, problems = "unreadable", append(problems, err)
 		} else if r != nil {
@@ -122,8 +127,8 @@ func (t Table) list(out io.Writer, root string) error {
 				}
 			}
 		}
-		fmt.Fprintf(table, "%s\t%s\t%.0fm\t%s\t%s\t%s\t%s\n",
-			s.Name, s.Tier, s.Limit.Minutes(), result, took, age, s.Shows)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
+			s.Name, s.Tier, limit, result, took, age, s.Shows)
 	}
 	fmt.Fprintln(table, "\nRun one with make soak NAME=<name>.")
 	return errors.Join(append(problems, table.Flush())...)

@@ -55,7 +55,7 @@ func (r *report) read(events io.Reader) error {
 		case "output":
 			r.collect(e)
 		case "attr":
-			if name, value, _ := strings.Cut(e.Value, "\t"); e.Key == scenario.FigureKey {
+			if name, value, _ := strings.Cut(e.Value, "\t"); e.Key == scenario.FigureKey && r.live() {
 				r.figures = append(r.figures, Figure{name, value})
 			}
 		case "pass", "fail", "skip":
@@ -64,7 +64,7 @@ func (r *report) read(events io.Reader) error {
 	}
 }
 
-// live reports whether output is shown as it comes. That of whole packages is shown only for failures.
+// live reports whether output and figures are shown. Of whole packages, only failures are.
 func (r *report) live() bool { return len(r.scenario.Tests) > 0 }
 
 func (r *report) collect(e event) {

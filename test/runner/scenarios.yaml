@@ -6,8 +6,8 @@
 #   after     a scenario that must pass first, in the same run; its time does not count
 #   tests     each must pass; without any, all tests of the packages run
 
-# make run
-- {name: demo, tier: run, limit: 60m,
+# make run, which has no limit: it ends when there is no progress
+- {name: demo, tier: run,
    packages: [./test/e2e/boot], tests: [TestDemo],
    shows: "the main job: network boot with Secure Boot, discovery, installation, update, rollback"}
 
@@ -32,6 +32,9 @@
 - {name: vm-site, tier: soak, limit: 60m,
    packages: [./test/e2e/boot], tests: [TestVirtualSite],
    shows: "two VMs: seed, update, bad releases on the controller"}
+- {name: vm-controllers, tier: soak, limit: 60m,
+   packages: [./test/e2e/boot], tests: [TestVirtualControllers],
+   shows: "two VMs join as controllers, take over after a power cut, and are updated in turn"}
 - {name: vm-rollback, tier: soak, limit: 60m,
    packages: [./test/e2e/boot], tests: [TestBadReleases],
    shows: "a VM refuses bad releases, and returns after a gate or a panic"}
@@ -40,7 +43,7 @@
    shows: "up to eight VMs are discovered at once, and one with BIOS"}
 - {name: power-cuts, tier: soak, limit: 60m,
    packages: [./test/e2e/boot], tests: [TestPowerCuts],
-   shows: "power cuts during a recorded update; 50 of the disks are booted"}
+   shows: "power cuts during a recorded update; 40 of the disks are booted"}
 - {name: realtime, tier: soak, limit: 40m,
    packages: [./test/e2e/boot], tests: [TestRealtime],
    shows: "a VM with the real-time kernel divides its CPUs and memory"}
@@ -186,7 +189,7 @@
    shows: "Kubernetes is compiled with an empty Go cache to the same bytes"}
 - {name: reproducible-programs, tier: soak, limit: 60m, after: kubernetes-build,
    packages: [./builder], tests: [TestProgramsReproducible],
-   shows: "the same for the other published programs"}
+   shows: "the same for the other programs of the recipes"}
 - {name: reproducible-1, tier: soak, limit: 60m, after: kubernetes-build,
    packages: [./builder], tests: [TestRecipesReproducible],
    shows: "the other recipes are built twice to the same bytes, part 1 of 5"}

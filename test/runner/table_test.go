@@ -64,7 +64,7 @@ func TestTable(t *testing.T) {
 		if s.Tier != tierRun && s.Tier != tierTest && s.Tier != tierSoak || s.Shows == "" || len(s.Packages) == 0 {
 			t.Errorf("%s needs a tier, packages and a description", s.Name)
 		}
-		if s.Limit < time.Minute || s.Limit > time.Hour {
+		if s.Limit < time.Minute && s.Tier != tierRun || s.Limit > time.Hour {
 			t.Errorf("%s has a limit of %s; split what takes over an hour", s.Name, s.Limit)
 		}
 		for _, test := range s.Tests {
@@ -99,7 +99,8 @@ func TestVariantsAreScenarios(t *testing.T) {
 }
 
 // citation matches the ways in which a text names a scenario: its record, its command, or the word.
-var citation = regexp.MustCompile("records/([a-z0-9-]+)\\.json|NAME=([a-z0-9-]+)|[Ss]cenario\\s+`([a-z0-9-]+)`")
+var citation = regexp.MustCompile(
+	"records/([a-z0-9-]+)\\.json|(?:NAME|ROOST_SCENARIO)=([a-z0-9-]+)|[Ss]cenarios?\\s+`([a-z0-9-]+)`")
 
 // TestDocsCitePassingScenarios keeps documents from resting on a scenario that has failed or never run.
 func TestDocsCitePassingScenarios(t *testing.T) {
@@ -129,8 +130,12 @@ func TestRecords(t *testing.T) {
 		if _, err := all.find(name); err != nil {
 			t.Errorf("%s: %v", path, err)
 		}
-		if r, err := readRecord(root, name); err != nil || r.Scenario != name || len(r.Commit) < 40 {
-			t.Errorf("%s is no record of %s: %v", path, name, err)
+		r, err := readRecord(root, name)
+		if err != nil || r.Scenario != name || len(r.Commit) < 40 {
+			t.Fatalf("%s is no record of %s: %v", path, name, err)
+		}
+		if took, err := time.ParseDuration(r.Duration); err != nil || took > time.Hour && r.Result == passed {
+			t.Errorf("%s took %s: run it on an idle computer, or split it", name, r.Duration)
 		}
 		if found := regexp.MustCompile(`://\S+|[" ]/(tmp|home|root)/\S+`).FindString(text); found != "" {
 			t.Errorf("%s has the address or path %s", path, found)

@@ -70,6 +70,21 @@ func TestVirtualSite(t *testing.T) {
 	s.Step("measure the daemons", s.ReportMemory)
 }
 
+// TestVirtualControllers adds two virtual machines as controllers to a container, so that one of them must take over.
+func TestVirtualControllers(t *testing.T) {
+	s := start(t, "vm-controllers")
+	s.BuildEdge("2")
+	s.MakeSite([]e2e.Machine{
+		e2e.Container("c1", "1"), e2e.Container("c2", "1"), e2e.VM(lab.Spec{Name: "m3"}), e2e.VM(lab.Spec{Name: "m4"}),
+	})
+	s.Step("install the first controller, a container", s.InstallController)
+	s.Step("approve two more controllers", s.GrowToThree)
+	s.Step("the active controller loses its power: another takes over", s.FailOver)
+	s.Step("so does that one", s.FailOver)
+	s.Step("update one controller at a time", s.UpdateAll("2", "controller-0", "controller-1", "controller-2"))
+	s.Step("all three vote again", func(ctx context.Context) error { return s.AwaitVoters(ctx, 3) })
+}
+
 // TestBadReleases offers a virtual machine all that it must refuse or return from.
 func TestBadReleases(t *testing.T) {
 	s := start(t, "vm-rollback")

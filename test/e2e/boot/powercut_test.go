@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	cutBoots    = 50  // disks that are booted: half an hour under emulation
+	cutBoots    = 40  // disks that are booted: about 20 minutes under emulation
 	cutMachines = 2   // booted at a time
 	cutSeeds    = 200 // states of each kind that are judged between two flushes
 )

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/test/e2e"
 	"roost/test/lab"
@@ -34,6 +35,7 @@ func TestClaims(t *testing.T) {
 // judgeDriver runs the suite of the Container Storage Interface inside the container, less what needs block devices.
 func (s *site) judgeDriver(ctx context.Context) error {
 	program := s.Path("csi-sanity")
+	s.AllowIdle(10 * time.Minute) // the compiler is silent
 	module := filepath.Join(s.Fixture.Source, "test", "tools", "sanity")
 	if err := e2e.Compile(ctx, module, "github.com/kubernetes-csi/csi-test/v5/cmd/csi-sanity", program); err != nil {
 		return err

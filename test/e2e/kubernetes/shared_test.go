@@ -23,7 +23,7 @@ func TestSharedVolume(t *testing.T) {
 	s := start(t, "volumes-shared")
 	s.Virtual = true
 	s.Build("1", "kubernetes-ceph")
-	s.installOneDisk("--ceph-files")
+	s.installEncrypted(1, "--ceph-files")
 	s.sharedSteps()
 }
 

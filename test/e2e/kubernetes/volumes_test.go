@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -21,7 +22,7 @@ func TestVolumes(t *testing.T) {
 	s := start(t, "volumes")
 	s.Virtual = true
 	s.Build("1", "kubernetes-ceph")
-	s.installOneDisk("--ceph-encrypt")
+	s.installEncrypted(2)
 	s.Step("a pod writes to its volume", s.writeVolume)
 	s.Step("the disks do not reveal what it wrote", s.readDisks)
 	s.Step("the volume grows while the pod has it", s.growInUse)
@@ -35,19 +36,22 @@ func TestVolumeUpdate(t *testing.T) {
 	s.Virtual = true
 	s.Build("1", "kubernetes-ceph")
 	s.Build("2", "kubernetes-ceph-kernel")
-	s.installOneDisk("--ceph-encrypt")
+	s.installEncrypted(1)
 	s.StartWorkload()
 	s.Step("a pod writes to its volume", s.writeVolume)
 	s.Step("all of it comes back on release 2, with another kernel", s.updateKernel("first", "ceph", "kubernetes"))
 	s.Step("all of it comes back on release 1", s.rollbackKernel("first", "ceph", "kubernetes"))
 }
 
-// installOneDisk are the steps that bring Kubernetes and Ceph up in a virtual machine. It has one OSD: each more takes
-// minutes at every start under emulation.
-func (s *site) installOneDisk(flags ...string) {
+// installEncrypted are the steps that bring Kubernetes and Ceph up in a virtual machine with so many encrypted disks.
+// Under emulation each takes minutes at every start.
+func (s *site) installEncrypted(disks int, flags ...string) {
 	s.T.Helper()
-	s.MakeSingle(lab.Spec{Disks: []int64{10 << 30}, Memory: 6 << 30},
-		append(flags, "--kubernetes", "--ceph", s.Disk(1), "--ceph-copies", "1")...)
+	host := lab.Spec{Memory: 6 << 30}
+	for n := range disks {
+		host.Disks, flags = append(host.Disks, 10<<30), append(flags, "--ceph", s.Disk(n+1))
+	}
+	s.MakeSingle(host, append(flags, "--kubernetes", "--ceph-encrypt", "--ceph-copies", strconv.Itoa(disks))...)
 	s.BringUp("ceph", "kubernetes")
 }
 

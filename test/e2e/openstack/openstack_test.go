@@ -92,6 +92,7 @@ func (s *site) openstackText(ctx context.Context, args ...string) (string, error
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
+	s.Progress("openstack " + strings.Join(args, " "))
 	if err != nil {
 		return "", fmt.Errorf("openstack %s: %w: %s%s", strings.Join(args, " "), err, out, stderr.String())
 	}

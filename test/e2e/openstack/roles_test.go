@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"roost/test/e2e"
 )
@@ -57,6 +58,7 @@ func rights() map[string]map[string]string {
 
 // judgeRights asks each service's own rules, with the settings that it runs with, and then has a reader try.
 func (s *site) judgeRights(ctx context.Context) error {
+	s.AllowIdle(10 * time.Minute) // one silent program makes all the requests
 	program, err := os.ReadFile(s.Testdata("rights.py"))
 	if err != nil {
 		return err
