@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -91,7 +92,9 @@ func operatorRecord(tx *store.Tx, site *api.Site, key images.Digest) *api.Operat
 	return out
 }
 
-var operatorName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@+-]{0,63}$`)
+// operatorName leaves the length to its user: with a counted repetition of these classes, compiling it takes 2.5 MB
+// at every start of the program.
+var operatorName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@+-]*$`)
 
 // SetOperator adds the operator with a key, or gives one that is there another name or role. Of want, Name, Role, Key
 // and Replace are read. The answer has a certificate where the key was given.
@@ -146,7 +149,7 @@ func (m *Manager) SetOperator(
 
 // wantedOperator checks a request by itself and returns its key, if it has one.
 func wantedOperator(key images.Digest, want *api.Operator) (crypto.PublicKey, error) {
-	if !operatorName.MatchString(want.Name) {
+	if !operatorName.MatchString(want.Name) || utf8.RuneCountInString(want.Name) > 64 {
 		return nil, api.Invalid.Errorf(
 			"cannot use name %q for an operator: want letters, digits and . _ @ + -, at most 64",
 			want.Name,
