@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,7 +21,7 @@ func (m *machine) loadDrivers() error {
 	if err != nil {
 		return err
 	}
-	m.modules = index
+	m.modules, m.matched = index, map[string]bool{}
 	for _, name := range []string{"efi_pstore", "efivarfs"} {
 		if err := index.load(name); err != nil {
 			m.con.warn("%v", err)
@@ -32,7 +31,7 @@ func (m *machine) loadDrivers() error {
 		return err
 	}
 	m.loadForDevices()
-	for _, name := range []string{"loop", "dm_mod", "dm_verity", "erofs", "overlay", "ext4"} {
+	for _, name := range []string{"dm_mod", "dm_verity", "erofs", "overlay", "ext4"} {
 		if err := index.load(name); err != nil {
 			return err
 		}
@@ -42,14 +41,13 @@ func (m *machine) loadDrivers() error {
 
 // loadForDevices loads drivers until no new device appears: a bus driver may bring devices that need drivers.
 func (m *machine) loadForDevices() {
-	seen := map[string]bool{}
 	for {
 		fresh := false
-		for _, alias := range deviceAliases("/sys/devices") {
-			if seen[alias] {
+		for _, alias := range deviceAliases("/sys") {
+			if m.matched[alias] {
 				continue
 			}
-			seen[alias], fresh = true, true
+			m.matched[alias], fresh = true, true
 			for _, name := range m.modules.match(alias) {
 				if m.modules.isNetwork(name) && !m.network {
 					continue
@@ -72,27 +70,22 @@ func (x *moduleIndex) isNetwork(name string) bool {
 	return strings.HasPrefix(x.files[canonical(name)], "kernel/drivers/net/")
 }
 
-// deviceAliases returns the aliases of every device below root, from its uevent as udev does. The file modalias is not
-// enough: some buses have none, that of eMMC and SD cards for one.
-func deviceAliases(root string) []string {
+// deviceAliases returns the aliases of the devices on all buses, and that of the mainboard, from their uevent files in
+// sysfs. The file modalias is not enough: some buses have none, that of eMMC and SD cards for one. Drivers bind to
+// devices on buses only, so a walk of /sys/devices would read thousands of directories for nothing.
+func deviceAliases(sysfs string) []string {
+	devices, _ := filepath.Glob(filepath.Join(sysfs, "bus/*/devices/*")) // the pattern is valid
 	var aliases []string
-	walk := func(p string, d fs.DirEntry, err error) error {
-		if err != nil || d.Name() != "uevent" || d.IsDir() {
-			return nil // devices come and go while we walk
-		}
-		b, err := os.ReadFile(p)
+	for _, device := range append(devices, filepath.Join(sysfs, "class/dmi/id")) {
+		b, err := os.ReadFile(filepath.Join(device, "uevent"))
 		if err != nil {
-			return nil
+			continue // devices come and go
 		}
 		for line := range strings.Lines(string(b)) {
 			if alias, ok := strings.CutPrefix(strings.TrimSpace(line), "MODALIAS="); ok {
 				aliases = append(aliases, alias)
 			}
 		}
-		return nil
-	}
-	if err := filepath.WalkDir(root, walk); err != nil {
-		return nil
 	}
 	return aliases
 }

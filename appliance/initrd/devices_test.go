@@ -16,13 +16,14 @@ func TestDeviceAliases(t *testing.T) {
 	root := t.TempDir()
 	const controller = "pci:v00008086d00005ACCsv00008086sd00007270bc08sc05i01"
 	for name, content := range map[string]string{
-		"pci0000:00/0000:00:1c.0/modalias": controller + "\n",
-		"pci0000:00/0000:00:1c.0/uevent": "DRIVER=sdhci-pci\nPCI_CLASS=80501\nMODALIAS=" +
+		"bus/pci/devices/0000:00:1c.0/modalias": controller + "\n",
+		"bus/pci/devices/0000:00:1c.0/uevent": "DRIVER=sdhci-pci\nPCI_CLASS=80501\nMODALIAS=" +
 			controller + "\n",
-		"pci0000:00/0000:00:1c.0/mmc_host/mmc0/uevent":           "",
-		"pci0000:00/0000:00:1c.0/mmc_host/mmc0/mmc0:0001/type":   "MMC\n",
-		"pci0000:00/0000:00:1c.0/mmc_host/mmc0/mmc0:0001/uevent": "MMC_TYPE=MMC\nMMC_NAME=DF4064\nMODALIAS=mmc:block\n",
-		"LNXSYSTM:00/LNXSYBUS:00/INT33D5:00/uevent":              "MODALIAS=acpi:INT33D5:\nMODALIAS=of:Nx\n",
+		"bus/cpu/devices/cpu0/uevent":        "",
+		"bus/mmc/devices/mmc0:0001/type":     "MMC\n",
+		"bus/mmc/devices/mmc0:0001/uevent":   "MMC_TYPE=MMC\nMMC_NAME=DF4064\nMODALIAS=mmc:block\n",
+		"class/dmi/id/uevent":                "MODALIAS=dmi:svnAcme:\n",
+		"bus/acpi/devices/INT33D5:00/uevent": "MODALIAS=acpi:INT33D5:\nMODALIAS=of:Nx\n",
 	} {
 		path := filepath.Join(root, name)
 		if err := errors.Join(
@@ -33,7 +34,7 @@ func TestDeviceAliases(t *testing.T) {
 	}
 	got := deviceAliases(root)
 	slices.Sort(got)
-	if want := []string{"acpi:INT33D5:", "mmc:block", "of:Nx", controller}; !slices.Equal(got, want) {
+	if want := []string{"acpi:INT33D5:", "dmi:svnAcme:", "mmc:block", "of:Nx", controller}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

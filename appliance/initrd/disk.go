@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -71,10 +72,47 @@ func (m *machine) useDisk(node string, table *disk.Table, root, verity disk.GUID
 	m.root = rootSource{data: partitionNode(node, data.Number), verity: partitionNode(node, tree.Number)}
 	if state, ok := table.Find(disk.State); ok {
 		m.root.state = partitionNode(node, state.Number)
+		m.stateFull = fillsDisk(node, table, m.root.state, state.Size)
 	}
 	m.record.Origin, m.record.Disk = "disk", node
 	m.con.step("root image on %s (%s)", m.root.data, data.Name)
 	return nil
+}
+
+// fillsDisk reports whether the state partition of size bytes ends with the disk, and its file system with the
+// partition or is yet to be made. In doubt it reports false, which leaves the question to roostd grow.
+func fillsDisk(node string, table *disk.Table, state string, size int64) bool {
+	f, err := os.Open(node)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	end, err := f.Seek(0, io.SeekEnd)
+	grown := *table
+	grown.Partitions = slices.Clone(table.Partitions)
+	if err != nil || grown.ExtendState(end) {
+		return false
+	}
+	if fresh, _ := isFresh(state); fresh {
+		return true
+	}
+	return ext4Fills(state, size-disk.StateTail)
+}
+
+// ext4Fills reports whether an ext4 file system is as large as size bytes allow. It reads only the lower 32 bits of
+// the block count, which can only make it report false (Linux, Documentation/filesystems/ext4/super.rst).
+func ext4Fills(node string, size int64) bool {
+	f, err := os.Open(node)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	super := make([]byte, 1024)
+	if _, err := f.ReadAt(super, 1024); err != nil || binary.LittleEndian.Uint16(super[56:]) != 0xef53 {
+		return false
+	}
+	blocks, shift := binary.LittleEndian.Uint32(super[4:]), binary.LittleEndian.Uint32(super[24:])
+	return shift <= 6 && int64(blocks) >= size>>(10+shift)
 }
 
 // diskHolding returns the node and table of the disk that has a partition of the given GUID, or "".

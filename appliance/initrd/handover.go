@@ -92,6 +92,9 @@ func (m *machine) handOver() error {
 	if err := m.record.write(sysroot + "/run/roost/boot.json"); err != nil {
 		return err
 	}
+	if m.stateFull { // a condition of roost-grow.service, which runs for nothing without the file
+		_ = os.WriteFile(sysroot+"/run/roost/state-fills-disk", nil, 0o644)
+	}
 	if m.trial {
 		if err := limitTrial(sysroot); err != nil {
 			m.con.warn("%v", err) // the machine may hang on trial; it is none the worse otherwise

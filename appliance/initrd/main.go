@@ -29,9 +29,12 @@ type machine struct {
 	from    string // UUID of the partition that the firmware read this image from; empty when it was none
 	trial   bool   // systemd-boot counts this boot
 	modules *moduleIndex
-	network bool // the network is asked: its drivers are wanted
+	matched map[string]bool // device aliases whose drivers are loaded
+	network bool            // the network is asked: its drivers are wanted
 	record  bootRecord
 	root    rootSource
+
+	stateFull bool // neither the state partition nor its file system can grow
 }
 
 // rootSource is the pair of block devices that hold the root image and its verity data, and the state partition if the
@@ -78,6 +81,9 @@ func (m *machine) boot() error {
 func (m *machine) findRoot() error {
 	if m.from != "" {
 		return m.findRootOnDisk(m.from)
+	}
+	if err := m.modules.load("loop"); err != nil { // only here: udev would have to process its eight devices
+		return err
 	}
 	found, err := m.findRootOnOptical()
 	switch {

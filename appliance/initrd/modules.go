@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 )
 
@@ -25,7 +26,10 @@ type moduleIndex struct {
 	loaded  map[string]bool
 }
 
-type moduleAlias struct{ pattern, module string }
+type moduleAlias struct {
+	pattern, module string
+	prefix          string // of pattern, up to its first special character
+}
 
 // readModuleIndex reads modules.dep, modules.alias and modules.softdep in dir. A missing alias or softdep file means no
 // entries; a missing modules.dep is an error.
@@ -70,7 +74,11 @@ func (x *moduleIndex) parseAlias(b []byte) {
 	eachLine(b, func(line string) {
 		f := strings.Fields(line)
 		if len(f) == 3 && f[0] == "alias" {
-			x.aliases = append(x.aliases, moduleAlias{pattern: f[1], module: canonical(f[2])})
+			prefix := f[1]
+			if i := strings.IndexAny(prefix, `*?[\`); i >= 0 {
+				prefix = prefix[:i]
+			}
+			x.aliases = append(x.aliases, moduleAlias{pattern: f[1], module: canonical(f[2]), prefix: prefix})
 		}
 	})
 }
@@ -116,7 +124,8 @@ func canonical(name string) string { return strings.ReplaceAll(name, "-", "_") }
 func (x *moduleIndex) match(modalias string) []string {
 	var names []string
 	for _, a := range x.aliases {
-		if matchAlias(a.pattern, modalias) {
+		// The prefix rules out nearly all of the thousands of patterns, at a fraction of the cost.
+		if strings.HasPrefix(modalias, a.prefix) && matchAlias(a.pattern, modalias) {
 			names = append(names, a.module)
 		}
 	}
@@ -159,7 +168,7 @@ func (x *moduleIndex) loadWith(name string, insert func(file string) error) erro
 }
 
 func insertModule(file string) error {
-	f, err := os.Open(file)
+	f, err := openModule(file)
 	if err != nil {
 		return fmt.Errorf("cannot load kernel module: %v", err)
 	}
@@ -168,4 +177,25 @@ func insertModule(file string) error {
 		return fmt.Errorf("cannot load kernel module %s: %v", filepath.Base(file), err)
 	}
 	return nil
+}
+
+// openModule opens the file of a module. If the initrd has it as file.zst, it is decompressed first.
+func openModule(file string) (*os.File, error) {
+	packed, err := os.ReadFile(file + ".zst")
+	if err != nil {
+		return os.Open(file)
+	}
+	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return nil, err
+	}
+	defer decoder.Close()
+	plain, err := decoder.DecodeAll(packed, nil)
+	if err != nil {
+		return nil, fmt.Errorf("%s.zst: %v", file, err)
+	}
+	if err := os.WriteFile(file, plain, 0o644); err != nil {
+		return nil, err
+	}
+	return os.Open(file)
 }

@@ -73,6 +73,7 @@ func (m *machine) fetchRootOnce() error {
 // askSite takes an address from a DHCP server that knows Roost, and asks the boot server that it names for its site.
 func (m *machine) askSite() (*lease, *fetcher, error) {
 	m.network = true
+	clear(m.matched) // network drivers were skipped so far
 	m.loadForDevices()
 	l, err := m.acquireLease()
 	if err != nil {

@@ -37,8 +37,8 @@ func Prepare(ctx context.Context, in Input) error {
 }
 
 // makeInitrd packs the initrd: three archives, one behind the other, as the kernel takes them. The first, plain one
-// holds what differs between releases; the second /init; the third the chosen kernel modules as they are loaded and
-// their indexes under /lib/modules/RELEASE. So a change costs the compression of what changed.
+// holds what differs between releases; the second /init; the third the chosen kernel modules and their
+// indexes under /lib/modules/RELEASE. So a change costs the compression of what changed.
 func makeInitrd(ctx context.Context, s stages, in Input) (File, error) {
 	if in.Prepared != nil {
 		if err := in.Prepared(); err != nil {
@@ -112,7 +112,7 @@ func packModules(ctx context.Context, s stages, in Input) (File, error) {
 	if err != nil {
 		return File{}, err
 	}
-	inputs := []string{"module archive 2", in.Kernel.Version, string(modules.dep), string(modules.alias),
+	inputs := []string{"module archive 4", in.Kernel.Version, string(modules.dep), string(modules.alias),
 		string(modules.softdep)}
 	for _, e := range modules.files {
 		inputs = append(inputs, e.Path, string(e.Blob))
@@ -127,17 +127,36 @@ func packModules(ctx context.Context, s stages, in Input) (File, error) {
 				return err
 			}
 		}
-		for _, e := range modules.files {
-			content, err := in.Store.ReadFile(e.Blob)
-			if err != nil {
-				return err
-			}
-			if err := a.file(strings.TrimPrefix(e.Path, "/usr/"), 0o644, content); err != nil {
-				return err
-			}
-		}
-		return nil
+		return addModules(a, in, modules)
 	})
+}
+
+// largeDriver is the size in bytes from which a driver is compressed by itself. Those of virtio are smaller:
+// test/guest loads them as they are.
+const largeDriver = 512 << 10
+
+// addModules adds the files of the modules. Large drivers are most of the initrd and a machine needs few of them, so
+// each is compressed by itself, as NAME.ko.zst: /init decompresses only those that it loads.
+func addModules(a *cpio, in Input, modules *moduleSet) error {
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
+	if err != nil {
+		return err
+	}
+	defer encoder.Close()
+	for _, e := range modules.files {
+		content, err := in.Store.ReadFile(e.Blob)
+		if err != nil {
+			return err
+		}
+		name := strings.TrimPrefix(e.Path, "/usr/")
+		if len(content) >= largeDriver && strings.HasPrefix(e.Path, path.Join(modules.home, driversHome)) {
+			name, content = name+".zst", encoder.EncodeAll(content, nil)
+		}
+		if err := a.file(name, 0o644, content); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // packArchive packs one archive into one zstd frame, since the kernel takes each frame for an archive of its own.

@@ -196,10 +196,12 @@ units:
       ExecStart=/usr/bin/roostd render
       [Install]
       WantedBy=sysinit.target
+    # roostd waits for it, so the initrd marks the usual case in which there is nothing to grow.
     roost-grow.service: |
       [Unit]
       Description=Grow the state partition with its disk
       ConditionPathExists=/run/roost/boot.json
+      ConditionPathExists=!/run/roost/state-fills-disk
       Before=roostd.service
       [Service]
       Type=oneshot

@@ -1,0 +1,47 @@
+package main
+
+import (
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"roost/images/disk"
+)
+
+func TestFillsDisk(t *testing.T) {
+	const offset, size = 1 << 20, 96 << 20
+	ext4 := func(bytes uint32) []byte {
+		head := make([]byte, 2048)
+		binary.LittleEndian.PutUint32(head[1024+4:], bytes/4096)
+		head[1024+24], head[1024+56], head[1024+57] = 2, 0x53, 0xef
+		return head
+	}
+	for name, tt := range map[string]struct {
+		spare int64 // bytes of the disk after the partition
+		head  []byte
+		want  bool
+	}{
+		"full":                {1 << 20, ext4(size - disk.StateTail), true},
+		"fresh":               {1 << 20, []byte(disk.FreshMark), true},
+		"disk grew":           {8 << 20, ext4(size - disk.StateTail), false},
+		"fresh on large disk": {8 << 20, []byte(disk.FreshMark), false},
+		"growth interrupted":  {1 << 20, ext4(size - disk.StateTail - 4096), false},
+		"no file system":      {1 << 20, nil, false},
+	} {
+		file := func(content []byte, size int64) string {
+			path := filepath.Join(t.TempDir(), "device")
+			if err := os.WriteFile(path, content, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.Truncate(path, size); err != nil {
+				t.Fatal(err)
+			}
+			return path
+		}
+		table := &disk.Table{Partitions: []disk.Partition{{Name: disk.State, Offset: offset, Size: size}}}
+		if got := fillsDisk(file(nil, offset+size+tt.spare), table, file(tt.head, size), size); got != tt.want {
+			t.Errorf("%s: got %t, want %t", name, got, tt.want)
+		}
+	}
+}
