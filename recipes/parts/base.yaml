@@ -42,6 +42,23 @@ units:
     - dpkg-db-backup.timer          # dpkg's database is in the root image
     - e2scrub_all.timer             # for file systems on LVM only
     - e2scrub_reap.service
+    # Each of these would delay every boot, or the first one of every release.
+    - modprobe@efi_pstore.service              # the initrd has loaded it
+    - systemd-tmpfiles-setup-dev.service       # repeats its -early twin for users that are made at boot; none is
+    - systemd-udev-load-credentials.service    # udev's rules come from the image
+    - systemd-journal-catalog-update.service   # the explanations of journalctl -x
+    - systemd-update-done.service              # the image's caches are built with it
+remove:
+  # Generators run at every boot and every reload of systemd. These have nothing to generate here.
+  - /usr/lib/systemd/system-generators/systemd-getty-generator
+  - /usr/lib/systemd/system-generators/systemd-gpt-auto-generator
+  - /usr/lib/systemd/system-generators/systemd-hibernate-resume-generator
+  - /usr/lib/systemd/system-generators/systemd-run-generator
+  - /usr/lib/systemd/system-generators/systemd-ssh-generator
+  - /usr/lib/systemd/system-generators/systemd-system-update-generator
+  # udev starts these two mounts when their module is loaded.
+  - /usr/lib/systemd/system/sysinit.target.wants/sys-fs-fuse-connections.mount
+  - /usr/lib/systemd/system/sysinit.target.wants/sys-kernel-config.mount
 files:
   # systemd keeps the hardware watchdog that the initrd armed; a system that hangs is reset.
   - path: /usr/lib/systemd/system.conf.d/50-roost.conf

@@ -6,6 +6,7 @@ kernel:
     - loglevel=5
     - systemd.show_status=auto
     - systemd.ssh_auto=no            # ssh listens where the image says, nowhere else
+    - cryptomgr.notests              # as upstream's default; for FIPS mode, the self-tests of algorithms must run
   modules:
     # The last rule that matches a module decides; what a kept module needs comes along.
     - drop: kernel/sound/**
@@ -138,6 +139,7 @@ kernel:
     # What opens the root image.
     - keep: dm_mod
     - keep: dm_verity
+    - keep: sha256_ssse3             # SHA-NI or AVX2; dm-verity keeps the implementation that it finds at its start
     - keep: erofs
     - keep: overlay
     - keep: loop
