@@ -56,10 +56,16 @@ remove:
   - /usr/lib/systemd/system-generators/systemd-run-generator
   - /usr/lib/systemd/system-generators/systemd-ssh-generator
   - /usr/lib/systemd/system-generators/systemd-system-update-generator
-  # udev starts these two mounts when their module is loaded.
-  - /usr/lib/systemd/system/sysinit.target.wants/sys-fs-fuse-connections.mount
-  - /usr/lib/systemd/system/sysinit.target.wants/sys-kernel-config.mount
+  - /usr/lib/systemd/system/sysinit.target.wants/sys-kernel-config.mount          # udev starts it with its module
+  - /usr/lib/systemd/system/sysinit.target.wants/sys-fs-fuse-connections.mount    # only for debugging FUSE
 files:
+  # Coldplug for devices only: events for buses, drivers and loaded modules are half of all. Drivers of network
+  # interfaces are loaded before the 63 virtual terminals are processed.
+  - path: /usr/lib/systemd/system/systemd-udev-trigger.service.d/50-roost.conf
+    content: |
+      [Service]
+      ExecStart=
+      ExecStart=-udevadm trigger --type=devices --action=add --prioritized-subsystem=block,tpmrm,net,pci,virtio
   # systemd keeps the hardware watchdog that the initrd armed; a system that hangs is reset.
   - path: /usr/lib/systemd/system.conf.d/50-roost.conf
     content: |
