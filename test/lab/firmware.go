@@ -43,7 +43,10 @@ type accelerator struct {
 
 var (
 	kvm = accelerator{name: "kvm", cpu: "host", args: []string{"-accel", "kvm"}}
-	tcg = accelerator{name: "tcg", cpu: "max,la57=off", args: []string{"-accel", "tcg,thread=multi,tb-size=512"}}
+	// With erms and fsrm the guest clears and copies memory by string instructions of single bytes, which QEMU
+	// emulates one at a time.
+	tcg = accelerator{name: "tcg", cpu: "max,la57=off,erms=off,fsrm=off",
+		args: []string{"-accel", "tcg,thread=multi,tb-size=512"}}
 )
 
 // probeAccelerator finds out whether KVM really runs firmware here: /dev/kvm may open and still not be able to. The
