@@ -21,7 +21,8 @@ import (
 const debianInitrd = "initramfs-tools"
 
 // boot compares the time from the moment the firmware starts a file to the first word of roostd: our initrd, and
-// Debian's own with the same kernel, command line, root image, hash tree and first-boot work, on the same disk.
+// Debian's own with the same kernel and first-boot work, on the same disk. The peer boots our root image and command
+// line, so that only the initrds differ; with -boot-peer it boots those of an earlier release.
 func (b *bench) boot(ctx context.Context) ([]Row, error) {
 	e, err := b.built(ctx)
 	if err != nil {
@@ -31,6 +32,15 @@ func (b *bench) boot(ctx context.Context) ([]Row, error) {
 		return nil, err
 	}
 	whole := Row{What: "boot: firmware hand-over to roostd, disk, verity", Unit: Seconds}
+	own := system{edge: e, dir: "ours"}
+	peer, userspace := own, "our root image and kernel arguments"
+	if b.before != "" {
+		if peer, err = b.earlier(ctx, e); err != nil {
+			return nil, fmt.Errorf("cannot use the release in %s: %w", b.before, err)
+		}
+		userspace = "the root image and kernel arguments of an earlier release"
+		whole.Target = Target{Times: 1.6}
+	}
 	kernel := Row{What: "boot: of which kernel and initrd, to systemd", Unit: Seconds}
 	size := Row{What: "initrd, kernel modules included", Unit: Megabytes}
 	l, err := b.upLab(ctx)
@@ -41,19 +51,21 @@ func (b *bench) boot(ctx context.Context) ([]Row, error) {
 	const what = "roostd's first word: what it is; a fresh disk, whose state partition is formatted on the way"
 	for _, side := range []struct {
 		who, machine, note string
+		system             system
 		make               func(context.Context, *edge) (initrd []byte, err error)
 	}{
-		{ours, "ours", what, func(context.Context, *edge) ([]byte, error) {
+		{ours, "ours", what, own, func(context.Context, *edge) ([]byte, error) {
 			return os.ReadFile(b.path("ours", "initrd"))
 		}},
-		{debianInitrd, "debian", "MODULES=most; a local-top script calls veritysetup, a local-bottom script lays /var and /etc as ours does", b.debianInitrd},
+		{debianInitrd, "debian", "boots " + userspace + "; MODULES=most; a local-top script calls veritysetup, " +
+			"a local-bottom script mounts /var and /etc as ours does", peer, b.debianInitrd},
 	} {
 		var best phases
-		initrd, err := side.make(ctx, e)
+		initrd, err := side.make(ctx, side.system.edge)
 		for n := 0; n < 2 && err == nil; n++ {
 			b.say("boot: %s, %d of 2", side.who, n+1)
 			var p phases
-			p, err = b.bootOnce(ctx, l, fmt.Sprint(side.machine, n), e, initrd)
+			p, err = b.bootOnce(ctx, l, fmt.Sprint(side.machine, n), side.system, initrd)
 			if err == nil && (best.whole == 0 || p.whole < best.whole) {
 				best = p
 			}
@@ -70,6 +82,26 @@ func (b *bench) boot(ctx context.Context) ([]Row, error) {
 		}
 	}
 	return []Row{whole, kernel, size}, nil
+}
+
+// system is a release to boot.
+type system struct {
+	*edge
+	dir string // of the work directory, with its root image and hash tree
+}
+
+// earlier unpacks the release that -boot-peer names. It must have the kernel of e.
+func (b *bench) earlier(ctx context.Context, e *edge) (system, error) {
+	s := system{dir: "earlier"}
+	r, err := b.unpackRelease(ctx, b.before, s.dir)
+	if err != nil {
+		return s, err
+	}
+	if r.Kernel != e.release.Kernel {
+		return s, fmt.Errorf("its kernel is %s, and ours is %s", r.Kernel, e.release.Kernel)
+	}
+	s.edge = &edge{lock: e.lock, leaf: e.leaf, release: r}
+	return s, nil
 }
 
 // debianInitrd makes an initrd with initramfs-tools in the tool tree, for our kernel and root image.
@@ -146,15 +178,15 @@ echo '<4>%s' > /dev/kmsg
 }
 
 // bootOnce makes a disk with an initrd, boots it, and returns how long each phase took.
-func (b *bench) bootOnce(ctx context.Context, l *lab.Lab, name string, e *edge, initrd []byte) (phases, error) {
+func (b *bench) bootOnce(ctx context.Context, l *lab.Lab, name string, s system, initrd []byte) (phases, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
 	image := b.path("boot.raw")
 	defer os.Remove(image) // a sparse file that only the machine's copy needs
-	if err := b.writeDisk(image, e.release, initrd); err != nil {
+	if err := b.writeDisk(image, s, initrd); err != nil {
 		return phases{}, err
 	}
-	m, err := l.Add(lab.Spec{Name: name, Disk: e.release.Needs.Disk, Image: image})
+	m, err := l.Add(lab.Spec{Name: name, Disk: s.release.Needs.Disk, Image: image})
 	if err != nil {
 		return phases{}, err
 	}
@@ -169,7 +201,8 @@ func (b *bench) bootOnce(ctx context.Context, l *lab.Lab, name string, e *edge, 
 }
 
 // writeDisk makes a disk of the release with a UKI of that initrd.
-func (b *bench) writeDisk(path string, r *images.Release, initrd []byte) error {
+func (b *bench) writeDisk(path string, s system, initrd []byte) error {
+	r := s.release
 	parts := uki.Parts{CommandLine: r.CommandLine, Uname: r.Kernel, SBAT: "roost,1,Roost,edge,1,https://example.org\n",
 		Initrd: initrd}
 	var err error
@@ -193,7 +226,7 @@ func (b *bench) writeDisk(path string, r *images.Release, initrd []byte) error {
 		return err
 	}
 	for kind, to := range map[images.Kind]*media.Part{images.KindRoot: &p.Root, images.KindVerity: &p.Verity} {
-		f, err := os.Open(b.path("ours", string(kind)))
+		f, err := os.Open(b.path(s.dir, string(kind)))
 		if err != nil {
 			return err
 		}

@@ -51,7 +51,8 @@ func (b *bench) makeEdge(ctx context.Context) (*edge, error) {
 	if e.release, e.cold, err = b.roostBuild(ctx, "edge.yaml"); err != nil {
 		return nil, err
 	}
-	return e, b.unpackRelease(ctx)
+	_, err = b.unpackRelease(ctx, b.path("depot"), "ours")
+	return e, err
 }
 
 // prepare makes the command, keys, locks and a cache that holds packages only.
@@ -215,32 +216,35 @@ func parseStages(words string) string {
 	return strings.Join(stages, ", ")
 }
 
-// unpackRelease puts the parts of the release where peers and machines find them: ours/uki, root, verity, loader.
-func (b *bench) unpackRelease(ctx context.Context) error {
-	d, err := depot.Open(ctx, b.path("depot"), depot.Options{})
+// unpackRelease puts the parts of a depot's release where peers and machines find them: dir/uki, root, verity, loader.
+func (b *bench) unpackRelease(ctx context.Context, from, dir string) (*images.Release, error) {
+	if err := os.MkdirAll(b.path(dir), 0o755); err != nil {
+		return nil, err
+	}
+	d, err := depot.Open(ctx, from, depot.Options{})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer d.Close()
 	r, err := d.Get(ctx, "edge:1.0.0")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, kind := range images.Kinds() {
 		body, _, err := r.Content(ctx, kind)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		f, err := os.Create(b.path("ours", string(kind)))
+		f, err := os.Create(b.path(dir, string(kind)))
 		if err != nil {
-			return errors.Join(err, body.Close())
+			return nil, errors.Join(err, body.Close())
 		}
 		_, err = io.Copy(f, body)
 		if err := errors.Join(err, f.Close(), body.Close()); err != nil {
-			return fmt.Errorf("cannot unpack %s: %w", kind, err)
+			return nil, fmt.Errorf("cannot unpack %s: %w", kind, err)
 		}
 	}
-	return nil
+	return r.Document, nil
 }
 
 // build compares the time to make edge, and holds its sizes against the targets.

@@ -32,6 +32,7 @@ type bench struct {
 	dir    string // absolute; everything that is made lies here
 	source string // Roost's sources, absolute
 	mirror string // Debian mirror, as roost's --mirror
+	before string // depot with the release whose root image the peer boots; empty: ours
 	words  io.Writer
 	begun  time.Time
 	table  Table
@@ -65,6 +66,8 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	dir := flags.String("dir", filepath.Join("out", "bench"),
 		"work directory; its tool tree and packages are used again")
 	flags.StringVar(&b.mirror, "mirror", "", "Debian mirror; default $ROOST_MIRROR, else what this computer's apt uses")
+	flags.StringVar(&b.before, "boot-peer", "",
+		"depot with an earlier release edge:1.0.0, whose userspace and kernel arguments the peer of boot gets")
 	text := flags.String("role", "", "used by the command itself, for its helpers in network namespaces")
 	if err := flags.Parse(args); err != nil {
 		return 2
