@@ -555,3 +555,32 @@ func run(t testing.TB, name string, args ...string) string {
 	}
 	return string(out)
 }
+
+func TestLargeDriversAreCompressed(t *testing.T) {
+	w, tree := newWorkshop(t), files()
+	tree[home+"/modules.dep"] += "kernel/drivers/large.ko: kernel/drivers/small.ko\nkernel/drivers/small.ko:\n"
+	tree[home+"/kernel/drivers/large.ko"] = strings.Repeat(".", 1<<20)
+	tree[home+"/kernel/drivers/small.ko"] = "."
+	in := w.input(tree)
+	in.InitrdModules = []recipe.Rule{{Keep: true, Pattern: "large"}}
+	archive, err := os.ReadFile(w.pack(in).Initrd.Path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	decompress := func(packed string) string {
+		path := filepath.Join(t.TempDir(), "packed.zst")
+		if err := os.WriteFile(path, []byte(packed), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return run(t, "zstd", "-dc", path)
+	}
+	_, rest := unpack(t, string(archive))
+	_, rest = unpack(t, decompress(strings.TrimLeft(rest, "\x00")))
+	modules, _ := unpack(t, rest)
+	dir := "lib/modules/" + release + "/kernel/drivers/"
+	large := decompress(strings.TrimPrefix(modules[dir+"large.ko.zst"], "100644 "))
+	if large != tree[home+"/kernel/drivers/large.ko"] || modules[dir+"large.ko"] != "" ||
+		modules[dir+"small.ko"] != "100644 ." {
+		t.Errorf("the initrd has %q", slices.Sorted(maps.Keys(modules)))
+	}
+}
