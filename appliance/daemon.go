@@ -63,7 +63,8 @@ type daemon struct {
 
 // openDaemon reads what this machine is.
 func openDaemon(root string, log *slog.Logger) (d *daemon, err error) {
-	d = &daemon{root: root, machine: linux.Machine{Root: root}, log: log, watchdog: linux.NewWatchdog(time.Now, log)}
+	machine := linux.Machine{Root: root, Bus: &linux.Bus{}}
+	d = &daemon{root: root, machine: machine, log: log, watchdog: linux.NewWatchdog(time.Now, log)}
 	if d.boot, err = d.machine.Boot(); err != nil {
 		return nil, err
 	}

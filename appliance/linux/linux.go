@@ -25,6 +25,7 @@ import (
 // Machine is the machine below Root, which is / except in tests.
 type Machine struct {
 	Root string
+	Bus  *Bus // optional
 }
 
 func (m Machine) path(elem ...string) string {

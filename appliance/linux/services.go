@@ -13,11 +13,11 @@ import (
 
 // UnitStarted returns when the main process of a service started; the zero time when none runs.
 func (m Machine) UnitStarted(ctx context.Context, unit string) (time.Time, error) {
-	conn, err := bus(ctx)
+	conn, err := m.Bus.get(ctx)
 	if err != nil {
 		return time.Time{}, err
 	}
-	defer conn.Close()
+	defer m.Bus.put(ctx, conn)
 	property, err := conn.GetUnitTypePropertyContext(ctx, unit, "Service", "ExecMainStartTimestamp")
 	if err != nil {
 		return time.Time{}, fmt.Errorf("cannot read start of %s: %w", unit, err)
@@ -31,11 +31,11 @@ func (m Machine) UnitStarted(ctx context.Context, unit string) (time.Time, error
 
 // Restarts returns how often systemd has restarted a service by itself since somebody started it.
 func (m Machine) Restarts(ctx context.Context, unit string) (int, error) {
-	conn, err := bus(ctx)
+	conn, err := m.Bus.get(ctx)
 	if err != nil {
 		return 0, err
 	}
-	defer conn.Close()
+	defer m.Bus.put(ctx, conn)
 	property, err := conn.GetUnitTypePropertyContext(ctx, unit, "Service", "NRestarts")
 	if err != nil {
 		return 0, fmt.Errorf("cannot read restarts of %s: %w", unit, err)

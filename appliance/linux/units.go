@@ -27,11 +27,11 @@ func bus(ctx context.Context) (*dbus.Conn, error) {
 
 // UnitState returns the active state of a unit: active, inactive, failed, activating …
 func (m Machine) UnitState(ctx context.Context, unit string) (string, error) {
-	conn, err := bus(ctx)
+	conn, err := m.Bus.get(ctx)
 	if err != nil {
 		return "", err
 	}
-	defer conn.Close()
+	defer m.Bus.put(ctx, conn)
 	property, err := conn.GetUnitPropertyContext(ctx, unit, "ActiveState")
 	if err != nil {
 		return "", fmt.Errorf("cannot read state of %s: %w", unit, err)
@@ -41,19 +41,19 @@ func (m Machine) UnitState(ctx context.Context, unit string) (string, error) {
 }
 
 // FailedUnits returns the names of units that failed, sorted.
-func (m Machine) FailedUnits(ctx context.Context) ([]string, error) { return unitsIn(ctx, "failed") }
+func (m Machine) FailedUnits(ctx context.Context) ([]string, error) { return m.unitsIn(ctx, "failed") }
 
 // RestartingUnits returns the names of services that wait for systemd to start them again, sorted.
 func (m Machine) RestartingUnits(ctx context.Context) ([]string, error) {
-	return unitsIn(ctx, "auto-restart", "auto-restart-queued")
+	return m.unitsIn(ctx, "auto-restart", "auto-restart-queued")
 }
 
-func unitsIn(ctx context.Context, states ...string) ([]string, error) {
-	conn, err := bus(ctx)
+func (m Machine) unitsIn(ctx context.Context, states ...string) ([]string, error) {
+	conn, err := m.Bus.get(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer conn.Close()
+	defer m.Bus.put(ctx, conn)
 	units, err := conn.ListUnitsFilteredContext(ctx, states)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list %s units: %w", states[0], err)

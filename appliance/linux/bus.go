@@ -1,0 +1,38 @@
+package linux
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/coreos/go-systemd/v22/dbus"
+)
+
+// Bus keeps a connection to systemd between the queries of health checks. Connecting costs far more than a query,
+// and wakes every other client of the bus. The zero value is ready to use; a nil Bus connects for each query.
+type Bus struct {
+	idle atomic.Pointer[dbus.Conn]
+}
+
+// get returns a connection that only the caller uses, until it calls put.
+func (b *Bus) get(ctx context.Context) (*dbus.Conn, error) {
+	if b == nil {
+		return bus(ctx)
+	}
+	if conn := b.idle.Swap(nil); conn != nil {
+		if conn.Connected() {
+			return conn, nil
+		}
+		conn.Close()
+	}
+	// A connection ends with its context, so ctx may cancel only the attempt to connect.
+	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer context.AfterFunc(ctx, cancel)()
+	return bus(lasting)
+}
+
+// put keeps the connection for the next query, unless this one was cancelled: the connection may hang.
+func (b *Bus) put(ctx context.Context, conn *dbus.Conn) {
+	if b == nil || ctx.Err() != nil || !b.idle.CompareAndSwap(nil, conn) {
+		conn.Close()
+	}
+}
