@@ -43,8 +43,12 @@ func (m *machine) mountState() error {
 	if err := m.prepareState(); err != nil {
 		return err
 	}
+	// The kernel records the source as it is given, and resize2fs looks for the mount by the device's later path.
+	if err := os.Symlink(sysroot+m.root.state, m.root.state); err != nil {
+		return fmt.Errorf("cannot mount the state partition: %v", err)
+	}
 	if err := unix.Mount(
-		sysroot+m.root.state, sysroot+"/var", "ext4", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOATIME, "commit=5",
+		m.root.state, sysroot+"/var", "ext4", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOATIME, "commit=5",
 	); err != nil {
 		return fmt.Errorf("cannot mount the state partition %s: %v", m.root.state, err)
 	}
