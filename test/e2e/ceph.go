@@ -17,9 +17,7 @@ func (s *Site) CheckCeph(ctx context.Context) error {
 	if err == nil && strings.Count(list, `"osd_id"`) < 3 {
 		err = fmt.Errorf("ceph-volume sees %s", list)
 	}
-	// The script may have been killed, and the cluster may not answer.
-	unmounted := Tool(context.WithoutCancel(ctx), "umount", "--force", "--lazy", s.Path("access", "mounted"))
-	return errors.Join(err, unmounted)
+	return err
 }
 
 // WithCephFS mounts the file system for a script, as a user whose keyring is in the directory access. ceph-fuse
