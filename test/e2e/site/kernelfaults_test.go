@@ -35,9 +35,9 @@ func TestVerity(t *testing.T) {
 	s.Step("give the site an SSH key", s.allowLogin)
 	s.AddWorker()
 	s.Step("a damaged block of the running slot is an alarm", func(ctx context.Context) error {
-		const damage = `last=$(($(blockdev --getsize64 /dev/mapper/root) / 4096 - 1))
+		const damage = `last=$(($(blockdev --getsize64 /dev/dm-0) / 4096 - 1))
 dd if=/dev/urandom of=/dev/disk/by-partlabel/root-a bs=4096 seek=$last count=1 oflag=direct
-! dd if=/dev/mapper/root of=/dev/null bs=4096 skip=$last count=1 iflag=direct`
+! dd if=/dev/dm-0 of=/dev/null bs=4096 skip=$last count=1 iflag=direct`
 		root, err := s.logIn(ctx, "root", "worker-0")
 		if err != nil {
 			return err
