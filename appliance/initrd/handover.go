@@ -24,7 +24,6 @@ func (m *machine) openRoot() error {
 			return fmt.Errorf("cannot move %s into the root image: %v", dir, err)
 		}
 	}
-	mountOptional(sysroot)
 	if err := m.mountState(); err != nil {
 		return err
 	}

@@ -41,32 +41,6 @@ func mountEarly() error {
 	return nil
 }
 
-// mountOptional mounts the kernel's file systems for which systemd would start two programs each, with the options
-// of its units. It leaves to systemd what fails, and what the image masks or configures.
-func mountOptional(root string) {
-	for _, m := range []struct {
-		unit, target, kind string
-		flags              uintptr
-	}{
-		{"dev-hugepages.mount", "/dev/hugepages", "hugetlbfs", 0},
-		{"dev-mqueue.mount", "/dev/mqueue", "mqueue", unix.MS_NOEXEC},
-		{"sys-kernel-debug.mount", "/sys/kernel/debug", "debugfs", unix.MS_NOEXEC},
-		{"sys-kernel-tracing.mount", "/sys/kernel/tracing", "tracefs", unix.MS_NOEXEC},
-	} {
-		if startsUnchanged(root, m.unit) && os.MkdirAll(root+m.target, 0o755) == nil {
-			_ = unix.Mount(m.kind, root+m.target, m.kind, unix.MS_NOSUID|unix.MS_NODEV|m.flags, "")
-		}
-	}
-}
-
-// startsUnchanged reports whether the image starts a unit of systemd's early boot, without a mask or a drop-in.
-func startsUnchanged(root, unit string) bool {
-	exists := func(path string) bool { _, err := os.Lstat(root + path); return err == nil }
-	const vendor, local = "/usr/lib/systemd/system/", "/etc/systemd/system/"
-	return exists(vendor+"sysinit.target.wants/"+unit) &&
-		!exists(local+unit) && !exists(local+unit+".d") && !exists(vendor+unit+".d")
-}
-
 // mountVariables makes EFI variables readable; their file system is a module in Debian's kernels. Without EFI there are
 // none, and every reader of them treats that as absent.
 func mountVariables() error {
