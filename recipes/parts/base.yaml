@@ -47,25 +47,19 @@ units:
     - systemd-tmpfiles-setup-dev.service       # repeats its -early twin for users that are made at boot; none is
     - systemd-udev-load-credentials.service    # udev's rules come from the image
     - systemd-journal-catalog-update.service   # the explanations of journalctl -x
-    - systemd-update-done.service              # the image's caches are built with it
 remove:
   # Generators run at every boot and every reload of systemd. These have nothing to generate here.
-  - /usr/lib/systemd/system-generators/systemd-getty-generator
-  - /usr/lib/systemd/system-generators/systemd-gpt-auto-generator
   - /usr/lib/systemd/system-generators/systemd-hibernate-resume-generator
-  - /usr/lib/systemd/system-generators/systemd-run-generator
-  - /usr/lib/systemd/system-generators/systemd-ssh-generator
   - /usr/lib/systemd/system-generators/systemd-system-update-generator
-  - /usr/lib/systemd/system/sysinit.target.wants/sys-kernel-config.mount          # udev starts it with its module
-  - /usr/lib/systemd/system/sysinit.target.wants/sys-fs-fuse-connections.mount    # only for debugging FUSE
 files:
-  # Coldplug for devices only: events for buses, drivers and loaded modules are half of all. Drivers of network
-  # interfaces are loaded before the 63 virtual terminals are processed.
+  # Coldplug leaves out buses and drivers, for which there are no rules. Drivers of network interfaces are loaded before
+  # the 63 virtual terminals and the events of loaded modules are processed.
   - path: /usr/lib/systemd/system/systemd-udev-trigger.service.d/50-roost.conf
     content: |
       [Service]
       ExecStart=
       ExecStart=-udevadm trigger --type=devices --action=add --prioritized-subsystem=block,tpmrm,net,pci,virtio
+      ExecStart=-udevadm trigger --type=subsystems --action=add --subsystem-match=module
   # systemd keeps the hardware watchdog that the initrd armed; a system that hangs is reset.
   - path: /usr/lib/systemd/system.conf.d/50-roost.conf
     content: |

@@ -6,7 +6,7 @@ kernel:
     - loglevel=5
     - systemd.show_status=auto
     - systemd.ssh_auto=no            # ssh listens where the image says, nowhere else
-    - cryptomgr.notests              # as upstream's default; for FIPS mode, the self-tests of algorithms must run
+    - cryptomgr.notests              # no self-tests of algorithms, as upstream's default; fips=1 overrides it
   modules:
     # The last rule that matches a module decides; what a kept module needs comes along.
     - drop: kernel/sound/**

@@ -142,10 +142,12 @@ sysctl:
   kernel.keys.root_maxkeys: 1000000
   kernel.keys.root_maxbytes: 25000000
 files:
+  # A privileged pod gets the loop devices that exist when it starts.
   - path: /usr/lib/modules-load.d/kubernetes.conf
     content: |
       overlay
       nf_conntrack
+      loop
   # The kubelet ends pods before the machine goes down, and logind waits for it: as long as the kubelet takes at most, and a moment.
   - path: /usr/lib/systemd/logind.conf.d/50-kubernetes.conf
     content: |
