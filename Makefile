@@ -32,7 +32,7 @@ run: host runner
 # The scenarios and what they need are in test/runner/scenarios.yaml; test/README.md describes the targets.
 NEEDS := GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 go run ./test/runner needs
 
-check test: HOST += $(shell $(NEEDS) test)
+check test: HOST += $(shell $(NEEDS))
 check: lint host runner out/docker-registry out/judges
 	$(ROOT) out/runner check $(BASE)
 
@@ -52,6 +52,7 @@ runner:
 lint:
 	@unformatted=$$(gofmt -l $$(git ls-files --cached --others --exclude-standard '*.go' | xargs ls -d 2>/dev/null)); \
 	 test -z "$$unformatted" || { echo "Run gofmt -w on:" $$unformatted; exit 1; }
+	@echo "Linting: some minutes the first time, and silent; then seconds."
 	go vet ./...
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	go test -vet=off ./test ./test/runner

@@ -37,7 +37,7 @@ const SiteName = "demo"
 // Site is the site of one scenario, with its lab.
 type Site struct {
 	T       *testing.T
-	Name    string    // of the lab
+	Name    string    // of the lab, which differs between runs
 	Out     io.Writer // progress for a person
 	Fixture *Fixture
 	Virtual bool // components run in a virtual machine, not in a container
@@ -76,7 +76,7 @@ func New(t *testing.T, name string) *Site {
 	}
 	s := &Site{
 		T:        t,
-		Name:     fmt.Sprintf("t%07x", crc32.ChecksumIEEE([]byte(name))>>4),
+		Name:     fmt.Sprintf("t%07x", crc32.ChecksumIEEE([]byte(run+name))>>4),
 		Out:      t.Output(),
 		dir:      filepath.Join(run, name),
 		watchdog: newWatchdog(),

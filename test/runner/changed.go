@@ -46,7 +46,7 @@ func changedPackages(root, base string) ([]string, error) {
 	}
 	files, err := changedFiles(root, base)
 	if err != nil {
-		return nil, fmt.Errorf("cannot find what has changed since %s: %w", base, err)
+		return nil, fmt.Errorf("cannot find what has changed since %s; BASE must name a commit: %w", base, err)
 	}
 	if slices.Contains(files, "go.mod") {
 		return []string{"./..."}, nil

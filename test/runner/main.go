@@ -4,7 +4,7 @@
 //	runner test            the tests of all packages, then the scenarios of that tier
 //	runner run             the scenario that shows the main job
 //	runner soak [NAME]     one scenario, with a record; without a name, the list
-//	runner needs NAME      the Debian packages that a scenario or a tier needs beyond those of make host
+//	runner needs [NAME]    the Debian packages that make test or a scenario needs beyond those of make host
 //
 // Promises: no result comes from Go's test cache, which cannot see what a test compiles or boots. A run fails if a test
 // that the table names does not run, or if a test is skipped without being on the list. It imports nothing of the
@@ -61,11 +61,12 @@ func dispatch(ctx context.Context, verb, arg string) error {
 		return table.list(os.Stdout, ".")
 	case verb == "soak":
 		return r.soak(ctx, arg)
+	case verb == "needs" && arg == "":
+		fmt.Println(strings.Join(table.ofTier(tierTest).needs(), " "))
+		return nil
 	case verb == "needs":
-		if len(table.ofTier(arg)) == 0 {
-			_, err = table.find(arg)
-		}
-		fmt.Println(strings.Join(table.needs(arg), " "))
+		s, err := table.find(arg)
+		fmt.Println(strings.Join(s.Needs, " "))
 		return err
 	}
 	return errors.New("want check, test, run, soak or needs")
@@ -149,6 +150,10 @@ func (r *run) soak(ctx context.Context, name string) error {
 			return errors.New("interrupted; the record is unchanged")
 		}
 		record.finish(err, time.Since(start), r.figures)
-		return errors.Join(err, record.write("."))
+		if lost := record.write("."); lost != nil {
+			return errors.Join(err, lost)
+		}
+		fmt.Fprintf(r.out, "\nWrote %s; commit it.\n", recordPath(".", name))
+		return err
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 // checkout makes a git repository of a module named roost with these files, and changes to it.
 func checkout(t *testing.T, files map[string]string) {
+	t.Setenv("GOTMPDIR", t.TempDir()) // a go command that is stopped leaves its files
 	t.Chdir(t.TempDir())
 	write(t, "go.mod", "module roost\n\ngo 1.26\n")
 	for name, text := range files {

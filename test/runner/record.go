@@ -100,6 +100,9 @@ func readRecord(root, name string) (*Record, error) {
 	if err == nil {
 		err = json.Unmarshal(text, r)
 	}
+	if err == nil && (r.Scenario != name || len(r.Commit) < 40 || r.Result != passed && r.Result != failed) {
+		err = errors.New("its scenario, commit or result is missing")
+	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the record of %s: %w; make soak NAME=%[1]s replaces it", name, err)
 	}

@@ -141,7 +141,7 @@ func (r *report) verdict() error {
 	for _, name := range r.scenario.Tests {
 		if len(r.problems) == 0 &&
 			!slices.ContainsFunc(r.results, func(t result) bool { return t.Test == name && t.Action == "pass" }) {
-			problems = append(problems, fmt.Errorf("test %s did not run", name))
+			problems = append(problems, fmt.Errorf("test %s did not run; check its name in %s", name, tablePath))
 		}
 	}
 	return errors.Join(problems...)

@@ -10,6 +10,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
+const tablePath = "test/runner/scenarios.yaml"
+
 //go:embed scenarios.yaml
 var tableText []byte
 
@@ -46,7 +48,7 @@ func readTable() (t Table, err error) {
 func (t Table) find(name string) (Scenario, error) {
 	i := slices.IndexFunc(t, func(s Scenario) bool { return s.Name == name })
 	if i < 0 {
-		return Scenario{}, fmt.Errorf("there is no scenario %q; make soak lists them", name)
+		return Scenario{}, fmt.Errorf("there is no scenario %q in %s; make soak lists them", name, tablePath)
 	}
 	return t[i], nil
 }
@@ -55,12 +57,10 @@ func (t Table) ofTier(tier string) Table {
 	return slices.DeleteFunc(slices.Clone(t), func(s Scenario) bool { return s.Tier != tier })
 }
 
-// needs returns the Debian packages of the scenarios that have one of these names or tiers.
-func (t Table) needs(selectors ...string) (packages []string) {
+// needs returns the Debian packages that the scenarios need.
+func (t Table) needs() (packages []string) {
 	for _, s := range t {
-		if slices.Contains(selectors, s.Name) || slices.Contains(selectors, s.Tier) {
-			packages = append(packages, s.Needs...)
-		}
+		packages = append(packages, s.Needs...)
 	}
 	slices.Sort(packages)
 	return slices.Compact(packages)

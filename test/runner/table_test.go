@@ -79,12 +79,15 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// TestVariantsAreScenarios finds long variants of tests that no scenario selects. They are not skipped, so a run cannot
-// notice them.
-func TestVariantsAreScenarios(t *testing.T) {
+// TestNamesAreInTheTable finds tests, and long variants of tests, that wait for a scenario which does not exist.
+func TestNamesAreInTheTable(t *testing.T) {
 	all, calls := table(t), 0
 	eachFile(t, "_test.go", func(path, text string) {
-		for _, call := range regexp.MustCompile(`scenario\.Is\([^)]*\)`).FindAllString(text, -1) {
+		selectors := `scenario\.(Is|Require)\(`
+		if strings.HasPrefix(path, "test/e2e/") {
+			selectors += `|start\(t,`
+		}
+		for _, call := range regexp.MustCompile(`\b(`+selectors+`)[^)]*\)`).FindAllString(text, -1) {
 			for _, name := range regexp.MustCompile(`"([^"]+)"`).FindAllStringSubmatch(call, -1) {
 				calls++
 				if _, err := all.find(name[1]); err != nil {
@@ -94,7 +97,7 @@ func TestVariantsAreScenarios(t *testing.T) {
 		}
 	})
 	if calls == 0 {
-		t.Error("found no test with a long variant")
+		t.Error("found no test that names a scenario")
 	}
 }
 
@@ -104,13 +107,15 @@ var citation = regexp.MustCompile(
 
 // TestDocsCitePassingScenarios keeps documents from resting on a scenario that has failed or never run.
 func TestDocsCitePassingScenarios(t *testing.T) {
-	cited := 0
+	all, cited := table(t), 0
 	eachFile(t, ".md", func(path, text string) {
 		for _, found := range citation.FindAllStringSubmatch(text, -1) {
 			cited++
 			name := strings.Join(found[1:], "")
-			if r, err := readRecord(root, name); err != nil || r == nil || r.Result != passed {
-				t.Errorf("%s cites the scenario %s, which has no passing record: %v", path, name, err)
+			if _, err := all.find(name); err != nil {
+				t.Errorf("%s cites %s: %v", path, found[0], err)
+			} else if r, _ := readRecord(root, name); r == nil || r.Result != passed {
+				t.Errorf("%s cites %s, which has no passing record; run make soak NAME=%[2]s", path, name)
 			}
 		}
 	})
@@ -131,8 +136,8 @@ func TestRecords(t *testing.T) {
 			t.Errorf("%s: %v", path, err)
 		}
 		r, err := readRecord(root, name)
-		if err != nil || r.Scenario != name || len(r.Commit) < 40 {
-			t.Fatalf("%s is no record of %s: %v", path, name, err)
+		if err != nil {
+			t.Fatal(err)
 		}
 		if took, err := time.ParseDuration(r.Duration); err != nil || took > time.Hour && r.Result == passed {
 			t.Errorf("%s took %s: run it on an idle computer, or split it", name, r.Duration)
