@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,6 +32,9 @@ func (s *Site) Roost(ctx context.Context, args ...string) error {
 	var stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = progressWriter{s}, io.MultiWriter(&stderr, progressWriter{s})
 	fmt.Fprintf(s.Out, "      $ roost %s\n", strings.Join(args, " "))
+	if slices.Contains(args, "--wait") { // the command is silent while a host writes its slot
+		defer s.followHosts(ctx)()
+	}
 	if err := s.Run(cmd); err != nil {
 		return fmt.Errorf("roost %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(stderr.String()))
 	}

@@ -62,27 +62,32 @@ func (s *Site) Active(ctx context.Context) (string, error) {
 	return "", fmt.Errorf("no controller is active: %+v", status.Store)
 }
 
-// FailOver powers the active controller off, checks that another takes changes, and brings it back.
-func (s *Site) FailOver(ctx context.Context) error {
-	name, err := s.Active(ctx)
-	if err != nil {
-		return err
+// LoseActive powers the active controller off, and checks that another takes changes. It returns the names of both.
+func (s *Site) LoseActive(ctx context.Context) (lost, next string, err error) {
+	if lost, err = s.Active(ctx); err != nil {
+		return "", "", err
 	}
-	if err := s.MachineOf(name).PowerOff(); err != nil {
-		return err
+	if err := s.MachineOf(lost).PowerOff(); err != nil {
+		return "", "", err
 	}
 	start := time.Now()
 	if err := s.Roost(ctx, "release", "use", s.Digest("1")); err != nil {
+		return "", "", err
+	}
+	s.Figure("from the loss of "+lost+" to a change of the site", Since(start))
+	if next, err = s.Active(ctx); err != nil || next == lost || next == "witness-0" {
+		return "", "", fmt.Errorf("%q is active after the loss of %s: %w", next, lost, err)
+	}
+	return lost, next, s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return HasAlarm(list, "quorum-at-risk") })
+}
+
+// FailOver is [Site.LoseActive], after which the lost controller comes back.
+func (s *Site) FailOver(ctx context.Context) error {
+	lost, _, err := s.LoseActive(ctx)
+	if err != nil {
 		return err
 	}
-	s.Figure("from the loss of "+name+" to a change of the site", Since(start))
-	if next, err := s.Active(ctx); err != nil || next == name || next == "witness-0" {
-		return fmt.Errorf("%q is active after the loss of %s: %w", next, name, err)
-	}
-	if err := s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return HasAlarm(list, "quorum-at-risk") }); err != nil {
-		return err
-	}
-	if err := s.MachineOf(name).PowerOn(ctx); err != nil {
+	if err := s.MachineOf(lost).PowerOn(ctx); err != nil {
 		return err
 	}
 	return s.AwaitVoters(ctx, 3)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"roost/appliance/api"
@@ -38,6 +39,17 @@ func (s *Site) AwaitHost(ctx context.Context, name string, want func(*api.Host) 
 		if !linux.Sleep(ctx, time.Second) {
 			return nil, fmt.Errorf("%s is not as wanted: %w", name, last)
 		}
+	}
+}
+
+// followHosts counts new states of hosts as progress, until stop is called.
+func (s *Site) followHosts(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var following sync.WaitGroup
+	following.Go(func() { _, _ = s.AwaitHost(ctx, "", nil) }) // no host has that name
+	return func() {
+		cancel()
+		following.Wait()
 	}
 }
 

@@ -2,6 +2,7 @@ package site
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -36,35 +37,17 @@ func (s *site) installThree() {
 	s.Step("approve two more controllers", s.GrowToThree)
 }
 
-// loseActive takes the power from the active controller, and measures how long until a change of the site goes through.
+// loseActive checks a failover: hosts report to the next controller, which finds the lost one offline.
 func (s *site) loseActive(ctx context.Context) error {
-	name, err := s.Active(ctx)
+	_, next, err := s.LoseActive(ctx)
 	if err != nil {
 		return err
 	}
-	if err := s.MachineOf(name).PowerOff(); err != nil {
+	since := time.Now()
+	if err := errors.Join(s.AwaitReport(ctx, "worker-0", since), s.AwaitReport(ctx, next, since)); err != nil {
 		return err
 	}
-	start := time.Now()
-	if err := s.Roost(ctx, "release", "use", s.Digest("1")); err != nil {
-		return err
-	}
-	s.Figure("from the loss of "+name+" to a change of the site", e2e.Since(start))
-	next, err := s.Active(ctx)
-	if err != nil {
-		return err
-	}
-	if next == name {
-		return fmt.Errorf("%s is active without power", name)
-	}
-	for _, other := range []string{"worker-0", next} {
-		if err := s.AwaitReport(ctx, other, start); err != nil {
-			return err
-		}
-	}
-	return s.AwaitAlarms(ctx, func(list []api.Alarm) bool {
-		return e2e.HasAlarm(list, "quorum-at-risk") && e2e.HasAlarm(list, "host-offline")
-	})
+	return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "host-offline") })
 }
 
 // loseMajority leaves one controller, which can change nothing but still tells what is wrong.
