@@ -48,7 +48,7 @@ func TestNetworkBoot(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		s.ReportVitals(h, 60)
+		s.ReportVitals(h, 150)
 		if h.Origin != "disk" || h.SecureBoot != "enabled" {
 			return fmt.Errorf("it booted from %s with Secure Boot %s", h.Origin, h.SecureBoot)
 		}
