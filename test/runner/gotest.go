@@ -73,14 +73,16 @@ func (r *run) test(ctx context.Context, s Scenario, prefix string) error {
 	return nil
 }
 
-// arguments are those of the go command. make lint runs go vet, and the runner keeps the time.
+// arguments are those of the go command. make lint runs go vet.
 func (s Scenario) arguments() []string {
-	args := []string{"test", "-json", "-count=1", "-vet=off", "-timeout=0", "-p=4", "-parallel=8"}
+	args := []string{"test", "-json", "-count=1", "-vet=off", "-p=4", "-parallel=8"}
 	if s.Race {
 		args = append(args, "-race")
 	}
-	if len(s.Tests) > 0 {
-		args = append(args, "-run=^("+strings.Join(s.Tests, "|")+")$")
+	if len(s.Tests) == 0 { // no package takes a tenth of this; one that hangs must not use up the scenario's limit
+		args = append(args, "-timeout="+scenario.Stretch(20*time.Minute).String())
+	} else {
+		args = append(args, "-timeout=0", "-run=^("+strings.Join(s.Tests, "|")+")$")
 	}
 	return append(args, s.Packages...)
 }
