@@ -2,7 +2,7 @@ package catalogue
 
 import (
 	"bytes"
-	_ "embed"
+	"embed"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,13 +11,24 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-//go:embed catalogue.yaml
-var text []byte
+//go:embed kinds/*.yaml
+var files embed.FS
+
+// source returns the files of all areas as one document, in the order of their names.
+func source() []byte {
+	var text []byte
+	areas, _ := files.ReadDir("kinds") // embedded files are always readable
+	for _, area := range areas {
+		data, _ := files.ReadFile("kinds/" + area.Name())
+		text = append(text, data...)
+	}
+	return text
+}
 
 var embedded = sync.OnceValue(func() []Kind {
-	kinds, err := Parse(text)
+	kinds, err := Parse(source())
 	if err != nil {
-		panic(err) // the tests have read this file
+		panic(err) // the tests have read these files
 	}
 	return kinds
 })

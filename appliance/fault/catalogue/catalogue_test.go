@@ -15,7 +15,7 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 
 // TestCatalogue reads the embedded catalogue, which [Parse] validates.
 func TestCatalogue(t *testing.T) {
-	kinds, err := Parse(text)
+	kinds, err := Parse(source())
 	if err != nil {
 		t.Fatal(err)
 	}
