@@ -71,7 +71,7 @@ func (u *Updater) open(ctx context.Context, s State) (*Source, error) {
 		return nil, fmt.Errorf("cannot fetch %s: it is %s now, asked for was %s", s.Target.Reference, source.Manifest,
 			s.Target.Manifest)
 	}
-	return source, nil
+	return u.metered(source), nil
 }
 
 // write removes the UKIs that the slot about to be overwritten could boot, and only then writes it.
@@ -213,7 +213,7 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 }
 
 func candidate(i slot.Installed) boot.Candidate {
-	return boot.Candidate{Base: i.File, Version: string(i.Version)}
+	return boot.Candidate{Base: i.File, Recipe: i.Name, Version: string(i.Version)}
 }
 
 func (u *Updater) commit(ctx context.Context, s State) error {

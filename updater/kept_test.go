@@ -51,6 +51,27 @@ func TestRoomGoes(t *testing.T) {
 	want(t, m, "runs 1", "phase failed", "a copy of "+database, "[edge_1.efi]")
 }
 
+// TestGraceAfterClockFellBack: a commit by a clock that was years ahead does not keep the copy for years.
+func TestGraceAfterClockFellBack(t *testing.T) {
+	m := start(t)
+	if err := m.updater.Update(t.Context(), "2", false); err != nil {
+		t.Fatal(err)
+	}
+	m.work(t)
+	synctest.Test(t, func(t *testing.T) {
+		m.updater.Now = time.Now // the year 2000
+		if err := m.updater.Start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		ctx, stop := context.WithTimeout(t.Context(), kept.Grace+time.Second)
+		defer stop()
+		err := m.updater.Run(ctx)
+		if _, found, _ := m.tree.Size("/var/lib/roost/kept"); err != nil || found {
+			t.Errorf("%v, copy exists: %v", err, found)
+		}
+	})
+}
+
 // TestGrace: until an hour after the commit a return finds the state of before; then it is refused.
 func TestGrace(t *testing.T) {
 	m := start(t)

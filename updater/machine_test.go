@@ -246,7 +246,7 @@ func (m *machine) Open(_ context.Context, reference string) (*updater.Source, er
 	if slices.Contains(m.missing, reference) {
 		return nil, errors.New("no signature by a trusted key")
 	}
-	_, uki := boottest.UKI("edge", string(r.Version))
+	_, uki := boottest.UKI(r.Name, string(r.Version))
 	return &updater.Source{Manifest: manifest(reference), Release: r,
 		Open: func(_ context.Context, kind images.Kind) (io.ReadCloser, error) {
 			if kind != images.KindUKI {

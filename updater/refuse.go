@@ -24,19 +24,21 @@ var (
 // refuse judges a request against the machine and its history; nil means: go on.
 func refuse(s State, r Request) error {
 	release, m := r.Release, r.Machine
+	other := r.changesRecipe()
+	floor := s.floorOf(release.Name, other)
 	problem := func() error {
 		switch {
 		case release.Architecture != m.Architecture:
 			return fmt.Errorf("it is for %s, this machine is %s: %w", release.Architecture,
 				m.Architecture, ErrArchitecture)
-		case m.Running.Name != "" && release.Name != m.Running.Name:
+		case other && !r.ChangeRecipe:
 			return fmt.Errorf("this machine runs %s: %w", m.Running.Name, ErrName)
 		case s.refuses(r):
 			return ErrFailedBefore
-		case s.Floor != "" && release.Version.Compare(s.Floor) < 0:
-			return fmt.Errorf("floor is %s: %w", s.Floor, ErrFloor)
+		case floor != "" && release.Version.Compare(floor) < 0:
+			return fmt.Errorf("floor is %s: %w", floor, ErrFloor)
 		}
-		if order := release.Version.Compare(m.Running.Version); m.Running.Version != "" && !r.Force {
+		if order := release.Version.Compare(m.Running.Version); m.Running.Version != "" && !r.Force && !other {
 			if order < 0 {
 				return fmt.Errorf("%s runs: %w", m.Running.Version, ErrOlder)
 			}

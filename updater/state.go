@@ -69,7 +69,11 @@ type State struct {
 	Left   *Evidence `json:"left,omitempty"`   // why the target was left
 
 	Refused []Refusal      `json:"refused,omitempty"` // the latest failed versions, until cleared
-	Floor   images.Version `json:"floor,omitempty"`   // versions below are refused for good
+	Floor   images.Version `json:"floor,omitempty"`   // versions of the running recipe below this are refused for good
+	// the floors of recipes that the machine has left or tried to leave
+	Floors map[string]images.Version `json:"floors,omitempty"`
+
+	Written int64 `json:"-"` // bytes of the target that this process has downloaded and unpacked; only in Updater.Status
 }
 
 // Target is a release as the journal knows it.

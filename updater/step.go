@@ -20,6 +20,13 @@ type Request struct {
 	Release   images.Release
 	Force     bool // accept an older version, or another build of the version that runs
 	Machine   Machine
+
+	ChangeRecipe bool // accept a release of another recipe, whatever its version
+}
+
+// changesRecipe reports whether the release is of another recipe than the one that runs.
+func (r Request) changesRecipe() bool {
+	return r.Machine.Running.Name != "" && r.Release.Name != r.Machine.Running.Name
 }
 
 // Rollback asks to leave the running version, or to give up the update that is under way.
@@ -147,8 +154,14 @@ func (s State) enter(p Phase) State {
 	return s
 }
 
-// history is what outlives an update.
-func (s State) history() State { return State{Refused: s.Refused, Floor: s.Floor} }
+// history is what outlives an update, for a machine that is about to go from one release to another.
+func (s State) history(from, to string) State {
+	next := State{Refused: s.Refused, Floor: s.Floor, Floors: s.Floors}
+	if from != to && from != "" {
+		next = next.withFloorOf(from)
+	}
+	return next
+}
 
 func (s State) request(r Request) (State, error) {
 	switch {
@@ -163,7 +176,7 @@ func (s State) request(r Request) (State, error) {
 	if err := refuse(s, r); err != nil {
 		return s, err
 	}
-	next := s.history()
+	next := s.history(r.Machine.Running.Name, r.Release.Name)
 	next.Target = target(r)
 	running := r.Machine.Running
 	next.From, next.Boot, next.Option = &running, r.Machine.Boot, max(r.Machine.Option, 0)
@@ -181,7 +194,7 @@ func (s State) request(r Request) (State, error) {
 func target(r Request) *Target {
 	release := r.Release
 	file := boot.BaseName(release.Name, string(release.Version))
-	if r.Machine.Running.Version == release.Version { // forced: the name is taken by another build
+	if r.Machine.Running.Version == release.Version && !r.changesRecipe() { // forced: another build has the name
 		file += "_r" + r.Manifest.Hex()[:8] // which of the two the loader prefers, and what follows, boot.Plan decides
 	}
 	return &Target{
@@ -209,7 +222,7 @@ func (s State) rollback(m Machine) (State, error) {
 	if m.Fallback == nil {
 		return s, fmt.Errorf("cannot roll back %s %s: %w", m.Running.Name, m.Running.Version, ErrNoFallback)
 	}
-	next := s.history()
+	next := s.history(m.Running.Name, m.Fallback.Name)
 	fallback := *m.Fallback
 	next.Target, next.From, next.Boot = &Target{Installed: m.Running}, &fallback, m.Boot
 	next.Left = &Evidence{Cause: CauseRequested, Boot: m.Boot}
@@ -237,18 +250,6 @@ func (s State) did(d Did) State {
 		s.Done = true
 	}
 	return s
-}
-
-// floor returns the rollback floor after a commit: what the release says, yet never above the version to fall back to.
-func floor(s State) images.Version {
-	next := s.Target.Update.RollbackFloor
-	if s.From.Version != "" && next.Compare(s.From.Version) > 0 {
-		next = s.From.Version
-	}
-	if next == "" || s.Floor != "" && next.Compare(s.Floor) < 0 {
-		return s.Floor
-	}
-	return next
 }
 
 // mostRefused is how many versions a machine refuses at a time. What failed before so many others is long superseded.

@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/images"
@@ -93,6 +94,8 @@ type Updater struct {
 	Expect func(within time.Duration)
 	Pause  time.Duration // between two rounds of gates, and before what failed is tried again; 0 means 2 s
 
+	written atomic.Int64 // see State.Written
+
 	mu    sync.Mutex
 	state State
 	wake  chan struct{} // holds one token when there may be something to do
@@ -104,7 +107,11 @@ const journalFile = "update.json"
 func (u *Updater) Status() State {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.state
+	state := u.state
+	if state.Phase.Busy() {
+		state.Written = u.written.Load()
+	}
+	return state
 }
 
 // Start reads the journal and tells the machine in which boot it finds itself. It comes before everything else, and is
@@ -186,6 +193,16 @@ func (u *Updater) started(ctx context.Context, state State) (Started, error) {
 // Update asks for a release. It returns when the request is accepted and journaled, or refused; Run does the work. A
 // release that runs already, or is on its way, is accepted and changes nothing.
 func (u *Updater) Update(ctx context.Context, reference string, force bool) error {
+	return u.request(ctx, Request{Reference: reference, Force: force})
+}
+
+// ChangeRecipe is like Update, and also accepts a release of another recipe.
+func (u *Updater) ChangeRecipe(ctx context.Context, reference string) error {
+	return u.request(ctx, Request{Reference: reference, ChangeRecipe: true})
+}
+
+func (u *Updater) request(ctx context.Context, r Request) error {
+	reference := r.Reference
 	source, err := u.Fetcher.Open(ctx, reference)
 	if err != nil {
 		return fmt.Errorf("cannot update to %s: %w", reference, err)
@@ -200,8 +217,8 @@ func (u *Updater) Update(ctx context.Context, reference string, force bool) erro
 			return fmt.Errorf("cannot update to %s %s: %w", source.Release.Name, source.Release.Version, err)
 		}
 	}
-	return u.tell(Request{Reference: reference, Manifest: source.Manifest, Release: source.Release,
-		Force: force, Machine: machine})
+	r.Manifest, r.Release, r.Machine = source.Manifest, source.Release, machine
+	return u.tell(r)
 }
 
 // Rollback asks to return to the version before the running one, or to give up the update that is under way.
@@ -264,6 +281,9 @@ func (u *Updater) decide(e Event) error {
 	}
 	if next.Phase != u.state.Phase {
 		u.logPhase(next)
+	}
+	if next.Target != u.state.Target {
+		u.written.Store(0)
 	}
 	u.state = next
 	u.nudge()
@@ -329,19 +349,23 @@ func (u *Updater) Run(ctx context.Context) error {
 func (u *Updater) rest(ctx context.Context) bool {
 	var late <-chan time.Time
 	if s := u.Status(); u.Kept != nil && s.Phase == Committed {
-		if left := s.Since.Add(kept.Grace).Sub(u.Now()); left > 0 {
-			timer := time.NewTimer(left)
-			defer timer.Stop()
-			late = timer.C
-		} else if err := u.Kept.Forget(); err != nil {
-			u.Log.Error("cannot remove the copy of the state of before the update", "error", err)
-		}
+		timer := time.NewTimer(min(s.Since.Add(kept.Grace).Sub(u.Now()), kept.Grace)) // the clock may have been ahead
+		defer timer.Stop()
+		late = timer.C
 	}
 	select {
 	case <-ctx.Done():
 		return false
 	case <-u.wake:
 	case <-late:
+		if err := u.Kept.Forget(); err != nil {
+			u.Log.Error("cannot remove the copy of the state of before the update", "error", err)
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-u.wake:
+		}
 	}
 	return true
 }

@@ -1,0 +1,46 @@
+package updater
+
+import (
+	"maps"
+
+	"roost/images"
+)
+
+// floor returns the rollback floor after a commit: the release's, yet never above the version to fall back to.
+func floor(s State) images.Version {
+	next := s.Target.Update.RollbackFloor
+	sameRecipe := s.From.Name == "" || s.From.Name == s.Target.Name
+	if sameRecipe && s.From.Version != "" && next.Compare(s.From.Version) > 0 {
+		next = s.From.Version
+	}
+	return higher(next, s.Floor)
+}
+
+// floorOf returns the rollback floor of a recipe. other means that the machine runs a different one.
+func (s State) floorOf(recipe string, other bool) images.Version {
+	if other {
+		return s.Floors[recipe]
+	}
+	return higher(s.Floors[recipe], s.Floor)
+}
+
+// withFloorOf files the floor under the name of the recipe that the machine may leave. Versions of two recipes cannot
+// be compared, and a detour through another recipe must not be a way below the floor.
+func (s State) withFloorOf(recipe string) State {
+	if s.Floor == "" {
+		return s
+	}
+	floors := map[string]images.Version{}
+	maps.Copy(floors, s.Floors)
+	floors[recipe] = higher(floors[recipe], s.Floor)
+	s.Floor, s.Floors = "", floors
+	return s
+}
+
+// higher returns the higher of two floors; an empty one is none.
+func higher(a, b images.Version) images.Version {
+	if a == "" || b != "" && a.Compare(b) < 0 {
+		return b
+	}
+	return a
+}
