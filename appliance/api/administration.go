@@ -8,6 +8,8 @@ const (
 	Locks     = "lock"
 	Shutdowns = "shutdown"
 	Alarms    = "alarm"
+
+	RecipeChanges = "change-recipe"
 )
 
 // Administration is the body of POST /v1/hosts/{host}/lock, /unlock and /shutdown.

@@ -152,6 +152,8 @@ type Orders struct {
 	Peers    []Peer          `json:"peers,omitempty"`    // some hosts that this one is to reach
 	Beat     int             `json:"beat"`               // milliseconds until the next report is due
 
+	ChangeRecipe bool `json:"changeRecipe,omitempty"` // Wanted may be of another recipe
+
 	// of the controller that answers; a host obeys none with a lower one than it has heard. 0: from before there were
 	// epochs
 	Epoch int64 `json:"epoch,omitempty"`

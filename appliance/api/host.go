@@ -41,10 +41,14 @@ const (
 // Personality is what a host does on the site.
 type Personality string
 
+// Personalities returns the names of all personalities.
+func Personalities() []string {
+	return []string{"controller", "worker", "storage", "all-in-one", "witness"}
+}
+
 // Validate checks p against the closed list of personalities.
 func (p Personality) Validate() error {
-	known := []string{"controller", "worker", "storage", "all-in-one", "witness"}
-	if !slices.Contains(known, string(p)) {
+	if known := Personalities(); !slices.Contains(known, string(p)) {
 		return Invalid.Errorf("cannot use personality %q: want one of %s", p, strings.Join(known, ", "))
 	}
 	return nil
@@ -152,6 +156,8 @@ type Software struct {
 	Wanted  *Release `json:"wanted,omitempty"`  // the target; nil: stay with what runs
 	Force   bool     `json:"force,omitempty"`   // the wanted release may be older
 	Attempt string   `json:"attempt,omitempty"` // names the target; one set again gets another name
+	// the wanted release may be of another recipe
+	ChangeRecipe bool `json:"changeRecipe,omitempty"`
 	// id of a requested rollback, until the host reports it as handled
 	Rollback string `json:"rollback,omitempty"`
 	// failures an operator cleared, until the host no longer reports them
@@ -165,6 +171,9 @@ type Software struct {
 	Progress int       `json:"progress,omitempty"` // percent of the phase
 	Error    string    `json:"error,omitempty"`    // why the phase does not move
 	Failures []Failure `json:"failures,omitempty"` // releases this host refuses until cleared, newest first
+
+	// bytes of the wanted release that were downloaded and unpacked, in whole MiB
+	Written int64 `json:"written,omitempty"`
 
 	Kept *KeptState `json:"kept,omitempty"` // what a return to the release before would find again
 }

@@ -19,6 +19,8 @@ type Release struct {
 	Created      time.Time      `json:"created,omitzero"`
 	Current      bool           `json:"current,omitempty"` // new machines are installed with it
 
+	Components []string `json:"components,omitempty"` // that it can run; known of releases in a depot
+
 	// URLs of the controllers that were seen to have it, where the site has several
 	Controllers []string `json:"controllers,omitempty"`
 }
@@ -42,16 +44,27 @@ type Update struct {
 	Only        []string `json:"only,omitempty"`    // host ids or names; every installed host when empty
 	Force       bool     `json:"force,omitempty"`   // allow an older version
 	Despite     []string `json:"despite,omitempty"` // kinds of alarms that hold it back no more
+	// hosts that run another recipe change to that of the release; otherwise they are left out
+	ChangeRecipe bool `json:"changeRecipe,omitempty"`
 	// in a request: change nothing, and note at each host what it would meet
 	DryRun bool         `json:"dryRun,omitempty"`
 	State  State        `json:"state"`            // Running, Paused, Done
 	Reason string       `json:"reason,omitempty"` // why it waits or is paused, or how it ended other than well
 	Hosts  []HostUpdate `json:"hosts"`            // in rollout order
 
+	LeftOut []LeftOut `json:"leftOut,omitempty"` // hosts in service that run another recipe
+
 	By       string    `json:"by,omitempty"`
 	PausedBy string    `json:"pausedBy,omitempty"` // empty while paused: a host failed
 	Started  time.Time `json:"started"`
 	Finished time.Time `json:"finished,omitzero"`
+}
+
+// LeftOut is a host that an update does not include, because it runs another recipe.
+type LeftOut struct {
+	Host   string `json:"host"` // id
+	Name   string `json:"name"`
+	Recipe string `json:"recipe"`
 }
 
 // Despite is the body of POST /v1/updates/{update}/despite: the update goes on although alarms of these kinds hold it
@@ -72,6 +85,9 @@ type HostUpdate struct {
 	Ailing   bool      `json:"ailing,omitempty"` // a gate did not hold before the host began
 	Started  time.Time `json:"started,omitzero"`
 	Finished time.Time `json:"finished,omitzero"`
+
+	Written    int64     `json:"written,omitempty"`   // the most that the host has reported in [Software.Written]
+	Progressed time.Time `json:"progressed,omitzero"` // when Written or Progress last grew
 }
 
 // Prune is a request to delete unused releases from the site's depot, and its result.

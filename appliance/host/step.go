@@ -109,6 +109,8 @@ func orders(h *api.Host, config *spec.Config, r *api.Report, beat time.Duration)
 		Lock:     h.Lock,
 		Cleared:  slices.Clone(h.Software.Cleared),
 		Beat:     int(beat / time.Millisecond),
+
+		ChangeRecipe: h.Software.ChangeRecipe,
 	}
 	if isOff(h) { // an earlier release would take it for a restart
 		out.Restart, out.Shutdown = nil, h.Restart

@@ -30,6 +30,7 @@ const (
 type Engine interface {
 	Status() updater.State
 	Update(ctx context.Context, reference string, force bool) error
+	ChangeRecipe(ctx context.Context, reference string) error
 	Rollback(ctx context.Context) error
 	Clear(manifest images.Digest) error
 }
@@ -98,6 +99,7 @@ func (a *Agent) save() error {
 
 // Report adds the releases on this host and the progress of its update.
 func (a *Agent) Report(_ context.Context, r *api.Report) (err error) {
+	r.Supports = append(r.Supports, api.RecipeChanges)
 	r.Software, err = a.facts()
 	return err
 }
@@ -146,7 +148,12 @@ func (a *Agent) attempt(ctx context.Context, orders *api.Orders) error {
 	late := fmt.Errorf("the site's registry did not answer within %s", timeout)
 	limited, cancel := context.WithTimeoutCause(ctx, timeout, late)
 	defer cancel()
-	err := a.Engine.Update(limited, orders.Wanted.Name+"@"+string(orders.Wanted.Digest), orders.Force)
+	var err error
+	if reference := orders.Wanted.Name + "@" + string(orders.Wanted.Digest); orders.ChangeRecipe {
+		err = a.Engine.ChangeRecipe(limited, reference)
+	} else {
+		err = a.Engine.Update(limited, reference, orders.Force)
+	}
 	if err != nil && !refusal(err) {
 		a.trouble = err.Error()
 		a.Log.Warn("cannot start update yet, retrying", "release", orders.Wanted.Version, "error", err)
@@ -194,6 +201,7 @@ func (a *Agent) facts() (api.Software, error) {
 		Rollback:  a.journal.Rollback,
 		Phase:     string(state.Phase),
 		Progress:  progress(state.Phase),
+		Written:   state.Written >> 20 << 20,
 		Error:     state.Reason,
 		Failures:  a.failures(&state),
 	}

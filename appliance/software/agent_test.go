@@ -27,6 +27,10 @@ func (e *engine) Update(_ context.Context, reference string, force bool) error {
 	e.asked = append(e.asked, "update "+reference)
 	return e.answer
 }
+func (e *engine) ChangeRecipe(_ context.Context, reference string) error {
+	e.asked = append(e.asked, "change recipe "+reference)
+	return e.answer
+}
 func (e *engine) Rollback(context.Context) error {
 	e.asked = append(e.asked, "rollback")
 	return e.answer

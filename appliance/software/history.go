@@ -1,6 +1,7 @@
 package software
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -27,23 +28,24 @@ func (m *Manager) forget(ctx context.Context) error {
 	})
 }
 
-// beginning is when a host started an update: the date in its record, which identifies the attempt, and the time by
-// the manager's monotonic clock.
+// beginning is when a host started an update or last made progress: the date in its record, which identifies the
+// event, and the time by the manager's monotonic clock.
 type beginning struct {
 	date time.Time
 	at   time.Time
 }
 
-// overdue returns a function that reports whether a host exceeded the time limit of its update. wall is the current
-// date. It is used once, for a host that started before this manager did; after that, only the monotonic clock counts.
+// overdue returns a function that reports whether a host has made no progress within the time limit. wall is the
+// current date. It is used once, for a host that started before this manager did, and cannot make the host overdue by
+// itself: it may be wrong. After that, only the monotonic clock counts.
 func (m *Manager) overdue(wall time.Time) func(*api.HostUpdate) (bool, time.Duration) {
 	return func(hu *api.HostUpdate) (bool, time.Duration) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		now := m.config.Now()
 		b, ok := m.began[hu.Host]
-		if !ok || !b.date.Equal(hu.Started) {
-			b = beginning{hu.Started, now.Add(-max(0, wall.Sub(hu.Started)))}
+		if date := cmp.Or(hu.Progressed, hu.Started); !ok || !b.date.Equal(date) {
+			b = beginning{date, now.Add(-min(max(0, wall.Sub(date)), m.config.Limit*5/6))}
 			m.began[hu.Host] = b
 		}
 		return now.Sub(b.at) > m.config.Limit, m.config.Limit

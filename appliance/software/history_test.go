@@ -164,3 +164,18 @@ func TestEvidenceInUpdateIsShort(t *testing.T) {
 		t.Errorf("the journal does not end as that of the host: %d lines", len(got))
 	}
 }
+
+// TestWrongClockAfterFailover has a manager take over an update whose dates come from a clock that is years off.
+func TestWrongClockAfterFailover(t *testing.T) {
+	for _, years := range []int{-10, 10} {
+		now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+		m, hu := New(Config{Now: func() time.Time { return now }}), &api.HostUpdate{Started: now.AddDate(years, 0, 0)}
+		if late, _ := m.overdue(now)(hu); late {
+			t.Errorf("%d years: overdue at once", years)
+		}
+		now = now.Add(61 * time.Minute)
+		if late, _ := m.overdue(now)(hu); !late {
+			t.Errorf("%d years: never overdue", years)
+		}
+	}
+}

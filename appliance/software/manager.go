@@ -45,7 +45,7 @@ type Config struct {
 	Store *store.Store
 	Depot Depot         // of this controller
 	Site  Depot         // the releases that can be chosen, see [Mirror.Release]; nil: those of Depot
-	Limit time.Duration // for the update of one host; 1 h when zero
+	Limit time.Duration // that one host may go without progress; 1 h when zero
 	// Now measures how long a host takes, so it must not jump. nil: time.Now, whose differences are monotonic.
 	Now func() time.Time
 	Log *slog.Logger
@@ -104,10 +104,7 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	if err != nil || !busy {
 		return err
 	}
-	var controllers Controllers
-	if m.config.Controllers != nil {
-		controllers = m.config.Controllers(ctx)
-	}
+	controllers := m.controllers(ctx)
 	var successor string
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		successor = ""
@@ -133,6 +130,13 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	return err
 }
 
+func (m *Manager) controllers(ctx context.Context) Controllers {
+	if m.config.Controllers == nil {
+		return Controllers{}
+	}
+	return m.config.Controllers(ctx)
+}
+
 // look reads what an update depends on. Alarms of the kinds in despite count for nothing.
 func look(tx *store.Tx, despite []string) surroundings {
 	all := store.Hosts().Scan(tx)
@@ -154,6 +158,7 @@ func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target) {
 		if next.update {
 			release := update.Release
 			t.Wanted, t.Force, t.Attempt = &release, update.Force, tx.NextID()
+			t.ChangeRecipe = update.ChangeRecipe && otherRecipe(h, &release)
 		}
 		store.SetTarget(tx, h.ID, t)
 	}
@@ -162,17 +167,18 @@ func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target) {
 // withdrawn returns the target of a host that keeps its current release.
 func withdrawn(h *api.Host) store.Target {
 	t := store.TargetOf(h)
-	t.Wanted, t.Force, t.Attempt = nil, false, ""
+	t.Wanted, t.Force, t.ChangeRecipe, t.Attempt = nil, false, false, ""
 	return t
 }
 
-// record logs a change of an update's state. Once all hosts run the release, new machines install it, too.
+// record logs a change of an update's state. Once all hosts of its recipe run the release, new machines install it, too,
+// unless they get another recipe that hosts of the site still run.
 func (m *Manager) record(tx *store.Tx, before, after *api.Update) {
 	if before.State == after.State && before.PausedBy == after.PausedBy {
 		return
 	}
 	tx.Audit(store.Actor{Name: "manager/software"}, "update is "+string(after.State), "update/"+after.ID, after.Reason)
-	if after.State == api.Done && len(after.Only) == 0 && everywhere(after) {
+	if after.State == api.Done && len(after.Only) == 0 && everywhere(after) && !currentIsLeftOut(tx, after) {
 		store.SetCurrent(tx, after.Release.Digest)
 	}
 }

@@ -36,13 +36,17 @@ func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (
 		}
 	}
 	var update *api.Update
+	active := m.controllers(ctx).Active
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) (err error) {
-		if update, err = propose(tx, want, release); err != nil {
+		if update, err = propose(tx, want, release, active); err != nil {
 			return err
 		}
 		update.ID, update.By = tx.NextID(), by.Name
 		store.Updates().Put(tx, update)
 		detail := fmt.Sprintf("release %s %s, %d hosts", release.Name, release.Version, len(update.Hosts))
+		if want.ChangeRecipe {
+			detail += ", change of recipe"
+		}
 		if len(want.Despite) > 0 {
 			detail += ", despite " + strings.Join(want.Despite, ", ")
 		}
@@ -71,14 +75,15 @@ func (m *Manager) plan(ctx context.Context, want *api.Update) (update *api.Updat
 	if err != nil {
 		return nil, err
 	}
+	active := m.controllers(ctx).Active
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
-		if update, err = propose(tx, want, release); err != nil {
+		if update, err = propose(tx, want, release, active); err != nil {
 			return err
 		}
 		update.DryRun = true
 		site := look(tx, want.Despite)
 		for i := range update.Hosts {
-			update.Hosts[i].Note = meets(site.hosts[update.Hosts[i].Host], site)
+			update.Hosts[i].Note = meets(update, site.hosts[update.Hosts[i].Host], site)
 		}
 		return nil
 	})
@@ -86,15 +91,19 @@ func (m *Manager) plan(ctx context.Context, want *api.Update) (update *api.Updat
 }
 
 // meets says what an update would meet on a host; empty: nothing.
-func meets(h *api.Host, site surroundings) string {
+func meets(u *api.Update, h *api.Host, site surroundings) string {
 	held := site.holds.On(h)
 	switch {
+	case leavesBehind(u.Despite, h):
+		return "skipped: " + leftBehind
 	case held.Stops() || isAway(h):
 		return waitsFor(h, held)
 	case held != nil:
 		return fmt.Sprintf("updated last, because of %s", held)
 	case unwell(h):
 		return fmt.Sprintf("updated last, because it is %s: %s", h.Availability, h.Reason)
+	case otherRecipe(h, &u.Release):
+		return "changes its recipe from " + h.Software.Running.Name
 	}
 	return ""
 }
@@ -122,8 +131,8 @@ func holding(kinds []string) error {
 	return nil
 }
 
-// propose returns the update that a request means, if it may start now.
-func propose(tx *store.Tx, want *api.Update, release *api.Release) (*api.Update, error) {
+// propose returns the update that a request means, if it may start now. active is the id of the active controller.
+func propose(tx *store.Tx, want *api.Update, release *api.Release, active string) (*api.Update, error) {
 	if other := current(tx); other != nil {
 		return nil, &api.Problem{
 			Kind: api.Conflict,
@@ -133,7 +142,11 @@ func propose(tx *store.Tx, want *api.Update, release *api.Release) (*api.Update,
 				"roost update abort " + other.ID,
 		}
 	}
-	hosts, err := choose(tx, want.Only)
+	hosts, err := choose(tx, want.Only, active)
+	if err != nil {
+		return nil, err
+	}
+	hosts, leftOut, err := byRecipe(hosts, want, release)
 	if err != nil {
 		return nil, err
 	}
@@ -143,6 +156,7 @@ func propose(tx *store.Tx, want *api.Update, release *api.Release) (*api.Update,
 	update := &api.Update{
 		Schema: 1, Release: *release, Parallelism: max(1, want.Parallelism), Only: want.Only, Force: want.Force,
 		Despite: want.Despite, State: api.Running, Started: tx.Now(),
+		ChangeRecipe: want.ChangeRecipe, LeftOut: leftOut,
 	}
 	for _, h := range hosts {
 		update.Hosts = append(update.Hosts, api.HostUpdate{Host: h.ID, Name: h.Name, State: waiting})
@@ -181,8 +195,8 @@ func (m *Manager) find(ctx context.Context, want api.Release) (*api.Release, err
 		len(found), want.Version)
 }
 
-// choose returns the hosts of an update in rollout order: workers by name, then controllers.
-func choose(tx *store.Tx, only []string) (hosts []*api.Host, err error) {
+// choose returns the hosts of an update in rollout order: workers by name, then controllers, the active one last.
+func choose(tx *store.Tx, only []string, active string) (hosts []*api.Host, err error) {
 	if len(only) == 0 {
 		for _, h := range store.Hosts().List(tx) {
 			if h.Phase == api.InService {
@@ -207,6 +221,9 @@ func choose(tx *store.Tx, only []string) (hosts []*api.Host, err error) {
 	}
 	sort.SliceStable(hosts, func(i, j int) bool {
 		if a, b := hosts[i].Personality.RunsControlPlane(), hosts[j].Personality.RunsControlPlane(); a != b {
+			return b
+		}
+		if a, b := hosts[i].ID == active, hosts[j].ID == active; a != b {
 			return b
 		}
 		return hosts[i].Name < hosts[j].Name

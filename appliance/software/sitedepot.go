@@ -136,5 +136,10 @@ func Describe(r *depot.Release) *api.Release {
 	for _, part := range r.Manifest.Parts {
 		out.Size += part.Size
 	}
+	for _, gate := range d.Gates {
+		if gate.Kind == "component" {
+			out.Components = append(out.Components, gate.Name)
+		}
+	}
 	return out
 }

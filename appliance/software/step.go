@@ -92,11 +92,15 @@ func observe(
 		hu.State, hu.Finished, hu.Note = skipped, now, "rolled back on request"
 		return nil, ""
 	}
+	answered := h.Software.Attempted == h.Software.Attempt
+	// A download that starts over is no progress until it gets further than before.
+	if answered && (h.Software.Written > hu.Written || h.Software.Progress > hu.Progress) {
+		hu.Written, hu.Progressed = max(hu.Written, h.Software.Written), now
+	}
 	hu.Phase, hu.Progress, hu.Note = h.Software.Phase, h.Software.Progress, ""
 	refused := slices.IndexFunc(h.Software.Failures, func(f api.Failure) bool {
 		return f.Release == u.Release.Digest && !slices.Contains(h.Software.Cleared, f.Release)
 	})
-	answered := h.Software.Attempted == h.Software.Attempt
 	late, limit := overdue(hu)
 	switch {
 	case answered && refused >= 0 && !moving(h.Software.Phase):
@@ -115,7 +119,7 @@ func observe(
 		fault = fmt.Sprintf("host %s cannot install %s: %s%s",
 			h.Name, u.Release.Version, h.Software.Error, stillRuns(h))
 	case late:
-		why := fmt.Sprintf("no result after %s, last phase %s", limit, orNone(hu.Phase))
+		why := fmt.Sprintf("no progress for %s, last phase %s", limit, orNone(hu.Phase))
 		if !answered && h.Software.Error != "" {
 			why = fmt.Sprintf("not started after %s: %s", limit, h.Software.Error)
 		}
@@ -168,7 +172,7 @@ func start(u *api.Update, site surroundings) (targets []target, successor, block
 
 func begin(hu *api.HostUpdate, unhealthy bool, now time.Time) target {
 	hu.State, hu.Started, hu.Finished, hu.Failure = running, now, time.Time{}, nil
-	hu.Phase, hu.Progress, hu.Ailing = "", 0, unhealthy
+	hu.Phase, hu.Progress, hu.Written, hu.Progressed, hu.Ailing = "", 0, 0, time.Time{}, unhealthy
 	return target{hu.Host, true}
 }
 
@@ -194,6 +198,10 @@ func startHealthy(
 		}
 		if count(u, running) >= room(u, h, hosts) || h.Personality.RunsControlPlane() && others(u, hosts) {
 			return targets, "", blocked, last
+		}
+		if leavesBehind(u.Despite, h) {
+			hu.State, hu.Finished, hu.Note = skipped, site.now, leftBehind
+			continue
 		}
 		held := site.holds.On(h)
 		if h.Personality.RunsControlPlane() && !held.Stops() {
@@ -237,13 +245,27 @@ func startHealthy(
 
 // waitsFor says why a host does not begin, and what to do.
 func waitsFor(h *api.Host, held *hold.Hold) string {
+	without := ""
+	if h.Availability == api.Offline {
+		without = "; or go on without the host with roost update resume --despite " + offlineKind
+	}
 	switch {
 	case !held.Stops():
-		return fmt.Sprintf("waiting for host %s, which is %s", h.Name, orNone(string(h.Availability)))
+		return fmt.Sprintf("waiting for host %s, which is %s%s", h.Name, orNone(string(h.Availability)), without)
 	case isAway(h):
-		return fmt.Sprintf("held back by %s", held)
+		return fmt.Sprintf("held back by %s%s", held, without)
 	}
 	return fmt.Sprintf("held back by %s, or go on with roost update resume --despite %s", held, held.Alarm.Kind)
+}
+
+const (
+	offlineKind = "host-offline"
+	leftBehind  = "offline; a later update must include it"
+)
+
+// leavesBehind reports whether an update skips a host because it is offline.
+func leavesBehind(despite []string, h *api.Host) bool {
+	return h.Availability == api.Offline && slices.Contains(despite, offlineKind)
 }
 
 // isAway reports whether nobody can update a host now.

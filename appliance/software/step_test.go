@@ -1,6 +1,7 @@
 package software
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -118,7 +119,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 }
 
 func (s *script) overdue(hu *api.HostUpdate) (bool, time.Duration) {
-	return s.now.Sub(hu.Started) > time.Hour, time.Hour
+	return s.now.Sub(cmp.Or(hu.Progressed, hu.Started)) > time.Hour, time.Hour
 }
 
 func (s *script) alarm(t *testing.T, d *datadriven.TestData) {
@@ -154,6 +155,9 @@ func (s *script) fact(t *testing.T, d *datadriven.TestData) {
 			}
 		case "phase":
 			h.Software.Phase = value
+		case "written":
+			h.Software.Attempted = h.Software.Attempt
+			d.ScanArgs(t, "written", &h.Software.Written)
 		case "answers":
 			h.Software.Attempted = h.Software.Attempt
 		case "fails":

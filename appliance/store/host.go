@@ -2,13 +2,15 @@ package store
 
 import (
 	"fmt"
+	"net"
+	"slices"
 	"strings"
 
 	"roost/appliance/api"
 )
 
-// FindHost returns the host that ref names: its name, its id, or a beginning (of 6 or more characters) of its id or of
-// the digits of its key's fingerprint that no other host shares.
+// FindHost returns the host that ref names: its name, its id, or one of these that no other host shares: a prefix (of 6
+// or more characters) of its id or of its key's fingerprint, a MAC address, its serial number or an IP address.
 func FindHost(tx *Tx, ref string) (*api.Host, error) {
 	if ref == "" || strings.Contains(ref, "/") {
 		return nil, api.Invalid.Errorf("cannot find host %q: not a name or an id", ref)
@@ -16,7 +18,7 @@ func FindHost(tx *Tx, ref string) (*api.Host, error) {
 	if h := Hosts().Get(tx, ref); h != nil {
 		return h, nil
 	}
-	var found []*api.Host
+	var found, byHardware []*api.Host
 	for _, h := range Hosts().Scan(tx) {
 		if h.Name == ref {
 			return Hosts().Get(tx, h.ID), nil
@@ -24,15 +26,34 @@ func FindHost(tx *Tx, ref string) (*api.Host, error) {
 		if len(ref) >= 6 && (strings.HasPrefix(h.ID, ref) ||
 			strings.HasPrefix(h.Fingerprint.Hex(), strings.TrimPrefix(ref, "sha256:"))) {
 			found = append(found, h)
+		} else if hasHardware(h, ref) {
+			byHardware = append(byHardware, h)
 		}
+	}
+	if len(found) == 0 { // machines report their own hardware, so it never outranks what the site assigned
+		found = byHardware
 	}
 	switch len(found) {
 	case 0:
 		return nil, &api.Problem{Kind: api.NotFound,
-			Detail: fmt.Sprintf("cannot find host %q: no host has this name, id or fingerprint", ref),
-			Hint:   "roost host list shows all; a machine that left for a day is forgotten until it boots from the network again"}
+			Detail: fmt.Sprintf(
+				"cannot find host %q: no host has this name, id, fingerprint, address or serial number", ref),
+			Hint: "roost host list shows all; a machine that left for a day is forgotten until it boots from the network again"}
 	case 1:
 		return Hosts().Get(tx, found[0].ID), nil
 	}
-	return nil, api.Conflict.Errorf("cannot find host %q: %d hosts begin with it", ref, len(found))
+	return nil, &api.Problem{Kind: api.Conflict,
+		Detail: fmt.Sprintf("cannot find host %q: %d hosts match it", ref, len(found)),
+		Hint:   "use the name that roost host list -o wide shows"}
+}
+
+// hasHardware reports whether ref is a MAC address, an IP address or the serial number of a host.
+func hasHardware(h *api.Host, ref string) bool {
+	if mac, err := net.ParseMAC(ref); err == nil && slices.Contains(h.MACs, mac.String()) {
+		return true
+	}
+	return strings.EqualFold(h.Serial, ref) || slices.ContainsFunc(h.Addresses, func(address string) bool {
+		address, _, _ = strings.Cut(address, "/")
+		return address == ref
+	})
 }

@@ -17,12 +17,14 @@ type Target struct {
 	Attempt  string          // names this target; a target set again gets another name
 	Rollback string          // id of a requested rollback
 	Cleared  []images.Digest // failures that an operator cleared
+
+	ChangeRecipe bool // the wanted release may be of another recipe
 }
 
 // TargetOf returns the target in a host's record.
 func TargetOf(h *api.Host) Target {
 	s := &h.Software
-	return Target{s.Wanted, s.Force, s.Attempt, s.Rollback, s.Cleared}
+	return Target{s.Wanted, s.Force, s.Attempt, s.Rollback, s.Cleared, s.ChangeRecipe}
 }
 
 // Left returns what is left of a target after a host reported these facts: a rollback that was done is gone, and so are
@@ -44,6 +46,7 @@ func (t Target) Left(facts *api.Software) Target {
 // Put writes the target into what a host runs.
 func (t Target) Put(s *api.Software) {
 	s.Wanted, s.Force, s.Attempt, s.Rollback, s.Cleared = t.Wanted, t.Force, t.Attempt, t.Rollback, t.Cleared
+	s.ChangeRecipe = t.ChangeRecipe
 }
 
 // SetTarget writes the target of a host, which must exist, and returns its record.

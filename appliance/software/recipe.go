@@ -1,0 +1,81 @@
+package software
+
+import (
+	"fmt"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+// otherRecipe reports whether a host runs another recipe than that of a release.
+func otherRecipe(h *api.Host, release *api.Release) bool {
+	return h.Software.Running != nil && h.Software.Running.Name != release.Name
+}
+
+// byRecipe returns the hosts that an update includes, and those that it leaves out because they run another recipe.
+func byRecipe(
+	hosts []*api.Host, want *api.Update, release *api.Release,
+) (included []*api.Host, leftOut []api.LeftOut, err error) {
+	for _, h := range hosts {
+		switch {
+		case !otherRecipe(h, release):
+		case want.ChangeRecipe:
+			if err := mayChange(h, release); err != nil {
+				return nil, nil, err
+			}
+		case len(want.Only) > 0:
+			return nil, nil, needsOrder(fmt.Sprintf("host %s runs %s, not", h.Name, h.Software.Running.Name), release)
+		default:
+			leftOut = append(leftOut, api.LeftOut{Host: h.ID, Name: h.Name, Recipe: h.Software.Running.Name})
+			continue
+		}
+		included = append(included, h)
+	}
+	if len(included) == 0 {
+		return nil, nil, needsOrder("no host runs", release)
+	}
+	return included, leftOut, nil
+}
+
+func needsOrder(why string, release *api.Release) error {
+	return &api.Problem{
+		Kind:   api.Conflict,
+		Detail: fmt.Sprintf("cannot start update: %s the recipe %s", why, release.Name),
+		Hint:   "to move hosts to it, use roost update start --change-recipe, and name them with --only",
+	}
+}
+
+// mayChange refuses a change of recipe that a host cannot make, or that would remove a component that it runs.
+func mayChange(h *api.Host, release *api.Release) error {
+	running := h.Software.Running
+	if !slices.Contains(h.Supports, api.RecipeChanges) {
+		return &api.Problem{
+			Kind: api.Conflict,
+			Detail: fmt.Sprintf("cannot start update: host %s runs %s %s, which cannot change its recipe",
+				h.Name, running.Name, running.Version),
+			Hint: "build " + running.Name + " with this version of roost, and update the host to that first",
+		}
+	}
+	for _, c := range h.Components {
+		if !slices.Contains(release.Components, c.Name) {
+			return &api.Problem{
+				Kind: api.Conflict,
+				Detail: fmt.Sprintf("cannot start update: host %s runs the component %s, which %s %s does not have",
+					h.Name, c.Name, release.Name, release.Version),
+				Hint: "choose a recipe that has it, or remove it from the host's configuration first",
+			}
+		}
+	}
+	return nil
+}
+
+// currentIsLeftOut reports whether new machines install the recipe of a host that an update left out.
+func currentIsLeftOut(tx *store.Tx, u *api.Update) bool {
+	site := store.Sites().Get(tx, "site")
+	if site == nil || site.Current == "" || len(u.LeftOut) == 0 {
+		return false
+	}
+	current := store.Releases().Get(tx, string(site.Current))
+	return current == nil || slices.ContainsFunc(u.LeftOut, func(h api.LeftOut) bool { return h.Recipe == current.Name })
+}
