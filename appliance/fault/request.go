@@ -69,7 +69,7 @@ type reading struct {
 
 func read(tx *store.Tx) *reading {
 	alarms := store.Alarms().Scan(tx)
-	return &reading{alarms, namesOf(tx), causesAmong(alarms)}
+	return &reading{alarms, namesOf(tx), causesAmong(alarms, store.Hosts().Scan(tx))}
 }
 
 // show returns an alarm with all that people read.

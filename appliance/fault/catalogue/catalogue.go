@@ -99,6 +99,9 @@ func relate(kinds []Kind) {
 	for i := range kinds {
 		for _, k := range kinds {
 			if !slices.Contains(k.Causes, kinds[i].ID) {
+				if k.Independent && kinds[i].encloses(&k) {
+					kinds[i].uncovered = append(kinds[i].uncovered, k.ID)
+				}
 				continue
 			}
 			kinds[i].Consequences = append(kinds[i].Consequences, k.ID)
@@ -109,9 +112,12 @@ func relate(kinds []Kind) {
 	}
 }
 
-// covers reports whether other is about the same entity or a part of it. Of two kinds that cover the same entity,
-// neither causes the other.
-func (k Kind) covers(other *Kind) bool {
+// covers reports whether a kind causes other without being named by it.
+func (k Kind) covers(other *Kind) bool { return !other.Independent && k.encloses(other) }
+
+// encloses reports whether a covering kind is about the entity of other, or that is a part of it. Of two kinds that
+// cover the same entity, neither encloses the other.
+func (k Kind) encloses(other *Kind) bool {
 	same := k.Entity == other.Entity && !other.Covers
 	return k.Covers && k.ID != other.ID && (same || strings.HasPrefix(other.Entity, k.Entity+"/"))
 }

@@ -63,6 +63,8 @@ func TestCauses(t *testing.T) {
 		{"host-offline", "ceph-disk-down", true},
 		{"host-offline", "link-down", true},
 		{"host-offline", "host-restart-late", false}, // both cover the host
+		{"host-offline", "custom", false},
+		{"host-offline", "address-conflict", false},
 		{"disk-failing", "disk-missing", true},
 		{"disk-missing", "disk-failing", false},
 		{"disk-missing", "filesystem-full", false},

@@ -101,6 +101,9 @@ func (k Kind) facts() []fact {
 	if causes = append(causes, k.otherConsequences...); len(causes) > 0 {
 		facts = append(facts, fact{"Can cause", strings.Join(causes, ", ")})
 	}
+	if len(k.uncovered) > 0 {
+		facts = append(facts, fact{"Never hides", strings.Join(k.uncovered, ", ")})
+	}
 	if k.Off != "" {
 		facts = append(facts, fact{"Switched off", k.Off})
 	}

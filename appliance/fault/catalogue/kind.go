@@ -93,6 +93,10 @@ type Kind struct {
 	Causes       []string `json:"causes,omitempty" yaml:"causes"`
 	Consequences []string `json:"consequences,omitempty" yaml:"-"`
 	Covers       bool     `json:"covers,omitempty" yaml:"covers"` // it causes all alarms about its entity and its parts
+	// Independent exempts a kind from Covers: it can be why its host is offline, or its meaning is unknown to Roost.
+	Independent bool `json:"independent,omitempty" yaml:"independent"`
+	// Central marks a fault of a component's control plane. No alarm of a host that does not run it is a cause.
+	Central bool `json:"central,omitempty" yaml:"central"`
 
 	Off string `json:"off,omitempty" yaml:"-"` // why the site or the host does not want to hear of it; empty: it does
 
@@ -100,7 +104,7 @@ type Kind struct {
 	Planned bool `json:"planned,omitempty" yaml:"planned"` // nothing raises it yet
 
 	// What people read leaves out that a host which is offline causes every other alarm about it.
-	ownCauses, otherConsequences []string
+	ownCauses, otherConsequences, uncovered []string
 }
 
 // Worse is when an alarm gets a higher severity. Exactly one of Limit, After and When is set.

@@ -63,6 +63,7 @@
         - do: If you find no reason there, check the power supply, then the memory.
       service: major
       holds: last
+      independent: true
 
     - id: host-crashed
       title: Host crashed and restarted
@@ -79,6 +80,7 @@
         - do: Clear this alarm, which does not end by itself.
           run: roost alarm clear host-crashed
       causes: [memory-errors, cpu-throttled]
+      independent: true
 
     - id: host-installation-stuck
       title: Installation does not progress
@@ -133,3 +135,4 @@
           run: roost host list -o wide
         - do: Forget the machine whose fingerprint is wrong.
           run: roost host forget HOST
+      independent: true

@@ -29,6 +29,7 @@
       service: major
       holds: last
       causes: [clock-apart]
+      independent: true
 
     - id: component-certificate-late
       title: Component does not renew its certificate

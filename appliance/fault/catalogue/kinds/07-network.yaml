@@ -73,6 +73,7 @@
         - do: Find the machine with the MAC address shown, and give it another IP address.
       service: major
       holds: last
+      independent: true
 
     - id: gateway-unreachable
       title: Gateway does not answer

@@ -85,6 +85,7 @@
         - do: Do not switch this host off unless somebody can reach its screen.
         - do: At the next visit, put Roost first in the firmware's boot order.
       holds: host
+      independent: true
 
     - id: state-copy-failed
       title: Data was not copied before an update

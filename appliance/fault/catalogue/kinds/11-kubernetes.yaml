@@ -30,6 +30,7 @@
           run: roost host logs HOST --unit kube-apiserver.service --priority warning
       service: critical
       causes: [quorum-lost, store-full, store-damaged, host-offline, host-restart-late, kubernetes-not-ready]
+      central: true
 
     - id: kubernetes-node-lost
       title: Kubernetes lost a node

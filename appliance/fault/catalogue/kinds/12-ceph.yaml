@@ -32,6 +32,7 @@
       holds: all
       among: ceph
       causes: [host-offline, host-restart-late, ceph-not-ready, filesystem-full, filesystem-read-only]
+      central: true
 
     - id: ceph-stopped
       title: Stored data cannot be reached
@@ -162,6 +163,7 @@
           run: roost host logs HOST --component ceph --priority warning
       service: critical
       causes: [host-offline, host-restart-late, ceph-not-ready, ceph-silent, ceph-stopped]
+      central: true
 
     - id: ceph-objects-down
       title: S3 storage does not answer
@@ -177,6 +179,7 @@
           run: roost host restart HOST --wait
       service: major
       causes: [host-offline, host-restart-late, ceph-not-ready, ceph-silent, ceph-stopped]
+      central: true
 
     - id: ceph-other
       title: Ceph reports a problem

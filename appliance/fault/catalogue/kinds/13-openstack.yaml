@@ -31,6 +31,7 @@
           run: roost host restart HOST --wait
       service: major
       causes: [host-offline, host-restart-late, openstack-not-ready, openstack-database-down, openstack-queue-stuck]
+      central: true
 
     - id: openstack-database-down
       title: OpenStack's database is down
@@ -48,6 +49,7 @@
           run: roost host restart HOST --wait
       service: critical
       causes: [host-offline, host-restart-late, filesystem-full, filesystem-read-only, memory-exhausted]
+      central: true
 
     - id: openstack-queue-stuck
       title: OpenStack's services do not hear each other
@@ -64,6 +66,7 @@
           run: roost host restart HOST --wait
       service: major
       causes: [host-offline, host-restart-late, openstack-database-down, memory-exhausted]
+      central: true
 
     - id: hypervisor-down
       title: Host starts no virtual machines

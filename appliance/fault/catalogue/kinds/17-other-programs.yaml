@@ -9,6 +9,7 @@
         - do: Follow the instructions of the program, if the alarm has any.
         - do: If it has none, read the latest warnings of the host.
           run: roost host logs HOST --priority warning
+      independent: true
 
     - id: alarms-merged
       title: More alarms than can be shown
@@ -19,3 +20,4 @@
       remedy:
         - do: Solve the alarms that are shown, and others take their place.
           run: roost alarm list --all
+      independent: true
