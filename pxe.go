@@ -74,6 +74,7 @@ func pxeCommand() *cobra.Command {
 	f.StringVar(&usual.Mode, "mode", "",
 		"mode of interfaces given by name only. dhcp: as DHCP server; proxy: beside a DHCP server; "+
 			"off: TFTP and HTTP only. Defaults to dhcp, with --seed to the mode of the site's controller")
+	command.Restrict(serve, "mode", "dhcp", "proxy", "off")
 	f.StringVar(&usual.Range, "range", "",
 		"with dhcp, addresses to hand out: FIRST-LAST; with --seed, defaults to the site's range")
 	f.StringVar(&usual.Router, "router", "", "with dhcp, default gateway to hand out")
@@ -102,8 +103,8 @@ func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) e
 	}
 	if err == nil && server.Seed != nil {
 		fmt.Fprintf(c.OutOrStdout(), "The first controller of site %s runs at %s and now serves new machines itself.\n"+
-			"Next: roost release push %s --current\n",
-			server.Seed.Site.Name, server.Seed.Site.Controller, server.Depot)
+			"Next: roost release push %s --release %s:%s --current\n",
+			server.Seed.Site.Name, server.Seed.Site.Controller, server.Depot, r.Document.Name, r.Document.Version)
 	}
 	return err
 }

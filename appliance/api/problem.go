@@ -19,6 +19,7 @@ const (
 	Gone     Kind = "gone"      // it was there and has left, or the asked-for history is compacted
 
 	Misdirected Kind = "misdirected" // another controller takes it: Problem.Controller
+	NotAllowed  Kind = "not-allowed" // the path exists, but not with this method
 )
 
 // Problem is an error of the API in the form of RFC 9457 (application/problem+json).

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"strings"
 	"time"
 
 	"roost/images"
@@ -58,6 +59,18 @@ type Update struct {
 	PausedBy string    `json:"pausedBy,omitempty"` // empty while paused: a host failed
 	Started  time.Time `json:"started"`
 	Finished time.Time `json:"finished,omitzero"`
+}
+
+// MaxParallelism is the most workers that an update takes out of service at once.
+const MaxParallelism = 64
+
+// LeftOutNames lists the hosts that the update leaves out, each with its recipe.
+func (u *Update) LeftOutNames() string {
+	var names []string
+	for _, h := range u.LeftOut {
+		names = append(names, h.Name+" ("+h.Recipe+")")
+	}
+	return strings.Join(names, ", ")
 }
 
 // LeftOut is a host that an update does not include, because it runs another recipe.

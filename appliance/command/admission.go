@@ -61,8 +61,7 @@ func operatorAdd() *cobra.Command {
 		"give an existing operator of this name a new key and revoke the old one",
 	)
 	defineRootKey(add, &a.rootKey)
-	roles := []string{"admin", "operator", "reader"}
-	Offer(add, "role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
+	Restrict(add, "role", "admin", "operator", "reader")
 	if err := add.MarkFlagRequired("role"); err != nil {
 		panic(err) // the flag is defined above
 	}

@@ -4,23 +4,58 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"roost/appliance/api"
 	"roost/appliance/client"
 )
 
-// waitFlag is the --wait flag of a verb: absent, without a limit (--wait), or with a timeout (--wait=20m).
+// waitFlag is the --wait flag of a verb: absent, without a limit (--wait), or with a timeout (--wait=20m or
+// --wait 20m).
 type waitFlag struct {
 	on    bool
 	limit time.Duration
+
+	flags *pflag.FlagSet
+	bare  bool // it was given without a value
+	next  int  // index of the argument that follows it then
 }
 
 func (w *waitFlag) define(c *cobra.Command, help string) {
-	c.Flags().VarPF(w, "wait", "", help+"; --wait=20m sets a timeout").NoOptDefVal = "true"
+	w.flags = c.Flags()
+	w.flags.VarPF(w, "wait", "", help+"; --wait 20m sets a timeout").NoOptDefVal = "true"
+}
+
+// takeTimeout returns the arguments without a duration that follows a bare --wait, which it takes as the timeout. The
+// duration remains an argument if the verb needs it: a host may be named 2m.
+func (w *waitFlag) takeTimeout(args []string, valid func([]string) bool) []string {
+	if !w.bare || w.next >= len(args) {
+		return args
+	}
+	rest := slices.Delete(slices.Clone(args), w.next, w.next+1)
+	limit, err := time.ParseDuration(args[w.next])
+	if err != nil || limit < 0 || !valid(rest) {
+		return args
+	}
+	w.on, w.limit = limit > 0, limit
+	return rest
+}
+
+// acceptTimeout makes a verb with a [waitFlag] accept --wait 20m, which pflag cannot parse for an optional value.
+func acceptTimeout(c *cobra.Command) {
+	flag := c.Flags().Lookup("wait")
+	if flag == nil {
+		return
+	}
+	w, check, run := flag.Value.(*waitFlag), c.Args, c.RunE
+	valid := func(args []string) bool { return check(c, args) == nil }
+	c.Args = func(c *cobra.Command, args []string) error { return check(c, w.takeTimeout(args, valid)) }
+	c.RunE = func(c *cobra.Command, args []string) error { return run(c, w.takeTimeout(args, valid)) }
 }
 
 // Type makes help texts show the flag without a value.
@@ -34,13 +69,16 @@ func (w *waitFlag) String() string {
 }
 
 func (w *waitFlag) Set(word string) (err error) {
+	if w.bare = word == "true" && w.flags != nil; w.bare {
+		w.next = w.flags.NArg()
+	}
 	if w.on, err = strconv.ParseBool(word); err == nil {
 		return nil
 	}
-	if w.limit, err = time.ParseDuration(word); err != nil || w.limit <= 0 {
-		return errors.New("want a duration, for example --wait=20m, or --wait alone")
+	if w.limit, err = time.ParseDuration(word); err != nil || w.limit < 0 {
+		return errors.New("want a duration, for example --wait 20m, or --wait alone")
 	}
-	w.on = true
+	w.on = w.limit > 0
 	return nil
 }
 

@@ -1,17 +1,19 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/client"
+	"roost/appliance/spec"
+	"roost/images"
 )
 
 // hostAction does one thing to one host, and returns the host to print; nil to print nothing.
@@ -48,11 +50,17 @@ func hostTable(hosts []api.Host) Table {
 	t := Table{Value: hosts,
 		Head: []string{
 			"NAME", "PERSONALITY", "STATE", "RELEASE", "UPDATE", "PHASE", "ADMINISTRATIVE", "OPERATIONAL",
-			"AVAILABILITY", "SLOT", "SEEN", "FINGERPRINT", "REASON", "LOGS",
+			"AVAILABILITY", "SLOT", "SEEN", "FINGERPRINT", "MAC", "SERIAL", "ADDRESS", "REASON", "LOGS",
 		},
-		Wide: []string{"PHASE", "ADMINISTRATIVE", "OPERATIONAL", "AVAILABILITY", "SLOT", "SEEN", "FINGERPRINT", "LOGS"},
+		Wide: []string{
+			"PHASE", "ADMINISTRATIVE", "OPERATIONAL", "AVAILABILITY", "SLOT", "SEEN", "FINGERPRINT", "MAC", "SERIAL",
+			"ADDRESS", "LOGS",
+		},
 	}
-	for _, h := range hosts {
+	byName := func(a, b api.Host) int { // compared as versions, worker-2 comes before worker-10
+		return cmp.Or(images.Version(a.Name).Compare(images.Version(b.Name)), strings.Compare(a.Name, b.Name))
+	}
+	for _, h := range slices.SortedFunc(slices.Values(hosts), byName) {
 		release, update := "-", "-"
 		if r := h.Software.Running; r != nil {
 			release = r.Name + " " + string(r.Version)
@@ -67,7 +75,8 @@ func hostTable(hosts []api.Host) Table {
 			h.Name, dash(string(h.Personality)), hostState(h), release, update, string(h.Phase),
 			string(h.Administrative),
 			string(h.Operational), string(h.Availability), dash(h.Software.Slot), ago(h.LastSeen),
-			short(h.Fingerprint.Hex()), dash(h.Reason), dash(whyFailed(&h)),
+			short(h.Fingerprint.Hex()), dash(cmp.Or(h.BootMAC, cmp.Or(h.MACs...))), dash(h.Serial),
+			dash(cmp.Or(h.Addresses...)), dash(h.Reason), dash(whyFailed(&h)),
 		})
 	}
 	return t
@@ -161,7 +170,7 @@ func Host() *cobra.Command {
 func hostApproveCommand() *cobra.Command {
 	var approval api.Approval
 	var fingerprint, install, rootKey string
-	var wait time.Duration
+	var wait waitFlag
 	var shares resourceFlags
 	const what = "Approve a discovered machine: install it and add it to the site"
 	approve := onHost("approve HOST",
@@ -198,12 +207,15 @@ func hostApproveCommand() *cobra.Command {
 				}
 			}
 			h, err := site.Approve(c.Context(), host, approval)
-			if err != nil || wait == 0 {
+			if err != nil || !wait.on {
 				return h, err
 			}
-			return awaitHost(c, site, h.ID, wait)
+			return awaitHost(c, site, h.ID, &wait)
 		})
 	approve.PreRunE = func(c *cobra.Command, _ []string) error {
+		if err := spec.CheckName(approval.Name); err != nil {
+			return usage(c, err)
+		}
 		name, err := c.Flags().GetString("site")
 		if err == nil {
 			_, _, err = client.Load(name)
@@ -214,6 +226,7 @@ func hostApproveCommand() *cobra.Command {
 		return nil
 	}
 	approve.Long = what + ".\n\n" +
+		"HOST is its name, or its MAC address, serial number or IP address, as roost host list -o wide shows them.\n\n" +
 		"A host that was added after the backup from which the site was restored waits here, too. It needs no flags: it\n" +
 		"returns without being installed, and keeps its configuration.\n\n" +
 		"To reinstall a host that is in service, remove it from the site with roost host forget, boot it from the\n" +
@@ -225,6 +238,7 @@ func hostApproveCommand() *cobra.Command {
 	f := approve.Flags()
 	f.StringVar((*string)(&approval.Personality), "personality", "",
 		"controller, worker, storage, all-in-one or witness (required, unless the host returns to a restored site)")
+	Restrict(approve, "personality", api.Personalities()...)
 	f.StringVar(&approval.Name, "as", "", "name of the host; its current name when empty")
 	f.StringVar(&fingerprint, "fingerprint", "",
 		"approve only if the machine's key has this fingerprint, as shown on its console")
@@ -237,7 +251,7 @@ func hostApproveCommand() *cobra.Command {
 	f.BoolVar(&approval.Wipe, "wipe", false, "install even if the disk holds data, which is lost")
 	f.BoolVar(&approval.Vote, "vote", false, "let a worker or storage host be the witness of two controllers, too")
 	shares.define(approve)
-	f.DurationVar(&wait, "wait", 0, "wait until the host is available, for at most this long")
+	wait.define(approve, "wait until the host is available")
 	return approve
 }
 
@@ -273,8 +287,8 @@ func hostForgetCommand() *cobra.Command {
 }
 
 // awaitHost waits until a host is available, and prints each change of its state.
-func awaitHost(c *cobra.Command, site *client.Client, id string, limit time.Duration) (*api.Host, error) {
-	ctx, cancel := context.WithTimeout(c.Context(), limit)
+func awaitHost(c *cobra.Command, site *client.Client, id string, wait *waitFlag) (*api.Host, error) {
+	ctx, cancel := wait.within(c.Context())
 	defer cancel()
 	arrived := errors.New("arrived")
 	var last string
@@ -304,7 +318,7 @@ func awaitHost(c *cobra.Command, site *client.Client, id string, limit time.Dura
 	case errors.Is(err, arrived):
 		return h, nil
 	case ctx.Err() != nil && c.Context().Err() == nil:
-		return nil, fmt.Errorf("timed out after %s: %s", limit, last)
+		return nil, fmt.Errorf("timed out after %s: %s", wait.limit, last)
 	}
 	return nil, err
 }

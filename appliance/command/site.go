@@ -77,7 +77,7 @@ func Site() *cobra.Command {
 			file.Config.Ceph = storage.spec(file.First.Name)
 			secrets, err := trust.NewSite(&file, operator, time.Now())
 			if err != nil {
-				return err
+				return usage(c, err) // it validates the flags
 			}
 			if replace {
 				if err := putAside(c, args[0], file.Name); err != nil {
@@ -159,31 +159,48 @@ func showSite() *cobra.Command {
 	all := allSitesFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if *all {
-			return atEverySite(c, *format,
-				siteTable, func(ctx context.Context, site *client.Client) ([]*api.Site, error) {
-					facts, err := site.Site(ctx)
-					return []*api.Site{facts}, err
-				})
+			return atEverySite(c, *format, siteTable, readSite)
 		}
 		site, err := connect(c)
 		if err != nil {
 			return err
 		}
-		facts, err := site.Site(c.Context())
+		facts, err := readSite(c.Context(), site)
 		if err != nil {
 			return err
 		}
-		t := siteTable([]*api.Site{facts})
-		t.Value = facts
+		t := siteTable(facts)
+		t.Value = facts[0]
 		return t.Print(c.OutOrStdout(), *format)
 	}
 	return c
 }
 
-func siteTable(sites []*api.Site) Table {
+// shownSite is a site with the name and version of its current release.
+type shownSite struct {
+	*api.Site
+	current string
+}
+
+func readSite(ctx context.Context, site *client.Client) ([]shownSite, error) {
+	facts, err := site.Site(ctx)
+	if err != nil {
+		return nil, err
+	}
+	shown := shownSite{facts, dash(short(facts.Current.Hex()))}
+	releases, _ := site.Releases(ctx) // without them, the digest is shown
+	for _, r := range releases {
+		if r.Digest == facts.Current {
+			shown.current = r.Name + " " + string(r.Version)
+		}
+	}
+	return []shownSite{shown}, nil
+}
+
+func siteTable(sites []shownSite) Table {
 	t := Table{Head: []string{"NAME", "ID", "CONTROLLERS", "CURRENT RELEASE"}}
 	for _, s := range sites {
-		t.Rows = append(t.Rows, []string{s.Name, short(s.ID), strings.Join(s.Controllers, " "), short(s.Current.Hex())})
+		t.Rows = append(t.Rows, []string{s.Name, short(s.ID), strings.Join(s.Controllers, " "), s.current})
 	}
 	return t
 }

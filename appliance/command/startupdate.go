@@ -25,9 +25,12 @@ func startUpdate() *cobra.Command {
 			"read. In that case it is copied to the site's depot first, so that hosts need no access to the other one. If\n" +
 			"that depot holds several releases, the newest is used; append :NAME:VERSION to select another.\n\n" +
 			"A host with an alarm is updated last, and alone. The update waits while another restart could take the last\n" +
-			"copy of some data, and says which alarm it waits for. --dry-run tells so before it starts.",
+			"copy of some data, and says which alarm it waits for. --dry-run tells so before it starts.\n" +
+			"It also waits for hosts that are offline; --despite host-offline leaves them for a later update.\n\n" +
+			"Hosts that run another recipe are left out. --change-recipe moves them to the recipe of the release instead.",
 		Args: Exact(1),
 		Example: "  roost update start edge:2.0.0\n  roost update start out/depot --dry-run\n" +
+			"  roost update start kubernetes:1.0.0 --change-recipe --only worker-0\n" +
 			"  roost update start archive:edge.roost:edge:2.0.0\n" +
 			"  roost update start docker://registry.example/os/edge:2.0.0 --wait",
 		ValidArgsFunction: first(releasesOrFiles),
@@ -38,11 +41,15 @@ func startUpdate() *cobra.Command {
 	f.StringSliceVar(&want.Only, "only", nil, "hosts to update; all installed hosts when empty")
 	Offer(c, "only", hosts)
 	f.BoolVar(&want.Force, "force", false, "allow an older version")
+	f.BoolVar(&want.ChangeRecipe, "change-recipe", false, "move hosts that run another recipe to that of the release")
 	f.BoolVarP(&want.DryRun, "dry-run", "n", false, "only show what the update would meet on each host")
 	despiteFlag(c, &want.Despite)
 	wait.define(c, "wait until the update is done or paused, and fail if a host was not updated")
 	c.MarkFlagsMutuallyExclusive("dry-run", "wait")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if want.Parallelism < 0 || want.Parallelism > api.MaxParallelism {
+			return usage(c, fmt.Errorf("--parallelism %d is not between 1 and %d", want.Parallelism, api.MaxParallelism))
+		}
 		site, err := connect(c)
 		if err != nil {
 			return err
@@ -62,6 +69,9 @@ func startUpdate() *cobra.Command {
 		if want.DryRun {
 			return obstacles(u).Print(c.OutOrStdout(), *format)
 		}
+		if len(u.LeftOut) > 0 {
+			fmt.Fprintf(c.ErrOrStderr(), "Left out, because they run another recipe: %s\n", Printable(u.LeftOutNames()))
+		}
 		return wait.show(c, site, u, *format)
 	}
 	return c
@@ -77,12 +87,23 @@ func obstacles(u *api.Update) Table {
 		}
 		t.Rows = append(t.Rows, []string{h.Name, u.Release.Name + " " + string(u.Release.Version), what})
 	}
+	for _, h := range u.LeftOut {
+		t.Rows = append(t.Rows, []string{h.Name, "-", "left out: it runs the recipe " + h.Recipe})
+	}
 	return t
 }
 
 // despiteFlag adds the flag for alarms that hold back an update no more.
 func despiteFlag(c *cobra.Command, kinds *[]string) {
 	c.Flags().StringSliceVar(kinds, "despite", nil, "alarms that do not hold back the update")
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		for _, id := range *kinds {
+			if _, known := catalogue.Get(id); !known {
+				return usage(c, catalogue.Unknown(id))
+			}
+		}
+		return nil
+	}
 	Offer(c, "despite", func(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
 		for _, k := range catalogue.All() {
 			if k.Holds != "" {

@@ -144,15 +144,26 @@ func updateTable(u *api.Update) Table {
 		Wide:  []string{"UPDATE"},
 		Value: u,
 	}
+	release := u.Release.Name + " " + string(u.Release.Version)
 	for _, h := range u.Hosts {
 		failure := dash(h.Note)
 		if h.Failure != nil {
 			failure = h.Failure.Reason
 		}
-		release := u.Release.Name + " " + string(u.Release.Version)
-		t.Rows = append(t.Rows, []string{u.ID, release, string(u.State), h.Name, h.State, dash(h.Phase), failure})
+		t.Rows = append(t.Rows, []string{u.ID, release, string(u.State), h.Name, h.State, phaseOf(h), failure})
+	}
+	for _, h := range u.LeftOut {
+		t.Rows = append(t.Rows, []string{u.ID, release, string(u.State), h.Name, "left out", "-", "runs " + h.Recipe})
 	}
 	return t
+}
+
+// phaseOf returns the phase of a host, with the progress of its download.
+func phaseOf(h api.HostUpdate) string {
+	if h.Phase == "fetched" && h.Written > 0 {
+		return fmt.Sprintf("%s (%d MiB)", h.Phase, h.Written>>20)
+	}
+	return dash(h.Phase)
 }
 
 // Audit returns the verb that shows the audit log.

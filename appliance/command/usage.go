@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // UsageError is an invalid command line. Nothing was done.
@@ -80,6 +81,7 @@ func conform(c *cobra.Command) {
 	if c.HasSubCommands() && !c.Runnable() {
 		c.Args, c.RunE = noVerb, printHelp
 	}
+	acceptTimeout(c)
 	if check := c.Args; check != nil {
 		c.Args = func(c *cobra.Command, args []string) error { return usage(c, check(c, args)) }
 	}
@@ -155,6 +157,26 @@ func (o choice) Set(word string) error {
 	}
 	*o.value = word
 	return nil
+}
+
+// Restrict makes any other value of a string flag than these words a usage error, and offers them for completion. An
+// empty value is left to the verb.
+func Restrict(c *cobra.Command, name string, words ...string) {
+	flag := c.Flags().Lookup(name)
+	flag.Value = restricted{flag.Value, words}
+	Offer(c, name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+}
+
+type restricted struct {
+	pflag.Value
+	words []string
+}
+
+func (r restricted) Set(word string) error {
+	if word != "" && !slices.Contains(r.words, word) {
+		return fmt.Errorf("want %s", either(r.words))
+	}
+	return r.Value.Set(word)
 }
 
 func either(words []string) string {

@@ -62,6 +62,9 @@ func starting(p *page) (*effect, error) {
 			}
 		}
 	}
+	if len(plan.LeftOut) > 0 {
+		e.Happens = append(e.Happens, "hosts that run another recipe are left out: "+plan.LeftOutNames())
+	}
 	e.Happens = append(e.Happens, "a host that does not hold the release goes back by itself, and the update stops")
 	if text := interruption(&plan, hosts); text != "" {
 		e.Happens = append(e.Happens, text)

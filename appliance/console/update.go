@@ -113,9 +113,9 @@ func (p *page) Releases() ([]shelved, error) {
 			case h.Phase != api.InService || running == nil:
 			case running.Digest == r.Digest:
 				s.On++
-			default:
+			case running.Name == r.Name:
 				others++
-				older = older || running.Name == r.Name && r.Version.Compare(running.Version) < 0
+				older = older || r.Version.Compare(running.Version) < 0
 			}
 		}
 		s.Free = update == nil && others > 0 && !older

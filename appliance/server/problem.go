@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"roost/appliance/api"
 )
@@ -16,6 +17,8 @@ func status(kind api.Kind) (code int, title string) {
 		return http.StatusBadRequest, "Invalid request"
 	case api.NotFound:
 		return http.StatusNotFound, "Not found"
+	case api.NotAllowed:
+		return http.StatusMethodNotAllowed, "Method not allowed"
 	case api.Conflict:
 		return http.StatusConflict, "Conflict with the current state"
 	case api.Denied:
@@ -49,4 +52,25 @@ func fail(w http.ResponseWriter, err error) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(out.Status)
 	json.NewEncoder(w).Encode(out) // the client is gone if this fails
+}
+
+// unrouted answers requests that no route of mux takes: with 405 if one has the path, else with 404.
+func unrouted(mux *http.ServeMux) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var allowed []string
+		for _, method := range []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"} {
+			other := *r
+			other.Method = method
+			if _, pattern := mux.Handler(&other); strings.Contains(pattern, " /v1/") {
+				allowed = append(allowed, method)
+			}
+		}
+		if len(allowed) == 0 {
+			fail(w, api.NotFound.Errorf("cannot %s %s: no such route; /v1/openapi.json lists them", r.Method, r.URL.Path))
+			return
+		}
+		methods := strings.Join(allowed, ", ")
+		w.Header().Set("Allow", methods)
+		fail(w, api.NotAllowed.Errorf("cannot %s %s: the path takes only %s", r.Method, r.URL.Path, methods))
+	}
 }

@@ -194,9 +194,7 @@ func (s *Server) own() (*tls.Certificate, error) {
 // Handler returns the API and the console as a handler. It needs the connection state of TLS to know callers.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
-	unknown := func(w http.ResponseWriter, r *http.Request) {
-		fail(w, api.NotFound.Errorf("cannot %s %s: no such route; /v1/openapi.json lists them", r.Method, r.URL.Path))
-	}
+	unknown := unrouted(mux)
 	// a browser shows its certificate whichever page makes it send a request
 	protection := http.NewCrossOriginProtection()
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -210,7 +208,7 @@ func (s *Server) Handler() http.Handler {
 	}
 	mux.HandleFunc("/v1/", unknown)
 	mux.Handle("/", console.New(console.Config{
-		API: consoleAPI{s, mux}, Sessions: s.config.Trust, Unknown: http.HandlerFunc(unknown), Now: s.config.Now,
+		API: consoleAPI{s, mux}, Sessions: s.config.Trust, Unknown: unknown, Now: s.config.Now,
 		Log: s.config.Log,
 	}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -143,7 +143,7 @@ func TestEvidenceInUpdateIsShort(t *testing.T) {
 		log[i] = fmt.Sprint(i, strings.Repeat("x", 300))
 	}
 	u, hosts := &api.Update{State: api.Running, Release: api.Release{Digest: "new"}}, map[string]*api.Host{}
-	for i := range maxParallelism {
+	for i := range api.MaxParallelism {
 		id := fmt.Sprint(i)
 		u.Hosts = append(u.Hosts, api.HostUpdate{Host: id, State: running})
 		hosts[id] = &api.Host{

@@ -13,8 +13,6 @@ import (
 	"roost/images"
 )
 
-const maxParallelism = 64
-
 // Start starts a rollout of want.Release, given by digest or by name and version. With want.DryRun, it only returns the
 // update that would start.
 func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (*api.Update, error) {
@@ -110,9 +108,9 @@ func meets(u *api.Update, h *api.Host, site surroundings) string {
 
 // valid checks what can be checked without the site.
 func valid(want *api.Update) error {
-	if want.Parallelism < 0 || want.Parallelism > maxParallelism {
+	if want.Parallelism < 0 || want.Parallelism > api.MaxParallelism {
 		return api.Invalid.Errorf("cannot start update: parallelism %d is not between 1 and %d",
-			want.Parallelism, maxParallelism)
+			want.Parallelism, api.MaxParallelism)
 	}
 	return holding(want.Despite)
 }

@@ -1,0 +1,36 @@
+package main
+
+import (
+	"io"
+	"strings"
+	"testing"
+)
+
+// TestUsageErrors: a value that no site can accept is exit status 2, and a valid command line gets as far as the site.
+func TestUsageErrors(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	t.Setenv("ROOST_SITE", "")
+	t.Chdir(t.TempDir())
+	const initialize = "site init s --name s --address 10.77.0.2/24 --mac 52:54:00:aa:bb:cc "
+	for line, want := range map[string]int{
+		"host approve h --personality master":           2,
+		"host approve h --personality worker --as a_b":  2,
+		"operator add bob --role administrator":         2,
+		"update start edge:2 --parallelism 65":          2,
+		"update start edge:2 --despite host-ofline":     2,
+		"update resume --despite host-ofline":           2,
+		"pxe serve -i eth9 --mode both":                 2,
+		initialize + "--personality master":             2,
+		initialize + "--dns dns.example":                2,
+		"host restart h --wait soon":                    2,
+		"host approve h --personality worker --wait":    1,
+		"host approve h --personality worker --wait 2m": 1,
+		"host approve h --personality worker --wait=2m": 1,
+		"host restart h --wait 2m":                      1,
+	} {
+		var stderr strings.Builder
+		if got := run(t.Context(), strings.Fields(line), strings.NewReader(""), io.Discard, &stderr); got != want {
+			t.Errorf("roost %s: status %d, want %d: %s", line, got, want, &stderr)
+		}
+	}
+}
