@@ -124,6 +124,11 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 	if err := os.MkdirAll(config.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot open control plane: %w", err)
 	}
+	if config.place == nil { // a member of several opens as that, with or without a Unit
+		if config.place, err = readPlace(config.Dir); err != nil {
+			return nil, err
+		}
+	}
 	c = &Control{config: config, over: make(chan struct{}, 1), grows: make(chan struct{}, 1)}
 	defer func(opened *Control) { // c is nil by then
 		if err != nil {
