@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -63,7 +64,13 @@ func (s *Site) SeedController(ctx context.Context, flags ...string) error {
 	if err := s.endSeed(); err != nil {
 		return err
 	}
-	if err := s.Roost(ctx, "release", "push", s.Depot("1"), "--release", s.Digest("1"), "--current"); err != nil {
+	printed, err := os.ReadFile(s.Path("seed.log"))
+	if err != nil {
+		return err
+	}
+	_, next, _ := strings.Cut(string(printed), "Next: roost ") // it pushes the release that was served
+	next, _, _ = strings.Cut(next, "\n")
+	if err := s.Roost(ctx, strings.Fields(next)...); err != nil {
 		return err
 	}
 	return s.Roost(ctx, "host", "list")

@@ -56,19 +56,22 @@ func (s *Site) Open(ctx context.Context, n string) (*depot.Release, error) {
 	return d.Get(ctx, s.Digest(n))
 }
 
-// firstCommit is the commit of the first release, whose sites every later one must be able to take over.
-const firstCommit = "83cf8bc"
+// The commits of the releases of Roost, whose sites every later one must be able to take over.
+const (
+	FirstRelease    = "83cf8bc"
+	PreviousRelease = "34dc1e5"
+)
 
-// WithFirstRelease runs steps with the command and the sources of the first release of Roost. The first call must come
-// before any build, so that the keys are those of that release, too.
-func (s *Site) WithFirstRelease(steps func()) {
+// WithReleased runs steps with the command and the sources of a released commit, the same one throughout a scenario.
+// The first call must come before any build, so that the keys are those of that release, too.
+func (s *Site) WithReleased(commit string, steps func()) {
 	s.T.Helper()
 	current := s.Fixture
 	first := &Fixture{Source: s.Path("first", "source"), Dir: s.Path("first"), Keys: s.Path("keys")}
 	if _, err := os.Stat(first.Source); err != nil {
-		s.Step("check out "+firstCommit, func(ctx context.Context) error {
+		s.Step("check out "+commit, func(ctx context.Context) error {
 			const script = `mkdir -p "$1"; git -c safe.directory="$2" -C "$2" archive "$3" | tar -x -C "$1"`
-			if err := Tool(ctx, "sh", "-ec", script, "sh", first.Source, current.Source, firstCommit); err != nil {
+			if err := Tool(ctx, "sh", "-ec", script, "sh", first.Source, current.Source, commit); err != nil {
 				return fmt.Errorf("%w; this scenario needs a clone with its history", err)
 			}
 			return nil

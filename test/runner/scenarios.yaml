@@ -82,6 +82,12 @@
 - {name: upgrade, tier: soak, limit: 60m,
    packages: [./test/e2e/site], tests: [TestUpgrade],
    shows: "a VM of the first release is updated, and gets two more controllers"}
+- {name: mixed-releases, tier: soak, limit: 40m,
+   packages: [./test/e2e/site], tests: [TestMixedReleases],
+   shows: "three controllers of the previous release are updated one by one, and roll back"}
+- {name: recipes, tier: soak, limit: 40m,
+   packages: [./test/e2e/site], tests: [TestRecipes],
+   shows: "a VM changes its recipe, is left out of an update, and rolls back"}
 
 # Kubernetes and its volumes
 - {name: kubernetes-build, tier: soak, limit: 60m,

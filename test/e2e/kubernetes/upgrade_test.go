@@ -16,9 +16,9 @@ import (
 func TestUpgrade(t *testing.T) {
 	s := start(t, "kubernetes-upgrade")
 	all := []string{"controller-0", "controller-1", "controller-2", "worker-0"}
-	s.WithFirstRelease(func() { s.Build("1", "kubernetes") })
+	s.WithReleased(e2e.FirstRelease, func() { s.Build("1", "kubernetes") })
 	s.Build("2", "kubernetes-2")
-	s.WithFirstRelease(func() {
+	s.WithReleased(e2e.FirstRelease, func() {
 		s.MakeSite(e2e.Containers("2"), "--kubernetes")
 		s.Step("install the first controller with the first release", s.InstallController)
 		s.Step("Kubernetes comes up", s.awaitNodes("controller-0"))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"roost/appliance/spec"
 	"roost/test/e2e"
 	"roost/test/lab"
 )
@@ -12,12 +13,12 @@ import (
 // more controllers, which are containers.
 func TestUpgrade(t *testing.T) {
 	s := start(t, "upgrade")
-	s.WithFirstRelease(func() { s.BuildEdge() })
+	s.WithReleased(e2e.FirstRelease, func() { s.BuildEdge() })
 	s.Build("2", "edge-2")
 	s.Build("next", "edge-next")
 	machines := e2e.Containers("2")
 	machines[0] = e2e.VM(lab.Spec{Name: "m1"}) // the first release cannot install to NVMe with two paths
-	s.WithFirstRelease(func() {
+	s.WithReleased(e2e.FirstRelease, func() {
 		s.MakeSite(machines)
 		s.Step("install the first controller with the first release", s.InstallController)
 	})
@@ -26,4 +27,60 @@ func TestUpgrade(t *testing.T) {
 	s.Step("the active controller loses its power: another takes over", s.FailOver)
 	s.Step("update one controller at a time", s.UpdateAll("next", "controller-0", "controller-1", "controller-2"))
 	s.Step("all three vote again", func(ctx context.Context) error { return s.AwaitVoters(ctx, 3) })
+}
+
+// TestMixedReleases takes a site of the previous release of Roost to these sources and back, one host at a time. With
+// any mix of the two, a controller of either can be the active one.
+func TestMixedReleases(t *testing.T) {
+	s := start(t, "mixed-releases")
+	s.WithReleased(e2e.PreviousRelease, func() { s.BuildEdge() })
+	s.Build("2", "edge-2")
+	s.WithReleased(e2e.PreviousRelease, s.installThree)
+	s.Step("update one controller", func(ctx context.Context) error {
+		if err := s.Publish(ctx, "2"); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "update", "start", s.Digest("2"), "--only", "controller-1", "--wait")
+	})
+	s.Step("the updated controller runs the site", s.activate("controller-1", "10.77.0.53"))
+	s.Step("it loses its power: one of the previous release takes over", s.FailOver)
+	s.Step("update all others", s.UpdateAll("2", "worker-0", "controller-0", "controller-1", "controller-2"))
+	s.WithReleased(e2e.PreviousRelease, func() {
+		s.Step("the command of the previous release still works", s.activate("controller-0", "10.77.0.54"))
+	})
+	for _, name := range []string{"worker-0", "controller-2", "controller-1", "controller-0"} {
+		s.Step("roll "+name+" back", func(ctx context.Context) error {
+			if err := s.Roost(ctx, "host", "rollback", name); err != nil {
+				return err
+			}
+			if _, err := s.AwaitHost(ctx, name, s.Runs("1")); err != nil {
+				return err
+			}
+			return s.AwaitVoters(ctx, 3)
+		})
+	}
+	s.Step("the previous release runs the site again", s.activate("controller-2", "10.77.0.55"))
+}
+
+// activate returns the step that makes a controller the active one, and has it bring a name server to the worker.
+func (s *site) activate(name, server string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if err := s.AwaitVoters(ctx, 3); err != nil {
+			return err
+		}
+		active, err := s.Active(ctx)
+		if err == nil && active != name {
+			err = s.Roost(ctx, "site", "handover", name)
+		}
+		if err != nil {
+			return err
+		}
+		if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.DNS = []string{server} }); err != nil {
+			return err
+		}
+		return s.Eventually(ctx, func() error {
+			_, err := s.Exec(ctx, s.Worker, "grep -F "+server+" /etc/systemd/resolved.conf.d/roost.conf")
+			return err
+		})
+	}
 }
