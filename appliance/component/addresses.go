@@ -128,15 +128,20 @@ func foreign(tx *store.Tx, h *api.Host, source string) map[netip.Addr]bool {
 
 // Addresses lists the addresses of a host: those of its configuration, then those that the machine has beside them. A
 // site's are IPv4.
-func Addresses(c *spec.Config, m Machine) []netip.Addr {
+func Addresses(c *spec.Config, m Machine) []netip.Addr { return withReported(c, m.Addresses()) }
+
+func withReported(c *spec.Config, reported []string) []netip.Addr {
 	list := configured(c)
-	for _, text := range m.Addresses() {
+	for _, text := range reported {
 		if address, err := netip.ParseAddr(text); err == nil && address.Is4() && !slices.Contains(list, address) {
 			list = append(list, address)
 		}
 	}
 	return list
 }
+
+// ErrNoAddress is the error of a host that has no address, such as before its first DHCP lease.
+var ErrNoAddress = errors.New("this host has no address yet; check its interfaces with 'roost host config'")
 
 // Address returns the address at which others reach a host: the first of those preferred that the host has, otherwise
 // the first of its [Addresses].
@@ -152,7 +157,7 @@ func Address(c *spec.Config, m Machine, preferred ...netip.Addr) (netip.Addr, er
 		}
 	}
 	if len(have) == 0 {
-		return netip.Addr{}, errors.New("this host has no address yet; check its interfaces with 'roost host config'")
+		return netip.Addr{}, ErrNoAddress
 	}
 	return have[0], nil
 }

@@ -38,8 +38,8 @@ type Agent struct {
 	config *spec.Config
 	wake   chan struct{} // closed and replaced with each new configuration
 	state  map[string]api.Component
-	begun  map[string]bool // components that were ready or failed since Run
-	stop   *api.Stop       // last answer about a restart
+	starts map[string]start // the last planned start of each component
+	stop   *api.Stop        // last answer about a restart
 }
 
 // Configure replaces the configuration. Steps in progress for the previous one are canceled.
@@ -170,7 +170,7 @@ func (a *Agent) Ensure(ctx context.Context, c Component, config *spec.Config) er
 	}
 	tell := func(n int, why error, failed bool) {
 		serves := n < len(steps) && steps[n].Serves != nil && steps[n].Serves(ctx)
-		a.tell(c, wanted, place{steps, n, why, failed, serves})
+		a.tell(c, config, place{steps, n, why, failed, serves})
 	}
 	n, err := walk(ctx, steps, func(n int, why error) { tell(n, why, false) })
 	if ctx.Err() != nil {
@@ -181,15 +181,15 @@ func (a *Agent) Ensure(ctx context.Context, c Component, config *spec.Config) er
 }
 
 // tell records the state of a component and logs changes.
-func (a *Agent) tell(c Component, wanted bool, at place) {
+func (a *Agent) tell(c Component, config *spec.Config, at place) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.state == nil {
-		a.state = map[string]api.Component{}
+		a.state, a.starts = map[string]api.Component{}, map[string]start{}
 	}
-	if !wanted {
+	if !c.Wanted(config) {
 		delete(a.state, c.Name())
-		delete(a.begun, c.Name())
+		delete(a.starts, c.Name())
 		if at.failed {
 			a.Log.Warn("cannot uninstall component", "component", c.Name(), "step", at.steps[at.n].Name,
 				"error", at.why)
@@ -198,14 +198,9 @@ func (a *Agent) tell(c Component, wanted bool, at place) {
 	}
 	old, known := a.state[c.Name()]
 	old.Name = c.Name()
+	a.starts[c.Name()], at.failed = a.starts[c.Name()].advance(config, at, a.Now())
 	next := progress(old, at, a.Now())
 	a.state[c.Name()] = next
-	if next.State != api.Starting {
-		if a.begun == nil {
-			a.begun = map[string]bool{}
-		}
-		a.begun[c.Name()] = true
-	}
 	switch {
 	case next.State == api.Ready && old.State != api.Ready:
 		a.Log.Info("component is ready", "component", next.Name)

@@ -109,8 +109,8 @@ func (a *Agent) watch(ctx context.Context, c Component, check Check) {
 			known = nil
 			a.settle(check, nil, nil)
 			continue
-		case !a.came(c.Name()):
-			continue // its start has an alarm of its own
+		case a.starting(c.Name(), config):
+			continue // a start that fails has an alarm of its own
 		}
 		wait = cmp.Or(check.Every, checkEvery)
 		faults := &Faults{Host: "host/" + a.ID, Node: a.Node, Now: a.Now(), Alarms: config.Alarms, before: known}
@@ -119,6 +119,9 @@ func (a *Agent) watch(ctx context.Context, c Component, check Check) {
 		cancel()
 		if ctx.Err() != nil {
 			return
+		}
+		if now, _ := a.current(); a.starting(c.Name(), now) {
+			continue // a restart began during the check
 		}
 		if err == nil {
 			known = faults.list
@@ -160,10 +163,10 @@ func (a *Agent) settle(check Check, faults *Faults, err error) {
 	}
 }
 
-// came reports whether a component has been ready since this daemon started, or failed to become so. Before that, its
-// silence is no fault.
-func (a *Agent) came(name string) bool {
+// starting reports whether a planned start of a component with this configuration is due or in progress.
+func (a *Agent) starting(name string, config *spec.Config) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.begun[name]
+	s := a.starts[name]
+	return s.config != config || !s.over
 }

@@ -2,6 +2,7 @@ package component
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -28,6 +29,10 @@ type Files interface {
 	Write(name string, b []byte) error
 }
 
+// ErrOutdated is wrapped by the error of a unit that runs, but started before one of its inputs was written. The
+// restart that follows is planned: it is no failure of the component.
+var ErrOutdated = errors.New("runs with an older")
+
 // Runs returns nil if a unit is in one of some states of systemd, and started after its inputs were written.
 func Runs(ctx context.Context, m Machine, root string, u Unit, states ...string) error {
 	inputs := u.Inputs()
@@ -51,7 +56,7 @@ func Runs(ctx context.Context, m Machine, root string, u Unit, states ...string)
 			return fmt.Errorf("%s has no input: %w", u.Name, err)
 		}
 		if started.Before(info.ModTime()) {
-			return fmt.Errorf("%s runs with an older /%s", u.Name, input)
+			return fmt.Errorf("%s %w /%s", u.Name, ErrOutdated, input)
 		}
 	}
 	return nil

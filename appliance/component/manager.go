@@ -6,7 +6,8 @@
 // over their own keys, and shared secrets. What is specific to a component is behind [Authority].
 //
 // While a component runs, its checks ([Checked]) find what is wrong with it and with what people run on it, and settle
-// that as alarms. They never hold up its steps. Its silence is an alarm of its own, and clears no other.
+// that as alarms. They never hold up its steps. Its silence is an alarm of its own, and clears no other. Checks pause
+// during a start or restart that the agent makes itself, until the component is ready or a step exceeds its limit.
 //
 // Before a planned restart, [Agent.AskStop] asks every [Stoppable] component what will stop, what will be lost, and
 // what is worth waiting for. The caller decides how long to wait; a component cannot prevent a restart.

@@ -3,6 +3,7 @@ package component
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -26,6 +27,9 @@ type Step struct {
 	// Limit is the time that the condition may take after Apply; 30 s when zero.
 	Limit time.Duration
 
+	// Permanent says that a failure needs a person. It counts at once, also while the component starts.
+	Permanent bool
+
 	// Parallel replaces Check and Apply: sequences of steps that run side by side. The condition is that all of them
 	// hold.
 	Parallel [][]Step
@@ -40,7 +44,7 @@ func Always(context.Context) bool { return true }
 // Impossible is a step that always fails, because of why.
 func Impossible(name string, why error) Step {
 	fail := func(context.Context) error { return why }
-	return Step{Name: name, Check: fail, Apply: fail}
+	return Step{Name: name, Check: fail, Apply: fail, Permanent: !errors.Is(why, ErrNoAddress)}
 }
 
 // Component is one component on this host.
@@ -58,6 +62,8 @@ const (
 	firstLook = 50 * time.Millisecond // after Make; doubled from look to look
 	lastLook  = time.Second
 )
+
+var errTimeout = errors.New("timed out")
 
 // walk runs the steps in order and stops at the first that fails. It tells about each step that it has to apply.
 func walk(ctx context.Context, steps []Step, tell func(n int, why error)) (n int, err error) {
@@ -136,7 +142,7 @@ func await(ctx context.Context, step Step, tell func(error)) error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			return fmt.Errorf("timed out after %s: %s", limit, last)
+			return fmt.Errorf("%w after %s: %s", errTimeout, limit, last)
 		}
 	}
 }

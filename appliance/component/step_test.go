@@ -140,11 +140,15 @@ func ensure(ctx context.Context, a *Agent, f *fake, m *machine, wanted bool) str
 	begin := time.Now()
 	m.made = nil
 	kept := a
-	a = &Agent{Components: kept.Components, Image: kept.Image, state: kept.state, Now: time.Now, Log: discard()}
-	defer func() { kept.state = a.state }()
+	a = &Agent{Components: kept.Components, Image: kept.Image, state: kept.state, Now: time.Now, Log: discard(),
+		starts: kept.starts}
+	defer func() { kept.state, kept.starts = a.state, a.starts }()
 	config := &spec.Config{}
 	if wanted {
 		config.Kubernetes = &spec.Kubernetes{}
+	}
+	if last := kept.starts["fake"].config; wanted && last != nil {
+		config = last // unchanged
 	}
 	a.Configure(config)
 	err := a.Ensure(ctx, f, config)

@@ -2,8 +2,10 @@ package component
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // UnitDir is where components put their units, below the machine's root. It goes with the boot.
@@ -64,6 +66,44 @@ func Start(m Machine, root string, u Unit, states ...string) Step {
 			return m.StartUnit(ctx, u.Name)
 		},
 	}
+}
+
+// A unit is in a crash loop if systemd has restarted it crashLoop times, and its process is younger than stableAfter.
+const (
+	crashLoop   = 3
+	stableAfter = 20 * time.Second
+)
+
+// Stable returns the step that fails while one of the units is in a crash loop. Other steps can miss that, because
+// such a unit is active most of the time. The component counts as serving; its other steps decide if it does not.
+func Stable(m Machine, units func() []string) Step {
+	return Step{Name: "stable services", Serves: Always, Check: func(ctx context.Context) error {
+		for _, unit := range units() {
+			if err := CrashLoop(ctx, m, unit); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}
+}
+
+// CrashLoop returns an error if a unit is known to be in a crash loop.
+func CrashLoop(ctx context.Context, m Machine, unit string) error {
+	counter, ok := m.(interface {
+		Restarts(ctx context.Context, unit string) (int, error)
+	})
+	if !ok {
+		return nil
+	}
+	n, err := counter.Restarts(ctx, unit)
+	if err != nil || n < crashLoop {
+		return nil
+	}
+	started, err := m.UnitStarted(ctx, unit)
+	if age := time.Since(started); err != nil || age < 0 || age >= stableAfter {
+		return nil
+	}
+	return fmt.Errorf("%s keeps failing and restarting; see 'roost host logs HOST --unit %[1]s'", unit)
 }
 
 // Confinement returns the lines of [Service] that deny a service what no component needs. More lines add to them or

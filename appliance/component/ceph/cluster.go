@@ -62,6 +62,9 @@ type member struct {
 	UUID string `json:"uuid"`
 	Up   int    `json:"up"`
 	In   int    `json:"in"`
+
+	UpFrom int      `json:"up_from"` // epoch of its last boot
+	State  []string `json:"state"`
 }
 
 // pool is a pool as it is.

@@ -280,16 +280,16 @@ func TestReinstall(t *testing.T) {
 				if err := w.ensure(start(), c); err != nil {
 					t.Fatal(err)
 				}
-				before := fmt.Sprint(w.osds)
+				before, same := slices.Clone(w.osds), func(a, b member) bool { return a.UUID == b.UUID && a.Up == b.Up }
 				for _, file := range []string{notesFile, keysFile} {
 					if err := os.Remove(filepath.Join(w.root, keyDir, file)); err != nil {
 						t.Fatal(err)
 					}
 				}
 				h := start()
-				if err := w.ensure(h, three()); err != nil || fmt.Sprint(w.osds) != before ||
+				if err := w.ensure(h, three()); err != nil || !slices.EqualFunc(w.osds, before, same) ||
 					w.units["ceph-osd@1.service"] != "active" {
-					t.Errorf("installed anew: %v, OSDs %v, were %s, units %v", err, w.osds, before, w.units)
+					t.Errorf("installed anew: %v, OSDs %v, were %v, units %v", err, w.osds, before, w.units)
 				}
 				delete(w.disks, "/dev/c")
 				c.Ceph.Disks[2].Gone = true

@@ -22,6 +22,9 @@
 // data, or with an OSD of another cluster, is left untouched unless its entry sets wipe. An OSD is removed only if its
 // disk is marked as gone and is disconnected, or was replaced.
 //
+// A change of the number of copies, of pools or of disks restarts nothing. A change of addresses restarts the daemons,
+// the OSDs of a host one at a time and not while an OSD is being created. [Restarts] predicts it.
+//
 // Keys of OSDs are derived from one that all hosts with disks share, so an OSD can move to another host with its disk.
 // Keys of encrypted disks are derived per host name, and such a disk can be opened on that host only.
 //

@@ -52,10 +52,11 @@ type Host struct {
 	// how the gateway is reached; nil outside of tests
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-	mu      sync.Mutex // guards the fields below, and the notes
-	last    status
-	data    dataAccess
-	diskKey []byte // of this host's encrypted disks; kept nowhere else on it
+	mu       sync.Mutex // guards the fields below, and the notes
+	last     status
+	data     dataAccess
+	diskKey  []byte            // of this host's encrypted disks; kept nowhere else on it
+	verified map[string]string // options that the cluster was seen to have
 
 	naming component.Naming
 }
@@ -87,18 +88,24 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 		steps = append(steps,
 			b.start(b.runMonitor(), "monitor", 2*time.Minute),
 			b.await("quorum", func(c *cluster) error { return c.inQuorum(p.node) }),
+			component.Step{Name: "options", Check: b.hasOptions, Apply: b.setOptions},
 			b.startManager())
 	}
-	steps = append(steps, component.Step{Name: "OSDs", Check: b.hasOSDs, Apply: b.makeOSDs, Limit: 5 * time.Minute})
+	osds := component.Step{Name: "OSDs", Check: b.hasOSDs, Apply: b.makeOSDs, Limit: 5 * time.Minute}
+	if !p.control { // others serve the data while a disk does not
+		osds.Serves = b.works
+	}
+	steps = append(steps, osds,
+		component.Step{Name: "restart OSDs", Check: b.hasCurrentOSDs, Apply: b.restartOSDs, Limit: bootLimit})
 	// Steps that may wait for a person, or for recovery of data, come last, so that they block no other.
 	people := []component.Step{{Name: "purge removed OSDs", Check: b.hasPurged, Apply: b.purge},
 		b.demand("disks", b.accepted)}
 	for i := range people {
 		people[i].Serves = b.works
 	}
-	if !p.control { // others serve the data while a disk does not
-		steps[len(steps)-1].Serves = b.works
-		return append(steps, people...)
+	stable := component.Stable(h.Machine, h.units)
+	if !p.control {
+		return append(append(steps, people...), stable)
 	}
 	steps = append(steps,
 		b.await("metrics", func(c *cluster) error { return c.managed(p.monitor) }),
@@ -107,8 +114,8 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 	if lanes := b.services(); len(lanes) > 0 {
 		steps = append(steps, component.Step{Name: "services", Parallel: lanes})
 	}
-	return append(append(steps, people...), component.Step{Name: "health", Check: b.isHealthy, Limit: 5 * time.Minute,
-		Serves: b.works})
+	return append(append(steps, people...), stable,
+		component.Step{Name: "health", Check: b.isHealthy, Limit: 5 * time.Minute, Serves: b.works})
 }
 
 // plan derives the plan of this host from its configuration.
@@ -119,23 +126,30 @@ func (h *Host) plan(c *spec.Config) (p plan, err error) {
 		return p, err
 	}
 	have := component.Addresses(c, h.Machine)
-	if p.spec.Network == "" {
-		p.address, err = component.Address(c, h.Machine, p.monitor) // where others look for the monitor
-	} else {
-		p.address, err = within(have, p.spec.Network)
-	}
-	if err != nil {
+	if err := p.bind(have); err != nil {
 		return p, err
-	}
-	p.inner = p.address
-	if p.spec.Cluster != "" {
-		if p.inner, err = within(have, p.spec.Cluster); err != nil {
-			return p, err
-		}
 	}
 	p.control = h.Control && slices.Contains(have, p.monitor) // other controllers run no monitor yet
 	p.memory, err = h.Machine.Memory()
 	return p, err
+}
+
+// bind chooses the addresses of the daemons among those of the host.
+func (p *plan) bind(have []netip.Addr) (err error) {
+	switch {
+	case len(have) == 0:
+		return component.ErrNoAddress
+	case p.spec.Network != "":
+		p.address, err = within(have, p.spec.Network)
+	case slices.Contains(have, p.monitor): // where others look for the monitor
+		p.address = p.monitor
+	default:
+		p.address = have[0]
+	}
+	if p.inner = p.address; err == nil && p.spec.Cluster != "" {
+		p.inner, err = within(have, p.spec.Cluster)
+	}
+	return err
 }
 
 // poolsOf returns the configured pools, and those of other components of the site that use Ceph.
@@ -195,7 +209,7 @@ func (b *bringUp) await(name string, fact func(*cluster) error) component.Step {
 
 // demand returns a step that needs a person.
 func (b *bringUp) demand(name string, fact func(context.Context) error) component.Step {
-	return component.Step{Name: name, Check: fact, Apply: fact}
+	return component.Step{Name: name, Check: fact, Apply: fact, Permanent: true}
 }
 
 // start is the step that starts a unit.

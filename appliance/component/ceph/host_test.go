@@ -11,6 +11,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -114,6 +115,7 @@ type world struct {
 	objects map[string]bool // users of the gateway, by the names of their keys
 	shown   tls.Certificate // by the gateway, since it started
 	figures string          // address
+	options map[string]map[string]string
 	acts    []string
 	left    int // acts before the daemon dies; negative: it lives
 }
@@ -227,7 +229,7 @@ func (w *world) StartUnit(_ context.Context, unit string) error {
 	}
 	for i := range w.osds {
 		if w.units[unit] == "active" && unit == fmt.Sprintf("ceph-osd@%d.service", w.osds[i].ID) {
-			w.osds[i].Up, w.osds[i].In = 1, 1
+			w.osds[i].Up, w.osds[i].In, w.osds[i].UpFrom, w.osds[i].State = 1, 1, len(w.acts), nil
 		}
 	}
 	return nil
@@ -262,6 +264,8 @@ func (w *world) Run(_ context.Context, input []byte, program string, args ...str
 		return w.status(), nil
 	case line == "osd dump":
 		return json.Marshal(map[string]any{"osds": w.osds, "pools": w.pools, "osd_xinfo": w.downs})
+	case line == "config dump":
+		return json.Marshal(slices.Collect(maps.Values(w.options)))
 	case line == "pg stat":
 		return json.Marshal(map[string]any{"pg_ready": true, "pg_summary": map[string]any{
 			"num_pg_by_state": []any{map[string]any{"name": w.groupState(), "num": 33}}, "num_pgs": 33}})
@@ -274,6 +278,8 @@ func (w *world) Run(_ context.Context, input []byte, program string, args ...str
 	switch fields := strings.Fields(line); fields[1] + " " + fields[2] {
 	case "import --in-file":
 		w.users += string(input)
+	case "set global":
+		w.options[fields[3]] = map[string]string{"section": "global", "name": fields[3], "value": fields[4]}
 	case "set mgr":
 		w.figures = fields[4]
 	case "new " + fileSystem:
@@ -285,7 +291,9 @@ func (w *world) Run(_ context.Context, input []byte, program string, args ...str
 		}
 		w.shared = true
 	case "pool create":
-		w.pools = append(w.pools, pool{Name: fields[3], Size: 3, MinSize: 2, Applications: map[string]map[string]any{}})
+		size, _ := strconv.Atoi(w.options["osd_pool_default_size"]["value"]) // 0 fails the step
+		w.pools = append(w.pools,
+			pool{Name: fields[3], Size: size, MinSize: least(size), Applications: map[string]map[string]any{}})
 	case "pool application":
 		i := slices.IndexFunc(w.pools, func(p pool) bool { return p.Name == fields[4] })
 		if fields[3] == "set" {
@@ -312,6 +320,8 @@ func (w *world) setPool(name, setting, value string) error {
 		return err
 	case p.Type == erasure:
 		return errors.New("can not change the size of an erasure-coded pool")
+	case setting == "size" && n == 1 && w.options["mon_allow_pool_size_one"]["value"] != "true":
+		return errors.New("configuring pool size as 1 is disabled by default")
 	case setting == "size":
 		p.Size, p.MinSize = n, min(p.MinSize, n)
 	case n > p.Size:
@@ -339,7 +349,7 @@ func (w *world) newOSD(uuid string, input []byte) ([]byte, error) {
 	if err := w.act("ceph osd new"); err != nil {
 		return nil, err
 	}
-	w.osds, w.logins[uuid] = append(w.osds, member{ID: id, UUID: uuid}), secret.Key
+	w.osds, w.logins[uuid] = append(w.osds, member{ID: id, UUID: uuid, State: []string{"new"}}), secret.Key
 	return fmt.Appendf(nil, "%d\n", id), nil
 }
 
@@ -473,7 +483,7 @@ func (w *world) open(path string, _ bool) (Device, error) {
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, root: t.TempDir(), disks: map[string][]byte{}, units: map[string]string{},
 		started: map[string]time.Time{}, objects: map[string]bool{}, left: -1,
-		logins: map[string]string{}, locks: map[string]string{}}
+		logins: map[string]string{}, locks: map[string]string{}, options: map[string]map[string]string{}}
 	w.signer = componenttest.NewSigner(t)
 	for _, path := range []string{"/dev/a", "/dev/b", "/dev/c", "/dev/d"} {
 		w.disks[path] = make([]byte, 10<<20)

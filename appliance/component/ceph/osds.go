@@ -138,7 +138,7 @@ func (b *bringUp) hasOSDs(ctx context.Context) error {
 			if d.noted.Path != d.Path {
 				return fmt.Errorf("disk %s was %s before", d.Path, d.noted.Path)
 			}
-			if err := b.runs(ctx, d.noted.runOSD()); err != nil {
+			if err := b.runs(ctx, d.noted.runOSD()); err != nil && !errors.Is(err, component.ErrOutdated) {
 				return fmt.Errorf("disk %s: %w", d.Path, err)
 			}
 		}
@@ -146,7 +146,8 @@ func (b *bringUp) hasOSDs(ctx context.Context) error {
 	return nil
 }
 
-// makeOSDs creates missing OSDs and starts all, in parallel, because most of the time is spent waiting for disks.
+// makeOSDs creates missing OSDs and starts those that do not run, in parallel, because most of the time is spent
+// waiting for disks. It leaves restarts to [bringUp.restartOSDs].
 func (b *bringUp) makeOSDs(ctx context.Context) error {
 	b.changed()
 	list, err := b.disks()
@@ -168,7 +169,9 @@ func (b *bringUp) makeOSD(ctx context.Context, d disk) (err error) {
 	case adopt:
 		o, err = b.adopt(ctx, d)
 	case create:
-		o, err = b.create(ctx, d)
+		if o, err = b.create(ctx, d); err == nil {
+			_, err = b.awaitOSDs(ctx, bootLimit, mayBootNew)
+		}
 	case serve:
 		if o.Path != d.Path { // the OSD goes on as it is
 			o.Path = d.Path
@@ -181,10 +184,14 @@ func (b *bringUp) makeOSD(ctx context.Context, d disk) (err error) {
 	if err != nil {
 		return err
 	}
-	u := o.runOSD()
-	if b.runs(ctx, u) == nil {
+	if err := b.runs(ctx, o.runOSD()); err == nil || d.action == serve && errors.Is(err, component.ErrOutdated) {
 		return nil
 	}
+	return b.startOSD(ctx, o)
+}
+
+func (b *bringUp) startOSD(ctx context.Context, o *osd) error {
+	u := o.runOSD()
 	if err := u.File().Write(b.Root); err != nil {
 		return err
 	}

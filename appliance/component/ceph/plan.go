@@ -47,21 +47,30 @@ func (p plan) files(keys map[string]string) []component.File {
 		component.File{Path: runDir + "/monitor.keyring", Mode: 0o600, Text: p.users(keys)},
 		component.File{Path: runDir + "/manager.keyring", Mode: 0o600, Text: keyring(manager(p.node),
 			keys[manager(p.node)], nil)})
-	units := []component.Unit{p.makeMonitor(keys[secretFSID]), p.runMonitor(), p.runManager()}
 	if p.spec.Files {
 		files = append(files, component.File{Path: runDir + "/metadata.keyring", Mode: 0o600,
 			Text: keyring(metadata(p.node), keys[metadata(p.node)], nil)})
-		units = append(units, p.runMetadata())
 	}
 	if p.spec.Objects {
 		files = append(files, component.File{Path: runDir + "/gateway.keyring", Mode: 0o600,
 			Text: keyring(gateway(p.node), keys[gateway(p.node)], nil)})
-		units = append(units, p.runGateway())
 	}
-	for _, u := range units {
+	for _, u := range append([]component.Unit{p.makeMonitor(keys[secretFSID])}, p.daemons()...) {
 		files = append(files, u.File())
 	}
 	return files
+}
+
+// daemons returns the services of the host with the monitor, other than its OSDs.
+func (p plan) daemons() []component.Unit {
+	units := []component.Unit{p.runMonitor(), p.runManager()}
+	if p.spec.Files {
+		units = append(units, p.runMetadata())
+	}
+	if p.spec.Objects {
+		units = append(units, p.runGateway())
+	}
+	return units
 }
 
 func keyFile(dir, user string, keys map[string]string) component.File {
@@ -84,10 +93,9 @@ func (p plan) clients(keys map[string]string) (text string) {
 	return text
 }
 
-// settings returns ceph.conf. Everything else has Ceph's defaults.
+// settings returns ceph.conf. A change restarts all daemons, so what Ceph takes at run time is in [plan.options].
 func (p plan) settings(fsid string) string {
-	redundant := p.spec.Copies > 1
-	lines := []string{
+	return strings.Join([]string{
 		"[global]",
 		"fsid = " + fsid,
 		"mon_host = " + monitor(p.monitor),
@@ -96,19 +104,11 @@ func (p plan) settings(fsid string) string {
 		fmt.Sprintf("ms_bind_ipv4 = %v", p.address.Is4()),
 		fmt.Sprintf("ms_bind_ipv6 = %v", p.address.Is6()),
 		"auth_allow_insecure_global_id_reclaim = false",
-		fmt.Sprintf("osd_pool_default_size = %d", p.spec.Copies),
-		fmt.Sprintf("osd_pool_default_min_size = %d", least(p.spec.Copies)),
 		// A site of three disks with all uses of Ceph has a dozen pools, and a disk takes 250 placement groups
 		// (mon_max_pg_per_osd). The manager gives a pool more as it fills.
 		"osd_pool_default_pg_num = 8",
 		"# Copies are on different disks; a site of one host has no more to offer.",
 		"osd_crush_chooseleaf_type = 0",
-	}
-	if !redundant {
-		lines = append(lines, "# The site document asks for one copy, so that there is no other is no news.",
-			"mon_allow_pool_size_one = true", "mon_warn_on_pool_no_redundancy = false")
-	}
-	return strings.Join(append(lines,
 		"# The journal has the errors; files would be kept, and grow, beside it.",
 		"log_to_file = false", "mon_cluster_log_to_file = false",
 		"[mon]",
@@ -126,7 +126,7 @@ func (p plan) settings(fsid string) string {
 		"[osd]",
 		fmt.Sprintf("osd_memory_target = %d", osdMemory(p.memory)),
 		"osd_numa_auto_affinity = false",
-	), "\n") + "\n"
+	}, "\n") + "\n"
 }
 
 // pools are those that the cluster is to have.
@@ -203,7 +203,8 @@ func (p plan) makeMonitor(fsid string) component.Unit {
 	return component.Unit{
 		Reads: []string{settingsFile},
 		Name:  "ceph-mon-make.service", Description: "Make the Ceph monitor",
-		Head:        []string{"ConditionPathExists=!" + final},
+		// Each restart of the monitor starts it, so a limit would end the restarts of a monitor that aborts.
+		Head:        []string{"ConditionPathExists=!" + final, "StartLimitIntervalSec=0"},
 		Credentials: [][2]string{{"users", runDir + "/monitor.keyring"}},
 		Lines: append(once(),
 			"ExecStart=/usr/bin/rm -rf "+scratch,

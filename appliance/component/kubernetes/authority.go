@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -9,11 +10,14 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/certificate"
 	"roost/appliance/component"
+	"roost/appliance/spec"
 )
 
 // The authorities of a cluster. They are separate so that each certificate has one use only: clients of the API
@@ -133,6 +137,8 @@ func (Authority) Issue(
 				by.Host.Name)
 		}
 		known, control = hostCertificates(), by.Host.HoldsComponents()
+	} else if by.Config != nil {
+		out.Address = cmp.Or(siteServer(by.Config), server)
 	}
 	for name, request := range join.Requests {
 		if name == certAsked && control {
@@ -162,6 +168,17 @@ func (Authority) Issue(
 		out.Secrets = map[string][]byte{accountKey: have[accountKey], encryptionKey: have[encryptionKey]}
 	}
 	return out, nil
+}
+
+// siteServer returns the URL of the API server at the site's address, which the active controller forwards; empty if
+// the site has none. IPv4 is preferred, because every controller has it.
+func siteServer(c *spec.Config) (server string) {
+	for _, address := range component.SiteAddresses(c) {
+		if server == "" || !strings.Contains(address, ":") {
+			server = "https://" + net.JoinHostPort(address, strconv.Itoa(apiPort))
+		}
+	}
+	return server
 }
 
 // operatorSubject gives an operator the rights of their role, for a day.

@@ -102,7 +102,7 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 	}
 	steps = append(steps,
 		component.Step{Name: "images", Check: b.hasImages, Apply: b.importImages, Limit: time.Minute},
-		component.Step{Name: "API", Check: b.answers, Limit: 3 * time.Minute})
+		component.Step{Name: "API", Check: b.answers, Limit: 3 * time.Minute, Serves: b.outlivesAPI})
 	if p.control {
 		steps = append(steps, b.noted(), b.start("kube-controller-manager.service"), b.start("kube-scheduler.service"),
 			component.Step{Name: "metrics", Check: b.measure},
@@ -121,25 +121,39 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 		steps = append(steps, component.Step{Name: "ingress", Check: b.routeRequests}, b.start(ingressUnit))
 	}
 	steps = append(steps, b.volumeSteps()...)
-	steps = append(steps, component.Step{Name: "node", Check: b.nodeReady, Limit: 3 * time.Minute})
+	steps = append(steps,
+		component.Step{Name: "node", Check: b.nodeReady, Limit: 3 * time.Minute, Serves: b.outlivesKubelet})
 	if p.control {
 		steps = append(steps,
 			component.Step{Name: "cluster DNS", Check: b.namesAnswer, Limit: 3 * time.Minute},
 			component.Step{Name: "certificate requests", Check: b.signRequests, Serves: component.Always},
 			component.Step{Name: "load balancers", Check: b.balanceServices, Serves: component.Always})
 	}
-	return steps
+	return append(steps, component.Stable(h.Machine, p.unitNames))
+}
+
+// outlivesAPI reports whether the host does its work without the API server, which another host runs: its pods do.
+func (b *bringUp) outlivesAPI(ctx context.Context) bool {
+	state, _ := b.Machine.UnitState(ctx, "kubelet.service") // unknown is not active
+	return !b.control && state == "active"
+}
+
+// outlivesKubelet reports whether the node is not ready because its kubelet keeps failing. Its containers still run.
+func (b *bringUp) outlivesKubelet(ctx context.Context) bool {
+	return component.CrashLoop(ctx, b.Machine, "kubelet.service") != nil
 }
 
 // plan derives the plan of this host from its configuration.
 func (h *Host) plan(c *spec.Config) (plan, error) {
-	p := plan{spec: c.Kubernetes.Defaults(), node: h.Node, control: h.Control && h.Store != nil,
-		alone:  len(h.Controllers) == 1,
-		system: string(c.Processors.Platform), volumes: h.hasVolumes(c), shared: h.hasVolumes(c) && c.Ceph.Files}
+	memory, err := h.Machine.Memory()
+	if err != nil {
+		return plan{}, err
+	}
+	p := h.configured(c, memory)
+	p.control, p.alone = h.Control && h.Store != nil, len(h.Controllers) == 1
 	if len(h.Controllers) == 0 {
 		return p, errors.New("the site has no controller yet")
 	}
-	var err error
 	if p.server, err = serverAt(h.Controllers[0]); err != nil {
 		return p, err
 	}
@@ -151,16 +165,10 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 	if p.space, err = h.Machine.Space(); err != nil {
 		return p, err
 	}
-	if p.reserved, err = h.reserve(c); err != nil {
-		return p, err
-	}
 	if p.runtime, err = h.runtimeSettings(p.spec); err != nil {
 		return p, err
 	}
 	p.ingress = p.control && h.hasRouter()
-	if machines := string(c.Processors.Machines); c.OpenStack != nil && h.RunsWorkloads && machines != "" {
-		p.system, p.apart = p.system+","+machines, true
-	}
 	_, err = h.Keys.Read(divisionFile)
 	p.divided = p.system != "" || err == nil
 	dns, err := nth(p.spec.Services, 10)
@@ -171,16 +179,22 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 	return p, nil
 }
 
+// configured returns the part of the plan that needs nothing from the machine but its memory in bytes.
+func (h *Host) configured(c *spec.Config, memory int64) plan {
+	p := plan{spec: c.Kubernetes.Defaults(), node: h.Node, reserved: h.reserve(c, memory),
+		system: string(c.Processors.Platform), volumes: h.hasVolumes(c), shared: h.hasVolumes(c) && c.Ceph.Files}
+	if machines := string(c.Processors.Machines); c.OpenStack != nil && h.RunsWorkloads && machines != "" {
+		p.system, p.apart = p.system+","+machines, true
+	}
+	return p
+}
+
 // platformMemory is the memory of the control plane and the system's services without Ceph, in MiB.
 const platformMemory = 1024
 
 // reserve returns the memory in MiB that is not available to pods. Without virtual machines it is at most half of the
 // total, so that small hosts can run pods, too.
-func (h *Host) reserve(c *spec.Config) (int, error) {
-	total, err := h.Machine.Memory()
-	if err != nil {
-		return 0, err
-	}
+func (h *Host) reserve(c *spec.Config, total int64) int {
 	storage := 0
 	if h.Storage != nil {
 		storage = int(h.Storage(c, total) >> 20)
@@ -189,11 +203,11 @@ func (h *Host) reserve(c *spec.Config) (int, error) {
 	switch {
 	case c.OpenStack != nil && h.RunsWorkloads:
 		_, pods := c.Memory.Shares(all, storage)
-		return all - pods, nil
+		return all - pods
 	case storage > 0:
-		return min(storage+platformMemory, all/2), nil
+		return min(storage+platformMemory, all/2)
 	}
-	return 0, nil
+	return 0
 }
 
 // container returns an image of the release, given the last element of its name.
@@ -604,6 +618,9 @@ func (b *bringUp) police(context.Context) error {
 }
 
 func (b *bringUp) nodeReady(ctx context.Context) error {
+	if err := component.CrashLoop(ctx, b.Machine, "kubelet.service"); err != nil {
+		return err
+	}
 	node, err := b.self(ctx)
 	if err != nil {
 		return err

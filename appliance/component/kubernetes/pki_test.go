@@ -311,3 +311,25 @@ func parseLeaf(text string) (*x509.Certificate, error) {
 	}
 	return chain[0], nil
 }
+
+// TestOperatorAddress sends operators to the site's address, and hosts to the controller with the API server.
+func TestOperatorAddress(t *testing.T) {
+	have, host := found(t), requester("controller")
+	operator := component.Requester{Operator: "ann", Role: "admin", Site: testSite(), Config: host.Config}
+	for _, test := range []struct {
+		by        component.Requester
+		addresses []string
+		want      string
+	}{
+		{operator, nil, "https://10.77.0.2:6443"},
+		{operator, []string{"fd00::100/64"}, "https://[fd00::100]:6443"},
+		{operator, []string{"fd00::100/64", "10.77.0.100/24"}, "https://10.77.0.100:6443"},
+		{host, []string{"10.77.0.100/24"}, "https://10.77.0.2:6443"},
+	} {
+		host.Config.SiteAddresses = test.addresses
+		out, err := (Authority{}).Issue(have, test.by, &api.CredentialRequest{Schema: 1}, noon())
+		if err != nil || out.Address != test.want {
+			t.Errorf("%v: got %+v, %v, want %s", test.addresses, out, err, test.want)
+		}
+	}
+}

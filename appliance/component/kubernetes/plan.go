@@ -245,6 +245,13 @@ func (p plan) units() []component.Unit {
 	return list
 }
 
+func (p plan) unitNames() (names []string) {
+	for _, u := range p.units() {
+		names = append(names, u.Name)
+	}
+	return names
+}
+
 // serviceRoute lets the host itself reach services, which the API server does for webhooks. The kernel asks for a
 // route before kube-proxy's rules replace a service's address, and a site without a gateway has none. What they do not
 // replace goes nowhere.

@@ -37,7 +37,7 @@ func (b *bringUp) follows() component.Step {
 		}
 		return mayFollow(string(last), b.version())
 	}
-	return component.Step{Name: "version", Check: fact, Apply: fact}
+	return component.Step{Name: "version", Check: fact, Apply: fact, Permanent: true}
 }
 
 // noted is the step that the version which works is on record.

@@ -124,14 +124,11 @@ func (b *hosting) divide(c *spec.Config) (reserved int, cpus string, err error) 
 	if err != nil {
 		return 0, "", err
 	}
-	storage := 0
+	var storage int64
 	if b.Storage != nil {
-		storage = int(b.Storage(c, total) >> 20)
+		storage = b.Storage(c, total)
 	}
-	machines, pods := c.Memory.Shares(int(total>>20), storage)
-	if reserved = int(total>>20) - machines; c.Kubernetes == nil {
-		reserved -= pods
-	}
+	reserved = reservedMemory(c, total, storage)
 	if c.Processors.Platform == "" || c.Processors.Machines != "" {
 		return reserved, string(c.Processors.Machines), nil
 	}
@@ -154,6 +151,15 @@ func (b *hosting) divide(c *spec.Config) (reserved int, cpus string, err error) 
 		}
 	}
 	return reserved, strings.Join(free, ","), nil
+}
+
+// reservedMemory returns the MiB that are not for virtual machines, given the bytes of the host and those of Ceph.
+func reservedMemory(c *spec.Config, total, storage int64) int {
+	machines, pods := c.Memory.Shares(int(total>>20), int(storage>>20))
+	if c.Kubernetes == nil {
+		machines += pods
+	}
+	return int(total>>20) - machines
 }
 
 // keptSpace returns how much of a state partition of total MiB is not for disks of machines. The platform has a fifth,

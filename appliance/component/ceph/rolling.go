@@ -1,0 +1,111 @@
+package ceph
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"roost/appliance/component"
+)
+
+// The monitor of Ceph 18 aborts if more OSDs are down than are in. It counts an OSD that has never booted as down, but
+// not as in (OSDMap::check_health). Hosts therefore do not restart an OSD while any host creates one, and delay the
+// first boot of an OSD while too few others are up. Each side is visible in the OSD map before it checks for the other.
+
+// bootLimit is how long the boot of an OSD is waited for.
+const bootLimit = 2 * time.Minute
+
+// isNew reports whether the OSD has never booted.
+func (m member) isNew() bool { return slices.Contains(m.State, "new") }
+
+// mayBootNew reports whether new OSDs can enter the CRUSH map without aborting the monitor.
+func mayBootNew(osds []member) bool {
+	var fresh, up, down int
+	for _, m := range osds {
+		switch {
+		case m.isNew():
+			fresh++
+		case m.In == 1 && m.Up == 1:
+			up++
+		case m.In == 1:
+			down++
+		}
+	}
+	return down == 0 || fresh <= up
+}
+
+// awaitOSDs polls the OSD map until it meets a condition, and returns it. It gives up without an error after limit, so
+// that a dead OSD of another host does not block this one.
+func (b *bringUp) awaitOSDs(ctx context.Context, limit time.Duration, met func([]member) bool) ([]member, error) {
+	timeout := time.After(limit)
+	for {
+		var dump struct {
+			OSDs []member `json:"osds"`
+		}
+		if err := b.query(ctx, &dump, b.keeper("osd", "dump")...); err != nil || met(dump.OSDs) {
+			return dump.OSDs, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-timeout:
+			return dump.OSDs, nil
+		case <-time.After(2 * time.Second):
+		}
+	}
+}
+
+// outdatedOSDs returns the OSDs that run with older settings, and the reason of the last one.
+func (b *bringUp) outdatedOSDs(ctx context.Context) (outdated []*osd, why error) {
+	list, err := b.disks()
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range list {
+		if d.action != serve {
+			continue
+		}
+		if err := b.runs(ctx, d.noted.runOSD()); errors.Is(err, component.ErrOutdated) {
+			outdated, why = append(outdated, d.noted), err
+		}
+	}
+	return outdated, why
+}
+
+func (b *bringUp) hasCurrentOSDs(ctx context.Context) error {
+	_, why := b.outdatedOSDs(ctx)
+	return why
+}
+
+// restartOSDs restarts the outdated OSDs one at a time, so that the other disks keep serving the data.
+func (b *bringUp) restartOSDs(ctx context.Context) error {
+	outdated, _ := b.outdatedOSDs(ctx) // the check reports errors
+	noneNew := func(osds []member) bool { return !slices.ContainsFunc(osds, member.isNew) }
+	created := b.Now().Add(formatLimit + bootLimit) // by then a creation has succeeded or failed
+	for _, o := range outdated {
+		before, err := b.awaitOSDs(ctx, created.Sub(b.Now()), noneNew)
+		if err != nil {
+			return err
+		}
+		b.changed()
+		if err := b.startOSD(ctx, o); err != nil {
+			return err
+		}
+		booted := func(osds []member) bool {
+			m := memberOf(osds, o)
+			return m.Up == 1 && m.UpFrom > memberOf(before, o).UpFrom
+		}
+		if _, err := b.awaitOSDs(ctx, bootLimit, booted); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func memberOf(osds []member, o *osd) member {
+	if i := slices.IndexFunc(osds, func(m member) bool { return m.ID == o.ID }); i >= 0 {
+		return osds[i]
+	}
+	return member{}
+}

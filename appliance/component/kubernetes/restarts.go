@@ -1,0 +1,51 @@
+package kubernetes
+
+import (
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+)
+
+// Restarts lists the services of Kubernetes that a change of a host's configuration restarts or stops.
+func Restarts(h *api.Host, before, after *spec.Config, storage func(*spec.Config, int64) int64) []component.Restart {
+	old, next := predict(h, before, storage), predict(h, after, storage)
+	if component.AddsSiteAddress(before, after) {
+		next.Files = slices.Insert(next.Files, 0, component.File{Path: keyDir + "/" + certServer + ".crt", Text: "new"})
+	}
+	return component.Restarts(name, old, next, func(unit string) string {
+		switch {
+		case after.Kubernetes == nil:
+			return "Kubernetes on this host; its pods stop"
+		case unit == "kube-apiserver.service":
+			return "the Kubernetes API; pods keep running"
+		case unit == "kube-controller-manager.service" || unit == "kube-scheduler.service":
+			return "the creation and scheduling of pods"
+		case unit == "kube-proxy.service":
+			return "updates of services on this host; connections stay open"
+		}
+		return "pod starts, exec and logs on this host; pods keep running"
+	})
+}
+
+// predict returns what a host would deploy, as far as that depends on its configuration.
+func predict(h *api.Host, c *spec.Config, storage func(*spec.Config, int64) int64) component.Deployment {
+	if c.Kubernetes == nil {
+		return component.Deployment{}
+	}
+	host := &Host{Node: h.Name, RunsWorkloads: h.Personality.RunsWorkloads(), Storage: storage}
+	p := host.configured(c, h.Memory)
+	p.control = h.HoldsComponents()
+	if addresses := component.ExpectedAddresses(h, c); len(addresses) > 0 {
+		p.address = addresses[0].String()
+	}
+	if p.passwords() != "" {
+		p.runtime = "\n"
+	}
+	out := component.Deployment{Units: p.units(), Files: p.files()}
+	for cert := range hostCertificates() { // all are renewed when the address changes
+		out.Files = append(out.Files, component.File{Path: keyDir + "/" + cert + ".crt", Text: p.address})
+	}
+	return out
+}

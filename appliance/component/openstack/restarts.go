@@ -1,0 +1,62 @@
+package openstack
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+)
+
+// Restarts lists the services of OpenStack that a change of a host's configuration restarts or stops.
+func Restarts(h *api.Host, before, after *spec.Config, storage func(*spec.Config, int64) int64) []component.Restart {
+	old, next := predict(h, before, storage), predict(h, after, storage)
+	if component.AddsSiteAddress(before, after) {
+		next.Files = append(next.Files, component.File{Path: keyDir + "/" + certServer + ".crt", Text: "new"})
+	}
+	return component.Restarts(Name, old, next, func(unit string) string {
+		isAPI := func(x project) bool { return unitOf(x.name) == unit }
+		switch {
+		case after.OpenStack == nil:
+			return "OpenStack on this host; its virtual machines stop"
+		case unit == unitFront:
+			return "all APIs of OpenStack, its dashboard and the consoles of virtual machines"
+		case slices.ContainsFunc(allProjects(), isAPI):
+			return "requests to " + strings.TrimSuffix(strings.TrimPrefix(unit, "openstack-"), ".service")
+		case unit == unitSwitch || unit == unitSwitchDatabase || unit == unitChassis:
+			return "the network of virtual machines on this host"
+		}
+		return "operations of OpenStack that are in progress; virtual machines keep running"
+	})
+}
+
+// predict returns what a host would deploy, as far as that depends on its configuration. The address is not part of
+// that: OpenStack runs on the first controller, which keeps its address.
+func predict(h *api.Host, c *spec.Config, cephMemory func(*spec.Config, int64) int64) (out component.Deployment) {
+	if c.OpenStack == nil || !h.HoldsComponents() {
+		return out
+	}
+	p := plan{spec: c.OpenStack.Defaults(), node: h.Name}
+	if c.Ceph != nil {
+		p.ceph = &storage{}
+	}
+	parts := []layout{p}
+	if h.Personality.RunsWorkloads() {
+		parts = append(parts, hypervisor{
+			plan: &p, reserved: reservedMemory(c, h.Memory, cephMemory(c, h.Memory)),
+			cpus: string(c.Processors.Machines) + " " + string(c.Processors.Platform) + " " +
+				strconv.FormatBool(c.Kubernetes != nil), // stands for what the host derives from these
+		})
+	}
+	for _, part := range parts {
+		out.Files = append(out.Files, part.files()...)
+		for _, u := range part.units() {
+			if !u.once {
+				out.Units = append(out.Units, u.unit())
+			}
+		}
+	}
+	return out
+}

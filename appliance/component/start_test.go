@@ -1,0 +1,113 @@
+package component
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// server is a component with one unit, which is silent until its step holds again.
+type server struct {
+	checked
+	why   error // the step does not hold
+	apply error
+}
+
+func (s *server) become(why, apply error) {
+	s.set(0, why)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.why, s.apply = why, apply
+}
+
+func (s *server) Steps(*spec.Config) []Step {
+	get := func(err *error) func(context.Context) error {
+		return func(context.Context) error {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return *err
+		}
+	}
+	return []Step{{Name: "unit", Check: get(&s.why), Apply: get(&s.apply), Limit: 3 * time.Minute}}
+}
+
+// TestPlannedStart raises no alarm and reports no failure for a start that the agent makes itself, within its limit.
+func TestPlannedStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, got := &server{}, &settled{said: map[string][]string{}}
+		a := &Agent{Components: []Component{s}, Image: []string{"fake"}, Settle: got.settle, Look: time.Second}
+		configure := func() { a.Configure(&spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}) }
+		after := func(d time.Duration, when string, state api.State, silent bool) {
+			t.Helper()
+			time.Sleep(d)
+			synctest.Wait()
+			got.mu.Lock()
+			defer got.mu.Unlock()
+			if have := a.Status()[0]; have.State != state || len(got.said["store-answers"]) > 0 != silent {
+				t.Errorf("%s: %+v with alarms %q", when, have, got.said)
+			}
+		}
+		repair := func() {
+			t.Helper()
+			s.become(nil, nil)
+			after(time.Minute+time.Second/2, "repaired", api.Ready, false)
+		}
+		down := errors.New("connection refused")
+		s.become(down, errors.New("the site does not answer"))
+		configure()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go a.Run(ctx)
+		after(time.Minute, "first start", api.Starting, false)
+		after(startLimit, "first start beyond its limit", api.Failed, true)
+		repair()
+
+		s.become(down, nil)
+		configure()
+		after(2*time.Minute, "new configuration", api.Starting, false)
+		repair()
+
+		s.become(fmt.Errorf("unit %w certificate", ErrOutdated), nil)
+		after(2*time.Minute, "renewed certificate", api.Starting, false)
+		repair()
+
+		s.become(fmt.Errorf("unit %w certificate", ErrOutdated), nil)
+		after(4*time.Minute, "restart beyond its limit", api.Failed, true)
+		repair()
+
+		s.become(down, nil)
+		after(time.Minute, "crash", api.Starting, true)
+	})
+}
+
+// crashing is a machine whose units were restarted by systemd.
+type crashing struct {
+	Machine
+	restarts int
+	age      time.Duration
+}
+
+func (m crashing) Restarts(context.Context, string) (int, error) { return m.restarts, nil }
+func (m crashing) UnitStarted(context.Context, string) (time.Time, error) {
+	return time.Now().Add(-m.age), nil
+}
+
+// TestStable tells a crash loop from a single crash, and from one that is over.
+func TestStable(t *testing.T) {
+	for m, loops := range map[crashing]bool{
+		{restarts: 1}: false, {restarts: 18}: true, {restarts: 18, age: time.Hour}: false,
+		{restarts: 18, age: -time.Hour}: false,
+	} {
+		err := Stable(m, func() []string { return []string{"kubelet.service"} }).Check(t.Context())
+		if (err != nil) != loops || loops && !strings.Contains(err.Error(), "kubelet.service keeps failing") {
+			t.Errorf("%+v: got %v", m, err)
+		}
+	}
+}

@@ -1,0 +1,23 @@
+package control
+
+import (
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/component/ceph"
+	"roost/appliance/component/kubernetes"
+	"roost/appliance/component/openstack"
+	"roost/appliance/spec"
+)
+
+// componentRestarts lists the services of all components that a change of a host's configuration restarts or stops,
+// and what each interrupts. It does no I/O. The configurations must include their passwords.
+func componentRestarts(h *api.Host, before, after *spec.Config) []component.Restart {
+	storage := func(c *spec.Config, memory int64) int64 { return ceph.Memory(c, h.Name, h.HoldsComponents(), memory) }
+	return slices.Concat(
+		kubernetes.Restarts(h, before, after, storage),
+		ceph.Restarts(h, before, after),
+		openstack.Restarts(h, before, after, storage),
+	)
+}
