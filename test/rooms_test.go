@@ -202,6 +202,7 @@ var mayImport = map[string][]string{
 		"appliance/software",
 		"appliance/spec",
 		"appliance/store",
+		"appliance/support", // for the test of a controller without quorum
 		"appliance/trust",
 		"images",
 		"images/depot",

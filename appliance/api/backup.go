@@ -13,6 +13,8 @@ type SiteStatus struct {
 	Restored *Restoration `json:"restored,omitempty"`
 	// who is told of alarms; nil from a release before
 	Receivers *ReceiverStatus `json:"receivers,omitempty"`
+	// the controller that answers has no quorum; see [StaleHeader]
+	Stale bool `json:"stale,omitempty"`
 }
 
 // BackupStatus says which copies of a site's store there are.

@@ -54,6 +54,9 @@ type Receiver struct {
 	To        []string `json:"to,omitempty"`        // addresses of letters
 	From      string   `json:"from,omitempty"`      // sender of letters; empty: the first of To
 	Trap      bool     `json:"trap,omitempty"`      // SNMP traps, which nobody acknowledges, in place of informs
+	// how long an alarm of a severity is active before it is sent: a duration such as 30s, or "daily" for the daily
+	// summary only. Those that are left out have their defaults.
+	Delays map[Severity]string `json:"delays,omitempty"`
 
 	Added     time.Time `json:"added,omitzero"`
 	By        string    `json:"by,omitempty"`       // who added it
@@ -113,7 +116,57 @@ func (r *Receiver) validate() error {
 	case r.Type == Mail && (r.User == "") != (r.Secret == ""):
 		return errors.New("want both a user and a password, or neither")
 	}
-	return r.validateLetters()
+	return cmp.Or(r.validateDelays(), r.validateLetters())
+}
+
+const (
+	daily        = "daily"
+	longestDelay = 24 * time.Hour
+)
+
+func (r *Receiver) validateDelays() error {
+	if len(r.Delays) > 0 && (r.Type == Heartbeat || r.Type == Alertmanager) {
+		return fmt.Errorf("receivers of type %s have no delays; leave them out", r.Type)
+	}
+	for _, severity := range slices.Sorted(maps.Keys(r.Delays)) {
+		text := r.Delays[severity]
+		d, err := time.ParseDuration(text)
+		switch {
+		case severity.Rank() == 0:
+			return fmt.Errorf("%q is not a severity; want delays for warning, minor, major or critical", severity)
+		case text == daily && severity == Critical:
+			return errors.New("critical alarms cannot wait for the daily summary; want a duration such as 30s")
+		case text != daily && (err != nil || d < 0 || d > longestDelay):
+			return fmt.Errorf("the delay %q of %s is invalid; want a duration from 0s to 24h, or daily", text, severity)
+		}
+	}
+	return nil
+}
+
+// Delay returns how long an alarm is active before it is sent to the receiver; false: it is only in the daily summary.
+func (r *Receiver) Delay(s Severity) (d time.Duration, single bool) {
+	if d, err := time.ParseDuration(r.Delays[s]); err == nil || r.Delays[s] == daily {
+		return d, err == nil
+	}
+	switch {
+	case s == Critical:
+		return 10 * time.Second, true
+	case s == Major:
+		return time.Minute, true
+	case s == Minor, s == Warning && r.Type == SNMP: // a network manager has no use for a summary
+		return 10 * time.Minute, true
+	}
+	return 0, false
+}
+
+// CheckHeartbeat refuses heartbeats for the types that people read. Earlier releases stored such receivers, so it is
+// not part of Validate.
+func (r *Receiver) CheckHeartbeat() error {
+	if r.Heartbeat && slices.Contains([]string{Mail, Slack, Ntfy}, r.Type) {
+		return fmt.Errorf("%s does not notice missing heartbeats; leave out --heartbeat, and add a receiver of type "+
+			"heartbeat", r.Type)
+	}
+	return nil
 }
 
 func (r *Receiver) validateLetters() error {

@@ -69,6 +69,7 @@ type Client struct {
 	routine     routine
 	agent       string // User-Agent
 	advice      string // what a person does when the controller cannot be reached; empty where none reads it
+	onStale     func() // may be nil
 }
 
 // New checks the configuration and makes a client. It does not connect.
@@ -175,7 +176,10 @@ func (c *Client) URL() string { return "https://" + c.controllers.places()[0] }
 // Active finds the active controller, which alone takes changes, and returns its URL. What is sent as a stream, such as
 // a release, begins with it, for it cannot be sent twice.
 func (c *Client) Active(ctx context.Context) (url string, err error) {
-	_, err = c.call(ctx, http.MethodGet, "/v1/site/status", nil, nil)
+	var status api.SiteStatus
+	if _, err = c.call(ctx, http.MethodGet, "/v1/site/status", nil, &status); status.Stale {
+		return c.URL(), errNoQuorum
+	}
 	var p *api.Problem
 	if errors.As(err, &p) && p.Kind != api.Misdirected {
 		err = nil // only the active one judges who may ask; a release before has no such route, and one controller
@@ -245,6 +249,7 @@ func (c *Client) doOver(over *http.Client, request *http.Request) (*http.Respons
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach controller: %w%s", err, c.advice)
 	}
+	c.noteStale(response)
 	return response, nil
 }
 

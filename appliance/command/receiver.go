@@ -58,8 +58,8 @@ func receiverList() *cobra.Command {
 
 func receiverTable(receivers []api.Receiver) Table {
 	t := Table{
-		Head: []string{"NAME", "TYPE", "AT", "FROM SEVERITY", "LAST MESSAGE", "PROBLEM"},
-		Wide: []string{"FROM SEVERITY"}, Value: receivers,
+		Head: []string{"NAME", "TYPE", "AT", "FROM SEVERITY", "DELAYS", "LAST MESSAGE", "PROBLEM"},
+		Wide: []string{"FROM SEVERITY", "DELAYS"}, Value: receivers,
 	}
 	for _, r := range receivers {
 		last := "none yet"
@@ -70,19 +70,39 @@ func receiverTable(receivers []api.Receiver) Table {
 		if !r.Waits.IsZero() && r.Problem != "" {
 			problem += ", since " + ago(r.Waits)
 		}
-		t.Rows = append(t.Rows, []string{r.Name, r.Type, r.Address, dash(string(r.Severity)), last, problem})
+		t.Rows = append(t.Rows,
+			[]string{r.Name, r.Type, r.Address, dash(string(r.Severity)), delaysOf(&r), last, problem})
 	}
 	return t
+}
+
+// delaysOf returns the delays of a receiver in the syntax of --delay.
+func delaysOf(r *api.Receiver) string {
+	if r.Type == api.Heartbeat || r.Type == api.Alertmanager {
+		return "-"
+	}
+	var list []string
+	for _, severity := range []api.Severity{api.Critical, api.Major, api.Minor, api.Warning} {
+		text := "daily"
+		if d, single := r.Delay(severity); single {
+			text = strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
+		}
+		if severity.Rank() >= r.Severity.Rank() {
+			list = append(list, string(severity)+"="+text)
+		}
+	}
+	return strings.Join(list, ",")
 }
 
 func receiverAdd() *cobra.Command {
 	var r api.Receiver
 	var secret, authority, severity string
+	var delays map[string]string
 	c := &cobra.Command{
 		Use:   "add NAME TYPE URL",
 		Short: "Have the site tell somebody of alarms, or notice when the site is silent",
-		Long: "Have the site tell somebody of alarms, or notice when the site is silent. A new receiver is told at once of\n" +
-			"the alarms that stand. A receiver of the same name is changed. TYPE is one of:\n" +
+		Long: "Have the site tell somebody of alarms, or notice when the site is silent. A new receiver gets the active\n" +
+			"alarms at once. A receiver of the same name is changed. TYPE is one of:\n" +
 			"\n" +
 			"  webhook       gets each message as JSON by POST. If there is a secret, the header\n" +
 			"                Roost-Signature holds sha256= and the HMAC-SHA-256 of the body.\n" +
@@ -94,10 +114,15 @@ func receiverAdd() *cobra.Command {
 			"  slack         is an incoming webhook of Slack, Mattermost or Rocket.Chat.\n" +
 			"  ntfy          is the URL of a topic; the secret is a token.\n" +
 			"\n" +
+			"A new alarm is sent after a delay, so that a short fault wakes nobody: critical 10s, major 1m, minor 10m.\n" +
+			"Warnings are only in the daily summary at 08:00; snmp gets them after 10m. --delay changes that.\n" +
+			"Alertmanager gets every alarm at once.\n" +
+			"\n" +
 			"The site never shows URL and secret again, only the host in URL. If URL holds a key, write - and give it on\n" +
 			"standard input, so that your shell does not keep it.",
 		Example: "  roost receiver add on-call webhook https://alarms.example.org/roost --secret-file key\n" +
 			"  roost receiver add office mail smtp://relay.example.org --to office@example.org\n" +
+			"  roost receiver add chat slack - --delay major=0s,warning=1h < url\n" +
 			"  roost receiver add watchdog heartbeat - < url",
 		Args: Exact(3),
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
@@ -112,7 +137,10 @@ func receiverAdd() *cobra.Command {
 	f.StringVar(&secret, "secret-file", "", "file with the secret; - is standard input")
 	f.StringVar(&authority, "authority", "", "file with the certificate, PEM, of the authority that the receiver's is from, if it is no public one")
 	f.StringVar(&severity, "severity", "", "the least severity to tell of: warning, minor, major or critical (default warning)")
-	f.BoolVar(&r.Heartbeat, "heartbeat", false, "also send a message every 5 minutes, whatever happens")
+	f.BoolVar(&r.Heartbeat, "heartbeat", false,
+		"also send heartbeats, whatever happens; for webhook, alertmanager and snmp")
+	f.StringToStringVar(&delays, "delay", nil,
+		"how long an alarm is active before it is sent, as SEVERITY=DURATION; SEVERITY=daily for the daily summary only")
 	f.StringVar(&r.User, "user", "", "as whom to sign in there, with the secret as password")
 	f.StringSliceVar(&r.To, "to", nil, "addresses that a mail relay is to write to")
 	f.StringVar(&r.From, "from", "", "sender of letters (default the first address of --to)")
@@ -121,6 +149,10 @@ func receiverAdd() *cobra.Command {
 		cobra.FixedCompletions([]string{"critical", "major", "minor", "warning"}, cobra.ShellCompDirectiveNoFileComp))
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		r.Name, r.Type, r.URL, r.Severity = args[0], args[1], args[2], api.Severity(severity)
+		r.Delays = map[api.Severity]string{}
+		for severity, delay := range delays {
+			r.Delays[api.Severity(severity)] = delay
+		}
 		if r.URL == "-" && secret == "-" {
 			return usage(c,
 				errors.New("cannot read both URL and secret from standard input; give the secret in a file"))

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,6 +41,9 @@ func open(c *cobra.Command) (*client.Context, *client.Client, error) {
 		fmt.Fprintln(c.ErrOrStderr(), text)
 	}
 	site, err := own.Client()
+	if err == nil {
+		site.OnStale(sync.OnceFunc(func() { warnOfStale(c.ErrOrStderr(), own.Site) }))
+	}
 	return own, site, err
 }
 

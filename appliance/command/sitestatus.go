@@ -22,6 +22,11 @@ func printReceivers(w io.Writer, status *api.SiteStatus) {
 	}
 }
 
+// warnOfStale marks the response of a controller without quorum.
+func warnOfStale(w io.Writer, site string) {
+	fmt.Fprintf(w, "warning: the controller of site %s that answers has no quorum; its data may be stale\n", site)
+}
+
 // printControllers shows who controls a site, and what stops when one of them fails.
 func printControllers(w io.Writer, status *api.SiteStatus) error {
 	if status.Store == nil { // of a release before
@@ -49,7 +54,10 @@ func printControllers(w io.Writer, status *api.SiteStatus) error {
 		}
 	}
 	fmt.Fprintln(w)
-	if status.Store.Fragile {
+	if status.Stale {
+		fmt.Fprintf(w, "The site has no quorum: %s. Switch on a controller that is off, or check its network.\n",
+			cmp.Or(status.Store.Reason, "no controller is active"))
+	} else if status.Store.Fragile {
 		fmt.Fprintf(w, "The next failure of a controller stops changes of the site: %s.\n", status.Store.Reason)
 	} else {
 		fmt.Fprintln(w, "The site goes on without any one of its controllers.")

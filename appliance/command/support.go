@@ -18,10 +18,11 @@ func Support() *cobra.Command {
 		Use:   "support [FILE]",
 		Short: "Save all that somebody needs to help with the site to one archive, without secrets",
 		Long: "Save all that somebody needs to help with the site to one archive: the records of the site, its\n" +
-			"hosts, their hardware and configurations, updates, the audit record, versions, and the journals of the last day.\n\n" +
+			"hosts, their hardware and configurations, updates, alarms, events, receivers, the audit record,\n" +
+			"versions, and the journals of the last day. It also works without quorum.\n\n" +
 			"Passwords, tokens and keys are left out, also of journals, where whatever looks random counts as\n" +
 			"one. Names, addresses and serial numbers stay. What does not answer is missing, and listed in errors.txt.\n\n" +
-			"Journals need the role operator.",
+			"Journals and receivers need the role operator.",
 		Args:    cobra.MaximumNArgs(1),
 		Example: "  roost support\n  roost support /tmp/mysite.tar.gz",
 		RunE: func(c *cobra.Command, args []string) error {

@@ -77,7 +77,7 @@ func everySite[T any](c *cobra.Command, read func(context.Context, *client.Clien
 		return nil, err
 	}
 	dialer := net.Dialer{Timeout: reachLimit}
-	renew := make([]bool, len(names))
+	renew, stale := make([]bool, len(names)), make([]bool, len(names))
 	answers := ask(c.Context(), names, func(ctx context.Context, i int) ([]T, error) {
 		own, _, err := client.Load(names[i])
 		if err != nil {
@@ -89,6 +89,7 @@ func everySite[T any](c *cobra.Command, read func(context.Context, *client.Clien
 			return nil, err
 		}
 		defer site.Close()
+		site.OnStale(func() { stale[i] = true })
 		return read(ctx, site)
 	})
 	if c.Context().Err() != nil {
@@ -98,6 +99,9 @@ func everySite[T any](c *cobra.Command, read func(context.Context, *client.Clien
 	for i, soon := range renew {
 		if soon {
 			old = append(old, names[i])
+		}
+		if stale[i] {
+			warnOfStale(c.ErrOrStderr(), names[i])
 		}
 	}
 	if len(old) > 0 {

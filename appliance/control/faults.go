@@ -2,11 +2,14 @@ package control
 
 import (
 	"context"
+	"path/filepath"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/fault"
+	"roost/appliance/fault/message"
 	"roost/appliance/store"
+	"roost/images/durable"
 )
 
 func (c *Control) newFaults() *fault.Manager {
@@ -24,6 +27,9 @@ func (c *Control) newFaults() *fault.Manager {
 // from time. Beside them, receivers are told.
 func (c *Control) watchFaults() []manager {
 	c.Beside(c.messages.Run)
+	if c.config.place != nil {
+		c.local = append(c.local, c.watchQuorum())
+	}
 	return []manager{
 		{
 			name: "alarms", ensure: c.faults.Ensure, follows: []string{"host", "site", "update", "operator", "config"},
@@ -34,6 +40,19 @@ func (c *Control) watchFaults() []manager {
 			pause: 20 * time.Millisecond, every: time.Second, takeOver: c.faults.TakeOver,
 		},
 	}
+}
+
+// watchQuorum returns the round in which this controller notifies receivers that it has no quorum.
+func (c *Control) watchQuorum() manager {
+	var files message.Files
+	if dir, err := durable.Open(filepath.Join(c.config.Dir, "notifications"), 0o600); err == nil {
+		files = dir
+	} else {
+		c.config.Log.Warn("a restart may lose the notification that quorum is back", "error", err)
+	}
+	outage := c.messages.Outage(c.config.Self.Name, files)
+	ensure := func(ctx context.Context) error { return outage.Ensure(ctx, c.faults.Outage(time.Now())) }
+	return manager{name: "quorum notifications", ensure: ensure, every: lookEvery}
 }
 
 // watchSelf returns the round in which this controller looks at its own store.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +22,7 @@ import (
 )
 
 // TestWhoIsMissing loses one of two voters. An operator who asks the other one for the state of the site hears which,
-// and sees the alarm that cannot be stored; somebody else does not.
+// and sees the alarm that cannot be stored; somebody else does not. The receiver of alarms is notified.
 func TestWhoIsMissing(t *testing.T) {
 	t.Parallel()
 	key, err := certificate.NewKey()
@@ -51,13 +52,25 @@ func TestWhoIsMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := <-ready
+	hook, notified := webhook(t)
+	hostKey, err := certificate.NewKey()
+	if err != nil {
+		t.Fatal(err)
+	}
 	record := func(tx *store.Tx) error {
+		store.PerHost[api.Receiver]("receiver").PutAs(tx, "hook", &api.Receiver{
+			Schema: 1, Name: "hook", Type: api.Webhook, URL: hook, Delays: map[api.Severity]string{api.Critical: "0s"},
+		})
 		store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab", Operators: map[images.Digest]string{
-			trust.Fingerprint(key.Public()): "ann reader",
+			trust.Fingerprint(key.Public()): "ann operator",
 		}})
 		for _, id := range []string{"a", "b"} {
 			store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: "controller-" + id, Personality: "controller"})
 		}
+		store.Hosts().Put(tx, &api.Host{
+			Schema: 1, ID: "w", Name: "worker", Personality: "worker", Phase: api.InService, LastSeen: tx.Now(),
+			Fingerprint: trust.Fingerprint(hostKey.Public()),
+		})
 		return nil
 	}
 	for _, member := range []*store.Store{s, other} {
@@ -72,7 +85,7 @@ func TestWhoIsMissing(t *testing.T) {
 		Dir: places[0].Dir, Authority: root, Registry: "https://127.0.0.1:7443", Site: api.Site{Name: "lab"},
 		existing: true,
 		Self:     &api.Host{Schema: 1, ID: "a", Name: "controller-a", Personality: "controller"}, own: true, node: key,
-		place: place,
+		place: place, Allow: func(netip.Addr) error { return nil },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -90,9 +103,7 @@ func TestWhoIsMissing(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	lost := time.Now()
 	other.Close()
-	closed := time.Now()
 
 	unknown, err := certificate.NewKey()
 	if err != nil {
@@ -101,15 +112,24 @@ func TestWhoIsMissing(t *testing.T) {
 	url := "https://" + listener.Addr().String()
 	ann, stranger := clientOf(t, root, key, url), clientOf(t, root, unknown, url)
 	const want = "controller-b cannot be reached"
+	judgeMissing(t, ann, stranger, want)
+	if n := <-notified; n.Change != "raised" || n.Alarm.Kind != "quorum-lost" || !strings.Contains(n.Alarm.Text, want) {
+		t.Errorf("the receiver gets %+v, %+v", n, n.Alarm)
+	}
+	serveJournal(t, root, hostKey, url)
+	judgeSurvivor(t, ann, stranger)
+}
+
+// judgeMissing waits until an operator learns what is wrong, and checks that a stranger does not.
+func judgeMissing(t *testing.T, ann, stranger *client.Client, want string) {
 	for deadline := time.Now().Add(time.Minute); ; linux.Sleep(t.Context(), 100*time.Millisecond) {
 		alarms, _, err := ann.Alarms(t.Context(), false)
 		if i := slices.IndexFunc(alarms, func(a api.Alarm) bool { return a.Kind == "quorum-lost" }); i >= 0 {
 			a := alarms[i]
-			if a.Stored == nil || *a.Stored || !strings.Contains(a.Text, want) || a.State != api.Standing {
+			if a.Stored == nil || *a.Stored || !strings.Contains(a.Text, want) || a.State != api.Standing ||
+				!strings.Contains(a.Next, "switch on a controller") {
 				t.Errorf("the alarm is %+v", a)
 			}
-			t.Logf("the alarm stands %v after the loss began, %v after it was complete",
-				time.Since(lost), time.Since(closed))
 			break
 		}
 		if time.Now().After(deadline) {
@@ -117,7 +137,7 @@ func TestWhoIsMissing(t *testing.T) {
 		}
 	}
 	for deadline := time.Now().Add(time.Minute); ; linux.Sleep(t.Context(), 200*time.Millisecond) {
-		_, err := ann.Status(t.Context())
+		_, err := ann.RaiseAlarm(t.Context(), api.Remark{Name: "leak", Text: "water"})
 		if api.Kind("").In(err) {
 			t.Errorf("an operator hears %v", err)
 		}

@@ -55,6 +55,7 @@ func (s *self) Ensure(ctx context.Context) error {
 		epoch = active.Epoch
 	}
 	leaderless := c.leaderless(ctx)
+	c.server.Observe(leaderless == "")
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	kinds, revision := s.kinds, s.revision
@@ -82,7 +83,9 @@ func (s *self) Ensure(ctx context.Context) error {
 // often that changed. The epoch is 0 where there is one controller.
 func (s *self) site(leaderless string, epoch int64, now time.Time) (wrong []api.Condition) {
 	if leaderless != "" {
-		wrong = append(wrong, s.kinds.Condition("quorum-lost", "site", nil, leaderless))
+		lost := s.kinds.Condition(fault.QuorumLost, "site", nil, leaderless)
+		lost.Next += " # then switch on a controller that is off"
+		wrong = append(wrong, lost)
 	}
 	if s.tookOver(epoch, now) {
 		wrong = append(wrong, s.kinds.Condition("store-unsteady", "site", nil,

@@ -83,6 +83,33 @@ func (m *Manager) lasting() (all []Kept) {
 	return all
 }
 
+// QuorumLost is the kind of the alarm that a controller raises while it has no quorum.
+const QuorumLost = "quorum-lost"
+
+// Outage returns the alarm of that kind as people read it; nil unless it is active on this controller.
+func (m *Manager) Outage(now time.Time) *api.Alarm {
+	steady, c := m.config.Steady(), api.Condition{Kind: QuorumLost, Entity: "site"}
+	m.kept.mu.Lock()
+	defer m.kept.mu.Unlock()
+	k, found := m.kept.found[c.AlarmID()]
+	if !found || !k.ended.IsZero() || !m.stands(&k, steady) {
+		return nil
+	}
+	began := now.Add(-steady.Sub(k.began)).UTC()
+	a := &api.Alarm{
+		Schema: 1, ID: c.AlarmID(), Condition: k.Condition, Source: fromMemory, State: api.Standing, Raised: began,
+		Changed: began, Name: c.Entity,
+	}
+	describe(a, kindOf(a.Kind))
+	return a
+}
+
+// RestartsController reports whether a host is a controller that restarts now, for an order or an update.
+func RestartsController(h *api.Host) bool {
+	off := h.Availability == api.Offline || h.Restart != nil && h.Restart.Off
+	return h.Personality.RunsControlPlane() && isRestarting(h) && !off
+}
+
 // kept finds what could not be stored when it began.
 func (f *findings) kept() {
 	at := Scope{fromMemory, "site"}

@@ -5,7 +5,7 @@
 // lines in a request of its own, and the controller passes them on as they come. Nothing of them is kept.
 //
 // Promises: what is read is bounded in size and time, and the reader is told where it was cut; the host ends its part
-// as soon as the reader is gone; every reading is in the audit record.
+// as soon as the reader is gone; every reading is in the audit record, or without quorum in the controller's journal.
 //
 // Journals are for operators, not for readers: programs write passwords, tokens and what their users do into them.
 //

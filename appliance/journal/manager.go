@@ -96,18 +96,19 @@ func (m *Manager) Read(
 	return m.pass(ctx, r, limit, each)
 }
 
-// permit finds the host, says why it cannot answer, and notes who reads.
+// permit finds the host, says why it cannot answer, and notes who reads. Without quorum nothing can be noted.
 func (m *Manager) permit(
 	ctx context.Context, by store.Actor, ref string, q *api.JournalQuery,
 ) (h *api.Host, err error) {
-	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
+	stale := m.store.Stale(ctx)
+	check := func(tx *store.Tx) error {
 		if h, err = store.FindHost(tx, ref); err != nil {
 			return err
 		}
 		switch {
 		case h.Phase != api.InService:
 			return api.Conflict.Errorf("cannot read the journal of host %s: it is %s", h.Name, h.Phase)
-		case h.Availability == api.Offline:
+		case h.Availability == api.Offline && !stale: // else it may be back
 			return api.Conflict.Errorf("cannot read the journal of host %s: it is offline, %s", h.Name, h.Reason)
 		}
 		what := strings.Join(q.Units, " ") + q.Component
@@ -116,7 +117,12 @@ func (m *Manager) permit(
 		}
 		tx.AuditAccess(by, "read journal of host", "host/"+h.ID, "name "+h.Name+", "+what)
 		return nil
-	})
+	}
+	if stale {
+		err = m.store.View(ctx, check)
+	} else {
+		_, err = m.store.Update(ctx, check)
+	}
 	return h, err
 }
 
@@ -155,6 +161,10 @@ func (m *Manager) hand(ctx context.Context, r *reading, h *api.Host) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-patience.C:
+		if m.store.Stale(ctx) {
+			return api.Conflict.Errorf("cannot read the journal of host %s: it is not connected to this controller",
+				h.Name)
+		}
 		return &api.Problem{
 			Kind:   api.Conflict,
 			Detail: "cannot read the journal of host " + h.Name + ": the host does not ask whether anybody wants to",

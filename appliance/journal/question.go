@@ -15,19 +15,22 @@ const Silence = poll + 5*time.Second
 // errBroken ends a question that may never be answered.
 var errBroken = errors.New("the connection may be broken")
 
-// Report counts the host's reports, and adds nothing to them.
+// Report counts the host's reports, and adds nothing to them. After the first that was lost it has the question asked
+// anew: without quorum no orders come, and the controller that remains must still be found.
 func (a *Agent) Report(context.Context, *api.Report) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.reports++
+	if a.reports++; a.reports == 2 && a.leave != nil {
+		a.leave()
+	}
 	return nil
 }
 
-// Apply has the question asked anew when another controller has taken over, or when a report was lost.
+// Apply has the question asked anew when another controller has taken over, or when further reports were lost.
 func (a *Agent) Apply(_ context.Context, o *api.Orders) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.leave != nil && (a.reports > 1 || a.epoch != 0 && a.epoch != o.Epoch) {
+	if a.leave != nil && (a.reports > 2 || a.epoch != 0 && a.epoch != o.Epoch) {
 		a.leave()
 	}
 	a.epoch, a.reports = o.Epoch, 0

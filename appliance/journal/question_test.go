@@ -40,12 +40,16 @@ func TestQuestionFollowsReports(t *testing.T) {
 			{"a takeover", 1, 2, 5},
 			{"a lost report", 2, 3, 5},
 			{"all is well again", 1, 3, 5},
+			{"no quorum, so no orders", 9, 4, 0},
+			{"quorum is back", 1, 5, 5},
 		} {
 			synctest.Wait()
 			for range step.reports {
 				a.Report(t.Context(), &api.Report{})
 			}
-			a.Apply(t.Context(), &api.Orders{Epoch: step.epoch})
+			if step.epoch != 0 {
+				a.Apply(t.Context(), &api.Orders{Epoch: step.epoch})
+			}
 			synctest.Wait()
 			if site.asked != step.asked || site.closed != step.asked-1 {
 				t.Errorf("%s: %d questions on %d connections, want %d",

@@ -40,7 +40,6 @@ type call struct {
 	caller  trust.Caller
 	by      store.Actor
 	role    access       // of an operator
-	recalls bool         // see route
 	most    access       // that the session of a browser allows an operator; empty: all of their role
 	session *api.Session // of that browser; nil: the caller has a certificate
 	asks    bool         // what a change would do, and makes none
@@ -148,7 +147,7 @@ func (s *Server) showsRetired(c *call) (retired bool, err error) {
 }
 
 func (s *Server) permitOperator(c *call, need access) error {
-	return s.view(c, func(tx *store.Tx) error {
+	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
 		name, role, err := judge(store.Sites().Get(tx, "site"), c, need)
 		if name != "" {
 			c.by.Name, c.role = "operator/"+name, role

@@ -21,9 +21,9 @@ func (s *Server) alarmRoutes() []route {
 	faults := s.config.Faults
 	return []route{
 		on(get, "/v1/alarms", reader, "list alarms", s.alarms).
-			reads("all", "severity", "entity", "state", "after", "limit").watched("alarm").always(),
+			reads("all", "severity", "entity", "state", "after", "limit").watched("alarm"),
 		on(get, "/v1/alarm-overview", reader, "sum up alarms, and list the most severe first", s.alarmOverview).
-			reads("match", "show", "from", "limit").watched("alarm").always(),
+			reads("match", "show", "from", "limit").watched("alarm"),
 		on(post, "/v1/alarms", operator, "raise alarm", submit(faults.Raise)),
 		on(get, "/v1/alarms/{alarm}", reader, "show alarm", s.alarm),
 		on(post, "/v1/alarms/{alarm}/acknowledge", operator, "acknowledge alarm", change("alarm", faults.Acknowledge)),
@@ -121,7 +121,7 @@ func (s *Server) alarmOverview(c *call, _ *nothing) (*api.Overview, error) {
 	}
 	all, everything := &api.List[*api.Alarm]{}, fault.List{All: true}
 	complete := func(*api.Overview) {}
-	err = s.view(c, func(tx *store.Tx) error {
+	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
 		if filter.Empty() {
 			all.Items, complete = fault.Outline(tx)
 		} else { // it looks at names and texts
@@ -160,7 +160,7 @@ func (s *Server) alarmKinds(c *call, _ *nothing) (*api.List[catalogue.Kind], err
 
 func (s *Server) alarm(c *call, _ *nothing) (a *api.Alarm, err error) {
 	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		a, err = fault.Find(tx, c.path("alarm"))
+		a, err = s.findAlarm(tx, c.path("alarm"))
 		return err
 	})
 	return a, err

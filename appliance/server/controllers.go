@@ -12,7 +12,7 @@ import (
 func (s *Server) controllerRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
 	return []route{
-		on(get, "/v1/site/status", reader, "show status of site", s.siteStatus).atActive(),
+		on(get, "/v1/site/status", reader, "show status of site", s.siteStatus).atActive().always(),
 		on(post, "/v1/node/vote", node, "ask for a place among the site's controllers", s.vote).
 			orPending("The place is not ready yet."),
 		on(post, "/v1/site/handover", operator, "hand over site", s.activate),
@@ -34,6 +34,9 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 		return nil, err
 	}
 	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
+		if out.Stale = s.config.Store.Stale(c.ctx); out.Store.Active == "" {
+			nameMembers(tx, out.Store.Members)
+		}
 		controllers := 0
 		for _, v := range out.Store.Members {
 			if !v.Witness {

@@ -19,13 +19,13 @@ func (s *Server) journalRoutes() []route {
 		{
 			method: post, path: "/v1/hosts/{host}/journal", access: operator, summary: "read journal of host",
 			in: reflect.TypeFor[api.JournalQuery](), out: reflect.TypeFor[api.JournalLine](),
-			stream: s.journal, media: jsonLines,
+			stream: s.journal, media: jsonLines, recalls: true,
 		},
 		on(get, "/v1/node/journal", node, "wait for a reader of the journal", s.awaitJournal).atActive().
-			reads("wait").orPending("Nobody has asked yet."),
+			reads("wait").orPending("Nobody has asked yet.").always(),
 		{
 			method: post, path: "/v1/node/journal/{reading}", access: node, summary: "send journal",
-			stream: s.takeJournal,
+			stream: s.takeJournal, recalls: true,
 		},
 	}
 }
@@ -39,6 +39,10 @@ func (s *Server) journal(c *call, w http.ResponseWriter) error {
 	query := &api.JournalQuery{}
 	if err := decode(body, query, false); err != nil {
 		return err
+	}
+	if s.config.Store.Stale(c.ctx) {
+		s.config.Log.Warn("an operator reads a journal; without quorum the audit log cannot record that",
+			"operator", c.by.Name, "source", c.by.Source, "host", c.path("host"))
 	}
 	w.Header().Set("Content-Type", jsonLines)
 	w.Header().Set("Cache-Control", "no-store")

@@ -17,7 +17,7 @@ const exposition = "text/plain; version=0.0.4"
 func (s *Server) metricRoutes() []route {
 	return []route{{
 		method: http.MethodGet, path: "/metrics", access: reader, summary: "read metrics", stream: s.metrics,
-		media: exposition,
+		media: exposition, recalls: true,
 	}}
 }
 
@@ -60,6 +60,8 @@ func (s *Server) metrics(c *call, w http.ResponseWriter) error {
 			return err
 		}
 	}
+	g.add("store_stale", "Whether this controller has no quorum, and answers from its own copy of the site's store.")(
+		truth(s.config.Store.Stale(c.ctx)))
 	w.Header().Set("Cache-Control", "no-store")
 	promhttp.HandlerFor(g, promhttp.HandlerOpts{}).ServeHTTP(w, c.request)
 	return nil
@@ -70,7 +72,7 @@ func (s *Server) count(g gauges, tx *store.Tx) {
 	alarms := g.add("alarms", "Alarms that stand, without those that follow from others or are shelved.", "kind",
 		"severity")
 	list, _ := fault.List{}.Page(tx, "", 0)
-	for _, a := range list {
+	for _, a := range s.withUnstored(tx, fault.List{}, list) {
 		alarms(1, a.Kind, string(a.Severity))
 	}
 	hosts := g.add("hosts", "Machines that the site knows, by their phase and how well they work.", "phase",

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"sync"
@@ -10,7 +11,7 @@ import (
 	"roost/appliance/store"
 )
 
-// outage is how long the site has had no active controller, as far as requests have shown.
+// outage is how long the site has had no active controller, as far as requests and [Server.Observe] have shown.
 type outage struct {
 	mu    sync.Mutex // guards since
 	since time.Time  // zero: it has one
@@ -31,13 +32,27 @@ func (o *outage) lasts(active bool, now time.Time) bool {
 	return !active && now.Sub(o.since) > takeover
 }
 
+// Observe notes whether the site has an active controller, so that the first request of an outage need not wait for a
+// failover.
+func (s *Server) Observe(active bool) { s.outage.lasts(active, s.config.Now()) }
+
+// lostQuorum reports whether this controller has known of no active one for longer than a failover takes.
+func (s *Server) lostQuorum(ctx context.Context) bool {
+	return s.outage.lasts(namesActive(s.config.Store.Refer(ctx)), s.config.Now())
+}
+
+// namesActive reports whether a result of [store.Store.Refer] says that some controller is active.
+func namesActive(err error) bool {
+	var p *api.Problem
+	return !errors.As(err, &p) || p.Controller != ""
+}
+
 // refer returns nil at the active controller, and else who takes the request. Where nobody does, operators are told
 // which controllers are missing. Strangers are not.
 func (s *Server) refer(c *call) error {
 	err := s.config.Store.Refer(c.ctx)
 	var p *api.Problem
-	active := !errors.As(err, &p) || p.Controller != ""
-	if !s.outage.lasts(active, s.config.Now()) || s.config.Quorum == nil {
+	if !s.outage.lasts(namesActive(err), s.config.Now()) || s.config.Quorum == nil || !errors.As(err, &p) {
 		return err
 	}
 	known := s.config.Store.Recall(c.ctx, func(tx *store.Tx) error {
@@ -54,6 +69,7 @@ func (s *Server) refer(c *call) error {
 	out := *p
 	out.Detail = "cannot change the site: no controller is active, for " +
 		strings.Join(missing, " and ") + " cannot be reached"
-	out.Hint = "hosts go on as they are; switch on the controllers that are off, or see to their network"
+	out.Hint = "hosts go on as they are; switch on the controllers that are off, or check their network; " +
+		"roost site status, alarm list, host logs and support still work"
 	return &out
 }

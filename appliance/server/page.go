@@ -37,7 +37,7 @@ func pageFrom[T any](s *Server, position string, table pages[T]) func(*call, *no
 			limit = n
 		}
 		out := &api.List[*T]{Items: []*T{}}
-		err := s.view(c, func(tx *store.Tx) error {
+		err := s.config.Store.View(c.ctx, func(tx *store.Tx) error {
 			items, next := fitting(func(limit int) ([]*T, string) {
 				return table.Page(tx, query.Get(position), limit)
 			}, limit)

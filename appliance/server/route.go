@@ -171,12 +171,9 @@ func (s *Server) guard(r route) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		c := s.identify(request)
-		c.recalls = r.recalls
-		if r.active || request.Method != http.MethodGet {
-			if err := s.refer(c); err != nil {
-				fail(w, err)
-				return
-			}
+		if err := s.direct(c, r); err != nil {
+			fail(w, err)
+			return
 		}
 		if r.stream != nil {
 			defer s.present.enter(c, w, r.access)()
@@ -189,6 +186,7 @@ func (s *Server) guard(r route) http.Handler {
 			}
 		}
 		if r.stream != nil {
+			s.markStale(c, w)
 			err := s.fresh(c, r, nil)
 			if err == nil {
 				err = r.stream(c, w)
@@ -205,6 +203,7 @@ func (s *Server) guard(r route) http.Handler {
 			return
 		}
 		out, err := s.answer(c, r, body)
+		s.markStale(c, w)
 		if err != nil {
 			s.refuse(c, r, w, err)
 			return

@@ -208,7 +208,7 @@ func (s *Server) Handler() http.Handler {
 	}
 	mux.HandleFunc("/v1/", unknown)
 	mux.Handle("/", console.New(console.Config{
-		API: consoleAPI{s, mux}, Sessions: s.config.Trust, Unknown: unknown, Now: s.config.Now,
+		API: consoleAPI{s, mux}, Sessions: staleSessions{s.config.Trust, s}, Unknown: unknown, Now: s.config.Now,
 		Log: s.config.Log,
 	}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

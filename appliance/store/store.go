@@ -345,12 +345,6 @@ func unavailable(err error) bool {
 	}, func(target error) bool { return errors.Is(err, target) })
 }
 
-// View runs f on the newest revision. Puts and deletes in f are discarded.
-func (s *Store) View(ctx context.Context, f func(tx *Tx) error) error {
-	tx, err := s.begin(ctx)
-	return view(tx, err, f)
-}
-
 // Recall runs f on what this member has, which may be old. Unlike View it needs no majority.
 func (s *Store) Recall(ctx context.Context, f func(tx *Tx) error) error {
 	tx, err := s.read(ctx, clientv3.WithSerializable())

@@ -1,5 +1,5 @@
 // Package support collects what somebody needs who helps with a site, in one archive: the records of the site, of its
-// hosts, configurations and updates, the audit record, and the journals of the last day.
+// hosts, configurations and updates, alarms, events, receivers, the audit record, and the journals of the last day.
 //
 // Promises: the archive has no secrets that the site knows, and none that journals show in a known form; it is
 // complete for everything that answers, and its file errors.txt names the rest.
@@ -25,6 +25,7 @@ const (
 	callLimit    = 20 * time.Second // for one request
 	journalLimit = time.Minute      // for one journal
 	mostLines    = 5000             // of one priority of one host
+	mostEvents   = 5000
 	day          = 24 * time.Hour
 )
 
@@ -62,6 +63,7 @@ func (c *Collector) Write(ctx context.Context, w io.Writer) (missing []string, e
 type archive struct {
 	*Collector
 	tar     *tar.Writer
+	stale   bool // the site has no quorum
 	missing []string
 	err     error // the first one of writing; nothing is written after it
 }
@@ -69,7 +71,23 @@ type archive struct {
 // site adds what a site that answers has.
 func (a *archive) site(ctx context.Context) {
 	c := a.Collector
-	a.json(ctx, "status.json", func(ctx context.Context) (any, error) { return c.Site.Status(ctx) })
+	a.json(ctx, "status.json", func(ctx context.Context) (any, error) {
+		status, err := c.Site.Status(ctx)
+		a.stale = err == nil && status.Stale
+		return status, err
+	})
+	if a.stale {
+		a.file("stale.txt", []byte("The controller that answered had no quorum. These records may be stale.\n"))
+	}
+	a.json(ctx, "alarms.json", func(ctx context.Context) (any, error) {
+		list, _, err := c.Site.Alarms(ctx, true)
+		return list, err
+	})
+	a.json(ctx, "events.json", func(ctx context.Context) (any, error) {
+		list, _, err := c.Site.Events(ctx, "", time.Time{}, mostEvents)
+		return list, err
+	})
+	a.json(ctx, "receivers.json", func(ctx context.Context) (any, error) { return c.Site.Receivers(ctx) })
 	a.json(ctx, "config.json", func(ctx context.Context) (any, error) { return c.Site.SiteConfig(ctx, 0) })
 	a.json(ctx, "revisions.json", func(ctx context.Context) (any, error) { return c.Site.SiteRevisions(ctx) })
 	a.json(ctx, "releases.json", func(ctx context.Context) (any, error) { return c.Site.Releases(ctx) })

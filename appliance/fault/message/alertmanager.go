@@ -3,7 +3,11 @@ package message
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -15,9 +19,11 @@ const (
 	alertsEvery = time.Minute     // as Prometheus does
 	alertLife   = 5 * time.Minute // of an alert that is not sent again
 	alertsAtMax = 500             // in one request
+
+	leastSkew = 5 * time.Second // the header Date cannot show a smaller difference between two clocks
 )
 
-// alert is one in the form of Alertmanager's interface, version 2.
+// alert is one in the form of Alertmanager's interface, version 2. Its times are those of the site's clock.
 type alert struct {
 	Labels      map[string]string `json:"labels"`
 	Annotations map[string]string `json:"annotations"`
@@ -25,36 +31,66 @@ type alert struct {
 	EndsAt      time.Time         `json:"endsAt"`
 }
 
-// alerts returns what stands, and what ended since the receiver took alerts last. Alertmanager wants to hear of it all
-// again and again, and does itself what [delivery.next] does for others.
+// key identifies an alert as Alertmanager does: by all its labels.
+func (a alert) key() string { return fmt.Sprintf("%q", a.Labels) }
+
+// alertOf returns the alert of an active or cleared alarm.
+func alertOf(a *api.Alarm, site string, now time.Time) alert {
+	ends := now.Add(alertLife)
+	if a.State == api.Ended {
+		ends = earlier(a.Cleared, now)
+	}
+	return alert{
+		Labels: map[string]string{
+			"alertname": a.Kind, "severity": string(a.Severity), "site": site, "entity": a.Entity, "instance": a.Name,
+		},
+		Annotations: map[string]string{
+			"summary": a.Title, "description": a.Text, "remedy": a.Remedy, "command": a.Next,
+		},
+		StartsAt: earlier(a.Raised, earlier(now, ends)).UTC(), EndsAt: ends.UTC(),
+	}
+}
+
+// alerts returns the active alarms, and those that cleared since the receiver took alerts last. Alertmanager wants all
+// of them again and again, and does itself what [delivery.next] does for others.
 func alerts(r *api.Receiver, m *moment, site string, since time.Time) (out []alert) {
 	p := plan{receiver: r, moment: m}
+	since = earlier(since, m.now).Add(-alertLife)
 	for _, a := range m.alarms {
-		ends := m.now.Add(alertLife)
-		switch {
-		case a.State == api.Ended && a.Cleared.After(since.Add(-alertLife)):
-			ends = a.Cleared
-		case a.State != api.Standing:
-			continue
+		if (a.State == api.Standing || a.State == api.Ended && a.Cleared.After(since)) && p.visible(a) {
+			out = append(out, alertOf(a, site, m.now))
 		}
-		if !p.visible(a) {
-			continue
-		}
-		out = append(out, alert{
-			Labels: map[string]string{
-				"alertname": a.Kind, "severity": string(a.Severity), "site": site, "entity": a.Entity,
-				"instance": a.Name,
-			},
-			Annotations: map[string]string{
-				"summary": a.Title, "description": a.Text, "remedy": a.Remedy, "command": a.Next,
-			},
-			StartsAt: a.Raised.UTC(), EndsAt: ends.UTC(),
-		})
 	}
-	slices.SortFunc(out, func(a, b alert) int {
-		return strings.Compare(a.Labels["alertname"]+a.Labels["entity"], b.Labels["alertname"]+b.Labels["entity"])
-	})
+	slices.SortFunc(out, func(a, b alert) int { return strings.Compare(a.key(), b.key()) })
 	return out
+}
+
+// watchdog returns the alert that fires for as long as the site is alive. It is not named Watchdog, for a route of
+// that name would take it for the heartbeat of the Prometheus beside it.
+func watchdog(site string, now time.Time) alert {
+	return alert{
+		Labels:      map[string]string{"alertname": "roost-heartbeat", "severity": "none", "site": site},
+		Annotations: map[string]string{"summary": "Site " + site + " is alive"},
+		StartsAt:    now.UTC(), EndsAt: now.Add(alertLife).UTC(),
+	}
+}
+
+// resolveMissing adds to list the end of each firing alert that is no longer in it, such as that of an alarm's former
+// severity. It also returns the alerts that fire from now on.
+func resolveMissing(list, firing []alert, now time.Time) (all, fire []alert) {
+	listed := map[string]bool{}
+	for _, a := range list {
+		if listed[a.key()] = true; a.EndsAt.After(now) {
+			fire = append(fire, a)
+		}
+	}
+	for _, a := range firing {
+		if !listed[a.key()] {
+			a.StartsAt, a.EndsAt = earlier(a.StartsAt, now), now.UTC()
+			list = append(list, a)
+		}
+	}
+	return list, fire
 }
 
 // trial returns an alert that tests a receiver, and is over in a minute.
@@ -65,25 +101,56 @@ func trial(n *api.Notification) alert {
 	}
 }
 
-// alert sends alerts. One request has so many at most.
-func (m *Manager) alert(ctx context.Context, r *api.Receiver, list []alert) error {
-	if list == nil {
-		list = []alert{}
+// alert sends alerts that were made at now. Alertmanager judges their times by its own clock, so they are shifted to
+// that; the response to an empty list shows it.
+func (m *Manager) alert(ctx context.Context, r *api.Receiver, list []alert, now time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, sendLimit)
+	defer cancel()
+	got, err := m.callAlerts(ctx, r, http.MethodPost, "", []byte("[]"))
+	if err != nil {
+		return err
 	}
-	header := http.Header{"Content-Type": {"application/json"}}
-	authorize(header, r)
-	target := *r
-	target.URL = strings.TrimSuffix(r.URL, "/") + "/api/v2/alerts"
-	for first := true; first || len(list) > 0; first = false {
-		part := list[:min(len(list), alertsAtMax)]
-		list = list[len(part):]
+	if date, err := http.ParseTime(got.header.Get("Date")); err == nil && date.Sub(now).Abs() >= leastSkew {
+		list = slices.Clone(list)
+		for i, a := range list {
+			list[i].StartsAt, list[i].EndsAt = date.Add(a.StartsAt.Sub(now)), date.Add(a.EndsAt.Sub(now))
+		}
+	}
+	for part := range slices.Chunk(list, alertsAtMax) {
 		body, err := json.Marshal(part)
 		if err != nil {
 			return err
 		}
-		if err := m.call(ctx, &target, http.MethodPost, header, body); err != nil {
+		if _, err := m.callAlerts(ctx, r, http.MethodPost, "", body); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// stillFiring returns those of a site's alerts that Alertmanager has not resolved.
+func (m *Manager) stillFiring(ctx context.Context, r *api.Receiver, site string, list []alert) ([]alert, error) {
+	ctx, cancel := context.WithTimeout(ctx, sendLimit)
+	defer cancel()
+	got, err := m.callAlerts(ctx, r, http.MethodGet, "?filter="+url.QueryEscape(fmt.Sprintf("site=%q", site)), nil)
+	if err != nil {
+		return nil, err
+	}
+	var firing []alert
+	if json.Unmarshal(got.body, &firing) != nil {
+		return nil, errors.New("its list of alerts is malformed")
+	}
+	return slices.DeleteFunc(list, func(a alert) bool {
+		return !slices.ContainsFunc(firing, func(other alert) bool { return maps.Equal(a.Labels, other.Labels) })
+	}), nil
+}
+
+func (m *Manager) callAlerts(
+	ctx context.Context, r *api.Receiver, method, query string, body []byte,
+) (*response, error) {
+	header := http.Header{"Content-Type": {"application/json"}}
+	authorize(header, r)
+	target := *r
+	target.URL = strings.TrimSuffix(r.URL, "/") + "/api/v2/alerts" + query
+	return m.request(ctx, &target, method, header, body)
 }

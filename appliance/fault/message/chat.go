@@ -18,9 +18,8 @@ const (
 // chat sends a message in the form that Slack takes, and Mattermost, Rocket.Chat and Discord (at its URL with /slack)
 // as well.
 func (m *Manager) chat(ctx context.Context, r *api.Receiver, n *api.Notification) error {
-	plain := strings.NewReplacer( // else a text could call everybody
-		"&", "&amp;", "<", "&lt;", ">", "&gt;",
-		"@all", "@\u200ball", "@channel", "@\u200bchannel", "@everyone", "@\u200beveryone", "@here", "@\u200bhere",
+	plain := strings.NewReplacer( // else a text could mention everybody, a group or a user
+		"&", "&amp;", "<", "&lt;", ">", "&gt;", "@", "@\u200b",
 	)
 	title := plain.Replace(subject(n)) + "\n"
 	body, err := json.Marshal(map[string]any{"text": title + brief(n, longestChat-len(title), plain), "mrkdwn": false})

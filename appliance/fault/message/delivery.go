@@ -19,6 +19,8 @@ type delivery struct {
 	Counted []string         `json:"counted,omitempty"` // ids of others, of which it was told the number
 	Burst   burst            `json:"burst,omitzero"`
 	Summary time.Time        `json:"summary"` // when the last daily summary was due
+	// the receiver is new, and gets the active alarms without their delays
+	Initial bool `json:"initial,omitempty"`
 
 	Message   *api.Notification `json:"message,omitempty"` // on its way; no other one is made until it arrives
 	Delivered time.Time         `json:"delivered,omitzero"`
@@ -46,6 +48,7 @@ type moment struct {
 	serviced map[string]bool       // host/ID of hosts that somebody took out of service
 	log      history
 	merged   *fault.Merged // alarms that the log had to drop before the receiver was told of them; nil: none
+	outage   bool          // the alarm is that of an [Outage]
 }
 
 const behind = 200 // events by which a place in the log may lag, so that it is seldom written
@@ -53,11 +56,13 @@ const behind = 200 // events by which a place in the log may lag, so that it is 
 // next returns the message that a receiver is to get now, how far it was told then, and when to ask again at the
 // latest. Without a message, the record changes only when it is worth writing.
 func (d delivery) next(r *api.Receiver, m *moment) (next delivery, message *api.Notification, again time.Time) {
+	d.rewind(m.now)
 	p := plan{delivery: d, receiver: r, moment: m, again: m.now.Add(time.Minute)}
 	p.Known = map[string]known{}
 	maps.Copy(p.Known, d.Known)
 	p.Counted = slices.DeleteFunc(slices.Clone(d.Counted), func(id string) bool { return !m.stands(id) })
 	p.look()
+	p.Initial, d.Initial = false, false
 	for _, tell := range []func() *api.Notification{p.tellWorse, p.tellFresh, p.remind, p.tellOver, p.summarise} {
 		if message = tell(); message != nil {
 			break
@@ -72,6 +77,23 @@ func (d delivery) next(r *api.Receiver, m *moment) (next delivery, message *api.
 		p.Cursor = m.log.ids[place-1]
 	}
 	return p.delivery, message, p.again
+}
+
+// rewind corrects the times that a clock wrote before it was set back: they would hold back reminders and summaries.
+func (d *delivery) rewind(now time.Time) {
+	if d.Summary.Sub(now) > aDay { // less would repeat a summary
+		d.Summary = now.UTC()
+	}
+	if d.Delivered.After(now) {
+		d.Delivered = now.UTC()
+	}
+	d.Known = maps.Clone(d.Known)
+	for id, had := range d.Known {
+		if had.Told.After(now) {
+			had.Told = now.UTC()
+			d.Known[id] = had
+		}
+	}
 }
 
 // place returns how many events of the log need not be read again.

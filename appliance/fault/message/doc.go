@@ -11,6 +11,9 @@
 // to act, send nothing. A receiver that is slow or wrong delays no other one. An address that a mail relay refuses
 // keeps no letter from the others of its receiver: an alarm names it, and what it missed is not sent to it later,
 // unless the relay only put it off; then it is tried for an hour, as long as this controller is active.
+// A message that a receiver rejects blocks no later one: it is sent without the texts of its alarms, and if that is
+// rejected too, it is dropped as soon as the receiver accepts the next. A controller without quorum reports that, and
+// nothing else ([Outage]).
 // What a receiver's URL and secret hold is in no answer, log, or error.
 //
 // Receivers are records of their own. In the site's configuration, whose revisions are kept, the secret of a receiver

@@ -17,6 +17,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -26,6 +27,7 @@ import (
 const (
 	connectLimit = 10 * time.Second
 	sendLimit    = 30 * time.Second
+	longestBody  = 8 << 20           // bytes of a response that are read
 	signature    = "Roost-Signature" // header of a webhook: sha256= and the HMAC of the body in hexadecimal digits
 )
 
@@ -79,12 +81,53 @@ func trusting(r *api.Receiver) (*tls.Config, error) {
 	return config, nil
 }
 
-// call sends one request to a receiver, and fails unless it accepts that. No error holds the URL or what the receiver
-// says.
+// call sends one request to a receiver, and fails unless it accepts that.
 func (m *Manager) call(ctx context.Context, r *api.Receiver, method string, header http.Header, body []byte) error {
+	_, err := m.request(ctx, r, method, header, body)
+	return err
+}
+
+// response is that of a receiver which accepted a request.
+type response struct {
+	header http.Header
+	body   []byte
+}
+
+// statusError is the response of a receiver that did not accept a request.
+type statusError struct {
+	code       int
+	retryAfter time.Duration // 0: it names no time
+}
+
+func (e *statusError) Error() string {
+	if e.code/100 == 3 {
+		return fmt.Sprintf("it answers %d, a redirect; give the URL to which it leads", e.code)
+	}
+	return fmt.Sprintf("it answers %d %s", e.code, http.StatusText(e.code))
+}
+
+// retryAfter parses the header of that name (RFC 9110, section 10.2.3). A date counts from the receiver's own clock.
+// The result is at most an hour, so that a wrong value silences no receiver.
+func retryAfter(header http.Header) time.Duration {
+	text := header.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
+		return min(time.Duration(seconds)*time.Second, rarely)
+	}
+	at, err := http.ParseTime(text)
+	now, undated := http.ParseTime(header.Get("Date"))
+	if err != nil || undated != nil {
+		return 0
+	}
+	return min(max(at.Sub(now), 0), rarely)
+}
+
+// request is call with the response. No error holds the URL or what the receiver says.
+func (m *Manager) request(
+	ctx context.Context, r *api.Receiver, method string, header http.Header, body []byte,
+) (*response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, r.URL, bytes.NewReader(body))
 	if err != nil {
-		return errors.New("its URL is malformed")
+		return nil, errors.New("its URL is malformed")
 	}
 	for name, values := range header {
 		request.Header[name] = values
@@ -92,7 +135,7 @@ func (m *Manager) call(ctx context.Context, r *api.Receiver, method string, head
 	request.Header.Set("User-Agent", "Roost")
 	conf, err := trusting(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	client := http.Client{
 		Transport: &http.Transport{
@@ -103,23 +146,26 @@ func (m *Manager) call(ctx context.Context, r *api.Receiver, method string, head
 		// it
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	response, err := client.Do(request)
+	got, err := client.Do(request)
 	var asked *url.Error
 	if errors.As(err, &asked) {
 		err = asked.Err // without the URL
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer response.Body.Close()
-	io.Copy(io.Discard, io.LimitReader(response.Body, 64<<10)) // some services take what they have answered
-	switch {
-	case response.StatusCode/100 == 2:
-		return nil
-	case response.StatusCode/100 == 3:
-		return fmt.Errorf("it answers %d, a redirect; give the URL to which it leads", response.StatusCode)
+	defer got.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(got.Body, longestBody)) // the status counts, also if the body is cut short
+	if got.StatusCode/100 != 2 {
+		return nil, &statusError{got.StatusCode, retryAfter(got.Header)}
 	}
-	return fmt.Errorf("it answers %d %s", response.StatusCode, http.StatusText(response.StatusCode))
+	switch string(bytes.TrimSpace(text)) { // https://healthchecks.io/docs/http_api/
+	case "OK (not found)":
+		return nil, errors.New("it knows no check at this URL; give the URL of a check that exists")
+	case "OK (rate limited)":
+		return nil, &statusError{code: http.StatusTooManyRequests}
+	}
+	return &response{got.Header, text}, nil
 }
 
 // webhook sends a message as JSON, signed with the receiver's secret.
@@ -150,7 +196,7 @@ func (m *Manager) send(ctx context.Context, r *api.Receiver, n *api.Notification
 	case api.Mail:
 		err = m.mail(ctx, r, n)
 	case api.Alertmanager: // of messages, it gets only tests
-		err = m.alert(ctx, r, []alert{trial(n)})
+		err = m.alert(ctx, r, []alert{trial(n)}, n.Time)
 	case api.SNMP:
 		err = m.snmp(ctx, r, n)
 	case api.Slack:

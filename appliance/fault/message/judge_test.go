@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,6 +18,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/linux/linuxtest"
+	"roost/appliance/store"
 )
 
 // judge returns a command of a Debian package that make test unpacks, and that ends with the test.
@@ -126,7 +128,8 @@ func TestSnmptrapd(t *testing.T) {
 	}
 }
 
-// TestAlertmanager has Debian's Alertmanager take an alarm and its end, across an hour in which it was away.
+// TestAlertmanager has Debian's Alertmanager take an alarm and its end, across an hour in which it was away;
+// then with wrong clocks, a change of severity, a heartbeat, and without quorum.
 func TestAlertmanager(t *testing.T) {
 	dir, at := t.TempDir(), linuxtest.Port(t)
 	config := filepath.Join(dir, "alertmanager.yml")
@@ -188,6 +191,7 @@ func TestAlertmanager(t *testing.T) {
 			names = append(names,
 				fmt.Sprintf("%s %s %s", a.Labels["severity"], a.Labels["alertname"], a.Annotations["description"]))
 		}
+		slices.Sort(names)
 		return strings.Join(names, ", ")
 	}
 	if got, want := active(), "critical ceph-stopped nothing can be read"; got != want {
@@ -198,7 +202,72 @@ func TestAlertmanager(t *testing.T) {
 	if got := active(); got != "" {
 		t.Errorf("after its end Alertmanager knows %q", got)
 	}
+	judgeAlerts(t, r, "http://"+at, active)
 	if _, err := r.messages.Test(context.WithoutCancel(t.Context()), ann, "am"); err != nil {
 		t.Error(err)
 	}
+}
+
+func judgeAlerts(t *testing.T, r *rig, url string, active func() string) {
+	want := func(when, want string) {
+		t.Helper()
+		if got := active(); got != want {
+			t.Errorf("%s Alertmanager knows %q, want %q", when, got, want)
+		}
+	}
+	const critical, years = "critical ceph-stopped nothing can be read", 5 * 365 * aDay
+	r.update(func(tx *store.Tx) { store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab"}) })
+	for _, skews := range [][2]time.Duration{{-time.Hour, -time.Hour}, {years, 0}, {0, -years}} {
+		r.skew = skews[0]
+		r.wrong(stopped)
+		r.after(2*time.Minute, time.Minute)
+		want(fmt.Sprint("with a clock that is off by ", r.skew), critical)
+		r.skew = skews[1]
+		r.after(2*time.Minute, time.Minute)
+		want(fmt.Sprint("after a step to ", r.skew), critical)
+		r.wrong()
+		r.after(3*time.Minute, time.Minute)
+		want(fmt.Sprint("after the alarm's end at ", r.skew), "")
+	}
+	r.skew = 0
+	r.after(2*time.Hour, 2*time.Hour) // so that the alarm is not unstable
+	major := stopped
+	major.Severity = api.Major
+	r.wrong(major)
+	r.after(2*time.Minute, time.Minute)
+	r.wrong(stopped, second)
+	r.after(2*time.Minute, time.Minute)
+	want("after the alarm got worse", critical+", critical custom "+second.Text)
+
+	// The majority resolves the second alarm, which the copy of the isolated controller still has.
+	to, now := &api.Receiver{Type: api.Alertmanager, URL: url}, time.Now()
+	over := &api.Alarm{Condition: second, Name: "ceph", State: api.Ended, Raised: now.Add(-time.Hour), Cleared: now}
+	if err := r.messages.alert(t.Context(), to, []alert{alertOf(over, "lab", now)}, now); err != nil {
+		t.Fatal(err)
+	}
+	updated := func() time.Time {
+		var list []struct {
+			Labels    map[string]string
+			UpdatedAt time.Time
+		}
+		got, err := r.messages.callAlerts(t.Context(), to, "GET", "?filter=alertname%3D%22ceph-stopped%22", nil)
+		if err != nil || json.Unmarshal(got.body, &list) != nil || len(list) != 1 {
+			t.Fatalf("%v: alerts are %+v", err, list)
+		}
+		return list[0].UpdatedAt
+	}
+	before, o := updated(), r.messages.Outage("c1", nil)
+	r.outage(o, true, 2*time.Minute)
+	want("without quorum", critical+", critical quorum-lost as seen from c1: c2 and c3 cannot be reached")
+	if !updated().After(before) {
+		t.Error("without quorum an active alert is left to expire")
+	}
+	r.outage(o, false, time.Minute)
+	want("with quorum again", critical)
+
+	r.wrong()
+	r.after(3*time.Minute, time.Minute)
+	r.add("am", api.Receiver{Type: api.Alertmanager, URL: url, Heartbeat: true})
+	r.after(time.Minute, time.Minute)
+	want("with heartbeats", "none roost-heartbeat ")
 }

@@ -78,7 +78,7 @@ func (m *Manager) insist(ctx context.Context, p parcel) {
 		return
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		tx.Settle(source, entity(p.to.Name), nil)
+		tx.Settle(source, entity(p.to.Name), complaint(tx, p.to, nil))
 		return nil
 	})
 	if err != nil && ctx.Err() == nil {

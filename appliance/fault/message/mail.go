@@ -39,33 +39,36 @@ func (m *Manager) mail(ctx context.Context, r *api.Receiver, n *api.Notification
 	}
 	options := []mail.Option{
 		mail.WithPort(port), mail.WithTLSPolicy(policy), mail.WithTLSConfig(conf), mail.WithDialContextFunc(dial),
-		mail.WithTimeout(sendLimit), mail.WithHELO("localhost"),
+		mail.WithTimeout(sendLimit), mail.WithHELO(domain(n)),
 	}
 	if r.User != "" {
-		options = append(options, mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(r.User),
-			mail.WithPassword(r.Secret))
+		// The connection is always encrypted. Relays often offer other mechanisms that their backend cannot check.
+		options = append(options, mail.WithOpportunisticSMTPAuth(mail.SMTPAuthPlain, mail.SMTPAuthLogin),
+			mail.WithUsername(r.User), mail.WithPassword(r.Secret))
 	}
 	client, err := mail.NewClient(relay.Hostname(), options...)
 	if err != nil {
 		return err
 	}
-	whole, err := write(r, n, r.To...)
-	if err != nil {
-		return err
-	}
-	err = client.DialAndSendWithContext(ctx, whole)
-	if len(r.To) == 1 || !refused(err) {
-		return err
-	}
-	each := make([]*mail.Msg, len(r.To)) // a relay that refuses one address of a letter gives it to nobody
-	for i, to := range r.To {
-		if each[i], err = write(r, n, to); err != nil {
+	submit := func(to ...string) error {
+		email, err := write(r, n, to...)
+		if err != nil {
 			return err
 		}
+		// The relay has it after its reply to the data, however the session ends (RFC 5321, section 6.1).
+		if err := client.DialAndSendWithContext(ctx, email); !email.IsDelivered() {
+			return cmp.Or(email.SendError(), err)
+		}
+		return nil
 	}
-	err = client.DialAndSendWithContext(ctx, each...)
-	return fate(r.To, each, err)
+	if err = submit(r.To...); len(r.To) == 1 || !refused(err) {
+		return err
+	}
+	return submitEach(r.To, submit) // a relay that refuses one address of an email gives it to nobody
 }
+
+// domain names the site to relays, some of which hang up on "localhost".
+func domain(n *api.Notification) string { return cmp.Or(n.Site, "site") + ".roost.internal" }
 
 // write writes a letter with a message to some addresses.
 func write(r *api.Receiver, n *api.Notification, to ...string) (*mail.Msg, error) {
@@ -75,7 +78,7 @@ func write(r *api.Receiver, n *api.Notification, to ...string) (*mail.Msg, error
 	}
 	out.Subject(subject(n))
 	out.SetDateWithValue(n.Time)
-	out.SetMessageIDWithValue(n.ID + "@" + cmp.Or(n.Site, "site") + ".roost.internal")
+	out.SetMessageIDWithValue(n.ID + "@" + domain(n))
 	out.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: no absence notice answers it
 	out.SetBodyString(mail.TypeTextPlain, body(n))
 	return out, nil
@@ -105,25 +108,23 @@ func temporary(err error) bool {
 	return errors.As(err, &failed) && failed.IsTemp()
 }
 
-// fate returns what became of a message that went to each address in a letter of its own.
-func fate(to []string, letters []*mail.Msg, err error) error {
+// submitEach sends one email to each address. Once one has arrived the error is a [partial], so that it is not sent
+// again.
+func submitEach(addresses []string, submit func(to ...string) error) (last error) {
 	some := &partial{}
-	for i, l := range letters {
-		switch {
-		case l.IsDelivered():
-		case !refused(l.SendError()):
-			return err
-		default:
-			some.refused = append(some.refused, to[i])
-			if temporary(l.SendError()) {
-				some.later = append(some.later, to[i])
-			}
-			text, _, _ := strings.Cut(l.SendError().Error(), ", affected recipient(s)")
-			some.answer = strings.TrimPrefix(text, mail.ErrSMTPRcptTo.String()+": ")
+	for _, to := range addresses {
+		err := submit(to)
+		if err == nil {
+			continue
 		}
+		if last, some.refused = err, append(some.refused, to); temporary(err) || !refused(err) && !rejected(err) {
+			some.later = append(some.later, to)
+		}
+		text, _, _ := strings.Cut(err.Error(), ", affected recipient(s)")
+		some.answer = strings.TrimPrefix(text, mail.ErrSMTPRcptTo.String()+": ")
 	}
-	if len(some.refused) == 0 || len(some.refused) == len(to) {
-		return err
+	if len(some.refused) == 0 || len(some.refused) == len(addresses) {
+		return last
 	}
 	return some
 }

@@ -38,6 +38,7 @@ type relay struct {
 	open          bool
 	took          chan letter
 	knows         atomic.Bool // @greylisted.example; until then it has letters to there sent again
+	hangsUp       atomic.Bool // after it has accepted an email
 }
 
 // newRelay starts a relay that speaks TLS from the start, by STARTTLS, or not at all.
@@ -52,8 +53,11 @@ func newRelay(t *testing.T, security string, open bool) *relay {
 		t.Fatal(err)
 	}
 	r := &relay{at: listener.Addr().String(), authority: string(authority), open: open, took: make(chan letter, 10)}
-	server := smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) {
-		return &session{relay: r, known: r.open}, nil
+	server := smtp.NewServer(smtp.BackendFunc(func(c *smtp.Conn) (smtp.Session, error) {
+		if c.Hostname() == "localhost" { // as the relay of Google Workspace does
+			return nil, &smtp.SMTPError{Code: 421, Message: "Try again later, closing connection"}
+		}
+		return &session{relay: r, conn: c, known: r.open}, nil
 	}))
 	server.Domain, server.ErrorLog = "relay.example", log.New(io.Discard, "", 0)
 	switch security {
@@ -76,13 +80,18 @@ func newRelay(t *testing.T, security string, open bool) *relay {
 // session is one connection to a relay.
 type session struct {
 	relay  *relay
+	conn   *smtp.Conn
 	known  bool
 	letter letter
 }
 
-func (s *session) AuthMechanisms() []string { return []string{sasl.Plain} }
+// AuthMechanisms offers one that cannot succeed, as relays with saslauthd do.
+func (s *session) AuthMechanisms() []string { return []string{"CRAM-MD5", sasl.Plain} }
 
-func (s *session) Auth(string) (sasl.Server, error) {
+func (s *session) Auth(mechanism string) (sasl.Server, error) {
+	if mechanism != sasl.Plain {
+		return nil, smtp.ErrAuthFailed
+	}
 	return sasl.NewPlainServer(func(_, user, password string) error {
 		if s.known = user == "ann" && password == "hunter2"; !s.known {
 			return smtp.ErrAuthFailed
@@ -112,12 +121,20 @@ func (s *session) Rcpt(to string, _ *smtp.RcptOptions) error {
 
 func (s *session) Data(r io.Reader) error {
 	text, err := io.ReadAll(r)
-	s.letter.text = string(text)
+	if s.letter.text = string(text); strings.Contains(s.letter.text, "cheap pills") {
+		return &smtp.SMTPError{Code: 554, EnhancedCode: smtp.EnhancedCode{5, 7, 1}, Message: "Spam"}
+	}
 	s.relay.took <- s.letter
 	return err
 }
 
-func (s *session) Reset()        {}
+// Reset is also called after the reply to the data.
+func (s *session) Reset() {
+	if s.letter.text != "" && s.relay.hangsUp.Load() {
+		s.conn.Conn().Close()
+	}
+}
+
 func (s *session) Logout() error { return nil }
 
 // hostile is an alarm whose words try to be more than text.
@@ -254,6 +271,32 @@ func TestMailPutOff(t *testing.T) {
 	}
 	if got := r.alarms(); !slices.Equal(got, []string{"critical ceph-stopped"}) {
 		t.Errorf("alarms are %q", got)
+	}
+}
+
+// TestMailGetsThrough: a relay that hangs up after each email gets each once, and its content filter blocks no alarm.
+func TestMailGetsThrough(t *testing.T) {
+	for _, to := range [][]string{{"a@example.org"}, {"a@example.org", "b@elsewhere.example", "c@example.org"}} {
+		r, relay := newRig(t), newRelay(t, "TLS", true)
+		relay.hangsUp.Store(true)
+		r.add("office", api.Receiver{Type: api.Mail, URL: "smtps://" + relay.at, Authority: relay.authority, To: to})
+		spam := second
+		spam.Text = "cheap pills"
+		for _, step := range []struct {
+			wrong []api.Condition
+			want  string
+		}{{[]api.Condition{stopped}, stopped.Text}, {[]api.Condition{stopped, spam}, "rejected the text"}} {
+			r.wrong(step.wrong...)
+			r.after(3*time.Minute, 30*time.Second)
+			if n := len(relay.took); n != (len(to)+1)/2 {
+				t.Fatalf("%q get %d emails with %q", to, n, step.want)
+			}
+			for len(relay.took) > 0 {
+				if text := (<-relay.took).text; !strings.Contains(text, step.want) {
+					t.Errorf("want %q in %s", step.want, text)
+				}
+			}
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"reflect"
 	"sync"
 	"time"
 
@@ -31,7 +32,7 @@ type Config struct {
 	Zone  *time.Location // of the daily summary; nil: that of this machine
 	// Allow judges an address before a connection is made to it; nil: every address of another machine is good
 	Allow func(netip.Addr) error
-	Now   func() time.Time
+	Now   func() time.Time // measures pauses; nil: time.Now, whose differences are monotonic
 	Log   *slog.Logger
 }
 
@@ -45,14 +46,17 @@ type Manager struct {
 	attempts map[string]*attempt
 	stuck    bool      // the store took no message
 	seen     string    // newest event when all receivers were looked at
-	again    time.Time // look at all of them then, whatever happens
+	again    time.Time // look at all of them then, whatever happens; by Config.Now
 	log      tail
+	invalid  []string // receivers whose settings need an alarm
 }
 
 // attempt is what this controller knows of its attempts to reach a receiver.
 type attempt struct {
 	sending, beating bool
+	validated        bool // its settings, since this controller is active
 	failures         int
+	rejections       int       // of the message that is on its way
 	since            time.Time // of the first of these failures
 	retry            time.Time // no attempt before
 	seen             string    // newest event when alerts were sent
@@ -61,6 +65,7 @@ type attempt struct {
 	accepted         time.Time
 	problem          string
 	late             []*late
+	firing           []alert // as an Alertmanager accepted them last
 }
 
 // New makes a manager.
@@ -109,7 +114,8 @@ type parcel struct {
 	to      *api.Receiver
 	message *api.Notification
 	alerts  []alert
-	late    *late // nil: it is sent for the first time, or nobody has it
+	firing  []alert // those of them that are not resolved
+	late    *late   // nil: it is sent for the first time, or nobody has it
 }
 
 // round finds out what each receiver has to get, and sends it beside the round.
@@ -133,6 +139,7 @@ func (m *Manager) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	err = m.validate(ctx)
 	for _, d := range decided {
 		err = errors.Join(err, m.begin(ctx, d))
 	}
@@ -140,6 +147,30 @@ func (m *Manager) round(ctx context.Context) error {
 	defer m.mu.Unlock()
 	if m.stuck = err != nil; m.stuck {
 		m.again = time.Time{}
+	}
+	return err
+}
+
+// validate raises an alarm for each receiver whose settings an earlier release accepted and this one refuses.
+func (m *Manager) validate(ctx context.Context) error {
+	m.mu.Lock()
+	names := m.invalid
+	m.mu.Unlock()
+	if len(names) == 0 {
+		return nil
+	}
+	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		for _, name := range names {
+			if r := receivers().Get(tx, name); r != nil {
+				tx.Settle(source, entity(name), complaint(tx, r, nil))
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		m.mu.Lock()
+		m.invalid = nil
+		m.mu.Unlock()
 	}
 	return err
 }
@@ -155,18 +186,15 @@ func (m *Manager) look(tx *store.Tx) (waiting, beats []parcel, decided []decisio
 	}
 	for _, r := range receivers().Scan(tx) {
 		a, now := m.attempt(r.Name), m.config.Now()
+		if !a.validated && r.CheckHeartbeat() != nil {
+			m.invalid = append(m.invalid, r.Name)
+		}
+		a.validated = true
 		levels := r.Type == api.Alertmanager
 		due := !now.Before(a.beat) || levels && a.seen != newest && !now.Before(a.retry)
-		if (r.Type == api.Heartbeat || r.Heartbeat || levels) && !a.beating && !m.stuck && due {
+		if (getsHeartbeats(r) || levels) && !a.beating && !m.stuck && due {
 			a.beating, a.seen = true, newest
-			p := parcel{
-				to:      r,
-				message: &api.Notification{ID: tx.NextID(), Site: siteName(tx), Time: now.UTC(), Change: heartbeat},
-			}
-			if levels {
-				p.alerts = alerts(r, m.picture(tx), p.message.Site, a.accepted)
-			}
-			beats = append(beats, p)
+			beats = append(beats, m.heartbeat(tx, r, a))
 		}
 		waiting = append(waiting, a.dueLate(r, now)...)
 		if !follows(r) || a.sending {
@@ -181,11 +209,25 @@ func (m *Manager) look(tx *store.Tx) (waiting, beats []parcel, decided []decisio
 			waiting = append(waiting, parcel{to: r, message: d.Message})
 		}
 	}
-	if len(idle) > 0 && (newest != m.seen || !tx.Now().Before(m.again)) {
+	if len(idle) > 0 && (newest != m.seen || !m.config.Now().Before(m.again)) {
 		m.seen = newest
 		decided = m.decide(tx, idle)
 	}
 	return waiting, beats, decided
+}
+
+// heartbeat returns the heartbeat for a receiver; for an Alertmanager, all alerts. The caller holds mu.
+func (m *Manager) heartbeat(tx *store.Tx, r *api.Receiver, a *attempt) parcel {
+	site, now := siteName(tx), tx.Now()
+	p := parcel{to: r, message: &api.Notification{ID: tx.NextID(), Site: site, Time: now, Change: heartbeat}}
+	if r.Type != api.Alertmanager {
+		return p
+	}
+	p.alerts, p.firing = resolveMissing(alerts(r, m.picture(tx), site, a.accepted), a.firing, now)
+	if r.Heartbeat {
+		p.alerts = append(p.alerts, watchdog(site, now))
+	}
+	return p
 }
 
 // attempt returns what is known of a receiver. The caller holds mu.
@@ -244,18 +286,17 @@ func (m *Manager) decide(tx *store.Tx, idle []decision) (out []decision) {
 		from = min(from, d.next.Cursor)
 	}
 	m.log.read(tx, from)
-	m.again = tx.Now().Add(time.Minute)
+	wait := time.Minute
 	now, kinds := m.picture(tx), fault.ReadKinds(tx)
 	for _, d := range idle {
 		now.log, now.merged = read(m.log.after(d.next.Cursor), kinds), fault.MergedAfter(tx, d.next.Cursor)
 		next, message, again := d.next.next(d.to, now)
-		if again.Before(m.again) {
-			m.again = again
-		}
-		if message != nil || next.Cursor != d.next.Cursor || !next.Summary.Equal(d.next.Summary) {
+		wait = min(wait, again.Sub(tx.Now()))
+		if message != nil || !reflect.DeepEqual(next, d.next) {
 			out = append(out, decision{d.to, next, message})
 		}
 	}
+	m.again = m.config.Now().Add(wait)
 	return out
 }
 
@@ -287,15 +328,24 @@ func (m *Manager) begin(ctx context.Context, d decision) error {
 func (m *Manager) deliver(ctx context.Context, p parcel) {
 	m.mu.Lock()
 	a := m.attempt(p.to.Name)
-	arrived := a.arrived == p.message.ID
+	arrived, rejections := a.arrived == p.message.ID, a.rejections
 	m.mu.Unlock()
 	var err error
 	if !arrived {
-		err = m.send(ctx, p.to, p.message)
+		err = m.sendOrRedact(ctx, p.to, p.message, rejections)
 	}
-	if accepted(err) {
+	dropped := false
+	if rejected(err) && rejections+1 >= mostRejections {
+		var failure error
+		if dropped, failure = m.overtake(ctx, p, err); dropped {
+			err = failure
+		}
+	}
+	switch {
+	case dropped:
+	case accepted(err):
 		err = m.delivered(ctx, p, err)
-	} else if ctx.Err() == nil {
+	case ctx.Err() == nil:
 		m.complain(ctx, p, err)
 	}
 	if err != nil && ctx.Err() == nil {
@@ -311,7 +361,7 @@ func (m *Manager) deliver(ctx context.Context, p parcel) {
 // accepted reports whether a message is not to be sent again.
 func accepted(err error) bool {
 	var some *partial
-	return err == nil || errors.As(err, &some)
+	return err == nil || errors.As(err, &some) || errors.As(err, new(*degraded))
 }
 
 // delivered notes that a message arrived, and which addresses were refused. Until that is in the store, the message is
@@ -336,22 +386,41 @@ func (m *Manager) delivered(ctx context.Context, p parcel, refusal error) error 
 func (m *Manager) note(name, message string, problem error) (since time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	a, now := m.attempt(name), m.config.Now()
+	a := m.attempt(name)
 	if accepted(problem) {
-		a.arrived, a.accepted = message, now.UTC()
-		a.failures, a.problem, a.retry = 0, "", now.Add(firstPause)
-		if problem != nil {
-			a.problem = problem.Error()
-		}
+		a.arrived = message
+	}
+	return a.note(problem, m.config.Now())
+}
+
+// note records the result of an attempt and the time of the next. It returns since when attempts fail; zero: they do
+// not.
+func (a *attempt) note(problem error, now time.Time) (since time.Time) {
+	if a.problem = ""; problem != nil {
+		a.problem = problem.Error()
+	}
+	if accepted(problem) {
+		a.accepted, a.failures, a.rejections, a.retry = now.UTC(), 0, 0, now.Add(firstPause)
 		return time.Time{}
 	}
 	if a.failures == 0 {
 		a.since = now
 	}
-	a.problem = problem.Error()
-	a.retry = now.Add(pause(a.failures, now.Sub(a.since)))
+	if rejected(problem) {
+		a.rejections++
+	}
+	a.retry = now.Add(max(pause(a.failures, now.Sub(a.since)), demandedPause(problem)))
 	a.failures++
 	return a.since
+}
+
+// demandedPause returns how long a receiver has asked to be left alone.
+func demandedPause(err error) time.Duration {
+	var web *statusError
+	if errors.As(err, &web) {
+		return web.retryAfter
+	}
+	return 0
 }
 
 // pause returns how long to wait after so many failures before, the first of them so long ago.
@@ -362,26 +431,30 @@ func pause(failures int, since time.Duration) time.Duration {
 	return min(leastOften, firstPause<<min(failures, 10))
 }
 
-// complaint returns what is wrong with a receiver that did so with a message.
-func complaint(tx *store.Tx, r *api.Receiver, problem error) []api.Condition {
-	if problem == nil {
-		return nil
+// complaint returns what is wrong with a receiver: first the problem of its last message, then its settings.
+func complaint(tx *store.Tx, r *api.Receiver, problem error) (wrong []api.Condition) {
+	add := func(kind, format string, cause error) {
+		text := fmt.Sprintf(format, r.Name, r.Public().Address, cause)
+		fill := map[string]string{"NAME": r.Name}
+		wrong = append(wrong, fault.ReadKinds(tx).Condition(kind, entity(r.Name), fill, text))
 	}
-	text := fmt.Sprintf("receiver %s at %s takes no messages: %v", r.Name, r.Public().Address, problem)
-	if accepted(problem) {
-		text = fmt.Sprintf("receiver %s at %s: %v", r.Name, r.Public().Address, problem)
+	if !accepted(problem) {
+		add(undelivered, "receiver %s at %s takes no messages: %v", problem)
+	} else if problem != nil {
+		add(undelivered, "receiver %s at %s: %v", problem)
 	}
-	fill := map[string]string{"NAME": r.Name}
-	return []api.Condition{fault.ReadKinds(tx).Condition("messages-undelivered", entity(r.Name), fill, text)}
+	if err := r.CheckHeartbeat(); err != nil {
+		add("receiver-invalid", "receiver %s at %s gets alarms, but no heartbeats: %v", err)
+	}
+	return wrong
 }
 
 // complain says in the list of alarms that a receiver does not take messages.
 func (m *Manager) complain(ctx context.Context, p parcel, problem error) {
 	since := m.note(p.to.Name, "", problem)
-	if p.message.Time.Before(since) { // another controller tried before
-		since = p.message.Time
-	}
+	failing := m.config.Now().Sub(since)
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		since := earlier(tx.Now().Add(-failing), p.message.Time) // another controller may have tried before
 		if receivers().Get(tx, p.to.Name) != nil {
 			wrong := complaint(tx, p.to, problem)
 			wrong[0].Since = since
@@ -400,7 +473,7 @@ func (m *Manager) beat(ctx context.Context, p parcel) {
 	if p.to.Type == api.Alertmanager {
 		every = alertsEvery
 		send = func(ctx context.Context, r *api.Receiver, _ *api.Notification) error {
-			return m.alert(ctx, r, p.alerts)
+			return m.alert(ctx, r, p.alerts, p.message.Time)
 		}
 	}
 	err := send(ctx, p.to, p.message)
@@ -412,7 +485,9 @@ func (m *Manager) beat(ctx context.Context, p parcel) {
 	recovered := a.problem != "" || a.accepted.IsZero()
 	a.beating, a.beat = false, m.config.Now().Add(every)
 	if !accepted(err) {
-		a.beat = m.config.Now().Add(beatAgain)
+		a.beat = m.config.Now().Add(max(beatAgain, demandedPause(err)))
+	} else {
+		a.firing = p.firing
 	}
 	m.mu.Unlock()
 	if !accepted(err) {

@@ -95,7 +95,8 @@ type rig struct {
 	store    *store.Store
 	faults   *fault.Manager
 	messages *Manager
-	clock    time.Time
+	clock    time.Time     // that never jumps
+	skew     time.Duration // of the site's wall clock
 }
 
 var ann = store.Actor{Name: "operator/ann"}
@@ -103,8 +104,9 @@ var ann = store.Actor{Name: "operator/ann"}
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t, clock: time.Date(2026, 12, 20, 9, 0, 0, 0, time.UTC)}
 	now := func() time.Time { return r.clock }
+	wall := func() time.Time { return r.clock.Add(r.skew) }
 	var err error
-	if r.store, err = store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "c1", Now: now}); err != nil {
+	if r.store, err = store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "c1", Now: wall}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.store.Close)
@@ -115,15 +117,14 @@ func newRig(t *testing.T) *rig {
 
 // takeOver has another controller go on.
 func (r *rig) takeOver() {
-	r.messages = New(Config{
-		Store: r.store, Zone: time.UTC, Now: func() time.Time { return r.clock },
-		Allow: func(a netip.Addr) error {
-			if !a.IsLoopback() {
-				return fmt.Errorf("a test speaks with %s", a)
-			}
-			return nil
-		},
-	})
+	r.messages = New(Config{Store: r.store, Zone: time.UTC, Now: func() time.Time { return r.clock }, Allow: loopback})
+}
+
+func loopback(a netip.Addr) error {
+	if !a.IsLoopback() {
+		return fmt.Errorf("a test speaks with %s", a)
+	}
+	return nil
 }
 
 func (r *rig) add(name string, want api.Receiver) *api.Receiver {

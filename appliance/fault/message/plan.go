@@ -46,19 +46,6 @@ type news struct {
 	event string // from which the log is needed until then; empty: it is not
 }
 
-// wait returns how long an alarm stands before people are told of it. Others are only in the daily summary.
-func wait(s api.Severity) (d time.Duration, single bool) {
-	switch s {
-	case api.Critical:
-		return 10 * time.Second, true
-	case api.Major:
-		return time.Minute, true
-	case api.Minor:
-		return 10 * time.Minute, true
-	}
-	return 0, false
-}
-
 // look finds out what the receiver does not know.
 func (p *plan) look() {
 	counted := map[string]bool{}
@@ -66,7 +53,10 @@ func (p *plan) look() {
 		counted[id] = true
 	}
 	for id, a := range p.moment.alarms {
-		wait, single := wait(a.Severity)
+		wait, single := p.receiver.Delay(a.Severity)
+		if p.Initial && p.moment.log.of(id).event == "" { // it is older than the receiver
+			wait, single = 0, true
+		}
 		if a.State != api.Standing || counted[id] || !single || !p.visible(a) {
 			continue
 		}
@@ -118,6 +108,13 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
 func (p *plan) need(event string) {
 	if event != "" {
 		p.needed = append(p.needed, event)
@@ -135,10 +132,13 @@ func (p *plan) visible(a *api.Alarm) bool {
 	return p.concerns(a, a.Severity)
 }
 
-// concerns reports whether a receiver hears of such alarms at all. That it was away itself, it knows.
+// concerns reports whether a receiver hears of such alarms at all. That it was away itself, it knows. Lost quorum is
+// for [Outage] to report.
 func (p *plan) concerns(a *api.Alarm, severity api.Severity) bool {
 	serviced := p.moment.serviced[a.Root()] && a.Kind != "host-locked-long"
-	return severity.Rank() >= p.receiver.Severity.Rank() && !serviced && a.Entity != entity(p.receiver.Name)
+	own := a.Kind == undelivered && a.Entity == entity(p.receiver.Name)
+	return severity.Rank() >= p.receiver.Severity.Rank() && !serviced && !own &&
+		(a.Kind == fault.QuorumLost) == p.moment.outage
 }
 
 // ended returns an alarm that is over, as far as that is known.
@@ -168,7 +168,7 @@ func (p *plan) missed() (out []news) {
 			continue
 		}
 		for _, s := range slices.Backward(course.past) {
-			wait, single := wait(s.worst)
+			wait, single := p.receiver.Delay(s.worst)
 			isShort := s.stood >= 0 && s.stood < wait
 			if s.event == "" || !single || isShort {
 				continue

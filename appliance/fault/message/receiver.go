@@ -18,6 +18,8 @@ const mostReceivers = 50
 // source says in the list of alarms that a receiver does not accept messages.
 const source = "messages"
 
+const undelivered = "messages-undelivered" // the kind of that alarm
+
 func entity(receiver string) string { return "receiver/" + receiver }
 
 func notFound(name string) error {
@@ -45,13 +47,19 @@ func (m *Manager) public(tx *store.Tx, r *api.Receiver) *api.Receiver {
 	if d := deliveries().Get(tx, r.Name); d != nil {
 		out.Delivered = d.Delivered
 		if d.Message != nil {
-			out.Waits = d.Message.Time
+			out.Waits = earlier(d.Message.Time, tx.Now())
 		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if a := m.attempts[r.Name]; a != nil {
 		out.Delivered, out.Problem = later(out.Delivered, a.accepted), a.problem
+	}
+	if out.Delivered.After(tx.Now()) { // the clock was set back
+		out.Delivered = tx.Now()
+	}
+	if err := r.CheckHeartbeat(); err != nil && out.Problem == "" {
+		out.Problem = err.Error()
 	}
 	return out
 }
@@ -77,12 +85,16 @@ func (m *Manager) Set(
 		if err := r.Validate(); err != nil {
 			return api.Invalid.Wrap(err)
 		}
+		unchanged := have != nil && have.Heartbeat && have.Type == r.Type // as an earlier release stored it
+		if err := r.CheckHeartbeat(); err != nil && !unchanged {
+			return api.Invalid.Errorf("cannot add receiver %s: %v", name, err)
+		}
 		if have == nil && len(receivers().IDs(tx)) >= mostReceivers {
 			return api.Conflict.Errorf("cannot add receiver %s: there are %d, which is the limit", name, mostReceivers)
 		}
 		receivers().PutAs(tx, name, &r)
 		if have == nil || !follows(have) || deliveries().Get(tx, name) == nil {
-			d := &delivery{Schema: 1, Summary: tx.Now()}
+			d := &delivery{Schema: 1, Summary: tx.Now(), Initial: true}
 			if last := fault.Events().Last(tx); last != nil {
 				d.Cursor = last.ID
 			}
@@ -91,7 +103,7 @@ func (m *Manager) Set(
 		action := "add receiver"
 		if have != nil {
 			action = "change receiver"
-			tx.Settle(source, entity(name), nil) // what was wrong with the one before; the next message tells
+			tx.Settle(source, entity(name), complaint(tx, &r, nil)) // the next message shows whether it works now
 		}
 		tx.Audit(by, action, entity(name), r.Type+" at "+r.Public().Address)
 		out = m.public(tx, &r)
@@ -116,6 +128,11 @@ func (m *Manager) Told(tx *store.Tx) (event string) {
 
 // follows reports whether a receiver is told of the event log. Others get only what is so now.
 func follows(r *api.Receiver) bool { return r.Type != api.Heartbeat && r.Type != api.Alertmanager }
+
+// getsHeartbeats reports whether a receiver notices when the site is silent.
+func getsHeartbeats(r *api.Receiver) bool {
+	return r.Type == api.Heartbeat || r.Heartbeat && r.CheckHeartbeat() == nil
+}
 
 // Remove ends messages to a receiver. It returns what is gone.
 func (m *Manager) Remove(ctx context.Context, by store.Actor, name string) (out *api.Receiver, err error) {
@@ -158,7 +175,7 @@ func (m *Manager) Test(ctx context.Context, by store.Actor, name string) (out *a
 	}
 	m.note(name, "", nil)
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		tx.Settle(source, entity(name), nil)
+		tx.Settle(source, entity(name), complaint(tx, r, nil))
 		out = m.public(tx, r)
 		return nil
 	})
@@ -173,7 +190,7 @@ func (m *Manager) Status(ctx context.Context) (out *api.ReceiverStatus, err erro
 			if r.Type != api.Heartbeat {
 				out.Messages++
 			}
-			if r.Type == api.Heartbeat || r.Heartbeat {
+			if getsHeartbeats(r) {
 				out.Heartbeats++
 			}
 		}

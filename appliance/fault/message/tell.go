@@ -149,7 +149,8 @@ func (p *plan) summarise() *api.Notification {
 	p.Summary = due.UTC()
 	var list []news
 	for _, a := range p.moment.alarms {
-		small := slices.Contains([]api.Severity{api.Warning, api.Minor}, a.Severity)
+		_, single := p.receiver.Delay(a.Severity)
+		small := !single || a.Severity.Rank() <= api.Minor.Rank()
 		if small && p.moment.stands(a.ID) && a.Acknowledged == nil && a.Quiet.IsZero() && p.visible(a) {
 			list = append(list, news{alarm: a})
 		}
@@ -157,5 +158,12 @@ func (p *plan) summarise() *api.Notification {
 	if len(list) == 0 {
 		return nil
 	}
-	return p.message(summary, sorted(list))
+	about := sorted(list)
+	if p.receiver.Type == api.Webhook || p.receiver.Type == api.SNMP { // programs keep a case open until it clears
+		p.know(slices.DeleteFunc(slices.Clone(about[:min(len(about), mostListed)]), func(a *api.Alarm) bool {
+			_, single := p.receiver.Delay(a.Severity)
+			return single || !p.Known[a.ID].Raised.IsZero()
+		}))
+	}
+	return p.message(summary, about)
 }

@@ -21,14 +21,15 @@ func subject(n *api.Notification) string {
 	case n.Alarm == nil:
 		return site + n.Change
 	}
-	line := string(n.Alarm.Severity) + ": " + n.Alarm.Title
+	title := n.Alarm.Title + onHost(n.Alarm)
+	line := string(n.Alarm.Severity) + ": " + title
 	switch n.Change {
 	case worse:
 		line = "now " + line
 	case reminder:
 		line = "still " + line
 	case cleared:
-		line = "over: " + n.Alarm.Title
+		line = "over: " + title
 	case summary:
 		return fmt.Sprintf("%s%d things to do when there is time", site, n.More+1)
 	}
@@ -36,6 +37,15 @@ func subject(n *api.Notification) string {
 		line += fmt.Sprintf(", and %d more", n.More)
 	}
 	return site + line
+}
+
+// onHost names the host of an alarm, which the text of a custom one does not; empty if it has none.
+func onHost(a *api.AlarmNotice) string {
+	if !strings.HasPrefix(a.Entity, "host/") || a.Name == "" || strings.HasPrefix(a.Name, "host/") {
+		return ""
+	}
+	host, _, _ := strings.Cut(a.Name, "/")
+	return " on " + host
 }
 
 // body says what is wrong, for people.
@@ -72,8 +82,11 @@ func brief(n *api.Notification, most int, plain *strings.Replacer) string {
 
 func explain(a *api.AlarmNotice) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s (%s)\n%s\n", a.Title, a.Severity, a.Text)
+	fmt.Fprintf(&b, "%s%s (%s)\n%s\n", a.Title, onHost(a), a.Severity, a.Text)
 	since := a.Raised.UTC().Format("2006-01-02 15:04 MST")
+	if !a.Cleared.IsZero() && a.Cleared.Before(a.Raised) { // the clock was set back
+		return b.String() + "It is over.\n"
+	}
 	if !a.Cleared.IsZero() {
 		fmt.Fprintf(&b, "It began at %s and is over after %s.\n", since, a.Cleared.Sub(a.Raised).Round(time.Second))
 		return b.String()

@@ -7,10 +7,11 @@
       after: 5s
       quiet: 30s
       means: Fewer than half of the site's controllers answer.
-      effect: What runs goes on, but nothing can be changed.
+      effect: What runs goes on, but nothing can be changed. What a controller shows may be stale.
       remedy:
         - do: Switch one more controller on, and check its network cable.
-        - do: If the others are lost for good, log in as admin on one that is left, and run this.
+          run: roost site status
+        - do: Only if the others are lost for good, log in as admin on one that is left, and run this.
           run: roostd control alone
       service: critical
       holds: all

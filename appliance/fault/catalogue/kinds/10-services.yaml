@@ -63,11 +63,21 @@
       worse: {severity: major, after: 24h}
       after: 15m
       means: A receiver of alarms does not accept messages, or a mail relay refuses one of its addresses.
-      effect: Nobody learns of new alarms this way. Messages wait, and only those to a refused address are lost.
+      effect: Nobody learns of new alarms this way. Messages wait, and only those that the receiver rejects are lost.
       remedy:
         - do: Check that the receiver works, and that its address is right.
           run: roost receiver test NAME
       causes: [gateway-unreachable, names-unanswered]
+
+    - id: receiver-invalid
+      title: Receiver has an invalid setting
+      entity: receiver
+      severity: minor
+      means: An earlier release accepted a setting of this receiver that cannot work, such as heartbeats to a chat.
+      effect: The receiver gets alarms, but the setting is ignored.
+      remedy:
+        - do: Add the receiver again under the same name, without that setting.
+          run: roost receiver list
 
     - id: log-receiver-lost
       title: Log server does not answer
