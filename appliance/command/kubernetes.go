@@ -16,7 +16,8 @@ func Kubernetes() *cobra.Command {
 		Use:   "kubeconfig [FILE]",
 		Short: "Get a kubeconfig for the site's Kubernetes",
 		Long: "Write a kubeconfig with a new key and a certificate that is valid for a day. Its permissions follow from\n" +
-			"your role (admin: everything; operator: edit; reader: view). The private key does not leave this computer.",
+			"your role (admin: everything; operator: edit, except in privileged namespaces; reader: view). It names the\n" +
+			"site's address if there is one. The private key does not leave this computer.",
 		Example: "  roost kubernetes kubeconfig edge.kubeconfig\n  kubectl --kubeconfig edge.kubeconfig get nodes",
 		Args:    place("file", &file),
 	}

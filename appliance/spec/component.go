@@ -43,6 +43,14 @@ type Kubernetes struct {
 	Kubelet *Kubelet      `json:"kubelet,omitempty"`
 	OIDC    *OIDC         `json:"oidc,omitempty"`  // nil: the API server takes certificates and its own tokens only
 	Audit   *ClusterAudit `json:"audit,omitempty"` // nil: as its defaults
+
+	// PodSecurity is the level of the Pod Security Standards for namespaces without a label of their own: baseline,
+	// restricted or privileged. When empty it is baseline; a cluster that a release without this setting created
+	// enforces none, and raises an alarm.
+	PodSecurity string `json:"podSecurity,omitempty"`
+	// EncryptForWitness allows encrypting all objects for a witness even if that ends the rollback of controllers to
+	// a release that cannot read them.
+	EncryptForWitness bool `json:"encryptForWitness,omitempty"`
 }
 
 // Defaults returns the settings with empty fields filled in.
@@ -89,6 +97,7 @@ func (k Kubernetes) Validate(interfaces []Interface) error {
 	}
 	for _, err := range []error{
 		validateRegistries(k.Registries), k.Kubelet.validate(), k.OIDC.validate(), k.Audit.validate(),
+		validatePodSecurity(k.PodSecurity),
 	} {
 		if err != nil {
 			return err

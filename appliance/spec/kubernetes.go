@@ -1,13 +1,57 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 )
+
+// Levels of the Pod Security Standards.
+const (
+	Privileged = "privileged"
+	Baseline   = "baseline"
+	Restricted = "restricted"
+)
+
+func validatePodSecurity(level string) error {
+	if !slices.Contains([]string{"", Privileged, Baseline, Restricted}, level) {
+		return fmt.Errorf("cannot use podSecurity %q of Kubernetes: want baseline, restricted or privileged", level)
+	}
+	return nil
+}
+
+// AdminOnly names a setting that differs between two configurations and through which its author could get the rights
+// of a cluster's admin; empty if there is none. Either configuration may be nil.
+func (k *Kubernetes) AdminOnly(next *Kubernetes) string {
+	have := cmp.Or(k, &Kubernetes{})
+	if next == nil { // the cluster's data remain, and it can be started again with other settings
+		next = &Kubernetes{OIDC: have.OIDC, Registries: have.Registries}
+	}
+	// A mirror, or trust in another server, replaces the images of privileged pods.
+	sources := func(k *Kubernetes) (list []Registry) {
+		for _, r := range k.Registries {
+			if r.Username, r.Password = "", ""; len(r.Mirrors) > 0 || r.Authority != "" || r.PlainHTTP {
+				r.Mirrors = append([]string{}, r.Mirrors...) // nil and empty are the same
+				list = append(list, r)
+			}
+		}
+		return list
+	}
+	switch {
+	case have.PodSecurity != next.PodSecurity:
+		return "kubernetes.podSecurity"
+	case !reflect.DeepEqual(have.OIDC, next.OIDC):
+		return "kubernetes.oidc"
+	case !reflect.DeepEqual(sources(have), sources(next)):
+		return "mirrors, authority or plainHTTP of kubernetes.registries"
+	}
+	return ""
+}
 
 // Kubelet is how the node agent of a host differs from what it does by itself. Names and units are those of its own
 // configuration (kubelet.config.k8s.io/v1beta1).

@@ -45,6 +45,9 @@ func (Authority) Name() string { return name }
 
 // EnsureSecrets makes the authorities and the shared secrets of the cluster.
 func (Authority) EnsureSecrets(have component.Secrets, site *api.Site, now time.Time) (added bool, err error) {
+	if have[clusterCA+".key"] == nil { // a new cluster
+		have[defaultSecurity] = []byte(spec.Baseline)
+	}
 	for _, ca := range []string{clusterCA, proxyCA, nodeCA, storeCA} {
 		if have[ca+".crt"] != nil && have[ca+".key"] != nil {
 			continue
@@ -166,6 +169,9 @@ func (Authority) Issue(
 	}
 	if control {
 		out.Secrets = map[string][]byte{accountKey: have[accountKey], encryptionKey: have[encryptionKey]}
+		if level := have[defaultSecurity]; level != nil {
+			out.Secrets[defaultSecurity] = level
+		}
 	}
 	return out, nil
 }

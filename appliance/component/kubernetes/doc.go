@@ -24,6 +24,9 @@
 // kubernetes.audit selects what is logged, kubernetes.oidc accepts tokens besides certificates, and kubernetes.kubelet
 // sets limits for pods.
 //
+// New clusters enforce the Pod Security level baseline (podsecurity.go). Operators then edit only namespaces that offer
+// no way to a host (operators.go).
+//
 // Alarms ([Host.Checks]) come from what is there anyway: the enforcer watches all pods, and a kubelet measures volumes.
 // Pods of one Deployment have one alarm, whose text says how many fail and why. Each host tells what the cluster thinks
 // of its own node; the rest is found on the controller.

@@ -112,6 +112,9 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 		component.Step{Name: "policies", Check: b.policed, Apply: b.police, Limit: time.Minute}, // before any pod runs
 		component.Step{Name: "CPU assignment", Check: b.divided, Apply: b.divide, Limit: time.Minute},
 		b.start("kubelet.service"), b.start("kube-proxy.service"))
+	if p.control {
+		steps = append(steps, component.Step{Name: "operator access", Check: b.bindOperators, Serves: component.Always})
+	}
 	// Pods without volumes can start, and be reached from outside, as soon as the network works.
 	steps = append(steps, component.Step{Name: "network", Check: b.hasNetwork, Limit: 2 * time.Minute})
 	if p.control {
@@ -151,6 +154,7 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 	}
 	p := h.configured(c, memory)
 	p.control, p.alone = h.Control && h.Store != nil, len(h.Controllers) == 1
+	p.security = h.securityLevel(c.Kubernetes)
 	if len(h.Controllers) == 0 {
 		return p, errors.New("the site has no controller yet")
 	}
@@ -303,6 +307,12 @@ func (b *bringUp) makeKeys(ctx context.Context) error {
 	for name, cert := range material.Certificates {
 		write[name+".crt"] = []byte(cert)
 	}
+	if level := material.Secrets[defaultSecurity]; level != nil { // first, because hasKeys cannot require it
+		if err := b.Keys.Write(defaultSecurity, level); err != nil {
+			return err
+		}
+		b.security = b.securityLevel(&b.spec)
+	}
 	if b.control {
 		write[accountKey] = material.Secrets[accountKey]
 		if write[encryptionFile], err = encryption(material.Secrets[encryptionKey]); err != nil {
@@ -426,7 +436,7 @@ func (b *bringUp) objects() ([]object, error) {
 	}
 	a := additions{
 		dns: b.dns, domain: b.spec.Domain, coredns: image, upstream: b.upstream(),
-		volumes: b.volumes, shared: b.shared, ingress: b.ingress,
+		volumes: b.volumes, shared: b.shared, ingress: b.ingress, confined: b.confines(),
 		metrics: b.read(proxyCA + ".crt"),
 	}
 	list, err := addons(a)

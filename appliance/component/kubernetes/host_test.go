@@ -35,7 +35,7 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 func TestFiles(t *testing.T) {
 	p := plan{spec: spec.Kubernetes{}.Defaults(), node: "one", address: "10.77.0.2", server: "https://10.77.0.2:6443",
 		control: true, alone: true,
-		dns: "10.96.0.10"}
+		dns: "10.96.0.10", security: spec.Baseline}
 	for name, change := range map[string]func(*plan){
 		"controller": func(*plan) {}, "worker": func(p *plan) { p.control = false },
 		"divided": func(p *plan) { p.control, p.system, p.divided = false, "0-1,8", true },
@@ -219,6 +219,7 @@ func (d *door) Open(context.Context) error { d.open = true; return nil }
 // cluster is an API server with as much behind it as a bring-up asks for. It judges clients by their certificates.
 type cluster struct {
 	t       *testing.T
+	secrets component.Secrets
 	mu      sync.Mutex // guards objects
 	objects map[string]json.RawMessage
 	server  *httptest.Server
@@ -323,7 +324,10 @@ func newHostOf(t *testing.T) (*Host, *fakeMachine, *cluster) {
 		t.Fatal(err)
 	}
 	none := json.RawMessage(`{"items":[]}`)
-	c := &cluster{t: t, objects: map[string]json.RawMessage{requestsPath: none, "/api/v1/services": none}}
+	c := &cluster{t: t, secrets: secrets, objects: map[string]json.RawMessage{
+		requestsPath: none, "/api/v1/services": none, "/api/v1/namespaces": none,
+		rbacPath + "/rolebindings": none, rbacPath + "/clusterrolebindings": none,
+	}}
 	c.serve(secrets)
 	m := &fakeMachine{root: t.TempDir(), started: map[string]time.Time{}}
 	archive := filepath.Join(m.root, images.ContainersPath, "all.tar")

@@ -35,6 +35,7 @@ type additions struct {
 	volumes  bool     // pods have volumes on Ceph
 	shared   bool     // and shared ones in its file system
 	ingress  bool     // there is HAProxy
+	confined bool     // Pod Security is enforced, and operators are bound for each namespace
 	metrics  []byte   // authority of the server of the metrics API, PEM
 }
 
@@ -45,6 +46,10 @@ func addons(a additions) ([]object, error) {
 	if len(a.upstream) > 0 {
 		forward = "forward . " + strings.Join(a.upstream, " ")
 	}
+	editors := "[{apiGroup: " + rbacGroup + ", kind: Group, name: \"" + groupOf("operator") + "\"}]"
+	if a.confined {
+		editors = "[]"
+	}
 	names, err := fs.Glob(manifests, "manifests/*.yaml")
 	if err != nil {
 		return nil, err
@@ -53,7 +58,7 @@ func addons(a additions) ([]object, error) {
 	// in YAML.
 	values := strings.NewReplacer(
 		"{{dns}}", a.dns, "{{domain}}", a.domain, "{{coredns}}", a.coredns, "{{forward}}", forward,
-		"{{pool}}", volumesPool,
+		"{{pool}}", volumesPool, "{{editors}}", editors,
 		"{{metricsPort}}", strconv.Itoa(metricsPort),
 		"{{metricsAuthority}}", base64.StdEncoding.EncodeToString(a.metrics),
 	)

@@ -75,7 +75,7 @@ func TestFound(t *testing.T) {
 			t.Errorf("%s stayed the same: %v", name, same)
 		}
 	}
-	if n := len(have); n != 10 {
+	if n := len(have); n != 11 {
 		t.Errorf("%d secrets", n)
 	}
 }

@@ -12,13 +12,14 @@ import (
 
 // plan is all that this host's files are made of.
 type plan struct {
-	spec    spec.Kubernetes // with defaults
-	node    string          // name of this host
-	address string          // of this host, where others reach it
-	server  string          // URL of the API server that this host uses
-	control bool            // runs the control plane
-	alone   bool            // no other controller does
-	dns     string          // address of the cluster's name server
+	spec     spec.Kubernetes // with defaults
+	node     string          // name of this host
+	address  string          // of this host, where others reach it
+	server   string          // URL of the API server that this host uses
+	control  bool            // runs the control plane
+	alone    bool            // no other controller does
+	dns      string          // address of the cluster's name server
+	security string          // level of Pod Security; empty: an old cluster for which none was chosen
 	// processors that are no pod's alone: the platform's; empty: pods have no processors of their own
 	system  string
 	apart   bool // virtual machines' are among them, and no pod runs there
@@ -71,7 +72,7 @@ func (p plan) files() []component.File {
 		files = append(files,
 			settings("controller-manager.conf", p.access(clusterCA+".crt", certController)),
 			settings("scheduler.conf", p.access(clusterCA+".crt", certScheduler)),
-			settings(auditFile, p.audit()))
+			settings(auditFile, p.audit()), settings(admissionFile, p.admission()))
 	}
 	if p.control && p.spec.OIDC != nil {
 		files = append(files, settings(signInFile, signIn(*p.spec.OIDC)))
@@ -270,8 +271,9 @@ func (p plan) apiserver() component.Unit {
 	keys := append([]string{clusterCA + ".crt", proxyCA + ".crt", nodeCA + ".crt", storeCA + ".crt", accountKey,
 		encryptionFile}, pair(certServer)...)
 	keys = append(append(append(keys, pair(certToKubelet)...), pair(certToStore)...), pair(certFront)...)
-	keys = append(keys, auditFile)
-	more := []string{"--audit-policy-file=%d/" + auditFile, "--audit-log-path=-"}
+	keys = append(keys, auditFile, admissionFile)
+	more := []string{"--audit-policy-file=%d/" + auditFile, "--audit-log-path=-",
+		"--admission-control-config-file=%d/" + admissionFile}
 	if p.spec.OIDC != nil {
 		keys, more = append(keys, signInFile), append(more, "--authentication-config=%d/"+signInFile)
 	}

@@ -26,12 +26,16 @@ type meta struct {
 type pod struct {
 	Metadata meta `json:"metadata"`
 	Spec     struct {
-		NodeName       string      `json:"nodeName"`
-		HostNetwork    bool        `json:"hostNetwork"`
-		Containers     []container `json:"containers"`
-		InitContainers []container `json:"initContainers"`
-		Volumes        []struct {
-			Claim *struct {
+		NodeName            string      `json:"nodeName"`
+		HostNetwork         bool        `json:"hostNetwork"`
+		HostPID             bool        `json:"hostPID"`
+		HostIPC             bool        `json:"hostIPC"`
+		Containers          []container `json:"containers"`
+		InitContainers      []container `json:"initContainers"`
+		EphemeralContainers []container `json:"ephemeralContainers"`
+		Volumes             []struct {
+			HostPath *struct{} `json:"hostPath"`
+			Claim    *struct {
 				Name string `json:"claimName"`
 			} `json:"persistentVolumeClaim"`
 		} `json:"volumes"`
@@ -53,6 +57,12 @@ type container struct {
 		ContainerPort int    `json:"containerPort"`
 		Protocol      string `json:"protocol"`
 	} `json:"ports"`
+	Security struct {
+		Privileged   bool `json:"privileged"`
+		Capabilities struct {
+			Add []string `json:"add"`
+		} `json:"capabilities"`
+	} `json:"securityContext"`
 }
 
 // serving are the containers whose ports are the pod's.

@@ -36,7 +36,7 @@ func predict(h *api.Host, c *spec.Config, storage func(*spec.Config, int64) int6
 	}
 	host := &Host{Node: h.Name, RunsWorkloads: h.Personality.RunsWorkloads(), Storage: storage}
 	p := host.configured(c, h.Memory)
-	p.control = h.HoldsComponents()
+	p.control, p.security = h.HoldsComponents(), c.Kubernetes.PodSecurity
 	if addresses := component.ExpectedAddresses(h, c); len(addresses) > 0 {
 		p.address = addresses[0].String()
 	}

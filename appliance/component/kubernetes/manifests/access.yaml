@@ -11,17 +11,20 @@ metadata: {name: "roost:admin"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
 subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "roost:admin"}]
 ---
+# Without subjects where Pod Security is enforced. It keeps its role, which cannot be changed, for an earlier release.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: "roost:operator"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: edit}
-subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "roost:operator"}]
+subjects: {{editors}}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: "roost:reader"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}
-subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "roost:reader"}]
+subjects:
+  - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: "roost:reader"}
+  - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: "roost:operator"}
 ---
 # The enforcement of network policies on each node.
 apiVersion: rbac.authorization.k8s.io/v1

@@ -142,3 +142,27 @@
         - do: Ask the owner of the application to delete data, or to request a larger volume.
           run: kubectl describe persistentvolumeclaim CLAIM --namespace NAMESPACE
       service: critical
+
+    - id: kubernetes-pod-security-off
+      title: Pods may take over their hosts
+      entity: kubernetes
+      severity: warning
+      means: The cluster is older than the setting kubernetes.podSecurity, and enforces no Pod Security level.
+      effect: Everything works. Anybody with the role operator can become root on every host.
+      remedy:
+        - do: As an admin, set kubernetes.podSecurity to baseline, or to privileged to accept the risk.
+          run: roost site config --edit
+        - do: Before you set baseline, label each namespace that needs privileged pods.
+          run: kubectl label ns NAMESPACE pod-security.kubernetes.io/enforce=privileged
+
+    - id: kubernetes-unencrypted
+      title: Witness can read Kubernetes
+      entity: kubernetes
+      severity: warning
+      after: 5m
+      means: The witness has a copy of the objects of Kubernetes in which only Secrets are encrypted.
+      effect: Everything works. Root on the witness can read ConfigMaps, the environment of pods and custom resources.
+      remedy:
+        - do: Set kubernetes.encryptForWitness to true, after which controllers cannot roll back to older releases.
+          run: roost site config --edit
+        - do: Or wait for the next update, after which the site encrypts the objects by itself.

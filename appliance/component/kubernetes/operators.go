@@ -1,0 +1,190 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"roost/appliance/spec"
+)
+
+// The role edit may act as every service account of a namespace, and run commands in its pods. Granted for the entire
+// cluster, it equals cluster-admin. Where Pod Security is enforced, operators therefore have it through one
+// RoleBinding for each namespace that offers no way to a host or to wider rights. RBAC cannot exclude namespaces.
+
+const (
+	rbacGroup       = "rbac.authorization.k8s.io"
+	rbacPath        = "/apis/" + rbacGroup + "/v1"
+	operatorBinding = "roost:operator"
+	enforceLabel    = "pod-security.kubernetes.io/enforce"
+)
+
+// binding is a RoleBinding, or without a namespace a ClusterRoleBinding.
+type binding struct {
+	Metadata meta                                     `json:"metadata"`
+	Role     struct{ Kind, Name string }              `json:"roleRef"`
+	Subjects []struct{ Kind, Name, Namespace string } `json:"subjects"`
+}
+
+// accountNamespaces returns the namespaces whose service accounts a binding names. Groups of all namespaces, such as
+// system:authenticated, are left out: they are the same everywhere.
+func (b *binding) accountNamespaces() (names []string) {
+	for _, s := range b.Subjects {
+		parts := strings.Split(s.Name, ":")
+		switch {
+		case s.Kind == "ServiceAccount" && s.Namespace != "":
+			names = append(names, s.Namespace)
+		case s.Kind == "ServiceAccount":
+			names = append(names, b.Metadata.Namespace)
+		case strings.HasPrefix(s.Name, "system:serviceaccount") && len(parts) > 2:
+			names = append(names, parts[2])
+		}
+	}
+	return names
+}
+
+func (b *binding) rolePath() string {
+	if b.Role.Kind == "Role" {
+		return rbacPath + "/namespaces/" + b.Metadata.Namespace + "/roles/" + url.PathEscape(b.Role.Name)
+	}
+	return rbacPath + "/clusterroles/" + url.PathEscape(b.Role.Name)
+}
+
+// permission is a rule of a role.
+type permission struct{ APIGroups, Resources, Verbs []string }
+
+func matches(list []string, words ...string) bool {
+	return slices.ContainsFunc(list, func(s string) bool { return s == "*" || slices.Contains(words, s) })
+}
+
+// escalates reports whether a rule gives more than an operator may have. local says that it applies only to the
+// namespace of the service account, where all is allowed but to change that namespace's labels.
+func (p permission) escalates(local bool) bool {
+	writes := slices.ContainsFunc(p.Verbs, func(v string) bool { return v != "get" && v != "list" && v != "watch" })
+	if local {
+		return matches(p.APIGroups, "") && matches(p.Resources, "namespaces") && writes ||
+			matches(p.APIGroups, rbacGroup) && matches(p.Resources, "roles", "clusterroles") &&
+				matches(p.Verbs, "bind", "escalate")
+	}
+	return writes || matches(p.APIGroups, "") && slices.ContainsFunc(p.Resources, func(resource string) bool {
+		_, sub, _ := strings.Cut(resource, "/")
+		return resource == "*" || resource == "secrets" ||
+			slices.Contains([]string{"proxy", "exec", "attach", "portforward"}, sub)
+	})
+}
+
+// reachesHost reports whether commands in a pod have access to its host. Pod Security does not end pods that were
+// admitted before it was enforced.
+func (p *pod) reachesHost() bool {
+	if p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed" {
+		return false
+	}
+	for _, v := range p.Spec.Volumes {
+		if v.HostPath != nil {
+			return true
+		}
+	}
+	baseline := []string{"AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD",
+		"NET_BIND_SERVICE", "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"}
+	for _, c := range slices.Concat(p.Spec.Containers, p.Spec.InitContainers, p.Spec.EphemeralContainers) {
+		if c.Security.Privileged ||
+			slices.ContainsFunc(c.Security.Capabilities.Add, func(s string) bool { return !slices.Contains(baseline, s) }) {
+			return true
+		}
+	}
+	return p.Spec.HostNetwork || p.Spec.HostPID || p.Spec.HostIPC
+}
+
+// editable returns for each namespace whether operators may edit it.
+func editable(
+	namespaces []namespace, pods map[string]pod, bindings []binding, rules func(*binding) ([]permission, error),
+) (map[string]bool, error) {
+	out := map[string]bool{}
+	for _, n := range namespaces {
+		out[n.Metadata.Name] = n.Metadata.Labels[enforceLabel] != spec.Privileged && n.Metadata.Deleted.IsZero() &&
+			!slices.Contains([]string{"kube-system", "kube-public", "kube-node-lease"}, n.Metadata.Name)
+	}
+	for _, p := range pods {
+		if p.reachesHost() {
+			out[p.Metadata.Namespace] = false
+		}
+	}
+	for _, b := range bindings {
+		for _, name := range b.accountNamespaces() {
+			if !out[name] {
+				continue
+			}
+			list, err := rules(&b)
+			if err != nil {
+				return nil, err
+			}
+			local := b.Metadata.Namespace == name
+			out[name] = !slices.ContainsFunc(list, func(p permission) bool { return p.escalates(local) })
+		}
+	}
+	return out, nil
+}
+
+// bindOperators creates and deletes the RoleBindings of operators. It does so while it checks, because a new namespace
+// does not make Kubernetes any less ready.
+func (b *bringUp) bindOperators(ctx context.Context) error {
+	if !b.confines() {
+		return nil
+	}
+	pods, ok := b.Enforcer.known()
+	if !ok {
+		return errors.New("the pods of the cluster have not been read yet")
+	}
+	return b.ask(certRoost, func(r *remote) error {
+		namespaces, local, global := list[namespace]{}, list[binding]{}, list[binding]{}
+		err := errors.Join(r.get(ctx, "/api/v1/namespaces", &namespaces),
+			r.get(ctx, rbacPath+"/rolebindings", &local), r.get(ctx, rbacPath+"/clusterrolebindings", &global))
+		if err != nil {
+			return err
+		}
+		want, err := editable(namespaces.Items, pods, slices.Concat(local.Items, global.Items),
+			func(b *binding) ([]permission, error) {
+				var role struct{ Rules []permission }
+				if err := r.get(ctx, b.rolePath(), &role); err != nil && !errors.Is(err, errAbsent) {
+					return nil, err
+				}
+				return role.Rules, nil
+			})
+		if err != nil {
+			return err
+		}
+		return b.reconcileBindings(ctx, r, want, local.Items)
+	})
+}
+
+// reconcileBindings fails only if a binding cannot be deleted. A namespace can refuse new objects, for example by a
+// webhook, and must not block the others.
+func (b *bringUp) reconcileBindings(ctx context.Context, r *remote, want map[string]bool, have []binding) (err error) {
+	for _, bound := range have {
+		if name := bound.Metadata.Namespace; bound.Metadata.Name == operatorBinding {
+			if !want[name] {
+				b.Log.Info("operators may no longer edit a namespace", "namespace", name)
+				path := rbacPath + "/namespaces/" + name + "/rolebindings/" + operatorBinding
+				err = errors.Join(err, r.ask(ctx, http.MethodDelete, path, "", nil, nil))
+			}
+			delete(want, name)
+		}
+	}
+	for name, edit := range want {
+		if !edit {
+			continue
+		}
+		if err := r.apply(ctx, object{
+			"apiVersion": rbacGroup + "/v1", "kind": "RoleBinding",
+			"metadata": object{"name": operatorBinding, "namespace": name},
+			"roleRef":  object{"apiGroup": rbacGroup, "kind": "ClusterRole", "name": "edit"},
+			"subjects": []any{object{"apiGroup": rbacGroup, "kind": "Group", "name": groupOf("operator")}},
+		}); err != nil {
+			b.Log.Warn("cannot let operators edit a namespace", "namespace", name, "error", err)
+		}
+	}
+	return err
+}
