@@ -24,7 +24,7 @@
 //     hierarchy offers; on a computer that keeps them in version 1 (cat /sys/fs/cgroup/cgroup.controllers inside) there
 //     is none of cpu, memory or pids. runc then refuses a container with a limit or a weight of the CPU (kubelet gives
 //     every pod one): leave them out (ctr run --cpu-shares 0), or name a wrapper of runc that does as containerd's
-//     BinaryName.
+//     BinaryName. Without the memory controller a kubelet could not restart, so its unit gets a drop-in.
 //   - /var is a directory of the lab, on the computer's own file system: overlayfs works on it unless that is itself an
 //     overlay. Mounts are shared from / down, as kubelet wants it.
 //   - /dev is private. Block devices ([Spec].Disks) are sparse files behind loop devices, named as the kernel names

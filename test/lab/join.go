@@ -37,6 +37,9 @@ func (g *guest) join() error {
 	if err != nil {
 		return fmt.Errorf("cannot write the boot record: %v", err)
 	}
+	if err := g.letKubeletRestart(); err != nil {
+		return err
+	}
 	if err := g.maskUnits(); err != nil {
 		return err
 	}
