@@ -77,6 +77,12 @@ func (s *Site) Apply(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	if strings.Contains(string(text), "hostPath") { // such pods run programs of the host, for lack of images
+		if _, err := s.Kubectl(ctx, "", "label", "--overwrite", "namespace", "default",
+			"pod-security.kubernetes.io/enforce=privileged"); err != nil {
+			return err
+		}
+	}
 	_, err = s.Kubectl(ctx, string(text), "apply", "-f", "-")
 	return err
 }

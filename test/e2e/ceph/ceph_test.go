@@ -23,8 +23,11 @@ func TestCeph(t *testing.T) {
 	s.Build("1", "ceph")
 	s.MakeSingle(lab.Spec{Disks: []int64{size, size, size, size}}, s.CephFlags()...)
 	s.BringUp("ceph")
+	s.Step("its first start is no failure", s.CheckQuietStart)
 	s.Step("measure it", s.measureCeph)
 	s.Step("write and read as the operator", s.useCeph)
+	s.Step("the number of copies changes without a restart", s.changeCopies)
+	s.Step("OSDs restart one at a time for new settings", s.rollOSDs)
 	s.Step("add a file system and a gateway", s.addCephServices)
 	s.Step("a stock client mounts the file system", s.useFiles)
 	s.Step("a stock client of S3 puts and gets objects", s.useObjects)
@@ -94,6 +97,51 @@ func (s *site) restartCeph(ctx context.Context) error {
 // changeCeph changes the host's configuration as an operator does.
 func (s *site) changeCeph(ctx context.Context, change func(*spec.Ceph)) error {
 	return s.ChangeHost(ctx, "controller-0", func(c *spec.Config) { change(c.Ceph) })
+}
+
+// daemonIDs is a script that prints the process ids of Ceph's daemons.
+const daemonIDs = "systemctl show --value -p MainPID 'ceph-mon@*' 'ceph-mgr@*' 'ceph-osd@*' | sort -n"
+
+// changeCopies goes to one copy and back to three, with the same processes.
+func (s *site) changeCopies(ctx context.Context) error {
+	before, err := s.Exec(ctx, s.Controller, daemonIDs)
+	if err != nil {
+		return err
+	}
+	for _, copies := range []int{1, 3} {
+		start := time.Now()
+		if err := s.changeCeph(ctx, func(c *spec.Ceph) { c.Copies = copies }); err != nil {
+			return err
+		}
+		if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(start, "ceph")); err != nil {
+			return err
+		}
+		if n, err := s.Number(ctx, "ceph osd pool get volumes size | cut -d' ' -f2"); err != nil || n != copies {
+			return fmt.Errorf("the pool has %d copies instead of %d: %w", n, copies, err)
+		}
+	}
+	if after, err := s.Exec(ctx, s.Controller, daemonIDs); err != nil || after != before {
+		return fmt.Errorf("the daemons were %q and are %q: %w", before, after, err)
+	}
+	return nil
+}
+
+// rollOSDs makes ceph.conf newer than the daemons. Each OSD must boot in an epoch of its own, after the one before.
+func (s *site) rollOSDs(ctx context.Context) error {
+	start := time.Now()
+	if _, err := s.Exec(ctx, s.Controller, "touch /etc/ceph/ceph.conf"); err != nil {
+		return err
+	}
+	if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(start, "ceph")); err != nil {
+		return err
+	}
+	// "osd.0 up   in  weight 1 up_from 31 up_thru 40 down_at 29 …", by the epoch in which it went down
+	out, err := s.Exec(ctx, s.Controller, `ceph osd dump | awk '/^osd\./ {print $11, $7}' | sort -n |
+awk '$1 > up {n++} {up = $2} END {print n}'`)
+	if err != nil || out != "3" {
+		return fmt.Errorf("%q of 3 OSDs restarted while the others were up: %w", out, err)
+	}
+	return s.CheckCeph(ctx)
 }
 
 func (s *site) refuseCephDisk(ctx context.Context) error {

@@ -26,10 +26,14 @@ func TestKubernetes(t *testing.T) {
 	s.Build("1", "kubernetes")
 	s.MakeSingle(lab.Spec{}, "--kubernetes")
 	s.BringUp("kubernetes")
+	s.Step("its first start is no failure", s.CheckQuietStart)
 	s.Step("measure it", s.measureKubernetes)
+	s.Step("an operator cannot reach the host", s.confineOperator)
 	s.StartWorkload()
+	s.Step("API server and kubelet restart for a change, without an alarm", s.reconfigure)
 	s.Step("the metrics of node and pods can be read", s.readMetrics)
 	s.Step("pods that crash are one alarm", s.crashPods)
+	s.Step("a kubelet that keeps failing degrades its host", s.crashKubelet)
 	s.Step("the control plane comes back after a power cut", s.restartKubernetes)
 }
 

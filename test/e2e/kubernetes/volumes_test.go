@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -61,12 +60,8 @@ func (s *site) keeper(ctx context.Context, script string) (string, error) {
 }
 
 func (s *site) writeVolume(ctx context.Context) error {
-	text, err := os.ReadFile(s.Testdata("keeper.yaml"))
-	if err != nil {
-		return err
-	}
 	start := time.Now()
-	if _, err := s.Kubectl(ctx, string(text), "apply", "-f", "-"); err != nil {
+	if err := s.Apply(ctx, "keeper.yaml"); err != nil {
 		return err
 	}
 	if _, err := s.Kubectl(ctx, "", "wait", "--for=condition=Ready", "pod/keeper-0", e2e.KubectlTimeout); err != nil {
