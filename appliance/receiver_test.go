@@ -72,7 +72,10 @@ func TestReceivers(t *testing.T) {
 			append([]string{"add", "--secret-file", secret}, args...)...)
 	}
 	add(false, "its secret would be readable", "x", "ntfy", hook.URL)
-	add(true, hook.URL, "on-call", "webhook", hook.URL+"/hunter2", "--heartbeat")
+	add(false, "leave out --heartbeat", "x", "ntfy", "https://ntfy.example/x", "--heartbeat")
+	add(false, "want a duration from 0s to 24h, or daily", "x", "webhook", hook.URL, "--delay", "major=5")
+	add(true, hook.URL, "on-call", "webhook", hook.URL+"/hunter2", "--heartbeat", "--delay", "major=90s,minor=daily")
+	l.expects(true, "critical=10s,major=1m30s,minor=daily,warning=daily", "", command.Receiver(), "list", "-o", "wide")
 	l.expects(true, "on-call", "hunter", command.Receiver(), "list", "-o", "json")
 	l.expects(true, "", "Nobody", command.Site(), "status")
 	l.expects(true, "on-call", "", command.Receiver(), "test", "on-call")

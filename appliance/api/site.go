@@ -21,13 +21,20 @@ type Site struct {
 	Operators map[images.Digest]string `json:"operators,omitempty"`
 }
 
-// RetiredHeader is in every answer of a site that has retired authorities: the fingerprints of their keys, with commas
-// between. Hosts and operators keep them, and believe no controller that shows one.
-const RetiredHeader = "Roost-Retired"
+// Headers of responses.
+const (
+	// RetiredHeader is in every answer of a site that has retired authorities: the fingerprints of their keys, with
+	// commas between. Hosts and operators keep them, and believe no controller that shows one.
+	RetiredHeader = "Roost-Retired"
 
-// ControllersHeader is in every answer of a site: the URLs of its controllers and of its own addresses, with commas
-// between. Hosts and operators keep them, and try another one when theirs does not answer.
-const ControllersHeader = "Roost-Controllers"
+	// ControllersHeader is in every answer of a site: the URLs of its controllers and of its own addresses, with
+	// commas between. Hosts and operators keep them, and try another one when theirs does not answer.
+	ControllersHeader = "Roost-Controllers"
+
+	// StaleHeader is "true" in the response of a controller without quorum. The response is made of that controller's
+	// copy of the site's records, which others may have changed since.
+	StaleHeader = "Roost-Stale"
+)
 
 // Operator is a person who may use the API. The site knows them by their key.
 type Operator struct {

@@ -67,6 +67,7 @@ func TestWhoIsMissing(t *testing.T) {
 		for _, id := range []string{"a", "b"} {
 			store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: "controller-" + id, Personality: "controller"})
 		}
+		signIn(tx, trust.Fingerprint(key.Public()))
 		store.Hosts().Put(tx, &api.Host{
 			Schema: 1, ID: "w", Name: "worker", Personality: "worker", Phase: api.InService, LastSeen: tx.Now(),
 			Fingerprint: trust.Fingerprint(hostKey.Public()),
@@ -118,6 +119,7 @@ func TestWhoIsMissing(t *testing.T) {
 	}
 	serveJournal(t, root, hostKey, url)
 	judgeSurvivor(t, ann, stranger)
+	judgeConsole(t, stranger)
 }
 
 // judgeMissing waits until an operator learns what is wrong, and checks that a stranger does not.

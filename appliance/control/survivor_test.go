@@ -18,8 +18,10 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/journal"
+	"roost/appliance/store"
 	"roost/appliance/support"
 	"roost/appliance/trust"
+	"roost/images"
 )
 
 // webhook starts a receiver that passes on the notifications about quorum.
@@ -101,6 +103,31 @@ func judgeSurvivor(t *testing.T, ann, stranger *client.Client) {
 	for _, err := range []error{statusErr, journalErr, stranger.Metrics(t.Context(), io.Discard)} {
 		if !api.Denied.In(err) {
 			t.Errorf("a stranger gets %v", err)
+		}
+	}
+}
+
+// signIn stores the session of a browser whose cookie is "ann".
+func signIn(tx *store.Tx, operator images.Digest) {
+	store.PerHost[api.Session]("session").PutAs(tx, images.DigestOf([]byte("ann")).Hex(), &api.Session{
+		Schema: 1, Key: operator, Source: "127.0.0.1", Used: tx.Now(), Expires: tx.Now().Add(time.Hour),
+	})
+}
+
+// judgeConsole checks that a browser which is signed in still sees the site, and another one does not.
+func judgeConsole(t *testing.T, site *client.Client) {
+	for cookie, signedIn := range map[string]bool{"ann": true, "eve": false} {
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, site.URL()+"/", nil)
+		r.AddCookie(&http.Cookie{Name: "__Host-roost", Value: cookie})
+		response, err := site.Transport().RoundTrip(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		page, _ := io.ReadAll(response.Body)
+		response.Body.Close()
+		showsAlarm := bytes.Contains(page, []byte("controller-b"))
+		if (response.StatusCode == http.StatusOK) != signedIn || showsAlarm != signedIn {
+			t.Errorf("%s gets %s:\n%s", cookie, response.Status, page)
 		}
 	}
 }

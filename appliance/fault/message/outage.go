@@ -196,17 +196,21 @@ func (o *Outage) planAlerts(ctx context.Context, tx *store.Tx, r *api.Receiver, 
 	}
 	return []func(){func() {
 		err := m.alert(ctx, r, []alert{alertOf(alarm, site, now)}, now)
-		if err == nil {
-			if a.beat = m.config.Now().Add(alertsEvery); ended {
-				d.Known, a.beat = nil, time.Time{}
-			}
+		if o.note(r, a, err); err != nil {
+			return
 		}
-		if err == nil && len(stale) > 0 {
-			if stale, err = m.stillFiring(ctx, r, site, stale); err == nil {
-				err = m.alert(ctx, r, stale, now)
-			}
+		if a.beat = m.config.Now().Add(alertsEvery); ended {
+			d.Known, a.beat = nil, time.Time{}
 		}
-		o.note(r, a, err)
+		if len(stale) == 0 {
+			return
+		}
+		if stale, err = m.stillFiring(ctx, r, site, stale); err == nil {
+			err = m.alert(ctx, r, stale, now)
+		}
+		if err != nil { // no reason to send the alarm less often: a proxy may pass on POST only
+			m.config.Log.Warn("cannot keep alerts from expiring", "receiver", r.Name, "error", err)
+		}
 	}}
 }
 

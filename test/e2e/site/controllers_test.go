@@ -61,11 +61,11 @@ func (s *site) loseMajority(ctx context.Context) error {
 	}
 	start := time.Now()
 	lost := siteFault{kind: "quorum-lost", on: "site"}
-	ctx, cancel := context.WithTimeout(ctx, scenario.Stretch(3*namedWithin))
+	soon, cancel := context.WithTimeout(ctx, scenario.Stretch(3*namedWithin))
 	defer cancel()
-	if err := s.Eventually(ctx, func() error {
+	if err := s.Eventually(soon, func() error {
 		var list []api.Alarm
-		err := s.Query(ctx, &list, "alarm", "list", "--all")
+		err := s.Query(soon, &list, "alarm", "list", "--all")
 		a := lost.isIn(list)
 		if a == nil || a.State != api.Standing || !strings.Contains(a.Text, name) ||
 			!e2e.HasAlarm(list, "host-offline") {
@@ -76,7 +76,17 @@ func (s *site) loseMajority(ctx context.Context) error {
 		return err
 	}
 	s.Figure("from the loss of a second controller to its alarm", e2e.Since(start))
-	return s.Roost(ctx, "alarm", "list")
+	status, err := s.SiteStatus(ctx)
+	if err != nil || !status.Stale {
+		return fmt.Errorf("without quorum the status is %+v: %w", status, err)
+	}
+	for _, m := range status.Store.Members {
+		logs := func() error { return s.Roost(ctx, "host", "logs", m.Name, "--lines", "3") }
+		if m.Silent.IsZero() {
+			err = errors.Join(err, s.Eventually(ctx, logs))
+		}
+	}
+	return errors.Join(err, s.Roost(ctx, "site", "status"), s.Roost(ctx, "alarm", "list"))
 }
 
 func (s *site) regainController(ctx context.Context) error {
