@@ -58,7 +58,8 @@ func openSecond(t *testing.T) *secondSite {
 	t.Helper()
 	s := &secondSite{dir: unpackFile(t, "second.tar.zst")}
 	stopped, err := time.Parse(time.RFC3339, string(readFile(t, filepath.Join(s.dir, "time"))))
-	if err = errors.Join(err, json.Unmarshal(readFile(t, filepath.Join(s.dir, "answers.json")), &s.answers)); err != nil {
+	answers := readFile(t, filepath.Join(s.dir, "answers.json"))
+	if err = errors.Join(err, json.Unmarshal(answers, &s.answers)); err != nil {
 		t.Fatal(err)
 	}
 	listener, err := net.Listen("tcp", "127.34.0.9:9000")
