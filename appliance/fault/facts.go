@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -265,8 +266,8 @@ func (f *findings) controllers() {
 func (f *findings) backups() {
 	b := f.facts.Backup
 	newest, where, trouble := b.Newest, "", b.Trouble
-	if b.TargetTrouble != "" {
-		newest, where, trouble = time.Time{}, " outside of the site", b.TargetTrouble
+	if b.Target != "" || b.TargetTrouble != "" {
+		newest, where, trouble = time.Time{}, " outside of the site", cmp.Or(b.TargetTrouble, b.Trouble)
 		if b.Outside != nil {
 			newest = b.Outside.Time
 		}

@@ -111,6 +111,15 @@ func TestConditions(t *testing.T) {
 				Outside: &api.OutsideBackup{Time: start.Add(-8 * 24 * time.Hour)},
 			}
 		}, []string{"minor backup-old site: roost site backup FILE"}},
+		{"the target neither fails nor receives backups", func(f *Facts, _ *api.Host) {
+			f.Backup = &api.BackupStatus{
+				Newest: start, Target: "smb://nas/backups",
+				Outside: &api.OutsideBackup{Time: start.Add(-8 * 24 * time.Hour)},
+			}
+		}, []string{"minor backup-old site: roost site backup FILE"}},
+		{"the first backup is on its way to the target", func(f *Facts, _ *api.Host) {
+			f.Backup = &api.BackupStatus{Newest: start, Target: "smb://nas/backups"}
+		}, nil},
 		{"no backup ever left the site", func(f *Facts, _ *api.Host) {
 			f.Backup = &api.BackupStatus{Newest: start, TargetTrouble: "it refuses"}
 		}, []string{"minor backup-old site: roost site backup FILE"}},
