@@ -33,17 +33,17 @@ run: host runner
 NEEDS := GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 go run ./test/runner needs
 
 check test: HOST += $(shell $(NEEDS))
-check: lint host runner out/docker-registry out/judges
+check: lint host runner out/docker-registry out/judges out/samba
 	$(ROOT) out/runner check $(BASE)
 
-test: host runner out/docker-registry out/judges
+test: host runner out/docker-registry out/judges out/samba
 	$(ROOT) out/runner test
 
 ifneq ($(NAME),)
 HOST := $(HOST) $(shell $(NEEDS) '$(NAME)')
 $(if $(filter 0,$(.SHELLSTATUS)),,$(error NAME must be that of a scenario))
 endif
-soak: runner $(if $(NAME),host out/docker-registry out/judges)
+soak: runner $(if $(NAME),host out/docker-registry out/judges out/samba)
 	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED)) out/runner soak $(NAME)
 
 runner:
@@ -80,6 +80,14 @@ out/judges:
 	 prometheus prometheus-alertmanager snmp snmptrapd
 	for package in $@.new/*.deb; do dpkg-deb -x $$package $@.new || exit 1; done
 	rm -r $@.new/*.deb $@.new/usr/bin/prometheus $$(ls -d $@.new/usr/share/* | grep -v prometheus)
+	mv $@.new $@
+
+# And with the SMB server that tests send backups to.
+out/samba:
+	rm -rf $@.new && mkdir -p $@.new
+	$(ROOT) apt-get install -qq --reinstall --download-only --no-install-recommends -o Dir::Cache::archives=$(CURDIR)/$@.new samba
+	for package in $@.new/*.deb; do dpkg-deb -x $$package $@.new || exit 1; done
+	rm -rf $@.new/*.deb $@.new/usr/share $@.new/usr/lib/python3
 	mv $@.new $@
 
 # host installs what this computer lacks, from Debian, and gives it a faster emulator where its own is old.
