@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,7 +40,9 @@ func TestProvisionerFollowsConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said []string
 		var broken error
-		say := func(s string) { said = append(said, s) }
+		var mu sync.Mutex // guards said and broken: a timer orders nothing between goroutines
+		locked := func(f func()) { mu.Lock(); defer mu.Unlock(); f() }
+		say := func(s string) { locked(func() { said = append(said, s) }) }
 		p := &provisioner{log: slog.New(slog.DiscardHandler), open: func(config *provisioning) (bootServer, error) {
 			switch {
 			case config.PXE == "":
@@ -48,7 +51,9 @@ func TestProvisionerFollowsConfiguration(t *testing.T) {
 				return nil, errors.New("no range")
 			}
 			say(config.Range)
-			return bootStub{broken, say}, nil
+			stub := bootStub{say: say}
+			locked(func() { stub.err = broken })
+			return stub, nil
 		}}
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
@@ -56,8 +61,8 @@ func TestProvisionerFollowsConfiguration(t *testing.T) {
 		expect := func(step, want, trouble string) {
 			t.Helper()
 			synctest.Wait()
-			got := strings.Join(said, " ")
-			said = nil
+			var got string
+			locked(func() { got, said = strings.Join(said, " "), nil })
 			if err := p.Trouble(); got != want || !strings.Contains(fmt.Sprint(err), trouble) {
 				t.Errorf("%s: %q, trouble %v; want %q, %s", step, got, err, want, trouble)
 			}
@@ -69,10 +74,10 @@ func TestProvisionerFollowsConfiguration(t *testing.T) {
 		expect("with one", "a", "nil")
 		p.Configure(&spec.Config{PXE: "dhcp", Range: "a", NTP: []string{"other"}}, nil)
 		expect("another change", "", "nil")
-		broken = errors.New("port taken")
+		locked(func() { broken = errors.New("port taken") })
 		p.Configure(&spec.Config{PXE: "dhcp", Range: "b"}, nil)
 		expect("another range", "end b", "port taken")
-		broken = nil
+		locked(func() { broken = nil })
 		time.Sleep(provisionAgain)
 		expect("later", "b", "nil")
 		cancel()
