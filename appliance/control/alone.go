@@ -63,7 +63,8 @@ func (u *Unit) confirmAlone(in io.Reader, out io.Writer) (p *place, err error) {
 	fmt.Fprintf(out, "This makes %s the only controller of site %s, with its copy of the site's records. Changes of\n"+
 		"the last moments before the others were lost may be missing.\n\n"+
 		"Go on only if the other controllers are lost for good, or switched off. If they still run where this one cannot\n"+
-		"reach them, there are two sites afterwards.\n\nType the name of the site to go on: ", u.Identity.Assignment.Name, site)
+		"reach them, there are two sites afterwards. One that is switched on again must reach this one: it then\n"+
+		"discards its own copy and rejoins.\n\nType the name of the site to go on: ", u.Identity.Assignment.Name, site)
 	typed, err := bufio.NewReader(io.LimitReader(in, 1<<10)).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err

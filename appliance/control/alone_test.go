@@ -91,11 +91,12 @@ func placesOf(t *testing.T, dirs ...string) (out []store.Config) {
 		t.Fatal(err)
 	}
 	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)) // that no other process uses
+	// All have the same key, so none needs an endorsement.
+	key, request, err := certificate.NewRequest()
+	if err != nil {
+		t.Fatal(err)
+	}
 	for i, dir := range dirs {
-		key, request, err := certificate.NewRequest()
-		if err != nil {
-			t.Fatal(err)
-		}
 		public, err := certificate.RequestedKey(request)
 		if err != nil {
 			t.Fatal(err)

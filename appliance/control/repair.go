@@ -22,12 +22,12 @@ const startsFile = "starts"
 // cannot read them. Starts that a power cut ended do not count.
 const patience = 3
 
-// openOrRepair opens the control plane. If the store is lost or damaged, it restores the newest backup on this
-// controller: no other controller has the data, and most sites have nobody nearby to do it.
+// openOrRepair opens the control plane. If the store is lost or damaged, and no other controller has a copy, it
+// restores the newest backup on this controller: most sites have nobody nearby to do it.
 func openOrRepair(ctx context.Context, config Config) (*Control, error) {
-	_, others, err := store.MemberIn(config.Dir)
+	replicated, err := config.store().Replicated()
 	joins := config.place != nil && !linux.Exists(filepath.Join(config.Dir, "store.json"))
-	if err != nil || joins || len(others) > 0 { // who have the data
+	if err != nil || joins || replicated { // other members have the data
 		return Open(ctx, config)
 	}
 	if starts(config.Dir, config.boot) < patience {

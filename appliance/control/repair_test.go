@@ -1,6 +1,14 @@
 package control
 
-import "testing"
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
 
 // TestPowerCutsAreNoDamage cuts the power at three starts: the store is not replaced for that. Three starts that fail
 // within one boot mean that its data are damaged.
@@ -16,5 +24,56 @@ func TestPowerCutsAreNoDamage(t *testing.T) {
 	}
 	if starts(dir, "c") < patience || starts(dir, "d") != 0 {
 		t.Errorf("starts of boot c %d, of boot d %d", starts(dir, "c"), starts(dir, "d"))
+	}
+}
+
+// TestNoRepairBesideLearner deletes the data of the voter of two controllers. It has a backup, but the learner's copy is
+// newer. The backup is restored once an operator has declared the learner lost.
+func TestNoRepairBesideLearner(t *testing.T) {
+	t.Parallel()
+	c := only(t, nil)
+	c.Close()
+	config := c.config
+	places := placesOf(t, config.Dir, t.TempDir())
+	var err error
+	if config.place, err = readPlace(config.Dir); err != nil {
+		t.Fatal(err)
+	}
+	if c, err = Open(t.Context(), config); err != nil {
+		t.Fatal(err)
+	}
+	until(t, func() error { _, err := c.store.Invite(t.Context(), "b", places[1].Peer.URL); return err })
+	places[1].Peer.Join = map[string]string{"a": places[0].Peer.URL}
+	var learner *store.Store
+	until(t, func() (err error) { learner, err = store.Open(t.Context(), places[1]); return err })
+	until(t, func() error {
+		if replicated, err := places[0].Replicated(); err != nil || !replicated {
+			return api.Busy.Errorf("the learner is not recorded: %v", err)
+		}
+		return c.backups.Keep(t.Context(), "hourly")
+	})
+	c.Close()
+	if err := os.RemoveAll(filepath.Join(config.Dir, "etcd")); err != nil {
+		t.Fatal(err)
+	}
+	config.existing = true
+	for range patience + 1 {
+		if _, err := openOrRepair(t.Context(), config); !errors.Is(err, store.ErrLeft) {
+			t.Fatalf("beside a learner: %v", err)
+		}
+	}
+	if err := places[0].Survive(t.Context(), nil); !api.Conflict.In(err) {
+		t.Errorf("alone while the learner runs: %v", err)
+	}
+	learner.Close()
+	if err := places[0].Survive(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	if c, err = openOrRepair(t.Context(), config); err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if c.Repaired(t.Context()) == nil {
+		t.Error("no backup was restored")
 	}
 }

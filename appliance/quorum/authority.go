@@ -7,6 +7,7 @@ import (
 	"crypto/x509/pkix"
 	"errors"
 	"fmt"
+	"net/url"
 	"time"
 
 	"roost/appliance/api"
@@ -25,8 +26,8 @@ const (
 	life = 290 * 365 * 24 * time.Hour // of all certificates; about as much as a time.Duration holds
 )
 
-// Authority signs the certificates of the store's members and nothing else: who has one can rewrite the site. So the
-// site's own authorities, which every host has a certificate of, do not count there.
+// Authority signs the certificates of the store's members and nothing else. The site's own authorities, which every
+// host has a certificate of, do not count there. A certificate alone opens no peer port, see [store.Store.Endorse].
 //
 // The certificates are valid from 1970 to 2259, whatever the clock says when they are signed: a site that was off for
 // long, or whose clocks are years apart, must form its majority before anybody could renew them.
@@ -69,7 +70,9 @@ func (Authority) Issue(
 }
 
 // member signs the certificate of a member over the key of its request, and returns it with the authority's.
-func member(secrets component.Secrets, request string) (cert, authority string, err error) {
+func member(
+	secrets component.Secrets, request string, endorse func(crypto.PublicKey) ([]*url.URL, error),
+) (cert, authority string, err error) {
 	public, err := certificate.RequestedKey(request)
 	if err != nil {
 		return "", "", api.Invalid.Errorf("cannot sign certificate of a vote: %v", err)
@@ -86,8 +89,12 @@ func member(secrets component.Secrets, request string) (cert, authority string, 
 	if err != nil {
 		return "", "", fmt.Errorf("cannot read authority of the votes: %w", err)
 	}
+	endorsements, err := endorse(public)
+	if err != nil {
+		return "", "", err
+	}
 	leaf, err := sign(certificate.Issuer{Certificate: root, Key: signer}, &x509.Certificate{
-		DNSNames: []string{store.PeerName}, KeyUsage: x509.KeyUsageDigitalSignature,
+		DNSNames: []string{store.PeerName}, URIs: endorsements, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, public)
 	if err != nil {

@@ -2,11 +2,13 @@ package quorum
 
 import (
 	"context"
+	"crypto"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -199,24 +201,30 @@ func keeps(tx *store.Tx, h *api.Host) bool {
 // membership returns what a host needs to run its member; nil when it is not invited yet.
 func (m *Manager) membership(ctx context.Context, wish api.Vote, request *api.VoteRequest) (*api.Membership, error) {
 	out := &api.Membership{Schema: 1, Name: wish.Host, URL: wish.Peer, Members: map[string]string{}}
-	invited := wish.Host == m.config.Host || request.Member != ""
+	id := request.Member
 	for _, known := range m.config.Store.Members(ctx) {
 		switch {
 		case known.Name == wish.Host:
+			if known.Self {
+				id = known.ID
+			}
 		case known.Name == "":
-			invited = invited || known.URL == wish.Peer
+			if id == "" && known.URL == wish.Peer {
+				id = known.ID
+			}
 		case strings.HasPrefix(known.URL, "https://"): // a lone store has none
 			out.Members[known.Name] = known.URL
 		}
 	}
-	if !invited {
+	if id == "" && wish.Host != m.config.Host {
 		return nil, nil
 	}
 	secrets, err := m.config.Secrets(ctx)
 	if err != nil {
 		return nil, err
 	}
-	out.Certificate, out.Authority, err = member(secrets, request.Request)
+	out.Certificate, out.Authority, err = member(secrets, request.Request,
+		func(key crypto.PublicKey) ([]*url.URL, error) { return m.config.Store.Endorse(id, key) })
 	if err != nil {
 		return nil, err
 	}

@@ -2,11 +2,13 @@ package quorum
 
 import (
 	"context"
+	"crypto"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -342,7 +344,7 @@ func TestCertificatesOutliveClocks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		text, root, err := member(secrets, request)
+		text, root, err := member(secrets, request, func(crypto.PublicKey) ([]*url.URL, error) { return nil, nil })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
@@ -27,28 +29,35 @@ import (
 // survivor is a member that is to become the only one of its store. It must not be open.
 type survivor struct {
 	members []Member // as it knows them, itself included; those that answer are not lost
+	blocker error    // a member that does not respond although it runs, or has continued the site already
 
 	config Config
 	found  look
 	self   Member
+	only   bool // it is the only voter, and has learners
 }
 
 // Survive makes the member in Dir, which must not be open, the only one of its store, after most of the others were
-// lost for good. It refuses while a majority answers. Peer is needed.
+// lost for good. It refuses while a majority runs, however slowly. Peer is needed.
 //
 // The member keeps all records that it has. The epoch is raised: hosts that heard of it obey none of the others, should
 // they come back. settle is run in an update. Survive may be called again after a crash.
 //
 // One that votes goes on with its data. One that follows cannot: the engine ends without a vote. A new store is made of
-// its copy, and whoever watched the former one lists again.
+// its copy, and whoever watched the former one lists again. The only voter has nobody to remove who could outvote it, and
+// may have no data: it just stops counting on its learners, so that a backup may replace lost data.
 func (c Config) Survive(ctx context.Context, settle func(tx *Tx) error) error {
 	v, err := c.survivor(ctx)
 	if err == nil {
 		err = v.refuses()
 	}
-	if err == nil && v.self.Learner {
+	switch {
+	case err != nil:
+	case v.only:
+		err = v.found.note(nil, nil)
+	case v.self.Learner:
 		err = v.restart(ctx, settle)
-	} else if err == nil {
+	default:
 		err = v.force(ctx, settle)
 	}
 	if err != nil {
@@ -75,6 +84,16 @@ func (v *survivor) look(ctx context.Context) (err error) {
 	if v.found, err = lookInto(v.config.Dir); err != nil {
 		return err
 	}
+	r := v.found.record
+	if v.only = r.replicated() && len(r.Others) == 0 && !r.Left && r.Superseded == ""; v.only {
+		for name, url := range v.found.record.Learners {
+			v.members = append(v.members, Member{Name: name, URL: url, Learner: true})
+		}
+		return v.probe(ctx)
+	}
+	if v.found.record != nil {
+		v.found.record.Superseded = "" // its successor may be lost in turn
+	}
 	if err := v.found.judge(false); err != nil {
 		return err
 	}
@@ -85,25 +104,52 @@ func (v *survivor) look(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	round, err := rafthttp.NewRoundTripper(v.config.Peer.tls(), peerTimeout)
-	if err != nil {
-		return err
-	}
-	others := &company{round: round, stop: func() {}}
-	defer others.leave()
 	for _, m := range stored {
 		next := Member{ID: m.ID.String(), Name: m.Name, URL: strings.Join(m.PeerURLs, ","), Learner: m.IsLearner}
 		if next.Self = next.ID == v.found.record.Member; next.Self {
 			v.self = next
-		} else {
-			next.Answers = others.answers(ctx, next.URL)
 		}
 		v.members = append(v.members, next)
 	}
 	if !v.self.Self {
 		return fmt.Errorf("%w: it is not among the members that it knows", ErrLeft)
 	}
-	return nil
+	return v.probe(ctx)
+}
+
+// probe finds out which of the other members run.
+func (v *survivor) probe(ctx context.Context) error {
+	round, err := rafthttp.NewRoundTripper(v.config.Peer.tls(), connectTimeout)
+	if err != nil {
+		return err
+	}
+	others := &company{round: round, stop: func() {}}
+	defer others.leave()
+	blockers := make([]error, len(v.members))
+	var wait sync.WaitGroup
+	for i := range v.members {
+		m := &v.members[i]
+		if m.Self {
+			continue
+		}
+		wait.Go(func() {
+			status, runs, err := others.runs(ctx, m.URL)
+			switch m.Answers = runs; {
+			case err != nil:
+				blockers[i] = api.Conflict.Errorf("the controller at %s accepts connections and does not respond; "+
+					"try again, or switch it off", m.URL)
+			case runs && status.cluster != v.found.record.Cluster:
+				blockers[i] = api.Conflict.Errorf("the controller at %s has continued the site already; "+
+					"this one joins it by itself", m.URL)
+			case runs && v.only:
+				blockers[i] = api.Conflict.Errorf("the controller at %s runs, and has a copy of the store; "+
+					"if this one has lost its data, run the command there", m.URL)
+			}
+		})
+	}
+	wait.Wait()
+	v.blocker = cmp.Or(blockers...)
+	return ctx.Err()
 }
 
 func (v *survivor) database() string { return filepath.Join(v.config.Dir, dataDir, "member/snap/db") }
@@ -150,11 +196,13 @@ func (v *survivor) refuses() error {
 		}
 	}
 	switch {
-	case len(v.members) == 1 && len(v.found.record.Others) > 0: // it was interrupted before
+	case v.blocker != nil || v.only:
+		return v.blocker
+	case len(v.members) == 1 && v.found.record.replicated(): // it was interrupted before
 		return nil
 	case len(v.members) == 1:
 		return api.Conflict.Errorf("this controller is the only one already")
-	case answering > votes/2:
+	case answering > votes/2 && len(there) > 0:
 		return api.Conflict.Errorf("most of the site's controllers answer, at %s", strings.Join(there, ", "))
 	case v.self.Learner && len(there) > 0:
 		return api.Conflict.Errorf("the controller at %s answers, and its data are newer", strings.Join(there, ", "))
@@ -191,7 +239,7 @@ func (v *survivor) force(ctx context.Context, settle func(tx *Tx) error) error {
 	if err := s.begins(ctx, settle); err != nil {
 		return err
 	}
-	return v.found.note(nil)
+	return v.found.amend(func(r *record) { r.Others, r.Learners, r.Superseded = nil, nil, "" })
 }
 
 // begins settles what a store that has lost the others must not go on with.

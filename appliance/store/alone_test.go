@@ -2,6 +2,10 @@ package store
 
 import (
 	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"roost/appliance/api"
@@ -105,5 +109,105 @@ func TestFollowerGoesOnAlone(t *testing.T) {
 	s.Close()
 	if err := refusal(t, configs[1]); !api.Conflict.In(err) {
 		t.Errorf("a second time: %v", err)
+	}
+}
+
+// voterAndLearner returns two closed members. Both have one host record, and the voter has recorded its learner.
+func voterAndLearner(t *testing.T, v *votes) (voter, learner Config) {
+	t.Helper()
+	voter, learner = v.config(t, "a"), v.config(t, "b")
+	a := mustOpen(t, voter)
+	defer a.Close()
+	b := join(t, a, learner)
+	defer b.Close()
+	put(t, a, "x")
+	hosts(t, b)
+	until(t, func() error {
+		if replicated, err := voter.Replicated(); err != nil || replicated {
+			return err
+		}
+		return api.Busy.Errorf("the learner is not recorded")
+	})
+	return voter, learner
+}
+
+// TestSlowVoterIsNotLost replaces the voter with a socket that never responds, like that of an overloaded process.
+func TestSlowVoterIsNotLost(t *testing.T) {
+	t.Parallel()
+	voter, learner := voterAndLearner(t, newVotes(t))
+	socket, err := net.Listen("tcp", strings.TrimPrefix(voter.Peer.URL, "https://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	if err := refusal(t, learner); !api.Conflict.In(err) {
+		t.Errorf("while the voter accepts connections: %v", err)
+	}
+}
+
+// TestSupersededVoterLeaves starts the former voter after its learner has continued the site alone.
+func TestSupersededVoterLeaves(t *testing.T) {
+	t.Parallel()
+	voter, learner := voterAndLearner(t, newVotes(t))
+	alone(t, learner, 1, 1).Close()
+
+	former := mustOpen(t, voter) // it cannot know yet
+	successor := mustOpen(t, learner)
+	if err := <-former.Failed(); !errors.Is(err, ErrLeft) {
+		t.Errorf("when the two reach each other: %v", err)
+	}
+	if _, err := former.Update(t.Context(), func(tx *Tx) error {
+		Hosts().Put(tx, &api.Host{Schema: 1, ID: "late"})
+		return nil
+	}); err == nil {
+		t.Error("the former voter accepts a write")
+	}
+	former.Close()
+	if err := refusal(t, voter); !api.Conflict.In(err) {
+		t.Errorf("a second survivor: %v", err)
+	}
+	successor.Close()
+	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrLeft) {
+		t.Errorf("a later start, while its successor is off: %v", err)
+	}
+	alone(t, voter, 1, 1).Close() // the successor is lost for good
+}
+
+// TestSupersededVoterRejoins starts the former voter while its successor runs. It never opens with its own data.
+func TestSupersededVoterRejoins(t *testing.T) {
+	t.Parallel()
+	voter, learner := voterAndLearner(t, newVotes(t))
+	successor := alone(t, learner, 1, 1)
+	defer successor.Close()
+	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrLeft) {
+		t.Fatalf("the former voter: %v", err)
+	}
+	if err := PutAway(voter.Dir, successor.now()); err != nil {
+		t.Fatal(err)
+	}
+	rejoined := join(t, successor, voter)
+	defer rejoined.Close()
+	if n := hosts(t, rejoined); n != 3 {
+		t.Errorf("%d hosts, want 3", n)
+	}
+}
+
+// TestVoterWithLearnerIsNotLost deletes the data of the only voter. Its store counts as lost, which allows a restore
+// from a backup, only after an operator has given up the learner's copy.
+func TestVoterWithLearnerIsNotLost(t *testing.T) {
+	t.Parallel()
+	voter, learner := voterAndLearner(t, newVotes(t))
+	if err := os.RemoveAll(filepath.Join(voter.Dir, dataDir)); err != nil {
+		t.Fatal(err)
+	}
+	_, err := Open(t.Context(), voter)
+	if !errors.Is(err, ErrLeft) || errors.Is(err, ErrLost) || !strings.Contains(err.Error(), learner.Peer.URL) {
+		t.Errorf("without data: %v", err)
+	}
+	if err := voter.Survive(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrLost) {
+		t.Errorf("without the learner: %v", err)
 	}
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -32,6 +34,19 @@ type record struct {
 	Left   bool              `json:"left,omitempty"`   // the data were put away, and this member is to join anew
 
 	Damaged string `json:"damaged,omitempty"` // why the engine could not read the data of this member of several
+
+	Learners   map[string]string `json:"learners,omitempty"`   // like Others, of members that have a copy and no vote
+	Superseded string            `json:"superseded,omitempty"` // peer URL of a member that continued the site alone
+}
+
+// replicated reports whether other members have a copy of the data. It may be called on nil.
+func (r *record) replicated() bool { return r != nil && len(r.Others)+len(r.Learners) > 0 }
+
+// Replicated reports whether other members had a copy of the data in Dir when this one last ran. No backup may then
+// replace the data: the copies are newer.
+func (c Config) Replicated() (bool, error) {
+	l, err := lookInto(c.Dir)
+	return l.record.replicated(), err
 }
 
 // ErrLost says that a store is missing, or is another one, where the site's store must be.
@@ -102,7 +117,7 @@ func (l look) clear(dir string, now time.Time) error {
 // condemned returns what to call when the engine ends the process. If it does so before it has opened the data of a
 // member of several, they are not opened again: the others have them. A full disk says nothing of them.
 func (l look) condemned(ends func(error), opened *atomic.Bool) func(error) {
-	if l.record == nil || len(l.record.Others) == 0 {
+	if !l.record.replicated() {
 		return ends
 	}
 	return func(err error) {
@@ -120,6 +135,8 @@ func (l look) condemned(ends func(error), opened *atomic.Bool) func(error) {
 // judge decides whether the engine may start on what is there, or found a store.
 func (l look) judge(may bool) error {
 	switch {
+	case l.record != nil && l.record.Superseded != "":
+		return superseded(l.record.Superseded)
 	case l.record != nil && l.record.Damaged != "":
 		return l.blame(fmt.Errorf("%w: %s", ErrDamaged, l.record.Damaged))
 	case l.data:
@@ -141,10 +158,15 @@ func (l look) judge(may bool) error {
 
 // blame turns the loss of data into that of a place where others have the data too.
 func (l look) blame(err error) error {
-	if l.record != nil && len(l.record.Others) > 0 && (errors.Is(err, ErrLost) || errors.Is(err, ErrDamaged)) {
-		return fmt.Errorf("%w: %v", ErrLeft, err) // not wrapped: who finds a lost store restores a backup
+	if !l.record.replicated() || !errors.Is(err, ErrLost) && !errors.Is(err, ErrDamaged) {
+		return err
 	}
-	return err
+	err = fmt.Errorf("%w: %v", ErrLeft, err) // not wrapped: who finds a lost store restores a backup
+	if len(l.record.Others) > 0 {
+		return err
+	}
+	return fmt.Errorf("%w; the controller at %s has a copy: run roostd control alone there, or here if that one is "+
+		"lost too", err, strings.Join(slices.Sorted(maps.Values(l.record.Learners)), ", "))
 }
 
 // raise notes that the engine of this program may change the form of the data from now on.
@@ -174,8 +196,7 @@ func (l look) keep(now time.Time, cluster, member, engine string) error {
 }
 
 // MemberIn returns the id of the member whose data are in dir, empty when it has left the others or never was there,
-// and the peer URLs, by name, of those that voted beside it when it last ran. Where there are any, no backup may take
-// the place of its data.
+// and the peer URLs, by name, of those that voted beside it when it last ran.
 func MemberIn(dir string) (id string, others map[string]string, err error) {
 	l, err := lookInto(dir)
 	if err != nil || l.record == nil {
@@ -187,21 +208,26 @@ func MemberIn(dir string) (id string, others map[string]string, err error) {
 	return id, l.record.Others, nil
 }
 
-// note writes down which members vote beside this one, if that has changed.
-func (l look) note(others map[string]string) error {
-	b, err := l.dir.Read(recordFile)
+// note records the other members.
+func (l look) note(voters, learners map[string]string) error {
+	return l.amend(func(r *record) { r.Others, r.Learners = voters, learners })
+}
+
+// amend changes the record on the disk, and writes it if it differs.
+func (l look) amend(change func(*record)) error {
+	before, err := l.dir.Read(recordFile)
 	if err != nil {
 		return err
 	}
-	var now record
-	if err := json.Unmarshal(b, &now); err != nil {
+	var r record
+	if err := json.Unmarshal(before, &r); err != nil {
 		return err
 	}
-	if maps.Equal(now.Others, others) {
+	change(&r)
+	if after, err := r.encode(); err == nil && bytes.Equal(before, after) {
 		return nil
 	}
-	now.Others = others
-	return l.write(now)
+	return l.write(r)
 }
 
 // TryAgain lets the engine open data again that it could not read.
@@ -252,14 +278,19 @@ func putAway(dir string, now time.Time) error {
 	if l.record != nil {
 		left = *l.record
 	}
-	left.Left, left.Damaged = true, ""
+	left.Left, left.Damaged, left.Superseded = true, "", ""
 	return l.write(left)
 }
 
-func (l look) write(r record) error {
+func (r record) encode() ([]byte, error) {
 	b, err := json.MarshalIndent(r, "", "  ")
+	return append(b, '\n'), err
+}
+
+func (l look) write(r record) error {
+	b, err := r.encode()
 	if err == nil {
-		err = l.dir.Write(recordFile, append(b, '\n'))
+		err = l.dir.Write(recordFile, b)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", recordFile, err)

@@ -161,7 +161,7 @@ func TestDamagedStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := found.note(map[string]string{"b": "https://127.0.0.1:7444"}); err != nil {
+	if err := found.note(map[string]string{"b": "https://127.0.0.1:7444"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	run()

@@ -7,11 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3rpc"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
 )
 
 // Gateway lets a program of this machine into a part of the store by the engine's own protocol: Kubernetes, whose API
@@ -37,13 +40,20 @@ func (s *Store) Serve(ctx context.Context, listener net.Listener, g Gateway) err
 		}
 		return next(ctx, request)
 	}
-	server := v3rpc.Server(
-		s.etcd.Server,
-		g.TLS,
-		g.unary,
-		grpc.ChainUnaryInterceptor(unary),
-		grpc.ChainStreamInterceptor(g.stream),
+	// v3rpc.Server refuses nearly every request on a learner, although a learner forwards writes and linearizable reads
+	// to the leader like any follower. The controller that runs Kubernetes may be a learner.
+	engine := s.etcd.Server
+	server := grpc.NewServer(
+		grpc.Creds(credentials.NewTLS(g.TLS)),
+		grpc.ChainUnaryInterceptor(s.unaryWithLeader, g.unary, unary),
+		grpc.ChainStreamInterceptor(s.streamWithLeader, g.stream),
+		grpc.MaxRecvMsgSize(int(engine.Cfg.MaxRequestBytesWithOverhead())),
+		grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return rpctypes.ErrGRPCPermissionDenied }),
 	)
+	pb.RegisterKVServer(server, v3rpc.NewQuotaKVServer(engine))
+	pb.RegisterWatchServer(server, v3rpc.NewWatchServer(engine))
+	pb.RegisterLeaseServer(server, v3rpc.NewQuotaLeaseServer(engine))
+	pb.RegisterMaintenanceServer(server, v3rpc.NewMaintenanceServer(engine, nil)) // only Defragment needs a notifier
 	stop := context.AfterFunc(ctx, server.Stop)
 	defer stop()
 	if err := server.Serve(listener); err != nil && !errors.Is(err, grpc.ErrServerStopped) && ctx.Err() == nil {
@@ -51,6 +61,49 @@ func (s *Store) Serve(ctx context.Context, listener net.Listener, g Gateway) err
 	}
 	return nil
 }
+
+// requiresLeader reports whether a client wants an error while there is no leader, as the API server's watches do.
+func requiresLeader(ctx context.Context) bool {
+	return slices.Contains(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey),
+		rpctypes.MetadataHasLeader)
+}
+
+func (s *Store) unaryWithLeader(
+	ctx context.Context, request any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler,
+) (any, error) {
+	if requiresLeader(ctx) && s.leader() == 0 {
+		return nil, rpctypes.ErrGRPCNoLeader
+	}
+	return next(ctx, request)
+}
+
+// streamWithLeader also ends an open stream once the leader has been lost for a while.
+func (s *Store) streamWithLeader(
+	server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler,
+) error {
+	if !requiresLeader(stream.Context()) {
+		return next(server, stream)
+	}
+	if s.leader() == 0 {
+		return rpctypes.ErrGRPCNoLeader
+	}
+	ctx, end := context.WithCancelCause(stream.Context())
+	defer end(nil)
+	go s.listen(ctx, end)
+	err := next(server, cancellableStream{stream, ctx})
+	if errors.Is(context.Cause(ctx), errDeaf) {
+		return rpctypes.ErrGRPCNoLeader
+	}
+	return err
+}
+
+type cancellableStream struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+// Context implements [grpc.ServerStream].
+func (s cancellableStream) Context() context.Context { return s.ctx }
 
 // unary passes requests that stay inside.
 func (g Gateway) unary(ctx context.Context, request any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"math/big"
 	"net"
+	"sync"
 	"testing"
 	"time"
 
@@ -67,6 +68,14 @@ func openGatewayOf(t *testing.T, config Config) (*Store, string, *tls.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(s.Close)
+	address, client := serveGateway(t, s)
+	return s, address, client
+}
+
+// serveGateway serves a gateway until the test ends, and returns its address and the client's side.
+func serveGateway(t *testing.T, s *Store) (string, *tls.Config) {
+	t.Helper()
 	pool, pair := gatewayKeys(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -87,9 +96,8 @@ func openGatewayOf(t *testing.T, config Config) (*Store, string, *tls.Config) {
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}
-		s.Close()
 	})
-	return s, "https://" + listener.Addr().String(), &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{pair}}
+	return "https://" + listener.Addr().String(), &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{pair}}
 }
 
 func TestGateway(t *testing.T) {
@@ -249,5 +257,53 @@ func TestGatewayStrangers(t *testing.T) {
 		}
 		cancel()
 		c.Close()
+	}
+}
+
+// TestGatewayOfLearner uses the gateway of a member without a vote for everything that the API server does. Its watch
+// ends when the leader is lost.
+func TestGatewayOfLearner(t *testing.T) {
+	t.Parallel()
+	v := newVotes(t)
+	voter := mustOpen(t, v.config(t, "a"))
+	stopVoter := sync.OnceFunc(voter.Close)
+	defer stopVoter()
+	learner := join(t, voter, v.config(t, "b"))
+	t.Cleanup(learner.Close)
+	address, config := serveGateway(t, learner)
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{address}, TLS: config})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	ctx, key := t.Context(), "/kubernetes/events/a"
+	lease, err := c.Grant(ctx, 600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	created, err := c.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", 0)).
+		Then(clientv3.OpPut(key, "x", clientv3.WithLease(lease.ID))).Commit()
+	if err != nil || !created.Succeeded {
+		t.Fatalf("create: %v, %v", created, err)
+	}
+	if _, err := voter.client.Put(ctx, key, "y"); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := c.Get(ctx, key); err != nil || string(got.Kvs[0].Value) != "y" {
+		t.Errorf("read after a write at the leader: %v, %v", got, err)
+	}
+	if _, err := c.Status(ctx, address); err != nil {
+		t.Error(err)
+	}
+	watch := c.Watch(clientv3.WithRequireLeader(ctx), key, clientv3.WithRev(created.Header.Revision))
+	if first := <-watch; len(first.Events) == 0 {
+		t.Fatalf("watch: %v", first.Err())
+	}
+	stopVoter()
+	for response := range watch {
+		err = response.Err()
+	}
+	if !errors.Is(err, rpctypes.ErrNoLeader) {
+		t.Errorf("the watch ends with %v", err)
 	}
 }

@@ -125,7 +125,7 @@ const deaf = 5 * time.Second
 func (s *Store) listen(ctx context.Context, end context.CancelCauseFunc) {
 	for {
 		changed, wait := s.etcd.Server.LeaderChangedNotify(), time.Second
-		leaderless := s.etcd.Server.Leader() == 0
+		leaderless := s.leader() == 0
 		if leaderless {
 			wait = deaf
 		}
@@ -133,7 +133,7 @@ func (s *Store) listen(ctx context.Context, end context.CancelCauseFunc) {
 		if !pause(ctx, changed, wait) {
 			return
 		}
-		if leaderless && s.etcd.Server.Leader() == 0 && time.Since(began) >= deaf {
+		if leaderless && s.leader() == 0 && time.Since(began) >= deaf {
 			end(errDeaf)
 			return
 		}
@@ -262,7 +262,7 @@ func (s *Store) misdirected(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if active != nil && active.Host != s.host && s.etcd.Server.Leader() != 0 {
+	if active != nil && active.Host != s.host && s.leader() != 0 {
 		out.Controller = active.URL
 		return out
 	}
@@ -283,7 +283,7 @@ func (s *Store) quorate(ctx context.Context) error {
 	deadline := time.Now().Add(leaderless)
 	for {
 		changed := s.etcd.Server.LeaderChangedNotify()
-		if s.etcd.Server.Leader() != 0 {
+		if s.leader() != 0 {
 			return nil
 		}
 		left := time.Until(deadline)

@@ -36,7 +36,7 @@ func (s *Store) Members(ctx context.Context) []Member {
 	for i, m := range known {
 		out[i] = Member{
 			ID: m.ID.String(), Name: m.Name, Learner: m.IsLearner,
-			Leads: m.ID == s.etcd.Server.Leader(), Self: m.ID == s.etcd.Server.MemberID(),
+			Leads: m.ID == s.leader(), Self: m.ID == s.etcd.Server.MemberID(),
 		}
 		if len(m.PeerURLs) > 0 {
 			out[i].URL = m.PeerURLs[0]
@@ -45,7 +45,7 @@ func (s *Store) Members(ctx context.Context) []Member {
 			out[i].Answers = out[i].Self
 			continue
 		}
-		wait.Go(func() { out[i].Answers = s.company.answers(ctx, out[i].URL) })
+		wait.Go(func() { out[i].Answers = s.answers(ctx, out[i].URL) })
 	}
 	wait.Wait()
 	slices.SortFunc(out, func(a, b Member) int { return strings.Compare(a.Name+" "+a.ID, b.Name+" "+b.ID) })

@@ -2,9 +2,9 @@ package store
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -13,20 +13,22 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 )
 
 // PeerName is the name in the certificates of all members, which say nothing of addresses: those may change.
 const PeerName = "store.roost.internal"
 
-// The files in Peer.Dir. They are read at every handshake, so a renewed certificate needs no restart.
+// The files in Peer.Dir. A member publishes its key when it starts, so it is restarted after they change.
 const (
-	PeerAuthority   = "ca.crt" // signs members' certificates and nothing else: who has one can rewrite the site
+	PeerAuthority   = "ca.crt" // signs members' certificates and nothing else
 	PeerCertificate = "peer.crt"
 	PeerKey         = "peer.key"
 )
@@ -52,19 +54,24 @@ func (p *Peer) tls() transport.TLSInfo {
 		KeyFile:       filepath.Join(p.Dir, PeerKey),
 		TrustedCAFile: filepath.Join(p.Dir, PeerAuthority),
 
-		ClientCertAuth: true, ServerName: PeerName, SkipClientSANVerify: true,
+		ClientCertAuth: true, ServerName: PeerName, SkipClientSANVerify: true, MinVersion: tls.VersionTLS13,
 	}
 }
 
-// configure has the engine listen for other members.
+// configure makes the engine a member with peers. The store listens in its place, see [peerPort].
 func (p *Peer) configure(c *embed.Config) error {
 	own, err := parsePeerURL(p.URL)
 	if err != nil {
 		return err
 	}
-	c.ListenPeerUrls, c.AdvertisePeerUrls = []url.URL{listens(own)}, []url.URL{*own}
+	pair, err := p.keyPair()
+	if err != nil {
+		return err
+	}
+	c.AdvertiseClientUrls[0].Fragment = fingerprint(pair.Leaf.RawSubjectPublicKeyInfo) // see publishedKey
+	c.AdvertisePeerUrls = []url.URL{*own}
 	c.InitialCluster = c.Name + "=" + p.URL
-	c.PeerTLSInfo, c.TlsMinVersion = p.tls(), "TLS1.3"
+	c.PeerTLSInfo = p.tls()
 	c.TickMs, c.ElectionMs = 100, 1000
 	return nil
 }
@@ -98,11 +105,12 @@ func listens(own *url.URL) url.URL {
 }
 
 // join has a new member join a store whose active controller has invited it. Whatever fails, its place may be out of
-// date, for instance because it was invited long ago: it is to ask for another, which [ErrLeft] says.
-func (p *Peer) join(c *embed.Config, log *slog.Logger) error {
+// date, for instance because it was invited long ago: it is to ask for another, which [ErrLeft] says. It returns
+// the present members.
+func (p *Peer) join(c *embed.Config, log *slog.Logger) ([]*membership.Member, error) {
 	round, err := rafthttp.NewRoundTripper(p.tls(), 5*peerTimeout)
 	if err != nil {
-		return fmt.Errorf("%w: cannot use the certificate for other members: %w", ErrLeft, err)
+		return nil, fmt.Errorf("%w: cannot use the certificate for other members: %w", ErrLeft, err)
 	}
 	if t, ok := round.(*http.Transport); ok {
 		defer t.CloseIdleConnections()
@@ -110,7 +118,7 @@ func (p *Peer) join(c *embed.Config, log *slog.Logger) error {
 	urls := slices.Sorted(maps.Values(p.Join))
 	existing, err := etcdserver.GetClusterFromRemotePeers(zapLogger(log, nil), urls, round)
 	if err != nil {
-		return fmt.Errorf("%w: cannot join it at %s: %w", ErrLeft, strings.Join(urls, ", "), err)
+		return nil, fmt.Errorf("%w: cannot join it at %s: %w", ErrLeft, strings.Join(urls, ", "), err)
 	}
 	members, invited := []string{c.Name + "=" + p.URL}, false
 	for _, m := range existing.Members() {
@@ -122,25 +130,48 @@ func (p *Peer) join(c *embed.Config, log *slog.Logger) error {
 		}
 		// One that had started may have voted, and has forgotten it with its data.
 		if !m.IsLearner || m.Name != "" {
-			return fmt.Errorf("%w: it is still listed as member %s, which had data; it must be invited anew",
+			return nil, fmt.Errorf("%w: it is still listed as member %s, which had data; it must be invited anew",
 				ErrLeft, m.ID)
 		}
 		invited = true
 	}
 	if !invited {
-		return fmt.Errorf("%w: the members at %s have not invited %s", ErrLeft, strings.Join(urls, ", "), p.URL)
+		return nil, fmt.Errorf("%w: the members at %s have not invited %s", ErrLeft, strings.Join(urls, ", "), p.URL)
 	}
 	c.InitialCluster, c.ClusterState = strings.Join(members, ","), embed.ClusterStateFlagExisting
-	return nil
+	return existing.Members(), nil
 }
 
 // company is what a member does for its place among others while it runs.
 type company struct {
 	peer   *Peer
+	port   *peerPort
 	round  http.RoundTripper
 	failed chan error // like that of the engine
 	stop   context.CancelFunc
 	done   sync.WaitGroup
+	missed atomic.Int64 // probes in a row that the leader of this learner did not answer
+}
+
+// newCompany binds the peer port.
+func newCompany(peer *Peer) (*company, error) {
+	round, err := rafthttp.NewRoundTripper(peer.tls(), peerTimeout)
+	if err != nil {
+		return nil, err
+	}
+	port, err := peer.listen()
+	if err != nil {
+		return nil, err
+	}
+	return &company{peer: peer, port: port, round: round, failed: make(chan error, 1), stop: func() {}}, nil
+}
+
+// fail reports the first failure.
+func (c *company) fail(err error) {
+	select {
+	case c.failed <- err:
+	default:
+	}
 }
 
 // ready waits until the engine takes writes.
@@ -159,19 +190,19 @@ func (s *Store) ready(ctx context.Context) error {
 
 // accompany begins to keep the record of the other voters and the own address, and to look whether the others have
 // removed this member.
-func (s *Store) accompany(found look, peer *Peer) error {
-	if peer == nil {
-		if others := s.otherVoters(); len(others) > 0 {
+func (s *Store) accompany(found look) error {
+	if s.company == nil {
+		if others := s.others(false); len(others) > 0 {
 			return fmt.Errorf("it has %d other members, and this one is not told how to reach them", len(others))
 		}
-		return found.note(nil)
-	}
-	round, err := rafthttp.NewRoundTripper(peer.tls(), peerTimeout)
-	if err != nil {
-		return err
+		return found.note(nil, nil)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s.company = &company{peer: peer, round: round, failed: make(chan error, 1), stop: stop}
+	s.company.stop = stop
+	s.company.port.joining.Store(nil)
+	if err := s.checkPeers(ctx, found, 3*peerTimeout); err != nil { // before the first write
+		return err
+	}
 	if err := s.advertise(ctx); err != nil {
 		s.log.Warn("cannot tell the other members the address of this one yet", "error", err)
 	}
@@ -210,7 +241,8 @@ func (s *Store) mind(ctx context.Context, found look) {
 		if err := s.advertise(ctx); err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot tell the other members the address of this one", "error", err)
 		}
-		if err := found.note(s.otherVoters()); err != nil {
+		s.company.port.disconnectRevoked()
+		if err := found.note(s.others(false), s.others(true)); err != nil {
 			s.log.Warn("cannot note the other members of the store", "error", err)
 		}
 		if err := s.tidy(); err != nil {
@@ -223,14 +255,19 @@ func (s *Store) mind(ctx context.Context, found look) {
 		case <-ctx.Done():
 			return
 		case err := <-s.etcd.Err():
-			s.company.failed <- err
+			s.company.fail(err)
 			return
 		case <-s.etcd.Server.StopNotify():
 			if ctx.Err() == nil { // not by Close
-				s.company.failed <- errRemoved
+				s.company.fail(errRemoved)
 			}
 			return
 		case <-tick.C:
+		}
+		if err := s.checkPeers(ctx, found, peerTimeout); err != nil {
+			s.etcd.Server.HardStop()
+			s.company.fail(err)
+			return
 		}
 	}
 }
@@ -265,30 +302,14 @@ func (s *Store) advertise(ctx context.Context) error {
 	return err
 }
 
-// otherVoters returns the peer URLs of the members that vote beside this one, by name.
-func (s *Store) otherVoters() map[string]string {
+// others returns the peer URLs, by name, of the other voters, or of the other learners that have started.
+func (s *Store) others(learners bool) map[string]string {
 	out := map[string]string{}
 	for _, m := range s.etcd.Server.Cluster().Members() {
-		if m.ID != s.etcd.Server.MemberID() && !m.IsLearner && len(m.PeerURLs) > 0 {
+		empty := m.IsLearner && !m.IsStarted()
+		if m.ID != s.etcd.Server.MemberID() && m.IsLearner == learners && !empty && len(m.PeerURLs) > 0 {
 			out[m.Name] = m.PeerURLs[0]
 		}
 	}
 	return out
-}
-
-// answers reports whether a member answers at its peers' port.
-func (c *company) answers(ctx context.Context, peerURL string) bool {
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, peerURL+"/version", nil)
-	if err != nil {
-		return false
-	}
-	answer, err := c.round.RoundTrip(request)
-	if err != nil {
-		return false
-	}
-	defer answer.Body.Close()
-	_, err = io.Copy(io.Discard, answer.Body)
-	return err == nil && answer.StatusCode == http.StatusOK
 }

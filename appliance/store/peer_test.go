@@ -2,12 +2,14 @@ package store
 
 import (
 	"context"
+	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,11 +26,14 @@ type votes struct {
 	issuer certificate.Issuer
 	net    string // beginning of addresses that no other process uses
 	count  int
+	shared string // certificate files of all members: with one key, none needs an endorsement
 }
 
 func newVotes(t *testing.T) *votes {
 	t.Helper()
-	return &votes{issuer: newAuthority(t), net: fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250))}
+	v := &votes{issuer: newAuthority(t), net: fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250))}
+	v.shared = v.files(t, v.issuer, nil)
+	return v
 }
 
 func newAuthority(t *testing.T) certificate.Issuer {
@@ -45,8 +50,8 @@ func newAuthority(t *testing.T) certificate.Issuer {
 	return certificate.Issuer{Certificate: cert, Key: key}
 }
 
-// files writes a certificate under an authority, beside that of the votes.
-func (v *votes) files(t *testing.T, by certificate.Issuer) string {
+// files writes a certificate under an authority, beside that of the votes. endorse may be nil.
+func (v *votes) files(t *testing.T, by certificate.Issuer, endorse func(crypto.PublicKey) ([]*url.URL, error)) string {
 	t.Helper()
 	key, request, err := certificate.NewRequest()
 	if err != nil {
@@ -56,7 +61,13 @@ func (v *votes) files(t *testing.T, by certificate.Issuer) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cert, err := by.Sign(&x509.Certificate{DNSNames: []string{PeerName}}, public, time.Now(), certificate.LifeLeaf)
+	template := &x509.Certificate{DNSNames: []string{PeerName}}
+	if endorse != nil {
+		if template.URIs, err = endorse(public); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cert, err := by.Sign(template, public, time.Now(), certificate.LifeLeaf)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +88,7 @@ func (v *votes) config(t *testing.T, name string) Config {
 	v.count++
 	return Config{
 		Dir: t.TempDir(), Name: name, Host: name, URL: "https://" + name,
-		Peer: &Peer{URL: fmt.Sprintf("https://%s%d:7444", v.net, v.count), Dir: v.files(t, v.issuer)},
+		Peer: &Peer{URL: fmt.Sprintf("https://%s%d:7444", v.net, v.count), Dir: v.shared},
 	}
 }
 
@@ -418,8 +429,9 @@ func TestStrangersAreRefused(t *testing.T) {
 		dir     string
 		welcome bool
 	}{
-		"a member": {v.files(t, v.issuer), true},
-		"a host with a certificate under the site's root": {v.files(t, newAuthority(t)), false},
+		"a member": {v.shared, true},
+		"another key under the members' authority":        {v.files(t, v.issuer, nil), false},
+		"a host with a certificate under the site's root": {v.files(t, newAuthority(t), nil), false},
 		"a stranger": {"", false},
 	} {
 		c := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: PeerName}
@@ -436,7 +448,7 @@ func TestStrangersAreRefused(t *testing.T) {
 		if err == nil {
 			answer.Body.Close()
 		}
-		if (err == nil) != test.welcome {
+		if (err == nil && answer.StatusCode == http.StatusOK) != test.welcome {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

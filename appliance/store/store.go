@@ -2,7 +2,7 @@
 //
 // The engine is etcd, inside this process: the same engine for one, three or five voters, with years of fault testing
 // that no log of our own would have. The process reaches it by function calls. A lone voter opens no socket at all. One
-// of several listens for the others only, whose certificates are of an authority that signs nothing else (peer.go).
+// of several listens for the others only, and accepts the keys of present members (peerport.go, endorsement.go).
 //
 // Promises:
 //   - [Store.Update] is atomic, durable when it returns, and serialisable with every other update, of other processes
@@ -44,6 +44,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 )
 
 const (
@@ -162,20 +163,12 @@ func (s *Store) start(ctx context.Context, config Config) error {
 	config.Ends = found.condemned(config.Ends, &opened)
 	engine := engineConfig(config)
 	if config.Peer != nil {
-		if err := config.Peer.configure(engine); err != nil {
-			return err
-		}
+		err = s.startMember(found, config, engine)
+	} else if s.etcd, err = startEngine(engine); err != nil {
+		err = found.blame(err)
 	}
-	if joins {
-		if err := found.clear(config.Dir, config.Now()); err != nil {
-			return err
-		}
-		if err := config.Peer.join(engine, config.Log); err != nil {
-			return err
-		}
-	}
-	if s.etcd, err = startEngine(engine); err != nil {
-		return found.blame(err)
+	if err != nil {
+		return err
 	}
 	opened.Store(true)
 	if joins {
@@ -188,7 +181,7 @@ func (s *Store) start(ctx context.Context, config Config) error {
 		err = found.keep(config.Now(), s.etcd.Server.Cluster().ID().String(), s.etcd.Server.MemberID().String(), claim)
 	}
 	if err != nil {
-		s.etcd.Close()
+		s.closeEngine()
 		return err
 	}
 	s.connect(config.Unlock)
@@ -196,12 +189,40 @@ func (s *Store) start(ctx context.Context, config Config) error {
 		err = s.vault.load(ctx)
 	}
 	if err == nil {
-		err = s.accompany(found, config.Peer)
+		err = s.accompany(found)
 	}
 	if err != nil {
 		s.Close()
 	}
 	return err
+}
+
+// startMember starts the engine of a member with peers, and serves its peer port.
+func (s *Store) startMember(found look, config Config, engine *embed.Config) (err error) {
+	if err := config.Peer.configure(engine); err != nil {
+		return err
+	}
+	var listed []*membership.Member
+	if found.joins(config.Peer) {
+		if err := found.clear(config.Dir, config.Now()); err != nil {
+			return err
+		}
+		if listed, err = config.Peer.join(engine, config.Log); err != nil {
+			return err
+		}
+	}
+	if s.company, err = newCompany(config.Peer); err != nil {
+		return err
+	}
+	if s.etcd, err = startEngine(engine); err != nil {
+		s.company.port.close()
+		return found.blame(err)
+	}
+	if listed != nil {
+		s.company.port.joining.Store(&listed)
+	}
+	s.company.port.serve(s.etcd.Server, s.company.fail)
+	return nil
 }
 
 // startEngine starts the engine. It panics where data are damaged: that is an error like any other here.
@@ -246,10 +267,19 @@ func engineConfig(config Config) *embed.Config {
 func (s *Store) Close() {
 	s.company.leave()
 	s.client.Close()
-	s.etcd.Close()
+	s.closeEngine()
 }
 
-// Failed delivers the engine's error if it stops by itself, and [ErrLeft] when the other members have removed this one.
+// closeEngine closes the peer port last: a leader needs it to transfer its leadership.
+func (s *Store) closeEngine() {
+	s.etcd.Close()
+	if s.company != nil {
+		s.company.port.close()
+	}
+}
+
+// Failed delivers the engine's error if it stops by itself, and [ErrLeft] when the other members have removed this one
+// or continued the site without it.
 func (s *Store) Failed() <-chan error {
 	if s.company != nil {
 		return s.company.failed

@@ -52,7 +52,7 @@ func (s *Store) yield(ctx context.Context) error {
 	for _, m := range others {
 		if m.ID != server.MemberID() && !m.IsLearner && len(m.PeerURLs) > 0 {
 			go func() {
-				if s.company.answers(ctx, m.PeerURLs[0]) {
+				if s.answers(ctx, m.PeerURLs[0]) {
 					found <- uint64(m.ID)
 				}
 			}()
