@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -112,7 +113,7 @@ func TestAdministration(t *testing.T) {
 		}
 		loops.Wait()
 	})
-	l.await("worker-0", func(h *api.Host) bool { return serving(h) && len(h.Supports) == 2 })
+	l.await("worker-0", func(h *api.Host) bool { return serving(h) && slices.Contains(h.Supports, api.Locks) })
 
 	// A lock waits for the pod, says so, needs --force where no other host takes the pod, and can be taken back.
 	pods.set("pod a/web is ending")

@@ -366,6 +366,10 @@ func (e *engine) machine() updater.Machine {
 	return m
 }
 
+func (e *engine) ChangeRecipe(ctx context.Context, reference string) error {
+	return e.Update(ctx, reference, true)
+}
+
 func (e *engine) Update(ctx context.Context, reference string, force bool) error {
 	source, err := e.fetcher.Open(ctx, reference)
 	if err != nil {
