@@ -69,4 +69,25 @@ fi`))
 `, "site", "config", "restore", revisions[1])
 	run("10.0.0.53", "host", "config", "worker-0")
 	run("roost: cannot find revision 1 ", "site", "config", "restore", "1")
+	run("4 of 4", "site", "config", "history")
+
+	// A host's configuration has a plan, too. The file omits the name, and the site's SSH key.
+	partial := file("partial.yaml", "ntp: [10.0.0.7]\n")
+	out = run(`dns: ["10.0.0.53"] is removed`, "host", "config", "worker-0", "--file", partial, "--dry-run")
+	for _, want := range []string{
+		"restart systemd-timesyncd.service", "worker-0 has the site's authorizedKeys, dns removed",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("there is no %q in %s", want, out)
+		}
+	}
+	run("10.0.0.53", "host", "config", "worker-0")
+	run(`"field": "authorizedKeys"`, "host", "config", "worker-0", "--follow", "all", "-n", "-o", "json")
+	run("roost: cannot find host", "host", "config", "nobody", "--file", partial, "-n")
+	t.Setenv("EDITOR", "sh "+file("editor", `if grep -q 'without scheme or port' "$1"
+then sed -i 's/:123//' "$1"
+else sed -i 's/10.0.0.53/10.0.0.55/; /^ntp/d' "$1"; echo 'ntp: ["10.0.0.8:123"]' >> "$1"
+fi`))
+	run(`ntp: ["10.0.0.8"]`, "host", "config", "worker-0", "--edit")
+	run("10.0.0.55", "host", "config", "worker-0")
 }

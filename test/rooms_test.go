@@ -174,7 +174,8 @@ var mayImport = map[string][]string{
 	},
 	"appliance/component/volume": {},
 	"appliance/config": {
-		"appliance/api", "appliance/fault/catalogue", "appliance/linux", "appliance/spec", "appliance/store", "images",
+		"appliance/api", "appliance/client", "appliance/fault/catalogue", "appliance/linux", "appliance/spec",
+		"appliance/store", "images",
 	},
 	"appliance/console": {"appliance/api", "appliance/document", "appliance/fault/hold", "appliance/spec",
 		"images"},

@@ -67,6 +67,7 @@ type Client struct {
 	http        *http.Client
 	plain       *way // in HTTP/1.1
 	routine     routine
+	tls         *tls.Config
 	agent       string // User-Agent
 	advice      string // what a person does when the controller cannot be reached; empty where none reads it
 	onStale     func() // may be nil
@@ -96,6 +97,7 @@ func New(config Config) (*Client, error) {
 	}
 	return &Client{
 		controllers: known,
+		tls:         conf,
 		agent:       ThisProgram().UserAgent(),
 		http: &http.Client{
 			Transport: newWay(known, config.Retired, conf, cmp.Or(config.Silence, 2*time.Second)),

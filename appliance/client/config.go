@@ -65,4 +65,19 @@ func (c *Client) FollowSite(ctx context.Context, host string, fields []string) (
 	return out, err
 }
 
+// PlanConfig returns what [Client.Configure] would change.
+func (c *Client) PlanConfig(ctx context.Context, host string, want *spec.Config) (*api.ConfigPlan, error) {
+	out := &api.ConfigPlan{}
+	_, err := c.call(ctx, http.MethodPost, "/v1/hosts/"+url.PathEscape(host)+"/config/plan", want, out)
+	return out, err
+}
+
+// PlanFollowSite returns what [Client.FollowSite] would change.
+func (c *Client) PlanFollowSite(ctx context.Context, host string, fields []string) (*api.ConfigPlan, error) {
+	out := &api.ConfigPlan{}
+	path := "/v1/hosts/" + url.PathEscape(host) + "/config/follow/plan"
+	_, err := c.call(ctx, http.MethodPost, path, api.FollowRequest{Fields: fields}, out)
+	return out, err
+}
+
 func revisionPath(revision int64) string { return fmt.Sprintf("%s/revisions/%d", siteConfig, revision) }

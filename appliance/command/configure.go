@@ -1,6 +1,8 @@
 package command
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/document"
 	"roost/appliance/spec"
@@ -18,62 +21,121 @@ import (
 func hostConfigCommand() *cobra.Command {
 	var file string
 	var follow []string
+	var edit, dry bool
 	config := &cobra.Command{
 		Use:   "config HOST",
 		Short: "Show or replace a host's configuration",
-		Long: "Show a host's configuration as YAML, or replace it with --file. The host applies a new configuration\n" +
-			"within seconds.\n\n" +
-			"The file replaces the whole configuration. If the file has a revision and the configuration has changed\n" +
-			"since, it is refused; a file without a revision, such as one kept in version control, is always accepted.\n" +
-			"If new addresses make the controller unreachable, the host rolls back to its previous configuration within\n" +
-			"minutes and reports it.\n\n" +
+		Long: "Show a host's configuration as YAML, or replace it with --file or --edit, after showing what changes and\n" +
+			"what restarts. The host applies a new configuration within seconds.\n\n" +
+			"The file replaces the entire configuration: a field that it omits is removed from the host, except for\n" +
+			"hostname. If the file has a revision and the configuration has changed since, it is refused; a file without a\n" +
+			"revision, such as one kept in version control, is always accepted. A change of interfaces is on trial: unless\n" +
+			"full-size packets reach the site over a new connection, the host rolls it back after 3 minutes.\n\n" +
 			"Values that differ from roost site config stay as they are when the site's configuration changes. With\n" +
 			"--follow, the host returns to the site's values of the given fields.\n\n" +
 			"Fields: " + strings.Join(fieldsOf[spec.Config](), ", ") +
 			". Leave out fields that the host does not need.",
-		Example: "  roost host config controller-0 > config.yaml\n  roost host config controller-0 --file config.yaml\n" +
+		Example: "  roost host config controller-0 --edit\n" +
+			"  roost host config controller-0 > config.yaml\n" +
+			"  roost host config controller-0 --file config.yaml --dry-run\n" +
 			"  roost host config worker-0 --follow dns,kubernetes.kubelet",
 		Args: Exact(1),
 
 		ValidArgsFunction: first(hosts),
 	}
-	config.Flags().StringVar(&file, "file", "", "YAML or JSON with the new configuration; - for standard input")
-	config.Flags().StringSliceVar(&follow, "follow", nil,
-		"return these fields to the site's values; all for every field")
-	config.MarkFlagsMutuallyExclusive("file", "follow")
+	f := config.Flags()
+	f.StringVar(&file, "file", "", "YAML or JSON with the new configuration; - for standard input")
+	f.BoolVar(&edit, "edit", false, "edit it in the editor set by VISUAL or EDITOR")
+	f.StringSliceVar(&follow, "follow", nil, "return these fields to the site's values; all for every field")
+	f.BoolVarP(&dry, "dry-run", "n", false, "only show what would change and restart")
+	config.MarkFlagsMutuallyExclusive("file", "edit", "follow")
 	fields := append(fieldsOf[spec.SiteConfig]()[2:], "all")
 	Offer(config, "follow", cobra.FixedCompletions(fields, cobra.ShellCompDirectiveNoFileComp))
 	format := OutputFlag(config)
 	config.RunE = func(c *cobra.Command, args []string) error {
+		if dry && file == "" && !edit && len(follow) == 0 {
+			return &UsageError{c, errors.New("--dry-run needs a new configuration: add --file, --edit or --follow")}
+		}
 		site, err := connect(c)
 		if err != nil {
 			return err
 		}
 		defer site.Close()
-		var out *spec.Config
+		change := &hostChange{command: c, site: site, host: args[0], dry: dry, format: *format}
 		switch {
 		case len(follow) > 0:
-			out, err = site.FollowSite(c.Context(), args[0], follow)
+			return change.follow(follow)
 		case file != "":
 			want := &spec.Config{}
-			if err = readConfig(file, c.InOrStdin(), want, "roost host config"); err == nil {
-				out, err = site.Configure(c.Context(), args[0], want)
+			if err := readConfig(file, c.InOrStdin(), want, "roost host config"); err != nil {
+				return err
 			}
-			if err == nil {
-				tellOwn(c, site, out.Hostname)
-			}
-		default:
-			out, err = site.Config(c.Context(), args[0])
+			return change.replace(want)
 		}
-		if err != nil {
-			return err
+		have, err := site.Config(c.Context(), args[0])
+		if err == nil && edit {
+			return editConfig(c, have, "host "+have.Hostname, "roost host config "+have.Hostname, change.replace)
 		}
-		if *format == "table" { // a configuration does not fit into a table
-			*format = "yaml"
-		}
-		return Table{Value: out}.Print(c.OutOrStdout(), *format)
+		return change.print(have, err)
 	}
 	return config
+}
+
+// hostChange changes the configuration of a host.
+type hostChange struct {
+	command *cobra.Command
+	site    *client.Client
+	host    string
+	dry     bool
+	format  string
+}
+
+func (h *hostChange) replace(want *spec.Config) error {
+	ctx := h.command.Context()
+	plan, err := h.site.PlanConfig(ctx, h.host, want)
+	if err := h.show(plan, err); err != nil || h.dry {
+		return err
+	}
+	next := *want
+	next.Revision = cmp.Or(plan.Revision, want.Revision) // apply exactly what was shown
+	return h.print(h.site.Configure(ctx, h.host, &next))
+}
+
+func (h *hostChange) follow(fields []string) error {
+	ctx := h.command.Context()
+	if err := h.show(h.site.PlanFollowSite(ctx, h.host, fields)); err != nil || h.dry {
+		return err
+	}
+	return h.print(h.site.FollowSite(ctx, h.host, fields))
+}
+
+// show prints a plan: the result of a dry run, and otherwise a message. A controller of an earlier release makes no
+// plans for hosts, which does not prevent a change.
+func (h *hostChange) show(plan *api.ConfigPlan, err error) error {
+	if api.NotFound.In(err) {
+		if _, err := h.site.Config(h.command.Context(), h.host); err != nil || !h.dry {
+			return err
+		}
+		return fmt.Errorf("%w; --dry-run needs a newer release on the controllers", err)
+	}
+	switch {
+	case err != nil:
+		return err
+	case h.dry:
+		return printPlan(h.command.OutOrStdout(), plan, h.format)
+	}
+	return printPlan(h.command.ErrOrStderr(), plan, "table")
+}
+
+func (h *hostChange) print(config *spec.Config, err error) error {
+	if err != nil {
+		return err
+	}
+	format := h.format
+	if format == "table" { // a configuration does not fit into a table
+		format = "yaml"
+	}
+	return Table{Value: config}.Print(h.command.OutOrStdout(), format)
 }
 
 // readConfig reads a configuration. Unknown fields are errors, so that a misspelt field is not ignored.
@@ -100,22 +162,4 @@ func fieldsOf[T any]() (names []string) {
 		}
 	}
 	return names
-}
-
-// tellOwn says in what a host no longer follows its site. A site whose release knows no configuration of its own says
-// nothing.
-func tellOwn(c *cobra.Command, site *client.Client, host string) {
-	shared, err := site.SiteConfig(c.Context(), 0)
-	if err != nil {
-		return
-	}
-	plan, err := site.PlanSite(c.Context(), shared)
-	if err != nil {
-		return
-	}
-	for _, h := range plan.Hosts {
-		if h.Name == host && len(h.Own) > 0 {
-			fmt.Fprintf(c.ErrOrStderr(), "%s; roost site config changes all hosts.\n", ownLine(&h))
-		}
-	}
 }

@@ -9,24 +9,20 @@ import (
 	"os/exec"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
 	"roost/appliance/api"
 	"roost/appliance/document"
-	"roost/appliance/spec"
 )
 
 // remark begins the lines that roost writes above what is edited.
 const remark = "#: "
 
-// edit opens the site's configuration in the operator's editor, again and again until the site accepts it or the
-// operator saves no change.
-func (s *siteChange) edit() error {
-	have, err := s.site.SiteConfig(s.command.Context(), 0)
-	if err != nil {
-		return err
-	}
+// editConfig opens the configuration of subject in the operator's editor, again and again until apply accepts it or the
+// operator saves no change. verb is the command that takes such a file.
+func editConfig[T any](c *cobra.Command, have *T, subject, verb string, apply func(*T) error) error {
 	var b bytes.Buffer
 	if err := document.Write(&b, have); err != nil {
 		return err
@@ -37,18 +33,18 @@ func (s *siteChange) edit() error {
 	}
 	text, refusal := b.Bytes(), error(nil)
 	for {
-		edited, err := s.open(path, text, refusal)
+		edited, err := openEditor(c, path, subject, text, refusal)
 		if err != nil {
 			return err
 		}
 		if bytes.Equal(edited, text) {
 			if refusal != nil {
-				return fmt.Errorf("%w\nyour changes are in %s; apply them with roost site config --file", refusal, path)
+				return fmt.Errorf("%w\nyour changes are in %s; apply them with %s --file", refusal, path, verb)
 			}
-			fmt.Fprintln(s.command.ErrOrStderr(), "Nothing was changed.")
+			fmt.Fprintln(c.ErrOrStderr(), "Nothing was changed.")
 			return os.Remove(path)
 		}
-		text, refusal = edited, s.take(edited)
+		text, refusal = edited, applyText(edited, apply)
 		if refusal == nil {
 			return os.Remove(path)
 		}
@@ -66,28 +62,28 @@ func isMistake(err error) bool {
 	return errors.As(err, &m)
 }
 
-func (s *siteChange) take(text []byte) error {
-	want := &spec.SiteConfig{}
+func applyText[T any](text []byte, apply func(*T) error) error {
+	want := new(T)
 	if err := document.Read(text, want); err != nil {
 		return &mistake{fmt.Errorf("cannot read configuration: %w", err)}
 	}
-	return s.make(want)
+	return apply(want)
 }
 
 // draft creates the file to edit, readable by the operator only: it may hold passwords.
 func draft() (path string, err error) {
-	file, err := os.CreateTemp("", "roost-site-config-*.yaml")
+	file, err := os.CreateTemp("", "roost-config-*.yaml")
 	if err != nil {
 		return "", fmt.Errorf("cannot edit configuration: %w", err)
 	}
 	return file.Name(), file.Close()
 }
 
-// open lets the operator edit a text. If the text was refused, the reason stands above it, and is removed from the
-// result.
-func (s *siteChange) open(path string, text []byte, refusal error) ([]byte, error) {
+// openEditor lets the operator edit a text. If the text was refused, the reason stands above it, and is removed from
+// the result.
+func openEditor(c *cobra.Command, path, subject string, text []byte, refusal error) ([]byte, error) {
 	var b bytes.Buffer
-	b.WriteString(remark + "Configuration shared by all hosts of the site. Save and quit to apply it.\n")
+	b.WriteString(remark + "Configuration of " + subject + ". Save and quit to apply it.\n")
 	if refusal != nil {
 		for line := range strings.Lines(refusal.Error()) {
 			b.WriteString(remark + strings.TrimRight(line, "\n") + "\n")
@@ -98,8 +94,8 @@ func (s *siteChange) open(path string, text []byte, refusal error) ([]byte, erro
 		return nil, fmt.Errorf("cannot edit configuration: %w", err)
 	}
 	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), "vi")
-	run := exec.CommandContext(s.command.Context(), "sh", "-c", editor+` "$1"`, "sh", path) // it may have arguments
-	run.Stdin, run.Stdout, run.Stderr = s.command.InOrStdin(), s.command.OutOrStdout(), s.command.ErrOrStderr()
+	run := exec.CommandContext(c.Context(), "sh", "-c", editor+` "$1"`, "sh", path) // it may have arguments
+	run.Stdin, run.Stdout, run.Stderr = c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()
 	if err := run.Run(); err != nil {
 		return nil, fmt.Errorf("cannot edit configuration with %s: %w; set EDITOR to an installed editor", editor, err)
 	}

@@ -83,6 +83,9 @@ func Site() *cobra.Command {
 			if err != nil {
 				return usage(c, err) // it validates the flags
 			}
+			if problems := file.Config.Problems(); len(problems) > 0 {
+				return usage(c, errors.New(strings.Join(problems, "\n")))
+			}
 			if replace {
 				if err := putAside(c, args[0], file.Name); err != nil {
 					return err

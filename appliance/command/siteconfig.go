@@ -2,17 +2,14 @@ package command
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/spec"
 )
@@ -39,7 +36,7 @@ func siteConfigCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&file, "file", "", "YAML or JSON with the new configuration; - for standard input")
 	f.BoolVar(&edit, "edit", false, "edit it in the editor set by VISUAL or EDITOR")
-	f.BoolVarP(&dry, "dry-run", "n", false, "only show what would change on which host")
+	f.BoolVarP(&dry, "dry-run", "n", false, "only show what would change and restart on which host")
 	format := OutputFlag(c)
 	c.MarkFlagsMutuallyExclusive("file", "edit")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -54,7 +51,11 @@ func siteConfigCommand() *cobra.Command {
 		change := &siteChange{command: c, site: site, dry: dry, format: *format}
 		switch {
 		case edit:
-			return change.edit()
+			have, err := site.SiteConfig(c.Context(), 0)
+			if err != nil {
+				return err
+			}
+			return editConfig(c, have, "all hosts of the site", "roost site config", change.make)
 		case file != "":
 			want := &spec.SiteConfig{}
 			if err := readConfig(file, c.InOrStdin(), want, "roost site config"); err != nil {
@@ -128,79 +129,13 @@ func printReplaced(c *cobra.Command, config *spec.SiteConfig, format string) err
 	return err
 }
 
-// printPlan prints each new value once, with the hosts that get it, then the values that hosts keep.
-func printPlan(w io.Writer, plan *api.ConfigPlan, format string) error {
-	if format != "table" {
-		return Table{Value: plan}.Print(w, format)
-	}
-	var lines []string
-	hosts := map[string][]string{}
-	for _, h := range plan.Hosts {
-		for _, change := range h.Changes {
-			line := describe(change)
-			if hosts[line] == nil {
-				lines = append(lines, line)
-			}
-			hosts[line] = append(hosts[line], h.Name)
-		}
-	}
-	for _, line := range lines {
-		fmt.Fprintf(w, "%s\n    on %s\n", line, strings.Join(hosts[line], ", "))
-	}
-	if len(lines) == 0 {
-		fmt.Fprintln(w, "Nothing changes on any host.")
-	}
-	for _, line := range keptLines(plan) {
-		fmt.Fprintln(w, line)
-	}
-	return nil
-}
-
-func describe(change api.FieldChange) string {
-	before, after := inShort(change.Before), inShort(change.After)
-	switch {
-	case change.After == nil:
-		return fmt.Sprintf("%s: %s is removed", change.Field, before)
-	case change.Before == nil:
-		return fmt.Sprintf("%s: %s", change.Field, after)
-	case before == after: // they differ in a password, or after the part that is shown
-		return fmt.Sprintf("%s: changes within %s", change.Field, after)
-	}
-	return fmt.Sprintf("%s: %s instead of %s", change.Field, after, before)
-}
-
-// inShort formats a value as JSON and shortens it to one line.
-func inShort(value any) string {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return "?"
-	}
-	const most = 100
-	if short := []rune(string(text)); len(short) > most {
-		return string(short[:most]) + "…"
-	}
-	return string(text)
-}
-
-// keptLines lists the hosts that differ from the site's configuration.
-func keptLines(plan *api.ConfigPlan) (lines []string) {
-	for _, h := range plan.Hosts {
-		if len(h.Own) > 0 {
-			lines = append(lines, ownLine(&h))
-		}
-	}
-	return lines
-}
-
-func ownLine(h *api.HostConfigPlan) string {
-	return fmt.Sprintf("%s keeps its own %s", h.Name, strings.Join(h.Own, ", "))
-}
-
 func siteHistory() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "history [REVISION]",
 		Short: "List the revisions of the site's configuration, or show one",
-		Args:  cobra.MaximumNArgs(1),
+		Long: "List the revisions of the site's configuration, the newest first, or show one. A revision is a position in\n" +
+			"the site's store, so revisions rise in irregular steps. ORDER counts those that are kept, the last 50.",
+		Args: cobra.MaximumNArgs(1),
 
 		ValidArgsFunction: first(siteRevisions),
 	}
@@ -225,14 +160,15 @@ func siteHistory() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		t := Table{Head: []string{"REVISION", "TIME", "BY", "NOTE"}, Value: list}
-		for _, r := range list {
+		t := Table{Head: []string{"REVISION", "ORDER", "TIME", "BY", "NOTE"}, Value: list}
+		for n, r := range list {
 			note := r.Note
 			if note == "" {
 				note = "-"
 			}
 			when := r.Time.Local().Format(time.DateTime)
-			t.Rows = append(t.Rows, []string{strconv.FormatInt(r.Revision, 10), when, r.By, note})
+			order := fmt.Sprintf("%d of %d", len(list)-n, len(list))
+			t.Rows = append(t.Rows, []string{strconv.FormatInt(r.Revision, 10), order, when, r.By, note})
 		}
 		return t.Print(c.OutOrStdout(), *format)
 	}
@@ -251,7 +187,7 @@ func siteRestore() *cobra.Command {
 
 		ValidArgsFunction: first(siteRevisions),
 	}
-	c.Flags().BoolVarP(&dry, "dry-run", "n", false, "only show what would change on which host")
+	c.Flags().BoolVarP(&dry, "dry-run", "n", false, "only show what would change and restart on which host")
 	format := OutputFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		revision, err := parseRevision(c, args[0])

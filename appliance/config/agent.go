@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,13 +25,21 @@ type Agent struct {
 	State   Files                                     // keeps the configurations
 	Rename  func(hostname string) error               // changes the name in the host's identity
 	Changed func(context.Context, *spec.Config) error // applies a configuration to the running machine
-	Log     *slog.Logger
+	Network Network                                   // nil: an answer of the site confirms a network
+	// Settle takes the conditions that raise alarms; it is called only if there is a Network.
+	Settle func(source string, wrong []api.Condition)
+	Host   string // id
+	Log    *slog.Logger
 
 	revision int64     // of the configuration in use
 	fault    error     // why the newest one is not in use, or not in full
 	refused  int64     // revision of the one that made the site unreachable
 	trial    *trial    // of a network; nil when it is known to reach the site
 	heard    time.Time // from the site
+
+	applied  *spec.Config // last, before any fallback
+	since    time.Time    // when that was, or when the daemon started
+	fallback *spec.Config // that is in use instead, because a NIC is missing; nil: none
 }
 
 // Load reads which configuration this host has. The site sends its own when that is another.
@@ -41,7 +50,7 @@ func (a *Agent) Load() {
 	}
 	a.note(err)
 	if c != nil {
-		a.revision = c.Revision
+		a.revision, a.applied, a.since = c.Revision, c, time.Now()
 		a.resume()
 	}
 }
@@ -94,7 +103,12 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 		}
 	}
 	t := newTrial(next, former)
-	if err := a.keep(lastFile, &last{Config: *next, Trial: t != nil}); err != nil {
+	record := &last{Config: *next, Trial: t != nil}
+	if t != nil && a.Network != nil {
+		t.peers = a.Network.Peers(ctx) // while the former network still works
+		record.Peers = t.peers
+	}
+	if err := a.keep(lastFile, record); err != nil {
 		return err
 	}
 	if err := a.Rename(next.Hostname); err != nil {
@@ -105,11 +119,22 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 	return a.apply(ctx, next)
 }
 
+// apply makes the running machine use a configuration.
 func (a *Agent) apply(ctx context.Context, c *spec.Config) error {
 	if a.Changed == nil {
 		return nil
 	}
-	if err := a.Changed(ctx, c); err != nil {
+	nics, before := a.nics(), a.applied
+	a.applied, a.since = c, time.Now()
+	if a.fallback != nil {
+		a.fallback = withFallback(c, nics)
+	}
+	effective := cmp.Or(a.fallback, c)
+	original, err := a.recordMTUs(before, effective, nics)
+	if err = errors.Join(err, a.Changed(ctx, effective)); err == nil {
+		err = a.restoreMTUs(original, effective, nics)
+	}
+	if err != nil {
 		return fmt.Errorf("configuration %d takes effect at the next boot: %w", c.Revision, err)
 	}
 	return nil

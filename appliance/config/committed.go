@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 
 	"roost/appliance/linux"
 	"roost/appliance/spec"
@@ -21,6 +22,9 @@ type last struct {
 	spec.Config
 	Trial   bool  `json:"trial,omitempty"`   // its network was not seen to reach the site
 	Refused int64 `json:"refused,omitempty"` // revision after it that made the site unreachable
+
+	Peers []netip.AddrPort `json:"peers,omitempty"` // against which the network is tried
+	Cause string           `json:"cause,omitempty"` // why the refused one failed its trial; empty: the site was silent
 }
 
 // Committed returns the configuration that this machine uses: the last committed one or, where the running release

@@ -113,7 +113,7 @@ func merge(onto, patch document) document {
 // configuration that it writes.
 var unknownBefore = []string{
 	"kubernetes.registries", "kubernetes.kubelet", "kubernetes.oidc", "kubernetes.audit", "siteAddresses", "alarms",
-	"vote",
+	"vote", "kubernetes.podSecurity", "kubernetes.encryptForWitness",
 }
 
 // takeIn returns what differs from the site's configuration on a host for which an earlier release wrote one. In

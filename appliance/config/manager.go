@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -17,6 +18,9 @@ type Config struct {
 	Host    string       // id of the controller; empty where there is none yet, as on a seed
 	Founded *spec.Config // as the controller was installed
 	Log     *slog.Logger // nil: silent
+
+	// Restarts lists the units of components that restart on a host between two configurations; nil: none do.
+	Restarts func(h *api.Host, before, after *spec.Config) []api.ConfigRestart
 }
 
 // Manager derives the configurations of hosts from the site's.

@@ -102,7 +102,7 @@ func TestSite(t *testing.T) {
 	}
 
 	second, err := o.change(func(c *spec.SiteConfig) {
-		c.DNS, c.AuthorizedKeys = servers("10.0.0.2"), []string{"ssh-ed25519 AAAA ann"}
+		c.DNS, c.AuthorizedKeys = servers("10.0.0.2"), []string{annKey}
 	})
 	if err != nil || second.Revision <= first.Revision {
 		t.Fatalf("got %+v, %v", second, err)

@@ -44,6 +44,23 @@ func Render(c *spec.Config) []File {
 	return append(files, resources(&c.Resources)...)
 }
 
+// service is a unit of the operating system that reads generated files.
+type service struct {
+	unit, dir  string
+	action     string // that makes it read them
+	interrupts string // while it takes in new files
+}
+
+const networkd = "systemd-networkd.service"
+
+func services() []service {
+	return []service{
+		{networkd, "etc/systemd/network/", "reload", "connections over the interfaces that change, for some seconds"},
+		{"systemd-resolved.service", "etc/systemd/resolved.conf.d/", "reload", "name lookups, for a moment"},
+		{"systemd-timesyncd.service", "etc/systemd/timesyncd.conf.d/", "restart", "time synchronisation, for a moment"},
+	}
+}
+
 // optional returns patterns of network files that not every configuration has. Those that [Render] does not return are
 // removed.
 func optional() []string {
@@ -91,15 +108,23 @@ func network(i *spec.Interface, siteAddresses []string) string {
 	if i.DHCP {
 		b.WriteString("DHCP=yes\n")
 	}
+	var sections string // that follow [Network]
 	for _, a := range i.Addresses {
-		fmt.Fprintf(&b, "Address=%s\n", a)
+		if i.DHCP { // it stays reachable if another machine has the address; see withFallback
+			sections += fmt.Sprintf("\n[Address]\nAddress=%s\nDuplicateAddressDetection=both\n", a)
+		} else {
+			fmt.Fprintf(&b, "Address=%s\n", a)
+		}
 	}
-	if i.Gateway != "" {
+	if i.GatewayOnLink() {
+		sections += fmt.Sprintf("\n[Route]\nGateway=%s\nGatewayOnLink=yes\n", i.Gateway)
+	} else if i.Gateway != "" {
 		fmt.Fprintf(&b, "Gateway=%s\n", i.Gateway)
 	}
 	if !i.DHCP && i.HoldsSiteAddress(siteAddresses) {
 		b.WriteString(keepSiteAddress)
 	}
+	b.WriteString(sections)
 	if i.DHCP {
 		b.WriteString("\n" + dhcpSection)
 	}

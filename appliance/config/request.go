@@ -1,10 +1,9 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"maps"
-	"net"
-	"net/url"
 	"reflect"
 	"slices"
 	"strings"
@@ -31,8 +30,31 @@ func (m *Manager) Show(ctx context.Context, host string) (c *spec.Config, err er
 // refused, unless it names none, or says what that one says already. Where it differs from the site's configuration,
 // the host has values of its own from now on.
 func (m *Manager) Change(ctx context.Context, by store.Actor, host string, want *spec.Config) (*spec.Config, error) {
-	return m.change(ctx, by, host, func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
+	return m.change(ctx, by, host, replacing(want))
+}
+
+// Plan returns what [Manager.Change] would do, and refuses what that would refuse.
+func (m *Manager) Plan(ctx context.Context, host string, want *spec.Config) (*api.ConfigPlan, error) {
+	return m.planChange(ctx, host, replacing(want))
+}
+
+// Follow gives up a host's own values of some fields for those of its site.
+func (m *Manager) Follow(ctx context.Context, by store.Actor, host string, fields []string) (*spec.Config, error) {
+	return m.change(ctx, by, host, m.following(fields))
+}
+
+// PlanFollow returns what [Manager.Follow] would do, and refuses what that would refuse.
+func (m *Manager) PlanFollow(ctx context.Context, host string, fields []string) (*api.ConfigPlan, error) {
+	return m.planChange(ctx, host, m.following(fields))
+}
+
+// hostSource returns the wanted configuration of a host, with passwords.
+type hostSource func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error)
+
+func replacing(want *spec.Config) hostSource {
+	return func(_ *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
 		wanted := *want
+		wanted.Hostname = cmp.Or(wanted.Hostname, have.Hostname)
 		if wanted.SiteAddresses == nil { // a command of an earlier release does not know them
 			wanted.SiteAddresses = have.SiteAddresses
 		}
@@ -56,15 +78,14 @@ func (m *Manager) Change(ctx context.Context, by store.Actor, host string, want 
 				"change its addresses with 'roost site config --edit'", h.Name)
 		}
 		return kept, nil
-	})
+	}
 }
 
-// Follow gives up a host's own values of some fields for those of its site.
-func (m *Manager) Follow(ctx context.Context, by store.Actor, host string, fields []string) (*spec.Config, error) {
-	if len(fields) == 0 {
-		return nil, api.Invalid.Errorf("cannot let host %s follow its site: want fields, or all", host)
-	}
-	return m.change(ctx, by, host, func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
+func (m *Manager) following(fields []string) hostSource {
+	return func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
+		if len(fields) == 0 {
+			return nil, api.Invalid.Errorf("cannot let host %s follow its site: want fields, or all", h.Name)
+		}
 		site := m.site(tx)
 		if site == nil {
 			return nil, errNoSite
@@ -87,43 +108,70 @@ func (m *Manager) Follow(ctx context.Context, by store.Actor, host string, field
 			put(tx, h.ID, have, have, site.Revision, patch) // where it had the site's value already, too
 		}
 		return next, err
+	}
+}
+
+// proposeChange returns a host's present configuration and the wanted one, if the host can have that.
+func (m *Manager) proposeChange(
+	tx *store.Tx, host string, want hostSource,
+) (h *api.Host, have, next *spec.Config, err error) {
+	if h, have, err = find(tx, host); err != nil {
+		return nil, nil, nil, err
+	}
+	if changed, err := m.settle(tx, h.ID); changed && err == nil {
+		have = store.Configs().Get(tx, h.ID)
+	}
+	wanted, err := want(tx, h, have)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	next = new(*wanted)
+	if next.Schema = 1; same(next, have) {
+		return h, have, next, nil
+	}
+	site := &spec.SiteConfig{}
+	if current := m.site(tx); current != nil {
+		site = current.Config
+	}
+	if err := fits(tx, h, have, next, site); err != nil {
+		return nil, nil, nil, err
+	}
+	if err := next.Spares(site.Addresses); err != nil {
+		return nil, nil, nil, api.Invalid.Errorf("cannot configure host %s: %v", h.Name, err)
+	}
+	return h, have, next, nil
+}
+
+func (m *Manager) planChange(ctx context.Context, host string, want hostSource) (out *api.ConfigPlan, err error) {
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		h, have, next, err := m.proposeChange(tx, host, want)
+		if err != nil {
+			return err
+		}
+		site := shared(next.Shared()) // where there is no site, nothing differs from it
+		if current := m.site(tx); current != nil {
+			site = shared(current.Config)
+		}
+		plan := m.planHost(h, have, next, differ(site, variable(next)), site)
+		plan.Warnings = slices.Concat(plan.Warnings, subnetWarnings(members(tx), h, have, next), next.Problems())
+		out = &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{plan}}
+		return nil
 	})
+	return out, err
 }
 
 // change gives a host the configuration that want returns, if the host can have it.
-func (m *Manager) change(
-	ctx context.Context, by store.Actor, host string,
-	want func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error),
-) (*spec.Config, error) {
+func (m *Manager) change(ctx context.Context, by store.Actor, host string, want hostSource) (*spec.Config, error) {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		h, have, err := find(tx, host)
-		if err != nil {
+		h, have, next, err := m.proposeChange(tx, host, want)
+		if err != nil || same(next, have) {
 			return err
 		}
-		if changed, err := m.settle(tx, h.ID); changed && err == nil {
-			have = store.Configs().Get(tx, h.ID)
+		store.Configs().PutAs(tx, h.ID, next)
+		if site := store.SiteRevisions().Last(tx); site != nil {
+			put(tx, h.ID, next, next, site.Revision, differ(shared(site.Config), variable(next)))
 		}
-		wanted, err := want(tx, h, have)
-		if err != nil {
-			return err
-		}
-		next := *wanted
-		next.Schema = 1
-		if !same(&next, have) {
-			if err := fits(tx, h, have, &next); err != nil {
-				return err
-			}
-			if site := store.SiteRevisions().Last(tx); site != nil {
-				if err := next.Spares(site.Config.Addresses); err != nil {
-					return api.Invalid.Errorf("cannot configure host %s: %v", h.Name, err)
-				}
-			}
-			store.Configs().PutAs(tx, h.ID, &next)
-			if site := store.SiteRevisions().Last(tx); site != nil {
-				put(tx, h.ID, &next, &next, site.Revision, differ(shared(site.Config), variable(&next)))
-			}
-			tx.Audit(by, "configure host", "host/"+h.ID, "name "+h.Name)
-		}
+		tx.Audit(by, "configure host", "host/"+h.ID, "name "+h.Name)
 		return nil
 	})
 	if err != nil {
@@ -132,10 +180,14 @@ func (m *Manager) change(
 	return m.Show(ctx, host)
 }
 
-// fits refuses a configuration that a host cannot have in the place of the one that it has.
-func fits(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
+// fits refuses a configuration that a host cannot have in the place of the one that it has. The values of the site's
+// configuration have been checked already.
+func fits(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.SiteConfig) error {
 	if err := next.Validate(); err != nil {
 		return api.Invalid.Wrap(err)
+	}
+	if err := refuseAdded(next.Problems(), have.Problems(), site.Host().Problems()); err != nil {
+		return err
 	}
 	if err := catalogue.Check(next.Alarms, have.Alarms); err != nil {
 		return api.Invalid.Wrap(err)
@@ -160,25 +212,18 @@ const leastMemory = 2 << 30
 // reachable refuses changes after which the host would not be heard of again, and could not be given another
 // configuration.
 func reachable(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
-	if site := store.Sites().Get(tx, "site"); site != nil {
-		for _, controller := range site.Controllers {
-			u, err := url.Parse(controller)
-			if err == nil && have.Has(u.Hostname()) && !next.Has(u.Hostname()) {
-				return api.Invalid.Errorf("cannot configure host %s: it must keep the address %s, at which all hosts look for their site", h.Name, u.Hostname())
-			}
-		}
+	if err := checkKeepsEndpoint(tx, h, have, next); err != nil {
+		return err
+	}
+	if err := checkAddressesFree(tx, h, have, next); err != nil {
+		return err
 	}
 	machine := store.Inventories().Get(tx, h.ID)
 	if machine == nil {
 		return nil
 	}
-	if !reflect.DeepEqual(next.Interfaces, have.Interfaces) {
-		for _, i := range next.Interfaces {
-			if mac, err := net.ParseMAC(i.MAC); err != nil || !slices.Contains(machine.MACs(), mac.String()) {
-				return api.Invalid.Errorf("cannot configure host %s: it has no interface %s, only %s",
-					h.Name, i.MAC, strings.Join(machine.MACs(), ", "))
-			}
-		}
+	if err := checkInterfaces(machine, have, next); err != nil {
+		return api.Invalid.Errorf("cannot configure host %s: %v", h.Name, err)
 	}
 	if !reflect.DeepEqual(next.Resources, have.Resources) {
 		if err := machine.Fits(&next.Resources, leastMemory); err != nil {

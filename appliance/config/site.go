@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/fault/catalogue"
@@ -15,6 +16,8 @@ import (
 
 // keptRevisions of the site's configuration are enough to go back, and few enough to be read at once.
 const keptRevisions = 50
+
+const deriveTimeout = time.Minute
 
 var errNoSite = api.NotFound.Errorf("cannot find configuration of the site: it has no controller yet")
 
@@ -87,10 +90,13 @@ func given(want *spec.SiteConfig) source {
 			return nil, api.Conflict.Errorf(
 				"cannot configure site: its configuration was changed meanwhile; take the new one and change that")
 		}
+		if err == nil {
+			err = kept.Host().Validate()
+		}
 		if err != nil {
 			return nil, api.Invalid.Wrap(err)
 		}
-		return kept, nil
+		return kept, refuseAdded(kept.Host().Problems(), have.Config.Host().Problems())
 	}
 }
 
@@ -131,7 +137,10 @@ func (m *Manager) changeSite(ctx context.Context, by store.Actor, note string, w
 	if err := m.write(ctx, by, note, want); err != nil {
 		return nil, err
 	}
-	if err := m.Ensure(ctx); err != nil { // Run tries again
+	// The change is committed: hosts get it whether or not the client still waits.
+	deriving, cancel := context.WithTimeout(context.WithoutCancel(ctx), deriveTimeout)
+	defer cancel()
+	if err := m.Ensure(deriving); err != nil { // the control plane tries again
 		m.config.Log.Error("cannot derive configurations of hosts", "error", err)
 	}
 	return m.ShowSite(ctx, 0)
@@ -179,14 +188,12 @@ func (m *Manager) propose(tx *store.Tx, want source) (*spec.SiteRevision, *spec.
 	if err := catalogue.Check(next.Alarms, have.Config.Alarms); err != nil {
 		return nil, nil, nil, api.Invalid.Wrap(err)
 	}
-	hosts := store.Hosts().List(tx)
-	slices.SortFunc(hosts, func(a, b *api.Host) int { return strings.Compare(a.Name, b.Name) })
+	hosts := members(tx)
 	for _, h := range hosts {
-		config := store.Configs().Get(tx, h.ID)
-		if config == nil {
+		if h.config == nil {
 			continue
 		}
-		host, err := m.proposeHost(tx, h, config, &next)
+		host, err := m.proposeHost(tx, h.Host, h.config, &next)
 		if err != nil {
 			return nil, nil, nil, err
 		}
@@ -199,8 +206,13 @@ func (m *Manager) propose(tx *store.Tx, want source) (*spec.SiteRevision, *spec.
 		if err := keepsKubernetes(have.Config.Kubernetes, next.Kubernetes); err != nil {
 			return nil, nil, nil, err
 		}
+		if err := checkSiteAddressesFree(hosts, have.Config, &next); err != nil {
+			return nil, nil, nil, err
+		}
 		err = keepsDisks(have.Config.Ceph, next.Ceph, len(plan.Hosts))
 	}
+	plan.Changes = siteChanges(have.Config, &next)
+	plan.Warnings = append(addressWarnings(tx, hosts, have.Config, &next), next.Host().Problems()...)
 	return have, &next, plan, err
 }
 
@@ -214,17 +226,14 @@ func (m *Manager) proposeHost(
 		return nil, err
 	}
 	if !same(next, have) {
-		if err := fits(tx, h, have, next); err != nil {
+		if err := fits(tx, h, have, next, site); err != nil {
 			return nil, api.Invalid.Errorf("cannot configure site: host %s cannot follow: %v", h.Name, err)
 		}
 	}
 	if err := next.Spares(site.Addresses); err != nil {
 		return nil, api.Invalid.Wrap(err)
 	}
-	return &api.HostConfigPlan{
-		ID: h.ID, Name: h.Name,
-		Changes: changes(toDocument(have), toDocument(next)), Own: own(patch, shared(site)),
-	}, nil
+	return new(m.planHost(h, have, next, patch, shared(site))), nil
 }
 
 // keepsDisks refuses to wipe a disk on every host of the site by one line, which may be meant for one host.

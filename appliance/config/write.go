@@ -18,8 +18,32 @@ func Write(root string, c *spec.Config, values map[string]string, log *slog.Logg
 	return errors.Join(writeFiles(root, c), writeTemplates(root, c, values, log))
 }
 
-// writeFiles replaces files: some of the image, and those that the initrd wrote, cannot be written to. /etc is
-// volatile, so an interrupted write is repeated at the next boot.
+// Update writes the files of a configuration on a running machine, and returns the units that have to read them again.
+// systemd-networkd is always among them: it reconfigures only the interfaces whose files were replaced.
+func Update(root string, c *spec.Config, values map[string]string, log *slog.Logger) (units []string, err error) {
+	before := map[string]string{}
+	for _, s := range services() {
+		before[s.unit] = dropInOf(root, s)
+	}
+	if err := Write(root, c, values, log); err != nil {
+		return nil, err
+	}
+	for _, s := range services() {
+		if s.unit == networkd || dropInOf(root, s) != before[s.unit] {
+			units = append(units, s.unit)
+		}
+	}
+	return units, nil
+}
+
+// dropInOf returns the generated settings of a service; empty if there are none.
+func dropInOf(root string, s service) string {
+	text, _ := os.ReadFile(filepath.Join(root, s.dir, "roost.conf"))
+	return string(text)
+}
+
+// writeFiles replaces the files that differ: some of the image, and those that the initrd wrote, cannot be written to.
+// /etc is volatile, so an interrupted write is repeated at the next boot.
 func writeFiles(root string, c *spec.Config) error {
 	if err := c.Validate(); err != nil {
 		return err
@@ -28,11 +52,23 @@ func writeFiles(root string, c *spec.Config) error {
 	for _, file := range Render(c) {
 		path := filepath.Join(root, file.Path)
 		wanted[path] = true
+		if isWritten(path, file) {
+			continue
+		}
 		if err := linux.Replace(path, []byte(file.Text), fs.FileMode(file.Mode)); err != nil {
 			return err
 		}
 	}
 	return removeFormer(root, wanted)
+}
+
+func isWritten(path string, file File) bool {
+	info, err := os.Lstat(path)
+	if err != nil || info.Mode() != fs.FileMode(file.Mode) {
+		return false
+	}
+	text, err := os.ReadFile(path)
+	return err == nil && string(text) == file.Text
 }
 
 // removeFormer removes network files of the configuration before that this one does not have.

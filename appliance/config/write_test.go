@@ -1,6 +1,8 @@
 package config
 
 import (
+	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -41,5 +43,23 @@ func TestConfigurationReplacesAnother(t *testing.T) {
 		if got != test.want {
 			t.Errorf("got %s, want %s", got, test.want)
 		}
+	}
+}
+
+// TestUpdate disturbs only the services whose files change.
+func TestUpdate(t *testing.T) {
+	root, c := t.TempDir(), &spec.Config{Interfaces: static(1, "10.77.0.2/24"), NTP: servers("a"), DNS: servers("::1")}
+	update := func() (string, os.FileInfo) {
+		units, err := Update(root, c, nil, slog.New(slog.DiscardHandler))
+		info, missing := os.Stat(filepath.Join(root, "etc/systemd/network/10-roost-00.network"))
+		if err != nil || missing != nil {
+			t.Fatal(err, missing)
+		}
+		return strings.Join(units, " "), info
+	}
+	_, before := update()
+	c.NTP = nil
+	if units, after := update(); units != networkd+" systemd-timesyncd.service" || !os.SameFile(before, after) {
+		t.Errorf("units %q; the network file is the same: %v", units, os.SameFile(before, after))
 	}
 }

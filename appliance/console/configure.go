@@ -32,6 +32,8 @@ type draft struct {
 
 	Differences []difference
 	Kept        []string
+	Restarts    []string
+	Warnings    []string
 	Later       bool   // it differs, but changes nothing on the hosts that there are
 	Seal        string // names what it does, so that nobody agrees to something else than they read
 	Changed     bool
@@ -216,7 +218,7 @@ func (p *page) weigh(d *draft) error {
 	if err != nil {
 		return err
 	}
-	d.Differences, d.Kept = differences(plan), kept(plan)
+	d.Differences, d.Kept, d.Restarts, d.Warnings = differences(plan), kept(plan), restarts(plan), planWarnings(plan)
 	if backups := ofBackups(have.Backup, d.want.Backup); backups != nil {
 		d.Differences = append(d.Differences, *backups)
 	}
@@ -241,7 +243,8 @@ func ofBackups(have, want *spec.BackupTarget) *difference {
 }
 
 func (d *draft) seal() {
-	text, _ := json.Marshal([]any{d.Differences, d.Kept, d.Later, d.Revision}) // of texts, which does not fail
+	// of texts, which does not fail
+	text, _ := json.Marshal([]any{d.Differences, d.Kept, d.Restarts, d.Warnings, d.Later, d.Revision})
 	sum := sha256.Sum256(text)
 	d.Seal = hex.EncodeToString(sum[:8])
 }
@@ -341,8 +344,8 @@ func returningTo(p *page) (*effect, error) {
 		return nil, err
 	}
 	e := &effect{
-		Stays: kept(&plan),
-		Undo:  fmt.Sprintf("Return to revision %d, which holds now.", plan.Revision),
+		Doubts: planWarnings(&plan), Stops: restarts(&plan), Stays: kept(&plan),
+		Undo: fmt.Sprintf("Return to revision %d, which holds now.", plan.Revision),
 	}
 	for _, d := range differences(&plan) {
 		before, after := join(orElse(d.Before, "not set")), join(orElse(d.After, "not set"))

@@ -89,6 +89,26 @@ func TestConfigure(t *testing.T) {
 	}
 }
 
+// TestPlanWarns shows the warnings and restarts of a plan before the button.
+func TestPlanWarns(t *testing.T) {
+	h := healthy()
+	h.answers["POST /v1/site/config/plan"] = &api.ConfigPlan{
+		Revision: 14, Warnings: []string{"The site stops answering at 10.0.0.100."},
+		Hosts: []api.HostConfigPlan{{
+			Name: "c0", Changes: []api.FieldChange{{Field: "siteAddresses", Before: []any{"10.0.0.100/24"}}},
+			Restarts: []api.ConfigRestart{{Unit: "kube-apiserver.service", Action: "restart", Interrupts: "the API"}},
+		}},
+	}
+	page := press(h, "/configuration/edit", url.Values{"revision": {"14"}, "setting": {"addresses"}}).Body.String()
+	for _, want := range []string{
+		"stops answering at 10.0.0.100", "On c0: restart kube-apiserver.service, which interrupts the API",
+	} {
+		if !strings.Contains(page, want) || strings.Contains(page, "Nothing restarts") {
+			t.Errorf("there is no %q in %s", want, page)
+		}
+	}
+}
+
 // TestLaterHosts: what all hosts have differently can be changed all the same, for those that join.
 func TestLaterHosts(t *testing.T) {
 	h := healthy()

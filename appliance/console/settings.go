@@ -166,14 +166,44 @@ func (p *page) Kept() ([]string, error) {
 
 func kept(plan *api.ConfigPlan) (out []string) {
 	for _, h := range plan.Hosts {
-		if len(h.Own) == 0 {
-			continue
-		}
-		var names []string
+		var own, removed []string
 		for _, field := range h.Own {
-			names = append(names, fieldName(field))
+			if slices.Contains(h.Removed, field) {
+				removed = append(removed, fieldName(field))
+			} else {
+				own = append(own, fieldName(field))
+			}
 		}
-		out = append(out, h.Name+" has values of its own, and keeps them: "+join(names))
+		if len(own) > 0 {
+			out = append(out, h.Name+" has values of its own, and keeps them: "+join(own))
+		}
+		if len(removed) > 0 {
+			out = append(out, h.Name+" has these values of the site removed: "+join(removed))
+		}
+	}
+	return out
+}
+
+// restarts returns each restart of a plan once, with its hosts.
+func restarts(plan *api.ConfigPlan) (out []string) {
+	lines, hosts := plan.ByHosts(func(h *api.HostConfigPlan) (lines []string) {
+		for _, r := range h.Restarts {
+			lines = append(lines, r.String())
+		}
+		return lines
+	})
+	for _, line := range lines {
+		out = append(out, "On "+some(hosts[line])+": "+line)
+	}
+	return out
+}
+
+// planWarnings returns the warnings of a plan: those about the site, then each of the others once, with its hosts.
+func planWarnings(plan *api.ConfigPlan) []string {
+	out := slices.Clone(plan.Warnings)
+	lines, hosts := plan.ByHosts(func(h *api.HostConfigPlan) []string { return h.Warnings })
+	for _, line := range lines {
+		out = append(out, "On "+some(hosts[line])+": "+line)
 	}
 	return out
 }
@@ -280,13 +310,17 @@ func meaning(c api.FieldChange) string {
 		case rest == "" && c.After == nil:
 			return service + " stops there, with all that runs in it."
 		}
-		return "Programs of " + service + " that read it restart there, within seconds."
+		return service + " applies it there, within seconds."
+	case "siteAddresses":
+		return "The active controller answers at these addresses, and at no others of the site, within seconds."
+	case "dns":
+		return "The resolver reads it within seconds."
 	case "ntp":
-		return "The time service restarts. Nothing else does."
+		return "The time service restarts."
 	case "processors", "hugePages":
 		return "It holds from the next restart of the host on. No host restarts by itself."
 	case "authorizedKeys":
 		return "It holds from the next login on."
 	}
-	return "It holds within seconds. Nothing restarts."
+	return "It holds within seconds."
 }

@@ -250,6 +250,9 @@ func (m *Manager) assign(
 	if err := config.Validate(); err != nil {
 		return api.Invalid.Wrap(err)
 	}
+	if err := checkAddresses(tx, config, others); err != nil {
+		return err
+	}
 	if err := inventory.Fits(&config.Resources, needs.Memory); err != nil {
 		return &api.Problem{
 			Kind:   api.Invalid,

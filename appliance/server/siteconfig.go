@@ -24,6 +24,10 @@ func (s *Server) siteConfigRoutes() []route {
 			s.planReturn),
 		on(post, "/v1/site/config/revisions/{revision}/restore", operator, "return to configuration of site",
 			s.returnSite),
+		on(post, "/v1/hosts/{host}/config/plan", reader, "plan configuration of host", s.planHost).
+			atMost(siteConfigLimit),
+		on(post, "/v1/hosts/{host}/config/follow/plan", reader, "plan return of host to values of site", s.planFollow),
+		on(get, "/v1/node/peers", node, "list endpoints for a network trial", s.trialPeers),
 	}
 }
 
@@ -70,4 +74,16 @@ func (s *Server) returnSite(c *call, _ *nothing) (*spec.SiteConfig, error) {
 
 func (s *Server) followSite(c *call, in *api.FollowRequest) (*spec.Config, error) {
 	return s.config.Configs.Follow(c.ctx, c.by, c.path("host"), in.Fields)
+}
+
+func (s *Server) planHost(c *call, in *spec.Config) (*api.ConfigPlan, error) {
+	return s.config.Configs.Plan(c.ctx, c.path("host"), in)
+}
+
+func (s *Server) planFollow(c *call, in *api.FollowRequest) (*api.ConfigPlan, error) {
+	return s.config.Configs.PlanFollow(c.ctx, c.path("host"), in.Fields)
+}
+
+func (s *Server) trialPeers(c *call, _ *nothing) (*api.List[string], error) {
+	return s.config.Configs.Peers(c.ctx, c.caller.ID)
 }

@@ -46,8 +46,9 @@ type Interface struct {
 	Kept bool `json:"kept,omitempty"`
 }
 
-// Validate checks all that can be checked without the host. It is the one judge of configurations: for the operator
-// before anything is written, for the site before it keeps one, and for the host before it takes one up.
+// Validate checks that a configuration can be applied: for the operator before anything is written, for the site before
+// it keeps one, and for the host before it takes one up. It must accept all that released versions stored; stricter
+// rules belong to [Config.Problems].
 func (c *Config) Validate() error {
 	if err := CheckName(c.Hostname); err != nil {
 		return err

@@ -11,9 +11,11 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/test/e2e"
+	"roost/test/lab"
 )
 
 // TestCutOff gives a worker an address at which it cannot reach its site: it returns to the one before by itself.
+// Then both hosts get an MTU that their switch does not allow.
 func TestCutOff(t *testing.T) {
 	s := start(t, "cut-off")
 	s.BuildEdge()
@@ -21,6 +23,9 @@ func TestCutOff(t *testing.T) {
 	s.InstallPair()
 	s.Step("a new address does not reach the site: the worker goes back to the one before", s.cutOff)
 	s.Step("another does", s.readdress)
+	s.Step("the worker takes an MTU of 9000, which the controller does not use toward it", s.jumboWorker)
+	s.Step("the controller takes it too, loses full-size packets, and restores its MTU", s.jumboController)
+	s.Step("without mtu the worker has its original one again", s.plainWorker)
 }
 
 func (s *site) address(ctx context.Context, address string) error {
@@ -44,7 +49,7 @@ func (s *site) cutOff(ctx context.Context) error {
 		return err
 	}
 	_, err := s.AwaitHost(ctx, "worker-0", func(h *api.Host) error {
-		if !strings.Contains(h.Reason, "cut this host off") {
+		if !strings.Contains(h.Reason, "was rolled back") {
 			return fmt.Errorf("it is %s: %q", h.Availability, h.Reason)
 		}
 		if h.Availability != api.Available {
@@ -70,4 +75,50 @@ func (s *site) readdress(ctx context.Context) error {
 		return e2e.Serving(h)
 	})
 	return err
+}
+
+func (s *site) setMTU(ctx context.Context, host string, mtu int) error {
+	return s.ChangeHost(ctx, host, func(c *spec.Config) { c.Interfaces[0].MTU = mtu })
+}
+
+// awaitMTU waits until a host has no network on trial, and its NIC has an MTU.
+func (s *site) awaitMTU(ctx context.Context, host string, m *lab.Machine, mtu int) error {
+	_, err := s.AwaitHost(ctx, host, func(*api.Host) error {
+		_, err := s.Exec(ctx, m, fmt.Sprintf(
+			`! grep '"trial"' /var/lib/roost/config.json && ip link show eth0 | grep 'mtu %d '`, mtu))
+		return err
+	})
+	return err
+}
+
+func (s *site) jumboWorker(ctx context.Context) error {
+	if err := s.setMTU(ctx, "worker-0", 9000); err != nil {
+		return err
+	}
+	return s.awaitMTU(ctx, "worker-0", s.Worker, 9000)
+}
+
+// jumboController changes the active controller, which always reaches itself. The ports of the lab stay at 1500.
+func (s *site) jumboController(ctx context.Context) error {
+	s.AllowIdle(5 * time.Minute)
+	if err := s.setMTU(ctx, "controller-0", 9000); err != nil {
+		return err
+	}
+	_, err := s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
+		if !strings.Contains(h.Reason, "was rolled back") || !strings.Contains(h.Reason, "not full-size ones") {
+			return fmt.Errorf("it is %s: %q", h.Availability, h.Reason)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return s.awaitMTU(ctx, "controller-0", s.Controller, 1500)
+}
+
+func (s *site) plainWorker(ctx context.Context) error {
+	if err := s.setMTU(ctx, "worker-0", 0); err != nil {
+		return err
+	}
+	return s.awaitMTU(ctx, "worker-0", s.Worker, 1500)
 }

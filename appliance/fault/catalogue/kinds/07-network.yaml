@@ -16,6 +16,19 @@
       holds: last
       covers: true
 
+    - id: interface-missing
+      title: Configured network interface is missing
+      entity: host/link
+      severity: major
+      after: 1m
+      means: The host's configuration names a MAC address that none of its network interfaces has.
+      effect: A host that cannot reach the site falls back to DHCP on its other interfaces.
+      remedy:
+        - do: If the interface was replaced, enter the new MAC address under interfaces and provisioning.
+          run: roost host config HOST --edit
+        - do: If it was not, reseat or replace the network adapter.
+      holds: last
+
     - id: link-unstable
       title: Network cable keeps losing its signal
       entity: host/link

@@ -1,0 +1,74 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"roost/appliance/api"
+)
+
+// What [Client.CheckPath] sends and reads: several jumbo frames each way.
+const (
+	pathPadding = 24 << 10 // controllers accept headers of 32 KiB
+	pathAnswer  = 64 << 10 // the TLS records of an answer start small, and reach 12 KiB by then
+)
+
+// CheckPath opens a new connection to the controller that answered last, exchanges full-size packets with it in both
+// directions, and returns its address. It uses only what every release serves: it asks for the description of the API,
+// with a large header.
+func (c *Client) CheckPath(ctx context.Context) (controller netip.Addr, err error) {
+	request, err := http.NewRequest(http.MethodGet, c.URL()+"/v1/openapi.json", nil)
+	if err != nil {
+		return controller, err
+	}
+	request.Header.Set("User-Agent", c.agent)
+	request.Header.Set("Roost-Padding", strings.Repeat("0", pathPadding))
+	var message bytes.Buffer // written at once: pieces would become small segments
+	if err := request.Write(&message); err != nil {
+		return controller, err
+	}
+	conf := c.tls.Clone()
+	conf.DynamicRecordSizingDisabled = true
+	conn, err := c.controllers.secure(ctx, conf, request.URL.Host)
+	if err != nil {
+		return controller, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	var response *http.Response
+	if _, err = conn.Write(message.Bytes()); err == nil {
+		response, err = http.ReadResponse(bufio.NewReader(conn), request)
+	}
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = problem(response)
+	}
+	if err == nil {
+		_, err = io.Copy(io.Discard, io.LimitReader(response.Body, pathAnswer))
+	}
+	if ctx.Err() != nil {
+		return controller, fmt.Errorf("no answer from %s", request.URL.Host)
+	}
+	remote, _ := netip.ParseAddrPort(conn.RemoteAddr().String()) // of a dialer that is not TCP: none
+	return remote.Addr().Unmap(), err
+}
+
+// Peers returns endpoints of the other hosts that are online. Under a controller of an earlier release, which does not
+// list them, they are those of the controllers.
+func (c *Client) Peers(ctx context.Context) (peers []netip.AddrPort, err error) {
+	endpoints, _, err := list[string](ctx, c, "/v1/node/peers")
+	if api.NotFound.In(err) {
+		endpoints, err = c.controllers.places(), nil
+	}
+	for _, text := range endpoints {
+		if peer, err := netip.ParseAddrPort(text); err == nil {
+			peers = append(peers, peer)
+		}
+	}
+	return peers, err
+}

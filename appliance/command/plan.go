@@ -1,0 +1,114 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+)
+
+// printPlan prints each change, restart and warning once, with the hosts that it concerns, then the values in which
+// hosts differ from the site.
+func printPlan(w io.Writer, plan *api.ConfigPlan, format string) error {
+	if format != "table" {
+		return Table{Value: plan}.Print(w, format)
+	}
+	section := func(of func(*api.HostConfigPlan) []string) int {
+		lines, hosts := plan.ByHosts(of)
+		for _, line := range lines {
+			fmt.Fprintf(w, "%s\n    on %s\n", line, strings.Join(hosts[line], ", "))
+		}
+		return len(lines)
+	}
+	for _, change := range plan.Changes {
+		fmt.Fprintf(w, "%s\n    for the site\n", describe(change))
+	}
+	changes := section(func(h *api.HostConfigPlan) []string { return linesOf(h.Changes, describe) })
+	if changes == 0 {
+		fmt.Fprintln(w, "Nothing changes on any host.")
+	}
+	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Restarts, api.ConfigRestart.String) })
+	warning := func(text string) string { return "Warning: " + text }
+	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Warnings, warning) })
+	for _, line := range append(linesOf(plan.Warnings, warning), keptLines(plan)...) {
+		fmt.Fprintln(w, line)
+	}
+	return nil
+}
+
+func linesOf[T any](items []T, line func(T) string) (lines []string) {
+	for _, item := range items {
+		lines = append(lines, line(item))
+	}
+	return lines
+}
+
+// describe formats a change. If a list is too long for one line, the items that it loses and gains follow in full.
+func describe(change api.FieldChange) string {
+	before, after := inShort(change.Before), inShort(change.After)
+	var items string
+	if before != asJSON(change.Before) || after != asJSON(change.After) {
+		items = onlyIn(change.Before, change.After, "removed") + onlyIn(change.After, change.Before, "added")
+	}
+	switch {
+	case change.After == nil:
+		return fmt.Sprintf("%s: %s is removed%s", change.Field, before, items)
+	case change.Before == nil:
+		return fmt.Sprintf("%s: %s%s", change.Field, after, items)
+	case items != "":
+		return change.Field + ":" + items
+	case before == after: // they differ in a password, or after the part that is shown
+		return fmt.Sprintf("%s: changes within %s", change.Field, after)
+	}
+	return fmt.Sprintf("%s: %s instead of %s", change.Field, after, before)
+}
+
+// onlyIn returns a line for each item of a list that the other does not have.
+func onlyIn(list, other any, label string) (text string) {
+	items, _ := list.([]any)
+	others, _ := other.([]any)
+	for _, item := range items {
+		if !slices.ContainsFunc(others, func(o any) bool { return reflect.DeepEqual(item, o) }) {
+			text += "\n    " + label + " " + asJSON(item)
+		}
+	}
+	return text
+}
+
+func asJSON(value any) string {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return "?"
+	}
+	return string(text)
+}
+
+// inShort formats a value as JSON and shortens it to one line.
+func inShort(value any) string {
+	const most = 100
+	text := asJSON(value)
+	if short := []rune(text); len(short) > most {
+		return string(short[:most]) + "…"
+	}
+	return text
+}
+
+// keptLines lists the hosts that differ from the site's configuration.
+func keptLines(plan *api.ConfigPlan) (lines []string) {
+	for _, h := range plan.Hosts {
+		own := slices.DeleteFunc(slices.Clone(h.Own), func(f string) bool { return slices.Contains(h.Removed, f) })
+		if len(own) > 0 {
+			lines = append(lines, fmt.Sprintf("%s keeps its own %s", h.Name, strings.Join(own, ", ")))
+		}
+		if len(h.Removed) > 0 {
+			lines = append(lines, fmt.Sprintf(
+				"%s has the site's %s removed; to restore: roost host config %s --follow %s",
+				h.Name, strings.Join(h.Removed, ", "), h.Name, strings.Join(h.Removed, ",")))
+		}
+	}
+	return lines
+}

@@ -1,0 +1,183 @@
+package config
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/fault/catalogue"
+	"roost/appliance/spec"
+)
+
+// Network is the network of the running machine; [Kernel] implements it.
+type Network interface {
+	NICs() ([]NIC, error)
+	SetMTU(nic NIC, mtu int) error
+	// Peers returns a TCP endpoint for each address of the other hosts that are online.
+	Peers(ctx context.Context) []netip.AddrPort
+	// Verify checks that the network of next, which has replaced that of former, carries the site's traffic.
+	Verify(ctx context.Context, former, next *spec.Config, peers []netip.AddrPort) error
+}
+
+// NIC is a wired network interface.
+type NIC struct {
+	Index   int
+	MAC     string // the permanent one
+	MTU     int
+	Carrier bool
+}
+
+// nics returns nil if they are unknown.
+func (a *Agent) nics() []NIC {
+	if a.Network == nil {
+		return nil
+	}
+	nics, err := a.Network.NICs()
+	if err != nil {
+		a.Log.Warn("cannot list network interfaces", "error", err)
+	}
+	return nics
+}
+
+// systemd-networkd leaves the MTU as it is when a file no longer sets one, and an explicit 1500 in every file would
+// override what drivers and hypervisors choose. So the agent records the original MTU of each NIC, and restores it.
+const (
+	mtuFile     = "config.mtu.json" // the original MTUs of NICs whose MTU is configured, by MAC address
+	ethernetMTU = 1500
+)
+
+func configuredMTU(c *spec.Config, nic NIC) int {
+	if i := interfaceOf(c, nic.MAC); i != nil {
+		return i.MTU
+	}
+	return 0
+}
+
+// recordMTUs stores and returns the original MTU of each NIC that has a configured one, now or in the next
+// configuration. before may be nil.
+func (a *Agent) recordMTUs(before, next *spec.Config, nics []NIC) (map[string]int, error) {
+	var stored map[string]int
+	if b, err := a.State.Read(mtuFile); err != nil || json.Unmarshal(b, &stored) != nil {
+		stored = nil
+	}
+	original := map[string]int{}
+	maps.Copy(original, stored)
+	for _, nic := range nics {
+		switch {
+		case original[nic.MAC] != 0:
+		case before != nil && configuredMTU(before, nic) != 0: // since the installation, or by an earlier release
+			original[nic.MAC] = ethernetMTU
+		case configuredMTU(next, nic) != 0:
+			original[nic.MAC] = nic.MTU
+		}
+	}
+	if maps.Equal(original, stored) {
+		return original, nil
+	}
+	return original, a.keep(mtuFile, original)
+}
+
+// restoreMTUs gives the NICs for which a configuration sets no MTU their original one.
+func (a *Agent) restoreMTUs(original map[string]int, c *spec.Config, nics []NIC) error {
+	var errs []error
+	recorded := len(original)
+	for _, nic := range nics {
+		if mtu := original[nic.MAC]; mtu != 0 && configuredMTU(c, nic) == 0 {
+			if err := a.Network.SetMTU(nic, mtu); err != nil {
+				errs = append(errs, fmt.Errorf("cannot restore MTU %d of interface %s: %w", mtu, nic.MAC, err))
+				continue
+			}
+			delete(original, nic.MAC)
+		}
+	}
+	if len(original) != recorded {
+		errs = append(errs, a.keep(mtuFile, original))
+	}
+	return errors.Join(errs...)
+}
+
+// fallbackDelay is how long the site must be silent before a host with a missing NIC uses its other ones. Drivers take
+// some seconds to find their NICs at boot.
+const fallbackDelay = 30 * time.Second
+
+// reviewNICs raises an alarm for each configured NIC that is missing, and starts, adjusts or ends the fallback.
+func (a *Agent) reviewNICs(ctx context.Context) {
+	nics := a.nics()
+	if len(nics) == 0 {
+		return
+	}
+	silent := min(time.Since(a.since), time.Since(a.heard)) >= fallbackDelay
+	wanted := withFallback(a.applied, nics)
+	if (silent || wanted == nil) && !reflect.DeepEqual(wanted, a.fallback) {
+		a.Log.Warn("the network interfaces have changed", "fallback", wanted != nil)
+		a.fallback = wanted
+		if err := a.apply(ctx, a.applied); err != nil {
+			a.note(err)
+		}
+	}
+	var wrong []api.Condition
+	for _, i := range missing(a.applied, nics) {
+		wrong = append(wrong, a.missingAlarm(canonicalMAC(i.MAC), nics))
+	}
+	a.Settle("interfaces", wrong)
+}
+
+func (a *Agent) missingAlarm(mac string, nics []NIC) api.Condition {
+	kind, _ := catalogue.Of(a.applied.Alarms, "interface-missing")
+	text := fmt.Sprintf("%s: interface %s of its configuration is missing", a.applied.Hostname, mac)
+	for _, nic := range spare(a.applied, nics) {
+		if a.fallback != nil && nic.Carrier {
+			text += "; it uses " + nic.MAC + " instead"
+		}
+	}
+	return api.Condition{
+		Kind: kind.ID, Entity: "host/" + a.Host + "/link/" + mac, Severity: api.Severity(kind.Severity), Text: text,
+		Next: "roost host config " + a.applied.Hostname + " --edit",
+	}
+}
+
+// missing returns the interfaces of a configuration that the machine does not have.
+func missing(c *spec.Config, nics []NIC) []spec.Interface {
+	return slices.DeleteFunc(slices.Clone(c.Interfaces), func(i spec.Interface) bool {
+		return slices.ContainsFunc(nics, func(nic NIC) bool { return nic.MAC == canonicalMAC(i.MAC) })
+	})
+}
+
+// spare returns the NICs that a configuration does not name.
+func spare(c *spec.Config, nics []NIC) []NIC {
+	return slices.DeleteFunc(slices.Clone(nics), func(nic NIC) bool { return interfaceOf(c, nic.MAC) != nil })
+}
+
+// withFallback returns the configuration for a machine that is missing a NIC; nil if it has all. Every spare NIC uses
+// DHCP. Where one NIC is missing and one spare has a carrier, that one also gets the static addresses: a controller
+// must have its address, and may itself be the only DHCP server. It takes none that another machine answers for,
+// because the disk may be a copy of one that still runs.
+func withFallback(c *spec.Config, nics []NIC) *spec.Config {
+	gone, spares := missing(c, nics), spare(c, nics)
+	if len(gone) == 0 || len(nics) == 0 {
+		return nil
+	}
+	connected := slices.DeleteFunc(slices.Clone(spares), func(nic NIC) bool { return !nic.Carrier })
+	out := *c
+	out.Interfaces = slices.Clone(c.Interfaces)
+	if len(gone) == 1 && len(connected) == 1 {
+		i := interfaceOf(&out, gone[0].MAC)
+		if out.Provisioning != "" && canonicalMAC(out.Provisioning) == canonicalMAC(i.MAC) {
+			out.Provisioning = connected[0].MAC
+		}
+		i.MAC, i.DHCP = connected[0].MAC, true
+	}
+	for _, nic := range spares {
+		if interfaceOf(&out, nic.MAC) == nil {
+			out.Interfaces = append(out.Interfaces, spec.Interface{MAC: nic.MAC, DHCP: true})
+		}
+	}
+	return &out
+}

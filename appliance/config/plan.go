@@ -1,0 +1,199 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// planHost describes what a host does when it gets the next configuration. patch is what differs in that from site.
+func (m *Manager) planHost(h *api.Host, have, next *spec.Config, patch, site document) api.HostConfigPlan {
+	before, after := toDocument(have), toDocument(next)
+	keyInterfaces(before, after)
+	plan := api.HostConfigPlan{ID: h.ID, Name: h.Name, Changes: changes(before, after), Own: own(patch, site)}
+	for _, field := range plan.Own {
+		if lookup(after, field) == nil {
+			plan.Removed = append(plan.Removed, field)
+		}
+	}
+	if len(plan.Changes) == 0 {
+		return plan
+	}
+	plan.Restarts = systemRestarts(have, next)
+	if m.config.Restarts != nil {
+		plan.Restarts = append(plan.Restarts, m.config.Restarts(h, have, next)...)
+	}
+	warn := func(applies bool, text string) {
+		if applies {
+			plan.Warnings = append(plan.Warnings, text)
+		}
+	}
+	network := !reflect.DeepEqual(have.Interfaces, next.Interfaces)
+	warn(network, "The network change is on trial: the host rolls it back after 3 minutes unless it reaches the site.")
+	warn(!network && h.Config != have.Revision && strings.Contains(h.Reason, rolledBack),
+		"The host rolled back its interfaces and will try them again; correct them first with roost host config.")
+	warn(len(have.AuthorizedKeys) > 0 && len(next.AuthorizedKeys) == 0,
+		"No SSH key remains: nobody can log in, not even to recover a site without quorum.")
+	warn(!reflect.DeepEqual(resources(&have.Resources), resources(&next.Resources)),
+		"Processors and huge pages change at the next boot; restart the host with roost host restart.")
+	return plan
+}
+
+// lookup returns the value of a field with the groups that it is in; nil if it is not set.
+func lookup(d document, field string) any {
+	name, below, deeper := strings.Cut(field, ".")
+	if group, ok := d[name].(document); ok && deeper {
+		return lookup(group, below)
+	}
+	return d[field]
+}
+
+// keyInterfaces turns the lists of interfaces into groups by MAC address, so that a plan names each value that changes.
+// Lists that differ only in their order stay.
+func keyInterfaces(before, after document) {
+	keyed := func(d document) document {
+		out := document{}
+		list, _ := d["interfaces"].([]any)
+		for _, item := range list {
+			entry := item.(document)
+			out[entry["mac"].(string)] = without(entry, "mac")
+		}
+		return out
+	}
+	if was, is := keyed(before), keyed(after); !reflect.DeepEqual(was, is) {
+		before["interfaces"], after["interfaces"] = was, is
+	}
+}
+
+// systemRestarts lists the services of the operating system that a change restarts or reloads.
+func systemRestarts(have, next *spec.Config) (list []api.ConfigRestart) {
+	files := func(c *spec.Config, dir string) []File {
+		return slices.DeleteFunc(Render(c), func(f File) bool { return !strings.HasPrefix(f.Path, dir) })
+	}
+	for _, s := range services() {
+		if !slices.Equal(files(have, s.dir), files(next, s.dir)) {
+			list = append(list, api.ConfigRestart{Unit: s.unit, Action: s.action, Interrupts: s.interrupts})
+		}
+	}
+	return list
+}
+
+// siteChanges lists what changes in the site's configuration and on no host.
+func siteChanges(have, next *spec.SiteConfig) []api.FieldChange {
+	if reflect.DeepEqual(have.Backup, next.Backup) {
+		return nil
+	}
+	before, after := toDocument(have.Public())["backup"], toDocument(next.Public())["backup"]
+	return []api.FieldChange{{Field: "backup", Before: before, After: after}}
+}
+
+// addressWarnings lists what is doubtful about a change of the site's addresses.
+func addressWarnings(tx *store.Tx, hosts []member, have, next *spec.SiteConfig) (warnings []string) {
+	for _, text := range have.Addresses {
+		address, _, _ := strings.Cut(text, "/")
+		if !slices.ContainsFunc(next.Addresses, func(a string) bool { return strings.HasPrefix(a, address+"/") }) {
+			warnings = append(warnings, fmt.Sprintf("The site stops answering at %s: consoles, kubeconfigs and other "+
+				"clients that use this address lose their connection.", address))
+		}
+	}
+	for _, text := range next.Addresses {
+		prefix, err := netip.ParsePrefix(text)
+		if err != nil || slices.Contains(have.Addresses, text) {
+			continue
+		}
+		var outside []string
+		for _, h := range hosts {
+			if h.config != nil && h.Personality.RunsControlPlane() && !h.inSubnet(tx, prefix) {
+				outside = append(outside, h.Name)
+			}
+		}
+		if len(outside) > 0 {
+			warnings = append(warnings, fmt.Sprintf("%s is in no subnet of %s: the site does not answer there "+
+				"while such a controller is active.", text, strings.Join(outside, ", ")))
+		}
+	}
+	return warnings
+}
+
+// inSubnet reports whether the host has an address in the subnet of prefix.
+func (m member) inSubnet(tx *store.Tx, prefix netip.Prefix) bool {
+	addresses := append(m.config.UniqueAddresses(), parseAddresses(m.Addresses)...)
+	if endpoint, err := netip.ParseAddr(endpointOf(tx, m.ID)); err == nil {
+		addresses = append(addresses, endpoint)
+	}
+	return slices.ContainsFunc(addresses, prefix.Contains)
+}
+
+func parseAddresses(list []string) (out []netip.Addr) {
+	for _, text := range list {
+		if address, err := netip.ParseAddr(text); err == nil {
+			out = append(out, address)
+		}
+	}
+	return out
+}
+
+// subnetWarnings lists where the changed interfaces of a host disagree with others in the same subnet. These are no
+// errors: a site changes its prefix length, gateway or MTU one host after the other.
+func subnetWarnings(hosts []member, h *api.Host, have, next *spec.Config) (warnings []string) {
+	var findings []string
+	where := map[string][]string{}
+	for _, i := range next.Interfaces {
+		if reflect.DeepEqual(interfaceOf(have, i.MAC), &i) {
+			continue
+		}
+		for _, other := range hosts {
+			if other.ID == h.ID {
+				other.config = next
+			}
+			if other.config == nil {
+				continue
+			}
+			for _, theirs := range other.config.Interfaces {
+				for _, text := range disagreements(&i, &theirs, other.ID == h.ID) {
+					if where[text] == nil {
+						findings = append(findings, text)
+					}
+					where[text] = append(where[text], other.Name)
+				}
+			}
+		}
+	}
+	for _, text := range findings {
+		warnings = append(warnings, text+" on "+strings.Join(slices.Compact(where[text]), ", ")+".")
+	}
+	return warnings
+}
+
+// disagreements compares two interfaces whose subnets overlap.
+func disagreements(ours, theirs *spec.Interface, sameHost bool) (list []string) {
+	for _, a := range ours.Prefixes() {
+		for _, b := range theirs.Prefixes() {
+			if !a.Overlaps(b) || a.Addr().IsLinkLocalUnicast() || ours.MAC == theirs.MAC {
+				continue
+			}
+			subnet := "Subnet " + a.Masked().String()
+			if sameHost {
+				list = append(list, subnet+" is on two interfaces, of which only one carries its traffic,")
+			}
+			if a.Bits() != b.Bits() {
+				list = append(list, fmt.Sprintf("%s overlaps %s", subnet, b.Masked()))
+			}
+			if mtu := cmp.Or(theirs.MTU, ethernetMTU); mtu != cmp.Or(ours.MTU, ethernetMTU) {
+				list = append(list, fmt.Sprintf("%s has another MTU, %d,", subnet, mtu))
+			}
+			if gateway, err := netip.ParseAddr(theirs.Gateway); err == nil && b.Contains(gateway) &&
+				ours.Gateway != "" && ours.Gateway != theirs.Gateway {
+				list = append(list, fmt.Sprintf("%s has another gateway, %s,", subnet, gateway))
+			}
+		}
+	}
+	return list
+}
