@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,7 +48,6 @@ type daemon struct {
 	log      *slog.Logger
 	watchdog *linux.Watchdog
 	vitals   *vitals
-	findings *findings
 	locks    *host.Locks
 	faults   *fault.Agent
 	controls bool        // a site: its control plane runs beside the daemon, in a unit of its own
@@ -69,7 +67,6 @@ func openDaemon(root string, log *slog.Logger) (d *daemon, err error) {
 		return nil, err
 	}
 	d.vitals = &vitals{machine: d.machine, boot: d.boot}
-	d.findings = &findings{root: root, failed: d.machine.FailedUnits}
 	if d.bootID, err = d.machine.BootID(); err != nil {
 		return nil, err
 	}
@@ -304,6 +301,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		Parts: []host.Part{
 			&host.Renewal{Identity: id, Dir: d.identity, Site: p.site, Log: d.log},
 			host.Facts(func(ctx context.Context, r *api.Report) error { d.health(ctx, p, r); return nil }),
+			host.Facts(func(ctx context.Context, _ *api.Report) error { d.checkControl(ctx, id.Assignment); return nil }),
 			host.Facts(func(_ context.Context, r *api.Report) error { d.tellComponents(components, r); return nil }),
 			host.Facts(func(_ context.Context, r *api.Report) (err error) {
 				if d.controls {
@@ -378,12 +376,7 @@ func (d *daemon) health(ctx context.Context, p *parts, r *api.Report) {
 		return
 	}
 	r.Healthy, r.Serves, r.Reason = p.gates.Healthy(ctx, list, time.Now())
-	r.Findings = slices.Concat(p.gates.Failed(), d.findings.list(ctx, time.Now()))
-	if (d.controls || d.votes.Load()) && r.Healthy {
-		if err := control.Trouble(ctx, d.machine, d.root); err != nil {
-			r.Reason = err.Error()
-		}
-	}
+	r.Findings = p.gates.Failed()
 }
 
 // tellComponents reports how far the components are, to the site and to programs of this machine.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/control"
 	"roost/appliance/linux"
 )
@@ -18,4 +19,17 @@ func (d *daemon) relay(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// checkControl raises an alarm if the control plane or witness beside this daemon is not in service. A worker can
+// become a witness at any time, so this also relays the conditions of one.
+func (d *daemon) checkControl(ctx context.Context, self *api.Assignment) {
+	var conditions []api.Condition
+	if !d.controls && d.votes.Load() {
+		conditions, _ = control.Wrong(d.root) // UnitConditions reports the error
+	}
+	if d.controls || d.votes.Load() {
+		conditions = append(conditions, control.UnitConditions(ctx, d.machine, d.root, self)...)
+	}
+	d.faults.Settle("control-unit", conditions)
 }

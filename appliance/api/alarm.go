@@ -34,6 +34,8 @@ type Condition struct {
 	OwnTitle  string `json:"ownTitle,omitempty"`
 	OwnRemedy string `json:"ownRemedy,omitempty"`
 
+	Redundant bool `json:"redundant,omitempty"` // other hosts do all the work, so users notice nothing
+
 	Since time.Time `json:"since,omitzero"` // when it began, if the source knows; an alarm has Raised instead
 }
 
@@ -45,6 +47,14 @@ func (c *Condition) Root() string {
 	}
 	id, _, _ := strings.Cut(rest, "/")
 	return c.Entity[:len(kind)+len("/")+len(id)]
+}
+
+// Label returns the name that a custom alarm was raised with, and the kind of any other.
+func (c *Condition) Label() string {
+	if c.Kind != "custom" {
+		return c.Kind
+	}
+	return c.Entity[strings.LastIndex(c.Entity, "/")+1:]
 }
 
 // AlarmID returns the id of the condition's alarm. It begins alike for all that has one root, so that these are read
@@ -98,8 +108,18 @@ type Alarm struct {
 
 	Name  string `json:"name,omitempty"`  // of the host, or what else the entity names; set when it is read
 	Cause string `json:"cause,omitempty"` // id of the alarm that this one follows from; set when it is read
+	// the kinds of the alarms that follow from this one; set when it is read
+	Consequences []string `json:"consequences,omitempty"`
 	// false: it is in the memory of the controller that answers, for the store does not take it now
 	Stored *bool `json:"stored,omitempty"`
+}
+
+// Began returns Raised. If the site's clock was set back behind that, it returns the alarm's last change instead.
+func (a *Alarm) Began() time.Time {
+	if !a.Changed.IsZero() && a.Changed.Before(a.Raised) {
+		return a.Changed
+	}
+	return a.Raised
 }
 
 // Sources returns all who say the alarm.
@@ -125,8 +145,9 @@ type Entry struct {
 
 	Condition
 	Title  string    `json:"title,omitempty"`
-	Raised time.Time `json:"raised,omitzero"` // of the alarm
-	By     string    `json:"by,omitempty"`    // whose act it was; empty: nobody's
+	Raised time.Time `json:"raised,omitzero"`  // of the alarm
+	By     string    `json:"by,omitempty"`     // whose act it was; empty: nobody's
+	ByName string    `json:"byName,omitempty"` // of the host, if By is one; set when it is read
 	Note   string    `json:"note,omitempty"`
 	Result string    `json:"result,omitempty"` // why an act was refused
 	Name   string    `json:"name,omitempty"`   // of the host, or what else the entity names; set when it is read

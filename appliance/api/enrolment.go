@@ -105,12 +105,14 @@ type Report struct {
 	Inventory *Inventory `json:"inventory,omitempty"` // at the first beat of a boot and on change
 	Config    int64      `json:"config,omitempty"`    // revision of the committed configuration
 
+	ConfigError string `json:"configError,omitempty"` // as in Host; Reason has it, too, for earlier releases
+
 	Components []Component `json:"components,omitempty"`
 
 	Stop      *Stop  `json:"stop,omitempty"`      // what a restart means now
 	Restarted string `json:"restarted,omitempty"` // id of the last requested restart that was done
 
-	Findings []Finding `json:"findings,omitempty"` // failed gates and units, and disks in trouble
+	Findings []Finding `json:"findings,omitempty"` // failed gates; of earlier releases also units and disks
 
 	Supports  []string `json:"supports,omitempty"`  // requests that this release knows: lock, shutdown
 	PublicKey []byte   `json:"publicKey,omitempty"` // as in Host

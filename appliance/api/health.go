@@ -16,6 +16,9 @@ type Finding struct {
 	Name    string `json:"name"`
 	Problem string `json:"problem"`        // what is wrong; one sentence
 	Next    string `json:"next,omitempty"` // what to do; hosts leave it to the site
+
+	Alarm    string   `json:"alarm,omitempty"`    // id of the alarm that reports it; hosts leave it to the site
+	Severity Severity `json:"severity,omitempty"` // of that alarm
 }
 
 // Health is all that needs attention on a host.

@@ -100,6 +100,9 @@ type Host struct {
 	Boots      []time.Time `json:"boots,omitempty"`      // the last three restarts that nobody asked for
 	Config     int64       `json:"config,omitempty"`     // revision of the configuration that it uses
 
+	ConfigError string `json:"configError,omitempty"` // why it does not use its newest configuration, or not all of it
+	Active      bool   `json:"active,omitempty"`      // it is the active controller; set when it is read
+
 	Processors int    `json:"processors,omitempty"` // logical CPUs
 	Memory     int64  `json:"memory,omitempty"`     // bytes
 	Storage    int64  `json:"storage,omitempty"`    // bytes of all disks that can be installed to
@@ -112,7 +115,7 @@ type Host struct {
 
 	Components []Component `json:"components,omitempty"` // of the site's cloud that this host runs, and how far each is
 
-	Findings []Finding `json:"findings,omitempty"` // failed gates and units, and disks in trouble
+	Findings []Finding `json:"findings,omitempty"` // failed gates; of earlier releases also units and disks
 
 	Stop    *Stop    `json:"stop,omitempty"`    // what a restart means now; nil: the release that it runs does not say
 	Restart *Restart `json:"restart,omitempty"` // a requested restart or shutdown, until the host has done it

@@ -22,6 +22,8 @@ type Overview struct {
 	Last     *Alarm           `json:"last,omitempty"`  // of those that ended
 	Hosts    map[string]int   `json:"hosts,omitempty"` // all that stand, by the id of their host
 
+	AcknowledgedCritical int `json:"acknowledgedCritical,omitempty"` // critical ones that Urgent leaves out
+
 	From   int            `json:"from"`             // how many of the chosen come before the page
 	Found  int            `json:"found"`            // alarms that the filter chooses
 	Items  []*Alarm       `json:"items"`            // the page: the most severe first, then the newest
@@ -101,6 +103,7 @@ func (o *Overview) count(a *Alarm, now time.Time) string {
 	}
 	switch {
 	case a.Cause != "":
+		o.Service = o.Service || a.Service && !strings.HasPrefix(a.Entity, "host/") // its cause may not say so
 		return "-"
 	case a.Shelved != nil && now.Before(a.Shelved.Until):
 		o.Shelved++
@@ -110,6 +113,8 @@ func (o *Overview) count(a *Alarm, now time.Time) string {
 	o.Service = o.Service || a.Service
 	if a.Acknowledged == nil && a.Severity.Rank() >= Major.Rank() {
 		o.Urgent++
+	} else if a.Severity == Critical {
+		o.AcknowledgedCritical++
 	}
 	if o.Worst == nil || urgency(a, o.Worst) < 0 {
 		o.Worst = a

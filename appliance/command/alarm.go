@@ -80,7 +80,7 @@ func alarmTable(alarms []api.Alarm, now time.Time) Table {
 	slices.SortStableFunc(alarms, func(a, b api.Alarm) int {
 		return cmp.Or(
 			cmp.Compare(order(a.State), order(b.State)), cmp.Compare(b.Severity.Rank(), a.Severity.Rank()),
-			b.Raised.Compare(a.Raised),
+			b.Began().Compare(a.Began()),
 		)
 	})
 	t := Table{
@@ -89,14 +89,28 @@ func alarmTable(alarms []api.Alarm, now time.Time) Table {
 		Wide:  []string{"ON", "STATE", "ID"},
 	}
 	for _, a := range alarms {
-		next := cmp.Or(a.Next, "roost alarm explain "+a.Kind)
+		state := alarmState(a, now)
+		if a.State == api.Ended || state != string(a.State) { // without the column, it would pass for a new alarm
+			t.Wide = []string{"ON", "ID"}
+		}
 		t.Rows = append(t.Rows, []string{
-			string(a.Severity), a.Kind, Printable(a.Name), alarmState(a, now), roughly(now.Sub(a.Raised)), a.ID,
-			Printable(a.Text),
-			Printable(next),
+			string(a.Severity), a.Label(), a.Name, state, roughly(now.Sub(a.Began())), a.ID, Printable(alarmProblem(a)),
+			Printable(cmp.Or(a.Next, a.OwnRemedy, "roost alarm explain "+a.Kind)),
 		})
 	}
 	return t
+}
+
+// alarmProblem returns the text of an alarm, with its host and the kinds of alarms that it hides.
+func alarmProblem(a api.Alarm) string {
+	text := a.Text
+	if host, _, _ := strings.Cut(a.Name, "/"); strings.HasPrefix(a.Entity, "host/") && !strings.HasPrefix(text, host) {
+		text = host + ": " + text
+	}
+	if len(a.Consequences) > 0 {
+		text += " (causes " + strings.Join(a.Consequences, ", ") + ")"
+	}
+	return text
 }
 
 func order(s api.State) int {
@@ -140,7 +154,7 @@ func alarmAcknowledgeCommand() *cobra.Command {
 			return site.Acknowledge(ctx, alarm, mark)
 		})
 	c.Long = "Tell others that you are working on an alarm. It stays in the list with your name, until it is over, gets\n" +
-		"worse, or is raised again."
+		"worse, or is raised again. ALARM is an id, a kind or the name of a custom alarm; worker-0/leak names its host."
 	c.Example = "  roost alarm acknowledge disk-failing --note 'the new disk comes on Monday'"
 	c.Flags().StringVar(&mark.Note, "note", "", "what you do about it")
 	return c
@@ -200,7 +214,7 @@ func alarms(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDi
 	return ofSite(c, func(ctx context.Context, site *client.Client) (names []string, err error) {
 		alarms, _, err := site.Alarms(ctx, true)
 		for _, a := range alarms {
-			names = append(names, cobra.CompletionWithDesc(a.ID, a.Kind+" on "+a.Name))
+			names = append(names, cobra.CompletionWithDesc(a.ID, a.Label()+" on "+a.Name))
 		}
 		return names, err
 	}), cobra.ShellCompDirectiveNoFileComp

@@ -3,10 +3,12 @@ package command
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/fault/catalogue"
 	"roost/appliance/spec"
 )
 
@@ -64,5 +66,50 @@ func TestSwitched(t *testing.T) {
 	}
 	if have["link-unstable"].Off == "" {
 		t.Error("the alarms that stood are changed, too")
+	}
+}
+
+func TestAlarmTableNamesCustomAlarms(t *testing.T) {
+	now := time.Now()
+	leak := api.Alarm{
+		Condition: api.Condition{
+			Kind: "custom", Entity: "host/a/person/leak", Severity: api.Minor, Text: "water", OwnRemedy: "Call facilities.",
+		},
+		Name: "worker-0/person/leak", State: api.Standing, Acknowledged: &api.Mark{By: "operator/ann"},
+		Raised: now.AddDate(5, 0, 0), Changed: now.Add(-time.Hour), // the clock was corrected an hour ago
+	}
+	off := api.Alarm{
+		Condition: api.Condition{Kind: "host-offline", Entity: "host/b", Severity: api.Major, Text: "worker-1: silent"},
+		Name:      "worker-1", State: api.Standing, Raised: now, Consequences: []string{"ceph-copies-missing"},
+	}
+	var out strings.Builder
+	if err := alarmTable([]api.Alarm{leak, off}, now).Print(&out, "table"); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"minor leak acknowledged by ann 60m worker-0: water Call facilities.",
+		"0s worker-1: silent (causes ceph-copies-missing)",
+	} {
+		if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+			t.Errorf("no %q in\n%s", want, &out)
+		}
+	}
+}
+
+func TestAlarmKindsMarksPlannedOnes(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	var out strings.Builder
+	c := alarmKindsCommand()
+	c.SetOut(&out)
+	c.SetArgs([]string{})
+	if err := c.ExecuteContext(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	lines := strings.Split(out.String(), "\n")[1:]
+	for i, k := range catalogue.All() {
+		if strings.Contains(lines[i], "(planned") != k.Planned {
+			t.Errorf("%s is planned: %v; its line is %q", k.ID, k.Planned, lines[i])
+		}
 	}
 }

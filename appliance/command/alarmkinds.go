@@ -14,9 +14,17 @@ import (
 // alarmKinds completes the names of kinds of alarms.
 func alarmKinds(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
 	for _, k := range catalogue.All() {
-		names = append(names, cobra.CompletionWithDesc(k.ID, k.Title))
+		names = append(names, cobra.CompletionWithDesc(k.ID, kindTitle(&k)))
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
+// kindTitle marks kinds that nothing raises yet: an operator must not rely on them.
+func kindTitle(k *catalogue.Kind) string {
+	if k.Planned {
+		return "(planned, not raised yet) " + k.Title
+	}
+	return k.Title
 }
 
 // siteAlarms returns how the site judges alarms, as far as it answers in time.
@@ -51,7 +59,7 @@ func alarmKindsCommand() *cobra.Command {
 		for i := range kinds {
 			kinds[i], _ = catalogue.Of(alarms, kinds[i].ID)
 			k := &kinds[i]
-			t.Rows = append(t.Rows, []string{k.ID, k.Levels(), k.Updates(), dash(Printable(k.Off)), k.Title})
+			t.Rows = append(t.Rows, []string{k.ID, k.Levels(), k.Updates(), dash(Printable(k.Off)), kindTitle(k)})
 		}
 		t.Value = kinds
 		return t.Print(c.OutOrStdout(), *format)

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"roost/appliance/api"
 )
@@ -53,10 +55,11 @@ func eventListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		width := terminalWidth(c.OutOrStdout())
 		if !*watch {
-			return eventTable(events, *format).Print(c.OutOrStdout(), *format)
+			return eventTable(events, *format, width).Print(c.OutOrStdout(), *format)
 		}
-		last, err := printEvents(c.OutOrStdout(), events, *format, "")
+		last, err := printEvents(c.OutOrStdout(), events, *format, width, "")
 		if err != nil {
 			return err
 		}
@@ -68,7 +71,7 @@ func eventListCommand() *cobra.Command {
 			// What a watch brings has no names of hosts, and is not of one host.
 			events, _, err := site.Events(c.Context(), *host, happened(begin), 0)
 			if err == nil {
-				last, err = printEvents(c.OutOrStdout(), events, *format, cmp.Or(last, "0"))
+				last, err = printEvents(c.OutOrStdout(), events, *format, width, cmp.Or(last, "0"))
 			}
 			return err
 		})
@@ -87,13 +90,13 @@ func happened(id string) time.Time {
 
 // printEvents prints those of events that came after last, the newest last, and returns the id of that. The first call,
 // which has no last, prints the head of the table.
-func printEvents(w io.Writer, events []api.Entry, format, last string) (string, error) {
+func printEvents(w io.Writer, events []api.Entry, format string, width int, last string) (string, error) {
 	events = slices.DeleteFunc(events, func(e api.Entry) bool { return e.ID <= last })
 	slices.Reverse(events)
 	if last != "" && len(events) == 0 {
 		return last, nil
 	}
-	t := eventTable(events, format)
+	t := eventTable(events, format, width)
 	for _, row := range t.Rows {
 		row[1] = fmt.Sprintf("%-*s", widestName, row[1]) // so that later lines stand below these
 	}
@@ -114,19 +117,32 @@ func printEvents(w io.Writer, events []api.Entry, format, last string) (string, 
 
 const (
 	widestName  = 16
-	widestEvent = 80 - len("Dec 20 03:37") - widestName - 2*len("  ")
+	beforeEvent = len("Dec 20 03:37") + widestName + 2*len("  ") // columns
 )
 
-func eventTable(events []api.Entry, format string) Table {
+// terminalWidth returns the columns of the terminal that w writes to, at least 80; 0 if it is no terminal.
+func terminalWidth(w io.Writer) int {
+	if file, ok := w.(*os.File); ok {
+		if width, _, err := term.GetSize(int(file.Fd())); err == nil {
+			return max(width, 80)
+		}
+	}
+	return 0
+}
+
+// eventTable cuts the lines of the format table to width columns, unless that is 0.
+func eventTable(events []api.Entry, format string, width int) Table {
 	t := Table{Head: []string{"TIME", "ON", "EVENT", "ALARM", "BY"}, Wide: []string{"ALARM", "BY"}, Value: events}
 	for _, e := range events {
 		on, what := Printable(e.Name), strings.Join(strings.Fields(Printable(eventText(e))), " ")
 		if format == "table" {
 			on, _, _ = strings.Cut(on, "/")
-			on, what = shorten(on, widestName), shorten(what, widestEvent)
+		}
+		if format == "table" && width > 0 {
+			on, what = shorten(on, widestName), shorten(what, width-beforeEvent)
 		}
 		t.Rows = append(t.Rows, []string{e.Time.Local().Format("Jan _2 15:04"), dash(on), what, dash(e.Kind),
-			dash(Printable(e.By))})
+			dash(cmp.Or(e.ByName, e.By))})
 	}
 	return t
 }
@@ -135,7 +151,11 @@ func eventTable(events []api.Entry, format string) Table {
 func eventText(e api.Entry) string {
 	on, _, _ := strings.Cut(e.Name, "/")
 	text := cmp.Or(strings.TrimPrefix(e.Text, on+": "), e.Title, e.Kind)
+	if e.Alarm != "" && e.Label() != e.Kind {
+		text = e.Label() + ": " + text
+	}
 	_, who, _ := strings.Cut(e.By, "/")
+	who = cmp.Or(e.ByName, who)
 	switch {
 	case e.Change == "logged" && e.Severity == "":
 		return text
@@ -156,7 +176,7 @@ func eventText(e api.Entry) string {
 		if e.Note != "" {
 			text = e.Note
 		}
-		return who + ": " + e.Change + " " + e.Kind + ": " + text
+		return who + ": " + e.Change + " " + e.Label() + ": " + strings.TrimPrefix(text, e.Label()+": ")
 	case e.Change == "worse", e.Change == "better":
 		return "now " + string(e.Severity) + ": " + text
 	case e.Change == "cleared":

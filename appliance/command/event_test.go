@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -28,9 +29,10 @@ func TestEventTable(t *testing.T) {
 	refused := entry(1, "lock host", "operator/bob", "it is locked")
 	refused.Result, refused.Name = "conflict", "a-host-with-a-very-long-name"
 	var out strings.Builder
-	last, err := printEvents(&out, []api.Entry{raised, taken, refused}, "table", "")
+	last, err := printEvents(&out, []api.Entry{raised, taken, refused}, "table", 80, "")
 	if err == nil {
-		last, err = printEvents(&out, []api.Entry{entry(4, "start update", "operator/ann", ""), raised}, "table", last)
+		later := []api.Entry{entry(4, "start update", "operator/ann", ""), raised}
+		last, err = printEvents(&out, later, "table", 80, last)
 	}
 	if err != nil || happened(last) != time.Unix(0, at.UnixNano()+4) {
 		t.Errorf("%v: the last event is %q", err, last)
@@ -48,5 +50,20 @@ Dec 20 03:37  worker-0          ann: start update
 		if utf8.RuneCountInString(line) > 81 {
 			t.Errorf("longer than 80 columns: %s", line)
 		}
+	}
+}
+
+func TestEventsInAPipeAreComplete(t *testing.T) {
+	reader, pipe, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	defer pipe.Close()
+	e := api.Entry{Change: "issue certificates", By: "host/3f2a", ByName: "worker-0", Name: "component/ceph"}
+	e.Text = strings.Repeat("long ", 40) + "end"
+	if got := eventTable([]api.Entry{e}, "table", terminalWidth(pipe)).Rows[0][2]; got !=
+		"worker-0: issue certificates: "+e.Text {
+		t.Errorf("the event is %q", got)
 	}
 }

@@ -10,8 +10,8 @@ func hostHealthCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "health HOST",
 		Short: "Show what needs attention on a host, and the next step for each",
-		Long: "Show what needs attention on a host, and the next step for each: health gates, components, units\n" +
-			"and disks, releases that failed on it. It is as the host reported it last.",
+		Long: "Show what needs attention on a host, and the next step for each: its alarms, also shelved and\n" +
+			"pending ones, and the health gates, components and releases that failed on it.",
 		Example:           "  roost host health worker-0\n  roost host health worker-0 -o json",
 		Args:              Exact(1),
 		ValidArgsFunction: first(hosts),
@@ -32,12 +32,12 @@ func hostHealthCommand() *cobra.Command {
 }
 
 func healthTable(health *api.Health) Table {
-	t := Table{Value: health, Head: []string{"KIND", "NAME", "PROBLEM", "NEXT"}}
+	t := Table{Value: health, Head: []string{"KIND", "NAME", "SEVERITY", "PROBLEM", "NEXT"}}
 	for _, f := range health.Findings {
-		t.Rows = append(t.Rows, []string{f.Kind, Printable(f.Name), Printable(f.Problem), dash(f.Next)})
+		t.Rows = append(t.Rows, []string{f.Kind, f.Name, dash(string(f.Severity)), f.Problem, dash(f.Next)})
 	}
 	if len(t.Rows) == 0 {
-		t.Rows = [][]string{{"host", health.Host, "none, it is " + string(health.Availability), "-"}}
+		t.Rows = [][]string{{"host", health.Host, "-", "none, it is " + string(health.Availability), "-"}}
 	}
 	return t
 }

@@ -68,7 +68,8 @@ func (a *Agent) note(err error) {
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	r.Config = a.revision
 	if a.fault != nil {
-		r.AddReason(a.fault.Error())
+		r.ConfigError = a.fault.Error()
+		r.AddReason(r.ConfigError)
 	}
 	return nil
 }

@@ -75,6 +75,7 @@ func actions() []action {
 			return api.Mark{Note: p.request.PostFormValue("note"), Until: p.now.Add(8 * time.Hour)}
 		}},
 		{path: "/alarms/{alarm}/unshelve", back: "/alarms/{alarm}"},
+		{path: "/alarms/{alarm}/clear", back: "/alarms"},
 		{
 			path: "/releases/{release}/start", title: "Update to {release}", verb: "roost update start {release}",
 			back: "/updates", call: "/v1/updates", form: "hosts",

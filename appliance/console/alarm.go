@@ -8,14 +8,44 @@ import (
 
 // kind is what the catalogue says of a kind of alarm, as far as pages show it.
 type kind struct {
-	ID     string `json:"id"`
-	Area   string `json:"area"`
-	Means  string `json:"means"`
-	Effect string `json:"effect"`
-	Remedy []struct {
-		Do  string `json:"do"`
-		Run string `json:"run"`
-	} `json:"remedy"`
+	ID     string       `json:"id"`
+	Area   string       `json:"area"`
+	Means  string       `json:"means"`
+	Effect string       `json:"effect"`
+	Remedy []remedyStep `json:"remedy"`
+	Manual bool         `json:"manual"`
+}
+
+// remedyStep is one step of a remedy.
+type remedyStep struct {
+	Do  string `json:"do"`
+	Run string `json:"run"`
+}
+
+// Remedy returns the steps for the page's alarm: its own remedy if it has one, else that of its kind.
+func (p *page) Remedy() ([]remedyStep, error) {
+	a, err := p.Alarm()
+	if err != nil {
+		return nil, err
+	}
+	if a.OwnRemedy != "" {
+		return []remedyStep{{Do: a.OwnRemedy}}, nil
+	}
+	k, err := p.Kind()
+	if k == nil {
+		return nil, err
+	}
+	return k.Remedy, nil
+}
+
+// Clearable reports whether an operator ends the page's alarm, rather than its source.
+func (p *page) Clearable() bool {
+	a, err := p.Alarm()
+	if err != nil {
+		return false
+	}
+	k, _ := p.Kind() // the panel of the remedy shows the error
+	return a.Source == "people" || k != nil && k.Manual && a.State == api.Standing
 }
 
 // Alarm is the one that the page is about.

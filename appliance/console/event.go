@@ -32,7 +32,7 @@ type history struct {
 
 // happened says in words what a line of the log tells. An act has the sign of who did it.
 func happened(e *api.Entry) line {
-	out := line{Entry: e, What: e.Title, About: where(e.Name), Who: person(e.By)}
+	out := line{Entry: e, What: e.Title, About: where(e.Name), Who: cmp.Or(e.ByName, person(e.By))}
 	switch {
 	case e.Change == "logged" && e.Severity == "":
 		out.Sign, out.What = quiet("logged"), e.Text

@@ -63,6 +63,9 @@ func (h hostView) State() sign {
 	return good(string(h.Availability))
 }
 
+// Offline reports whether the host's status is outdated, and it gets no orders.
+func (h hostView) Offline() bool { return h.Availability == api.Offline }
+
 // isOff reports whether somebody had the host switch itself off.
 func (h hostView) isOff() bool { return h.Restart != nil && h.Restart.Off }
 
@@ -113,7 +116,10 @@ func (h hostView) Slots() []slot {
 		name, other = other, name
 	}
 	runs := slot{name, version(s.Running), good("runs")}
-	if s.Trial {
+	switch {
+	case h.Offline():
+		runs.State = quiet("ran last")
+	case s.Trial:
 		runs.State = busy("is being tried")
 	}
 	if s.Fallback == nil {

@@ -62,7 +62,7 @@ func (u updateView) Now() string {
 // needs is what a person should look at, on the Site page.
 type needs struct {
 	Verdict         sign
-	Urgent          []alarmView // the first of those that are critical or major, and nobody is on them
+	Urgent          []alarmView // the first of those that are critical, or major and not acknowledged
 	Pressing, Later int         // how many alarms there are in all
 	Joining         []hostView
 	Stopped         *updateView
@@ -82,12 +82,14 @@ func (p *page) Needs() (*needs, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &needs{Pressing: alarms.Urgent, Later: -alarms.Urgent}
+	out := &needs{Pressing: alarms.Urgent + alarms.AcknowledgedCritical}
+	out.Later = -out.Pressing
 	for _, n := range alarms.Standing {
 		out.Later += n
 	}
 	for _, a := range views(alarms) {
-		if a.Severity.Rank() >= api.Major.Rank() && a.Acknowledged == nil && len(out.Urgent) < fewAlarms {
+		urgent := a.Severity == api.Critical || a.Severity == api.Major && a.Acknowledged == nil
+		if urgent && len(out.Urgent) < fewAlarms {
 			out.Urgent = append(out.Urgent, a)
 		}
 	}
@@ -105,7 +107,7 @@ func (p *page) Needs() (*needs, error) {
 	if update != nil && update.Stopped() {
 		out.Stopped = update
 	}
-	n := out.Pressing + len(out.Joining)
+	n := alarms.Urgent + len(out.Joining)
 	if out.Stopped != nil {
 		n++
 	}
@@ -113,11 +115,15 @@ func (p *page) Needs() (*needs, error) {
 	if n == 1 {
 		task = "1 thing needs you."
 	}
-	switch {
+	switch critical := alarms.Standing[api.Critical]; {
 	case alarms.Service && n == 0: // somebody is on it
 		out.Verdict = severe(api.Critical, "Users notice a fault.")
 	case alarms.Service:
 		out.Verdict = severe(api.Critical, "Users notice a fault. "+task)
+	case critical > 0 && n == 0:
+		out.Verdict = severe(api.Critical, plural(critical, "critical alarm")+", acknowledged.")
+	case critical > 0:
+		out.Verdict = severe(api.Critical, plural(critical, "critical alarm")+". "+task)
 	case n > 0:
 		out.Verdict = asks("Services run. " + task)
 	case ailing != "": // no alarm counts it yet

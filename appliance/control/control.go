@@ -248,6 +248,7 @@ func (c *Control) listManagers() {
 			every: 5 * time.Second,
 		})
 		c.managers = append(c.managers, c.watchFaults()...)
+		c.Beside(c.logFailover)
 		c.local = append(c.local, c.watchSelf(), manager{name: "backups", ensure: c.backups.Ensure, every: time.Minute})
 	}
 }

@@ -44,7 +44,7 @@ func (s *status) revive(log *slog.Logger) {
 func (s *status) hangs(host, name string, now time.Time) []api.Condition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.Hung) < manyHangs || now.Sub(s.Hung[0]) > hangTime {
+	if len(s.Hung) < manyHangs || now.Sub(s.Hung[0]).Abs() > hangTime { // the clock may have been set back
 		return nil
 	}
 	return []api.Condition{fault.NewCondition("daemon-stuck", "host/"+host+"/service/"+UnitName,

@@ -226,9 +226,9 @@ func (u *Unit) serve(ctx context.Context) error {
 	}
 	gateway := newKubernetesGateway(control, u.log)
 	held, repaired := control.store.Held(), control.Repaired(ctx)
-	addresses := float.New(u.log)
+	addresses := &siteAddresses{float.New(u.log), control.store, control.config.member(), u.log}
 	components := &reach{Forwarder: forward.New(u.log), control: control, image: image}
-	control.Beside(boots.run, lingering(ctx, addresses.Run), components.Run, components.follow)
+	control.Beside(boots.run, lingering(ctx, addresses.run), components.Run, components.follow)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return control.Run(ctx, listener) })
 	group.Go(func() error { return gateway.run(ctx) })
@@ -236,7 +236,7 @@ func (u *Unit) serve(ctx context.Context) error {
 		group.Go(func() error { return u.belongs(ctx, control.config.Dir, control.led) })
 	}
 	group.Go(func() error {
-		return u.follow(ctx, control, &followers{held, repaired, boots, gateway, addresses, components})
+		return u.follow(ctx, control, &followers{held, repaired, boots, gateway, addresses.Holder, components})
 	})
 	if err := u.machine.Notify(true, "controls site "+u.Identity.Assignment.Site); err != nil {
 		u.log.Warn("cannot tell systemd", "error", err)
@@ -263,6 +263,7 @@ type followers struct {
 // store that is held for the release before is followed until the update is committed.
 func (u *Unit) follow(ctx context.Context, control *Control, f *followers) error {
 	placed := time.Now()
+	u.status.tell(u.log, nil)
 	for {
 		config, _ := config.Committed(u.state.Read) // the daemon reports why there is none, or not the last
 		if config != nil {
@@ -272,13 +273,9 @@ func (u *Unit) follow(ctx context.Context, control *Control, f *followers) error
 				f.gateway.Configure(config)
 			}
 		}
-		u.status.tell(u.log, errors.Join(
-			u.room.look(), f.boots.Trouble(), f.addresses.Trouble(), f.reach.Trouble(),
-			control.mirror.Trouble(), lost(f.repaired, time.Now()),
-		))
-		if wrong := control.found.Load(); wrong != nil {
-			self := u.Identity.Assignment
-			u.status.find(u.log, append(u.status.hangs(self.Host, self.Name, time.Now()), *wrong...))
+		conditions := u.conditions(control, f, time.Now())
+		if found := control.found.Load(); found != nil {
+			u.status.find(u.log, append(conditions, *found...))
 		}
 		if f.held && !u.onTrial() {
 			return errCommitted

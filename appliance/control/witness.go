@@ -70,8 +70,9 @@ func (u *Unit) witness(ctx context.Context) error {
 func (u *Unit) mindWitness(ctx context.Context, s *store.Store, dir string, p *place) error {
 	tick := time.NewTicker(followEvery)
 	defer tick.Stop()
+	u.status.tell(u.log, nil)
 	for placed := time.Now(); ; {
-		u.status.tell(u.log, u.room.look())
+		u.status.find(u.log, u.diskConditions())
 		if s.Held() && !u.onTrial() {
 			return errCommitted
 		}

@@ -121,11 +121,16 @@ func count(a *api.Alarm, now time.Time) {
 // describe adds to an alarm what the catalogue says of its kind.
 func describe(a *api.Alarm, kind catalogue.Kind) {
 	severity := catalogue.Severity(a.Severity)
-	a.Title, a.Service, a.Holds = kind.Title, kind.Disturbs(severity), string(kind.HoldsAt(severity))
+	a.Title, a.Service, a.Holds = kind.Title, disturbs(a, kind), string(kind.HoldsAt(severity))
 	if a.Remedy = ""; len(kind.Remedy) > 0 {
 		a.Remedy = kind.Remedy[0].Do
 	}
 	a.Title, a.Remedy = cmp.Or(a.OwnTitle, a.Title), cmp.Or(a.OwnRemedy, a.Remedy)
+}
+
+// disturbs reports whether users notice an alarm.
+func disturbs(a *api.Alarm, kind catalogue.Kind) bool {
+	return !a.Redundant && kind.Disturbs(catalogue.Severity(a.Severity))
 }
 
 // kindOf returns the kind of an alarm. A host may know more kinds than the controller, until that is updated.

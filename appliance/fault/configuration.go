@@ -2,7 +2,6 @@ package fault
 
 import (
 	"fmt"
-	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -21,19 +20,22 @@ func revisions(tx *store.Tx) map[string]int64 {
 	return out
 }
 
-// configuration finds a host that does not use the configuration that it is to have. One that is offline cannot have
-// got it, and of one that has not reported since an earlier release it is not known.
+// configuration finds a host that does not use the configuration that it is to have, or not all of it. One that is
+// offline cannot have got it, and of one that has not reported since an earlier release it is not known.
 func (f *findings) configuration(h *api.Host) {
 	const kind = "host-configuration-refused"
 	entity := "host/" + h.ID
 	wanted, known := f.facts.Configs[h.ID]
-	if !known || h.Config == 0 || h.Config == wanted ||
+	if !known || h.ConfigError == "" && (h.Config == 0 || h.Config == wanted) ||
 		h.Availability == api.Offline && f.facts.Have[kind+" "+entity] == "" {
 		return
 	}
 	text := fmt.Sprintf("%s: it does not use revision %d of its configuration", h.Name, wanted)
-	if strings.Contains(h.Reason, "configuration") {
-		text += ": " + h.Reason
+	switch {
+	case h.ConfigError != "":
+		text += ": " + h.ConfigError
+	case h.Reason != "": // earlier releases report the error only as a part of this
+		text += "; its status: " + h.Reason
 	}
 	f.add(fromRecords, kind, entity, names{"HOST": h.Name}, text)
 }

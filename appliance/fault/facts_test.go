@@ -19,7 +19,7 @@ func TestConditions(t *testing.T) {
 		{"a host is silent", func(_ *Facts, h *api.Host) { h.Availability = api.Offline },
 			[]string{"major host-offline host/a: roost host list -o wide"}},
 		{"the host of the components is silent", func(_ *Facts, h *api.Host) {
-			h.Availability, h.Personality = api.Offline, "controller"
+			h.Availability, h.Personality, h.Components = api.Offline, "controller", []api.Component{{Name: "ceph"}}
 		}, []string{"critical host-offline host/a: roost host list -o wide"}},
 		{"a host restarts", func(_ *Facts, h *api.Host) { h.Availability, h.Restart = api.Offline, &api.Restart{} },
 			[]string{"major host-restart-late host/a: roost host health worker-0"}},

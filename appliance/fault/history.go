@@ -2,6 +2,7 @@ package fault
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -46,7 +47,7 @@ func (h History) Page(tx *store.Tx, before string, limit int) (items []*api.Entr
 			if entity != "" && !isWithin(e.Entity, entity) && !isWithin(e.By, entity) {
 				continue
 			}
-			if !h.Filter.MatchesEntry(e) {
+			if !h.Filter.MatchesEntry(e) || h.predates(e, tx) {
 				continue
 			}
 			if items = append(items, e); len(items) == limit {
@@ -58,6 +59,12 @@ func (h History) Page(tx *store.Tx, before string, limit int) (items []*api.Entr
 		}
 	}
 	return items, before
+}
+
+// predates reports whether a line is older than Since although its id is not. Ids only grow, so after a clock that was
+// ahead they are of the future. A Since of the future is taken from such an id, by a client that follows the log.
+func (h History) predates(e *api.Entry, tx *store.Tx) bool {
+	return e.Time.Before(h.Since) && !h.Since.After(tx.Now()) && e.ID > tx.Moment(tx.Now().Add(skew))
 }
 
 // isAlsoEvent reports whether the event log tells of an act in the audit record, too.
@@ -101,6 +108,9 @@ type rootNames map[string]string
 
 func namesOf(tx *store.Tx) rootNames {
 	names := rootNames{}
+	for _, h := range store.FormerHosts().Scan(tx) {
+		names["host/"+h.ID] = h.Name + " (forgotten)"
+	}
 	for _, h := range store.Hosts().Scan(tx) {
 		names["host/"+h.ID] = h.Name
 	}
@@ -131,8 +141,18 @@ func (n rootNames) path(entity string) string {
 	return entity
 }
 
-// fill adds the name of what a line is about.
+var hostID = regexp.MustCompile(`(host/)?[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+
+// fill adds the names of what a line is about and of a host that acted, and replaces ids of hosts in its text.
 func (n rootNames) fill(e *api.Entry) {
 	e.Entity = n.path(e.Entity)
 	e.Name = n.of(e.Entity)
+	if strings.HasPrefix(e.By, "host/") {
+		e.ByName = n[e.By]
+	}
+	if e.Kind == "" { // a line of the audit record
+		e.Text = hostID.ReplaceAllStringFunc(e.Text, func(id string) string {
+			return cmp.Or(n["host/"+strings.TrimPrefix(id, "host/")], id)
+		})
+	}
 }

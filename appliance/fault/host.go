@@ -32,7 +32,7 @@ func (f *findings) host(h *api.Host) {
 		}
 	}
 	for _, c := range h.Components {
-		if kind := notReady(c.Name); c.State == api.Failed && kind != "" {
+		if kind := notReady(c.Name); c.State == api.Failed && kind != "" && !f.failsWithAnother(h, c) {
 			add(kind, "", fmt.Sprintf("%s fails at step %s: %s", c.Name, c.Step, c.Reason)).Since = c.Since
 		}
 	}
@@ -72,17 +72,16 @@ func notReady(component string) string {
 func (f *findings) presence(h *api.Host) {
 	entity, fill := "host/"+h.ID, names{"HOST": h.Name}
 	switch {
-	case h.Restart != nil && h.Restart.Off:
-	case h.Availability == api.Offline && h.Administrative == api.Locked && !isRestarting(h):
-		// whoever works on it switched it off
+	case h.Restart != nil && h.Restart.Off, h.Availability == api.Offline && isOffOnPurpose(h):
 	case h.Availability == api.Offline && isRestarting(h):
-		f.add(fromRecords, "host-restart-late", entity, fill, h.Name+": "+h.Reason).Since = h.LastSeen
+		outage(f.add(fromRecords, "host-restart-late", entity, fill, h.Name+": "+h.Reason), h)
 	case h.Availability == api.Offline:
 		c := f.add(fromRecords, "host-offline", entity, fill, h.Name+": "+cmp.Or(h.Reason, "it does not report"))
-		c.Since = h.LastSeen
-		if h.HoldsComponents() { // their control planes run nowhere else
+		outage(c, h)
+		if h.HoldsComponents() && len(h.Components) > 0 { // their control planes run nowhere else
 			c.Severity = api.Critical
 		}
+	case h.Availability != api.Available && f.waitsFor(h) != nil:
 	case (h.Availability == api.Failed || h.Availability == api.Degraded) && !f.starts(h):
 		f.add(fromRecords, "host-unhealthy", entity, fill, h.Name+": "+cmp.Or(h.Reason, "a health check fails"))
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/fault/catalogue"
 	"roost/appliance/store"
 )
 
@@ -41,6 +42,7 @@ type Manager struct {
 	alarms  []*api.Alarm // of the last round
 	judged  *Kinds       // by which they were reviewed
 	due     time.Time    // when time asks for something again, unless they change
+	dueWall time.Time    // the same moment by the site's clock
 	trimmed time.Time    // when old events were last dropped
 
 	told  atomic.Int64          // events since then
@@ -70,9 +72,11 @@ func (m *Manager) TakeOver() {
 func (m *Manager) Ensure(ctx context.Context) error {
 	facts := m.ask(ctx)
 	var wrong map[Scope][]api.Condition
+	var orphans []string
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		alarms := store.Alarms().Scan(tx)
 		facts.read(tx, alarms)
+		orphans = orphansAmong(alarms, facts.Hosts)
 		wrong = facts.Conditions()
 		known := cover(wrong, alarms, facts)
 		maps.DeleteFunc(wrong, func(at Scope, conditions []api.Condition) bool {
@@ -84,7 +88,31 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		return err
 	}
 	m.Learn(facts.kinds)
-	return m.settle(ctx, wrong)
+	if err := m.settle(ctx, wrong); err != nil {
+		return err
+	}
+	return m.config.Store.Each(ctx, orphans, func(tx *store.Tx, id string) error {
+		a := store.Alarms().Get(tx, id)
+		if a != nil && a.State == api.Standing && store.Hosts().Get(tx, hostOf(a.Entity)) == nil {
+			end(tx, a, nil)
+		}
+		return nil
+	})
+}
+
+// orphansAmong returns the ids of the active alarms of forgotten hosts. These end without delay: the fault cannot
+// return, and another host may get the name.
+func orphansAmong(alarms []*api.Alarm, hosts []*api.Host) (ids []string) {
+	known := map[string]bool{nowhere: true}
+	for _, h := range hosts {
+		known[h.ID] = true
+	}
+	for _, a := range alarms {
+		if a.State == api.Standing && !known[hostOf(a.Entity)] {
+			ids = append(ids, a.ID)
+		}
+	}
+	return ids
 }
 
 // settle settles each scope. One that is more than a transaction holds takes several rounds.
@@ -219,20 +247,34 @@ func (m *Manager) Advance(ctx context.Context) error {
 		if a == nil || a.Revision != due[id].revision { // it has changed meanwhile, which leads to the next round
 			return nil
 		}
-		next, change := advance(a, kinds.Of(a.Kind, a.Entity), due[id].age, tx.Now())
-		switch {
-		case next == nil:
-			store.Alarms().Delete(tx, id)
-		case next != a:
-			store.Alarms().Put(tx, next)
-		}
-		if change != "" {
-			tell(tx, next, change, nil)
-		}
+		step(tx, a, kinds.Of(a.Kind, a.Entity), due[id].age)
 		return nil
 	})
 	m.told.Add(int64(len(due)))
 	return errors.Join(err, m.trim(ctx, steady))
+}
+
+// step writes the next change that time makes to an alarm. The write leads to another round, for further ones.
+func step(tx *store.Tx, a *api.Alarm, kind catalogue.Kind, age time.Duration) {
+	next, change := advance(a, kind, age, tx.Now())
+	switch {
+	case next == nil:
+		store.Alarms().Delete(tx, a.ID)
+		return
+	case next != a:
+	case isFuture(a, tx.Now()):
+		rewind(next, tx.Now())
+	case shelvedFor(a, tx.Now()) <= 0:
+		if next.Shelved = nil; a.State == api.Standing {
+			change = unshelved
+		}
+	default:
+		return
+	}
+	store.Alarms().Put(tx, next)
+	if change != "" {
+		tell(tx, next, change, nil)
+	}
 }
 
 // aged is how old a revision of an alarm is.
@@ -242,22 +284,26 @@ type aged struct {
 }
 
 // review returns, by their ids, the alarms of which time makes something else now. It looks at none as long as they are
-// the same and none is due.
+// the same, none is due, and the site's clock was not set.
 func (m *Manager) review(alarms []*api.Alarm, kinds *Kinds, steady, now time.Time) map[string]aged {
-	if len(alarms) == 0 && len(m.ages) == 0 || same(alarms, m.alarms) && kinds == m.judged && steady.Before(m.due) {
+	idle := steady.Before(m.due) && (m.due.Sub(steady)-m.dueWall.Sub(now)).Abs() < skew
+	if len(alarms) == 0 && len(m.ages) == 0 || same(alarms, m.alarms) && kinds == m.judged && idle {
 		return nil
 	}
 	m.ages.forget(alarms)
 	due, wait := map[string]aged{}, time.Hour
 	for _, a := range alarms {
 		age := m.ages.of(a, steady, now)
-		left := lasts(a, kinds.Of(a.Kind, a.Entity)) - age
+		left := min(lasts(a, kinds.Of(a.Kind, a.Entity))-age, shelvedFor(a, now))
+		if isFuture(a, now) {
+			left = 0
+		}
 		if left <= 0 {
 			due[a.ID] = aged{a.Revision, age}
 		}
 		wait = min(wait, left)
 	}
-	m.alarms, m.judged, m.due = alarms, kinds, steady.Add(wait)
+	m.alarms, m.judged, m.due, m.dueWall = alarms, kinds, steady.Add(wait), now.Add(wait)
 	return due
 }
 

@@ -1,8 +1,9 @@
 package fault
 
 import (
+	"strings"
+
 	"roost/appliance/api"
-	"roost/appliance/fault/catalogue"
 	"roost/appliance/store"
 )
 
@@ -12,8 +13,7 @@ func Outline(tx *store.Tx) (alarms []*api.Alarm, complete func(*api.Overview)) {
 	all := read(tx)
 	alarms = make([]*api.Alarm, len(all.alarms))
 	for i, a := range all.alarms {
-		kind := kindOf(a.Kind)
-		if alarms[i] = a; a.Cause != all.causes.of(a) || a.Service != kind.Disturbs(catalogue.Severity(a.Severity)) {
+		if alarms[i] = a; a.Cause != all.causes.of(a) || a.Service != disturbs(a, kindOf(a.Kind)) {
 			alarms[i] = all.show(a)
 		}
 	}
@@ -28,4 +28,25 @@ func Outline(tx *store.Tx) (alarms []*api.Alarm, complete func(*api.Overview)) {
 			o.Last = all.show(o.Last)
 		}
 	}
+}
+
+// Reasons returns, by host id, the problem of the most severe alarm of each host that has a major or critical one.
+// Alarms that are shelved, or whose fault is gone, do not count.
+func Reasons(tx *store.Tx) map[string]string {
+	worst := map[string]*api.Alarm{}
+	for _, a := range store.Alarms().Scan(tx) {
+		id := hostOf(a.Entity)
+		counts := a.State == api.Standing && a.Quiet.IsZero() && a.Shelved == nil && id != nowhere
+		if rank := a.Severity.Rank(); counts && rank >= api.Major.Rank() &&
+			(worst[id] == nil || rank > worst[id].Severity.Rank()) {
+			worst[id] = a
+		}
+	}
+	reasons := map[string]string{}
+	for id, a := range worst {
+		if h := store.Hosts().Peek(tx, id); h != nil {
+			reasons[id] = a.Label() + ": " + strings.TrimPrefix(a.Text, h.Name+": ")
+		}
+	}
+	return reasons
 }

@@ -3,6 +3,7 @@ package fault
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -91,8 +92,8 @@ func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string) (out *a
 			}
 			return problem
 		}
-		if past {
-			end(tx, a.ID, by)
+		if a.State == api.Standing {
+			end(tx, store.Alarms().Get(tx, a.ID), &api.Mark{By: by.Name})
 		} else {
 			tx.Settle(fromPeople, a.Root(), raisedByPeople(tx, &a.Condition))
 		}
@@ -103,13 +104,15 @@ func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string) (out *a
 	return out, err
 }
 
-// end ends an alarm for a person. Its source may tell of the same event for a while, which [store.Tx.Settle] passes
-// over.
-func end(tx *store.Tx, id string, by store.Actor) {
-	a := store.Alarms().Get(tx, id)
-	a.State, a.Cleared, a.Quiet, a.Unstable = api.Ended, tx.Now(), tx.Now(), false
+// end ends an alarm without delay; mark is that of an operator, or nil. If its kind reports one past event, the source
+// may report that for a while, which [store.Tx.Settle] ignores because Quiet is set.
+func end(tx *store.Tx, a *api.Alarm, mark *api.Mark) {
+	a.State, a.Cleared, a.Quiet, a.Unstable = api.Ended, tx.Now(), time.Time{}, false
+	if kindOf(a.Kind).Manual {
+		a.Quiet = tx.Now()
+	}
 	store.Alarms().Put(tx, a)
-	tell(tx, a, cleared, &api.Mark{By: by.Name})
+	tell(tx, a, cleared, mark)
 }
 
 // Note writes what an operator did or saw to the event log.

@@ -74,3 +74,40 @@ func TestNoRoomForPeople(t *testing.T) {
 		t.Errorf("the answer is %v", err)
 	}
 }
+
+func TestCustomAlarmsAreFoundByName(t *testing.T) {
+	r := newRig(t)
+	r.put(worker("a"))
+	for _, remark := range []api.Remark{{Name: "leak", Host: "worker-a"}, {Name: "leak"}, {Name: "door", Host: "worker-a"}} {
+		remark.Text, remark.Severity = "look", api.Major
+		if _, err := r.manager.Raise(t.Context(), ann, &remark); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.after(time.Second)
+	if _, err := r.manager.Acknowledge(t.Context(), ann, "door", &api.Mark{}); err != nil {
+		t.Error(err)
+	}
+	if _, err := r.manager.Clear(t.Context(), ann, "leak"); !api.Conflict.In(err) {
+		t.Errorf("a name that two alarms have: %v", err)
+	}
+	for _, ref := range []string{"worker-a/leak", "site/leak"} {
+		if _, err := r.manager.Clear(t.Context(), ann, ref); err != nil {
+			t.Error(err)
+		}
+	}
+	if got := r.list(false); len(got) != 1 || got[0].Label() != "door" {
+		t.Errorf("%d alarms remain, want only door", len(got))
+	}
+	r.update(func(tx *store.Tx) {
+		if got := Reasons(tx); len(got) != 1 || got["a"] != "door: look" {
+			t.Errorf("the reasons of hosts are %q", got)
+		}
+	})
+	if _, err := r.manager.Raise(t.Context(), ann, &api.Remark{Name: "leak", Text: "again"}); err != nil {
+		t.Fatal(err)
+	}
+	if r.after(time.Second); len(r.list(false)) != 2 {
+		t.Error("a cleared alarm cannot be raised again")
+	}
+}

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -65,11 +66,12 @@ type reading struct {
 	alarms []*api.Alarm // in the order of their ids, and shared
 	names  rootNames
 	causes causes
+	hidden map[string][]string // the kinds that follow from each alarm, by its id; nil: not computed yet
 }
 
 func read(tx *store.Tx) *reading {
 	alarms := store.Alarms().Scan(tx)
-	return &reading{alarms, namesOf(tx), causesAmong(alarms, store.Hosts().Scan(tx))}
+	return &reading{alarms: alarms, names: namesOf(tx), causes: causesAmong(alarms, store.Hosts().Scan(tx))}
 }
 
 // show returns an alarm with all that people read.
@@ -77,25 +79,63 @@ func (r *reading) show(a *api.Alarm) *api.Alarm {
 	out := *a
 	describe(&out, kindOf(a.Kind))
 	out.Name, out.Cause = r.names.of(a.Entity), r.causes.of(a)
+	if a.State == api.Standing && len(kindOf(a.Kind).Consequences) > 0 {
+		out.Consequences = r.consequences(a.ID)
+	}
 	return &out
 }
 
-// Find returns the alarm that ref names: its id, a beginning of that which no other has, or its kind if one alarm of it
-// stands.
+// consequences returns the sorted kinds of the alarms that follow from one, directly or not.
+func (r *reading) consequences(id string) []string {
+	if r.hidden != nil {
+		return r.hidden[id]
+	}
+	r.hidden = map[string][]string{}
+	causeOf := map[string]string{}
+	for _, a := range r.alarms {
+		causeOf[a.ID] = r.causes.of(a)
+	}
+	for _, a := range r.alarms {
+		for cause := causeOf[a.ID]; cause != ""; cause = causeOf[cause] { // the catalogue has no cycles
+			if at, listed := slices.BinarySearch(r.hidden[cause], a.Kind); !listed {
+				r.hidden[cause] = slices.Insert(r.hidden[cause], at, a.Kind)
+			}
+		}
+	}
+	return r.hidden[id]
+}
+
+// Find returns the alarm that ref names: its id, a unique prefix of that, or the kind or custom name of the only active
+// alarm that has it. HOST/ or site/ before it limits the search to the alarms there.
 func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 	all := read(tx)
+	name, within := ref, ""
+	if place, rest, limited := strings.Cut(ref, "/"); limited {
+		if name, within = rest, place; place != "site" {
+			h, err := store.FindHost(tx, place)
+			if err != nil {
+				return nil, err
+			}
+			within = "host/" + h.ID
+		}
+	}
 	var found []*api.Alarm
 	for _, a := range all.alarms {
-		if a.ID == ref {
+		if within != "" && !isWithin(a.Entity, within) {
+			continue
+		}
+		if a.ID == name {
 			return all.show(a), nil
 		}
-		if a.Kind == ref && a.State == api.Standing || len(ref) >= 4 && strings.HasPrefix(a.ID, ref) {
+		// A custom alarm is pending for a moment, in which a script may already clear it.
+		active := a.State == api.Standing || a.State == api.Pending && a.Kind == custom
+		if active && (a.Kind == name || a.Label() == name) || len(name) >= 4 && strings.HasPrefix(a.ID, name) {
 			found = append(found, a)
 		}
 	}
 	switch len(found) {
 	case 0:
-		problem := api.NotFound.Errorf("cannot find alarm %q: none of this id or kind stands", ref)
+		problem := api.NotFound.Errorf("cannot find alarm %q: no active alarm has this id, kind or name", ref)
 		problem.Hint = "roost alarm list --all shows all"
 		return nil, problem
 	case 1:
@@ -105,8 +145,8 @@ func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 	for _, a := range found[:min(len(found), 5)] {
 		ids = append(ids, a.ID+" on "+all.names.of(a.Entity))
 	}
-	return nil, api.Conflict.Errorf("cannot choose one of %d alarms %q; name it by its id: %s",
-		len(found), ref, strings.Join(ids, ", "))
+	return nil, api.Conflict.Errorf("cannot choose one of %d alarms %q; use HOST/%s or its id: %s",
+		len(found), ref, name, strings.Join(ids, ", "))
 }
 
 // Acknowledge notes that somebody is on an alarm. That holds until it gets worse, or is raised again.
@@ -122,7 +162,8 @@ func (m *Manager) Shelve(ctx context.Context, by store.Actor, ref string, in *ap
 	return m.mark(ctx, by, ref, shelved, in, func(a *api.Alarm, mark *api.Mark) error {
 		switch left := mark.Until.Sub(mark.Time); {
 		case left <= 0 || left > longestShelved:
-			return api.Invalid.Errorf("cannot shelve alarm %s: want a time within the next 30 days", a.ID)
+			return api.Invalid.Errorf("cannot shelve alarm %s: want a time within the next 30 days; the site's clock "+
+				"is at %s", a.ID, mark.Time.UTC().Format(time.RFC3339))
 		case a.Severity == api.Critical:
 			problem := api.Conflict.Errorf("cannot shelve alarm %s: it is critical", a.ID)
 			problem.Hint = "roost alarm acknowledge tells others that you are on it"

@@ -15,7 +15,10 @@ const (
 // restarts finds a host that restarts again and again although nobody asks for it.
 func (f *findings) restarts(h *api.Host) {
 	n := len(h.Boots)
-	if n < manyBoots || f.facts.Time.Sub(h.Boots[n-manyBoots]) > bootsTime {
+	if n < manyBoots {
+		return
+	}
+	if age := f.facts.Time.Sub(h.Boots[n-manyBoots]); age > bootsTime || age < -skew { // the clock was set back
 		return
 	}
 	f.add(fromRecords, "host-restarts", "host/"+h.ID, names{"HOST": h.Name},

@@ -40,17 +40,16 @@ func beHolder(before, addresses []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGTERM)
 	defer stop()
 	h := New(slog.New(slog.NewTextHandler(os.Stderr, nil)))
-	h.Configure(&spec.Config{SiteAddresses: before})
+	var owned []netip.Addr
+	for _, text := range before {
+		owned = append(owned, netip.MustParsePrefix(text).Addr())
+	}
+	h.Inherit(owned)
+	h.Configure(&spec.Config{SiteAddresses: addresses})
 	go func() {
-		if !slices.Equal(before, addresses) {
-			for h.Trouble() == nil { // until Run has begun, for there is no place for those before
-				time.Sleep(time.Millisecond)
-			}
-			h.Configure(&spec.Config{SiteAddresses: addresses})
-		}
 		said := ""
 		for ctx.Err() == nil {
-			now := fmt.Sprint(h.Trouble())
+			now := fmt.Sprint(h.Trouble(), " owns ", h.Owned())
 			if now != said {
 				fmt.Println(now)
 				said = now
@@ -142,8 +141,7 @@ func (m *machine) within(f func()) {
 	<-done
 }
 
-// hold starts a holder on the machine. Addresses that the site did not have before are new; the machine has no
-// network for those.
+// hold starts a holder on the machine. Addresses that the site did not have before are new.
 func (m *machine) hold(before string, addresses ...string) (process *exec.Cmd, said func(want string)) {
 	m.t.Helper()
 	c := exec.Command(must(os.Executable()))
@@ -259,7 +257,8 @@ func TestMoves(t *testing.T) {
 	}
 }
 
-// TestDuplicate refuses an address that another machine has, and takes it once that machine is gone.
+// TestDuplicate starts as after a takeover from a controller that had another address. It refuses the new one, which
+// another machine has, and takes it once that machine is gone.
 func TestDuplicate(t *testing.T) {
 	t.Parallel()
 	for n, address := range siteAddresses {
@@ -270,15 +269,32 @@ func TestDuplicate(t *testing.T) {
 			taken := must(netlink.ParseAddr(address))
 			taken.Flags = unix.IFA_F_NODAD
 			check(other.link.AddrAdd(other.nic, taken))
+			changes := a.additions(address)
 			_, said := a.hold([]string{"10.99.0.1/24", "fd99::1/64"}[n], address)
 			said("the machine with the MAC address " + other.nic.Attrs().HardwareAddr.String() + " has it, too")
-			if a.has(address) {
+			if a.has(address) || len(changes) > 0 {
 				t.Error("the holder has taken it all the same")
 			}
 			check(other.link.AddrDel(other.nic, taken))
-			a.await(address, true)
+			<-changes
+			said("<nil> owns [" + netip.MustParsePrefix(address).Addr().String() + "]")
 		})
 	}
+}
+
+// additions returns a channel that gets a token when the machine adds an address.
+func (m *machine) additions(address string) <-chan struct{} {
+	updates, added, done := make(chan netlink.AddrUpdate), make(chan struct{}, 1), make(chan struct{})
+	check(netlink.AddrSubscribeAt(m.ns, updates, done))
+	m.t.Cleanup(func() { close(done) })
+	go func() {
+		for u := range updates {
+			if u.NewAddr && u.LinkAddress.IP.Equal(netip.MustParsePrefix(address).Addr().AsSlice()) && len(added) == 0 {
+				added <- struct{}{}
+			}
+		}
+	}()
+	return added
 }
 
 // TestLateDuplicate gives an address up that another machine turns out to have after a takeover.
@@ -286,10 +302,11 @@ func TestLateDuplicate(t *testing.T) {
 	t.Parallel()
 	m := network(t, 2)
 	a, other := m[0], m[1]
-	a.hold(siteAddresses[0], siteAddresses[0])
+	_, said := a.hold(siteAddresses[0], siteAddresses[0])
 	a.await(siteAddresses[0], true)
 	check(other.link.AddrAdd(other.nic, must(netlink.ParseAddr(siteAddresses[0]))))
 	a.await(siteAddresses[0], false)
+	said("has it, too owns []")
 }
 
 // TestRemoved puts an address back that somebody removed, and says so when there is no place for it.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -39,6 +40,26 @@ func (h *Holder) Configure(c *spec.Config) {
 	h.ipv6.set(ipv6)
 }
 
+// Inherit takes the addresses that the site owned under the previous active controller. The next Run takes these at
+// once, and probes for any other. It is called while Run does not run.
+func (h *Holder) Inherit(owned []netip.Addr) {
+	h.ipv4.own(netip.Addr{})
+	h.ipv6.own(netip.Addr{})
+	for _, address := range owned {
+		if address.Is4() {
+			h.ipv4.own(address)
+		} else {
+			h.ipv6.own(address)
+		}
+	}
+}
+
+// Owned returns the addresses that were inherited or taken, and that no other machine has turned out to have since.
+func (h *Holder) Owned() []netip.Addr {
+	owned := []netip.Addr{h.ipv4.owns(), h.ipv6.owns()}
+	return slices.DeleteFunc(owned, func(a netip.Addr) bool { return !a.IsValid() })
+}
+
 // Run holds the addresses until ctx ends, and has removed them when it returns. Nothing that goes wrong ends it: see
 // Trouble.
 func (h *Holder) Run(ctx context.Context) error {
@@ -58,7 +79,20 @@ type wish struct {
 	known   bool          // it was set once
 	prefix  netip.Prefix  // zero: none
 	changed chan struct{} // closed when prefix is another
+	owned   netip.Addr    // by the site; zero: none
 	err     error
+}
+
+func (w *wish) own(address netip.Addr) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.owned = address
+}
+
+func (w *wish) owns() netip.Addr {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.owned
 }
 
 func (w *wish) set(prefix netip.Prefix) {
@@ -90,17 +124,18 @@ func (w *wish) trouble() error {
 	return w.err
 }
 
-// follow holds the address that is wanted of one family until ctx ends. One that becomes another meanwhile is new to
-// the site; the first one was held before, by this controller or another.
+// follow holds the address that is wanted of one family until ctx ends.
 func (h *Holder) follow(ctx context.Context, w *wish) {
 	defer w.tell(nil)
-	isNew := false
 	for ctx.Err() == nil {
 		prefix, known, changed := w.get()
+		if known && prefix.Addr() != w.owns() {
+			w.own(netip.Addr{})
+		}
 		current, stop := context.WithCancel(ctx)
 		var holding sync.WaitGroup
 		if prefix.IsValid() {
-			holding.Go(func() { h.insist(current, w, prefix, isNew) })
+			holding.Go(func() { h.insist(current, w, prefix) })
 		}
 		select {
 		case <-ctx.Done():
@@ -109,7 +144,6 @@ func (h *Holder) follow(ctx context.Context, w *wish) {
 		stop()
 		holding.Wait()
 		w.tell(nil)
-		isNew = known
 	}
 }
 
@@ -120,14 +154,18 @@ const (
 )
 
 // insist holds one address until ctx ends, and begins anew when that fails.
-func (h *Holder) insist(ctx context.Context, w *wish, prefix netip.Prefix, isNew bool) {
+func (h *Holder) insist(ctx context.Context, w *wish, prefix netip.Prefix) {
 	questions := 0
-	if isNew {
+	if !w.owns().IsValid() {
 		questions = thorough
 	}
 	said := ""
 	for {
-		err := h.hold(ctx, prefix, questions, func() { questions, said = 0, ""; w.tell(nil) })
+		err := h.hold(ctx, prefix, questions, func() {
+			questions, said = 0, ""
+			w.own(prefix.Addr())
+			w.tell(nil)
+		})
 		if ctx.Err() != nil {
 			return
 		}
@@ -138,6 +176,7 @@ func (h *Holder) insist(ctx context.Context, w *wish, prefix netip.Prefix, isNew
 			questions = brief
 		case errors.As(err, &other):
 			questions, pause = thorough, later
+			w.own(netip.Addr{})
 		}
 		err = fmt.Errorf("cannot hold the site's address %s: %w", prefix.Addr(), err)
 		w.tell(err)

@@ -1,25 +1,84 @@
 package host
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"roost/appliance/api"
 )
 
-// Health returns what needs attention on a host, with the next step for each, from what the host reported last.
-func Health(h *api.Host) *api.Health {
+// Health returns what needs attention on a host, the most severe first, with the next step for each. alarms are those
+// on the host and its parts. Where the host's record has the details of an alarm, these are listed in its place.
+func Health(h *api.Host, alarms []*api.Alarm) *api.Health {
+	alarms = slices.DeleteFunc(slices.Clone(alarms), func(a *api.Alarm) bool { return a.State == api.Ended })
 	out := &api.Health{Host: h.Name, Availability: h.Availability, Findings: []api.Finding{}}
-	add := func(kind, name, problem, next string) {
-		out.Findings = append(out.Findings, api.Finding{Kind: kind, Name: name, Problem: problem, Next: next})
+	detailed := map[string]bool{}
+	for _, d := range details(h) {
+		if at := slices.IndexFunc(alarms, func(a *api.Alarm) bool { return slices.Contains(d.of, a.Kind) }); at >= 0 {
+			d.Alarm, d.Severity, detailed[alarms[at].Kind] = alarms[at].ID, alarms[at].Severity, true
+		}
+		out.Findings = append(out.Findings, d.Finding)
+	}
+	if len(out.Findings) == 0 && h.Reason != "" {
+		f := api.Finding{Kind: api.HostFinding, Name: h.Name, Problem: h.Reason}
+		if h.Phase == api.InService && h.Availability != api.Available {
+			f.Next = logs(h, "--priority warning")
+		}
+		out.Findings = append(out.Findings, f)
+	}
+	for _, a := range alarms {
+		if !detailed[a.Kind] {
+			out.Findings = append(out.Findings, findingOf(h, a))
+		}
+	}
+	slices.SortStableFunc(out.Findings, func(a, b api.Finding) int { return b.Severity.Rank() - a.Severity.Rank() })
+	return out
+}
+
+// findingOf returns an alarm as a finding.
+func findingOf(h *api.Host, a *api.Alarm) api.Finding {
+	f := api.Finding{
+		Kind: api.HostFinding, Name: h.Name, Alarm: a.ID, Severity: a.Severity,
+		Problem: a.Label() + ": " + strings.TrimPrefix(a.Text, h.Name+": "), Next: cmp.Or(a.Next, a.OwnRemedy),
+	}
+	if f.Next == "" || f.Next == "roost host health "+h.Name {
+		f.Next = "roost alarm explain " + a.Kind
+	}
+	if !a.Quiet.IsZero() {
+		f.Problem += " (not observed any more)"
+	}
+	switch part, name, _ := strings.Cut(strings.TrimPrefix(a.Entity, a.Root()+"/"), "/"); part {
+	case "service":
+		f.Kind, f.Name = api.UnitFinding, name
+	case "disk":
+		f.Kind, f.Name = api.DiskFinding, name
+	case "filesystem":
+		f.Kind, f.Name = api.DiskFinding, "/"+name
+	case "component":
+		f.Kind, f.Name = api.ComponentFinding, name
+	}
+	return f
+}
+
+// detail is a finding from the host's record, and the kinds of alarms that it can stand for.
+type detail struct {
+	api.Finding
+	of []string
+}
+
+func details(h *api.Host) (out []detail) {
+	add := func(kind, name, problem, next string, of ...string) {
+		out = append(out, detail{api.Finding{Kind: kind, Name: name, Problem: problem, Next: next}, of})
 	}
 	if h.Availability == api.Offline {
 		next := "see that it is on and connected; it returns by itself"
 		if isOff(h) {
 			next = "switch it on"
 		}
-		add(api.HostFinding, h.Name, h.Reason, next)
-		return out // what it reported before is outdated
+		add(api.HostFinding, h.Name, h.Reason, next, "host-offline", "host-restart-late")
+		return out // the remainder of the record is outdated
 	}
 	for _, c := range h.Components {
 		if c.State == api.Ready {
@@ -27,51 +86,28 @@ func Health(h *api.Host) *api.Health {
 		}
 		next := "wait, it is starting"
 		if c.State == api.Failed {
-			next = logs(h, "--component "+family(c.Name))
+			next = logs(h, "--component "+c.Family())
 		}
 		problem := fmt.Sprintf("%s at step %s: %s", c.State, c.Step, c.Reason)
-		add(api.ComponentFinding, c.Name, strings.TrimSuffix(problem, ": "), next)
+		add(api.ComponentFinding, c.Name, strings.TrimSuffix(problem, ": "), next, c.Family()+"-not-ready")
 	}
 	for _, f := range h.Findings {
-		if f.Kind == api.GateFinding && h.Component(f.Name) != nil {
-			continue // it says the same as the component
+		if f.Kind == api.GateFinding && h.Component(f.Name) == nil { // the gate of a component repeats its state
+			add(f.Kind, f.Name, f.Problem, logs(h, "--priority warning"), "host-unhealthy")
 		}
-		add(f.Kind, f.Name, f.Problem, nextStep(h, f))
 	}
 	for _, f := range h.Software.Failures {
-		add(api.ReleaseFinding, string(f.Version), f.Reason, "roost host clear "+h.Name+" lets it be tried again")
+		add(api.ReleaseFinding, string(f.Version), f.Reason, "roost host clear "+h.Name+" lets it be tried again",
+			"release-refused")
 	}
 	if h.Software.Error != "" {
 		add(api.ReleaseFinding, h.Software.Phase, h.Software.Error, "roost update status")
 	}
 	if len(h.Rivals) > 0 {
 		add(api.HostFinding, h.Name, "other machines claim its UUID or MAC address: "+strings.Join(h.Rivals, ", "),
-			"compare fingerprints in roost host list -o wide, and forget the wrong one")
-	}
-	if len(out.Findings) == 0 && h.Reason != "" {
-		next := ""
-		if h.Phase == api.InService && h.Availability != api.Available {
-			next = logs(h, "--priority warning")
-		}
-		add(api.HostFinding, h.Name, h.Reason, next)
+			"compare fingerprints in roost host list -o wide, and forget the wrong one", "host-identity-conflict")
 	}
 	return out
 }
 
-func nextStep(h *api.Host, f api.Finding) string {
-	switch f.Kind {
-	case api.UnitFinding:
-		return logs(h, "--unit "+f.Name)
-	case api.DiskFinding:
-		return logs(h, "--component kernel --priority warning")
-	}
-	return logs(h, "--priority warning")
-}
-
 func logs(h *api.Host, filter string) string { return "roost host logs " + h.Name + " " + filter }
-
-// family is the name that journals know a component by.
-func family(component string) string {
-	name, _, _ := strings.Cut(component, "-")
-	return name
-}

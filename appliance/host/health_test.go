@@ -35,11 +35,6 @@ func TestHealth(t *testing.T) {
 				Next: "roost host logs w1 --component openstack",
 			},
 			{Kind: "gate", Name: "network", Problem: "no route", Next: "roost host logs w1 --priority warning"},
-			{Kind: "unit", Name: "x.service", Problem: "it failed", Next: "roost host logs w1 --unit x.service"},
-			{
-				Kind: "disk", Name: "/dev/sda2", Problem: "3 errors",
-				Next: "roost host logs w1 --component kernel --priority warning",
-			},
 			{Kind: "release", Name: "2.0", Problem: "panic", Next: "roost host clear w1 lets it be tried again"},
 		}},
 		"an earlier release": {func(h *api.Host) { h.Availability, h.Reason = api.Failed, "health gate x failed" },
@@ -53,8 +48,39 @@ func TestHealth(t *testing.T) {
 		h := joined()
 		h.Name = "w1"
 		test.change(h)
-		if got := Health(h).Findings; !reflect.DeepEqual(got, test.want) {
+		if got := Health(h, nil).Findings; !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s:\ngot  %+v\nwant %+v", name, got, test.want)
 		}
+	}
+}
+
+func TestHealthListsAlarms(t *testing.T) {
+	h := joined()
+	h.Name, h.Findings = "w1", []api.Finding{{Kind: "gate", Name: "network", Problem: "no route"}}
+	alarm := func(kind, part string, severity api.Severity, state api.State) *api.Alarm {
+		return &api.Alarm{ID: "id-" + kind, State: state, Condition: api.Condition{
+			Kind: kind, Entity: "host/" + h.ID + part, Severity: severity, Text: "w1: bad",
+		}}
+	}
+	got := Health(h, []*api.Alarm{
+		alarm("custom", "/person/leak", api.Minor, api.Standing), alarm("cpu-busy", "", api.Minor, api.Ended),
+		alarm("host-unhealthy", "", api.Major, api.Pending), alarm("disk-failing", "/disk/S6", api.Critical, api.Standing),
+	}).Findings
+	want := []api.Finding{
+		{
+			Kind: "disk", Name: "S6", Problem: "disk-failing: bad", Next: "roost alarm explain disk-failing",
+			Alarm: "id-disk-failing", Severity: api.Critical,
+		},
+		{
+			Kind: "gate", Name: "network", Problem: "no route", Next: "roost host logs w1 --priority warning",
+			Alarm: "id-host-unhealthy", Severity: api.Major,
+		},
+		{
+			Kind: "host", Name: "w1", Problem: "leak: bad", Next: "roost alarm explain custom", Alarm: "id-custom",
+			Severity: api.Minor,
+		},
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 }

@@ -23,6 +23,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	// Most reports change nothing, so a transaction to write is opened only if needed.
 	err := m.config.Store.Recent(ctx, func(tx *store.Tx) error {
 		if h = store.Hosts().Peek(tx, id); h != nil {
+			report = excuse(tx, h, report)
 			news = absorb(h, report, tx.Now()) != nil || report.Inventory != nil
 			near = m.ring.near(tx, id, m.config.Now())
 		}

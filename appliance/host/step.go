@@ -22,7 +22,7 @@ func absorb(h *api.Host, r *api.Report, now time.Time) *api.Host {
 	if r.SecureBoot != "" {
 		next.SecureBoot = r.SecureBoot
 	}
-	next.PublicKey = r.PublicKey
+	next.PublicKey, next.ConfigError = r.PublicKey, r.ConfigError
 	if r.Addresses != nil {
 		next.Addresses = r.Addresses
 	}

@@ -1,9 +1,11 @@
 package server
 
 import (
+	"cmp"
 	"net/http"
 
 	"roost/appliance/api"
+	"roost/appliance/fault"
 	"roost/appliance/host"
 	"roost/appliance/store"
 )
@@ -12,7 +14,7 @@ func (s *Server) hostRoutes() []route {
 	get, post, put, del := http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
 	configs, hosts := s.config.Configs, s.config.Host
 	return []route{
-		on(get, "/v1/hosts", reader, "list hosts", page[api.Host](s, store.Hosts())).reads("after", "limit").
+		on(get, "/v1/hosts", reader, "list hosts", s.hosts).reads("after", "limit").
 			watched("host"),
 		on(get, "/v1/hosts/{host}", reader, "show host", s.host),
 		on(get, "/v1/hosts/{host}/health", reader, "show health of host", s.health),
@@ -34,20 +36,55 @@ func (s *Server) hostRoutes() []route {
 	}
 }
 
-func (s *Server) host(c *call, _ *nothing) (h *api.Host, err error) {
-	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		h, err = store.FindHost(tx, c.path("host"))
-		return err
-	})
-	return h, err
-}
-
-func (s *Server) health(c *call, _ *nothing) (*api.Health, error) {
-	h, err := s.host(c, nil)
+func (s *Server) hosts(c *call, in *nothing) (*api.List[*api.Host], error) {
+	out, err := page[api.Host](s, store.Hosts())(c, in)
 	if err != nil {
 		return nil, err
 	}
-	return host.Health(h), nil
+	return out, s.annotate(c, out.Items)
+}
+
+func (s *Server) host(c *call, _ *nothing) (*api.Host, error) {
+	one := make([]*api.Host, 1)
+	err := s.config.Store.View(c.ctx, func(tx *store.Tx) (err error) {
+		one[0], err = store.FindHost(tx, c.path("host"))
+		return err
+	})
+	if err == nil {
+		err = s.annotate(c, one)
+	}
+	return one[0], err
+}
+
+// annotate replaces hosts with copies that mark the active controller. A host whose state needs no reason gets that of
+// its most severe alarm.
+func (s *Server) annotate(c *call, hosts []*api.Host) error {
+	active, err := s.config.Store.Active(c.ctx)
+	if err != nil {
+		return err
+	}
+	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
+		reasons := fault.Reasons(tx)
+		for i, h := range hosts {
+			copied := *h
+			copied.Reason, copied.Active = cmp.Or(h.Reason, reasons[h.ID]), active != nil && active.Host == h.ID
+			hosts[i] = &copied
+		}
+		return nil
+	})
+}
+
+func (s *Server) health(c *call, _ *nothing) (out *api.Health, err error) {
+	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
+		h, err := store.FindHost(tx, c.path("host"))
+		if err != nil {
+			return err
+		}
+		alarms, _ := fault.List{All: true, Entity: "host/" + h.ID}.Page(tx, "", 0)
+		out = host.Health(h, alarms)
+		return nil
+	})
+	return out, err
 }
 
 func (s *Server) inventory(c *call, _ *nothing) (i *api.Inventory, err error) {

@@ -24,6 +24,8 @@ type Active struct {
 	Host  string    `json:"host"` // its id
 	URL   string    `json:"url"`  // of its API
 	Since time.Time `json:"since"`
+
+	Previous string `json:"previous,omitempty"` // Host of the epoch before; earlier releases leave it out
 }
 
 // claim is an epoch that this member holds.
@@ -193,7 +195,7 @@ func (s *Store) claimNext(ctx context.Context) (*claim, error) {
 	}
 	next := Active{Epoch: 1, Host: s.host, URL: s.url, Since: s.now().UTC()}
 	if before != nil {
-		next.Epoch = before.Epoch + 1
+		next.Epoch, next.Previous = before.Epoch+1, before.Host
 	}
 	value, err := json.Marshal(next)
 	if err != nil {

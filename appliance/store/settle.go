@@ -75,7 +75,7 @@ func raise(known *api.Alarm, c api.Condition, source string, now time.Time) *api
 			next.Shelved = nil
 		}
 	}
-	if differs(known, c, now) {
+	if c != known.Condition && (!isThere(known) || differs(known, c, now)) { // a fault that returns has its own numbers
 		next.Condition, next.Changed, changed = c, now, true
 	}
 	if !changed {

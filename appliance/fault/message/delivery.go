@@ -46,6 +46,7 @@ type moment struct {
 	now      time.Time             // in the time zone of the daily summary
 	alarms   map[string]*api.Alarm // that stand, or stood within the last day, with their causes
 	serviced map[string]bool       // host/ID of hosts that somebody took out of service
+	hosts    []*api.Host
 	log      history
 	merged   *fault.Merged // alarms that the log had to drop before the receiver was told of them; nil: none
 	outage   bool          // the alarm is that of an [Outage]

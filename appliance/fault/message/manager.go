@@ -255,7 +255,8 @@ func (m *Manager) picture(tx *store.Tx) *moment {
 		out.alarms[a.ID] = a
 	}
 	isOff := false
-	for _, h := range store.Hosts().Scan(tx) {
+	out.hosts = store.Hosts().Scan(tx)
+	for _, h := range out.hosts {
 		entity, shut := "host/"+h.ID, h.Restart != nil && h.Restart.Off
 		out.serviced[entity] = h.Administrative == api.Locked || shut
 		if out.serviced[entity] && h.Availability == api.Offline {
@@ -264,7 +265,7 @@ func (m *Manager) picture(tx *store.Tx) *moment {
 		}
 	}
 	if isOff {
-		fault.Explain(alarms)
+		fault.Explain(alarms, out.hosts...)
 	}
 	return out
 }

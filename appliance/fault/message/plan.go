@@ -205,7 +205,7 @@ func (p *plan) causes(list []news) (out []news) {
 			add(a)
 		}
 	}
-	fault.Explain(all)
+	fault.Explain(all, p.moment.hosts...)
 	for _, n := range list {
 		cause := byID[byID[n.alarm.ID].Cause]
 		if cause == nil || cause.Severity.Rank() < n.alarm.Severity.Rank() || !overlap(cause, n.alarm) {

@@ -1,0 +1,70 @@
+package console
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+)
+
+// fire returns a site with a critical alarm that an operator raised.
+func fire() (*harbour, *api.Alarm) {
+	host := machine("worker-0", "worker", 0)
+	a := alarm("a1", "custom", "Fire", api.Critical, host, "/person/fire", "smoke", "Call facilities.", time.Minute)
+	a.Source, a.OwnRemedy = "people", "Call facilities."
+	return site([]*api.Host{host}, []*api.Alarm{a}, nil), a
+}
+
+func TestCriticalAlarmStaysCritical(t *testing.T) {
+	for _, mark := range []*api.Mark{nil, {By: "operator/ben", Time: today}} {
+		h, a := fire()
+		a.Acknowledged = mark
+		page := ask(h, "/?panel=needs").Body.String()
+		if !strings.Contains(page, `class="verdict critical"`) || !strings.Contains(page, `href="/alarms/a1"`) ||
+			strings.Contains(page, "can wait") || strings.Contains(page, "ben") != (mark != nil) {
+			t.Errorf("acknowledged by %v: %s", mark, page)
+		}
+	}
+}
+
+func TestCustomAlarmHasItsRemedyAndClear(t *testing.T) {
+	h, _ := fire()
+	page := ask(h, "/alarms/a1").Body.String()
+	if !strings.Contains(page, "Call facilities.") || !strings.Contains(page, "/alarms/a1/clear") {
+		t.Error(page)
+	}
+	h.answers["POST /v1/alarms/a1/clear"] = &api.Alarm{}
+	w := press(h, "/alarms/a1/clear", nil)
+	if w.Code != http.StatusSeeOther || !slices.Equal(h.calls, []string{"POST /v1/alarms/a1/clear null"}) {
+		t.Errorf("%d, %q", w.Code, h.calls)
+	}
+	if strings.Contains(ask(broken(), "/alarms/a2").Body.String(), "/clear") {
+		t.Error("an alarm that its source ends has a Clear button")
+	}
+}
+
+func TestOfflineHostDoesNotRun(t *testing.T) {
+	for _, state := range []api.State{api.Available, api.Offline} {
+		host := machine("worker-0", "worker", 0)
+		host.Availability, host.Components = state, []api.Component{{Name: "ceph", State: api.Ready}}
+		page := ask(site([]*api.Host{host}, nil, nil), "/hosts/worker-0").Body.String()
+		for _, text := range []string{">runs<", ">ready<", "/restart", "/shutdown"} {
+			if strings.Contains(page, text) != (state == api.Available) {
+				t.Errorf("the page of a host that is %s is wrong about %s", state, text)
+			}
+		}
+	}
+}
+
+func TestActiveControllerIsMarked(t *testing.T) {
+	hosts := []*api.Host{machine("controller-0", "controller", 0), machine("controller-1", "controller", 1)}
+	hosts[1].Active = true
+	for path, want := range map[string]int{"/": 1, "/hosts": 1, "/hosts/controller-0": 0, "/hosts/controller-1": 1} {
+		if n := strings.Count(ask(site(hosts, nil, nil), path).Body.String(), "active controller"); n != want {
+			t.Errorf("%s marks %d controllers as active, want %d", path, n, want)
+		}
+	}
+}

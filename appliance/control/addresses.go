@@ -1,0 +1,80 @@
+package control
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"roost/appliance/float"
+	"roost/appliance/store"
+)
+
+// ownership lists the floating addresses that an active controller has held without a conflict. The next one takes
+// only these without probing.
+type ownership struct {
+	Schema    int          `json:"schema"` // 1
+	Addresses []netip.Addr `json:"addresses"`
+}
+
+func ownerships() store.Table[ownership] { return store.PerHost[ownership]("address-ownership") }
+
+// siteAddresses holds the site's floating addresses while this controller is the active one.
+type siteAddresses struct {
+	*float.Holder
+	store *store.Store
+	host  string // id of this controller
+	log   *slog.Logger
+}
+
+// run holds the addresses until ctx ends, and keeps the record of their ownership.
+func (a *siteAddresses) run(ctx context.Context) error {
+	var owned []netip.Addr
+	if err := a.store.Recall(ctx, func(tx *store.Tx) error { owned = a.inherited(tx); return nil }); err != nil {
+		a.log.Warn("cannot read which addresses the site owns; probing them first", "error", err)
+	}
+	a.Inherit(owned)
+	var recording sync.WaitGroup
+	defer recording.Wait()
+	recording.Go(func() {
+		var written *ownership
+		a.store.Follow(ctx, nil, 0, time.Second, func(ctx context.Context) { written = a.record(ctx, written) })
+	})
+	return a.Run(ctx)
+}
+
+// inherited returns the addresses that the site owns. Without a record, the previous controller may run an earlier
+// release and still answer for all of them, which a probe would take for a conflict.
+func (a *siteAddresses) inherited(tx *store.Tx) (owned []netip.Addr) {
+	if record := ownerships().Get(tx, "site"); record != nil {
+		return record.Addresses
+	}
+	config := store.Configs().Get(tx, a.host)
+	if config == nil || len(store.Votes().IDs(tx)) < 2 {
+		return nil
+	}
+	for _, text := range config.SiteAddresses {
+		if prefix, err := netip.ParsePrefix(text); err == nil {
+			owned = append(owned, prefix.Addr())
+		}
+	}
+	return owned
+}
+
+// record writes the ownership if it differs from written, and returns what is written then.
+func (a *siteAddresses) record(ctx context.Context, written *ownership) *ownership {
+	next := &ownership{Schema: 1, Addresses: a.Owned()}
+	if written != nil && slices.Equal(written.Addresses, next.Addresses) {
+		return written
+	}
+	_, err := a.store.Update(ctx, func(tx *store.Tx) error { ownerships().PutAs(tx, "site", next); return nil })
+	if err != nil {
+		if ctx.Err() == nil {
+			a.log.Warn("cannot record which addresses the site owns", "error", err)
+		}
+		return nil
+	}
+	return next
+}

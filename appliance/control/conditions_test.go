@@ -1,0 +1,114 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/float"
+	"roost/appliance/forward"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+	"roost/appliance/trust"
+	"roost/test/scenario"
+)
+
+// TestTroubleBecomesConditions lets each part of a control plane fail.
+func TestTroubleBecomesConditions(t *testing.T) {
+	t.Parallel()
+	log := slog.New(slog.DiscardHandler)
+	c := only(t, log)
+	defer c.Close()
+	u := NewUnit(t.TempDir(), log)
+	u.Identity = &trust.Identity{Assignment: &api.Assignment{Host: "a", Name: "controller-0"}}
+	u.room.space = func(string) (int64, error) { return 0, nil }
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	f := &followers{
+		addresses: float.New(log), reach: &reach{Forwarder: forward.New(log)},
+		repaired: &api.Restoration{Time: time.Now()},
+	}
+	// No interface is in the range for documentation of IPv6, so nothing is sent.
+	f.addresses.Configure(&spec.Config{SiteAddresses: []string{"2001:db8:29::100/64"}})
+	f.reach.Configure([]forward.Route{{From: netip.MustParseAddrPort(taken.Addr().String()), To: "127.0.0.1:1"}})
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { _ = f.addresses.Run(ctx) })
+	running.Go(func() { _ = f.reach.Run(ctx) })
+	ended, end := context.WithCancel(ctx)
+	end()
+	if c.mirror.Ensure(ended) == nil {
+		t.Fatal("the mirror works without its store")
+	}
+	until(t, func() error {
+		if f.addresses.Trouble() == nil || f.reach.Trouble() == nil {
+			return errors.New("the address and the port have not failed")
+		}
+		return nil
+	})
+	var got []string
+	down := UnitConditions(ctx, unitStates{UnitName: "failed"}, u.root, u.Identity.Assignment)
+	for _, condition := range append(u.conditions(c, f, time.Now()), down...) {
+		scenario.SawAlarm(t, condition.Kind)
+		got = append(got, condition.Kind)
+	}
+	want := []string{
+		"store-disk-full", "site-address-lost", "site-port-unavailable", "depot-incomplete", "store-rolled-back",
+		"control-plane-down",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the conditions are %q, want %q", got, want)
+	}
+	u.status.Hung = []time.Time{time.Now(), time.Now()}
+	for _, condition := range u.conditions(c, f, time.Now().AddDate(-5, 0, 0)) {
+		if condition.Kind == "store-rolled-back" || condition.Kind == "daemon-stuck" {
+			t.Errorf("%s lasts for years after the clock was set back", condition.Kind)
+		}
+	}
+}
+
+// TestOnlyOwnedAddressesAreInherited: a takeover probes for an address that the previous controller did not hold.
+func TestOnlyOwnedAddressesAreInherited(t *testing.T) {
+	t.Parallel()
+	log := slog.New(slog.DiscardHandler)
+	c := only(t, log)
+	defer c.Close()
+	a := &siteAddresses{Holder: float.New(log), store: c.store, host: "a", log: log}
+	address := []netip.Addr{netip.MustParseAddr("10.77.0.50")}
+	expect := func(when string, change func(*store.Tx), want []netip.Addr) {
+		t.Helper()
+		if _, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
+			change(tx)
+			if got := a.inherited(tx); !slices.Equal(got, want) {
+				t.Errorf("%s: %v is inherited, want %v", when, got, want)
+			}
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect("the only controller starts", func(tx *store.Tx) {
+		store.Configs().PutAs(tx, "a", &spec.Config{SiteAddresses: []string{"10.77.0.50/24"}})
+	}, nil)
+	expect("a controller of an earlier release was active", func(tx *store.Tx) {
+		store.Votes().PutAs(tx, "a", &api.Vote{})
+		store.Votes().PutAs(tx, "b", &api.Vote{})
+	}, address)
+	written := a.record(t.Context(), nil)
+	expect("the previous controller did not hold it", func(*store.Tx) {}, nil)
+	a.Inherit(address)
+	a.record(t.Context(), written)
+	expect("it did", func(*store.Tx) {}, address)
+}

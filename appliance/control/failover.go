@@ -1,0 +1,106 @@
+package control
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/linux"
+	"roost/appliance/store"
+)
+
+// Actions in the audit record, and so in the event log, for a change of the active controller.
+const (
+	failover   = "failover"   // unplanned
+	switchover = "switchover" // planned
+)
+
+// logFailover writes the event for this controller becoming the active one. It retries until ctx ends.
+func (c *Control) logFailover(ctx context.Context) error {
+	for {
+		err := writeFailover(ctx, c.store)
+		if err == nil || ctx.Err() != nil {
+			return nil
+		}
+		c.config.Log.Warn("cannot log the failover yet", "error", err)
+		linux.Sleep(ctx, time.Second)
+	}
+}
+
+// writeFailover writes the event of the current epoch once, unless the same controller was active before.
+func writeFailover(ctx context.Context, s *store.Store) error {
+	active, err := s.Active(ctx)
+	if err != nil || active == nil || active.Previous == "" || active.Previous == active.Host {
+		return err
+	}
+	members, epoch := s.Members(ctx), fmt.Sprintf(" (epoch %d)", active.Epoch)
+	_, err = s.Update(ctx, func(tx *store.Tx) error {
+		t := takeover{from: store.Hosts().Get(tx, active.Previous)}
+		if at := slices.IndexFunc(members, func(m store.Member) bool { return m.Name == active.Previous }); at >= 0 {
+			t.member = &members[at]
+		}
+		switch last := lastTakeover(tx); {
+		case last == nil:
+		case strings.HasSuffix(last.Detail, epoch):
+			return nil
+		case last.Action == handOver && last.Subject == "host/"+active.Host &&
+			active.Since.Sub(last.Time).Abs() < time.Minute:
+			t.requestedBy = strings.TrimPrefix(last.Actor, "operator/")
+		}
+		name := active.Previous
+		if t.from != nil {
+			name = t.from.Name
+		}
+		if u := store.Updates().Last(tx); u != nil && u.State == api.Running {
+			t.updating = true
+		}
+		action, cause := t.cause()
+		tx.Audit(store.Actor{Name: "manager/site"}, action, "host/"+active.Host,
+			"took over from "+name+", "+cause+epoch)
+		return nil
+	})
+	return err
+}
+
+const handOver = "hand over site" // the request of an operator
+
+// lastTakeover returns the newest request for, or event of, a change of the active controller; nil if none is recent.
+func lastTakeover(tx *store.Tx) *api.Record {
+	for _, r := range store.Records().Before(tx, "", "", 100) {
+		if r.Result == "ok" && slices.Contains([]string{handOver, failover, switchover}, r.Action) {
+			return r
+		}
+	}
+	return nil
+}
+
+// takeover is the evidence for why the previous controller is no longer the active one.
+type takeover struct {
+	from        *api.Host     // nil: it was forgotten
+	member      *store.Member // nil: it was removed from the store
+	requestedBy string        // the operator who asked for a handover
+	updating    bool          // an update is running
+}
+
+func (t takeover) cause() (action, cause string) {
+	switch {
+	case t.from == nil || t.member == nil:
+		return failover, "which is no longer a member"
+	case t.requestedBy != "":
+		return switchover, "on request of " + t.requestedBy
+	case t.from.Restart != nil && t.from.Restart.Off:
+		return switchover, "which shuts down on request"
+	case t.from.Restart != nil:
+		return switchover, "which restarts on request"
+	case t.from.Software.Rollback != "":
+		return switchover, "which rolls back on request"
+	case t.from.Software.Phase == "armed" || t.updating && t.member.Answers:
+		return switchover, "for an update"
+	case !t.member.Answers:
+		return failover, "which stopped responding: it lost power or its network, or its control plane ended or hangs"
+	}
+	return failover, "which lost the leader election but responds: suspect a slow disk, overload or packet loss"
+}

@@ -1,0 +1,81 @@
+- area: Services of controllers
+  kinds:
+    - id: control-plane-down
+      title: Control plane is not in service
+      entity: host
+      severity: major
+      after: 2m
+      means: The host runs, but roost-control.service has stopped or cannot join the other controllers.
+      effect: This host cannot vote or become the active controller.
+      remedy:
+        - do: Read the log of the control plane.
+          run: roost host logs HOST --unit roost-control.service --priority warning
+        - do: Check that the other controllers have quorum.
+          run: roost site status
+      causes: [store-damaged, filesystem-full, filesystem-read-only]
+
+    - id: site-address-lost
+      title: Site's floating address is not held
+      entity: host
+      severity: major
+      after: 10s
+      means: Another machine has the site's floating address, or the active controller has no interface in its network.
+      effect: Clients of that address reach nothing, or the wrong machine.
+      remedy:
+        - do: Give the other machine another address, or correct addresses in the site's configuration.
+          run: roost site config --edit
+      service: major
+      causes: [control-plane-down]
+
+    - id: site-port-unavailable
+      title: Port of the floating address is closed
+      entity: host
+      severity: major
+      after: 30s
+      means: The active controller cannot listen on a port that it forwards to Kubernetes, Ceph or OpenStack.
+      effect: That service does not answer at the site's floating address. It still does at the first controller.
+      remedy:
+        - do: Read the log, and stop the program that occupies the port.
+          run: roost host logs HOST --unit roost-control.service --priority warning
+        - do: Until then, make another controller the active one.
+          run: roost site handover
+      service: major
+      causes: [control-plane-down]
+
+    - id: store-disk-full
+      title: Controller's disk is short of space
+      entity: host
+      severity: major
+      after: 1m
+      means: The file system of the site's store has too little free space.
+      effect: This controller takes no further release. When the disk is full, its store stops.
+      remedy:
+        - do: Delete releases that no host uses.
+          run: roost release prune --keep 1
+      causes: [filesystem-full, filesystem-read-only]
+
+    - id: depot-incomplete
+      title: Controller is missing releases
+      entity: host
+      severity: minor
+      after: 15m
+      means: This controller cannot copy all releases of the site from the other controllers.
+      effect: If it becomes the active controller, hosts wait for those releases.
+      remedy:
+        - do: Read why the copy fails.
+          run: roost host logs HOST --unit roost-control.service --priority warning
+      causes: [store-disk-full, filesystem-full, control-plane-down]
+
+    - id: store-rolled-back
+      title: Damaged store was restored automatically
+      entity: host
+      severity: major
+      means: The controller could not read the site's store, and restored its newest backup.
+      effect: Changes after that backup are lost.
+      ends: a day has passed
+      remedy:
+        - do: Check hosts, operators and configuration, and repeat the changes that were lost.
+          run: roost audit
+        - do: Check the controller's disk.
+          run: roost host health HOST
+      independent: true

@@ -1,0 +1,104 @@
+package fault
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+// TestOfflineHostNamesWhatIsDown switches off the controller of the control planes. The other one cannot reach them.
+func TestOfflineHostNamesWhatIsDown(t *testing.T) {
+	r := newRig(t)
+	first, second := worker("a"), worker("b")
+	first.Personality, second.Personality, second.Later = "controller", "controller", true
+	first.Availability, first.LastSeen = api.Offline, r.clock
+	first.Components = []api.Component{{Name: "kubernetes", State: api.Ready}, {Name: "ceph", State: api.Ready}}
+	second.Availability, second.Findings = api.Degraded, []api.Finding{{Kind: api.GateFinding, Name: "ceph"}}
+	second.Components = []api.Component{{Name: "ceph", State: api.Failed, Since: r.clock.Add(time.Second)}}
+	r.put(first)
+	r.put(second)
+	r.update(func(tx *store.Tx) {
+		tx.Settle("ceph", "ceph", []api.Condition{{Kind: "ceph-silent", Entity: "ceph", Severity: api.Critical}})
+	})
+	r.after(time.Second)
+	r.after(time.Hour)
+	got := r.list(false)
+	if len(got) != 1 || got[0].Severity != api.Critical || !got[0].Service ||
+		!strings.Contains(got[0].Text, "down with it: the Kubernetes API and ingress, all Ceph storage") ||
+		!slices.Equal(got[0].Consequences, []string{"ceph-silent"}) {
+		t.Fatalf("%d alarms, the first is %+v", len(got), got[0])
+	}
+	second.Components[0].Since = start.Add(-time.Hour)
+	r.put(second)
+	r.after(time.Second)
+	if r.after(time.Hour); len(r.list(false)) != 2 {
+		t.Error("a component that had failed before the outage has no alarm")
+	}
+}
+
+func TestUsersDoNotNoticeSpareController(t *testing.T) {
+	r, h := newRig(t), worker("a")
+	h.Personality, h.Availability = "controller", api.Offline
+	r.put(h)
+	r.after(time.Second)
+	r.after(time.Minute)
+	if got := r.list(false); len(got) != 1 || got[0].Service || got[0].Severity != api.Major {
+		t.Errorf("%d alarms, the first is %+v", len(got), got[0])
+	}
+}
+
+// TestSecondOutageHasItsOwnText lets a host return for less, and for more, than it takes its alarm to end.
+func TestSecondOutageHasItsOwnText(t *testing.T) {
+	r, h := newRig(t), worker("a")
+	for _, back := range []time.Duration{time.Second, 2 * time.Minute, 0} {
+		h.Availability, h.Reason = api.Offline, "no report since "+r.clock.Format(time.RFC3339)
+		r.put(h)
+		r.after(time.Second)
+		r.after(30 * time.Second)
+		if got := r.list(false); len(got) != 1 || !strings.HasSuffix(got[0].Text, h.Reason) {
+			t.Fatalf("the host has the reason %q, its alarm is %+v", h.Reason, got[0])
+		}
+		r.put(worker("a"))
+		r.after(time.Second)
+		r.after(back)
+	}
+}
+
+func TestConfigurationErrorIsInTheAlarm(t *testing.T) {
+	for want, h := range map[string]api.Host{
+		": the disk is full":          {Config: 7, ConfigError: "the disk is full"}, // committed, but not applied
+		": it cut this host off":      {Config: 6, ConfigError: "it cut this host off", Reason: "locked by ann"},
+		"; its status: it is invalid": {Config: 6, Reason: "it is invalid"}, // an earlier release
+	} {
+		h.ID, h.Phase, h.Availability = "a", api.InService, api.Available
+		facts := &Facts{Hosts: []*api.Host{&h}, Configs: map[string]int64{"a": 7}}
+		got := facts.Conditions()[Scope{fromRecords, "host/a"}]
+		if len(got) != 1 || !strings.HasSuffix(got[0].Text, want) {
+			t.Errorf("the conditions are %+v, want one that ends with %q", got, want)
+		}
+	}
+}
+
+// TestForgottenHostsAlarmsEndAtOnce takes a kind with a long quiet time, and one that only an operator ends.
+func TestForgottenHostsAlarmsEndAtOnce(t *testing.T) {
+	r, h := newRig(t), worker("a")
+	h.Boots = []time.Time{r.clock, r.clock, r.clock}
+	r.put(h)
+	if r.report("host-crashed", r.clock); len(r.list(false)) != 2 {
+		t.Fatalf("the alarms are %+v", r.list(false))
+	}
+	r.update(func(tx *store.Tx) { store.Forget(tx, "a") })
+	r.after(0)
+	for _, a := range r.list(true) {
+		if a.State != api.Ended || a.Name != "worker-a (forgotten)" {
+			t.Errorf("%s on %s is %s", a.Kind, a.Name, a.State)
+		}
+	}
+	if events := r.events(); len(events) != 4 {
+		t.Errorf("the events are %q, want that each alarm was raised and cleared", events)
+	}
+}

@@ -1,0 +1,45 @@
+package host
+
+import (
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+func TestHostIsNotFailedForAnother(t *testing.T) {
+	s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "c"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	m, ceph := New(Config{Store: s}), []api.Component{{Name: "ceph", State: api.Ready}}
+	for _, test := range []struct {
+		first api.State
+		gate  string
+		want  api.State
+	}{{api.Offline, "ceph", api.Degraded}, {api.Offline, "units", api.Failed}, {api.Available, "ceph", api.Failed}} {
+		if _, err := s.Update(t.Context(), func(tx *store.Tx) error {
+			store.Hosts().Put(tx, &api.Host{
+				ID: "a", Phase: api.InService, Personality: "controller", Availability: test.first, Components: ceph,
+			})
+			store.Hosts().Put(tx, &api.Host{ID: "b", Phase: api.InService, Personality: "worker", Components: ceph})
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := m.Report(t.Context(), "b", &api.Report{
+			Schema: 1, Phase: api.InService, Findings: []api.Finding{{Kind: api.GateFinding, Name: test.gate}},
+		}); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.View(t.Context(), func(tx *store.Tx) error {
+			if got := store.Hosts().Get(tx, "b").Availability; got != test.want {
+				t.Errorf("with the first controller %s and gate %s failed, the host is %s", test.first, test.gate, got)
+			}
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
