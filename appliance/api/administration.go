@@ -9,7 +9,8 @@ const (
 	Shutdowns = "shutdown"
 	Alarms    = "alarm"
 
-	RecipeChanges = "change-recipe"
+	RecipeChanges       = "change-recipe"
+	EncryptedKubernetes = "encrypted-kubernetes" // its control plane reads objects that were encrypted for a witness
 )
 
 // Administration is the body of POST /v1/hosts/{host}/lock, /unlock and /shutdown.

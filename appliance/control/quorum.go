@@ -34,6 +34,9 @@ func (c *Control) ensureControllers(ctx context.Context) error {
 	if err := c.quorum.Ensure(ctx); err != nil && !api.Busy.In(err) {
 		return err
 	}
+	if err := c.ensureEncryption(ctx); err != nil {
+		return err
+	}
 	missing := false
 	list := func(tx *store.Tx) error {
 		for _, member := range quorum.Serving(tx) {

@@ -66,7 +66,7 @@ func (c *Control) seal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.store.Seal(ctx, readers)
+	return c.sealAll(ctx, readers)
 }
 
 // share gives the key of encrypted records to all controllers in service, and to one that joins; host may be empty.

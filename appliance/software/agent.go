@@ -99,7 +99,7 @@ func (a *Agent) save() error {
 
 // Report adds the releases on this host and the progress of its update.
 func (a *Agent) Report(_ context.Context, r *api.Report) (err error) {
-	r.Supports = append(r.Supports, api.RecipeChanges)
+	r.Supports = append(r.Supports, api.RecipeChanges, api.EncryptedKubernetes)
 	r.Software, err = a.facts()
 	return err
 }

@@ -3,6 +3,7 @@ package software
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -17,8 +18,9 @@ func (m *Manager) noteDecrypts(ctx context.Context) error {
 				continue
 			}
 			r := store.Releases().Get(tx, string(h.Software.Running.Digest))
-			if r != nil && !r.Decrypts {
-				r.Decrypts = true
+			kubernetes := slices.Contains(h.Supports, api.EncryptedKubernetes)
+			if r != nil && (!r.Decrypts || kubernetes && !r.DecryptsKubernetes) {
+				r.Decrypts, r.DecryptsKubernetes = true, kubernetes || r.DecryptsKubernetes
 				store.Releases().Put(tx, r)
 			}
 		}
@@ -42,13 +44,17 @@ func unreadable(tx *store.Tx, h *api.Host, to *api.Release) *api.Problem {
 	if !tx.Encrypted() || !h.Personality.RunsControlPlane() {
 		return nil
 	}
+	what := "records"
 	if r := store.Releases().Get(tx, string(to.Digest)); r != nil && r.Decrypts {
-		return nil
+		if r.DecryptsKubernetes || !tx.GuestEncrypted() {
+			return nil
+		}
+		what = "Kubernetes objects"
 	}
 	return &api.Problem{
 		Kind: api.Conflict,
-		Detail: fmt.Sprintf("the site's records were encrypted for its witness, and %s %s is not known to read them",
-			to.Name, to.Version),
+		Detail: fmt.Sprintf("the site's %s were encrypted for its witness, and %s %s is not known to read them",
+			what, to.Name, to.Version),
 		Hint: "install a later release on it with roost update start --only " + h.Name,
 	}
 }

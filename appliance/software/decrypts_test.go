@@ -26,6 +26,7 @@ func TestControllerStaysReadable(t *testing.T) {
 		depot.releases = append(depot.releases, releases[v])
 	}
 	m, by := New(Config{Store: s, Depot: depot}), store.Actor{Name: "operator/ann"}
+	var supports []string
 	runs := func(running, fallback images.Version) {
 		t.Helper()
 		now, before := releases[running], releases[fallback]
@@ -37,7 +38,7 @@ func TestControllerStaysReadable(t *testing.T) {
 			}
 			store.Hosts().Put(tx, &api.Host{
 				ID: "c", Name: "c", Phase: api.InService, Personality: "controller", PublicKey: []byte("key"),
-				Software: api.Software{Running: &now, Fallback: &before},
+				Software: api.Software{Running: &now, Fallback: &before}, Supports: supports,
 			})
 			return nil
 		}); err != nil {
@@ -65,5 +66,19 @@ func TestControllerStaysReadable(t *testing.T) {
 	runs("3", "2")
 	if _, err := m.Rollback(t.Context(), by, "c"); err != nil {
 		t.Errorf("a return to a release that reads them: %v", err)
+	}
+
+	supports = []string{api.EncryptedKubernetes}
+	runs("3", "2")
+	readers := map[string]func([]byte) ([]byte, error){"c": as}
+	if err := s.SealGuest(t.Context(), readers, "/kubernetes/", func(*store.Tx) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.Rollback(t.Context(), by, "c"); !api.Conflict.In(err) {
+		t.Errorf("a return to a release that cannot read Kubernetes: %v", err)
+	}
+	runs("2", "3")
+	if _, err := m.Rollback(t.Context(), by, "c"); err != nil {
+		t.Errorf("a return to a release that reads Kubernetes: %v", err)
 	}
 }

@@ -42,11 +42,11 @@ func (s *Store) Serve(ctx context.Context, listener net.Listener, g Gateway) err
 	}
 	// v3rpc.Server refuses nearly every request on a learner, although a learner forwards writes and linearizable reads
 	// to the leader like any follower. The controller that runs Kubernetes may be a learner.
-	engine := s.etcd.Server
+	engine, cipher := s.etcd.Server, &guestCipher{vault: s.vault}
 	server := grpc.NewServer(
 		grpc.Creds(credentials.NewTLS(g.TLS)),
-		grpc.ChainUnaryInterceptor(s.unaryWithLeader, g.unary, unary),
-		grpc.ChainStreamInterceptor(s.streamWithLeader, g.stream),
+		grpc.ChainUnaryInterceptor(s.unaryWithLeader, g.unary, unary, cipher.unary),
+		grpc.ChainStreamInterceptor(s.streamWithLeader, g.stream, cipher.stream),
 		grpc.MaxRecvMsgSize(int(engine.Cfg.MaxRequestBytesWithOverhead())),
 		grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return rpctypes.ErrGRPCPermissionDenied }),
 	)

@@ -17,6 +17,8 @@ type Release struct {
 	Controllers []string `json:"controllers,omitempty"`
 	// A controller that ran it said that it can read encrypted records
 	Decrypts bool `json:"decrypts,omitempty"`
+	// A controller that ran it said that it can read encrypted objects of Kubernetes
+	DecryptsKubernetes bool `json:"decryptsKubernetes,omitempty"`
 }
 
 // Releases are the releases that the site has, by digest.

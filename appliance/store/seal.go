@@ -149,8 +149,15 @@ func (s *Store) openRecords(ctx context.Context, revision int64) (out []openReco
 // encryptAll writes all open records again, and returns the revision at which none was left.
 func (s *Store) encryptAll(ctx context.Context) (whole int64, err error) {
 	for whole == 0 {
+		guest, err := readGuestSeal(ctx, s.vault.kv)
+		if guest != nil {
+			err = s.encryptGuest(ctx, guest)
+		}
+		if err != nil {
+			return 0, err
+		}
 		var left []openRecord
-		err := s.View(ctx, func(tx *Tx) (err error) { left, err = s.openRecords(ctx, tx.revision); return err })
+		err = s.View(ctx, func(tx *Tx) (err error) { left, err = s.openRecords(ctx, tx.revision); return err })
 		if err != nil {
 			return 0, err
 		}
@@ -160,7 +167,9 @@ func (s *Store) encryptAll(ctx context.Context) (whole int64, err error) {
 			}
 		}
 		_, err = s.Update(ctx, func(tx *Tx) error { // it commits only if nothing was written since
-			whole = 0
+			if whole = 0; guest == nil && tx.GuestEncrypted() {
+				return nil
+			}
 			l, err := s.vault.read(ctx, clientv3.WithRev(tx.revision), clientv3.WithSerializable())
 			if err != nil {
 				return err
@@ -237,7 +246,7 @@ func (s *Store) forget(ctx context.Context, whole int64) error {
 	turned := s.etcd.Server.AppliedIndex()
 	_, err = s.Update(ctx, func(tx *Tx) error {
 		l, err := s.vault.read(ctx, clientv3.WithRev(tx.revision), clientv3.WithSerializable())
-		if err != nil {
+		if err != nil || l.Whole != whole { // the encryption of the guest has begun meanwhile
 			return err
 		}
 		l.Turned = turned
@@ -275,21 +284,31 @@ func cleanKey(member string) string { return sealKey + "/" + member }
 func (s *Store) clean(ctx context.Context) error {
 	s.cleaning.Lock()
 	defer s.cleaning.Unlock()
-	if s.witness || s.isClean {
+	if s.witness {
 		return nil
 	}
 	l, err := s.vault.read(ctx, clientv3.WithSerializable())
-	if err != nil || l == nil || l.Turned == 0 || s.etcd.Server.AppliedIndex() < l.Turned || s.compacted() < l.Whole {
+	if err != nil || l == nil || l.Turned == 0 || l.Whole == s.cleanAt ||
+		s.etcd.Server.AppliedIndex() < l.Turned || s.compacted() < l.Whole {
 		return err
 	}
 	own := cleanKey(s.etcd.Server.MemberID().String())
 	answer, err := s.client.Get(ctx, own, clientv3.WithSerializable())
 	if err == nil && len(answer.Kvs) == 0 {
 		if err = s.etcd.Server.Backend().Defrag(); err == nil {
-			_, err = s.client.Put(ctx, own, "")
+			err = s.markClean(ctx, own, l.Whole)
 		}
 	}
-	s.isClean = err == nil
+	if err == nil {
+		s.cleanAt = l.Whole
+	}
+	return err
+}
+
+// markClean records that a member is clean, unless the encryption of the guest has begun since revision whole.
+func (s *Store) markClean(ctx context.Context, key string, whole int64) error {
+	_, err := s.client.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(guestKey), "<", whole+1)).
+		Then(clientv3.OpPut(key, "")).Commit()
 	return err
 }
 

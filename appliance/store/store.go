@@ -21,7 +21,8 @@
 // that the release before can open (version.go). [Store.Snapshot] copies a store for a backup; [Restore] makes a lone
 // store of the copy, and [Exchange] puts that in the place of another.
 //
-// A witness votes and keeps a copy that it cannot read: before the first one joins, [Store.Seal] encrypts all records.
+// A witness votes and keeps a copy that it cannot read: before the first one joins, [Store.Seal] encrypts all records,
+// and [Store.SealGuest] the objects of Kubernetes.
 //
 // The stored form is the JSON of package api. Memory stays small: five minutes of history and few log entries are
 // kept, and only hosts that control a site open a store.
@@ -105,8 +106,8 @@ type Store struct {
 	vault   *vault
 	witness bool
 
-	cleaning sync.Mutex // guards isClean
-	isClean  bool
+	cleaning sync.Mutex // guards cleanAt
+	cleanAt  int64      // Whole of the locks for which this member was cleaned
 
 	mu        sync.Mutex // one update at a time within this process, which spares retries; guards the fields below
 	full      time.Time  // when giving up the history last made no room
@@ -129,6 +130,9 @@ func Open(ctx context.Context, config Config) (*Store, error) {
 		config.Quota = quota
 	}
 	s := &Store{now: config.Now, log: config.Log, host: config.Host, url: config.URL, witness: config.Witness}
+	if config.Witness {
+		s.discardOldCopies(config.Dir)
+	}
 	if err := s.start(ctx, config); err != nil {
 		return nil, fmt.Errorf("cannot open store %s: %w", config.Dir, err)
 	}

@@ -1,0 +1,130 @@
+package control
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/certificate"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+	"roost/appliance/trust"
+	"roost/test/scenario"
+)
+
+// witnessed opens a controller whose store has a witness, and returns the witness's store and its configuration.
+func witnessed(t *testing.T) (*Control, *store.Store, store.Config) {
+	t.Helper()
+	key, err := certificate.NewKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	root, err := trust.NewRoot("lab", key, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	places := placesOf(t, t.TempDir(), t.TempDir())
+	place, err := readPlace(places[0].Dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := Open(t.Context(), Config{
+		Dir: places[0].Dir, Authority: root, Registry: memberAPI(place.URL), Site: api.Site{Name: "lab"},
+		Self: &api.Host{Schema: 1, ID: "a", Name: "a", Personality: "controller"}, own: true, node: key, place: place,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	config := places[1]
+	config.Host, config.Witness, config.Peer.Join = "", true, map[string]string{"a": place.URL}
+	var witness *store.Store
+	until(t, func() (err error) {
+		if _, err = c.store.Invite(t.Context(), config.Name, config.Peer.URL); err == nil {
+			witness, err = store.Open(t.Context(), config)
+		}
+		return err
+	})
+	return c, witness, config
+}
+
+// TestEncryptionForExistingWitness updates a site that has Kubernetes and a witness. It raises an alarm, and encrypts
+// nothing while that would end a rollback that nobody gave up. Then the witness loses its plain copy.
+func TestEncryptionForExistingWitness(t *testing.T) {
+	c, witness, config := witnessed(t)
+	public, err := x509.MarshalPKIXPublicKey(c.config.node.Public())
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := api.Host{
+		Schema: 1, ID: "a", Name: "a", Personality: "controller", Phase: api.InService, PublicKey: public,
+		Fingerprint: trust.Fingerprint(c.config.node.Public()),
+		Software:    api.Software{Fallback: &api.Release{Name: "kubernetes", Version: "1", Digest: "v1"}},
+	}
+	k := spec.Kubernetes{}
+	reconcile := func() (alarm string, encrypted bool) {
+		t.Helper()
+		_, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
+			h, k := h, k
+			store.Hosts().Put(tx, &h)
+			store.Configs().PutAs(tx, "a", &spec.Config{Components: spec.Components{Kubernetes: &k}})
+			store.Votes().PutAs(tx, "b", &api.Vote{Host: "b", Witness: true})
+			return nil
+		})
+		err = errors.Join(err, c.ensureEncryption(t.Context()), c.store.View(t.Context(), func(tx *store.Tx) error {
+			for _, a := range store.Alarms().List(tx) {
+				if a.State != api.Ended && a.Quiet.IsZero() {
+					alarm = a.Text
+					scenario.SawAlarm(t, a.Kind)
+				}
+			}
+			encrypted = tx.GuestEncrypted()
+			return nil
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return alarm, encrypted
+	}
+	waits := func(why string) {
+		t.Helper()
+		if alarm, encrypted := reconcile(); encrypted || !strings.Contains(alarm, why) {
+			t.Fatalf("encrypted %v, alarm %q; want to wait with %q", encrypted, alarm, why)
+		}
+	}
+	waits("the release on a cannot read")
+	h.Supports = []string{api.EncryptedKubernetes}
+	waits("a cannot roll back to kubernetes 1; to accept that, set kubernetes.encryptForWitness")
+	k.EncryptForWitness, h.Software.Trial = true, true
+	waits("on trial")
+	h.Software.Trial = false
+	until(t, func() error {
+		if alarm, encrypted := reconcile(); alarm != "" || !encrypted || len(c.store.Members(t.Context())) != 1 {
+			return fmt.Errorf("encrypted %v, alarm %q, members %v", encrypted, alarm, c.store.Members(t.Context()))
+		}
+		return nil
+	})
+
+	witness.Close()
+	if err := store.PutAway(config.Dir, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	until(t, func() (err error) {
+		if _, err = c.store.Invite(t.Context(), config.Name, config.Peer.URL); err == nil {
+			witness, err = store.Open(t.Context(), config)
+		}
+		return err
+	})
+	defer witness.Close()
+	if old, err := filepath.Glob(filepath.Join(config.Dir, "*damaged*")); err != nil || len(old) > 0 {
+		t.Errorf("the witness keeps %q, %v", old, err)
+	}
+	if alarm, _ := reconcile(); alarm != "" || len(c.store.Members(t.Context())) != 2 {
+		t.Errorf("after it joined again: alarm %q, members %v", alarm, c.store.Members(t.Context()))
+	}
+}

@@ -1,0 +1,333 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+)
+
+// The guest is the client of the [Gateway]. Its values can be encrypted with the site key too, transparently for it.
+// Keys, sizes and the times of changes remain visible to a witness.
+//
+// Rejected: Kubernetes' own encryption of all resources. It needs a restart of the API server and a rewrite through
+// its API on another host, and the store could not verify the result before it invites a witness.
+
+// guestKey holds the [guestSeal] once the values of the guest are encrypted. It is not part of [locks], from which an
+// earlier release would drop it.
+const guestKey = "/roost/guest"
+
+// guestEncrypted begins an encrypted value of the guest. The format is that of [encrypted], but with one AES key for
+// each key of the engine: Kubernetes writes too often for random nonces under a single one.
+const guestEncrypted = "\x00\x02"
+
+type guestSeal struct {
+	Schema int    `json:"schema"` // 1
+	Prefix string `json:"prefix"`
+	// ids of the members from before the encryption; a witness among them has plain values in its log
+	Members []string `json:"members"`
+}
+
+func readGuestSeal(ctx context.Context, kv clientv3.KV, how ...clientv3.OpOption) (*guestSeal, error) {
+	answer, err := kv.Get(ctx, guestKey, how...)
+	if err != nil || len(answer.Kvs) == 0 {
+		return nil, err
+	}
+	g := &guestSeal{}
+	if err := json.Unmarshal(answer.Kvs[0].Value, g); err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", guestKey, err)
+	}
+	return g, nil
+}
+
+// GuestEncrypted reports whether the values of the gateway's guest are, so that earlier releases cannot read them.
+func (tx *Tx) GuestEncrypted() bool {
+	g, err := readGuestSeal(tx.ctx, tx.client, clientv3.WithRev(tx.revision), clientv3.WithSerializable())
+	if err != nil {
+		tx.fail(err)
+	}
+	return g != nil
+}
+
+// HasKeys reports whether there are keys with a prefix.
+func (tx *Tx) HasKeys(prefix string) bool {
+	answer, err := tx.client.Get(tx.ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly(),
+		clientv3.WithRev(tx.revision), clientv3.WithSerializable())
+	if err != nil {
+		tx.fail(err)
+		return false
+	}
+	return answer.Count > 0
+}
+
+// SealGuest is [Store.Seal] for the site's records and the values below the prefix of a gateway. It cannot be undone.
+// allowed runs in the transaction that begins the encryption, and can refuse it.
+func (s *Store) SealGuest(ctx context.Context, readers holders, prefix string, allowed func(*Tx) error) error {
+	if err := s.share(ctx, readers, true); err != nil {
+		return err
+	}
+	_, err := s.Update(ctx, func(tx *Tx) error {
+		if tx.GuestEncrypted() {
+			return nil
+		}
+		if err := allowed(tx); err != nil {
+			return err
+		}
+		l, err := s.vault.read(ctx, clientv3.WithRev(tx.revision), clientv3.WithSerializable())
+		if err != nil {
+			return err
+		}
+		g := guestSeal{Schema: 1, Prefix: prefix}
+		for _, m := range s.etcd.Server.Cluster().Members() {
+			g.Members = append(g.Members, m.ID.String())
+			tx.writes[cleanKey(m.ID.String())] = nil
+		}
+		if tx.writes[guestKey], err = json.Marshal(g); err != nil {
+			return err
+		}
+		l.Whole, l.Turned = 0, 0 // history, logs and free pages have to be cleared again
+		return tx.lock(l)
+	})
+	if err != nil {
+		return err
+	}
+	return s.Seal(ctx, readers)
+}
+
+// ExposedWitnesses returns the ids of the witnesses that have received values of the guest without encryption. Such a
+// member has to join again with an empty disk after [Store.SealGuest].
+func (s *Store) ExposedWitnesses(ctx context.Context) (ids []string, err error) {
+	g, err := readGuestSeal(ctx, s.vault.kv)
+	if err != nil {
+		return nil, err
+	}
+	witnesses := s.witnesses(ctx)
+	for _, m := range s.etcd.Server.Cluster().Members() {
+		if witnesses[m.Name] && (g == nil || slices.Contains(g.Members, m.ID.String())) {
+			ids = append(ids, m.ID.String())
+		}
+	}
+	return ids, nil
+}
+
+// discardOldCopies deletes the data that a witness has put away. Nobody restores from a witness, and they may be from
+// before the encryption.
+func (s *Store) discardOldCopies(dir string) {
+	old, _ := filepath.Glob(filepath.Join(dir, damagedPrefix+"*")) // the pattern is well-formed
+	for _, path := range old {
+		if err := os.RemoveAll(path); err != nil {
+			s.log.Warn("cannot delete an old copy of the store", "error", err)
+		}
+	}
+}
+
+// encryptGuest rewrites the plain values of the guest. The gateway adds none meanwhile.
+func (s *Store) encryptGuest(ctx context.Context, g *guestSeal) error {
+	const page = 64 // values of up to 1.5 MB
+	for from := g.Prefix; ; {
+		answer, err := s.vault.kv.Get(ctx, from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(g.Prefix)),
+			clientv3.WithLimit(page))
+		if err != nil {
+			return err
+		}
+		var group errgroup.Group
+		for _, kv := range answer.Kvs {
+			if !bytes.HasPrefix(kv.Value, []byte(guestEncrypted)) {
+				group.Go(func() error { return s.encryptValue(ctx, kv) })
+			}
+		}
+		if err := group.Wait(); err != nil || !answer.More {
+			return err
+		}
+		from = string(answer.Kvs[len(answer.Kvs)-1].Key) + "\x00"
+	}
+}
+
+// encryptValue rewrites one value, with its lease, unless the guest has replaced or deleted it meanwhile.
+func (s *Store) encryptValue(ctx context.Context, kv *mvccpb.KeyValue) error {
+	key, err := s.vault.guestKey(ctx, kv.Key)
+	if err != nil {
+		return err
+	}
+	value := key.aead.Seal([]byte(guestEncrypted), nil, kv.Value, nil)
+	_, err = s.vault.kv.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(string(kv.Key)), "=", kv.ModRevision)).
+		Then(clientv3.OpPut(string(kv.Key), string(value), clientv3.WithIgnoreLease())).Commit()
+	return err
+}
+
+// guestKey derives the key that encrypts the values of one key of the engine.
+func (v *vault) guestKey(ctx context.Context, record []byte) (*siteKey, error) {
+	if err := v.load(ctx, clientv3.WithSerializable()); err != nil {
+		return nil, err
+	}
+	site := v.key.Load()
+	if site == nil {
+		return nil, errNoKey
+	}
+	text, err := hkdf.Expand(sha256.New, site.text, "guest "+string(record), 32)
+	if err != nil {
+		return nil, err
+	}
+	return newSiteKey(text)
+}
+
+// guestCipher encrypts what passes a gateway once [Store.SealGuest] has begun. It always decrypts.
+type guestCipher struct {
+	vault *vault
+	seal  atomic.Pointer[guestSeal] // nil: not seen yet
+}
+
+// current returns the seal as this member knows it, which may lag behind the leader.
+func (c *guestCipher) current(ctx context.Context) (*guestSeal, error) {
+	if g := c.seal.Load(); g != nil {
+		return g, nil
+	}
+	g, err := readGuestSeal(ctx, c.vault.kv, clientv3.WithSerializable())
+	if g != nil {
+		c.seal.Store(g)
+	}
+	return g, err
+}
+
+// unary must be the last interceptor: it adds a comparison with a key outside the guest's prefix.
+func (c *guestCipher) unary(
+	ctx context.Context, request any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler,
+) (any, error) {
+	answer, err := c.send(ctx, request, next)
+	if err != nil {
+		return nil, err
+	}
+	return answer, c.decrypt(ctx, valuesOf(answer))
+}
+
+func (c *guestCipher) send(ctx context.Context, request any, next grpc.UnaryHandler) (any, error) {
+	writes := putsOf(request)
+	if len(writes) == 0 {
+		return next(ctx, request)
+	}
+	g, err := c.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if g == nil {
+		txn, ok := request.(*pb.TxnRequest)
+		if !ok { // Kubernetes writes only in transactions
+			return next(ctx, request)
+		}
+		// A plain value must not commit after the encryption has begun.
+		unsealed := &pb.Compare{Key: []byte(guestKey), Target: pb.Compare_VERSION, Result: pb.Compare_EQUAL,
+			TargetUnion: &pb.Compare_Version{}}
+		answer, err := next(ctx, &pb.TxnRequest{Compare: []*pb.Compare{unsealed},
+			Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: txn}}}})
+		if err != nil {
+			return nil, err
+		}
+		if outer := answer.(*pb.TxnResponse); outer.Succeeded {
+			inner := outer.Responses[0].GetResponseTxn()
+			inner.Header = outer.Header
+			return inner, nil
+		}
+		return c.send(ctx, request, next) // this member has applied the seal by now
+	}
+	for _, put := range writes {
+		if put.IgnoreValue || !bytes.HasPrefix(put.Key, []byte(g.Prefix)) {
+			continue
+		}
+		key, err := c.vault.guestKey(ctx, put.Key)
+		if err != nil {
+			return nil, err
+		}
+		put.Value = key.aead.Seal([]byte(guestEncrypted), nil, put.Value, nil)
+	}
+	return next(ctx, request)
+}
+
+func (c *guestCipher) decrypt(ctx context.Context, values []*mvccpb.KeyValue) error {
+	for _, kv := range values {
+		sealed, ok := bytes.CutPrefix(kv.GetValue(), []byte(guestEncrypted))
+		if !ok {
+			continue
+		}
+		key, err := c.vault.guestKey(ctx, kv.Key)
+		if err != nil {
+			return err
+		}
+		if kv.Value, err = key.aead.Open(nil, nil, sealed, nil); err != nil {
+			return fmt.Errorf("cannot decrypt %s: it was changed, or encrypted with another key", kv.Key)
+		}
+	}
+	return nil
+}
+
+func putsOf(request any) (list []*pb.PutRequest) {
+	switch r := request.(type) {
+	case *pb.PutRequest:
+		return []*pb.PutRequest{r}
+	case *pb.TxnRequest:
+		for _, op := range slices.Concat(r.GetSuccess(), r.GetFailure()) {
+			if put := op.GetRequestPut(); put != nil {
+				list = append(list, put)
+			}
+			list = append(list, putsOf(op.GetRequestTxn())...)
+		}
+	}
+	return list
+}
+
+// valuesOf returns the key-value pairs of a response. Some may be nil.
+func valuesOf(answer any) (list []*mvccpb.KeyValue) {
+	switch r := answer.(type) {
+	case *pb.RangeResponse:
+		return r.GetKvs()
+	case *pb.PutResponse:
+		return []*mvccpb.KeyValue{r.GetPrevKv()}
+	case *pb.DeleteRangeResponse:
+		return r.GetPrevKvs()
+	case *pb.TxnResponse:
+		for _, op := range r.GetResponses() {
+			list = slices.Concat(list, valuesOf(op.GetResponseRange()), valuesOf(op.GetResponsePut()),
+				valuesOf(op.GetResponseDeleteRange()), valuesOf(op.GetResponseTxn()))
+		}
+	case *pb.WatchResponse:
+		for _, e := range r.GetEvents() {
+			list = append(list, e.Kv, e.PrevKv)
+		}
+	}
+	return list
+}
+
+func (c *guestCipher) stream(
+	server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler,
+) error {
+	return next(server, decryptingStream{stream, c})
+}
+
+type decryptingStream struct {
+	grpc.ServerStream
+	cipher *guestCipher
+}
+
+// SendMsg decrypts a copy of the events, because watchers share them.
+func (s decryptingStream) SendMsg(message any) error {
+	sealed := func(kv *mvccpb.KeyValue) bool { return bytes.HasPrefix(kv.GetValue(), []byte(guestEncrypted)) }
+	if slices.ContainsFunc(valuesOf(message), sealed) {
+		message = proto.Clone(message.(proto.Message))
+		if err := s.cipher.decrypt(s.Context(), valuesOf(message)); err != nil {
+			return err
+		}
+	}
+	return s.ServerStream.SendMsg(message)
+}

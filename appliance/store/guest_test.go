@@ -1,0 +1,98 @@
+package store
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// guestOf serves a gateway of a store until the test ends, and returns its client.
+func guestOf(t *testing.T, s *Store) *clientv3.Client {
+	t.Helper()
+	pool, pair := gatewayKeys(t)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool, NextProtos: []string{"h2"}}
+	ended := make(chan error)
+	go func() { ended <- s.Serve(t.Context(), listener, Gateway{Prefix: "/kubernetes/", TLS: config}) }()
+	t.Cleanup(func() { <-ended })
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{"https://" + listener.Addr().String()}, TLS: config})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// TestWitnessCannotReadGuest encrypts the guest of a site whose records are encrypted already, while the guest writes
+// through a learner. A witness that joins gets no value that was ever written, and the guest notices no difference.
+func TestWitnessCannotReadGuest(t *testing.T) {
+	t.Parallel()
+	v, ctx, readers := newVotes(t), t.Context(), holders{"a": turned, "b": turned}
+	configs := []Config{v.config(t, "a"), v.config(t, "b"), v.config(t, "w")}
+	configs[0].Unlock, configs[1].Unlock = unlocks("a"), unlocks("b")
+	configs[2].Host, configs[2].URL, configs[2].Witness = "", "", true
+	a := mustOpen(t, configs[0])
+	b := join(t, a, configs[1])
+	t.Cleanup(func() { b.Close(); a.Close() })
+	guest := guestOf(t, b)
+	until(t, func() error { return a.Seal(ctx, readers) })
+	put := func(key, value string, how ...clientv3.OpOption) {
+		answer, err := guest.Txn(ctx).Then(clientv3.OpPut("/kubernetes/"+key, value, how...)).Commit()
+		if err != nil || !answer.Succeeded || answer.Header.Revision == 0 {
+			t.Errorf("put %s: %v, %v", key, answer, err)
+		}
+	}
+	lease, err := guest.Grant(ctx, 3600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	put("event", "hunter-1", clientv3.WithLease(lease.ID))
+	put("pod", "hunter-2")
+	put("pod", "hunter-3")
+	refusal := errors.New("not now")
+	if err := a.SealGuest(ctx, readers, "/kubernetes/", func(*Tx) error { return refusal }); !errors.Is(err, refusal) {
+		t.Fatalf("got %v", err)
+	}
+	sealing, sealed := context.WithCancel(ctx)
+	wrote := make(chan struct{})
+	go func() {
+		defer close(wrote)
+		for i := 0; i < 200 && sealing.Err() == nil; i++ {
+			put(fmt.Sprint("busy/", i), "hunter-4")
+		}
+	}()
+	until(t, func() error { return a.SealGuest(ctx, readers, "/kubernetes/", func(*Tx) error { return nil }) })
+	sealed()
+	<-wrote
+	w := join(t, a, configs[2])
+
+	list, err := guest.Get(ctx, "/kubernetes/event")
+	if err != nil || string(list.Kvs[0].Value) != "hunter-1" || list.Kvs[0].Lease != int64(lease.ID) {
+		t.Fatalf("read %v, %v", list, err)
+	}
+	watch := guest.Watch(ctx, "/kubernetes/pod", clientv3.WithPrevKV(), clientv3.WithRev(list.Header.Revision+1))
+	put("pod", "hunter-5")
+	if e := (<-watch).Events[0]; string(e.Kv.Value) != "hunter-5" || string(e.PrevKv.Value) != "hunter-3" {
+		t.Errorf("watched %v", e)
+	}
+	conflict, err := guest.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision("/kubernetes/pod"), "=", 0)).
+		Else(clientv3.OpGet("/kubernetes/pod")).Commit()
+	if err != nil || string(conflict.Responses[0].GetResponseRange().Kvs[0].Value) != "hunter-5" {
+		t.Errorf("after a conflict: %v, %v", conflict, err)
+	}
+	if got, err := w.vault.kv.Get(ctx, "/kubernetes/pod"); err != nil || len(got.Kvs) != 1 {
+		t.Fatalf("the witness has no copy: %v", err)
+	}
+	w.Close()
+	if files := contains(t, configs[2].Dir, "hunter-"); len(files) > 0 {
+		t.Errorf("the witness can read %q", files)
+	}
+}
