@@ -35,7 +35,7 @@ const (
 	Online    State = "online"    // heard of, not in service
 	Available State = "available" // in service, every gate holds
 	Degraded  State = "degraded"  // in service and at work, but something needs attention
-	Failed    State = "failed"    // in service, but a gate does not hold
+	Failed    State = "failed"    // in service, but a gate does not hold; Starting if that is a component that starts
 )
 
 // Personality is what a host does on the site.

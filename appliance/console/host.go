@@ -53,6 +53,8 @@ func (h hostView) State() sign {
 		return busy(fmt.Sprintf("updates, %d %%", s.Progress))
 	case h.Restart != nil:
 		return busy("restarts")
+	case h.Availability == api.Starting:
+		return busy("starts")
 	case h.Availability == api.Failed:
 		return severe(api.Major, "failed")
 	case h.Administrative == api.Locked:

@@ -76,6 +76,9 @@ func ofKubernetes(k *spec.Kubernetes) []string {
 	for _, r := range k.Registries {
 		out = append(out, "Registry "+r.Name)
 	}
+	if k.PodSecurity != "" {
+		out = append(out, "Pod Security level "+k.PodSecurity)
+	}
 	if k.OIDC != nil {
 		out = append(out, "People sign in at "+k.OIDC.Issuer)
 	}

@@ -30,12 +30,14 @@ func (c *Control) mayEncryptKubernetes(tx *store.Tx) error {
 		case h.Software.Trial || h.Software.Rollback != "":
 			return api.Busy.Errorf("waiting for %s, which has a release on trial or rolls back", h.Name)
 		case !slices.Contains(h.Supports, api.EncryptedKubernetes):
-			return api.Conflict.Errorf("the release on %s cannot read encrypted objects of Kubernetes; update it", h.Name)
+			return api.Conflict.Errorf("the release on %s cannot read encrypted objects of Kubernetes; update it",
+				h.Name)
 		case fallback == nil || k != nil && k.EncryptForWitness:
 		default:
 			if r := store.Releases().Get(tx, string(fallback.Digest)); r == nil || !r.DecryptsKubernetes {
-				return api.Conflict.Errorf("once Kubernetes is encrypted for the witness, %s cannot roll back to %s %s; "+
-					"to accept that, set kubernetes.encryptForWitness to true", h.Name, fallback.Name, fallback.Version)
+				return api.Conflict.Errorf("once Kubernetes is encrypted for the witness, %s cannot roll back to "+
+					"%s %s; to accept that, set kubernetes.encryptForWitness to true",
+					h.Name, fallback.Name, fallback.Version)
 			}
 		}
 	}

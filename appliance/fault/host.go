@@ -82,7 +82,7 @@ func (f *findings) presence(h *api.Host) {
 			c.Severity = api.Critical
 		}
 	case h.Availability != api.Available && f.waitsFor(h) != nil:
-	case (h.Availability == api.Failed || h.Availability == api.Degraded) && !f.starts(h):
+	case slices.Contains([]api.State{api.Failed, api.Degraded, api.Starting}, h.Availability) && !f.starts(h):
 		f.add(fromRecords, "host-unhealthy", entity, fill, h.Name+": "+cmp.Or(h.Reason, "a health check fails"))
 	}
 }
@@ -99,7 +99,7 @@ func (f *findings) starts(h *api.Host) bool {
 			continue
 		}
 		c := h.Component(finding.Name)
-		if c == nil || c.State != api.Starting || f.facts.Time.Sub(c.Since) >= startTime {
+		if c == nil || c.State == api.Failed || f.facts.Time.Sub(c.Since) >= startTime {
 			return false
 		}
 		waits = true

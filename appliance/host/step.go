@@ -69,7 +69,23 @@ func states(h *api.Host, r *api.Report, joins bool) {
 	h.Operational, h.Availability, h.Reason = api.Disabled, api.Failed, r.Reason
 	if r.Serves {
 		h.Operational, h.Availability = api.Enabled, api.Degraded
+	} else if onlyStarts(h) {
+		h.Availability = api.Starting
 	}
+}
+
+// onlyStarts reports whether all gates that a host fails are of components that start or serve.
+func onlyStarts(h *api.Host) (starts bool) {
+	for _, f := range h.Findings {
+		if f.Kind != api.GateFinding {
+			continue
+		}
+		if c := h.Component(f.Name); c == nil || c.State == api.Failed && !c.Serves {
+			return false
+		}
+		starts = true
+	}
+	return starts
 }
 
 // review returns a silent host marked as offline, or nil if nothing changes. quiet is how long the host has been

@@ -144,3 +144,22 @@ func TestOrdersBringConfig(t *testing.T) {
 		t.Error("a known configuration is sent again")
 	}
 }
+
+// TestStarting does not report a host as failed while it waits for components that start.
+func TestStarting(t *testing.T) {
+	for _, test := range []struct {
+		gate        string
+		state, want api.State
+	}{{"ceph", api.Starting, api.Starting}, {"ceph", api.Failed, api.Failed}, {"network", api.Starting, api.Failed}} {
+		h := absorb(joined(), &api.Report{
+			Phase:      api.InService,
+			Components: []api.Component{{Name: "kubernetes", State: api.Starting}, {Name: "ceph", State: test.state}},
+			Findings:   []api.Finding{
+				{Kind: api.GateFinding, Name: "kubernetes"}, {Kind: api.GateFinding, Name: test.gate},
+			},
+		}, noon)
+		if h.Availability != test.want || h.Operational != api.Disabled {
+			t.Errorf("%+v: it is %s and %s", test, h.Availability, h.Operational)
+		}
+	}
+}

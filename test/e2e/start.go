@@ -11,7 +11,8 @@ import (
 
 // CheckQuietStart demands that no component has failed since the controller booted, and that none has or had an alarm.
 func (s *Site) CheckQuietStart(ctx context.Context) error {
-	failed, err := s.Exec(ctx, s.Controller, "journalctl -b -u roostd.service | grep 'component failed to start' || true")
+	failed, err := s.Exec(ctx, s.Controller,
+		"journalctl -b -u roostd.service | grep 'component failed to start' || true")
 	if err != nil || failed != "" {
 		return fmt.Errorf("the start counts as a failure: %s: %w", failed, err)
 	}

@@ -89,9 +89,9 @@ func (p *pod) reachesHost() bool {
 	}
 	baseline := []string{"AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD",
 		"NET_BIND_SERVICE", "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"}
+	beyond := func(capability string) bool { return !slices.Contains(baseline, capability) }
 	for _, c := range slices.Concat(p.Spec.Containers, p.Spec.InitContainers, p.Spec.EphemeralContainers) {
-		if c.Security.Privileged ||
-			slices.ContainsFunc(c.Security.Capabilities.Add, func(s string) bool { return !slices.Contains(baseline, s) }) {
+		if c.Security.Privileged || slices.ContainsFunc(c.Security.Capabilities.Add, beyond) {
 			return true
 		}
 	}

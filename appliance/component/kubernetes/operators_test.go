@@ -106,7 +106,8 @@ func TestPodSecurity(t *testing.T) {
 		if err := h.findSecurity(t.Context(), config, f); err != nil {
 			t.Fatal(err)
 		}
-		if got := componenttest.Lines(t, f.Conditions()); strings.Contains(got, "kubernetes.podSecurity") != test.alarm {
+		got := componenttest.Lines(t, f.Conditions())
+		if strings.Contains(got, "kubernetes.podSecurity") != test.alarm {
 			t.Errorf("%+v: alarms %q", test, got)
 		}
 		if n := strings.Count(strings.Join(m.acts, "\n"), "start kube-apiserver"); n != 1 {
