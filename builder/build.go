@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"golang.org/x/sync/errgroup"
@@ -58,6 +59,10 @@ func (w *Workshop) Build(ctx context.Context, o Order) (built *Built, err error)
 	l, err := w.ReadLock(r)
 	if err != nil {
 		return nil, err
+	}
+	if names := lock.Omitted(r, l); len(names) > 0 {
+		w.log().Warn("the image omits recommended packages that are not in its lock: run \"roost lock "+
+			r.Source()+"\" to add them", "packages", strings.Join(names, " "))
 	}
 	b, err := w.begin(r, l, o.Keys)
 	if err != nil {

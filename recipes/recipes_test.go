@@ -75,6 +75,9 @@ func TestShipped(t *testing.T) {
 		if err := lock.Stale(r, l); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
+		if omitted := lock.Omitted(r, l); len(omitted) > 0 {
+			t.Errorf("%s: its lock omits %v: run roost lock", name, omitted)
+		}
 		for _, p := range l.Programs {
 			for _, platform := range []string{"linux-amd64", "linux-arm64"} {
 				if !strings.Contains(string(sums), "golang.org/toolchain v0.0.1-"+p.Toolchain+"."+platform+" h1:") {
@@ -199,5 +202,23 @@ func TestTrialLimit(t *testing.T) {
 	if interval := duration(limit, "StartLimitIntervalSec"); interval <= longest ||
 		setting(limit, "StartLimitAction") != "reboot" {
 		t.Errorf("%d starts that hang take %s, and count for %s only", starts, longest, interval)
+	}
+}
+
+// TestReleasedLock checks that a lock made by a released version still answers the parts that users include. A part
+// gains a package by "recommends", which leaves the digest unchanged.
+func TestReleasedLock(t *testing.T) {
+	r, err := recipe.Loader{Shipped: recipes.FS()}.Load(recipe.Shipped + "edge.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := &lock.Lock{
+		Recipe: "edge", Wants: "sha256:6630d2cd0fb35cf6d13c9cb1d446534f92697003f711feb695b9b650107aeb2b",
+	}
+	if err := lock.Stale(r, released); err != nil {
+		t.Error(err)
+	}
+	if omitted := lock.Omitted(r, released); !slices.Contains(omitted, "smartmontools") {
+		t.Errorf("a build warns of %v, want smartmontools", omitted)
 	}
 }

@@ -92,7 +92,7 @@ type assembly struct {
 }
 
 // finishVersion is part of the key of every finished tree; it changes when edits or the seal do.
-const finishVersion = "finish 7"
+const finishVersion = "finish 8"
 
 // Tree assembles. When nothing changed since an earlier call, the answer comes from the store.
 func Tree(ctx context.Context, c Config) (Result, error) {
@@ -210,6 +210,9 @@ func (a *assembly) finish(ctx context.Context, t tree.Tree) (Result, error) {
 	}
 	t, keys, err := a.removeKeys(t, packages)
 	if err != nil {
+		return Result{}, err
+	}
+	if t, err = a.disableRecommended(t, packages); err != nil {
 		return Result{}, err
 	}
 	if t, err = a.edit(t); err != nil {

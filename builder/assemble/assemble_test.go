@@ -240,6 +240,27 @@ func TestEdits(t *testing.T) {
 	}
 }
 
+// TestRecommendedUnits checks that the service of a recommended package starts only if the recipe enables it.
+func TestRecommendedUnits(t *testing.T) {
+	b := newBench(t)
+	b.config.Recipe = &recipe.Recipe{
+		Name: "small", Version: "1.0", Architecture: "amd64",
+		Recommends: []recipe.Package{{Name: "tool"}, {Name: "enabled"}, {Name: "omitted"}},
+		Units:      recipe.Units{Enable: []string{"enabled.service"}},
+	}
+	service := func(name string) pkg {
+		file := "/usr/lib/systemd/system/" + name + ".service"
+		return pkg{name: name, files: []tarFile{
+			text("."+file, "[Install]\nWantedBy=multi-user.target\n"),
+			symlink("./etc/systemd/system/multi-user.target.wants/"+name+".service", file),
+		}}
+	}
+	b.group("base", aliases, service("tool"), service("enabled"), service("required"))
+	if got := strings.Join(b.build().Units, " "); got != "enabled.service required.service" {
+		t.Errorf("enabled units: %s", got)
+	}
+}
+
 func TestBadEdits(t *testing.T) {
 	for name, c := range map[string]struct {
 		edit func(*Config)
@@ -445,5 +466,16 @@ func TestFindKernel(t *testing.T) {
 	}
 	if _, _, err := FindKernel(make(image, other)); err == nil {
 		t.Error("two kernels were accepted")
+	}
+	beside := image
+	beside.Path = "/usr/lib/modules/6.12-amd64/vmlinuz"
+	for _, entries := range [][]tree.Entry{{beside}, {beside, image}} {
+		k, ok, err := FindKernel(make(entries...))
+		if !ok || err != nil || k.Version != "6.12-amd64" || k.Image != image.Blob {
+			t.Errorf("a kernel beside its modules, of %d copies: found %v, %v, %v", len(entries), k, ok, err)
+		}
+	}
+	if _, _, err := FindKernel(make(beside, other)); err == nil {
+		t.Error("two kernels in different directories were accepted")
 	}
 }

@@ -29,13 +29,19 @@ type Kernel struct {
 	Size    int64         `json:"size"`
 }
 
-// FindKernel returns the kernel that packages put in /boot, and false if there is none. Two kernels are an error: an
-// image boots exactly one. A finished image has no kernel any more, as the UKI carries it; see [Result].
+// FindKernel returns the kernel that packages put in /boot or, since Debian 14, beside its modules, and false if there
+// is none. Two kernels are an error: an image boots exactly one. A finished image has no kernel any more, as the UKI
+// carries it; see [Result].
 func FindKernel(t tree.Tree) (Kernel, bool, error) {
 	var found []Kernel
-	for _, e := range t.Under("/boot") {
-		version, ok := strings.CutPrefix(path.Base(e.Path), "vmlinuz-")
-		if ok && e.Type == tree.File {
+	for _, e := range slices.Concat(t.Under("/boot"), t.Under(modulesHome)) {
+		version, ok := strings.CutPrefix(e.Path, "/boot/vmlinuz-")
+		if !ok {
+			version = path.Base(path.Dir(e.Path))
+			ok = e.Path == kernelPath(version)
+		}
+		isCopy := slices.ContainsFunc(found, func(k Kernel) bool { return k.Version == version })
+		if ok && e.Type == tree.File && !isCopy {
 			found = append(found, Kernel{version, e.Blob, e.Size})
 		}
 	}
@@ -48,6 +54,9 @@ func FindKernel(t tree.Tree) (Kernel, bool, error) {
 	return Kernel{}, false, fmt.Errorf("cannot choose a kernel: the packages bring %s and %s",
 		found[0].Version, found[1].Version)
 }
+
+// kernelPath is the location of a kernel beside its modules.
+func kernelPath(version string) string { return path.Join(modulesHome, version, "vmlinuz") }
 
 // isModule tells whether p is a kernel module in the tree, compressed or not.
 func isModule(p string) bool {
@@ -109,6 +118,7 @@ func (a *assembly) modules(ctx context.Context, t tree.Tree, kernel Kernel) (tre
 			return tree.Tree{}, err
 		}
 	}
+	d.Remove(kernelPath(version))
 	return d.Tree()
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"roost/builder/recipe"
 	"roost/builder/tree"
 )
 
@@ -181,6 +182,25 @@ func (a *assembly) disable(d *tree.Draft, unit string, seen map[string]bool) err
 		}
 	}
 	return nil
+}
+
+// disableRecommended disables the units of the packages that the recipe only recommends.
+func (a *assembly) disableRecommended(t tree.Tree, packages []Installed) (tree.Tree, error) {
+	d := t.Draft()
+	for _, p := range packages {
+		if !slices.ContainsFunc(a.Recipe.Recommends, func(r recipe.Package) bool { return r.Name == p.Name }) {
+			continue
+		}
+		for _, file := range present(t, p.Files) {
+			if e, _ := t.Lookup(file); path.Dir(file) != vendorUnits || e.Type != tree.File {
+				continue
+			}
+			if err := a.disable(d, path.Base(file), map[string]bool{}); err != nil {
+				return tree.Tree{}, fmt.Errorf("cannot disable the units of %s: %w", p.Name, err)
+			}
+		}
+	}
+	return d.Tree()
 }
 
 // mask makes unit unstartable. It need not exist.

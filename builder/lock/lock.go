@@ -243,6 +243,17 @@ func Stale(r *recipe.Recipe, l *Lock) error {
 	return nil
 }
 
+// Omitted returns the names of the packages that the recipe recommends and the lock does not include.
+func Omitted(r *recipe.Recipe, l *Lock) (names []string) {
+	locked := slices.Collect(l.Packages())
+	for _, want := range r.Recommends {
+		if !slices.ContainsFunc(locked, func(p Package) bool { return p.Name == want.Name }) {
+			names = append(names, want.Name)
+		}
+	}
+	return names
+}
+
 // validate checks what later stages rely on: they build paths from these fields and fetch by them.
 func (l *Lock) validate() error {
 	switch {

@@ -93,7 +93,7 @@ func (u *universe) requirements() (list []requirement, kernel string, err error)
 			list = append(list, requirement{p, layerKernel, k.At})
 		}
 	}
-	for _, w := range u.recipe.Packages {
+	for _, w := range slices.Concat(u.recipe.Packages, u.recipe.Recommends) {
 		p := u.candidate(w.Name)
 		if p == nil {
 			problems = append(problems, u.unknown(w))
@@ -205,9 +205,12 @@ func (u *universe) kernel(k recipe.Kernel) (*deb.Package, string) {
 		if meta == nil {
 			return nil, fmt.Sprintf("%s: no suite has linux-image-%s, the %s kernel", k.At, suffix, k.Flavour)
 		}
-		needs, err := u.dependencies(meta)
-		if err == nil && len(needs) > 0 && len(needs[0].solutions) > 0 {
-			return needs[0].solutions[0], ""
+		needs, _ := u.dependencies(meta) // none if they are malformed
+		for _, need := range needs {
+			// Since Debian 14, the meta package also depends on other meta packages, such as linux-base-amd64.
+			if len(need.solutions) > 0 && strings.HasPrefix(need.solutions[0].Name, "linux-image-") {
+				return need.solutions[0], ""
+			}
 		}
 		return nil, fmt.Sprintf("%s: %s depends on no kernel in the recipe's suites", k.At, name(meta))
 	}

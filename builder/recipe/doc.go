@@ -16,6 +16,10 @@
 // is one layer of the image, a group that the lock keeps apart, so that a change in the top layer rebuilds only the
 // top.
 //
+// A recommended package provides programs only: its units are disabled unless units.enable names them. It joins the
+// layer of its file, or the layer below if the file names no other package. A shipped part can thus gain a package
+// without invalidating the locks of the recipes that include it.
+//
 // A file that brings a part which people and the daemon know by name says so with "component"; what the file says is
 // that component's.
 //
@@ -37,6 +41,7 @@
 //	  - openssh-server              # also name=version, name/suite, name:arch
 //	  - {name: driver, deb: "https://example.org/driver_550.deb"}   # a .deb of its own; "sha256: …" demands its digest
 //	  - {name: agent, deb: debs/agent.deb}                          # a file beside the recipe
+//	recommends: [smartmontools]     # roost lock adds them unless excluded; an older lock still builds, without them
 //	pins:
 //	  - {package: "ceph*", version: "18.2.6-*"}   # only such versions are candidates
 //	  - {package: podman, suite: trixie-backports}

@@ -24,6 +24,10 @@ func (r *Recipe) merge(up *part, layer string) {
 	r.Base.Suites = keyed(r.Base.Suites, up.Base.Suites, func(s Suite) string { return s.Name })
 	r.Archives = keyed(r.Archives, up.Archives, func(a Archive) string { return a.Name })
 	r.addPackages(up.Packages, layer)
+	for i := range up.Recommends {
+		up.Recommends[i].Layer = len(r.Layers) - 1 // a new layer would make existing locks stale
+	}
+	r.Recommends = keyed(r.Recommends, up.Recommends, func(p Package) string { return p.Name })
 	r.Pins = append(r.Pins, up.Pins...)
 	r.Exclude = keyed(r.Exclude, up.Exclude, func(e Exclusion) string { return e.Name })
 	r.Provided = keyed(r.Provided, up.Provided, func(p Provision) string { return p.Name })
@@ -172,6 +176,10 @@ func (r *Recipe) finish() {
 	fallback(&r.Update.Tries, 2)
 	fallback(&r.Update.GateSeconds, 300)
 	r.importContainers()
+	r.Recommends = slices.DeleteFunc(r.Recommends, func(p Package) bool {
+		return slices.ContainsFunc(r.Packages, func(required Package) bool { return required.Name == p.Name }) ||
+			slices.ContainsFunc(r.Exclude, func(e Exclusion) bool { return e.Name == p.Name })
+	})
 	slices.SortFunc(r.Files, func(a, b File) int { return cmp.Compare(a.Path, b.Path) })
 	slices.SortFunc(r.State, func(a, b State) int { return cmp.Compare(a.Path, b.Path) })
 	slices.SortFunc(r.Ports, func(a, b Port) int {

@@ -75,6 +75,7 @@ func (d *decoder) read(n *yaml.Node, p *part) {
 			p.Archives, p.prioritised = list, append(p.prioritised, prioritised...)
 		}},
 		field{"packages", func(n *yaml.Node) { p.Packages = d.packages(n) }},
+		field{"recommends", func(n *yaml.Node) { p.Recommends = d.recommends(n) }},
 		field{"pins", func(n *yaml.Node) { p.Pins = d.pins(n) }},
 		field{"exclude", func(n *yaml.Node) { p.Exclude = d.exclude(n) }},
 		field{"provided", func(n *yaml.Node) { p.Provided = d.provided(n) }},
@@ -258,6 +259,16 @@ func (d *decoder) pins(n *yaml.Node) (list []Pin) {
 			return
 		}
 		list = append(list, p)
+	})
+	return list
+}
+
+func (d *decoder) recommends(n *yaml.Node) (list []Package) {
+	once := d.once("package")
+	d.list(n, "recommends", func(n *yaml.Node) {
+		if s, ok := d.word(n, "package", packagePattern, packageForm); ok && once(n, s) {
+			list = append(list, Package{Name: s, At: d.at(n)})
+		}
 	})
 	return list
 }

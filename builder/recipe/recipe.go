@@ -22,6 +22,9 @@ type Recipe struct {
 	Exclude  []Exclusion `json:"exclude,omitempty"`
 	Provided []Provision `json:"provided,omitempty"`
 
+	// Recommends are packages that a new lock includes and an existing one may omit. None is in Packages or Exclude.
+	Recommends []Package `json:"recommends,omitempty"`
+
 	Kernel     Kernel        `json:"kernel"`
 	Remove     []Rule        `json:"remove,omitempty"` // default: keep
 	Moves      []Move        `json:"moves,omitempty"`

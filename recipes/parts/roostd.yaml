@@ -3,11 +3,19 @@ programs:
   - {name: roostd, package: ./appliance/roostd, target: /usr/bin/roostd}
 # A controller lets machines with BIOS firmware be discovered: their network boot starts this one file of iPXE.
 packages: [ipxe]
+# The daemon reads the health of disks with smartctl. smartd does not run.
+recommends: [smartmontools]
 remove:
   - /usr/lib/ipxe/*.*
   - keep: /usr/lib/ipxe/undionly.kpxe
   - /boot/ipxe.*
+  - /var/lib/smartmontools/drivedb/*    # smartctl has the same drive database built in
 files:
+  # smartctl reaches the disks behind a MegaRAID controller through a device node that it creates when it scans. The daemon's
+  # sandbox cannot create one.
+  - path: /usr/lib/udev/rules.d/70-roost-megaraid.rules
+    content: |
+      ACTION=="add", SUBSYSTEM=="scsi_host", ATTR{proc_name}=="megaraid_sas", TEST=="/usr/sbin/smartctl", RUN+="/usr/sbin/smartctl --scan"
   # roost alarm, for people and scripts on a host
   - {path: /usr/bin/roost, link: roostd}
   # In force while a new release is on trial: a daemon that ends at every start cannot end the trial itself. The machine restarts
@@ -47,8 +55,8 @@ units:
       # The daemon writes disks, mounts the EFI system partition, sets firmware variables and restarts the machine; whoever
       # took it over could do that. All else is closed: nothing of the system is writable but its own state and what it renders,
       # no module, name space, set-id file or kernel setting can be made. It reads and removes copies of components' state,
-      # whose files are their users'. It reads the kernel's log, and asks disks for their health, which for SATA needs
-      # CAP_SYS_RAWIO; memory and ports stay closed.
+      # whose files are their users'. It reads the kernel's log, and runs smartctl, which needs CAP_SYS_RAWIO for SATA, SCSI
+      # and RAID controllers, as does the health of eMMC; memory and ports stay closed.
       StateDirectory=roost
       ProtectSystem=strict
       ReadWritePaths=/etc /run -/sys/firmware/efi/efivars
