@@ -90,7 +90,7 @@ func TestThousandMachines(t *testing.T) {
 	memory, leases := finish()
 	t.Logf("%d machines in %v, %d of them in two tries; the server's memory grew to %d MiB",
 		machines, took.Round(time.Millisecond), retries.Load(), memory>>20)
-	if memory > 200<<20 {
+	if memory > 200<<20 && !raceDetector { // whose shadow memory multiplies the usage
 		t.Errorf("memory of the server grew to %d MiB", memory>>20)
 	}
 	if leases != machines {

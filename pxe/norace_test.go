@@ -1,0 +1,5 @@
+//go:build !race
+
+package pxe_test
+
+const raceDetector = false
