@@ -33,17 +33,17 @@ run: host runner
 NEEDS := GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 go run ./test/runner needs
 
 check test: HOST += $(shell $(NEEDS))
-check: lint host runner out/docker-registry out/judges out/samba
+check: lint host runner out/docker-registry out/smartctl out/judges out/samba
 	$(ROOT) out/runner check $(BASE)
 
-test: host runner out/docker-registry out/judges out/samba
+test: host runner out/docker-registry out/smartctl out/judges out/samba
 	$(ROOT) out/runner test
 
 ifneq ($(NAME),)
 HOST := $(HOST) $(shell $(NEEDS) '$(NAME)')
 $(if $(filter 0,$(.SHELLSTATUS)),,$(error NAME must be that of a scenario))
 endif
-soak: runner $(if $(NAME),host out/docker-registry out/judges out/samba)
+soak: runner $(if $(NAME),host out/docker-registry out/smartctl out/judges out/samba)
 	@$(if $(NAME),$(ROOT) env ROOST_SEED=$(SEED)) out/runner soak $(NAME)
 
 runner:
@@ -72,6 +72,12 @@ out/docker-registry:
 	mkdir -p out && cd out && apt-get download -qq docker-registry
 	dpkg-deb --fsys-tarfile out/docker-registry_*.deb | tar -xO ./usr/bin/docker-registry > $@.new
 	rm out/docker-registry_*.deb && chmod +x $@.new && mv $@.new $@
+
+# Nor is smartmontools, which would run smartd.
+out/smartctl:
+	mkdir -p out && cd out && apt-get download -qq smartmontools
+	dpkg-deb --fsys-tarfile out/smartmontools_*.deb | tar -xO ./usr/sbin/smartctl > $@.new
+	rm out/smartmontools_*.deb && chmod +x $@.new && mv $@.new $@
 
 # So it is with the programs that judge what receivers of alarms get, and with the libraries that they lack here.
 out/judges:

@@ -238,9 +238,10 @@ var mayImport = map[string][]string{
 	"appliance/fault/catalogue": {"appliance/spec", "images/spelling"},
 	"appliance/fault/hold":      {"appliance/api", "appliance/fault/catalogue"},
 	"appliance/fault/mib":       {},
-	"appliance/fault/probe":     {"appliance/api", "appliance/fault/catalogue", "appliance/linux", "appliance/spec"},
-	"appliance/float":           {"appliance/spec"},
-	"appliance/forward":         {},
+	"appliance/fault/probe": {"appliance/api", "appliance/fault/catalogue", "appliance/inventory",
+		"appliance/linux", "appliance/spec"},
+	"appliance/float":   {"appliance/spec"},
+	"appliance/forward": {},
 	"appliance/host": {
 		"appliance/api",
 		"appliance/client",

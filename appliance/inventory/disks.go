@@ -64,9 +64,29 @@ func samePorts(a, b *api.Disk) bool {
 
 // isDisk tells disks from all else that the kernel calls a block device.
 func (r reader) isDisk(name, where string) bool {
+	// A hidden device is one path to an NVMe disk that could have several; it has no device node.
+	return r.number("sys/block/"+name+"/hidden") != 1 && isHardware(name, where)
+}
+
+// OnDisk reports whether a block device is a disk of the machine below root, a partition of one, or mapped onto one.
+// Loop devices and network volumes are not.
+func OnDisk(root, device string) bool {
+	r, dir := reader{filepath.Join("/", root)}, "sys/class/block/"+device
+	where, err := filepath.EvalSymlinks(r.path(dir))
+	if err != nil { // it was removed, and its file system is still mounted
+		named := func(prefix string) bool { return strings.HasPrefix(device, prefix) }
+		return !slices.ContainsFunc([]string{"loop", "rbd", "nbd", "dm-"}, named)
+	}
+	if r.exists(dir + "/partition") {
+		return OnDisk(root, filepath.Base(filepath.Dir(where)))
+	}
+	below := r.names(dir + "/slaves")
+	return isHardware(device, where) || slices.ContainsFunc(below, func(d string) bool { return OnDisk(root, d) })
+}
+
+// isHardware reports whether the block device with a name and a path in sysfs is a disk, or a path to one.
+func isHardware(name, where string) bool {
 	switch {
-	case r.number("sys/block/"+name+"/hidden") == 1:
-		return false // one path to an NVMe disk that could have several; it has no device node
 	case strings.Contains(where, "/devices/virtual/"):
 		return strings.Contains(where, "/nvme-subsystem/") && !fabric(where) // that disk itself
 	case strings.Contains(where, "/devices/rbd/"), strings.Contains(where, "/devices/platform/host"):

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/inventory"
 	"roost/appliance/spec"
 )
 
@@ -21,7 +22,7 @@ type Trouble struct {
 }
 
 // Troubles returns file systems in which the kernel found errors, and disks that it gave up (Linux:
-// Documentation/ABI/testing/sysfs-fs-ext4, drivers/scsi/scsi_sysfs.c).
+// Documentation/ABI/testing/sysfs-fs-ext4, drivers/scsi/scsi_sysfs.c). Volumes of pods and VMs are omitted.
 func Troubles(root string) (out []Trouble) {
 	t := tree(root)
 	for _, file := range t.names("sys/fs/ext4/*/errors_count") {
@@ -34,7 +35,7 @@ func Troubles(root string) (out []Trouble) {
 			out = append(out, Trouble{strings.Split(file, "/")[2], "it does not answer: " + state})
 		}
 	}
-	return out
+	return slices.DeleteFunc(out, func(t Trouble) bool { return !inventory.OnDisk(root, t.Device) })
 }
 
 // disk is one of this host.
@@ -87,8 +88,9 @@ func (d *disk) holds(device string) bool {
 	if rest == "" {
 		return is
 	}
-	_, err := strconv.Atoi(strings.TrimPrefix(rest, "p"))
-	return is && err == nil
+	number, separated := strings.CutPrefix(rest, "p") // nvme0n1p2 is a partition of nvme0n1, nvme0n12 is not
+	_, err := strconv.Atoi(number)
+	return is && err == nil && separated == (strings.TrimRight(d.name, "0123456789") != d.name)
 }
 
 // disks looks whether disks are there, and how fast.

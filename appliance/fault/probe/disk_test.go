@@ -2,6 +2,7 @@ package probe
 
 import (
 	"fmt"
+	"path"
 	"testing"
 	"time"
 
@@ -76,5 +77,38 @@ func TestDiskNames(t *testing.T) {
 		if list[0].holds(device) != want {
 			t.Errorf("sda holds %s: %v", device, !want)
 		}
+	}
+	if nvme := (disk{name: "nvme0n1"}); !nvme.holds("nvme0n1p2") || nvme.holds("nvme0n12") {
+		t.Error("a partition of nvme0n1 is confused with another namespace")
+	}
+}
+
+// TestVolumeErrors checks that errors count only on devices that are backed by a disk of the host.
+func TestVolumeErrors(t *testing.T) {
+	const sata, virtual = "pci0000:00/0000:00:17.0/ata1/host0/target0:0:0/0:0:0:0/block/", "virtual/block/"
+	h := newHost(t, map[string]string{
+		"sys/devices/" + sata + "sda/sda4/partition":         "4",
+		"sys/devices/" + virtual + "loop3/loop3p1/partition": "1",
+		"sys/devices/" + virtual + "dm-1/slaves/sda4":        "",
+		"sys/devices/" + virtual + "dm-2/slaves/rbd0":        "",
+		"sys/fs/ext4/rbd7/errors_count":                      "1", // already unmapped
+	})
+	for _, where := range []string{
+		sata + "sda", sata + "sda/sda4", virtual + "dm-1", virtual + "dm-2", virtual + "loop3",
+		virtual + "loop3/loop3p1", virtual + "nbd0", "rbd/0/block/rbd0",
+		"platform/host7/session1/target7:0:0/7:0:0:1/block/sdf",
+	} {
+		h.set(map[string]string{
+			"sys/devices/" + where + "/size":                    "8",
+			"sys/class/block/" + path.Base(where):               "-> ../../devices/" + where,
+			"sys/fs/ext4/" + path.Base(where) + "/errors_count": "1",
+		})
+	}
+	var devices []string
+	for _, trouble := range Troubles(h.Root) {
+		devices = append(devices, trouble.Device)
+	}
+	if got, want := fmt.Sprint(devices), "[dm-1 sda sda4]"; got != want {
+		t.Errorf("errors on %s, want %s", got, want)
 	}
 }

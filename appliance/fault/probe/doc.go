@@ -11,7 +11,11 @@
 // daemon. A number in a text changes only when the value has changed by more than a little, because each change is
 // sent to the site.
 //
-// Rejected: running smartctl, ip or systemctl (a process each time, and texts for people); node_exporter's collectors
-// (they read everything, while ten files tell what is wrong); the disks' own counters of failed commands in /sys,
-// which also grow when a disk refuses a command that it does not know.
+// The health of disks comes from smartctl, which has a database of drives and reaches disks through USB bridges and
+// RAID controllers.
+//
+// Rejected: smartd (it sends notifications, and an alarm needs the current state); running ip or systemctl (a process
+// each time, and texts for people); node_exporter's collectors (they read everything, while ten files tell what is
+// wrong); the disks' own counters of failed commands in /sys, which also grow when a disk refuses a command that it
+// does not know.
 package probe

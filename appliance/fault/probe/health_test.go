@@ -1,139 +1,152 @@
 package probe
 
 import (
-	"encoding/binary"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
-	"time"
+	"unsafe"
 
 	"roost/appliance/api"
 )
 
+func (h *host) setDisks(disks ...api.Disk) *api.Inventory {
+	hardware := &api.Inventory{Disks: disks}
+	h.Hardware = func() (*api.Inventory, error) { return hardware, nil }
+	return hardware
+}
+
+// cannedSmartctl prints the file that is named like the device, with the device type as a suffix. The files
+// DEVICE.standby and DEVICE.disabled put a disk into these states.
+const cannedSmartctl = `device=${!#} options=$*
+[[ $device == --scan ]] && device=${0%/usr/*}/scan
+[[ $options =~ --device=([^ ]+) ]] && device+=.${BASH_REMATCH[1]}
+[[ $options == *--smart=on* ]] && rm "$device.disabled"
+if [[ $options == *--nocheck=standby,3* && -e $device.standby ]]; then
+	echo '{"smartctl": {"exit_status": 3}}'; exit 3
+fi
+if [[ -e $device.disabled ]]; then echo '{"smart_support": {"available": true, "enabled": false}}'; exit 4; fi
+[[ -e $device ]] && echo "$(<"$device")"`
+
+func smartVerdict(serial string, passed bool) string {
+	return fmt.Sprintf(`{"serial_number": %q, "smart_status": {"passed": %t}}`, serial, passed)
+}
+
+// TestHealth follows a disk that has SMART disabled, sleeps, fails and stops responding.
 func TestHealth(t *testing.T) {
-	h := newHost(t, nil)
-	h.Hardware = func() (*api.Inventory, error) {
-		return &api.Inventory{Disks: []api.Disk{
-			{Path: "/dev/nvme0n1", Serial: "N1", Bus: "nvme"}, {Path: "/dev/vda", Bus: "virtio"},
-		}}, nil
-	}
-	said, failed := health{}, error(nil)
-	l := &healths{probes: h.Probes, read: func(_ tree, d disk) (health, error) {
-		if d.name != "nvme0n1" {
-			return health{}, errSilent
-		}
-		return said, failed
-	}}
-	h.want("new", h.after(0, l.find))
-	said = health{failing: "it is no longer reliable", used: 93}
-	both := []string{
-		"major disk-failing disk/N1: worker-0: disk nvme0n1 (N1) says that it is no longer reliable",
-		"warning disk-worn disk/N1: worker-0: 93 % of the rated writes of disk nvme0n1 (N1) are used",
-	}
-	h.want("failing", h.after(time.Minute, l.find), both...)
-	failed = errors.New("it sleeps")
-	h.want("asleep", h.after(time.Minute, l.find), both...)
-	h.want("still asleep", h.after(time.Minute, l.find), both...)
-	said, failed = health{used: 104}, nil
-	h.want("worn", h.after(time.Minute, l.find),
-		"minor disk-worn disk/N1: worker-0: 104 % of the rated writes of disk nvme0n1 (N1) are used")
-}
-
-func TestNVMeHealth(t *testing.T) {
-	for name, test := range map[string]struct {
-		warning, used byte
-		want          health
-	}{
-		"well":     {0, 3, health{used: 3}},
-		"warm":     {1 << 1, 3, health{used: 3}},
-		"old":      {1 << 0, 120, health{"few of its spare blocks are left", 120}},
-		"failing":  {1<<2 | 1<<1, 1, health{"it is no longer reliable", 1}},
-		"readonly": {1<<3 | 1<<2, 1, health{"it can only be read", 1}},
-	} {
-		log := make([]byte, 512)
-		log[0], log[5] = test.warning, test.used
-		if got, err := nvmeHealth(log); err != nil || got != test.want {
-			t.Errorf("%s: %+v, %v", name, got, err)
-		}
-	}
-}
-
-func TestCardHealth(t *testing.T) {
-	for _, test := range []struct {
-		life, spare string
-		want        health
-		fails       bool
-	}{
-		{"0x01 0x02", "0x01", health{used: 10}, false},
-		{"0x0a 0x03", "0x02", health{used: 90}, false},
-		{"0x0b 0x0b", "0x03", health{"nearly all of its spare blocks are used", 100}, false},
-		{"0x00 0x00", "0x00", health{}, true}, // older cards
-		{"", "", health{}, true},
-	} {
-		if got, err := cardHealth(test.life, test.spare); got != test.want || (err != nil) != test.fails {
-			t.Errorf("%+v: %+v, %v", test, got, err)
-		}
-	}
-}
-
-func TestATAAnswer(t *testing.T) {
-	descriptor := make([]byte, 22) // as of a SATA disk that is failing
-	descriptor[0], descriptor[7], descriptor[8], descriptor[9] = 0x72, 14, 0x09, 0x0c
-	descriptor[13], descriptor[17], descriptor[19], descriptor[21] = 0xff, 0xf4, 0x2c, 0x50
-	fixed := []byte{0x70, 0, 1, 0, 0x50, 0, 0xff, 10, 0, 0, 0xf4, 0x2c}
-	for _, sense := range [][]byte{descriptor, fixed} {
-		if a, err := parseATA(sense); err != nil || a != (ataAnswer{0xff, 0xf4, 0x2c, 0x50}) {
-			t.Errorf("%x: %+v, %v", sense, a, err)
-		}
-	}
-	descriptor[21] = 0x51 // an error
-	for _, sense := range [][]byte{nil, descriptor, descriptor[:12]} {
-		if _, err := parseATA(sense); err == nil {
-			t.Errorf("%x is an answer", sense)
-		}
-	}
-	page := make([]byte, 512)
-	page[2], page[8], page[15] = 7, 42, 0xc0
-	if used := ataWear(page); used != 42 {
-		t.Errorf("%g %% of the writes are used", used)
-	}
-	page[15] = 0x80 // supported, but not valid
-	if ataWear(page) != 0 || ataWear(nil) != 0 {
-		t.Error("a disk that does not tell is worn")
-	}
-}
-
-func TestSCSIParameter(t *testing.T) {
-	page := []byte{0x11, 0, 0, 16, 0, 9, 3, 4, 1, 1, 1, 1, 0, 1, 3, 4, 0, 0, 0, 57}
-	if value := parameter(page, 0x11, 1); len(value) != 4 || value[3] != 57 {
-		t.Errorf("value %x", value)
-	}
-	if parameter(page, 0x2f, 1) != nil || parameter(page[:15], 0x11, 1) != nil {
-		t.Error("a parameter that is not there was found")
-	}
-}
-
-func TestDamaged(t *testing.T) {
-	for status, want := range map[string]bool{"V": false, "C": true, "": false, "V -": false} {
-		if isDamaged(status) != want {
-			t.Errorf("%q: damaged is %v", status, !want)
-		}
-	}
-}
-
-func FuzzHealth(f *testing.F) {
-	f.Add([]byte{0x11, 0, 0, 16, 0, 9, 3, 4, 1, 1, 1, 1, 0, 1, 3, 4, 0, 0, 0, 57})
-	f.Add([]byte{0x70, 0, 1, 0, 0x50, 0, 0xff, 10, 0, 0, 0xf4, 0x2c})
-	f.Fuzz(func(t *testing.T, answer []byte) {
-		if value := parameter(answer, 0x11, 1); len(value) > len(answer) {
-			t.Error("a value is longer than its page")
-		}
-		parseATA(answer)
-		if h, err := nvmeHealth(answer); err == nil && h.used > 255 || ataWear(answer) > 255 {
-			t.Error("more is used than a byte tells")
-		}
-		if len(answer) > 4 {
-			binary.BigEndian.PutUint16(answer[2:], 0xffff)
-			parameter(answer, answer[0]&0x3f, 0)
-		}
+	h := newHost(t, map[string]string{
+		"dev/sda": smartVerdict("S1", true), "dev/sda.disabled": "", "dev/sda.standby": "",
 	})
+	h.installSmartctl(cannedSmartctl)
+	h.setDisks(api.Disk{Path: "/dev/sda", Serial: "S1", Bus: "sata"})
+	l := &healths{probes: h.Probes}
+	h.want("SMART is enabled", h.after(0, l.find))
+	h.set(map[string]string{"dev/sda": smartVerdict("S1", false)})
+	h.want("a disk in standby is not woken", h.after(healthInterval, l.find))
+	l.standby["disk/S1"] += standbyChecks - 1
+	const failing = "major disk-failing disk/S1: worker-0: disk sda (S1) reports that it will fail soon"
+	h.want("after a day it is", h.after(aDay, l.find), failing)
+	h.want("in standby again", h.after(healthInterval, l.find), failing)
+	l = &healths{probes: h.Probes}
+	h.want("after a restart of the daemon", h.after(healthInterval, l.find), failing)
+	remove(t, h, "dev/sda")
+	remove(t, h, "dev/sda.standby")
+	h.want("no response", h.after(healthInterval, l.find), failing, "warning disk-health-unknown disk/S1: worker-0: "+
+		"the health of disk sda (S1) is unknown: smartctl failed: exit status 1")
+}
+
+// TestHealthUnknown checks which disks are expected to report their health, on a release without smartctl.
+func TestHealthUnknown(t *testing.T) {
+	h := newHost(t, map[string]string{"sys/block/mmcblk1/device/type": "SD"})
+	h.Disk = "/dev/sdb"
+	hardware := h.setDisks(
+		api.Disk{Path: "/dev/sdb", Serial: "SYSTEM", Bus: "usb"},
+		api.Disk{Path: "/dev/sdc", Serial: "STICK", Bus: "usb"},
+		api.Disk{Path: "/dev/sdd", Serial: "SAN", Bus: "fc"}, api.Disk{Path: "/dev/vda", Bus: "virtio"},
+		api.Disk{Path: "/dev/mmcblk1", Serial: "SD", Bus: "mmc", Removable: true},
+	)
+	l := &healths{probes: h.Probes}
+	h.want("system disk on USB", h.after(0, l.find),
+		"warning disk-health-unknown disk/SYSTEM: worker-0: the health of disk sdb (SYSTEM) is unknown: "+noSmartctl)
+	h.Disk = "/dev/mmcblk1"
+	h.want("system disk on an SD card", h.after(0, l.find), "warning disk-health-unknown disk/SD: worker-0: "+
+		"the health of disk mmcblk1 (SD) is unknown: SD cards do not report their health")
+	hardware.CPU.Flags = []string{"hypervisor"}
+	h.want("virtual machine", h.after(0, l.find))
+}
+
+// TestRAID checks that the disks behind a controller are read once, in place of its volumes.
+func TestRAID(t *testing.T) {
+	for driver, test := range map[string]struct{ device, protocol string }{
+		"megaraid_sas": {"dev/bus/4", "megaraid"},
+		"smartpqi":     {"dev/sg1", "cciss"},
+	} {
+		member := func(n int) string { return fmt.Sprintf("%s.%s,%d", test.device, test.protocol, n) }
+		scan := []string{`{"name": "/dev/sda", "type": "scsi"}`}
+		for n := range 5 {
+			scan = append(scan, fmt.Sprintf(`{"name": "/dev/bus/4", "type": "megaraid,%d"}`, n))
+		}
+		h := newHost(t, map[string]string{
+			"sys/class/scsi_host/host4/proc_name": driver,
+			"scan":                                `{"devices": [` + strings.Join(scan, ",") + `]}`,
+			"sys/4:2:0:0/scsi_generic/sg1":        "",
+			"dev/sdc":                             smartVerdict("JBOD", true),
+		})
+		for name, device := range map[string]struct{ address, level string }{
+			"sda": {"4:2:0:0", "RAID-1"}, "sdb": {"4:2:1:0", "RAID-1"}, "sdc": {"4:0:9:0", "N/A"},
+		} {
+			h.set(map[string]string{
+				"sys/" + device.address + "/raid_level": device.level,
+				"sys/block/" + name + "/device":         "-> ../../" + device.address,
+			})
+		}
+		h.installSmartctl(cannedSmartctl)
+		h.setDisks(api.Disk{Path: "/dev/sda", Bus: "scsi"}, api.Disk{Path: "/dev/sdb", Bus: "scsi"},
+			api.Disk{Path: "/dev/sdc", Serial: "JBOD", Bus: "scsi"})
+		l := &healths{probes: h.Probes}
+		const unknown = "warning disk-health-unknown disk/%s: worker-0: the health of disk %[1]s is unknown: " +
+			"no disk behind its RAID controller responds"
+		h.want(driver+", unreachable", h.after(0, l.find), fmt.Sprintf(unknown, "sda"), fmt.Sprintf(unknown, "sdb"))
+
+		h.set(map[string]string{
+			member(0): smartVerdict("A", true), member(1): smartVerdict("B", false),
+			member(2): smartVerdict("JBOD", true),
+			member(3): `{"serial_number": "ENCLOSURE", "device_type": {"scsi_value": 13}}`,
+		})
+		failing := "major disk-failing disk/B: worker-0: disk " + test.protocol +
+			",1 behind sda (B) reports that it will fail soon"
+		h.want(driver+", a member is failing", h.after(healthInterval, l.find), failing)
+		remove(t, h, member(0))
+		h.want(driver+", the other is dead", h.after(healthInterval, l.find), failing,
+			"major disk-missing disk/sda: worker-0: only 1 of 2 disks behind the RAID controller of sda respond")
+		h.set(map[string]string{member(0): smartVerdict("C", true), member(1): smartVerdict("D", true)})
+		h.want(driver+", both are replaced", h.after(healthInterval, l.find))
+	}
+}
+
+// TestEMMC checks that wear is read from the device, and from the copy of the boot only if that fails.
+func TestEMMC(t *testing.T) {
+	if size := unsafe.Sizeof(mmcCommand{}); size != 72 {
+		t.Errorf("struct mmc_ioc_cmd has %d bytes, want 72", size)
+	}
+	const dir = "sys/block/mmcblk0/device/"
+	h := newHost(t, map[string]string{
+		dir + "type": "MMC", dir + "life_time": "0x01 0x02", dir + "pre_eol_info": "0x01",
+	})
+	h.setDisks(api.Disk{Path: "/dev/mmcblk0", Bus: "mmc"})
+	register, refused := make([]byte, 512), error(nil)
+	l := &healths{probes: h.Probes, extCSD: func(string) ([]byte, error) { return register, refused }}
+	h.want("nothing is defined", h.after(0, l.find), "warning disk-health-unknown disk/mmcblk0: worker-0: "+
+		"the health of disk mmcblk0 is unknown: eMMC before version 5.0 does not report its health")
+	const failing = "major disk-failing disk/mmcblk0: worker-0: " +
+		"disk mmcblk0 reports that nearly all of its spare blocks are used"
+	register[267] = 3
+	h.want("urgent, without an estimate", h.after(0, l.find), failing)
+	copy(register[267:], []byte{2, 3, 0x0a})
+	h.want("worn since the boot", h.after(0, l.find),
+		"warning disk-worn disk/mmcblk0: worker-0: 90 % of the rated writes of disk mmcblk0 are used")
+	refused = errors.New("operation not permitted")
+	h.set(map[string]string{dir + "life_time": "0x0b 0x01", dir + "pre_eol_info": "0x03"})
+	h.want("from sysfs", h.after(0, l.find), failing,
+		"minor disk-worn disk/mmcblk0: worker-0: 100 % of the rated writes of disk mmcblk0 are used")
 }

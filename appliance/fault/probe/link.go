@@ -20,6 +20,7 @@ import (
 // link is a network interface as /sys/class/net shows it (Linux: Documentation/ABI/testing/sysfs-class-net).
 type link struct {
 	name, mac string // the latter of the hardware, also where a bond gave it another
+	key       string // of its counters: the MAC address, with the name if another interface has that address too
 	signal    bool
 	needed    bool
 	speed     uint64 // Mbit/s; 0 is unknown
@@ -67,14 +68,14 @@ func (l *links) find(_ context.Context, f *finds) {
 // forget drops what is known of interfaces that are gone. In a container these are of pods, and none returns.
 func (l *links) forget(f *finds, list []link) {
 	gone := func(name string) bool {
-		_, mac, _ := strings.Cut(name, " ")
-		return !slices.ContainsFunc(list, func(i link) bool { return i.mac == mac })
+		_, key, _ := strings.Cut(name, " ")
+		return !slices.ContainsFunc(list, func(i link) bool { return i.key == key })
 	}
 	known := len(f.Counts) + len(f.Events) + len(f.Values)
 	maps.DeleteFunc(f.Counts, func(name string, _ uint64) bool { return gone(name) })
 	maps.DeleteFunc(f.Events, func(name string, _ []event) bool { return gone(name) })
 	maps.DeleteFunc(f.Values, func(name string, _ []sample) bool { return gone(name) })
-	maps.DeleteFunc(l.judged, func(mac string, _ *traffic) bool { return gone("judged " + mac) })
+	maps.DeleteFunc(l.judged, func(key string, _ *traffic) bool { return gone("judged " + key) })
 	f.changed = f.changed || len(f.Counts)+len(f.Events)+len(f.Values) < known
 }
 
@@ -89,6 +90,9 @@ func (t tree) links(contained bool) (out []link) {
 		if port := t.text(dir, "phys_port_name"); strings.Contains(port, "vf") || strings.Contains(port, "sf") {
 			continue
 		}
+		if t.exists(dir, "master/device") && t.text(dir, "master/address") == t.text(dir, "address") {
+			continue // a data path of a synthetic NIC of Hyper-V or virtio, which fails over by itself
+		}
 		i := link{name: path.Base(dir), signal: t.text(dir, "carrier") == "1"}
 		if i.mac = t.text(dir, "bonding_slave/perm_hwaddr"); i.mac == "" {
 			i.mac = t.text(dir, "address")
@@ -102,6 +106,12 @@ func (t tree) links(contained bool) (out []link) {
 			i.damaged += n
 		}
 		out = append(out, i)
+	}
+	for n, i := range out {
+		out[n].key = i.mac
+		if slices.ContainsFunc(out, func(o link) bool { return o.mac == i.mac && o.name != i.name }) {
+			out[n].key += "@" + i.name
+		}
 	}
 	return out
 }
@@ -122,19 +132,20 @@ func (t tree) addressed() map[string]bool {
 }
 
 // need marks the interfaces that the host needs: those of the configuration or, where that names none, each that had
-// an address in this boot.
+// an address in this boot. Of several with one MAC address, such as the ports of a switch, only the latter count.
 func (f *finds) need(list []link, wanted []spec.Interface, addressed map[string]bool) {
 	for i := range list {
 		l := &list[i]
-		if len(wanted) > 0 {
-			same := func(w spec.Interface) bool { return strings.EqualFold(w.MAC, l.mac) }
-			l.needed = slices.ContainsFunc(wanted, same)
+		same := func(w spec.Interface) bool { return strings.EqualFold(w.MAC, l.mac) }
+		configured := slices.ContainsFunc(wanted, same)
+		if len(wanted) > 0 && (!configured || l.key == l.mac) {
+			l.needed = configured
 			continue
 		}
-		if addressed[l.name] && f.Counts["used "+l.mac] == 0 {
-			f.Counts["used "+l.mac], f.changed = 1, true
+		if addressed[l.name] && f.Counts["used "+l.key] == 0 {
+			f.Counts["used "+l.key], f.changed = 1, true
 		}
-		l.needed = f.Counts["used "+l.mac] == 1
+		l.needed = f.Counts["used "+l.key] == 1
 	}
 }
 
@@ -142,7 +153,7 @@ func (f *finds) need(list []link, wanted []spec.Interface, addressed map[string]
 func (f *finds) signals(list []link) {
 	alone := !slices.ContainsFunc(list, func(l link) bool { return l.needed && l.signal })
 	for _, l := range list {
-		lost := f.grown("losses "+l.mac, l.losses)
+		lost := f.grown("losses "+l.key, l.losses)
 		if !l.needed {
 			continue
 		}
@@ -153,7 +164,7 @@ func (f *finds) signals(list []link) {
 				c.Severity = api.Critical
 			}
 		}
-		if n, since := f.count("losses "+l.mac, lost, unstableWithin); n >= unstableLosses {
+		if n, since := f.count("losses "+l.key, lost, unstableWithin); n >= unstableLosses {
 			text := fmt.Sprintf("%s lost its signal at least %d times within 10 minutes", l.name, unstableLosses)
 			f.add("link-unstable", of, text).Since = since
 		}
@@ -165,7 +176,7 @@ func (f *finds) speed(l link) {
 	if l.speed == 0 {
 		return
 	}
-	name, now, best := "speed "+l.mac, float64(l.speed), float64(0)
+	name, now, best := "speed "+l.key, float64(l.speed), float64(0)
 	f.sample(name, now, speedOf/parts, speedOf)
 	for _, s := range f.Values[name] {
 		best = max(best, s.Value)
@@ -181,13 +192,13 @@ func (f *finds) speed(l link) {
 
 // rate returns how many of 10,000 packets arrived damaged. It is worked out anew whenever there were enough.
 func (l *links) rate(now link) float64 {
-	t := l.judged[now.mac]
+	t := l.judged[now.key]
 	if t == nil || now.packets < t.last.packets || now.damaged < t.last.damaged {
 		t = &traffic{last: now}
 		if l.judged == nil {
 			l.judged = map[string]*traffic{}
 		}
-		l.judged[now.mac] = t
+		l.judged[now.key] = t
 	}
 	t.sum.packets += now.packets - t.last.packets
 	t.sum.damaged += now.damaged - t.last.damaged

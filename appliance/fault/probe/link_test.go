@@ -136,3 +136,24 @@ func TestPodLinks(t *testing.T) {
 		}
 	}
 }
+
+// TestSharedMAC checks interfaces with one MAC address: each has its own counters, and unused ones raise no alarm.
+func TestSharedMAC(t *testing.T) {
+	const mac = "52:54:00:00:00:01"
+	h := newHost(t, nic("eth0", mac, "1", map[string]string{"carrier_down_count": "0"}))
+	h.set(nic("enP1s1", mac, "0", nil)) // the virtual function of Azure's accelerated networking
+	h.set(nic("lan1", mac, "1", map[string]string{"carrier_down_count": "3", "speed": "100"}))
+	h.set(nic("lan2", mac, "0", nil))
+	h.set(map[string]string{
+		"sys/class/net/enP1s1/master": "-> ../eth0",
+		"proc/net/route":              "Iface\tDestination\neth0\t0\nenP1s1\t0\nlan1\t0\n",
+	})
+	h.config.Interfaces = []spec.Interface{{MAC: mac}}
+	l := &links{probes: h.Probes}
+	for range 6 {
+		h.want("constant counters", h.after(time.Minute, l.find))
+	}
+	h.set(map[string]string{"sys/class/net/lan1/carrier_down_count": "8"})
+	h.want("one interface flaps", h.after(time.Minute, l.find),
+		"minor link-unstable link/lan1: worker-0: lan1 lost its signal at least 5 times within 10 minutes")
+}

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -48,26 +49,37 @@ func (f *finds) moduleErrors(t tree) {
 	if len(modules) == 0 {
 		modules = t.names("sys/devices/system/edac/mc/mc*/rank*")
 	}
+	const base = "sys/devices/system/edac/mc/"
 	for _, dir := range modules {
-		name := strings.TrimPrefix(dir, "sys/devices/system/edac/mc/")
-		label := t.text(dir, "dimm_label")
-		if label == "" {
-			label = strings.ReplaceAll(name, "/", " ")
-		}
-		of := part("module/" + legible(name))
+		name := strings.TrimPrefix(dir, base)
+		label := cmp.Or(t.text(dir, "dimm_label"), strings.ReplaceAll(name, "/", " "))
 		corrected, _ := t.number(dir, "dimm_ce_count")
-		wrong, _ := t.number(dir, "dimm_ue_count")
-		lately, _ := f.count(name, f.grown(name, corrected), aDay)
-		lost, since := f.count(name+" lost", f.grown(name+" lost", wrong), aDay)
-		if lost > 0 {
-			c := f.add("memory-errors", of, "memory module "+label+" returned wrong data that could not be corrected")
-			c.Severity, c.Since = api.Critical, since
-			continue
-		}
-		f.measure("memory-errors", of, float64(lately), 100, func(shown float64) string {
-			return fmt.Sprintf("memory module %s had about %.0f errors within a day, all corrected", label, shown)
-		})
+		uncorrected, _ := t.number(dir, "dimm_ue_count")
+		f.memoryErrors(name, "memory module "+label, corrected, uncorrected)
 	}
+	for _, dir := range t.names(base + "mc*") { // errors that the driver cannot attribute to a module
+		name := path.Base(dir)
+		corrected, _ := t.number(dir, "ce_noinfo_count")
+		uncorrected, _ := t.number(dir, "ue_noinfo_count")
+		f.memoryErrors(name, "a module of memory controller "+name, corrected, uncorrected)
+	}
+}
+
+// memoryErrors adds the condition for one pair of EDAC counters.
+func (f *finds) memoryErrors(name, subject string, corrected, uncorrected uint64) {
+	of := part("module/" + legible(name))
+	if _, read := f.Counts[name+" lost"]; !read {
+		f.grown(name+" lost", 0) // an uncorrected error counts even if it occurred before the daemon started
+	}
+	lately, _ := f.count(name, f.grown(name, corrected), aDay)
+	if lost, since := f.count(name+" lost", f.grown(name+" lost", uncorrected), aDay); lost > 0 {
+		c := f.add("memory-errors", of, subject+" returned wrong data that could not be corrected")
+		c.Severity, c.Since = api.Critical, since
+		return
+	}
+	f.measure("memory-errors", of, float64(lately), 100, func(shown float64) string {
+		return fmt.Sprintf("%s had about %.0f errors within a day, all corrected", subject, shown)
+	})
 }
 
 // pages finds huge pages that the configuration asks for and that are not there.

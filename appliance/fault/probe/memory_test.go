@@ -69,3 +69,19 @@ func TestHugePages(t *testing.T) {
 	h.want("one is missing", h.after(0, h.memory),
 		"minor memory-pages-missing: worker-0: it has 3 of 4 huge pages of 1Gi on NUMA node 1")
 }
+
+// TestUnattributedMemoryErrors checks the errors that EDAC counts only for the memory controller.
+func TestUnattributedMemoryErrors(t *testing.T) {
+	const edac = "sys/devices/system/edac/mc/"
+	h := newHost(t, map[string]string{
+		edac + "mc0/ce_noinfo_count": "0", edac + "mc0/ue_noinfo_count": "0", edac + "mc0/dimm0/dimm_ce_count": "0",
+		edac + "mc1/ce_noinfo_count": "0", edac + "mc1/ue_noinfo_count": "1",
+	})
+	uncorrected := "critical memory-errors module/mc1: worker-0: " +
+		"a module of memory controller mc1 returned wrong data that could not be corrected"
+	h.want("before the daemon started", h.after(0, h.memory), uncorrected)
+	h.set(map[string]string{edac + "mc0/ce_noinfo_count": "200"})
+	h.want("corrected errors", h.after(time.Hour, h.memory), uncorrected, "minor memory-errors module/mc0: worker-0: "+
+		"a module of memory controller mc0 had about 200 errors within a day, all corrected")
+	h.want("a day later", h.after(25*time.Hour, h.memory))
+}

@@ -97,7 +97,7 @@ func (p *Probes) looks() []look {
 		says := &kernel{probes: p, messages: log.read}
 		l = append(l,
 			look{name: "kernel", every: 10 * time.Second, find: says.find, end: func(*history) { log.close() }},
-			look{name: "health", every: 10 * time.Minute, find: (&healths{probes: p, read: readHealth}).find},
+			look{name: "health", every: healthInterval, find: (&healths{probes: p, extCSD: readExtCSD}).find},
 			look{name: "slot", every: time.Minute, find: slotLook(t.path("dev/mapper/control"))},
 		)
 	}

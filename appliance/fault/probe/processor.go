@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -74,7 +75,8 @@ func (t tree) work(platform string) (w work) {
 
 const hot = 10 // percent of the time that processors are slowed down; for moments, small machines are it all the time
 
-// heat finds processors that are slowed down (Linux: arch/x86/kernel/cpu/mce/therm_throt.c).
+// heat finds throttled CPUs. Intel's counters of throttled time grow only when throttling ends (Linux:
+// drivers/thermal/intel/therm_throt.c), and AMD has none, so the temperature counts too.
 func (l *processors) heat(t tree, f *finds) {
 	now, most := map[string]uint64{}, uint64(0)
 	for _, file := range t.names("sys/devices/system/cpu/cpu*/thermal_throttle/*_throttle_total_time_ms") {
@@ -85,8 +87,40 @@ func (l *processors) heat(t tree, f *finds) {
 		now[file] = n
 	}
 	took := f.now.Sub(l.at).Milliseconds()
-	if l.slowed != nil && took > 0 && most*100 >= uint64(took)*hot {
+	if l.slowed != nil && took > 0 && most*100 >= uint64(took)*hot || t.atThermalLimit() {
 		f.add("cpu-throttled", "", "its processors are too hot, and slowed down")
 	}
 	l.slowed, l.at = now, f.now
+}
+
+// Temperatures in millidegrees Celsius.
+const (
+	thermalMargin = 3_000  // a throttled CPU stays this close to its limit
+	zenLimit      = 95_000 // the usual limit of AMD Zen, which does not report its own
+)
+
+// atThermalLimit reports whether a CPU is at the temperature at which it throttles (Linux:
+// Documentation/hwmon/coretemp.rst, k10temp.rst).
+func (t tree) atThermalLimit() bool {
+	for _, dir := range t.names("sys/class/hwmon/*") {
+		var inputs []string
+		var fallback uint64
+		switch t.text(dir, "name") {
+		case "coretemp":
+			inputs = t.names(dir + "/temp*_input")
+		case "k10temp":
+			inputs, fallback = []string{dir + "/temp1_input"}, zenLimit
+			if t.text(dir, "temp2_label") == "Tdie" { // temp1 has an offset on these models
+				inputs = []string{dir + "/temp2_input"}
+			}
+		}
+		for _, input := range inputs {
+			temperature, _ := t.number(input)
+			limit, _ := t.number(strings.TrimSuffix(input, "input") + "crit")
+			if limit = cmp.Or(limit, fallback); limit > 0 && temperature+thermalMargin >= limit {
+				return true
+			}
+		}
+	}
+	return false
 }

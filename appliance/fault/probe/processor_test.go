@@ -58,3 +58,37 @@ func TestHeat(t *testing.T) {
 		"minor cpu-throttled: worker-0: its processors are too hot, and slowed down")
 	h.want("cool again", h.after(time.Minute, l.find))
 }
+
+// TestThermalLimit checks CPUs that stay throttled, whose counters of throttled time do not grow.
+func TestThermalLimit(t *testing.T) {
+	for name, test := range map[string]struct {
+		files map[string]string
+		hot   bool
+	}{
+		"Intel, busy": {map[string]string{"name": "coretemp", "temp1_input": "88000", "temp1_crit": "100000"}, false},
+		"Intel, one core at its limit": {map[string]string{
+			"name": "coretemp", "temp1_input": "90000", "temp1_crit": "100000",
+			"temp14_input": "99000", "temp14_crit": "100000",
+		}, true},
+		"Intel, no limit":   {map[string]string{"name": "coretemp", "temp1_input": "50000"}, false},
+		"AMD, busy":         {map[string]string{"name": "k10temp", "temp1_input": "85000"}, false},
+		"AMD, at its limit": {map[string]string{"name": "k10temp", "temp1_input": "94875"}, true},
+		"AMD, higher limit": {map[string]string{
+			"name": "k10temp", "temp1_input": "95000", "temp1_crit": "105000",
+		}, false},
+		"AMD, with an offset": {map[string]string{
+			"name": "k10temp", "temp1_input": "95000", "temp2_label": "Tdie", "temp2_input": "68000",
+		}, false},
+		"not a CPU": {map[string]string{"name": "nvme", "temp1_input": "85000", "temp1_crit": "85000"}, false},
+	} {
+		h := newHost(t, nil)
+		for file, text := range test.files {
+			h.set(map[string]string{"sys/class/hwmon/hwmon2/" + file: text + "\n"})
+		}
+		var want []string
+		if test.hot {
+			want = lines("minor cpu-throttled: worker-0: its processors are too hot, and slowed down")
+		}
+		h.want(name, h.after(0, (&processors{probes: h.Probes}).find), want...)
+	}
+}

@@ -22,7 +22,7 @@
       severity: minor
       after: 5m
       quiet: 30m
-      means: The processors slow down to protect themselves from heat.
+      means: The processors are at their temperature limit, and slow down to protect themselves.
       effect: The host works, but slower than usual.
       remedy:
         - do: Look for dust, a broken fan or a blocked air inlet.

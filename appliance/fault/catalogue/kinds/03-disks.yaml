@@ -4,7 +4,7 @@
       title: Disk is failing
       entity: host/disk
       severity: major
-      means: The disk reports that it will fail soon.
+      means: The disk reports that it will fail soon, or that it has unreadable sectors.
       effect: It still works. When it stops, what is only on this disk is lost.
       ends: the disk is replaced
       remedy:
@@ -22,11 +22,24 @@
       severity: warning
       limit: {value: 90, unit: "% of the rated writes used"}
       worse: {severity: minor, limit: 100}
-      means: The disk was written to nearly as often as its maker promises.
+      means: The disk has used most of its rated writes, or reached another limit of its design life.
       effect: It works, but becomes less reliable from now on.
       ends: the disk is replaced
       remedy:
         - do: Plan a new disk for the next visit.
+
+    - id: disk-health-unknown
+      title: Disk health is unknown
+      entity: host/disk
+      severity: warning
+      after: 30m
+      means: The host cannot read the health of this disk. Many USB bridges, SD cards and RAID controllers do not provide it.
+      effect: The disk works, but it may fail without warning.
+      remedy:
+        - do: Monitor the disk by other means, or replace it with one that reports its health.
+        - do: If the release has no smartctl, lock and build its recipe again, then update the host.
+        - do: To accept the risk, switch this kind of alarm off in the host's configuration.
+          run: roost host config HOST
 
     - id: disk-errors
       title: Disk has read or write errors
@@ -47,7 +60,7 @@
       entity: host/disk
       severity: major
       after: 1m
-      means: The configuration names this disk, but the host does not find it.
+      means: The host does not find a configured disk, or a disk behind a RAID controller stopped responding.
       effect: Services that need this disk do not work, or have lost a copy of their data.
       remedy:
         - do: Push the disk in again.
