@@ -23,7 +23,8 @@ type visit struct {
 	began   time.Time
 	boots   []time.Time // the last ones, when they began
 	seen    time.Time
-	fetched bool // it has loaded something: the next DISCOVER of its firmware is a new boot
+	refused time.Time // when it was last refused because it is installed
+	fetched bool      // it has loaded something: the next DISCOVER of its firmware is a new boot
 }
 
 const (
@@ -50,6 +51,9 @@ func (r *roster) saw(now time.Time, step dhcp.Step, c Client) {
 	firmware := c.Method != dhcp.Initrd && c.Method != dhcp.IPXE && c.Method != dhcp.IPXEUEFI
 	if step == dhcp.Discovered && firmware && (v.fetched || now.Sub(v.seen) > bootPause) {
 		v.begin(now)
+	}
+	if step == dhcp.FromDisk {
+		v.refused = now
 	}
 	had := v.client.Address
 	v.client, v.seen = keep(v.client, c), now

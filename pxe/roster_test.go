@@ -25,3 +25,15 @@ func TestRepeatedBoots(t *testing.T) {
 		t.Errorf("%v repeat their boots; want one, the fifth last of which began at 03:05", got)
 	}
 }
+
+// TestFromDisk checks that the last attempt of an installed machine is remembered, and none of a new machine.
+func TestFromDisk(t *testing.T) {
+	r, start := newRoster(), time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
+	installed := Client{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, 0, 1}}
+	r.saw(start, dhcp.FromDisk, installed)
+	r.saw(start.Add(time.Minute), dhcp.FromDisk, installed)
+	r.saw(start, dhcp.Discovered, Client{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, 0, 2}})
+	if got := r.fromDisk(); len(got) != 1 || !got[installed.MAC.String()].Equal(start.Add(time.Minute)) {
+		t.Errorf("refused machines: %v", got)
+	}
+}

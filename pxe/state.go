@@ -19,6 +19,8 @@ type State struct {
 	// machines that booted so often in a row as Repeats says, by MAC address, with the time when the first of these
 	// boots began
 	Repeated map[string]time.Time
+	// when each installed machine last tried to boot from the network, by MAC address
+	FromDisk map[string]time.Time
 }
 
 // Repeats is the number of boots after which a machine is in [State].
@@ -28,6 +30,7 @@ const Repeats = 5
 func (s *Server) State() State {
 	now := time.Now()
 	out := State{Foreign: map[string][]Foreign{}, Free: map[string]int{}, Repeated: s.roster.repeated()}
+	out.FromDisk = s.roster.fromDisk()
 	s.mu.Lock()
 	for name, found := range s.foreign {
 		out.Foreign[name] = found
@@ -66,6 +69,19 @@ func (r *roster) repeated() map[string]time.Time {
 	for mac, v := range r.byMAC {
 		if len(v.boots) == Repeats {
 			out[net.HardwareAddr(mac).String()] = v.boots[0]
+		}
+	}
+	return out
+}
+
+// fromDisk returns when each installed machine was last refused.
+func (r *roster) fromDisk() map[string]time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	out := map[string]time.Time{}
+	for mac, v := range r.byMAC {
+		if !v.refused.IsZero() {
+			out[net.HardwareAddr(mac).String()] = v.refused
 		}
 	}
 	return out

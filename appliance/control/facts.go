@@ -99,13 +99,14 @@ func (p *provisioner) state(host string) *fault.BootServer {
 	p.mu.Unlock()
 	if !wanted {
 		out.Free, out.Repeated, out.Rivals = map[string]int{}, map[string]time.Time{}, []fault.Rival{}
+		out.FromDisk = map[string]time.Time{}
 	}
 	serves, is := server.(interface{ State() pxe.State })
 	if !is {
 		return out
 	}
 	now := serves.State()
-	out.Free, out.Repeated = now.Free, now.Repeated
+	out.Free, out.Repeated, out.FromDisk = now.Free, now.Repeated, now.FromDisk
 	if len(now.Foreign) > 0 {
 		out.Rivals = []fault.Rival{}
 	}

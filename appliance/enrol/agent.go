@@ -59,7 +59,8 @@ func (a *Agent) Run(ctx context.Context) error {
 		a.Expect = func(time.Duration) {}
 	}
 	if a.Boot.Site == nil || a.Boot.Site.Controller == "" {
-		return a.restartLater(ctx, "no boot server of a site answered on any network of this machine")
+		return a.restartLater(ctx, "no boot server of a site answered on any network of this machine "+
+			"(a site ignores its own hosts: to install one again, run roost host forget first)")
 	}
 	key, err := a.greet()
 	if err != nil {

@@ -16,6 +16,7 @@ type BootServer struct {
 	Rivals   []Rival              // other DHCP servers, where the addresses are the site's own; nil: not looked for yet
 	Free     map[string]int       // addresses that are left, by interface; nil: not known
 	Repeated map[string]time.Time // when the fifth last boot of a machine began, by MAC address; nil: not known
+	FromDisk map[string]time.Time // when an installed machine last tried to boot from the network, likewise
 }
 
 // Rival is a DHCP server that answers beside the site's own.
@@ -54,6 +55,26 @@ func (f *findings) boots() {
 			fmt.Sprintf("%s: the DHCP server %s answers on %s, too", name, r.Address, r.Interface))
 	}
 	f.repeated()
+	f.refusedBoots()
+}
+
+// refusedBoots finds hosts that tried to boot from the network and did not return, as after a disk was replaced.
+func (f *findings) refusedBoots() {
+	if f.facts.Boots.FromDisk == nil {
+		return
+	}
+	f.knows(fromMachines, "boot-refused")
+	for _, h := range f.facts.Hosts {
+		if h.Phase != api.InService || h.Availability != api.Offline {
+			continue
+		}
+		tried := func(mac string) bool { return f.facts.Boots.FromDisk[mac].After(h.LastSeen) }
+		if i := slices.IndexFunc(h.MACs, tried); i >= 0 {
+			f.add(fromMachines, "boot-refused", "machine/"+h.MACs[i], names{"HOST": h.Name},
+				h.Name+" tried to boot from the network and has not reported since; if its disk was replaced, "+
+					"run roost host forget "+h.Name)
+		}
+	}
 }
 
 // repeated finds machines that start from the network again and again, and never become known to the site.

@@ -12,6 +12,8 @@ import (
 type Contact struct {
 	Expires time.Time      // end of the certificate that it uses
 	Apart   *time.Duration // by which its clock is ahead of the controller's; nil: not known yet
+
+	Owner, Clone string // two machines that run as this host, of which Owner receives the orders; empty: there is one
 }
 
 // contacts finds hosts whose certificates are not renewed, and those whose clocks are wrong. Of a host that has not
@@ -25,6 +27,11 @@ func (f *findings) contacts() {
 		f.wrong[Scope{fromCertificates, "host/" + h.ID}] = nil
 		if h.Phase == api.InService {
 			f.certificate(h, c.Expires)
+		}
+		if c.Clone != "" { // the source of its certificate, so that a controller of an older release clears it too
+			f.add(fromCertificates, "host-cloned", "host/"+h.ID, names{"HOST": h.Name}, fmt.Sprintf(
+				"%s: two machines run as this host; one (%s) receives its orders, the other (%s) is refused",
+				h.Name, c.Owner, c.Clone))
 		}
 		if c.Apart != nil {
 			f.wrong[Scope{fromClocks, "host/" + h.ID}] = nil

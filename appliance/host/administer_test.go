@@ -72,7 +72,8 @@ func TestLockFollowsTheLoads(t *testing.T) {
 		answer.Host.Administrative != api.Unlocked || answer.Host.Lock != nil {
 		t.Errorf("unlock: %+v, %v", answer, err)
 	}
-	if orders := w.modern("h000", leaving()); orders.Lock != nil || w.host("h000").Administrative != api.Unlocked {
+	late := func(r *api.Report) { r.BootID, r.Locked = "b2", first.Lock.ID }
+	if orders := w.modern("h000", late); orders.Lock != nil || w.host("h000").Administrative != api.Unlocked {
 		t.Error("a late report locks the host again")
 	}
 	if h = lock(true); h.Administrative != api.Locked {

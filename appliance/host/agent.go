@@ -131,6 +131,9 @@ func (a *Agent) beat(ctx context.Context) (next time.Duration, err error) {
 	if answer := (*api.Problem)(nil); err != nil && !errors.As(err, &answer) {
 		return a.Beat, unanswered{err}
 	}
+	if api.Conflict.In(err) {
+		a.reported = nil // another machine runs as this host, and the site tells them apart by their hardware
+	}
 	if api.Gone.In(err) {
 		err = a.comeBack(ctx, report, inventory, err)
 	}

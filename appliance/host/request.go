@@ -36,6 +36,9 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	if h == nil {
 		return nil, api.Gone.Errorf("cannot accept report: host %s is no longer part of this site", id)
 	}
+	if err := m.admit(h, report); err != nil {
+		return nil, err
+	}
 	m.hear(id, report.Vitals) // before the host is stored, or Ensure could find a host in service that never reported
 	if news {
 		if h, err = m.store(ctx, id, report); err != nil {

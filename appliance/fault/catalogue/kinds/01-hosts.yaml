@@ -136,3 +136,17 @@
         - do: Forget the machine whose fingerprint is wrong.
           run: roost host forget HOST
       independent: true
+
+    - id: host-cloned
+      title: Two machines run as one host
+      entity: host
+      severity: major
+      quiet: 5m
+      means: Two machines report with this host's key, because its disk was copied or its virtual machine was cloned.
+      effect: Only one of them receives orders. Both may use the host's addresses and run its workloads.
+      ends: one of the machines is switched off
+      remedy:
+        - do: Switch off the machine that is refused, and wipe its disk.
+        - do: To add that machine to the site, start it from the network and approve it as a new host.
+        - do: If the copy is out of your control, revoke the key by forgetting the host, then install it again.
+      holds: last

@@ -44,3 +44,16 @@
       remedy:
         - do: Read what the machine's screen says.
         - do: Check that Secure Boot has your keys, and that the network comes first in the boot order.
+
+    - id: boot-refused
+      title: Installed host tries to boot from network
+      entity: machine
+      severity: minor
+      after: 5m
+      means: A host in service tried to boot from the network and has not reported since. Its disk may be blank or broken.
+      effect: The site never installs a host again by itself, so the machine stays down.
+      ends: the host reports again, or you forget it
+      remedy:
+        - do: If its disk was replaced, forget the host, then start the machine again and approve it.
+          run: roost host forget HOST
+        - do: Otherwise check its disk, and the boot order of its firmware.
