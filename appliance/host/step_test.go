@@ -154,7 +154,7 @@ func TestStarting(t *testing.T) {
 		h := absorb(joined(), &api.Report{
 			Phase:      api.InService,
 			Components: []api.Component{{Name: "kubernetes", State: api.Starting}, {Name: "ceph", State: test.state}},
-			Findings:   []api.Finding{
+			Findings: []api.Finding{
 				{Kind: api.GateFinding, Name: "kubernetes"}, {Kind: api.GateFinding, Name: test.gate},
 			},
 		}, noon)

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 // The guest is the client of the [Gateway]. Its values can be encrypted with the site key too, transparently for it.
@@ -214,7 +215,7 @@ func (c *guestCipher) unary(
 }
 
 func (c *guestCipher) send(ctx context.Context, request any, next grpc.UnaryHandler) (any, error) {
-	writes := putsOf(request)
+	writes := findAll[*pb.PutRequest](request)
 	if len(writes) == 0 {
 		return next(ctx, request)
 	}
@@ -272,42 +273,28 @@ func (c *guestCipher) decrypt(ctx context.Context, values []*mvccpb.KeyValue) er
 	return nil
 }
 
-func putsOf(request any) (list []*pb.PutRequest) {
-	switch r := request.(type) {
-	case *pb.PutRequest:
-		return []*pb.PutRequest{r}
-	case *pb.TxnRequest:
-		for _, op := range slices.Concat(r.GetSuccess(), r.GetFailure()) {
-			if put := op.GetRequestPut(); put != nil {
-				list = append(list, put)
-			}
-			list = append(list, putsOf(op.GetRequestTxn())...)
-		}
+// findAll returns the messages of one type in a request or a response, at any depth. It does not depend on a list of
+// the engine's messages, which grows with its versions.
+func findAll[T proto.Message](message any) (list []T) {
+	if found, ok := message.(T); ok {
+		return []T{found}
 	}
+	message.(proto.Message).ProtoReflect().Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case field.Message() == nil || field.IsMap():
+		case field.IsList():
+			for i := range v.List().Len() {
+				list = append(list, findAll[T](v.List().Get(i).Message().Interface())...)
+			}
+		default:
+			list = append(list, findAll[T](v.Message().Interface())...)
+		}
+		return true
+	})
 	return list
 }
 
-// valuesOf returns the key-value pairs of a response. Some may be nil.
-func valuesOf(answer any) (list []*mvccpb.KeyValue) {
-	switch r := answer.(type) {
-	case *pb.RangeResponse:
-		return r.GetKvs()
-	case *pb.PutResponse:
-		return []*mvccpb.KeyValue{r.GetPrevKv()}
-	case *pb.DeleteRangeResponse:
-		return r.GetPrevKvs()
-	case *pb.TxnResponse:
-		for _, op := range r.GetResponses() {
-			list = slices.Concat(list, valuesOf(op.GetResponseRange()), valuesOf(op.GetResponsePut()),
-				valuesOf(op.GetResponseDeleteRange()), valuesOf(op.GetResponseTxn()))
-		}
-	case *pb.WatchResponse:
-		for _, e := range r.GetEvents() {
-			list = append(list, e.Kv, e.PrevKv)
-		}
-	}
-	return list
-}
+func valuesOf(answer any) []*mvccpb.KeyValue { return findAll[*mvccpb.KeyValue](answer) }
 
 func (c *guestCipher) stream(
 	server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler,
@@ -320,7 +307,7 @@ type decryptingStream struct {
 	cipher *guestCipher
 }
 
-// SendMsg decrypts a copy of the events, because watchers share them.
+// SendMsg decrypts a copy of the message, because watchers share events.
 func (s decryptingStream) SendMsg(message any) error {
 	sealed := func(kv *mvccpb.KeyValue) bool { return bytes.HasPrefix(kv.GetValue(), []byte(guestEncrypted)) }
 	if slices.ContainsFunc(valuesOf(message), sealed) {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -82,6 +83,14 @@ func TestWitnessCannotReadGuest(t *testing.T) {
 	put("pod", "hunter-5")
 	if e := (<-watch).Events[0]; string(e.Kv.Value) != "hunter-5" || string(e.PrevKv.Value) != "hunter-3" {
 		t.Errorf("watched %v", e)
+	}
+	stream, err := pb.NewKVClient(guest.ActiveConnection()).RangeStream(ctx,
+		&pb.RangeRequest{Key: []byte("/kubernetes/pod")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if part, err := stream.Recv(); err != nil || string(part.RangeResponse.Kvs[0].Value) != "hunter-5" {
+		t.Errorf("streamed, as an API server fills its caches: %v, %v", part, err)
 	}
 	conflict, err := guest.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision("/kubernetes/pod"), "=", 0)).
 		Else(clientv3.OpGet("/kubernetes/pod")).Commit()
