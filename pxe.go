@@ -128,7 +128,7 @@ func readSeed(seedFile, rootKey, state string) (*seed.Config, error) {
 	if text, err = os.ReadFile(rootKey); err != nil {
 		return nil, fmt.Errorf("cannot read the site's root key: %w", err)
 	}
-	key, err := trust.ParseKey(text)
+	key, err := trust.ParseRootKey(text)
 	if err != nil {
 		return nil, fmt.Errorf("cannot use %s: %w", rootKey, err)
 	}

@@ -397,6 +397,14 @@ func TestBackupVerbs(t *testing.T) {
 	roost("Saved site lab as of", "backup", file)
 	roost(`"where": "operator/ann"`, "status", "-o", "json")
 	roost("is a backup of site lab as of", "restore", file, "--root-key", key, "--dry-run")
+	l.operator("bob", "admin")
+	roost("operator bob: removed (added after the backup)", "restore", file, "--dry-run")
+	if err := l.control.Ensure(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	roost("The authority of controller-0 is valid until", "authority", "renew", "--root-key", key)
+	roost("not this site's root key", "authority", "renew", "--root-key", other)
+	roost(`"name": "controller-0"`, "authority", "list", "-o", "json")
 	roost("cannot open this backup", "restore", file, "--root-key", other, "--dry-run")
 
 	again := &seed.BootServer{

@@ -56,7 +56,10 @@ func New(config Config) (*Server, error) {
 			return nil, err
 		}
 	}
-	leases, err := lease.Open(lease.Config{Ranges: ranges, Medium: medium, Records: config.Records, Log: config.Log})
+	leases, err := lease.Open(lease.Config{
+		Ranges: ranges, Medium: medium, Records: config.Records, Log: config.Log,
+		Longest: max(config.Lease, config.BootLease, 10*time.Minute),
+	})
 	if err != nil && claim != nil {
 		err = errors.Join(err, claim.Close())
 	}

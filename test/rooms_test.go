@@ -264,6 +264,7 @@ var mayImport = map[string][]string{
 	"appliance/seed": {
 		"appliance/api",
 		"appliance/backup",
+		"appliance/certificate",
 		"appliance/client",
 		"appliance/control",
 		"appliance/enrol",

@@ -42,6 +42,9 @@ type Restoration struct {
 	Revision int64     `json:"revision"` // of the store when the backup was made
 	By       string    `json:"by"`       // operator/NAME, or manager/site when nobody asked for it
 	Reason   string    `json:"reason,omitempty"`
+	// compared with the state before; where that was lost, the operators and hosts that have access again. The site's
+	// status omits changes of settings.
+	Changes []RestoreChange `json:"changes,omitempty"`
 }
 
 // BackupKeyHeader carries the key of an uploaded backup that the controller cannot open by its own.

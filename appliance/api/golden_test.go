@@ -30,7 +30,7 @@ func TestGolden(t *testing.T) {
 		&AuthorityRequest{}, &Handover{}, &Adoption{},
 		&Alarm{}, &Mark{}, &Entry{}, &HostAlarms{}, &HostLog{}, &Remark{}, &Overview{},
 		&Receiver{}, &Notification{},
-		&Ticket{}, &Session{}, &ConsoleCertificate{},
+		&Ticket{}, &Session{}, &ConsoleCertificate{}, &ControllerAuthority{},
 	}
 	for _, v := range values {
 		name := reflect.TypeOf(v).Elem().Name()

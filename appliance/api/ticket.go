@@ -47,6 +47,15 @@ type Session struct {
 	Home   string    `json:"home,omitempty"`   // what lets it go on from another address; never in an answer of the API
 }
 
+// clockSkew is by how much the clocks of two controllers may differ without ending sessions.
+const clockSkew = 5 * time.Minute
+
+// ValidAt reports whether the session has begun and not expired. One that begins in the future was dated by a wrong
+// clock, and could last for years.
+func (s *Session) ValidAt(now time.Time) bool {
+	return now.Before(s.Expires) && !s.Begun.After(now.Add(clockSkew))
+}
+
 // Fresh reports whether the session began lately enough for what cannot be undone. Who finds a phone, or a browser that
 // somebody left open, must not do that with it.
 func (s *Session) Fresh(now time.Time) bool { return now.Before(s.Begun.Add(LifeSession)) }

@@ -46,6 +46,11 @@ type Config struct {
 	Trial     bool              // this release is on trial: the previous one must be able to open the store again
 	// Adopt makes a restored store that of this controller, before it is used
 	Adopt func(ctx context.Context, restored *store.Store, from *Manifest) error
+	// Merge carries what a restore must not undo from Store into a restored store, before Adopt, and returns what the
+	// restore changes. It has no other effect, because a dry run calls it, too. May be nil.
+	Merge func(ctx context.Context, restored *store.Store, by store.Actor) ([]api.RestoreChange, error)
+	// Report is called after Adopt where there is no Store, and returns who has access again. May be nil.
+	Report func(ctx context.Context, restored *store.Store, r *api.Restoration) ([]api.RestoreChange, error)
 	// Target returns where backups are sent; nil: nowhere
 	Target func(tx *store.Tx) *spec.BackupTarget
 	Full   func() error // why the disk is short of space; nil: it never is

@@ -59,47 +59,90 @@ func (m *Manager) unnamed() (*os.File, error) {
 // ([store.Exchange]). With an empty key, this controller decrypts the backup with its own.
 func (m *Manager) Restore(
 	ctx context.Context, b *Backup, key string, by store.Actor, reason string,
-) (out *api.Restoration, err error) {
+) (*api.Restoration, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if key == "" && m.config.Own == nil {
-		return nil, ErrLocked
-	}
-	if key == "" {
-		if key, err = b.Unlock(m.config.Own); err != nil {
-			return nil, err
-		}
-	}
-	dir := filepath.Join(m.config.Dir, "restoring")
-	if err := os.RemoveAll(dir); err != nil {
-		return nil, fmt.Errorf("cannot restore site: %w", err)
-	}
-	defer os.RemoveAll(dir) // it is not there any more when all went well
-	config := store.Config{
-		Dir: dir, Name: m.config.Name, Existing: true, Trial: m.config.Trial, Now: m.config.Now, Log: m.config.Log,
-	}
-	siteKey, err := b.siteKey(key)
+	defer os.RemoveAll(m.staging()) // it is not there any more when all went well
+	restored, out, err := m.stage(ctx, b, key, by)
 	if err != nil {
 		return nil, err
 	}
-	if siteKey != nil {
-		config.Unlock = func(map[string][]byte) ([]byte, error) { return siteKey, nil }
-	}
-	if err := m.unpack(config, b, key); err != nil {
+	out.Reason = reason
+	err = m.adopt(ctx, restored, b, by, out)
+	restored.Close()
+	if err != nil {
 		return nil, err
 	}
-	out = &api.Restoration{Time: m.config.Now().UTC(), From: b.Time, Revision: b.Revision, By: by.Name, Reason: reason}
-	if err := m.adopt(ctx, config, b, by, out); err != nil {
-		return nil, err
-	}
-	if err := durable.Move(dir, filepath.Join(m.config.Dir, store.Restored)); err != nil {
+	if err := durable.Move(m.staging(), filepath.Join(m.config.Dir, store.Restored)); err != nil {
 		return nil, fmt.Errorf("cannot restore site: %w", err)
 	}
 	return out, nil
 }
 
-func (m *Manager) unpack(config store.Config, b *Backup, key string) error {
-	if err := os.MkdirAll(config.Dir, 0o700); err != nil {
+// Plan returns what [Manager.Restore] would change. It restores the backup into a temporary store.
+func (m *Manager) Plan(ctx context.Context, b *Backup, key string, by store.Actor) (*api.Restoration, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer os.RemoveAll(m.staging())
+	restored, out, err := m.stage(ctx, b, key, by)
+	if err == nil {
+		restored.Close()
+	}
+	return out, err
+}
+
+// staging is the directory of a restored store that is not complete yet.
+func (m *Manager) staging() string { return filepath.Join(m.config.Dir, "restoring") }
+
+// stage opens a backup as a store in the staging directory, and merges the current store into it. It has no effect on
+// the site.
+func (m *Manager) stage(
+	ctx context.Context, b *Backup, key string, by store.Actor,
+) (restored *store.Store, out *api.Restoration, err error) {
+	if key == "" && m.config.Own == nil {
+		return nil, nil, ErrLocked
+	}
+	if key == "" {
+		if key, err = b.Unlock(m.config.Own); err != nil {
+			return nil, nil, err
+		}
+	}
+	config := store.Config{
+		Dir: m.staging(), Name: m.config.Name, Existing: true, Trial: m.config.Trial, Now: m.config.Now,
+		Log: m.config.Log,
+	}
+	siteKey, err := b.siteKey(key)
+	if err != nil {
+		return nil, nil, err
+	}
+	if siteKey != nil {
+		config.Unlock = func(map[string][]byte) ([]byte, error) { return siteKey, nil }
+	}
+	if err := m.unpack(ctx, config, b, key); err != nil {
+		return nil, nil, err
+	}
+	if restored, err = store.Open(ctx, config); err != nil {
+		return nil, nil, err
+	}
+	out = &api.Restoration{Time: m.config.Now().UTC(), From: b.Time, Revision: b.Revision, By: by.Name}
+	err = restored.View(ctx, func(tx *store.Tx) error {
+		if store.Sites().Get(tx, "site") == nil {
+			return errors.New("cannot restore site: the backup holds none")
+		}
+		return nil
+	})
+	if err == nil && m.config.Merge != nil {
+		out.Changes, err = m.config.Merge(ctx, restored, by)
+	}
+	if err != nil {
+		restored.Close()
+		return nil, nil, err
+	}
+	return restored, out, nil
+}
+
+func (m *Manager) unpack(ctx context.Context, config store.Config, b *Backup, key string) error {
+	if err := errors.Join(os.RemoveAll(config.Dir), os.MkdirAll(config.Dir, 0o700)); err != nil {
 		return fmt.Errorf("cannot restore site: %w", err)
 	}
 	path := filepath.Join(config.Dir, "snapshot")
@@ -110,27 +153,39 @@ func (m *Manager) unpack(config store.Config, b *Backup, key string) error {
 	if err := errors.Join(b.Snapshot(file, key), file.Close()); err != nil {
 		return err
 	}
-	if err := store.Restore(config, store.Copy{File: path, Revision: b.Revision, Engine: b.Engine}); err != nil {
+	from := store.Copy{File: path, Revision: b.Revision, Engine: b.Engine}
+	if m.config.Store != nil {
+		err := m.config.Store.View(ctx, func(tx *store.Tx) error { from.Reached = tx.Revision(); return nil })
+		if err != nil {
+			return err
+		}
+	}
+	if err := store.Restore(config, from); err != nil {
 		return err
 	}
 	return os.Remove(path)
 }
 
-// adopt opens the restored store, which proves that it can be, and settles what must not go on from where it was.
-func (m *Manager) adopt(ctx context.Context, config store.Config, b *Backup, by store.Actor, r *api.Restoration) error {
-	restored, err := store.Open(ctx, config)
-	if err != nil {
-		return err
-	}
-	defer restored.Close()
+// adopt makes a staged store the site's, and records the restore in it.
+func (m *Manager) adopt(
+	ctx context.Context, restored *store.Store, b *Backup, by store.Actor, r *api.Restoration,
+) error {
 	if err := restored.Supersede(ctx); err != nil {
 		return err
 	}
-	if err := m.config.Adopt(ctx, restored, &b.Manifest); err != nil {
+	err := m.config.Adopt(ctx, restored, &b.Manifest)
+	if err == nil && m.config.Report != nil {
+		r.Changes, err = m.config.Report(ctx, restored, r)
+	}
+	if err != nil {
 		return err
 	}
+	record := *r
+	record.Changes = slices.DeleteFunc(slices.Clone(r.Changes), func(c api.RestoreChange) bool {
+		return len(c.Fields) > 0 // those of all hosts may exceed the size of a record
+	})
 	_, err = restored.Update(ctx, func(tx *store.Tx) error {
-		restorations().PutAs(tx, last, r)
+		restorations().PutAs(tx, last, &record)
 		tx.Audit(by, "restore site", "site", strings.TrimSpace("to "+r.From.Format(time.RFC3339)+" "+r.Reason))
 		return nil
 	})

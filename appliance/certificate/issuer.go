@@ -92,14 +92,16 @@ func Names(chain []byte, addresses []string) error {
 	return nil
 }
 
-// Renewable reports whether two thirds of a certificate's life are over.
+// Renewable reports whether two thirds of a certificate's life are over, or it is not valid yet: then the clock that
+// dated it was ahead.
 func Renewable(cert *x509.Certificate, now time.Time) bool {
 	life := cert.NotAfter.Sub(cert.NotBefore)
-	return now.After(cert.NotBefore.Add(life / 3 * 2))
+	return now.Before(cert.NotBefore) || now.After(cert.NotBefore.Add(life/3*2))
 }
 
 // Usable returns nil if a certificate needs no renewal: it is over the key, leads to the root and, unless address is
-// empty, is for that address. All are PEM. Like [Verify] it does not mind a clock that is behind.
+// empty, is for that address. All are PEM. It does not mind a clock that is so far behind that the root is not
+// valid either: a renewal would not help.
 func Usable(chain, key, root []byte, address string, now time.Time) error {
 	if len(chain) == 0 || len(key) == 0 {
 		return errors.New("there is no certificate yet")
@@ -119,8 +121,9 @@ func Usable(chain, key, root []byte, address string, now time.Time) error {
 	if err := Verify(certs, roots, x509.ExtKeyUsageAny, address); err != nil {
 		return err
 	}
-	if Renewable(pair.Leaf, now) {
-		return fmt.Errorf("the certificate ends on %s and is to be renewed", pair.Leaf.NotAfter.Format(time.DateOnly))
+	if Renewable(pair.Leaf, now) && !now.Before(roots[0].NotBefore) {
+		return fmt.Errorf("the certificate is valid from %s to %s and is to be renewed",
+			pair.Leaf.NotBefore.Format(time.DateOnly), pair.Leaf.NotAfter.Format(time.DateOnly))
 	}
 	return nil
 }

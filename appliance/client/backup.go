@@ -79,10 +79,12 @@ func (c *Client) transfer(
 	return response, nil
 }
 
+var errTooOld = errors.New("the release of the site's controller is too old to make backups; update the site first")
+
 // knowsBackups says what the answer of a controller means that knows no such route.
 func knowsBackups(err error) error {
 	if api.NotFound.In(err) && strings.Contains(err.Error(), "no such route") {
-		return errors.New("the release of the site's controller is too old to make backups; update the site first")
+		return errTooOld
 	}
 	return err
 }

@@ -15,7 +15,6 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/certificate"
 	"roost/appliance/client"
-	"roost/appliance/trust"
 	"roost/images/durable"
 )
 
@@ -93,16 +92,19 @@ func restoreSite() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore the site from a backup; later changes are lost",
-		Long: "Restore the site from a backup. Changes since then are lost; the controller first makes a backup of\n" +
-			"the present state. Hosts keep running their releases, and get the configurations of the backup. The\n" +
-			"API is unavailable for some seconds.\n\n" +
-			"A controller decrypts the backups that it made itself. For older ones, name the site's root key,\n" +
-			"which stays on this computer. If the controller is lost, use roost pxe serve --restore.",
+		Long: "Restore the site's configurations, receivers and objects of Kubernetes from a backup. Later changes to them\n" +
+			"are lost; the controller first makes a backup of the present state. Hosts keep running their releases.\n" +
+			"The site accepts no changes for some seconds.\n\n" +
+			"Nobody regains access: removed operators, hosts and SSH keys stay removed. Operators that were added since\n" +
+			"are removed, except you; hosts that were added since ask to be approved again, except controllers. The\n" +
+			"audit log, events and releases remain. --dry-run lists every operator, host and setting that would change.\n\n" +
+			"A controller decrypts the backups that it made itself. For others, name the site's root key, which stays\n" +
+			"on this computer. If all controllers are lost, use roost pxe serve --restore.",
 		Args:    Exact(1),
 		Example: "  roost site restore mysite.backup --dry-run\n  roost site restore mysite.backup",
 	}
 	c.Flags().StringVar(&rootKey, "root-key", "", "the site's root key, which decrypts every backup of the site")
-	c.Flags().BoolVarP(&dry, "dry-run", "n", false, "only check the file and show its time")
+	c.Flags().BoolVarP(&dry, "dry-run", "n", false, "only check the file, and list what would change")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		own, site, err := open(c)
 		if err != nil {
@@ -126,11 +128,12 @@ func restoreSite() *cobra.Command {
 				return err
 			}
 		}
-		if dry {
-			return nil
-		}
 		if _, err := file.Seek(0, io.SeekStart); err != nil {
 			return err
+		}
+		if dry {
+			planRestore(c, site, file, key)
+			return nil
 		}
 		restored, err := site.Restore(c.Context(), file, key)
 		if err != nil {
@@ -139,20 +142,45 @@ func restoreSite() *cobra.Command {
 		if err := awaitRestored(c.Context(), site, restored); err != nil {
 			return err
 		}
+		printRestoreChanges(c.OutOrStdout(), restored.Changes)
 		fmt.Fprintf(c.OutOrStdout(), "Restored site %s as of %s.\n", b.Site, at)
 		return nil
 	}
 	return c
 }
 
-func unlockBackup(b *backup.Backup, path string) (string, error) {
-	text, err := os.ReadFile(path)
+// planRestore lists what a restore would change. The file has passed its check, which needs no site; so a site that
+// cannot plan is only a warning.
+func planRestore(c *cobra.Command, site *client.Client, file io.Reader, key string) {
+	plan, err := site.PlanRestore(c.Context(), file, key)
 	if err != nil {
-		return "", fmt.Errorf("cannot read the site's root key: %w", err)
+		fmt.Fprintf(c.ErrOrStderr(), "warning: cannot list what would change: %v\n", err)
+		return
 	}
-	key, err := trust.ParseKey(text)
+	printRestoreChanges(c.OutOrStdout(), plan.Changes)
+	if len(plan.Changes) == 0 {
+		fmt.Fprintln(c.OutOrStdout(), "No operator, host or setting would change.")
+	}
+	fmt.Fprintln(c.OutOrStdout(), "Objects of Kubernetes, if any, would return to the backup. Nothing was changed.")
+}
+
+func printRestoreChanges(w io.Writer, changes []api.RestoreChange) {
+	for _, change := range changes {
+		detail := ""
+		if change.Detail != "" {
+			detail = " (" + change.Detail + ")"
+		}
+		fmt.Fprintf(w, "%s %s: %s%s\n", change.Kind, change.Name, change.Action, detail)
+		for _, field := range change.Fields {
+			fmt.Fprintf(w, "  %s\n", describe(field))
+		}
+	}
+}
+
+func unlockBackup(b *backup.Backup, path string) (string, error) {
+	key, _, err := readRootKey(path)
 	if err != nil {
-		return "", fmt.Errorf("cannot use %s: %w", path, err)
+		return "", err
 	}
 	return b.Unlock(key)
 }

@@ -3,14 +3,12 @@ package command
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/client"
-	"roost/appliance/trust"
 	"roost/images"
 )
 
@@ -27,17 +25,9 @@ func signAuthority(
 	if err != nil {
 		return "", err
 	}
-	text, err := os.ReadFile(rootKey)
+	root, err := openRoot(own, rootKey)
 	if err != nil {
-		return "", fmt.Errorf("cannot read the site's root key: %w", err)
-	}
-	key, err := trust.ParseKey(text)
-	if err != nil {
-		return "", fmt.Errorf("cannot use %s: %w", rootKey, err)
-	}
-	root, err := trust.OpenAuthority([]byte(own.Root), key)
-	if err != nil {
-		return "", fmt.Errorf("cannot use %s for site %s: it is not this site's root key", rootKey, own.Site)
+		return "", err
 	}
 	h, err := site.Host(c.Context(), host)
 	if err != nil {

@@ -271,13 +271,9 @@ func administer(c *cobra.Command, rootKey string) (*client.Context, *client.Clie
 // rootContext finds the site of a root key: from site.yaml beside the key, else from a context on this computer. If
 // there are both, the context's address wins, because it is newer.
 func rootContext(name, rootKey string) (*client.Context, error) {
-	text, err := os.ReadFile(rootKey)
+	key, text, err := readRootKey(rootKey)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the site's root key: %w", err)
-	}
-	key, err := trust.ParseKey(text)
-	if err != nil {
-		return nil, fmt.Errorf("cannot use %s: %w", rootKey, err)
+		return nil, err
 	}
 	own := &client.Context{}
 	beside := filepath.Join(filepath.Dir(rootKey), "site.yaml")

@@ -153,6 +153,7 @@ func Site() *cobra.Command {
 		siteMetrics(),
 		siteConfigCommand(),
 		siteCertificate(),
+		siteAuthority(),
 		handoverCommand(),
 		backUpSite(),
 		restoreSite(),

@@ -3,8 +3,8 @@ package control
 import (
 	"context"
 	"errors"
-	"slices"
 
+	"roost/appliance/api"
 	"roost/appliance/backup"
 	"roost/appliance/enrol"
 	"roost/appliance/quorum"
@@ -22,14 +22,22 @@ const memberName = "controller"
 
 // backups returns the manager of backups. Without a store it can only restore.
 func (c *Config) backups(s *store.Store, target func(*store.Tx) *spec.BackupTarget) *backup.Manager {
-	return backup.New(backup.Config{
+	config := backup.Config{
 		Dir: c.Dir, Name: memberName, Authority: c.Authority, Own: c.node, Store: s, Trial: c.trial,
 		Full: c.full, Target: target,
 		Adopt: func(ctx context.Context, restored *store.Store, _ *backup.Manifest) error {
 			return c.adopt(ctx, restored, s)
 		},
 		Now: c.Now, Log: c.Log,
-	})
+	}
+	if s == nil {
+		config.Report = c.reportAccess
+	} else {
+		config.Merge = func(ctx context.Context, restored *store.Store, by store.Actor) ([]api.RestoreChange, error) {
+			return c.merge(ctx, restored, s, by)
+		}
+	}
+	return backup.New(config)
 }
 
 // adopt makes a restored store that of this controller. now is the site's present store, nil if there is none.
@@ -41,24 +49,14 @@ func (c *Config) adopt(ctx context.Context, restored, now *store.Store) error {
 	if err := software.Restored(ctx, restored, by); err != nil {
 		return err
 	}
-	retired := c.retired
-	if now != nil { // an authority that was retired since the backup stays retired
-		err := now.View(ctx, func(tx *store.Tx) error {
-			retired = slices.Concat(c.retired, trust.Retired(tx))
-			return nil
-		})
-		if err != nil {
-			return err
-		}
+	if err := restored.RaiseEpoch(ctx, c.epoch); err != nil {
+		return err
 	}
 	_, err := restored.Update(ctx, func(tx *store.Tx) error {
-		if store.Sites().Get(tx, "site") == nil {
-			return errors.New("cannot restore site: the backup holds none")
-		}
 		quorum.Restored(tx)
 		trust.Restored(tx)
 		enrol.Succeed(tx, c.Self, c.Config)
-		trust.Appoint(tx, c.Self.ID, c.Authority.Fingerprint(), retired)
+		trust.Appoint(tx, c.Self.ID, c.Authority.Fingerprint(), c.retired)
 		return nil
 	})
 	if err != nil || now == nil || c.dissolve == nil {

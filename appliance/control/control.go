@@ -78,6 +78,7 @@ type Config struct {
 	ends     func(error)                 // called when the store's engine is about to end this process; may be nil
 	full     func() error                // why nothing may be pushed now; nil: there is always room
 	retired  []images.Digest             // authorities of controllers before this one
+	epoch    int64                       // highest that this host has accepted; 0: unknown
 	node     *ecdsa.PrivateKey           // of this controller as a host
 	boot     string                      // id of the machine's boot
 	watchdog *linux.Watchdog             // nil: none
@@ -167,6 +168,9 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 	}
 	c.roster = &roster{store: c.store, log: config.Log}
 	c.trust = trust.New(c.store, config.Authority)
+	if err := c.trust.LoadAuthority(ctx); err != nil {
+		config.Log.Warn("cannot load the renewed authority", "error", err)
+	}
 	c.configs = c.newConfigs()
 	var releases, choice software.Depot = c.releases, c.releases // of this controller, and of the site
 	if config.own {
@@ -246,6 +250,11 @@ func (c *Control) listManagers() {
 		c.managers = append(c.managers, manager{
 			name: "controllers", ensure: c.ensureControllers, follows: []string{"vote", "host"}, pause: time.Second,
 			every: 5 * time.Second,
+		})
+		c.managers = append(c.managers, manager{name: "authorities", ensure: c.recordAuthorities, every: time.Minute})
+		c.local = append(c.local, manager{
+			name: "own authority", ensure: c.trust.LoadAuthority, follows: []string{trust.AuthorityCertificateKind},
+			every: time.Hour,
 		})
 		c.managers = append(c.managers, c.watchFaults()...)
 		c.Beside(c.logFailover)

@@ -35,6 +35,9 @@ func (l *learner) learn(ctx context.Context, f *fault.Facts) {
 	} else if api.NotFound.In(err) {
 		f.Console = &time.Time{}
 	}
+	if authorities, err := c.trust.Authorities(ctx); err == nil {
+		f.Authorities = authorities.Items
+	}
 	if c.boots != nil {
 		f.Boots = c.boots.state(c.config.member())
 	}

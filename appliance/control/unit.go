@@ -156,6 +156,7 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	if err != nil {
 		return nil, err
 	}
+	config.epoch = host.HighestEpoch(linux.ReadOnly(filepath.Join(u.root, linux.IdentityDir)))
 	config.peers = &software.Peers{Self: config.Registry, Transport: each}
 	due := filepath.Join(config.Dir, linux.FoundFile)
 	config.Addresses, config.Keys, config.Log, config.watchdog = ownAddresses(u.machine), u.keys, u.log, u.watchdog

@@ -38,7 +38,9 @@ type removal struct {
 	Key images.Digest `json:"key,omitempty"` // of the host; empty: an earlier release did not note it
 }
 
-func removals() store.Table[removal] { return store.PerHost[removal]("removal") }
+const removalKind = "removal"
+
+func removals() store.Table[removal] { return store.PerHost[removal](removalKind) }
 
 // forget removes a host on purpose: it cannot ask to be taken back.
 func forget(tx *store.Tx, h *api.Host) {
@@ -46,14 +48,6 @@ func forget(tx *store.Tx, h *api.Host) {
 		removals().PutAs(tx, h.ID, &removal{Schema: 1, Name: h.Name, Key: h.Fingerprint})
 	}
 	remove(tx, h.ID)
-}
-
-// pardon lets hosts that were removed before a backup ask to be taken back. Nobody knows whether they were admitted
-// again after it.
-func pardon(tx *store.Tx) {
-	for _, id := range removals().IDs(tx) {
-		removals().Delete(tx, id)
-	}
 }
 
 // Adopt records a host that was admitted after the backup from which the site was restored. It waits for an operator,

@@ -68,7 +68,7 @@ func TestFormerHostsWait(t *testing.T) {
 	}
 }
 
-// TestRemovedHostStaysAway: one that an operator removed may ask again only after the next restore.
+// TestRemovedHostStaysAway: one that an operator removed cannot ask again, not even after a restore.
 func TestRemovedHostStaysAway(t *testing.T) {
 	d := newDesk(t, nil)
 	by := store.Actor{Name: "operator/ann"}
@@ -87,7 +87,7 @@ func TestRemovedHostStaysAway(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.adopt("1", macA, nil); err != nil {
+	if _, err := d.adopt("1", macA, nil); !api.Gone.In(err) {
 		t.Errorf("after a restore: %v", err)
 	}
 }

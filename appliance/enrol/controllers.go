@@ -212,10 +212,10 @@ func Found(tx *store.Tx, controller *api.Host, config *spec.Config) {
 
 // Succeed records a controller in place of those that a restored site had. It has their configuration, but the network
 // and the resources of its own hardware when it is another machine. If there were several, that is the configuration of
-// the one that ran the components' control planes.
+// the one that ran the components' control planes. A later controller cannot run those, and so replaces none.
 func Succeed(tx *store.Tx, controller *api.Host, config *spec.Config) {
-	pardon(tx)
-	if store.Hosts().Get(tx, controller.ID) != nil {
+	if controller.Later || store.Hosts().Get(tx, controller.ID) != nil {
+		Found(tx, controller, config)
 		return
 	}
 	formers := store.Hosts().List(tx)

@@ -32,6 +32,8 @@ type Facts struct {
 	Refused  map[string]int // requests within the last ten minutes, by the address that they came from
 	Console  *time.Time     // end of the certificate that was installed for the console; zero: there is none
 
+	Authorities []*api.ControllerAuthority
+
 	Kept []Kept // what the site could not store when it began
 
 	kinds *Kinds // as the site and its hosts judge them
@@ -178,9 +180,15 @@ func (f *findings) site() {
 				"only one person, "+name+", may administer the site")
 		}
 	}
-	if end := endOf(site.Root); !end.IsZero() {
+	end, whose := endOf(site.Root), "the site's own authority"
+	for _, a := range f.facts.Authorities {
+		if !a.Expires.IsZero() && (end.IsZero() || a.Expires.Before(end)) {
+			end, whose = a.Expires, "the authority of controller "+a.Name
+		}
+	}
+	if !end.IsZero() {
 		f.measure(fromRecords, "authority-expiring", "site", nil, f.daysUntil(end),
-			"the site's own authority ends on "+end.UTC().Format(time.DateOnly))
+			whose+" ends on "+end.UTC().Format(time.DateOnly))
 	}
 }
 

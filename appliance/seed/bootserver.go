@@ -55,8 +55,12 @@ func (b *BootServer) Run(ctx context.Context) error {
 		return err
 	}
 	if seed.Restore != "" {
-		if err := isGone(ctx, seed.Site); err != nil {
+		if err := isGone(ctx, seed.Site, seed.Restore); err != nil {
 			return err
+		}
+		if b.Log != nil {
+			b.Log.Warn("operators and hosts that were removed after the backup get access again; " +
+				"when the controller runs, its alarm access-restored names them")
 		}
 	}
 	b.PXE.Site = pxe.Site{

@@ -1,20 +1,27 @@
 package seed
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"roost/appliance/backup"
+	"roost/appliance/certificate"
 	"roost/appliance/client"
 	"roost/appliance/trust"
 	"roost/images"
@@ -24,7 +31,7 @@ import (
 // directory in which the seed remembers that one: it must not take it for the lost one, whose name it gets. The file
 // stays open until the process ends.
 func openBackup(
-	config Config, root *trust.Authority,
+	ctx context.Context, config Config, root *trust.Authority,
 ) (handover func(io.Writer, crypto.PublicKey) error, dir string, err error) {
 	own, ok := config.RootKey.(*ecdsa.PrivateKey)
 	if !ok {
@@ -63,24 +70,73 @@ func openBackup(
 		return nil, "", err
 	}
 	replacement := images.DigestOf(append(machine, b.Digest...)).Hex()
-	handover = func(w io.Writer, to crypto.PublicKey) error { return b.Pass(w, key, root, to) }
+	handover = func(w io.Writer, to crypto.PublicKey) error {
+		// hours may have passed since the first check
+		if err := isGone(ctx, config.Site, config.Restore); err != nil {
+			return err
+		}
+		return b.Pass(w, key, root, to)
+	}
 	return handover, filepath.Join(config.Dir, "restore-"+replacement[:12]), nil
 }
 
 const answerLimit = 3 * time.Second
 
-// isGone returns an error while the site's controller answers: there must not be two.
-func isGone(ctx context.Context, site *trust.SiteFile) error {
-	controller, err := client.New(client.Config{URL: site.Controller, Root: []byte(site.Root)})
-	if err != nil {
-		return err
+// isGone returns an error while any controller of the site answers: a restore would make a second site. It tries the
+// addresses in the site file, in the backup at path, and in this user's context, which also has those of controllers
+// that joined after the backup.
+func isGone(ctx context.Context, site *trust.SiteFile, path string) error {
+	roots, err := certificate.ParseChain([]byte(site.Root))
+	if err != nil || len(roots) != 1 {
+		return fmt.Errorf("cannot use root of site %s: want one PEM certificate", site.Name)
 	}
-	defer controller.Close()
+	manifest, err := backup.Look(path, roots[0])
+	if err != nil {
+		return fmt.Errorf("cannot restore site %s: %w", site.Name, err)
+	}
+	urls := append([]string{site.Controller}, manifest.Controllers...)
+	if own, _, err := client.Load(site.Name); err == nil && own.Root == site.Root {
+		urls = append(append(urls, own.URL), own.Controllers...)
+	}
+	slices.Sort(urls)
+	urls = slices.Compact(urls)
+	var probes sync.WaitGroup
+	for i, address := range urls {
+		probes.Go(func() {
+			if !answers(ctx, address, roots) {
+				urls[i] = ""
+			}
+		})
+	}
+	probes.Wait()
+	if urls = slices.DeleteFunc(urls, func(u string) bool { return u == "" }); len(urls) == 0 {
+		return ctx.Err()
+	}
+	return fmt.Errorf("cannot replace the controller of site %s: it still runs at %s. Replace a lost controller with "+
+		"roost host forget and roost host approve, after roostd control alone if the site has no quorum; "+
+		"or use roost site restore; or switch all controllers off for good and try again",
+		site.Name, strings.Join(urls, ", "))
+}
+
+// answers reports whether a controller under the site's root listens at a URL. The TLS handshake decides, because one
+// without quorum answers requests late, or with an error.
+func answers(ctx context.Context, address string, roots []*x509.Certificate) bool {
+	u, err := url.Parse(address)
+	if err != nil {
+		return false
+	}
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
-	if _, err := controller.Site(ctx); err != nil {
-		return nil
+	dialer := tls.Dialer{Config: &tls.Config{
+		MinVersion: tls.VersionTLS13, ServerName: client.ServerName, InsecureSkipVerify: true,
+		VerifyConnection: func(state tls.ConnectionState) error { // whatever the dates
+			return certificate.Verify(state.PeerCertificates, roots, x509.ExtKeyUsageServerAuth, client.ServerName)
+		},
+	}}
+	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")))
+	if err != nil {
+		return false
 	}
-	return fmt.Errorf("cannot replace the controller of site %s: it still runs at %s. "+
-		"Use roost site restore, or switch it off for good and try again", site.Name, site.Controller)
+	conn.Close()
+	return true
 }

@@ -52,7 +52,7 @@ func Open(ctx context.Context, config Config) (*control.Control, error) {
 	site.Current = config.Release
 	var handover func(io.Writer, crypto.PublicKey) error
 	if config.Restore != "" {
-		if handover, config.Dir, err = openBackup(config, root); err != nil {
+		if handover, config.Dir, err = openBackup(ctx, config, root); err != nil {
 			return nil, err
 		}
 	}

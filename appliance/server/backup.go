@@ -26,7 +26,7 @@ var errNoBackups error = api.Conflict.Errorf("cannot do this: the site has no co
 
 func (s *Server) backupRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
-	return []route{
+	return append(s.recoveryRoutes(), []route{
 		{
 			method: get, path: "/v1/site/backup", access: admin, summary: "back up site", active: true,
 			stream: s.backUp, media: archive,
@@ -39,7 +39,7 @@ func (s *Server) backupRoutes() []route {
 			method: get, path: "/v1/node/backup", access: node, summary: "fetch backup to begin with",
 			stream: s.handOver, media: archive,
 		},
-	}
+	}...)
 }
 
 // backUp sends a new backup.
@@ -73,22 +73,18 @@ func (s *Server) backUp(c *call, w http.ResponseWriter) error {
 // restore restores the site from the backup in the request.
 func (s *Server) restore(c *call, w http.ResponseWriter) error {
 	out, err := s.restoration(c)
-	result, detail := "ok", "" // the restored store has a record of its own
-	if err != nil {
-		var p *api.Problem
-		if result = "fault"; errors.As(err, &p) {
+	if err != nil { // else the restored store has the audit record
+		result := "fault"
+		if p := (*api.Problem)(nil); errors.As(err, &p) {
 			result = string(p.Kind)
 		}
-		detail = err.Error()
-	}
-	_, auditErr := s.config.Store.Update(c.ctx, func(tx *store.Tx) error {
-		tx.AuditResult(c.by, "restore site", "site", result, detail)
-		return nil
-	})
-	if auditErr != nil {
-		s.config.Log.Error("cannot audit", "error", auditErr)
-	}
-	if err != nil {
+		_, auditErr := s.config.Store.Update(c.ctx, func(tx *store.Tx) error {
+			tx.AuditResult(c.by, "restore site", "site", result, err.Error())
+			return nil
+		})
+		if auditErr != nil {
+			s.config.Log.Error("cannot audit", "error", auditErr)
+		}
 		return err
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -115,7 +111,11 @@ func (s *Server) restoration(c *call) (*api.Restoration, error) {
 	if err := s.config.Backups.Keep(c.ctx, "before the site was restored"); err != nil {
 		return nil, err
 	}
-	out, err := s.config.Backups.Restore(c.ctx, backup, c.request.Header.Get(api.BackupKeyHeader), c.by, "")
+	ctx, thaw := s.config.Store.Freeze(c.ctx)
+	out, err := s.config.Backups.Restore(ctx, backup, c.request.Header.Get(api.BackupKeyHeader), c.by, "")
+	if err != nil { // else it stays frozen until it is replaced
+		thaw()
+	}
 	return out, api.Conflict.Wrap(err)
 }
 

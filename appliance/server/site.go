@@ -28,7 +28,7 @@ func (s *Server) site(c *call, _ *nothing) (*api.Site, error) {
 		}
 		return nil
 	})
-	if err == nil && c.caller.Kind != "operator" {
+	if _, _, denied := judge(site, c, reader); err == nil && denied != nil {
 		site.Operators = nil
 	}
 	return site, err

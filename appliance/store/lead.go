@@ -231,7 +231,24 @@ const leap = 1_000_000
 
 // Supersede raises the epoch of a restored store above all that the former one can have reached: hosts that heard of
 // the restored site do not obey a controller of the former one, should it still run.
+//
+// The backup may be older than an earlier restore, whose epoch it does not know. So the epoch is at least the time in
+// microseconds, which outruns all claims and fits a JSON number. Callers that know the former epoch also call
+// [Store.RaiseEpoch], because clocks can be wrong.
 func (s *Store) Supersede(ctx context.Context) error {
+	err := s.setEpoch(ctx, func(epoch int64) int64 { return max(epoch+leap, s.now().UnixMicro()) })
+	if err != nil {
+		return err
+	}
+	return s.renewLog(ctx)
+}
+
+// RaiseEpoch makes the epoch of a restored store much higher than one that the site is known to have reached.
+func (s *Store) RaiseEpoch(ctx context.Context, reached int64) error {
+	return s.setEpoch(ctx, func(epoch int64) int64 { return max(epoch, reached+leap) })
+}
+
+func (s *Store) setEpoch(ctx context.Context, next func(epoch int64) int64) error {
 	active, _, err := s.readActive(ctx)
 	if err != nil {
 		return err
@@ -239,7 +256,7 @@ func (s *Store) Supersede(ctx context.Context) error {
 	if active == nil {
 		active = &Active{}
 	}
-	active.Epoch += leap
+	active.Epoch = next(active.Epoch)
 	value, err := json.Marshal(active)
 	if err == nil {
 		_, err = s.client.Put(ctx, activeKey, string(value))
@@ -247,7 +264,7 @@ func (s *Store) Supersede(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot raise the epoch of the restored site: %w", err)
 	}
-	return s.renewLog(ctx)
+	return nil
 }
 
 // compareClaim forgets an epoch when the key shows that another controller has claimed the next.

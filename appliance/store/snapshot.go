@@ -52,6 +52,7 @@ type Copy struct {
 	File     string // what [Store.Snapshot] wrote
 	Revision int64
 	Engine   string
+	Reached  int64 // highest revision that the site is known to have reached; 0: unknown
 }
 
 // Restore makes a store of a copy. Dir must hold none.
@@ -59,7 +60,7 @@ type Copy struct {
 // Whoever watched the site's store before, Kubernetes among them, must not take an old revision for the newest: the
 // restored one goes on far above all that came before, and calls them compacted, so that watchers list again. A
 // thousand revisions for each second since 1970 are more than a site makes, so a second restoration is above the first,
-// whichever copy it takes.
+// whichever copy it takes. Where the clock has fallen back, [Copy.Reached] ensures that.
 func Restore(config Config, from Copy) (err error) {
 	if err := readable(from.Engine); err != nil {
 		return err
@@ -86,7 +87,7 @@ func Restore(config Config, from Copy) (err error) {
 		PeerURLs:            []string{engine.AdvertisePeerUrls[0].String()},
 		InitialCluster:      engine.InitialCluster,
 		InitialClusterToken: engine.InitialClusterToken,
-		RevisionBump:        uint64(max(1e9, now().Unix()*1000-from.Revision)),
+		RevisionBump:        uint64(max(1e9+max(0, from.Reached-from.Revision), now().Unix()*1000-from.Revision)),
 		MarkCompacted:       true,
 	})
 	if err != nil {
@@ -156,6 +157,9 @@ func Exchange(dir string) (bool, error) {
 func Forsake(dir string, before time.Time) error {
 	aside := filepath.Join(dir, replaced)
 	info, err := os.Stat(aside)
+	if now := time.Now(); err == nil && info.ModTime().After(now) { // the clock was ahead
+		return os.Chtimes(aside, now, now)
+	}
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.ModTime().Before(before) {
 		return nil
 	}

@@ -112,6 +112,7 @@ type Store struct {
 	mu        sync.Mutex // one update at a time within this process, which spares retries; guards the fields below
 	full      time.Time  // when giving up the history last made no room
 	committed int64      // revision of this process's last update
+	frozen    int        // calls of Freeze that are not thawed
 
 	faults atomic.Int64 // updates that the engine could not decide about
 
@@ -328,6 +329,9 @@ func (s *Store) commit(
 ) (revision int64, done bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err := s.writable(ctx); err != nil {
+		return 0, false, err
+	}
 	if s.faults.Load() != faults {
 		return 0, false, nil
 	}

@@ -25,6 +25,7 @@ import (
 	"net"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -47,9 +48,19 @@ const serverName = "controller.roost.internal"
 // Authority is a certificate authority with its key: the root of a site, or the intermediate of a controller.
 type Authority struct {
 	site  string
-	chain []*x509.Certificate // own certificate first, root last
+	certs atomic.Pointer[[]*x509.Certificate] // replaced by a renewal
 	key   crypto.Signer
 }
+
+// chain returns the authority's own certificate first, and the root last; none while a root is being made.
+func (a *Authority) chain() []*x509.Certificate {
+	if certs := a.certs.Load(); certs != nil {
+		return *certs
+	}
+	return nil
+}
+
+func (a *Authority) setChain(certs ...*x509.Certificate) { a.certs.Store(&certs) }
 
 // Fingerprint names a public key: the SHA-256 of its PKIX form.
 func Fingerprint(public crypto.PublicKey) images.Digest {
@@ -83,7 +94,7 @@ func NewRoot(site string, key crypto.Signer, now time.Time) (*Authority, error) 
 	if err != nil {
 		return nil, fmt.Errorf("cannot make root of site %s: %w", site, err)
 	}
-	self.chain = []*x509.Certificate{cert}
+	self.setChain(cert)
 	return self, nil
 }
 
@@ -106,23 +117,25 @@ func OpenAuthority(chain []byte, key crypto.Signer) (*Authority, error) {
 	if len(root.Subject.Organization) != 1 {
 		return nil, errors.New("cannot open authority: the root names no site")
 	}
-	return &Authority{site: root.Subject.Organization[0], chain: certs, key: key}, nil
+	out := &Authority{site: root.Subject.Organization[0], key: key}
+	out.setChain(certs...)
+	return out, nil
 }
 
 // Site returns the name of the site.
 func (a *Authority) Site() string { return a.site }
 
 // Root returns the site's root certificate.
-func (a *Authority) Root() *x509.Certificate { return a.chain[len(a.chain)-1] }
+func (a *Authority) Root() *x509.Certificate { return a.chain()[len(a.chain())-1] }
 
 // RootPEM returns the site's root certificate in PEM.
 func (a *Authority) RootPEM() string { return certificate.Encode(a.Root()) }
 
 // IsRoot reports whether this is the root itself, which alone can make intermediates.
-func (a *Authority) IsRoot() bool { return len(a.chain) == 1 }
+func (a *Authority) IsRoot() bool { return len(a.chain()) == 1 }
 
 // between returns the PEM of the chain without the root; empty for the root itself.
-func (a *Authority) between() string { return certificate.Encode(a.chain[:len(a.chain)-1]...) }
+func (a *Authority) between() string { return certificate.Encode(a.chain()[:len(a.chain())-1]...) }
 
 // Intermediate signs the authority of a controller.
 func (a *Authority) Intermediate(public crypto.PublicKey, host string, now time.Time) (chain string, err error) {
@@ -194,7 +207,7 @@ func (a *Authority) Server(addresses []net.IP, now time.Time) (*tls.Certificate,
 		return nil, fmt.Errorf("cannot sign server certificate: %w", err)
 	}
 	out := &tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key, Leaf: cert}
-	for _, c := range a.chain {
+	for _, c := range a.chain() {
 		out.Certificate = append(out.Certificate, c.Raw)
 	}
 	return out, nil
@@ -209,8 +222,8 @@ func (a *Authority) sign(
 	template *x509.Certificate, public crypto.PublicKey, now time.Time, life time.Duration,
 ) (*x509.Certificate, error) {
 	issuer := certificate.Issuer{Key: a.key}
-	if len(a.chain) > 0 {
-		issuer.Certificate = a.chain[0]
+	if len(a.chain()) > 0 {
+		issuer.Certificate = a.chain()[0]
 	}
 	return issuer.Sign(template, public, now, life)
 }
@@ -231,7 +244,7 @@ func (a *Authority) Service(request, host string, addresses []net.IP, now time.T
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		DNSNames:    []string{host},
 		IPAddresses: addresses,
-	}, public, now, lifeLeaf)
+	}, public, now, a.serviceLife(now))
 	if err != nil {
 		return "", fmt.Errorf("cannot sign certificate of a service: %w", err)
 	}

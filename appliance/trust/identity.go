@@ -280,6 +280,20 @@ func ParseKey(text []byte) (*ecdsa.PrivateKey, error) {
 	return private, nil
 }
 
+// ParseRootKey reads the root key of a site. Its error is for people who named the wrong file.
+func ParseRootKey(text []byte) (*ecdsa.PrivateKey, error) {
+	key, err := ParseKey(text)
+	if err == nil {
+		return key, nil
+	}
+	what := "it is not a root key"
+	_, _, _, _, notPublic := ssh.ParseAuthorizedKey(text)
+	if notPublic == nil || strings.Contains(string(text), "OPENSSH PRIVATE KEY") {
+		what = "it is an SSH key, not a root key"
+	}
+	return nil, errors.New(what + "; use the root.key that roost site init made")
+}
+
 // sshKey makes the host key of the machine's ssh server in OpenSSH's form.
 func sshKey(comment string) (private, public []byte, err error) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)

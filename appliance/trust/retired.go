@@ -23,14 +23,14 @@ type authorityRecord struct {
 func authorities() store.Table[authorityRecord] { return store.PerHost[authorityRecord]("authority") }
 
 // Fingerprint names the key of the authority.
-func (a *Authority) Fingerprint() images.Digest { return Fingerprint(a.chain[0].PublicKey) }
+func (a *Authority) Fingerprint() images.Digest { return Fingerprint(a.chain()[0].PublicKey) }
 
 // Host returns the id of the controller whose authority it is; empty for the root.
 func (a *Authority) Host() string {
-	if len(a.chain[0].URIs) == 0 {
+	if len(a.chain()[0].URIs) == 0 {
 		return ""
 	}
-	return strings.TrimPrefix(a.chain[0].URIs[0].Path, "/authority/")
+	return strings.TrimPrefix(a.chain()[0].URIs[0].Path, "/authority/")
 }
 
 // Retired lists the authorities of controllers that left the site or were installed anew, by fingerprint. Their disks

@@ -35,7 +35,7 @@ func (a *Authority) KeptServer(dir Dir, addresses []net.IP, now time.Time) (*tls
 	}
 	text, err := EncodeKey(out.PrivateKey.(*ecdsa.PrivateKey)) // as Server made it
 	if err == nil {
-		text = append(text, certificate.Encode(out.Leaf)+certificate.Encode(a.chain...)...)
+		text = append(text, certificate.Encode(out.Leaf)+certificate.Encode(a.chain()...)...)
 		err = dir.Write(fileServer, text)
 	}
 	if err != nil {
@@ -47,10 +47,10 @@ func (a *Authority) KeptServer(dir Dir, addresses []net.IP, now time.Time) (*tls
 // Serves reports whether a server's certificate is of this authority, is for all of the addresses and needs no renewal.
 // It may name more: a controller holds some of its addresses only at times.
 func (a *Authority) Serves(server *tls.Certificate, addresses []net.IP, now time.Time) bool {
-	if server == nil || len(server.Certificate) != 1+len(a.chain) {
+	if server == nil || len(server.Certificate) != 1+len(a.chain()) {
 		return false
 	}
-	for i, c := range a.chain {
+	for i, c := range a.chain() {
 		if !slices.Equal(server.Certificate[1+i], c.Raw) {
 			return false
 		}
@@ -60,5 +60,5 @@ func (a *Authority) Serves(server *tls.Certificate, addresses []net.IP, now time
 			return false
 		}
 	}
-	return !now.Before(server.Leaf.NotBefore) && !certificate.Renewable(server.Leaf, now)
+	return !certificate.Renewable(server.Leaf, now)
 }

@@ -98,7 +98,7 @@ func tidySessions(tx *store.Tx, key images.Digest) {
 			s := table.Get(tx, id)
 			switch {
 			case s == nil:
-			case !tx.Now().Before(s.Expires):
+			case !s.ValidAt(tx.Now()):
 				table.Delete(tx, id)
 			case s.Key == key:
 				e := entry{table: table, id: id, begun: s.Begun}
@@ -139,7 +139,7 @@ func Restored(tx *store.Tx) {
 
 // valid returns a session that has neither expired nor lost its operator; nil otherwise.
 func valid(tx *store.Tx, s *api.Session) *api.Session {
-	if s == nil || !tx.Now().Before(s.Expires) {
+	if s == nil || !s.ValidAt(tx.Now()) {
 		return nil
 	}
 	name, role, ok := OperatorOf(store.Sites().Get(tx, "site"), s.Key)
@@ -147,7 +147,7 @@ func valid(tx *store.Tx, s *api.Session) *api.Session {
 		return nil
 	}
 	s.Operator, s.Role = name, cmp.Or(s.Role, role)
-	if order := []string{"reader", "operator", "admin"}; slices.Index(order, role) < slices.Index(order, s.Role) {
+	if rank(role) < rank(s.Role) {
 		s.Role = role
 	}
 	return s

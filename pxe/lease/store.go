@@ -22,6 +22,7 @@ type Config struct {
 	Ranges     []Range        // one per network served; calls name a range by its index
 	Hold       time.Duration  // how long an offer keeps its address without being taken; 0 = 30 s
 	Quarantine time.Duration  // how long a declined address rests; 0 = 10 min
+	Longest    time.Duration  // of any lease; later ends come from a wrong clock, and are cut; 0 = no limit
 	Medium     durable.Medium // directory of the log, used by this store alone; nil = remember in memory only
 	Compact    int64          // bytes of log that are worth a rewrite when three quarters of them are stale; 0 = 4 MiB
 	Records    Records        // keep the leases in place of a log; what the log at Medium still has moves there
@@ -36,6 +37,7 @@ type Store struct {
 
 	mu      sync.Mutex
 	blocks  []*block
+	limit   time.Time     // latest end of a lease, as of the last call of clamp
 	changed []Lease       // not yet saved
 	waiting []func(error) // whom to tell when they are safe
 	wake    chan struct{} // holds one token while there is something to save
@@ -136,6 +138,7 @@ func (s *Store) snapshot() []byte {
 func (s *Store) Offer(now time.Time, index int, key Key, want netip.Addr) (netip.Addr, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.clamp(now)
 	b := s.blocks[index]
 	address, ok := b.choose(now, key, want)
 	if !ok {
@@ -151,7 +154,6 @@ func (s *Store) Offer(now time.Time, index int, key Key, want netip.Addr) (netip
 // Hold keeps an address out of use for as long as the store lives: it is the server's own. The one held before becomes
 // free.
 func (s *Store) Hold(index int, address netip.Addr) {
-	const own = "id:the server"
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if b := s.blocks[index]; b.covers(address, own) {
@@ -176,6 +178,7 @@ func (s *Store) Withdraw(now time.Time, index int, key Key) {
 func (s *Store) Bind(now time.Time, index int, l Lease, done func(error)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.clamp(now)
 	b := s.blocks[index]
 	if !b.available(now, l.Address, l.Key) {
 		return ErrTaken
@@ -270,6 +273,7 @@ func (s *Store) Known(index int, key Key) (Lease, bool) {
 func (s *Store) Free(now time.Time, index int) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.clamp(now)
 	b := s.blocks[index]
 	n := len(b.free)
 	for _, e := range b.ends {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -15,8 +16,8 @@ import (
 	"roost/appliance/control"
 )
 
-// TestRestore backs up the site of the first released version, loses a host, and returns to the backup. The site has no
-// key for that but those it was made with.
+// TestRestore backs up the site of the first released version, forgets a host, and returns to the backup, which has
+// all others. The site has no key for that but those it was made with.
 func TestRestore(t *testing.T) {
 	dir := unpack(t)
 	id := identity(t, filepath.Join(dir, "controller"))
@@ -68,6 +69,7 @@ func TestRestore(t *testing.T) {
 		if err := site.Forget(t.Context(), "worker-0"); err != nil {
 			t.Fatal(err)
 		}
+		before = slices.DeleteFunc(before, func(h api.Host) bool { return h.Name == "worker-0" })
 		if _, err := site.Restore(t.Context(), &file, ""); err != nil {
 			t.Fatal(err)
 		}

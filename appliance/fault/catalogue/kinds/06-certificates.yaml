@@ -52,14 +52,12 @@
       severity: warning
       limit: {value: 180, below: true, unit: days left}
       worse: {severity: major, limit: 30}
-      means: The certificate with which the site signs all others ends soon.
-      effect: After that day, clients of S3 and OpenStack refuse to connect. Hosts stay connected.
+      means: The certificate authority of a controller, or the site's root, expires soon.
+      effect: After that day, browsers and clients of S3 and OpenStack refuse to connect. Hosts stay connected.
       remedy:
-        - do: Get the site's root key from the safe place where you keep it.
-        - do: Save a backup of the site.
-          run: roost site backup FILE
-        - do: Replace the controllers one by one, and approve each with the root key.
-          run: roost host approve HOST --personality controller --root-key FILE
+        - do: Get the site's root key, and renew the authorities of the controllers with it.
+          run: roost site authority renew --root-key FILE
+        - do: If the site's own authority expires, create a new site, because a root cannot be renewed.
 
     - id: operator-certificate-expiring
       title: Certificate of an operator expires soon

@@ -36,6 +36,23 @@
           run: roost audit
         - do: If nobody knows it, block it at the router.
 
+    - id: access-restored
+      title: Restore may have reopened access
+      entity: site
+      severity: major
+      manual: true
+      means: The site's store was lost, and the site was restored from a backup. Later changes are lost.
+      effect: Operators, hosts and login keys that were removed after the backup have access again.
+      remedy:
+        - do: Remove each operator who must not have access.
+          run: roost operator list
+        - do: Forget each host that was stolen or retired.
+          run: roost host list
+        - do: Check the authorized keys in the site's configuration.
+          run: roost site config
+        - do: Clear this alarm, which does not end by itself.
+          run: roost alarm clear access-restored
+
     - id: administrator-single
       title: Only one person can administer the site
       entity: site

@@ -1,0 +1,47 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"roost/appliance/api"
+	"roost/images"
+)
+
+// PlanRestore returns what [Client.Restore] would change, and changes nothing.
+func (c *Client) PlanRestore(ctx context.Context, backup io.Reader, key string) (*api.Restoration, error) {
+	response, err := c.transfer(ctx, http.MethodPost, "/v1/site/restore/plan", backup, key)
+	if errors.Is(err, errTooOld) {
+		return nil, errors.New("the release of the site's controller is too old to plan a restore")
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	out := &api.Restoration{}
+	if err := json.NewDecoder(io.LimitReader(response.Body, maxAnswer)).Decode(out); err != nil {
+		return nil, fmt.Errorf("cannot read the plan of the restore: %w", err)
+	}
+	return out, nil
+}
+
+// Authorities lists the certificate authorities of the site's controllers.
+func (c *Client) Authorities(ctx context.Context) ([]api.ControllerAuthority, error) {
+	items, _, err := list[api.ControllerAuthority](ctx, c, "/v1/site/authorities")
+	if api.NotFound.In(err) {
+		err = errors.New("cannot list authorities: the site's release is too old; update it with roost update start")
+	}
+	return items, err
+}
+
+// RenewAuthority gives the authority with a key a new certificate, PEM, which the site's root key has signed.
+func (c *Client) RenewAuthority(ctx context.Context, key images.Digest, cert string) (*api.ControllerAuthority, error) {
+	out := &api.ControllerAuthority{}
+	want := api.ControllerAuthority{Certificate: cert}
+	_, err := c.call(ctx, http.MethodPut, "/v1/site/authorities/"+string(key), want, out)
+	return out, err
+}

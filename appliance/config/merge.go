@@ -1,0 +1,107 @@
+package config
+
+import (
+	"context"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// Merge prepares the configurations in a restored store, which is the manager's, and returns how they differ from those
+// in the site's current store. The history of revisions is kept: the backup's configuration becomes the newest one. SSH
+// keys that were removed since the backup stay removed.
+func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) (out []api.RestoreChange, err error) {
+	now, name := m.site(current), store.Sites().Get(current, "site").Name
+	m.derive(ctx) // against the backup's revisions, before the later ones are imported
+	if err := m.mergeSite(ctx, current, by); err != nil {
+		return nil, err
+	}
+	m.derive(ctx)
+	if err := m.keepHostKeys(ctx, current); err != nil {
+		return nil, err
+	}
+	m.derive(ctx)
+	note := func(kind, name string, before, after any) {
+		if fields := changes(toDocument(before), toDocument(after)); len(fields) > 0 {
+			out = append(out, api.RestoreChange{Kind: kind, Name: name, Action: api.RestoreChanges, Fields: fields})
+		}
+	}
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		if next := m.site(tx); now != nil && next != nil {
+			note("site", name, now.Config, next.Config)
+		}
+		for _, h := range store.Hosts().List(tx) {
+			before, after := store.Configs().Get(current, h.ID), store.Configs().Get(tx, h.ID)
+			if before != nil && after != nil {
+				note("host", h.Name, before, after)
+			}
+		}
+		return nil
+	})
+	return out, err
+}
+
+// derive updates the configurations of hosts. One that is invalid must not block a restore.
+func (m *Manager) derive(ctx context.Context) {
+	if err := m.Ensure(ctx); err != nil {
+		m.config.Log.Warn("cannot derive the configuration of a restored host", "error", err)
+	}
+}
+
+// mergeSite imports the current revisions, and appends the backup's configuration unless the last one equals it.
+func (m *Manager) mergeSite(ctx context.Context, current *store.Tx, by store.Actor) error {
+	var backup *spec.SiteRevision
+	err := m.config.Store.View(ctx, func(tx *store.Tx) error { backup = m.site(tx); return nil })
+	if err == nil {
+		err = m.config.Store.Import(ctx, current, "siteconfig")
+	}
+	if err != nil || backup == nil {
+		return err
+	}
+	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		last, next := store.SiteRevisions().Last(tx), *backup.Config
+		if last == nil { // hosts have only their own configurations
+			return nil
+		}
+		if now := m.site(current); now != nil {
+			next.AuthorizedKeys = unrevoked(next.AuthorizedKeys, now.Config.AuthorizedKeys)
+		}
+		if store.SiteRevisions().Get(tx, spec.RevisionID(backup.Revision)) == nil {
+			store.SiteRevisions().Put(tx, backup) // the hosts of the backup were derived from it
+		}
+		if !same(&next, last.Config) {
+			store.SiteRevisions().Put(tx, &spec.SiteRevision{
+				Schema: 1, Revision: tx.Revision() + 1, Time: tx.Now(), By: by.Name, Note: "restored from a backup",
+				Config: &next,
+			})
+		}
+		return nil
+	})
+	return err
+}
+
+// keepHostKeys applies [unrevoked] to the SSH keys of each host.
+func (m *Manager) keepHostKeys(ctx context.Context, current *store.Tx) error {
+	return m.config.Store.Each(ctx, store.Configs().IDs(current), func(tx *store.Tx, id string) error {
+		backup, now := store.Configs().Get(tx, id), store.Configs().Get(current, id)
+		if backup == nil || now == nil {
+			return nil
+		}
+		if keys := unrevoked(backup.AuthorizedKeys, now.AuthorizedKeys); !slices.Equal(keys, backup.AuthorizedKeys) {
+			backup.AuthorizedKeys = keys
+			store.Configs().PutAs(tx, id, backup)
+		}
+		return nil
+	})
+}
+
+// unrevoked returns the backup's SSH keys, or the current ones if one of the former was removed. Their intersection is
+// empty after a rotation, and would lock everybody out.
+func unrevoked(backup, current []string) []string {
+	if slices.ContainsFunc(backup, func(key string) bool { return !slices.Contains(current, key) }) {
+		return current
+	}
+	return backup
+}

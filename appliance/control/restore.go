@@ -1,0 +1,125 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/config"
+	"roost/appliance/enrol"
+	"roost/appliance/fault"
+	"roost/appliance/fault/message"
+	"roost/appliance/quorum"
+	"roost/appliance/software"
+	"roost/appliance/store"
+	"roost/appliance/trust"
+)
+
+// merge carries from the site's current store into a restored one what a restore must not undo: revocations, history,
+// and facts about the machines. It returns what the restore changes.
+func (c *Config) merge(
+	ctx context.Context, restored, current *store.Store, by store.Actor,
+) (changes []api.RestoreChange, err error) {
+	active, err := current.Active(ctx)
+	if err == nil && active != nil {
+		err = restored.RaiseEpoch(ctx, active.Epoch)
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = current.View(ctx, func(now *store.Tx) error {
+		history := append(store.Records().Kinds(), "event", "merged", "host-log", "backup")
+		if err := restored.Import(ctx, now, history...); err != nil {
+			return err
+		}
+		if err := restored.Replace(ctx, now, "alarm", "lease", "address-ownership"); err != nil {
+			return err
+		}
+		hosts, err := enrol.Merge(ctx, restored, now)
+		if err != nil {
+			return err
+		}
+		releases, err := software.Merge(ctx, restored, now)
+		if err != nil {
+			return err
+		}
+		first := c.Self.ID
+		_, err = restored.Update(ctx, func(tx *store.Tx) error {
+			component.Merge(tx, now, quorum.Name)
+			changes = slices.Concat(hosts, releases, trust.Merge(tx, now, by), message.Merge(tx, now))
+			for _, h := range store.Hosts().Scan(tx) {
+				if h.HoldsComponents() {
+					first = h.ID
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		configs := config.New(config.Config{Store: restored, Host: first, Founded: c.Config, Log: c.Log})
+		settings, err := configs.Merge(ctx, now, by)
+		changes = append(changes, settings...)
+		return err
+	})
+	sortChanges(changes)
+	return changes, err
+}
+
+func sortChanges(changes []api.RestoreChange) {
+	order := []string{"operator", "site", "receiver", "host"}
+	slices.SortStableFunc(changes, func(a, b api.RestoreChange) int {
+		return cmp.Or(slices.Index(order, a.Kind)-slices.Index(order, b.Kind), cmp.Compare(a.Name, b.Name))
+	})
+}
+
+// reportAccess is for a restore without a current store, which cannot know what was revoked since the backup. It
+// returns who has access again, writes that to the audit log, and raises an alarm.
+func (c *Config) reportAccess(
+	ctx context.Context, restored *store.Store, r *api.Restoration,
+) (changes []api.RestoreChange, err error) {
+	by := store.Actor{Name: r.By}
+	_, err = restored.Update(ctx, func(tx *store.Tx) error {
+		changes = nil
+		var operators, controllers []string
+		note := func(kind, name, detail string) {
+			changes = append(changes,
+				api.RestoreChange{Kind: kind, Name: name, Action: api.RestoreReturns, Detail: detail})
+		}
+		site := store.Sites().Get(tx, "site")
+		for key := range site.Operators {
+			name, role, _ := trust.OperatorOf(site, key)
+			detail := "role " + role + ", key " + trust.Show(key)
+			note("operator", name, detail)
+			tx.Audit(by, "restore operator", "operator/"+name, detail)
+			operators = append(operators, name+" ("+role+")")
+		}
+		for _, h := range store.Hosts().Scan(tx) {
+			if h.Phase == api.Discovered || h.ID == c.Self.ID {
+				continue
+			}
+			note("host", h.Name, string(h.Personality))
+			if h.Personality.RunsControlPlane() {
+				tx.Audit(by, "restore controller", "host/"+h.ID, "name "+h.Name)
+				controllers = append(controllers, h.Name)
+			}
+		}
+		slices.Sort(operators)
+		text := "restored from the backup of " + r.From.Format("2006-01-02 15:04 MST") + "; access again for " +
+			strings.Join(slices.Concat(operators, controllers), ", ") + " and all hosts of that time"
+		for _, a := range store.Alarms().Scan(tx) {
+			if a.Kind == restoredAlarm { // this restore is news, whoever acknowledged the last one
+				fault.Discard(tx, a.ID)
+			}
+		}
+		tx.Settle("restore", "site", []api.Condition{fault.NewCondition(restoredAlarm, "site", nil, text)})
+		return nil
+	})
+	sortChanges(changes)
+	return changes, err
+}
+
+const restoredAlarm = "access-restored"

@@ -1,0 +1,85 @@
+package trust
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+	"roost/images"
+)
+
+// Merge carries revocations from the site's current store into a restored one, so that nobody has more access after the
+// restore than before. It also keeps the controllers' authorities and URLs, and the console's certificate. by restores
+// the site and keeps their role, which leaves the site an admin.
+func Merge(tx, current *store.Tx, by store.Actor) (changes []api.RestoreChange) {
+	backup, now := store.Sites().Get(tx, "site"), store.Sites().Get(current, "site")
+	if backup == nil || now == nil {
+		return nil
+	}
+	operators, changes := mergeOperators(backup, now, by)
+	store.SetOperators(tx, operators)
+	for _, id := range store.Operators().IDs(tx) {
+		store.Operators().Delete(tx, id)
+	}
+	for key := range operators {
+		store.Operators().Copy(tx, current, key.Hex())
+	}
+	store.SetURLs(tx, now.Controllers)
+	retired := Retired(tx)
+	for _, a := range authorities().List(current) {
+		if !a.Retired.IsZero() || !slices.Contains(retired, a.Fingerprint) {
+			authorities().Copy(tx, current, a.Fingerprint.Hex())
+		}
+		authorityCertificates().Copy(tx, current, a.Fingerprint.Hex())
+	}
+	if !reflect.DeepEqual(certificates().Get(tx, ofConsole), certificates().Get(current, ofConsole)) {
+		certificates().Copy(tx, current, ofConsole) // the former one's key may be why it was replaced
+		changes = append(changes, api.RestoreChange{
+			Kind: "site", Name: now.Name, Action: api.RestoreKeeps, Detail: "certificate of the console",
+		})
+	}
+	return changes
+}
+
+// mergeOperators returns the current operators that the backup has, too, each with the lower of their two roles. An
+// operator whose key was replaced is matched by name.
+func mergeOperators(backup, now *api.Site, by store.Actor) (out map[images.Digest]string, changes []api.RestoreChange) {
+	note := func(name, action, detail string) {
+		changes = append(changes, api.RestoreChange{Kind: "operator", Name: name, Action: action, Detail: detail})
+	}
+	revoked := map[string]string{} // roles in the backup, by name
+	for _, key := range slices.Sorted(maps.Keys(backup.Operators)) {
+		if name, role, _ := OperatorOf(backup, key); now.Operators[key] == "" {
+			revoked[name] = role
+			note(name, api.RestoreOmits, "key "+Show(key))
+		}
+	}
+	out = map[images.Digest]string{}
+	for _, key := range slices.Sorted(maps.Keys(now.Operators)) {
+		name, role, _ := OperatorOf(now, key)
+		_, former, known := OperatorOf(backup, key)
+		if !known {
+			former, known = revoked[name]
+		}
+		switch {
+		case known && former == role:
+		case by.Name == "operator/"+name:
+			note(name, api.RestoreKeeps, "role "+role+", because they restore the site")
+		case !known:
+			note(name, api.RestoreRemoves, "added after the backup")
+			continue
+		case rank(former) < rank(role):
+			note(name, api.RestoreChanges, "role "+former+" instead of "+role)
+			role = former
+		default:
+			note(name, api.RestoreKeeps, "role "+role+"; the backup has "+former)
+		}
+		out[key] = name + " " + role
+	}
+	return out, changes
+}
+
+// rank orders the roles of operators by what they permit.
+func rank(role string) int { return slices.Index([]string{"reader", "operator", "admin"}, role) }
