@@ -273,16 +273,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	if err != nil {
 		return err
 	}
-	configuration := &config.Agent{
-		State:  d.state,
-		Rename: func(name string) error { return id.Rename(d.identity, name) },
-		Changed: func(ctx context.Context, c *spec.Config) error {
-			components.Configure(c)
-			return d.apply(ctx, c)
-		},
-		Log: d.log,
-	}
-	configuration.Load()
+	configuration := d.configuration(id, p.site, components)
 	reading, err := host.Connect(id, d.identity, func(c *client.Config) { c.Silence = journal.Silence })
 	if err != nil {
 		return err
@@ -405,25 +396,4 @@ func (d *daemon) gatesOf(state updater.State) ([]images.Gate, error) {
 		return nil, fmt.Errorf("cannot read %s: %w", linux.GatesFile, err)
 	}
 	return gates, nil
-}
-
-// apply writes the files of a configuration that was just committed and lets the services read them.
-func (d *daemon) apply(ctx context.Context, c *spec.Config) error {
-	if err := d.write(c); err != nil {
-		return err
-	}
-	var errs []error
-	for _, unit := range []string{"systemd-networkd.service", "systemd-resolved.service", "systemd-timesyncd.service"} {
-		state, err := d.machine.UnitState(ctx, unit)
-		if err == nil && state != "inactive" { // else it reads them when it starts
-			err = d.machine.Reload(ctx, unit)
-		}
-		errs = append(errs, err)
-	}
-	return errors.Join(errs...)
-}
-
-// write writes the files of a configuration, those of the image's components among them.
-func (d *daemon) write(c *spec.Config) error {
-	return config.Write(d.root, c, siteValues(d.root, d.log), d.log)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/config"
 	"roost/appliance/linux"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
@@ -127,9 +128,8 @@ func TestRenderTemplates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &daemon{root: root, machine: linux.Machine{Root: root}, log: log}
 	changed := &spec.Config{Hostname: "w1", DNS: []string{"10.0.0.53", "10.0.0.54"}, NTP: []string{"ntp.example"}}
-	if err := d.write(changed); err != nil {
+	if _, err := config.Update(root, changed, siteValues(root, log), log); err != nil {
 		t.Fatal(err)
 	}
 	const want = "lab 10.0.0.2 10.0.0.53 10.0.0.53,10.0.0.54 ntp.example ntp.example"

@@ -1,11 +1,17 @@
 package appliance
 
 import (
+	"io"
+	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"roost/appliance/host"
 )
 
 // TestSiteConfigOnTheCommandLine changes the configuration of a site with the real verbs, as its operator does.
@@ -82,12 +88,37 @@ fi`))
 		}
 	}
 	run("10.0.0.53", "host", "config", "worker-0")
-	run(`"field": "authorizedKeys"`, "host", "config", "worker-0", "--follow", "all", "-n", "-o", "json")
 	run("roost: cannot find host", "host", "config", "nobody", "--file", partial, "-n")
 	t.Setenv("EDITOR", "sh "+file("editor", `if grep -q 'without scheme or port' "$1"
 then sed -i 's/:123//' "$1"
 else sed -i 's/10.0.0.53/10.0.0.55/; /^ntp/d' "$1"; echo 'ntp: ["10.0.0.8:123"]' >> "$1"
 fi`))
 	run(`ntp: ["10.0.0.8"]`, "host", "config", "worker-0", "--edit")
+	run(`"field": "dns"`, "host", "config", "worker-0", "--follow", "all", "-n", "-o", "json")
 	run("10.0.0.55", "host", "config", "worker-0")
+}
+
+// TestNetworkTrialAgainstSite uses what a host needs of the real server to verify a network.
+func TestNetworkTrialAgainstSite(t *testing.T) {
+	s := newRefusing(t)
+	site, err := host.Connect(s.worker.identity, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer site.Close()
+	if controller, err := site.CheckPath(t.Context()); err != nil || !controller.IsLoopback() {
+		t.Errorf("the path leads to %v, %v", controller, err)
+	}
+	response, err := (&http.Client{Transport: site.Transport()}).Get(site.URL() + "/v1/openapi.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if n, err := io.Copy(io.Discard, response.Body); err != nil || n < 64<<10 {
+		t.Errorf("the answer has %d bytes, too few for jumbo frames: %v", n, err)
+	}
+	if peers, err := site.Peers(t.Context()); err != nil ||
+		slices.ContainsFunc(peers, func(p netip.AddrPort) bool { return p.Port() != 22 }) {
+		t.Errorf("the site lists the peers %v, %v", peers, err)
+	}
 }

@@ -37,7 +37,7 @@ func (m *Manager) planHost(h *api.Host, have, next *spec.Config, patch, site doc
 	}
 	network := !reflect.DeepEqual(have.Interfaces, next.Interfaces)
 	warn(network, "The network change is on trial: the host rolls it back after 3 minutes unless it reaches the site.")
-	warn(!network && h.Config != have.Revision && strings.Contains(h.Reason, rolledBack),
+	warn(!network && h.Config != have.Revision && strings.Contains(cmp.Or(h.ConfigError, h.Reason), rolledBack),
 		"The host rolled back its interfaces and will try them again; correct them first with roost host config.")
 	warn(len(have.AuthorizedKeys) > 0 && len(next.AuthorizedKeys) == 0,
 		"No SSH key remains: nobody can log in, not even to recover a site without quorum.")

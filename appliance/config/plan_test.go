@@ -189,6 +189,19 @@ func TestSitePlanWarnings(t *testing.T) {
 	}
 }
 
+// TestPeers lists the other hosts that a network trial can expect to answer.
+func TestPeers(t *testing.T) {
+	o := newTown(t, map[string]*spec.Config{"1": {}, "2": {}, "3": {}, "4": {}})
+	for _, id := range servers("1 2 3") {
+		o.observe(id, func(h *api.Host) { h.Phase, h.Addresses = api.InService, servers("fd00::"+id) })
+	}
+	o.observe("3", func(h *api.Host) { h.Availability = api.Offline })
+	o.observe("4", func(h *api.Host) { h.Phase, h.Addresses = api.Installing, servers("fd00::4") })
+	if list, err := o.Peers(t.Context(), "1"); err != nil || !slices.Equal(list.Items, servers("[fd00::2]:22")) {
+		t.Errorf("got %+v, %v", list, err)
+	}
+}
+
 // leaving is the context of a client that disconnects as soon as its change is committed.
 type leaving struct {
 	context.Context

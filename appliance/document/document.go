@@ -79,7 +79,7 @@ func plainStyle(n *yaml.Node) {
 func explain(err error) error {
 	text := strings.TrimPrefix(err.Error(), "yaml: ")
 	if strings.Contains(text, "cannot start any token") || strings.Contains(text, "mapping values are not allowed") {
-		text += "; look there for a tab, or for a quote or bracket that is open"
+		text += "; look there for a tab, a no-break space, a Markdown fence, or a quote or bracket that is open"
 	}
 	return errors.New(text)
 }

@@ -49,7 +49,7 @@ func (s *site) cutOff(ctx context.Context) error {
 		return err
 	}
 	_, err := s.AwaitHost(ctx, "worker-0", func(h *api.Host) error {
-		if !strings.Contains(h.Reason, "was rolled back") {
+		if !strings.Contains(h.ConfigError, "was rolled back") {
 			return fmt.Errorf("it is %s: %q", h.Availability, h.Reason)
 		}
 		if h.Availability != api.Available {
@@ -105,7 +105,7 @@ func (s *site) jumboController(ctx context.Context) error {
 		return err
 	}
 	_, err := s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
-		if !strings.Contains(h.Reason, "was rolled back") || !strings.Contains(h.Reason, "not full-size ones") {
+		if !strings.Contains(h.ConfigError, "answers small packets but not full-size ones") {
 			return fmt.Errorf("it is %s: %q", h.Availability, h.Reason)
 		}
 		return nil
