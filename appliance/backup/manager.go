@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
@@ -16,6 +17,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -24,10 +27,9 @@ import (
 )
 
 const (
-	every  = time.Hour
-	hourly = 24 // newest backups to keep, those before risky operations included
-	daily  = 7  // days before these, of which the last backup is kept
-	scarce = 3  // backups to keep while the disk is short of space
+	every = time.Hour
+
+	memoryLimit = 256 << 20 // bytes of a backup that is made in memory; the control plane may use 1 GiB
 
 	replacedLife = 7 * 24 * time.Hour // of a store that a restored one replaced
 
@@ -67,7 +69,7 @@ type Manager struct {
 	trouble   error      // why the last backup failed
 	unreached error      // why the last backup was not sent
 
-	resend time.Time // Send does nothing before
+	sender sender // of Send alone
 }
 
 // New makes a manager.
@@ -97,14 +99,13 @@ func PathOf(dir, name string) string { return filepath.Join(dir, "backup", name+
 type Copy struct {
 	Path string
 	Time time.Time
+
+	revision int64 // of the store in it; 0: not read, or not readable
 }
 
-// Copies lists the backups on the controller, newest first.
-func (m *Manager) Copies() ([]Copy, error) { return list(m.dir, "") }
-
-// list lists the backups in a directory whose names begin with prefix, newest first.
-func list(dir, prefix string) (out []Copy, err error) {
-	entries, err := os.ReadDir(dir)
+// Copies lists the backups on the controller by their dates, the latest first.
+func (m *Manager) Copies() (out []Copy, err error) {
+	entries, err := os.ReadDir(m.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -113,8 +114,8 @@ func list(dir, prefix string) (out []Copy, err error) {
 	}
 	for _, e := range entries {
 		name, ok := strings.CutSuffix(e.Name(), suffix)
-		if ok && strings.HasPrefix(name, prefix) && e.Type().IsRegular() {
-			at, err := time.Parse(stamp, strings.TrimPrefix(name, prefix))
+		if ok && e.Type().IsRegular() {
+			at, err := time.Parse(stamp, name)
 			if err != nil { // an operator put it there
 				info, err := e.Info()
 				if err != nil {
@@ -122,7 +123,7 @@ func list(dir, prefix string) (out []Copy, err error) {
 				}
 				at = info.ModTime().UTC()
 			}
-			out = append(out, Copy{filepath.Join(dir, e.Name()), at})
+			out = append(out, Copy{Path: filepath.Join(m.dir, e.Name()), Time: at})
 		}
 	}
 	slices.SortFunc(out, func(a, b Copy) int { return b.Time.Compare(a.Time) })
@@ -145,11 +146,15 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	old := surplus(copies)
+	policy := surplus
 	if full != nil {
-		old = copies[min(scarce, len(copies)):]
+		policy = func(copies []Copy) []Copy { return copies[min(scarce, len(copies)):] }
 	}
-	for _, c := range old {
+	if len(policy(copies)) == 0 { // saves reading every manifest each minute
+		return nil
+	}
+	m.readRevisions(copies)
+	for _, c := range expired(copies, m.config.Now(), policy) {
 		if err := os.Remove(c.Path); err != nil {
 			return fmt.Errorf("cannot remove old backup: %w", err)
 		}
@@ -157,13 +162,12 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	return nil
 }
 
-// within reports whether there is a backup younger than age. One from the future was dated by a wrong clock.
+// within reports whether there is a backup younger than age.
 func (m *Manager) within(age time.Duration) bool {
 	copies, err := m.Copies()
 	now := m.config.Now()
-	return err == nil && slices.ContainsFunc(copies, func(c Copy) bool {
-		return !c.Time.After(now) && now.Sub(c.Time) < age
-	})
+	c, found := latest(copies, now)
+	return err == nil && found && now.Sub(c.Time) < age
 }
 
 // Safeguard makes a backup before a risky operation. If that fails, one of the last hour is enough.
@@ -179,62 +183,95 @@ func (m *Manager) Safeguard(ctx context.Context, reason string) error {
 	return err
 }
 
-// surplus returns the backups to delete from a list, newest first.
-func surplus(copies []Copy) (out []Copy) {
-	days := map[string]bool{}
-	for _, c := range copies[min(hourly, len(copies)):] {
-		day := c.Time.Format(time.DateOnly)
-		if days[day] || len(days) >= daily {
-			out = append(out, c)
-		}
-		days[day] = true
-	}
-	return out
-}
-
 // Keep makes a backup on the controller. The reason is in its manifest.
 func (m *Manager) Keep(ctx context.Context, reason string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	file, err := m.write(ctx, reason)
-	if err == nil {
-		path := file.Name()
-		err = file.Close()
-		if err == nil {
-			name := m.config.Now().UTC().Format(stamp) + suffix
-			err = durable.Move(path, filepath.Join(m.dir, name))
-		}
+	m.trouble = diskFull(m.keep(ctx, reason))
+	return m.trouble
+}
+
+func (m *Manager) keep(ctx context.Context, reason string) error {
+	file, err := m.temporary()
+	if err != nil {
+		return err
 	}
-	m.trouble = err
-	return err
+	defer os.Remove(file.Name()) // it has its final name when all went well
+	if err := errors.Join(m.write(ctx, file, reason), file.Close()); err != nil {
+		return err
+	}
+	return durable.Move(file.Name(), filepath.Join(m.dir, m.config.Now().UTC().Format(stamp)+suffix))
+}
+
+// diskFull gives an error that a full disk caused a kind, so that the caller of the API gets its text.
+func diskFull(err error) error {
+	if !errors.Is(err, unix.ENOSPC) {
+		return err
+	}
+	return &api.Problem{
+		Kind: api.Conflict, Detail: "cannot write backup: the controller's disk is full", Hint: "remove what fills /var",
+	}
 }
 
 // Fetch makes a backup for a caller, and does not keep it: the file is deleted when it is closed.
+//
+// Without disk space the backup is made in memory. It is not streamed, because a slow client would hold the snapshot
+// open, and the store cannot grow meanwhile.
 func (m *Manager) Fetch(ctx context.Context, reason string) (*os.File, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	file, err := m.write(ctx, reason)
-	if err != nil {
-		return nil, err
+	if m.config.Full() == nil {
+		file, err := m.unnamed()
+		if err == nil {
+			if err = m.fill(ctx, file, file, reason); err == nil {
+				return file, nil
+			}
+		}
+		if ctx.Err() != nil {
+			return nil, err
+		}
+		m.config.Log.Warn("cannot make a backup on the disk; making it in memory", "error", err)
 	}
-	if err := os.Remove(file.Name()); err != nil {
-		return nil, errors.Join(fmt.Errorf("cannot make backup: %w", err), file.Close())
+	fd, err := unix.MemfdCreate("backup", unix.MFD_CLOEXEC)
+	if err != nil {
+		return nil, fmt.Errorf("cannot make backup in memory: %w", err)
+	}
+	file := os.NewFile(uintptr(fd), "backup")
+	if err := m.fill(ctx, file, &limited{file, memoryLimit}, reason); err != nil {
+		return nil, diskFull(err)
 	}
 	return file, nil
 }
 
-// write writes a backup to a temporary file and returns that, at offset 0.
-func (m *Manager) write(ctx context.Context, reason string) (file *os.File, err error) {
-	if file, err = m.temporary(); err != nil {
-		return nil, err
+// fill writes a backup to a file through w, and rewinds the file. It closes the file if it fails.
+func (m *Manager) fill(ctx context.Context, file *os.File, w io.Writer, reason string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	err := m.write(ctx, w, reason)
+	if err == nil {
+		_, err = file.Seek(0, io.SeekStart)
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, file.Close(), os.Remove(file.Name()))
-		}
-	}()
+	if err != nil {
+		file.Close()
+	}
+	return err
+}
+
+// limited is a writer that is full after a number of bytes.
+type limited struct {
+	io.Writer
+	left int
+}
+
+func (l *limited) Write(b []byte) (int, error) {
+	if l.left -= len(b); l.left < 0 {
+		return 0, unix.ENOSPC
+	}
+	return l.Writer.Write(b)
+}
+
+// write writes a backup of the store.
+func (m *Manager) write(ctx context.Context, w io.Writer, reason string) error {
 	manifest := &Manifest{Time: m.config.Now().UTC(), Reason: reason}
-	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
 		if site == nil {
 			return errors.New("cannot make backup: the site has no record yet")
@@ -246,30 +283,25 @@ func (m *Manager) write(ctx context.Context, reason string) (file *os.File, err 
 		return nil
 	})
 	if err != nil {
-		return file, err
+		return err
 	}
 	var receivers []crypto.PublicKey
 	if m.config.Own != nil {
 		receivers = append(receivers, m.config.Own.Public())
 	}
-	err = Write(file, manifest, m.config.Authority, receivers, func(w io.Writer, manifest *Manifest) (err error) {
+	return Write(w, manifest, m.config.Authority, receivers, func(w io.Writer, manifest *Manifest) (err error) {
 		if manifest.Revision, manifest.Engine, err = m.config.Store.Snapshot(ctx, w); err != nil {
 			return err
 		}
 		manifest.SiteKey, err = m.config.Store.SiteKey(ctx)
 		return err
 	})
-	if err != nil {
-		return file, err
-	}
-	_, err = file.Seek(0, io.SeekStart)
-	return file, err
 }
 
 // temporary creates a file beside the backups, and deletes those that a crash left.
 func (m *Manager) temporary() (*os.File, error) {
 	if err := os.MkdirAll(m.dir, 0o700); err != nil {
-		return nil, fmt.Errorf("cannot make backup: %w", err)
+		return nil, diskFull(fmt.Errorf("cannot make backup: %w", err))
 	}
 	left, err := filepath.Glob(filepath.Join(m.dir, "*"+partial))
 	if err != nil {
@@ -282,7 +314,7 @@ func (m *Manager) temporary() (*os.File, error) {
 	}
 	file, err := os.CreateTemp(m.dir, "*"+partial)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make backup: %w", err)
+		return nil, diskFull(fmt.Errorf("cannot make backup: %w", err))
 	}
 	return file, nil
 }
@@ -316,19 +348,20 @@ func (m *Manager) Restored(ctx context.Context) (r *api.Restoration, err error) 
 	return r, err
 }
 
-// Status returns which backups exist, and when the site was restored.
+// Status returns which backups exist, and when the site was restored. A backup with a date in the future is never the
+// newest: its age is unknown.
 func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 	out := &api.SiteStatus{Site: m.config.Authority.Site()}
 	copies, err := m.Copies()
 	if err != nil {
 		return nil, err
 	}
-	if out.Backup.Kept = len(copies); len(copies) > 0 {
-		out.Backup.Newest = copies[0].Time
-	}
+	now, full := m.config.Now(), m.config.Full()
+	newest, _ := latest(copies, now)
+	out.Backup.Kept, out.Backup.Newest = len(copies), newest.Time
 	m.mu.Lock()
-	if m.trouble != nil {
-		out.Backup.Trouble = m.trouble.Error()
+	if trouble := cmp.Or(full, m.trouble); trouble != nil {
+		out.Backup.Trouble = trouble.Error()
 	}
 	if m.unreached != nil {
 		out.Backup.TargetTrouble = m.unreached.Error()
@@ -338,10 +371,12 @@ func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 		if target := m.config.Target(tx); target != nil {
 			out.Backup.Target = target.String()
 		}
-		out.Backup.Outside, out.Restored = outside().Get(tx, fetched), restorations().Get(tx, last)
-		by := outside().Get(tx, sent)
-		if by != nil && (out.Backup.Outside == nil || by.Time.After(out.Backup.Outside.Time)) {
-			out.Backup.Outside = by
+		out.Restored = restorations().Get(tx, last)
+		for _, id := range []string{fetched, sent} {
+			c := outside().Get(tx, id)
+			if c != nil && !c.Time.After(now) && (out.Backup.Outside == nil || c.Time.After(out.Backup.Outside.Time)) {
+				out.Backup.Outside = c
+			}
 		}
 		return nil
 	})

@@ -3,7 +3,9 @@ package backup
 import (
 	"bytes"
 	"context"
+	"crypto/md5"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -201,6 +203,7 @@ func TestSendToBucket(t *testing.T) {
 			return
 		}
 		content, _ = io.ReadAll(r.Body)
+		w.Header().Set("ETag", fmt.Sprintf(`"%x"`, md5.Sum(content)))
 	}))
 	defer service.Close()
 	k.Send(t.Context()) // nowhere
@@ -250,11 +253,7 @@ func TestSendToDirectory(t *testing.T) {
 	if status, err = k.Status(t.Context()); err != nil || status.Backup.TargetTrouble != "" {
 		t.Errorf("without %s: %+v, %v", wrong, status, err)
 	}
-	dir, err := os.MkdirTemp("/dev/shm", "roost")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(dir)
+	dir := mounted(t)
 	k.target, k.now = &spec.BackupTarget{Directory: dir}, k.now.Add(sendRetry)
 	k.Send(t.Context())
 	if _, err := os.Stat(filepath.Join(dir, "one-20261220T160000.000Z.backup")); err != nil {

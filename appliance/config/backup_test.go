@@ -1,6 +1,8 @@
 package config
 
 import (
+	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 
@@ -50,6 +52,67 @@ func TestBackupTarget(t *testing.T) {
 		_, err := o.change(func(c *spec.SiteConfig) { change(c.Backup) })
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
+// TestBackupShare sets an SMB share. No revision and no plan shows its password.
+func TestBackupShare(t *testing.T) {
+	o := newTown(t, map[string]*spec.Config{"c": {}})
+	share := spec.SMBShare{Server: "nas.example", Share: "backups", Username: "roost", Password: "hidden"}
+	first, err := o.change(func(c *spec.SiteConfig) { c.Backup = &spec.BackupTarget{SMB: &share} })
+	if err != nil {
+		t.Fatal(err)
+	}
+	second, err := o.change(func(c *spec.SiteConfig) { c.Backup.SMB.Path = "harbour" })
+	if err != nil {
+		t.Fatal(err)
+	}
+	earlier, err := o.ShowSite(t.Context(), first.Revision)
+	plan, noPlan := o.PlanReturn(t.Context(), first.Revision)
+	history, noHistory := o.History(t.Context())
+	text, noText := json.Marshal([]any{first, second, earlier, plan, history})
+	if err := errors.Join(err, noPlan, noHistory, noText); err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(string(text), "hidden") || strings.Contains(string(text), "directory") {
+		t.Errorf("shown: %s", text)
+	}
+	err = o.store.View(t.Context(), func(tx *store.Tx) error {
+		if stored := o.BackupTarget(tx).SMB; stored.Path != "harbour" || stored.Password != "hidden" {
+			t.Errorf("stored: %+v", stored)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestUnusableBackupTarget refuses targets that cannot work. One that is stored does not block another change.
+func TestUnusableBackupTarget(t *testing.T) {
+	for want, target := range map[string]*spec.BackupTarget{
+		"for a NAS, use smb": {Directory: "/mnt/nas"},
+		"remove its empty": {S3: &spec.S3Bucket{
+			Endpoint: "https://s3.example", Bucket: "sites", Prefix: "a//b/", AccessKey: "key", Password: "hidden",
+		}},
+	} {
+		o := newTown(t, map[string]*spec.Config{"c": {}})
+		_, err := o.change(func(c *spec.SiteConfig) { c.Backup = target })
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", target, err)
+		}
+		_, err = o.store.Update(t.Context(), func(tx *store.Tx) error {
+			stored := o.site(tx)
+			stored.Config.Backup = target
+			store.SiteRevisions().Put(tx, stored)
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := o.change(func(c *spec.SiteConfig) { c.NTP = servers("10.0.0.1") }); err != nil {
+			t.Errorf("with %s stored: %v", target, err)
 		}
 	}
 }

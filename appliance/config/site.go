@@ -96,7 +96,7 @@ func given(want *spec.SiteConfig) source {
 		if err != nil {
 			return nil, api.Invalid.Wrap(err)
 		}
-		return kept, refuseAdded(kept.Host().Problems(), have.Config.Host().Problems())
+		return kept, refuseAdded(kept.Problems(), have.Config.Problems())
 	}
 }
 
@@ -212,7 +212,7 @@ func (m *Manager) propose(tx *store.Tx, want source) (*spec.SiteRevision, *spec.
 		err = keepsDisks(have.Config.Ceph, next.Ceph, len(plan.Hosts))
 	}
 	plan.Changes = siteChanges(have.Config, &next)
-	plan.Warnings = append(addressWarnings(tx, hosts, have.Config, &next), next.Host().Problems()...)
+	plan.Warnings = append(addressWarnings(tx, hosts, have.Config, &next), next.Problems()...)
 	return have, &next, plan, err
 }
 

@@ -42,6 +42,9 @@ func (c *Config) Problems() (problems []string) {
 	return problems
 }
 
+// Problems is [Config.Problems] for the site.
+func (s *SiteConfig) Problems() []string { return append(s.Host().Problems(), s.Backup.problems()...) }
+
 // Prefixes returns the static addresses of an interface.
 func (i *Interface) Prefixes() (list []netip.Prefix) {
 	for _, text := range i.Addresses {

@@ -1,0 +1,187 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"roost/images/durable"
+)
+
+// folder is a directory outside the controller. Other sites and people may keep files there, too.
+type folder interface {
+	open(name string, flag int) (folderFile, error)
+	files() ([]string, error) // the names of the regular ones
+	rename(from, to string) error
+	remove(name string) error
+}
+
+type folderFile interface {
+	io.ReadWriteCloser
+	io.ReaderAt
+	Stat() (fs.FileInfo, error)
+	Sync() error
+}
+
+// deposit stores a backup in a folder, and deletes the expired backups of this site there. The file gets its name only
+// after it was read back, and never that of another file.
+func (m *Manager) deposit(to folder, at time.Time, content *io.SectionReader) error {
+	names, err := to.files()
+	if err != nil {
+		return err
+	}
+	for ; slices.Contains(names, m.remoteName(at)); at = at.Add(time.Millisecond) {
+		if verify(to, m.remoteName(at), content) == nil {
+			return nil
+		}
+	}
+	// One name for each controller: the next attempt overwrites what an interrupted one left.
+	temporary := fmt.Sprintf(".%s-%.16s%s", m.config.Authority.Site(), m.config.Authority.Fingerprint().Hex(), partial)
+	err = writeFile(to, temporary, content)
+	if err == nil {
+		err = verify(to, temporary, content)
+	}
+	if err == nil {
+		err = to.rename(temporary, m.remoteName(at))
+	}
+	if err != nil {
+		to.remove(temporary) // err has the cause
+		return err
+	}
+	if err := m.prune(to, append(names, m.remoteName(at))); err != nil { // the backup is there all the same
+		m.config.Log.Warn("cannot delete old backups at the target", "error", err)
+	}
+	return nil
+}
+
+func writeFile(in folder, name string, content *io.SectionReader) error {
+	file, err := in.open(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
+	if err != nil {
+		return err
+	}
+	if _, err = io.Copy(file, rewound(content)); err == nil {
+		err = file.Sync()
+	}
+	return errors.Join(err, file.Close())
+}
+
+// verify reads a file back and compares it with content.
+func verify(in folder, name string, content *io.SectionReader) error {
+	file, err := in.open(name, os.O_RDONLY)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	want, got := sha256.New(), sha256.New()
+	if _, err := io.Copy(want, rewound(content)); err != nil {
+		return err
+	}
+	if _, err := io.Copy(got, io.LimitReader(file, content.Size()+1)); err != nil {
+		return err
+	}
+	if !bytes.Equal(got.Sum(nil), want.Sum(nil)) {
+		return errors.New("the file that was read back differs from the one that was written; check the server's disks")
+	}
+	return nil
+}
+
+// prune deletes expired backups. A file is this site's only if it has a name that the site gives and the site's
+// signature: sites may have the same name, and an operator may have renamed a copy to keep it.
+func (m *Manager) prune(in folder, names []string) error {
+	var own []Copy
+	for _, name := range names {
+		text := strings.TrimSuffix(strings.TrimPrefix(name, m.config.Authority.Site()+"-"), suffix)
+		at, err := time.Parse(stamp, text)
+		if err != nil || name != m.remoteName(at) {
+			continue
+		}
+		if b, err := m.inspect(in, name); err == nil {
+			own = append(own, Copy{Path: name, Time: at, revision: b.Revision})
+		}
+	}
+	var failures []error
+	for _, c := range expired(own, m.config.Now(), surplus) {
+		failures = append(failures, in.remove(c.Path))
+	}
+	return errors.Join(failures...)
+}
+
+// inspect returns the manifest of a backup that this site has signed.
+func (m *Manager) inspect(in folder, name string) (*Manifest, error) {
+	file, err := in.open(name, os.O_RDONLY)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	b, err := open(file, info.Size(), m.config.Authority.Root())
+	if err != nil {
+		return nil, err
+	}
+	return &b.Manifest, nil
+}
+
+// withDirectory calls use with a mounted directory. System calls on a hard NFS mount block for as long as its server is
+// down, so they run in a goroutine that is abandoned when ctx ends. There is at most one.
+func (m *Manager) withDirectory(ctx context.Context, path string, use func(folder) error) error {
+	if m.sender.copying.Swap(true) {
+		return errors.New("an earlier copy still hangs; check the server of the mounted file system")
+	}
+	done := make(chan error, 1)
+	go func() {
+		var there, here unix.Stat_t
+		err := errors.Join(unix.Stat(path, &there), unix.Stat(m.config.Dir, &here))
+		switch {
+		case err != nil:
+		case there.Dev == here.Dev:
+			err = errors.New("it is on the controller's own disk; mount another file system there")
+		default:
+			err = use(directory(path))
+		}
+		m.sender.copying.Store(false)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// directory is a folder in the controller's own tree. It is no durable.Dir, which would delete the temporary files of
+// other writers.
+type directory string
+
+func (d directory) path(name string) string { return filepath.Join(string(d), name) }
+
+func (d directory) open(name string, flag int) (folderFile, error) {
+	return os.OpenFile(d.path(name), flag, 0o600)
+}
+
+func (d directory) files() (names []string, err error) {
+	entries, err := os.ReadDir(string(d))
+	for _, e := range entries {
+		if e.Type().IsRegular() {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
+func (d directory) rename(from, to string) error { return durable.Move(d.path(from), d.path(to)) }
+func (d directory) remove(name string) error     { return os.Remove(d.path(name)) }

@@ -1,0 +1,120 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/md5"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+
+	"roost/appliance/spec"
+)
+
+// object is the content of a PutObject request, with its digests.
+type object struct {
+	name        string
+	content     *io.SectionReader
+	sha256, md5 []byte
+}
+
+// upload puts a file into a bucket. It needs no permission but s3:PutObject, so it cannot read the object back: the
+// service checks the digests in the request, and its response must acknowledge the object.
+func upload(ctx context.Context, to *spec.S3Bucket, name string, content *io.SectionReader, now time.Time) error {
+	long, short := sha256.New(), md5.New()
+	if _, err := io.Copy(io.MultiWriter(long, short), rewound(content)); err != nil {
+		return err
+	}
+	o := &object{name: name, content: content, sha256: long.Sum(nil), md5: short.Sum(nil)}
+	client, err := s3Client(to)
+	if err != nil {
+		return err
+	}
+	defer client.CloseIdleConnections()
+	served, err := o.put(ctx, client, to, now)
+	if !served.IsZero() { // this controller's clock is wrong; the AWS SDKs retry in the same way
+		_, err = o.put(ctx, client, to, served)
+	}
+	return err
+}
+
+func s3Client(to *spec.S3Bucket) (*http.Client, error) {
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	if to.Authority != "" {
+		roots, err := x509.SystemCertPool()
+		if err != nil {
+			return nil, err
+		}
+		roots.AppendCertsFromPEM([]byte(to.Authority))
+		transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+	}
+	// a redirected request would have a signature for another address
+	return &http.Client{
+		Transport:     transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}, nil
+}
+
+// put sends one signed request. If the service refuses the time in it, put also returns that of the service.
+func (o *object) put(ctx context.Context, client *http.Client, to *spec.S3Bucket, now time.Time) (time.Time, error) {
+	address := strings.TrimSuffix(to.Endpoint, "/") + "/" + to.Bucket + "/" + to.Prefix + o.name
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut, address, rewound(o.content))
+	if err != nil {
+		return time.Time{}, err
+	}
+	request.ContentLength = o.content.Size()
+	sum := hex.EncodeToString(o.sha256)
+	request.Header.Set("X-Amz-Content-Sha256", sum)
+	request.Header.Set("Content-MD5", base64.StdEncoding.EncodeToString(o.md5)) // buckets with Object Lock require it
+	credentials := aws.Credentials{AccessKeyID: to.AccessKey, SecretAccessKey: to.Password}
+	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }) // as S3 alone has it
+	if err := signer.SignHTTP(ctx, credentials, request, sum, "s3", cmp.Or(to.Region, "us-east-1"), now); err != nil {
+		return time.Time{}, err
+	}
+	request.Header.Set("Expect", "100-continue") // or a service that refuses closes the connection before it is read
+	response, err := client.Do(request)
+	if err != nil {
+		return time.Time{}, err
+	}
+	defer response.Body.Close()
+	body, _ := io.ReadAll(io.LimitReader(response.Body, 16<<10)) // what there is of it
+	if response.StatusCode == http.StatusOK {
+		return time.Time{}, o.acknowledged(response.Header, body)
+	}
+	var refusal struct{ Code, Message string }
+	if xml.Unmarshal(body, &refusal) != nil || refusal.Code == "" {
+		return time.Time{}, errors.New("the service answers " + response.Status)
+	}
+	var served time.Time
+	if refusal.Code == "RequestTimeTooSkewed" {
+		served, _ = http.ParseTime(response.Header.Get("Date")) // zero if there is none
+	}
+	return served, fmt.Errorf("the service answers %s: %s", refusal.Code, refusal.Message)
+}
+
+// acknowledged checks that a response with status 200 is that of PutObject: an ETag and no body. An ETag of the form of
+// an MD5 digest is that of the object, unless the service encrypts it.
+func (o *object) acknowledged(header http.Header, body []byte) error {
+	tag := strings.Trim(header.Get("ETag"), `"`)
+	if tag == "" || strings.TrimSpace(string(body)) != "" {
+		return errors.New("the response is not that of an S3 service; check that the endpoint is not a web page")
+	}
+	_, notDigest := hex.DecodeString(tag)
+	if notDigest == nil && len(tag) == 2*md5.Size && header.Get("X-Amz-Server-Side-Encryption") == "" &&
+		!strings.EqualFold(tag, hex.EncodeToString(o.md5)) {
+		return errors.New("the service has stored other content than was sent: its ETag is not the MD5 digest")
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package spec
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+func TestShareValidation(t *testing.T) {
+	for _, c := range []struct {
+		change func(*SMBShare)
+		want   string // the address, or a part of the error
+	}{
+		{func(*SMBShare) {}, "nas.example:445"},
+		{func(s *SMBShare) { s.Server, s.Share, s.Path = "10.0.0.9:4450", "data$", "edge sites/a" }, "10.0.0.9:4450"},
+		{func(s *SMBShare) { s.Server = "fd00::9" }, "[fd00::9]:445"},
+		{func(s *SMBShare) { s.Server = "[fd00::9]:4450" }, "[fd00::9]:4450"},
+		{func(s *SMBShare) { s.Server = "" }, "not HOST[:PORT]"},
+		{func(s *SMBShare) { s.Server = `\\nas\backups` }, "not HOST[:PORT]"},
+		{func(s *SMBShare) { s.Server = "smb://roost:hunter2@nas" }, "not HOST[:PORT]"},
+		{func(s *SMBShare) { s.Server = "nas:70000" }, "not HOST[:PORT]"},
+		{func(s *SMBShare) { s.Share = "backups/sites" }, "belongs in path"},
+		{func(s *SMBShare) { s.Path = "../other" }, "want a path in the share"},
+		{func(s *SMBShare) { s.Path = `sites\a` }, "want a path in the share"},
+		{func(s *SMBShare) { s.Username = "" }, "want username and password"},
+		{func(s *SMBShare) { s.Username = `OFFICE\roost` }, "belongs in domain"},
+	} {
+		share := SMBShare{Server: "nas.example", Share: "backups", Username: "roost", Password: "hunter2"}
+		c.change(&share)
+		got := share.Address()
+		if err := (&BackupTarget{SMB: &share}).validate(); err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) || strings.Contains(got, "hunter2") {
+			t.Errorf("%+v: got %q, want %q", share, got, c.want)
+		}
+	}
+}
+
+// TestStoredShare follows a share through the store, clients of this and of an earlier release, and a rollback.
+func TestStoredShare(t *testing.T) {
+	share := SMBShare{Server: "nas.example", Share: "backups", Username: "roost", Password: "hunter2"}
+	stored, err := (&BackupTarget{SMB: &share}).keepPassword(nil)
+	if err != nil || stored.validate() != nil || stored.problems() != nil {
+		t.Fatalf("%+v, %v", stored, err)
+	}
+	shown := stored.public()
+	text, err := json.Marshal(shown)
+	if want := `{"smb":{"server":"nas.example","share":"backups","username":"roost"}}`; string(text) != want {
+		t.Errorf("shown as %s, %v", text, err)
+	}
+	for _, returned := range []*BackupTarget{shown, {}} {
+		kept, err := returned.keepPassword(stored)
+		if err != nil || *kept.SMB != share || kept.Directory != stored.Directory {
+			t.Errorf("%+v becomes %+v, %v", returned, kept, err)
+		}
+	}
+	shown.SMB.Server = "elsewhere.example"
+	if kept, err := shown.keepPassword(stored); err == nil {
+		t.Errorf("the password goes to another server: %+v", kept.SMB)
+	}
+	earlier := &BackupTarget{Directory: stored.Directory} // all that such a release reads, and writes back
+	if err := earlier.validate(); err != nil || len(earlier.problems()) != 1 {
+		t.Errorf("after a rollback: %v, %q", err, earlier.problems())
+	}
+}
