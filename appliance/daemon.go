@@ -292,7 +292,10 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		Parts: []host.Part{
 			&host.Renewal{Identity: id, Dir: d.identity, Site: p.site, Log: d.log},
 			host.Facts(func(ctx context.Context, r *api.Report) error { d.health(ctx, p, r); return nil }),
-			host.Facts(func(ctx context.Context, _ *api.Report) error { d.checkControl(ctx, id.Assignment); return nil }),
+			host.Facts(func(ctx context.Context, _ *api.Report) error {
+				d.checkControl(ctx, id.Assignment)
+				return nil
+			}),
 			host.Facts(func(_ context.Context, r *api.Report) error { d.tellComponents(components, r); return nil }),
 			host.Facts(func(_ context.Context, r *api.Report) (err error) {
 				if d.controls {

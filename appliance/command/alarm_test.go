@@ -73,7 +73,8 @@ func TestAlarmTableNamesCustomAlarms(t *testing.T) {
 	now := time.Now()
 	leak := api.Alarm{
 		Condition: api.Condition{
-			Kind: "custom", Entity: "host/a/person/leak", Severity: api.Minor, Text: "water", OwnRemedy: "Call facilities.",
+			Kind: "custom", Entity: "host/a/person/leak", Severity: api.Minor, Text: "water",
+			OwnRemedy: "Call facilities.",
 		},
 		Name: "worker-0/person/leak", State: api.Standing, Acknowledged: &api.Mark{By: "operator/ann"},
 		Raised: now.AddDate(5, 0, 0), Changed: now.Add(-time.Hour), // the clock was corrected an hour ago

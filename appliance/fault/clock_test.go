@@ -33,7 +33,8 @@ func (r *rig) put(h *api.Host) { r.update(func(tx *store.Tx) { store.Hosts().Put
 // report lets host a report one major condition.
 func (r *rig) report(kind string, since time.Time) {
 	r.update(func(tx *store.Tx) {
-		tx.Settle("host/a/x", "host/a", []api.Condition{{Kind: kind, Entity: "host/a", Severity: api.Major, Since: since}})
+		tx.Settle("host/a/x", "host/a",
+			[]api.Condition{{Kind: kind, Entity: "host/a", Severity: api.Major, Since: since}})
 	})
 	r.after(time.Second)
 	r.after(time.Second)

@@ -23,6 +23,9 @@
 // the least important alarms are counted, and the oldest events dropped. While nothing changes and nothing is due,
 // alarms cost nothing, however many stand.
 //
+// Suppression hides no news: an alarm follows only from a cause that the catalogue names, that is at least as severe,
+// and that had neither recovered nor been shelved when it began. A custom alarm follows from nothing.
+//
 // Rejected: timers for each alarm, which a restart loses; a graph of dependencies between objects: which kind follows
 // from which is in the catalogue, and a host or a disk in common decides the rest.
 package fault

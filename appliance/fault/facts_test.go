@@ -37,6 +37,8 @@ func TestConditions(t *testing.T) {
 			[]string{"major host-unhealthy host/a: roost host health worker-0"}},
 		{"a component starts for ever", starts(startTime, "kubernetes"),
 			[]string{"major host-unhealthy host/a: roost host health worker-0"}},
+		{"it began to start by a clock that was years ahead", starts(-years, "kubernetes"),
+			[]string{"major host-unhealthy host/a: roost host health worker-0"}},
 		{"a component fails", func(_ *Facts, h *api.Host) {
 			h.Components = []api.Component{
 				{Name: "openstack-compute", State: api.Failed}, {Name: "kubernetes", State: api.Starting},

@@ -108,8 +108,8 @@ type rootNames map[string]string
 
 func namesOf(tx *store.Tx) rootNames {
 	names := rootNames{}
-	for _, h := range store.FormerHosts().Scan(tx) {
-		names["host/"+h.ID] = h.Name + " (forgotten)"
+	for id, name := range tx.FormerNames() {
+		names["host/"+id] = name + " (forgotten)"
 	}
 	for _, h := range store.Hosts().Scan(tx) {
 		names["host/"+h.ID] = h.Name

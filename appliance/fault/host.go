@@ -99,7 +99,7 @@ func (f *findings) starts(h *api.Host) bool {
 			continue
 		}
 		c := h.Component(finding.Name)
-		if c == nil || c.State == api.Failed || f.facts.Time.Sub(c.Since) >= startTime {
+		if c == nil || c.State == api.Failed || f.facts.Time.Sub(c.Since).Abs() >= startTime {
 			return false
 		}
 		waits = true

@@ -78,7 +78,8 @@ func TestNoRoomForPeople(t *testing.T) {
 func TestCustomAlarmsAreFoundByName(t *testing.T) {
 	r := newRig(t)
 	r.put(worker("a"))
-	for _, remark := range []api.Remark{{Name: "leak", Host: "worker-a"}, {Name: "leak"}, {Name: "door", Host: "worker-a"}} {
+	remarks := []api.Remark{{Name: "leak", Host: "worker-a"}, {Name: "leak"}, {Name: "door", Host: "worker-a"}}
+	for _, remark := range remarks {
 		remark.Text, remark.Severity = "look", api.Major
 		if _, err := r.manager.Raise(t.Context(), ann, &remark); err != nil {
 			t.Fatal(err)

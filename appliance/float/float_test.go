@@ -303,10 +303,11 @@ func TestLateDuplicate(t *testing.T) {
 	m := network(t, 2)
 	a, other := m[0], m[1]
 	_, said := a.hold(siteAddresses[0], siteAddresses[0])
+	said("owns [10.77.0.100]")
 	a.await(siteAddresses[0], true)
 	check(other.link.AddrAdd(other.nic, must(netlink.ParseAddr(siteAddresses[0]))))
 	a.await(siteAddresses[0], false)
-	said("has it, too owns []")
+	said("owns []")
 }
 
 // TestRemoved puts an address back that somebody removed, and says so when there is no place for it.

@@ -64,7 +64,8 @@ func TestHealthListsAlarms(t *testing.T) {
 	}
 	got := Health(h, []*api.Alarm{
 		alarm("custom", "/person/leak", api.Minor, api.Standing), alarm("cpu-busy", "", api.Minor, api.Ended),
-		alarm("host-unhealthy", "", api.Major, api.Pending), alarm("disk-failing", "/disk/S6", api.Critical, api.Standing),
+		alarm("host-unhealthy", "", api.Major, api.Pending),
+		alarm("disk-failing", "/disk/S6", api.Critical, api.Standing),
 	}).Findings
 	want := []api.Finding{
 		{

@@ -89,8 +89,8 @@ func TestRemarks(t *testing.T) {
 	post("operator", "/v1/events", `{"text":"changed the pump","host":"host"}`, http.StatusOK,
 		`"by":"operator/operator"`)
 	list := o.call("reader", http.MethodGet, "/v1/alarms", "").Body.String()
-	if !strings.Contains(list, "site/person/heat") || !strings.Contains(list, `"quiet"`) {
-		t.Errorf("one alarm stands and the other one is about to end: %s", list)
+	if !strings.Contains(list, "site/person/heat") || strings.Contains(list, a.ID) {
+		t.Errorf("want only the alarm that was not cleared: %s", list)
 	}
 	audit := o.call("reader", http.MethodGet, "/v1/audit", "").Body.String()
 	for _, want := range []string{`"raise alarm"`, `"clear alarm"`, `"log event"`, `"cannot use alarm name`} {

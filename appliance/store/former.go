@@ -1,12 +1,20 @@
 package store
 
-// FormerHost is the name that a forgotten host had. Events and cleared alarms still refer to its id.
-type FormerHost struct {
+// formerHost is the name that a forgotten host had. [Forget] writes it for machines that were approved.
+type formerHost struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 }
 
-// FormerHosts are written by [Forget], for machines that were approved.
-func FormerHosts() Table[FormerHost] {
-	return Table[FormerHost]{kind: "former-host", identify: func(h *FormerHost) string { return h.ID }}
+func formerHosts() Table[formerHost] {
+	return Table[formerHost]{kind: "former-host", identify: func(h *formerHost) string { return h.ID }}
+}
+
+// FormerNames returns the names of forgotten hosts by id. Events and cleared alarms still refer to these ids.
+func (tx *Tx) FormerNames() map[string]string {
+	names := map[string]string{}
+	for _, h := range formerHosts().Scan(tx) {
+		names[h.ID] = h.Name
+	}
+	return names
 }

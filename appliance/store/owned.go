@@ -77,7 +77,7 @@ func FirstConfig(tx *Tx, host string, c *spec.Config) { Configs().PutAs(tx, host
 // Forget removes a host with its hardware and its configuration.
 func Forget(tx *Tx, host string) {
 	if h := Hosts().Get(tx, host); h != nil && h.Phase != api.Discovered {
-		FormerHosts().Put(tx, &FormerHost{ID: h.ID, Name: h.Name})
+		formerHosts().Put(tx, &formerHost{ID: h.ID, Name: h.Name})
 	}
 	Hosts().Delete(tx, host)
 	Inventories().Delete(tx, host)
