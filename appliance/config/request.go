@@ -167,6 +167,9 @@ func (m *Manager) change(ctx context.Context, by store.Actor, host string, want 
 		if err != nil || same(next, have) {
 			return err
 		}
+		if err := requireAdmin(tx, by, have.Kubernetes, next.Kubernetes); err != nil {
+			return err
+		}
 		store.Configs().PutAs(tx, h.ID, next)
 		if site := store.SiteRevisions().Last(tx); site != nil {
 			put(tx, h.ID, next, next, site.Revision, differ(shared(site.Config), variable(next)))

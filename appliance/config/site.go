@@ -153,6 +153,9 @@ func (m *Manager) write(ctx context.Context, by store.Actor, note string, want s
 		if err != nil || same(next, have.Config) {
 			return err
 		}
+		if err := requireAdmin(tx, by, have.Config.Kubernetes, next.Kubernetes); err != nil {
+			return err
+		}
 		kept := store.SiteRevisions().IDs(tx)
 		if len(kept) == 0 {
 			store.SiteRevisions().Put(tx, have) // what was taken from the controller stands from now on

@@ -48,7 +48,7 @@ func (k *Kubernetes) AdminOnly(next *Kubernetes) string {
 	case !reflect.DeepEqual(have.OIDC, next.OIDC):
 		return "kubernetes.oidc"
 	case !reflect.DeepEqual(sources(have), sources(next)):
-		return "mirrors, authority or plainHTTP of kubernetes.registries"
+		return "the mirrors, authority or plainHTTP of kubernetes.registries"
 	}
 	return ""
 }
