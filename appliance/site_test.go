@@ -72,7 +72,9 @@ func newLab(t *testing.T) *lab {
 	}
 	l.address = linuxtest.Port(t)
 	l.file = &trust.SiteFile{Name: "lab", Controller: "https://" + l.address, First: trust.Selector{MAC: mac(0)}}
-	l.file.Config.AuthorizedKeys = []string{"ssh-ed25519 AAAA ann"}
+	l.file.Config.AuthorizedKeys = []string{
+		"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB ann",
+	}
 	secrets, err := trust.NewSite(l.file, "ann", time.Now())
 	if err != nil {
 		t.Fatal(err)

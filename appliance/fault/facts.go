@@ -38,6 +38,8 @@ type Facts struct {
 
 	kinds *Kinds // as the site and its hosts judge them
 
+	problems map[string][]string // of stored configurations, by entity
+
 	Have map[string]api.Severity // of alarms that stand, by kind and entity: a value close to a limit changes nothing
 }
 
@@ -78,6 +80,7 @@ func (f *Facts) Conditions() map[Scope][]api.Condition {
 	}
 	found.wrong[Scope{fromRecords, "site"}] = nil
 	found.site()
+	found.invalidConfigurations()
 	found.operators()
 	found.update()
 	found.contacts()

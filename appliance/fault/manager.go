@@ -182,7 +182,7 @@ func (m *Manager) ask(ctx context.Context) *Facts {
 func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 	f.Time, f.Site, f.kinds = tx.Now(), store.Sites().Get(tx, "site"), ReadKinds(tx)
 	f.Hosts, f.Operators, f.Update = store.Hosts().Scan(tx), store.Operators().Scan(tx), store.Updates().Last(tx)
-	f.Configs = revisions(tx)
+	f.Configs, f.problems = revisions(tx), configProblems(tx)
 	f.Have = map[string]api.Severity{}
 	for _, a := range alarms {
 		own := len(a.Also) > 0 || !strings.HasPrefix(a.Source, "host/") // others are judged where they are found

@@ -109,6 +109,28 @@
           run: roost site config --edit
       holds: last
 
+    - id: host-configuration-invalid
+      title: Host's configuration has an invalid value
+      entity: host
+      severity: minor
+      means: The host's configuration has a value that cannot work, or the address of another host.
+      effect: The host runs, but what depends on this value fails.
+      remedy:
+        - do: Correct or remove the value that the alarm names.
+          run: roost host config HOST --edit
+        - do: If all hosts have the value, correct it for the entire site.
+          run: roost site config --edit
+
+    - id: site-configuration-invalid
+      title: Site's configuration has an invalid value
+      entity: site
+      severity: minor
+      means: The site's configuration has a value that cannot work, such as a truncated SSH key.
+      effect: The hosts run, but what depends on this value fails.
+      remedy:
+        - do: Correct or remove the value that the alarm names.
+          run: roost site config --edit
+
     - id: host-locked-long
       title: Host has been locked for long
       entity: host

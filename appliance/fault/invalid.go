@@ -1,0 +1,66 @@
+package fault
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+// configProblems returns the stored values that a change would now be refused for, by entity. What hosts inherit is
+// listed once, for the site.
+func configProblems(tx *store.Tx) map[string][]string {
+	ids, configs := store.Configs().IDs(tx), store.Configs().Scan(tx)
+	if len(ids) != len(configs) { // one cannot be read, which fails the transaction
+		return nil
+	}
+	out, owners := map[string][]string{}, map[netip.Addr][]string{}
+	var siteKeys []string
+	if site := store.SiteRevisions().Last(tx); site != nil {
+		out["site"], siteKeys = site.Config.Host().Problems(), site.Config.AuthorizedKeys
+	}
+	for _, c := range configs {
+		for _, address := range c.UniqueAddresses() {
+			owners[address] = append(owners[address], c.Hostname)
+		}
+	}
+	for i, stored := range configs {
+		c := *stored
+		if slices.Equal(c.AuthorizedKeys, siteKeys) {
+			c.AuthorizedKeys = nil // they are not parsed again for each host
+		}
+		problems := slices.DeleteFunc(c.Problems(), func(p string) bool { return slices.Contains(out["site"], p) })
+		for _, address := range c.UniqueAddresses() {
+			if hosts := owners[address]; len(hosts) > 1 {
+				problems = append(problems, fmt.Sprintf("address %s is configured on %s", address,
+					strings.Join(slices.Sorted(slices.Values(hosts)), " and ")))
+			}
+		}
+		out["host/"+ids[i]] = problems
+	}
+	return out
+}
+
+// invalidConfigurations finds the site and the hosts whose stored configuration has values that cannot work.
+func (f *findings) invalidConfigurations() {
+	add := func(kind, entity, name string) {
+		problems := f.facts.problems[entity]
+		if len(problems) == 0 {
+			return
+		}
+		text := name + ": " + problems[0]
+		if len(problems) > 1 {
+			text += fmt.Sprintf(" (and %d more)", len(problems)-1)
+		}
+		f.add(fromRecords, kind, entity, names{"HOST": name}, text)
+	}
+	add("site-configuration-invalid", "site", "the site's configuration")
+	for _, h := range f.facts.Hosts {
+		if h.Phase == api.InService {
+			add("host-configuration-invalid", "host/"+h.ID, h.Name)
+		}
+	}
+}
