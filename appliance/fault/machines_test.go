@@ -10,7 +10,7 @@ import (
 // TestCopiedAndReplacedDisks checks the alarms for a host that runs twice, and for one whose disk is blank.
 func TestCopiedAndReplacedDisks(t *testing.T) {
 	const mac = "52:54:00:00:00:01"
-	networkBoot := func(availability api.Availability, afterLastSeen time.Duration) func(*Facts, *api.Host) {
+	networkBoot := func(availability api.State, afterLastSeen time.Duration) func(*Facts, *api.Host) {
 		return func(f *Facts, h *api.Host) {
 			h.MACs, h.Availability, h.LastSeen = []string{mac}, availability, start.Add(-time.Hour)
 			h.Restart = &api.Restart{Off: true}
