@@ -258,7 +258,7 @@ func (l *lab) requestedRollback(one, two *depot.Release) {
 			h.Software.Fallback != nil
 	})
 	l.settled(api.Done)
-	if _, err := l.admin.Rollback(ctx, "worker-0"); err != nil {
+	if _, err := l.admin.Rollback(ctx, "worker-0", false); err != nil {
 		l.t.Fatal(err)
 	}
 	l.await("worker-0", func(h *api.Host) bool {

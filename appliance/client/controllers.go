@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -28,6 +29,7 @@ const (
 type controllers struct {
 	connect func(ctx context.Context, network, address string) (net.Conn, error) // without TLS
 	keep    func(urls []string) error                                            // may be nil
+	skips   atomic.Uint64                                                        // calls of TryNextController
 
 	mu      sync.Mutex // guards the fields below
 	first   string     // place of the one that the client was made with

@@ -45,8 +45,17 @@ func (c *Client) Config(ctx context.Context, host string) (*spec.Config, error) 
 
 // Configure wants another configuration of a host: one that [Client.Config] returned, with changes.
 func (c *Client) Configure(ctx context.Context, host string, config *spec.Config) (*spec.Config, error) {
+	return c.configure(ctx, host, config, false)
+}
+
+// ForceConfigure is [Client.Configure] even if the site may lose its quorum by it.
+func (c *Client) ForceConfigure(ctx context.Context, host string, config *spec.Config) (*spec.Config, error) {
+	return c.configure(ctx, host, config, true)
+}
+
+func (c *Client) configure(ctx context.Context, host string, config *spec.Config, force bool) (*spec.Config, error) {
 	out := &spec.Config{}
-	_, err := c.call(ctx, http.MethodPut, "/v1/hosts/"+url.PathEscape(host)+"/config", config, out)
+	_, err := c.call(ctx, http.MethodPut, "/v1/hosts/"+url.PathEscape(host)+"/config"+forceQuery(force), config, out)
 	return out, err
 }
 
@@ -55,14 +64,23 @@ func (c *Client) Approve(ctx context.Context, host string, approval api.Approval
 	return c.act(ctx, host, "approve", approval)
 }
 
-// Rollback asks a host to return to the release in its other slot.
-func (c *Client) Rollback(ctx context.Context, host string) (*api.Host, error) {
-	return c.act(ctx, host, "rollback", struct{}{})
+// Rollback asks a host to return to the release in its other slot; with force also if that breaks the site's quorum.
+func (c *Client) Rollback(ctx context.Context, host string, force bool) (*api.Host, error) {
+	return c.act(ctx, host, "rollback"+forceQuery(force), struct{}{})
 }
 
-// Restart asks a host to restart once, in order; with now also where it says that it should wait.
-func (c *Client) Restart(ctx context.Context, host string, now bool) (*api.Host, error) {
-	return c.act(ctx, host, "restart", api.Restart{Now: now})
+// Restart asks a host to restart once, in order; with now also where it says that it should wait, and with force also
+// if that breaks the site's quorum.
+func (c *Client) Restart(ctx context.Context, host string, now, force bool) (*api.Host, error) {
+	return c.act(ctx, host, "restart"+forceQuery(force), api.Restart{Now: now})
+}
+
+// forceQuery is no field of a body, which controllers of earlier releases would refuse.
+func forceQuery(force bool) string {
+	if force {
+		return "?force=true"
+	}
+	return ""
 }
 
 // Clear lets a host take a release again that failed on it; all of them when release is empty.

@@ -21,7 +21,7 @@ import (
 func hostConfigCommand() *cobra.Command {
 	var file string
 	var follow []string
-	var edit, dry bool
+	var edit, dry, force bool
 	config := &cobra.Command{
 		Use:   "config HOST",
 		Short: "Show or replace a host's configuration",
@@ -48,6 +48,7 @@ func hostConfigCommand() *cobra.Command {
 	f.BoolVar(&edit, "edit", false, "edit it in the editor set by VISUAL or EDITOR")
 	f.StringSliceVar(&follow, "follow", nil, "return these fields to the site's values; all for every field")
 	f.BoolVarP(&dry, "dry-run", "n", false, "only show what would change and restart")
+	f.BoolVar(&force, "force", false, "change interfaces or vote even if the quorum needs this host now")
 	config.MarkFlagsMutuallyExclusive("file", "edit", "follow")
 	fields := append(fieldsOf[spec.SiteConfig]()[2:], "all")
 	Offer(config, "follow", cobra.FixedCompletions(fields, cobra.ShellCompDirectiveNoFileComp))
@@ -61,7 +62,7 @@ func hostConfigCommand() *cobra.Command {
 			return err
 		}
 		defer site.Close()
-		change := &hostChange{command: c, site: site, host: args[0], dry: dry, format: *format}
+		change := &hostChange{command: c, site: site, host: args[0], dry: dry, force: force, format: *format}
 		switch {
 		case len(follow) > 0:
 			return change.follow(follow)
@@ -87,6 +88,7 @@ type hostChange struct {
 	site    *client.Client
 	host    string
 	dry     bool
+	force   bool
 	format  string
 }
 
@@ -98,6 +100,9 @@ func (h *hostChange) replace(want *spec.Config) error {
 	}
 	next := *want
 	next.Revision = cmp.Or(plan.Revision, want.Revision) // apply exactly what was shown
+	if h.force {
+		return h.print(h.site.ForceConfigure(ctx, h.host, &next))
+	}
 	return h.print(h.site.Configure(ctx, h.host, &next))
 }
 

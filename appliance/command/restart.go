@@ -15,8 +15,10 @@ import (
 	"roost/appliance/fault/hold"
 )
 
+const forceQuorumHelp = "proceed even if the site loses its quorum without this host"
+
 func hostRestartCommand() *cobra.Command {
-	var now, dry bool
+	var now, dry, force bool
 	var wait waitFlag
 	c := &cobra.Command{
 		Use:               "restart HOST",
@@ -28,12 +30,14 @@ func hostRestartCommand() *cobra.Command {
 	c.Long = "Restart a host gracefully: pods get their preStop hooks, SIGTERM and their grace period, virtual\n" +
 		"machines are shut down, then databases and storage stop. If the host is busy, for example recovering data, it\n" +
 		"waits up to 30 minutes first; roost host show says for what.\n\n" +
-		"--now skips that wait, also for an update that is waiting to restart the host."
+		"--now skips that wait, also for an update that is waiting to restart the host.\n\n" +
+		"A restart is refused if the site would lose its quorum, because another voter is down or about to restart."
 	c.Example = "  roost host restart worker-0 --dry-run\n  roost host restart worker-0 --wait"
 	format := WideFlag(c)
 	f := c.Flags()
 	f.BoolVar(&dry, "dry-run", false, "only show what would stop, what would be lost and what would be kept")
 	f.BoolVar(&now, "now", false, "do not wait, even if the host is busy")
+	f.BoolVar(&force, "force", false, forceQuorumHelp)
 	wait.define(c, "wait until the host is back and available")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		site, err := connect(c)
@@ -50,13 +54,16 @@ func hostRestartCommand() *cobra.Command {
 			if risk != "" {
 				t.Rows = append(t.Rows, []string{before.Name, "risks", Printable(risk)})
 			}
+			if risk := quorumRisk(c.Context(), site, before); risk != "" {
+				t.Rows = append(t.Rows, []string{before.Name, "needs --force", Printable(risk)})
+			}
 			return t.Print(c.OutOrStdout(), *format)
 		}
 		tellStop(c.ErrOrStderr(), before)
 		if risk != "" {
 			fmt.Fprintf(c.ErrOrStderr(), "risks: %s\n", Printable(risk))
 		}
-		h, err := site.Restart(c.Context(), before.ID, now)
+		h, err := site.Restart(c.Context(), before.ID, now, force)
 		if err != nil {
 			return err
 		}
@@ -87,6 +94,19 @@ func riskOfRestart(ctx context.Context, site *client.Client, h *api.Host) string
 		return held.String()
 	}
 	return ""
+}
+
+// quorumRisk returns why the site would lose its quorum without a host; empty: it would not, or the site cannot say.
+func quorumRisk(ctx context.Context, site *client.Client, h *api.Host) string {
+	status, err := site.Status(ctx)
+	if err != nil || status.Store == nil {
+		return ""
+	}
+	hosts, _, err := site.Hosts(ctx)
+	if err != nil {
+		return ""
+	}
+	return h.QuorumRisk(pointers(hosts), pointers(status.Store.Members))
 }
 
 func pointers[T any](list []T) []*T {

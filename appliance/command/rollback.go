@@ -10,6 +10,7 @@ import (
 )
 
 func hostRollbackCommand() *cobra.Command {
+	var force bool
 	var wait waitFlag
 	c := &cobra.Command{
 		Use:               "rollback HOST",
@@ -20,6 +21,7 @@ func hostRollbackCommand() *cobra.Command {
 	c.Long = "Roll a host back to the release in its other slot. The host restarts gracefully, as with roost host\n" +
 		"restart, and refuses the release that it leaves until you run roost host clear."
 	format := WideFlag(c)
+	c.Flags().BoolVar(&force, "force", false, forceQuorumHelp)
 	wait.define(c, "wait until the host is back and available")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		site, err := connect(c)
@@ -30,7 +32,7 @@ func hostRollbackCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		h, err := site.Rollback(c.Context(), before.ID)
+		h, err := site.Rollback(c.Context(), before.ID, force)
 		if err != nil {
 			return err
 		}

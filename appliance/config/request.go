@@ -30,10 +30,17 @@ func (m *Manager) Show(ctx context.Context, host string) (c *spec.Config, err er
 // refused, unless it names none, or says what that one says already. Where it differs from the site's configuration,
 // the host has values of its own from now on.
 func (m *Manager) Change(ctx context.Context, by store.Actor, host string, want *spec.Config) (*spec.Config, error) {
+	return m.change(ctx, by, host, keepingQuorum(replacing(want)))
+}
+
+// ForceChange is [Manager.Change] even if the site may lose its quorum by it.
+func (m *Manager) ForceChange(
+	ctx context.Context, by store.Actor, host string, want *spec.Config,
+) (*spec.Config, error) {
 	return m.change(ctx, by, host, replacing(want))
 }
 
-// Plan returns what [Manager.Change] would do, and refuses what that would refuse.
+// Plan returns what [Manager.Change] would do, and refuses what [Manager.ForceChange] would refuse.
 func (m *Manager) Plan(ctx context.Context, host string, want *spec.Config) (*api.ConfigPlan, error) {
 	return m.planChange(ctx, host, replacing(want))
 }
@@ -154,6 +161,9 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 		}
 		plan := m.planHost(h, have, next, differ(site, variable(next)), site)
 		plan.Warnings = slices.Concat(plan.Warnings, subnetWarnings(members(tx), h, have, next), next.Problems())
+		if risk := h.QuorumRisk(store.Hosts().Scan(tx), store.Votes().Scan(tx)); risk != "" && risksVote(have, next) {
+			plan.Warnings = append(plan.Warnings, "needs --force: without this host "+risk)
+		}
 		out = &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{plan}}
 		return nil
 	})

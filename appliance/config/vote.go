@@ -36,3 +36,20 @@ func mayVote(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 	}
 	return nil
 }
+
+// risksVote reports whether a change withdraws a host's vote, or may cut the host off until it is rolled back.
+func risksVote(have, next *spec.Config) bool {
+	sameNetwork := len(have.Interfaces)+len(next.Interfaces) == 0 || reflect.DeepEqual(have.Interfaces, next.Interfaces)
+	return have.Vote && !next.Vote || !sameNetwork
+}
+
+// keepingQuorum refuses a change that risks a vote which the quorum needs now.
+func keepingQuorum(want hostSource) hostSource {
+	return func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
+		next, err := want(tx, h, have)
+		if err == nil && risksVote(have, next) {
+			err = h.CheckQuorum("change the network or vote of", store.Hosts().Scan(tx), store.Votes().Scan(tx))
+		}
+		return next, err
+	}
+}

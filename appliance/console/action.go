@@ -38,7 +38,14 @@ func actions() []action {
 		},
 		{
 			path: "/hosts/{host}/restart", title: "Restart {host}", verb: "roost host restart {host}",
-			back: "/hosts/{host}", body: nobody, effect: restarting,
+			back: "/hosts/{host}", body: nobody,
+			effect: func(p *page) (*effect, error) { return restarting(p, false) },
+		},
+		{
+			path: "/hosts/{host}/restart/force", title: "Force restart of {host}",
+			verb: "roost host restart {host} --force", back: "/hosts/{host}",
+			call: "/v1/hosts/{host}/restart?force=true", typed: true, body: nobody,
+			effect: func(p *page) (*effect, error) { return restarting(p, true) },
 		},
 		{
 			path: "/hosts/{host}/lock", title: "Lock {host}", verb: "roost host lock {host}",
@@ -65,7 +72,13 @@ func actions() []action {
 		},
 		{
 			path: "/hosts/{host}/rollback", title: "Roll {host} back", verb: "roost host rollback {host}",
-			back: "/hosts/{host}", effect: returning,
+			back: "/hosts/{host}", effect: func(p *page) (*effect, error) { return returning(p, false) },
+		},
+		{
+			path: "/hosts/{host}/rollback/force", title: "Force rollback of {host}",
+			verb: "roost host rollback {host} --force", back: "/hosts/{host}",
+			call: "/v1/hosts/{host}/rollback?force=true", typed: true,
+			effect: func(p *page) (*effect, error) { return returning(p, true) },
 		},
 		{path: "/hosts/{host}/clear", back: "/hosts/{host}", body: nobody},
 		{path: "/alarms/{alarm}/acknowledge", back: "/alarms/{alarm}", body: func(p *page) any {
@@ -307,7 +320,7 @@ func approving(p *page) (*effect, error) {
 	return e, nil
 }
 
-func restarting(p *page) (*effect, error) {
+func restarting(p *page, force bool) (*effect, error) {
 	h, err := p.Host()
 	if err != nil {
 		return nil, err
@@ -316,10 +329,10 @@ func restarting(p *page) (*effect, error) {
 	if h.Personality.RunsControlPlane() {
 		e.Happens = []string{"if this controller serves this page, the page stops with it, and comes back by itself"}
 	}
-	return e.stopping(h), e.risk(p, h)
+	return e.stopping(h), e.risk(p, h, "restart", force)
 }
 
-func returning(p *page) (*effect, error) {
+func returning(p *page, force bool) (*effect, error) {
 	h, err := p.Host()
 	if err != nil {
 		return nil, err
@@ -341,5 +354,5 @@ func returning(p *page) (*effect, error) {
 	lost := e.Lost
 	e.stopping(h)
 	e.Lost = append(lost, e.Lost...)
-	return e, e.risk(p, h)
+	return e, e.risk(p, h, "rollback", force)
 }

@@ -43,9 +43,9 @@ func (e *effect) object(p *page, request string, force bool) error {
 	return nil
 }
 
-// risk adds the alarm because of which the site cannot do without a host now, as roost host restart does. To lock a
-// host or to switch it off, [effect.object] asks the site.
-func (e *effect) risk(p *page, h hostView) error {
+// risk adds why the site cannot do without a host now, as roost host restart does: its quorum, which only a forced
+// request may break, or an alarm. To lock a host or to switch it off, [effect.object] asks the site.
+func (e *effect) risk(p *page, h hostView, request string, force bool) error {
 	alarms, err := list[*api.Alarm](p, "/v1/alarms?all=true")
 	if err != nil {
 		return err
@@ -60,6 +60,22 @@ func (e *effect) risk(p *page, h hostView) error {
 	}
 	if held := hold.Of(alarms, hosts, nil).On(h.Host); held.HoldsAll() {
 		e.Doubts = append(e.Doubts, "the site cannot do without it now, because of "+held.String())
+	}
+	var status api.SiteStatus
+	err = p.console.config.API.Call(p.ctx, p.who, http.MethodGet, "/v1/site/status", nil, &status)
+	if err != nil || status.Store == nil {
+		return nil // only the active controller has the status; it checks the request in any case
+	}
+	var votes []*api.Vote
+	for _, v := range status.Store.Members {
+		votes = append(votes, &v)
+	}
+	switch risk := h.QuorumRisk(hosts, votes); {
+	case risk == "":
+	case force:
+		e.Doubts = append(e.Doubts, risk)
+	default:
+		e.Against, e.Anyway = append(e.Against, risk), p.one("/hosts/%s/", "host")+request+"/force"
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"slices"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -53,21 +54,36 @@ func (c *Control) handover(ctx context.Context, by store.Actor, want *api.Handov
 
 // removable returns why the site cannot do without the vote of a host; nil when it can.
 func (c *Control) removable(ctx context.Context, host string) error {
-	voters, well, votes := 0, 0, false
-	for _, m := range c.store.Members(ctx) {
-		switch {
-		case m.Learner:
-		case m.Name == host:
-			votes = true
-		default:
-			voters++
-			if m.Answers {
-				well++
-			}
+	members := c.store.Members(ctx)
+	return c.store.View(ctx, func(tx *store.Tx) error { return checkRemoval(host, members, store.Hosts().Scan(tx)) })
+}
+
+// checkRemoval refuses to remove a voter if the others have no quorum now, or will lose it to a pending restart.
+func checkRemoval(host string, members []store.Member, hosts []*api.Host) error {
+	at := slices.IndexFunc(members, func(m store.Member) bool { return m.Name == host && !m.Learner })
+	if at < 0 {
+		return nil
+	}
+	voters, well, staying := 0, 0, 0
+	for _, m := range members {
+		if m.Learner || m.Name == host {
+			continue
+		}
+		if voters++; !m.Answers {
+			continue
+		}
+		well++
+		if !slices.ContainsFunc(hosts, func(h *api.Host) bool {
+			return h.ID == m.Name && (h.Restart != nil || h.Software.Rollback != "" || h.Software.Updating())
+		}) {
+			staying++
 		}
 	}
-	if !votes || 2*well > voters {
+	switch {
+	case 2*staying > voters || 2*well > voters && !members[at].Answers: // a dead voter helps no quorum
 		return nil
+	case 2*well > voters:
+		return api.Conflict.Errorf("cannot remove this host while another voter restarts or is updated; try again afterwards")
 	}
 	return &api.Problem{
 		Kind:   api.Conflict,

@@ -27,8 +27,8 @@ func TestPowerCutsAreNoDamage(t *testing.T) {
 	}
 }
 
-// TestNoRepairBesideLearner deletes the data of the voter of two controllers. It has a backup, but the learner's copy is
-// newer. The backup is restored once an operator has declared the learner lost.
+// TestNoRepairBesideLearner deletes the data of the voter of two controllers. It has a backup, but the learner's copy
+// is newer. The backup is restored once an operator has declared the learner lost.
 func TestNoRepairBesideLearner(t *testing.T) {
 	t.Parallel()
 	c := only(t, nil)

@@ -99,7 +99,7 @@ func TestShutDownIsNoFault(t *testing.T) {
 	if h := w.host("h000"); h.Availability != api.Offline || h.Reason != "shut down by ann" {
 		t.Errorf("%s: %s", h.Availability, h.Reason)
 	}
-	if _, err := w.Restart(t.Context(), ann, "h000", &api.Restart{}); err == nil ||
+	if _, err := w.Restart(t.Context(), ann, "h000", &api.Restart{}, false); err == nil ||
 		!strings.Contains(err.Error(), "switch it on") {
 		t.Errorf("restart of a host that is off: %v", err)
 	}
@@ -137,7 +137,7 @@ func TestObjections(t *testing.T) {
 	}{
 		"one of three":       {3, none, "", "", nil},
 		"the only one":       {1, none, alone, sole + "; " + alone, nil},
-		"one of two":         {2, none, "", "only 1 of 2 controllers would be left, and nothing can be changed without a majority", nil},
+		"one of two":         {2, none, "", "the site would lose its quorum: only 1 of 2 voters would be left", nil},
 		"one that follows":   {2, none, "", "", []api.State{api.Learner, api.Voter}},
 		"followed by one":    {2, none, "", only, []api.State{api.Voter, api.Learner}},
 		"one of three votes": {4, none, "", "", []api.State{api.Voter, api.Voter, api.Voter, api.Learner}},

@@ -141,6 +141,10 @@ func (a *Agent) beat(ctx context.Context) (next time.Duration, err error) {
 		return a.Beat, err
 	}
 	if err := a.Epochs.accept(orders.Epoch); err != nil {
+		if errors.Is(err, errStaleEpoch) {
+			a.Site.TryNextController()
+			err = unanswered{err}
+		}
 		return a.Beat, err
 	}
 	a.reported = inventory

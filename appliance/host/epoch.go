@@ -2,6 +2,7 @@ package host
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"roost/appliance/trust"
@@ -9,6 +10,8 @@ import (
 
 // epochFile holds the highest epoch of a controller that this host has obeyed.
 const epochFile = "epoch.json"
+
+var errStaleEpoch = errors.New("cannot obey this controller")
 
 // Epochs keeps a host from obeying a controller that is not the active one any more: one that was paused or cut off, or
 // one of a site that was restored on other machines.
@@ -33,9 +36,9 @@ func (e *Epochs) accept(epoch int64) error {
 	switch {
 	case epoch < e.known:
 		return fmt.Errorf(
-			"cannot obey this controller: its epoch is %d, and this host has obeyed one of epoch %d; "+
+			"%w: its epoch is %d, and this host has obeyed one of epoch %d; "+
 				"if the site was restored elsewhere, switch this controller off; if this one was put back from an image of its disk, "+
-				"run roost site backup FILE and roost site restore FILE on it", epoch, e.known,
+				"run roost site backup FILE and roost site restore FILE on it", errStaleEpoch, epoch, e.known,
 		)
 	case epoch > e.known:
 		if err := e.Dir.Write(epochFile, fmt.Appendln(nil, epoch)); err != nil {

@@ -1,8 +1,13 @@
 package host
 
 import (
+	"fmt"
+	"net/http"
 	"testing"
 
+	"roost/appliance/api"
+	"roost/appliance/client"
+	"roost/appliance/trust"
 	"roost/images/durable"
 )
 
@@ -32,5 +37,41 @@ func TestEpochsOnlyGrow(t *testing.T) {
 		if err := e.accept(step.epoch); (err == nil) != step.obeyed {
 			t.Errorf("epoch %d: %v", step.epoch, err)
 		}
+	}
+}
+
+// TestStaleEpochTriesNextController has a host report to a superseded controller, while the second one is off and the
+// third has continued the site.
+func TestStaleEpochTriesNextController(t *testing.T) {
+	root, start := newSite(t)
+	answer := func(epoch int) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"epoch": %d}`, epoch) }
+	}
+	stale, off, current := start(answer(3)), start(answer(3)), start(answer(1_000_003))
+	off.Close()
+	dir, err := durable.Open(t.TempDir(), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := &trust.Identity{Assignment: &api.Assignment{
+		Root: root.RootPEM(), Controllers: []string{stale.URL, off.URL, current.URL},
+	}}
+	site, err := Connect(id, dir, func(c *client.Config) { c.Certificate = nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer site.Close()
+	a := &Agent{
+		Site: site, Epochs: &Epochs{Dir: dir},
+		Hardware: func() (*api.Inventory, error) { return &api.Inventory{}, nil },
+	}
+	if err := a.Epochs.accept(1_000_003); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		_, err = a.beat(t.Context())
+	}
+	if err != nil || site.URL() != current.URL {
+		t.Errorf("the host reports to %s: %v", site.URL(), err)
 	}
 }

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -14,14 +13,6 @@ type surroundings struct {
 	hosts []*api.Host // all of the site
 	votes []*api.Vote // places of its controllers; none where there always was one
 	holds *hold.Holds // of the site's alarms
-}
-
-// needs reports whether the host has a vote on changes of the site.
-func (s surroundings) needs(h *api.Host) bool {
-	if len(s.votes) == 0 {
-		return h.Personality.RunsControlPlane()
-	}
-	return slices.ContainsFunc(s.votes, func(v *api.Vote) bool { return v.Host == h.ID && v.State == api.Voter })
 }
 
 // These functions return what is to be said against a request for a host of a site.
@@ -70,42 +61,33 @@ func unable(h *api.Host, request string) []api.Objection {
 }
 
 func updating(h *api.Host) []api.Objection {
-	settled := []string{"", "idle", "committed", "rolled-back", "failed", "refused"}
-	if !h.Software.Trial && slices.Contains(settled, h.Software.Phase) {
+	if !h.Software.Updating() {
 		return nil
 	}
 	return []api.Objection{{Reason: "its update is under way (" + h.Software.Phase + ")"}}
 }
 
-// controls objects if too few votes would be left to change anything at the site. Controllers that only follow have
-// none.
+// controls objects if the site would have no quorum without the host. Learners have no vote.
 func controls(h *api.Host, site surroundings) []api.Objection {
-	all, left := 0, 0
-	for _, other := range site.hosts {
-		if other.Phase != api.InService || !site.needs(other) {
-			continue
-		}
-		all++
-		if other.ID != h.ID && other.Availability != api.Offline && !isOff(other) {
-			left++
+	votes := site.votes
+	if len(votes) == 0 { // a site that always had one controller records none
+		for _, other := range site.hosts {
+			if other.Phase == api.InService && other.Personality.RunsControlPlane() {
+				votes = append(votes, &api.Vote{Host: other.ID, State: api.Voter})
+			}
 		}
 	}
-	switch {
-	case !site.needs(h):
+	voters := slices.DeleteFunc(slices.Clone(votes), func(v *api.Vote) bool { return v.State != api.Voter })
+	reason := h.QuorumRisk(site.hosts, votes)
+	switch only := len(voters) == 1 && voters[0].Host == h.ID; {
+	case only && len(votes) > 1:
+		reason = "it has the only vote of the site's controllers; nothing can be changed until somebody switches it on"
+	case only:
+		reason = "it is the site's only controller; nothing can be changed until somebody switches it on"
+	case reason == "":
 		return nil
-	case all == 1 && len(site.votes) > 1:
-		return []api.Objection{{
-			Reason: "it has the only vote of the site's controllers; nothing can be changed until somebody switches it on",
-		}}
-	case all == 1:
-		return []api.Objection{{
-			Reason: "it is the site's only controller; nothing can be changed until somebody switches it on",
-		}}
-	case left <= all/2:
-		return []api.Objection{{Reason: fmt.Sprintf(
-			"only %d of %d controllers would be left, and nothing can be changed without a majority", left, all)}}
 	}
-	return nil
+	return []api.Objection{{Reason: reason}}
 }
 
 // needed objects if an alarm says that the host may have the last copy of something.

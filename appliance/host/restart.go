@@ -8,8 +8,10 @@ import (
 )
 
 // Restart asks a host to restart once, gracefully. If it is called again with Now set, the host stops waiting for
-// running work, also when an update is waiting to restart it.
-func (m *Manager) Restart(ctx context.Context, by store.Actor, ref string, want *api.Restart) (*api.Host, error) {
+// running work, also when an update is waiting to restart it. Unless forced, it refuses to break the quorum.
+func (m *Manager) Restart(
+	ctx context.Context, by store.Actor, ref string, want *api.Restart, force bool,
+) (*api.Host, error) {
 	return m.change(ctx, by, ref, "restart host", func(tx *store.Tx, h *api.Host) error {
 		off := isOff(h)
 		switch {
@@ -25,6 +27,9 @@ func (m *Manager) Restart(ctx context.Context, by store.Actor, ref string, want 
 			}
 		case h.Restart != nil && !off && (h.Restart.Now || !want.Now):
 			return nil // already requested
+		}
+		if err := h.CheckQuorum("restart", store.Hosts().Scan(tx), store.Votes().Scan(tx)); err != nil && !force {
+			return err
 		}
 		next := api.Restart{ID: tx.NextID(), Now: want.Now, By: by.Name, Time: tx.Now()}
 		if h.Restart != nil && !off {

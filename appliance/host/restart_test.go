@@ -27,7 +27,7 @@ func TestRestartRequest(t *testing.T) {
 	m := New(Config{Store: s, Now: func() time.Time { return noon }})
 	by := store.Actor{Name: "operator/ada"}
 	ask := func(ref string, now bool) (*api.Host, error) {
-		return m.Restart(t.Context(), by, ref, &api.Restart{ID: "forged", By: "nobody", Now: now})
+		return m.Restart(t.Context(), by, ref, &api.Restart{ID: "forged", By: "nobody", Now: now}, false)
 	}
 	if _, err := ask("old", false); !api.Conflict.In(err) {
 		t.Errorf("a host whose release does not restart on request: %v", err)

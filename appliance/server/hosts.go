@@ -20,14 +20,14 @@ func (s *Server) hostRoutes() []route {
 		on(get, "/v1/hosts/{host}/health", reader, "show health of host", s.health),
 		on(get, "/v1/hosts/{host}/inventory", reader, "show hardware of host", s.inventory).watched("inventory"),
 		on(get, "/v1/hosts/{host}/config", reader, "show configuration of host", show("host", configs.Show)),
-		on(put, "/v1/hosts/{host}/config", operator, "configure host", change("host", configs.Change)).
+		on(put, "/v1/hosts/{host}/config", operator, "configure host", s.configureHost).reads("force").
 			atMost(siteConfigLimit),
 		on(post, "/v1/hosts/{host}/config/follow", operator, "let host follow its site", s.followSite),
 		on(post, "/v1/hosts/{host}/approve", operator, "approve host", change("host", s.config.Enrol.Approve)),
 		on(get, "/v1/hosts/{host}/authority", admin, "show the authority that a machine asks for as a controller",
 			show("host", s.config.Enrol.AuthorityRequest)),
-		on(post, "/v1/hosts/{host}/rollback", operator, "roll back host", act("host", s.config.Software.Rollback)),
-		on(post, "/v1/hosts/{host}/restart", operator, "restart host", change("host", hosts.Restart)),
+		on(post, "/v1/hosts/{host}/rollback", operator, "roll back host", s.rollBackHost).reads("force"),
+		on(post, "/v1/hosts/{host}/restart", operator, "restart host", s.restartHost).reads("force"),
 		on(post, "/v1/hosts/{host}/lock", operator, "lock host", change("host", hosts.Lock)),
 		on(post, "/v1/hosts/{host}/unlock", operator, "unlock host", change("host", hosts.Unlock)),
 		on(post, "/v1/hosts/{host}/shutdown", operator, "shut down host", change("host", hosts.Shutdown)),

@@ -58,9 +58,9 @@ func (c Controllers) needs(h *api.Host, hosts map[string]*api.Host) string {
 }
 
 // restless says for which other host one has to wait that votes or could: that one may restart at any moment, for
-// after an update was aborted it finishes its trial, and an operator may have it roll back. Empty: for none.
+// after an update was aborted it finishes its trial, and an operator may have it roll back or restart. Empty: for none.
 func (c Controllers) restless(h *api.Host, hosts map[string]*api.Host) string {
-	who := ""
+	who, why := "", ""
 	for _, other := range hosts {
 		role := "controller "
 		if !other.Personality.RunsControlPlane() {
@@ -68,14 +68,20 @@ func (c Controllers) restless(h *api.Host, hosts map[string]*api.Host) string {
 		}
 		phase := other.Software.Phase
 		busy := other.Software.Trial || phase != phaseRefused && updater.Phase(phase).Busy()
-		if other != h && (role == "controller " || c.votes(other.ID)) && other.Availability != api.Offline && busy {
-			who = max(who, role+other.Name)
+		busy = busy || other.Software.Rollback != ""
+		matters := other != h && (role == "controller " || c.votes(other.ID)) && other.Availability != api.Offline
+		switch name := role + other.Name; {
+		case !matters || name < who:
+		case busy:
+			who, why = name, "still ends an earlier update or rollback"
+		case other.Restart != nil:
+			who, why = name, "is about to restart or shut down"
 		}
 	}
 	if who == "" {
 		return ""
 	}
-	return "waiting for " + who + ", which still ends an earlier update or rollback"
+	return "waiting for " + who + ", which " + why
 }
 
 // missing returns the voters that would have to keep up before a host may be away; none when it may.

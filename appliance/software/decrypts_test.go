@@ -60,11 +60,11 @@ func TestControllerStaysReadable(t *testing.T) {
 	if _, err := m.Start(t.Context(), by, older); !api.Conflict.In(err) {
 		t.Errorf("an update to the release from before: %v", err)
 	}
-	if _, err := m.Rollback(t.Context(), by, "c"); !api.Conflict.In(err) {
+	if _, err := m.Rollback(t.Context(), by, "c", false); !api.Conflict.In(err) {
 		t.Errorf("a return to the release from before: %v", err)
 	}
 	runs("3", "2")
-	if _, err := m.Rollback(t.Context(), by, "c"); err != nil {
+	if _, err := m.Rollback(t.Context(), by, "c", false); err != nil {
 		t.Errorf("a return to a release that reads them: %v", err)
 	}
 
@@ -74,11 +74,11 @@ func TestControllerStaysReadable(t *testing.T) {
 	if err := s.SealGuest(t.Context(), readers, "/kubernetes/", func(*store.Tx) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := m.Rollback(t.Context(), by, "c"); !api.Conflict.In(err) {
+	if _, err := m.Rollback(t.Context(), by, "c", false); !api.Conflict.In(err) {
 		t.Errorf("a return to a release that cannot read Kubernetes: %v", err)
 	}
 	runs("2", "3")
-	if _, err := m.Rollback(t.Context(), by, "c"); err != nil {
+	if _, err := m.Rollback(t.Context(), by, "c", false); err != nil {
 		t.Errorf("a return to a release that reads Kubernetes: %v", err)
 	}
 }

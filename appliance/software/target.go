@@ -10,8 +10,8 @@ import (
 	"roost/images"
 )
 
-// Rollback asks a host to roll back to the release in its other slot.
-func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string) (*api.Host, error) {
+// Rollback asks a host to roll back to the release in its other slot. Unless forced, it refuses to break the quorum.
+func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, force bool) (*api.Host, error) {
 	return m.retarget(ctx, by, ref, "roll back host", func(tx *store.Tx, h *api.Host) (t store.Target, err error) {
 		switch u := store.Updates().Last(tx); {
 		case h.Phase != api.InService:
@@ -27,6 +27,9 @@ func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string) (*ap
 		if why := unreadable(tx, h, h.Software.Fallback); why != nil {
 			why.Detail = fmt.Sprintf("cannot roll back host %s: %s", h.Name, why.Detail)
 			return t, why
+		}
+		if err := h.CheckQuorum("roll back", store.Hosts().Scan(tx), store.Votes().Scan(tx)); err != nil && !force {
+			return t, err
 		}
 		return store.Target{Rollback: tx.NextID(), Cleared: h.Software.Cleared}, nil
 	})

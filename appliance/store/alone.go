@@ -44,8 +44,9 @@ type survivor struct {
 // they come back. settle is run in an update. Survive may be called again after a crash.
 //
 // One that votes goes on with its data. One that follows cannot: the engine ends without a vote. A new store is made of
-// its copy, and whoever watched the former one lists again. The only voter has nobody to remove who could outvote it, and
-// may have no data: it just stops counting on its learners, so that a backup may replace lost data.
+// its copy, and whoever watched the former one lists again.
+//
+// The only voter may have no data. It just forgets its learners, so that a backup may replace lost data.
 func (c Config) Survive(ctx context.Context, settle func(tx *Tx) error) error {
 	v, err := c.survivor(ctx)
 	if err == nil {

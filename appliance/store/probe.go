@@ -93,7 +93,8 @@ func (p peerStatus) supersedes(m *membership.Member, cluster string, epoch int64
 }
 
 // checkPeers probes the other members. It returns [ErrLeft], now and at every later start, if one of them has continued
-// the site without this one. A voter with a quorum would otherwise accept writes beside it: etcd ignores other clusters.
+// the site without this one. A voter with a quorum would otherwise accept writes beside it: etcd ignores other
+// clusters.
 func (s *Store) checkPeers(ctx context.Context, found look, timeout time.Duration) error {
 	server, c := s.etcd.Server, s.company
 	active, _, err := s.readActive(ctx, clientv3.WithSerializable())

@@ -165,7 +165,7 @@ func changeHosts(t *testing.T, dir string) {
 			return err == nil && own.Leaf.NotAfter.After(later.Add(30*24*time.Hour))
 		})
 	}
-	if _, err := site.Rollback(t.Context(), "worker-0"); err != nil {
+	if _, err := site.Rollback(t.Context(), "worker-0", false); err != nil {
 		t.Fatal(err)
 	}
 	select {

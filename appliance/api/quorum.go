@@ -1,0 +1,76 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// QuorumRisk returns why the site would lose its quorum without this host; empty if it would not. A voter counts only
+// while its store answers and no restart of its host is pending. The only voter of a site is no risk in this sense:
+// there is no better moment to wait for.
+func (h *Host) QuorumRisk(hosts []*Host, votes []*Vote) string {
+	voters, needed := 0, false
+	var missing []string
+	for _, v := range votes {
+		if v.State != Voter {
+			continue
+		}
+		voters++
+		if v.Host == h.ID {
+			needed = v.Silent.IsZero()
+			continue
+		}
+		other := &Host{Name: v.Name, Availability: Offline} // forgotten, and not removed yet
+		if i := slices.IndexFunc(hosts, func(o *Host) bool { return o.ID == v.Host }); i >= 0 {
+			other = hosts[i]
+		}
+		if why := other.unavailableVoter(v); why != "" {
+			missing = append(missing, other.Name+" "+why)
+		}
+	}
+	left := voters - 1 - len(missing)
+	if !needed || voters == 1 || left > voters/2 {
+		return ""
+	}
+	risk := fmt.Sprintf("the site would lose its quorum: only %d of %d voters would be left", left, voters)
+	if len(missing) > 0 {
+		risk += " (" + strings.Join(missing, ", ") + ")"
+	}
+	return risk
+}
+
+func (h *Host) unavailableVoter(v *Vote) string {
+	switch {
+	case h.Restart != nil && h.Restart.Off:
+		return "is shut down"
+	case h.Availability == Offline:
+		return "is offline"
+	case h.Restart != nil:
+		return "is restarting"
+	case h.Software.Rollback != "":
+		return "is rolling back"
+	case h.Software.Updating():
+		return "is being updated"
+	case !v.Silent.IsZero():
+		return "has a store that does not answer"
+	}
+	return ""
+}
+
+// Updating reports whether an update or a rollback is under way, so that the host may restart at any moment.
+func (s Software) Updating() bool {
+	return s.Trial || !slices.Contains([]string{"", "idle", "committed", "rolled-back", "failed", "refused"}, s.Phase)
+}
+
+// CheckQuorum refuses a request that interrupts this host while there is a [Host.QuorumRisk].
+func (h *Host) CheckQuorum(verb string, hosts []*Host, votes []*Vote) error {
+	risk := h.QuorumRisk(hosts, votes)
+	if risk == "" {
+		return nil
+	}
+	return &Problem{
+		Kind: Conflict, Detail: "cannot " + verb + " host " + h.Name + ": " + risk,
+		Hint: "wait until roost site status shows the other voters again; --force overrides this",
+	}
+}

@@ -1,0 +1,38 @@
+package api
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestQuorumRisk interrupts the witness w of a site with the controllers a and b.
+func TestQuorumRisk(t *testing.T) {
+	silent := time.Unix(1, 0)
+	for name, test := range map[string]struct {
+		change func(b *Host, votes []*Vote)
+		want   string
+	}{
+		"healthy":      {func(*Host, []*Vote) {}, ""},
+		"offline":      {func(b *Host, _ []*Vote) { b.Availability = Offline }, "would be left (b is offline)"},
+		"silent store": {func(_ *Host, v []*Vote) { v[1].Silent = silent }, "b has a store that does not answer"},
+		"restart":      {func(b *Host, _ []*Vote) { b.Restart = &Restart{} }, "b is restarting"},
+		"shutdown":     {func(b *Host, _ []*Vote) { b.Restart = &Restart{Off: true} }, "b is shut down"},
+		"rollback":     {func(b *Host, _ []*Vote) { b.Software.Rollback = "1" }, "b is rolling back"},
+		"trial":        {func(b *Host, _ []*Vote) { b.Software.Trial = true }, "b is being updated"},
+		"two voters":   {func(_ *Host, v []*Vote) { v[1].State = Learner }, "1 of 2 voters"},
+		"only voter":   {func(_ *Host, v []*Vote) { v[0].State, v[1].State = Learner, Learner }, ""},
+		"no vote":      {func(b *Host, v []*Vote) { b.Availability, v[2].State = Offline, Learner }, ""},
+		"down already": {func(b *Host, v []*Vote) { b.Restart, v[2].Silent = &Restart{}, silent }, ""},
+	} {
+		var hosts []*Host
+		var votes []*Vote
+		for _, id := range []string{"a", "b", "w"} {
+			hosts, votes = append(hosts, &Host{ID: id, Name: id}), append(votes, &Vote{Host: id, State: Voter})
+		}
+		test.change(hosts[1], votes)
+		if got := hosts[2].QuorumRisk(hosts, votes); !strings.Contains(got, test.want) || test.want == "" && got != "" {
+			t.Errorf("%s: %q, want %q", name, got, test.want)
+		}
+	}
+}

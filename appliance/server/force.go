@@ -1,0 +1,29 @@
+package server
+
+import (
+	"strconv"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// forced reports whether the query parameter force allows a request to break the site's quorum.
+func (c *call) forced() bool {
+	force, _ := strconv.ParseBool(c.request.URL.Query().Get("force")) // anything else keeps the guard
+	return force
+}
+
+func (s *Server) restartHost(c *call, in *api.Restart) (*api.Host, error) {
+	return s.config.Host.Restart(c.ctx, c.by, c.path("host"), in, c.forced())
+}
+
+func (s *Server) rollBackHost(c *call, _ *nothing) (*api.Host, error) {
+	return s.config.Software.Rollback(c.ctx, c.by, c.path("host"), c.forced())
+}
+
+func (s *Server) configureHost(c *call, in *spec.Config) (*spec.Config, error) {
+	if c.forced() {
+		return s.config.Configs.ForceChange(c.ctx, c.by, c.path("host"), in)
+	}
+	return s.config.Configs.Change(c.ctx, c.by, c.path("host"), in)
+}
