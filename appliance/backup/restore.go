@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -206,7 +205,8 @@ func (m *Manager) Repair(ctx context.Context, reason string) (*api.Restoration, 
 	if len(copies) == 0 {
 		return nil, fmt.Errorf("there is no backup in %s", m.dir)
 	}
-	m.latestFirst(copies)
+	m.readRevisions(copies)
+	sortByContent(copies, m.config.Now())
 	var failures []error
 	for _, c := range copies {
 		out, err := m.repairFrom(ctx, c.Path, reason)
@@ -217,18 +217,6 @@ func (m *Manager) Repair(ctx context.Context, reason string) (*api.Restoration, 
 		failures = append(failures, fmt.Errorf("%s: %w", filepath.Base(c.Path), err))
 	}
 	return nil, errors.Join(failures...)
-}
-
-// latestFirst sorts copies by what they hold: the clock that dated them may have been years off.
-func (m *Manager) latestFirst(copies []Copy) {
-	revisions := map[string]int64{}
-	for _, c := range copies {
-		if manifest, err := Look(c.Path, m.config.Authority.Root()); err == nil {
-			// who restores it says what is wrong with it
-			revisions[c.Path] = manifest.Revision
-		}
-	}
-	slices.SortStableFunc(copies, func(a, b Copy) int { return cmp.Compare(revisions[b.Path], revisions[a.Path]) })
 }
 
 func (m *Manager) repairFrom(ctx context.Context, path, reason string) (*api.Restoration, error) {

@@ -27,7 +27,10 @@ func backUpSite() *cobra.Command {
 			"encrypted, and the site's root.key decrypts it: keep both, in different places. An existing file is\n" +
 			"replaced when the new one is complete.\n\n" +
 			"The controller also makes a backup every hour and before every update, and keeps those of the last\n" +
-			"24 hours and 7 days. It sends them out of the site if roost site config names a bucket:\n\n" +
+			"24 hours and 7 days. It sends them out of the site if roost site config names a share or a bucket:\n\n" +
+			"  backup:\n" +
+			"    smb: {server: nas.example, share: backups,\n" +
+			"      username: USER, password: SECRET}\n\n" +
 			"  backup:\n" +
 			"    s3: {endpoint: \"https://s3.example\", bucket: sites,\n" +
 			"      accessKey: KEY, password: SECRET}",

@@ -20,7 +20,7 @@ func configProblems(tx *store.Tx) map[string][]string {
 	out, owners := map[string][]string{}, map[netip.Addr][]string{}
 	var siteKeys []string
 	if site := store.SiteRevisions().Last(tx); site != nil {
-		out["site"], siteKeys = site.Config.Host().Problems(), site.Config.AuthorizedKeys
+		out["site"], siteKeys = site.Config.Problems(), site.Config.AuthorizedKeys
 	}
 	for _, c := range configs {
 		for _, address := range c.UniqueAddresses() {

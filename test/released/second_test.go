@@ -171,7 +171,7 @@ func storedPart(response any) any {
 	}
 	derived := []string{
 		"lastSeen", "reason", "single", "active", "heartbeats", "delivered", "problem", "waits", "title", "remedy",
-		"next", "counted",
+		"next", "counted", "newest",
 	}
 	out := map[string]any{}
 	for name, value := range object {
@@ -237,6 +237,7 @@ func TestSecondSite(t *testing.T) {
 		})
 		d.stop()
 	}
+	awaitAlarm(t, site, "site-configuration-invalid") // the prefix of the bucket is now refused
 	forgotten, err := host.Connect(identity(t, in("worker-1")), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -244,6 +245,22 @@ func TestSecondSite(t *testing.T) {
 	defer forgotten.Close()
 	if _, err := forgotten.Report(t.Context(), api.Report{Schema: 1}); !api.Gone.In(err) && !api.Denied.In(err) {
 		t.Errorf("the report of a forgotten host: %v", err)
+	}
+}
+
+func awaitAlarm(t *testing.T, site *client.Client, kind string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for {
+		alarms, _, err := site.Alarms(ctx, true)
+		if err != nil {
+			t.Fatalf("waiting for %s: %v", kind, err)
+		}
+		if slices.ContainsFunc(alarms, func(a api.Alarm) bool { return a.Kind == kind }) {
+			return
+		}
+		time.Sleep(50 * time.Millisecond)
 	}
 }
 
