@@ -209,7 +209,8 @@ func diskFull(err error) error {
 		return err
 	}
 	return &api.Problem{
-		Kind: api.Conflict, Detail: "cannot write backup: the controller's disk is full", Hint: "remove what fills /var",
+		Kind: api.Conflict, Detail: "cannot write backup: the controller's disk is full",
+		Hint: "remove what fills /var",
 	}
 }
 

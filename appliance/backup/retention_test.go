@@ -87,7 +87,7 @@ func TestWrongClocks(t *testing.T) {
 	}
 }
 
-// TestFutureBackupHasNoAge corrects the clock when backups fail: the status must not look as if there were a recent one.
+// TestFutureBackupHasNoAge corrects the clock when backups fail: the status must show no recent one.
 func TestFutureBackupHasNoAge(t *testing.T) {
 	k := keep(t)
 	k.target = &spec.BackupTarget{Directory: mounted(t)}
@@ -113,7 +113,7 @@ func TestLatestCopySurvivesLowerRevision(t *testing.T) {
 	}
 }
 
-// TestFullDisk fetches a backup from a controller that cannot write one, and says why it keeps none.
+// TestFullDisk fetches a backup from a controller that cannot write one to its disk.
 func TestFullDisk(t *testing.T) {
 	k := keep(t)
 	if err := os.MkdirAll(k.dir, 0o700); err != nil {
