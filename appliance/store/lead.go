@@ -105,7 +105,7 @@ func pause(ctx context.Context, changed <-chan struct{}, most time.Duration) boo
 	return true
 }
 
-func (s *Store) leads() bool { return s.etcd.Server.Leader() == s.etcd.Server.MemberID() }
+func (s *Store) leads() bool { return s.leader() == s.etcd.Server.MemberID() }
 
 // Leads reports whether this member leads the store, so that its controller is the active one.
 func (s *Store) Leads() bool { return s.leads() }

@@ -151,6 +151,8 @@ type company struct {
 	stop   context.CancelFunc
 	done   sync.WaitGroup
 	missed atomic.Int64 // probes in a row that the leader of this learner did not answer
+
+	superseded atomic.Bool // another member has continued the site without this one
 }
 
 // newCompany binds the peer port.
@@ -265,9 +267,16 @@ func (s *Store) mind(ctx context.Context, found look) {
 		case <-tick.C:
 		}
 		if err := s.checkPeers(ctx, found, peerTimeout); err != nil {
-			s.etcd.Server.HardStop()
 			s.company.fail(err)
 			return
+		}
+		select {
+		case <-s.etcd.Server.StoppingNotify(): // during the probes; its database must not be read any more
+			if ctx.Err() == nil {
+				s.company.fail(errRemoved)
+			}
+			return
+		default:
 		}
 	}
 }

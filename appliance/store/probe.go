@@ -97,12 +97,8 @@ func (p peerStatus) supersedes(m *membership.Member, cluster string, epoch int64
 // clusters.
 func (s *Store) checkPeers(ctx context.Context, found look, timeout time.Duration) error {
 	server, c := s.etcd.Server, s.company
-	active, _, err := s.readActive(ctx, clientv3.WithSerializable())
-	if err != nil {
+	if !s.refreshEpoch(ctx) {
 		return nil // the next check may read it
-	}
-	if active != nil {
-		c.port.epoch.Store(active.Epoch)
 	}
 	members := server.Cluster().Members()
 	learner := slices.ContainsFunc(members, func(m *membership.Member) bool {
@@ -135,13 +131,33 @@ func (s *Store) checkPeers(ctx context.Context, found look, timeout time.Duratio
 		return nil
 	}
 	by := <-successors
+	c.superseded.Store(true)
 	return errors.Join(superseded(by), found.amend(func(r *record) { r.Superseded = by }))
 }
 
-// leader returns the id of the leader, or 0. In etcd a learner starts no election, and so never notices that its leader
-// is gone; here it does by its probes.
+// refreshEpoch reads the epoch for the peer port, and reports whether it could. The engine of a removed member stops by
+// itself, and a read of its closed database would panic; it waits for attached functions first.
+func (s *Store) refreshEpoch(ctx context.Context) bool {
+	read := make(chan bool, 1)
+	s.etcd.Server.GoAttach(func() {
+		active, _, err := s.readActive(ctx, clientv3.WithSerializable())
+		if active != nil {
+			s.company.port.epoch.Store(active.Epoch)
+		}
+		read <- err == nil
+	})
+	select {
+	case ok := <-read:
+		return ok
+	case <-s.etcd.Server.StoppingNotify():
+		return false
+	}
+}
+
+// leader returns the id of the leader, or 0. A superseded member has none. In etcd a learner starts no election, and so
+// never notices that its leader is gone; here it does by its probes.
 func (s *Store) leader() types.ID {
-	if s.company != nil && s.company.missed.Load() >= maxMissedProbes {
+	if c := s.company; c != nil && (c.superseded.Load() || c.missed.Load() >= maxMissedProbes) {
 		return 0
 	}
 	return s.etcd.Server.Leader()
