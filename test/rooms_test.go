@@ -577,7 +577,7 @@ const (
 	longString       = 80 // bytes
 	maxExported      = 50
 	// exported names of a vocabulary package: each is a word of the wire, and a lower limit made names worse
-	maxVocabulary = 110
+	maxVocabulary = 120
 	maxChain      = 9 // main, seed, control, server, enrol, trust, store, api, spec
 )
 

@@ -73,7 +73,8 @@ type State struct {
 	// the floors of recipes that the machine has left or tried to leave
 	Floors map[string]images.Version `json:"floors,omitempty"`
 
-	Written int64 `json:"-"` // bytes of the target that this process has downloaded and unpacked; only in Updater.Status
+	// bytes of the target that this process has downloaded and unpacked; only in Updater.Status
+	Written int64 `json:"-"`
 }
 
 // Target is a release as the journal knows it.

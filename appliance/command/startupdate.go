@@ -48,7 +48,7 @@ func startUpdate() *cobra.Command {
 	c.MarkFlagsMutuallyExclusive("dry-run", "wait")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if want.Parallelism < 0 || want.Parallelism > api.MaxParallelism {
-			return usage(c, fmt.Errorf("--parallelism %d is not between 1 and %d", want.Parallelism, api.MaxParallelism))
+			return usage(c, fmt.Errorf("--parallelism must be between 1 and %d", api.MaxParallelism))
 		}
 		site, err := connect(c)
 		if err != nil {

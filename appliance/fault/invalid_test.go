@@ -21,7 +21,8 @@ func TestInvalidConfigurations(t *testing.T) {
 	find := func(keys []string, addresses map[string]string) (found []string) {
 		_, err := s.Update(t.Context(), func(tx *store.Tx) error {
 			store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab"})
-			store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: 1, Config: &spec.SiteConfig{AuthorizedKeys: keys}})
+			config := &spec.SiteConfig{AuthorizedKeys: keys}
+			store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: 1, Config: config})
 			for id, address := range addresses {
 				store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: id, Phase: api.InService})
 				store.Configs().PutAs(tx, id, &spec.Config{

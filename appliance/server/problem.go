@@ -66,7 +66,8 @@ func unrouted(mux *http.ServeMux) http.HandlerFunc {
 			}
 		}
 		if len(allowed) == 0 {
-			fail(w, api.NotFound.Errorf("cannot %s %s: no such route; /v1/openapi.json lists them", r.Method, r.URL.Path))
+			fail(w, api.NotFound.Errorf("cannot %s %s: no such route; /v1/openapi.json lists them",
+				r.Method, r.URL.Path))
 			return
 		}
 		methods := strings.Join(allowed, ", ")

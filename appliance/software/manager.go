@@ -171,8 +171,8 @@ func withdrawn(h *api.Host) store.Target {
 	return t
 }
 
-// record logs a change of an update's state. Once all hosts of its recipe run the release, new machines install it, too,
-// unless they get another recipe that hosts of the site still run.
+// record logs a change of an update's state. Once all hosts of its recipe run the release, new machines install it,
+// too, unless they get another recipe that hosts of the site still run.
 func (m *Manager) record(tx *store.Tx, before, after *api.Update) {
 	if before.State == after.State && before.PausedBy == after.PausedBy {
 		return

@@ -77,5 +77,7 @@ func currentIsLeftOut(tx *store.Tx, u *api.Update) bool {
 		return false
 	}
 	current := store.Releases().Get(tx, string(site.Current))
-	return current == nil || slices.ContainsFunc(u.LeftOut, func(h api.LeftOut) bool { return h.Recipe == current.Name })
+	return slices.ContainsFunc(u.LeftOut, func(h api.LeftOut) bool {
+		return current == nil || h.Recipe == current.Name
+	})
 }

@@ -78,7 +78,8 @@ func TestPlanByRecipe(t *testing.T) {
 			})
 		}
 		u, err := m.Start(t.Context(), store.Actor{}, &api.Update{
-			Release: api.Release{Version: c.version}, Only: strings.Fields(c.only), ChangeRecipe: c.change, DryRun: true,
+			Release: api.Release{Version: c.version}, Only: strings.Fields(c.only), ChangeRecipe: c.change,
+			DryRun: true,
 		})
 		got := fmt.Sprint(err)
 		if err == nil {
