@@ -18,6 +18,7 @@ import (
 
 const (
 	searching = 10 * time.Second // for the active controller
+	election  = 3 * time.Second  // after which a controller that names no active one may be isolated from the others
 
 	// The site is asked again which one that is after the first pause, which is doubled up to the second: an ordered
 	// handover takes a moment, an election longer, and all hosts ask.
@@ -99,7 +100,8 @@ func (w *way) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	var named []string // as active, since the last recess
 	next := shortRecess
-	limit := time.Now().Add(searching)
+	limit, isolated := time.Now().Add(searching), time.Now().Add(election)
+	untried := places[1:]
 	for again := false; ; again = true {
 		response, err := w.send(r, to, again)
 		var other *elsewhere
@@ -126,6 +128,8 @@ func (w *way) RoundTrip(r *http.Request) (*http.Response, error) {
 			return response, nil
 		case active != "" && !slices.Contains(named, active):
 			named, to = append(named, active), active
+		case active == "" && len(untried) > 0 && time.Now().After(isolated):
+			to, untried = untried[0], untried[1:]
 		case !pause(r.Context(), next):
 			return response, nil
 		default:

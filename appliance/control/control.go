@@ -82,6 +82,8 @@ type Config struct {
 	node     *ecdsa.PrivateKey           // of this controller as a host
 	boot     string                      // id of the machine's boot
 	watchdog *linux.Watchdog             // nil: none
+
+	listen func() (net.Listener, error) // for the API while Open waits for quorum; nil: nothing runs meanwhile
 }
 
 // Control is the control plane of a site in this process.
@@ -114,7 +116,7 @@ type Control struct {
 	beside   []func(context.Context) error
 }
 
-// Open opens the store and builds the managers and the server, in the order in which they depend on each other.
+// Open opens the store, for which one of several controllers needs quorum, and builds the managers and the server.
 func Open(ctx context.Context, config Config) (c *Control, err error) {
 	if config.Depot == "" {
 		config.Depot = filepath.Join(config.Dir, "depot")
@@ -139,7 +141,7 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 	if _, err = store.Exchange(config.Dir); err != nil {
 		return nil, err
 	}
-	if c.store, err = store.Open(ctx, config.store()); err != nil {
+	if c.store, err = config.openStore(ctx); err != nil {
 		return nil, err
 	}
 	if c.store.Leads() {
@@ -147,11 +149,20 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 	} else {
 		err = c.joined(ctx)
 	}
+	if err == nil {
+		err = c.assemble(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
+	return c, nil
+}
+
+// assemble builds the managers and the server on the store, in the order in which they depend on each other.
+func (c *Control) assemble(ctx context.Context) (err error) {
+	config := c.config
 	if c.depot, err = depot.Open(ctx, "oci:"+config.Depot, depot.Options{Create: true}); err != nil {
-		return nil, err
+		return err
 	}
 	c.releases = NewDepot(c.depot, config.Depot, config.Keys)
 	registry, err := depot.NewRegistry(config.Depot, depot.RegistryConfig{
@@ -164,7 +175,7 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 		Logger: config.Log,
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	c.roster = &roster{store: c.store, log: config.Log}
 	c.trust = trust.New(c.store, config.Authority)
@@ -223,7 +234,7 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 	c.messages = message.New(message.Config{Store: c.store, Allow: config.Allow, Log: config.Log})
 	c.listManagers()
 	c.server = c.newServer(registry, choice)
-	return c, nil
+	return nil
 }
 
 // listManagers gives each manager its pace.

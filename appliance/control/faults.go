@@ -28,7 +28,7 @@ func (c *Control) newFaults() *fault.Manager {
 func (c *Control) watchFaults() []manager {
 	c.Beside(c.messages.Run)
 	if c.config.place != nil {
-		c.local = append(c.local, c.watchQuorum())
+		c.local = append(c.local, c.watchQuorum(false))
 	}
 	return []manager{
 		{
@@ -42,8 +42,9 @@ func (c *Control) watchFaults() []manager {
 	}
 }
 
-// watchQuorum returns the round in which this controller notifies receivers that it has no quorum.
-func (c *Control) watchQuorum() manager {
+// watchQuorum returns the round in which this controller notifies receivers that it has no quorum. starting says
+// that it has had none yet.
+func (c *Control) watchQuorum(starting bool) manager {
 	var files message.Files
 	if dir, err := durable.Open(filepath.Join(c.config.Dir, "notifications"), 0o600); err == nil {
 		files = dir
@@ -51,6 +52,7 @@ func (c *Control) watchQuorum() manager {
 		c.config.Log.Warn("a restart may lose the notification that quorum is back", "error", err)
 	}
 	outage := c.messages.Outage(c.config.Self.Name, files)
+	outage.Starting = starting
 	ensure := func(ctx context.Context) error { return outage.Ensure(ctx, c.faults.Outage(time.Now())) }
 	return manager{name: "quorum notifications", ensure: ensure, every: lookEvery}
 }

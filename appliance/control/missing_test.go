@@ -58,20 +58,7 @@ func TestWhoIsMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	record := func(tx *store.Tx) error {
-		store.PerHost[api.Receiver]("receiver").PutAs(tx, "hook", &api.Receiver{
-			Schema: 1, Name: "hook", Type: api.Webhook, URL: hook, Delays: map[api.Severity]string{api.Critical: "0s"},
-		})
-		store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab", Operators: map[images.Digest]string{
-			trust.Fingerprint(key.Public()): "ann operator",
-		}})
-		for _, id := range []string{"a", "b"} {
-			store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: "controller-" + id, Personality: "controller"})
-		}
-		signIn(tx, trust.Fingerprint(key.Public()))
-		store.Hosts().Put(tx, &api.Host{
-			Schema: 1, ID: "w", Name: "worker", Personality: "worker", Phase: api.InService, LastSeen: tx.Now(),
-			Fingerprint: trust.Fingerprint(hostKey.Public()),
-		})
+		recordSurvivorSite(tx, key, hostKey, hook)
 		return nil
 	}
 	for _, member := range []*store.Store{s, other} {
@@ -120,6 +107,24 @@ func TestWhoIsMissing(t *testing.T) {
 	serveJournal(t, root, hostKey, url)
 	judgeSurvivor(t, ann, stranger)
 	judgeConsole(t, stranger)
+}
+
+// recordSurvivorSite stores a site with two controllers, the operator ann, the host w and a receiver without delays.
+func recordSurvivorSite(tx *store.Tx, key, hostKey *ecdsa.PrivateKey, hook string) {
+	store.PerHost[api.Receiver]("receiver").PutAs(tx, "hook", &api.Receiver{
+		Schema: 1, Name: "hook", Type: api.Webhook, URL: hook, Delays: map[api.Severity]string{api.Critical: "0s"},
+	})
+	store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab", Operators: map[images.Digest]string{
+		trust.Fingerprint(key.Public()): "ann operator",
+	}})
+	for _, id := range []string{"a", "b"} {
+		store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: "controller-" + id, Personality: "controller"})
+	}
+	signIn(tx, trust.Fingerprint(key.Public()))
+	store.Hosts().Put(tx, &api.Host{
+		Schema: 1, ID: "w", Name: "worker", Personality: "worker", Phase: api.InService, LastSeen: tx.Now(),
+		Fingerprint: trust.Fingerprint(hostKey.Public()),
+	})
 }
 
 // judgeMissing waits until an operator learns what is wrong, and checks that a stranger does not.

@@ -40,8 +40,8 @@ func webhook(t *testing.T) (url string, got <-chan api.Notification) {
 	return server.URL + "/hunter2", messages
 }
 
-// serveJournal runs the journal agent of host w until the test ends. Its journal has one line.
-func serveJournal(t *testing.T, root *trust.Authority, key *ecdsa.PrivateKey, url string) {
+// hostClient returns the client of host w.
+func hostClient(t *testing.T, root *trust.Authority, key *ecdsa.PrivateKey, url string) *client.Client {
 	chain, err := root.Node(key.Public(), "w", "worker", time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -57,8 +57,13 @@ func serveJournal(t *testing.T, root *trust.Authority, key *ecdsa.PrivateKey, ur
 	if err != nil {
 		t.Fatal(err)
 	}
+	return site
+}
+
+// serveJournal runs the journal agent of host w until the test ends. Its journal has one line.
+func serveJournal(t *testing.T, root *trust.Authority, key *ecdsa.PrivateKey, url string) {
 	agent := &journal.Agent{
-		Site: site, Log: slog.New(slog.DiscardHandler),
+		Site: hostClient(t, root, key, url), Log: slog.New(slog.DiscardHandler),
 		Start: func(context.Context, ...string) (io.ReadCloser, error) {
 			return io.NopCloser(strings.NewReader(`{"MESSAGE":"the fan stopped","PRIORITY":"3"}` + "\n")), nil
 		},

@@ -161,6 +161,7 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	due := filepath.Join(config.Dir, linux.FoundFile)
 	config.Addresses, config.Keys, config.Log, config.watchdog = ownAddresses(u.machine), u.keys, u.log, u.watchdog
 	config.existing, config.trial, config.full = !linux.Exists(due), u.onTrial(), u.room.short
+	config.listen = listen
 	config.ends = func(err error) {
 		u.status.tell(u.log, err)
 		if strings.Contains(err.Error(), unix.ENOSPC.Error()) {
@@ -220,10 +221,10 @@ func (u *Unit) serve(ctx context.Context) error {
 		control.Close()
 		return err
 	}
-	listener, err := net.Listen("tcp", ":"+Port)
+	listener, err := listen()
 	if err != nil {
 		control.Close()
-		return fmt.Errorf("cannot serve API: %w", err)
+		return err
 	}
 	gateway := newKubernetesGateway(control, u.log)
 	held, repaired := control.store.Held(), control.Repaired(ctx)

@@ -66,10 +66,13 @@ func (s *Server) refer(c *call) error {
 	if failure != nil || len(missing) == 0 {
 		return err
 	}
-	out := *p
-	out.Detail = "cannot change the site: no controller is active, for " +
+	out, action := *p, "change the site"
+	if c.request.URL.Path == "/v1/operator/ticket" {
+		action = "sign in to the console without quorum"
+	}
+	out.Detail = "cannot " + action + ": no controller is active, for " +
 		strings.Join(missing, " and ") + " cannot be reached"
 	out.Hint = "hosts go on as they are; switch on the controllers that are off, or check their network; " +
-		"roost site status, alarm list, host logs and support still work"
+		"roost site status, alarm list, host list, host logs and support still work, as do browsers that are signed in"
 	return &out
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -83,6 +84,8 @@ func (p *present) enter(c *call, w http.ResponseWriter, need access) (leave func
 func (s *Server) follow(ctx context.Context) {
 	var site *api.Site
 	var retired, urls []string
+	// Browsers need their certificate after a start without quorum, too.
+	ctx = s.config.Store.AllowStale(ctx, new(atomic.Bool))
 	err := s.config.Store.View(ctx, func(tx *store.Tx) error {
 		site, urls = store.Sites().Get(tx, "site"), ways(tx)
 		for _, authority := range trust.Retired(tx) {
@@ -92,7 +95,7 @@ func (s *Server) follow(ctx context.Context) {
 		s.floating.Store(new(floating(tx)))
 		return nil
 	})
-	if err != nil {
+	if err != nil || s.config.Store.Stale(ctx) { // hosts must not learn a stale list of controllers
 		return // asked again within a minute
 	}
 	notices := http.Header{}

@@ -157,7 +157,7 @@ func (s *Store) refreshEpoch(ctx context.Context) bool {
 // leader returns the id of the leader, or 0. A superseded member has none. In etcd a learner starts no election, and so
 // never notices that its leader is gone; here it does by its probes.
 func (s *Store) leader() types.ID {
-	if c := s.company; c != nil && (c.superseded.Load() || c.missed.Load() >= maxMissedProbes) {
+	if c := s.company; c != nil && (s.standby || c.superseded.Load() || c.missed.Load() >= maxMissedProbes) {
 		return 0
 	}
 	return s.etcd.Server.Leader()

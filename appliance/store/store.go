@@ -85,6 +85,10 @@ type Config struct {
 	// member has none
 	Unlock  func(keys map[string][]byte) ([]byte, error)
 	Witness bool // this member votes, and cannot read the records; see [Store.Yield]
+
+	// Standby runs while [Open] waits for the other voters, and returns when ctx ends. local is this member's copy: it
+	// behaves as a store without quorum, and is not to be closed. May be nil.
+	Standby func(ctx context.Context, local *Store)
 }
 
 // Store is an open store. It is safe for concurrent use.
@@ -105,6 +109,7 @@ type Store struct {
 	company *company // nil for one that has no peers
 	vault   *vault
 	witness bool
+	standby bool // it is what Config.Standby gets, and has no leader whatever the engine says
 
 	cleaning sync.Mutex // guards cleanAt
 	cleanAt  int64      // Whole of the locks for which this member was cleaned
@@ -177,10 +182,11 @@ func (s *Store) start(ctx context.Context, config Config) error {
 	}
 	opened.Store(true)
 	if joins {
-		err = s.arrive(ctx, &found, config.Peer, claim)
-	}
-	if err == nil {
-		err = s.ready(ctx)
+		if err = s.arrive(ctx, &found, config.Peer, claim); err == nil {
+			err = s.ready(ctx)
+		}
+	} else {
+		err = s.awaitQuorum(ctx, found, config)
 	}
 	if err == nil {
 		err = found.keep(config.Now(), s.etcd.Server.Cluster().ID().String(), s.etcd.Server.MemberID().String(), claim)

@@ -111,7 +111,7 @@ func (s *Site) AwaitVoters(ctx context.Context, want int, named ...string) error
 		// Components stay on one controller for good; releases only until they are fetched.
 		isRelease := func(single string) bool { return strings.HasPrefix(single, "release ") }
 		if voters != want || len(status.Store.Members) != want || status.Store.Fragile || len(missing) > 0 ||
-			slices.ContainsFunc(status.Single, isRelease) {
+			status.Stale || slices.ContainsFunc(status.Single, isRelease) {
 			return fmt.Errorf("%d members vote: %+v, single %q", voters, status.Store, status.Single)
 		}
 		return nil

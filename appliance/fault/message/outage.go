@@ -24,7 +24,9 @@ const (
 	outageQuiet   = 30 * time.Second
 	unstableQuiet = 15 * time.Minute
 
-	restartGrace = 10 * time.Minute // for a controller that Roost restarts, on a site that has no quorum without it
+	// How long the other controllers may take to boot: after a power failure, or when Roost restarts one on a site that
+	// has no quorum without it.
+	restartGrace = 10 * time.Minute
 )
 
 // Files is a directory on this controller; durable.Dir is one.
@@ -38,6 +40,10 @@ type Files interface {
 // A controller cannot know whether the others are off, or form a majority without it. So it reports this one alarm
 // only: its copy of the others may be stale. It sends no heartbeat either.
 type Outage struct {
+	// Starting is set while the controller has had no quorum since its start. The others may still boot, so a new alarm
+	// waits; one from before the start remains active.
+	Starting bool
+
 	manager    *Manager
 	controller string // name
 	files      Files  // nil: the state is in memory only
@@ -69,7 +75,7 @@ func (m *Manager) Outage(controller string, files Files) *Outage {
 // Ensure sends what is due, and waits for that. lost is the alarm about quorum; nil while this controller has quorum.
 func (o *Outage) Ensure(ctx context.Context, lost *api.Alarm) error {
 	unread := o.load()
-	if lost == nil && o.state.Alarm == nil {
+	if lost == nil && (o.state.Alarm == nil || o.Starting) {
 		return unread
 	}
 	var sends []func()
@@ -108,8 +114,8 @@ func (o *Outage) observe(tx *store.Tx, lost *api.Alarm) {
 	case lost != nil && active:
 		a.Quiet, o.back = time.Time{}, time.Time{}
 	case lost != nil:
-		planned := slices.ContainsFunc(store.Hosts().Scan(tx), fault.RestartsController)
-		if planned && tx.Now().Sub(lost.Raised) < restartGrace {
+		booting := o.Starting || slices.ContainsFunc(store.Hosts().Scan(tx), fault.RestartsController)
+		if booting && tx.Now().Sub(lost.Raised) < restartGrace {
 			return
 		}
 		for _, d := range o.state.Deliveries { // a receiver that missed the last end still has the alarm

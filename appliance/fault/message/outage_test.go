@@ -103,3 +103,25 @@ func TestOutageByRestart(t *testing.T) {
 		t.Errorf("the controller stays away, and the receiver gets %q", in.bodies)
 	}
 }
+
+// TestOutageAtStart: a site that boots wakes nobody, a controller that stays alone does. A further restart neither ends
+// the alarm nor raises it again.
+func TestOutageAtStart(t *testing.T) {
+	r, in, dir := newRig(t), newInbox(t, ""), files{}
+	r.add("in", api.Receiver{Type: api.Webhook, URL: in.URL})
+	run := func(starting, lost bool, d time.Duration, want ...string) {
+		t.Helper()
+		o := r.messages.Outage("c1", dir)
+		o.Starting = starting
+		r.outage(o, lost, d)
+		if got, _ := in.take(t); !slices.Equal(got, want) {
+			t.Errorf("the receiver gets %q, want %q", got, want)
+		}
+	}
+	run(true, true, 9*time.Minute)
+	run(false, false, time.Hour)
+	run(true, true, 11*time.Minute, raised)
+	run(true, false, time.Minute) // the alarm's own delay
+	run(true, true, 11*time.Minute)
+	run(false, false, time.Minute, cleared)
+}

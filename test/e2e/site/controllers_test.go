@@ -23,6 +23,8 @@ func TestControllers(t *testing.T) {
 	s.Step("a second one loses its power, too: the last one reports it", s.loseMajority)
 	s.Step("both come back, and follow", s.regainController)
 	s.Step("all lose their power at once, and come back", s.darkSite)
+	s.Step("all lose their power, and one controller boots: it reports what is wrong", s.bootAlone)
+	s.Step("the others boot: it becomes a full member", s.bootOthers)
 	s.Step("hand over in order", s.handOver)
 	s.Step("return to a backup: the other controllers join again", s.restoreControllers)
 	s.Step("update all, one controller at a time", s.updateControllers)
@@ -101,6 +103,50 @@ func (s *site) regainController(ctx context.Context) error {
 // darkSite takes the power from every machine: the controllers must find each other before any of them can serve.
 func (s *site) darkSite(ctx context.Context) error {
 	return s.powerCycle(ctx, "worker-0", "controller-0", "controller-1", "controller-2")
+}
+
+// bootAlone starts one controller of a site that is off. It answers from its own copy, and accepts no change.
+func (s *site) bootAlone(ctx context.Context) error {
+	for _, name := range []string{"worker-0", "controller-0", "controller-1", "controller-2"} {
+		if err := s.MachineOf(name).PowerOff(); err != nil {
+			return err
+		}
+	}
+	start := time.Now()
+	if err := s.MachineOf("controller-1").PowerOn(ctx); err != nil {
+		return err
+	}
+	lost := siteFault{kind: "quorum-lost", on: "site"}
+	if err := s.Eventually(ctx, func() error {
+		var list []api.Alarm
+		err := s.Query(ctx, &list, "alarm", "list")
+		if a := lost.isIn(list); a == nil || !strings.Contains(a.Text, "controller-0") {
+			return fmt.Errorf("the only controller reports %v: %w", list, err)
+		}
+		return err
+	}); err != nil {
+		return err
+	}
+	s.Figure("from the power of one controller to its alarm", e2e.Since(start))
+	if status, err := s.SiteStatus(ctx); err != nil || !status.Stale || len(status.Store.Members) != 3 {
+		return fmt.Errorf("without quorum the status is %+v: %w", status, err)
+	}
+	return errors.Join(
+		s.Eventually(ctx, func() error { return s.Roost(ctx, "host", "logs", "controller-1", "--lines", "3") }),
+		s.Refused(ctx, []string{"cannot change the site"}, "alarm", "raise", "leak", "water"),
+		s.Refused(ctx, []string{"cannot sign in", "roost site status"}, "console"),
+	)
+}
+
+func (s *site) bootOthers(ctx context.Context) error {
+	start := time.Now()
+	if err := s.MachineOf("worker-0").PowerOn(ctx); err != nil {
+		return err
+	}
+	if err := s.regainController(ctx); err != nil {
+		return err
+	}
+	return errors.Join(s.AwaitReport(ctx, "worker-0", start), s.AwaitReport(ctx, "controller-1", start))
 }
 
 func (s *site) powerCycle(ctx context.Context, names ...string) error {
