@@ -13,8 +13,11 @@ import (
 func (s *Site) CheckQuietStart(ctx context.Context) error {
 	failed, err := s.Exec(ctx, s.Controller,
 		"journalctl -b -u roostd.service | grep 'component failed to start' || true")
-	if err != nil || failed != "" {
-		return fmt.Errorf("the start counts as a failure: %s: %w", failed, err)
+	if err != nil {
+		return err
+	}
+	if failed != "" {
+		return fmt.Errorf("the start counts as a failure: %s", failed)
 	}
 	var alarms []api.Alarm
 	if err := s.AwaitAlarms(ctx, func(list []api.Alarm) bool { alarms = list; return true }); err != nil {

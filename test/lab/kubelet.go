@@ -8,21 +8,24 @@ import (
 	"strings"
 )
 
-// A kubelet that finds the cgroup of burstable pods at its start resets memory.low there, and exits if the file is
-// missing. When it creates the cgroup it only logs that error, and creating one that exists is harmless. No setting
-// avoids the reset (Kubernetes 1.37, qosContainerManagerImpl.Start). The kubelet takes a cgroup for absent if it
-// cannot read its list of controllers, so the list is covered with a socket, which nobody can open.
-const (
-	burstableControllers = "/sys/fs/cgroup/kubepods.slice/kubepods-burstable.slice/cgroup.controllers"
-	kubeletDropIn        = "[Service]\n" +
-		"ExecStartPre=-/bin/sh -c 'test ! -f " + burstableControllers +
-		" || mount --bind /run/systemd/inaccessible/sock " + burstableControllers + "'\n"
-)
+// A kubelet that finds the cgroups of its QoS classes at its start resets memory.low and cpu.weight there, and exits if
+// the files are missing. When it creates the cgroups it only logs that error, and creating one that exists is harmless.
+// No setting avoids the reset (Kubernetes 1.37, qosContainerManagerImpl.Start). The kubelet takes a cgroup for absent
+// if it cannot read its list of controllers, so the lists are covered with a socket, which nobody can open.
+func kubeletDropIn() string {
+	text := "[Service]\n"
+	for _, class := range []string{"burstable", "besteffort"} {
+		text += fmt.Sprintf("ExecStartPre=-/bin/sh -c 'test ! -f %s || mount --bind %s %[1]s'\n",
+			"/sys/fs/cgroup/kubepods.slice/kubepods-"+class+".slice/cgroup.controllers",
+			"/run/systemd/inaccessible/sock")
+	}
+	return text
+}
 
-// letKubeletRestart adds that drop-in to the kubelet of a container without the memory controller.
+// letKubeletRestart adds that drop-in to the kubelet of a container without the controller for memory or CPU.
 func (g *guest) letKubeletRestart() error {
-	controllers, err := os.ReadFile(g.in("sys/fs/cgroup/cgroup.controllers"))
-	if err == nil && slices.Contains(strings.Fields(string(controllers)), "memory") {
+	text, err := os.ReadFile(g.in("sys/fs/cgroup/cgroup.controllers"))
+	if have := strings.Fields(string(text)); slices.Contains(have, "memory") && slices.Contains(have, "cpu") {
 		return nil
 	}
 	dir := g.in("run/systemd/system/kubelet.service.d")
@@ -30,7 +33,7 @@ func (g *guest) letKubeletRestart() error {
 		err = os.MkdirAll(dir, 0o755)
 	}
 	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, "lab.conf"), []byte(kubeletDropIn), 0o644)
+		err = os.WriteFile(filepath.Join(dir, "lab.conf"), []byte(kubeletDropIn()), 0o644)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot adapt the kubelet to the container: %v", err)
