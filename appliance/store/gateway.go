@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3rpc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -47,6 +49,7 @@ func (s *Store) Serve(ctx context.Context, listener net.Listener, g Gateway) err
 		grpc.Creds(credentials.NewTLS(g.TLS)),
 		grpc.ChainUnaryInterceptor(s.unaryWithLeader, g.unary, unary, cipher.unary),
 		grpc.ChainStreamInterceptor(s.streamWithLeader, g.stream, cipher.stream),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second}), // as etcd does
 		grpc.MaxRecvMsgSize(int(engine.Cfg.MaxRequestBytesWithOverhead())),
 		grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return rpctypes.ErrGRPCPermissionDenied }),
 	)
