@@ -96,6 +96,9 @@ type crashing struct {
 
 func (m crashing) Restarts(context.Context, string) (int, error) { return m.restarts, nil }
 func (m crashing) UnitStarted(context.Context, string) (time.Time, error) {
+	if m.age == 0 { // between two processes
+		return time.Time{}, nil
+	}
 	return time.Now().Add(-m.age), nil
 }
 
@@ -103,7 +106,7 @@ func (m crashing) UnitStarted(context.Context, string) (time.Time, error) {
 func TestStable(t *testing.T) {
 	for m, loops := range map[crashing]bool{
 		{restarts: 1}: false, {restarts: 18}: true, {restarts: 18, age: time.Hour}: false,
-		{restarts: 18, age: -time.Hour}: false,
+		{restarts: 18, age: -time.Hour}: false, {restarts: 18, age: time.Second}: true,
 	} {
 		err := Stable(m, func() []string { return []string{"kubelet.service"} }).Check(t.Context())
 		if (err != nil) != loops || loops && !strings.Contains(err.Error(), "kubelet.service keeps failing") {

@@ -68,7 +68,8 @@ func Start(m Machine, root string, u Unit, states ...string) Step {
 	}
 }
 
-// A unit is in a crash loop if systemd has restarted it crashLoop times, and its process is younger than stableAfter.
+// A unit is in a crash loop if systemd has restarted it crashLoop times, and it has no process or one younger
+// than stableAfter.
 const (
 	crashLoop   = 3
 	stableAfter = 20 * time.Second
@@ -100,7 +101,7 @@ func CrashLoop(ctx context.Context, m Machine, unit string) error {
 		return nil
 	}
 	started, err := m.UnitStarted(ctx, unit)
-	if age := time.Since(started); err != nil || age < 0 || age >= stableAfter {
+	if age := time.Since(started); err != nil || !started.IsZero() && (age < 0 || age >= stableAfter) {
 		return nil
 	}
 	return fmt.Errorf("%s keeps failing and restarting; see 'roost host logs HOST --unit %[1]s'", unit)

@@ -333,7 +333,9 @@ func (b *bringUp) makeKeys(ctx context.Context) error {
 // start is the step that starts one of the units. A service that starts counts: steps after it wait for its answers.
 func (b *bringUp) start(name string) component.Step {
 	i := slices.IndexFunc(b.units(), func(u component.Unit) bool { return u.Name == name })
-	return component.Start(b.Machine, b.Root, b.units()[i], "active", "activating", "reloading")
+	step := component.Start(b.Machine, b.Root, b.units()[i], "active", "activating", "reloading")
+	step.Limit = 2 * time.Minute // systemd gives the old process 90 s to stop
+	return step
 }
 
 // The kubelet keeps the assignment of processors to pods in a state file, and does not start if the policy, the

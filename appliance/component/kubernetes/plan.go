@@ -286,6 +286,7 @@ func (p plan) apiserver() component.Unit {
 			"--client-ca-file=%d/" + clusterCA + ".crt",
 			"--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction", "--anonymous-auth=false",
 			"--allow-privileged=true", "--profiling=false",
+			"--shutdown-watch-termination-grace-period=2s", // otherwise open watches delay each stop by a minute
 			fmt.Sprintf("--etcd-servers=https://127.0.0.1:%d", StorePort), "--etcd-prefix=" +
 				strings.TrimSuffix(StorePrefix, "/"),
 			"--etcd-cafile=%d/" + storeCA + ".crt", "--etcd-certfile=%d/" + certToStore + ".crt",
