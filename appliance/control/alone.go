@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"roost/appliance/host"
 	"roost/appliance/linux"
 	"roost/appliance/quorum"
 	"roost/appliance/store"
@@ -81,6 +82,7 @@ func (u *Unit) alone(ctx context.Context, p *place) error {
 		Dir: dir, Name: p.Member, Peer: p.peer(dir), Trial: u.onTrial(), Log: u.log, Unlock: unlock(u.Identity.Node),
 	}
 	return config.Survive(ctx, func(tx *store.Tx) error {
+		tx.RaiseEpoch(host.HighestEpoch(linux.ReadOnly(filepath.Join(u.root, linux.IdentityDir))))
 		quorum.Restored(tx)
 		tx.Audit(store.Actor{Name: "console"}, "make controller the only one", "host/"+u.Identity.Assignment.Host, "")
 		return nil

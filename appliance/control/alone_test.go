@@ -54,6 +54,10 @@ func TestLastController(t *testing.T) {
 	confirm("lad\n", "nothing was changed")
 	p := confirm("lab\n", "<nil>")
 	loseSecond(t, places)
+	accepted := time.Now().AddDate(10, 0, 0).UnixMicro() // from a controller that went on alone under a wrong clock
+	if err := identity.Write("epoch.json", fmt.Appendln(nil, accepted)); err != nil {
+		t.Fatal(err)
+	}
 	if err := u.alone(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
@@ -70,6 +74,9 @@ func TestLastController(t *testing.T) {
 		return nil
 	}); err != nil {
 		t.Fatal(err)
+	}
+	if epoch, err := s.Epoch(t.Context()); err != nil || epoch <= accepted {
+		t.Errorf("epoch %d after this host accepted %d: %v", epoch, accepted, err)
 	}
 	if members := s.Members(t.Context()); len(members) != 1 {
 		t.Errorf("members %+v", members)

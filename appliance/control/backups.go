@@ -49,10 +49,8 @@ func (c *Config) adopt(ctx context.Context, restored, now *store.Store) error {
 	if err := software.Restored(ctx, restored, by); err != nil {
 		return err
 	}
-	if err := restored.RaiseEpoch(ctx, c.epoch); err != nil {
-		return err
-	}
 	_, err := restored.Update(ctx, func(tx *store.Tx) error {
+		tx.RaiseEpoch(c.epoch)
 		quorum.Restored(tx)
 		trust.Restored(tx)
 		enrol.Succeed(tx, c.Self, c.Config)

@@ -83,7 +83,7 @@ func (c *Control) Repaired(ctx context.Context) *api.Restoration {
 
 // lost tells operators for a day which changes such a restore lost.
 func lost(r *api.Restoration, now time.Time) error {
-	if r == nil || now.Sub(r.Time) > 24*time.Hour {
+	if r == nil || now.Sub(r.Time).Abs() > 24*time.Hour {
 		return nil
 	}
 	return fmt.Errorf(

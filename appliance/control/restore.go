@@ -24,9 +24,6 @@ func (c *Config) merge(
 	ctx context.Context, restored, current *store.Store, by store.Actor,
 ) (changes []api.RestoreChange, err error) {
 	active, err := current.Active(ctx)
-	if err == nil && active != nil {
-		err = restored.RaiseEpoch(ctx, active.Epoch)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -48,6 +45,9 @@ func (c *Config) merge(
 		}
 		first := c.Self.ID
 		_, err = restored.Update(ctx, func(tx *store.Tx) error {
+			if active != nil {
+				tx.RaiseEpoch(active.Epoch)
+			}
 			component.Merge(tx, now, quorum.Name)
 			changes = slices.Concat(hosts, releases, trust.Merge(tx, now, by), message.Merge(tx, now))
 			for _, h := range store.Hosts().Scan(tx) {

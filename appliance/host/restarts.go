@@ -201,5 +201,5 @@ func mayRestart(answer api.Stop, since, now time.Time, forced bool) (bool, strin
 		since.Add(waitLimit).UTC().Format("15:04 MST"),
 		strings.Join(answer.Wait, "; "),
 	)
-	return forced || !now.Before(since.Add(waitLimit)), why
+	return forced || now.Sub(since).Abs() >= waitLimit, why // a wrong clock may have dated it in the future
 }
