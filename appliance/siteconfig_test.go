@@ -96,6 +96,15 @@ fi`))
 	run(`ntp: ["10.0.0.8"]`, "host", "config", "worker-0", "--edit")
 	run(`"field": "dns"`, "host", "config", "worker-0", "--follow", "all", "-n", "-o", "json")
 	run("10.0.0.55", "host", "config", "worker-0")
+
+	// A plan names the services of components, and shows long lists item by item.
+	run("kubernetes: {}", "host", "config", "controller-0", "--file", file("on.yaml", "kubernetes: {}\n"))
+	long := strings.Repeat("x", 60)
+	off := file("off.yaml", "hosts: [10.0.0.1 a"+long+", 10.0.0.2 b"+long+"]\n")
+	out = run("stop kube-apiserver.service, which interrupts", "host", "config", "controller-0", "--file", off, "-n")
+	if !strings.Contains(out, `added "10.0.0.2 b`+long+`"`) {
+		t.Errorf("the second item is not in %s", out)
+	}
 }
 
 // TestNetworkTrialAgainstSite uses what a host needs of the real server to verify a network.

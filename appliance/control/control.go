@@ -274,7 +274,7 @@ func (c *Control) listManagers() {
 }
 
 func (c *Control) newConfigs() *config.Manager {
-	out := config.Config{Store: c.store, Founded: c.config.Config, Log: c.config.Log}
+	out := config.Config{Store: c.store, Founded: c.config.Config, Restarts: plannedRestarts, Log: c.config.Log}
 	if c.config.Self != nil {
 		out.Host = c.config.Self.ID
 	}

@@ -21,3 +21,15 @@ func componentRestarts(h *api.Host, before, after *spec.Config) []component.Rest
 		openstack.Restarts(h, before, after, storage),
 	)
 }
+
+// plannedRestarts returns [componentRestarts] as the plan of a configuration lists them.
+func plannedRestarts(h *api.Host, before, after *spec.Config) (list []api.ConfigRestart) {
+	for _, r := range componentRestarts(h, before, after) {
+		action := "restart"
+		if r.Stops {
+			action = "stop"
+		}
+		list = append(list, api.ConfigRestart{Unit: r.Unit, Action: action, Interrupts: r.Interrupts})
+	}
+	return list
+}
