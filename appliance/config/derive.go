@@ -216,7 +216,10 @@ func compare(path string, before, after document) (out []api.FieldChange) {
 		switch {
 		case both && ok:
 			out = append(out, compare(path+name+".", wasGroup, isGroup)...)
-		case !reflect.DeepEqual(was, is):
+		case reflect.DeepEqual(was, is):
+		case name == "password":
+			out = append(out, api.FieldChange{Field: path + name, Before: "(previous)", After: "(new)"})
+		default:
 			out = append(out, api.FieldChange{Field: path + name, Before: public(was), After: public(is)})
 		}
 	}

@@ -202,6 +202,18 @@ func TestChangesArePublic(t *testing.T) {
 	}
 }
 
+// TestChangedBackupPassword compares two targets that differ in their password, as the plan of a restore does.
+func TestChangedBackupPassword(t *testing.T) {
+	with := func(password string) document {
+		share := &spec.SMBShare{Server: "nas.example", Share: "backups", Username: "u", Password: password}
+		return toDocument(&spec.SiteConfig{Backup: &spec.BackupTarget{SMB: share}})
+	}
+	got, err := json.Marshal(changes(with("first"), with("second")))
+	if want := `[{"field":"backup.smb.password","before":"(previous)","after":"(new)"}]`; string(got) != want {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+}
+
 // FuzzPatch holds that the difference between two documents makes the one of the other.
 func FuzzPatch(f *testing.F) {
 	for _, seed := range []string{

@@ -182,7 +182,7 @@ func TestSitePlanWarnings(t *testing.T) {
 			t.Errorf("%q: %+v, %v; want %q", addresses, plan, err, want)
 		}
 	}
-	target := &spec.BackupTarget{Directory: "/var/backups"}
+	target := &spec.BackupTarget{Directory: "/var/lib/roost/control/outside"}
 	plan, err := o.PlanSite(t.Context(), &spec.SiteConfig{Backup: target})
 	if err != nil || len(plan.Changes) != 1 || plan.Changes[0].Field != "backup" {
 		t.Errorf("a backup target: %+v, %v", plan, err)
