@@ -9,8 +9,7 @@ import (
 // floor returns the rollback floor after a commit: the release's, yet never above the version to fall back to.
 func floor(s State) images.Version {
 	next := s.Target.Update.RollbackFloor
-	sameRecipe := s.From.Name == "" || s.From.Name == s.Target.Name
-	if sameRecipe && s.From.Version != "" && next.Compare(s.From.Version) > 0 {
+	if !s.changesRecipe() && s.From.Version != "" && next.Compare(s.From.Version) > 0 {
 		next = s.From.Version
 	}
 	return higher(next, s.Floor)

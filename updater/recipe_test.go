@@ -84,3 +84,44 @@ func TestDownloadIsProgress(t *testing.T) {
 		t.Errorf("%d bytes were counted, want the %d of the UKI", got, size)
 	}
 }
+
+// TestFloorAfterUnplannedReturn has the loader fall back to the previous recipe after a change was committed. The floor
+// of the recipe that it left must not apply to the one that runs.
+func TestFloorAfterUnplannedReturn(t *testing.T) {
+	m := start(t)
+	edit(func(r *images.Release) { r.Update.RollbackFloor = "2" })(m)
+	m.rename("2", "gateway")
+	if err := m.updater.ChangeRecipe(t.Context(), "2"); err != nil {
+		t.Fatal(err)
+	}
+	m.work(t)
+	want(t, m, "by gateway_2", "committed")
+	if err := m.esp.Remove("gateway_2.efi"); err != nil {
+		t.Fatal(err)
+	}
+	m.on(t, 0)
+	m.work(t)
+	want(t, m, "runs 1 by edge_1", "rolled-back")
+	if err := m.updater.Update(t.Context(), "1.1", false); err != nil {
+		t.Errorf("an update of the recipe that runs: %v", err)
+	}
+	if floor := m.updater.Status().Floors["gateway"]; floor != "2" {
+		t.Errorf("the floor of gateway is %q", floor)
+	}
+}
+
+// TestGatesOfNewRecipe fails a gate before and after a change of recipe. That of a unit failed before only because the
+// previous recipe lacks the unit, so it must pass. A gate that all recipes have need not.
+func TestGatesOfNewRecipe(t *testing.T) {
+	for gate, result := range map[string]string{"daemon": "rolled-back", "units": "committed"} {
+		m := start(t)
+		m.rename("2", "gateway")
+		m.behaviours["1"] = behaviour{failing: []string{gate}}
+		m.behaviours["2"] = m.behaviours["1"]
+		if err := m.updater.ChangeRecipe(t.Context(), "2"); err != nil {
+			t.Fatal(err)
+		}
+		m.work(t)
+		want(t, m, "phase "+result)
+	}
+}

@@ -60,6 +60,9 @@ func (s State) started(e Started) State {
 			return s
 		}
 		s.Left = &Evidence{Boot: s.Boot}
+		if s.changesRecipe() {
+			s = s.withFloorOf(s.Target.Name)
+		}
 	case Returned:
 		if onTarget && !onFrom { // given up while armed, and started all the same
 			return s.enter(RollingBack).stillThere(e)

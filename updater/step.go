@@ -29,6 +29,11 @@ func (r Request) changesRecipe() bool {
 	return r.Machine.Running.Name != "" && r.Release.Name != r.Machine.Running.Name
 }
 
+// changesRecipe reports whether the target is of another recipe than the release to fall back to.
+func (s State) changesRecipe() bool {
+	return s.From != nil && s.From.Name != "" && s.From.Name != s.Target.Name
+}
+
 // Rollback asks to leave the running version, or to give up the update that is under way.
 type Rollback struct{ Machine Machine }
 
@@ -315,11 +320,15 @@ func (s State) round(r Round) State {
 	return s.enter(RollingBack)
 }
 
-// failing returns the gates of the target that must hold and do not: all but those that did not hold before.
+// failing returns the gates of the target that must hold and do not: all but those that did not hold before. In a
+// change of recipe that is no excuse for a unit or a program, which the previous recipe may not have had.
 func (s State) failing(results []Result) []Result {
 	var failing []Result
 	for _, gate := range s.Target.Gates {
 		excused := slices.ContainsFunc(s.Before, func(r Result) bool { return r.Name == gate.Name && !r.Held })
+		if s.changesRecipe() && (gate.Kind == "unit" || gate.Kind == "program") {
+			excused = false
+		}
 		i := slices.IndexFunc(results, func(r Result) bool { return r.Name == gate.Name })
 		switch {
 		case excused || i >= 0 && results[i].Held:
