@@ -59,7 +59,7 @@ func (m *Manager) deposit(to folder, at time.Time, content *io.SectionReader) er
 		to.remove(temporary) // err has the cause
 		return err
 	}
-	if err := m.prune(to, append(names, m.remoteName(at))); err != nil { // the backup is there all the same
+	if err := m.prune(to, names, m.remoteName(at)); err != nil { // the backup is there all the same
 		m.config.Log.Warn("cannot delete old backups at the target", "error", err)
 	}
 	return nil
@@ -98,15 +98,22 @@ func verify(in folder, name string, content *io.SectionReader) error {
 
 // prune deletes expired backups. A file is this site's only if it has a name that the site gives and the site's
 // signature: sites may have the same name, and an operator may have renamed a copy to keep it.
-func (m *Manager) prune(in folder, names []string) error {
+//
+// Backups with a higher revision than the one that was just stored are left alone. They are of another history, such as
+// a test of a restore, and would displace all of this one.
+func (m *Manager) prune(in folder, names []string, stored string) error {
+	newest, err := m.inspect(in, stored)
+	if err != nil {
+		return err
+	}
 	var own []Copy
-	for _, name := range names {
+	for _, name := range append(names, stored) {
 		text := strings.TrimSuffix(strings.TrimPrefix(name, m.config.Authority.Site()+"-"), suffix)
 		at, err := time.Parse(stamp, text)
 		if err != nil || name != m.remoteName(at) {
 			continue
 		}
-		if b, err := m.inspect(in, name); err == nil {
+		if b, err := m.inspect(in, name); err == nil && b.Revision <= newest.Revision {
 			own = append(own, Copy{Path: name, Time: at, revision: b.Revision})
 		}
 	}

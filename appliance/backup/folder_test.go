@@ -87,6 +87,40 @@ func testSharedFolder(t *testing.T, target *spec.BackupTarget, dir string) {
 	}
 }
 
+// TestBackupsOfAnotherHistory has a target hold a full set of this site's backups with higher revisions, as a test of a
+// restore leaves them. They stay, and do not displace the backups of the site that runs.
+func TestBackupsOfAnotherHistory(t *testing.T) {
+	drill, dir := keep(t), mounted(t)
+	k := keep(t)
+	k.config.Authority = drill.config.Authority
+	drill.target = &spec.BackupTarget{Directory: dir}
+	k.target = drill.target
+	drill.change(t)
+	drill.fillRetention(t, day)
+	for n := range 3 {
+		k.round(t, day.Add(time.Duration(n+1)*time.Hour))
+	}
+	if names := fileNames(t, dir); len(names) != hourly+daily+3 {
+		t.Errorf("the target has %d files, want %d: %q", len(names), hourly+daily+3, names)
+	}
+}
+
+// TestTargetChangesAfterRestart changes the password when the process has not sent a backup yet.
+func TestTargetChangesAfterRestart(t *testing.T) {
+	k := keep(t)
+	share, _ := samba(t)
+	k.target = &spec.BackupTarget{SMB: &share}
+	k.round(t, day)
+	k.sender.target = nil
+	k.round(t, day)
+	wrong := share
+	wrong.Password = "mistyped"
+	k.target = &spec.BackupTarget{SMB: &wrong}
+	if status := k.round(t, day); !strings.Contains(status.TargetTrouble, "cannot log in") {
+		t.Errorf("%+v", status)
+	}
+}
+
 // lossy is a folder that drops the last byte of each write.
 type lossy struct{ directory }
 

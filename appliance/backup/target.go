@@ -21,7 +21,7 @@ const (
 
 // sender is what [Manager.Send] remembers of its last attempt.
 type sender struct {
-	target *spec.BackupTarget // nil: there was none since this process started
+	target *spec.BackupTarget // nil: none was seen since this process started
 	at     time.Time
 	failed bool
 
@@ -48,6 +48,8 @@ func (m *Manager) Send(ctx context.Context) {
 			m.sender.target, m.sender.at, m.sender.failed = target, m.config.Now(), err != nil
 		} else if m.sender.failed {
 			return
+		} else if found {
+			m.sender.target = target // to notice a change
 		}
 	}
 	if err != nil && ctx.Err() != nil { // no fault of the target: this controller is no longer active
