@@ -105,8 +105,11 @@ func (l *healths) smart(ctx context.Context, d disk) health {
 	}
 	report := l.query(ctx, d.Path, options...)
 	if report.Smartctl.ExitStatus == standbyStatus {
-		l.standby[d.id]++
-		return last
+		if !report.powerModeUnknown() {
+			l.standby[d.id]++
+			return last
+		}
+		report = l.query(ctx, d.Path)
 	}
 	delete(l.standby, d.id)
 	return report.health()

@@ -55,6 +55,19 @@ func TestHealth(t *testing.T) {
 		"the health of disk sda (S1) is unknown: smartctl failed: exit status 1")
 }
 
+// TestFailedCommandIsNoStandby has a disk fail all commands. smartctl then exits as it does for a disk in standby.
+func TestFailedCommandIsNoStandby(t *testing.T) {
+	h := newHost(t, map[string]string{"dev/sda": smartVerdict("S1", true)})
+	h.installSmartctl(cannedSmartctl)
+	h.setDisks(api.Disk{Path: "/dev/sda", Serial: "S1", Bus: "sata"})
+	l := &healths{probes: h.Probes}
+	h.want("it responds", h.after(0, l.find))
+	h.installSmartctl(`[[ $* == *--nocheck=* ]] || exit 2
+echo '{"smartctl": {"exit_status": 3, "messages": [{"string": "Device is in SLEEP mode, exit(3)"}]}}'; exit 3`)
+	h.want("it fails", h.after(healthInterval, l.find), "warning disk-health-unknown disk/S1: worker-0: "+
+		"the health of disk sda (S1) is unknown: smartctl failed: exit status 2")
+}
+
 // TestHealthUnknown checks which disks are expected to report their health, on a release without smartctl.
 func TestHealthUnknown(t *testing.T) {
 	h := newHost(t, map[string]string{"sys/block/mmcblk1/device/type": "SD"})

@@ -143,6 +143,17 @@ func (r *smartReport) health() health {
 	return h
 }
 
+// powerModeUnknown reports whether smartctl skipped a disk only because the query of its power mode failed. It calls
+// that SLEEP mode, but Linux wakes a disk from that for any command.
+func (r *smartReport) powerModeUnknown() bool {
+	for _, m := range r.Smartctl.Messages {
+		if strings.Contains(m.String, "in SLEEP mode") {
+			return true
+		}
+	}
+	return false
+}
+
 // problem returns why the report has no health data.
 func (r *smartReport) problem() string {
 	for _, m := range r.Smartctl.Messages {
