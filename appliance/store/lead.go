@@ -234,37 +234,20 @@ const leap = 1_000_000
 //
 // The backup may be older than an earlier restore, whose epoch it does not know. So the epoch is at least the time in
 // microseconds, which outruns all claims and fits a JSON number. Callers that know the former epoch also call
-// [Store.RaiseEpoch], because clocks can be wrong.
+// [Tx.RaiseEpoch], because clocks can be wrong.
 func (s *Store) Supersede(ctx context.Context) error {
-	err := s.setEpoch(ctx, func(epoch int64) int64 { return max(epoch+leap, s.now().UnixMicro()) })
-	if err != nil {
-		return err
-	}
-	return s.renewLog(ctx)
-}
-
-// RaiseEpoch makes the epoch of a restored store much higher than one that the site is known to have reached.
-func (s *Store) RaiseEpoch(ctx context.Context, reached int64) error {
-	return s.setEpoch(ctx, func(epoch int64) int64 { return max(epoch, reached+leap) })
-}
-
-func (s *Store) setEpoch(ctx context.Context, next func(epoch int64) int64) error {
 	active, _, err := s.readActive(ctx)
 	if err != nil {
 		return err
 	}
-	if active == nil {
-		active = &Active{}
+	reached := s.now().UnixMicro() - leap
+	if active != nil {
+		reached = max(reached, active.Epoch)
 	}
-	active.Epoch = next(active.Epoch)
-	value, err := json.Marshal(active)
-	if err == nil {
-		_, err = s.client.Put(ctx, activeKey, string(value))
-	}
-	if err != nil {
+	if _, err := s.Update(ctx, func(tx *Tx) error { tx.RaiseEpoch(reached); return nil }); err != nil {
 		return fmt.Errorf("cannot raise the epoch of the restored site: %w", err)
 	}
-	return nil
+	return s.renewLog(ctx)
 }
 
 // compareClaim forgets an epoch when the key shows that another controller has claimed the next.
