@@ -115,7 +115,7 @@ func TestRefusedOnTheCommandLine(t *testing.T) {
 		},
 		{
 			[]string{"host", "approve", "worker-0", "--personality", "king"},
-			[]string{`cannot use personality "king"`, "want one of"},
+			[]string{`invalid argument "king"`, "want controller, worker"},
 		},
 		{
 			[]string{"host", "approve", "worker-0", "--personality", "worker"},

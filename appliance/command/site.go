@@ -83,7 +83,11 @@ func Site() *cobra.Command {
 			if err != nil {
 				return usage(c, err) // it validates the flags
 			}
-			if problems := file.Config.Problems(); len(problems) > 0 {
+			checked := file.Config
+			if strings.HasPrefix(address, "127.") { // a site for trying the command on this computer has no NIC
+				checked.Interfaces = nil
+			}
+			if problems := checked.Problems(); len(problems) > 0 {
 				return usage(c, errors.New(strings.Join(problems, "\n")))
 			}
 			if replace {

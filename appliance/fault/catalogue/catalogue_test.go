@@ -35,7 +35,7 @@ func TestCatalogue(t *testing.T) {
 // TestPlainWords: whoever reads these texts may not know the field's abbreviations, nor anybody to call.
 func TestPlainWords(t *testing.T) {
 	abbreviation := regexp.MustCompile(`\b[A-Z][A-Z0-9]+\b`)
-	known := []string{"API", "DHCP", "IP", "MAC", "RAID", "S3", "SD", "UDP", "USB", "VLAN"}
+	known := []string{"API", "DHCP", "IP", "MAC", "RAID", "S3", "SD", "SSH", "UDP", "USB", "VLAN"}
 	for _, k := range All() {
 		texts := []string{k.Title, k.Means, k.Effect, k.Ends}
 		for _, step := range k.Remedy {
