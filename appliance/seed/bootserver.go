@@ -55,7 +55,7 @@ func (b *BootServer) Run(ctx context.Context) error {
 		return err
 	}
 	if seed.Restore != "" {
-		if err := isGone(ctx, seed.Site, seed.Restore); err != nil {
+		if err := isGone(ctx, seed.Site, seed.Restore, seed.Address); err != nil {
 			return err
 		}
 		if b.Log != nil {

@@ -72,7 +72,7 @@ func openBackup(
 	replacement := images.DigestOf(append(machine, b.Digest...)).Hex()
 	handover = func(w io.Writer, to crypto.PublicKey) error {
 		// hours may have passed since the first check
-		if err := isGone(ctx, config.Site, config.Restore); err != nil {
+		if err := isGone(ctx, config.Site, config.Restore, config.Address); err != nil {
 			return err
 		}
 		return b.Pass(w, key, root, to)
@@ -84,8 +84,8 @@ const answerLimit = 3 * time.Second
 
 // isGone returns an error while any controller of the site answers: a restore would make a second site. It tries the
 // addresses in the site file, in the backup at path, and in this user's context, which also has those of controllers
-// that joined after the backup.
-func isGone(ctx context.Context, site *trust.SiteFile, path string) error {
+// that joined after the backup. The seed itself answers at self, HOST:PORT, which may be a lost controller's address.
+func isGone(ctx context.Context, site *trust.SiteFile, path, self string) error {
 	roots, err := certificate.ParseChain([]byte(site.Root))
 	if err != nil || len(roots) != 1 {
 		return fmt.Errorf("cannot use root of site %s: want one PEM certificate", site.Name)
@@ -103,7 +103,7 @@ func isGone(ctx context.Context, site *trust.SiteFile, path string) error {
 	var probes sync.WaitGroup
 	for i, address := range urls {
 		probes.Go(func() {
-			if !answers(ctx, address, roots) {
+			if address == "https://"+self || !answers(ctx, address, roots) {
 				urls[i] = ""
 			}
 		})

@@ -47,10 +47,12 @@ func TestRestoreProbesEveryController(t *testing.T) {
 	}
 	root := newRoot()
 	stranger, second, joined := serve(newRoot()), serve(root), serve(root) // a stranger has the first one's address
+	seed := serve(root)                                                    // has that of another lost one
+	self := seed.Listener.Addr().String()
 	site := &trust.SiteFile{Name: "lab", Controller: stranger.URL, Root: root.RootPEM()}
 	file, err := os.Create(filepath.Join(t.TempDir(), "lab.backup"))
 	check(err)
-	manifest := &backup.Manifest{Site: "lab", Controllers: []string{stranger.URL, second.URL}}
+	manifest := &backup.Manifest{Site: "lab", Controllers: []string{stranger.URL, second.URL, seed.URL}}
 	check(backup.Write(file, manifest, root, nil, func(io.Writer, *backup.Manifest) error { return nil }))
 	check(file.Close())
 	path, err := client.ContextPath("lab")
@@ -58,10 +60,11 @@ func TestRestoreProbesEveryController(t *testing.T) {
 	own := &client.Context{Site: "lab", URL: stranger.URL, Controllers: []string{joined.URL}, Root: site.Root}
 	check(own.Save(path))
 	for _, running := range []*httptest.Server{second, joined} {
-		if err := isGone(t.Context(), site, file.Name()); err == nil || !strings.Contains(err.Error(), running.URL) {
+		err := isGone(t.Context(), site, file.Name(), self)
+		if err == nil || !strings.Contains(err.Error(), running.URL) {
 			t.Errorf("while %s runs: %v", running.URL, err)
 		}
 		running.Close()
 	}
-	check(isGone(t.Context(), site, file.Name()))
+	check(isGone(t.Context(), site, file.Name(), self))
 }
