@@ -46,7 +46,7 @@ type survivor struct {
 // One that votes goes on with its data. One that follows cannot: the engine ends without a vote. A new store is made of
 // its copy, and whoever watched the former one lists again.
 //
-// The only voter may have no data. It just forgets its learners, so that a backup may replace lost data.
+// The only voter may have no usable data. It then just forgets its learners, so that a backup may replace the data.
 func (c Config) Survive(ctx context.Context, settle func(tx *Tx) error) error {
 	v, err := c.survivor(ctx)
 	if err == nil {
@@ -55,7 +55,7 @@ func (c Config) Survive(ctx context.Context, settle func(tx *Tx) error) error {
 	switch {
 	case err != nil:
 	case v.only:
-		err = v.found.note(nil, nil)
+		err = v.dropLearners(ctx, settle)
 	case v.self.Learner:
 		err = v.restart(ctx, settle)
 	default:
@@ -207,6 +207,20 @@ func (v *survivor) refuses() error {
 		return api.Conflict.Errorf("most of the site's controllers answer, at %s", strings.Join(there, ", "))
 	case v.self.Learner && len(there) > 0:
 		return api.Conflict.Errorf("the controller at %s answers, and its data are newer", strings.Join(there, ", "))
+	}
+	return nil
+}
+
+// dropLearners gives up the learners of the only voter, and removes them if its data can be opened. One of them may
+// have continued the site meanwhile, so that hosts need a higher epoch.
+func (v *survivor) dropLearners(ctx context.Context, settle func(tx *Tx) error) error {
+	v.found.record.Learners = nil
+	if err := v.found.write(*v.found.record); err != nil || v.found.judge(false) != nil {
+		return err
+	}
+	v.config.Ends = func(err error) { panic(err) } // instead of an exit: startEngine reports it as damage
+	if err := v.force(ctx, settle); !errors.Is(err, ErrDamaged) {
+		return err
 	}
 	return nil
 }

@@ -2,10 +2,13 @@ package store
 
 import (
 	"errors"
+	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"roost/appliance/api"
@@ -189,6 +192,72 @@ func TestSupersededVoterRejoins(t *testing.T) {
 	defer rejoined.Close()
 	if n := hosts(t, rejoined); n != 3 {
 		t.Errorf("%d hosts, want 3", n)
+	}
+}
+
+// TestPeerWithoutEpoch puts a release that reports no epoch, with another cluster, in the place of the learner. The
+// voter leaves only if that cluster can be the later one.
+func TestPeerWithoutEpoch(t *testing.T) {
+	t.Parallel()
+	voter, learner := voterAndLearner(t, newVotes(t))
+	port, err := learner.Peer.listen()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer port.close()
+	var members atomic.Value
+	members.Store(`[{"id":1,"name":"a"},{"id":2,"name":"b"}]`)
+	port.server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/members" {
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
+		w.Header().Set(clusterHeader, "7")
+		fmt.Fprint(w, members.Load())
+	})
+	go port.server.Serve(port.listener)
+	s := mustOpen(t, voter)
+	defer s.Close()
+	put(t, s, "y")
+	members.Store(`[{"id":2,"name":"b"}]`)
+	if err := <-s.Failed(); !errors.Is(err, ErrLeft) {
+		t.Errorf("beside a successor: %v", err)
+	}
+}
+
+// TestOnlyVoterGoesOnAlone loses the learner for good, after it has continued the site while the voter was off. Hosts
+// obey the voter only if its epoch is raised.
+func TestOnlyVoterGoesOnAlone(t *testing.T) {
+	t.Parallel()
+	voter, _ := voterAndLearner(t, newVotes(t))
+	alone(t, voter, 1, 1).Close()
+}
+
+// TestDamagedVoterGivesUpLearner damages the log of the only voter. It leaves the data to its learner until an
+// operator gives that up.
+func TestDamagedVoterGivesUpLearner(t *testing.T) {
+	t.Parallel()
+	voter, _ := voterAndLearner(t, newVotes(t))
+	logs, err := filepath.Glob(filepath.Join(voter.Dir, dataDir, "member/wal/*.wal"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	log, err := os.OpenFile(logs[0], os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	if _, err := log.WriteAt([]byte("damaged in the middle"), 400); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrLeft) {
+		t.Errorf("beside the learner: %v", err)
+	}
+	if err := voter.Survive(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrDamaged) {
+		t.Errorf("without the learner: %v", err)
 	}
 }
 

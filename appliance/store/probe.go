@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -30,6 +31,8 @@ type peerStatus struct {
 	cluster string // id
 	epoch   int64  // -1: the peer runs a release that does not report it
 	key     string // fingerprint
+
+	members []membership.Member // of its cluster; none unless allowed
 }
 
 // probe requests the status of a peer port.
@@ -55,7 +58,10 @@ func (c *company) probe(ctx context.Context, peerURL string, timeout time.Durati
 	if out.epoch, err = strconv.ParseInt(response.Header.Get(epochHeader), 10, 64); err != nil {
 		out.epoch = -1
 	}
-	_, err = io.Copy(io.Discard, response.Body)
+	body, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
+	if err == nil && out.allowed {
+		err = json.Unmarshal(body, &out.members)
+	}
 	return out, err
 }
 
@@ -86,10 +92,14 @@ func (c *company) runs(ctx context.Context, peerURL string) (status peerStatus, 
 }
 
 // supersedes reports whether a member has continued the site in another cluster, as it does after [Config.Survive] or a
-// restore. Both raise the epoch, so a release that reports none is believed.
-func (p peerStatus) supersedes(m *membership.Member, cluster string, epoch int64) bool {
-	key := publishedKey(m)
-	return p.cluster != "" && p.cluster != cluster && (key == "" || key == p.key) && (p.epoch > epoch || p.epoch < 0)
+// restore. Both raise the epoch. A release that reports none is believed, unless its cluster has a member called self:
+// then that is an earlier cluster of the site, as on a machine that was put back from an image.
+func (p peerStatus) supersedes(m *membership.Member, self, cluster string, epoch int64) bool {
+	if key := publishedKey(m); p.cluster == "" || p.cluster == cluster || key != "" && key != p.key {
+		return false
+	}
+	earlier := slices.ContainsFunc(p.members, func(other membership.Member) bool { return other.Name == self })
+	return p.epoch > epoch || p.epoch < 0 && !earlier
 }
 
 // checkPeers probes the other members. It returns [ErrLeft], now and at every later start, if one of them has continued
@@ -100,7 +110,7 @@ func (s *Store) checkPeers(ctx context.Context, found look, timeout time.Duratio
 	if !s.refreshEpoch(ctx) {
 		return nil // the next check may read it
 	}
-	members := server.Cluster().Members()
+	cluster, members := server.Cluster().ID().String(), server.Cluster().Members()
 	learner := slices.ContainsFunc(members, func(m *membership.Member) bool {
 		return m.ID == server.MemberID() && m.IsLearner
 	})
@@ -113,7 +123,7 @@ func (s *Store) checkPeers(ctx context.Context, found look, timeout time.Duratio
 		}
 		wait.Go(func() {
 			status, err := c.probe(ctx, m.PeerURLs[0], timeout)
-			if err == nil && status.supersedes(m, server.Cluster().ID().String(), c.port.epoch.Load()) {
+			if err == nil && status.supersedes(m, server.Cfg.Name, cluster, c.port.epoch.Load()) {
 				successors <- m.PeerURLs[0]
 			}
 			if err != nil && learner && m.ID == server.Leader() {

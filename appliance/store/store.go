@@ -46,6 +46,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+	"go.etcd.io/etcd/server/v3/storage/wal"
 )
 
 const (
@@ -236,14 +237,17 @@ func (s *Store) startMember(found look, config Config, engine *embed.Config) (er
 	return nil
 }
 
-// startEngine starts the engine. It panics where data are damaged: that is an error like any other here.
+// startEngine starts the engine. It mostly panics where data are damaged: that is an error like any other here.
 func startEngine(config *embed.Config) (engine *embed.Etcd, err error) {
 	defer func() {
 		if trouble := recover(); trouble != nil {
 			engine, err = nil, fmt.Errorf("%w: %v", ErrDamaged, trouble)
 		}
 	}()
-	return embed.StartEtcd(config)
+	if engine, err = embed.StartEtcd(config); errors.Is(err, wal.ErrCRCMismatch) {
+		err = fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return engine, err
 }
 
 // Held reports whether the store is kept as the release before has it, for a trial. Once that is over, the store is to
