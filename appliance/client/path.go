@@ -72,3 +72,13 @@ func (c *Client) Peers(ctx context.Context) (peers []netip.AddrPort, err error) 
 	}
 	return peers, err
 }
+
+// ControllerAddresses returns the addresses of the controllers that the client knows.
+func (c *Client) ControllerAddresses() (addresses []netip.Addr) {
+	for _, text := range c.controllers.places() {
+		if endpoint, err := netip.ParseAddrPort(text); err == nil {
+			addresses = append(addresses, endpoint.Addr())
+		}
+	}
+	return addresses
+}

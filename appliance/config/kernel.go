@@ -47,6 +47,10 @@ func (k *Kernel) NICs() (nics []NIC, err error) {
 	if err != nil {
 		return nil, err
 	}
+	addresses, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	if err != nil {
+		return nil, err
+	}
 	for _, link := range links {
 		a := link.Attrs()
 		if a.EncapType != "ether" || link.Type() != "device" && (!k.Contained || link.Type() != "veth") {
@@ -54,10 +58,23 @@ func (k *Kernel) NICs() (nics []NIC, err error) {
 		}
 		nics = append(nics, NIC{
 			Index: a.Index, MAC: cmp.Or(a.PermHWAddr.String(), a.HardwareAddr.String()), MTU: a.MTU,
-			Carrier: a.RawFlags&unix.IFF_LOWER_UP != 0,
+			Carrier: a.RawFlags&unix.IFF_LOWER_UP != 0, Port: a.MasterIndex != 0,
+			Site: k.siteSubnets(addresses, a.Index),
 		})
 	}
 	return nics, nil
+}
+
+// siteSubnets returns the subnets of a link that contain a controller.
+func (k *Kernel) siteSubnets(addresses []netlink.Addr, link int) (subnets []netip.Prefix) {
+	controllers := k.Site.ControllerAddresses()
+	for _, a := range addresses {
+		subnet, err := netip.ParsePrefix(a.IPNet.String())
+		if err == nil && a.LinkIndex == link && slices.ContainsFunc(controllers, subnet.Contains) {
+			subnets = append(subnets, subnet)
+		}
+	}
+	return subnets
 }
 
 // SetMTU implements [Network].
@@ -93,8 +110,7 @@ func (k *Kernel) Verify(ctx context.Context, former, next *spec.Config, peers []
 	group, limited := errgroup.WithContext(limited)
 	group.SetLimit(parallel)
 	for _, i := range next.Interfaces {
-		if gateway, err := netip.ParseAddr(i.Gateway); err == nil && k.Controller &&
-			!reflect.DeepEqual(interfaceOf(former, i.MAC), &i) {
+		if gateway, err := netip.ParseAddr(i.Gateway); err == nil && k.Controller && reroutes(former, i) {
 			group.Go(func() error { return checkGateway(limited, gateway) })
 		}
 	}
@@ -125,6 +141,13 @@ func (k *Kernel) Verify(ctx context.Context, former, next *spec.Config, peers []
 		return errors.New("no other host of the site was reachable")
 	}
 	return ctx.Err()
+}
+
+// reroutes reports whether an interface has another gateway or other addresses than before. Otherwise a gateway that
+// does not answer, as on an isolated site, says nothing about the change.
+func reroutes(former *spec.Config, i spec.Interface) bool {
+	old := interfaceOf(former, i.MAC)
+	return old == nil || old.Gateway != i.Gateway || old.DHCP != i.DHCP || !slices.Equal(old.Addresses, i.Addresses)
 }
 
 // mtusDiffer reports whether a sets an MTU that b does not.

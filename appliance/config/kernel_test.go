@@ -204,8 +204,25 @@ func TestVerifyOnActiveController(t *testing.T) {
 	verify("and the switch", "")
 	next.Interfaces[0].Gateway = "10.77.0.1"
 	verify("a wrong gateway", "gateway 10.77.0.1 does not answer")
+	former.Interfaces[0].Gateway = "10.77.0.1"
+	verify("the same gateway as before", "")
 	next.Interfaces[0].Gateway, peers = "", []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:22")}
 	verify("no route to the peer", "no other host")
+}
+
+// TestNICs finds the NIC in the controller's subnet, and the port of a bridge.
+func TestNICs(t *testing.T) {
+	w := wire(t)
+	if w == nil {
+		return
+	}
+	w.ip("address add 10.77.0.3/24 dev eth0", "address add 10.78.0.3/24 dev eth0", "link add br0 type bridge",
+		"link add eth1 master br0 type veth peer name end netns switch")
+	nics, err := (&Kernel{Site: w.controller("peer", "10.77.0.2"), Contained: true}).NICs()
+	if err != nil || len(nics) != 2 || fmt.Sprint(nics[0].Site, nics[1].Site) != "[10.77.0.3/24] []" ||
+		nics[0].Port || !nics[1].Port {
+		t.Errorf("%+v, %v", nics, err)
+	}
 }
 
 // networkd returns an agent that applies configurations with the real systemd-networkd.

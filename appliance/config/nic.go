@@ -32,6 +32,8 @@ type NIC struct {
 	MAC     string // the permanent one
 	MTU     int
 	Carrier bool
+	Port    bool           // of a bridge or a bond
+	Site    []netip.Prefix // the subnets of its addresses that contain a controller
 }
 
 // nics returns nil if they are unknown.
@@ -150,18 +152,45 @@ func missing(c *spec.Config, nics []NIC) []spec.Interface {
 	})
 }
 
-// spare returns the NICs that a configuration does not name.
+// spare returns the NICs that have no use. The host must have no address in a network of virtual machines.
 func spare(c *spec.Config, nics []NIC) []NIC {
-	return slices.DeleteFunc(slices.Clone(nics), func(nic NIC) bool { return interfaceOf(c, nic.MAC) != nil })
+	physical := map[string]bool{}
+	if c.OpenStack != nil {
+		for _, mac := range c.OpenStack.Physical {
+			physical[canonicalMAC(mac)] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(nics), func(nic NIC) bool {
+		return nic.Port || physical[nic.MAC] || interfaceOf(c, nic.MAC) != nil
+	})
 }
 
-// withFallback returns the configuration for a machine that is missing a NIC; nil if it has all. Every spare NIC uses
-// DHCP. Where one NIC is missing and one spare has a carrier, that one also gets the static addresses: a controller
-// must have its address, and may itself be the only DHCP server. It takes none that another machine answers for,
-// because the disk may be a copy of one that still runs.
+// onSiteNetwork reports whether a configured NIC is connected to a subnet of the controllers, in which no missing
+// interface has an address. A silent site is then not the fault of the missing ones.
+func onSiteNetwork(c *spec.Config, nics []NIC, gone []spec.Interface) (connected bool) {
+	for _, nic := range nics {
+		if !nic.Carrier || interfaceOf(c, nic.MAC) == nil {
+			continue
+		}
+		for _, subnet := range nic.Site {
+			for _, i := range gone {
+				if slices.ContainsFunc(i.Prefixes(), subnet.Overlaps) {
+					return false
+				}
+			}
+			connected = true
+		}
+	}
+	return connected
+}
+
+// withFallback returns the configuration for a machine that is missing a NIC; nil if it needs none. Every spare NIC
+// uses DHCP. Where one NIC is missing and one spare has a carrier, that one also gets the static addresses: a
+// controller must have its address, and may itself be the only DHCP server. It takes none that another machine answers
+// for, because the disk may be a copy of one that still runs.
 func withFallback(c *spec.Config, nics []NIC) *spec.Config {
 	gone, spares := missing(c, nics), spare(c, nics)
-	if len(gone) == 0 || len(nics) == 0 {
+	if len(gone) == 0 || len(nics) == 0 || onSiteNetwork(c, nics, gone) {
 		return nil
 	}
 	connected := slices.DeleteFunc(slices.Clone(spares), func(nic NIC) bool { return !nic.Carrier })
@@ -172,7 +201,7 @@ func withFallback(c *spec.Config, nics []NIC) *spec.Config {
 		if out.Provisioning != "" && canonicalMAC(out.Provisioning) == canonicalMAC(i.MAC) {
 			out.Provisioning = connected[0].MAC
 		}
-		i.MAC, i.DHCP = connected[0].MAC, true
+		i.MAC, i.DHCP, i.Tentative = connected[0].MAC, true, true
 	}
 	for _, nic := range spares {
 		if interfaceOf(&out, nic.MAC) == nil {

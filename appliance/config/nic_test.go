@@ -145,3 +145,48 @@ func TestMissingNIC(t *testing.T) {
 		}
 	})
 }
+
+// TestNeedlessFallback leaves the other NICs alone while the site is down, unless the missing one may lead there.
+func TestNeedlessFallback(t *testing.T) {
+	for address, want := range map[string]bool{"10.9.0.2/24": false, "10.0.0.3/24": true} {
+		synctest.Test(t, func(t *testing.T) {
+			m := &machine{t: t, state: memory{}, nics: []NIC{
+				{MAC: "52:54:00:00:00:01", Carrier: true, Site: []netip.Prefix{netip.MustParsePrefix("10.0.0.2/24")}},
+				{MAC: "52:54:00:00:00:08", Carrier: true},
+			}}
+			m.start()
+			c := &spec.Config{
+				Revision: 1, Hostname: "w", Interfaces: append(static(1, "10.0.0.2/24"), static(2, address)...),
+			}
+			m.order(t, c)
+			if m.run(time.Minute, false); (m.has != c) != want || len(m.alarms) != 1 {
+				t.Errorf("without the NIC of %s it has %+v and alarms %+v", address, m.has.Interfaces, m.alarms)
+			}
+		})
+	}
+}
+
+// TestFallbackSparesNICsInUse takes neither the NIC of a physical network of OpenStack nor the port of a bridge.
+func TestFallbackSparesNICsInUse(t *testing.T) {
+	c := &spec.Config{Hostname: "w", Interfaces: static(1, "10.0.0.2/24")}
+	c.OpenStack = &spec.OpenStack{Physical: map[string]string{"public": "52:54:00:00:00:0A"}}
+	got := withFallback(c, []NIC{
+		{MAC: "52:54:00:00:00:0a", Carrier: true}, {MAC: "52:54:00:00:00:07", Carrier: true, Port: true},
+		{MAC: "52:54:00:00:00:08", Carrier: true},
+	})
+	if i := got.Interfaces; got.Validate() != nil || len(i) != 1 || i[0].MAC != "52:54:00:00:00:08" {
+		t.Errorf("%+v: %v", i, got.Validate())
+	}
+}
+
+// TestOnlyStandInYields keeps a configured address when another machine claims it, also beside DHCP.
+func TestOnlyStandInYields(t *testing.T) {
+	c := &spec.Config{Interfaces: static(1, "10.0.0.2/24")}
+	c.Interfaces[0].DHCP = true
+	standIn := withFallback(c, []NIC{{MAC: "52:54:00:00:00:08", Carrier: true}})
+	for c, want := range map[*spec.Config]bool{c: false, standIn: true} {
+		if text := network(&c.Interfaces[0], nil); strings.Contains(text, "DuplicateAddressDetection") != want {
+			t.Errorf("want detection of duplicates to be %v:\n%s", want, text)
+		}
+	}
+}

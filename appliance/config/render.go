@@ -110,7 +110,7 @@ func network(i *spec.Interface, siteAddresses []string) string {
 	}
 	var sections string // that follow [Network]
 	for _, a := range i.Addresses {
-		if i.DHCP { // it stays reachable if another machine has the address; see withFallback
+		if i.Tentative {
 			sections += fmt.Sprintf("\n[Address]\nAddress=%s\nDuplicateAddressDetection=both\n", a)
 		} else {
 			fmt.Fprintf(&b, "Address=%s\n", a)

@@ -44,6 +44,9 @@ type Interface struct {
 
 	// the addresses may be among those that the site hands out: it keeps them for this interface
 	Kept bool `json:"kept,omitempty"`
+
+	// Tentative gives up an address that another machine answers for. A host sets it for the stand-in of a missing NIC.
+	Tentative bool `json:"-"`
 }
 
 // Validate checks that a configuration can be applied: for the operator before anything is written, for the site before
