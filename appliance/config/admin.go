@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"strings"
 
 	"roost/appliance/api"
@@ -8,15 +9,16 @@ import (
 	"roost/appliance/store"
 )
 
-// requireAdmin refuses a change of Kubernetes by which an operator could get the rights of its admins.
-func requireAdmin(tx *store.Tx, by store.Actor, have, next *spec.Kubernetes) error {
-	setting, site := have.AdminOnly(next), store.Sites().Get(tx, "site")
+// requireAdmin refuses a change of components by which an operator could get the rights of an admin.
+func requireAdmin(tx *store.Tx, by store.Actor, have, next spec.Components) error {
+	setting := cmp.Or(have.Kubernetes.AdminOnly(next.Kubernetes), have.OpenStack.AdminOnly(next.OpenStack))
+	site := store.Sites().Get(tx, "site")
 	if setting == "" || site == nil {
 		return nil
 	}
 	for _, entry := range site.Operators {
 		if name, role, _ := strings.Cut(entry, " "); by.Name == "operator/"+name && role != "admin" {
-			return api.Denied.Errorf("cannot change %s with the role %s: it can give control of the cluster and its "+
+			return api.Denied.Errorf("cannot change %s with the role %s: it can give control of the site's "+
 				"hosts; ask an admin", setting, role)
 		}
 	}

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"encoding/json"
+	"fmt"
 	"testing"
 
 	"roost/appliance/api"
@@ -23,6 +25,9 @@ func TestAdminOnly(t *testing.T) {
 		"privileged": {PodSecurity: spec.Privileged}, "unset": {}, "removed": nil,
 		"issuer": {PodSecurity: spec.Baseline, OIDC: &spec.OIDC{Issuer: "https://login.example", Client: "c"}},
 		"mirror": {PodSecurity: spec.Baseline, Registries: []spec.Registry{{Name: "*", Mirrors: []string{"m.test"}}}},
+		"tokens in the journal": {
+			PodSecurity: spec.Baseline, Audit: &spec.ClusterAudit{Rules: []spec.AuditRule{{Level: "RequestResponse"}}},
+		},
 	} {
 		site := &spec.SiteConfig{Components: spec.Components{Kubernetes: k}}
 		if _, err := o.ChangeSite(t.Context(), bob, site); !api.Denied.In(err) {
@@ -36,6 +41,7 @@ func TestAdminOnly(t *testing.T) {
 	}
 	k := &spec.Kubernetes{
 		PodSecurity: spec.Baseline, Registries: []spec.Registry{{Name: "r.example", Username: "u", Password: "p"}},
+		Audit: &spec.ClusterAudit{Rules: []spec.AuditRule{{Level: "Metadata"}}},
 	}
 	site := &spec.SiteConfig{Components: spec.Components{Kubernetes: k}}
 	if _, err := o.ChangeSite(t.Context(), bob, site); err != nil {
@@ -43,5 +49,48 @@ func TestAdminOnly(t *testing.T) {
 	}
 	if _, err := o.change(func(c *spec.SiteConfig) { c.Kubernetes.PodSecurity = spec.Privileged }); err != nil {
 		t.Errorf("as an admin: %v", err)
+	}
+}
+
+// TestAdminOnlyOnHost does not let an operator drop a controller's own level by removing Kubernetes from the site.
+func TestAdminOnlyOnHost(t *testing.T) {
+	o := newTown(t, map[string]*spec.Config{"c": {Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}})
+	o.update(func(tx *store.Tx) {
+		store.SetOperators(tx, map[images.Digest]string{"a": "ann admin", "b": "bob operator"})
+	})
+	if _, err := o.change(func(c *spec.SiteConfig) { c.NTP = servers("time.example") }); err != nil {
+		t.Fatal(err)
+	}
+	enforced := o.changed("c", func(c *spec.Config) { c.Kubernetes.PodSecurity = spec.Baseline })
+	if _, err := o.Change(t.Context(), ann, "c", enforced); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := o.ChangeSite(t.Context(), store.Actor{Name: "operator/bob"}, &spec.SiteConfig{}); !api.Denied.In(err) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// TestImageFromFile does not let an operator publish a file of the controller as an image.
+func TestImageFromFile(t *testing.T) {
+	o := newTown(t, map[string]*spec.Config{"c": {}})
+	o.update(func(tx *store.Tx) {
+		store.SetOperators(tx, map[images.Digest]string{"a": "ann admin", "b": "bob operator"})
+	})
+	for n, step := range []struct {
+		by, url string
+		denied  bool
+	}{
+		{"bob", "file:///srv/a", true}, {"bob", "https://images.example/a", false}, {"ann", "file:///srv/a", false},
+		{"bob", "file:///srv/a", false}, {"bob", "FILE:/srv/b", true},
+	} {
+		site := &spec.SiteConfig{}
+		text := fmt.Sprintf(`{"openstack": {"images": {"a": {"url": %q, "sha256": "%064d"}}}}`, step.url, n)
+		if err := json.Unmarshal([]byte(text), site); err != nil {
+			t.Fatal(err)
+		}
+		_, err := o.ChangeSite(t.Context(), store.Actor{Name: "operator/" + step.by}, site)
+		if api.Denied.In(err) != step.denied || !step.denied && err != nil {
+			t.Errorf("%+v: %v", step, err)
+		}
 	}
 }

@@ -177,7 +177,7 @@ func (m *Manager) change(ctx context.Context, by store.Actor, host string, want 
 		if err != nil || same(next, have) {
 			return err
 		}
-		if err := requireAdmin(tx, by, have.Kubernetes, next.Kubernetes); err != nil {
+		if err := requireAdmin(tx, by, have.Components, next.Components); err != nil {
 			return err
 		}
 		store.Configs().PutAs(tx, h.ID, next)

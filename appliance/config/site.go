@@ -153,8 +153,15 @@ func (m *Manager) write(ctx context.Context, by store.Actor, note string, want s
 		if err != nil || same(next, have.Config) {
 			return err
 		}
-		if err := requireAdmin(tx, by, have.Config.Kubernetes, next.Kubernetes); err != nil {
+		if err := requireAdmin(tx, by, have.Config.Components, next.Components); err != nil {
 			return err
+		}
+		if have.Config.Kubernetes != nil && next.Kubernetes == nil { // hosts lose their own settings, too
+			for _, c := range store.Configs().List(tx) {
+				if err := requireAdmin(tx, by, c.Components, spec.Components{}); err != nil {
+					return err
+				}
+			}
 		}
 		kept := store.SiteRevisions().IDs(tx)
 		if len(kept) == 0 {

@@ -49,8 +49,17 @@ func (k *Kubernetes) AdminOnly(next *Kubernetes) string {
 		return "kubernetes.oidc"
 	case !reflect.DeepEqual(sources(have), sources(next)):
 		return "the mirrors, authority or plainHTTP of kubernetes.registries"
+	case next.Audit.logsBodies() && !reflect.DeepEqual(have.Audit, next.Audit):
+		return "kubernetes.audit with the level Request or RequestResponse"
 	}
 	return ""
+}
+
+// logsBodies reports whether Secrets and the tokens of service accounts may get into the journal, which operators read.
+func (a *ClusterAudit) logsBodies() bool {
+	return a != nil && slices.ContainsFunc(a.Rules, func(r AuditRule) bool {
+		return r.Level == "Request" || r.Level == "RequestResponse"
+	})
 }
 
 // Kubelet is how the node agent of a host differs from what it does by itself. Names and units are those of its own

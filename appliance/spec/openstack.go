@@ -58,6 +58,20 @@ type cloudImage struct {
 	Format string `json:"format,omitempty"` // qcow2 when empty, or raw
 }
 
+// AdminOnly names an image that next adds from a file of the controller; empty if there is none. Images are public, and
+// the file could be the controller's key. Either configuration may be nil.
+func (o *OpenStack) AdminOnly(next *OpenStack) string {
+	if next == nil {
+		return ""
+	}
+	for name, i := range next.Images {
+		if u, err := url.Parse(i.URL); err == nil && u.Scheme == "file" && (o == nil || o.Images[name].URL != i.URL) {
+			return "openstack.images." + name + " to a file of the controller"
+		}
+	}
+	return ""
+}
+
 // Defaults returns the settings with empty fields filled in.
 func (o OpenStack) Defaults() OpenStack {
 	if o.Region == "" {
