@@ -46,7 +46,7 @@ func TestRecords(t *testing.T) {
 		{"the site's authority ends", func(f *Facts, _ *api.Host) {
 			f.Site.Root = authority(t, start.Add(29*24*time.Hour))
 		},
-			[]string{"major authority-expiring site: roost site backup FILE"}},
+			[]string{"major authority-expiring site: roost site authority renew --root-key FILE"}},
 		{"a host restarts by itself", func(_ *Facts, h *api.Host) {
 			h.Boots = []time.Time{start.Add(-59 * time.Minute), start.Add(-10 * time.Minute), start.Add(-time.Minute)}
 		}, []string{"major host-restarts host/a: roost host lock worker-0 --wait"}},
