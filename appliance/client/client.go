@@ -27,6 +27,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -71,6 +72,8 @@ type Client struct {
 	agent       string // User-Agent
 	advice      string // what a person does when the controller cannot be reached; empty where none reads it
 	onStale     func() // may be nil
+
+	searched atomic.Pointer[time.Time] // when no controller with quorum was found last
 }
 
 // New checks the configuration and makes a client. It does not connect.
@@ -248,6 +251,9 @@ func (c *Client) doOver(over *http.Client, request *http.Request) (*http.Respons
 	}
 	request.Header.Set("User-Agent", c.agent)
 	response, err := over.Do(request)
+	if err == nil && isStale(response) && request.Method == http.MethodGet {
+		response, err = c.preferQuorum(over, request, response)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach controller: %w%s", err, c.advice)
 	}

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"context"
 	"net/http"
+	"time"
 
 	"roost/appliance/api"
 )
@@ -16,7 +18,59 @@ var errNoQuorum = &api.Problem{
 func (c *Client) OnStale(f func()) { c.onStale = f }
 
 func (c *Client) noteStale(response *http.Response) {
-	if c.onStale != nil && response.Header.Get(api.StaleHeader) != "" {
+	if c.onStale != nil && isStale(response) {
 		c.onStale()
 	}
+}
+
+func isStale(response *http.Response) bool { return response.Header.Get(api.StaleHeader) != "" }
+
+const (
+	quorumSearch = 2 * time.Second  // for a controller that has quorum
+	quorumRetry  = 30 * time.Second // after a search that found none
+)
+
+// preferQuorum repeats a read at the active controller, if there is one: the controller that sent the stale response
+// may only be isolated from the others.
+func (c *Client) preferQuorum(over *http.Client, request *http.Request, stale *http.Response) (*http.Response, error) {
+	if last := c.searched.Load(); last != nil && time.Since(*last) < quorumRetry {
+		return stale, nil
+	}
+	ctx, cancel := context.WithTimeout(request.Context(), quorumSearch)
+	defer cancel()
+	others := c.controllers.places()[1:]
+	found := make(chan string, len(others))
+	for _, other := range others {
+		go func() { found <- c.activeAt(ctx, other) }()
+	}
+	for range others {
+		if active := <-found; active != "" {
+			stale.Body.Close()
+			c.controllers.stay(active)
+			again := request.Clone(request.Context())
+			again.URL.Host = active
+			return over.Do(again)
+		}
+	}
+	c.searched.Store(new(time.Now()))
+	return stale, nil
+}
+
+// activeAt returns the address of the active controller as the one at address knows it; empty if it knows none.
+func (c *Client) activeAt(ctx context.Context, address string) string {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/v1/site/status", nil)
+	if err != nil {
+		return ""
+	}
+	request.Header.Set("User-Agent", c.agent)
+	response, err := c.plain.send(request, address, false)
+	if err != nil {
+		return ""
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusOK && !isStale(response) {
+		return address
+	}
+	active, _ := referral(response)
+	return active
 }
