@@ -112,3 +112,63 @@ func TestOnlyOwnedAddressesAreInherited(t *testing.T) {
 	a.record(t.Context(), written)
 	expect("it did", func(*store.Tx) {}, address)
 }
+
+// TestSpareWitnessIsNotDown: a site with one or three controllers lets its witness wait indefinitely.
+func TestSpareWitnessIsNotDown(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		personality api.Personality
+		answer      *api.Problem
+		down        bool
+	}{
+		{"witness", nil, false},
+		{"witness", api.Conflict.Errorf("refused"), true},
+		{"controller", nil, true},
+	} {
+		u := NewUnit(t.TempDir(), slog.New(slog.DiscardHandler))
+		u.Identity = siteThat(t, test.answer)
+		u.Identity.Assignment.Personality = test.personality
+		u.status.tell(u.log, errors.New("not asked"))
+		ctx, stop := context.WithCancel(t.Context())
+		var asking sync.WaitGroup
+		asking.Go(func() { _, _ = u.ask(ctx, t.TempDir(), "", nil) })
+		until(t, func() error {
+			if said := Said(u.root); said == "not asked" {
+				return errors.New(said)
+			}
+			return nil
+		})
+		got := UnitConditions(ctx, unitStates{UnitName: "active"}, u.root, u.Identity.Assignment)
+		if len(got) > 0 != test.down {
+			t.Errorf("%+v: the conditions are %+v", test, got)
+		}
+		stop()
+		asking.Wait()
+	}
+}
+
+// TestFollowReportsConditions: a control plane in service replaces the error of its start with its conditions.
+func TestFollowReportsConditions(t *testing.T) {
+	t.Parallel()
+	log := slog.New(slog.DiscardHandler)
+	c := only(t, log)
+	defer c.Close()
+	u := NewUnit(t.TempDir(), log)
+	u.Identity = &trust.Identity{Assignment: &api.Assignment{Host: "a", Name: "controller-0"}}
+	u.room.space = func(string) (int64, error) { return 0, nil }
+	u.status.tell(log, errors.New("it does not serve yet"))
+	if err := c.watchSelf().ensure(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	once, end := context.WithCancel(t.Context())
+	end()
+	f := &followers{addresses: float.New(log), reach: &reach{Forwarder: forward.New(log)}}
+	if err := u.follow(once, c, f); err != nil {
+		t.Fatal(err)
+	}
+	got, err := Wrong(u.root)
+	full := slices.ContainsFunc(got, func(c api.Condition) bool { return c.Kind == "store-disk-full" })
+	if err != nil || !full || Said(u.root) != "" {
+		t.Errorf("%v: the conditions are %+v, the error is %q", err, got, Said(u.root))
+	}
+}

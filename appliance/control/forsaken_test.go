@@ -59,6 +59,10 @@ func siteThat(t *testing.T, answers *api.Problem) *trust.Identity {
 		t.Fatal(err)
 	}
 	site := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if answers == nil { // not ready yet
+			w.WriteHeader(http.StatusAccepted)
+			return
+		}
 		w.WriteHeader(http.StatusConflict)
 		if err := json.NewEncoder(w).Encode(answers); err != nil {
 			t.Error(err)

@@ -205,10 +205,13 @@ func (u *Unit) ask(ctx context.Context, dir, member string, former *place) (*pla
 		if former != nil && (!u.moved(former) || time.Since(began) > u.settled) {
 			return former, nil
 		}
-		if err == nil {
-			err = errors.New("the other controllers prepare its place")
+		switch {
+		case err != nil:
+			err = fmt.Errorf("%s yet: %w", role, err)
+		case !u.witnesses(): // a witness is a spare beside one or three controllers, which is no fault
+			err = fmt.Errorf("%s yet: the other controllers prepare its place", role)
 		}
-		u.status.tell(u.log, fmt.Errorf("%s yet: %w", role, err))
+		u.status.tell(u.log, err)
 		if !linux.Sleep(ctx, pause) {
 			return nil, ctx.Err()
 		}
