@@ -225,6 +225,16 @@ func TestAside(t *testing.T) {
 	s.want(2*time.Minute, "0s raised disk-failing")
 }
 
+// TestLockHidesNoNews: maintenance of a host explains neither a custom alarm nor an outage of the entire site.
+func TestLockHidesNoNews(t *testing.T) {
+	for kind, entity := range map[string]string{"custom": "host/a/person/leak", "site-address-lost": "host/a"} {
+		s := newScene(t)
+		s.serviced["host/a"] = true
+		s.raise(kind, entity, api.Major)
+		s.want(2*time.Minute, "1m0s raised "+kind)
+	}
+}
+
 // TestReminders: a critical alarm that nobody works on is told again after 30 minutes, then every 4 hours.
 func TestReminders(t *testing.T) {
 	s := newScene(t)

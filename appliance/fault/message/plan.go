@@ -132,10 +132,16 @@ func (p *plan) visible(a *api.Alarm) bool {
 	return p.concerns(a, a.Severity)
 }
 
+// despiteLock are the kinds that are sent for a locked host, too. Maintenance does not explain them, or they affect
+// the entire site although a controller reports them.
+var despiteLock = []string{
+	"host-locked-long", "custom", "site-address-lost", "site-port-unavailable", "store-rolled-back",
+}
+
 // concerns reports whether a receiver hears of such alarms at all. That it was away itself, it knows. Lost quorum is
 // for [Outage] to report.
 func (p *plan) concerns(a *api.Alarm, severity api.Severity) bool {
-	serviced := p.moment.serviced[a.Root()] && a.Kind != "host-locked-long"
+	serviced := p.moment.serviced[a.Root()] && !slices.Contains(despiteLock, a.Kind)
 	own := a.Kind == undelivered && a.Entity == entity(p.receiver.Name)
 	return severity.Rank() >= p.receiver.Severity.Rank() && !serviced && !own &&
 		(a.Kind == fault.QuorumLost) == p.moment.outage
