@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -84,6 +85,10 @@ func judgeSurvivor(t *testing.T, ann, stranger *client.Client) {
 	}
 	if a, err := ann.Alarm(t.Context(), "quorum-lost"); err != nil || a.State != api.Standing {
 		t.Errorf("%v: the alarm is %+v", err, a)
+	}
+	hosts, _, err := ann.Hosts(t.Context())
+	if err != nil || len(hosts) == 0 || slices.ContainsFunc(hosts, func(h api.Host) bool { return h.Active }) {
+		t.Errorf("%v: want hosts, none of them active: %+v", err, hosts)
 	}
 	var metrics strings.Builder
 	err = ann.Metrics(t.Context(), &metrics)

@@ -64,6 +64,9 @@ func (s *Server) annotate(c *call, hosts []*api.Host) error {
 		return err
 	}
 	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
+		if s.config.Store.Stale(c.ctx) { // it names the controller that was active before quorum was lost
+			active = nil
+		}
 		reasons := fault.Reasons(tx)
 		for i, h := range hosts {
 			copied := *h
