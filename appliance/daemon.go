@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,7 @@ import (
 	"roost/appliance/enrol"
 	"roost/appliance/fault"
 	"roost/appliance/fault/local"
+	"roost/appliance/fault/probe"
 	"roost/appliance/host"
 	"roost/appliance/inventory"
 	"roost/appliance/journal"
@@ -293,7 +295,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			&host.Renewal{Identity: id, Dir: d.identity, Site: p.site, Log: d.log},
 			host.Facts(func(ctx context.Context, r *api.Report) error { d.health(ctx, p, r); return nil }),
 			host.Facts(func(ctx context.Context, _ *api.Report) error {
-				d.checkControl(ctx, id.Assignment)
+				d.checkControl(ctx, d.machine, id.Assignment)
 				return nil
 			}),
 			host.Facts(func(_ context.Context, r *api.Report) error { d.tellComponents(components, r); return nil }),
@@ -370,7 +372,7 @@ func (d *daemon) health(ctx context.Context, p *parts, r *api.Report) {
 		return
 	}
 	r.Healthy, r.Serves, r.Reason = p.gates.Healthy(ctx, list, time.Now())
-	r.Findings = p.gates.Failed()
+	r.Findings = slices.Concat(p.gates.Failed(), probe.Findings(d.faults.Wrong()))
 }
 
 // tellComponents reports how far the components are, to the site and to programs of this machine.

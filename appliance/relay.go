@@ -21,15 +21,20 @@ func (d *daemon) relay(ctx context.Context) error {
 	return nil
 }
 
+// unitStates knows the states of systemd units; linux.Machine does.
+type unitStates interface {
+	UnitState(ctx context.Context, unit string) (string, error)
+}
+
 // checkControl raises an alarm if the control plane or witness beside this daemon is not in service. A worker can
 // become a witness at any time, so this also relays the conditions of one.
-func (d *daemon) checkControl(ctx context.Context, self *api.Assignment) {
+func (d *daemon) checkControl(ctx context.Context, units unitStates, self *api.Assignment) {
 	var conditions []api.Condition
 	if !d.controls && d.votes.Load() {
 		conditions, _ = control.Wrong(d.root) // UnitConditions reports the error
 	}
 	if d.controls || d.votes.Load() {
-		conditions = append(conditions, control.UnitConditions(ctx, d.machine, d.root, self)...)
+		conditions = append(conditions, control.UnitConditions(ctx, units, d.root, self)...)
 	}
 	d.faults.Settle("control-unit", conditions)
 }

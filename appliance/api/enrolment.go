@@ -112,7 +112,7 @@ type Report struct {
 	Stop      *Stop  `json:"stop,omitempty"`      // what a restart means now
 	Restarted string `json:"restarted,omitempty"` // id of the last requested restart that was done
 
-	Findings []Finding `json:"findings,omitempty"` // failed gates; of earlier releases also units and disks
+	Findings []Finding `json:"findings,omitempty"` // failed gates and units, and disks in trouble
 
 	Supports  []string `json:"supports,omitempty"`  // requests that this release knows: lock, shutdown
 	PublicKey []byte   `json:"publicKey,omitempty"` // as in Host

@@ -115,7 +115,7 @@ type Host struct {
 
 	Components []Component `json:"components,omitempty"` // of the site's cloud that this host runs, and how far each is
 
-	Findings []Finding `json:"findings,omitempty"` // failed gates; of earlier releases also units and disks
+	Findings []Finding `json:"findings,omitempty"` // failed gates and units, and disks in trouble
 
 	Stop    *Stop    `json:"stop,omitempty"`    // what a restart means now; nil: the release that it runs does not say
 	Restart *Restart `json:"restart,omitempty"` // a requested restart or shutdown, until the host has done it

@@ -54,6 +54,11 @@ func findingOf(h *api.Host, a *api.Alarm) api.Finding {
 		f.Kind, f.Name = api.UnitFinding, name
 	case "disk":
 		f.Kind, f.Name = api.DiskFinding, name
+		for _, reported := range h.Findings { // these have the path of the device
+			if reported.Kind == api.DiskFinding && a.Text == h.Name+": "+reported.Problem {
+				f.Name = reported.Name
+			}
+		}
 	case "filesystem":
 		f.Kind, f.Name = api.DiskFinding, "/"+name
 	case "component":

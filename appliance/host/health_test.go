@@ -85,3 +85,13 @@ func TestHealthListsAlarms(t *testing.T) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 }
+
+func TestHealthNamesDiskByPath(t *testing.T) {
+	h, problem := joined(), "disk sda (S6): it does not answer"
+	h.Findings = []api.Finding{{Kind: api.DiskFinding, Name: "/dev/sda", Problem: problem}}
+	c := api.Condition{Kind: "disk-errors", Entity: "host/" + h.ID + "/disk/S6", Text: h.Name + ": " + problem}
+	got := Health(h, []*api.Alarm{{State: api.Standing, Condition: c}}).Findings
+	if len(got) != 1 || got[0].Name != "/dev/sda" {
+		t.Errorf("the findings are %+v", got)
+	}
+}

@@ -1,0 +1,30 @@
+package probe
+
+import (
+	"strings"
+
+	"roost/appliance/api"
+)
+
+// Findings returns the failed units, disks with errors and full file systems among a host's conditions, in the form
+// that clients read from the host's record.
+func Findings(conditions []api.Condition) (out []api.Finding) {
+	for _, c := range conditions {
+		_, name, _ := strings.Cut(strings.TrimPrefix(c.Entity, c.Root()+"/"), "/")
+		_, problem, _ := strings.Cut(c.Text, ": ") // after the name of the host
+		switch c.Kind {
+		case "service-failed":
+			out = append(out, api.Finding{Kind: api.UnitFinding, Name: name, Problem: "it failed"})
+		case "filesystem-full":
+			if name == nameOf("/") {
+				name = ""
+			}
+			out = append(out, api.Finding{Kind: api.DiskFinding, Name: "/" + name, Problem: problem})
+		case "disk-errors": // the entity has the serial number, the text the kernel's name
+			device, _, _ := strings.Cut(strings.TrimPrefix(problem, "disk "), " ")
+			device = "/dev/" + strings.TrimSuffix(device, ":")
+			out = append(out, api.Finding{Kind: api.DiskFinding, Name: device, Problem: problem})
+		}
+	}
+	return out
+}
