@@ -26,7 +26,7 @@ func eachFile(t *testing.T, suffix string, do func(path, text string)) {
 	t.Helper()
 	tree := os.DirFS(root)
 	err := fs.WalkDir(tree, ".", func(path string, d fs.DirEntry, err error) error {
-		if path == "out" || path == ".git" {
+		if (path == "out" || path == ".git") && d.IsDir() { // .git is a file in a worktree
 			return fs.SkipDir
 		}
 		if err != nil || !strings.HasSuffix(path, suffix) {
