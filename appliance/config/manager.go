@@ -164,14 +164,24 @@ func put(tx *store.Tx, id string, have, next *spec.Config, site int64, patch doc
 // taker is who wrote the first revision of the site's configuration, which was taken from the controller.
 const taker = "manager/config"
 
-// site returns the site's configuration. Until an operator writes one, it is what the controller has. It is nil where
+// site returns the site's configuration. Until an operator writes one, it is the first controller's. It is nil where
 // there is no controller.
 func (m *Manager) site(tx *store.Tx) *spec.SiteRevision {
 	if last := store.SiteRevisions().Last(tx); last != nil {
 		return last
 	}
-	self, have := store.Hosts().Get(tx, m.config.Host), store.Configs().Get(tx, m.config.Host)
-	if self == nil || have == nil {
+	self := store.Hosts().Get(tx, m.config.Host)
+	if self == nil {
+		return nil
+	}
+	if self.Later { // every controller must derive the same, or a change that follows a read would be refused
+		hosts := store.Hosts().Scan(tx)
+		if first := slices.IndexFunc(hosts, (*api.Host).HoldsComponents); first >= 0 {
+			self = hosts[first]
+		}
+	}
+	have := store.Configs().Get(tx, self.ID)
+	if have == nil {
 		return nil
 	}
 	return &spec.SiteRevision{
