@@ -276,7 +276,9 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		return err
 	}
 	configuration := d.configuration(id, p.site, components)
-	reading, err := host.Connect(id, d.identity, func(c *client.Config) { c.Silence = journal.Silence })
+	reading, err := host.Connect(id, d.identity, func(c *client.Config) {
+		c.Silence, c.Sibling = journal.Silence, p.site
+	})
 	if err != nil {
 		return err
 	}

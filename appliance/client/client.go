@@ -47,6 +47,9 @@ type Config struct {
 	URLs []string // of all controllers, as the site said last; may be empty
 	// stores the list of controllers when the site says another one; nil: it is forgotten with the process
 	Keep func(urls []string) error
+	// Sibling is a client of the same site, with which this one shares the list of controllers but no connections. A
+	// client that gets few responses would otherwise miss controllers that were added. It replaces URLs and Keep.
+	Sibling *Client
 
 	Root []byte // site root CA certificate, PEM
 	// SHA-256 of the site root CA certificate, DER; for machines that have not enrolled
@@ -97,6 +100,9 @@ func New(config Config) (*Client, error) {
 	}
 	if len(known.kept) == 0 {
 		known.kept = []string{config.URL} // a list of this one alone need not be stored
+	}
+	if config.Sibling != nil {
+		known = config.Sibling.controllers
 	}
 	return &Client{
 		controllers: known,

@@ -285,3 +285,20 @@ func TestCloseLeavesBusyConnections(t *testing.T) {
 		t.Error("the connection is used again")
 	}
 }
+
+// TestSiblingFindsAddedControllers: a client that never got a response fails over to a controller that its sibling
+// has learned of.
+func TestSiblingFindsAddedControllers(t *testing.T) {
+	a := newAuthority(t)
+	first, added := a.gone(), a.controller(site)
+	reports := newClient(t, a, first)
+	idle, err := New(Config{URL: first, Root: a.pem(), Sibling: reports})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer idle.Close()
+	reports.controllers.hear(http.Header{api.ControllersHeader: {first + "," + added.url}})
+	if _, err := idle.Site(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
