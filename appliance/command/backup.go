@@ -135,8 +135,8 @@ func restoreSite() *cobra.Command {
 			return err
 		}
 		if dry {
-			planRestore(c, site, file, key)
-			return nil
+			plan, err := site.PlanRestore(c.Context(), file, key)
+			return printRestorePlan(c, plan, err)
 		}
 		restored, err := site.Restore(c.Context(), file, key)
 		if err != nil {
@@ -152,19 +152,22 @@ func restoreSite() *cobra.Command {
 	return c
 }
 
-// planRestore lists what a restore would change. The file has passed its check, which needs no site; so a site that
-// cannot plan is only a warning.
-func planRestore(c *cobra.Command, site *client.Client, file io.Reader, key string) {
-	plan, err := site.PlanRestore(c.Context(), file, key)
+// printRestorePlan lists what a restore would change, and fails if the site refuses the backup. The file has passed its
+// check, which needs no site; so a site that cannot be asked is only a warning.
+func printRestorePlan(c *cobra.Command, plan *api.Restoration, err error) error {
+	if api.Invalid.In(err) || api.Conflict.In(err) {
+		return err
+	}
 	if err != nil {
 		fmt.Fprintf(c.ErrOrStderr(), "warning: cannot list what would change: %v\n", err)
-		return
+		return nil
 	}
 	printRestoreChanges(c.OutOrStdout(), plan.Changes)
 	if len(plan.Changes) == 0 {
 		fmt.Fprintln(c.OutOrStdout(), "No operator, host or setting would change.")
 	}
 	fmt.Fprintln(c.OutOrStdout(), "Objects of Kubernetes, if any, would return to the backup. Nothing was changed.")
+	return nil
 }
 
 func printRestoreChanges(w io.Writer, changes []api.RestoreChange) {
