@@ -37,6 +37,9 @@ func (m *Manager) planHost(h *api.Host, have, next *spec.Config, patch, site doc
 	}
 	network := !reflect.DeepEqual(have.Interfaces, next.Interfaces)
 	warn(network, "The network change is on trial: the host rolls it back after 3 minutes unless it reaches the site.")
+	hasAddress := func(i spec.Interface) bool { return i.DHCP || len(i.Addresses) > 0 }
+	warn(network && len(next.Interfaces) > 0 && !slices.ContainsFunc(next.Interfaces, hasAddress),
+		"No interface has an address or uses DHCP: the host will not reach the site. Add addresses or dhcp: true.")
 	warn(!network && h.Config != have.Revision && strings.Contains(cmp.Or(h.ConfigError, h.Reason), rolledBack),
 		"The host rolled back its interfaces and will try them again; correct them first with roost host config.")
 	warn(len(have.AuthorizedKeys) > 0 && len(next.AuthorizedKeys) == 0,

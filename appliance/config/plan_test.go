@@ -231,3 +231,22 @@ func TestClientDisconnects(t *testing.T) {
 		t.Errorf("the host has %q after %v; log: %s", o.has("w").DNS, ctx.Err(), &log)
 	}
 }
+
+func TestPlanWarnsWithoutAddress(t *testing.T) {
+	bare, dhcp := spec.Interface{MAC: "52:54:00:00:00:02"}, spec.Interface{MAC: "52:54:00:00:00:03", DHCP: true}
+	have := &spec.Config{Interfaces: static(2, "10.77.0.3/24")}
+	for _, test := range []struct {
+		interfaces []spec.Interface
+		want       bool
+	}{
+		{[]spec.Interface{bare}, true},
+		{[]spec.Interface{bare, dhcp}, false},
+		{static(2, "10.77.0.4/24"), false},
+		{nil, false}, // every NIC uses DHCP
+	} {
+		plan := new(Manager).planHost(&api.Host{}, have, &spec.Config{Interfaces: test.interfaces}, nil, nil)
+		if got := strings.Contains(strings.Join(plan.Warnings, "\n"), "No interface has an address"); got != test.want {
+			t.Errorf("%+v: warnings %q", test.interfaces, plan.Warnings)
+		}
+	}
+}
