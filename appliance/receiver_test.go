@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -73,6 +74,10 @@ func TestReceivers(t *testing.T) {
 	}
 	add(false, "its secret would be readable", "x", "ntfy", hook.URL)
 	add(false, "leave out --heartbeat", "x", "ntfy", "https://ntfy.example/x", "--heartbeat")
+	_, refused := l.run(command.Receiver(), "add", "x", "slack", hook.URL, "--heartbeat")
+	if usage := new(command.UsageError); !errors.As(refused, &usage) {
+		t.Errorf("--heartbeat for slack: %v, want a usage error", refused)
+	}
 	add(false, "want a duration from 0s to 24h, or daily", "x", "webhook", hook.URL, "--delay", "major=5")
 	add(true, hook.URL, "on-call", "webhook", hook.URL+"/hunter2", "--heartbeat", "--delay", "major=90s,minor=daily")
 	l.expects(true, "critical=10s,major=1m30s,minor=daily,warning=daily", "", command.Receiver(), "list", "-o", "wide")

@@ -162,7 +162,7 @@ func alarmAcknowledgeCommand() *cobra.Command {
 
 func alarmShelveCommand() *cobra.Command {
 	var mark api.Mark
-	var span time.Duration
+	span := 8 * time.Hour
 	c := alarmVerb("shelve ALARM", "Hide an alarm for a while",
 		func(ctx context.Context, site *client.Client, alarm string) (*api.Alarm, error) {
 			mark.Until = time.Now().Add(span)
@@ -177,7 +177,7 @@ func alarmShelveCommand() *cobra.Command {
 	c.Long = "Hide an alarm for a while, at most 30 days. It returns at once if it becomes critical, and still holds\n" +
 		"back updates."
 	c.Example = "  roost alarm shelve disk-worn --for 72h --note 'replaced at the next visit'"
-	c.Flags().DurationVar(&span, "for", 8*time.Hour, "how long")
+	c.Flags().Var((*spanFlag)(&span), "for", "how long, such as 8h or 2d")
 	c.Flags().StringVar(&mark.Note, "note", "", "why")
 	return c
 }

@@ -54,7 +54,16 @@ func acceptTimeout(c *cobra.Command) {
 	}
 	w, check, run := flag.Value.(*waitFlag), c.Args, c.RunE
 	valid := func(args []string) bool { return check(c, args) == nil }
-	c.Args = func(c *cobra.Command, args []string) error { return check(c, w.takeTimeout(args, valid)) }
+	c.Args = func(c *cobra.Command, args []string) error {
+		err := check(c, w.takeTimeout(args, valid))
+		if err != nil && w.bare && w.next < len(args) {
+			number := args[w.next]
+			if n, _ := strconv.Atoi(number); n > 0 && valid(slices.Delete(slices.Clone(args), w.next, w.next+1)) {
+				return fmt.Errorf("cannot use --wait %s: want a duration with a unit, such as --wait %[1]sm", number)
+			}
+		}
+		return err
+	}
 	c.RunE = func(c *cobra.Command, args []string) error { return run(c, w.takeTimeout(args, valid)) }
 }
 
@@ -170,6 +179,8 @@ func updateStep(h api.HostUpdate) string {
 	switch {
 	case h.Note != "" && h.Phase == "armed":
 		return h.State + " " + h.Phase + ", " + h.Note
+	case h.Note != "" && h.State == "skipped":
+		return h.State + ": " + h.Note
 	case h.Note != "":
 		return h.State + ", retrying: " + h.Note
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/images"
 )
@@ -97,6 +98,26 @@ func TestSpellingsOfWait(t *testing.T) {
 		c.SetArgs(strings.Fields(line))
 		if err := c.Execute(); got != want || (err != nil) != (want == "") {
 			t.Errorf("%s: %q, %v; want %q", line, got, err, want)
+		}
+	}
+}
+
+func TestWaitWithoutUnit(t *testing.T) {
+	for line, want := range map[string]bool{"h --wait 20": true, "--wait 20 h": true, "h g --wait 20": false} {
+		c := &cobra.Command{Args: Exact(1), RunE: printHelp, SilenceErrors: true, SilenceUsage: true}
+		new(waitFlag).define(c, "")
+		conform(c)
+		c.SetArgs(strings.Fields(line))
+		if err := c.Execute(); err == nil || strings.Contains(err.Error(), "--wait 20m") != want {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}
+
+func TestSkippedHostIsNotRetried(t *testing.T) {
+	for state, want := range map[string]string{"skipped": "skipped: why", "running": "running, retrying: why"} {
+		if got := updateStep(api.HostUpdate{State: state, Note: "why"}); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -56,6 +57,11 @@ func hostConfigCommand() *cobra.Command {
 	config.RunE = func(c *cobra.Command, args []string) error {
 		if dry && file == "" && !edit && len(follow) == 0 {
 			return &UsageError{c, errors.New("--dry-run needs a new configuration: add --file, --edit or --follow")}
+		}
+		for _, field := range follow {
+			if top, _, _ := strings.Cut(field, "."); !slices.Contains(fields, top) {
+				return usage(c, fmt.Errorf("cannot use --follow %q: want %s", field, either(fields)))
+			}
 		}
 		site, err := connect(c)
 		if err != nil {

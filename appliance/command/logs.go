@@ -119,6 +119,21 @@ func parseSpan(text string) (time.Duration, error) {
 	return span + more, err
 }
 
+// spanFlag is a duration flag that also accepts days.
+type spanFlag time.Duration
+
+func (s *spanFlag) Type() string   { return "duration" }
+func (s *spanFlag) String() string { return time.Duration(*s).String() }
+
+func (s *spanFlag) Set(text string) error {
+	span, err := parseSpan(text)
+	if err != nil {
+		return errors.New("want a duration, such as 2d or 1h30m")
+	}
+	*s = spanFlag(span)
+	return nil
+}
+
 // writeLine prints a journal line, either as text that is safe for a terminal, or as one JSON object.
 func writeLine(w io.Writer, line *api.JournalLine, format string) error {
 	if format == "json" {

@@ -181,7 +181,12 @@ func receiverAdd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return printReceiver(c, *format)(site.SetReceiver(c.Context(), r))
+		stored, err := site.SetReceiver(c.Context(), r)
+		// The site decides: it accepts --heartbeat for a receiver that an earlier release stored with it.
+		if api.Invalid.In(err) && r.CheckHeartbeat() != nil {
+			return usage(c, err)
+		}
+		return printReceiver(c, *format)(stored, err)
 	}
 	return c
 }

@@ -3,6 +3,8 @@ package command
 import (
 	"context"
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -130,8 +132,12 @@ func resumeUpdate() *cobra.Command {
 			"table", func(site *client.Client, ctx context.Context, id string) (*api.Update, error) {
 				if len(despite) > 0 {
 					u, err := site.ContinueUpdate(ctx, id, despite)
-					if err != nil || u.State != api.Paused {
-						return u, err
+					if err != nil {
+						return nil, err
+					}
+					if u.State != api.Paused {
+						dropOverriddenReason(u)
+						return u, nil
 					}
 				}
 				return site.ResumeUpdate(ctx, id)
@@ -145,7 +151,7 @@ func resumeUpdate() *cobra.Command {
 func releaseFor(c *cobra.Command, site *client.Client, ref string, dry bool) (out api.Release, err error) {
 	name, version, named := strings.Cut(ref, ":")
 	switch {
-	case strings.Contains(ref, "/") || name == string(depot.KindLayout) || name == string(depot.KindArchive):
+	case isDepot(ref):
 		if dry {
 			err := WithRelease(c, ref, "", func(r *depot.Release) error {
 				d := r.Document
@@ -166,4 +172,27 @@ func releaseFor(c *cobra.Command, site *client.Client, ref string, dry bool) (ou
 		return api.Release{Name: name, Version: images.Version(version)}, nil
 	}
 	return api.Release{Digest: images.Digest(ref)}, nil
+}
+
+// isDepot reports whether ref names a depot, and not a release in the site's depot. NAME:VERSION and digests take
+// precedence over files of the same name.
+func isDepot(ref string) bool {
+	if strings.Contains(ref, "/") {
+		return true
+	}
+	kind, _, hasColon := strings.Cut(ref, ":")
+	if kind == string(depot.KindLayout) || kind == string(depot.KindArchive) {
+		return true
+	}
+	_, err := os.Stat(ref)
+	return !hasColon && err == nil
+}
+
+// dropOverriddenReason clears the reason of a running update if it names an alarm that the update ignores. The site
+// replaces the reason only at the update's next step.
+func dropOverriddenReason(u *api.Update) {
+	overrides := func(kind string) bool { return strings.HasSuffix(u.Reason, " --despite "+kind) }
+	if u.State == api.Running && slices.ContainsFunc(u.Despite, overrides) {
+		u.Reason = ""
+	}
 }
