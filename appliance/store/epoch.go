@@ -14,7 +14,7 @@ func (tx *Tx) RaiseEpoch(reached int64) {
 		err = json.Unmarshal(answer.Kvs[0].Value, &active)
 	}
 	if err == nil && active.Epoch < reached+leap {
-		active.Epoch = reached + leap
+		active.Epoch, active.Raised = reached+leap, true
 		tx.writes[activeKey], err = json.Marshal(active)
 	}
 	tx.fail(err)

@@ -26,6 +26,7 @@ type Active struct {
 	Since time.Time `json:"since"`
 
 	Previous string `json:"previous,omitempty"` // Host of the epoch before; earlier releases leave it out
+	Raised   bool   `json:"raised,omitempty"`   // by [Tx.RaiseEpoch]: the next epoch takes over from nobody
 }
 
 // claim is an epoch that this member holds.
@@ -196,6 +197,9 @@ func (s *Store) claimNext(ctx context.Context) (*claim, error) {
 	next := Active{Epoch: 1, Host: s.host, URL: s.url, Since: s.now().UTC()}
 	if before != nil {
 		next.Epoch, next.Previous = before.Epoch+1, before.Host
+		if before.Raised {
+			next.Previous = ""
+		}
 	}
 	value, err := json.Marshal(next)
 	if err != nil {
