@@ -96,6 +96,7 @@ type Control struct {
 	trust      *trust.Manager
 	enrol      *enrol.Manager
 	host       *host.Manager
+	before     predecessor
 	software   *software.Manager
 	components *component.Manager
 	faults     *fault.Manager

@@ -20,8 +20,12 @@ const (
 
 // logFailover writes the event for this controller becoming the active one. It retries until ctx ends.
 func (c *Control) logFailover(ctx context.Context) error {
+	gap, lastReport := c.before.take(time.Now())
 	for {
-		err := writeFailover(ctx, c.store)
+		err := writeQuorumLost(ctx, c.store, lastReport)
+		if err == nil {
+			err = writeFailover(ctx, c.store, gap)
+		}
 		if err == nil || ctx.Err() != nil {
 			return nil
 		}
@@ -31,14 +35,14 @@ func (c *Control) logFailover(ctx context.Context) error {
 }
 
 // writeFailover writes the event of the current epoch once, unless the same controller was active before.
-func writeFailover(ctx context.Context, s *store.Store) error {
+func writeFailover(ctx context.Context, s *store.Store, gap leaderGap) error {
 	active, err := s.Active(ctx)
 	if err != nil || active == nil || active.Previous == "" || active.Previous == active.Host {
 		return err
 	}
 	members, epoch := s.Members(ctx), fmt.Sprintf(" (epoch %d)", active.Epoch)
 	_, err = s.Update(ctx, func(tx *store.Tx) error {
-		t := takeover{from: store.Hosts().Get(tx, active.Previous)}
+		t := takeover{from: store.Hosts().Get(tx, active.Previous), gap: gap}
 		if at := slices.IndexFunc(members, func(m store.Member) bool { return m.Name == active.Previous }); at >= 0 {
 			t.member = &members[at]
 		}
@@ -83,6 +87,7 @@ type takeover struct {
 	member      *store.Member // nil: it was removed from the store
 	requestedBy string        // the operator who asked for a handover
 	updating    bool          // an update is running
+	gap         leaderGap
 }
 
 func (t takeover) cause() (action, cause string) {
@@ -101,6 +106,10 @@ func (t takeover) cause() (action, cause string) {
 		return switchover, "for an update"
 	case !t.member.Answers:
 		return failover, "which stopped responding: it lost power or its network, or its control plane ended or hangs"
+	case t.gap == sinceStart:
+		return failover, "after a restart, as after a power failure: no controller was active when this one started"
+	case t.gap == longGap:
+		return failover, "after the site was without quorum"
 	}
 	return failover, "which lost the leader election but responds: suspect a slow disk, overload or packet loss"
 }

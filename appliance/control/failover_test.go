@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/fault"
@@ -41,7 +42,7 @@ func TestEachTakeoverIsAnEvent(t *testing.T) {
 		t.Helper()
 		var events []*api.Entry
 		for range 2 { // as after a write whose answer was lost
-			until(t, func() error { return writeFailover(t.Context(), s) })
+			until(t, func() error { return writeFailover(t.Context(), s, shortGap) })
 		}
 		until(t, func() error {
 			return s.View(t.Context(), func(tx *store.Tx) error {
@@ -59,7 +60,78 @@ func TestEachTakeoverIsAnEvent(t *testing.T) {
 	expect(stores[1], 2, "switchover", "took over from controller-"+first+", on request of ann")
 	stores[1].Close()
 	stores = slices.Delete(stores, 1, 2)
-	expect(awaitLeader(t, stores), 3, "failover", "took over from controller-"+second+", which stopped responding")
+	last := awaitLeader(t, stores)
+	expect(last, 3, "failover", "took over from controller-"+second+", which stopped responding")
+
+	restart := func(silence time.Duration) {
+		var p predecessor
+		until(t, func() error {
+			_, err := last.Update(t.Context(), func(tx *store.Tx) error {
+				store.See(tx, store.Sighting{Host: first, LastSeen: tx.Now().Add(-silence)})
+				return nil
+			})
+			return err
+		})
+		until(t, func() error { return p.read(t.Context(), last) })
+		_, lastReport := p.take(time.Now())
+		for range 2 {
+			until(t, func() error { return writeQuorumLost(t.Context(), last, lastReport) })
+		}
+	}
+	restart(0)
+	expect(last, 3, "failover", "took over")
+	restart(time.Hour)
+	expect(last, 4, fault.QuorumLost, "quorum is back; the site had none since about ")
+}
+
+func TestGapBeforeTakeover(t *testing.T) {
+	now := time.Now()
+	p := predecessor{lastReport: now}
+	if gap, last := p.take(now); gap != sinceStart || !last.Equal(now) {
+		t.Errorf("after a start: %v, %v", gap, last)
+	}
+	for ago, want := range map[time.Duration]leaderGap{3 * time.Second: shortGap, time.Minute: longGap} {
+		p := predecessor{lastReport: now}
+		p.follow(now.Add(-ago))
+		if gap, last := p.take(now); gap != want || !last.IsZero() {
+			t.Errorf("%s after another was active: %v, %v", ago, gap, last)
+		}
+	}
+}
+
+func TestRestoreIsNoFailover(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	run := func(host string, f func(*store.Store) error) {
+		s, err := store.Open(t.Context(), store.Config{Dir: dir, Name: memberName, Host: host})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		if host != "" {
+			awaitLeader(t, []*store.Store{s})
+		}
+		if err := f(s); err != nil {
+			t.Fatal(err)
+		}
+	}
+	events := func(want int) func(*store.Store) error {
+		return func(s *store.Store) error {
+			if err := writeFailover(t.Context(), s, sinceStart); err != nil {
+				return err
+			}
+			return s.View(t.Context(), func(tx *store.Tx) error {
+				if got, _ := (fault.History{}).Page(tx, "", 10); len(got) != want {
+					t.Errorf("%d events, want %d", len(got), want)
+				}
+				return nil
+			})
+		}
+	}
+	run("a", events(0))
+	run("", func(s *store.Store) error { return s.Supersede(t.Context()) })
+	run("b", events(0))
+	run("c", events(1))
 }
 
 // awaitLeader returns the store that claims the next epoch.
@@ -82,6 +154,8 @@ func TestCauseOfTakeover(t *testing.T) {
 		"failover which is no longer a member":   {from: &api.Host{}},
 		"failover which stopped responding":      {from: &api.Host{}, member: down, updating: true},
 		"failover which lost the leader":         {from: &api.Host{}, member: up},
+		"failover after a restart":               {from: &api.Host{}, member: up, gap: sinceStart},
+		"failover after the site was without":    {from: &api.Host{}, member: up, gap: longGap},
 		"switchover for an update":               {from: &api.Host{}, member: up, updating: true},
 		"switchover which restarts on request":   {from: &api.Host{Restart: &api.Restart{}}, member: down},
 		"switchover which shuts down on request": {from: &api.Host{Restart: &api.Restart{Off: true}}, member: down},

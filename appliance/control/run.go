@@ -77,6 +77,9 @@ func (c *Control) Beside(run ...func(context.Context) error) { c.beside = append
 // part fails. It closes what Open opened.
 func (c *Control) Run(ctx context.Context, listener net.Listener) error {
 	defer c.Close()
+	if err := c.before.read(ctx, c.store); err != nil {
+		c.config.Log.Warn("cannot tell when the site last had quorum", "error", err)
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return c.server.Serve(ctx, listener) })
 	for _, m := range c.local {

@@ -56,6 +56,9 @@ func (s *self) Ensure(ctx context.Context) error {
 	}
 	leaderless := c.leaderless(ctx)
 	c.server.Observe(leaderless == "")
+	if leaderless == "" && !c.store.Leads() {
+		c.before.follow(now)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	kinds, revision := s.kinds, s.revision

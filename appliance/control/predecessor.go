@@ -1,0 +1,92 @@
+package control
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"roost/appliance/fault"
+	"roost/appliance/store"
+)
+
+// leaderGap says for how long no controller was active before this one took over.
+type leaderGap int
+
+const (
+	shortGap   leaderGap = iota // an election
+	longGap                     // longer: there was no quorum
+	sinceStart                  // this control plane has seen no active controller
+)
+
+const (
+	longestElection = 15 * time.Second
+	longestSilence  = time.Minute // the active controller stores the time of the hosts' reports every 30 s
+)
+
+// predecessor is what this controller knows of when a controller was last active.
+type predecessor struct {
+	mu         sync.Mutex // guards the fields below
+	seen       time.Time  // zero: not since the start
+	lastReport time.Time  // the newest in the store at the start; zero once a controller was active
+}
+
+// read notes the newest report in the store. Call it before the API takes new ones.
+func (p *predecessor) read(ctx context.Context, s *store.Store) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return s.Recall(ctx, func(tx *store.Tx) error {
+		for _, h := range store.Hosts().Scan(tx) {
+			if h.LastSeen.After(p.lastReport) {
+				p.lastReport = h.LastSeen
+			}
+		}
+		return nil
+	})
+}
+
+// follow notes that another controller is active.
+func (p *predecessor) follow(now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.seen, p.lastReport = now, time.Time{}
+}
+
+// take notes that this controller becomes active, and returns what preceded that.
+func (p *predecessor) take(now time.Time) (gap leaderGap, lastReport time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.seen.IsZero():
+		gap = sinceStart
+	case now.Sub(p.seen) > longestElection:
+		gap = longGap
+	}
+	lastReport, p.seen, p.lastReport = p.lastReport, now, time.Time{}
+	return gap, lastReport
+}
+
+// writeQuorumLost logs, once, an outage that ended when this controller started and became active. It has no alarm of
+// that in memory, and a controller that has cannot write. The evidence is that no report was stored since lastReport.
+func writeQuorumLost(ctx context.Context, s *store.Store, lastReport time.Time) error {
+	active, err := s.Active(ctx)
+	if err != nil || active == nil || lastReport.IsZero() {
+		return err
+	}
+	if active.Since.Sub(lastReport) <= longestSilence || len(s.Members(ctx)) < 2 {
+		return nil
+	}
+	epoch := fmt.Sprintf(" (epoch %d)", active.Epoch)
+	_, err = s.Update(ctx, func(tx *store.Tx) error {
+		for _, r := range store.Records().Before(tx, "", "", 100) {
+			if r.Action == fault.QuorumLost && strings.HasSuffix(r.Detail, epoch) {
+				return nil
+			}
+		}
+		tx.Audit(store.Actor{Name: "manager/site"}, fault.QuorumLost, "site",
+			"quorum is back; the site had none since about "+lastReport.UTC().Format(time.RFC3339)+epoch)
+		return nil
+	})
+	return err
+}
