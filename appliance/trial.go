@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/control"
 	"roost/appliance/linux"
 	"roost/appliance/software"
@@ -57,7 +58,7 @@ func (d *daemon) controlLasts(ctx context.Context) error {
 		return err
 	}
 	if ran := time.Since(since); ran >= 0 && ran < must {
-		return fmt.Errorf("the control plane runs for %s; on trial it has to for %s", ran.Round(time.Second), must)
+		return fmt.Errorf(api.ControlPlaneRuns+"%s; on trial it has to for %s", ran.Round(time.Second), must)
 	}
 	return nil
 }

@@ -2,13 +2,14 @@ package fault
 
 import (
 	"strings"
+	"time"
 
 	"roost/appliance/api"
 )
 
 // outage completes the condition of an offline host with the services that are down with it.
 func outage(c *api.Condition, h *api.Host) {
-	c.Since = h.LastSeen
+	c.Since = silentSince(h)
 	var down []string
 	for _, component := range h.Components {
 		down = append(down, serviceOf(component, h.HoldsComponents()))
@@ -20,6 +21,16 @@ func outage(c *api.Condition, h *api.Host) {
 		c.Text += "; the site has one controller fewer"
 	}
 	c.Redundant = len(down) == 0 && (h.Personality == "controller" || h.Personality == "witness")
+}
+
+// silentSince returns when an offline host fell silent. LastSeen is stored every 30 s, so a failover loses the last
+// reports; the time in the host's reason, that of the failover, is then closer. After a long outage it is not.
+func silentSince(h *api.Host) time.Time {
+	since, err := time.Parse(time.RFC3339, strings.TrimPrefix(h.Reason, api.NoReportSince))
+	if err == nil && since.After(h.LastSeen) && since.Sub(h.LastSeen) <= time.Minute {
+		return since
+	}
+	return h.LastSeen
 }
 
 // serviceOf names what is lost with a component of a host; central: the host runs the control planes.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -71,16 +72,20 @@ func states(h *api.Host, r *api.Report, joins bool) {
 		h.Operational, h.Availability = api.Enabled, api.Degraded
 	} else if onlyStarts(h) {
 		h.Availability = api.Starting
+		if _, wait, found := strings.Cut(r.Reason, api.ControlPlaneRuns); found {
+			h.Reason = api.ControlPlaneRuns + wait
+		}
 	}
 }
 
-// onlyStarts reports whether all gates that a host fails are of components that start or serve.
+// onlyStarts reports whether all gates that a host fails are of components that start or serve, or wait for a
+// control plane on trial.
 func onlyStarts(h *api.Host) (starts bool) {
 	for _, f := range h.Findings {
 		if f.Kind != api.GateFinding {
 			continue
 		}
-		if c := h.Component(f.Name); c == nil || c.State == api.Failed && !c.Serves {
+		if c := h.Component(f.Name); !f.WaitsOnTrial() && (c == nil || c.State == api.Failed && !c.Serves) {
 			return false
 		}
 		starts = true
@@ -98,7 +103,7 @@ func review(h *api.Host, quiet, limit time.Duration, now time.Time) *api.Host {
 	}
 	next := *h
 	next.Operational, next.Availability = api.Disabled, api.Offline
-	next.Reason = "no report since " + now.Add(-quiet).UTC().Format(time.RFC3339)
+	next.Reason = api.NoReportSince + now.Add(-quiet).UTC().Format(time.RFC3339)
 	switch {
 	case isOff(h):
 		next.Reason = "shut down by " + person(h.Restart.By)

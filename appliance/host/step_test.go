@@ -163,3 +163,16 @@ func TestStarting(t *testing.T) {
 		}
 	}
 }
+
+func TestControllerOnTrialIsStarting(t *testing.T) {
+	const waits = "the control plane runs for 25s; on trial it has to for 30s"
+	for problem, want := range map[string]api.State{waits: api.Starting, "connection refused": api.Failed} {
+		h := absorb(joined(), &api.Report{
+			Phase: api.InService, Reason: "health gate controller failed: " + problem,
+			Findings: []api.Finding{{Kind: api.GateFinding, Name: "controller", Problem: problem}},
+		}, noon)
+		if h.Availability != want || h.Operational != api.Disabled || (h.Reason == waits) != (want == api.Starting) {
+			t.Errorf("%s: it is %s and %s: %s", problem, h.Availability, h.Operational, h.Reason)
+		}
+	}
+}

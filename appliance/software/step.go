@@ -272,7 +272,10 @@ func leavesBehind(despite []string, h *api.Host) bool {
 func isAway(h *api.Host) bool { return h.Availability != api.Available && !unwell(h) }
 
 // unwell reports whether a host is up, but a gate of its release fails.
-func unwell(h *api.Host) bool { return h.Availability == api.Failed || h.Availability == api.Degraded }
+func unwell(h *api.Host) bool {
+	return h.Availability == api.Failed || h.Availability == api.Degraded ||
+		h.Availability == api.Starting && slices.ContainsFunc(h.Findings, api.Finding.WaitsOnTrial)
+}
 
 // room returns how many hosts may be updating at the same time, including h.
 func room(u *api.Update, h *api.Host, hosts map[string]*api.Host) int {

@@ -1,0 +1,14 @@
+package api
+
+import "strings"
+
+// Beginnings of texts that are also read by programs. Earlier releases write them too.
+const (
+	NoReportSince    = "no report since "            // the reason of an offline host; a time in RFC 3339 follows
+	ControlPlaneRuns = "the control plane runs for " // the problem of a gate that waits on trial; a duration follows
+)
+
+// WaitsOnTrial reports whether this is a gate that only waits for the control plane to have run long enough.
+func (f Finding) WaitsOnTrial() bool {
+	return f.Kind == GateFinding && strings.HasPrefix(f.Problem, ControlPlaneRuns)
+}
