@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/spec"
 	"roost/test/e2e"
 	"roost/test/scenario"
 )
@@ -187,16 +189,13 @@ func (s *site) handOver(ctx context.Context) error {
 	return nil
 }
 
-// restoreControllers returns to a backup with another release for new machines, and demands that all three controllers
-// agree.
+// restoreControllers changes the configuration after a backup, restores that, and demands that the change is undone.
 func (s *site) restoreControllers(ctx context.Context) error {
 	if err := s.Roost(ctx, "site", "backup", s.Path("site.backup")); err != nil {
 		return err
 	}
-	if err := s.Publish(ctx, "2"); err != nil {
-		return err
-	}
-	if err := s.Roost(ctx, "release", "use", s.Digest("2")); err != nil {
+	const entry = "10.77.0.9 added.example"
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Hosts = append(c.Hosts, entry) }); err != nil {
 		return err
 	}
 	start := time.Now()
@@ -210,12 +209,12 @@ func (s *site) restoreControllers(ctx context.Context) error {
 		return err
 	}
 	s.Figure("from the order to restore the site to three votes", e2e.Since(start))
-	var site api.Site
-	if err := s.Query(ctx, &site, "site", "show"); err != nil {
+	var config spec.SiteConfig
+	if err := s.Query(ctx, &config, "site", "config"); err != nil {
 		return err
 	}
-	if string(site.Current) != s.Digest("1") {
-		return fmt.Errorf("after its return to the backup the site is %+v", site)
+	if slices.Contains(config.Hosts, entry) {
+		return fmt.Errorf("after the restore the site still has the host entry %q", entry)
 	}
 	return nil
 }
