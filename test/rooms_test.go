@@ -132,7 +132,7 @@ var mayImport = map[string][]string{
 		"appliance/component/ceph",
 		"appliance/component/kubernetes",
 		"appliance/component/openstack",
-		"appliance/document",
+		"appliance/spec/document",
 		"appliance/fault/catalogue",
 		"appliance/fault/hold",
 		"appliance/fault/mib",
@@ -177,7 +177,7 @@ var mayImport = map[string][]string{
 		"appliance/api", "appliance/client", "appliance/fault/catalogue", "appliance/linux", "appliance/spec",
 		"appliance/store", "images",
 	},
-	"appliance/console": {"appliance/api", "appliance/document", "appliance/fault/hold", "appliance/spec",
+	"appliance/console": {"appliance/api", "appliance/spec/document", "appliance/fault/hold", "appliance/spec",
 		"images"},
 	"appliance/control": {
 		"appliance/api",
@@ -211,7 +211,7 @@ var mayImport = map[string][]string{
 		"images/release",
 		"pxe",
 	},
-	"appliance/document": {"images/spelling"},
+	"appliance/spec/document": {"images/spelling"},
 	"appliance/enrol": {
 		"appliance/api",
 		"appliance/certificate",
@@ -316,7 +316,7 @@ var mayImport = map[string][]string{
 	"appliance/trust": {
 		"appliance/api",
 		"appliance/certificate",
-		"appliance/document",
+		"appliance/spec/document",
 		"appliance/spec",
 		"appliance/store",
 		"images",

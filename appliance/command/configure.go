@@ -14,8 +14,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
-	"roost/appliance/document"
 	"roost/appliance/spec"
+	"roost/appliance/spec/document"
 )
 
 // hostConfigCommand shows and replaces a host's configuration.

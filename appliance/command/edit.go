@@ -14,7 +14,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"roost/appliance/api"
-	"roost/appliance/document"
+	"roost/appliance/spec/document"
 )
 
 // remark begins the lines that roost writes above what is edited.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"roost/appliance/document"
+	"roost/appliance/spec/document"
 )
 
 // Table is the output of a verb: rows for people, and a value for programs.

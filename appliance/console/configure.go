@@ -14,8 +14,8 @@ import (
 	"strings"
 
 	"roost/appliance/api"
-	"roost/appliance/document"
 	"roost/appliance/spec"
+	"roost/appliance/spec/document"
 )
 
 // draft is a configuration of the site that somebody writes. The form carries it from page to page, so that nothing is

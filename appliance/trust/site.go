@@ -17,8 +17,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"roost/appliance/api"
-	"roost/appliance/document"
 	"roost/appliance/spec"
+	"roost/appliance/spec/document"
 	"roost/images"
 )
 
