@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/lab"
+	"roost/appliance/lab/emulator"
 	"roost/builder"
-	"roost/test/emulator"
-	"roost/test/lab"
 )
 
 // emulatorCommand is a verb of the lab that builds on what makes images.

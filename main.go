@@ -17,8 +17,8 @@ import (
 
 	"roost/appliance/client"
 	"roost/appliance/command"
-	"roost/test/lab"
-	labcommand "roost/test/lab/command"
+	"roost/appliance/lab"
+	labcommand "roost/appliance/lab/command"
 )
 
 func main() {

@@ -14,7 +14,7 @@ import (
 
 	"roost/appliance/console"
 	"roost/appliance/fault/catalogue"
-	labcommand "roost/test/lab/command"
+	labcommand "roost/appliance/lab/command"
 )
 
 func TestMain(m *testing.M) {

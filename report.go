@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"roost/appliance/command"
-	labcommand "roost/test/lab/command"
+	labcommand "roost/appliance/lab/command"
 )
 
 // statuses documents the exit codes that scripts can rely on; report returns them.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"roost/appliance/support"
+	"roost/appliance/command/support"
 	"roost/images/durable"
 )
 

@@ -18,9 +18,9 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
+	"roost/appliance/command/support"
 	"roost/appliance/journal"
 	"roost/appliance/store"
-	"roost/appliance/support"
 	"roost/appliance/trust"
 	"roost/images"
 )

@@ -224,12 +224,12 @@ func copyFile(w io.Writer, path string) error {
 
 // sourceDigest names everything below a module that can take part in a program: all files but tests, their data,
 // documents, hidden files and build output. Of the top directory it takes the Go files alone: people keep logs there.
-// Roost's directory test counts only for a program that imports it, which those below appliance never do.
+// Roost's directories test and appliance/lab are ignored for the programs below appliance, which never import them.
 func sourceDigest(s Source) (images.Digest, error) {
 	module, h := s.Module, sha256.New()
 	ignored := []string{filepath.Join(module, "out")}
 	if isRoost(module) && strings.HasPrefix(s.Package, "./appliance/") {
-		ignored = append(ignored, filepath.Join(module, "test"))
+		ignored = append(ignored, filepath.Join(module, "test"), filepath.Join(module, "appliance", "lab"))
 	}
 	err := filepath.WalkDir(module, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {

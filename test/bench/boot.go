@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/images"
 	"roost/images/disk"
 	"roost/images/disk/media"
 	"roost/images/uki"
-	"roost/test/lab"
 )
 
 // debianInitrd is Debian's maker of initrds, in the table.

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/pxe"
-	"roost/test/lab"
 )
 
 // firmware compares how long UEFI firmware takes to load 32 MiB by TFTP: from our server, and from pin/tftp as other

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"roost/test/lab"
+	"roost/appliance/lab"
 )
 
 // Command prepares roost with the site's context.

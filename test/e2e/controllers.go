@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/test/lab"
+	"roost/appliance/lab"
 )
 
 // JoinController installs a blank machine as a later controller.

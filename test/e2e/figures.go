@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"roost/appliance/api"
-	"roost/test/lab"
+	"roost/appliance/lab"
 )
 
 // ReportVitals adds what a host says of its memory and its boot to the summary.

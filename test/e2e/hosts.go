@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/appliance/linux"
-	"roost/test/lab"
 )
 
 // AwaitHost watches the site until the host of that name or MAC address satisfies want.

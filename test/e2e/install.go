@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/test/lab"
+	"roost/appliance/lab"
 )
 
 // startSeed serves the first release to the one machine that the site file names.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"os"
 
+	"roost/appliance/lab"
 	"roost/images/keys"
-	"roost/test/lab"
 )
 
 // MakeLab makes the lab. The firmware of its virtual machines enforces Secure Boot with the fixture's keys.

@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"roost/appliance/lab"
 	"roost/builder"
 	"roost/images"
-	"roost/test/lab"
 )
 
 // CheckPorts demands that a container listens only where its release n says that it does.

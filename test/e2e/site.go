@@ -27,7 +27,7 @@ import (
 	"testing"
 	"time"
 
-	"roost/test/lab"
+	"roost/appliance/lab"
 	"roost/test/scenario"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/images"
-	"roost/test/lab"
 )
 
 // Publish pushes release n to the site.

@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/images/disk"
 	"roost/images/disk/esp"
-	"roost/test/lab"
 	"roost/test/powercut"
 	"roost/test/scenario"
 	"roost/updater/boot"

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/images"
 	"roost/images/disk"
 	"roost/images/disk/esp"
-	"roost/test/lab"
 	"roost/test/powercut"
 	"roost/test/scenario"
 	"roost/updater/boot"

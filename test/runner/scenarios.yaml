@@ -146,7 +146,7 @@
    packages: [./appliance/store, ./appliance/control, ./appliance/quorum, ./test/quorum, ./appliance/fault/..., ./pxe/...],
    shows: "store, control, quorum, fault and pxe with the race detector"}
 - {name: firmware, tier: soak, limit: 30m,
-   packages: [./pxe, ./test/lab, ./test/powercut],
+   packages: [./pxe, ./appliance/lab, ./test/powercut],
    tests: [TestFirmware, TestIPXE, TestUNDI, TestIPXEOnUEFI, TestFirmwareBoots, TestModelIsTheLoader, TestCutLoader],
    shows: "real firmware, iPXE and systemd-boot against the boot server and the model of the loader"}
 - {name: power-cut-model, tier: soak, limit: 45m,

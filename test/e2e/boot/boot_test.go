@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestDemo is the main job as make run shows it: a container as controller, and a virtual machine as worker.

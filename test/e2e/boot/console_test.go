@@ -8,7 +8,7 @@ import (
 	"os"
 	"regexp"
 
-	"roost/test/lab"
+	"roost/appliance/lab"
 )
 
 // awaitConsole waits for a line on the console and returns what the pattern found in it.

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // What a machine of a fleet costs this computer, and what the computer keeps for itself, in bytes.

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"roost/appliance/lab"
 	"roost/images/disk"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestMedia boots the disk image and the ISO image of a release.

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 	"roost/test/powercut"
 	"roost/updater"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestRealtime installs a machine with the real-time kernel, whose CPUs and memory the site file divides, and reads

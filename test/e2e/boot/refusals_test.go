@@ -16,12 +16,12 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/images"
 	"roost/images/depot"
 	"roost/images/disk"
 	"roost/images/keys"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // refuseRequests asks the running site, on release 2, for what it must refuse: each time with the reason and the next

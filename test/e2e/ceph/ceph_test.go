@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestCeph brings Ceph up in a container on loop devices, from its site file alone, and checks it with the stock

@@ -7,9 +7,9 @@ import (
 	"os"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // addCephServices asks for a file system and a gateway as an operator does, of a cluster that has neither.

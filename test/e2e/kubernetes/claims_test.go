@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestClaims brings Kubernetes and Ceph up in a container: claims are answered with images in Ceph. No pod uses one,

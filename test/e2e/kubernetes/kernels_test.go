@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"roost/test/lab"
+	"roost/appliance/lab"
 )
 
 // TestKernels takes a virtual machine with Kubernetes to a release with another kernel and back. Its workload answers

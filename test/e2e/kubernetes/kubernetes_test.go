@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // idleMemory is the most that everything on a host with Kubernetes may use, in MiB: 1.2 GB.

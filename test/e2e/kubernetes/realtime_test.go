@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestRealtimePods installs Kubernetes with the real-time kernel in a virtual machine, and gives a pod a CPU and huge

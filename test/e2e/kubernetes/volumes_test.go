@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/appliance/linux"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestVolumes has a pod use a volume on encrypted disks, which needs a kernel with Ceph's block devices. The pod keeps

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // activeTarget is a figure of an idle computer; it is reported, not demanded.

@@ -14,8 +14,8 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
 
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // openDashboard does in a browser what an operator does: log in, look at the project, make a network by clicking, log

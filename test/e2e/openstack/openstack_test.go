@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // Figures that a host with OpenStack's control plane must reach at native speed on an idle computer. They are

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestStorage brings OpenStack and Ceph up in one container. The stock clients of both must find images and volumes in

@@ -16,8 +16,8 @@ import (
 	"github.com/mdlayher/arp"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 	"roost/test/scenario"
 )
 

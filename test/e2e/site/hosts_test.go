@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestHosts restarts and breaks the hosts of a site of two containers.

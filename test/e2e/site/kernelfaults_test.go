@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestKernelFaults puts faults into a worker that has a kernel and devices of its own. Its controller is a container.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestCutOff gives a worker an address at which it cannot reach its site: it returns to the one before by itself.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestRecipes moves a virtual machine to another recipe and back, with the real boot loader, and updates the site

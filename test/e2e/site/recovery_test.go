@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestRecovery takes a site whose records are encrypted through the loss of most of its controllers, and of all.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/lab"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // delaying holds a delay lock of logind, as the kubelet does, and notes when the machine is about to go down. Then it

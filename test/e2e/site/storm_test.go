@@ -13,9 +13,9 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
+	"roost/appliance/lab"
 	"roost/appliance/linux"
 	"roost/test/e2e"
-	"roost/test/lab"
 	"roost/test/scenario"
 )
 

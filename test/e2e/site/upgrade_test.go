@@ -4,9 +4,9 @@ import (
 	"context"
 	"testing"
 
+	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/test/e2e"
-	"roost/test/lab"
 )
 
 // TestUpgrade installs a virtual machine with the first release of Roost, updates it to these sources, and adds two

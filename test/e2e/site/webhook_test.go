@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
-	"roost/test/lab"
+	"roost/appliance/lab"
 )
 
 // inbox is a webhook in the lab's network that receives critical alarms.

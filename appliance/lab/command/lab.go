@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/command"
+	"roost/appliance/lab"
 	"roost/images/depot"
 	"roost/images/keys"
-	"roost/test/lab"
 )
 
 // Lab holds the verbs for a lab.

@@ -12,9 +12,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"roost/appliance/lab"
 	"roost/builder"
 	"roost/builder/recipe"
-	"roost/test/lab"
 )
 
 // wrapper runs the program with the libraries and the firmware that came with it.

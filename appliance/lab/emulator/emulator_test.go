@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"roost/appliance/lab"
 	"roost/builder"
-	"roost/test/lab"
 )
 
 // TestPrepared: an emulator that is there already is not unpacked again; it goes where the computer's own is as fast.
