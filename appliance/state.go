@@ -13,7 +13,7 @@ import (
 
 	"roost/appliance/linux"
 	"roost/images/durable"
-	"roost/updater/kept"
+	"roost/updater/snapshot"
 )
 
 const (
@@ -43,7 +43,9 @@ func State(root string, log *slog.Logger) error {
 		return err
 	}
 	loaded, unknown := variables(root, started).Started()
-	outcome, err := store.Boot(kept.Start{ID: id, RootHash: started.RootHash, Trial: unknown == nil && loaded.Trial})
+	outcome, err := store.Boot(snapshot.Start{
+		ID: id, RootHash: started.RootHash, Trial: unknown == nil && loaded.Trial,
+	})
 	if err == nil {
 		return noteKept(root, outcome.Took)
 	}
@@ -59,7 +61,7 @@ func State(root string, log *slog.Logger) error {
 }
 
 // keptState opens the copies of a machine; nil where there is no slot to return to.
-func keptState(root string, started *linux.Boot, journal *durable.Dir, log *slog.Logger) (*kept.Store, error) {
+func keptState(root string, started *linux.Boot, journal *durable.Dir, log *slog.Logger) (*snapshot.Store, error) {
 	if started.Origin != "disk" && !started.Contained() {
 		return nil, nil
 	}
@@ -67,7 +69,7 @@ func keptState(root string, started *linux.Boot, journal *durable.Dir, log *slog
 	if err != nil {
 		return nil, err
 	}
-	store := &kept.Store{Journal: journal, Tree: kept.Disk{Root: root}, Area: keptDir, Now: time.Now, Log: log}
+	store := &snapshot.Store{Journal: journal, Tree: snapshot.Disk{Root: root}, Area: keptDir, Now: time.Now, Log: log}
 	for _, c := range image {
 		store.Declared = append(store.Declared, c.State...)
 	}

@@ -12,7 +12,7 @@ import (
 	"roost/appliance/linux"
 	"roost/images"
 	"roost/images/durable"
-	"roost/updater/kept"
+	"roost/updater/snapshot"
 )
 
 // TestState boots a machine, with real files, into a new release and back.
@@ -64,13 +64,13 @@ func testState(t *testing.T, installed string) {
 		t.Fatal(err)
 	}
 	if err := store.Prepare(
-		kept.Release{RootHash: "one", Version: "1"}, kept.Release{RootHash: "two", Version: "2"},
+		snapshot.Release{RootHash: "one", Version: "1"}, snapshot.Release{RootHash: "two", Version: "2"},
 	); err != nil {
 		t.Fatal(err)
 	}
 	for _, origin := range []string{"network", "iso"} {
 		boot(origin, "two")
-		if r, err := store.Record(); err != nil || r.Phase != kept.Wanted {
+		if r, err := store.Record(); err != nil || r.Phase != snapshot.Wanted {
 			t.Errorf("%s: %+v, %v", origin, r, err)
 		}
 	}

@@ -15,7 +15,7 @@
 //     neither blocks an update nor condemns it.
 //   - A version that failed, known by the digest of its manifest, is refused until an operator clears it.
 //   - State that a recipe declares to be restored is, when the machine returns; an update whose copy of it would not
-//     fit is refused, see package kept.
+//     fit is refused, see package snapshot.
 //   - A machine that returned tells the cause (gate, panic, hang, refused by the firmware, requested), the gates that
 //     failed, the last lines of that boot's log and what the kernel left in pstore.
 //

@@ -22,9 +22,9 @@ import (
 	"roost/updater"
 	"roost/updater/boot"
 	"roost/updater/boot/boottest"
-	"roost/updater/kept"
-	"roost/updater/kept/kepttest"
 	"roost/updater/slot"
+	"roost/updater/snapshot"
+	"roost/updater/snapshot/snapshottest"
 )
 
 // behaviour is what a version does when it is started.
@@ -40,7 +40,7 @@ type machine struct {
 	disk       *durabletest.Disk
 	esp        *boottest.Partition
 	slots      *slots
-	tree       *kepttest.Tree // the state of a component
+	tree       *snapshottest.Tree // the state of a component
 	behaviours map[string]behaviour
 	documents  map[string]images.Release
 	missing    []string // references whose signature is wrong
@@ -63,7 +63,7 @@ func newMachine(t testing.TB) *machine {
 	m.documents = maps.Clone(documents())
 	one := m.documents["1"]
 	m.slots = &slots{machine: m, held: [2]string{one.RootHash, "random"}, holds: [2]string{one.RootHash, ""}}
-	m.tree = kepttest.New(m.disk, map[string]string{database: "1"})
+	m.tree = snapshottest.New(m.disk, map[string]string{database: "1"})
 	_, data := boottest.UKI("edge", "1")
 	m.esp.Put("edge_1.efi", data)
 	dir, err := m.disk.Dir("state")
@@ -152,19 +152,20 @@ const database = "/var/lib/database"
 
 // component is what happens before the daemon starts: the state is kept or put back, and the component starts. It
 // reports false on a power cut.
-func (m *machine) component(t testing.TB, dir *durable.Dir) (*kept.Store, bool) {
+func (m *machine) component(t testing.TB, dir *durable.Dir) (*snapshot.Store, bool) {
 	t.Helper()
-	store := &kept.Store{Journal: dir, Tree: m.tree, Area: "/var/lib/roost/kept",
+	store := &snapshot.Store{Journal: dir, Tree: m.tree, Area: "/var/lib/roost/kept",
 		Declared: []images.StateDir{{Path: database, Rollback: "restore"}},
 		Now:      func() time.Time { return time.Unix(1_800_000_000, 0) }, Log: slog.New(slog.DiscardHandler)}
-	_, err := store.Boot(kept.Start{ID: strconv.Itoa(m.boots), RootHash: m.documents[m.version].RootHash,
+	_, err := store.Boot(snapshot.Start{ID: strconv.Itoa(m.boots), RootHash: m.documents[m.version].RootHash,
 		Trial: strings.Contains(m.file, "+")})
 	if err == nil {
 		format := map[string]string{"2": "2", "3": "3"}[m.version]
 		if format == "" {
 			format = "1"
 		}
-		if found := m.tree.Dirs[database]; found != "1" && found != format && format != "3" || found == kepttest.Torn {
+		if found := m.tree.Dirs[database]; found != "1" && found != format && format != "3" ||
+			found == snapshottest.Torn {
 			m.spoilt = fmt.Sprintf("%s finds format %q", m.version, found)
 		}
 		if m.tree.Dirs[database] != format {

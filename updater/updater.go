@@ -17,8 +17,8 @@ import (
 	"roost/images"
 	"roost/images/durable"
 	"roost/updater/boot"
-	"roost/updater/kept"
 	"roost/updater/slot"
+	"roost/updater/snapshot"
 )
 
 // Source is an open release whose signature was verified against the machine's trust.
@@ -87,7 +87,7 @@ type Updater struct {
 	Boot    Boot
 	Gates   Gates
 	Host    Host
-	Kept    *kept.Store // the state of components from before a trial; nil: none is kept
+	Kept    *snapshot.Store // the state of components from before a trial; nil: none is kept
 	Log     *slog.Logger
 	Now     func() time.Time
 	// Expect, if set, is called whenever Run gets on, with the time in which it will again; 0 means that it waits.
@@ -235,9 +235,9 @@ func (u *Updater) Rollback(ctx context.Context) error {
 	return u.tell(Rollback{Machine: machine})
 }
 
-// root is a release as package kept knows it.
-func root(i slot.Installed) kept.Release {
-	return kept.Release{RootHash: i.RootHash, Version: i.Version}
+// root is a release as package snapshot knows it.
+func root(i slot.Installed) snapshot.Release {
+	return snapshot.Release{RootHash: i.RootHash, Version: i.Version}
 }
 
 // Clear forgets that a release failed.
@@ -349,7 +349,8 @@ func (u *Updater) Run(ctx context.Context) error {
 func (u *Updater) rest(ctx context.Context) bool {
 	var late <-chan time.Time
 	if s := u.Status(); u.Kept != nil && s.Phase == Committed {
-		timer := time.NewTimer(min(s.Since.Add(kept.Grace).Sub(u.Now()), kept.Grace)) // the clock may have been ahead
+		// Limited to Grace, because the clock may have been ahead.
+		timer := time.NewTimer(min(s.Since.Add(snapshot.Grace).Sub(u.Now()), snapshot.Grace))
 		defer timer.Stop()
 		late = timer.C
 	}

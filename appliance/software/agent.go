@@ -15,8 +15,8 @@ import (
 	"roost/appliance/api"
 	"roost/images"
 	"roost/updater"
-	"roost/updater/kept"
 	"roost/updater/slot"
+	"roost/updater/snapshot"
 )
 
 const (
@@ -51,7 +51,7 @@ type Agent struct {
 	RootHash string                           // of the running root image
 	Slot     string                           // slot with the running root image: a or b
 	Records  func() ([]slot.Installed, error) // contents of the slots
-	Kept     func() (*kept.Record, error)     // state that was kept before the last update; nil: none is kept
+	Kept     func() (*snapshot.Record, error) // state that was kept before the last update; nil: none is kept
 	Begin    func() error                     // called before each update; may be nil
 	Timeout  time.Duration                    // to find and verify a release, which delays reports; 10 s when zero
 	Log      *slog.Logger
@@ -170,7 +170,7 @@ func (a *Agent) attempt(ctx context.Context, orders *api.Orders) error {
 func refusal(err error) bool {
 	for _, known := range []error{
 		updater.ErrFailedBefore, updater.ErrOlder, updater.ErrRebuilt, updater.ErrFloor, updater.ErrArchitecture,
-		updater.ErrName, updater.ErrDoesNotFit, kept.ErrNoRoom, ErrUntrusted,
+		updater.ErrName, updater.ErrDoesNotFit, snapshot.ErrNoRoom, ErrUntrusted,
 	} {
 		if errors.Is(err, known) {
 			return true
@@ -249,7 +249,7 @@ func describe(i slot.Installed) *api.Release {
 }
 
 // keptState describes the kept state for the API. It returns nil if nothing was kept yet.
-func keptState(r *kept.Record) *api.KeptState {
+func keptState(r *snapshot.Record) *api.KeptState {
 	if r == nil || r.At.IsZero() && r.Trouble == "" {
 		return nil
 	}

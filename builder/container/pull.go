@@ -26,7 +26,7 @@ import (
 	"roost/builder/recipe"
 	"roost/images"
 	"roost/images/certificates"
-	"roost/images/patient"
+	"roost/images/stall"
 )
 
 // Puller copies images from registries, directories and archives.
@@ -179,7 +179,7 @@ func (p Puller) remote(
 		return nil, err
 	}
 	options := []remote.Option{remote.WithContext(ctx),
-		remote.WithTransport(patient.Transport(transport, patient.Stall)),
+		remote.WithTransport(stall.Transport(transport, stall.DefaultTimeout)),
 		remote.WithPlatform(registry.Platform{OS: "linux", Architecture: p.Architecture})}
 	if p.Keychain != nil {
 		options = append(options, remote.WithAuthFromKeychain(p.Keychain))

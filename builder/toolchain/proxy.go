@@ -17,7 +17,7 @@ import (
 	"golang.org/x/mod/sumdb/dirhash"
 
 	"roost/builder/archive"
-	"roost/images/patient"
+	"roost/images/stall"
 )
 
 // origin is the proxy that the module's import path names, which the word direct in GOPROXY stands for.
@@ -203,7 +203,7 @@ func open(ctx context.Context, u *url.URL, offset int64) (body io.ReadCloser, fr
 	if offset > 0 {
 		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 	}
-	client := http.Client{Transport: patient.Transport(nil, patient.Stall)}
+	client := http.Client{Transport: stall.Transport(nil, stall.DefaultTimeout)}
 	response, err := client.Do(request)
 	if err != nil {
 		return nil, 0, 0, err

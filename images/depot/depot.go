@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/images"
-	"roost/images/patient"
 	"roost/images/release"
+	"roost/images/stall"
 )
 
 // What a caller may act on.
@@ -24,7 +24,7 @@ var (
 	ErrNotFound   = errors.New("not in the depot")
 	ErrCorrupt    = errors.New("content does not match its digest")
 	ErrIncomplete = errors.New("the depot is not whole")
-	ErrStalled    = patient.ErrStalled
+	ErrStalled    = stall.ErrStalled
 	ErrDenied     = errors.New("the registry refuses access")
 	ErrReadOnly   = errors.New("the depot is read-only")
 	ErrNoSpace    = errors.New("no space left in the depot")

@@ -18,8 +18,8 @@ import (
 
 	"roost/images"
 	"roost/images/certificates"
-	"roost/images/patient"
 	"roost/images/release"
+	"roost/images/stall"
 )
 
 // remote is an OCI registry, or one repository of it.
@@ -208,7 +208,7 @@ func (s *remote) get(ctx context.Context, q request, limit int64) (data []byte, 
 }
 
 func (s *remote) getOnce(ctx context.Context, q request, limit int64) ([]byte, http.Header, error) {
-	watch := patient.NewWatch(ctx, s.patience.stall)
+	watch := stall.NewWatch(ctx, s.patience.stall)
 	defer watch.Close()
 	watch.Start()
 	resp, err := s.do(watch.Context, q)

@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"roost/images/patient"
+	"roost/images/stall"
 )
 
 // opener opens some content at an offset.
@@ -25,7 +25,7 @@ const maxPause = 30 * time.Second
 func newPatience(o Options) patience {
 	p := patience{stall: o.Stall, retries: o.Retries, pause: o.Pause}
 	if p.stall <= 0 {
-		p.stall = patient.Stall
+		p.stall = stall.DefaultTimeout
 	}
 	if p.retries <= 0 {
 		p.retries = 5
@@ -77,7 +77,7 @@ type resumer struct {
 	size     int64
 
 	body     io.ReadCloser
-	watch    *patient.Watch
+	watch    *stall.Watch
 	failures int // connections in a row that did not bring enough in time
 	err      error
 }
@@ -143,7 +143,7 @@ func (r *resumer) failed(cause error) error {
 }
 
 func (r *resumer) connect() error {
-	watch := patient.NewWatch(r.ctx, r.patience.stall)
+	watch := stall.NewWatch(r.ctx, r.patience.stall)
 	watch.Start()
 	body, err := r.open(watch.Context, r.offset)
 	if stalled := watch.Answered(); err != nil {

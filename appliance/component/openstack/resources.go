@@ -26,7 +26,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/subnets"
 
 	"roost/appliance/spec"
-	"roost/images/patient"
+	"roost/images/stall"
 )
 
 func (b *bringUp) hasResources(ctx context.Context) error { return b.resources(ctx, false) }
@@ -387,7 +387,7 @@ func openImage(ctx context.Context, from string) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot fetch %s: %w", from, err)
 	}
-	client := http.Client{Transport: patient.Transport(nil, patient.Stall)}
+	client := http.Client{Transport: stall.Transport(nil, stall.DefaultTimeout)}
 	answer, err := client.Do(request)
 	if err != nil {
 		return nil, fmt.Errorf("cannot fetch image: %w", err)

@@ -1,9 +1,9 @@
-// Package kepttest is a file system of states that loses power, for tests of package kept and of what uses it.
+// Package snapshottest is a file system of states that loses power, for tests of package snapshot and of what uses it.
 //
 // A [Tree] holds directories as wholes, each with one text for all its files. Operations take effect one by one on the
 // disk that a durabletest.Disk counts; until Sync a power cut keeps the first few of them, and a copy or a removal
 // that it interrupts is torn.
-package kepttest
+package snapshottest
 
 import (
 	"errors"
@@ -18,7 +18,7 @@ import (
 // Torn is the text of a directory that was being copied or removed when the power went.
 const Torn = "torn"
 
-// Tree is a kept.Tree in memory.
+// Tree is a snapshot.Tree in memory.
 type Tree struct {
 	Disk *durabletest.Disk // whose operations are counted
 	Dirs map[string]string // directory to the text of its files

@@ -1,9 +1,9 @@
-// Package patient gives up peers that hold the line without sending.
+// Package stall gives up peers that hold the line without sending.
 //
 // What a transfer may take in all is unknown: it depends on size and line. What is known is that a peer that sends
 // nothing for half a minute will not go on. Only the time in which this side waits counts, so a slow consumer is never
 // taken for a stalled peer.
-package patient
+package stall
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// Stall is how long a peer may leave this side waiting, where nobody says otherwise.
-const Stall = 30 * time.Second
+// DefaultTimeout is how long a peer may leave this side waiting, where nobody says otherwise.
+const DefaultTimeout = 30 * time.Second
 
 // leastBytes have to come within one stall time; less is a peer that holds the line without moving.
 const leastBytes = 4096

@@ -1,4 +1,4 @@
-// Package kept keeps the state of components as it was before a new release touched it, so that the machine can return.
+// Package snapshot copies the state of components before a new release modifies it, so that a host can roll back.
 //
 // A recipe declares of each directory of state what a return to the release before means for it: it stays (the
 // default), it is restored to what it was, or it is dropped. Here that is done.
@@ -29,4 +29,4 @@
 // Rejected: an overlay over the state during the trial, which costs nothing before and all of it at the commit, when
 // what was written has to be merged under running databases. Hard links: databases write in place. Copying while units
 // run, or stopping them in the running system: the first is torn, the second a longer outage than the boot's own.
-package kept
+package snapshot

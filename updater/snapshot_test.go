@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"roost/updater"
-	"roost/updater/kept"
+	"roost/updater/snapshot"
 )
 
 // TestStateComesBack: whatever way the new version is left, the old one finds the format that it knows.
@@ -29,7 +29,7 @@ func TestNoRoomForState(t *testing.T) {
 	m := start(t)
 	m.tree.Room = 0
 	err := m.updater.Update(context.Background(), "2", false)
-	if !errors.Is(err, kept.ErrNoRoom) || !strings.Contains(err.Error(), "cannot update to edge 2: a copy of "+
+	if !errors.Is(err, snapshot.ErrNoRoom) || !strings.Contains(err.Error(), "cannot update to edge 2: a copy of "+
 		database) {
 		t.Errorf("got %v", err)
 	}
@@ -63,7 +63,7 @@ func TestGraceAfterClockFellBack(t *testing.T) {
 		if err := m.updater.Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		ctx, stop := context.WithTimeout(t.Context(), kept.Grace+time.Second)
+		ctx, stop := context.WithTimeout(t.Context(), snapshot.Grace+time.Second)
 		defer stop()
 		err := m.updater.Run(ctx)
 		if _, found, _ := m.tree.Size("/var/lib/roost/kept"); err != nil || found {
@@ -90,7 +90,7 @@ func TestGrace(t *testing.T) {
 		if err := m.updater.Start(t.Context()); err != nil { // its channels belong in here
 			t.Fatal(err)
 		}
-		ctx, stop := context.WithTimeout(t.Context(), kept.Grace-time.Second)
+		ctx, stop := context.WithTimeout(t.Context(), snapshot.Grace-time.Second)
 		defer stop()
 		if err := m.updater.Run(ctx); err != nil || !copies() {
 			t.Errorf("before its time: %v, there %v", err, copies())
@@ -102,7 +102,7 @@ func TestGrace(t *testing.T) {
 		}
 	})
 	err := m.updater.Rollback(context.Background())
-	if !errors.Is(err, kept.ErrNoCopy) || !strings.Contains(err.Error(), "cannot roll back edge 2: "+database) {
+	if !errors.Is(err, snapshot.ErrNoCopy) || !strings.Contains(err.Error(), "cannot roll back edge 2: "+database) {
 		t.Errorf("got %v", err)
 	}
 	want(t, m, "runs 2", "committed")

@@ -1,4 +1,4 @@
-package kept
+package snapshot
 
 import (
 	"errors"
@@ -10,7 +10,7 @@ import (
 
 	"roost/images"
 	"roost/images/durable/durabletest"
-	"roost/updater/kept/kepttest"
+	"roost/updater/snapshot/snapshottest"
 )
 
 var (
@@ -27,12 +27,12 @@ var (
 // machine is a disk with a store on it, as one boot has it.
 type machine struct {
 	disk *durabletest.Disk
-	tree *kepttest.Tree
+	tree *snapshottest.Tree
 }
 
 func newMachine() *machine {
 	disk := durabletest.New()
-	return &machine{disk, kepttest.New(disk, map[string]string{"/var/lib/db": "1", "/var/lib/cache": "1",
+	return &machine{disk, snapshottest.New(disk, map[string]string{"/var/lib/db": "1", "/var/lib/cache": "1",
 		"/var/lib/own": "1"})}
 }
 
