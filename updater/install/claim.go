@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
@@ -136,21 +137,18 @@ func (s system) title(device string) string {
 	return "/dev/" + strings.ReplaceAll(device, "!", "/")
 }
 
-// mounts lists where a device is mounted (proc_pid_mountinfo(5)). Its number is not enough: btrfs has others.
-func (s system) mounts(device string) (where []string) {
+// mounts returns the mount points of a device. It matches the source as well as the device number, because btrfs
+// reports an anonymous number. If the table is unreadable, the exclusive open in [release] still detects a mount.
+func (s system) mounts(device string) (points []string) {
 	number := s.text("sys/class/block/" + device + "/dev")
-	for line := range strings.Lines(s.text("proc/self/mountinfo")) {
-		fields := strings.Fields(line)
-		dash := slices.Index(fields, "-")
-		if len(fields) < 5 || dash < 0 || dash+2 >= len(fields) {
-			continue
-		}
-		if source := fields[dash+2]; number != "" && fields[2] == number || source == s.title(device) ||
-			source == "/dev/"+device {
-			where = append(where, fields[4])
+	table, _ := mountinfo.GetMountsFromReader(strings.NewReader(s.text("proc/self/mountinfo")), nil)
+	for _, m := range table {
+		if fmt.Sprintf("%d:%d", m.Major, m.Minor) == number || m.Source == s.title(device) ||
+			m.Source == "/dev/"+device {
+			points = append(points, m.Mountpoint)
 		}
 	}
-	return where
+	return points
 }
 
 func (s system) swaps(device string) bool {
