@@ -1,8 +1,7 @@
 // Command roost builds, serves, installs and updates an immutable operating system for the distributed edge.
 //
-// This package holds the verbs that work on this computer: build, lock, recipe, image, pxe, cache and keys. The verbs
-// that talk to a site are in package command. A verb parses its flags, calls the package of its noun, and prints the
-// result.
+// This package only assembles the command tree. The commands are in builder/command, appliance/command and
+// appliance/lab/command.
 package main
 
 import (
@@ -15,10 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command"
 	"roost/appliance/lab"
 	labcommand "roost/appliance/lab/command"
+	buildcommand "roost/builder/command"
 )
 
 func main() {
@@ -30,13 +31,13 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
-// run runs the command and returns its exit status; see [statuses].
+// run runs the command and returns its exit status; see [cli.ExitCodes].
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root := commands(stdout)
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetErr(stderr)
-	return report(ctx, root.ExecuteContext(ctx), stderr)
+	return cli.Report(ctx, root.ExecuteContext(ctx), stderr)
 }
 
 // commands returns roost with all its verbs, which print to stdout.
@@ -56,19 +57,18 @@ func commands(stdout io.Writer) *cobra.Command {
 		return c.Help()
 	}
 	root.SetOut(stdout)
-	virtual := labcommand.Lab()
-	virtual.AddCommand(emulatorCommand())
 	root.AddCommand(
-		buildCommand(), lockCommand(), recipeCommand(), imageCommand(), pxeCommand(), cacheCommand(), keysCommand(),
-		command.Site(), command.Operator(), command.Session(), command.Host(), command.Release(), command.Update(),
-		command.Alarm(), command.Event(),
-		command.Receiver(), command.Kubernetes(), command.Ceph(), command.OpenStack(), command.Audit(),
-		command.Support(), command.Console(), virtual, versionCommand(), manualCommand(),
-		command.Text("exit-codes", "Exit status of roost", statuses),
+		buildcommand.Build(), buildcommand.Lock(), buildcommand.Recipe(), buildcommand.Image(), buildcommand.Cache(),
+		buildcommand.Keys(),
+		command.PXE(), command.Site(), command.Operator(), command.Session(), command.Host(), command.Release(),
+		command.Update(), command.Alarm(), command.Event(), command.Receiver(), command.Kubernetes(), command.Ceph(),
+		command.OpenStack(), command.Audit(), command.Support(), command.Console(), command.Version(),
+		labcommand.Lab(),
+		cli.Manual(), cli.HelpTopic("exit-codes", "Exit status of roost", cli.ExitCodes),
 	)
 	root.PersistentFlags().String("site", "",
 		"site to connect to: a name, or the path of a context file; default $ROOST_SITE, else the only site known")
-	command.Offer(root, "site", command.CompleteSite)
-	command.Conform(root)
+	cli.Offer(root, "site", command.CompleteSite)
+	cli.Conform(root)
 	return root
 }

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -38,31 +36,6 @@ func TestScript(t *testing.T) {
 			return nil
 		},
 	})
-}
-
-// TestReport: every failure is told, that of a program that a verb ran too. Only roost lab exec ends as its program
-// did.
-func TestReport(t *testing.T) {
-	failed := exec.Command("/bin/sh", "-c", "exit 7").Run()
-	interrupted, interrupt := context.WithCancel(t.Context())
-	interrupt()
-	for _, c := range []struct {
-		ctx    context.Context
-		err    error
-		status int
-		said   string
-	}{
-		{t.Context(), fmt.Errorf("cannot build: %w", failed), 1, "roost: cannot build: exit status 7\n"},
-		{t.Context(), &labcommand.Ended{Status: 7}, 7, ""},
-		{t.Context(), fmt.Errorf("cannot push: %w", context.Canceled), 1, "roost: cannot push: context canceled\n"},
-		{t.Context(), errors.New("it answers \x1b[2J550 no"), 1, "roost: it answers \\x1b[2J550 no\n"},
-		{interrupted, context.Canceled, 130, "roost: interrupted\n"},
-	} {
-		var said strings.Builder
-		if status := report(c.ctx, c.err, &said); status != c.status || said.String() != c.said {
-			t.Errorf("%v gives status %d and %q, want %d and %q", c.err, status, &said, c.status, c.said)
-		}
-	}
 }
 
 // TestLabNext: what roost lab up says to type next are commands that there are, with flags that they have.

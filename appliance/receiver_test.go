@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command"
 )
@@ -75,7 +76,7 @@ func TestReceivers(t *testing.T) {
 	add(false, "its secret would be readable", "x", "ntfy", hook.URL)
 	add(false, "leave out --heartbeat", "x", "ntfy", "https://ntfy.example/x", "--heartbeat")
 	_, refused := l.run(command.Receiver(), "add", "x", "slack", hook.URL, "--heartbeat")
-	if usage := new(command.UsageError); !errors.As(refused, &usage) {
+	if usage := new(cli.UsageError); !errors.As(refused, &usage) {
 		t.Errorf("--heartbeat for slack: %v, want a usage error", refused)
 	}
 	add(false, "want a duration from 0s to 24h, or daily", "x", "webhook", hook.URL, "--delay", "major=5")

@@ -61,6 +61,7 @@ var mayImport = map[string][]string{
 		"images", "images/certificates", "images/stall", "builder/archive", "builder/recipe", "builder/lock",
 	},
 	"builder/install":  {"builder", "builder/archive", "builder/program", "recipes"},
+	"builder/command":  {"appliance/cli", "appliance/command/depotarg", "builder/...", "images/...", "recipes"},
 	"builder/tree":     {"images"},
 	"builder/cores":    {},
 	"builder/assemble": {"images", "builder/recipe", "builder/lock", "builder/deb", "builder/tree", "builder/cores"},
@@ -117,6 +118,7 @@ var mayImport = map[string][]string{
 		"images/durable",
 	},
 	"appliance/certificate": {},
+	"appliance/cli":         {},
 	"appliance/client": {
 		"appliance/api",
 		"appliance/certificate",
@@ -128,21 +130,26 @@ var mayImport = map[string][]string{
 		"appliance/api",
 		"appliance/backup",
 		"appliance/certificate",
+		"appliance/cli",
 		"appliance/client",
+		"appliance/command/depotarg",
+		"appliance/command/support",
 		"appliance/component/ceph",
 		"appliance/component/kubernetes",
 		"appliance/component/openstack",
-		"appliance/spec/document",
 		"appliance/fault/catalogue",
 		"appliance/fault/hold",
 		"appliance/fault/mib",
+		"appliance/seed",
 		"appliance/spec",
-		"appliance/command/support",
+		"appliance/spec/document",
 		"appliance/trust",
 		"images",
 		"images/depot",
 		"images/durable",
+		"pxe",
 	},
+	"appliance/command/depotarg": {"images/depot"},
 	"appliance/component": {
 		"appliance/api",
 		"appliance/certificate",
@@ -252,18 +259,23 @@ var mayImport = map[string][]string{
 		"appliance/trust",
 		"images",
 	},
-	"appliance/initrd":       {"images/disk", "images/rootfs", "updater/boot"},
-	"appliance/inventory":    {"appliance/api"},
-	"appliance/journal":      {"appliance/api", "appliance/linux", "appliance/store"},
-	"appliance/lab":          {"images/...", "appliance/api", "updater/labdisk"},
-	"appliance/lab/command":  {"appliance/command", "appliance/lab", "images/depot", "images/keys"},
+	"appliance/initrd":    {"images/disk", "images/rootfs", "updater/boot"},
+	"appliance/inventory": {"appliance/api"},
+	"appliance/journal":   {"appliance/api", "appliance/linux", "appliance/store"},
+	"appliance/lab":       {"images/...", "appliance/api", "updater/labdisk"},
+	"appliance/lab/command": {
+		"appliance/cli", "appliance/command/depotarg", "appliance/lab", "appliance/lab/emulator", "builder",
+		"builder/command", "images/depot", "images/keys",
+	},
 	"appliance/lab/emulator": {"appliance/lab", "builder", "builder/recipe"},
 	"appliance/leases":       {"appliance/store", "pxe/lease"},
 	"appliance/linux":        {"appliance/api", "images", "images/release"},
 	"appliance/quorum": {
 		"appliance/api", "appliance/certificate", "appliance/component", "appliance/linux", "appliance/store",
 	},
-	"appliance/roostd": {"appliance", "appliance/command", "appliance/control", "appliance/linux"},
+	"appliance/roostd": {
+		"appliance", "appliance/cli", "appliance/command", "appliance/control", "appliance/linux",
+	},
 	"appliance/seed": {
 		"appliance/api",
 		"appliance/backup",
@@ -580,7 +592,7 @@ const (
 	maxExported      = 50
 	// exported names of a vocabulary package: each is a word of the wire, and a lower limit made names worse
 	maxVocabulary = 120
-	maxChain      = 9 // main, seed, control, server, enrol, trust, store, api, spec
+	maxChain      = 10 // main, command, seed, control, server, enrol, trust, store, api, spec
 )
 
 // vocabulary packages hold types, their parsing and validation, and nothing that acts.

@@ -60,7 +60,7 @@ func TestSwitched(t *testing.T) {
 		// the site has it off, this host on
 		{"link-unstable", "", true, spec.Alarms{"disk-worn": {After: "1h"}, "link-unstable": {}}},
 	} {
-		if got := switched(have, test.kind, test.reason, test.keep); !reflect.DeepEqual(got, test.want) {
+		if got := withDisabled(have, test.kind, test.reason, test.keep); !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s: %+v, want %+v", test.kind, got, test.want)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 	"roost/appliance/component/ceph"
 )
 
@@ -26,7 +27,7 @@ func Ceph() *cobra.Command {
 		Example: "  roost ceph access edge-ceph\n" +
 			"  ceph --conf edge-ceph/ceph.conf --keyring edge-ceph/ceph.client.admin.keyring status\n" +
 			"  . edge-ceph/s3.env && aws s3 ls",
-		Args: place("dir", &dir),
+		Args: cli.PathArg("dir", &dir),
 	}
 	access.Flags().StringVar(&dir, "dir", ".", "directory to write to, same as DIR; only you can read the keys")
 	access.RunE = func(c *cobra.Command, _ []string) error {
@@ -57,5 +58,5 @@ func Ceph() *cobra.Command {
 		fmt.Fprintf(c.OutOrStdout(), "You are %s; the keyrings are in %s.\n", strings.Join(files.Users, " and "), dir)
 		return nil
 	}
-	return Noun("ceph", "Use the site's Ceph", access)
+	return cli.Noun("ceph", "Use the site's Ceph", access)
 }

@@ -2,66 +2,21 @@ package command
 
 import (
 	"context"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/client"
+	"roost/appliance/fault/catalogue"
 )
 
-// completionLimit is how long a shell waits for a site that does not respond.
-const completionLimit = time.Second
+// completionTimeout is how long a shell waits for a site that does not respond.
+const completionTimeout = time.Second
 
-// Offer registers shell completion for the value of a flag.
-func Offer(c *cobra.Command, flag string, values cobra.CompletionFunc) {
-	if err := c.RegisterFlagCompletionFunc(flag, values); err != nil {
-		panic(err) // the flag is defined above, and offered once
-	}
-}
-
-// first completes only the first argument.
-func first(values cobra.CompletionFunc) cobra.CompletionFunc {
-	return func(c *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-		if len(args) > 0 {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
-		return values(c, args, word)
-	}
-}
-
-// hosts completes the names of the site's hosts.
-func hosts(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return ofSite(c, func(ctx context.Context, site *client.Client) (names []string, err error) {
-		hosts, _, err := site.Hosts(ctx)
-		for _, h := range hosts {
-			names = append(names, h.Name)
-		}
-		return names, err
-	}), cobra.ShellCompDirectiveNoFileComp
-}
-
-// siteReleases completes the releases in the site's depot as NAME:VERSION.
-func siteReleases(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return releases(c), cobra.ShellCompDirectiveNoFileComp
-}
-
-// releasesOrFiles completes the releases in the site's depot as NAME:VERSION, and files where none matches.
-func releasesOrFiles(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return releases(c), cobra.ShellCompDirectiveDefault
-}
-
-func releases(c *cobra.Command) []string {
-	return ofSite(c, func(ctx context.Context, site *client.Client) (names []string, err error) {
-		releases, err := site.Releases(ctx)
-		for _, r := range releases {
-			names = append(names, r.Name+":"+string(r.Version))
-		}
-		return names, err
-	})
-}
-
-// ofSite returns what list reads from the site, or nothing if the site does not answer in time.
-func ofSite(c *cobra.Command, list func(context.Context, *client.Client) ([]string, error)) []string {
+// querySite returns what list reads from the site, or nothing if the site does not answer in time.
+func querySite(c *cobra.Command, list func(context.Context, *client.Client) ([]string, error)) []string {
 	name, err := c.Flags().GetString("site")
 	if err != nil {
 		return nil
@@ -71,11 +26,114 @@ func ofSite(c *cobra.Command, list func(context.Context, *client.Client) ([]stri
 		return nil
 	}
 	defer site.Close()
-	ctx, cancel := context.WithTimeout(c.Context(), completionLimit)
+	ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
 	defer cancel()
 	names, err := list(ctx, site)
 	if err != nil {
 		return nil
 	}
 	return names
+}
+
+// CompleteSite completes the value of --site: names of known sites, or files.
+func CompleteSite(_ *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
+	if strings.Contains(word, "/") {
+		return nil, cobra.ShellCompDirectiveDefault
+	}
+	return client.Known(), cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeHosts completes the names of the site's hosts.
+func completeHosts(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return querySite(c, func(ctx context.Context, site *client.Client) (names []string, err error) {
+		hosts, _, err := site.Hosts(ctx)
+		for _, h := range hosts {
+			names = append(names, h.Name)
+		}
+		return names, err
+	}), cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeReleases completes the releases in the site's depot as NAME:VERSION.
+func completeReleases(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return releaseNames(c), cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeReleasesOrFiles completes the releases in the site's depot as NAME:VERSION, and files where none matches.
+func completeReleasesOrFiles(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return releaseNames(c), cobra.ShellCompDirectiveDefault
+}
+
+func releaseNames(c *cobra.Command) []string {
+	return querySite(c, func(ctx context.Context, site *client.Client) (names []string, err error) {
+		releases, err := site.Releases(ctx)
+		for _, r := range releases {
+			names = append(names, r.Name+":"+string(r.Version))
+		}
+		return names, err
+	})
+}
+
+// completeAlarms completes the ids of alarms.
+func completeAlarms(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return querySite(c, func(ctx context.Context, site *client.Client) (names []string, err error) {
+		alarms, _, err := site.Alarms(ctx, true)
+		for _, a := range alarms {
+			names = append(names, cobra.CompletionWithDesc(a.ID, a.Label()+" on "+a.Name))
+		}
+		return names, err
+	}), cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeAlarmKinds completes the names of kinds of alarms.
+func completeAlarmKinds(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
+	for _, k := range catalogue.All() {
+		names = append(names, cobra.CompletionWithDesc(k.ID, kindTitle(&k)))
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeOperators completes the names of the site's operators.
+func completeOperators(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return querySite(c, func(ctx context.Context, site *client.Client) (names []string, err error) {
+		operators, err := site.Operators(ctx)
+		for _, o := range operators {
+			names = append(names, cobra.CompletionWithDesc(o.Name, o.Role))
+		}
+		return names, err
+	}), cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeReceivers completes the names of receivers.
+func completeReceivers(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return querySite(c, func(ctx context.Context, site *client.Client) (names []string, err error) {
+		receivers, err := site.Receivers(ctx)
+		for _, r := range receivers {
+			names = append(names, cobra.CompletionWithDesc(r.Name, r.Type))
+		}
+		return names, err
+	}), cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeSessions completes the ids of browsers' sessions.
+func completeSessions(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return querySite(c, func(ctx context.Context, site *client.Client) (ids []string, err error) {
+		all, err := site.Sessions(ctx)
+		for _, s := range all {
+			ids = append(ids, cobra.CompletionWithDesc(s.ID, s.Operator+", "+s.Browser()))
+		}
+		return ids, err
+	}), cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeRevisions completes the revisions of the site's configuration.
+func completeRevisions(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	directive := cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
+	return querySite(c, func(ctx context.Context, site *client.Client) (names []string, err error) {
+		list, err := site.SiteRevisions(ctx)
+		for _, r := range list {
+			names = append(names, strconv.FormatInt(r.Revision, 10))
+		}
+		return names, err
+	}), directive
 }

@@ -14,6 +14,7 @@ import (
 	"rsc.io/qr"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 	"roost/images"
 )
 
@@ -46,13 +47,13 @@ func Console() *cobra.Command {
 		Example: "  roost console\n  roost console --qr                 # for a phone\n" +
 			"  roost console --device --qr        # for your own phone, for 90 days\n" +
 			"  roost console --role reader        # for a screen on the wall",
-		Args: Exact(0),
+		Args: cli.Exact(0),
 	}
-	format := OutputFlag(c)
+	format := cli.OutputFlag(c)
 	f := c.Flags()
-	f.VarP(choice{&role, []string{"admin", "operator", "reader"}}, "role", "",
+	f.VarP(cli.Choice(&role, []string{"admin", "operator", "reader"}), "role", "",
 		"the most that the session may do: admin, operator or reader; your own role when empty")
-	Offer(c, "role",
+	cli.Offer(c, "role",
 		cobra.FixedCompletions([]string{"admin", "operator", "reader"}, cobra.ShellCompDirectiveNoFileComp))
 	f.BoolVar(&code, "qr", false, "also print the link as a QR code, which a phone can read")
 	f.BoolVar(&device, "device", false, "enrol a device of your own, such as a phone, for 90 days")
@@ -63,7 +64,7 @@ func Console() *cobra.Command {
 		"also write the site's root certificate to this file, for browsers to import",
 	)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		own, site, err := open(c)
+		own, site, err := connectWithContext(c)
 		if err != nil {
 			return err
 		}
@@ -81,21 +82,21 @@ func Console() *cobra.Command {
 		}
 		link := consoleLink{URL: address, Expires: ticket.Expires, Certificate: ticket.Certificate, Device: device}
 		if ticket.Name != "" {
-			link.Named = named(address, ticket.Name)
+			link.Named = withHost(address, ticket.Name)
 		}
 		if ticket.Floating != "" {
-			link.Floating = named(address, ticket.Floating)
+			link.Floating = withHost(address, ticket.Floating)
 		}
 		if *format != "table" {
-			return Table{Value: link}.Print(c.OutOrStdout(), *format)
+			return cli.Table{Value: link}.Print(c.OutOrStdout(), *format)
 		}
 		return link.print(c.OutOrStdout(), code)
 	}
 	return c
 }
 
-// named returns an address with a name in the place of its host.
-func named(address, name string) string {
+// withHost returns an address with a name in the place of its host.
+func withHost(address, name string) string {
 	u, err := url.Parse(address)
 	if err != nil {
 		return address
@@ -112,7 +113,7 @@ func (l consoleLink) print(w io.Writer, code bool) error {
 		if err != nil {
 			return fmt.Errorf("cannot make QR code: %w", err)
 		}
-		fmt.Fprintf(w, "%s\n", blocks(picture))
+		fmt.Fprintf(w, "%s\n", renderQR(picture))
 	}
 	if l.Device {
 		fmt.Fprintln(w, "It enrols the device that opens it for 90 days.")
@@ -126,13 +127,13 @@ func (l consoleLink) print(w io.Writer, code bool) error {
 		w,
 		"The link works once, within 5 minutes. If the browser warns, go on only if the certificate's SHA-256\n"+
 			"fingerprint is\n%s\n",
-		colons(l.Certificate),
+		formatFingerprint(l.Certificate),
 	)
 	return err
 }
 
-// colons returns a digest as browsers show it, in two lines.
-func colons(d images.Digest) string {
+// formatFingerprint returns a digest as browsers show it, in two lines.
+func formatFingerprint(d images.Digest) string {
 	digits := strings.ToUpper(d.Hex())
 	var b strings.Builder
 	for i := 0; i+2 <= len(digits); i += 2 {
@@ -147,8 +148,8 @@ func colons(d images.Digest) string {
 	return b.String()
 }
 
-// blocks draws a QR code with half blocks, light on dark as terminals are, and with the margin that readers need.
-func blocks(code *qr.Code) string {
+// renderQR draws a QR code with half blocks, light on dark as terminals are, and with the margin that readers need.
+func renderQR(code *qr.Code) string {
 	const margin = 2
 	light := func(x, y int) bool { return !code.Black(x, y) } // outside of the code, too
 	var b strings.Builder

@@ -17,8 +17,8 @@ import (
 	"roost/appliance/spec/document"
 )
 
-// remark begins the lines that roost writes above what is edited.
-const remark = "#: "
+// headerPrefix begins the lines that roost writes above what is edited.
+const headerPrefix = "#: "
 
 // editConfig opens the configuration of subject in the operator's editor, again and again until apply accepts it or the
 // operator saves no change. verb is the command that takes such a file.
@@ -27,7 +27,7 @@ func editConfig[T any](c *cobra.Command, have *T, subject, verb string, apply fu
 	if err := document.Write(&b, have); err != nil {
 		return err
 	}
-	path, err := draft()
+	path, err := createDraft()
 	if err != nil {
 		return err
 	}
@@ -48,30 +48,30 @@ func editConfig[T any](c *cobra.Command, have *T, subject, verb string, apply fu
 		if refusal == nil {
 			return os.Remove(path)
 		}
-		if !api.Invalid.In(refusal) && !isMistake(refusal) {
+		if !api.Invalid.In(refusal) && !isParseError(refusal) {
 			return fmt.Errorf("%w\nyour changes are in %s", refusal, path) // editing does not help
 		}
 	}
 }
 
-// mistake is an error in the text that the operator wrote.
-type mistake struct{ error }
+// parseError is an error in the text that the operator wrote.
+type parseError struct{ error }
 
-func isMistake(err error) bool {
-	var m *mistake
+func isParseError(err error) bool {
+	var m *parseError
 	return errors.As(err, &m)
 }
 
 func applyText[T any](text []byte, apply func(*T) error) error {
 	want := new(T)
 	if err := document.Read(text, want); err != nil {
-		return &mistake{fmt.Errorf("cannot read configuration: %w", err)}
+		return &parseError{fmt.Errorf("cannot read configuration: %w", err)}
 	}
 	return apply(want)
 }
 
-// draft creates the file to edit, readable by the operator only: it may hold passwords.
-func draft() (path string, err error) {
+// createDraft creates the file to edit, readable by the operator only: it may hold passwords.
+func createDraft() (path string, err error) {
 	file, err := os.CreateTemp("", "roost-config-*.yaml")
 	if err != nil {
 		return "", fmt.Errorf("cannot edit configuration: %w", err)
@@ -83,10 +83,10 @@ func draft() (path string, err error) {
 // the result.
 func openEditor(c *cobra.Command, path, subject string, text []byte, refusal error) ([]byte, error) {
 	var b bytes.Buffer
-	b.WriteString(remark + "Configuration of " + subject + ". Save and quit to apply it.\n")
+	b.WriteString(headerPrefix + "Configuration of " + subject + ". Save and quit to apply it.\n")
 	if refusal != nil {
 		for line := range strings.Lines(refusal.Error()) {
-			b.WriteString(remark + strings.TrimRight(line, "\n") + "\n")
+			b.WriteString(headerPrefix + strings.TrimRight(line, "\n") + "\n")
 		}
 	}
 	b.Write(text)
@@ -103,16 +103,16 @@ func openEditor(c *cobra.Command, path, subject string, text []byte, refusal err
 	if err != nil {
 		return nil, fmt.Errorf("cannot edit configuration: %w", err)
 	}
-	return withoutRemarks(edited), nil
+	return stripHeader(edited), nil
 }
 
-// withoutRemarks converts a text to UTF-8 and removes the remarks above it.
-func withoutRemarks(text []byte) []byte {
+// stripHeader converts a text to UTF-8 and removes the remarks above it.
+func stripHeader(text []byte) []byte {
 	plain, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text) // Windows editors mark UTF-16 this way
 	if err != nil {
 		plain = text
 	}
-	for bytes.HasPrefix(plain, []byte(remark)) {
+	for bytes.HasPrefix(plain, []byte(headerPrefix)) {
 		_, plain, _ = bytes.Cut(plain, []byte("\n"))
 	}
 	return plain

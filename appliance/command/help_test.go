@@ -10,23 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 	"roost/images"
 )
 
-func TestFlow(t *testing.T) {
-	word := strings.Repeat("x", 39)
-	for text, want := range map[string]string{
-		"one\ntwo\n\nthree\n\n  roost  build\n\nfour": "one two\n\nthree\n\n  roost  build\n\nfour",
-		word + " " + word + " " + word:                word + " " + word + "\n" + word,
-	} {
-		if got := flow(text, 0); got != want {
-			t.Errorf("%q becomes %q, want %q", text, got, want)
-		}
-	}
-	if got := flow(word+" "+word, 10); got != word+"\n"+strings.Repeat(" ", 10)+word {
-		t.Errorf("indented: %q", got)
-	}
-}
+const columns = 80
 
 // TestTablesFit: what a healthy site lists fits a terminal of 80 columns, and -o wide has the rest.
 func TestTablesFit(t *testing.T) {
@@ -44,7 +32,7 @@ func TestTablesFit(t *testing.T) {
 		Hosts: []api.HostUpdate{{Name: "controller-0", State: "running", Phase: "committed"}},
 	}
 	host.Software.Running, host.Software.Slot = &release, "a"
-	for name, table := range map[string]Table{
+	for name, table := range map[string]cli.Table{
 		"hosts": hostTable([]api.Host{host}), "releases": releaseTable([]api.Release{release}),
 		"updates": updatesTable([]api.Update{update}),
 		"update":  updateTable(&update),
@@ -68,11 +56,12 @@ func TestTablesFit(t *testing.T) {
 func TestHelpFits(t *testing.T) {
 	root := &cobra.Command{Use: "roost", Short: "test"}
 	root.AddCommand(Site(), Operator(), Host(), Release(), Update(), Kubernetes(), Ceph(), OpenStack(), Audit())
-	Conform(root)
+	cli.Conform(root)
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
 		var b strings.Builder
-		writeHelp(&b, c)
+		c.SetOut(&b)
+		c.HelpFunc()(c, nil)
 		for line := range strings.Lines(b.String()) {
 			n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n"))
 			if n > columns && !strings.Contains(c.Example, strings.TrimSpace(line)) {

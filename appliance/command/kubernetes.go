@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/cli"
 	"roost/appliance/component/kubernetes"
 )
 
@@ -19,7 +20,7 @@ func Kubernetes() *cobra.Command {
 			"your role (admin: everything; operator: edit, except in privileged namespaces; reader: view). It names the\n" +
 			"site's address if there is one. The private key does not leave this computer.",
 		Example: "  roost kubernetes kubeconfig edge.kubeconfig\n  kubectl --kubeconfig edge.kubeconfig get nodes",
-		Args:    place("file", &file),
+		Args:    cli.PathArg("file", &file),
 	}
 	config.Flags().StringVar(&file, "file", "",
 		"file to write to, same as FILE, readable by you only; when empty, print the kubeconfig")
@@ -54,5 +55,5 @@ func Kubernetes() *cobra.Command {
 		}
 		return nil
 	}
-	return Noun("kubernetes", "Use the site's Kubernetes", config)
+	return cli.Noun("kubernetes", "Use the site's Kubernetes", config)
 }

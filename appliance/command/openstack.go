@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 	"roost/appliance/component/openstack"
 	"roost/images/durable"
 )
@@ -21,7 +22,7 @@ func OpenStack() *cobra.Command {
 			"operator: member; reader: reader), in the project admin and in those of the site's configuration. The site\n" +
 			"records who got credentials.",
 		Example: "  roost openstack credentials ~/edge\n  cd ~/edge && OS_CLOUD=edge openstack server list",
-		Args:    Exact(1),
+		Args:    cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			site, err := connect(c)
 			if err != nil {
@@ -47,7 +48,7 @@ func OpenStack() *cobra.Command {
 			return saveCredentials(dir, access)
 		},
 	}
-	return Noun("openstack", "Use the site's OpenStack", credentials)
+	return cli.Noun("openstack", "Use the site's OpenStack", credentials)
 }
 
 func saveCredentials(dir string, access *openstack.Credentials) error {

@@ -9,13 +9,14 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 )
 
 // printPlan prints each change, restart and warning once, with the hosts that it concerns, then the values in which
 // hosts differ from the site.
 func printPlan(w io.Writer, plan *api.ConfigPlan, format string) error {
 	if format != "table" {
-		return Table{Value: plan}.Print(w, format)
+		return cli.Table{Value: plan}.Print(w, format)
 	}
 	section := func(of func(*api.HostConfigPlan) []string) int {
 		lines, hosts := plan.ByHosts(of)
@@ -34,7 +35,7 @@ func printPlan(w io.Writer, plan *api.ConfigPlan, format string) error {
 	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Restarts, api.ConfigRestart.String) })
 	warning := func(text string) string { return "Warning: " + text }
 	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Warnings, warning) })
-	for _, line := range append(linesOf(plan.Warnings, warning), keptLines(plan)...) {
+	for _, line := range append(linesOf(plan.Warnings, warning), overrideLines(plan)...) {
 		fmt.Fprintln(w, line)
 	}
 	return nil
@@ -49,7 +50,7 @@ func linesOf[T any](items []T, line func(T) string) (lines []string) {
 
 // describe formats a change. If a list is too long for one line, the items that it loses and gains follow in full.
 func describe(change api.FieldChange) string {
-	before, after := inShort(change.Before), inShort(change.After)
+	before, after := shortJSON(change.Before), shortJSON(change.After)
 	var items string
 	if before != asJSON(change.Before) || after != asJSON(change.After) {
 		items = onlyIn(change.Before, change.After, "removed") + onlyIn(change.After, change.Before, "added")
@@ -87,8 +88,8 @@ func asJSON(value any) string {
 	return string(text)
 }
 
-// inShort formats a value as JSON and shortens it to one line.
-func inShort(value any) string {
+// shortJSON formats a value as JSON and shortens it to one line.
+func shortJSON(value any) string {
 	const most = 100
 	text := asJSON(value)
 	if short := []rune(text); len(short) > most {
@@ -97,8 +98,8 @@ func inShort(value any) string {
 	return text
 }
 
-// keptLines lists the hosts that differ from the site's configuration.
-func keptLines(plan *api.ConfigPlan) (lines []string) {
+// overrideLines lists the hosts that differ from the site's configuration.
+func overrideLines(plan *api.ConfigPlan) (lines []string) {
 	for _, h := range plan.Hosts {
 		own := slices.DeleteFunc(slices.Clone(h.Own), func(f string) bool { return slices.Contains(h.Removed, f) })
 		if len(own) > 0 {

@@ -2,62 +2,51 @@ package command
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"maps"
-	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/appliance/fault/mib"
 )
 
 // Receiver returns the verbs for who is told of alarms.
 func Receiver() *cobra.Command {
-	return Noun(
+	return cli.Noun(
 		"receiver", "Manage who outside the site is told of alarms, and notices when the whole site is silent",
-		receiverList(), receiverAdd(), receiverRemove(), receiverTest(), receiverMIB(),
+		receiverListCommand(), receiverAddCommand(), receiverRemoveCommand(), receiverTestCommand(), receiverMIBCommand(),
 	)
 }
 
-func receiverList() *cobra.Command {
-	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List who is told of alarms, and what became of the last message",
-		Args: Exact(0),
-	}
-	format := WideFlag(c)
-	everywhere := allSitesFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		if *everywhere {
-			return atEverySite(c, *format,
-				receiverTable, func(ctx context.Context, site *client.Client) ([]api.Receiver, error) {
-					return site.Receivers(ctx)
-				})
-		}
+func receiverVerb(
+	use, short string, do func(*client.Client, context.Context, string) (*api.Receiver, error),
+) *cobra.Command {
+	c := &cobra.Command{Use: use, Short: short, Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeReceivers)}
+	format := cli.WideFlag(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
 		site, err := connect(c)
 		if err != nil {
 			return err
 		}
-		receivers, err := site.Receivers(c.Context())
-		if err != nil {
-			return err
-		}
-		if len(receivers) == 0 && (*format == "table" || *format == "wide") {
-			_, err := fmt.Fprintln(c.OutOrStdout(), "Nobody is told of alarms. roost receiver add changes that.")
-			return err
-		}
-		return receiverTable(receivers).Print(c.OutOrStdout(), *format)
+		return printReceiver(c, *format)(do(site, c.Context(), args[0]))
 	}
 	return c
 }
 
-func receiverTable(receivers []api.Receiver) Table {
-	t := Table{
+func printReceiver(c *cobra.Command, format string) func(*api.Receiver, error) error {
+	return func(r *api.Receiver, err error) error {
+		if err != nil {
+			return err
+		}
+		t := receiverTable([]api.Receiver{*r})
+		t.Value = r
+		return t.Print(c.OutOrStdout(), format)
+	}
+}
+
+func receiverTable(receivers []api.Receiver) cli.Table {
+	t := cli.Table{
 		Head: []string{"NAME", "TYPE", "AT", "FROM SEVERITY", "DELAYS", "LAST MESSAGE", "PROBLEM"},
 		Wide: []string{"FROM SEVERITY", "DELAYS"}, Value: receivers,
 	}
@@ -66,7 +55,7 @@ func receiverTable(receivers []api.Receiver) Table {
 		if !r.Delivered.IsZero() {
 			last = ago(r.Delivered)
 		}
-		problem := dash(Printable(r.Problem))
+		problem := dash(cli.Printable(r.Problem))
 		if !r.Waits.IsZero() && r.Problem != "" {
 			problem += ", since " + ago(r.Waits)
 		}
@@ -92,183 +81,4 @@ func delaysOf(r *api.Receiver) string {
 		}
 	}
 	return strings.Join(list, ",")
-}
-
-func receiverAdd() *cobra.Command {
-	var r api.Receiver
-	var secret, authority, severity string
-	var delays map[string]string
-	c := &cobra.Command{
-		Use:   "add NAME TYPE URL",
-		Short: "Have the site tell somebody of alarms, or notice when the site is silent",
-		Long: "Have the site tell somebody of alarms, or notice when the site is silent. A new receiver gets the active\n" +
-			"alarms at once. A receiver of the same name is changed. TYPE is one of:\n" +
-			"\n" +
-			"  webhook       gets each message as JSON by POST. If there is a secret, the header\n" +
-			"                Roost-Signature holds sha256= and the HMAC-SHA-256 of the body.\n" +
-			"  heartbeat     is asked for URL every 5 minutes, and tells people when that ends,\n" +
-			"                as services such as healthchecks.io do: a dead site cannot.\n" +
-			"  mail          is a relay, smtp://HOST with STARTTLS or smtps://HOST.\n" +
-			"  alertmanager  is that of Prometheus, at its base URL.\n" +
-			"  snmp          gets informs of version 2c, snmp://HOST; the secret is the community.\n" +
-			"  slack         is an incoming webhook of Slack, Mattermost or Rocket.Chat.\n" +
-			"  ntfy          is the URL of a topic; the secret is a token.\n" +
-			"\n" +
-			"A new alarm is sent after a delay, so that a short fault wakes nobody: critical 10s, major 1m, minor 10m.\n" +
-			"Warnings are only in the daily summary at 08:00; snmp gets them after 10m. --delay changes that.\n" +
-			"Alertmanager gets every alarm at once.\n" +
-			"\n" +
-			"The site never shows URL and secret again, only the host in URL. If URL holds a key, write - and give it on\n" +
-			"standard input, so that your shell does not keep it.",
-		Example: "  roost receiver add on-call webhook https://alarms.example.org/roost --secret-file key\n" +
-			"  roost receiver add office mail smtp://relay.example.org --to office@example.org\n" +
-			"  roost receiver add chat slack - --delay major=0s,warning=1h < url\n" +
-			"  roost receiver add watchdog heartbeat - < url",
-		Args: Exact(3),
-		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			if len(args) == 1 {
-				return slices.Sorted(maps.Keys(api.ReceiverTypes())), cobra.ShellCompDirectiveNoFileComp
-			}
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		},
-	}
-	format := WideFlag(c)
-	f := c.Flags()
-	f.StringVar(&secret, "secret-file", "", "file with the secret; - is standard input")
-	f.StringVar(&authority, "authority", "", "file with the certificate, PEM, of the authority that the receiver's is from, if it is no public one")
-	f.StringVar(&severity, "severity", "", "the least severity to tell of: warning, minor, major or critical (default warning)")
-	f.BoolVar(&r.Heartbeat, "heartbeat", false,
-		"also send heartbeats, whatever happens; for webhook, alertmanager and snmp")
-	f.StringToStringVar(&delays, "delay", nil,
-		"how long an alarm is active before it is sent, as SEVERITY=DURATION; SEVERITY=daily for the daily summary only")
-	f.StringVar(&r.User, "user", "", "as whom to sign in there, with the secret as password")
-	f.StringSliceVar(&r.To, "to", nil, "addresses that a mail relay is to write to")
-	f.StringVar(&r.From, "from", "", "sender of letters (default the first address of --to)")
-	f.BoolVar(&r.Trap, "trap", false, "send SNMP traps, which may be lost unseen, in place of informs")
-	Offer(c, "severity",
-		cobra.FixedCompletions([]string{"critical", "major", "minor", "warning"}, cobra.ShellCompDirectiveNoFileComp))
-	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		r.Name, r.Type, r.URL, r.Severity = args[0], args[1], args[2], api.Severity(severity)
-		r.Delays = map[api.Severity]string{}
-		for severity, delay := range delays {
-			r.Delays[api.Severity(severity)] = delay
-		}
-		if r.URL == "-" && secret == "-" {
-			return usage(c,
-				errors.New("cannot read both URL and secret from standard input; give the secret in a file"))
-		}
-		if r.URL == "-" {
-			if r.URL, err = readLine(c.InOrStdin(), "-"); err != nil {
-				return err
-			}
-		}
-		if secret != "" {
-			if r.Secret, err = readLine(c.InOrStdin(), secret); err != nil {
-				return err
-			}
-		}
-		if authority != "" {
-			text, err := os.ReadFile(authority)
-			if err != nil {
-				return fmt.Errorf("cannot read the receiver's authority: %w", err)
-			}
-			r.Authority = string(text)
-		}
-		if err := r.Validate(); err != nil {
-			return usage(c, err)
-		}
-		site, err := connect(c)
-		if err != nil {
-			return err
-		}
-		stored, err := site.SetReceiver(c.Context(), r)
-		// The site decides: it accepts --heartbeat for a receiver that an earlier release stored with it.
-		if api.Invalid.In(err) && r.CheckHeartbeat() != nil {
-			return usage(c, err)
-		}
-		return printReceiver(c, *format)(stored, err)
-	}
-	return c
-}
-
-// readLine reads a secret of one line from a file; - is in.
-func readLine(in io.Reader, path string) (string, error) {
-	if path != "-" {
-		file, err := os.Open(path)
-		if err != nil {
-			return "", fmt.Errorf("cannot read secret: %w", err)
-		}
-		defer file.Close()
-		in = file
-	}
-	text, err := io.ReadAll(io.LimitReader(in, 64<<10))
-	if err != nil {
-		return "", fmt.Errorf("cannot read secret: %w", err)
-	}
-	line := strings.TrimRight(string(text), "\r\n")
-	if line == "" {
-		return "", fmt.Errorf("cannot read secret: %s is empty", path)
-	}
-	return line, nil
-}
-
-func printReceiver(c *cobra.Command, format string) func(*api.Receiver, error) error {
-	return func(r *api.Receiver, err error) error {
-		if err != nil {
-			return err
-		}
-		t := receiverTable([]api.Receiver{*r})
-		t.Value = r
-		return t.Print(c.OutOrStdout(), format)
-	}
-}
-
-func receiverRemove() *cobra.Command {
-	return receiverVerb("remove NAME", "End messages to a receiver", (*client.Client).RemoveReceiver)
-}
-
-func receiverTest() *cobra.Command {
-	c := receiverVerb("test NAME", "Send a message to a receiver now, and tell whether it was accepted",
-		(*client.Client).TestReceiver)
-	c.Long = "Send a message to a receiver now, and tell whether it was accepted. The site's active controller sends it."
-	return c
-}
-
-func receiverMIB() *cobra.Command {
-	return &cobra.Command{
-		Use:     "mib",
-		Short:   "Print the MIB module of the notifications that SNMP receivers get",
-		Example: "  roost receiver mib > /usr/share/snmp/mibs/ROOST-MIB.txt",
-		Args:    Exact(0),
-		RunE: func(c *cobra.Command, _ []string) error {
-			_, err := io.WriteString(c.OutOrStdout(), mib.Text)
-			return err
-		},
-	}
-}
-
-func receiverVerb(
-	use, short string, do func(*client.Client, context.Context, string) (*api.Receiver, error),
-) *cobra.Command {
-	c := &cobra.Command{Use: use, Short: short, Args: Exact(1), ValidArgsFunction: first(receivers)}
-	format := WideFlag(c)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		site, err := connect(c)
-		if err != nil {
-			return err
-		}
-		return printReceiver(c, *format)(do(site, c.Context(), args[0]))
-	}
-	return c
-}
-
-// receivers completes the names of receivers.
-func receivers(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return ofSite(c, func(ctx context.Context, site *client.Client) (names []string, err error) {
-		receivers, err := site.Receivers(ctx)
-		for _, r := range receivers {
-			names = append(names, cobra.CompletionWithDesc(r.Name, r.Type))
-		}
-		return names, err
-	}), cobra.ShellCompDirectiveNoFileComp
 }

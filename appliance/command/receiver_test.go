@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"roost/appliance/cli"
 )
 
 // TestInvalidWords: a command line that cannot be meant is an error of its own, as with other verbs. It needs no site.
@@ -28,7 +30,7 @@ func TestInvalidWords(t *testing.T) {
 		test.of.SetArgs(test.args)
 		test.of.SetOut(io.Discard)
 		test.of.SetErr(io.Discard)
-		var invalid *UsageError
+		var invalid *cli.UsageError
 		if err := test.of.ExecuteContext(t.Context()); !errors.As(err, &invalid) {
 			t.Errorf("%q: %v", test.args, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/command"
+	"roost/appliance/command/depotarg"
 	"roost/images/depot"
 	"roost/images/depot/depottest"
 	"roost/images/imagestest"
@@ -58,7 +59,7 @@ func TestReleaseCopy(t *testing.T) {
 	}
 	c := &cobra.Command{}
 	c.SetContext(t.Context())
-	if err := command.WithRelease(c, layout, "9", nil); err == nil ||
+	if err := depotarg.WithRelease(c, layout, "9", nil); err == nil ||
 		!strings.Contains(err.Error(), "; roost release list "+layout+" shows what it holds") {
 		t.Errorf("a release that is not there: %v", err)
 	}

@@ -26,7 +26,7 @@ func Support() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 		Example: "  roost support\n  roost support /tmp/mysite.tar.gz",
 		RunE: func(c *cobra.Command, args []string) error {
-			own, site, err := open(c)
+			own, site, err := connectWithContext(c)
 			if err != nil {
 				return err
 			}

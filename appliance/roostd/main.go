@@ -24,6 +24,7 @@ import (
 	"syscall"
 
 	"roost/appliance"
+	"roost/appliance/cli"
 	"roost/appliance/command"
 	"roost/appliance/control"
 	"roost/appliance/linux"
@@ -48,8 +49,8 @@ func report(args []string, stderr io.Writer) int {
 	if err == nil {
 		return 0
 	}
-	fmt.Fprintln(stderr, "roost:", command.Printable(err.Error()))
-	var usage *command.UsageError
+	fmt.Fprintln(stderr, "roost:", cli.Printable(err.Error()))
+	var usage *cli.UsageError
 	if errors.As(err, &usage) {
 		return 2
 	}

@@ -13,7 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"roost/appliance/command"
+	"roost/appliance/cli"
+	"roost/appliance/command/depotarg"
 	"roost/appliance/lab"
 	"roost/images/depot"
 	"roost/images/keys"
@@ -24,7 +25,7 @@ func Lab() *cobra.Command {
 	var name string
 	open := func() (*lab.Lab, error) { return lab.Open(lab.Config{Name: name}) }
 	down := &cobra.Command{
-		Use: "down", Short: "Power every machine off and remove the lab, disks included", Args: command.Exact(0),
+		Use: "down", Short: "Power every machine off and remove the lab, disks included", Args: cli.Exact(0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			l, err := open()
 			if errors.Is(err, lab.ErrNotFound) {
@@ -45,9 +46,9 @@ func Lab() *cobra.Command {
 			return nil
 		},
 	}
-	c := command.Noun("lab",
+	c := cli.Noun("lab",
 		"A virtual site on this computer: virtual machines with real firmware, or containers, on a private network",
-		up(&name), status(open), console(open), power(open), inside(open), down)
+		up(&name), status(open), console(open), power(open), inside(open), emulatorCommand(), down)
 	c.PersistentFlags().StringVar(&name, "name", defaultName, "name of the lab")
 	return c
 }
@@ -88,7 +89,7 @@ func (open opener) complete(words ...string) cobra.CompletionFunc {
 func power(open opener) *cobra.Command {
 	return &cobra.Command{
 		Use: "power MACHINE on|off|reset|shutdown", Short: "Press a machine's buttons; off pulls the plug",
-		Args:              command.Exact(2),
+		Args:              cli.Exact(2),
 		ValidArgsFunction: open.complete("on", "off", "reset", "shutdown"),
 		RunE: func(c *cobra.Command, args []string) error {
 			m, err := open.machine(args[0])
@@ -105,7 +106,7 @@ func power(open opener) *cobra.Command {
 			case "shutdown":
 				return m.Shutdown(c.Context())
 			}
-			return &command.UsageError{Command: c, Err: fmt.Errorf("cannot do %q: want on, off, reset or shutdown",
+			return &cli.UsageError{Command: c, Err: fmt.Errorf("cannot do %q: want on, off, reset or shutdown",
 				args[1])}
 		},
 	}
@@ -113,7 +114,7 @@ func power(open opener) *cobra.Command {
 
 func console(open opener) *cobra.Command {
 	return &cobra.Command{
-		Use: "console MACHINE", Short: "Attach to a machine's serial console; Ctrl-C detaches", Args: command.Exact(1),
+		Use: "console MACHINE", Short: "Attach to a machine's serial console; Ctrl-C detaches", Args: cli.Exact(1),
 		ValidArgsFunction: open.complete(),
 		RunE: func(c *cobra.Command, args []string) error {
 			m, err := open.machine(args[0])
@@ -163,17 +164,9 @@ func inside(open opener) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&in, "in", "", "the container to run it in, as root there")
-	command.Offer(c, "in", open.complete())
+	cli.Offer(c, "in", open.complete())
 	return c
 }
-
-// Ended tells how the program of roost lab exec ended. It has said itself what there was to say, so roost adds nothing
-// and ends with the same status. No other verb returns one: there the failure of a program is an error like others.
-type Ended struct {
-	Status int // 128 and the signal's number for a program that was killed, as in a shell
-}
-
-func (e *Ended) Error() string { return fmt.Sprintf("exit status %d", e.Status) }
 
 func ended(err error) error {
 	var exit *exec.ExitError
@@ -181,9 +174,9 @@ func ended(err error) error {
 		return err
 	}
 	if s, ok := exit.Sys().(syscall.WaitStatus); ok && s.Signaled() {
-		return &Ended{128 + int(s.Signal())}
+		return &cli.ExitError{Status: 128 + int(s.Signal())}
 	}
-	return &Ended{exit.ExitCode()}
+	return &cli.ExitError{Status: exit.ExitCode()}
 }
 
 // wanted is what roost lab up is asked to make.
@@ -199,7 +192,7 @@ type wanted struct {
 func up(name *string) *cobra.Command {
 	var w wanted
 	c := &cobra.Command{
-		Use: "up", Short: "Make the lab, its network and its machines, powered off", Args: command.Exact(0),
+		Use: "up", Short: "Make the lab, its network and its machines, powered off", Args: cli.Exact(0),
 		Long: "Make the lab, its network and its machines, powered off. What is there already stays.\n\n" +
 			"Machines are virtual (m1, m2 …): real firmware, an empty disk, a kernel of their own. Or they are containers (c1, c2 …):\n" +
 			"systemd of a release from a depot, on this computer's kernel, at its full speed. Containers join the same site, but have no\n" +
@@ -220,18 +213,18 @@ func up(name *string) *cobra.Command {
 	c.Flags().Int64Var(&w.memory, "memory", 2048, "memory of each machine in MiB")
 	c.Flags().Int64Var(&w.disk, "disk", 32, "disk of each machine in GiB (sparse)")
 	c.Flags().StringVar(&w.keys, "keys", "", "key set whose Secure Boot keys the machines' firmware enforces")
-	command.Offer(c, "kind", cobra.FixedCompletions([]string{string(lab.VirtualMachine), string(lab.Container)},
+	cli.Offer(c, "kind", cobra.FixedCompletions([]string{string(lab.VirtualMachine), string(lab.Container)},
 		cobra.ShellCompDirectiveNoFileComp))
 	return c
 }
 
 func (w *wanted) make(c *cobra.Command, name string) error {
 	if w.count < 1 {
-		return &command.UsageError{Command: c, Err: fmt.Errorf("cannot make a lab of %d machines: want 1 or more",
+		return &cli.UsageError{Command: c, Err: fmt.Errorf("cannot make a lab of %d machines: want 1 or more",
 			w.count)}
 	}
 	if w.kind != string(lab.VirtualMachine) && w.kind != string(lab.Container) {
-		return &command.UsageError{Command: c, Err: fmt.Errorf("cannot make a %q: want vm or container", w.kind)}
+		return &cli.UsageError{Command: c, Err: fmt.Errorf("cannot make a %q: want vm or container", w.kind)}
 	}
 	if err := lab.CheckNeeds(lab.Kind(w.kind)); err != nil {
 		return err
@@ -247,7 +240,7 @@ func (w *wanted) make(c *cobra.Command, name string) error {
 	if lab.Kind(w.kind) != lab.Container {
 		return w.raise(c, config, nil)
 	}
-	return command.WithRelease(c, w.depot, w.release, func(r *depot.Release) error { return w.raise(c, config, r) })
+	return depotarg.WithRelease(c, w.depot, w.release, func(r *depot.Release) error { return w.raise(c, config, r) })
 }
 
 // raise makes the lab and its machines; containers run the release.
@@ -337,8 +330,8 @@ func firmwareKeys(dir string) (*lab.Keys, error) {
 }
 
 func status(open opener) *cobra.Command {
-	c := &cobra.Command{Use: "status", Short: "List the machines of the lab", Args: command.Exact(0)}
-	format := command.WideFlag(c)
+	c := &cobra.Command{Use: "status", Short: "List the machines of the lab", Args: cli.Exact(0)}
+	format := cli.WideFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		l, err := open()
 		if err != nil {
@@ -348,7 +341,7 @@ func status(open opener) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		t := command.Table{Head: []string{"NAME", "KIND", "POWER", "MAC", "CONSOLE LOG"}, Wide: []string{"CONSOLE LOG"}}
+		t := cli.Table{Head: []string{"NAME", "KIND", "POWER", "MAC", "CONSOLE LOG"}, Wide: []string{"CONSOLE LOG"}}
 		var value []map[string]string
 		for _, m := range machines {
 			power := "off"

@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// ExitCodes documents the exit codes that scripts can rely on; Report returns them.
+const ExitCodes = `Exit status of roost:
+
+    0    success
+    1    failure; the message says what failed, why, and what to do
+    2    invalid command line, nothing was done: an unknown command or flag,
+         a wrong number of arguments, a missing flag, or an invalid value
+    3    with --all-sites: some sites did not answer; the answers of the
+         others were printed
+    130  interrupted by Ctrl-C or SIGTERM
+
+roost lab exec returns the exit status of the program that it runs, or 128 plus
+the signal's number if a signal ended the program.`
+
+// Report prints an error and returns the exit status.
+func Report(ctx context.Context, err error, stderr io.Writer) int {
+	var usage *UsageError
+	var program *ExitError
+	var missing *PartialError
+	switch {
+	case err == nil:
+		return 0
+	case errors.As(err, &program):
+		return program.Status
+	case errors.As(err, &usage):
+		fmt.Fprintf(stderr, "roost: %s\nSee %s --help.\n", Printable(err.Error()), usage.Command.CommandPath())
+		return 2
+	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
+		fmt.Fprintln(stderr, "roost: interrupted")
+		return 130
+	}
+	fmt.Fprintf(stderr, "roost: %s\n", Printable(err.Error())) // it may hold what another machine answered
+	if errors.As(err, &missing) {
+		return 3
+	}
+	return 1
+}
+
+// ExitError carries the exit status of the program that roost lab exec ran. The program has printed its own errors, so
+// roost prints nothing and exits with the same status. Other verbs report a failed subprocess as an ordinary error.
+type ExitError struct {
+	Status int // 128 plus the signal number if the program was killed, as in a shell
+}
+
+func (e *ExitError) Error() string { return fmt.Sprintf("exit status %d", e.Status) }
+
+// PartialError lists the sites that did not answer. The answers of the others were printed.
+type PartialError struct {
+	Sites   int // that were asked
+	Missing []error
+}
+
+func (e *PartialError) Error() string {
+	text := fmt.Sprintf("%d of %d sites did not answer:", len(e.Missing), e.Sites)
+	for _, err := range e.Missing {
+		text += "\n  " + err.Error()
+	}
+	return text
+}

@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v3"
+)
+
+// Table is the output of a verb: rows for people, and a value for programs.
+type Table struct {
+	Head  []string
+	Wide  []string // columns that only -o wide shows, so that the others fit into 80 characters
+	Rows  [][]string
+	Value any
+}
+
+// Print writes the table in one of the formats of [OutputFlag] and [WideFlag].
+func (t Table) Print(w io.Writer, format string) error {
+	switch format {
+	case "json":
+		enc := json.NewEncoder(w)
+		enc.SetIndent("", "  ")
+		return enc.Encode(t.Value)
+	case "yaml":
+		return writeYAML(w, t.Value)
+	case "table", "wide":
+		tw := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
+		oneLine := strings.NewReplacer("\n", "; ", "\t", " ") // hosts join their errors with line feeds
+		for _, r := range append([][]string{t.Head}, t.Rows...) {
+			var shown []string
+			for i, cell := range r {
+				if format == "wide" || !slices.Contains(t.Wide, t.Head[i]) {
+					shown = append(shown, Printable(oneLine.Replace(cell)))
+				}
+			}
+			fmt.Fprintln(tw, strings.Join(shown, "\t"))
+		}
+		return tw.Flush()
+	}
+	return fmt.Errorf("cannot print as %q: want table, json or yaml", format)
+}
+
+// OutputFlag adds -o to a verb that prints a table.
+func OutputFlag(c *cobra.Command) *string { return FormatFlag(c, "table", "json", "yaml") }
+
+// WideFlag is like [OutputFlag], for a table with wide columns.
+func WideFlag(c *cobra.Command) *string { return FormatFlag(c, "table", "wide", "json", "yaml") }
+
+func FormatFlag(c *cobra.Command, words ...string) *string {
+	format := words[0]
+	c.Flags().VarP(choice{&format, words}, "output", "o", "output format: "+Either(words))
+	Offer(c, "output", cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+	return &format
+}
+
+// writeYAML writes a value as block-style YAML with its JSON field names and order.
+func writeYAML(w io.Writer, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	var node yaml.Node
+	if err := yaml.Unmarshal(text, &node); err != nil {
+		return err
+	}
+	clearStyle(&node)
+	enc := yaml.NewEncoder(w)
+	enc.SetIndent(2)
+	return enc.Encode(&node)
+}
+
+func clearStyle(n *yaml.Node) {
+	n.Style &^= yaml.FlowStyle | yaml.DoubleQuotedStyle
+	for _, child := range n.Content {
+		clearStyle(child)
+	}
+}

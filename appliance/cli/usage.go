@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// UsageError is an invalid command line. Nothing was done.
+type UsageError struct {
+	Command *cobra.Command
+	Err     error
+}
+
+func (e *UsageError) Error() string { return e.Err.Error() }
+
+// Usage wraps an error in a [UsageError], unless it is one.
+func Usage(c *cobra.Command, err error) error {
+	var already *UsageError
+	if err == nil || errors.As(err, &already) {
+		return err
+	}
+	return &UsageError{c, err}
+}
+
+// Noun returns a command that only groups verbs.
+func Noun(use, short string, verbs ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{Use: use, Short: short, Args: NoArgs, RunE: printHelp}
+	c.AddCommand(verbs...)
+	return c
+}
+
+func printHelp(c *cobra.Command, _ []string) error { return c.Help() }
+
+// NoArgs refuses an unknown verb, and suggests similar ones.
+func NoArgs(c *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	c.SuggestionsMinimumDistance = 2
+	var alike []string
+	for _, verb := range c.SuggestionsFor(args[0]) {
+		alike = append(alike, strconv.Quote(c.CommandPath()+" "+verb))
+	}
+	text := fmt.Sprintf("unknown command %q", c.CommandPath()+" "+args[0])
+	if len(alike) > 0 {
+		text += "; did you mean " + strings.Join(alike, " or ")
+	}
+	return &UsageError{c, errors.New(text)}
+}
+
+// HelpTopic returns a help topic; roost help USE prints it.
+func HelpTopic(use, short, long string) *cobra.Command {
+	return &cobra.Command{Use: use, Short: short, Long: long}
+}
+
+// Exact requires n arguments, as the usage line shows them.
+func Exact(n int) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		if len(args) != n {
+			return &UsageError{c, fmt.Errorf("want %s", c.UseLine())}
+		}
+		return nil
+	}
+}
+
+func AtMostOne(c *cobra.Command, args []string) error {
+	if len(args) > 1 {
+		return &UsageError{c, fmt.Errorf("want %s", c.UseLine())}
+	}
+	return nil
+}
+
+// PathArg accepts the output path as an optional argument. The flag came first and still works.
+func PathArg(flag string, into *string) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		if len(args) > 1 || len(args) == 1 && c.Flags().Changed(flag) {
+			return &UsageError{c, fmt.Errorf("want %s", c.UseLine())}
+		}
+		if len(args) == 1 {
+			*into = args[0]
+		}
+		return nil
+	}
+}
+
+// Conform makes all commands below root, including cobra's own, return a [UsageError] for an invalid command line.
+func Conform(root *cobra.Command) {
+	root.Args = NoArgs
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if c.HasSubCommands() { // the flag may be valid, and the verb before it misspelt
+			if err := NoArgs(c, c.Flags().Args()); err != nil {
+				return err
+			}
+		}
+		return &UsageError{c, explainAllSites(err)}
+	})
+	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		return Usage(c, errors.Join(c.ValidateRequiredFlags(), c.ValidateFlagGroups()))
+	}
+	root.SetHelpCommand(helpCommand())
+	root.SetUsageFunc(func(c *cobra.Command) error { return writeUsage(c.OutOrStderr(), c) })
+	root.SetHelpFunc(func(c *cobra.Command, _ []string) { writeHelp(c.OutOrStdout(), c) })
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd()
+	conform(root)
+}
+
+func conform(c *cobra.Command) {
+	if c.HasSubCommands() && !c.Runnable() {
+		c.Args, c.RunE = NoArgs, printHelp
+	}
+	acceptTimeout(c)
+	if check := c.Args; check != nil {
+		c.Args = func(c *cobra.Command, args []string) error { return Usage(c, check(c, args)) }
+	}
+	for _, below := range c.Commands() {
+		conform(below)
+	}
+}

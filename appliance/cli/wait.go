@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// Wait is the --wait flag of a verb: absent, without a limit (--wait), or with a timeout (--wait=20m or
+// --wait 20m).
+type Wait struct {
+	On      bool          // the flag is set
+	Timeout time.Duration // 0 means no timeout
+
+	flags *pflag.FlagSet
+	bare  bool // it was given without a value
+	next  int  // index of the argument that follows it then
+}
+
+func (w *Wait) Define(c *cobra.Command, help string) {
+	w.flags = c.Flags()
+	w.flags.VarPF(w, "wait", "", help+"; --wait 20m sets a timeout").NoOptDefVal = "true"
+}
+
+// takeTimeout returns the arguments without a duration that follows a bare --wait, which it takes as the timeout. The
+// duration remains an argument if the verb needs it: a host may be named 2m.
+func (w *Wait) takeTimeout(args []string, valid func([]string) bool) []string {
+	if !w.bare || w.next >= len(args) {
+		return args
+	}
+	rest := slices.Delete(slices.Clone(args), w.next, w.next+1)
+	limit, err := time.ParseDuration(args[w.next])
+	if err != nil || limit < 0 || !valid(rest) {
+		return args
+	}
+	w.On, w.Timeout = limit > 0, limit
+	return rest
+}
+
+// Type makes help texts show the flag without a value.
+func (w *Wait) Type() string { return "bool" }
+
+func (w *Wait) String() string {
+	if w.Timeout > 0 {
+		return w.Timeout.String()
+	}
+	return strconv.FormatBool(w.On)
+}
+
+func (w *Wait) Set(word string) (err error) {
+	if w.bare = word == "true" && w.flags != nil; w.bare {
+		w.next = w.flags.NArg()
+	}
+	if w.On, err = strconv.ParseBool(word); err == nil {
+		return nil
+	}
+	if w.Timeout, err = time.ParseDuration(word); err != nil || w.Timeout < 0 {
+		return errors.New("want a duration, for example --wait 20m, or --wait alone")
+	}
+	w.On = w.Timeout > 0
+	return nil
+}
+
+// WithTimeout returns a context that ends at the timeout, if there is one.
+func (w *Wait) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if w.Timeout > 0 {
+		return context.WithTimeout(ctx, w.Timeout)
+	}
+	return ctx, func() {}
+}
+
+// acceptTimeout makes a verb with a [Wait] accept --wait 20m, which pflag cannot parse for an optional value.
+func acceptTimeout(c *cobra.Command) {
+	flag := c.Flags().Lookup("wait")
+	if flag == nil {
+		return
+	}
+	w, check, run := flag.Value.(*Wait), c.Args, c.RunE
+	valid := func(args []string) bool { return check(c, args) == nil }
+	c.Args = func(c *cobra.Command, args []string) error {
+		err := check(c, w.takeTimeout(args, valid))
+		if err != nil && w.bare && w.next < len(args) {
+			number := args[w.next]
+			if n, _ := strconv.Atoi(number); n > 0 && valid(slices.Delete(slices.Clone(args), w.next, w.next+1)) {
+				return fmt.Errorf("cannot use --wait %s: want a duration with a unit, such as --wait %[1]sm", number)
+			}
+		}
+		return err
+	}
+	c.RunE = func(c *cobra.Command, args []string) error { return run(c, w.takeTimeout(args, valid)) }
+}

@@ -1,0 +1,104 @@
+package command
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/cli"
+	"roost/appliance/fault/catalogue"
+	"roost/appliance/spec"
+)
+
+func alarmDisableCommand() *cobra.Command {
+	var host, reason string
+	c := &cobra.Command{
+		Use:   "disable ALARM --reason TEXT",
+		Short: "Switch a kind of alarm off, for the site or for one host",
+		Long: "Switch a kind of alarm off, for the site or for one host. It is part of their configuration. What can become\n" +
+			"critical, or is about security, cannot be switched off. Updates still wait for what endangers the last copy of data.",
+		Example:           "  roost alarm disable disk-worn --reason 'all disks are replaced in March' --host worker-0",
+		Args:              cli.Exact(1),
+		ValidArgsFunction: cli.FirstArg(completeAlarmKinds),
+	}
+	c.Flags().StringVar(&reason, "reason", "", "why nobody wants to hear of it")
+	hostFlag(c, &host)
+	if err := c.MarkFlagRequired("reason"); err != nil {
+		panic(err) // it is defined above
+	}
+	c.RunE = func(c *cobra.Command, args []string) error { return setAlarmDisabled(c, args[0], host, reason) }
+	return c
+}
+
+func alarmEnableCommand() *cobra.Command {
+	var host string
+	c := &cobra.Command{
+		Use:               "enable ALARM",
+		Short:             "Switch a kind of alarm on again, for the site or for one host",
+		Example:           "  roost alarm enable disk-worn --host worker-0",
+		Args:              cli.Exact(1),
+		ValidArgsFunction: cli.FirstArg(completeAlarmKinds),
+	}
+	hostFlag(c, &host)
+	c.RunE = func(c *cobra.Command, args []string) error { return setAlarmDisabled(c, args[0], host, "") }
+	return c
+}
+
+func hostFlag(c *cobra.Command, host *string) {
+	c.Flags().StringVar(host, "host", "", "only on this host; the whole site when empty")
+	cli.Offer(c, "host", completeHosts)
+}
+
+// setAlarmDisabled switches a kind off for a reason, or on without one.
+func setAlarmDisabled(c *cobra.Command, kind, host, reason string) error {
+	if _, known := catalogue.Get(kind); !known {
+		return cli.Usage(c, fmt.Errorf("cannot change alarm: %w", catalogue.Unknown(kind)))
+	}
+	site, err := connect(c)
+	if err != nil {
+		return err
+	}
+	defer site.Close()
+	ctx, where := c.Context(), "the whole site"
+	shared, err := site.SiteConfig(ctx, 0)
+	if err != nil {
+		return err
+	}
+	if host == "" {
+		shared.Alarms = withDisabled(shared.Alarms, kind, reason, false)
+		_, err = site.ConfigureSite(ctx, shared)
+	} else {
+		where = "host " + host
+		own, failed := site.Config(ctx, host)
+		if failed != nil {
+			return failed
+		}
+		_, differs := shared.Alarms[kind] // then an empty entry says that the host has it otherwise
+		own.Alarms = withDisabled(own.Alarms, kind, reason, differs)
+		_, err = site.Configure(ctx, host, own)
+	}
+	if err != nil {
+		return err
+	}
+	state := "on"
+	if reason != "" {
+		state = "off"
+	}
+	_, err = fmt.Fprintf(c.OutOrStdout(), "Alarm %s is %s for %s.\n", kind, state, where)
+	return err
+}
+
+// withDisabled returns alarms with one kind off for a reason, or on. An entry that changes nothing is removed unless it is
+// kept.
+func withDisabled(alarms spec.Alarms, kind, reason string, keep bool) spec.Alarms {
+	out := spec.Alarms{}
+	for id, change := range alarms {
+		out[id] = change
+	}
+	change := out[kind]
+	change.Off = reason
+	if out[kind] = change; change == (spec.AlarmKind{}) && !keep {
+		delete(out, kind)
+	}
+	return out
+}

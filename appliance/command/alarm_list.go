@@ -1,0 +1,63 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+)
+
+func alarmListCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List what is wrong, the most severe first, with the command that helps",
+		Long: "List what is wrong, the most severe first, with the command that helps. An alarm that follows from\n" +
+			"another one, such as those of a host that is off, is left out, and so are shelved ones.",
+		Example: "  roost alarm list\n  roost alarm list --all -o wide\n  roost alarm list --watch",
+		Args:    cli.Exact(0),
+	}
+	format := cli.WideFlag(c)
+	everywhere := cli.AllSitesFlag(c)
+	all := c.Flags().Bool("all", false, "also list those left out, conditions that may become alarms, and what ended within a day")
+	watch := c.Flags().BoolP("watch", "w", false, "print the list again after every change, until interrupted")
+	c.MarkFlagsMutuallyExclusive("watch", cli.AllSites)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		table := func(alarms []api.Alarm) cli.Table { return alarmTable(alarms, time.Now()) }
+		if *everywhere {
+			return printAllSites(c, *format, table, func(ctx context.Context, site *client.Client) ([]api.Alarm, error) {
+				alarms, _, err := site.Alarms(ctx, *all)
+				return alarms, err
+			})
+		}
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		show := func() (int64, error) {
+			alarms, revision, err := site.Alarms(c.Context(), *all)
+			if err != nil {
+				return 0, err
+			}
+			if len(alarms) == 0 && (*format == "table" || *format == "wide") {
+				_, err := fmt.Fprintln(c.OutOrStdout(), "Nothing is wrong.")
+				return revision, err
+			}
+			return revision, table(alarms).Print(c.OutOrStdout(), *format)
+		}
+		revision, err := show()
+		if err != nil || !*watch {
+			return err
+		}
+		return site.Watch(c.Context(), revision, []string{"alarm"}, func(api.Event) error {
+			_, err := show()
+			return err
+		})
+	}
+	return c
+}

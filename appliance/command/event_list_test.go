@@ -1,0 +1,70 @@
+package command
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+)
+
+// TestEventTable: what happened fits a terminal, whatever hosts and programs write into it, and later lines stand below
+// the first.
+func TestEventTable(t *testing.T) {
+	at := time.Date(2026, 12, 20, 3, 37, 0, 0, time.Local)
+	entry := func(n int, change, by, text string) api.Entry {
+		e := api.Entry{
+			ID: fmt.Sprintf("%016x01", at.UnixNano()+int64(n)), Time: at, Change: change, By: by, Name: "worker-0",
+		}
+		e.Text = text
+		return e
+	}
+	raised := entry(3, "raised", "", "worker-0: disk S6X\x1b[2J has 4 % of its spare blocks left, its limit is 10 %")
+	raised.Alarm, raised.Severity, raised.Kind, raised.Name = "1", api.Major, "disk-failing", "worker-0/disk/S6X"
+	taken := entry(2, "acknowledged", "operator/ann", "worker-0: a disk")
+	taken.Alarm, taken.Kind, taken.Note = "1", "disk-failing", "new disk"
+	refused := entry(1, "lock host", "operator/bob", "it is locked")
+	refused.Result, refused.Name = "conflict", "a-host-with-a-very-long-name"
+	var out strings.Builder
+	last, err := printEvents(&out, []api.Entry{raised, taken, refused}, "table", 80, "")
+	if err == nil {
+		later := []api.Entry{entry(4, "start update", "operator/ann", ""), raised}
+		last, err = printEvents(&out, later, "table", 80, last)
+	}
+	if err != nil || eventTime(last) != time.Unix(0, at.UnixNano()+4) {
+		t.Errorf("%v: the last event is %q", err, last)
+	}
+	want := `TIME          ON                EVENT
+Dec 20 03:37  a-host-with-a-v…  bob: refused to lock host: it is locked
+Dec 20 03:37  worker-0          ann: acknowledged disk-failing: new disk
+Dec 20 03:37  worker-0          major: disk S6X\x1b[2J has 4 % of its spare blo…
+Dec 20 03:37  worker-0          ann: start update
+`
+	if out.String() != want {
+		t.Errorf("it prints\n%s\nwant\n%s", &out, want)
+	}
+	for line := range strings.Lines(out.String()) {
+		if utf8.RuneCountInString(line) > 81 {
+			t.Errorf("longer than 80 columns: %s", line)
+		}
+	}
+}
+
+func TestEventsInAPipeAreComplete(t *testing.T) {
+	reader, pipe, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	defer pipe.Close()
+	e := api.Entry{Change: "issue certificates", By: "host/3f2a", ByName: "worker-0", Name: "component/ceph"}
+	e.Text = strings.Repeat("long ", 40) + "end"
+	if got := eventTable([]api.Entry{e}, "table", cli.TerminalWidth(pipe)).Rows[0][2]; got !=
+		"worker-0: issue certificates: "+e.Text {
+		t.Errorf("the event is %q", got)
+	}
+}

@@ -1,0 +1,22 @@
+package command
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+)
+
+func missing(file string) bool {
+	_, err := os.Lstat(file)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// writeNew creates a file, which must not exist, and syncs it to disk.
+func writeNew(path string, data []byte, mode os.FileMode) error {
+	out, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
+	if err != nil {
+		return err
+	}
+	_, err = out.Write(data)
+	return errors.Join(err, out.Sync(), out.Close())
+}

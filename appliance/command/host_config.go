@@ -1,0 +1,147 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/spec"
+)
+
+// hostConfigCommand shows and replaces a host's configuration.
+func hostConfigCommand() *cobra.Command {
+	var file string
+	var follow []string
+	var edit, dry, force bool
+	config := &cobra.Command{
+		Use:   "config HOST",
+		Short: "Show or replace a host's configuration",
+		Long: "Show a host's configuration as YAML, or replace it with --file or --edit, after showing what changes and\n" +
+			"what restarts. The host applies a new configuration within seconds.\n\n" +
+			"The file replaces the entire configuration: a field that it omits is removed from the host, except for\n" +
+			"hostname. If the file has a revision and the configuration has changed since, it is refused; a file without a\n" +
+			"revision, such as one kept in version control, is always accepted. A change of interfaces is on trial: unless\n" +
+			"full-size packets reach the site over a new connection, the host rolls it back after 3 minutes.\n\n" +
+			"Values that differ from roost site config stay as they are when the site's configuration changes. With\n" +
+			"--follow, the host returns to the site's values of the given fields.\n\n" +
+			"Fields: " + strings.Join(fieldsOf[spec.Config](), ", ") +
+			". Leave out fields that the host does not need.",
+		Example: "  roost host config controller-0 --edit\n" +
+			"  roost host config controller-0 > config.yaml\n" +
+			"  roost host config controller-0 --file config.yaml --dry-run\n" +
+			"  roost host config worker-0 --follow dns,kubernetes.kubelet",
+		Args: cli.Exact(1),
+
+		ValidArgsFunction: cli.FirstArg(completeHosts),
+	}
+	f := config.Flags()
+	f.StringVar(&file, "file", "", "YAML or JSON with the new configuration; - for standard input")
+	f.BoolVar(&edit, "edit", false, "edit it in the editor set by VISUAL or EDITOR")
+	f.StringSliceVar(&follow, "follow", nil, "return these fields to the site's values; all for every field")
+	f.BoolVarP(&dry, "dry-run", "n", false, "only show what would change and restart")
+	f.BoolVar(&force, "force", false, "change interfaces or vote even if the quorum needs this host now")
+	config.MarkFlagsMutuallyExclusive("file", "edit", "follow")
+	fields := append(fieldsOf[spec.SiteConfig]()[2:], "all")
+	cli.Offer(config, "follow", cobra.FixedCompletions(fields, cobra.ShellCompDirectiveNoFileComp))
+	format := cli.OutputFlag(config)
+	config.RunE = func(c *cobra.Command, args []string) error {
+		if dry && file == "" && !edit && len(follow) == 0 {
+			return &cli.UsageError{Command: c, Err: errors.New("--dry-run needs a new configuration: add --file, --edit or --follow")}
+		}
+		for _, field := range follow {
+			if top, _, _ := strings.Cut(field, "."); !slices.Contains(fields, top) {
+				return cli.Usage(c, fmt.Errorf("cannot use --follow %q: want %s", field, cli.Either(fields)))
+			}
+		}
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		change := &hostChange{command: c, site: site, host: args[0], dry: dry, force: force, format: *format}
+		switch {
+		case len(follow) > 0:
+			return change.follow(follow)
+		case file != "":
+			want := &spec.Config{}
+			if err := readConfig(file, c.InOrStdin(), want, "roost host config"); err != nil {
+				return err
+			}
+			return change.replace(want)
+		}
+		have, err := site.Config(c.Context(), args[0])
+		if err == nil && edit {
+			return editConfig(c, have, "host "+have.Hostname, "roost host config "+have.Hostname, change.replace)
+		}
+		return change.print(have, err)
+	}
+	return config
+}
+
+// hostChange changes the configuration of a host.
+type hostChange struct {
+	command *cobra.Command
+	site    *client.Client
+	host    string
+	dry     bool
+	force   bool
+	format  string
+}
+
+func (h *hostChange) replace(want *spec.Config) error {
+	ctx := h.command.Context()
+	plan, err := h.site.PlanConfig(ctx, h.host, want)
+	if err := h.show(plan, err); err != nil || h.dry {
+		return err
+	}
+	next := *want
+	next.Revision = cmp.Or(plan.Revision, want.Revision) // apply exactly what was shown
+	if h.force {
+		return h.print(h.site.ForceConfigure(ctx, h.host, &next))
+	}
+	return h.print(h.site.Configure(ctx, h.host, &next))
+}
+
+func (h *hostChange) follow(fields []string) error {
+	ctx := h.command.Context()
+	if err := h.show(h.site.PlanFollowSite(ctx, h.host, fields)); err != nil || h.dry {
+		return err
+	}
+	return h.print(h.site.FollowSite(ctx, h.host, fields))
+}
+
+// show prints a plan: the result of a dry run, and otherwise a message. A controller of an earlier release makes no
+// plans for hosts, which does not prevent a change.
+func (h *hostChange) show(plan *api.ConfigPlan, err error) error {
+	if api.NotFound.In(err) {
+		if _, err := h.site.Config(h.command.Context(), h.host); err != nil || !h.dry {
+			return err
+		}
+		return fmt.Errorf("%w; --dry-run needs a newer release on the controllers", err)
+	}
+	switch {
+	case err != nil:
+		return err
+	case h.dry:
+		return printPlan(h.command.OutOrStdout(), plan, h.format)
+	}
+	return printPlan(h.command.ErrOrStderr(), plan, "table")
+}
+
+func (h *hostChange) print(config *spec.Config, err error) error {
+	if err != nil {
+		return err
+	}
+	format := h.format
+	if format == "table" { // a configuration does not fit into a table
+		format = "yaml"
+	}
+	return cli.Table{Value: config}.Print(h.command.OutOrStdout(), format)
+}

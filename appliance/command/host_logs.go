@@ -1,0 +1,94 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+)
+
+func hostLogsCommand() *cobra.Command {
+	var query api.JournalQuery
+	var since string
+	c := &cobra.Command{
+		Use:               "logs HOST",
+		Short:             "Show the journal of a host",
+		Args:              cli.Exact(1),
+		ValidArgsFunction: cli.FirstArg(completeHosts),
+	}
+	c.Long = "Show the journal of a host, or only the lines of some units or of one component. This needs the role\n" +
+		"operator, because programs write passwords and tokens into journals. Every access is recorded in the audit log.\n" +
+		"\n\n" +
+		"If a program logs plain text without a priority, the priority is read from the line itself."
+	c.Example = "  roost host logs worker-0 --component ceph --since 1h\n" +
+		"  roost host logs controller-0 --unit openstack-nova-compute.service --priority err\n" +
+		"  roost host logs worker-0 --follow"
+	format := cli.FormatFlag(c, "text", "json")
+	f := c.Flags()
+	f.StringSliceVarP(&query.Units, "unit", "u", nil,
+		"only lines of this systemd unit, or of units that match a pattern; may be repeated")
+	f.StringVar(&query.Component, "component", "",
+		"only lines of this component: kubernetes, ceph, openstack, roost, or the kernel")
+	f.StringVarP(&query.Priority, "priority", "p", "",
+		"only lines of at least this priority: "+strings.Join(api.Priorities(), ", "))
+	f.StringVar(&since, "since", "",
+		"only lines since this time: a duration ago (2d, 1h30m), or a date and time (2026-12-20 10:00)")
+	f.IntVarP(&query.Lines, "lines", "n", 100,
+		"number of most recent lines; 0 for all, which is the default with --since")
+	f.BoolVarP(&query.Follow, "follow", "f", false, "also print new lines as they arrive, until interrupted")
+	c.MarkFlagsMutuallyExclusive("unit", "component")
+	cli.Offer(c, "component", cobra.FixedCompletions(loggingComponents(), cobra.ShellCompDirectiveNoFileComp))
+	cli.Offer(c, "priority", cobra.FixedCompletions(api.Priorities(), cobra.ShellCompDirectiveNoFileComp))
+	c.RunE = func(c *cobra.Command, args []string) error {
+		var err error
+		if query.Since, err = cli.ParseSince(since, time.Now()); err != nil {
+			return cli.Usage(c, err)
+		}
+		if since != "" && !c.Flags().Changed("lines") {
+			query.Lines = 0
+		}
+		if err := query.Validate(); err != nil {
+			return cli.Usage(c, err)
+		}
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		found := false
+		err = site.Journal(c.Context(), args[0], query, func(line *api.JournalLine) error {
+			found = true
+			return writeLine(c.OutOrStdout(), line, *format)
+		})
+		if err == nil && !found {
+			fmt.Fprintf(c.ErrOrStderr(), "The journal of %s has no matching lines.\n", args[0])
+		}
+		return err
+	}
+	return c
+}
+
+func loggingComponents() []string {
+	return []string{"kubernetes", "ceph", "openstack", "roost", "kernel"}
+}
+
+// writeLine prints a journal line, either as text that is safe for a terminal, or as one JSON object.
+func writeLine(w io.Writer, line *api.JournalLine, format string) error {
+	if format == "json" {
+		return json.NewEncoder(w).Encode(line)
+	}
+	source := line.Source
+	if line.PID != 0 {
+		source += "[" + strconv.Itoa(line.PID) + "]"
+	}
+	head := line.Time.Local().Format(time.DateTime) + " " + cli.Printable(source) + ": "
+	message := strings.ReplaceAll(cli.Printable(strings.TrimRight(line.Message, "\n")), "\n", "\n"+strings.Repeat(" ", 4))
+	_, err := fmt.Fprintln(w, head+message)
+	return err
+}

@@ -1,0 +1,69 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+)
+
+func hostRollbackCommand() *cobra.Command {
+	var force bool
+	var wait cli.Wait
+	c := &cobra.Command{
+		Use:               "rollback HOST",
+		Short:             "Roll a host back to the release in its other slot",
+		Args:              cli.Exact(1),
+		ValidArgsFunction: cli.FirstArg(completeHosts),
+	}
+	c.Long = "Roll a host back to the release in its other slot. The host restarts gracefully, as with roost host\n" +
+		"restart, and refuses the release that it leaves until you run roost host clear."
+	format := cli.WideFlag(c)
+	c.Flags().BoolVar(&force, "force", false, forceQuorumHelp)
+	wait.Define(c, "wait until the host is back and available")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		before, err := site.Host(c.Context(), args[0])
+		if err != nil {
+			return err
+		}
+		h, err := site.Rollback(c.Context(), before.ID, force)
+		if err != nil {
+			return err
+		}
+		asked := fmt.Sprintf("Host %s will restart from %s into %s, the release in its other slot.",
+			h.Name, releaseName(before.Software.Running), releaseName(before.Software.Fallback))
+		if !wait.On {
+			return printAccepted(c, h, asked, *format)
+		}
+		fmt.Fprintln(c.ErrOrStderr(), asked)
+		h, err = awaitBoot(c, &wait, site, before, func(h *api.Host) error { return rolledBack(before, h) })
+		if err != nil {
+			return err
+		}
+		return printHost(c, h, *format)
+	}
+	return c
+}
+
+// rolledBack returns nil once a host runs the release of its other slot.
+func rolledBack(before, h *api.Host) error {
+	switch {
+	case h.Software.Rollback == "" && h.Software.Phase == "refused":
+		return &permanentError{fmt.Errorf("host %s refuses: %s", h.Name, h.Software.Error)}
+	case h.BootID == before.BootID || !recovered(before, h):
+		return errors.New("not yet")
+	case h.Software.Phase == "rolling-back" || h.Software.Phase == "returned":
+		return errors.New("not yet") // the update engine still collects evidence
+	case releaseName(h.Software.Running) != releaseName(before.Software.Fallback):
+		return &permanentError{fmt.Errorf("host %s restarted, but runs %s; for details, run roost host show %[1]s",
+			h.Name, releaseName(h.Software.Running))}
+	}
+	return nil
+}

@@ -1,0 +1,51 @@
+package command
+
+import (
+	"errors"
+	"testing"
+
+	"roost/appliance/api"
+)
+
+// TestRolledBack: the wait for a rollback ends when the other release runs, and when it never will.
+func TestRolledBack(t *testing.T) {
+	one, two := &api.Release{Name: "edge", Version: "1"}, &api.Release{Name: "edge", Version: "2"}
+	before := &api.Host{BootID: "a", Availability: api.Available, Software: api.Software{Running: two, Fallback: one}}
+	for _, test := range []struct {
+		name string
+		now  api.Host
+		want string // how it ends; empty: it has returned
+	}{
+		{
+			"not begun",
+			api.Host{BootID: "a", Availability: api.Available, Software: api.Software{Running: two, Rollback: "7"}},
+			"not yet",
+		},
+		{"refused", api.Host{
+			BootID: "a", Availability: api.Available,
+			Software: api.Software{Running: two, Phase: "refused", Error: "no room"},
+		},
+			"host  refuses: no room"},
+		{"starts", api.Host{BootID: "b", Availability: api.Failed, Software: api.Software{Running: one}}, "not yet"},
+		{
+			"gathers",
+			api.Host{BootID: "b", Availability: api.Available, Software: api.Software{Running: one, Phase: "returned"}},
+			"not yet",
+		},
+		{
+			"there",
+			api.Host{
+				BootID: "b", Availability: api.Available, Software: api.Software{Running: one, Phase: "rolled-back"},
+			}, "",
+		},
+		{"not there", api.Host{BootID: "b", Availability: api.Available, Software: api.Software{Running: two}},
+			"host  restarted, but runs edge 2; for details, run roost host show "},
+	} {
+		err := rolledBack(before, &test.now)
+		var end *permanentError
+		if got := errors.As(err, &end); err != nil && err.Error() != test.want || err == nil && test.want != "" ||
+			got != (test.want != "" && test.want != "not yet") {
+			t.Errorf("%s: %v, for good: %v; want %q", test.name, err, got, test.want)
+		}
+	}
+}

@@ -1,0 +1,34 @@
+package command
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/client"
+)
+
+func hostShutdownCommand() *cobra.Command {
+	return adminVerb{
+		use:   "shutdown HOST",
+		short: "Shut down a host gracefully, until somebody switches it on",
+		long: "Shut down a host gracefully, until somebody switches it on. Everything stops in the same order as\n" +
+			"with roost host restart. When the host is switched on, it returns to the site by itself.",
+		example: "  roost host shutdown worker-0 --dry-run\n  roost host shutdown worker-0 --wait",
+		request: (*client.Client).Shutdown,
+		force:   "override objections",
+		now:     "do not wait, even if the host is busy",
+		wait:    "wait until the host is off",
+		effects: func(h *api.Host) [][]string { return stopTable(h).Rows },
+		accepted: func(h *api.Host) string {
+			return "Host " + h.Name + " will shut down."
+		},
+		done: func(h *api.Host) error {
+			if h.Availability != api.Offline {
+				return errors.New("not yet")
+			}
+			return nil
+		},
+	}.command()
+}

@@ -1,0 +1,70 @@
+package command
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+)
+
+func operatorRemoveCommand() *cobra.Command {
+	var rootKey string
+	remove := &cobra.Command{
+		Use:     "remove OPERATOR",
+		Aliases: []string{"rm"},
+		Short:   "Revoke an operator's access and close their connections",
+		Long: "Revoke an operator's access and close their connections. OPERATOR is a name, or the first digits of a\n" +
+			"key. Credentials that they got for the site's components stay valid until they expire; the command lists them.\n" +
+			"The last admin cannot be removed.",
+		Args:              cli.Exact(1),
+		ValidArgsFunction: cli.FirstArg(completeOperators),
+	}
+	defineRootKey(remove, &rootKey)
+	remove.RunE = func(c *cobra.Command, args []string) error {
+		own, site, err := connectAsAdmin(c, rootKey)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		there, err := site.Operators(c.Context())
+		if err != nil {
+			return err
+		}
+		o, err := findOperator(there, args[0])
+		if err != nil {
+			return err
+		}
+		if o, err = site.RemoveOperator(c.Context(), o.Fingerprint); err != nil {
+			return err
+		}
+		fmt.Fprintf(c.OutOrStdout(), "%s no longer has access to site %s.\n", o.Name, own.Site)
+		printCredentials(c.OutOrStdout(), o)
+		return nil
+	}
+	return remove
+}
+
+func findOperator(there []api.Operator, name string) (found *api.Operator, err error) {
+	for i, o := range there {
+		byKey := string(o.Fingerprint) == name || len(name) >= 8 && strings.HasPrefix(o.Fingerprint.Hex(), name)
+		if o.Name != name && !byKey {
+			continue
+		}
+		if found != nil {
+			return nil, fmt.Errorf(
+				"%q matches two operators, %s and %s; name one by its key",
+				name,
+				short(found.Fingerprint.Hex()),
+				short(o.Fingerprint.Hex()),
+			)
+		}
+		found = &there[i]
+	}
+	if found == nil {
+		return nil, fmt.Errorf("cannot find operator %q; roost operator list shows all", name)
+	}
+	return found, nil
+}

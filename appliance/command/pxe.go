@@ -1,0 +1,138 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/cli"
+	"roost/appliance/command/depotarg"
+	"roost/appliance/seed"
+	"roost/appliance/trust"
+	"roost/images/depot"
+)
+
+// PXE returns the roost pxe command.
+func PXE() *cobra.Command {
+	var server seed.BootServer
+	var interfaces []string
+	var usual seed.Serving
+	var which, seedFile, rootKey, state, ipxe, restore string
+	serve := &cobra.Command{
+		Use:   "serve",
+		Short: "Serve a release to machines that boot from the network; with --seed, install a site's first controller",
+		Long: "Serve a release to machines that boot from the network. UEFI PXE and UEFI HTTP boot load the signed\n" +
+			"kernel image directly.\n\n" +
+			"With --seed, also install the machine that site.yaml names as the site's first controller, and exit when the\n" +
+			"controller has taken over.\n\n" +
+			"With --seed and --restore, replace a lost controller: the machine that site.yaml names starts with a\n" +
+			"backup from roost site backup. The other hosts reconnect by themselves. Backups hold no releases: push\n" +
+			"them again.\n\n" +
+			"This needs root, for the ports of DHCP and TFTP.",
+		Example: "  roost pxe serve -i eth1=dhcp:10.77.0.100-10.77.0.199 -i eth2=proxy -i eth3=off\n" +
+			"  roost pxe serve --seed mysite/site.yaml\n" +
+			"  roost pxe serve --seed mysite/site.yaml --restore mysite.backup",
+		Args: cli.Exact(0),
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			var site *trust.SiteFile
+			if seedFile != "" {
+				if server.Seed, err = readSeed(seedFile, rootKey, state); err != nil {
+					return err
+				}
+				server.Seed.Restore = restore
+				site, state = server.Seed.Site, server.Seed.Dir
+			} else if restore != "" {
+				return &cli.UsageError{Command: c, Err: errors.New("--restore needs --seed")}
+			} else if len(interfaces) == 0 {
+				return &cli.UsageError{Command: c, Err: errors.New("want an interface to serve on: -i NIC")}
+			}
+			if server.PXE.Interfaces, err = seed.BootInterfaces(interfaces, usual, site); err != nil {
+				return err
+			}
+			if ipxe != "" {
+				if server.PXE.IPXE, err = os.ReadFile(ipxe); err != nil {
+					return fmt.Errorf("cannot read iPXE: %w", err)
+				}
+			}
+			if state == "" {
+				state = filepath.Join(filepath.Dir(filepath.Clean(server.Depot)), "pxe")
+			}
+			if server.PXE.Leases == "" {
+				server.PXE.Leases = filepath.Join(state, "leases")
+			}
+			return depotarg.WithRelease(c, server.Depot, which, func(r *depot.Release) error {
+				return serveRelease(c, &server, r)
+			})
+		},
+	}
+	f := serve.Flags()
+	f.StringSliceVarP(&interfaces, "interface", "i", nil,
+		"network interface to serve: NIC, NIC=dhcp:FIRST-LAST, NIC=dhcp:FIRST-LAST:ROUTER, NIC=proxy or NIC=off; "+
+			"may be repeated; with --seed, defaults to the one in the site's network")
+	f.StringVar(&usual.Mode, "mode", "",
+		"mode of interfaces given by name only. dhcp: as DHCP server; proxy: beside a DHCP server; "+
+			"off: TFTP and HTTP only. Defaults to dhcp, with --seed to the mode of the site's controller")
+	cli.Restrict(serve, "mode", "dhcp", "proxy", "off")
+	f.StringVar(&usual.Range, "range", "",
+		"with dhcp, addresses to hand out: FIRST-LAST; with --seed, defaults to the site's range")
+	f.StringVar(&usual.Router, "router", "", "with dhcp, default gateway to hand out")
+	f.StringVar(&server.Depot, "depot", "out/depot", "OCI layout directory that holds the release")
+	f.StringVar(&which, "release", "", "release to serve: digest, version or NAME:VERSION; the newest when empty")
+	f.StringVar(&ipxe, "ipxe", "", "path of undionly.kpxe, to discover BIOS machines; in Debian's package ipxe")
+	f.StringVar(&seedFile, "seed", "", "site.yaml of the site whose first controller to install")
+	f.StringVar(&rootKey, "root-key", "", "the site's root key; root.key beside site.yaml when empty")
+	f.StringVar(&restore, "restore", "", "with --seed, the backup that the controller starts with")
+	f.StringVar(&state, "state", "",
+		"directory for leases and the admitted machine; when empty, seed beside site.yaml, or pxe beside the depot")
+	f.StringVar(&server.PXE.Leases, "leases", "",
+		"directory of the lease log; when empty, leases in the --state directory")
+	return cli.Noun("pxe", "Serve releases to machines that boot from the network", serve)
+}
+
+// serveRelease serves until it is interrupted, or until the first controller of the seeded site has taken over.
+func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) error {
+	server.Release, server.PXE.OnEvent = r.Manifest.Digest, printBoot(c.OutOrStdout())
+	server.Log = slog.New(bootWarnings{w: c.ErrOrStderr()})
+	fmt.Fprintf(c.OutOrStdout(), "Serving %s %s on %s. Interrupt to stop.\n",
+		r.Document.Name, r.Document.Version, seed.DescribeServing(server.PXE.Interfaces))
+	err := server.Run(c.Context())
+	if c.Context().Err() != nil {
+		return nil
+	}
+	if err == nil && server.Seed != nil {
+		fmt.Fprintf(c.OutOrStdout(), "The first controller of site %s runs at %s and now serves new machines itself.\n"+
+			"Next: roost release push %s --release %s:%s --current\n",
+			server.Seed.Site.Name, server.Seed.Site.Controller, server.Depot, r.Document.Name, r.Document.Version)
+	}
+	return err
+}
+
+func readSeed(seedFile, rootKey, state string) (*seed.Config, error) {
+	beside := func(path *string, name string) {
+		if *path == "" {
+			*path = filepath.Join(filepath.Dir(seedFile), name)
+		}
+	}
+	beside(&rootKey, "root.key")
+	beside(&state, "seed")
+	text, err := os.ReadFile(seedFile)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read site file: %w", err)
+	}
+	site, err := trust.ParseSite(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", seedFile, err)
+	}
+	if text, err = os.ReadFile(rootKey); err != nil {
+		return nil, fmt.Errorf("cannot read the site's root key: %w", err)
+	}
+	key, err := trust.ParseRootKey(text)
+	if err != nil {
+		return nil, fmt.Errorf("cannot use %s: %w", rootKey, err)
+	}
+	return &seed.Config{Site: site, RootKey: key, Dir: state}, nil
+}

@@ -1,0 +1,11 @@
+package command
+
+import (
+	"github.com/spf13/cobra"
+
+	"roost/appliance/client"
+)
+
+func receiverRemoveCommand() *cobra.Command {
+	return receiverVerb("remove NAME", "End messages to a receiver", (*client.Client).RemoveReceiver)
+}

@@ -1,0 +1,105 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"roost/appliance/cli"
+	"roost/images/depot"
+)
+
+// releaseCopyCommand copies a release between depots, without a site.
+func releaseCopyCommand() *cobra.Command {
+	var which string
+	var plain, replace bool
+	c := &cobra.Command{
+		Use:   "copy FROM TO",
+		Short: "Copy a release and its attachments from one depot to another",
+		Long: "Copy a release, with its signatures, SBOM and provenance, from one depot to another. A depot is a layout\n" +
+			"directory (oci:DIR), a single portable file (archive:FILE), or any OCI registry (docker://HOST/REPOSITORY).\n" +
+			"Data that TO already has is not sent again; an interrupted copy resumes where it stopped. Registry credentials\n" +
+			"come from docker login.",
+		Example: "  roost release copy out/depot archive:edge.roost\n" +
+			"  roost release copy archive:edge.roost docker://registry.example/os/edge",
+		Args: cli.Exact(2),
+	}
+	c.Flags().StringVar(&which, "release", "",
+		"release to copy: digest, version or NAME:VERSION; the newest when empty")
+	c.Flags().BoolVar(&replace, "replace", false, "replace a different build of the same version")
+	c.Flags().BoolVar(&plain, "plain-http", false, "use HTTP without TLS for registries on other machines")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		options := depot.Options{Keychain: authn.DefaultKeychain, PlainHTTP: plain}
+		from, err := depot.Open(c.Context(), args[0], options)
+		if err != nil {
+			return err
+		}
+		defer from.Close()
+		r, err := from.Get(c.Context(), which)
+		if err != nil {
+			return err
+		}
+		if err := copyTo(c, r, args[1], options, replace); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(c.OutOrStdout(), "%s %s is in %s: %s\n",
+			r.Document.Name, r.Document.Version, args[1], r.Manifest.Digest)
+		return err
+	}
+	return c
+}
+
+func copyTo(c *cobra.Command, r *depot.Release, ref string, o depot.Options, replace bool) error {
+	progress := depot.CopyOptions{Progress: copyProgress(c.ErrOrStderr()), Replace: replace}
+	to, err := depot.ParseReference(ref)
+	if err != nil {
+		return err
+	}
+	if to.Kind == depot.KindArchive { // written in one go, never changed
+		return depot.Export(c.Context(), to.Path, progress, r)
+	}
+	o.Create = true
+	d, err := depot.Open(c.Context(), ref, o)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	_, err = depot.Copy(c.Context(), r, d, progress)
+	return err
+}
+
+// copyProgress prints the progress of a copy: on a terminal in one line that is updated, in a log after a second and
+// then every 30 s.
+func copyProgress(w io.Writer) func(depot.Progress) {
+	begun := time.Now()
+	f, terminal := w.(*os.File)
+	if terminal {
+		_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
+		terminal = err == nil
+	}
+	next := begun.Add(time.Second)
+	return func(p depot.Progress) {
+		now := time.Now()
+		if terminal && p.Done == p.Total {
+			fmt.Fprint(w, "\r\033[K")
+			return
+		}
+		if now.Before(next) {
+			return
+		}
+		state := fmt.Sprintf("%s of %s  %s", cli.Megabytes(p.Done), cli.Megabytes(p.Total), p.What)
+		if terminal {
+			next = now.Add(100 * time.Millisecond)
+			fmt.Fprint(w, "\r\033[K"+state)
+			return
+		}
+		next = now.Add(30 * time.Second)
+		took := int(now.Sub(begun).Seconds())
+		fmt.Fprintf(w, "%4d:%02d  copy      %s\n", took/60, took%60, state)
+	}
+}

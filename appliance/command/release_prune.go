@@ -1,0 +1,44 @@
+package command
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+)
+
+func releasePruneCommand() *cobra.Command {
+	var want api.Prune
+	c := &cobra.Command{
+		Use:   "prune",
+		Short: "Delete unused releases from the site's depot",
+		Long: "Delete unused releases from the site's depot. Releases that a host runs, can fall back to or is being\n" +
+			"updated to are kept, as are the newest of each name and all that arrived within the last day. The controller\n" +
+			"also does this daily.",
+		Args: cli.Exact(0),
+	}
+	c.Flags().IntVar(&want.Keep, "keep", 3, "number of newest releases of each name to keep, even if unused")
+	c.Flags().BoolVarP(&want.Dry, "dry-run", "n", false, "only list what would be deleted")
+	format := cli.WideFlag(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if want.Keep < 1 {
+			return &cli.UsageError{Command: c, Err: fmt.Errorf("cannot prune releases: --keep %d, want 1 or more", want.Keep)}
+		}
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		done, err := site.PruneReleases(c.Context(), want)
+		if err != nil {
+			return err
+		}
+		t := cli.Table{Head: []string{"NAME", "VERSION", "SIZE", "DIGEST"}, Wide: []string{"DIGEST"}, Value: done}
+		for _, r := range done.Removed {
+			t.Rows = append(t.Rows, []string{r.Name, string(r.Version), cli.Megabytes(r.Size), string(r.Digest)})
+		}
+		return t.Print(c.OutOrStdout(), *format)
+	}
+	return c
+}

@@ -1,0 +1,80 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/command/depotarg"
+	"roost/images/depot"
+)
+
+// releasePushCommand copies a release to the site's depot.
+func releasePushCommand() *cobra.Command {
+	var which string
+	var current, replace bool
+	c := &cobra.Command{
+		Use:   "push DEPOT",
+		Short: "Copy a release to the site's depot",
+		Long: "Copy a release from another depot to the site's depot. Data that the site already has is not sent again;\n" +
+			"an interrupted push resumes where it stopped. A depot is a layout directory (oci:DIR), a single file\n" +
+			"(archive:FILE), or any OCI registry (docker://HOST/REPOSITORY). Registry credentials come from docker login.",
+		Args: cli.Exact(1),
+	}
+	c.Flags().StringVar(&which, "release", "",
+		"release to copy: digest, version or NAME:VERSION; the newest when empty")
+	c.Flags().BoolVar(&replace, "replace", false, "replace a different build of the same version")
+	c.Flags().BoolVar(&current, "current", false, "make it the release that new machines install")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		copied, err := pushRelease(c, site, args[0], which, replace)
+		if err != nil {
+			return err
+		}
+		if current {
+			if _, err := site.SetCurrent(c.Context(), copied.Manifest.Digest); err != nil {
+				return err
+			}
+		}
+		_, err = fmt.Fprintf(c.OutOrStdout(), "%s %s is in the site's depot: %s\n",
+			copied.Document.Name, copied.Document.Version, copied.Manifest.Digest)
+		return err
+	}
+	return c
+}
+
+// pushRelease copies a release from any depot that this computer can read to the site's depot, where hosts fetch it.
+func pushRelease(
+	c *cobra.Command, site *client.Client, ref, which string, replace bool,
+) (copied *depot.Release, err error) {
+	active, err := site.Active(c.Context()) // its error says what to do if the site is down
+	if err != nil {
+		return nil, err
+	}
+	u, err := url.Parse(active)
+	if err != nil {
+		return nil, err
+	}
+	err = depotarg.WithRelease(c, ref, which, func(r *depot.Release) error {
+		to, err := depot.Open(c.Context(), "docker://"+u.Host, depot.Options{Transport: site.Transport()})
+		if err != nil {
+			return err
+		}
+		defer to.Close()
+		options := depot.CopyOptions{Progress: copyProgress(c.ErrOrStderr()), Replace: replace}
+		copied, err = depot.Copy(c.Context(), r, to, options)
+		return err
+	})
+	if errors.Is(err, depot.ErrExists) {
+		err = fmt.Errorf("%w; give the new build a new version, or replace the old one with roost release push --replace",
+			err)
+	}
+	return copied, err
+}

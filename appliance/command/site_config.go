@@ -1,0 +1,128 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/spec"
+)
+
+// siteConfigCommand shows and replaces the configuration that all hosts of a site share.
+func siteConfigCommand() *cobra.Command {
+	var file string
+	var edit, dry bool
+	c := &cobra.Command{
+		Use:   "config",
+		Short: "Show or replace the configuration that all hosts of the site share",
+		Long: "Show the configuration that all hosts of the site share as YAML, or replace it with --file or --edit,\n" +
+			"after showing what changes on which host. Hosts apply it within seconds, and new hosts start with it. Values\n" +
+			"that roost host config set on a host stay; roost host config HOST --follow returns them to the site's.\n\n" +
+			"A change that one of the hosts cannot apply is refused as a whole. If the file has a revision and the\n" +
+			"configuration has changed since, it is refused; a file without a revision is always accepted. Before the first\n" +
+			"change, this is the configuration of the site's controller.\n\n" +
+			"Fields: " + strings.Join(fieldsOf[spec.SiteConfig](), ", ") + ".",
+		Example: "  roost site config > site-config.yaml\n" +
+			"  roost site config --file site-config.yaml --dry-run\n" +
+			"  roost site config --edit",
+		Args: cli.NoArgs,
+	}
+	f := c.Flags()
+	f.StringVar(&file, "file", "", "YAML or JSON with the new configuration; - for standard input")
+	f.BoolVar(&edit, "edit", false, "edit it in the editor set by VISUAL or EDITOR")
+	f.BoolVarP(&dry, "dry-run", "n", false, "only show what would change and restart on which host")
+	format := cli.OutputFlag(c)
+	c.MarkFlagsMutuallyExclusive("file", "edit")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if dry && file == "" && !edit {
+			return &cli.UsageError{Command: c, Err: errors.New("--dry-run needs a new configuration: add --file or --edit")}
+		}
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		change := &siteChange{command: c, site: site, dry: dry, format: *format}
+		switch {
+		case edit:
+			have, err := site.SiteConfig(c.Context(), 0)
+			if err != nil {
+				return err
+			}
+			return editConfig(c, have, "all hosts of the site", "roost site config", change.make)
+		case file != "":
+			want := &spec.SiteConfig{}
+			if err := readConfig(file, c.InOrStdin(), want, "roost site config"); err != nil {
+				return err
+			}
+			return change.make(want)
+		}
+		return showSiteConfig(c, site, 0, *format)
+	}
+	c.AddCommand(siteConfigHistoryCommand(), siteConfigRestoreCommand())
+	return c
+}
+
+// showSiteConfig prints the site's configuration, and in the table format also which hosts differ from it.
+func showSiteConfig(c *cobra.Command, site *client.Client, revision int64, format string) error {
+	config, err := site.SiteConfig(c.Context(), revision)
+	if err != nil {
+		return err
+	}
+	if format != "table" { // a configuration does not fit into a table
+		return cli.Table{Value: config}.Print(c.OutOrStdout(), format)
+	}
+	if err := (cli.Table{Value: config}).Print(c.OutOrStdout(), "yaml"); err != nil || revision != 0 {
+		return err
+	}
+	plan, err := site.PlanSite(c.Context(), config)
+	if err != nil {
+		return err
+	}
+	for _, line := range overrideLines(plan) {
+		fmt.Fprintln(c.OutOrStdout(), "# "+line)
+	}
+	return nil
+}
+
+// siteChange replaces the site's configuration.
+type siteChange struct {
+	command *cobra.Command
+	site    *client.Client
+	dry     bool
+	format  string
+}
+
+// make prints what a new configuration changes, and applies it unless this is a dry run.
+func (s *siteChange) make(want *spec.SiteConfig) error {
+	ctx := s.command.Context()
+	plan, err := s.site.PlanSite(ctx, want)
+	if err != nil {
+		return err
+	}
+	if s.dry {
+		return printPlan(s.command.OutOrStdout(), plan, s.format)
+	}
+	if err := printPlan(s.command.ErrOrStderr(), plan, "table"); err != nil {
+		return err
+	}
+	next := *want
+	next.Revision = plan.Revision // apply exactly what was shown
+	out, err := s.site.ConfigureSite(ctx, &next)
+	if err != nil {
+		return err
+	}
+	return printReplaced(s.command, out, s.format)
+}
+
+func printReplaced(c *cobra.Command, config *spec.SiteConfig, format string) error {
+	if format != "table" {
+		return cli.Table{Value: config}.Print(c.OutOrStdout(), format)
+	}
+	_, err := fmt.Fprintf(c.OutOrStdout(), "The site's configuration is now revision %d.\n", config.Revision)
+	return err
+}

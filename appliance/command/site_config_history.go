@@ -1,0 +1,65 @@
+package command
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/cli"
+)
+
+func siteConfigHistoryCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "history [REVISION]",
+		Short: "List the revisions of the site's configuration, or show one",
+		Long: "List the revisions of the site's configuration, the newest first, or show one. A revision is a position in\n" +
+			"the site's store, so revisions rise in irregular steps. ORDER counts those that are kept, the last 50.",
+		Args: cobra.MaximumNArgs(1),
+
+		ValidArgsFunction: cli.FirstArg(completeRevisions),
+	}
+	format := cli.OutputFlag(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		var revision int64
+		if len(args) > 0 {
+			var err error
+			if revision, err = parseRevision(c, args[0]); err != nil {
+				return err
+			}
+		}
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		if revision != 0 {
+			return showSiteConfig(c, site, revision, *format)
+		}
+		list, err := site.SiteRevisions(c.Context())
+		if err != nil {
+			return err
+		}
+		t := cli.Table{Head: []string{"REVISION", "ORDER", "TIME", "BY", "NOTE"}, Value: list}
+		for n, r := range list {
+			note := r.Note
+			if note == "" {
+				note = "-"
+			}
+			when := r.Time.Local().Format(time.DateTime)
+			order := fmt.Sprintf("%d of %d", len(list)-n, len(list))
+			t.Rows = append(t.Rows, []string{strconv.FormatInt(r.Revision, 10), order, when, r.By, note})
+		}
+		return t.Print(c.OutOrStdout(), *format)
+	}
+	return c
+}
+
+func parseRevision(c *cobra.Command, text string) (int64, error) {
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < 1 {
+		return 0, &cli.UsageError{Command: c, Err: fmt.Errorf("%q is not a revision; roost site config history lists them", text)}
+	}
+	return n, nil
+}

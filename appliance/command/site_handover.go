@@ -1,0 +1,48 @@
+package command
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+)
+
+func siteHandoverCommand() *cobra.Command {
+	var check bool
+	const what = "Make another controller the active one"
+	handover := &cobra.Command{
+		Use:   "handover [HOST]",
+		Short: what,
+		Long: what + ": HOST, or one that the site chooses. The active controller makes all\n" +
+			"changes of the site and serves new machines; the others are ready to take over. If it fails, one of them does so\n" +
+			"by itself. Hand over before you switch the active controller off, or remove it from the site.",
+		Example:           "  roost site handover\n  roost site handover controller-1 --check",
+		Args:              cli.AtMostOne,
+		ValidArgsFunction: cli.FirstArg(completeHosts),
+	}
+	handover.Flags().BoolVar(&check, "check", false, "only check whether the other controller can take over now")
+	handover.RunE = func(c *cobra.Command, args []string) error {
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		want := api.Handover{Check: check}
+		if len(args) > 0 {
+			want.Host = args[0]
+		}
+		done, err := site.Handover(c.Context(), want)
+		if err != nil {
+			return err
+		}
+		if check {
+			fmt.Fprintf(c.OutOrStdout(), "Controller %s can take over from %s.\n", done.Host, done.From)
+			return nil
+		}
+		fmt.Fprintf(c.OutOrStdout(), "Controller %s has taken over from %s.\n", done.Host, done.From)
+		return nil
+	}
+	return handover
+}

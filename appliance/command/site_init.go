@@ -1,0 +1,314 @@
+package command
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/spec"
+	"roost/appliance/trust"
+)
+
+func siteInitCommand() *cobra.Command {
+	var file trust.SiteFile
+	var operator, address, gateway string
+	var cluster, cloud, replace bool
+	var shares resourceFlags
+	var storage cephFlags
+	create := &cobra.Command{
+		Use:   "init DIR",
+		Short: "Create a site: its certificate authority, first operator, and site.yaml for the seed",
+		Long: "Create a site in DIR. site.yaml holds only public data. root.key is the site's root of trust and stays\n" +
+			"with you: keep it offline once the first controller runs. Your own certificate is saved as a context, so that\n" +
+			"roost finds the site.\n\n" +
+			"--kubernetes, --openstack, --platform-cpus, --huge-pages, --ntp, --dns and --ssh-key apply to every host of\n" +
+			"the site.",
+		Args: cli.Exact(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := fillSite(&file, address, gateway); err != nil {
+				return cli.Usage(c, err)
+			}
+			resources, err := shares.parse()
+			if err != nil {
+				return cli.Usage(c, err)
+			}
+			file.Config.Resources = *resources
+			if cluster {
+				file.Config.Kubernetes = &spec.Kubernetes{}
+			}
+			if cloud {
+				file.Config.OpenStack = &spec.OpenStack{}
+			}
+			file.Config.Ceph = storage.spec(file.First.Name)
+			secrets, err := trust.NewSite(&file, operator, time.Now())
+			if err != nil {
+				return cli.Usage(c, err) // it validates the flags
+			}
+			checked := file.Config
+			if strings.HasPrefix(address, "127.") { // a site for trying the command on this computer has no NIC
+				checked.Interfaces = nil
+			}
+			if problems := checked.Problems(); len(problems) > 0 {
+				return cli.Usage(c, errors.New(strings.Join(problems, "\n")))
+			}
+			if replace {
+				if err := moveSiteAside(c, args[0], file.Name); err != nil {
+					return err
+				}
+			}
+			path, err := saveSite(args[0], &file, secrets)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(c.OutOrStdout(), "Site %s created in %s; your certificate is in %s.\n",
+				file.Name, args[0], path)
+			if file.Config.PXE == "dhcp" {
+				fmt.Fprintf(c.OutOrStdout(), "Machines that boot from its network get %s; change this with --range.\n",
+					file.Config.Range)
+			}
+			fmt.Fprintf(c.OutOrStdout(),
+				"Next, power on the first controller, and on a computer in its network run:\n\n    roost pxe serve --seed %s\n",
+				filepath.Join(args[0], "site.yaml"))
+			return nil
+		},
+	}
+	f := create.Flags()
+	f.StringVar(&file.Name, "name", "", "name of the site (required)")
+	f.StringVar(&address, "address", "",
+		"address of the first controller with prefix length, for example 10.77.0.2/24 (required)")
+	f.StringVar(&gateway, "gateway", "", "its default gateway")
+	f.StringVar(&file.First.MAC, "mac", "", "MAC address of the first controller's provisioning interface (required)")
+	f.StringVar(&file.First.Serial, "serial", "", "its serial number, which must match, too")
+	f.StringVar(&file.First.Name, "hostname", "controller-0", "its host name")
+	f.StringVar(&file.First.Personality, "personality", "",
+		"controller, or all-in-one, which also runs virtual machines; controller when empty")
+	f.StringVar(&file.First.Disk, "disk", "", "its disk; when empty, the smallest that is large enough")
+	f.BoolVar(&file.First.Wipe, "wipe", false, "install even if its disk holds data, which is lost")
+	f.StringVar(&file.Config.PXE, "pxe", "dhcp",
+		"how the controller serves new machines: dhcp (as DHCP server), proxy (beside a DHCP server) or off")
+	f.StringVar(&file.Config.Range, "range", "",
+		"with dhcp, addresses to hand out: FIRST-LAST; the free upper half of its network when empty")
+	f.StringSliceVar(&file.Config.NTP, "ntp", nil, "time servers")
+	f.StringSliceVar(&file.Config.DNS, "dns", nil, "addresses of name servers")
+	f.StringArrayVar(&file.Config.AuthorizedKeys, "ssh-key", nil,
+		"public SSH key of the user admin on every host: the text, as in id_ed25519.pub")
+	f.BoolVar(&cluster, "kubernetes", false, "run Kubernetes on the hosts of the site; their release must include it")
+	shares.define(create)
+	storage.define(create)
+	f.BoolVar(&cloud, "openstack", false, "run OpenStack on the hosts of the site; their release must include it")
+	f.StringVar(&operator, "operator", "admin", "your name in the audit record")
+	f.BoolVar(
+		&replace,
+		"replace",
+		false,
+		"replace a site of the same name, which must be offline; its files are kept beside the new ones",
+	)
+	for _, required := range []string{"name", "address", "mac"} {
+		if err := create.MarkFlagRequired(required); err != nil {
+			panic(err) // the flag is defined above
+		}
+	}
+	return create
+}
+
+// cephFlags hold the flags that give disks of the first controller to Ceph.
+type cephFlags struct {
+	disks          []string
+	copies         int
+	wipe, encrypt  bool
+	files, objects bool
+}
+
+func (s *cephFlags) define(c *cobra.Command) {
+	f := c.Flags()
+	f.StringArrayVar(
+		&s.disks,
+		"ceph",
+		nil,
+		"run Ceph on this whole disk of the first controller (/dev/disk/by-id/…); may be repeated",
+	)
+	f.IntVar(
+		&s.copies,
+		"ceph-copies",
+		0,
+		"copies of all data, each on another disk (default 3); with 2, writes block while a disk is missing",
+	)
+	f.BoolVar(&s.wipe, "ceph-wipe", false, "use the disks even if they hold data, which is lost")
+	f.BoolVar(&s.encrypt, "ceph-encrypt", false, "encrypt the disks; the site keeps the keys")
+	f.BoolVar(&s.files, "ceph-files", false, "create a CephFS file system, for volumes that pods share")
+	f.BoolVar(&s.objects, "ceph-objects", false, "run an S3 gateway")
+}
+
+func (s *cephFlags) spec(host string) *spec.Ceph {
+	if len(s.disks) == 0 {
+		return nil
+	}
+	out := &spec.Ceph{Copies: s.copies, Files: s.files, Objects: s.objects}
+	for _, path := range s.disks {
+		out.Disks = append(out.Disks, spec.CephDisk{Path: path, Host: host, Wipe: s.wipe, Encrypt: s.encrypt})
+	}
+	return out
+}
+
+// fillSite completes a site file from the flags.
+func fillSite(file *trust.SiteFile, address, gateway string) error {
+	prefix, err := netip.ParsePrefix(address)
+	if err != nil {
+		return fmt.Errorf("cannot use address %q: want one with prefix length, for example 10.77.0.2/24", address)
+	}
+	mac, err := net.ParseMAC(file.First.MAC)
+	if err != nil {
+		return fmt.Errorf("cannot use MAC address %q: %v", file.First.MAC, err)
+	}
+	file.First.MAC = mac.String()
+	file.Controller = "https://" + netip.AddrPortFrom(prefix.Addr(), 7443).String()
+	file.Config.Schema = 1
+	file.Config.Hostname = file.First.Name
+	file.Config.Provisioning = mac.String()
+	file.Config.Interfaces = []spec.Interface{
+		{MAC: mac.String(), Addresses: []string{prefix.String()}, Gateway: gateway},
+	}
+	if file.Config.PXE == "dhcp" && file.Config.Range == "" {
+		if file.Config.Range = freeRange(prefix, gateway); file.Config.Range == "" {
+			return fmt.Errorf(
+				"cannot hand out addresses of %s: it has no free range; set --range FIRST-LAST, or --pxe proxy or off",
+				prefix.Masked())
+		}
+	}
+	return file.Config.ValidateProvisioning()
+}
+
+// freeRange returns the addresses that a controller hands out by default: the longest part of the upper half of its
+// network without controller and gateway, and at most 4096 addresses. It returns an empty text if there are none.
+func freeRange(network netip.Prefix, gateway string) string {
+	const most = 4096
+	if !network.Addr().Is4() || network.Bits() < 8 {
+		return ""
+	}
+	base, size := network.Masked().Addr().As4(), uint32(1)<<(32-network.Bits())
+	at := func(offset uint32) netip.Addr {
+		var four [4]byte
+		binary.BigEndian.PutUint32(four[:], binary.BigEndian.Uint32(base[:])+offset)
+		return netip.AddrFrom4(four)
+	}
+	var first, run, longest uint32
+	for offset := size / 2; offset+1 < size && longest < most; offset++ { // the last is the broadcast address
+		if a := at(offset); offset == 0 || a == network.Addr() || a.String() == gateway {
+			run = 0
+			continue
+		}
+		if run++; run > longest {
+			first, longest = offset+1-run, run
+		}
+	}
+	if longest == 0 {
+		return ""
+	}
+	return at(first).String() + "-" + at(first+longest-1).String()
+}
+
+// saveSite writes the site's files and the operator's context, and returns the context's path. Nothing is overwritten.
+func saveSite(dir string, file *trust.SiteFile, secrets *trust.Secrets) (string, error) {
+	text, err := file.Encode()
+	if err != nil {
+		return "", err
+	}
+	path, err := client.ContextPath(file.Name)
+	if err != nil {
+		return "", err
+	}
+	if _, err := os.Stat(path); err == nil {
+		return "", fmt.Errorf(
+			"cannot create site %s: this computer has a context for a site of that name (%s); "+
+				"if that site is gone, add --replace",
+			file.Name,
+			path,
+		)
+	}
+	if key := filepath.Join(dir, "root.key"); !missing(key) {
+		return "", fmt.Errorf(
+			"cannot create site %s: %s exists, which is a site's root key; choose another directory",
+			file.Name,
+			key,
+		)
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", fmt.Errorf("cannot create site %s: %v", file.Name, err)
+	}
+	for _, f := range []struct {
+		name string
+		data []byte
+		mode os.FileMode
+	}{{"root.key", secrets.RootKey, 0o600}, {"site.yaml", text, 0o644}} {
+		if err := writeNew(filepath.Join(dir, f.name), f.data, f.mode); err != nil {
+			return "", fmt.Errorf("cannot create site %s: %v", file.Name, err)
+		}
+	}
+	context := client.Context{
+		Site: file.Name, URL: file.Controller, Root: file.Root,
+		Certificate: secrets.OperatorCertificate, Key: string(secrets.OperatorKey),
+	}
+	return path, context.Save(path)
+}
+
+// probeTimeout is how long to wait for an answer before a site counts as gone.
+const probeTimeout = 2 * time.Second
+
+// moveSiteAside renames the files of an old site to make room for a new one of the same name. It refuses if the old site
+// still answers. Nothing is deleted, least of all a root key.
+func moveSiteAside(c *cobra.Command, dir, name string) error {
+	text, err := os.ReadFile(filepath.Join(dir, "site.yaml"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("cannot replace site %s: %w", name, err)
+	}
+	if err == nil {
+		if old, err := trust.ParseSite(text); err != nil || old.Name != name {
+			return fmt.Errorf("cannot replace site %s: %s holds a different site; choose another directory", name, dir)
+		}
+	}
+	context, err := client.ContextPath(name)
+	if err != nil {
+		return err
+	}
+	if !missing(context) && isReachable(c.Context(), context) {
+		return fmt.Errorf("cannot replace site %s: its controller still answers; choose another name", name)
+	}
+	now := time.Now()
+	in := func(name string) string { return filepath.Join(dir, name) }
+	for _, path := range []string{in("seed"), in("site.yaml"), in("root.key"), context} {
+		if missing(path) {
+			continue
+		}
+		kept, err := moveAside(path, now)
+		if err != nil {
+			return fmt.Errorf("cannot replace site %s: %w", name, err)
+		}
+		fmt.Fprintf(c.ErrOrStderr(), "Kept from the old site %s: %s, renamed to %s.\n", name, path, filepath.Base(kept))
+	}
+	return nil
+}
+
+// isReachable reports whether the site of a context answers.
+func isReachable(ctx context.Context, path string) bool {
+	site, err := client.Open(path)
+	if err != nil {
+		return false
+	}
+	defer site.Close()
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	_, err = site.Site(ctx)
+	return err == nil
+}

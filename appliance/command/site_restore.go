@@ -1,0 +1,140 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/backup"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+)
+
+func siteRestoreCommand() *cobra.Command {
+	var rootKey string
+	var dry bool
+	c := &cobra.Command{
+		Use:   "restore FILE",
+		Short: "Restore the site from a backup; later changes are lost",
+		Long: "Restore the site's configurations, receivers and objects of Kubernetes from a backup. Later changes to them\n" +
+			"are lost; the controller first makes a backup of the present state. Hosts keep running their releases.\n" +
+			"The site accepts no changes for some seconds.\n\n" +
+			"Nobody regains access: removed operators, hosts and SSH keys stay removed. Operators that were added since\n" +
+			"are removed, except you; hosts that were added since ask to be approved again, except controllers. The\n" +
+			"audit log, events and releases remain. --dry-run lists every operator, host and setting that would change.\n\n" +
+			"A controller decrypts the backups that it made itself. For others, name the site's root key, which stays\n" +
+			"on this computer. If all controllers are lost, use roost pxe serve --restore.",
+		Args:    cli.Exact(1),
+		Example: "  roost site restore mysite.backup --dry-run\n  roost site restore mysite.backup",
+	}
+	c.Flags().StringVar(&rootKey, "root-key", "", "the site's root key, which decrypts every backup of the site")
+	c.Flags().BoolVarP(&dry, "dry-run", "n", false, "only check the file, and list what would change")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		own, site, err := connectWithContext(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		file, err := os.Open(args[0])
+		if err != nil {
+			return fmt.Errorf("cannot restore site: %w", err)
+		}
+		defer file.Close()
+		b, _, err := checkBackup(file, own.Root)
+		if err != nil {
+			return err
+		}
+		at := b.Time.Local().Format(time.DateTime)
+		fmt.Fprintf(c.ErrOrStderr(), "%s is a backup of site %s as of %s.\n", args[0], b.Site, at)
+		key := ""
+		if rootKey != "" {
+			if key, err = unlockBackup(b, rootKey); err != nil {
+				return err
+			}
+		}
+		if _, err := file.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
+		if dry {
+			plan, err := site.PlanRestore(c.Context(), file, key)
+			return printRestorePlan(c, plan, err)
+		}
+		restored, err := site.Restore(c.Context(), file, key)
+		if err != nil {
+			return err
+		}
+		if err := awaitRestored(c.Context(), site, restored); err != nil {
+			return err
+		}
+		printRestoreChanges(c.OutOrStdout(), restored.Changes)
+		fmt.Fprintf(c.OutOrStdout(), "Restored site %s as of %s.\n", b.Site, at)
+		return nil
+	}
+	return c
+}
+
+// printRestorePlan lists what a restore would change, and fails if the site refuses the backup. The file has passed its
+// check, which needs no site; so a site that cannot be asked is only a warning.
+func printRestorePlan(c *cobra.Command, plan *api.Restoration, err error) error {
+	if api.Invalid.In(err) || api.Conflict.In(err) {
+		return err
+	}
+	if err != nil {
+		fmt.Fprintf(c.ErrOrStderr(), "warning: cannot list what would change: %v\n", err)
+		return nil
+	}
+	printRestoreChanges(c.OutOrStdout(), plan.Changes)
+	if len(plan.Changes) == 0 {
+		fmt.Fprintln(c.OutOrStdout(), "No operator, host or setting would change.")
+	}
+	fmt.Fprintln(c.OutOrStdout(), "Objects of Kubernetes, if any, would return to the backup. Nothing was changed.")
+	return nil
+}
+
+func printRestoreChanges(w io.Writer, changes []api.RestoreChange) {
+	for _, change := range changes {
+		detail := ""
+		if change.Detail != "" {
+			detail = " (" + change.Detail + ")"
+		}
+		fmt.Fprintf(w, "%s %s: %s%s\n", change.Kind, change.Name, change.Action, detail)
+		for _, field := range change.Fields {
+			fmt.Fprintf(w, "  %s\n", describe(field))
+		}
+	}
+}
+
+func unlockBackup(b *backup.Backup, path string) (string, error) {
+	key, _, err := readRootKey(path)
+	if err != nil {
+		return "", err
+	}
+	return b.Unlock(key)
+}
+
+// restoreTimeout is how long a controller may take to restart with a restored store.
+const restoreTimeout = 2 * time.Minute
+
+// awaitRestored waits until the controller answers with the restored store.
+func awaitRestored(ctx context.Context, site *client.Client, want *api.Restoration) error {
+	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
+	defer cancel()
+	for {
+		status, err := site.Status(ctx)
+		if err == nil && status.Restored != nil && status.Restored.Time.Equal(want.Time) {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("the controller accepted the backup, but has not restarted with it: %w; "+
+				"see journalctl -u roost-control.service there", errors.Join(err, ctx.Err()))
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+}

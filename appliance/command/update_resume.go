@@ -1,0 +1,51 @@
+package command
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/client"
+)
+
+func updateResumeCommand() *cobra.Command {
+	var despite []string
+	c := &cobra.Command{
+		Use:   "resume [UPDATE]",
+		Short: "Resume a paused update, or one that an alarm holds back",
+		Long: "Resume a paused update. With --despite, an update that waits for an alarm to end goes on although the alarm\n" +
+			"stands; roost update status names the alarm.",
+		Example: "  roost update resume\n  roost update resume --despite ceph-copies-missing",
+		Args:    cobra.MaximumNArgs(1),
+	}
+	despiteFlag(c, &despite)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return changeUpdate(c, args,
+			"table", func(site *client.Client, ctx context.Context, id string) (*api.Update, error) {
+				if len(despite) > 0 {
+					u, err := site.ContinueUpdate(ctx, id, despite)
+					if err != nil {
+						return nil, err
+					}
+					if u.State != api.Paused {
+						dropOverriddenReason(u)
+						return u, nil
+					}
+				}
+				return site.ResumeUpdate(ctx, id)
+			})
+	}
+	return c
+}
+
+// dropOverriddenReason clears the reason of a running update if it names an alarm that the update ignores. The site
+// replaces the reason only at the update's next step.
+func dropOverriddenReason(u *api.Update) {
+	overrides := func(kind string) bool { return strings.HasSuffix(u.Reason, " --despite "+kind) }
+	if u.State == api.Running && slices.ContainsFunc(u.Despite, overrides) {
+		u.Reason = ""
+	}
+}

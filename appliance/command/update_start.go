@@ -1,0 +1,137 @@
+package command
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/appliance/command/depotarg"
+	"roost/images"
+	"roost/images/depot"
+)
+
+func updateStartCommand() *cobra.Command {
+	var want api.Update
+	var wait cli.Wait
+	c := &cobra.Command{
+		Use:   "start NAME:VERSION|DIGEST|DEPOT",
+		Short: "Roll out a release to the site: workers first, the active controller last",
+		Long: "Roll out a release to the site: workers first, the active controller last.\n\n" +
+			"The release is in the site's depot (see roost release list), or in any other depot that this computer can\n" +
+			"read. In that case it is copied to the site's depot first, so that hosts need no access to the other one. If\n" +
+			"that depot holds several releases, the newest is used; append :NAME:VERSION to select another.\n\n" +
+			"A host with an alarm is updated last, and alone. The update waits while another restart could take the last\n" +
+			"copy of some data, and says which alarm it waits for. --dry-run tells so before it starts.\n" +
+			"It also waits for hosts that are offline; --despite host-offline leaves them for a later update.\n\n" +
+			"Hosts that run another recipe are left out. --change-recipe moves them to the recipe of the release instead.",
+		Args: cli.Exact(1),
+		Example: "  roost update start edge:2.0.0\n  roost update start out/depot --dry-run\n" +
+			"  roost update start kubernetes:1.0.0 --change-recipe --only worker-0\n" +
+			"  roost update start archive:edge.roost:edge:2.0.0\n" +
+			"  roost update start docker://registry.example/os/edge:2.0.0 --wait",
+		ValidArgsFunction: cli.FirstArg(completeReleasesOrFiles),
+	}
+	format := cli.WideFlag(c)
+	f := c.Flags()
+	f.IntVar(&want.Parallelism, "parallelism", 1, "number of workers to update at the same time")
+	f.StringSliceVar(&want.Only, "only", nil, "hosts to update; all installed hosts when empty")
+	cli.Offer(c, "only", completeHosts)
+	f.BoolVar(&want.Force, "force", false, "allow an older version")
+	f.BoolVar(&want.ChangeRecipe, "change-recipe", false, "move hosts that run another recipe to that of the release")
+	f.BoolVarP(&want.DryRun, "dry-run", "n", false, "only show what the update would meet on each host")
+	despiteFlag(c, &want.Despite)
+	wait.Define(c, "wait until the update is done or paused, and fail if a host was not updated")
+	c.MarkFlagsMutuallyExclusive("dry-run", "wait")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if want.Parallelism < 0 || want.Parallelism > api.MaxParallelism {
+			return cli.Usage(c, fmt.Errorf("--parallelism must be between 1 and %d", api.MaxParallelism))
+		}
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		for _, host := range want.Only { // before a release is copied for nothing
+			if _, err := site.Host(c.Context(), host); err != nil {
+				return err
+			}
+		}
+		if want.Release, err = releaseFor(c, site, args[0], want.DryRun); err != nil {
+			return err
+		}
+		u, err := site.StartUpdate(c.Context(), want)
+		if err != nil {
+			return err
+		}
+		if want.DryRun {
+			return blockerTable(u).Print(c.OutOrStdout(), *format)
+		}
+		if len(u.LeftOut) > 0 {
+			fmt.Fprintf(c.ErrOrStderr(), "Left out, because they run another recipe: %s\n", cli.Printable(u.LeftOutNames()))
+		}
+		return showUpdate(c, &wait, site, u, *format)
+	}
+	return c
+}
+
+// blockerTable lists what an update would meet.
+func blockerTable(u *api.Update) cli.Table {
+	t := cli.Table{Head: []string{"HOST", "RELEASE", "WHAT IT WOULD MEET"}, Value: u}
+	for _, h := range u.Hosts {
+		what := "nothing"
+		if h.Note != "" {
+			what = cli.Printable(h.Note)
+		}
+		t.Rows = append(t.Rows, []string{h.Name, u.Release.Name + " " + string(u.Release.Version), what})
+	}
+	for _, h := range u.LeftOut {
+		t.Rows = append(t.Rows, []string{h.Name, "-", "left out: it runs the recipe " + h.Recipe})
+	}
+	return t
+}
+
+// releaseFor resolves ref to a release in the site's depot. If ref names another depot, it first copies the release,
+// unless this is a dry run.
+func releaseFor(c *cobra.Command, site *client.Client, ref string, dry bool) (out api.Release, err error) {
+	name, version, named := strings.Cut(ref, ":")
+	switch {
+	case isDepot(ref):
+		if dry {
+			err := depotarg.WithRelease(c, ref, "", func(r *depot.Release) error {
+				d := r.Document
+				out = api.Release{
+					Digest: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture,
+				}
+				return nil
+			})
+			return out, err
+		}
+		r, err := pushRelease(c, site, ref, "", false)
+		if err != nil {
+			return api.Release{}, err
+		}
+		fmt.Fprintf(c.ErrOrStderr(), "%s %s is in the site's depot\n", r.Document.Name, r.Document.Version)
+		return api.Release{Digest: r.Manifest.Digest}, nil
+	case named && name != "sha256":
+		return api.Release{Name: name, Version: images.Version(version)}, nil
+	}
+	return api.Release{Digest: images.Digest(ref)}, nil
+}
+
+// isDepot reports whether ref names a depot, and not a release in the site's depot. NAME:VERSION and digests take
+// precedence over files of the same name.
+func isDepot(ref string) bool {
+	if strings.Contains(ref, "/") {
+		return true
+	}
+	kind, _, hasColon := strings.Cut(ref, ":")
+	if kind == string(depot.KindLayout) || kind == string(depot.KindArchive) {
+		return true
+	}
+	_, err := os.Stat(ref)
+	return !hasColon && err == nil
+}

@@ -1,0 +1,149 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+)
+
+// showUpdate prints an update. With --wait, it first waits until the update has ended, and returns an error if a host was
+// not updated.
+func showUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, u *api.Update, format string) error {
+	if w.On {
+		var err error
+		if u, err = awaitUpdate(c, w, site, u.ID); err != nil {
+			return err
+		}
+	}
+	if err := printUpdate(c, u, format); err != nil {
+		return err
+	}
+	if w.On && !allHostsDone(u) {
+		return unfinishedError(u)
+	}
+	return nil
+}
+
+// awaitUpdate waits until an update is done or paused, printing every step of every host.
+func awaitUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) (*api.Update, error) {
+	ctx, cancel := w.WithTimeout(c.Context())
+	defer cancel()
+	settled := errors.New("settled")
+	shown, reason := map[string]string{}, ""
+	var u *api.Update
+	look := func() (err error) {
+		if u, err = retryUntilResponse(ctx, c, func() (*api.Update, error) { return site.Update(ctx, id) }); err != nil {
+			return err
+		}
+		for _, h := range u.Hosts {
+			if step := updateStep(h); shown[h.Host] != step {
+				shown[h.Host] = step
+				fmt.Fprintf(c.ErrOrStderr(), "%s: %s\n", h.Name, step)
+			}
+		}
+		if u.State == api.Running && u.Reason != "" && u.Reason != reason {
+			fmt.Fprintf(c.ErrOrStderr(), "update: %s\n", cli.Printable(u.Reason))
+		}
+		reason = u.Reason
+		if u.State != api.Running {
+			return settled
+		}
+		return nil
+	}
+	revision, err := retryUntilResponse(ctx, c, func() (int64, error) {
+		_, revision, err := site.Updates(ctx)
+		return revision, err
+	})
+	if err == nil {
+		err = look()
+	}
+	if err == nil {
+		err = site.Watch(ctx, revision, []string{"update"}, func(api.Event) error { return look() })
+	}
+	switch {
+	case errors.Is(err, settled):
+		return u, nil
+	case c.Context().Err() != nil:
+		fmt.Fprintf(c.ErrOrStderr(), "Update %s continues without this command.\n"+
+			"  roost update status --wait%s   waits for it again\n"+
+			"  roost update abort%[2]s           aborts it\n", id, siteFlag(c))
+	case ctx.Err() != nil:
+		return nil, fmt.Errorf("timed out: update %[2]s is still running after %[1]s; "+
+			"roost update status --wait%[3]s waits for it again", w.Timeout, id, siteFlag(c))
+	}
+	return nil, err
+}
+
+func updateStep(h api.HostUpdate) string {
+	switch {
+	case h.Note != "" && h.Phase == "armed":
+		return h.State + " " + h.Phase + ", " + h.Note
+	case h.Note != "" && h.State == "skipped":
+		return h.State + ": " + h.Note
+	case h.Note != "":
+		return h.State + ", retrying: " + h.Note
+	}
+	return h.State + " " + h.Phase
+}
+
+// fetchUpdate fetches an update. With --wait, it retries until the site answers.
+func fetchUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) (*api.Update, error) {
+	if !w.On {
+		return site.Update(c.Context(), id)
+	}
+	return retryUntilResponse(c.Context(), c, func() (*api.Update, error) { return site.Update(c.Context(), id) })
+}
+
+// retryUntilResponse retries a request until the site answers, even with a refusal: an update also restarts controllers, and
+// another one takes over.
+func retryUntilResponse[T any](ctx context.Context, c *cobra.Command, ask func() (T, error)) (T, error) {
+	for told := false; ; told = true {
+		answer, err := ask()
+		var refused *api.Problem
+		passes := api.Busy.In(err) || api.Misdirected.In(err)
+		if err == nil || errors.As(err, &refused) && !passes || ctx.Err() != nil {
+			return answer, err
+		}
+		if !told {
+			fmt.Fprintf(c.ErrOrStderr(), "%v\nRetrying until it answers.\n", err)
+		}
+		select {
+		case <-ctx.Done():
+			return answer, ctx.Err()
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// allHostsDone reports whether an update is done on all its hosts.
+func allHostsDone(u *api.Update) bool {
+	return u.State == api.Done && !slices.ContainsFunc(u.Hosts, func(h api.HostUpdate) bool {
+		return h.State != "done"
+	})
+}
+
+// unfinishedError returns the error of an update that is not done on all its hosts, with the next commands.
+func unfinishedError(u *api.Update) error {
+	if u.State != api.Paused {
+		return fmt.Errorf("update %s is %s: %s", u.ID, u.State, u.Reason)
+	}
+	if u.PausedBy != "" {
+		return fmt.Errorf("update %s was paused by %s; roost update resume continues it", u.ID, u.PausedBy)
+	}
+	name := ""
+	if i := slices.IndexFunc(u.Hosts, func(h api.HostUpdate) bool { return h.State == "failed" }); i >= 0 {
+		name = u.Hosts[i].Name
+	}
+	return fmt.Errorf("update %s is paused: %s\n"+
+		"  roost host show %s       shows the details\n"+
+		"  roost update resume %s   retries, or skips a host that refuses the release\n"+
+		"  roost update abort %s    aborts; hosts that are done stay updated", u.ID, u.Reason, name, u.ID, u.ID)
+}

@@ -1,0 +1,67 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/images"
+)
+
+// TestWaitEnds: who stops waiting for an update hears that it goes on, and how to wait again. A site that is silent
+// meanwhile is asked again: it may be its controller that is updated.
+func TestWaitEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		off := func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("it is off") }
+		config := client.Config{URL: "https://controller.invalid:7443", Pin: images.DigestOf(nil), Dial: off}
+		site, err := client.New(config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, interrupt := context.WithCancel(t.Context())
+		time.AfterFunc(time.Hour, interrupt)
+		var said strings.Builder
+		c := &cobra.Command{}
+		c.SetContext(ctx)
+		c.Flags().String("site", "", "")
+		c.SetErr(&said)
+		short := cli.Wait{On: true, Timeout: 20 * time.Minute}
+		late := "timed out: update 7 is still running after 20m0s"
+		if _, err := awaitUpdate(c, &short, site, "7"); err == nil || !strings.HasPrefix(err.Error(), late) {
+			t.Errorf("the limit ends it with %v", err)
+		}
+		if _, err := awaitUpdate(c, &cli.Wait{On: true}, site, "7"); !errors.Is(err, context.Canceled) {
+			t.Errorf("an interruption ends it with %v", err)
+		}
+		if err := c.Flags().Set("site", "edge"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := awaitUpdate(c, &short, site, "7"); !errors.Is(err, context.Canceled) {
+			t.Errorf("an interruption before ends it with %v", err)
+		}
+		if !strings.Contains(said.String(), "  roost update abort --site edge ") {
+			t.Errorf("it does not name the site:\n%s", &said)
+		}
+		again := "Update 7 continues without this command.\n  roost update status --wait "
+		if text := said.String(); strings.Count(text, "it is off") != 2 || !strings.Contains(text, again) {
+			t.Errorf("it says\n%s", text)
+		}
+	})
+}
+
+func TestSkippedHostIsNotRetried(t *testing.T) {
+	for state, want := range map[string]string{"skipped": "skipped: why", "running": "running, retrying: why"} {
+		if got := updateStep(api.HostUpdate{State: state, Note: "why"}); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

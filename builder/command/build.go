@@ -1,0 +1,121 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"roost/appliance/cli"
+	"roost/builder"
+	"roost/builder/archive"
+	"roost/builder/assemble"
+	"roost/builder/pack"
+	"roost/images"
+	"roost/images/keys"
+	"roost/images/release"
+)
+
+// cacheBound is how many bytes of images a build leaves in the cache; it deletes the least recently used. Packages are
+// kept, because the mirror may no longer have them.
+const cacheBound = 20e9
+
+// Build returns the roost build command.
+func Build() *cobra.Command {
+	var flags workshopFlags
+	var order builder.Order
+	var keysDir, cacheKey string
+	c := &cobra.Command{
+		Use:   "build RECIPE",
+		Short: "Build a recipe into a signed release and publish it",
+		Long: "Build a signed release from a recipe and its lock, and publish it to a depot: an OCI layout directory, an\n" +
+			"archive (which is overwritten) or a registry (with the credentials of docker login).\n\n" +
+			"RECIPE is a file, or the name of a recipe that comes with roost (see roost recipe list).\n\n" +
+			"Packages come from the cache or the mirror, exactly as locked. Nothing from this computer goes into the image.\n" +
+			"The cache keeps the 20 GB of images that were used last.\n\n" +
+			"Building needs no root: it runs in a user namespace, with the ids from /etc/subuid and /etc/subgid (Debian's\n" +
+			"package uidmap).\n\n" +
+			"With --cache-to, programs that the recipe compiles from published modules, such as Kubernetes, are shared\n" +
+			"through a depot, signed with your release key. With --cache-from, a build takes them from there instead of\n" +
+			"compiling them, if they are signed by your release key or one in --cache-key. If the package roost-programs is\n" +
+			"installed (make deb builds it), it provides the programs of the recipes that come with roost.",
+		Args:              cli.Exact(1),
+		ValidArgsFunction: shippedRecipes,
+	}
+	flags.add(c)
+	format := cli.WideFlag(c)
+	c.Flags().StringVar(&keysDir, "keys", "",
+		"key set to sign with; default $ROOST_KEYS, else ~/.config/roost/keys, where roost keys init creates it")
+	c.Flags().StringVar(&order.Depot, "depot", "out/depot",
+		"depot to publish the release to: a directory, archive:FILE or docker://HOST/REPOSITORY")
+	c.Flags().StringVar((*string)(&order.Version), "version", "", "version of the release; the recipe's when empty")
+	c.Flags().StringVar(&order.Programs.From, "cache-from", "", "depot to take compiled programs from")
+	c.Flags().StringVar(&order.Programs.To, "cache-to", "", "depot to share compiled programs through")
+	c.Flags().StringVar(&cacheKey, "cache-key", "",
+		"PEM file with other release keys whose compiled programs are accepted")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		set, err := keySet(keysDir)
+		if err != nil {
+			return err
+		}
+		if order.Keys, err = keys.Open(set); err != nil {
+			return err
+		}
+		if order.Version != "" {
+			if order.Version, err = images.ParseVersion(string(order.Version)); err != nil {
+				return &cli.UsageError{Command: c, Err: err}
+			}
+		}
+		if cacheKey != "" {
+			text, err := os.ReadFile(cacheKey)
+			if err != nil {
+				return fmt.Errorf("cannot read the keys of compiled programs: %w", err)
+			}
+			if order.Programs.Keys, err = release.ParseKeys(text); err != nil {
+				return err
+			}
+		}
+		if err := errors.Join(builder.CheckDepot(order.Depot), order.Programs.Check()); err != nil {
+			return err
+		}
+		if err := assemble.BecomeRoot(); err != nil {
+			return err
+		}
+		order.Recipe = args[0]
+		var built *builder.Built
+		err = flags.work(c, func(w *builder.Workshop) error {
+			if built, err = w.Build(c.Context(), order); err != nil {
+				return err
+			}
+			_, err := w.Cache.Prune(archive.Prune{MaxBytes: cacheBound, Section: pack.Section}, time.Now())
+			if errors.Is(err, unix.EWOULDBLOCK) { // another build uses the cache; the next one prunes it
+				return nil
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		r := built.Release
+		t := cli.Table{
+			Head:  []string{"RELEASE", "KERNEL", "UKI", "ROOT", "DEPOT", "DIGEST"},
+			Wide:  []string{"DIGEST"},
+			Value: built,
+		}
+		t.Rows = [][]string{
+			{
+				r.Name + " " + string(r.Version),
+				r.Kernel,
+				cli.Megabytes(r.UKI.Size),
+				cli.Megabytes(r.Root.Size),
+				built.Depot,
+				string(built.Digest),
+			},
+		}
+		return t.Print(c.OutOrStdout(), *format)
+	}
+	return c
+}

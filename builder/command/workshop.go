@@ -1,0 +1,101 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"roost/builder"
+	"roost/builder/archive"
+	"roost/builder/container"
+	"roost/builder/program"
+	"roost/images/keys"
+	"roost/recipes"
+)
+
+// keySet returns the directory of a key set: dir, or the user's default if dir is empty.
+func keySet(dir string) (string, error) {
+	if dir != "" {
+		return dir, nil
+	}
+	return keys.DefaultDir()
+}
+
+// workshopFlags are the flags that all building verbs share.
+type workshopFlags struct {
+	mirror, images, cache, module string
+	offline                       bool
+}
+
+func (f *workshopFlags) add(c *cobra.Command) {
+	flags := c.Flags()
+	flags.StringVar(&f.mirror, "mirror", "",
+		"Debian mirrors, separated by spaces; default $ROOST_MIRROR, else the mirror that apt uses on this computer")
+	flags.StringVar(&f.images, "image-mirror", "",
+		"mirror of all container registries, or REGISTRY=MIRROR for one; separate several by spaces; "+
+			"default $ROOST_IMAGE_MIRROR")
+	flags.StringVar(&f.cache, "cache", "", "cache directory; default $ROOST_CACHE, else below your cache directory")
+	flags.StringVar(&f.module, "source", "",
+		"Roost's source tree, to build the image's own programs from; default: the checkout around the current directory")
+	flags.BoolVar(&f.offline, "offline", false, "use only the cache, not the network")
+}
+
+func openCache(dir string) (*archive.Cache, error) {
+	if dir == "" {
+		var err error
+		if dir, err = archive.DefaultDir(os.Getenv); err != nil {
+			return nil, err
+		}
+	}
+	return archive.OpenCache(dir)
+}
+
+// WithWorkshop opens a workshop with the default settings, and shows its progress while do runs.
+func WithWorkshop(c *cobra.Command, do func(*builder.Workshop) error) error {
+	return (&workshopFlags{}).work(c, do)
+}
+
+// work opens a workshop, and shows its progress while do runs.
+func (f *workshopFlags) work(c *cobra.Command, do func(w *builder.Workshop) error) error {
+	mirrors, err := container.ParseMirrors(cmp.Or(f.images, os.Getenv("ROOST_IMAGE_MIRROR")))
+	if err != nil {
+		return err
+	}
+	cache, err := openCache(f.cache)
+	if err != nil {
+		return err
+	}
+	defer cache.Close()
+	mirror, err := archive.FindMirror(f.mirror, os.Getenv, os.DirFS("/"))
+	if err != nil && !f.offline {
+		return err
+	}
+	carried, err := program.OpenCarried("/proc/self/exe") // still this program when the file on disk is replaced
+	if err != nil {
+		return err
+	}
+	executable, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("cannot find out where roost is installed: %w", err)
+	}
+	packaged, err := program.OpenPackaged(filepath.Join(filepath.Dir(executable), program.PackagedDir))
+	if err != nil {
+		return err
+	}
+	shown := showProgress(c.ErrOrStderr(), terminal(c.ErrOrStderr()))
+	defer shown.Close()
+	return do(&builder.Workshop{
+		Cache:        cache,
+		Mirror:       mirror,
+		ImageMirrors: mirrors,
+		Shipped:      recipes.FS(),
+		Module:       f.module,
+		Carried:      carried,
+		Packaged:     packaged,
+		Offline:      f.offline,
+		Watch:        shown.watch,
+	})
+}
