@@ -29,6 +29,7 @@ var mayImport = map[string][]string{
 	"images/imagestest": {"images"},
 	"images/durable":    {},
 	"images/stall":      {},
+	"images/schema":     {},
 	"images/spelling":   {},
 	"images/release":    {"images"},
 	"images/depot":      {"images", "images/certificates", "images/release", "images/durable", "images/stall"},

@@ -1,0 +1,12 @@
+package spec
+
+import (
+	"embed"
+	"io/fs"
+)
+
+//go:embed alarms.go backup.go ceph.go component.go config.go kubernetes.go openstack.go registry.go resources.go site.go
+var sources embed.FS
+
+// Sources returns the files that declare the package's JSON types. Package schema reads their comments.
+func Sources() fs.FS { return sources }
