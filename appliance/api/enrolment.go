@@ -87,38 +87,42 @@ type Adoption struct {
 	Report      Report      `json:"report"`         // with the inventory
 }
 
-// Report is what a host tells its controller at every beat.
+// Report is the status that a host sends to the active controller with every heartbeat. Like [Host], it has a section
+// for each manager.
 type Report struct {
-	Schema     int       `json:"schema"`        // 1
-	Time       time.Time `json:"time,omitzero"` // by the host's clock, when it was sent
-	Phase      Phase     `json:"phase"`         // Installing, Installed or InService
-	BootID     string    `json:"bootID"`
-	Origin     string    `json:"origin,omitempty"`
-	SecureBoot string    `json:"secureBoot,omitempty"`
-	Addresses  []string  `json:"addresses,omitempty"`
-	Healthy    bool      `json:"healthy"` // every gate holds
-	// those that do not are of components that do their work all the same
+	Schema int       `json:"schema"`        // always 1
+	Time   time.Time `json:"time,omitzero"` // send time by the host's clock
+	Phase  Phase     `json:"phase"`         // Installing, Installed or InService
+	// Supports lists the features of the running release, such as lock and shutdown. Each agent adds its own.
+	Supports []string `json:"supports,omitempty"`
+
+	HostReport
+	ConfigStatus
+
+	Software   Software    `json:"software"`             // observed status; a target in it is ignored
+	Components []Component `json:"components,omitempty"` // status of the cloud components that the host runs
+}
+
+// HostReport is the host manager's section of a [Report].
+type HostReport struct {
+	BootID     string   `json:"bootID"`               // boot ID of the running kernel
+	Origin     string   `json:"origin,omitempty"`     // source of the current boot: disk, network, iso, container
+	SecureBoot string   `json:"secureBoot,omitempty"` // enabled, disabled, setup, unsupported
+	Addresses  []string `json:"addresses,omitempty"`  // IP addresses
+	PublicKey  []byte   `json:"publicKey,omitempty"`  // node key in PKIX form, if the host can read encrypted records
+
+	Healthy bool `json:"healthy"` // all health gates pass
+	// Serves is true if every failing health gate belongs to a component that is still in service.
 	Serves    bool       `json:"serves,omitempty"`
-	Reason    string     `json:"reason,omitempty"` // which gate does not, or what else does not work
-	Vitals    *Vitals    `json:"vitals,omitempty"`
-	Software  Software   `json:"software"`            // facts only; a target in it is ignored
-	Inventory *Inventory `json:"inventory,omitempty"` // at the first beat of a boot and on change
-	Config    int64      `json:"config,omitempty"`    // revision of the committed configuration
+	Reason    string     `json:"reason,omitempty"`    // the failing health gate, or another problem
+	Findings  []Finding  `json:"findings,omitempty"`  // failed health gates, failed units and disk problems
+	Vitals    *Vitals    `json:"vitals,omitempty"`    // memory use and boot times
+	Inventory *Inventory `json:"inventory,omitempty"` // sent with the first heartbeat of a boot and after a change
 
-	ConfigError string `json:"configError,omitempty"` // as in Host; Reason has it, too, for earlier releases
-
-	Components []Component `json:"components,omitempty"`
-
-	Stop      *Stop  `json:"stop,omitempty"`      // what a restart means now
-	Restarted string `json:"restarted,omitempty"` // id of the last requested restart that was done
-
-	Findings []Finding `json:"findings,omitempty"` // failed gates and units, and disks in trouble
-
-	Supports  []string `json:"supports,omitempty"`  // requests that this release knows: lock, shutdown
-	PublicKey []byte   `json:"publicKey,omitempty"` // as in Host
-
-	Locked string   `json:"locked,omitempty"` // id of the lock that keeps loads away
-	Left   []string `json:"left,omitempty"`   // loads that are on the host despite the lock
+	Stop      *Stop    `json:"stop,omitempty"`      // current impact of a restart
+	Restarted string   `json:"restarted,omitempty"` // ID of the last completed restart request
+	Locked    string   `json:"locked,omitempty"`    // ID of the lock in effect
+	Left      []string `json:"left,omitempty"`      // workloads that remain on the host despite the lock
 }
 
 // AddReason adds a sentence to what does not work.
@@ -136,27 +140,27 @@ type Peer struct {
 	Addresses []string `json:"addresses"`
 }
 
-// Orders are the desired state of one host, in answer to its report. They say what should be, never what to do next,
-// so a lost or repeated answer does no harm.
+// Orders is the desired state of one host, sent in response to its [Report]. It is declarative, so a lost or repeated
+// response is harmless. Like [Host], it has a section for each manager.
 type Orders struct {
-	Schema   int             `json:"schema"` // 1
-	Host     string          `json:"host"`
-	Wanted   *Release        `json:"wanted,omitempty"`   // run this; nil: stay
-	Force    bool            `json:"force,omitempty"`    // though it is older
-	Attempt  string          `json:"attempt,omitempty"`  // names this target; the host acts on each name once
-	Rollback string          `json:"rollback,omitempty"` // id of a request to leave the running release
-	Restart  *Restart        `json:"restart,omitempty"`  // restart once; a host acts on each id once
-	Shutdown *Restart        `json:"shutdown,omitempty"` // shut down once, likewise
-	Lock     *Lock           `json:"lock,omitempty"`     // run no loads; nil: they may run
-	Cleared  []images.Digest `json:"cleared,omitempty"`  // failures the operator cleared
-	Config   *spec.Config    `json:"config,omitempty"`   // when the reported revision is not the newest
-	Renew    bool            `json:"renew,omitempty"`    // ask for a new certificate now
-	Peers    []Peer          `json:"peers,omitempty"`    // some hosts that this one is to reach
-	Beat     int             `json:"beat"`               // milliseconds until the next report is due
-
-	ChangeRecipe bool `json:"changeRecipe,omitempty"` // Wanted may be of another recipe
-
-	// of the controller that answers; a host obeys none with a lower one than it has heard. 0: from before there were
-	// epochs
+	Schema int    `json:"schema"` // always 1
+	Host   string `json:"host"`   // host ID
+	Beat   int    `json:"beat"`   // milliseconds until the next report is due
+	// Epoch is the epoch of the responding controller. A host ignores orders with an epoch below the highest it has
+	// seen. Releases without epochs send 0.
 	Epoch int64 `json:"epoch,omitempty"`
+
+	HostOrders
+	Target
+
+	Config *spec.Config `json:"config,omitempty"` // latest configuration, if the host reported another revision
+	Peers  []Peer       `json:"peers,omitempty"`  // hosts to probe for reachability
+}
+
+// HostOrders is the host manager's section of [Orders].
+type HostOrders struct {
+	Restart  *Restart `json:"restart,omitempty"`  // restart request; the host acts once on each ID
+	Shutdown *Restart `json:"shutdown,omitempty"` // shutdown request; the host acts once on each ID
+	Lock     *Lock    `json:"lock,omitempty"`     // administrative lock; nil if workloads may run
+	Renew    bool     `json:"renew,omitempty"`    // request a new certificate now
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -68,6 +69,31 @@ func TestGolden(t *testing.T) {
 				t.Errorf("%s does not survive its JSON", name)
 			}
 		})
+	}
+}
+
+// TestRecordsWithoutSections checks that records written before Host, Report and Orders had sections decode and encode
+// to the same JSON, apart from the order of keys.
+func TestRecordsWithoutSections(t *testing.T) {
+	for name, record := range map[string]any{"Host": &Host{}, "Report": &Report{}, "Orders": &Orders{}} {
+		old, err := os.ReadFile(filepath.Join("testdata", "flat", name+".json"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := json.Unmarshal(old, record); err != nil {
+			t.Fatal(err)
+		}
+		encoded, err := json.Marshal(record)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got, want any
+		if err := errors.Join(json.Unmarshal(encoded, &got), json.Unmarshal(old, &want)); err != nil {
+			t.Fatal(err)
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("%s changed:\n%s", name, encoded)
+		}
 	}
 }
 

@@ -66,65 +66,87 @@ func (p Personality) Witnesses(c *spec.Config) bool {
 // RunsWorkloads reports whether virtual machines run on hosts of this personality.
 func (p Personality) RunsWorkloads() bool { return p == "worker" || p == "all-in-one" }
 
-// Host is one machine as the site knows it. Its hardware in full is its [Inventory], kept beside it.
+// Host is the site's record of one machine. The full hardware description is stored separately as its [Inventory].
+//
+// The record has a section for each manager. Sections with several fields are embedded, so the JSON is flat.
 type Host struct {
-	Schema   int    `json:"schema"` // 1
-	ID       string `json:"id"`     // lower-case UUID given at first sight, never reused
-	Name     string `json:"name"`   // unique on the site; a DNS label
-	Revision int64  `json:"revision,omitempty"`
+	Schema   int    `json:"schema"`             // always 1
+	ID       string `json:"id"`                 // lower-case UUID, assigned at discovery and never reused
+	Name     string `json:"name"`               // DNS label, unique within the site
+	Revision int64  `json:"revision,omitempty"` // store revision of the last change
 
-	Phase Phase `json:"phase"`
-	// empty until approved, unless it was a host of the site before
+	Phase Phase `json:"phase"` // lifecycle phase
+	// Personality is empty until approval, unless the machine is a former host of the site.
 	Personality Personality `json:"personality,omitempty"`
-	// a controller that does not run the components' control planes
-	Later          bool   `json:"later,omitempty"`
-	Administrative State  `json:"administrative"`
-	Operational    State  `json:"operational"`
-	Availability   State  `json:"availability"`
-	Reason         string `json:"reason,omitempty"` // why it is not available, or what it waits for; one sentence
+	// Later marks an additional controller, which does not run the components' control planes.
+	Later bool `json:"later,omitempty"`
 
-	Fingerprint images.Digest `json:"fingerprint"` // of the node key: SHA-256 of its PKIX public key
-	// of the node, PKIX; of controllers that read encrypted records
-	PublicKey []byte   `json:"publicKey,omitempty"`
-	UUID      string   `json:"uuid,omitempty"`   // SMBIOS system UUID; may be shared or absent on poor boards
-	Serial    string   `json:"serial,omitempty"` // SMBIOS system serial
-	Product   string   `json:"product,omitempty"`
-	MACs      []string `json:"macs"` // lower case, sorted; the boot interface is BootMAC
-	BootMAC   string   `json:"bootMAC,omitempty"`
-	// ids of live hosts that claim the same UUID or MAC with another key
-	Rivals     []string    `json:"rivals,omitempty"`
-	Addresses  []string    `json:"addresses,omitempty"`
-	Origin     string      `json:"origin,omitempty"`     // of the running boot: disk, network, iso, container
+	HostStatus
+	HostAdmission
+	HostHardware
+	ConfigStatus
+
+	Software   Software    `json:"software"`             // running release, target release and update progress
+	Components []Component `json:"components,omitempty"` // status of the cloud components that the host runs
+}
+
+// HostStatus is the host manager's section of a [Host]: its states, its current boot and pending requests.
+type HostStatus struct {
+	Administrative State  `json:"administrative"`   // locked or unlocked
+	Operational    State  `json:"operational"`      // enabled or disabled
+	Availability   State  `json:"availability"`     // ITU-T X.731 availability status
+	Reason         string `json:"reason,omitempty"` // one sentence: why the host is unavailable or waiting
+
+	Active bool `json:"active,omitempty"` // the host is the active controller; computed on read
+
+	Addresses  []string    `json:"addresses,omitempty"`  // IP addresses
+	Origin     string      `json:"origin,omitempty"`     // source of the current boot: disk, network, iso, container
 	SecureBoot string      `json:"secureBoot,omitempty"` // enabled, disabled, setup, unsupported
-	BootID     string      `json:"bootID,omitempty"`     // of the running kernel
-	Boots      []time.Time `json:"boots,omitempty"`      // the last three restarts that nobody asked for
-	Config     int64       `json:"config,omitempty"`     // revision of the configuration that it uses
+	BootID     string      `json:"bootID,omitempty"`     // boot ID of the running kernel
+	Boots      []time.Time `json:"boots,omitempty"`      // times of the last three unplanned restarts
 
-	ConfigError string `json:"configError,omitempty"` // why it does not use its newest configuration, or not all of it
-	Active      bool   `json:"active,omitempty"`      // it is the active controller; set when it is read
+	// PublicKey is the node key in PKIX form. Only controllers that can read encrypted records report it.
+	PublicKey []byte    `json:"publicKey,omitempty"`
+	Vitals    *Vitals   `json:"vitals,omitempty"`   // memory use and boot times; updated together with LastSeen
+	Findings  []Finding `json:"findings,omitempty"` // failed health gates, failed units and disk problems
 
-	Processors int    `json:"processors,omitempty"` // logical CPUs
-	Memory     int64  `json:"memory,omitempty"`     // bytes
-	Storage    int64  `json:"storage,omitempty"`    // bytes of all disks that can be installed to
-	Disk       string `json:"disk,omitempty"`       // install target: a /dev path or a stable id from the inventory
+	Stop    *Stop    `json:"stop,omitempty"`    // current impact of a restart; nil if the release does not report it
+	Restart *Restart `json:"restart,omitempty"` // pending restart or shutdown request
+	Lock    *Lock    `json:"lock,omitempty"`    // administrative lock; nil if workloads may run
 
-	Vitals *Vitals `json:"vitals,omitempty"` // as last written with LastSeen
+	Supports []string `json:"supports,omitempty"` // features of the running release, such as lock and shutdown
 
-	Approval *Approval `json:"approval,omitempty"` // the last one
-	Software Software  `json:"software"`
+	LastSeen time.Time `json:"lastSeen"` // updated with every change, and otherwise every 30 seconds
+}
 
-	Components []Component `json:"components,omitempty"` // of the site's cloud that this host runs, and how far each is
+// HostAdmission is the enrollment manager's section of a [Host]: how the machine is identified and was approved.
+type HostAdmission struct {
+	Fingerprint images.Digest `json:"fingerprint"`       // SHA-256 of the node's PKIX public key
+	UUID        string        `json:"uuid,omitempty"`    // SMBIOS system UUID; missing or duplicated on some boards
+	BootMAC     string        `json:"bootMAC,omitempty"` // MAC address of the boot interface
+	// Rivals lists the IDs of live hosts that claim the same UUID or MAC address with a different key.
+	Rivals    []string  `json:"rivals,omitempty"`
+	Disk      string    `json:"disk,omitempty"`     // install target: a /dev path or a stable ID from the inventory
+	Approval  *Approval `json:"approval,omitempty"` // most recent approval
+	FirstSeen time.Time `json:"firstSeen"`          // time of discovery
+}
 
-	Findings []Finding `json:"findings,omitempty"` // failed gates and units, and disks in trouble
+// HostHardware is the section of a [Host] that summarizes its [Inventory].
+type HostHardware struct {
+	Serial     string   `json:"serial,omitempty"`     // SMBIOS system serial number
+	Product    string   `json:"product,omitempty"`    // SMBIOS vendor and product name
+	MACs       []string `json:"macs"`                 // MAC addresses, lower case and sorted
+	Processors int      `json:"processors,omitempty"` // logical CPUs
+	Memory     int64    `json:"memory,omitempty"`     // memory size in bytes
+	Storage    int64    `json:"storage,omitempty"`    // total size in bytes of the disks that are valid install targets
+}
 
-	Stop    *Stop    `json:"stop,omitempty"`    // what a restart means now; nil: the release that it runs does not say
-	Restart *Restart `json:"restart,omitempty"` // a requested restart or shutdown, until the host has done it
-	Lock    *Lock    `json:"lock,omitempty"`    // nil: loads may run
-
-	Supports []string `json:"supports,omitempty"` // requests that its release knows: lock, shutdown
-
-	FirstSeen time.Time `json:"firstSeen"`
-	LastSeen  time.Time `json:"lastSeen"` // coarse: rewritten when anything changes, else every half minute
+// ConfigStatus is the configuration manager's section of a [Host] and a [Report].
+type ConfigStatus struct {
+	Config int64 `json:"config,omitempty"` // revision of the committed configuration
+	// ConfigError explains why the latest configuration is not applied, or only in part. Reason repeats it for earlier
+	// releases.
+	ConfigError string `json:"configError,omitempty"`
 }
 
 // IsFormer reports whether the machine waits to be taken back: it was a host of the site that a backup was restored to.
@@ -149,38 +171,6 @@ type Vitals struct {
 	Userspace int64 `json:"userspace,omitempty"` // until every unit is up
 }
 
-// Software is what a host runs and what it was asked to run.
-type Software struct {
-	Running  *Release `json:"running,omitempty"`  // as the host reports it
-	Fallback *Release `json:"fallback,omitempty"` // what the other slot holds, if it is bootable
-	Slot     string   `json:"slot,omitempty"`     // a or b
-	Trial    bool     `json:"trial,omitempty"`    // the running boot is not committed yet
-
-	Wanted  *Release `json:"wanted,omitempty"`  // the target; nil: stay with what runs
-	Force   bool     `json:"force,omitempty"`   // the wanted release may be older
-	Attempt string   `json:"attempt,omitempty"` // names the target; one set again gets another name
-	// the wanted release may be of another recipe
-	ChangeRecipe bool `json:"changeRecipe,omitempty"`
-	// id of a requested rollback, until the host reports it as handled
-	Rollback string `json:"rollback,omitempty"`
-	// failures an operator cleared, until the host no longer reports them
-	Cleared []images.Digest `json:"cleared,omitempty"`
-
-	// the last target that the host acted on; the fields below are its result
-	Attempted string `json:"attempted,omitempty"`
-
-	// of the update engine, see package updater; or "refused", when it did not begin
-	Phase    string    `json:"phase,omitempty"`
-	Progress int       `json:"progress,omitempty"` // percent of the phase
-	Error    string    `json:"error,omitempty"`    // why the phase does not move
-	Failures []Failure `json:"failures,omitempty"` // releases this host refuses until cleared, newest first
-
-	// bytes of the wanted release that were downloaded and unpacked, in whole MiB
-	Written int64 `json:"written,omitempty"`
-
-	Kept *KeptState `json:"kept,omitempty"` // what a return to the release before would find again
-}
-
 // KeptState is the copy of components' state that a host took before a new release could change it.
 type KeptState struct {
 	Before      images.Version `json:"before,omitempty"`      // the release that may have changed the state since
@@ -202,11 +192,6 @@ type Failure struct {
 	Log    []string  `json:"log,omitempty"`    // last lines of the failed boot, oldest first
 	Source string    `json:"source,omitempty"` // where Log was found: journal, pstore
 	Time   time.Time `json:"time"`
-}
-
-// Refuses reports whether the host will not take the release until an operator clears it.
-func (s *Software) Refuses(release images.Digest) bool {
-	return slices.ContainsFunc(s.Failures, func(f Failure) bool { return f.Release == release })
 }
 
 // Approval is an operator's decision to admit a machine, and the body of POST /v1/hosts/{host}/approve. For one that

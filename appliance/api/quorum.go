@@ -21,7 +21,7 @@ func (h *Host) QuorumRisk(hosts []*Host, votes []*Vote) string {
 			needed = v.Silent.IsZero()
 			continue
 		}
-		other := &Host{Name: v.Name, Availability: Offline} // forgotten, and not removed yet
+		other := &Host{Name: v.Name, HostStatus: HostStatus{Availability: Offline}} // forgotten, and not removed yet
 		if i := slices.IndexFunc(hosts, func(o *Host) bool { return o.ID == v.Host }); i >= 0 {
 			other = hosts[i]
 		}
@@ -56,11 +56,6 @@ func (h *Host) unavailableVoter(v *Vote) string {
 		return "has a store that does not answer"
 	}
 	return ""
-}
-
-// Updating reports whether an update or a rollback is under way, so that the host may restart at any moment.
-func (s Software) Updating() bool {
-	return s.Trial || !slices.Contains([]string{"", "idle", "committed", "rolled-back", "failed", "refused"}, s.Phase)
 }
 
 // CheckQuorum refuses a request that interrupts this host while there is a [Host.QuorumRisk].

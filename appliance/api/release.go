@@ -88,16 +88,16 @@ type Despite struct {
 
 // HostUpdate is the part of one host in an update.
 type HostUpdate struct {
-	Host     string    `json:"host"` // id
-	Name     string    `json:"name"`
-	State    string    `json:"state"` // waiting, running, done, failed, skipped
-	Phase    string    `json:"phase,omitempty"`
-	Progress int       `json:"progress,omitempty"`
-	Note     string    `json:"note,omitempty"` // what keeps it, while it is tried again
-	Failure  *Failure  `json:"failure,omitempty"`
-	Ailing   bool      `json:"ailing,omitempty"` // a gate did not hold before the host began
-	Started  time.Time `json:"started,omitzero"`
-	Finished time.Time `json:"finished,omitzero"`
+	Host     string      `json:"host"` // id
+	Name     string      `json:"name"`
+	State    string      `json:"state"` // waiting, running, done, failed, skipped
+	Phase    UpdatePhase `json:"phase,omitempty"`
+	Progress int         `json:"progress,omitempty"`
+	Note     string      `json:"note,omitempty"` // what keeps it, while it is tried again
+	Failure  *Failure    `json:"failure,omitempty"`
+	Ailing   bool        `json:"ailing,omitempty"` // a gate did not hold before the host began
+	Started  time.Time   `json:"started,omitzero"`
+	Finished time.Time   `json:"finished,omitzero"`
 
 	Written    int64     `json:"written,omitempty"`   // the most that the host has reported in [Software.Written]
 	Progressed time.Time `json:"progressed,omitzero"` // when Written or Progress last grew

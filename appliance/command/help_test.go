@@ -24,8 +24,11 @@ func TestTablesFit(t *testing.T) {
 		Digest: images.DigestOf(nil), Size: 208e6, Created: now,
 	}
 	host := api.Host{
-		Name: "controller-0", Personality: "controller", Phase: api.InService, Fingerprint: images.DigestOf(nil),
-		Administrative: api.Unlocked, Operational: api.Enabled, Availability: api.Available, LastSeen: now,
+		Name: "controller-0", Personality: "controller", Phase: api.InService,
+		HostAdmission: api.HostAdmission{Fingerprint: images.DigestOf(nil)},
+		HostStatus: api.HostStatus{
+			Administrative: api.Unlocked, Operational: api.Enabled, Availability: api.Available, LastSeen: now,
+		},
 	}
 	update := api.Update{
 		ID: "18f2e90f035ed22b01", Release: release, State: api.Running, Started: now, By: "operator/ann",

@@ -97,7 +97,7 @@ func hostTable(hosts []api.Host) cli.Table {
 		if r := h.Software.Running; r != nil {
 			release = r.Name + " " + string(r.Version)
 		}
-		if h.Software.Phase != "" && h.Software.Phase != "idle" {
+		if h.Software.Phase != "" && h.Software.Phase != api.UpdateIdle {
 			update = fmt.Sprintf("%s %d%%", h.Software.Phase, h.Software.Progress)
 		}
 		if h.Software.Trial {

@@ -34,7 +34,10 @@ func FuzzWriteLine(f *testing.F) {
 // TestLogsHint: of a host that is not well, people are told what to type next.
 func TestLogsHint(t *testing.T) {
 	host := func(state api.State, components ...api.Component) *api.Host {
-		return &api.Host{Name: "c", Phase: api.InService, Availability: state, Components: components}
+		return &api.Host{
+			Name: "c", Phase: api.InService, Components: components,
+			HostStatus: api.HostStatus{Availability: state},
+		}
 	}
 	sick := api.Component{Name: "openstack-controller", State: api.Failed}
 	for _, test := range []struct {

@@ -55,11 +55,11 @@ func hostRollbackCommand() *cobra.Command {
 // rolledBack returns nil once a host runs the release of its other slot.
 func rolledBack(before, h *api.Host) error {
 	switch {
-	case h.Software.Rollback == "" && h.Software.Phase == "refused":
+	case h.Software.Rollback == "" && h.Software.Phase == api.UpdateRefused:
 		return &permanentError{fmt.Errorf("host %s refuses: %s", h.Name, h.Software.Error)}
 	case h.BootID == before.BootID || !recovered(before, h):
 		return errors.New("not yet")
-	case h.Software.Phase == "rolling-back" || h.Software.Phase == "returned":
+	case h.Software.Phase.RollingBack():
 		return errors.New("not yet") // the update engine still collects evidence
 	case releaseName(h.Software.Running) != releaseName(before.Software.Fallback):
 		return &permanentError{fmt.Errorf("host %s restarted, but runs %s; for details, run roost host show %[1]s",

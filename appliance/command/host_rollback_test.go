@@ -10,7 +10,10 @@ import (
 // TestRolledBack: the wait for a rollback ends when the other release runs, and when it never will.
 func TestRolledBack(t *testing.T) {
 	one, two := &api.Release{Name: "edge", Version: "1"}, &api.Release{Name: "edge", Version: "2"}
-	before := &api.Host{BootID: "a", Availability: api.Available, Software: api.Software{Running: two, Fallback: one}}
+	before := &api.Host{
+		Software:   api.Software{Running: two, Fallback: one},
+		HostStatus: api.HostStatus{BootID: "a", Availability: api.Available},
+	}
 	for _, test := range []struct {
 		name string
 		now  api.Host
@@ -18,27 +21,43 @@ func TestRolledBack(t *testing.T) {
 	}{
 		{
 			"not begun",
-			api.Host{BootID: "a", Availability: api.Available, Software: api.Software{Running: two, Rollback: "7"}},
+			api.Host{
+				Software: api.Software{
+					Running: two,
+					Target:  api.Target{Rollback: "7"},
+				},
+				HostStatus: api.HostStatus{BootID: "a", Availability: api.Available},
+			},
 			"not yet",
 		},
 		{"refused", api.Host{
-			BootID: "a", Availability: api.Available,
-			Software: api.Software{Running: two, Phase: "refused", Error: "no room"},
+			Software:   api.Software{Running: two, Phase: "refused", Error: "no room"},
+			HostStatus: api.HostStatus{BootID: "a", Availability: api.Available},
 		},
 			"host  refuses: no room"},
-		{"starts", api.Host{BootID: "b", Availability: api.Failed, Software: api.Software{Running: one}}, "not yet"},
+		{"starts", api.Host{
+			Software:   api.Software{Running: one},
+			HostStatus: api.HostStatus{BootID: "b", Availability: api.Failed},
+		}, "not yet"},
 		{
 			"gathers",
-			api.Host{BootID: "b", Availability: api.Available, Software: api.Software{Running: one, Phase: "returned"}},
+			api.Host{
+				Software:   api.Software{Running: one, Phase: "returned"},
+				HostStatus: api.HostStatus{BootID: "b", Availability: api.Available},
+			},
 			"not yet",
 		},
 		{
 			"there",
 			api.Host{
-				BootID: "b", Availability: api.Available, Software: api.Software{Running: one, Phase: "rolled-back"},
+				Software:   api.Software{Running: one, Phase: "rolled-back"},
+				HostStatus: api.HostStatus{BootID: "b", Availability: api.Available},
 			}, "",
 		},
-		{"not there", api.Host{BootID: "b", Availability: api.Available, Software: api.Software{Running: two}},
+		{"not there", api.Host{
+			Software:   api.Software{Running: two},
+			HostStatus: api.HostStatus{BootID: "b", Availability: api.Available},
+		},
 			"host  restarted, but runs edge 2; for details, run roost host show "},
 	} {
 		err := rolledBack(before, &test.now)

@@ -10,7 +10,11 @@ import (
 func TestHostTable(t *testing.T) {
 	table := hostTable([]api.Host{
 		{Name: "worker-10"}, {Name: "worker-2"},
-		{Name: "new-1", MACs: []string{"52:54:00:00:00:01"}, Serial: "SN7", Addresses: []string{"10.77.0.130"}},
+		{
+			Name:         "new-1",
+			HostHardware: api.HostHardware{MACs: []string{"52:54:00:00:00:01"}, Serial: "SN7"},
+			HostStatus:   api.HostStatus{Addresses: []string{"10.77.0.130"}},
+		},
 	})
 	var out strings.Builder
 	if err := table.Print(&out, "wide"); err != nil {

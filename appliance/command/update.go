@@ -88,8 +88,8 @@ func updateTable(u *api.Update) cli.Table {
 
 // phaseOf returns the phase of a host, with the progress of its download.
 func phaseOf(h api.HostUpdate) string {
-	if h.Phase == "fetched" && h.Written > 0 {
+	if h.Phase == api.UpdateFetched && h.Written > 0 {
 		return fmt.Sprintf("%s (%d MiB)", h.Phase, h.Written>>20)
 	}
-	return dash(h.Phase)
+	return dash(string(h.Phase))
 }

@@ -84,14 +84,14 @@ func awaitUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) 
 
 func updateStep(h api.HostUpdate) string {
 	switch {
-	case h.Note != "" && h.Phase == "armed":
-		return h.State + " " + h.Phase + ", " + h.Note
+	case h.Note != "" && h.Phase == api.UpdateArmed:
+		return h.State + " " + string(h.Phase) + ", " + h.Note
 	case h.Note != "" && h.State == "skipped":
 		return h.State + ": " + h.Note
 	case h.Note != "":
 		return h.State + ", retrying: " + h.Note
 	}
-	return h.State + " " + h.Phase
+	return h.State + " " + string(h.Phase)
 }
 
 // fetchUpdate fetches an update. With --wait, it retries until the site answers.

@@ -58,8 +58,10 @@ func TestOnlyOwnAddresses(t *testing.T) {
 			{"w4", "worker", given(""), "10.77.0.11"}, // it had this lease before w1, or says so
 			{"w5", "worker", given("10.77.0.15/24"), "10.77.0.15 10.79.0.15"},
 		} {
-			store.Hosts().Put(tx, &api.Host{ID: h.id, Name: h.id, Phase: api.InService, Personality: h.personality,
-				Addresses: strings.Fields(h.says)})
+			store.Hosts().Put(tx, &api.Host{
+				ID: h.id, Name: h.id, Phase: api.InService, Personality: h.personality,
+				HostStatus: api.HostStatus{Addresses: strings.Fields(h.says)},
+			})
 			store.Configs().PutAs(tx, h.id, h.config)
 		}
 		return nil
@@ -85,7 +87,7 @@ func TestOnlyOwnAddresses(t *testing.T) {
 
 // TestAddresses lists each address once, whatever form it has.
 func TestAddresses(t *testing.T) {
-	by := Requester{Host: &api.Host{Addresses: []string{"10.0.0.2", "fd00::1", "not one"}},
+	by := Requester{Host: &api.Host{HostStatus: api.HostStatus{Addresses: []string{"10.0.0.2", "fd00::1", "not one"}}},
 		Config: &spec.Config{Interfaces: []spec.Interface{{Addresses: []string{"10.0.0.2/24", "bad", "fd00:0::1/64"}},
 			{Addresses: []string{"10.1.0.2/24"}}}}}
 	var got []string

@@ -91,7 +91,10 @@ func TestNaming(t *testing.T) {
 func TestServed(t *testing.T) {
 	for later, want := range map[bool]int{false: 2, true: 1} {
 		by := component.Requester{
-			Host:   &api.Host{Personality: "controller", Later: later, Addresses: []string{"10.77.0.2"}},
+			Host: &api.Host{
+				Personality: "controller", Later: later,
+				HostStatus: api.HostStatus{Addresses: []string{"10.77.0.2"}},
+			},
 			Config: &spec.Config{SiteAddresses: []string{"10.77.0.100/24"}},
 		}
 		if got := by.Served(); len(got) != want {

@@ -230,12 +230,6 @@ func machine(name string, personality api.Personality, used int64) *api.Host {
 	id := images.DigestOf([]byte(name)).Hex()
 	h := &api.Host{
 		Schema: 1, ID: id[:36], Name: name, Phase: api.InService, Personality: personality,
-		Administrative: api.Unlocked,
-		Operational:    api.Enabled, Availability: api.Available, Fingerprint: images.DigestOf([]byte(id)),
-		Serial:  "7Q2F8X" + id[:1],
-		Product: "Dell Inc. PowerEdge XR11", MACs: []string{"52:54:00:44:74:62"}, Addresses: []string{"10.77.0.11/24"},
-		Origin: "disk", SecureBoot: "enabled", Processors: 32, Memory: 64 << 30, Storage: 4 << 40,
-		Vitals: &api.Vitals{Used: used << 30},
 		Software: api.Software{
 			Running:  release("2.1.0"),
 			Fallback: release("2.0.0"),
@@ -247,10 +241,23 @@ func machine(name string, personality api.Personality, used int64) *api.Host {
 			{Name: "kubernetes", State: api.Ready, Done: 12, Steps: 12},
 			{Name: "ceph", State: api.Ready, Done: 9, Steps: 9},
 		},
-		Stop: &api.Stop{
-			Stops: []string{"14 pods on this host, until others run in their place"}, Stays: []string{"all volumes"},
+		HostStatus: api.HostStatus{
+			Administrative: api.Unlocked, Operational: api.Enabled, Availability: api.Available,
+			Addresses: []string{"10.77.0.11/24"}, Origin: "disk", SecureBoot: "enabled",
+			Vitals: &api.Vitals{Used: used << 30},
+			Stop: &api.Stop{
+				Stops: []string{"14 pods on this host, until others run in their place"},
+				Stays: []string{"all volumes"},
+			},
+			LastSeen: before(4 * time.Second),
 		},
-		FirstSeen: before(231 * 24 * time.Hour), LastSeen: before(4 * time.Second),
+		HostAdmission: api.HostAdmission{
+			Fingerprint: images.DigestOf([]byte(id)), FirstSeen: before(231 * 24 * time.Hour),
+		},
+		HostHardware: api.HostHardware{
+			Serial: "7Q2F8X" + id[:1], Product: "Dell Inc. PowerEdge XR11", MACs: []string{"52:54:00:44:74:62"},
+			Processors: 32, Memory: 64 << 30, Storage: 4 << 40,
+		},
 	}
 	return h
 }

@@ -49,7 +49,7 @@ func (h hostView) State() sign {
 		return severe(api.Major, "offline")
 	case s.Trial:
 		return busy("tries " + h.Running())
-	case s.Wanted != nil && updating(s.Phase):
+	case s.Wanted != nil && s.Phase.Busy():
 		return busy(fmt.Sprintf("updates, %d %%", s.Progress))
 	case h.Restart != nil:
 		return busy("restarts")
@@ -79,14 +79,6 @@ func (h hostView) Refused() (versions []string) {
 		}
 	}
 	return versions
-}
-
-// updating reports whether a phase of the update engine is on its way to another release.
-func updating(phase string) bool {
-	return slices.Contains(
-		[]string{"fetched", "written", "verified", "armed", "trial", "healthy", "rolling-back", "returned"},
-		phase,
-	)
 }
 
 // Running is the release that the host runs.

@@ -9,26 +9,26 @@ import (
 )
 
 // phase says in words what the update engine does on a host.
-func phase(name string, percent int) string {
+func phase(name api.UpdatePhase, percent int) string {
 	switch name {
-	case "", "idle":
+	case "", api.UpdateIdle:
 		return "fetches the release"
-	case "fetched":
+	case api.UpdateFetched:
 		return fmt.Sprintf("writes the release, %d %%", percent)
-	case "written", "verified":
+	case api.UpdateWritten, api.UpdateVerified:
 		return "checks what it wrote"
-	case "armed":
+	case api.UpdateArmed:
 		return "restarts"
-	case "trial", "healthy":
+	case api.UpdateTrial, api.UpdateHealthy:
 		return "tries the release"
-	case "committed":
+	case api.UpdateCommitted:
 		return "runs the release"
-	case "rolling-back", "returned":
+	case api.UpdateRollingBack, api.UpdateReturned:
 		return "goes back"
-	case "rolled-back":
+	case api.UpdateRolledBack:
 		return "went back"
 	}
-	return name
+	return string(name)
 }
 
 // step is the sign of a host in an update.

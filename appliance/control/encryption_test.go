@@ -62,9 +62,10 @@ func TestEncryptionForExistingWitness(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := api.Host{
-		Schema: 1, ID: "a", Name: "a", Personality: "controller", Phase: api.InService, PublicKey: public,
-		Fingerprint: trust.Fingerprint(c.config.node.Public()),
-		Software:    api.Software{Fallback: &api.Release{Name: "kubernetes", Version: "1", Digest: "v1"}},
+		Schema: 1, ID: "a", Name: "a", Personality: "controller", Phase: api.InService,
+		Software:      api.Software{Fallback: &api.Release{Name: "kubernetes", Version: "1", Digest: "v1"}},
+		HostStatus:    api.HostStatus{PublicKey: public},
+		HostAdmission: api.HostAdmission{Fingerprint: trust.Fingerprint(c.config.node.Public())},
 	}
 	k := spec.Kubernetes{}
 	reconcile := func() (alarm string, encrypted bool) {

@@ -102,7 +102,7 @@ func (t takeover) cause() (action, cause string) {
 		return switchover, "which restarts on request"
 	case t.from.Software.Rollback != "":
 		return switchover, "which rolls back on request"
-	case t.from.Software.Phase == "armed" || t.updating && t.member.Answers:
+	case t.from.Software.Phase == api.UpdateArmed || t.updating && t.member.Answers:
 		return switchover, "for an update"
 	case !t.member.Answers:
 		return failover, "which stopped responding: it lost power or its network, or its control plane ended or hangs"

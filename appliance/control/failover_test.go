@@ -151,14 +151,18 @@ func awaitLeader(t *testing.T, stores []*store.Store) (leader *store.Store) {
 func TestCauseOfTakeover(t *testing.T) {
 	up, down := &store.Member{Answers: true}, &store.Member{}
 	for want, evidence := range map[string]takeover{
-		"failover which is no longer a member":   {from: &api.Host{}},
-		"failover which stopped responding":      {from: &api.Host{}, member: down, updating: true},
-		"failover which lost the leader":         {from: &api.Host{}, member: up},
-		"failover after a restart":               {from: &api.Host{}, member: up, gap: sinceStart},
-		"failover after the site was without":    {from: &api.Host{}, member: up, gap: longGap},
-		"switchover for an update":               {from: &api.Host{}, member: up, updating: true},
-		"switchover which restarts on request":   {from: &api.Host{Restart: &api.Restart{}}, member: down},
-		"switchover which shuts down on request": {from: &api.Host{Restart: &api.Restart{Off: true}}, member: down},
+		"failover which is no longer a member": {from: &api.Host{}},
+		"failover which stopped responding":    {from: &api.Host{}, member: down, updating: true},
+		"failover which lost the leader":       {from: &api.Host{}, member: up},
+		"failover after a restart":             {from: &api.Host{}, member: up, gap: sinceStart},
+		"failover after the site was without":  {from: &api.Host{}, member: up, gap: longGap},
+		"switchover for an update":             {from: &api.Host{}, member: up, updating: true},
+		"switchover which restarts on request": {from: &api.Host{
+			HostStatus: api.HostStatus{Restart: &api.Restart{}},
+		}, member: down},
+		"switchover which shuts down on request": {from: &api.Host{
+			HostStatus: api.HostStatus{Restart: &api.Restart{Off: true}},
+		}, member: down},
 	} {
 		if action, cause := evidence.cause(); !strings.HasPrefix(action+" "+cause, want) {
 			t.Errorf("got %s %s, want %s", action, cause, want)

@@ -162,7 +162,7 @@ func foundSite(t *testing.T, places []store.Config, key images.Digest, hosts int
 		for i, place := range places {
 			store.Hosts().Put(tx, &api.Host{
 				Schema: 1, ID: place.Name, Name: place.Name, Phase: api.InService, Personality: "controller",
-				Availability: api.Available,
+				HostStatus: api.HostStatus{Availability: api.Available},
 			})
 			store.Votes().PutAs(tx, place.Name, &api.Vote{Schema: 1, Host: place.Name, Name: place.Name, URL: urls[i],
 				Peer: place.Peer.URL})
@@ -170,7 +170,10 @@ func foundSite(t *testing.T, places []store.Config, key images.Digest, hosts int
 		for i := range hosts {
 			store.Hosts().Put(tx, &api.Host{
 				Schema: 1, ID: hostID(i), Name: hostID(i), Phase: api.InService, Personality: "worker",
-				Fingerprint: key, Administrative: api.Unlocked, Operational: api.Enabled, Availability: api.Available,
+				HostAdmission: api.HostAdmission{Fingerprint: key},
+				HostStatus: api.HostStatus{
+					Administrative: api.Unlocked, Operational: api.Enabled, Availability: api.Available,
+				},
 			})
 		}
 		return nil

@@ -61,7 +61,7 @@ func fillDisk(dir string) {
 	text := strings.Repeat("x", 32<<10)
 	for i := range 10000 {
 		_, err := s.Update(context.Background(), func(tx *store.Tx) error {
-			store.Hosts().Put(tx, &api.Host{ID: fmt.Sprint("h", i), Reason: text})
+			store.Hosts().Put(tx, &api.Host{ID: fmt.Sprint("h", i), HostStatus: api.HostStatus{Reason: text}})
 			return nil
 		})
 		if err != nil {

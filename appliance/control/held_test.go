@@ -44,7 +44,7 @@ func newStorage(t *testing.T) *storage {
 		for _, name := range []string{"c0", "w1", "w2"} {
 			h := &api.Host{
 				Schema: 1, ID: name, Name: name, Phase: api.InService, Personality: "worker",
-				Availability: api.Available,
+				HostStatus: api.HostStatus{Availability: api.Available},
 			}
 			if name == "c0" {
 				h.Personality = "controller"

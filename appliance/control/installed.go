@@ -30,9 +30,11 @@ func Installed(id *trust.Identity) (Config, error) {
 	}
 	self := &api.Host{
 		Schema: 1, ID: a.Host, Name: a.Name, Phase: api.Installed, Personality: a.Personality, Later: a.Later,
-		Fingerprint: a.Fingerprint,
-		MACs:        []string{}, Disk: a.Disk,
-		Administrative: api.Locked, Operational: api.Disabled, Availability: api.Online, Reason: "joins",
+		HostAdmission: api.HostAdmission{Fingerprint: a.Fingerprint, Disk: a.Disk},
+		HostHardware:  api.HostHardware{MACs: []string{}},
+		HostStatus: api.HostStatus{
+			Administrative: api.Locked, Operational: api.Disabled, Availability: api.Online, Reason: "joins",
+		},
 	}
 	return Config{
 		Authority: authority, Site: site, Self: self, Config: &a.Config, Registry: a.Controllers[0],

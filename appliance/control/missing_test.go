@@ -122,8 +122,9 @@ func recordSurvivorSite(tx *store.Tx, key, hostKey *ecdsa.PrivateKey, hook strin
 	}
 	signIn(tx, trust.Fingerprint(key.Public()))
 	store.Hosts().Put(tx, &api.Host{
-		Schema: 1, ID: "w", Name: "worker", Personality: "worker", Phase: api.InService, LastSeen: tx.Now(),
-		Fingerprint: trust.Fingerprint(hostKey.Public()),
+		Schema: 1, ID: "w", Name: "worker", Personality: "worker", Phase: api.InService,
+		HostStatus:    api.HostStatus{LastSeen: tx.Now()},
+		HostAdmission: api.HostAdmission{Fingerprint: trust.Fingerprint(hostKey.Public())},
 	})
 }
 

@@ -51,7 +51,10 @@ func TestComponentRestarts(t *testing.T) {
 		after := config()
 		test.change(after)
 		var got []string
-		for _, r := range componentRestarts(&api.Host{Name: "one", Personality: test.personality, Memory: 32 << 30},
+		for _, r := range componentRestarts(&api.Host{
+			Name: "one", Personality: test.personality,
+			HostHardware: api.HostHardware{Memory: 32 << 30},
+		},
 			config(), after) {
 			got = append(got, map[bool]string{true: "-"}[r.Stops]+strings.TrimSuffix(r.Unit, ".service"))
 			if r.Interrupts == "" {

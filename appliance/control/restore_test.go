@@ -99,7 +99,8 @@ func (r *restoreRig) addWorkers(names ...string) {
 	r.update(func(tx *store.Tx) {
 		for _, name := range names {
 			store.Hosts().Put(tx, &api.Host{
-				Schema: 1, ID: name, Name: name, Personality: "worker", Phase: api.InService, Fingerprint: "sha256:1",
+				Schema: 1, ID: name, Name: name, Personality: "worker", Phase: api.InService,
+				HostAdmission: api.HostAdmission{Fingerprint: "sha256:1"},
 			})
 			store.FirstConfig(tx, name, &spec.Config{Schema: 1, Hostname: name})
 		}

@@ -248,7 +248,7 @@ func TestUpdateOutlivesItsLeader(t *testing.T) {
 		for _, id := range hosts {
 			h := &api.Host{
 				Schema: 1, ID: id, Name: id, Phase: api.InService, Personality: "controller",
-				Availability: api.Available,
+				HostStatus: api.HostStatus{Availability: api.Available},
 			}
 			if id == "w" {
 				h.Personality = "worker"

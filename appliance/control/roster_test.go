@@ -10,11 +10,14 @@ import (
 
 func TestRosterBars(t *testing.T) {
 	barred := bar([]*api.Host{
-		{Name: "a", Phase: api.InService, MACs: []string{"52:54:00:00:00:01", "52:54:00:00:00:02"}},
-		{Name: "b", Phase: api.Installed, MACs: []string{"52:54:00:00:00:03"}},
-		{Name: "c", Phase: api.Discovered, MACs: []string{"52:54:00:00:00:04"}},
-		{Name: "d", Phase: api.Approved, MACs: []string{"52:54:00:00:00:05"}},
-		{Name: "e", Phase: api.Installing, MACs: []string{"52:54:00:00:00:06"}},
+		{
+			Name: "a", Phase: api.InService,
+			HostHardware: api.HostHardware{MACs: []string{"52:54:00:00:00:01", "52:54:00:00:00:02"}},
+		},
+		{Name: "b", Phase: api.Installed, HostHardware: api.HostHardware{MACs: []string{"52:54:00:00:00:03"}}},
+		{Name: "c", Phase: api.Discovered, HostHardware: api.HostHardware{MACs: []string{"52:54:00:00:00:04"}}},
+		{Name: "d", Phase: api.Approved, HostHardware: api.HostHardware{MACs: []string{"52:54:00:00:00:05"}}},
+		{Name: "e", Phase: api.Installing, HostHardware: api.HostHardware{MACs: []string{"52:54:00:00:00:06"}}},
 	})
 	for n, want := range map[int]bool{1: true, 2: true, 3: true, 4: false, 5: false, 6: false, 7: false} {
 		if _, got := barred[fmt.Sprintf("52:54:00:00:00:0%d", n)]; got != want {

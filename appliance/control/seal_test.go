@@ -30,8 +30,9 @@ func TestLateReader(t *testing.T) {
 		if _, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
 			store.Hosts().Put(tx, &api.Host{
 				Schema: 1, ID: host, Name: host, Personality: "controller", Phase: api.InService,
-				PublicKey: public, Fingerprint: trust.Fingerprint(key.Public()),
-				Software: api.Software{Rollback: rollback},
+				Software:      api.Software{Target: api.Target{Rollback: rollback}},
+				HostStatus:    api.HostStatus{PublicKey: public},
+				HostAdmission: api.HostAdmission{Fingerprint: trust.Fingerprint(key.Public())},
 			})
 			return nil
 		}); err != nil {

@@ -134,7 +134,10 @@ func (m *Manager) adopt(ctx context.Context, by store.Actor, who Former, a *api.
 		evicted = cmp.Or(decision.evicts, decision.host)
 		evict(tx, evicted)
 		if host == nil {
-			host = &api.Host{Schema: 1, ID: id, Phase: api.Discovered, Fingerprint: who.Key, FirstSeen: tx.Now()}
+			host = &api.Host{
+				Schema: 1, ID: id, Phase: api.Discovered,
+				HostAdmission: api.HostAdmission{Fingerprint: who.Key, FirstSeen: tx.Now()},
+			}
 			tx.Audit(by, "ask to be taken back", "host/"+id,
 				fmt.Sprintf("name %s, key %s", a.Name, trust.Show(who.Key)))
 		}
@@ -166,7 +169,7 @@ func remember(h *api.Host, a *api.Adoption, source string) {
 	r.Inventory.Describe(h)
 	h.UUID, h.BootID, h.Origin, h.SecureBoot = properUUID(r.Inventory.System.UUID), r.BootID, r.Origin, r.SecureBoot
 	h.Name, h.Personality, h.Disk, h.Software, h.Vitals = a.Name, a.Personality, a.Disk, r.Software, r.Vitals
-	store.Target{}.Put(&h.Software)
+	h.Software.Target = api.Target{}
 	h.Addresses = []string{source}
 	h.Administrative, h.Operational, h.Availability = api.Locked, api.Disabled, api.Online
 	h.Reason = "was host " + a.Name + " of this site; it is not in the backup"

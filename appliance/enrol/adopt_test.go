@@ -20,7 +20,7 @@ func (d *desk) adoptAs(who enrol.Former, mac string, change func(*api.Adoption))
 	_, e := machine(d.t, "", mac)
 	a := &api.Adoption{
 		Schema: 1, Name: "w-" + who.ID, Personality: "worker", Config: spec.Config{Schema: 1, Hostname: "w-" + who.ID},
-		Report: api.Report{Schema: 1, Inventory: &e.Inventory},
+		Report: api.Report{Schema: 1, HostReport: api.HostReport{Inventory: &e.Inventory}},
 	}
 	if change != nil {
 		change(a)

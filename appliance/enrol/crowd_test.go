@@ -158,7 +158,9 @@ func TestFalseClaimsLeaveNothing(t *testing.T) {
 	d := newDesk(t, func(c *enrol.Config) { c.Limits = enrol.Limits{Burst: 1000} })
 	if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
 		store.Hosts().Put(tx, &api.Host{
-			Schema: 1, ID: "victim", Name: "worker-0", Phase: api.InService, UUID: uuidA, MACs: []string{macA},
+			Schema: 1, ID: "victim", Name: "worker-0", Phase: api.InService,
+			HostAdmission: api.HostAdmission{UUID: uuidA},
+			HostHardware:  api.HostHardware{MACs: []string{macA}},
 		})
 		return nil
 	}); err != nil {

@@ -132,9 +132,12 @@ func (m *Manager) record(tx *store.Tx, decision admission, c claim) *api.Host {
 		id := uuid.NewString()
 		tx.Audit(actor, "discover host", "host/"+id, "key "+trust.Show(c.key))
 		return &api.Host{
-			Schema: 1, ID: id, Name: "new-" + id[:8], Phase: api.Discovered, Fingerprint: c.key, FirstSeen: tx.Now(),
-			Administrative: api.Locked, Operational: api.Disabled, Availability: api.Online,
-			Reason: "waits for approval",
+			Schema: 1, ID: id, Name: "new-" + id[:8], Phase: api.Discovered,
+			HostAdmission: api.HostAdmission{Fingerprint: c.key, FirstSeen: tx.Now()},
+			HostStatus: api.HostStatus{
+				Administrative: api.Locked, Operational: api.Disabled, Availability: api.Online,
+				Reason: "waits for approval",
+			},
 		}
 	}
 	h := store.Hosts().Get(tx, decision.host)

@@ -63,7 +63,7 @@ func FuzzClaim(f *testing.F) {
 		i := &api.Inventory{NICs: []api.NIC{{MAC: mac, Bus: bus, Driver: driver}}}
 		i.System.UUID = uuid
 		c := claimOf("", i)
-		h := &api.Host{UUID: uuid, MACs: i.MACs()}
+		h := &api.Host{HostAdmission: api.HostAdmission{UUID: uuid}, HostHardware: api.HostHardware{MACs: i.MACs()}}
 		if len(c.macs) > 0 && !same(c, h) || (c.uuid != "" || len(c.macs) > 0) && !shares(c, h) {
 			t.Errorf("a machine is not itself: %+v", c)
 		}

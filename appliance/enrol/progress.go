@@ -27,8 +27,8 @@ func (p *progressReporter) set(done, total int64) {
 
 func (p *progressReporter) report(ctx context.Context, phase api.Phase, percent int, reason string) error {
 	report := api.Report{
-		Schema: 1, Phase: phase, BootID: p.bootID, Reason: reason,
-		Software: api.Software{Phase: string(phase), Progress: percent},
+		Schema: 1, Phase: phase, Software: api.Software{Phase: api.UpdatePhase(phase), Progress: percent},
+		HostReport: api.HostReport{BootID: p.bootID, Reason: reason},
 	}
 	if p.vitals != nil {
 		report.Vitals = p.vitals(ctx)

@@ -30,7 +30,10 @@ func TestFurtherControllersServeMachines(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			active.PXE = test.pxe
 			config := &spec.Config{}
-			settle(config, active, &api.Host{BootMAC: mac, Addresses: []string{test.address}})
+			settle(config, active, &api.Host{
+				HostAdmission: api.HostAdmission{BootMAC: mac},
+				HostStatus:    api.HostStatus{Addresses: []string{test.address}},
+			})
 			if config.Provisioning != mac || config.PXE != test.pxe ||
 				!reflect.DeepEqual(config.Interfaces, test.want) {
 				t.Errorf("got %+v", config)
@@ -49,7 +52,11 @@ func TestWitnessKeepsItsAddress(t *testing.T) {
 		Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:00", Addresses: []string{"10.0.0.2/24"}}},
 	}
 	for personality, config := range map[api.Personality]*spec.Config{"witness": {}, "worker": {Vote: true}} {
-		h := &api.Host{Personality: personality, BootMAC: "52:54:00:00:00:01", Addresses: []string{"10.0.0.12"}}
+		h := &api.Host{
+			Personality:   personality,
+			HostAdmission: api.HostAdmission{BootMAC: "52:54:00:00:00:01"},
+			HostStatus:    api.HostStatus{Addresses: []string{"10.0.0.12"}},
+		}
 		if settle(config, active, h); !config.Has("10.0.0.12") || config.Provisioning != "" {
 			t.Errorf("%s: got %+v", personality, config)
 		}

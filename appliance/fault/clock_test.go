@@ -25,7 +25,10 @@ func withClocks(t *testing.T, test func(t *testing.T, r *rig, setBack func())) {
 }
 
 func worker(id string) *api.Host {
-	return &api.Host{ID: id, Name: "worker-" + id, Phase: api.InService, Availability: api.Available}
+	return &api.Host{
+		ID: id, Name: "worker-" + id, Phase: api.InService,
+		HostStatus: api.HostStatus{Availability: api.Available},
+	}
 }
 
 func (r *rig) put(h *api.Host) { r.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) }) }

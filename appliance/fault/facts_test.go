@@ -155,8 +155,9 @@ func find(t *testing.T, cases []factCase) {
 	t.Helper()
 	for _, test := range cases {
 		h := &api.Host{
-			ID: "a", Name: "worker-0", Phase: api.InService, Personality: "worker", Availability: api.Available,
-			Software: api.Software{Running: &api.Release{Name: "edge", Version: "1.0.0"}},
+			ID: "a", Name: "worker-0", Phase: api.InService, Personality: "worker",
+			Software:   api.Software{Running: &api.Release{Name: "edge", Version: "1.0.0"}},
+			HostStatus: api.HostStatus{Availability: api.Available},
 		}
 		facts := &Facts{Time: start, Hosts: []*api.Host{h}, Site: &api.Site{
 			Operators: map[images.Digest]string{

@@ -79,7 +79,9 @@ func TestHear(t *testing.T) {
 // alarm.
 func TestHostThatTells(t *testing.T) {
 	h := &api.Host{
-		ID: "a", Phase: api.InService, Availability: api.Available, Memory: 100, Vitals: &api.Vitals{Used: 99},
+		ID: "a", Phase: api.InService,
+		HostStatus:   api.HostStatus{Availability: api.Available, Vitals: &api.Vitals{Used: 99}},
+		HostHardware: api.HostHardware{Memory: 100},
 	}
 	h.Findings = []api.Finding{{Kind: api.UnitFinding, Name: "cron.service"}, {Kind: api.DiskFinding, Name: "/var"}}
 	for _, test := range []struct {
@@ -98,8 +100,10 @@ func TestHostThatTells(t *testing.T) {
 // TestHostRollsBack: alarms of a host end when its release does not know them any more.
 func TestHostRollsBack(t *testing.T) {
 	r := newRig(t)
-	h := &api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available,
-		Supports: []string{api.Locks, api.Alarms}}
+	h := &api.Host{
+		ID: "a", Name: "worker-0", Phase: api.InService,
+		HostStatus: api.HostStatus{Availability: api.Available, Supports: []string{api.Locks, api.Alarms}},
+	}
 	r.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) })
 	said := &api.HostAlarms{Run: "x", Serial: 1, Sources: []api.AlarmSource{
 		{Name: "disks", Wrong: []api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major,
@@ -126,7 +130,10 @@ func TestHostRollsBack(t *testing.T) {
 func TestHearLog(t *testing.T) {
 	r := newRig(t)
 	r.update(func(tx *store.Tx) {
-		store.Hosts().Put(tx, &api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available})
+		store.Hosts().Put(tx, &api.Host{
+			ID: "a", Name: "worker-0", Phase: api.InService,
+			HostStatus: api.HostStatus{Availability: api.Available},
+		})
 	})
 	wrongly := r.clock.Add(-time.Hour)
 	var all []api.Message
@@ -172,7 +179,10 @@ func TestHearLog(t *testing.T) {
 func TestOwnWords(t *testing.T) {
 	r := newRig(t)
 	r.update(func(tx *store.Tx) {
-		store.Hosts().Put(tx, &api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available})
+		store.Hosts().Put(tx, &api.Host{
+			ID: "a", Name: "worker-0", Phase: api.InService,
+			HostStatus: api.HostStatus{Availability: api.Available},
+		})
 	})
 	c := api.Condition{
 		Kind: custom, Entity: "host/a/program/backup/failed", Severity: api.Minor, OwnTitle: "Backup failed",

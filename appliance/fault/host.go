@@ -109,8 +109,7 @@ func (f *findings) starts(h *api.Host) bool {
 
 // isRestarting reports whether a host is away because it was told to restart, or changes its release.
 func isRestarting(h *api.Host) bool {
-	s := &h.Software
-	return h.Restart != nil || s.Phase == "armed" || s.Phase == "trial" || s.Rollback != ""
+	return h.Restart != nil || h.Software.Switching()
 }
 
 // installation finds approved machines that do not get on.
@@ -170,7 +169,7 @@ func (f *findings) software(h *api.Host) {
 	if s.Running != nil && strings.HasSuffix(s.Running.Name, forDebugging) {
 		f.add(fromRecords, "release-for-development", entity, fill, h.Name+": it runs release "+s.Running.Name)
 	}
-	if s.Phase == "committed" && s.Fallback == nil && !s.Trial {
+	if s.Phase == api.UpdateCommitted && s.Fallback == nil && !s.Trial {
 		f.add(fromRecords, "fallback-missing", entity, fill,
 			h.Name+": its other system slot holds nothing that can start")
 	}

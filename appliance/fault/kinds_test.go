@@ -45,7 +45,8 @@ func TestSiteJudges(t *testing.T) {
 	r.update(func(tx *store.Tx) {
 		for _, id := range []string{"a", "b"} {
 			h := &api.Host{
-				ID: id, Name: "name-" + id, Phase: api.InService, Availability: api.Available, LastSeen: start,
+				ID: id, Name: "name-" + id, Phase: api.InService,
+				HostStatus: api.HostStatus{Availability: api.Available, LastSeen: start},
 			}
 			store.Hosts().Put(tx, h)
 			tx.Settle("host/"+id+"/disks", "host/"+id, []api.Condition{worn(id)})
@@ -108,7 +109,10 @@ func TestSiteLimits(t *testing.T) {
 // begins anew.
 func TestAge(t *testing.T) {
 	r := newRig(t)
-	h := &api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available, LastSeen: start}
+	h := &api.Host{
+		ID: "a", Name: "worker-0", Phase: api.InService,
+		HostStatus: api.HostStatus{Availability: api.Available, LastSeen: start},
+	}
 	r.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) })
 	settle := func(wrong ...api.Condition) {
 		r.update(func(tx *store.Tx) { tx.Settle("host/a/clock", "host/a", wrong) })

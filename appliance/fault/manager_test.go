@@ -87,8 +87,8 @@ func (r *rig) events() (changes []string) {
 func TestHostGoesAndReturns(t *testing.T) {
 	r := newRig(t)
 	h := &api.Host{
-		ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Offline,
-		LastSeen: start.Add(-29 * time.Second),
+		ID: "a", Name: "worker-0", Phase: api.InService,
+		HostStatus: api.HostStatus{Availability: api.Offline, LastSeen: start.Add(-29 * time.Second)},
 	}
 	h.Findings = []api.Finding{{Kind: api.UnitFinding, Name: "cron.service", Problem: "it failed"}}
 	r.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) })
@@ -127,7 +127,10 @@ func TestHostGoesAndReturns(t *testing.T) {
 func TestForgottenHost(t *testing.T) {
 	r := newRig(t)
 	r.update(func(tx *store.Tx) {
-		store.Hosts().Put(tx, &api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available})
+		store.Hosts().Put(tx, &api.Host{
+			ID: "a", Name: "worker-0", Phase: api.InService,
+			HostStatus: api.HostStatus{Availability: api.Available},
+		})
 		tx.Settle("host/a", "host/a",
 			[]api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major}})
 	})
@@ -149,7 +152,10 @@ func TestMarks(t *testing.T) {
 	say := func(severity api.Severity) {
 		r.update(func(tx *store.Tx) {
 			store.Hosts().Put(tx,
-				&api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available})
+				&api.Host{
+					ID: "a", Name: "worker-0", Phase: api.InService,
+					HostStatus: api.HostStatus{Availability: api.Available},
+				})
 			tx.Settle("host/a", "host/a",
 				[]api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: severity}})
 		})
@@ -197,7 +203,10 @@ func TestBudget(t *testing.T) {
 	long := strings.Repeat("<ä&\x00", 1000)
 	id := "3f2a6c1e-0b7d-4a55-9a0e-5f0c6f1f2b3d"
 	r.update(func(tx *store.Tx) {
-		store.Hosts().Put(tx, &api.Host{ID: id, Name: "worker-0", Phase: api.InService, Availability: api.Available})
+		store.Hosts().Put(tx, &api.Host{
+			ID: id, Name: "worker-0", Phase: api.InService,
+			HostStatus: api.HostStatus{Availability: api.Available},
+		})
 		tx.Settle("host/"+id+"/program", "host/"+id, []api.Condition{
 			{
 				Kind: long, Entity: "host/" + id + "/" + long, Severity: api.Critical, Text: long, Next: long,

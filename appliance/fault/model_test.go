@@ -58,8 +58,8 @@ func TestModel(t *testing.T) {
 func (m *model) host(id string, state api.State) {
 	m.update(func(tx *store.Tx) {
 		store.Hosts().Put(tx, &api.Host{
-			ID: id, Name: "worker-" + id, Phase: api.InService, Availability: state,
-			Components: []api.Component{{Name: "ceph"}},
+			ID: id, Name: "worker-" + id, Phase: api.InService, Components: []api.Component{{Name: "ceph"}},
+			HostStatus: api.HostStatus{Availability: state},
 		})
 	})
 }

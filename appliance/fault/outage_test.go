@@ -70,9 +70,17 @@ func TestSecondOutageHasItsOwnText(t *testing.T) {
 
 func TestConfigurationErrorIsInTheAlarm(t *testing.T) {
 	for want, h := range map[string]api.Host{
-		": the disk is full":          {Config: 7, ConfigError: "the disk is full"}, // committed, but not applied
-		": it cut this host off":      {Config: 6, ConfigError: "it cut this host off", Reason: "locked by ann"},
-		"; its status: it is invalid": {Config: 6, Reason: "it is invalid"}, // an earlier release
+		": the disk is full": {
+			ConfigStatus: api.ConfigStatus{Config: 7, ConfigError: "the disk is full"},
+		}, // committed, but not applied
+		": it cut this host off": {
+			ConfigStatus: api.ConfigStatus{Config: 6, ConfigError: "it cut this host off"},
+			HostStatus:   api.HostStatus{Reason: "locked by ann"},
+		},
+		"; its status: it is invalid": {
+			ConfigStatus: api.ConfigStatus{Config: 6},
+			HostStatus:   api.HostStatus{Reason: "it is invalid"},
+		}, // an earlier release
 	} {
 		h.ID, h.Phase, h.Availability = "a", api.InService, api.Available
 		facts := &Facts{Hosts: []*api.Host{&h}, Configs: map[string]int64{"a": 7}}
@@ -106,7 +114,11 @@ func TestForgottenHostsAlarmsEndAtOnce(t *testing.T) {
 func TestOfflineAgeAfterFailover(t *testing.T) {
 	for gap, want := range map[time.Duration]time.Duration{32 * time.Second: 32 * time.Second, time.Hour: 0} {
 		var c api.Condition
-		outage(&c, &api.Host{LastSeen: start, Reason: "no report since " + start.Add(gap).Format(time.RFC3339)})
+		outage(&c, &api.Host{
+			HostStatus: api.HostStatus{
+				LastSeen: start, Reason: "no report since " + start.Add(gap).Format(time.RFC3339),
+			},
+		})
 		if got := c.Since.Sub(start); got != want {
 			t.Errorf("failover %s after the last stored report: the alarm begins after %s, want %s", gap, got, want)
 		}

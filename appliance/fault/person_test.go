@@ -16,7 +16,10 @@ func TestPastEvent(t *testing.T) {
 	say := func(crash time.Time) {
 		r.update(func(tx *store.Tx) {
 			store.Hosts().Put(tx,
-				&api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available})
+				&api.Host{
+					ID: "a", Name: "worker-0", Phase: api.InService,
+					HostStatus: api.HostStatus{Availability: api.Available},
+				})
 			var wrong []api.Condition
 			if !crash.IsZero() {
 				wrong = []api.Condition{{Kind: "host-crashed", Entity: "host/a", Severity: api.Minor,

@@ -13,8 +13,8 @@ import (
 func (w *watchtower) modern(id string, change func(*api.Report)) *api.Orders {
 	w.t.Helper()
 	r := &api.Report{
-		Schema: 1, Phase: api.InService, Healthy: true, BootID: "b1", Origin: "disk",
-		Supports: []string{api.Locks, api.Shutdowns}, Stop: &api.Stop{},
+		Schema: 1, Phase: api.InService, Supports: []string{api.Locks, api.Shutdowns},
+		HostReport: api.HostReport{Healthy: true, BootID: "b1", Origin: "disk", Stop: &api.Stop{}},
 	}
 	if change != nil {
 		change(r)

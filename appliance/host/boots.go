@@ -22,5 +22,5 @@ func unplanned(h *api.Host, r *api.Report, now time.Time) []time.Time {
 
 // changes reports whether a host restarts into another release, or has just done so.
 func changes(s *api.Software) bool {
-	return s.Trial || s.Rollback != "" || s.Phase == "armed" || s.Phase == "trial"
+	return s.Trial || s.Switching()
 }

@@ -22,7 +22,10 @@ func TestUnplannedRestarts(t *testing.T) {
 		{"it returns from a trial", func(h *api.Host, _ *api.Report) { h.Software.Phase = "trial" }, 0},
 		{"it joins", func(h *api.Host, _ *api.Report) { h.Phase = api.Installed }, 0},
 	} {
-		h, r := joined(), &api.Report{Phase: api.InService, Healthy: true, BootID: "b2", Origin: "disk"}
+		h, r := joined(), &api.Report{
+			Phase:      api.InService,
+			HostReport: api.HostReport{Healthy: true, BootID: "b2", Origin: "disk"},
+		}
 		test.change(h, r)
 		if next := absorb(h, r, noon); next != nil {
 			h = next
@@ -33,7 +36,10 @@ func TestUnplannedRestarts(t *testing.T) {
 	}
 	h := joined()
 	for n, boot := range []string{"b2", "b3", "b4", "b5"} {
-		h = absorb(h, &api.Report{Phase: api.InService, BootID: boot}, noon.Add(time.Duration(n)*time.Minute))
+		h = absorb(h, &api.Report{
+			Phase:      api.InService,
+			HostReport: api.HostReport{BootID: boot},
+		}, noon.Add(time.Duration(n)*time.Minute))
 	}
 	if len(h.Boots) != 3 || !h.Boots[0].Equal(noon.Add(time.Minute)) {
 		t.Errorf("of four restarts, %v are remembered; want the last three", h.Boots)

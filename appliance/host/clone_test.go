@@ -37,7 +37,10 @@ func (w *watchtower) beats(d time.Duration, senders ...*sender) {
 	for range d / usualBeat {
 		w.pass(usualBeat)
 		for _, s := range senders {
-			r := &api.Report{Schema: 1, Phase: api.InService, Healthy: true, BootID: s.boot, Origin: "disk"}
+			r := &api.Report{
+				Schema: 1, Phase: api.InService,
+				HostReport: api.HostReport{Healthy: true, BootID: s.boot, Origin: "disk"},
+			}
 			if !s.accepted {
 				r.Inventory = &api.Inventory{NICs: []api.NIC{{MAC: s.mac}}}
 			}

@@ -21,7 +21,8 @@ func TestHostIsNotFailedForAnother(t *testing.T) {
 	}{{api.Offline, "ceph", api.Degraded}, {api.Offline, "units", api.Failed}, {api.Available, "ceph", api.Failed}} {
 		if _, err := s.Update(t.Context(), func(tx *store.Tx) error {
 			store.Hosts().Put(tx, &api.Host{
-				ID: "a", Phase: api.InService, Personality: "controller", Availability: test.first, Components: ceph,
+				ID: "a", Phase: api.InService, Personality: "controller", Components: ceph,
+				HostStatus: api.HostStatus{Availability: test.first},
 			})
 			store.Hosts().Put(tx, &api.Host{ID: "b", Phase: api.InService, Personality: "worker", Components: ceph})
 			return nil
@@ -29,7 +30,8 @@ func TestHostIsNotFailedForAnother(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := m.Report(t.Context(), "b", &api.Report{
-			Schema: 1, Phase: api.InService, Findings: []api.Finding{{Kind: api.GateFinding, Name: test.gate}},
+			Schema: 1, Phase: api.InService,
+			HostReport: api.HostReport{Findings: []api.Finding{{Kind: api.GateFinding, Name: test.gate}}},
 		}); err != nil {
 			t.Fatal(err)
 		}

@@ -106,7 +106,7 @@ func details(h *api.Host) (out []detail) {
 			"release-refused")
 	}
 	if h.Software.Error != "" {
-		add(api.ReleaseFinding, h.Software.Phase, h.Software.Error, "roost update status")
+		add(api.ReleaseFinding, string(h.Software.Phase), h.Software.Error, "roost update status")
 	}
 	if len(h.Rivals) > 0 {
 		add(api.HostFinding, h.Name, "other machines claim its UUID or MAC address: "+strings.Join(h.Rivals, ", "),

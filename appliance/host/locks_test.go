@@ -52,7 +52,7 @@ func TestLockOutlivesRestarts(t *testing.T) {
 			<-done
 			return before, after
 		}
-		order := &api.Orders{Lock: &api.Lock{ID: "7"}}
+		order := &api.Orders{HostOrders: api.HostOrders{Lock: &api.Lock{ID: "7"}}}
 		if before, after := during(order); before.Locked != "" || after.Locked != "7" ||
 			!reflect.DeepEqual(after.Left, []string{"a", "b"}) {
 			t.Errorf("first boot: %+v, then %+v", before, after)

@@ -50,7 +50,10 @@ func (w *watchtower) pass(d time.Duration) { w.wall, w.now = w.wall.Add(d), w.no
 
 func (w *watchtower) report(id string) {
 	w.t.Helper()
-	r := &api.Report{Schema: 1, Phase: api.InService, Healthy: true, BootID: "b1", Origin: "disk"}
+	r := &api.Report{
+		Schema: 1, Phase: api.InService,
+		HostReport: api.HostReport{Healthy: true, BootID: "b1", Origin: "disk"},
+	}
 	if _, err := w.Report(w.t.Context(), id, r); err != nil {
 		w.t.Fatal(err)
 	}
@@ -124,12 +127,8 @@ func TestClockJumps(t *testing.T) {
 func TestIdleSiteWritesLittle(t *testing.T) {
 	w := newWatchtower(t, 1)
 	r := &api.Report{
-		Schema:  1,
-		Phase:   api.InService,
-		Healthy: true,
-		BootID:  "b1",
-		Origin:  "disk",
-		Vitals:  &api.Vitals{Used: 1},
+		Schema: 1, Phase: api.InService,
+		HostReport: api.HostReport{Healthy: true, BootID: "b1", Origin: "disk", Vitals: &api.Vitals{Used: 1}},
 	}
 	for i := range 3 {
 		log := make([]string, 200)

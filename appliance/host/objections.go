@@ -64,7 +64,7 @@ func updating(h *api.Host) []api.Objection {
 	if !h.Software.Updating() {
 		return nil
 	}
-	return []api.Objection{{Reason: "its update is under way (" + h.Software.Phase + ")"}}
+	return []api.Objection{{Reason: "its update is under way (" + string(h.Software.Phase) + ")"}}
 }
 
 // controls objects if the site would have no quorum without the host. Learners have no vote.

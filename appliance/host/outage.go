@@ -52,6 +52,5 @@ func (o *outage) reason(now time.Time, age time.Duration) string {
 
 // isExpected reports whether a host is silent because somebody asked for it, or because it is changing its release.
 func isExpected(h *api.Host) bool {
-	s := h.Software
-	return h.Phase != api.InService || h.Restart != nil || s.Phase == "armed" || s.Phase == "trial" || s.Rollback != ""
+	return h.Phase != api.InService || h.Restart != nil || h.Software.Switching()
 }

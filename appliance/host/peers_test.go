@@ -48,8 +48,9 @@ func TestPeers(t *testing.T) {
 		t.Helper()
 		for id, want := range wants {
 			orders, err := w.Report(t.Context(), id, &api.Report{
-				Schema: 1, Phase: api.InService, Healthy: true, BootID: "b1", Origin: "disk",
-				Config: w.host(id).Config,
+				Schema: 1, Phase: api.InService,
+				HostReport:   api.HostReport{Healthy: true, BootID: "b1", Origin: "disk"},
+				ConfigStatus: api.ConfigStatus{Config: w.host(id).Config},
 			})
 			if err != nil {
 				t.Fatal(err)

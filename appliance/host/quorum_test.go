@@ -19,7 +19,9 @@ func TestRequestsKeepQuorum(t *testing.T) {
 		for id, personality := range map[string]api.Personality{"a": "controller", "b": "controller", "w": "witness"} {
 			store.Hosts().Put(tx, &api.Host{
 				Schema: 1, ID: id, Name: id, Personality: personality, Phase: api.InService,
-				Availability: api.Available, Stop: &api.Stop{}, Supports: []string{api.Shutdowns},
+				HostStatus: api.HostStatus{
+					Availability: api.Available, Stop: &api.Stop{}, Supports: []string{api.Shutdowns},
+				},
 			})
 			vote := &api.Vote{Schema: 1, Host: id, State: api.Voter, Witness: id == "w"}
 			if id == "b" {

@@ -43,7 +43,10 @@ func TestRestartRequest(t *testing.T) {
 	if h, err = ask("able", false); err != nil || h.Restart.ID != id || !h.Restart.Now {
 		t.Errorf("asked a third time: %+v, %v", h.Restart, err)
 	}
-	report := &api.Report{Schema: 1, Phase: api.InService, Healthy: true, BootID: "b1", Stop: &api.Stop{}}
+	report := &api.Report{
+		Schema: 1, Phase: api.InService,
+		HostReport: api.HostReport{Healthy: true, BootID: "b1", Stop: &api.Stop{}},
+	}
 	orders, err := m.Report(t.Context(), "a", report)
 	if err != nil || orders.Restart == nil || orders.Restart.ID != id {
 		t.Fatalf("the host hears %+v, %v", orders, err)

@@ -47,7 +47,7 @@ func TestRestartOnRequestHappensOnce(t *testing.T) {
 			done := make(chan struct{})
 			go func() { defer close(done); _ = r.Run(ctx) }()
 			for range 3 { // the site repeats itself until it hears
-				if err := r.Apply(ctx, &api.Orders{Restart: order}); err != nil {
+				if err := r.Apply(ctx, &api.Orders{HostOrders: api.HostOrders{Restart: order}}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -89,14 +89,18 @@ func TestRestartWaitsForALimitedTime(t *testing.T) {
 				}
 				var took time.Duration
 				r := restartsOf(t, memoryFiles{}, "b1", wait, func() { took = time.Since(start) })
-				if err := r.Apply(t.Context(), &api.Orders{Restart: &api.Restart{ID: "7"}}); err != nil {
+				if err := r.Apply(t.Context(), &api.Orders{
+					HostOrders: api.HostOrders{Restart: &api.Restart{ID: "7"}},
+				}); err != nil {
 					t.Fatal(err)
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 				defer cancel()
 				if test.force > 0 {
 					time.AfterFunc(test.force, func() {
-						_ = r.Apply(ctx, &api.Orders{Restart: &api.Restart{ID: "7", Now: true}})
+						_ = r.Apply(ctx, &api.Orders{
+							HostOrders: api.HostOrders{Restart: &api.Restart{ID: "7", Now: true}},
+						})
 					})
 				}
 				done := make(chan struct{})

@@ -9,7 +9,6 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
-	"roost/appliance/store"
 )
 
 // absorb returns the host updated by its report, or nil if nothing changed.
@@ -19,16 +18,16 @@ func absorb(h *api.Host, r *api.Report, now time.Time) *api.Host {
 		next.Phase = r.Phase
 	}
 	next.Boots = unplanned(h, r, now)
-	next.BootID, next.Origin, next.Config = r.BootID, r.Origin, r.Config
+	next.BootID, next.Origin, next.PublicKey = r.BootID, r.Origin, r.PublicKey
 	if r.SecureBoot != "" {
 		next.SecureBoot = r.SecureBoot
 	}
-	next.PublicKey, next.ConfigError = r.PublicKey, r.ConfigError
+	next.ConfigStatus = r.ConfigStatus
 	if r.Addresses != nil {
 		next.Addresses = r.Addresses
 	}
 	next.Software, next.Components, next.Findings = r.Software, r.Components, r.Findings
-	store.TargetOf(h).Left(&r.Software).Put(&next.Software) // only the site sets the target
+	next.Software.Target = h.Software.Remaining(&r.Software) // only the site sets the target
 	restarted(&next, r)
 	states(&next, r, h.Phase != api.InService)
 	locked(&next, r)
@@ -109,7 +108,7 @@ func review(h *api.Host, quiet, limit time.Duration, now time.Time) *api.Host {
 		next.Reason = "shut down by " + person(h.Restart.By)
 	case h.Phase == api.Installed:
 		next.Reason = cmp.Or(h.Reason, "rebooting from disk") // the installer's reason says what to do if that fails
-	case h.Software.Phase == "armed" || h.Software.Phase == "trial" || h.Software.Rollback != "":
+	case h.Software.Switching():
 		next.Reason = "rebooting into another release"
 	case h.Restart != nil:
 		next.Reason = "rebooting on request"
@@ -120,19 +119,13 @@ func review(h *api.Host, quiet, limit time.Duration, now time.Time) *api.Host {
 // orders derives the answer to a host's report.
 func orders(h *api.Host, config *spec.Config, r *api.Report, beat time.Duration) *api.Orders {
 	out := &api.Orders{
-		Schema:   1,
-		Host:     h.ID,
-		Wanted:   h.Software.Wanted,
-		Force:    h.Software.Force,
-		Attempt:  h.Software.Attempt,
-		Rollback: h.Software.Rollback,
-		Restart:  h.Restart,
-		Lock:     h.Lock,
-		Cleared:  slices.Clone(h.Software.Cleared),
-		Beat:     int(beat / time.Millisecond),
-
-		ChangeRecipe: h.Software.ChangeRecipe,
+		Schema:     1,
+		Host:       h.ID,
+		Beat:       int(beat / time.Millisecond),
+		HostOrders: api.HostOrders{Restart: h.Restart, Lock: h.Lock},
+		Target:     h.Software.Target,
 	}
+	out.Cleared = slices.Clone(out.Cleared)
 	if isOff(h) { // an earlier release would take it for a restart
 		out.Restart, out.Shutdown = nil, h.Restart
 	}

@@ -12,15 +12,21 @@ import (
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 func joined() *api.Host {
-	return &api.Host{ID: "h", Phase: api.InService, Administrative: api.Unlocked, Operational: api.Enabled,
-		Availability: api.Available,
-		BootID:       "b1", Origin: "disk", LastSeen: noon}
+	return &api.Host{
+		ID: "h", Phase: api.InService,
+		HostStatus: api.HostStatus{
+			Administrative: api.Unlocked, Operational: api.Enabled, Availability: api.Available, BootID: "b1",
+			Origin: "disk", LastSeen: noon,
+		},
+	}
 }
 
 func TestJoin(t *testing.T) {
 	h := &api.Host{
-		ID: "h", Phase: api.Approved, Administrative: api.Locked, Operational: api.Disabled, Availability: api.Online,
-		LastSeen: noon,
+		ID: "h", Phase: api.Approved,
+		HostStatus: api.HostStatus{
+			Administrative: api.Locked, Operational: api.Disabled, Availability: api.Online, LastSeen: noon,
+		},
 	}
 	for _, step := range []struct {
 		report       api.Report
@@ -30,16 +36,28 @@ func TestJoin(t *testing.T) {
 		availability api.State
 	}{
 		{
-			api.Report{Phase: api.Installing, Reason: "writes slot a"}, api.Installing, api.Locked, api.Disabled,
+			api.Report{
+				Phase:      api.Installing,
+				HostReport: api.HostReport{Reason: "writes slot a"},
+			}, api.Installing, api.Locked, api.Disabled,
 			api.Online,
 		},
 		{api.Report{Phase: api.Installed}, api.Installed, api.Locked, api.Disabled, api.Online},
 		// a late report does not lead back
 		{api.Report{Phase: api.Installing}, api.Installed, api.Locked, api.Disabled, api.Online},
-		{api.Report{Phase: api.InService, Reason: "gate x"}, api.InService, api.Unlocked, api.Disabled, api.Failed},
-		{api.Report{Phase: api.InService, Healthy: true}, api.InService, api.Unlocked, api.Enabled, api.Available},
+		{api.Report{
+			Phase:      api.InService,
+			HostReport: api.HostReport{Reason: "gate x"},
+		}, api.InService, api.Unlocked, api.Disabled, api.Failed},
+		{api.Report{
+			Phase:      api.InService,
+			HostReport: api.HostReport{Healthy: true},
+		}, api.InService, api.Unlocked, api.Enabled, api.Available},
 		{
-			api.Report{Phase: api.InService, Serves: true, Reason: "disk"}, api.InService, api.Unlocked, api.Enabled,
+			api.Report{
+				Phase:      api.InService,
+				HostReport: api.HostReport{Serves: true, Reason: "disk"},
+			}, api.InService, api.Unlocked, api.Enabled,
 			api.Degraded,
 		},
 		{api.Report{Phase: api.Installing}, api.InService, api.Unlocked, api.Disabled, api.Failed},
@@ -55,7 +73,7 @@ func TestJoin(t *testing.T) {
 	locked := joined()
 	locked.Administrative = api.Locked
 	if next := absorb(
-		locked, &api.Report{Phase: api.InService, Healthy: true, BootID: "b2"}, noon,
+		locked, &api.Report{Phase: api.InService, HostReport: api.HostReport{Healthy: true, BootID: "b2"}}, noon,
 	); next.Administrative != api.Locked {
 		t.Error("a report unlocked a host that an operator locked")
 	}
@@ -63,7 +81,7 @@ func TestJoin(t *testing.T) {
 
 func TestAbsorbWritesOnlyNews(t *testing.T) {
 	h := joined()
-	r := &api.Report{Phase: api.InService, Healthy: true, BootID: "b1", Origin: "disk"}
+	r := &api.Report{Phase: api.InService, HostReport: api.HostReport{Healthy: true, BootID: "b1", Origin: "disk"}}
 	if absorb(h, r, noon.Add(5*time.Second)) != nil {
 		t.Error("an unchanged report within the half minute is written")
 	}
@@ -85,12 +103,19 @@ func TestWishesOutliveReports(t *testing.T) {
 	bad := images.Digest("sha256:bad")
 	h := joined()
 	h.Software = api.Software{
-		Wanted: &api.Release{Digest: "sha256:new"}, Force: true, Attempt: "7", Rollback: "9",
-		Cleared: []images.Digest{bad},
+		Target: api.Target{
+			Wanted: &api.Release{Digest: "sha256:new"}, Force: true, Attempt: "7", Rollback: "9",
+			Cleared: []images.Digest{bad},
+		},
 	}
-	r := &api.Report{Phase: api.InService, Healthy: true, Software: api.Software{
-		Wanted: &api.Release{Digest: "sha256:evil"}, Attempt: "8", Attempted: "6", Rollback: "8",
-		Failures: []api.Failure{{Release: bad}}}}
+	r := &api.Report{
+		Phase: api.InService,
+		Software: api.Software{
+			Attempted: "6", Failures: []api.Failure{{Release: bad}},
+			Target: api.Target{Wanted: &api.Release{Digest: "sha256:evil"}, Attempt: "8", Rollback: "8"},
+		},
+		HostReport: api.HostReport{Healthy: true},
+	}
 	next := absorb(h, r, noon)
 	s := next.Software
 	if s.Wanted.Digest != "sha256:new" || !s.Force || s.Attempt != "7" || s.Rollback != "9" || len(s.Cleared) != 1 ||
@@ -137,10 +162,14 @@ func TestReview(t *testing.T) {
 
 func TestOrdersBringConfig(t *testing.T) {
 	config := &spec.Config{Revision: 5, Hostname: "w1"}
-	if o := orders(joined(), config, &api.Report{Config: 4}, time.Second); o.Config != config {
+	if o := orders(joined(), config, &api.Report{
+		ConfigStatus: api.ConfigStatus{Config: 4},
+	}, time.Second); o.Config != config {
 		t.Error("a newer configuration is not sent")
 	}
-	if o := orders(joined(), config, &api.Report{Config: 5}, time.Second); o.Config != nil {
+	if o := orders(joined(), config, &api.Report{
+		ConfigStatus: api.ConfigStatus{Config: 5},
+	}, time.Second); o.Config != nil {
 		t.Error("a known configuration is sent again")
 	}
 }
@@ -154,8 +183,10 @@ func TestStarting(t *testing.T) {
 		h := absorb(joined(), &api.Report{
 			Phase:      api.InService,
 			Components: []api.Component{{Name: "kubernetes", State: api.Starting}, {Name: "ceph", State: test.state}},
-			Findings: []api.Finding{
-				{Kind: api.GateFinding, Name: "kubernetes"}, {Kind: api.GateFinding, Name: test.gate},
+			HostReport: api.HostReport{
+				Findings: []api.Finding{
+					{Kind: api.GateFinding, Name: "kubernetes"}, {Kind: api.GateFinding, Name: test.gate},
+				},
 			},
 		}, noon)
 		if h.Availability != test.want || h.Operational != api.Disabled {
@@ -168,8 +199,11 @@ func TestControllerOnTrialIsStarting(t *testing.T) {
 	const waits = "the control plane runs for 25s; on trial it has to for 30s"
 	for problem, want := range map[string]api.State{waits: api.Starting, "connection refused": api.Failed} {
 		h := absorb(joined(), &api.Report{
-			Phase: api.InService, Reason: "health gate controller failed: " + problem,
-			Findings: []api.Finding{{Kind: api.GateFinding, Name: "controller", Problem: problem}},
+			Phase: api.InService,
+			HostReport: api.HostReport{
+				Reason:   "health gate controller failed: " + problem,
+				Findings: []api.Finding{{Kind: api.GateFinding, Name: "controller", Problem: problem}},
+			},
 		}, noon)
 		if h.Availability != want || h.Operational != api.Disabled || (h.Reason == waits) != (want == api.Starting) {
 			t.Errorf("%s: it is %s and %s: %s", problem, h.Availability, h.Operational, h.Reason)

@@ -131,9 +131,15 @@ func site(t *testing.T, limits Limits) *Manager {
 	t.Cleanup(func() { s.Close() })
 	_, err = s.Update(t.Context(), func(tx *store.Tx) error {
 		store.Hosts().Put(tx,
-			&api.Host{Schema: 1, ID: "h1", Name: "worker-0", Phase: api.InService, Availability: api.Available})
+			&api.Host{
+				Schema: 1, ID: "h1", Name: "worker-0", Phase: api.InService,
+				HostStatus: api.HostStatus{Availability: api.Available},
+			})
 		store.Hosts().Put(tx,
-			&api.Host{Schema: 1, ID: "h2", Name: "worker-1", Phase: api.InService, Availability: api.Offline})
+			&api.Host{
+				Schema: 1, ID: "h2", Name: "worker-1", Phase: api.InService,
+				HostStatus: api.HostStatus{Availability: api.Offline},
+			})
 		return nil
 	})
 	if err != nil {

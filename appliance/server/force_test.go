@@ -16,8 +16,9 @@ func TestForce(t *testing.T) {
 		states := map[string]api.State{"a": api.Available, "b": api.Offline, "w": api.Available}
 		for id, availability := range states {
 			store.Hosts().Put(tx, &api.Host{
-				Schema: 1, ID: id, Name: id, Phase: api.InService, Availability: availability, Stop: &api.Stop{},
-				Software: api.Software{Fallback: &api.Release{Name: "edge", Version: "1"}},
+				Schema: 1, ID: id, Name: id, Phase: api.InService,
+				Software:   api.Software{Fallback: &api.Release{Name: "edge", Version: "1"}},
+				HostStatus: api.HostStatus{Availability: availability, Stop: &api.Stop{}},
 			})
 			store.Votes().PutAs(tx, id, &api.Vote{Schema: 1, Host: id, State: api.Voter})
 		}

@@ -13,7 +13,10 @@ import (
 func TestHealthAndReasonDeriveFromAlarms(t *testing.T) {
 	o := newOffice(t)
 	o.update(func(tx *store.Tx) {
-		store.Hosts().Put(tx, &api.Host{ID: "a", Name: "worker-0", Phase: api.InService, Availability: api.Available})
+		store.Hosts().Put(tx, &api.Host{
+			ID: "a", Name: "worker-0", Phase: api.InService,
+			HostStatus: api.HostStatus{Availability: api.Available},
+		})
 		tx.Settle("host/a/disks", "host/a", []api.Condition{
 			{Kind: "disk-failing", Entity: "host/a/disk/S6X", Severity: api.Major, Text: "worker-0: SMART failed"},
 		})

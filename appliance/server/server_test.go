@@ -84,7 +84,8 @@ func newOffice(t *testing.T) *office {
 		}
 		o.callers[id] = connection(t, cert)
 		hosts[id] = &api.Host{
-			Schema: 1, ID: id, Name: id, Phase: api.InService, Fingerprint: trust.Fingerprint(key.Public()),
+			Schema: 1, ID: id, Name: id, Phase: api.InService,
+			HostAdmission: api.HostAdmission{Fingerprint: trust.Fingerprint(key.Public())},
 		}
 	}
 	hosts["replaced"].Fingerprint = "sha256:other"
@@ -193,7 +194,7 @@ func TestFormerHostsHaveNoAccess(t *testing.T) {
 	if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
 		store.Hosts().Put(tx, &api.Host{
 			Schema: 1, ID: "removed", Name: "w", Phase: api.Discovered, Personality: "worker",
-			Fingerprint: trust.Fingerprint(chain[0].PublicKey),
+			HostAdmission: api.HostAdmission{Fingerprint: trust.Fingerprint(chain[0].PublicKey)},
 		})
 		return nil
 	}); err != nil {

@@ -20,10 +20,9 @@ import (
 )
 
 const (
-	agentFile    = "agent.json"
-	maxFailures  = 16
-	maxLogLines  = 200
-	phaseRefused = "refused"
+	agentFile   = "agent.json"
+	maxFailures = 16
+	maxLogLines = 200
 )
 
 // Engine is the update engine of this host; *updater.Updater implements it.
@@ -195,15 +194,10 @@ func (a *Agent) facts() (api.Software, error) {
 		return api.Software{}, err
 	}
 	out := api.Software{
-		Slot:      a.Slot,
-		Trial:     state.Phase == updater.Trial || state.Phase == updater.Healthy,
-		Attempted: a.journal.Attempted,
-		Rollback:  a.journal.Rollback,
-		Phase:     string(state.Phase),
-		Progress:  progress(state.Phase),
-		Written:   state.Written >> 20 << 20,
-		Error:     state.Reason,
-		Failures:  a.failures(&state),
+		Slot: a.Slot, Trial: state.Phase == updater.Trial || state.Phase == updater.Healthy,
+		Attempted: a.journal.Attempted, Phase: api.UpdatePhase(state.Phase), Progress: progress(state.Phase),
+		Written: state.Written >> 20 << 20, Error: state.Reason, Failures: a.failures(&state),
+		Target: api.Target{Rollback: a.journal.Rollback},
 	}
 	out.Running, out.Fallback = a.installed(&state, records)
 	if a.Kept != nil {
@@ -214,7 +208,7 @@ func (a *Agent) facts() (api.Software, error) {
 		}
 	}
 	if a.journal.Refused != "" && !state.Phase.Busy() {
-		out.Phase, out.Error = phaseRefused, a.journal.Refused
+		out.Phase, out.Error = api.UpdateRefused, a.journal.Refused
 	}
 	if a.trouble != "" {
 		out.Error = a.trouble

@@ -97,7 +97,7 @@ func facts(t *testing.T, a *Agent) api.Software {
 }
 
 func want(attempt string) *api.Orders {
-	return &api.Orders{Wanted: &api.Release{Name: "edge", Digest: "sha256:two"}, Attempt: attempt}
+	return &api.Orders{Target: api.Target{Wanted: &api.Release{Name: "edge", Digest: "sha256:two"}, Attempt: attempt}}
 }
 
 func TestEachWishOnce(t *testing.T) {
@@ -170,14 +170,14 @@ func TestTroubleIsTriedAgain(t *testing.T) {
 func TestRollbackOnce(t *testing.T) {
 	e, files := &engine{}, &memory{files: map[string][]byte{}}
 	a := newAgent(t, e, files)
-	apply(t, a, &api.Orders{Rollback: "7"})
+	apply(t, a, &api.Orders{Target: api.Target{Rollback: "7"}})
 	a = newAgent(t, e, files)
-	apply(t, a, &api.Orders{Rollback: "7"})
+	apply(t, a, &api.Orders{Target: api.Target{Rollback: "7"}})
 	if got := e.take(); got != "rollback" || facts(t, a).Rollback != "7" {
 		t.Errorf("asked %q", got)
 	}
 	e.answer = updater.ErrNoFallback
-	apply(t, a, &api.Orders{Rollback: "8"})
+	apply(t, a, &api.Orders{Target: api.Target{Rollback: "8"}})
 	if f := facts(t, a); f.Rollback != "8" || f.Error == "" {
 		t.Errorf("a refused rollback: %+v", f)
 	}
@@ -212,7 +212,7 @@ func TestEvidenceIsKept(t *testing.T) {
 		t.Fatalf("both failures: %+v", f.Failures)
 	}
 	e.state.Refused = e.state.Refused[1:]
-	apply(t, a, &api.Orders{Cleared: []images.Digest{"sha256:a"}})
+	apply(t, a, &api.Orders{Target: api.Target{Cleared: []images.Digest{"sha256:a"}}})
 	if got := e.take(); got != "clear sha256:a" {
 		t.Errorf("asked %q", got)
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"roost/appliance/api"
-	"roost/updater"
 )
 
 // Controllers says how the controllers of a site are. The zero value is a site that has one.
@@ -66,9 +65,7 @@ func (c Controllers) restless(h *api.Host, hosts map[string]*api.Host) string {
 		if !other.Personality.RunsControlPlane() {
 			role = "witness "
 		}
-		phase := other.Software.Phase
-		busy := other.Software.Trial || phase != phaseRefused && updater.Phase(phase).Busy()
-		busy = busy || other.Software.Rollback != ""
+		busy := other.Software.Updating() || other.Software.Rollback != ""
 		matters := other != h && (role == "controller " || c.votes(other.ID)) && other.Availability != api.Offline
 		switch name := role + other.Name; {
 		case !matters || name < who:

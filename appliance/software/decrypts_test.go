@@ -37,8 +37,9 @@ func TestControllerStaysReadable(t *testing.T) {
 				}
 			}
 			store.Hosts().Put(tx, &api.Host{
-				ID: "c", Name: "c", Phase: api.InService, Personality: "controller", PublicKey: []byte("key"),
-				Software: api.Software{Running: &now, Fallback: &before}, Supports: supports,
+				ID: "c", Name: "c", Phase: api.InService, Personality: "controller",
+				Software:   api.Software{Running: &now, Fallback: &before},
+				HostStatus: api.HostStatus{PublicKey: []byte("key"), Supports: supports},
 			})
 			return nil
 		}); err != nil {

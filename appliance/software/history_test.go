@@ -147,8 +147,11 @@ func TestEvidenceInUpdateIsShort(t *testing.T) {
 		id := fmt.Sprint(i)
 		u.Hosts = append(u.Hosts, api.HostUpdate{Host: id, State: running})
 		hosts[id] = &api.Host{
-			ID:       id,
-			Software: api.Software{Attempt: "1", Attempted: "1", Failures: []api.Failure{{Release: "new", Log: log}}},
+			ID: id,
+			Software: api.Software{
+				Attempted: "1", Failures: []api.Failure{{Release: "new", Log: log}},
+				Target: api.Target{Attempt: "1"},
+			},
 		}
 	}
 	next, _, _ := step(u, surroundings{hosts: hosts}, func(*api.HostUpdate) (bool, time.Duration) { return false, 0 })

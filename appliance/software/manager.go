@@ -165,8 +165,8 @@ func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target) {
 }
 
 // withdrawn returns the target of a host that keeps its current release.
-func withdrawn(h *api.Host) store.Target {
-	t := store.TargetOf(h)
+func withdrawn(h *api.Host) api.Target {
+	t := h.Software.Target
 	t.Wanted, t.Force, t.ChangeRecipe, t.Attempt = nil, false, false, ""
 	return t
 }

@@ -65,7 +65,7 @@ func TestPrune(t *testing.T) {
 			ID: "h1",
 			Software: api.Software{
 				Running: &api.Release{Digest: "v1"}, Fallback: &api.Release{Digest: "v4"},
-				Wanted: &api.Release{Digest: "v5"},
+				Target: api.Target{Wanted: &api.Release{Digest: "v5"}},
 			},
 		})
 		store.Updates().Put(tx, &api.Update{ID: "1", State: api.Paused, Release: api.Release{Digest: "v6"}})

@@ -43,7 +43,7 @@ func TestRollbackKeepsQuorum(t *testing.T) {
 func TestUpdateWaitsForRequestedRestart(t *testing.T) {
 	hosts := map[string]*api.Host{
 		"a": {ID: "a", Name: "a", Personality: "controller"},
-		"w": {ID: "w", Name: "w", Personality: "worker", Restart: &api.Restart{}},
+		"w": {ID: "w", Name: "w", Personality: "worker", HostStatus: api.HostStatus{Restart: &api.Restart{}}},
 	}
 	c := Controllers{Votes: map[string]bool{"a": true, "b": true, "w": true}}
 	if why := c.restless(hosts["a"], hosts); !strings.Contains(why, "witness w, which is about to restart") {

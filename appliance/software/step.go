@@ -103,23 +103,23 @@ func observe(
 	})
 	late, limit := overdue(hu)
 	switch {
-	case answered && refused >= 0 && !moving(h.Software.Phase):
+	case answered && refused >= 0 && !h.Software.Phase.RollingBack():
 		failure := h.Software.Failures[refused]
 		failure.Log = ending(failure.Log, mostLog)
 		hu.Failure = &failure
 		fault = fmt.Sprintf("%[2]s failed on host %[1]s: %[3]s%[4]s",
 			h.Name, u.Release.Version, failure.Reason, stillRuns(h))
 	case runs(h, u) && !h.Software.Trial && (h.Availability == api.Available || hu.Ailing && unwell(h)):
-		hu.State, hu.Finished, hu.Phase, hu.Progress = done, now, "committed", 100
+		hu.State, hu.Finished, hu.Phase, hu.Progress = done, now, api.UpdateCommitted, 100
 		return []target{{hu.Host, false}}, ""
-	case answered && (h.Software.Phase == "refused" || h.Software.Phase == "failed"):
+	case answered && (h.Software.Phase == api.UpdateRefused || h.Software.Phase == api.UpdateFailed):
 		hu.Failure = &api.Failure{
 			Release: u.Release.Digest, Version: u.Release.Version, Reason: h.Software.Error, Time: now,
 		}
 		fault = fmt.Sprintf("host %s cannot install %s: %s%s",
 			h.Name, u.Release.Version, h.Software.Error, stillRuns(h))
 	case late:
-		why := fmt.Sprintf("no progress for %s, last phase %s", limit, orNone(hu.Phase))
+		why := fmt.Sprintf("no progress for %s, last phase %s", limit, orNone(string(hu.Phase)))
 		if !answered && h.Software.Error != "" {
 			why = fmt.Sprintf("not started after %s: %s", limit, h.Software.Error)
 		}
@@ -128,7 +128,7 @@ func observe(
 	default:
 		if !answered {
 			hu.Note = h.Software.Error
-		} else if h.Software.Phase == "armed" {
+		} else if h.Software.Phase == api.UpdateArmed {
 			hu.Note = h.Reason // why it has not restarted yet
 		}
 		return nil, ""
@@ -193,7 +193,8 @@ func startHealthy(
 			hu.State, hu.Finished = skipped, site.now
 			continue
 		case runs(h, u) && !h.Software.Trial:
-			hu.State, hu.Started, hu.Finished, hu.Phase, hu.Progress = done, site.now, site.now, "committed", 100
+			hu.State, hu.Started, hu.Finished = done, site.now, site.now
+			hu.Phase, hu.Progress = api.UpdateCommitted, 100
 			continue
 		}
 		if count(u, running) >= room(u, h, hosts) || h.Personality.RunsControlPlane() && others(u, hosts) {
@@ -292,9 +293,6 @@ func others(u *api.Update, hosts map[string]*api.Host) bool {
 		return h != nil && !h.Personality.RunsControlPlane() && (hu.State == waiting || hu.State == running)
 	})
 }
-
-// moving reports whether the host is still rolling back, so that its evidence is incomplete.
-func moving(phase string) bool { return phase == "rolling-back" || phase == "returned" }
 
 func runs(h *api.Host, u *api.Update) bool {
 	return h.Software.Running != nil && h.Software.Running.Digest == u.Release.Digest

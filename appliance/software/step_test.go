@@ -42,7 +42,10 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	switch d.Cmd {
 	case "host": // host NAME personality=worker ceph
 		name := d.CmdArgs[0].Key
-		h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "worker", Availability: api.Available}
+		h := &api.Host{
+			ID: name, Name: name, Phase: api.InService, Personality: "worker",
+			HostStatus: api.HostStatus{Availability: api.Available},
+		}
 		h.Software.Running = &api.Release{Digest: "sha256:old", Version: "1"}
 		if d.HasArg("personality") {
 			d.ScanArgs(t, "personality", (*string)(&h.Personality))
@@ -154,7 +157,7 @@ func (s *script) fact(t *testing.T, d *datadriven.TestData) {
 				h.Software.Running = &api.Release{Digest: wantedDigest, Version: "2"}
 			}
 		case "phase":
-			h.Software.Phase = value
+			h.Software.Phase = api.UpdatePhase(value)
 		case "written":
 			h.Software.Attempted = h.Software.Attempt
 			d.ScanArgs(t, "written", &h.Software.Written)
@@ -171,7 +174,7 @@ func (s *script) fact(t *testing.T, d *datadriven.TestData) {
 		case "trial":
 			h.Software.Trial = value != "no"
 		case "rolledback":
-			withdrawn(h).Put(&h.Software)
+			h.Software.Target = withdrawn(h)
 		case "gone":
 			delete(s.hosts, name)
 		default:
@@ -206,7 +209,7 @@ func (s *script) step() string {
 			}
 			fmt.Fprintf(&out, "%s %s\n", verb, w.host)
 			if h := s.hosts[w.host]; h != nil {
-				withdrawn(h).Put(&h.Software)
+				h.Software.Target = withdrawn(h)
 				if w.update {
 					s.serial++
 					h.Software.Wanted, h.Software.Attempt = &next.Release, fmt.Sprint(s.serial)

@@ -12,7 +12,7 @@ import (
 
 // Rollback asks a host to roll back to the release in its other slot. Unless forced, it refuses to break the quorum.
 func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, force bool) (*api.Host, error) {
-	return m.retarget(ctx, by, ref, "roll back host", func(tx *store.Tx, h *api.Host) (t store.Target, err error) {
+	return m.retarget(ctx, by, ref, "roll back host", func(tx *store.Tx, h *api.Host) (t api.Target, err error) {
 		switch u := store.Updates().Last(tx); {
 		case h.Phase != api.InService:
 			return t, api.Conflict.Errorf("cannot roll back host %s: it is %s", h.Name, h.Phase)
@@ -31,14 +31,14 @@ func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, forc
 		if err := h.CheckQuorum("roll back", store.Hosts().Scan(tx), store.Votes().Scan(tx)); err != nil && !force {
 			return t, err
 		}
-		return store.Target{Rollback: tx.NextID(), Cleared: h.Software.Cleared}, nil
+		return api.Target{Rollback: tx.NextID(), Cleared: h.Software.Cleared}, nil
 	})
 }
 
 // Clear allows a host to retry a failed release, or all of them if release is empty.
 func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string, release images.Digest) (*api.Host, error) {
-	return m.retarget(ctx, by, ref, "clear failures of host", func(_ *store.Tx, h *api.Host) (store.Target, error) {
-		t, found := store.TargetOf(h), false
+	return m.retarget(ctx, by, ref, "clear failures of host", func(_ *store.Tx, h *api.Host) (api.Target, error) {
+		t, found := h.Software.Target, false
 		for _, failure := range h.Software.Failures {
 			if release == "" || failure.Release == release {
 				t.Cleared = append(slices.Clip(t.Cleared), failure.Release)
@@ -53,7 +53,7 @@ func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string, release
 }
 
 func (m *Manager) retarget(
-	ctx context.Context, by store.Actor, ref, action string, target func(*store.Tx, *api.Host) (store.Target, error),
+	ctx context.Context, by store.Actor, ref, action string, target func(*store.Tx, *api.Host) (api.Target, error),
 ) (h *api.Host, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		if h, err = store.FindHost(tx, ref); err != nil {

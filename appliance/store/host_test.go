@@ -14,10 +14,16 @@ func TestFindHostByHardware(t *testing.T) {
 	defer s.Close()
 	_, err = s.Update(t.Context(), func(tx *Tx) error {
 		Hosts().Put(tx, &api.Host{
-			ID: "aaaaaaaa", Name: "a", Serial: "SN1", MACs: []string{"52:54:00:00:00:0a", "52:54:00:00:00:ff"},
-			Addresses: []string{"10.77.0.130/24"},
+			ID: "aaaaaaaa", Name: "a",
+			HostHardware: api.HostHardware{
+				Serial: "SN1", MACs: []string{"52:54:00:00:00:0a", "52:54:00:00:00:ff"},
+			},
+			HostStatus: api.HostStatus{Addresses: []string{"10.77.0.130/24"}},
 		})
-		Hosts().Put(tx, &api.Host{ID: "bbbbbbbb", Name: "b", Serial: "aaaaaa", MACs: []string{"52:54:00:00:00:ff"}})
+		Hosts().Put(tx, &api.Host{
+			ID: "bbbbbbbb", Name: "b",
+			HostHardware: api.HostHardware{Serial: "aaaaaa", MACs: []string{"52:54:00:00:00:ff"}},
+		})
 		return nil
 	})
 	if err != nil {

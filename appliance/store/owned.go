@@ -10,52 +10,13 @@ import (
 // because the release before this one reads and writes them whole. So each manager has a function here that writes its
 // own fields and leaves the others as they are stored. test/rooms_test.go says which package calls which.
 
-// Target is what the site wants a host to run.
-type Target struct {
-	Wanted   *api.Release    // nil: stay with what runs
-	Force    bool            // the wanted release may be older
-	Attempt  string          // names this target; a target set again gets another name
-	Rollback string          // id of a requested rollback
-	Cleared  []images.Digest // failures that an operator cleared
-
-	ChangeRecipe bool // the wanted release may be of another recipe
-}
-
-// TargetOf returns the target in a host's record.
-func TargetOf(h *api.Host) Target {
-	s := &h.Software
-	return Target{s.Wanted, s.Force, s.Attempt, s.Rollback, s.Cleared, s.ChangeRecipe}
-}
-
-// Left returns what is left of a target after a host reported these facts: a rollback that was done is gone, and so are
-// cleared failures that the host no longer has.
-func (t Target) Left(facts *api.Software) Target {
-	if facts.Rollback != "" && facts.Rollback == t.Rollback {
-		t.Rollback = ""
-	}
-	var cleared []images.Digest
-	for _, release := range t.Cleared {
-		if facts.Refuses(release) {
-			cleared = append(cleared, release)
-		}
-	}
-	t.Cleared = cleared
-	return t
-}
-
-// Put writes the target into what a host runs.
-func (t Target) Put(s *api.Software) {
-	s.Wanted, s.Force, s.Attempt, s.Rollback, s.Cleared = t.Wanted, t.Force, t.Attempt, t.Rollback, t.Cleared
-	s.ChangeRecipe = t.ChangeRecipe
-}
-
 // SetTarget writes the target of a host, which must exist, and returns its record.
-func SetTarget(tx *Tx, host string, t Target) *api.Host {
+func SetTarget(tx *Tx, host string, t api.Target) *api.Host {
 	h := Hosts().Get(tx, host)
 	if h == nil {
 		return nil
 	}
-	t.Put(&h.Software)
+	h.Software.Target = t
 	Hosts().Put(tx, h)
 	return h
 }

@@ -37,11 +37,11 @@ func TestHostInParts(t *testing.T) {
 	defer s.Close()
 	failed, seen := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
 	h := api.Host{
-		ID:       "a",
-		LastSeen: failed,
+		ID: "a",
 		Software: api.Software{
 			Failures: []api.Failure{{Release: "sha256:bad", Reason: "gate", Time: failed, Log: []string{"panic"}}},
 		},
+		HostStatus: api.HostStatus{LastSeen: failed},
 	}
 	put(t, s, h, api.Host{ID: "b"})
 	update(t, s, func(tx *store.Tx) {
@@ -109,7 +109,7 @@ func TestEach(t *testing.T) {
 		ids = append(ids, fmt.Sprintf("h%03d", i))
 	}
 	err := s.Each(t.Context(), ids, func(tx *store.Tx, id string) error {
-		h := &api.Host{ID: id, Reason: strings.Repeat("x", 20<<10)}
+		h := &api.Host{ID: id, HostStatus: api.HostStatus{Reason: strings.Repeat("x", 20<<10)}}
 		switch id {
 		case "h000", "h100", "h299":
 			store.Hosts().Put(tx, h)
@@ -229,7 +229,11 @@ func TestSlowWatcher(t *testing.T) {
 	<-entered
 	for i := 1; i < changes; i++ {
 		// 15 MB in all, 4 of which are kept
-		put(t, s, api.Host{ID: "a", Processors: i, Reason: strings.Repeat("x", 50<<10)})
+		put(t, s, api.Host{
+			ID:           "a",
+			HostHardware: api.HostHardware{Processors: i},
+			HostStatus:   api.HostStatus{Reason: strings.Repeat("x", 50<<10)},
+		})
 	}
 	close(release)
 	if err := <-ended; err != done {

@@ -402,7 +402,10 @@ func TestFullMembersMakeRoom(t *testing.T) {
 	defer follower.Close()
 	for n := range 20 {
 		if _, err := s.Update(t.Context(), func(tx *Tx) error {
-			Hosts().Put(tx, &api.Host{Schema: 1, ID: "h", Reason: strings.Repeat(string(rune('a'+n)), 1<<20)})
+			Hosts().Put(tx, &api.Host{
+				Schema: 1, ID: "h",
+				HostStatus: api.HostStatus{Reason: strings.Repeat(string(rune('a'+n)), 1<<20)},
+			})
 			return nil
 		}); err != nil {
 			t.Fatalf("after %d MB: %v", n, err)

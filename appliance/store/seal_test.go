@@ -184,7 +184,12 @@ func TestSealGoesOn(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		host := func(tx *Tx) { Hosts().Put(tx, &api.Host{ID: id, Name: id, LastSeen: early}) }
+		host := func(tx *Tx) {
+			Hosts().Put(tx, &api.Host{
+				ID: id, Name: id,
+				HostStatus: api.HostStatus{LastSeen: early},
+			})
+		}
 		write(host)
 		write(func(tx *Tx) { See(tx, Sighting{Host: id, LastSeen: early.Add(time.Hour)}) })
 		if i%2 == 1 {

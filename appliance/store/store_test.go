@@ -254,7 +254,10 @@ func TestFullStoreMakesRoom(t *testing.T) {
 	defer s.Close()
 	for n := range 20 {
 		_, err := s.Update(t.Context(), func(tx *store.Tx) error {
-			store.Hosts().Put(tx, &api.Host{Schema: 1, ID: "h", Reason: strings.Repeat(string(rune('a'+n)), 1<<20)})
+			store.Hosts().Put(tx, &api.Host{
+				Schema: 1, ID: "h",
+				HostStatus: api.HostStatus{Reason: strings.Repeat(string(rune('a'+n)), 1<<20)},
+			})
 			return nil
 		})
 		if err != nil {

@@ -46,8 +46,14 @@ func TestRenew(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
-		store.Hosts().Put(tx, &api.Host{Schema: 1, ID: "h1", Personality: "worker", Fingerprint: key.Fingerprint()})
-		store.Hosts().Put(tx, &api.Host{Schema: 1, ID: "h2", Personality: "worker", Fingerprint: "sha256:other"})
+		store.Hosts().Put(tx, &api.Host{
+			Schema: 1, ID: "h1", Personality: "worker",
+			HostAdmission: api.HostAdmission{Fingerprint: key.Fingerprint()},
+		})
+		store.Hosts().Put(tx, &api.Host{
+			Schema: 1, ID: "h2", Personality: "worker",
+			HostAdmission: api.HostAdmission{Fingerprint: "sha256:other"},
+		})
 		return nil
 	}); err != nil {
 		t.Fatal(err)

@@ -332,7 +332,10 @@ func TestSiteFile(t *testing.T) {
 		{trust.Selector{MAC: "52:54:00:aa:00:01", Serial: "other"}, false},
 		{trust.Selector{Fingerprint: images.DigestOf([]byte("k"))}, true},
 	} {
-		h := &api.Host{MACs: []string{"52:54:00:aa:00:01"}, Serial: "s", Fingerprint: images.DigestOf([]byte("k"))}
+		h := &api.Host{
+			HostHardware:  api.HostHardware{MACs: []string{"52:54:00:aa:00:01"}, Serial: "s"},
+			HostAdmission: api.HostAdmission{Fingerprint: images.DigestOf([]byte("k"))},
+		}
 		if test.selector.Matches(h) != test.want {
 			t.Errorf("%+v: want %v", test.selector, test.want)
 		}

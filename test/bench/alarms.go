@@ -75,7 +75,10 @@ func (b *bench) storm(ctx context.Context, site *control.Config) (*store.Store, 
 		if err == nil {
 			_, err = s.Update(ctx, func(tx *store.Tx) error {
 				enrol.Found(tx,
-					&api.Host{ID: hostID(n), Name: hostID(n), Phase: api.InService, Availability: api.Available}, nil)
+					&api.Host{
+						ID: hostID(n), Name: hostID(n), Phase: api.InService,
+						HostStatus: api.HostStatus{Availability: api.Available},
+					}, nil)
 				settleHost(tx, n, perHost)
 				return nil
 			})

@@ -60,8 +60,13 @@ func TestRecords(t *testing.T) {
 	config.Kubernetes = &spec.Kubernetes{
 		Registries: []spec.Registry{{Name: "a.b", Username: "bob", Password: "hunter2"}},
 	}
-	host := api.Host{Name: "worker-0", Serial: "S3Z1NB0K123456X", Fingerprint: "sha256:ab", Software: api.Software{
-		Failures: []api.Failure{{Reason: "x", Log: []string{"nova: password=hunter2", "token=hunter2"}}}}}
+	host := api.Host{
+		Name: "worker-0",
+		Software: api.Software{
+			Failures: []api.Failure{{Reason: "x", Log: []string{"nova: password=hunter2", "token=hunter2"}}}},
+		HostHardware:  api.HostHardware{Serial: "S3Z1NB0K123456X"},
+		HostAdmission: api.HostAdmission{Fingerprint: "sha256:ab"},
+	}
 	for _, value := range []any{config, host, api.Credentials{Secrets: map[string][]byte{"a": []byte("hunter2")}}} {
 		text, err := encode(value)
 		if err != nil {

@@ -39,8 +39,10 @@ func found(t *testing.T) component.Secrets {
 
 func requester(personality api.Personality) component.Requester {
 	return component.Requester{
-		Site: testSite(), Host: &api.Host{ID: "h1", Name: "one", Personality: personality,
-			Addresses: []string{"10.77.0.2", "fe80::1"}},
+		Site: testSite(), Host: &api.Host{
+			ID: "h1", Name: "one", Personality: personality,
+			HostStatus: api.HostStatus{Addresses: []string{"10.77.0.2", "fe80::1"}},
+		},
 		Config: &spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{}},
 			Interfaces: []spec.Interface{{Addresses: []string{"192.0.2.7/24"}}}},
 	}

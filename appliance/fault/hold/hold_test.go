@@ -13,7 +13,8 @@ import (
 
 func host(id string, components ...string) *api.Host {
 	h := &api.Host{
-		ID: id, Name: "name-of-" + id, Phase: api.InService, Personality: "worker", Availability: api.Available,
+		ID: id, Name: "name-of-" + id, Phase: api.InService, Personality: "worker",
+		HostStatus: api.HostStatus{Availability: api.Available},
 	}
 	for _, name := range components {
 		h.Components = append(h.Components, api.Component{Name: name, State: api.Ready})

@@ -483,7 +483,10 @@ func TestOffOnPurpose(t *testing.T) {
 	r, in := newRig(t), newInbox(t, "")
 	r.add("office", api.Receiver{Type: api.Webhook, URL: in.URL})
 	put := func(availability api.State) {
-		h := &api.Host{ID: "a", Phase: api.InService, Administrative: api.Locked, Availability: availability}
+		h := &api.Host{
+			ID: "a", Phase: api.InService,
+			HostStatus: api.HostStatus{Administrative: api.Locked, Availability: availability},
+		}
 		h.Components = []api.Component{{Name: "ceph"}}
 		_, err := r.store.Update(t.Context(), func(tx *store.Tx) error { store.Hosts().Put(tx, h); return nil })
 		if err != nil {

@@ -93,7 +93,10 @@ func TestOutageByRestart(t *testing.T) {
 	r, in := newRig(t), newService(t, nil)
 	r.add("in", api.Receiver{Type: api.Webhook, URL: in.url})
 	r.update(func(tx *store.Tx) {
-		store.Hosts().Put(tx, &api.Host{ID: "c2", Personality: "controller", Restart: &api.Restart{ID: "1"}})
+		store.Hosts().Put(tx, &api.Host{
+			ID: "c2", Personality: "controller",
+			HostStatus: api.HostStatus{Restart: &api.Restart{ID: "1"}},
+		})
 	})
 	o := r.messages.Outage("c1", nil)
 	if r.outage(o, true, 9*time.Minute); in.requests != 0 {

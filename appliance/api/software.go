@@ -1,0 +1,108 @@
+package api
+
+import (
+	"slices"
+
+	"roost/images"
+)
+
+// Software is the software manager's section of a [Host] and a [Report]. The site sets the [Target]; the host reports
+// all other fields.
+type Software struct {
+	Running  *Release `json:"running,omitempty"`  // running release
+	Fallback *Release `json:"fallback,omitempty"` // release in the other slot, if it is bootable
+	Slot     string   `json:"slot,omitempty"`     // running slot: a or b
+	Trial    bool     `json:"trial,omitempty"`    // the current boot is a trial boot and not committed yet
+
+	Target
+
+	// Attempted is the last Attempt that the host acted on. The remaining fields describe its result.
+	Attempted string `json:"attempted,omitempty"`
+
+	Phase    UpdatePhase `json:"phase,omitempty"`    // phase of the update
+	Progress int         `json:"progress,omitempty"` // progress in percent
+	Error    string      `json:"error,omitempty"`    // why the update is not progressing
+	Failures []Failure   `json:"failures,omitempty"` // releases that the host refuses until cleared, newest first
+
+	// Written is the number of bytes of the target release downloaded and unpacked, rounded down to a MiB.
+	Written int64 `json:"written,omitempty"`
+
+	Kept *KeptState `json:"kept,omitempty"` // snapshot of component state that a rollback would restore
+}
+
+// Updating reports whether an update or a rollback is in progress, so that the host may restart at any moment.
+func (s Software) Updating() bool { return s.Trial || s.Phase.Busy() }
+
+// Switching reports whether the host is expected to reboot into another release, or has just done so.
+func (s Software) Switching() bool {
+	return s.Phase == UpdateArmed || s.Phase == UpdateTrial || s.Rollback != ""
+}
+
+// Refuses reports whether the host rejects the release until an operator clears its failure.
+func (s *Software) Refuses(release images.Digest) bool {
+	return slices.ContainsFunc(s.Failures, func(f Failure) bool { return f.Release == release })
+}
+
+// Target is the desired software of a host. It is stored in [Software] and sent in [Orders].
+type Target struct {
+	Wanted *Release `json:"wanted,omitempty"` // target release; nil keeps the running one
+	Force  bool     `json:"force,omitempty"`  // allow a downgrade
+	// Attempt identifies the target. The host acts once on each value, and setting a target again changes it.
+	Attempt string `json:"attempt,omitempty"`
+	// ChangeRecipe allows a target release that was built from another recipe.
+	ChangeRecipe bool `json:"changeRecipe,omitempty"`
+	// Rollback is the ID of a rollback request, until the host reports it as handled.
+	Rollback string `json:"rollback,omitempty"`
+	// Cleared lists the failed releases that an operator cleared, until the host stops reporting them.
+	Cleared []images.Digest `json:"cleared,omitempty"`
+}
+
+// Remaining returns the target without the requests that the reported status shows as done: a handled rollback, and
+// cleared failures that the host no longer lists.
+func (t Target) Remaining(reported *Software) Target {
+	if reported.Rollback == t.Rollback {
+		t.Rollback = ""
+	}
+	var cleared []images.Digest
+	for _, release := range t.Cleared {
+		if reported.Refuses(release) {
+			cleared = append(cleared, release)
+		}
+	}
+	t.Cleared = cleared
+	return t
+}
+
+// UpdatePhase is the state of the update on one host. Except for UpdateRefused, the values are those of package
+// updater. The empty phase is equivalent to UpdateIdle. A host that is being installed reports the installer's phase
+// in this field instead.
+type UpdatePhase string
+
+// Update phases, in order.
+const (
+	UpdateIdle        UpdatePhase = "idle"         // no update has started
+	UpdateFetched     UpdatePhase = "fetched"      // the manifest is verified; the slot is being written
+	UpdateWritten     UpdatePhase = "written"      // the slot is written and is being read back
+	UpdateVerified    UpdatePhase = "verified"     // the slot is verified; the passing health gates are being recorded
+	UpdateArmed       UpdatePhase = "armed"        // the host is rebooting into the trial boot
+	UpdateTrial       UpdatePhase = "trial"        // the new release is running and must pass its health gates
+	UpdateHealthy     UpdatePhase = "healthy"      // the health gates passed; the release is being committed
+	UpdateCommitted   UpdatePhase = "committed"    // the update succeeded
+	UpdateRollingBack UpdatePhase = "rolling-back" // the host is rebooting into the previous release
+	UpdateReturned    UpdatePhase = "returned"     // the previous release is running and collects evidence
+	UpdateRolledBack  UpdatePhase = "rolled-back"  // the rollback is complete
+	UpdateFailed      UpdatePhase = "failed"       // the update failed before the trial boot
+	UpdateRefused     UpdatePhase = "refused"      // the host rejected the target without starting the update
+)
+
+// Busy reports whether an update or a rollback is in progress. An unknown phase counts as busy.
+func (p UpdatePhase) Busy() bool {
+	switch p {
+	case "", UpdateIdle, UpdateCommitted, UpdateRolledBack, UpdateFailed, UpdateRefused:
+		return false
+	}
+	return true
+}
+
+// RollingBack reports whether a rollback has started and is not complete.
+func (p UpdatePhase) RollingBack() bool { return p == UpdateRollingBack || p == UpdateReturned }
