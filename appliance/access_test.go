@@ -28,7 +28,10 @@ func TestAccessOfSite(t *testing.T) {
 			store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab", Controllers: []string{"https://10.77.0.2:7443"}})
 			for id, p := range map[string]api.Personality{"controller": "controller", worker: "worker"} {
 				store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: id, Personality: p, Phase: api.InService})
-				store.Configs().PutAs(tx, id, &spec.Config{Schema: 1, Hostname: id, Components: storage})
+				store.Configs().PutAs(tx, id, &spec.Config{
+					Schema: 1, Hostname: id,
+					Shared: spec.Shared{Components: storage},
+				})
 			}
 			return nil
 		})

@@ -128,7 +128,10 @@ func TestRenderTemplates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	changed := &spec.Config{Hostname: "w1", DNS: []string{"10.0.0.53", "10.0.0.54"}, NTP: []string{"ntp.example"}}
+	changed := &spec.Config{
+		Hostname: "w1",
+		Shared:   spec.Shared{DNS: []string{"10.0.0.53", "10.0.0.54"}, NTP: []string{"ntp.example"}},
+	}
 	if _, err := config.Update(root, changed, siteValues(root, log), log); err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ func TestOnlyOwnAddresses(t *testing.T) {
 	}
 	defer s.Close()
 	given := func(address string) *spec.Config {
-		c := &spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}
+		c := &spec.Config{Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}}
 		if address != "" {
 			c.Interfaces = []spec.Interface{{Addresses: []string{address}}}
 		}

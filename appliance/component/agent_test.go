@@ -26,7 +26,7 @@ func TestRun(t *testing.T) {
 		if err := a.Ready("fake"); err != nil {
 			t.Errorf("without a configuration nothing is wanted, but %v", err)
 		}
-		a.Configure(&spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}})
+		a.Configure(&spec.Config{Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}})
 		synctest.Wait()
 		if err := a.Ready("fake"); err != nil {
 			t.Error(err)
@@ -62,7 +62,7 @@ func TestBreakOff(t *testing.T) {
 		m := &machine{facts: map[string]bool{}, broken: map[string]string{}, slow: map[string]time.Duration{"one": -1}}
 		f := &fake{machine: m, names: []string{"one"}}
 		a := &Agent{Components: []Component{f}, Image: []string{"fake"}}
-		a.Configure(&spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}})
+		a.Configure(&spec.Config{Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}})
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- a.Run(ctx) }()

@@ -83,7 +83,7 @@ func TestChecks(t *testing.T) {
 			Components: []Component{c}, Image: []string{"fake"}, Settle: got.settle, ID: "1", Node: "worker-0",
 			Expect: func(source string) { expected = append(expected, source) },
 		}
-		a.Configure(&spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}})
+		a.Configure(&spec.Config{Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}})
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- a.Run(ctx) }()

@@ -49,7 +49,7 @@ func TestManager(t *testing.T) {
 	_, err := s.Update(t.Context(), func(tx *store.Tx) error {
 		store.Sites().Put(tx, &api.Site{Schema: 1, Name: "edge"})
 		for id, config := range map[string]*spec.Config{
-			"h1": {Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}, "h2": {},
+			"h1": {Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}}, "h2": {},
 		} {
 			store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: id})
 			store.Configs().PutAs(tx, id, config)

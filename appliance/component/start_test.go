@@ -43,7 +43,11 @@ func TestPlannedStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, got := &server{}, &settled{said: map[string][]string{}}
 		a := &Agent{Components: []Component{s}, Image: []string{"fake"}, Settle: got.settle, Look: time.Second}
-		configure := func() { a.Configure(&spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}) }
+		configure := func() {
+			a.Configure(&spec.Config{
+				Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}},
+			})
+		}
 		after := func(d time.Duration, when string, state api.State, silent bool) {
 			t.Helper()
 			time.Sleep(d)

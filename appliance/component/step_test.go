@@ -183,7 +183,9 @@ func TestCrash(t *testing.T) {
 					}()
 					f := &fake{machine: m, names: names}
 					a := &Agent{Components: []Component{f}, Image: []string{"fake"}, Now: time.Now, Log: discard()}
-					config := &spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}
+					config := &spec.Config{
+						Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}},
+					}
 					a.Configure(config)
 					if err := a.Ensure(t.Context(), f, config); err != nil {
 						t.Fatal(err)

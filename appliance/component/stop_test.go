@@ -41,7 +41,7 @@ func TestAskStop(t *testing.T) {
 		if got := a.AskStop(t.Context()); !reflect.DeepEqual(got.Stops, []string{"the API"}) || got.Wait != nil {
 			t.Errorf("before there is a configuration: %+v", got)
 		}
-		a.Configure(&spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}})
+		a.Configure(&spec.Config{Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}})
 		start := time.Now()
 		want := api.Stop{Wait: []string{"a copy"}, Stops: []string{"the API", "pods",
 			"two (it does not answer, so what runs in it is unknown)",

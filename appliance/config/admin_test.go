@@ -14,7 +14,7 @@ import (
 // TestAdminOnly does not let an operator undo Pod Security, for the site or for one host.
 func TestAdminOnly(t *testing.T) {
 	enforced := spec.Components{Kubernetes: &spec.Kubernetes{PodSecurity: spec.Baseline}}
-	o := newTown(t, map[string]*spec.Config{"c": {Components: enforced}})
+	o := newTown(t, map[string]*spec.Config{"c": {Shared: spec.Shared{Components: enforced}}})
 	o.update(func(tx *store.Tx) {
 		site := store.Sites().Get(tx, "site")
 		site.Operators = map[images.Digest]string{"a": "ann admin", "b": "bob operator"}
@@ -29,7 +29,7 @@ func TestAdminOnly(t *testing.T) {
 			PodSecurity: spec.Baseline, Audit: &spec.ClusterAudit{Rules: []spec.AuditRule{{Level: "RequestResponse"}}},
 		},
 	} {
-		site := &spec.SiteConfig{Components: spec.Components{Kubernetes: k}}
+		site := &spec.SiteConfig{Shared: spec.Shared{Components: spec.Components{Kubernetes: k}}}
 		if _, err := o.ChangeSite(t.Context(), bob, site); !api.Denied.In(err) {
 			t.Errorf("%s, for the site: %v", name, err)
 		}
@@ -43,7 +43,7 @@ func TestAdminOnly(t *testing.T) {
 		PodSecurity: spec.Baseline, Registries: []spec.Registry{{Name: "r.example", Username: "u", Password: "p"}},
 		Audit: &spec.ClusterAudit{Rules: []spec.AuditRule{{Level: "Metadata"}}},
 	}
-	site := &spec.SiteConfig{Components: spec.Components{Kubernetes: k}}
+	site := &spec.SiteConfig{Shared: spec.Shared{Components: spec.Components{Kubernetes: k}}}
 	if _, err := o.ChangeSite(t.Context(), bob, site); err != nil {
 		t.Errorf("the password of a registry: %v", err)
 	}
@@ -54,7 +54,9 @@ func TestAdminOnly(t *testing.T) {
 
 // TestAdminOnlyOnHost does not let an operator drop a controller's own level by removing Kubernetes from the site.
 func TestAdminOnlyOnHost(t *testing.T) {
-	o := newTown(t, map[string]*spec.Config{"c": {Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}})
+	o := newTown(t, map[string]*spec.Config{"c": {
+		Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}},
+	}})
 	o.update(func(tx *store.Tx) {
 		store.SetOperators(tx, map[images.Digest]string{"a": "ann admin", "b": "bob operator"})
 	})

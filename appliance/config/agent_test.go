@@ -68,7 +68,7 @@ func TestAgentKeepsItsConfiguration(t *testing.T) {
 	}{
 		{spec.Config{Revision: 1, Hostname: "w1"}, 1, ""},
 		{
-			spec.Config{Revision: 2, Hostname: "w1", DNS: []string{"dns.example"}}, 1,
+			spec.Config{Revision: 2, Hostname: "w1", Shared: spec.Shared{DNS: []string{"dns.example"}}}, 1,
 			"cannot use configuration 2: cannot use name server",
 		},
 		{spec.Config{Revision: 3, Hostname: "w1"}, 3, ""},

@@ -12,12 +12,16 @@ import (
 )
 
 var siteOfTests = spec.SiteConfig{
-	Schema: 1, DNS: []string{"10.0.0.53"}, NTP: []string{"10.0.0.1"},
-	Components: spec.Components{
-		Kubernetes: &spec.Kubernetes{Kubelet: &spec.Kubelet{MaxPods: 60}},
-		Ceph:       &spec.Ceph{Copies: 1, Disks: []spec.CephDisk{{Path: "/dev/vdb", Host: "c"}}},
+	Schema: 1,
+	Shared: spec.Shared{
+		DNS: []string{"10.0.0.53"},
+		NTP: []string{"10.0.0.1"},
+		Components: spec.Components{
+			Kubernetes: &spec.Kubernetes{Kubelet: &spec.Kubelet{MaxPods: 60}},
+			Ceph:       &spec.Ceph{Copies: 1, Disks: []spec.CephDisk{{Path: "/dev/vdb", Host: "c"}}},
+		},
+		Resources: spec.Resources{Processors: spec.Processors{Platform: "0-1"}},
 	},
-	Resources: spec.Resources{Processors: spec.Processors{Platform: "0-1"}},
 }
 
 // TestDerive holds what a host has after its site's configuration changed, by what it had before.

@@ -11,7 +11,7 @@ import (
 // TestFirstChangeAtLaterController reads a configuration that was never changed at one controller, and changes it at
 // another.
 func TestFirstChangeAtLaterController(t *testing.T) {
-	o := newTown(t, map[string]*spec.Config{"c": {NTP: servers("10.0.0.1")}, "later": {}})
+	o := newTown(t, map[string]*spec.Config{"c": {Shared: spec.Shared{NTP: servers("10.0.0.1")}}, "later": {}})
 	if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
 		store.Hosts().Put(tx, &api.Host{ID: "c", Name: "c", Personality: "controller"})
 		store.Hosts().Put(tx, &api.Host{ID: "later", Name: "later", Personality: "controller", Later: true})

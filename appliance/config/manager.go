@@ -194,7 +194,7 @@ func (m *Manager) site(tx *store.Tx) *spec.SiteRevision {
 // site was founded with, for those of the controller may have been changed for its own hardware. So are disks that
 // are named for no host: one that was added since is the controller's, and may hold something elsewhere.
 func common(now, founded *spec.Config, controller string) *spec.SiteConfig {
-	out := now.Shared()
+	out := now.Site()
 	out.Resources = founded.Resources
 	if out.Ceph == nil {
 		return out
@@ -236,7 +236,7 @@ func (m *Manager) Admit(tx *store.Tx, host string) *spec.Config {
 	}
 	site := m.site(tx)
 	if site == nil {
-		return m.config.Founded.Shared().Host()
+		return m.config.Founded.Site().Host()
 	}
 	return site.Config.Host()
 }

@@ -79,11 +79,12 @@ func servers(text string) []string { return strings.Fields(text) }
 func TestSite(t *testing.T) {
 	o := newTown(t, map[string]*spec.Config{
 		"c": {
-			DNS: servers("10.0.0.1"), PXE: "off",
+			PXE:        "off",
 			Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:01", Addresses: []string{"10.77.0.2/24"}}},
+			Shared:     spec.Shared{DNS: servers("10.0.0.1")},
 		},
-		"v": {DNS: servers("10.0.0.1")},
-		"w": {DNS: servers("10.0.0.9"), NTP: servers("time.example")},
+		"v": {Shared: spec.Shared{DNS: servers("10.0.0.1")}},
+		"w": {Shared: spec.Shared{DNS: servers("10.0.0.9"), NTP: servers("time.example")}},
 	})
 	w, v := o.has("w"), o.has("v")
 
@@ -156,7 +157,7 @@ func TestSite(t *testing.T) {
 // TestRefusedSite holds what a site cannot be given; nothing is written then.
 func TestRefusedSite(t *testing.T) {
 	o := newTown(t, map[string]*spec.Config{
-		"c": {Components: spec.Components{Kubernetes: &spec.Kubernetes{}}},
+		"c": {Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}},
 		"w": {Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:02", Addresses: []string{"172.20.0.2/24"}}}},
 	})
 	for name, test := range map[string]struct {
@@ -218,14 +219,18 @@ func TestCommon(t *testing.T) {
 	mine, shared := spec.CephDisk{Path: "/dev/vdb", Wipe: true}, spec.CephDisk{Path: "/dev/vdc"}
 	named := spec.CephDisk{Path: "/dev/vdd", Host: "worker-0"}
 	founded := &spec.Config{
-		DNS:        servers("10.0.0.53"),
-		Components: spec.Components{Kubernetes: &spec.Kubernetes{}, Ceph: &spec.Ceph{Disks: []spec.CephDisk{shared}}},
-		Resources:  spec.Resources{Processors: spec.Processors{Platform: "0"}},
+		Shared: spec.Shared{
+			DNS: servers("10.0.0.53"),
+			Components: spec.Components{
+				Kubernetes: &spec.Kubernetes{}, Ceph: &spec.Ceph{Disks: []spec.CephDisk{shared}},
+			},
+			Resources: spec.Resources{Processors: spec.Processors{Platform: "0"}},
+		},
 	}
 	now := clone(founded)
 	now.DNS, now.Processors, now.PXE = servers("10.0.0.54"), spec.Processors{Platform: "0-3"}, "off"
 	now.Ceph = &spec.Ceph{Objects: true, Disks: []spec.CephDisk{shared, mine, named}}
-	want := founded.Shared()
+	want := founded.Site()
 	want.DNS = now.DNS
 	mine.Host = "controller-0"
 	want.Ceph = &spec.Ceph{Objects: true, Disks: []spec.CephDisk{shared, mine, named}}

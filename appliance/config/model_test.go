@@ -15,7 +15,7 @@ type values [3]string
 
 func (v values) config() *spec.SiteConfig {
 	pods, _ := strconv.Atoi(v[2])
-	out := &spec.SiteConfig{Schema: 1, DNS: servers(v[0]), NTP: servers(v[1])}
+	out := &spec.SiteConfig{Schema: 1, Shared: spec.Shared{DNS: servers(v[0]), NTP: servers(v[1])}}
 	out.Kubernetes = &spec.Kubernetes{Kubelet: &spec.Kubelet{MaxPods: pods}}
 	return out
 }

@@ -132,7 +132,10 @@ func TestMissingNIC(t *testing.T) {
 		}
 		m.nics[0].Carrier = false
 		m.run(time.Minute, false)
-		m.order(t, &spec.Config{Revision: 2, Hostname: "w", Interfaces: c.Interfaces, NTP: servers("a")})
+		m.order(t, &spec.Config{
+			Revision: 2, Hostname: "w", Interfaces: c.Interfaces,
+			Shared: spec.Shared{NTP: servers("a")},
+		})
 		m.run(time.Minute, true)
 		if i := m.has.Interfaces[0]; i.MAC != m.nics[1].MAC || len(i.Addresses) != 1 ||
 			!strings.HasSuffix(m.alarms[0].Text, "it uses 52:54:00:00:00:08 instead") {

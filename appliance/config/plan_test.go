@@ -70,8 +70,8 @@ func TestAddressesOfOthers(t *testing.T) {
 func TestStoredProblems(t *testing.T) {
 	keys := []string{truncatedKey}
 	o := newTown(t, map[string]*spec.Config{
-		"c": {Interfaces: static(1, "10.77.0.2/24"), AuthorizedKeys: keys},
-		"w": {Interfaces: static(2, "10.77.0.2/24"), NTP: servers("ntp://10.77.0.1")},
+		"c": {Interfaces: static(1, "10.77.0.2/24"), Shared: spec.Shared{AuthorizedKeys: keys}},
+		"w": {Interfaces: static(2, "10.77.0.2/24"), Shared: spec.Shared{NTP: servers("ntp://10.77.0.1")}},
 	})
 	o.observe("c", func(h *api.Host) { h.Personality = "controller" })
 	o.observe("w", func(h *api.Host) { h.Personality = "worker" })
@@ -110,8 +110,8 @@ func TestStoredProblems(t *testing.T) {
 func TestHostPlan(t *testing.T) {
 	host := func(n int) *spec.Config {
 		return &spec.Config{
-			Interfaces: static(n, fmt.Sprintf("10.77.0.%d/24", n+1)), NTP: servers("10.0.0.1"),
-			AuthorizedKeys: []string{annKey},
+			Interfaces: static(n, fmt.Sprintf("10.77.0.%d/24", n+1)),
+			Shared:     spec.Shared{NTP: servers("10.0.0.1"), AuthorizedKeys: []string{annKey}},
 		}
 	}
 	o := newTown(t, map[string]*spec.Config{"c": host(1), "w": host(2)})
@@ -119,7 +119,7 @@ func TestHostPlan(t *testing.T) {
 		return []api.ConfigRestart{{Unit: fmt.Sprint(h.Name, after.Interfaces[0].MTU)}}
 	}
 	before := o.has("w")
-	want := &spec.Config{Interfaces: static(2, "10.77.0.3/23"), DNS: servers("10.0.0.53")}
+	want := &spec.Config{Interfaces: static(2, "10.77.0.3/23"), Shared: spec.Shared{DNS: servers("10.0.0.53")}}
 	want.Interfaces[0].MTU = 9000
 	plan, err := o.Plan(t.Context(), "w", want)
 	if err != nil || plan.Revision != before.Revision || o.has("w").Revision != before.Revision {
@@ -226,7 +226,7 @@ func TestClientDisconnects(t *testing.T) {
 	o.config.Log = slog.New(slog.NewTextHandler(&log, nil))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	o.ChangeSite(leaving{ctx, o.store, cancel}, ann, &spec.SiteConfig{DNS: servers("10.0.0.53")})
+	o.ChangeSite(leaving{ctx, o.store, cancel}, ann, &spec.SiteConfig{Shared: spec.Shared{DNS: servers("10.0.0.53")}})
 	if ctx.Err() == nil || log.Len() > 0 || o.has("w").DNS == nil {
 		t.Errorf("the host has %q after %v; log: %s", o.has("w").DNS, ctx.Err(), &log)
 	}

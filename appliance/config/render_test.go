@@ -17,11 +17,16 @@ func text(files []File) string {
 
 func TestRender(t *testing.T) {
 	c := &spec.Config{
-		Hostname: "controller-0", DNS: []string{"10.0.0.53"}, NTP: []string{"10.0.0.1", "ntp.example"},
-		Hosts: []string{"10.77.0.2 controller"}, AuthorizedKeys: []string{"ssh-ed25519 AAAA ann"},
+		Hostname: "controller-0",
 		Interfaces: []spec.Interface{
 			{MAC: "52:54:00:AA:00:01", Addresses: []string{"10.77.0.2/24"}, Gateway: "10.77.0.1", MTU: 9000},
 			{MAC: "52:54:00:aa:00:02", DHCP: true},
+		},
+		Shared: spec.Shared{
+			DNS:            []string{"10.0.0.53"},
+			NTP:            []string{"10.0.0.1", "ntp.example"},
+			Hosts:          []string{"10.77.0.2 controller"},
+			AuthorizedKeys: []string{"ssh-ed25519 AAAA ann"},
 		},
 	}
 	if err := c.Validate(); err != nil {
@@ -68,7 +73,7 @@ func TestResources(t *testing.T) {
 				"w- /sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages - - - - 512\n" +
 				"w- /sys/devices/system/node/node1/hugepages/hugepages-1048576kB/nr_hugepages - - - - 2\n"},
 	} {
-		c := &spec.Config{Resources: test.resources}
+		c := &spec.Config{Shared: spec.Shared{Resources: test.resources}}
 		if err := c.Validate(); err != nil {
 			t.Errorf("%s: %v", test.name, err)
 		}
@@ -83,15 +88,17 @@ func TestResources(t *testing.T) {
 func FuzzRender(f *testing.F) {
 	f.Add("w1", "52:54:00:00:00:01", "10.0.0.1/24", "10.0.0.2", "pool.example", "ssh-ed25519 AAAA ann")
 	f.Fuzz(func(t *testing.T, hostname, mac, address, gateway, ntp, key string) {
-		c := &spec.Config{Hostname: hostname, NTP: []string{ntp}, AuthorizedKeys: []string{key},
-			Interfaces: []spec.Interface{{MAC: mac, Addresses: []string{address}, Gateway: gateway}}}
+		c := &spec.Config{
+			Hostname:   hostname,
+			Interfaces: []spec.Interface{{MAC: mac, Addresses: []string{address}, Gateway: gateway}},
+			Shared:     spec.Shared{NTP: []string{ntp}, AuthorizedKeys: []string{key}},
+		}
 		if c.Validate() != nil {
 			return
 		}
-		plain := &spec.Config{Hostname: "x", NTP: []string{"x"}, AuthorizedKeys: []string{"ssh-rsa x"},
-			Interfaces: []spec.Interface{
-				{MAC: "52:54:00:00:00:01", Addresses: []string{"10.0.0.1/24"}, Gateway: gateway},
-			}}
+		plain := &spec.Config{Hostname: "x", Interfaces: []spec.Interface{
+			{MAC: "52:54:00:00:00:01", Addresses: []string{"10.0.0.1/24"}, Gateway: gateway},
+		}, Shared: spec.Shared{NTP: []string{"x"}, AuthorizedKeys: []string{"ssh-rsa x"}}}
 		if got, want := strings.Count(text(Render(c)), "\n"), strings.Count(text(Render(plain)), "\n"); got != want {
 			t.Errorf("%d lines, want %d:\n%s", got, want, text(Render(c)))
 		}

@@ -155,7 +155,7 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 		if err != nil {
 			return err
 		}
-		site := shared(next.Shared()) // where there is no site, nothing differs from it
+		site := shared(next.Site()) // where there is no site, nothing differs from it
 		if current := m.site(tx); current != nil {
 			site = shared(current.Config)
 		}

@@ -18,12 +18,9 @@ func TestConfigurationReplacesAnother(t *testing.T) {
 		config spec.Config
 		want   string
 	}{
-		{spec.Config{
-			DNS: []string{"10.0.0.1"}, NTP: []string{"10.0.0.1"},
-			Interfaces: []spec.Interface{
-				{MAC: "52:54:00:00:00:01", DHCP: true}, {MAC: "52:54:00:00:00:02", DHCP: true},
-			},
-		},
+		{spec.Config{Interfaces: []spec.Interface{
+			{MAC: "52:54:00:00:00:01", DHCP: true}, {MAC: "52:54:00:00:00:02", DHCP: true},
+		}, Shared: spec.Shared{DNS: []string{"10.0.0.1"}, NTP: []string{"10.0.0.1"}}},
 			"10-roost-00.network 10-roost-01.network 90-roost-default.network resolved.conf.d/roost.conf timesyncd.conf.d/roost.conf"},
 		{
 			spec.Config{Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:01", DHCP: true}}},
@@ -48,7 +45,10 @@ func TestConfigurationReplacesAnother(t *testing.T) {
 
 // TestUpdate disturbs only the services whose files change.
 func TestUpdate(t *testing.T) {
-	root, c := t.TempDir(), &spec.Config{Interfaces: static(1, "10.77.0.2/24"), NTP: servers("a"), DNS: servers("::1")}
+	root, c := t.TempDir(), &spec.Config{
+		Interfaces: static(1, "10.77.0.2/24"),
+		Shared:     spec.Shared{NTP: servers("a"), DNS: servers("::1")},
+	}
 	update := func() (string, os.FileInfo) {
 		units, err := Update(root, c, nil, slog.New(slog.DiscardHandler))
 		info, missing := os.Stat(filepath.Join(root, "etc/systemd/network/10-roost-00.network"))

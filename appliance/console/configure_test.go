@@ -15,10 +15,13 @@ import (
 
 func standing() *spec.SiteConfig {
 	return &spec.SiteConfig{
-		Schema: 1, Revision: 14, NTP: []string{"10.0.0.5", "10.0.0.6"},
-		AuthorizedKeys: []string{"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 anna@laptop"},
-		Components: spec.Components{
-			Kubernetes: &spec.Kubernetes{}, Ceph: &spec.Ceph{Disks: make([]spec.CephDisk, 6)},
+		Schema: 1, Revision: 14,
+		Shared: spec.Shared{
+			NTP:            []string{"10.0.0.5", "10.0.0.6"},
+			AuthorizedKeys: []string{"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 anna@laptop"},
+			Components: spec.Components{
+				Kubernetes: &spec.Kubernetes{}, Ceph: &spec.Ceph{Disks: make([]spec.CephDisk, 6)},
+			},
 		},
 	}
 }

@@ -73,7 +73,9 @@ func TestEncryptionForExistingWitness(t *testing.T) {
 		_, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
 			h, k := h, k
 			store.Hosts().Put(tx, &h)
-			store.Configs().PutAs(tx, "a", &spec.Config{Components: spec.Components{Kubernetes: &k}})
+			store.Configs().PutAs(tx, "a", &spec.Config{
+				Shared: spec.Shared{Components: spec.Components{Kubernetes: &k}},
+			})
 			store.Votes().PutAs(tx, "b", &api.Vote{Host: "b", Witness: true})
 			return nil
 		})

@@ -72,7 +72,7 @@ func TestProvisionerFollowsConfiguration(t *testing.T) {
 		expect("without a range", "", "no range")
 		p.Configure(&spec.Config{PXE: "dhcp", Range: "a"}, nil)
 		expect("with one", "a", "nil")
-		p.Configure(&spec.Config{PXE: "dhcp", Range: "a", NTP: []string{"other"}}, nil)
+		p.Configure(&spec.Config{PXE: "dhcp", Range: "a", Shared: spec.Shared{NTP: []string{"other"}}}, nil)
 		expect("another change", "", "nil")
 		locked(func() { broken = errors.New("port taken") })
 		p.Configure(&spec.Config{PXE: "dhcp", Range: "b"}, nil)

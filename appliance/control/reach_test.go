@@ -41,7 +41,9 @@ func TestRoutes(t *testing.T) {
 		{"here", true, both, spec.Components{Kubernetes: kubernetes, OpenStack: &spec.OpenStack{}, Ceph: ceph},
 			[]string{"10.77.0.100:9283", "[fd00:77::100]:443", "[fd00:77::100]:9283"}},
 	} {
-		h := holder{config: &spec.Config{Components: test.wants}, address: "10.77.0.2", here: test.here}
+		h := holder{config: &spec.Config{
+			Shared: spec.Shared{Components: test.wants},
+		}, address: "10.77.0.2", here: test.here}
 		var got []string
 		for _, r := range h.routes(test.addresses, image) {
 			got = append(got, r.From.String())

@@ -13,10 +13,12 @@ func TestComponentRestarts(t *testing.T) {
 	config := func() *spec.Config {
 		return &spec.Config{
 			Interfaces: []spec.Interface{{Addresses: []string{"10.77.0.2/24", "10.78.0.2/24"}}},
-			Components: spec.Components{
-				Kubernetes: &spec.Kubernetes{},
-				Ceph:       &spec.Ceph{Copies: 1, Objects: true, Disks: []spec.CephDisk{{Path: "/dev/a"}}},
-				OpenStack:  &spec.OpenStack{},
+			Shared: spec.Shared{
+				Components: spec.Components{
+					Kubernetes: &spec.Kubernetes{},
+					Ceph:       &spec.Ceph{Copies: 1, Objects: true, Disks: []spec.CephDisk{{Path: "/dev/a"}}},
+					OpenStack:  &spec.OpenStack{},
+				},
 			},
 		}
 	}

@@ -279,11 +279,15 @@ func TestRestoreOfSettings(t *testing.T) {
 		r.update(func(tx *store.Tx) {
 			store.SiteRevisions().Put(tx, &spec.SiteRevision{
 				Schema: 1, Revision: tx.Revision() + 1, By: r.ann.Name,
-				Config: &spec.SiteConfig{Schema: 1, DNS: []string{dns}, AuthorizedKeys: []string{key + owner}},
+				Config: &spec.SiteConfig{
+					Schema: 1,
+					Shared: spec.Shared{DNS: []string{dns}, AuthorizedKeys: []string{key + owner}},
+				},
 			})
 			if store.Differences().Get(tx, "first") == nil {
 				store.FirstConfig(tx, "first", &spec.Config{
-					Schema: 1, Hostname: "first", DNS: []string{dns}, AuthorizedKeys: []string{key + owner},
+					Schema: 1, Hostname: "first",
+					Shared: spec.Shared{DNS: []string{dns}, AuthorizedKeys: []string{key + owner}},
 				})
 			}
 		})
@@ -325,7 +329,10 @@ func TestRestoreAtLaterController(t *testing.T) {
 func TestRestoreAtReplacedController(t *testing.T) {
 	r := newRestoreRig(t)
 	r.update(func(tx *store.Tx) {
-		store.FirstConfig(tx, "first", &spec.Config{Schema: 1, Hostname: "first", NTP: []string{"192.0.2.1"}})
+		store.FirstConfig(tx, "first", &spec.Config{
+			Schema: 1, Hostname: "first",
+			Shared: spec.Shared{NTP: []string{"192.0.2.1"}},
+		})
 	})
 	r.addWorkers("w")
 	content := r.backUp()

@@ -75,7 +75,9 @@ func TestOwnLimits(t *testing.T) {
 	limit := 60.0
 	_, err = db.Update(t.Context(), func(tx *store.Tx) error {
 		alarms := spec.Alarms{"store-full": {Limit: &limit, Severity: "minor"}}
-		store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: 1, Config: &spec.SiteConfig{Alarms: alarms}})
+		store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: 1, Config: &spec.SiteConfig{
+			Shared: spec.Shared{Alarms: alarms},
+		}})
 		s.kinds = fault.ReadKinds(tx)
 		return nil
 	})

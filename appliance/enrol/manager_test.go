@@ -171,7 +171,9 @@ func TestApproveGrants(t *testing.T) {
 func TestApproveResources(t *testing.T) {
 	d := newDesk(t, func(c *enrol.Config) {
 		c.Configure = func(*store.Tx, string) *spec.Config {
-			return &spec.Config{Resources: spec.Resources{Processors: spec.Processors{Platform: "0-1"}}}
+			return &spec.Config{
+				Shared: spec.Shared{Resources: spec.Resources{Processors: spec.Processors{Platform: "0-1"}}},
+			}
 		}
 	})
 	for n, test := range []struct {

@@ -45,7 +45,8 @@ func TestFirstStart(t *testing.T) {
 // TestInherit gives a controller the configuration of the one that it replaces.
 func TestInherit(t *testing.T) {
 	had := &spec.Config{
-		Revision: 7, Hostname: "c", Provisioning: "52:54:00:00:00:01", DNS: []string{"10.0.0.53"}, Range: "old",
+		Revision: 7, Hostname: "c", Provisioning: "52:54:00:00:00:01", Range: "old",
+		Shared: spec.Shared{DNS: []string{"10.0.0.53"}},
 	}
 	same := inherit(had, &spec.Config{Hostname: "c", Provisioning: "52:54:00:00:00:01", Range: "new"})
 	if same.Range != "old" || same.Revision != 0 || len(same.DNS) != 1 {

@@ -21,12 +21,13 @@ func TestInvalidConfigurations(t *testing.T) {
 	find := func(keys []string, addresses map[string]string) (found []string) {
 		_, err := s.Update(t.Context(), func(tx *store.Tx) error {
 			store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab"})
-			config := &spec.SiteConfig{AuthorizedKeys: keys}
+			config := &spec.SiteConfig{Shared: spec.Shared{AuthorizedKeys: keys}}
 			store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: 1, Config: config})
 			for id, address := range addresses {
 				store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: id, Phase: api.InService})
 				store.Configs().PutAs(tx, id, &spec.Config{
-					Hostname: id, AuthorizedKeys: keys, Interfaces: []spec.Interface{{Addresses: []string{address}}},
+					Hostname: id, Interfaces: []spec.Interface{{Addresses: []string{address}}},
+					Shared: spec.Shared{AuthorizedKeys: keys},
 				})
 			}
 			return nil

@@ -23,9 +23,14 @@ func TestSiteJudges(t *testing.T) {
 	configure := func(site, host spec.Alarms) {
 		r.update(func(tx *store.Tx) {
 			store.SiteRevisions().Put(tx,
-				&spec.SiteRevision{Revision: tx.Revision() + 1, Config: &spec.SiteConfig{Alarms: site}})
+				&spec.SiteRevision{Revision: tx.Revision() + 1, Config: &spec.SiteConfig{
+					Shared: spec.Shared{Alarms: site},
+				}})
 			for name, alarms := range map[string]spec.Alarms{"a": site, "b": host} {
-				store.Configs().PutAs(tx, name, &spec.Config{Hostname: "name-" + name, Alarms: alarms})
+				store.Configs().PutAs(tx, name, &spec.Config{
+					Hostname: "name-" + name,
+					Shared:   spec.Shared{Alarms: alarms},
+				})
 			}
 		})
 	}
@@ -150,7 +155,9 @@ func TestSiteDelaysFromTheStart(t *testing.T) {
 	r := newRig(t)
 	r.update(func(tx *store.Tx) {
 		alarms := spec.Alarms{"disk-slow": {After: "2h"}}
-		store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: 1, Config: &spec.SiteConfig{Alarms: alarms}})
+		store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: 1, Config: &spec.SiteConfig{
+			Shared: spec.Shared{Alarms: alarms},
+		}})
 		slow := api.Condition{Kind: "disk-slow", Entity: "host/a/disk/x", Severity: api.Minor, Text: "x"}
 		tx.Settle("x", "host/a", []api.Condition{slow})
 	})

@@ -8,44 +8,50 @@ import (
 	"strings"
 )
 
-// Config is the committed configuration of one host: all that `roostd render` needs to write /etc, with no network
-// and no store.
+// Config is the configuration of one host: the site's settings, the host's overrides, and its own network settings.
+//
+// It contains everything that `roostd render` needs to write /etc without the network or the store.
 type Config struct {
-	Schema         int         `json:"schema"` // 1
-	Revision       int64       `json:"revision,omitempty"`
-	Hostname       string      `json:"hostname"`
-	Interfaces     []Interface `json:"interfaces,omitempty"` // DHCP on every interface when empty
-	DNS            []string    `json:"dns,omitempty"`
-	NTP            []string    `json:"ntp,omitempty"`
-	Hosts          []string    `json:"hosts,omitempty"`          // "address name…" lines for /etc/hosts
-	AuthorizedKeys []string    `json:"authorizedKeys,omitempty"` // of the user admin
-	// MAC of the interface on which a controller serves new machines
-	Provisioning string `json:"provisioning,omitempty"`
-	PXE          string `json:"pxe,omitempty"`   // there: dhcp, proxy, or off
-	Range        string `json:"range,omitempty"` // addresses handed out when PXE is dhcp: first-last
+	// Schema is the version of this format. The site sets it.
+	Schema int `json:"schema" required:"false" example:"1"`
+	// Revision is set by the site. A file with an outdated revision is refused; one without a revision is accepted.
+	Revision int64 `json:"revision,omitempty" example:"42"`
+	// Hostname is the name of the host: one DNS label of a-z, 0-9 and inner hyphens. It cannot be changed.
+	Hostname string `json:"hostname" required:"false" example:"controller-0"`
+	// Interfaces are the network interfaces to configure. If empty, every wired interface uses DHCP. The host rolls a
+	// change back after 3 minutes unless it reaches the site.
+	Interfaces []Interface `json:"interfaces,omitempty"`
+	// Provisioning is the MAC address of the interface on which a controller serves network boot.
+	Provisioning string `json:"provisioning,omitempty" example:"52:54:00:12:34:56"`
+	// PXE selects how a controller serves network boot: as the DHCP server (dhcp), or beside an existing one (proxy).
+	PXE string `json:"pxe,omitempty" enum:"dhcp,proxy,off" default:"off"`
+	// Range is the pool of IPv4 addresses, as FIRST-LAST, that a controller leases if pxe is dhcp.
+	Range string `json:"range,omitempty" example:"10.77.0.100-10.77.0.199"`
+	// Vote makes a worker or storage host the witness of a site with two controllers.
+	Vote bool `json:"vote,omitempty"`
 
-	Vote bool `json:"vote,omitempty"` // a worker or storage host is also the witness of two controllers
+	Shared
 
-	Components
-	Resources
-
-	SiteAddresses []string `json:"siteAddresses,omitempty"` // on controllers: those of the site, held by the active one
-
-	Alarms Alarms `json:"alarms,omitempty"` // how this host judges kinds of alarms
+	// SiteAddresses are a copy of the site's addresses, on controllers only. Change them in the site configuration.
+	SiteAddresses []string `json:"siteAddresses,omitempty" title:"Site addresses" readOnly:"true"`
 }
 
-// Interface is the wanted state of one network interface.
+// Interface is the desired state of one network interface.
 type Interface struct {
-	MAC       string   `json:"mac"`
-	DHCP      bool     `json:"dhcp,omitempty"`
-	Addresses []string `json:"addresses,omitempty"` // with prefix length
-	Gateway   string   `json:"gateway,omitempty"`
-	MTU       int      `json:"mtu,omitempty"`
-
-	// the addresses may be among those that the site hands out: it keeps them for this interface
+	// MAC is the permanent MAC address of the interface.
+	MAC string `json:"mac" example:"52:54:00:12:34:56"`
+	// DHCP requests an address by DHCP.
+	DHCP bool `json:"dhcp,omitempty"`
+	// Addresses are static addresses with prefix length.
+	Addresses []string `json:"addresses,omitempty" example:"[10.77.0.2/24]"`
+	// Gateway is the address of the default router.
+	Gateway string `json:"gateway,omitempty" example:"10.77.0.1"`
+	// MTU is the maximum transmission unit in bytes; IPv6 needs at least 1280. If unset, the NIC keeps its own.
+	MTU int `json:"mtu,omitempty" minimum:"576" maximum:"65535" example:"9000"`
+	// Kept allows the static addresses to be inside a controller's DHCP range, and reserves them for this interface.
 	Kept bool `json:"kept,omitempty"`
 
-	// Tentative gives up an address that another machine answers for. A host sets it for the stand-in of a missing NIC.
+	// Tentative enables duplicate address detection. A host sets it on the substitute for a missing NIC.
 	Tentative bool `json:"-"`
 }
 

@@ -5,11 +5,11 @@ import "testing"
 // TestConfigValidate tries to smuggle settings through values.
 func TestConfigValidate(t *testing.T) {
 	for name, c := range map[string]Config{
-		"line break in a key":  {AuthorizedKeys: []string{"ssh-rsa AAAA x\nssh-rsa BBBB y"}},
-		"options before a key": {AuthorizedKeys: []string{`command="sh" ssh-rsa AAAA`}},
-		"line break in a host": {Hosts: []string{"10.0.0.1 a\n10.0.0.2 b"}},
-		"section in a server":  {NTP: []string{"x\n[Time]"}},
-		"name server":          {DNS: []string{"10.0.0.1 10.0.0.2"}},
+		"line break in a key":  {Shared: Shared{AuthorizedKeys: []string{"ssh-rsa AAAA x\nssh-rsa BBBB y"}}},
+		"options before a key": {Shared: Shared{AuthorizedKeys: []string{`command="sh" ssh-rsa AAAA`}}},
+		"line break in a host": {Shared: Shared{Hosts: []string{"10.0.0.1 a\n10.0.0.2 b"}}},
+		"section in a server":  {Shared: Shared{NTP: []string{"x\n[Time]"}}},
+		"name server":          {Shared: Shared{DNS: []string{"10.0.0.1 10.0.0.2"}}},
 		"interface by name":    {Interfaces: []Interface{{MAC: "eth0"}}},
 		"address without length": {
 			Interfaces: []Interface{{MAC: "52:54:00:00:00:01", Addresses: []string{"10.0.0.1"}}},
@@ -24,8 +24,8 @@ func TestConfigValidate(t *testing.T) {
 			},
 		},
 		"pods in the host's network": {
-			Components: Components{Kubernetes: &Kubernetes{}},
 			Interfaces: []Interface{{MAC: "52:54:00:00:00:01", Addresses: []string{"10.244.3.1/24"}}},
+			Shared:     Shared{Components: Components{Kubernetes: &Kubernetes{}}},
 		},
 		"zone with line break": {
 			Interfaces: []Interface{{MAC: "52:54:00:00:00:01", Gateway: "fe80::1%a\nDHCP=yes"}},
@@ -33,14 +33,16 @@ func TestConfigValidate(t *testing.T) {
 		"interface twice": {
 			Interfaces: []Interface{{MAC: "52:54:00:00:00:0a"}, {MAC: "52:54:00:00:00:0A", DHCP: true}},
 		},
-		"a host without a name":     {Hosts: []string{"10.0.0.1"}},
-		"a name server by name":     {DNS: []string{"dns.example"}},
-		"a path of a key":           {AuthorizedKeys: []string{"~/.ssh/id_ed25519.pub"}},
-		"no range to hand out":      {PXE: "dhcp", Provisioning: "52:54:00:00:00:01"},
-		"tiny MTU":                  {Interfaces: []Interface{{MAC: "52:54:00:00:00:01", MTU: 20}}},
-		"host name":                 {Hostname: "a b"},
-		"line break in processors":  {Resources: Resources{Processors: Processors{Platform: "0\n"}}},
-		"line break in a page size": {Resources: Resources{HugePages: []HugePages{{Size: "2Mi\n", Count: 1}}}},
+		"a host without a name":    {Shared: Shared{Hosts: []string{"10.0.0.1"}}},
+		"a name server by name":    {Shared: Shared{DNS: []string{"dns.example"}}},
+		"a path of a key":          {Shared: Shared{AuthorizedKeys: []string{"~/.ssh/id_ed25519.pub"}}},
+		"no range to hand out":     {PXE: "dhcp", Provisioning: "52:54:00:00:00:01"},
+		"tiny MTU":                 {Interfaces: []Interface{{MAC: "52:54:00:00:00:01", MTU: 20}}},
+		"host name":                {Hostname: "a b"},
+		"line break in processors": {Shared: Shared{Resources: Resources{Processors: Processors{Platform: "0\n"}}}},
+		"line break in a page size": {
+			Shared: Shared{Resources: Resources{HugePages: []HugePages{{Size: "2Mi\n", Count: 1}}}},
+		},
 	} {
 		if err := c.Validate(); err == nil {
 			t.Errorf("%s: %v", name, err)

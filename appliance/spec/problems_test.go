@@ -33,22 +33,22 @@ func TestProblems(t *testing.T) {
 		{nic("", "127.0.0.2/8"), "unicast"},
 		{nic("", "10.77.0.40/0"), "prefix length"},
 		{small, "at least 1280"},
-		{Config{DNS: []string{"10.0.0.53", "127.0.0.1", "2001:db8::53"}}, ""},
-		{Config{DNS: []string{"0.0.0.0"}}, "unicast"},
-		{Config{DNS: []string{"255.255.255.255"}}, "unicast"},
-		{Config{DNS: []string{"127.0.0.53"}}, "stub resolver"},
-		{Config{NTP: []string{"0.Pool.ntp.org.", "time_1", "10.0.0.1", "2001:db8::1"}}, ""},
-		{Config{NTP: []string{"10.77.0.1,10.77.0.3"}}, "one name or address"},
-		{Config{NTP: []string{"ntp://10.77.0.1"}}, "one name or address"},
-		{Config{NTP: []string{"10.77.0.1:123"}}, "one name or address"},
-		{Config{NTP: []string{"10.77.0.300"}}, "one name or address"},
-		{Config{NTP: []string{"224.0.1.1"}}, "unicast"},
-		{Config{Hosts: []string{"0.0.0.0 ads.example ads"}}, ""},
-		{Config{Hosts: []string{"10.0.0.9 a,b"}}, "not a host name"},
-		{Config{AuthorizedKeys: []string{goodKey}}, ""},
-		{Config{AuthorizedKeys: []string{goodKey[:36]}}, "truncated"},
-		{Config{AuthorizedKeys: []string{strings.Replace(goodKey, "ed25519", "rsa", 1)}}, "damaged"},
-		{Config{AuthorizedKeys: []string{"ssh-rsa " + goodKey}}, "damaged"},
+		{Config{Shared: Shared{DNS: []string{"10.0.0.53", "127.0.0.1", "2001:db8::53"}}}, ""},
+		{Config{Shared: Shared{DNS: []string{"0.0.0.0"}}}, "unicast"},
+		{Config{Shared: Shared{DNS: []string{"255.255.255.255"}}}, "unicast"},
+		{Config{Shared: Shared{DNS: []string{"127.0.0.53"}}}, "stub resolver"},
+		{Config{Shared: Shared{NTP: []string{"0.Pool.ntp.org.", "time_1", "10.0.0.1", "2001:db8::1"}}}, ""},
+		{Config{Shared: Shared{NTP: []string{"10.77.0.1,10.77.0.3"}}}, "one name or address"},
+		{Config{Shared: Shared{NTP: []string{"ntp://10.77.0.1"}}}, "one name or address"},
+		{Config{Shared: Shared{NTP: []string{"10.77.0.1:123"}}}, "one name or address"},
+		{Config{Shared: Shared{NTP: []string{"10.77.0.300"}}}, "one name or address"},
+		{Config{Shared: Shared{NTP: []string{"224.0.1.1"}}}, "unicast"},
+		{Config{Shared: Shared{Hosts: []string{"0.0.0.0 ads.example ads"}}}, ""},
+		{Config{Shared: Shared{Hosts: []string{"10.0.0.9 a,b"}}}, "not a host name"},
+		{Config{Shared: Shared{AuthorizedKeys: []string{goodKey}}}, ""},
+		{Config{Shared: Shared{AuthorizedKeys: []string{goodKey[:36]}}}, "truncated"},
+		{Config{Shared: Shared{AuthorizedKeys: []string{strings.Replace(goodKey, "ed25519", "rsa", 1)}}}, "damaged"},
+		{Config{Shared: Shared{AuthorizedKeys: []string{"ssh-rsa " + goodKey}}}, "damaged"},
 	} {
 		got := strings.Join(test.config.Problems(), "\n")
 		if err := test.config.Validate(); err != nil {
@@ -66,7 +66,11 @@ func FuzzProblems(f *testing.F) {
 	f.Fuzz(func(t *testing.T, address, gateway, server, key string) {
 		c := &Config{
 			Interfaces: []Interface{{MAC: "52:54:00:00:00:01", Addresses: []string{address}, Gateway: gateway}},
-			NTP:        []string{server}, Hosts: []string{gateway + " " + server}, AuthorizedKeys: []string{key},
+			Shared: Shared{
+				NTP:            []string{server},
+				Hosts:          []string{gateway + " " + server},
+				AuthorizedKeys: []string{key},
+			},
 		}
 		if problems := c.Problems(); c.Validate() == nil && strings.Contains(strings.Join(problems, ""), "\n") {
 			t.Errorf("got %q", problems)

@@ -7,26 +7,22 @@ import (
 	"time"
 )
 
-// SiteConfig is what the hosts of a site have in common. The [Config] of each host is derived from it and from what
-// differs there.
+// SiteConfig is the configuration that all hosts of a site share. Each host's configuration is derived from it and from
+// the overrides of that host.
 type SiteConfig struct {
-	Schema         int      `json:"schema"` // 1
-	Revision       int64    `json:"revision,omitempty"`
-	DNS            []string `json:"dns,omitempty"`
-	NTP            []string `json:"ntp,omitempty"`
-	Hosts          []string `json:"hosts,omitempty"`          // "address name…" lines for /etc/hosts
-	AuthorizedKeys []string `json:"authorizedKeys,omitempty"` // of the user admin
+	// Schema is the version of this format. The site sets it.
+	Schema int `json:"schema" required:"false" example:"1"`
+	// Revision is set by the site. A file with an outdated revision is refused; one without a revision is accepted.
+	Revision int64 `json:"revision,omitempty" example:"42"`
 
-	Components
-	Resources
+	Shared
 
-	Backup *BackupTarget `json:"backup,omitempty"` // no host has it; the controller sends backups there
-
-	// Addresses, with prefix length, at which the site is reached whichever controller is active: that one holds them
-	// beside its own, in the same network. At most one of IPv4 and one of IPv6.
-	Addresses []string `json:"addresses,omitempty"`
-
-	Alarms Alarms `json:"alarms,omitempty"` // how the site judges kinds of alarms
+	// Backup is the destination for off-site copies of the backups. Set exactly one of its fields. Without it, backups
+	// stay on the controllers.
+	Backup *BackupTarget `json:"backup,omitempty" title:"Backups"`
+	// Addresses are the site addresses (virtual IPs) with prefix length, at most one for IPv4 and one for IPv6. The
+	// active controller holds them, so they must be in the controllers' subnet.
+	Addresses []string `json:"addresses,omitempty" title:"Site addresses" example:"[10.77.0.10/24]"`
 }
 
 // SiteRevision is the site's configuration as one change left it. The newest one holds.
@@ -48,21 +44,13 @@ type Difference struct {
 	Derived string `json:"derived"`
 }
 
-// Shared returns the part of a host's configuration that hosts of a site have in common.
-func (c *Config) Shared() *SiteConfig {
-	return &SiteConfig{
-		Schema: 1, Revision: c.Revision, DNS: c.DNS, NTP: c.NTP, Hosts: c.Hosts, AuthorizedKeys: c.AuthorizedKeys,
-		Components: c.Components, Resources: c.Resources, Addresses: c.SiteAddresses, Alarms: c.Alarms,
-	}
+// Site returns the site configuration from which this host's would be derived without overrides.
+func (c *Config) Site() *SiteConfig {
+	return &SiteConfig{Schema: 1, Revision: c.Revision, Shared: c.Shared, Addresses: c.SiteAddresses}
 }
 
-// Host returns the configuration of a host on which nothing differs. It has no name yet.
-func (s *SiteConfig) Host() *Config {
-	return &Config{
-		Schema: 1, DNS: s.DNS, NTP: s.NTP, Hosts: s.Hosts, AuthorizedKeys: s.AuthorizedKeys,
-		Components: s.Components, Resources: s.Resources, Alarms: s.Alarms,
-	}
-}
+// Host returns the configuration of a host without overrides. It has no hostname yet.
+func (s *SiteConfig) Host() *Config { return &Config{Schema: 1, Shared: s.Shared} }
 
 // Validate checks all that can be checked without the hosts.
 func (s *SiteConfig) Validate() error {

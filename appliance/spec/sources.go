@@ -5,7 +5,8 @@ import (
 	"io/fs"
 )
 
-//go:embed alarms.go backup.go ceph.go component.go config.go kubernetes.go openstack.go registry.go resources.go site.go
+//go:embed alarms.go backup.go ceph.go component.go config.go kubernetes.go openstack.go registry.go
+//go:embed resources.go shared.go site.go
 var sources embed.FS
 
 // Sources returns the files that declare the package's JSON types. Package schema reads their comments.

@@ -25,9 +25,15 @@ func TestAuthority(t *testing.T) {
 	}
 	wants, not := withDisks(spec.CephDisk{Path: "/dev/a"}), &spec.Config{}
 	theirs := withDisks(spec.CephDisk{Path: "/dev/a", Host: "one"})
-	objects := &spec.Config{Components: spec.Components{Ceph: &spec.Ceph{Files: true, Objects: true}}}
-	pods := &spec.Config{Components: spec.Components{Ceph: &spec.Ceph{}, Kubernetes: &spec.Kubernetes{}}}
-	machines := &spec.Config{Components: spec.Components{Ceph: &spec.Ceph{}, OpenStack: &spec.OpenStack{}}}
+	objects := &spec.Config{
+		Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{Files: true, Objects: true}}},
+	}
+	pods := &spec.Config{
+		Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{}, Kubernetes: &spec.Kubernetes{}}},
+	}
+	machines := &spec.Config{
+		Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{}, OpenStack: &spec.OpenStack{}}},
+	}
 	for name, test := range map[string]struct {
 		by   component.Requester
 		want string // names of secrets, or of the problem
@@ -141,8 +147,8 @@ func TestCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	one, two := &api.Host{Name: "one", Personality: "controller"}, &api.Host{Name: "two", Personality: "worker"}
-	objects, blocks := &spec.Config{Components: spec.Components{Ceph: &spec.Ceph{Objects: true}}},
-		&spec.Config{Components: spec.Components{Ceph: &spec.Ceph{}}}
+	objects, blocks := &spec.Config{Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{Objects: true}}}},
+		&spec.Config{Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{}}}}
 	for name, test := range map[string]struct {
 		by      component.Requester
 		name    string
@@ -192,7 +198,9 @@ func TestPools(t *testing.T) {
 		{[]string{"glance"}, spec.Components{Kubernetes: kubernetes, OpenStack: openstack}, "glance kubernetes cinder"},
 	} {
 		test.more.Ceph = &spec.Ceph{Pools: test.named}
-		if got := strings.Join(poolsOf(&spec.Config{Components: test.more}), " "); got != test.want {
+		if got := strings.Join(poolsOf(&spec.Config{
+			Shared: spec.Shared{Components: test.more},
+		}), " "); got != test.want {
 			t.Errorf("pools %s, want %s", got, test.want)
 		}
 	}

@@ -546,7 +546,7 @@ func (w *world) ensure(h *Host, c *spec.Config) error {
 }
 
 func withDisks(disks ...spec.CephDisk) *spec.Config {
-	return &spec.Config{Components: spec.Components{Ceph: &spec.Ceph{Disks: disks}}}
+	return &spec.Config{Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{Disks: disks}}}}
 }
 
 func three() *spec.Config {

@@ -391,7 +391,7 @@ func follow(t *testing.T, h *Host) {
 func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 func wanted() *spec.Config {
-	return &spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}
+	return &spec.Config{Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}}
 }
 
 // TestVersions takes what may follow, and starts nothing where it may not.

@@ -88,7 +88,11 @@ func TestPodSecurity(t *testing.T) {
 			}
 		}
 		c.put("/api/v1/namespaces", `{"items":[{"metadata":{"name":"shop"}},{"metadata":{"name":"kube-system"}}]}`)
-		config := &spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{PodSecurity: test.setting}}}
+		config := &spec.Config{
+			Shared: spec.Shared{
+				Components: spec.Components{Kubernetes: &spec.Kubernetes{PodSecurity: test.setting}},
+			},
+		}
 		if err := ensure(t, h, config); err != nil {
 			t.Fatal(err)
 		}

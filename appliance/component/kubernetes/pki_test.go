@@ -43,8 +43,10 @@ func requester(personality api.Personality) component.Requester {
 			ID: "h1", Name: "one", Personality: personality,
 			HostStatus: api.HostStatus{Addresses: []string{"10.77.0.2", "fe80::1"}},
 		},
-		Config: &spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{}},
-			Interfaces: []spec.Interface{{Addresses: []string{"192.0.2.7/24"}}}},
+		Config: &spec.Config{
+			Interfaces: []spec.Interface{{Addresses: []string{"192.0.2.7/24"}}},
+			Shared:     spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}},
+		},
 	}
 }
 

@@ -26,7 +26,9 @@ func withVolumes(t *testing.T) (*Host, *fakeMachine) {
 }
 
 func stored() *spec.Config {
-	return &spec.Config{Components: spec.Components{Kubernetes: &spec.Kubernetes{}, Ceph: &spec.Ceph{}}}
+	return &spec.Config{
+		Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}, Ceph: &spec.Ceph{}}},
+	}
 }
 
 // TestVolumes brings volumes up where the site has Ceph, with a key that only the driver's file has, and takes them

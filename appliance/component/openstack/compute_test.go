@@ -150,7 +150,7 @@ func TestSpace(t *testing.T) {
 
 // TestWanted tells where virtual machines run.
 func TestWanted(t *testing.T) {
-	desired := &spec.Config{Components: spec.Components{OpenStack: &spec.OpenStack{}}}
+	desired := &spec.Config{Shared: spec.Shared{Components: spec.Components{OpenStack: &spec.OpenStack{}}}}
 	for personality, want := range map[api.Personality]bool{"controller": false, "all-in-one": true, "worker": true,
 		"storage": false, "witness": false} {
 		h := &Compute{Control: personality.RunsControlPlane(), RunsWorkloads: personality.RunsWorkloads(),

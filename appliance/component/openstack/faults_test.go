@@ -135,7 +135,7 @@ func TestMachines(t *testing.T) {
 	m := &ended{}
 	h := &Controller{Host: Host{Root: t.TempDir(), Machine: m, Node: "controller-0", Now: time.Now}, Control: true}
 	h.Open = func(string) (Database, error) { return db, nil }
-	config := &spec.Config{Components: spec.Components{OpenStack: &spec.OpenStack{}}}
+	config := &spec.Config{Shared: spec.Shared{Components: spec.Components{OpenStack: &spec.OpenStack{}}}}
 	const want = `major machine-failed openstack/machine/1: virtual machine web failed: No valid host was found
 minor machine-change-long openstack/machine/2: virtual machine db is not ready: migrating since 11:01:00
 warning machine-unconfirmed openstack/machine/3: virtual machine big was resized or moved, which nobody has confirmed since 11:02:00
@@ -186,9 +186,14 @@ func TestUplinksCut(t *testing.T) {
 			}
 		}
 	}
-	config := &spec.Config{Components: spec.Components{OpenStack: &spec.OpenStack{Physical: map[string]string{
-		"outside": "52:54:00:00:00:0B", "inside": "52:54:00:00:00:0c", "lost": "52:54:00:00:00:0d", "nowhere": "",
-	}}}}
+	config := &spec.Config{
+		Shared: spec.Shared{
+			Components: spec.Components{OpenStack: &spec.OpenStack{Physical: map[string]string{
+				"outside": "52:54:00:00:00:0B", "inside": "52:54:00:00:00:0c", "lost": "52:54:00:00:00:0d",
+				"nowhere": "",
+			}}},
+		},
+	}
 	f := collect()
 	if err := h.findUplinks(t.Context(), config, f); err != nil {
 		t.Fatal(err)
@@ -222,7 +227,7 @@ func TestDown(t *testing.T) {
 			secretsFile: []byte(`{"queue": "YQ==", "metadata": "YQ==", "user.nova": "YQ=="}`)},
 		Dial: func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", address) },
 	}}
-	config := &spec.Config{Components: spec.Components{OpenStack: &spec.OpenStack{}}}
+	config := &spec.Config{Shared: spec.Shared{Components: spec.Components{OpenStack: &spec.OpenStack{}}}}
 	run := func() (text string) {
 		for _, check := range h.Checks() {
 			f := collect()

@@ -25,8 +25,9 @@ func site() *api.Site { return &api.Site{Name: "edge", Controllers: []string{"ht
 func controller() component.Requester {
 	return component.Requester{Host: &api.Host{Name: "controller-0", Personality: "controller"}, Site: site(),
 		Config: &spec.Config{
-			Components: spec.Components{OpenStack: &spec.OpenStack{}},
-			Interfaces: []spec.Interface{{Addresses: []string{"10.0.0.2/24"}}}}}
+			Interfaces: []spec.Interface{{Addresses: []string{"10.0.0.2/24"}}},
+			Shared:     spec.Shared{Components: spec.Components{OpenStack: &spec.OpenStack{}}},
+		}}
 }
 
 // TestIssue gives secrets to those alone who may have them, and makes each once.

@@ -418,7 +418,9 @@ func TestSiteDelay(t *testing.T) {
 	over.ID, over.Change, over.Time = "2", cleared, r.clock.Add(time.Hour+30*time.Second)
 	_, err := r.store.Update(t.Context(), func(tx *store.Tx) error {
 		alarms := spec.Alarms{kind: {Quiet: "1h"}}
-		store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: 1, Config: &spec.SiteConfig{Alarms: alarms}})
+		store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: 1, Config: &spec.SiteConfig{
+			Shared: spec.Shared{Alarms: alarms},
+		}})
 		log := read([]*api.Entry{&begun, &over}, fault.ReadKinds(tx))
 		if got := log.of("x").past[0].stood; got != 30*time.Second {
 			t.Errorf("the disk was slow for %s, want 30s", got)

@@ -1,0 +1,23 @@
+package spec
+
+// Shared holds the settings that a site sets for all hosts and that each host may override. [Config] and [SiteConfig]
+// embed it, so their JSON is flat.
+//
+// A setting is declared only here. Its comment and tags supply the reference page, the JSON Schemas, the command's help
+// and the console's labels; see package schema for the tags.
+type Shared struct {
+	// DNS lists the IP addresses of name servers. If empty, hosts use those offered by DHCP.
+	DNS []string `json:"dns,omitempty" title:"Name servers" example:"[10.77.0.1]"`
+	// NTP lists the names or IP addresses of time servers. If empty, hosts use those offered by DHCP.
+	NTP []string `json:"ntp,omitempty" title:"Time servers" example:"[ntp.example]"`
+	// Hosts are additional lines for /etc/hosts: an address, then names separated by spaces.
+	Hosts []string `json:"hosts,omitempty" title:"Static host entries" example:"[10.77.0.9 registry.example]"`
+	// AuthorizedKeys are the SSH public keys of the user admin, each the line of a .pub file, without options.
+	AuthorizedKeys []string `json:"authorizedKeys,omitempty" title:"SSH keys of the user admin" example:"[ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIArP15KAz/KgLnEbbuhYTDp2XgQDo39iZy9UNrDPY7u1 ann]"`
+
+	Components
+	Resources
+
+	// Alarms overrides the catalog's settings, by alarm kind. List the kinds with roost alarm kinds.
+	Alarms Alarms `json:"alarms,omitempty" title:"Alarms"`
+}
