@@ -1,15 +1,13 @@
-// Package appliance puts the parts of roostd together, by hand and in one visible order.
+// Package appliance has no code. Its subdirectories hold everything that runs on a site's hosts, and the client side.
 //
-// A machine is one of three things, and [Run] decides which by its boot record and its identity:
-//
-//   - unknown, booted from the network or a disc: an [enrol.Agent] reports it to the site and installs what the site
-//     grants;
-//   - an installed host: a [host.Agent] sends heartbeats, and its parts, one for each manager of the site, act on the
-//     answers;
-//   - a controller: such a host, and beside it, in a program of its own ([control.Run]), the control plane of the site.
-//
-// The control plane has its own program because the store's engine ends the process that it is in when the disk is
-// full or its data are damaged. The host then still reports, updates itself and rolls back.
-//
-// The other verbs of roostd run once, at boot or for a person: [State], [Render], [Grow], [PrintGates].
+//   - Programs in an image: roostd, initrd and volumed.
+//   - Wiring: daemon runs the agents of a host, control runs the control plane of a controller, and seed runs the
+//     temporary control plane that installs a site's first controller.
+//   - Types: api is the REST API's vocabulary, and spec is the configuration.
+//   - State: store is the site's database, on embedded etcd. quorum manages its voters, and backup saves it.
+//   - Managers: enrol, host, config, software, component, fault and trust. A Manager reconciles spec and status on the
+//     active controller, and its Agent acts on each host. Managers communicate only through the store.
+//   - Site address: service/vip holds the virtual IP, and service/proxy forwards its ports to the components.
+//   - Interfaces: server (REST API), console (web console), client, and command (the verbs of roost).
+//   - Host access: linux, inventory and journal.
 package appliance

@@ -77,7 +77,8 @@ var mayImport = map[string][]string{
 	"updater/install":  {"images/...", "updater/slot", "updater/boot"},
 	"updater/labdisk":  {"images/...", "updater/slot", "updater/boot"},
 
-	"appliance": {
+	"appliance": {},
+	"appliance/daemon": {
 		"appliance/api",
 		"appliance/backup",
 		"appliance/certificate",
@@ -88,6 +89,7 @@ var mayImport = map[string][]string{
 		"appliance/component/openstack",
 		"appliance/config",
 		"appliance/control",
+		"appliance/control/member",
 		"appliance/enrol",
 		"appliance/fault",
 		"appliance/fault/local",
@@ -197,17 +199,18 @@ var mayImport = map[string][]string{
 		"appliance/component/kubernetes",
 		"appliance/component/openstack",
 		"appliance/config",
+		"appliance/control/leases",
+		"appliance/control/member",
 		"appliance/enrol",
 		"appliance/fault",
 		"appliance/fault/message",
-		"appliance/float",
-		"appliance/forward",
 		"appliance/host",
 		"appliance/journal",
-		"appliance/leases",
 		"appliance/linux",
 		"appliance/quorum",
 		"appliance/server",
+		"appliance/service/proxy",
+		"appliance/service/vip",
 		"appliance/software",
 		"appliance/spec",
 		"appliance/store",
@@ -219,7 +222,12 @@ var mayImport = map[string][]string{
 		"images/release",
 		"pxe",
 	},
-	"appliance/spec/document": {"images/spelling"},
+	"appliance/spec/document":  {"images/spelling"},
+	"appliance/control/leases": {"appliance/store", "pxe/lease"},
+	"appliance/control/member": {
+		"appliance/api", "appliance/certificate", "appliance/config", "appliance/host", "appliance/linux",
+		"appliance/quorum", "appliance/store", "appliance/trust", "images/durable",
+	},
 	"appliance/enrol": {
 		"appliance/api",
 		"appliance/certificate",
@@ -248,8 +256,6 @@ var mayImport = map[string][]string{
 	"appliance/fault/mib":       {},
 	"appliance/fault/probe": {"appliance/api", "appliance/fault/catalogue", "appliance/inventory",
 		"appliance/linux", "appliance/spec"},
-	"appliance/float":   {"appliance/spec"},
-	"appliance/forward": {},
 	"appliance/host": {
 		"appliance/api",
 		"appliance/client",
@@ -269,13 +275,12 @@ var mayImport = map[string][]string{
 		"builder/command", "images/depot", "images/keys",
 	},
 	"appliance/lab/emulator": {"appliance/lab", "builder", "builder/recipe"},
-	"appliance/leases":       {"appliance/store", "pxe/lease"},
 	"appliance/linux":        {"appliance/api", "images", "images/release"},
 	"appliance/quorum": {
 		"appliance/api", "appliance/certificate", "appliance/component", "appliance/linux", "appliance/store",
 	},
 	"appliance/roostd": {
-		"appliance", "appliance/cli", "appliance/command", "appliance/control", "appliance/linux",
+		"appliance/cli", "appliance/command", "appliance/control", "appliance/daemon", "appliance/linux",
 	},
 	"appliance/seed": {
 		"appliance/api",
@@ -312,6 +317,8 @@ var mayImport = map[string][]string{
 		"appliance/trust",
 		"images",
 	},
+	"appliance/service/proxy": {"appliance/spec", "images"},
+	"appliance/service/vip":   {"appliance/spec"},
 	"appliance/software": {
 		"appliance/api",
 		"appliance/fault/catalogue",
@@ -460,9 +467,9 @@ func TestRooms(t *testing.T) {
 }
 
 // testMay allows a test the fakes and corpora of other packages (xxxtest beside xxx), and what makes releases and
-// certificates. The tests of package appliance run whole sites in one process, so they may import everything.
+// certificates.
 func testMay(pkg, target string) bool {
-	return pkg == "appliance" || target == "appliance/certificate" || strings.HasPrefix(target, "images/") ||
+	return target == "appliance/certificate" || strings.HasPrefix(target, "images/") ||
 		strings.HasSuffix(target, "test") || strings.HasPrefix(target, pkg+"/") || target == "test/scenario"
 }
 

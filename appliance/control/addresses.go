@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"roost/appliance/float"
+	"roost/appliance/service/vip"
 	"roost/appliance/store"
 )
 
@@ -23,7 +23,7 @@ func ownerships() store.Table[ownership] { return store.PerHost[ownership]("addr
 
 // siteAddresses holds the site's floating addresses while this controller is the active one.
 type siteAddresses struct {
-	*float.Holder
+	*vip.Holder
 	store *store.Store
 	host  string // id of this controller
 	log   *slog.Logger

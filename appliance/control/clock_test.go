@@ -11,7 +11,7 @@ import (
 func TestTroublesFromTheFutureEnd(t *testing.T) {
 	now := time.Now()
 	ahead := now.AddDate(10, 0, 0)
-	if err := lost(&api.Restoration{Time: ahead}, now); err != nil {
+	if err := dataLoss(&api.Restoration{Time: ahead}, now); err != nil {
 		t.Error(err)
 	}
 	s := &status{}

@@ -27,7 +27,7 @@ func (u *Unit) conditions(control *Control, f *followers, now time.Time) (all []
 	all = append(all, conditionOf(self, "site-port-unavailable", f.reach.Trouble())...)
 	all = append(all, conditionOf(self, "depot-incomplete", control.mirror.Trouble())...)
 	if f.repaired != nil && !f.repaired.Time.After(now) { // else the clock was set back, and the day would last years
-		all = append(all, conditionOf(self, "store-rolled-back", lost(f.repaired, now))...)
+		all = append(all, conditionOf(self, "store-rolled-back", dataLoss(f.repaired, now))...)
 	}
 	return all
 }

@@ -12,8 +12,9 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/float"
-	"roost/appliance/forward"
+	"roost/appliance/control/member/membertest"
+	"roost/appliance/service/proxy"
+	"roost/appliance/service/vip"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
@@ -35,12 +36,12 @@ func TestTroubleBecomesConditions(t *testing.T) {
 	}
 	defer taken.Close()
 	f := &followers{
-		addresses: float.New(log), reach: &reach{Forwarder: forward.New(log)},
+		addresses: vip.New(log), reach: &reach{Forwarder: proxy.New(log)},
 		repaired: &api.Restoration{Time: time.Now()},
 	}
 	// No interface is in the range for documentation of IPv6, so nothing is sent.
 	f.addresses.Configure(&spec.Config{SiteAddresses: []string{"2001:db8:29::100/64"}})
-	f.reach.Configure([]forward.Route{{From: netip.MustParseAddrPort(taken.Addr().String()), To: "127.0.0.1:1"}})
+	f.reach.Configure([]proxy.Route{{From: netip.MustParseAddrPort(taken.Addr().String()), To: "127.0.0.1:1"}})
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -85,7 +86,7 @@ func TestOnlyOwnedAddressesAreInherited(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	c := only(t, log)
 	defer c.Close()
-	a := &siteAddresses{Holder: float.New(log), store: c.store, host: "a", log: log}
+	a := &siteAddresses{Holder: vip.New(log), store: c.store, host: "a", log: log}
 	address := []netip.Addr{netip.MustParseAddr("10.77.0.50")}
 	expect := func(when string, change func(*store.Tx), want []netip.Addr) {
 		t.Helper()
@@ -126,12 +127,12 @@ func TestSpareWitnessIsNotDown(t *testing.T) {
 		{"controller", nil, true},
 	} {
 		u := NewUnit(t.TempDir(), slog.New(slog.DiscardHandler))
-		u.Identity = siteThat(t, test.answer)
-		u.Identity.Assignment.Personality = test.personality
+		u.Identity = membertest.Site(t, test.answer)
+		u.Identity.Assignment.Personality, u.Identity.Assignment.JoinAuthority = test.personality, "chain"
 		u.status.tell(u.log, errors.New("not asked"))
 		ctx, stop := context.WithCancel(t.Context())
 		var asking sync.WaitGroup
-		asking.Go(func() { _, _ = u.ask(ctx, t.TempDir(), "", nil) })
+		asking.Go(func() { _, _ = u.node().Join(ctx) })
 		until(t, func() error {
 			if said := Said(u.root); said == "not asked" {
 				return errors.New(said)
@@ -162,7 +163,7 @@ func TestFollowReportsConditions(t *testing.T) {
 	}
 	once, end := context.WithCancel(t.Context())
 	end()
-	f := &followers{addresses: float.New(log), reach: &reach{Forwarder: forward.New(log)}}
+	f := &followers{addresses: vip.New(log), reach: &reach{Forwarder: proxy.New(log)}}
 	if err := u.follow(once, c, f); err != nil {
 		t.Fatal(err)
 	}

@@ -30,6 +30,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/component"
 	"roost/appliance/config"
+	"roost/appliance/control/member"
 	"roost/appliance/enrol"
 	"roost/appliance/fault"
 	"roost/appliance/fault/message"
@@ -69,19 +70,19 @@ type Config struct {
 	Now      func() time.Time
 	Log      *slog.Logger
 
-	dissolve func(context.Context) error // ends the votes of the other controllers; nil: there never are any
-	peers    *software.Peers             // the other controllers' depots; nil on a seed
-	place    *place                      // among several controllers; nil: this is the only one
-	own      bool                        // the depot belongs to this control plane alone
-	existing bool                        // a missing store is a lost one
-	trial    bool                        // of this release: the one before must be able to open the store again
-	ends     func(error)                 // called when the store's engine is about to end this process; may be nil
-	full     func() error                // why nothing may be pushed now; nil: there is always room
-	retired  []images.Digest             // authorities of controllers before this one
-	epoch    int64                       // highest that this host has accepted; 0: unknown
-	node     *ecdsa.PrivateKey           // of this controller as a host
-	boot     string                      // id of the machine's boot
-	watchdog *linux.Watchdog             // nil: none
+	dissolve   func(context.Context) error // ends the votes of the other controllers; nil: there never are any
+	peers      *software.Peers             // the other controllers' depots; nil on a seed
+	membership *member.Membership          // among several controllers; nil: this is the only one
+	own        bool                        // the depot belongs to this control plane alone
+	existing   bool                        // a missing store is a lost one
+	trial      bool                        // of this release: the one before must be able to open the store again
+	ends       func(error)                 // called when the store's engine is about to end this process; may be nil
+	full       func() error                // why nothing may be pushed now; nil: there is always room
+	retired    []images.Digest             // authorities of controllers before this one
+	epoch      int64                       // highest that this host has accepted; 0: unknown
+	node       *ecdsa.PrivateKey           // of this controller as a host
+	boot       string                      // id of the machine's boot
+	watchdog   *linux.Watchdog             // nil: none
 
 	listen func() (net.Listener, error) // for the API while Open waits for quorum; nil: nothing runs meanwhile
 }
@@ -128,8 +129,8 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 	if err := os.MkdirAll(config.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot open control plane: %w", err)
 	}
-	if config.place == nil { // a member of several opens as that, with or without a Unit
-		if config.place, err = readPlace(config.Dir); err != nil {
+	if config.membership == nil { // a member of several opens as that, with or without a Unit
+		if config.membership, err = member.Load(config.Dir); err != nil {
 			return nil, err
 		}
 	}

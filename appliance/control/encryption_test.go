@@ -11,6 +11,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/certificate"
+	"roost/appliance/control/member"
+	"roost/appliance/control/member/membertest"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
@@ -28,14 +30,14 @@ func witnessed(t *testing.T) (*Control, *store.Store, store.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	places := placesOf(t, t.TempDir(), t.TempDir())
-	place, err := readPlace(places[0].Dir)
+	places := membertest.Members(t, t.TempDir(), t.TempDir())
+	place, err := member.Load(places[0].Dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c, err := Open(t.Context(), Config{
-		Dir: places[0].Dir, Authority: root, Registry: memberAPI(place.URL), Site: api.Site{Name: "lab"},
-		Self: &api.Host{Schema: 1, ID: "a", Name: "a", Personality: "controller"}, own: true, node: key, place: place,
+		Dir: places[0].Dir, Authority: root, Registry: member.APIURL(place.URL), Site: api.Site{Name: "lab"},
+		Self: &api.Host{Schema: 1, ID: "a", Name: "a", Personality: "controller"}, own: true, node: key, membership: place,
 	})
 	if err != nil {
 		t.Fatal(err)

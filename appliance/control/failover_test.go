@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/control/member/membertest"
 	"roost/appliance/fault"
 	"roost/appliance/store"
 )
@@ -15,7 +16,7 @@ import (
 // TestEachTakeoverIsAnEvent hands a store of three members over, and then stops its leader.
 func TestEachTakeoverIsAnEvent(t *testing.T) {
 	t.Parallel()
-	places := placesOf(t, t.TempDir(), t.TempDir(), t.TempDir())
+	places := membertest.Members(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range places {
 		places[i].Host = places[i].Name
 	}

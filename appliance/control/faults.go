@@ -27,7 +27,7 @@ func (c *Control) newFaults() *fault.Manager {
 // from time. Beside them, receivers are told.
 func (c *Control) watchFaults() []manager {
 	c.Beside(c.messages.Run)
-	if c.config.place != nil {
+	if c.config.membership != nil {
 		c.local = append(c.local, c.watchQuorum(false))
 	}
 	return []manager{

@@ -20,6 +20,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/certificate"
+	"roost/appliance/control/member"
+	"roost/appliance/control/member/membertest"
 	"roost/appliance/host"
 	"roost/appliance/store"
 	"roost/appliance/trust"
@@ -52,15 +54,15 @@ func beController(dir string) error {
 	if err != nil {
 		return err
 	}
-	place, err := readPlace(dir)
+	place, err := member.Load(dir)
 	if err != nil {
 		return err
 	}
-	url := memberAPI(place.URL)
+	url := member.APIURL(place.URL)
 	c, err := Open(context.Background(), Config{
 		Dir: dir, Authority: authority, Registry: url, Site: api.Site{Name: "lab"}, existing: true, Beat: testBeat,
 		Self: &api.Host{Schema: 1, ID: place.Member, Name: place.Member, Personality: "controller"},
-		own:  true, node: key, place: place, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		own:  true, node: key, membership: place, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})
 	if err != nil {
 		return err
@@ -84,7 +86,7 @@ func TestHostsFollowTheActiveController(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	places := placesOf(t, t.TempDir(), t.TempDir(), t.TempDir())
+	places := membertest.Members(t, t.TempDir(), t.TempDir(), t.TempDir())
 	urls := foundSite(t, places, trust.Fingerprint(key.Public()), hosts)
 	processes := map[string]*exec.Cmd{} // by URL
 	for i, place := range places {
@@ -152,7 +154,7 @@ func hostID(i int) string { return fmt.Sprintf("h%03d", i) }
 func foundSite(t *testing.T, places []store.Config, key images.Digest, hosts int) (urls []string) {
 	t.Helper()
 	for _, place := range places {
-		urls = append(urls, memberAPI(place.Peer.URL))
+		urls = append(urls, member.APIURL(place.Peer.URL))
 	}
 	stores := voters(t, places)
 	if _, err := stores[0].Update(t.Context(), func(tx *store.Tx) error {

@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/certificate"
+	"roost/appliance/control/member"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 )
@@ -83,7 +84,7 @@ func TestGrow(t *testing.T) {
 	if err := <-ended; !errors.Is(err, errGrows) {
 		t.Fatalf("it ended: %v", err)
 	}
-	if p, err := readPlace(c.config.Dir); err != nil || p == nil || p.URL != "https://127.0.0.1:7444" {
+	if p, err := member.Load(c.config.Dir); err != nil || p == nil || p.URL != "https://127.0.0.1:7444" {
 		t.Errorf("its place is %+v, %v", p, err)
 	}
 }

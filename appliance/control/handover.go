@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"roost/appliance/api"
+	"roost/appliance/control/member"
 	"roost/appliance/store"
 )
 
@@ -45,7 +46,7 @@ func (c *Control) handover(ctx context.Context, by store.Actor, want *api.Handov
 	if err != nil {
 		return nil, err
 	}
-	out.URL = memberAPI(next.URL)
+	out.URL = member.APIURL(next.URL)
 	if want.Check || next.Self {
 		return out, nil
 	}

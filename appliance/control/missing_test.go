@@ -15,6 +15,8 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/certificate"
 	"roost/appliance/client"
+	"roost/appliance/control/member"
+	"roost/appliance/control/member/membertest"
 	"roost/appliance/linux"
 	"roost/appliance/store"
 	"roost/appliance/trust"
@@ -33,8 +35,8 @@ func TestWhoIsMissing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	places := placesOf(t, t.TempDir(), t.TempDir())
-	loseSecond(t, places)
+	places := membertest.Members(t, t.TempDir(), t.TempDir())
+	membertest.FormCluster(t, places)
 	ready := make(chan *store.Store, 1)
 	go func() {
 		other, err := store.Open(context.Background(), places[1])
@@ -43,7 +45,7 @@ func TestWhoIsMissing(t *testing.T) {
 		}
 		ready <- other
 	}()
-	place, err := readPlace(places[0].Dir)
+	place, err := member.Load(places[0].Dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +75,7 @@ func TestWhoIsMissing(t *testing.T) {
 		Dir: places[0].Dir, Authority: root, Registry: "https://127.0.0.1:7443", Site: api.Site{Name: "lab"},
 		existing: true,
 		Self:     &api.Host{Schema: 1, ID: "a", Name: "controller-a", Personality: "controller"}, own: true, node: key,
-		place: place, Allow: func(netip.Addr) error { return nil },
+		membership: place, Allow: func(netip.Addr) error { return nil },
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/leases"
+	"roost/appliance/control/leases"
 	"roost/appliance/linux"
 	"roost/appliance/spec"
 	"roost/appliance/trust"

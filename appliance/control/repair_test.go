@@ -7,25 +7,10 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/control/member"
+	"roost/appliance/control/member/membertest"
 	"roost/appliance/store"
 )
-
-// TestPowerCutsAreNoDamage cuts the power at three starts: the store is not replaced for that. Three starts that fail
-// within one boot mean that its data are damaged.
-func TestPowerCutsAreNoDamage(t *testing.T) {
-	dir := t.TempDir()
-	for n, boot := range []string{"a", "b", "c", "c", "c"} {
-		if starts(dir, boot) >= patience {
-			t.Errorf("start %d finds the data damaged", n)
-		}
-		if err := countStart(dir, boot); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if starts(dir, "c") < patience || starts(dir, "d") != 0 {
-		t.Errorf("starts of boot c %d, of boot d %d", starts(dir, "c"), starts(dir, "d"))
-	}
-}
 
 // TestNoRepairBesideLearner deletes the data of the voter of two controllers. It has a backup, but the learner's copy
 // is newer. The backup is restored once an operator has declared the learner lost.
@@ -34,9 +19,9 @@ func TestNoRepairBesideLearner(t *testing.T) {
 	c := only(t, nil)
 	c.Close()
 	config := c.config
-	places := placesOf(t, config.Dir, t.TempDir())
+	places := membertest.Members(t, config.Dir, t.TempDir())
 	var err error
-	if config.place, err = readPlace(config.Dir); err != nil {
+	if config.membership, err = member.Load(config.Dir); err != nil {
 		t.Fatal(err)
 	}
 	if c, err = Open(t.Context(), config); err != nil {
@@ -57,7 +42,7 @@ func TestNoRepairBesideLearner(t *testing.T) {
 		t.Fatal(err)
 	}
 	config.existing = true
-	for range patience + 1 {
+	for range member.MaxFailedStarts + 1 {
 		if _, err := openOrRepair(t.Context(), config); !errors.Is(err, store.ErrLeft) {
 			t.Fatalf("beside a learner: %v", err)
 		}

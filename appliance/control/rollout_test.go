@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/control/member/membertest"
 	"roost/appliance/linux"
 	"roost/appliance/software"
 	"roost/appliance/store"
@@ -21,7 +22,7 @@ import (
 // simulated: who is told to run another release restarts.
 type crew struct {
 	t    *testing.T
-	all  []*member
+	all  []*testMember
 	away atomic.Int32 // machines that restart for an update
 
 	mu    sync.Mutex // guards the fields below
@@ -30,8 +31,8 @@ type crew struct {
 	fatal int // the step at which the active controller ends
 }
 
-// member is one of the controllers.
-type member struct {
+// testMember is one of the controllers.
+type testMember struct {
 	crew   *crew
 	config store.Config
 	life   sync.Mutex // held while it restarts
@@ -44,11 +45,11 @@ type member struct {
 
 func newCrew(t *testing.T) *crew {
 	c := &crew{t: t}
-	places := placesOf(t, t.TempDir(), t.TempDir(), t.TempDir())
+	places := membertest.Members(t, t.TempDir(), t.TempDir(), t.TempDir())
 	stores := voters(t, places)
 	for i, s := range stores {
 		s.Close()
-		c.all = append(c.all, &member{crew: c, config: places[i]})
+		c.all = append(c.all, &testMember{crew: c, config: places[i]})
 	}
 	var starting sync.WaitGroup
 	for _, m := range c.all {
@@ -107,7 +108,7 @@ func until(t *testing.T, f func() error) {
 }
 
 // start starts the control plane of a controller: what leads updates, while it is the active one.
-func (m *member) start() {
+func (m *testMember) start() {
 	s, err := store.Open(context.Background(), m.config)
 	if err != nil {
 		m.crew.t.Error(err)
@@ -142,14 +143,14 @@ func (m *member) start() {
 	}()
 }
 
-func (m *member) restart() {
+func (m *testMember) restart() {
 	m.life.Lock()
 	defer m.life.Unlock()
 	m.stop()
 	m.start()
 }
 
-func (m *member) stop() {
+func (m *testMember) stop() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.store == nil {
@@ -162,7 +163,7 @@ func (m *member) stop() {
 }
 
 // step ends the controller that leads the update, if it is due. It starts again like any service.
-func (c *crew) step(ctx context.Context, m *member, s *store.Store) {
+func (c *crew) step(ctx context.Context, m *testMember, s *store.Store) {
 	var revision int64
 	if err := s.View(ctx, func(tx *store.Tx) error {
 		revision = store.Updates().Last(tx).Revision
@@ -218,7 +219,7 @@ func (c *crew) machine(host string, release images.Digest) {
 		if !begins {
 			continue
 		}
-		at := slices.IndexFunc(c.all, func(m *member) bool { return m.config.Name == host })
+		at := slices.IndexFunc(c.all, func(m *testMember) bool { return m.config.Name == host })
 		if at >= 0 {
 			if n := c.away.Add(1); n > 1 {
 				c.t.Errorf("%d controllers restart at once", n)

@@ -27,8 +27,8 @@ func (c *Config) store() store.Config {
 		Dir: c.Dir, Name: memberName, Host: c.member(), URL: c.Registry, Now: c.Now, Log: c.Log,
 		Existing: c.existing, Trial: c.trial, Ends: c.ends, Unlock: unlock(c.node),
 	}
-	if c.place != nil {
-		out.Name, out.Peer = c.place.Member, c.place.peer(c.Dir)
+	if c.membership != nil {
+		out.Name, out.Peer = c.membership.Member, c.membership.Peer(c.Dir)
 	}
 	return out
 }

@@ -51,7 +51,7 @@ func (s *self) Ensure(ctx context.Context) error {
 	c, now := s.control, time.Now()
 	active, err := c.store.Active(ctx)
 	epoch := int64(0)
-	if c.config.place != nil && active != nil {
+	if c.config.membership != nil && active != nil {
 		epoch = active.Epoch
 	}
 	leaderless := c.leaderless(ctx)

@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/certificate"
+	"roost/appliance/control/member/membertest"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 )
@@ -25,7 +26,7 @@ func newKey(t *testing.T) *ecdsa.PrivateKey {
 
 // darkSite returns two closed voters. Their records are those of recordSurvivorSite.
 func darkSite(t *testing.T, ann, w *ecdsa.PrivateKey, hook string) []store.Config {
-	places := placesOf(t, t.TempDir(), t.TempDir())
+	places := membertest.Members(t, t.TempDir(), t.TempDir())
 	s, err := store.Open(t.Context(), places[0])
 	if err != nil {
 		t.Fatal(err)
@@ -37,7 +38,7 @@ func darkSite(t *testing.T, ann, w *ecdsa.PrivateKey, hook string) []store.Confi
 	if s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	loseSecond(t, places)
+	membertest.FormCluster(t, places)
 	return places
 }
 

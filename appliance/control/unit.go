@@ -19,10 +19,11 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/config"
-	"roost/appliance/float"
-	"roost/appliance/forward"
+	"roost/appliance/control/member"
 	"roost/appliance/host"
 	"roost/appliance/linux"
+	"roost/appliance/service/proxy"
+	"roost/appliance/service/vip"
 	"roost/appliance/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
@@ -43,8 +44,6 @@ type Unit struct {
 	hung     bool // as alive saw it last
 	status   *status
 	room     *room
-	forsaken time.Duration
-	settled  time.Duration
 	log      *slog.Logger
 }
 
@@ -57,10 +56,15 @@ func NewUnit(root string, log *slog.Logger) *Unit {
 		watchdog: linux.NewWatchdog(time.Now, log),
 		status:   &status{root: root},
 		room:     newRoom(filepath.Join(root, linux.ControlDir), log),
-		forsaken: forsaken,
-		settled:  settled,
 		log:      log,
 	}
+}
+
+// node returns this host as a member of the site's cluster.
+func (u *Unit) node() *member.Node {
+	n := member.NewNode(u.root, u.Identity, u.log)
+	n.Trial, n.Report = u.onTrial, func(err error) { u.status.tell(u.log, err) }
+	return n
 }
 
 // Run runs the control plane of this machine's site until ctx ends. A machine that controls no site has none.
@@ -79,7 +83,7 @@ func (u *Unit) run(ctx context.Context) (err error) {
 		return err
 	}
 	serve := u.serve
-	if u.Identity != nil && u.witnesses() {
+	if u.Identity != nil && u.node().IsWitness() {
 		serve = u.witness
 	} else if u.Identity == nil || u.Identity.Authority == nil {
 		return u.machine.Notify(true, "this machine controls no site")
@@ -106,7 +110,7 @@ func (u *Unit) run(ctx context.Context) (err error) {
 // repeat serves the site until ctx ends, or a control plane ends for another cause than those after which it starts
 // anew.
 func repeat(ctx context.Context, serve func(context.Context) error) error {
-	err := errCommitted
+	err := member.ErrCommitted
 	for slices.ContainsFunc(again, func(cause error) bool { return errors.Is(err, cause) }) {
 		if ctx.Err() != nil {
 			return nil
@@ -117,11 +121,7 @@ func repeat(ctx context.Context, serve func(context.Context) error) error {
 }
 
 // again are the ends of a control plane after which it starts anew.
-var again = []error{errCommitted, ErrRestored, errGrows, errMoved, store.ErrLeft}
-
-// errCommitted ends a control plane that kept the store for the release before: the update is committed, and the store
-// may take the form that this release gives it.
-var errCommitted = errors.New("the update is committed")
+var again = []error{member.ErrCommitted, ErrRestored, errGrows, member.ErrAddressChanged, store.ErrLeft}
 
 // onTrial reports whether the machine may yet return to the release before. A journal that cannot be read does not say
 // that it may not.
@@ -142,12 +142,13 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	if err := u.room.open(); err != nil {
 		return nil, err
 	}
-	config.Dir = filepath.Join(u.root, linux.ControlDir)
-	if config.place, err = u.place(ctx, config.Dir); err != nil {
+	node := u.node()
+	config.Dir = node.Dir
+	if config.membership, err = node.Join(ctx); err != nil {
 		return nil, err
 	}
-	if config.place != nil {
-		config.Registry = config.place.api(config.Registry, u.Identity.Assignment.JoinAuthority == "")
+	if config.membership != nil {
+		config.Registry = config.membership.AdvertisedURL(config.Registry, u.Identity.Assignment.JoinAuthority == "")
 		if err := u.machine.Notify(true, "waits for the site's other controllers"); err != nil {
 			u.log.Warn("cannot tell systemd", "error", err)
 		}
@@ -165,15 +166,15 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	config.ends = func(err error) {
 		u.status.tell(u.log, err)
 		if strings.Contains(err.Error(), unix.ENOSPC.Error()) {
-			forgetStarts(config.Dir) // the data are well
+			member.ResetFailedStarts(config.Dir) // the data are well
 		}
 	}
 	if config.boot, err = u.machine.BootID(); err != nil {
 		u.log.Warn("starts of the store are counted across boots", "error", err)
 	}
-	control, err := u.openAmong(ctx, config)
+	control, err := openMember(ctx, node, config)
 	if errors.Is(err, store.ErrLeft) {
-		return nil, errors.Join(u.rejoin(ctx, config.Dir, err), err)
+		return nil, errors.Join(node.Rejoin(ctx, err), err)
 	}
 	if errors.Is(err, store.ErrDamaged) {
 		u.status.find(u.log, damaged(u.Identity.Assignment, err))
@@ -202,7 +203,7 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 }
 
 // Port is where every controller serves its API.
-const Port = "7443"
+const Port = member.APIPort
 
 // serve opens the store and serves the site until ctx ends.
 func (u *Unit) serve(ctx context.Context) error {
@@ -228,14 +229,14 @@ func (u *Unit) serve(ctx context.Context) error {
 	}
 	gateway := newKubernetesGateway(control, u.log)
 	held, repaired := control.store.Held(), control.Repaired(ctx)
-	addresses := &siteAddresses{float.New(u.log), control.store, control.config.member(), u.log}
-	components := &reach{Forwarder: forward.New(u.log), control: control, image: image}
+	addresses := &siteAddresses{vip.New(u.log), control.store, control.config.member(), u.log}
+	components := &reach{Forwarder: proxy.New(u.log), control: control, image: image}
 	control.Beside(boots.run, lingering(ctx, addresses.run), components.Run, components.follow)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return control.Run(ctx, listener) })
 	group.Go(func() error { return gateway.run(ctx) })
-	if control.config.place != nil {
-		group.Go(func() error { return u.belongs(ctx, control.config.Dir, control.led) })
+	if control.config.membership != nil {
+		group.Go(func() error { return u.node().WatchRemoval(ctx, control.store) })
 	}
 	group.Go(func() error {
 		return u.follow(ctx, control, &followers{held, repaired, boots, gateway, addresses.Holder, components})
@@ -246,10 +247,13 @@ func (u *Unit) serve(ctx context.Context) error {
 	return group.Wait()
 }
 
-const (
-	followEvery = 2 * time.Second  // a look at one small file
-	settled     = 20 * time.Second // after which an address that is gone does not come back by itself
-)
+// witness runs the control plane of a witness, which consists of the store only.
+func (u *Unit) witness(ctx context.Context) error {
+	if err := u.room.open(); err != nil {
+		return err
+	}
+	return u.node().RunWitness(ctx, func() { u.status.find(u.log, u.diskConditions()) })
+}
 
 // followers are the parts of a control plane that depend on this host's configuration, and what it has to tell.
 type followers struct {
@@ -257,14 +261,14 @@ type followers struct {
 	repaired  *api.Restoration // by the controller itself; nil: it was not
 	boots     *provisioner
 	gateway   *kubernetesGateway
-	addresses *float.Holder
+	addresses *vip.Holder
 	reach     *reach
 }
 
 // follow applies each configuration that the daemon commits, and reports to the daemon what is wrong. A
 // store that is held for the release before is followed until the update is committed.
 func (u *Unit) follow(ctx context.Context, control *Control, f *followers) error {
-	placed := time.Now()
+	address := u.node().WatchAddress(control.store, control.config.membership)
 	u.status.tell(u.log, nil)
 	for {
 		config, _ := config.Committed(u.state.Read) // the daemon reports why there is none, or not the last
@@ -280,18 +284,12 @@ func (u *Unit) follow(ctx context.Context, control *Control, f *followers) error
 			u.status.find(u.log, append(conditions, *found...))
 		}
 		if f.held && !u.onTrial() {
-			return errCommitted
+			return member.ErrCommitted
 		}
-		if control.config.place == nil || !u.displaced(control.config.Dir, control.config.place) {
-			placed = time.Now()
-		} else if time.Since(placed) > u.settled {
-			done, err := u.resettle(ctx, control.store, control.config.Dir)
-			if done {
-				return errMoved
-			}
-			u.log.Warn("this controller has lost its address, and has no other place yet", "error", err)
+		if err := address.Check(ctx); err != nil {
+			return err
 		}
-		if !linux.Sleep(ctx, followEvery) {
+		if !linux.Sleep(ctx, member.CheckInterval) {
 			return nil
 		}
 	}

@@ -23,10 +23,10 @@ import (
 	"slices"
 	"syscall"
 
-	"roost/appliance"
 	"roost/appliance/cli"
 	"roost/appliance/command"
 	"roost/appliance/control"
+	"roost/appliance/daemon"
 	"roost/appliance/linux"
 )
 
@@ -71,7 +71,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	case "run":
 		debug.SetGCPercent(50)          // memory is dearer here than cycles
 		debug.SetMemoryLimit(128 << 20) // soft: beyond it the collector works harder
-		err = appliance.Run(ctx, log)
+		err = daemon.Run(ctx, log)
 	case "control":
 		debug.SetGCPercent(50)
 		debug.SetMemoryLimit(256 << 20)
@@ -82,17 +82,17 @@ func run(args []string, stdout, stderr io.Writer) int {
 			err = control.Run(ctx, log)
 		}
 	case "state":
-		err = appliance.State("/", log)
+		err = daemon.State("/", log)
 	case "render":
-		err = appliance.Render(ctx, log)
+		err = daemon.Render(ctx, log)
 	case "grow":
-		err = appliance.Grow(ctx, "/", log)
+		err = daemon.Grow(ctx, "/", log)
 	case "gate":
-		err = appliance.PrintGates(ctx, stdout)
+		err = daemon.PrintGates(ctx, stdout)
 	case "front":
 		err = errors.New("front needs a file of routes")
 		if len(args) == 2 {
-			err = appliance.Front(ctx, args[1], log)
+			err = daemon.Front(ctx, args[1], log)
 		}
 	default:
 		fmt.Fprintf(stderr, "roostd: no verb %q; %s\n", args[0], usage)

@@ -11,7 +11,7 @@ import (
 // memory asks the test that runs a controller and a worker in processes of their own how much they hold.
 func (b *bench) memory(ctx context.Context) ([]Row, error) {
 	b.say("memory of a controller and a worker")
-	text, failure := b.goTest(ctx, "./appliance", "TestFootprint")
+	text, failure := b.goTest(ctx, "./test/site", "TestFootprint")
 	held := parseFootprint(text.all())
 	var rows []Row
 	for _, half := range []struct {

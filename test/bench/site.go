@@ -18,8 +18,8 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/control"
-	"roost/appliance/float"
 	"roost/appliance/linux"
+	"roost/appliance/service/vip"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images"
@@ -56,7 +56,7 @@ func serveSite(ctx context.Context, u *control.Unit, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	addresses := float.New(log)
+	addresses := vip.New(log)
 	addresses.Configure(&spec.Config{SiteAddresses: []string{floating + "/16"}})
 	c.Beside(addresses.Run)
 	listener, err := net.Listen("tcp", ":"+control.Port)

@@ -13,7 +13,7 @@
 
 # make test: the packages, with the slowest first; then the others side by side
 - {name: packages, tier: test, limit: 40m, needs: &browser [chromium-headless-shell, fonts-dejavu-core, libnss3-tools],
-   packages: [./appliance, ./test/quorum, ./...],
+   packages: [./test/site, ./test/quorum, ./...],
    shows: "the tests of all packages, and the power-cut model"}
 - {name: alarms, tier: test, limit: 10m, needs: *browser, after: packages,
    packages: [./test], tests: [TestAlarmsAreRaised],

@@ -1,0 +1,44 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+
+	"roost/appliance/client"
+	"roost/appliance/component"
+	"roost/appliance/config"
+	"roost/appliance/spec"
+	"roost/appliance/trust"
+)
+
+// configuration returns the agent that applies the configurations of this host.
+func (d *daemon) configuration(id *trust.Identity, site *client.Client, components *component.Agent) *config.Agent {
+	agent := &config.Agent{
+		State:  d.state,
+		Rename: func(name string) error { return id.Rename(d.identity, name) },
+		Changed: func(ctx context.Context, c *spec.Config) error {
+			components.Configure(c)
+			return d.apply(ctx, c)
+		},
+		Settle: d.faults.Settle, Host: id.Assignment.Host, Log: d.log,
+	}
+	if d.root == "/" { // the kernel's network is not that of another root
+		agent.Network = &config.Kernel{Site: site, Controller: d.controls, Contained: d.boot.Contained()}
+	}
+	agent.Load()
+	return agent
+}
+
+// apply writes the files of a configuration that was just committed and lets the services read them.
+func (d *daemon) apply(ctx context.Context, c *spec.Config) error {
+	units, err := config.Update(d.root, c, siteValues(d.root, d.log), d.log)
+	errs := []error{err}
+	for _, unit := range units {
+		state, err := d.machine.UnitState(ctx, unit)
+		if err == nil && state != "inactive" { // else it reads them when it starts
+			err = d.machine.Reload(ctx, unit)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}

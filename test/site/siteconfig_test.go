@@ -1,0 +1,133 @@
+package site
+
+import (
+	"io"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"roost/appliance/host"
+)
+
+// TestSiteConfigOnTheCommandLine changes the configuration of a site with the real verbs, as its operator does.
+func TestSiteConfigOnTheCommandLine(t *testing.T) {
+	s := newRefusing(t)
+	s.saveContext()
+	file := func(name, text string) string {
+		path := filepath.Join(s.dir, name)
+		if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	run := func(want string, args ...string) string {
+		t.Helper()
+		out, ok := s.roost(args...)
+		if refused := strings.HasPrefix(want, "roost: "); ok == refused || !strings.Contains(out, want) {
+			t.Fatalf("roost %s: %v\n%s\nwant %q", strings.Join(args, " "), ok, out, want)
+		}
+		return out
+	}
+	// The editor misspells a field, is told so, and corrects it.
+	t.Setenv("VISUAL", "")
+	t.Setenv("EDITOR", "sh "+file("editor", `if grep -q 'did you mean dns' "$1"
+then sed -i 's/^dnss/dns/' "$1"
+else printf 'dnss: [10.0.0.53]\r\n' >> "$1"
+fi`))
+	out := run("dns: [\"10.0.0.53\"]\n    on controller-0, worker-0\n", "site", "config", "--edit")
+	if !strings.Contains(out, "The site's configuration is now revision ") {
+		t.Errorf("after the editor: %s", out)
+	}
+	run("10.0.0.53", "host", "config", "worker-0")
+	t.Setenv("EDITOR", "true")
+	run("Nothing was changed.", "site", "config", "--edit")
+	t.Setenv("EDITOR", "false")
+	run("roost: cannot edit configuration with false", "site", "config", "--edit")
+
+	own := file("worker.yaml", "hostname: worker-0\ndns: [10.0.0.99]\n")
+	run("worker-0 keeps its own ", "host", "config", "worker-0", "--file", own)
+	run("# worker-0 keeps its own ", "site", "config")
+	next := file("site.yaml", "\xef\xbb\xbfdns: [10.0.0.54]\r\nntp: [10.0.0.1]\r\n")
+	run(`dns: ["10.0.0.54"] instead of ["10.0.0.53"]
+    on controller-0
+`, "site", "config", "--file", next, "--dry-run")
+	run("10.0.0.53", "site", "config")
+	run("ntp: [\"10.0.0.1\"]\n    on controller-0, worker-0\n", "site", "config", "--file", next)
+	run(`"field": "ntp"`, "site", "config", "--file", file("none.yaml", "dns: [10.0.0.54]\n"), "--dry-run", "-o",
+		"json")
+	misplaced := file("x.yaml", "hostname: x\n")
+	run("roost: cannot read configuration: line 1: unknown field", "site", "config", "--file", misplaced)
+
+	run("10.0.0.54", "host", "config", "worker-0", "--follow", "dns")
+	history := run("taken from host controller-0", "site", "config", "history")
+	revisions := regexp.MustCompile(`(?m)^\d+`).FindAllString(history, -1)
+	if len(revisions) != 3 {
+		t.Fatalf("history: %s", history)
+	}
+	run("10.0.0.53", "site", "config", "history", revisions[1])
+	run(`dns: ["10.0.0.53"] instead of ["10.0.0.54"]
+    on controller-0, worker-0
+`, "site", "config", "restore", revisions[1])
+	run("10.0.0.53", "host", "config", "worker-0")
+	run("roost: cannot find revision 1 ", "site", "config", "restore", "1")
+	run("4 of 4", "site", "config", "history")
+
+	// A host's configuration has a plan, too. The file omits the name, and the site's SSH key.
+	partial := file("partial.yaml", "ntp: [10.0.0.7]\n")
+	out = run(`dns: ["10.0.0.53"] is removed`, "host", "config", "worker-0", "--file", partial, "--dry-run")
+	for _, want := range []string{
+		"restart systemd-timesyncd.service", "worker-0 has the site's authorizedKeys, dns removed",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("there is no %q in %s", want, out)
+		}
+	}
+	run("10.0.0.53", "host", "config", "worker-0")
+	run("roost: cannot find host", "host", "config", "nobody", "--file", partial, "-n")
+	t.Setenv("EDITOR", "sh "+file("editor", `if grep -q 'without scheme or port' "$1"
+then sed -i 's/:123//' "$1"
+else sed -i 's/10.0.0.53/10.0.0.55/; /^ntp/d' "$1"; echo 'ntp: ["10.0.0.8:123"]' >> "$1"
+fi`))
+	run(`ntp: ["10.0.0.8"]`, "host", "config", "worker-0", "--edit")
+	run(`"field": "dns"`, "host", "config", "worker-0", "--follow", "all", "-n", "-o", "json")
+	run("10.0.0.55", "host", "config", "worker-0")
+
+	// A plan names the services of components, and shows long lists item by item.
+	run("kubernetes: {}", "host", "config", "controller-0", "--file", file("on.yaml", "kubernetes: {}\n"))
+	long := strings.Repeat("x", 60)
+	off := file("off.yaml", "hosts: [10.0.0.1 a"+long+", 10.0.0.2 b"+long+"]\n")
+	out = run("stop kube-apiserver.service, which interrupts", "host", "config", "controller-0", "--file", off, "-n")
+	if !strings.Contains(out, `added "10.0.0.2 b`+long+`"`) {
+		t.Errorf("the second item is not in %s", out)
+	}
+}
+
+// TestNetworkTrialAgainstSite uses what a host needs of the real server to verify a network.
+func TestNetworkTrialAgainstSite(t *testing.T) {
+	s := newRefusing(t)
+	site, err := host.Connect(s.worker.identity, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer site.Close()
+	if controller, err := site.CheckPath(t.Context()); err != nil || !controller.IsLoopback() {
+		t.Errorf("the path leads to %v, %v", controller, err)
+	}
+	response, err := (&http.Client{Transport: site.Transport()}).Get(site.URL() + "/v1/openapi.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if n, err := io.Copy(io.Discard, response.Body); err != nil || n < 64<<10 {
+		t.Errorf("the answer has %d bytes, too few for jumbo frames: %v", n, err)
+	}
+	if peers, err := site.Peers(t.Context()); err != nil ||
+		slices.ContainsFunc(peers, func(p netip.AddrPort) bool { return p.Port() != 22 }) {
+		t.Errorf("the site lists the peers %v, %v", peers, err)
+	}
+}
