@@ -143,7 +143,7 @@ func (m *Manager) proposeChange(
 	if err := fits(tx, h, have, next, site); err != nil {
 		return nil, nil, nil, err
 	}
-	if err := next.Spares(site.Addresses); err != nil {
+	if err := next.CheckSiteAddressesUnused(site.Addresses); err != nil {
 		return nil, nil, nil, api.Invalid.Errorf("cannot configure host %s: %v", h.Name, err)
 	}
 	return h, have, next, nil

@@ -240,7 +240,7 @@ func (m *Manager) proposeHost(
 			return nil, api.Invalid.Errorf("cannot configure site: host %s cannot follow: %v", h.Name, err)
 		}
 	}
-	if err := next.Spares(site.Addresses); err != nil {
+	if err := next.CheckSiteAddressesUnused(site.Addresses); err != nil {
 		return nil, api.Invalid.Wrap(err)
 	}
 	return new(m.planHost(h, have, next, patch, shared(site))), nil

@@ -24,7 +24,7 @@ func mayVote(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 	}
 	for _, server := range store.Configs().List(tx) {
 		for _, address := range h.Addresses {
-			if kept, leased := server.Keep(h.BootMAC, address); leased {
+			if kept, leased := server.ReserveLease(h.BootMAC, address); leased {
 				return &api.Problem{
 					Kind:   api.Invalid,
 					Detail: "cannot configure host " + h.Name + ": a host that votes needs a fixed address",

@@ -98,7 +98,7 @@ func settle(config, active *spec.Config, h *api.Host) {
 	if !h.Personality.Witnesses(config) {
 		config.Provisioning, config.PXE, config.Range = strings.ToLower(h.BootMAC), active.PXE, active.Range
 	}
-	if kept, leased := active.Keep(h.BootMAC, sourceOf(h)); leased {
+	if kept, leased := active.ReserveLease(h.BootMAC, sourceOf(h)); leased {
 		config.Interfaces = []spec.Interface{kept}
 	}
 }

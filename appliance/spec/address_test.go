@@ -50,7 +50,7 @@ func TestSpares(t *testing.T) {
 		"10.77.0.200/24":   "",
 		"fd00:77::ffff/64": "",
 	} {
-		err := host.Spares([]string{address})
+		err := host.CheckSiteAddressesUnused([]string{address})
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", address, err, want)
 		}

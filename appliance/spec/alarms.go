@@ -1,18 +1,24 @@
 package spec
 
-// Alarms are how a site, or one host, judges kinds of alarms other than the catalogue does, by the id of the kind.
+// Alarms overrides the alarm catalog for a site or a host, by alarm kind.
 //
-// They are checked when they are written, against the catalogue of that release. A host that does not know a kind, or
-// cannot use a value, judges it as its own catalogue does.
+// Overrides are validated against the catalog of the release that stores them. A host ignores an override whose kind
+// or value its own catalog does not support.
 type Alarms map[string]AlarmKind
 
-// AlarmKind changes one kind of alarm. What is left out stays as it is in the catalogue.
+// AlarmKind overrides the settings of one alarm kind. Omitted fields keep the catalog's values.
 type AlarmKind struct {
-	Limit *float64 `json:"limit,omitempty"` // measured value from which it is raised, in the unit of the kind
-	Worse *float64 `json:"worse,omitempty"` // measured value from which it has its higher severity
-	// how long the fault lasts before it is an alarm, for example 30s, 5m or 2h
-	After    string `json:"after,omitempty"`
-	Quiet    string `json:"quiet,omitempty"`    // how long the fault is gone before the alarm has ended
-	Severity string `json:"severity,omitempty"` // the first one: warning, minor, major or critical
-	Off      string `json:"off,omitempty"`      // why nobody wants to hear of it; empty: it is on
+	// Limit is the threshold at which the alarm is raised, in the unit that roost alarm explain shows.
+	Limit *float64 `json:"limit,omitempty" example:"85"`
+	// Worse is the threshold at which the alarm escalates to its higher severity.
+	Worse *float64 `json:"worse,omitempty" example:"97"`
+	// After is the time for which the condition must persist before the alarm is raised, at most 24h.
+	After string `json:"after,omitempty" example:"5m"`
+	// Quiet is the time for which the condition must be absent before the alarm clears, from 1s to 168h.
+	Quiet string `json:"quiet,omitempty" example:"10m"`
+	// Severity is the severity with which the alarm is raised.
+	Severity string `json:"severity,omitempty" enum:"warning,minor,major,critical"`
+	// Off disables the alarm kind. The value is the reason: one line of up to 500 bytes. Security alarms and kinds
+	// that can be critical cannot be disabled.
+	Off string `json:"off,omitempty" example:"this site has no time server"`
 }

@@ -15,24 +15,32 @@ import (
 	"strings"
 )
 
-// BackupTarget is where the controller sends backups of the site, so that they survive its loss. Exactly one of its
-// fields is set.
+// BackupTarget is the off-site destination of backups, so that they survive the loss of the controllers. Exactly one
+// field is set.
 type BackupTarget struct {
-	// absolute path below /var/lib/roost/control at which the image mounts a file system of another machine or disk
-	Directory string    `json:"directory,omitempty"`
-	S3        *S3Bucket `json:"s3,omitempty"`
-	SMB       *SMBShare `json:"smb,omitempty"`
+	// Directory is an absolute path below /var/lib/roost/control at which the image mounts another disk or a remote
+	// file system.
+	Directory string `json:"directory,omitempty" example:"/var/lib/roost/control/offsite"`
+	// S3 is a bucket of Amazon S3 or a compatible service. Its lifecycle rules determine the retention.
+	S3 *S3Bucket `json:"s3,omitempty"`
+	// SMB is a share on a Windows or Samba server, such as a NAS.
+	SMB *SMBShare `json:"smb,omitempty"`
 }
 
-// SMBShare is a directory on a Windows or Samba server, as nearly every NAS is.
+// SMBShare is a directory on a Windows or Samba server.
 type SMBShare struct {
-	Server   string `json:"server"` // HOST[:PORT]
-	Share    string `json:"share"`
-	Path     string `json:"path,omitempty"` // of a directory in the share, with slashes; it is created
-	Username string `json:"username"`
-	Domain   string `json:"domain,omitempty"` // of the account; empty: the server's
-	// the site does not show it, and keeps the one that it has when it is left out
-	Password string `json:"password,omitempty"`
+	// Server is the server as HOST[:PORT]. The default port is 445.
+	Server string `json:"server" example:"nas.example"`
+	// Share is the name of the share.
+	Share string `json:"share" example:"backups"`
+	// Path is a directory in the share, with forward slashes. It is created if missing.
+	Path string `json:"path,omitempty" example:"sites/harbor"`
+	// Username is the account name, without its domain.
+	Username string `json:"username" example:"roost"`
+	// Domain is the domain of the account. If empty, the server's domain is used.
+	Domain string `json:"domain,omitempty" example:"CORP"`
+	// Password is the password of the account. It is never shown; omit it to keep the stored one.
+	Password string `json:"password,omitempty" writeOnly:"true" example:"PASSWORD"`
 }
 
 // Address returns the server with its port.
@@ -43,19 +51,25 @@ func (s *SMBShare) Address() string {
 	return net.JoinHostPort(strings.Trim(s.Server, "[]"), "445")
 }
 
-// S3Bucket is a bucket of Amazon S3 or a compatible service. Its own rules say how long objects stay.
+// S3Bucket is a bucket of Amazon S3 or a compatible service.
 type S3Bucket struct {
-	Endpoint  string `json:"endpoint"` // https://HOST[:PORT]
-	Bucket    string `json:"bucket"`
-	Prefix    string `json:"prefix,omitempty"`    // of the names of objects
-	Region    string `json:"region,omitempty"`    // us-east-1 when empty
-	Authority string `json:"authority,omitempty"` // trusted to certify the endpoint, besides public authorities; PEM
-	AccessKey string `json:"accessKey"`
-	// secret access key; the site does not show it, and keeps the one that it has when it is left out
-	Password string `json:"password,omitempty"`
+	// Endpoint is the URL of the service, as https://HOST[:PORT].
+	Endpoint string `json:"endpoint" example:"https://s3.example"`
+	// Bucket is the name of the bucket.
+	Bucket string `json:"bucket" example:"backups"`
+	// Prefix is a prefix for the object names.
+	Prefix string `json:"prefix,omitempty" example:"harbor/"`
+	// Region is the region for which requests are signed.
+	Region string `json:"region,omitempty" default:"us-east-1" example:"eu-west-1"`
+	// Authority holds CA certificates (PEM) to trust for the endpoint, in addition to the public CAs.
+	Authority string `json:"authority,omitempty"`
+	// AccessKey is the access key ID.
+	AccessKey string `json:"accessKey" example:"roost"`
+	// Password is the secret access key. It is never shown; omit it to keep the stored one.
+	Password string `json:"password,omitempty" writeOnly:"true" example:"SECRET"`
 }
 
-// String names the target without its secrets.
+// String returns the location of the target, without credentials.
 func (t *BackupTarget) String() string {
 	if t.S3 != nil {
 		return "s3://" + strings.TrimSuffix(t.S3.Bucket+"/"+t.S3.Prefix, "/")
@@ -67,12 +81,13 @@ func (t *BackupTarget) String() string {
 }
 
 const (
-	// writable is the only directory that the unit of the control plane may write to.
-	writable = "/var/lib/roost/control/"
+	// writableDir is the only directory that the control plane's unit may write to.
+	writableDir = "/var/lib/roost/control/"
 
-	// smbStandIn is the directory that is stored beside a share, for releases that know no shares. They would read a
-	// target without it as invalid, and refuse every change of the site. With it they report that backups fail.
-	smbStandIn = "/smb-needs-a-later-release"
+	// smbPlaceholder is stored as the directory of an SMB target, for releases without SMB support. They would
+	// consider a target without it invalid and refuse every change of the site configuration. With it, they only
+	// report failing backups.
+	smbPlaceholder = "/smb-needs-a-later-release"
 )
 
 var (
@@ -85,10 +100,10 @@ func (t *BackupTarget) validate() error {
 	switch {
 	case t == nil:
 		return nil
-	case t.SMB != nil && t.S3 == nil && (t.Directory == "" || t.Directory == smbStandIn):
+	case t.SMB != nil && t.S3 == nil && (t.Directory == "" || t.Directory == smbPlaceholder):
 		return t.SMB.validate()
 	case t.SMB != nil || (t.Directory == "") == (t.S3 == nil):
-		return errors.New("cannot send backups: want either a directory or s3 or smb")
+		return errors.New("cannot send backups: want exactly one of directory, s3 and smb")
 	case t.S3 != nil:
 		return t.S3.validate()
 	case !filepath.IsAbs(t.Directory) || filepath.Clean(t.Directory) != t.Directory:
@@ -97,7 +112,7 @@ func (t *BackupTarget) validate() error {
 	return nil
 }
 
-// problems lists the values of a valid target that cannot work. Earlier releases accepted them, so stored ones load.
+// problems lists the values of a valid target that cannot work. Earlier releases accepted them, so validate does too.
 func (t *BackupTarget) problems() []string {
 	switch {
 	case t == nil || t.SMB != nil:
@@ -107,11 +122,11 @@ func (t *BackupTarget) problems() []string {
 				fmt.Sprintf("cannot send backups with prefix %q: remove its empty, . and .. parts", t.S3.Prefix),
 			}
 		}
-	case t.Directory == smbStandIn:
+	case t.Directory == smbPlaceholder:
 		return []string{"cannot send backups: an earlier release has dropped the smb settings; enter them again"}
-	case !strings.HasPrefix(t.Directory, writable):
+	case !strings.HasPrefix(t.Directory, writableDir):
 		return []string{fmt.Sprintf(
-			"cannot send backups to %s: controllers may only write below %s; for a NAS, use smb", t.Directory, writable)}
+			"cannot send backups to %s: controllers may only write below %s; for a NAS, use smb", t.Directory, writableDir)}
 	}
 	return nil
 }
@@ -119,16 +134,16 @@ func (t *BackupTarget) problems() []string {
 func (s *SMBShare) validate() error {
 	const reserved = `\:*?"<>|` // MS-FSCC, section 2.1.5.2
 	host, port, err := net.SplitHostPort(s.Address())
-	number, notPort := strconv.ParseUint(port, 10, 16)
+	number, portErr := strconv.ParseUint(port, 10, 16)
 	switch {
-	case err != nil || notPort != nil || number == 0 || net.ParseIP(host) == nil && !serverName.MatchString(host):
-		// it may hold a password
+	case err != nil || portErr != nil || number == 0 || net.ParseIP(host) == nil && !serverName.MatchString(host):
+		// Do not print the value: it may contain a password.
 		return errors.New("cannot send backups: the server of smb is not HOST[:PORT]; share and path are separate fields")
 	case s.Share == "" || strings.ContainsAny(s.Share, reserved+"/") || !isPlain(s.Share):
 		return fmt.Errorf("cannot send backups: %q is not the name of a share; a directory in it belongs in path", s.Share)
 	case s.Path != "" && (!fs.ValidPath(s.Path) || s.Path == "." || strings.ContainsAny(s.Path, reserved)) ||
 		!isPlain(s.Path):
-		return fmt.Errorf("cannot send backups: want a path in the share such as sites/harbour, not %q", s.Path)
+		return fmt.Errorf("cannot send backups: want a path in the share such as sites/harbor, not %q", s.Path)
 	case s.Username == "" || !isPlain(s.Username+s.Domain+s.Password):
 		return errors.New("cannot send backups: want username and password of an account on the server")
 	case strings.Contains(s.Username, `\`):
@@ -142,7 +157,7 @@ func (b *S3Bucket) validate() error {
 	usable := err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Host != "" && u.User == nil
 	switch {
 	case !usable || strings.Trim(u.Path, "/") != "":
-		// it may hold a password
+		// Do not print the value: it may contain a password.
 		return errors.New("cannot send backups: the endpoint of s3 is not https://HOST[:PORT]")
 	case !bucketName.MatchString(b.Bucket):
 		return fmt.Errorf("cannot send backups: %q is not the name of a bucket", b.Bucket)
@@ -151,7 +166,7 @@ func (b *S3Bucket) validate() error {
 	case b.AccessKey == "" || !isPlain(b.AccessKey+b.Password+b.Region):
 		return errors.New("cannot send backups: want accessKey, and its secret as password")
 	case b.Authority != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(b.Authority)):
-		return errors.New("cannot send backups: the authority of s3 holds no PEM certificate")
+		return errors.New("cannot send backups: the authority of s3 contains no PEM certificate")
 	}
 	return nil
 }
@@ -172,14 +187,14 @@ func (t *BackupTarget) public() *BackupTarget {
 	return &out
 }
 
-// keepPassword returns the target as it is stored: with the password that it leaves out, if the previous one has it for
-// the same account and server. Whoever changes the target cannot have the password used elsewhere.
+// keepPassword returns the target in its stored form. An omitted password is taken from have, but only for the same
+// account and server, so that a change of the target cannot send the password elsewhere.
 func (t *BackupTarget) keepPassword(have *BackupTarget) (*BackupTarget, error) {
 	if t == nil {
 		return nil, nil
 	}
 	have = cmp.Or(have, &BackupTarget{})
-	if *t == (BackupTarget{}) && have.SMB != nil { // as a client that knows no shares sends it back
+	if *t == (BackupTarget{}) && have.SMB != nil { // sent back by a client without SMB support
 		return have, nil
 	}
 	out := *t
@@ -193,10 +208,10 @@ func (t *BackupTarget) keepPassword(have *BackupTarget) (*BackupTarget, error) {
 	if t.SMB == nil {
 		return &out, nil
 	}
-	out.Directory = cmp.Or(t.Directory, smbStandIn)
+	out.Directory = cmp.Or(t.Directory, smbPlaceholder)
 	if share, was := *t.SMB, have.SMB; share.Password == "" {
 		if was == nil || was.Server != share.Server || was.Username != share.Username || was.Domain != share.Domain {
-			return nil, fmt.Errorf("cannot send backups: want password, that of smb user %q", share.Username)
+			return nil, fmt.Errorf("cannot send backups: want the password of smb user %q", share.Username)
 		}
 		share.Password, out.SMB = was.Password, &share
 	}

@@ -7,32 +7,39 @@ import (
 	"strings"
 )
 
-// Ceph is the storage cluster of a site: its first controller runs the monitor and the manager, and every listed disk
-// is an OSD of the host that has it. All hosts of a site have the same settings.
+// Ceph configures the storage cluster of a site. The first controller runs the monitor and the manager, and each listed
+// disk becomes an OSD on its host. All hosts of a site have the same settings.
 type Ceph struct {
-	// in which clients reach Ceph; that of the host's first address when empty
-	Network string `json:"network,omitempty"`
-	Cluster string `json:"cluster,omitempty"` // in which OSDs talk to each other; the same when empty
-	// of every object, each on another disk; 3 when zero. With 2, writes wait while one of the two disks is away
-	Copies int        `json:"copies,omitempty"`
-	Disks  []CephDisk `json:"disks,omitempty"`
-	Pools  []string   `json:"pools,omitempty"` // of block devices (RBD); volumes when empty
-	// a file system (CephFS), named cephfs; on a site with Kubernetes pods have shared volumes in it (storage class
-	// ceph-files)
+	// Network is the public network, on which clients reach Ceph. If empty, it is the subnet of the host's first
+	// address.
+	Network string `json:"network,omitempty" example:"10.77.0.0/24"`
+	// Cluster is the network for traffic between OSDs. If empty, it is the public network.
+	Cluster string `json:"cluster,omitempty" example:"10.78.0.0/24"`
+	// Copies is the number of replicas of each object, on different disks. With 2, writes block while one of the two
+	// disks is down.
+	Copies int `json:"copies,omitempty" default:"3" minimum:"1" maximum:"10" example:"1"`
+	// Disks are the disks to use as OSDs: at least as many as copies, and at most 1000.
+	Disks []CephDisk `json:"disks,omitempty"`
+	// Pools are the pools for block devices (RBD). A name has up to 63 of a-z, 0-9, _ and -.
+	Pools []string `json:"pools,omitempty" default:"[volumes]" example:"[volumes, archive]"`
+	// Files enables a CephFS file system named cephfs. Kubernetes offers it as the storage class ceph-files.
 	Files bool `json:"files,omitempty"`
-	// a gateway that speaks S3 over TLS, at port 7480 of the first controller
+	// Objects enables an S3 gateway with TLS on port 7480 of the first controller.
 	Objects bool `json:"objects,omitempty"`
 }
 
-// CephDisk is a disk that Ceph may have, whole.
+// CephDisk is a disk that Ceph uses entirely, as one OSD.
 type CephDisk struct {
-	Path string `json:"path"`           // of the device; one below /dev/disk/by-id stays the disk's own
-	Host string `json:"host,omitempty"` // name of the host that has it; every one that is to run Ceph when empty
-	// take it even if it holds something, which is lost; never an OSD of this site
-	Wipe    bool `json:"wipe,omitempty"`
-	Encrypt bool `json:"encrypt,omitempty"` // LUKS, from when it is made an OSD; the site keeps the key
-	// it is dead or was taken out: once it does not answer, or another is in its place, its OSD leaves the cluster for
-	// good
+	// Path is the device path. Prefer one below /dev/disk/by-id, which is stable.
+	Path string `json:"path" example:"/dev/disk/by-id/wwn-0x5000c500a1b2c3d4"`
+	// Host is the name of the host with the disk. If empty, the entry applies to every host that runs Ceph.
+	Host string `json:"host,omitempty" example:"storage-0"`
+	// Wipe allows erasing a disk that contains data. An OSD of this site is never erased.
+	Wipe bool `json:"wipe,omitempty"`
+	// Encrypt enables LUKS encryption when the OSD is created. The site stores the key.
+	Encrypt bool `json:"encrypt,omitempty"`
+	// Gone marks a disk as failed or removed. Its OSD is permanently removed from the cluster once it is down or the
+	// disk is replaced.
 	Gone bool `json:"gone,omitempty"`
 }
 
@@ -53,7 +60,7 @@ func (c Ceph) Defaults() Ceph {
 	return c
 }
 
-// On returns the disks that a host has.
+// On returns the disks of a host.
 func (c Ceph) On(host string) (list []CephDisk) {
 	for _, d := range c.Disks {
 		if d.Host == "" || d.Host == host {
@@ -63,7 +70,7 @@ func (c Ceph) On(host string) (list []CephDisk) {
 	return list
 }
 
-// Validate checks the settings by themselves.
+// Validate checks the settings independently of any host.
 func (c Ceph) Validate() error {
 	c = c.Defaults()
 	for _, network := range []string{c.Network, c.Cluster} {
@@ -76,11 +83,11 @@ func (c Ceph) Validate() error {
 	}
 	for i, pool := range c.Pools {
 		if pool == "" || len(pool) > 63 || pool[0] == '-' || strings.ContainsFunc(pool, notInPool) {
-			return fmt.Errorf("cannot make pool %q in Ceph: want a-z, 0-9, _ and -, at most 63", pool)
+			return fmt.Errorf("cannot create pool %q in Ceph: want a-z, 0-9, _ and -, at most 63", pool)
 		}
 		for _, other := range c.Pools[:i] {
 			if other == pool {
-				return fmt.Errorf("cannot make pool %q in Ceph: it is named twice", pool)
+				return fmt.Errorf("cannot create pool %q in Ceph: it is listed twice", pool)
 			}
 		}
 	}
@@ -100,23 +107,23 @@ func (c Ceph) validateDisks() error {
 			return fmt.Errorf("cannot use disk %s of host %q for Ceph: not the name of a host", d.Path, d.Host)
 		}
 		if d.Gone && d.Wipe {
-			return fmt.Errorf("cannot use disk %s for Ceph: it is said to be gone, and to be wiped", d.Path)
+			return fmt.Errorf("cannot use disk %s for Ceph: gone and wipe exclude each other", d.Path)
 		}
 		for _, other := range c.Disks[:i] {
 			if other.Path == d.Path && (other.Host == d.Host || other.Host == "" || d.Host == "") {
-				return fmt.Errorf("cannot use disk %s for Ceph: it is named twice", d.Path)
+				return fmt.Errorf("cannot use disk %s for Ceph: it is listed twice", d.Path)
 			}
 		}
 	}
-	// One that is gone counts: its copies lack until it is replaced, as Ceph says.
+	// A disk marked gone still counts: Ceph reports its replicas as missing until it is replaced.
 	if n := len(c.Disks); n < c.Copies {
-		return fmt.Errorf("cannot keep %d copies in Ceph on %d disks: name more disks, or say copies: %d",
+		return fmt.Errorf("cannot keep %d copies in Ceph on %d disks: list more disks, or set copies: %d",
 			c.Copies, n, max(n, 1))
 	}
 	return nil
 }
 
-// notInPath reports what would have a meaning in a systemd unit, or in a file of settings.
+// notInPath reports whether r has a special meaning in a systemd unit or a configuration file.
 func notInPath(r rune) bool {
 	return r <= ' ' || r >= 0x7f || strings.ContainsRune("%$\\\"';#", r)
 }

@@ -6,14 +6,18 @@ import (
 	"strings"
 )
 
-// Components is which components a configuration wants. All hosts of a site have the same.
+// Components selects and configures the components of a site. All hosts of a site have the same ones.
 type Components struct {
-	Kubernetes *Kubernetes `json:"kubernetes,omitempty"` // nil: the host runs none
-	Ceph       *Ceph       `json:"ceph,omitempty"`       // likewise
-	OpenStack  *OpenStack  `json:"openstack,omitempty"`  // likewise
+	// Kubernetes enables Kubernetes; {} selects the defaults. Hosts run pods, and controllers also the control plane.
+	Kubernetes *Kubernetes `json:"kubernetes,omitempty" title:"Kubernetes"`
+	// Ceph enables Ceph storage. The first controller runs the monitor and the manager.
+	Ceph *Ceph `json:"ceph,omitempty" title:"Ceph"`
+	// OpenStack enables OpenStack; {} selects the defaults. The listed resources are created and reconciled; those
+	// created through the OpenStack APIs are left alone.
+	OpenStack *OpenStack `json:"openstack,omitempty" title:"OpenStack"`
 }
 
-// Validate checks the settings of every component, for a host with these interfaces.
+// Validate checks the settings of every component for a host with the given interfaces.
 func (c *Components) Validate(interfaces []Interface) error {
 	if c.Kubernetes != nil {
 		if err := c.Kubernetes.Validate(interfaces); err != nil {
@@ -31,25 +35,28 @@ func (c *Components) Validate(interfaces []Interface) error {
 	return nil
 }
 
-// Kubernetes is the cluster of a site: every host runs pods, controllers its control plane too.
+// Kubernetes configures the Kubernetes cluster of a site.
 type Kubernetes struct {
-	// network of the pods, each node gets a /24 of it; 10.244.0.0/16 when empty
-	Pods     string `json:"pods,omitempty"`
-	Services string `json:"services,omitempty"` // network of the services; 10.96.0.0/16 when empty
-	Domain   string `json:"domain,omitempty"`   // DNS domain of the cluster; cluster.local when empty
-
-	Registries []Registry `json:"registries,omitempty"` // those that need more than their name
-
-	Kubelet *Kubelet      `json:"kubelet,omitempty"`
-	OIDC    *OIDC         `json:"oidc,omitempty"`  // nil: the API server takes certificates and its own tokens only
-	Audit   *ClusterAudit `json:"audit,omitempty"` // nil: as its defaults
-
-	// PodSecurity is the level of the Pod Security Standards for namespaces without a label of their own: baseline,
-	// restricted or privileged. When empty it is baseline; a cluster that a release without this setting created
-	// enforces none, and raises an alarm.
-	PodSecurity string `json:"podSecurity,omitempty"`
-	// EncryptForWitness allows encrypting all objects for a witness even if that ends the rollback of controllers to
-	// a release that cannot read them.
+	// Pods is the IPv4 pod network, /22 or larger. Each node gets a /24 of it. It cannot be changed later.
+	Pods string `json:"pods,omitempty" default:"10.244.0.0/16" example:"172.20.0.0/16"`
+	// Services is the IPv4 service network, from /12 to /24. It cannot be changed later.
+	Services string `json:"services,omitempty" default:"10.96.0.0/16" example:"172.21.0.0/20"`
+	// Domain is the DNS domain of the cluster. It cannot be changed later.
+	Domain string `json:"domain,omitempty" default:"cluster.local" example:"harbor.local"`
+	// Registries are the container registries that need mirrors, credentials or TLS settings.
+	Registries []Registry `json:"registries,omitempty"`
+	// Kubelet overrides settings of the kubelet. Names and units are those of kubelet.config.k8s.io/v1beta1.
+	Kubelet *Kubelet `json:"kubelet,omitempty"`
+	// OIDC enables OpenID Connect authentication. Without it, the API server accepts only certificates and its own
+	// tokens.
+	OIDC *OIDC `json:"oidc,omitempty"`
+	// Audit is the audit policy of the API server, which logs to the journal.
+	Audit *ClusterAudit `json:"audit,omitempty"`
+	// PodSecurity is the Pod Security Standards level for namespaces without a label of their own. If empty, it is
+	// baseline, except in a cluster created by a release without this setting: that enforces none and raises an alarm.
+	PodSecurity string `json:"podSecurity,omitempty" enum:"baseline,restricted,privileged"`
+	// EncryptForWitness allows encrypting all objects for a witness, even if controllers then cannot roll back to a
+	// release that is unable to read them.
 	EncryptForWitness bool `json:"encryptForWitness,omitempty"`
 }
 
@@ -66,17 +73,18 @@ func (k Kubernetes) Defaults() Kubernetes {
 	return k
 }
 
-// Validate checks that the networks are apart from each other and from those that the host is in, and large enough.
+// Validate checks the settings. The networks must be large enough and must not overlap each other or the host's
+// subnets.
 func (k Kubernetes) Validate(interfaces []Interface) error {
 	k = k.Defaults()
 	pods, err := netip.ParsePrefix(k.Pods)
 	if err != nil || !pods.Addr().Is4() || pods.Masked() != pods || pods.Bits() > 22 {
-		return fmt.Errorf("cannot use network of pods %q: want an IPv4 network of /22 or larger, each node gets a /24 of it", k.Pods)
+		return fmt.Errorf("cannot use pod network %q: want an IPv4 network of /22 or larger, each node gets a /24 of it", k.Pods)
 	}
 	services, err := netip.ParsePrefix(k.Services)
 	if err != nil || !services.Addr().Is4() || services.Masked() != services || services.Bits() > 24 ||
 		services.Bits() < 12 {
-		return fmt.Errorf("cannot use network of services %q: want an IPv4 network between /12 and /24", k.Services)
+		return fmt.Errorf("cannot use service network %q: want an IPv4 network between /12 and /24", k.Services)
 	}
 	if pods.Overlaps(services) {
 		return fmt.Errorf("cannot use networks %s and %s: pods and services overlap", pods, services)

@@ -55,9 +55,9 @@ type Interface struct {
 	Tentative bool `json:"-"`
 }
 
-// Validate checks that a configuration can be applied: for the operator before anything is written, for the site before
-// it keeps one, and for the host before it takes one up. It must accept all that released versions stored; stricter
-// rules belong to [Config.Problems].
+// Validate checks that a configuration can be applied. The CLI calls it before sending, the site before storing, and
+// the host before applying. It must accept everything that released versions have stored; stricter rules belong in
+// [Config.Problems].
 func (c *Config) Validate() error {
 	if err := CheckName(c.Hostname); err != nil {
 		return err
@@ -71,7 +71,7 @@ func (c *Config) Validate() error {
 	if err := validateSiteAddresses(c.SiteAddresses); err != nil {
 		return err
 	}
-	if err := c.Spares(c.SiteAddresses); err != nil {
+	if err := c.CheckSiteAddressesUnused(c.SiteAddresses); err != nil {
 		return err
 	}
 	if err := c.Components.Validate(c.Interfaces); err != nil {
@@ -83,7 +83,7 @@ func (c *Config) Validate() error {
 	return c.validateLines()
 }
 
-// validateInterfaces demands that every interface and every address is there once.
+// validateInterfaces also rejects duplicate interfaces and addresses.
 func (c *Config) validateInterfaces() error {
 	listed, taken := map[string]bool{}, map[netip.Addr]string{}
 	for _, i := range c.Interfaces {
@@ -96,9 +96,9 @@ func (c *Config) validateInterfaces() error {
 		}
 		listed[mac] = true
 		for _, a := range i.Addresses {
-			address := netip.MustParsePrefix(a).Addr() // checked just now
+			address := netip.MustParsePrefix(a).Addr() // validated above
 			if other, ok := taken[address]; ok {
-				return fmt.Errorf("cannot use address %s twice: interfaces %s and %s; give one of them another",
+				return fmt.Errorf("cannot use address %s twice: interfaces %s and %s; change one of them",
 					address, other, i.MAC)
 			}
 			taken[address] = i.MAC
@@ -107,7 +107,7 @@ func (c *Config) validateInterfaces() error {
 	return nil
 }
 
-// Has reports whether a valid configuration gives an interface the address host. A name is none.
+// Has reports whether host is a static address in a valid configuration. It returns false for a host name.
 func (c *Config) Has(host string) bool {
 	address, err := netip.ParseAddr(host)
 	return err == nil && slices.ContainsFunc(c.Interfaces, func(i Interface) bool {
@@ -135,13 +135,13 @@ func (i *Interface) validate() error {
 	return nil
 }
 
-// isAddress takes no zone: it may hold any character, a line break too.
+// isAddress rejects zones, which may contain any character, including a newline.
 func isAddress(text string) bool {
 	address, err := netip.ParseAddr(text)
 	return err == nil && address.Zone() == ""
 }
 
-// validateLines checks what becomes lines of files.
+// validateLines checks the values that are written to files as lines.
 func (c *Config) validateLines() error {
 	for _, server := range c.DNS {
 		if !isAddress(server) {
@@ -167,7 +167,7 @@ func (c *Config) validateLines() error {
 	return nil
 }
 
-// isPublicKey refuses options before the key, which could run a program, and a second line.
+// isPublicKey rejects options before the key, which could run a program, and additional lines.
 func isPublicKey(key string) bool {
 	kind, _, ok := strings.Cut(key, " ")
 	known := strings.HasPrefix(kind, "ssh-") || strings.HasPrefix(kind, "ecdsa-") || strings.HasPrefix(kind, "sk-")

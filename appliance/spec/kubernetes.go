@@ -25,14 +25,14 @@ func validatePodSecurity(level string) error {
 	return nil
 }
 
-// AdminOnly names a setting that differs between two configurations and through which its author could get the rights
-// of a cluster's admin; empty if there is none. Either configuration may be nil.
+// AdminOnly returns the name of a changed setting that could give its author cluster-admin rights, or "" if there is
+// none. Either configuration may be nil.
 func (k *Kubernetes) AdminOnly(next *Kubernetes) string {
 	have := cmp.Or(k, &Kubernetes{})
-	if next == nil { // the cluster's data remain, and it can be started again with other settings
+	if next == nil { // the cluster's data remains, and it can be restarted with other settings
 		next = &Kubernetes{OIDC: have.OIDC, Registries: have.Registries}
 	}
-	// A mirror, or trust in another server, replaces the images of privileged pods.
+	// A mirror, or trust in another server, can replace the images of privileged pods.
 	sources := func(k *Kubernetes) (list []Registry) {
 		for _, r := range k.Registries {
 			if r.Username, r.Password = "", ""; len(r.Mirrors) > 0 || r.Authority != "" || r.PlainHTTP {
@@ -55,30 +55,33 @@ func (k *Kubernetes) AdminOnly(next *Kubernetes) string {
 	return ""
 }
 
-// logsBodies reports whether Secrets and the tokens of service accounts may get into the journal, which operators read.
+// logsBodies reports whether Secrets and service account tokens may reach the journal, which operators can read.
 func (a *ClusterAudit) logsBodies() bool {
 	return a != nil && slices.ContainsFunc(a.Rules, func(r AuditRule) bool {
 		return r.Level == "Request" || r.Level == "RequestResponse"
 	})
 }
 
-// Kubelet is how the node agent of a host differs from what it does by itself. Names and units are those of its own
-// configuration (kubelet.config.k8s.io/v1beta1).
+// Kubelet overrides settings of the kubelet. Names and units are those of kubelet.config.k8s.io/v1beta1.
 type Kubelet struct {
-	MaxPods              int    `json:"maxPods,omitempty"`              // pods on one host; 110 when 0
-	ContainerLogMaxSize  string `json:"containerLogMaxSize,omitempty"`  // of one file; 10Mi when empty
-	ContainerLogMaxFiles int    `json:"containerLogMaxFiles,omitempty"` // of one container; 5 when 0
-	// For pods to end when the host goes down, the critical ones among them; 3m when empty.
-	ShutdownGracePeriod string `json:"shutdownGracePeriod,omitempty"`
-	// What pods leave free of the host, as a quantity or in percent: below it, pods are evicted. Signals that are left
-	// out keep Roost's own thresholds.
-	EvictionHard map[string]string `json:"evictionHard,omitempty"`
+	// MaxPods is the maximum number of pods on a host.
+	MaxPods int `json:"maxPods,omitempty" default:"110" minimum:"1" maximum:"250" example:"200"`
+	// ContainerLogMaxSize is the size at which a container's log file is rotated, in Ki, Mi or Gi.
+	ContainerLogMaxSize string `json:"containerLogMaxSize,omitempty" default:"10Mi" example:"50Mi"`
+	// ContainerLogMaxFiles is the maximum number of log files of a container.
+	ContainerLogMaxFiles int `json:"containerLogMaxFiles,omitempty" default:"5" minimum:"2" maximum:"100"`
+	// ShutdownGracePeriod is the time for pods, including critical ones, to terminate at shutdown, from 1s to 3m.
+	ShutdownGracePeriod string `json:"shutdownGracePeriod,omitempty" default:"3m" example:"45s"`
+	// EvictionHard sets eviction thresholds, as quantities or percentages, for the signals memory.available,
+	// nodefs.available, nodefs.inodesFree, imagefs.available, imagefs.inodesFree and pid.available. Omitted signals
+	// keep Roost's thresholds.
+	EvictionHard map[string]string `json:"evictionHard,omitempty" example:"{memory.available: 500Mi}"`
 }
 
-// MaxShutdownGrace is how long a machine that goes down waits for its pods at most.
+// MaxShutdownGrace is the longest time that a host waits for its pods at shutdown.
 const MaxShutdownGrace = 3 * time.Minute
 
-// Grace is how long pods have to end when the host goes down.
+// Grace returns the time that pods have to terminate at shutdown.
 func (k *Kubelet) Grace() time.Duration {
 	if k != nil {
 		if d, err := time.ParseDuration(k.ShutdownGracePeriod); err == nil {
@@ -105,7 +108,7 @@ func (k *Kubelet) validate() error {
 		return fmt.Errorf("cannot use %s %v of the kubelet: want %s", field, value, want)
 	}
 	if k.MaxPods < 0 || k.MaxPods > 250 {
-		return fail("maxPods", k.MaxPods, "1 to 250, for each host has 254 addresses for pods")
+		return fail("maxPods", k.MaxPods, "1 to 250, because each host has 254 pod addresses")
 	}
 	if k.ContainerLogMaxSize != "" && !logSize.MatchString(k.ContainerLogMaxSize) {
 		return fail("containerLogMaxSize", k.ContainerLogMaxSize, "a size such as 10Mi")
@@ -117,7 +120,7 @@ func (k *Kubelet) validate() error {
 		d, err := time.ParseDuration(k.ShutdownGracePeriod)
 		if err != nil || d < time.Second || d > MaxShutdownGrace {
 			return fail("shutdownGracePeriod", k.ShutdownGracePeriod,
-				"1s to 3m, for a machine that goes down waits no longer")
+				"1s to 3m, because a shutdown waits no longer")
 		}
 	}
 	for signal, amount := range k.EvictionHard {
@@ -125,24 +128,29 @@ func (k *Kubelet) validate() error {
 			return fail("evictionHard", signal, "one of "+strings.Join(evictionSignals, ", "))
 		}
 		if !evictionAmount.MatchString(amount) {
-			return fail("evictionHard", signal+": "+amount, "a quantity such as 200Mi, or a share such as 10%")
+			return fail("evictionHard", signal+": "+amount, "a quantity such as 200Mi, or a percentage such as 10%")
 		}
 	}
 	return nil
 }
 
-// OIDC is whose tokens the API server takes besides certificates (OpenID Connect).
+// OIDC configures an OpenID Connect provider whose tokens the API server accepts.
 type OIDC struct {
-	Issuer    string `json:"issuer"`              // its https URL, as in the tokens
-	Client    string `json:"client"`              // id that the cluster has there; tokens must be for it
-	Authority string `json:"authority,omitempty"` // certifies the issuer, PEM; public authorities when empty
-	Username  string `json:"username,omitempty"`  // claim with the name of the user; sub when empty
-	Groups    string `json:"groups,omitempty"`    // claim with their groups; groups when empty
-	// Begins the names of users and groups in the cluster, so that none passes for another; oidc: when empty.
-	Prefix string `json:"prefix,omitempty"`
+	// Issuer is the https URL of the provider, exactly as in its tokens.
+	Issuer string `json:"issuer" example:"https://login.example/realms/site"`
+	// Client is the cluster's client ID, which must be the audience of the tokens.
+	Client string `json:"client" example:"kubernetes"`
+	// Authority holds the CA certificates (PEM) to trust for the issuer. If empty, the public CAs are trusted.
+	Authority string `json:"authority,omitempty"`
+	// Username is the claim that contains the user name.
+	Username string `json:"username,omitempty" default:"sub" example:"email"`
+	// Groups is the claim that contains the user's groups.
+	Groups string `json:"groups,omitempty" default:"groups" example:"roles"`
+	// Prefix is a prefix for user and group names that prevents collisions. It must not begin with system: or roost:.
+	Prefix string `json:"prefix,omitempty" default:"oidc:" example:"corp:"`
 }
 
-// Defaults returns the issuer with what it leaves out filled in.
+// Defaults returns the settings with empty fields filled in.
 func (o OIDC) Defaults() OIDC {
 	for _, d := range []struct {
 		field *string
@@ -165,45 +173,55 @@ func (o *OIDC) validate() error {
 	case err != nil || u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(o.Issuer, "?#"):
 		return fail("want its https URL as in its tokens, for example https://login.example/realms/site")
 	case o.Client == "" || !isPlain(o.Client):
-		return fail("want the client, the id that this cluster has there")
+		return fail("want the client ID of this cluster (client)")
 	case o.Authority != "" && !areCertificates(o.Authority):
 		return fail("authority must be certificates in PEM")
 	case !isPlain(o.Username) || !isPlain(o.Groups) || !isPlain(o.Prefix):
 		return fail("claims and prefix must have no control characters")
 	case strings.HasPrefix(o.Prefix, "system:") || strings.HasPrefix(o.Prefix, "roost:"):
-		return fail("the prefix " + o.Prefix + " is that of the cluster's own users; choose another")
+		return fail("the prefix " + o.Prefix + " is reserved for the cluster's own users; choose another")
 	}
 	return nil
 }
 
-// ClusterAudit is what the API server writes into the journal of the requests that it gets.
+// ClusterAudit is the audit policy of the Kubernetes API server.
 type ClusterAudit struct {
-	// The first rule that a request matches decides. Without any, changes are noted and reads are not, nor what the
-	// cluster does to itself.
+	// Rules are audit.k8s.io/v1 policy rules. The first match applies, and an empty field matches everything. Without
+	// rules, changes are logged, but reads and the cluster's internal requests are not.
 	Rules []AuditRule `json:"rules,omitempty"`
 }
 
-// AuditRule is one of a policy of Kubernetes (audit.k8s.io/v1), by which an empty field matches everything.
+// AuditRule is a rule of a Kubernetes audit policy (audit.k8s.io/v1). An empty field matches everything.
 type AuditRule struct {
-	Level           string          `json:"level"` // None, Metadata, Request or RequestResponse
-	Users           []string        `json:"users,omitempty"`
-	UserGroups      []string        `json:"userGroups,omitempty"`
-	Verbs           []string        `json:"verbs,omitempty"`
-	Resources       []AuditResource `json:"resources,omitempty"`
-	Namespaces      []string        `json:"namespaces,omitempty"`
-	NonResourceURLs []string        `json:"nonResourceURLs,omitempty"`
+	// Level is the level at which matching requests are logged.
+	Level string `json:"level" enum:"None,Metadata,Request,RequestResponse" example:"Metadata"`
+	// Users are the user names to match.
+	Users []string `json:"users,omitempty" example:"[ann]"`
+	// UserGroups are the groups to match.
+	UserGroups []string `json:"userGroups,omitempty" example:"[developers]"`
+	// Verbs are the verbs to match.
+	Verbs []string `json:"verbs,omitempty" example:"[create, delete]"`
+	// Resources are the API resources to match.
+	Resources []AuditResource `json:"resources,omitempty"`
+	// Namespaces are the namespaces to match.
+	Namespaces []string `json:"namespaces,omitempty" example:"[default]"`
+	// NonResourceURLs are the URL paths to match, optionally ending in *. They exclude resources and namespaces.
+	NonResourceURLs []string `json:"nonResourceURLs,omitempty" example:"[/healthz*]"`
 }
 
-// AuditResource is kinds of objects in a group of the API.
+// AuditResource selects resources of one API group.
 type AuditResource struct {
-	Group         string   `json:"group,omitempty"`         // empty: that of pods and services
-	Resources     []string `json:"resources,omitempty"`     // plural names; all when empty
-	ResourceNames []string `json:"resourceNames,omitempty"` // names of objects; all when empty
+	// Group is the API group, without a version. If empty, it is the core group.
+	Group string `json:"group,omitempty" example:"apps"`
+	// Resources are the plural resource names. If empty, all match.
+	Resources []string `json:"resources,omitempty" example:"[deployments]"`
+	// ResourceNames are the object names, which require resources. If empty, all match.
+	ResourceNames []string `json:"resourceNames,omitempty" example:"[web]"`
 }
 
 var apiGroup = regexp.MustCompile(`^(\*|[a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$`)
 
-// validate refuses what the API server would not start with.
+// validate rejects policies with which the API server would not start.
 func (a *ClusterAudit) validate() error {
 	if a == nil {
 		return nil
@@ -215,7 +233,7 @@ func (a *ClusterAudit) validate() error {
 			return fail("want a level: " + strings.Join(levels, ", "))
 		}
 		if len(r.NonResourceURLs) > 0 && (len(r.Resources) > 0 || len(r.Namespaces) > 0) {
-			return fail("it has nonResourceURLs, and resources or namespaces; make two rules of it")
+			return fail("it has nonResourceURLs, and resources or namespaces; split it into two rules")
 		}
 		for _, u := range r.NonResourceURLs {
 			if u != "*" && !strings.HasPrefix(u, "/") || strings.Contains(strings.TrimSuffix(u, "*"), "*") {

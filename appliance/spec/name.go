@@ -2,8 +2,8 @@ package spec
 
 import "fmt"
 
-// CheckName checks a name of a host, which must be one DNS label so that it can be a host name and part of a file name.
-// An empty name passes: it leaves the choice to the site.
+// CheckName checks that a host name is a single DNS label, so that it is also safe in file names. An empty name is
+// valid: the site then chooses one.
 func CheckName(name string) error {
 	if len(name) > 63 {
 		return fmt.Errorf("cannot use host name %q: longer than 63 characters", name)

@@ -10,56 +10,72 @@ import (
 	"strings"
 )
 
-// OpenStack is the cloud of a site: controllers run its control plane, hosts that carry loads run virtual machines.
-// What the maps name is made and kept as they say; whatever else people make through the APIs stays as it is.
+// OpenStack configures the cloud of a site. Controllers run its control plane, and hosts for workloads run VMs. The
+// listed resources are created and reconciled; those created through the OpenStack APIs are left alone.
 type OpenStack struct {
-	Region string `json:"region,omitempty"` // RegionOne when empty
-	// by name, with quotas by the names of the openstack command: cores, ram, instances, networks …
-	Projects map[string]map[string]int `json:"projects,omitempty"`
-	Flavors  map[string]cloudFlavor    `json:"flavors,omitempty"`  // by name; tiny to large when nil
-	Networks map[string]CloudNetwork   `json:"networks,omitempty"` // by name, shared by all projects
-	Images   map[string]cloudImage     `json:"images,omitempty"`   // by name, public
-	Routers  map[string]cloudRouter    `json:"routers,omitempty"`  // by name
-	// Physical says by name of a physical network which interface of the host leads there: its MAC address, or empty
-	// for a switch that leads nowhere else. The interface is the network's alone.
-	Physical map[string]string `json:"physical,omitempty"`
+	// Region is the name of the region.
+	Region string `json:"region,omitempty" default:"RegionOne" example:"harbor"`
+	// Projects maps project names to quotas, named as in the openstack command: cores, ram, instances, networks and so
+	// on. A quota of -1 is unlimited. The project name service is reserved.
+	Projects map[string]map[string]int `json:"projects,omitempty" minimum:"-1" example:"{demo: {cores: 20}}"`
+	// Flavors are the flavors by name. If omitted, they are tiny, small, medium and large.
+	Flavors map[string]cloudFlavor `json:"flavors,omitempty"`
+	// Networks are the networks by name. All projects share them.
+	Networks map[string]CloudNetwork `json:"networks,omitempty"`
+	// Images are the public images by name.
+	Images map[string]cloudImage `json:"images,omitempty"`
+	// Routers are the routers by name. Interfaces added through the OpenStack API are left alone.
+	Routers map[string]cloudRouter `json:"routers,omitempty"`
+	// Physical maps the name of each physical network (up to 11 characters) to the MAC address of the host's NIC that
+	// is dedicated to it. An empty address creates a bridge without an uplink.
+	Physical map[string]string `json:"physical,omitempty" example:"{outside: '52:54:00:12:34:57'}"`
 }
 
-// cloudFlavor is a size of virtual machines.
+// cloudFlavor is a VM size.
 type cloudFlavor struct {
-	CPUs   int `json:"cpus"`
-	Memory int `json:"memory"` // MiB
-	Disk   int `json:"disk"`   // GiB
+	CPUs   int `json:"cpus" minimum:"1" example:"2"`                   // number of virtual CPUs
+	Memory int `json:"memory" minimum:"1" example:"4096"`              // memory in MiB
+	Disk   int `json:"disk" required:"false" minimum:"0" example:"40"` // size of the root disk in GiB
 }
 
-// CloudNetwork is a network of virtual machines with one subnet.
+// CloudNetwork is a VM network with one subnet.
 type CloudNetwork struct {
-	Subnet  string `json:"subnet"`            // CIDR
-	Gateway string `json:"gateway,omitempty"` // the subnet's first address when empty
-	// addresses that are the cloud's to give: first-last; all of the subnet when empty
-	Range    string   `json:"range,omitempty"`
-	DNS      []string `json:"dns,omitempty"`      // name servers handed out
-	Physical string   `json:"physical,omitempty"` // name of the physical network that it is on; an overlay when empty
-	VLAN     int      `json:"vlan,omitempty"`     // on the physical network; untagged when 0
-	External bool     `json:"external,omitempty"` // routers may lead to it
+	// Subnet is the subnet in CIDR notation.
+	Subnet string `json:"subnet" example:"192.0.2.0/24"`
+	// Gateway is the address of the gateway. If empty, it is the first address of the subnet.
+	Gateway string `json:"gateway,omitempty" example:"192.0.2.254"`
+	// Range is the allocation pool, as FIRST-LAST. If empty, it is the entire subnet.
+	Range string `json:"range,omitempty" example:"192.0.2.100-192.0.2.199"`
+	// DNS lists the name servers for VMs.
+	DNS []string `json:"dns,omitempty" example:"[192.0.2.53]"`
+	// Physical is the name of the physical network. If empty, the network is an overlay.
+	Physical string `json:"physical,omitempty" example:"outside"`
+	// VLAN is the VLAN ID on the physical network. If unset, the network is untagged.
+	VLAN int `json:"vlan,omitempty" minimum:"1" maximum:"4094" example:"100"`
+	// External allows routers to use the network as their external gateway.
+	External bool `json:"external,omitempty"`
 }
 
-// cloudRouter leads between networks of the document, and out of the cloud. What else people lead over it stays.
+// cloudRouter connects configured networks to each other and to an external network.
 type cloudRouter struct {
-	// the external network that it leads to, whose addresses can be given to machines as floating ones
-	External string   `json:"external,omitempty"`
-	Networks []string `json:"networks,omitempty"` // whose machines it serves
+	// External is the name of the external network, which also provides floating IPs.
+	External string `json:"external,omitempty" example:"public"`
+	// Networks are the names of the internal networks.
+	Networks []string `json:"networks,omitempty" example:"[private]"`
 }
 
-// cloudImage is a disk image that virtual machines start from.
+// cloudImage is a disk image from which VMs boot.
 type cloudImage struct {
-	URL    string `json:"url"`              // http, https, or file on the controller
-	SHA256 string `json:"sha256"`           // of the file, 64 hexadecimal digits
-	Format string `json:"format,omitempty"` // qcow2 when empty, or raw
+	// URL is the location of the image: http, https, or file on the controller.
+	URL string `json:"url" example:"https://images.example/debian.qcow2"`
+	// SHA256 is the SHA-256 digest of the file, as 64 hexadecimal digits.
+	SHA256 string `json:"sha256" example:"9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"`
+	// Format is the disk format.
+	Format string `json:"format,omitempty" enum:"qcow2,raw" default:"qcow2"`
 }
 
-// AdminOnly names an image that next adds from a file of the controller; empty if there is none. Images are public, and
-// the file could be the controller's key. Either configuration may be nil.
+// AdminOnly returns the name of an image that next adds from a file on the controller, or "" if there is none. Images
+// are public, and the file could be the controller's key. Either configuration may be nil.
 func (o *OpenStack) AdminOnly(next *OpenStack) string {
 	if next == nil {
 		return ""
@@ -85,7 +101,7 @@ func (o OpenStack) Defaults() OpenStack {
 	return o
 }
 
-// Validate checks what can be checked without the cloud, on a host with these interfaces.
+// Validate checks the settings for a host with the given interfaces, without contacting the cloud.
 func (o OpenStack) Validate(interfaces []Interface) error {
 	o = o.Defaults()
 	plain := regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
@@ -99,7 +115,7 @@ func (o OpenStack) Validate(interfaces []Interface) error {
 			}
 		}
 		if name == "service" {
-			return fmt.Errorf("cannot use project %s: it is OpenStack's own", name)
+			return fmt.Errorf("cannot use project %s: the name is reserved for OpenStack", name)
 		}
 	}
 	for name, f := range o.Flavors {
@@ -142,8 +158,8 @@ func (o OpenStack) Validate(interfaces []Interface) error {
 	return o.validateRouters()
 }
 
-// validatePhysical checks whose interfaces physical networks are given. That a network is on one which is not there is
-// for the bring-up to say: a stored configuration has to stay valid.
+// validatePhysical checks the NICs of physical networks. A network that refers to an undefined physical network is
+// reported only at startup, because stored configurations must stay valid.
 func (o OpenStack) validatePhysical(interfaces []Interface) error {
 	plain := regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,10}$`) // part of the name of a network interface
 	taken := map[string]string{}
@@ -155,15 +171,15 @@ func (o OpenStack) validatePhysical(interfaces []Interface) error {
 			continue
 		}
 		if _, err := net.ParseMAC(mac); err != nil {
-			return fmt.Errorf("cannot lead physical network %s over interface %q: not a MAC address", name, mac)
+			return fmt.Errorf("cannot attach physical network %s to interface %q: not a MAC address", name, mac)
 		}
 		if other := taken[strings.ToLower(mac)]; other != "" {
-			return fmt.Errorf("cannot lead physical networks %s and %s over one interface, %s: use VLANs on one of them", min(name, other), max(name, other), mac)
+			return fmt.Errorf("cannot attach physical networks %s and %s to one interface, %s: use VLANs on one of them", min(name, other), max(name, other), mac)
 		}
 		taken[strings.ToLower(mac)] = name
 		for _, i := range interfaces {
 			if strings.EqualFold(i.MAC, mac) && (i.DHCP || len(i.Addresses) > 0) {
-				return fmt.Errorf("cannot lead physical network %s over interface %s: it has the host's own address, and the host would be cut off; name another interface, or none", name, mac)
+				return fmt.Errorf("cannot attach physical network %s to interface %s: it has the host's own address, and the host would be cut off; name another interface, or none", name, mac)
 			}
 		}
 	}
@@ -173,12 +189,12 @@ func (o OpenStack) validatePhysical(interfaces []Interface) error {
 func (o OpenStack) validateRouters() error {
 	for name, r := range o.Routers {
 		if r.External != "" && !o.Networks[r.External].External {
-			return fmt.Errorf("cannot use router %s of OpenStack: the document has no external network %q",
+			return fmt.Errorf("cannot use router %s of OpenStack: the configuration has no external network %q",
 				name, r.External)
 		}
 		for _, network := range r.Networks {
 			if _, ok := o.Networks[network]; !ok || network == r.External {
-				return fmt.Errorf("cannot use router %s of OpenStack: the document has no network %q for it to serve", name, network)
+				return fmt.Errorf("cannot use router %s of OpenStack: the configuration has no internal network %q", name, network)
 			}
 		}
 	}

@@ -12,8 +12,8 @@ import (
 )
 
 // Problems lists the values of a valid configuration that cannot work, one sentence each. Earlier releases accepted
-// them, so [Config.Validate] does too: a stored configuration must load. A change is refused for the problems that it
-// adds, and the others raise an alarm. The text of a problem depends only on the values that cause it.
+// them, so [Config.Validate] does too: a stored configuration must load. A change that adds problems is refused, and
+// existing problems raise an alarm. The text of a problem depends only on the values that cause it.
 func (c *Config) Problems() (problems []string) {
 	add := func(err error, format string, args ...any) {
 		if err != nil {
@@ -71,12 +71,12 @@ func (c *Config) UniqueAddresses() (list []netip.Addr) {
 // /128) of its family, as hosting providers assign them.
 func (i *Interface) GatewayOnLink() bool {
 	gateway, err := netip.ParseAddr(i.Gateway)
-	own := i.prefixesLike(gateway)
+	own := i.prefixesOfFamily(gateway)
 	return err == nil && len(own) > 0 && !slices.ContainsFunc(own, func(p netip.Prefix) bool { return !p.IsSingleIP() })
 }
 
-// prefixesLike returns the static addresses of the same family as address.
-func (i *Interface) prefixesLike(address netip.Addr) []netip.Prefix {
+// prefixesOfFamily returns the static addresses of the same family as address.
+func (i *Interface) prefixesOfFamily(address netip.Addr) []netip.Prefix {
 	return slices.DeleteFunc(i.Prefixes(), func(p netip.Prefix) bool { return p.Addr().Is4() != address.Is4() })
 }
 
@@ -92,7 +92,7 @@ func checkAddress(prefix netip.Prefix) error {
 		return errNotUnicast
 	case prefix.Bits() == 0:
 		return errors.New("want the prefix length of its subnet, for example /24")
-	case !hostAddress(prefix):
+	case !isHostAddress(prefix):
 		return fmt.Errorf("it is the network or broadcast address of %s; choose another", prefix.Masked())
 	}
 	return nil
@@ -101,15 +101,15 @@ func checkAddress(prefix netip.Prefix) error {
 func (i *Interface) checkGateway() error {
 	gateway, err := netip.ParseAddr(i.Gateway)
 	if err != nil {
-		return nil // there is none
+		return nil // no gateway
 	}
-	own := i.prefixesLike(gateway)
+	own := i.prefixesOfFamily(gateway)
 	subnet := slices.IndexFunc(own, func(p netip.Prefix) bool { return p.Contains(gateway) })
 	switch {
 	case !isUnicast(gateway):
 		return errNotUnicast
 	case slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Addr() == gateway }):
-		return errors.New("it is the host's own address; want that of the router")
+		return errors.New("it is the host's own address; want the router's")
 	case subnet >= 0 && gateway.Is4(): // IPv6 routers also answer at the first address of the subnet
 		return checkAddress(netip.PrefixFrom(gateway, own[subnet].Bits()))
 	case subnet >= 0, i.DHCP, i.GatewayOnLink():
@@ -122,9 +122,9 @@ func (i *Interface) checkGateway() error {
 }
 
 func (i *Interface) checkMTU() error {
-	const leastForIPv6 = 1280 // RFC 8200 section 5
-	if i.MTU > 0 && i.MTU < leastForIPv6 && len(i.prefixesLike(netip.IPv6Unspecified())) > 0 {
-		return fmt.Errorf("its IPv6 addresses need at least %d", leastForIPv6)
+	const minIPv6MTU = 1280 // RFC 8200 section 5
+	if i.MTU > 0 && i.MTU < minIPv6MTU && len(i.prefixesOfFamily(netip.IPv6Unspecified())) > 0 {
+		return fmt.Errorf("its IPv6 addresses need at least %d", minIPv6MTU)
 	}
 	return nil
 }
@@ -170,7 +170,7 @@ func isDomainName(name string) bool {
 		})
 }
 
-// checkKey refuses keys with which sshd lets nobody in.
+// checkKey rejects keys that sshd would not accept.
 func checkKey(text string) error {
 	key, _, options, _, err := ssh.ParseAuthorizedKey([]byte(text))
 	if err != nil || len(options) > 0 || !strings.HasPrefix(text, key.Type()+" ") {
@@ -185,7 +185,7 @@ func checkKey(text string) error {
 		weak = weak || isRSA && public.N.BitLen() < 1024
 	}
 	if weak {
-		return errors.New("sshd accepts neither DSA nor RSA below 1024 bits; make a key with ssh-keygen -t ed25519")
+		return errors.New("sshd accepts neither DSA nor RSA below 1024 bits; create a key with ssh-keygen -t ed25519")
 	}
 	return nil
 }

@@ -8,35 +8,35 @@ import (
 	"strings"
 )
 
-// HandsOut reads the range of addresses that a controller hands out: FIRST-LAST, IPv4.
+// DHCPRange parses the range of IPv4 addresses that a controller leases, FIRST-LAST.
 func (c *Config) HandsOut() (first, last netip.Addr, err error) {
 	from, to, _ := strings.Cut(c.Range, "-")
-	first, wrong := netip.ParseAddr(strings.TrimSpace(from))
-	last, alsoWrong := netip.ParseAddr(strings.TrimSpace(to))
-	if wrong != nil || alsoWrong != nil || !first.Is4() || !last.Is4() || last.Less(first) {
-		return first, last, fmt.Errorf("cannot hand out addresses %q: want FIRST-LAST, for example 10.77.0.100-10.77.0.199", c.Range)
+	first, firstErr := netip.ParseAddr(strings.TrimSpace(from))
+	last, lastErr := netip.ParseAddr(strings.TrimSpace(to))
+	if firstErr != nil || lastErr != nil || !first.Is4() || !last.Is4() || last.Less(first) {
+		return first, last, fmt.Errorf("cannot use DHCP range %q: want FIRST-LAST, for example 10.77.0.100-10.77.0.199", c.Range)
 	}
 	return first, last, nil
 }
 
-// ValidateProvisioning checks how a controller serves machines that boot from the network: what passes can be served as
-// soon as the interface is there.
+// ValidateProvisioning checks a controller's network boot settings. Valid settings can be served as soon as the
+// interface exists.
 func (c *Config) ValidateProvisioning() error {
 	switch {
 	case !slices.Contains([]string{"", "dhcp", "proxy", "off"}, c.PXE):
-		return fmt.Errorf("cannot serve new machines by %q: want dhcp, proxy or off", c.PXE)
+		return fmt.Errorf("cannot use network boot mode %q (pxe): want dhcp, proxy or off", c.PXE)
 	case c.PXE == "" || c.PXE == "off":
 		return nil
 	case c.Provisioning == "":
-		return fmt.Errorf("cannot serve new machines by %s: provisioning names no interface", c.PXE)
+		return fmt.Errorf("cannot use network boot mode %s (pxe): provisioning names no interface", c.PXE)
 	}
 	if mac, err := net.ParseMAC(c.Provisioning); err != nil || !strings.EqualFold(mac.String(), c.Provisioning) {
-		return fmt.Errorf("cannot serve new machines on %q (provisioning): want the MAC address of an interface, as 52:54:00:12:34:56", c.Provisioning)
+		return fmt.Errorf("cannot serve network boot on %q (provisioning): want the MAC address of an interface, such as 52:54:00:12:34:56", c.Provisioning)
 	}
 	if len(c.Interfaces) > 0 && !slices.ContainsFunc(c.Interfaces, func(i Interface) bool {
 		return strings.EqualFold(i.MAC, c.Provisioning)
 	}) {
-		return fmt.Errorf("cannot serve new machines on %s (provisioning): it is not among interfaces", c.Provisioning)
+		return fmt.Errorf("cannot serve network boot on %s (provisioning): it is not among interfaces", c.Provisioning)
 	}
 	if c.PXE == "proxy" {
 		return nil
@@ -51,7 +51,7 @@ func (c *Config) ValidateProvisioning() error {
 			taken, err := netip.ParseAddr(address)
 			kept := i.Kept && a != i.Gateway
 			if err == nil && !kept && first.Compare(taken) <= 0 && taken.Compare(last) <= 0 {
-				return fmt.Errorf("cannot hand out addresses %s: %s among them is taken", c.Range, taken)
+				return fmt.Errorf("cannot use DHCP range %s: it includes %s, which is in use", c.Range, taken)
 			}
 		}
 		if !strings.EqualFold(i.MAC, c.Provisioning) || len(i.Addresses) == 0 {
@@ -59,16 +59,16 @@ func (c *Config) ValidateProvisioning() error {
 		}
 		network, err := netip.ParsePrefix(i.Addresses[0])
 		if err == nil && !(network.Contains(first) && network.Contains(last)) {
-			return fmt.Errorf("cannot hand out addresses %s: they are not in the controller's network %s",
+			return fmt.Errorf("cannot use DHCP range %s: it is outside the controller's subnet %s",
 				c.Range, network.Masked())
 		}
 	}
 	return nil
 }
 
-// Keep returns the interface with which a host keeps an address that it got from the controller with this
-// configuration. leased is false if that controller does not hand out addresses in its network.
-func (c *Config) Keep(mac, address string) (kept Interface, leased bool) {
+// ReserveLease returns the interface settings that make a DHCP lease from this controller static. leased is false if
+// the controller does not serve DHCP in the subnet of address.
+func (c *Config) ReserveLease(mac, address string) (kept Interface, leased bool) {
 	own, err := netip.ParseAddr(address)
 	if err != nil || c.PXE != "dhcp" {
 		return kept, false

@@ -12,18 +12,24 @@ import (
 	"unicode/utf8"
 )
 
-// Registry says how hosts reach one registry of container images.
+// Registry configures access to one container registry.
 type Registry struct {
-	// Name of the registry as in the names of images, HOST or HOST:PORT; * is every registry without an entry.
-	Name      string   `json:"name"`
-	Mirrors   []string `json:"mirrors,omitempty"`   // tried before it, in this order: HOST[:PORT][/PATH]
-	Authority string   `json:"authority,omitempty"` // trusted to certify it, besides public authorities; PEM
-	PlainHTTP bool     `json:"plainHTTP,omitempty"` // it has no TLS, which alone protects images and passwords
-	Username  string   `json:"username,omitempty"`
-	Password  string   `json:"password,omitempty"` // the site does not show it; left out, the one that it has stays
+	// Name is the registry as in image references, HOST or HOST:PORT. The name * sets mirrors for all registries
+	// without an entry.
+	Name string `json:"name" example:"registry.example:5000"`
+	// Mirrors are the mirrors to try first, in order, each as HOST[:PORT][/PATH].
+	Mirrors []string `json:"mirrors,omitempty" example:"[mirror.example/cache]"`
+	// Authority holds CA certificates (PEM) to trust for the registry, in addition to the public CAs.
+	Authority string `json:"authority,omitempty"`
+	// PlainHTTP disables TLS, which leaves images and passwords unprotected.
+	PlainHTTP bool `json:"plainHTTP,omitempty"`
+	// Username is the user name for the registry. It is not allowed in a site file.
+	Username string `json:"username,omitempty" example:"roost"`
+	// Password is the password of that user. It is never shown; omit it to keep the stored one.
+	Password string `json:"password,omitempty" writeOnly:"true" example:"PASSWORD"`
 }
 
-// EveryRegistry is the name of the entry for registries that have none.
+// EveryRegistry is the name of the entry that applies to all registries without one of their own.
 const EveryRegistry = "*"
 
 var (
@@ -38,7 +44,7 @@ func validateRegistries(list []Registry) error {
 			return err
 		}
 		if seen[r.Name] {
-			return fmt.Errorf("cannot use registry %s twice: put all that it needs into one entry of registries", r.Name)
+			return fmt.Errorf("cannot use registry %s twice: put all its settings into one entry of registries", r.Name)
 		}
 		seen[r.Name] = true
 	}
@@ -61,13 +67,13 @@ func (r *Registry) validate() error {
 	case r.Name == EveryRegistry && len(r.Mirrors) == 0:
 		return fail("want mirrors")
 	case r.Name == EveryRegistry && (r.Authority != "" || r.PlainHTTP || r.Username != "" || r.Password != ""):
-		return fail("it has mirrors only; give each mirror an entry of its own for all else")
+		return fail("it accepts only mirrors; put other settings into an entry for each mirror")
 	case r.Name == EveryRegistry:
 		return nil
 	case !registryName.MatchString(r.Name):
-		return fail("want HOST or HOST:PORT as in the names of images, for example registry.example:5000")
+		return fail("want HOST or HOST:PORT as in image references, for example registry.example:5000")
 	case !strings.ContainsAny(r.Name, ".:") && r.Name != "localhost":
-		return fail("without a dot or a port, the name of an image means Docker Hub; want for example " + r.Name + ":443")
+		return fail("without a dot or a port, an image reference means Docker Hub; want for example " + r.Name + ":443")
 	case r.PlainHTTP && r.Authority != "":
 		return fail("plainHTTP uses no certificates; leave out plainHTTP or authority")
 	case r.Authority != "" && !areCertificates(r.Authority):
@@ -82,7 +88,7 @@ func (r *Registry) validate() error {
 	return nil
 }
 
-// areCertificates reports whether a text is nothing but certificates in PEM.
+// areCertificates reports whether text consists only of PEM certificates.
 func areCertificates(text string) bool {
 	rest := []byte(text)
 	for len(bytes.TrimSpace(rest)) > 0 {
@@ -115,7 +121,7 @@ func (c *Config) Public() *Config {
 	return &out
 }
 
-// KeepPasswords returns a configuration with the passwords that it leaves out as another one has them.
+// KeepPasswords returns the configuration with omitted passwords taken from have.
 func (c *Config) KeepPasswords(have *Config) (*Config, error) {
 	if c.Kubernetes == nil {
 		return c, nil

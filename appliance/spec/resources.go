@@ -8,29 +8,31 @@ import (
 	"strings"
 )
 
-// Resources is how a host shares its processors and memory out between the platform (the system's services, Roost, the
-// control plane) and what it is there for. It takes effect when the host starts.
+// Resources divides a host's CPUs and memory between the platform (system services, Roost and the control plane) and
+// workloads.
 type Resources struct {
-	Processors Processors  `json:"processors,omitzero"`
-	HugePages  []HugePages `json:"hugePages,omitempty"` // set aside for programs that ask for them
-	Memory     Memory      `json:"memory,omitzero"`     // the one part that takes effect at once
+	// CPU reserves CPUs for the platform and for VMs. A change takes effect at the next boot.
+	Processors Processors `json:"processors,omitzero" title:"CPUs"` // frozen: JSON name
+	// HugePages reserves memory as huge pages. A change takes effect at the next boot.
+	HugePages []HugePages `json:"hugePages,omitempty" title:"Huge pages"`
+	// Memory divides the memory of a host that runs both VMs and pods. A change takes effect immediately.
+	Memory Memory `json:"memory,omitzero" title:"Memory"`
 }
 
-// Memory says whose a host's memory is where it runs both virtual machines and pods. Neither is offered what is the
-// other's.
+// Memory divides the memory of a host that runs both VMs and pods. Neither can use the other's share.
 type Memory struct {
-	// MiB of virtual machines; pods have the rest of what the platform leaves. 0: both have half
-	Machines int `json:"machines,omitempty"`
+	// Machines is the memory for VMs in MiB. Pods get the rest, after the platform's share. If unset, each gets half.
+	Machines int `json:"machines,omitempty" minimum:"0" example:"16384"`
 }
 
-// platformMemory is what the platform has in MiB before anything is shared: the control planes of a site's clouds, and
-// storageMemory of it a small storage. A larger one takes more.
+// platformMemory is the MiB reserved for the platform, which includes the components' control planes. storageMemory is
+// the part of it that covers a small Ceph cluster; a larger one takes more.
 const (
 	platformMemory = 3072
 	storageMemory  = 1024
 )
 
-// Shares divides memory of total MiB, of which the site's storage on the host needs some.
+// Shares divides total MiB between VMs and pods. storage is the MiB that Ceph needs on the host.
 func (m Memory) Shares(total, storage int) (machines, pods int) {
 	free := max(total-platformMemory-max(storage-storageMemory, 0), 0)
 	machines = free / 2
@@ -40,28 +42,33 @@ func (m Memory) Shares(total, storage int) (machines, pods int) {
 	return machines, free - machines
 }
 
-// Processors says whose a host's logical processors are.
+// CPUAllocation assigns a host's logical CPUs to the platform and to VMs.
 type Processors struct {
-	// of the platform, and of interrupts; all others are free of both. Empty: everything runs everywhere
-	Platform CPUs `json:"platform,omitempty"`
-	// of virtual machines, which run on no others; pods have the rest. Empty: both share what the platform leaves
-	Machines CPUs `json:"machines,omitempty"`
+	// Platform is the CPU list for system services and interrupts, which then stay off all other CPUs. It must include
+	// CPU 0. If empty, nothing is pinned.
+	Platform CPUs `json:"platform,omitempty" example:"0-1"`
+	// Machines is the CPU list for VMs; pods get the rest. It requires platform. If empty, VMs and pods share the CPUs
+	// that the platform leaves.
+	Machines CPUs `json:"machines,omitempty" example:"4-7,12"`
 }
 
-// HugePages is memory that a host sets aside in pages of one size.
+// HugePages reserves huge pages of one size.
 type HugePages struct {
-	Size  string `json:"size"`           // 2Mi or 1Gi
-	Count int    `json:"count"`          // pages
-	Node  *int   `json:"node,omitempty"` // of this NUMA node; spread over all when not given
+	// Size is the page size.
+	Size string `json:"size" enum:"2Mi,1Gi" example:"2Mi"`
+	// Count is the number of pages.
+	Count int `json:"count" minimum:"1" maximum:"16777216" example:"512"`
+	// Node is the NUMA node. If unset, the pages are spread over all nodes.
+	Node *int `json:"node,omitempty" minimum:"0" maximum:"1023"`
 }
 
-// CPUs is a set of logical processors as the kernel writes it (cpuset(7), list format): 0-3,8.
+// CPUs is a set of logical CPUs in the list format of cpuset(7), such as 0-3,8.
 type CPUs string
 
-// maxCPU is the largest number of a processor that Debian's kernels for amd64 know.
+// maxCPU is the highest CPU number that Debian's amd64 kernels support.
 const maxCPU = 8191
 
-// UnmarshalJSON takes a bare number too: people write one processor so in YAML.
+// UnmarshalJSON also accepts a bare number, which is how a single CPU is written in YAML.
 func (c *CPUs) UnmarshalJSON(b []byte) error {
 	if _, err := strconv.ParseUint(string(b), 10, 16); err == nil {
 		*c = CPUs(b)
@@ -70,7 +77,7 @@ func (c *CPUs) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*string)(c))
 }
 
-// Numbers returns the processors of the set in order.
+// Numbers returns the CPUs in ascending order.
 func (c CPUs) Numbers() ([]int, error) {
 	var list []int
 	seen := map[int]bool{}
@@ -81,18 +88,18 @@ func (c CPUs) Numbers() ([]int, error) {
 		}
 		first, err := cpuNumber(low)
 		if err != nil {
-			return nil, fmt.Errorf("cannot use processors %q: %v", string(c), err)
+			return nil, fmt.Errorf("cannot use CPUs %q: %v", string(c), err)
 		}
 		last, err := cpuNumber(high)
 		if err != nil {
-			return nil, fmt.Errorf("cannot use processors %q: %v", string(c), err)
+			return nil, fmt.Errorf("cannot use CPUs %q: %v", string(c), err)
 		}
 		if last < first {
-			return nil, fmt.Errorf("cannot use processors %q: %s ends before it begins", string(c), part)
+			return nil, fmt.Errorf("cannot use CPUs %q: %s ends before it begins", string(c), part)
 		}
 		for n := first; n <= last; n++ {
 			if seen[n] {
-				return nil, fmt.Errorf("cannot use processors %q: %d is there twice", string(c), n)
+				return nil, fmt.Errorf("cannot use CPUs %q: %d is listed twice", string(c), n)
 			}
 			seen[n] = true
 			list = append(list, n)
@@ -106,9 +113,9 @@ func cpuNumber(text string) (int, error) {
 	n, err := strconv.ParseUint(text, 10, 16)
 	switch {
 	case err != nil || text[0] == '+':
-		return 0, fmt.Errorf("%q is no number of a processor; want a list as 0-3,8", text)
+		return 0, fmt.Errorf("%q is not a CPU number; want a list such as 0-3,8", text)
 	case n > maxCPU:
-		return 0, fmt.Errorf("no machine has a processor %d", n)
+		return 0, fmt.Errorf("no machine has a CPU %d", n)
 	}
 	return int(n), nil
 }
@@ -124,6 +131,7 @@ func (h *HugePages) Bytes() (int64, error) {
 	return 0, fmt.Errorf("cannot use huge pages of size %q: want 2Mi or 1Gi", h.Size)
 }
 
+// Where returns the NUMA node as a phrase for messages, or "" if the pages are spread over all nodes.
 func (h *HugePages) Where() string {
 	if h.Node == nil {
 		return ""
@@ -131,10 +139,10 @@ func (h *HugePages) Where() string {
 	return fmt.Sprintf(" on NUMA node %d", *h.Node)
 }
 
-// maxPages of a size are more than any machine holds, and few enough to be added up.
+// maxPages is more than any machine can hold, yet small enough that sums do not overflow.
 const maxPages = 1 << 24
 
-// Validate checks what can be checked without the host.
+// Validate checks everything that does not depend on the host's hardware.
 func (r *Resources) Validate() error {
 	if r.Processors.Platform != "" {
 		list, err := r.Processors.Platform.Numbers()
@@ -142,41 +150,41 @@ func (r *Resources) Validate() error {
 			return err
 		}
 		if list[0] != 0 {
-			return fmt.Errorf("cannot give the platform processors %q: 0 must be among them, for the kernel and its clock are bound to it", string(r.Processors.Platform))
+			return fmt.Errorf("cannot reserve CPUs %q for the platform: include CPU 0, to which the kernel and its clock are bound", string(r.Processors.Platform))
 		}
 	}
 	if r.Processors.Machines != "" {
 		if r.Processors.Platform == "" {
-			return fmt.Errorf("cannot give virtual machines processors %q: the platform runs there too, until it has its own", string(r.Processors.Machines))
+			return fmt.Errorf("cannot reserve CPUs %q for VMs: reserve CPUs for the platform too, or it runs on them", string(r.Processors.Machines))
 		}
 		if _, err := (r.Processors.Platform + "," + r.Processors.Machines).Numbers(); err != nil {
-			return fmt.Errorf("cannot give virtual machines processors %q beside the platform's: %v",
+			return fmt.Errorf("cannot reserve CPUs %q for VMs beside the platform's: %v",
 				string(r.Processors.Machines), err)
 		}
 	}
 	if r.Memory.Machines < 0 {
-		return fmt.Errorf("cannot give virtual machines %d MiB of memory", r.Memory.Machines)
+		return fmt.Errorf("cannot reserve %d MiB of memory for VMs", r.Memory.Machines)
 	}
 	for i, h := range r.HugePages {
 		if _, err := h.Bytes(); err != nil {
 			return err
 		}
 		if h.Count < 1 || h.Count > maxPages {
-			return fmt.Errorf("cannot set %d huge pages of %s aside: want 1 to %d", h.Count, h.Size, maxPages)
+			return fmt.Errorf("cannot reserve %d huge pages of %s: want 1 to %d", h.Count, h.Size, maxPages)
 		}
 		if h.Node != nil && (*h.Node < 0 || *h.Node > 1023) {
-			return fmt.Errorf("cannot set huge pages of %s aside%s: there is none", h.Size, h.Where())
+			return fmt.Errorf("cannot reserve huge pages of %s%s: no such node", h.Size, h.Where())
 		}
 		for _, other := range r.HugePages[:i] {
 			if other.Size == h.Size && (h.Node == nil || other.Node == nil || *h.Node == *other.Node) {
-				return fmt.Errorf("cannot set huge pages of %s aside twice: name each NUMA node once, or none", h.Size)
+				return fmt.Errorf("cannot reserve huge pages of %s twice: name each NUMA node once, or none", h.Size)
 			}
 		}
 	}
 	return nil
 }
 
-// ParseHugePages reads the form of the command line: SIZE=COUNT, or SIZE=COUNT@NODE for one NUMA node.
+// ParseHugePages parses the command-line form: SIZE=COUNT, or SIZE=COUNT@NODE for one NUMA node.
 func ParseHugePages(text string) (*HugePages, error) {
 	size, rest, ok := strings.Cut(text, "=")
 	count, node, numa := strings.Cut(rest, "@")
@@ -188,7 +196,7 @@ func ParseHugePages(text string) (*HugePages, error) {
 	if numa {
 		n, err := strconv.Atoi(node)
 		if err != nil {
-			return nil, fmt.Errorf("cannot use huge pages %q: %q is no NUMA node", text, node)
+			return nil, fmt.Errorf("cannot use huge pages %q: %q is not a NUMA node", text, node)
 		}
 		out.Node = &n
 	}

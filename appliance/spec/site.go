@@ -25,23 +25,22 @@ type SiteConfig struct {
 	Addresses []string `json:"addresses,omitempty" title:"Site addresses" example:"[10.77.0.10/24]"`
 }
 
-// SiteRevision is the site's configuration as one change left it. The newest one holds.
+// SiteRevision is one revision of the site configuration. The newest is the current one.
 type SiteRevision struct {
-	Schema   int         `json:"schema"` // 1
-	Revision int64       `json:"revision"`
-	Time     time.Time   `json:"time"`
-	By       string      `json:"by"`               // operator/NAME or manager/config
-	Note     string      `json:"note,omitempty"`   // where it comes from, when nobody wrote it
-	Config   *SiteConfig `json:"config,omitempty"` // left out of lists
+	Schema   int         `json:"schema"`           // version of this format, 1
+	Revision int64       `json:"revision"`         // store revision of the change
+	Time     time.Time   `json:"time"`             // time of the change
+	By       string      `json:"by"`               // author: operator/NAME or manager/config
+	Note     string      `json:"note,omitempty"`   // origin of a revision that an operator did not write
+	Config   *SiteConfig `json:"config,omitempty"` // the configuration; omitted in lists
 }
 
-// Difference is what one host has differently from its site, and how the host's configuration was derived last.
+// Difference records a host's overrides of the site configuration, and the last derivation of its configuration.
 type Difference struct {
-	Schema int             `json:"schema"` // 1
-	Site   int64           `json:"site"`   // revision of the site's configuration that the host's was derived from
-	Patch  json.RawMessage `json:"patch"`  // over the site's configuration; a JSON merge patch (RFC 7386)
-	// SHA-256 of the result; a record with another one was written by somebody else
-	Derived string `json:"derived"`
+	Schema  int             `json:"schema"`  // version of this format, 1
+	Site    int64           `json:"site"`    // site revision from which the host's configuration was derived
+	Patch   json.RawMessage `json:"patch"`   // the overrides, as a JSON merge patch (RFC 7386)
+	Derived string          `json:"derived"` // SHA-256 of the result; a mismatch means that another writer changed it
 }
 
 // Site returns the site configuration from which this host's would be derived without overrides.
@@ -52,7 +51,7 @@ func (c *Config) Site() *SiteConfig {
 // Host returns the configuration of a host without overrides. It has no hostname yet.
 func (s *SiteConfig) Host() *Config { return &Config{Schema: 1, Shared: s.Shared} }
 
-// Validate checks all that can be checked without the hosts.
+// Validate checks everything that does not depend on the hosts.
 func (s *SiteConfig) Validate() error {
 	return errors.Join(s.Host().Validate(), s.Backup.validate(), validateSiteAddresses(s.Addresses))
 }
@@ -64,7 +63,7 @@ func (s *SiteConfig) Public() *SiteConfig {
 	return &out
 }
 
-// KeepPasswords returns the configuration with the passwords that it leaves out as another one has them.
+// KeepPasswords returns the configuration with omitted passwords taken from have.
 func (s *SiteConfig) KeepPasswords(have *SiteConfig) (*SiteConfig, error) {
 	kept, err := s.Host().KeepPasswords(have.Host())
 	if err != nil {
@@ -76,5 +75,5 @@ func (s *SiteConfig) KeepPasswords(have *SiteConfig) (*SiteConfig, error) {
 	return &out, err
 }
 
-// RevisionID returns the id of a revision of the site's configuration. Ids sort by revision.
+// RevisionID returns the store ID of a site revision. IDs sort by revision.
 func RevisionID(revision int64) string { return fmt.Sprintf("%016d", revision) }

@@ -1,7 +1,7 @@
-// Package document reads what people write for a site, in YAML or JSON: the site file, and the configurations of the
-// site and of its hosts. What is wrong in it is told with its line. It writes them as YAML, too.
+// Package document reads and writes the files that operators edit: the site file and the site and host configurations.
+// It reads YAML or JSON, reports errors with line numbers, and writes YAML.
 //
-// Names and serial numbers of digits need no quotes: a field that holds text takes what is written.
+// A string field takes a scalar verbatim, so numeric names and serial numbers need no quotes.
 package document
 
 import (
@@ -17,27 +17,27 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Read reads a document into a structure whose fields have names in JSON. Unknown fields are errors: what is misspelt
-// must not pass as absent.
+// Read decodes YAML or JSON into a struct with JSON tags. Unknown fields are errors, so that a misspelled field is not
+// silently ignored.
 func Read(text []byte, out any) error {
-	if line := notUTF8(text); line > 0 {
+	if line := firstInvalidLine(text); line > 0 {
 		return fmt.Errorf("line %d is not UTF-8; save the file as UTF-8", line)
 	}
 	var tree any
-	if err := yaml.Unmarshal(text, &tree); err != nil { // also for aliases that hold themselves
+	if err := yaml.Unmarshal(text, &tree); err != nil { // also rejects recursive aliases
 		return explain(err)
 	}
 	if tree == nil {
-		return errors.New("there is nothing in it")
+		return errors.New("the file is empty")
 	}
-	var written yaml.Node
-	if err := yaml.Unmarshal(text, &written); err != nil {
+	var root yaml.Node
+	if err := yaml.Unmarshal(text, &root); err != nil {
 		return explain(err)
 	}
-	if err := fit(&written, "the document", reflect.TypeOf(out)); err != nil {
+	if err := check(&root, "the document", reflect.TypeOf(out)); err != nil {
 		return err
 	}
-	if err := written.Decode(&tree); err != nil {
+	if err := root.Decode(&tree); err != nil {
 		return explain(err)
 	}
 	b, err := json.Marshal(tree)
@@ -52,7 +52,7 @@ func Read(text []byte, out any) error {
 	return nil
 }
 
-// Write writes a value as YAML, with the names that it has in JSON.
+// Write encodes a value as YAML, with its JSON field names.
 func Write(w io.Writer, value any) error {
 	b, err := json.Marshal(value)
 	if err != nil {
@@ -75,17 +75,18 @@ func plainStyle(n *yaml.Node) {
 	}
 }
 
-// explain says what to look for where the parser says only what it could not do.
+// explain adds likely causes to the parser's least helpful errors.
 func explain(err error) error {
 	text := strings.TrimPrefix(err.Error(), "yaml: ")
 	if strings.Contains(text, "cannot start any token") || strings.Contains(text, "mapping values are not allowed") {
-		text += "; look there for a tab, a no-break space, a Markdown fence, or a quote or bracket that is open"
+		text += "; check for a tab, a no-break space, a Markdown fence, or an unclosed quote or bracket"
 	}
 	return errors.New(text)
 }
 
-// notUTF8 returns the first line that is not UTF-8; 0 when all are. UTF-16 with its mark is YAML as well.
-func notUTF8(text []byte) int {
+// firstInvalidLine returns the number of the first line that is not UTF-8, or 0. UTF-16 with a byte order mark is
+// valid YAML.
+func firstInvalidLine(text []byte) int {
 	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
 		return 0
 	}

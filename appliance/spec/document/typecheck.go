@@ -15,66 +15,67 @@ import (
 )
 
 var (
-	readsJSON = reflect.TypeFor[json.Unmarshaler]()
-	readsText = reflect.TypeFor[encoding.TextUnmarshaler]()
+	jsonUnmarshaler = reflect.TypeFor[json.Unmarshaler]()
+	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
 )
 
-// fit holds a part of a document against the type that it is for, and has texts be as they are written. The error is
-// the first thing that does not fit; name is the field that the part is the value of.
-func fit(n *yaml.Node, name string, t reflect.Type) error {
+// check returns the first mismatch between a node and its target type. It also tags scalars for string fields as
+// strings, so that they decode verbatim. name is the node's key, for errors.
+func check(n *yaml.Node, name string, t reflect.Type) error {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	if p := reflect.PointerTo(t); p.Implements(readsJSON) || p.Implements(readsText) || t.Kind() == reflect.Interface {
-		return nil // it judges for itself
+	p := reflect.PointerTo(t)
+	if p.Implements(jsonUnmarshaler) || p.Implements(textUnmarshaler) || t.Kind() == reflect.Interface {
+		return nil // the type validates its own input
 	}
 	switch n.Kind {
 	case yaml.DocumentNode:
-		return fit(n.Content[0], name, t)
+		return check(n.Content[0], name, t)
 	case yaml.AliasNode:
-		return fit(n.Alias, name, t)
+		return check(n.Alias, name, t)
 	case yaml.ScalarNode:
-		return fitScalar(n, name, t)
+		return checkScalar(n, name, t)
 	case yaml.SequenceNode:
 		if t.Kind() != reflect.Slice {
-			return misfit(n, name, "a list", t)
+			return typeError(n, name, "a list", t)
 		}
 		for _, item := range n.Content {
-			if err := fit(item, name, t.Elem()); err != nil {
+			if err := check(item, name, t.Elem()); err != nil {
 				return err
 			}
 		}
 	case yaml.MappingNode:
-		return fitFields(n, name, t)
+		return checkFields(n, name, t)
 	}
 	return nil
 }
 
-func fitFields(n *yaml.Node, name string, t reflect.Type) error {
+func checkFields(n *yaml.Node, name string, t reflect.Type) error {
 	if t.Kind() != reflect.Struct && t.Kind() != reflect.Map {
-		return misfit(n, name, "a group of fields", t)
+		return typeError(n, name, "a mapping", t)
 	}
 	known := fieldsOf(t)
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		key, below := n.Content[i], t
+		key, valueType := n.Content[i], t
 		switch {
 		case key.Value == "<<":
 			continue
 		case t.Kind() == reflect.Map:
-			below = t.Elem()
+			valueType = t.Elem()
 		default:
-			if below = known[strings.ToLower(key.Value)].Type; below == nil {
-				return unknown(key, known)
+			if valueType = known[strings.ToLower(key.Value)].Type; valueType == nil {
+				return unknownFieldError(key, known)
 			}
 		}
-		if err := fit(n.Content[i+1], key.Value, below); err != nil {
+		if err := check(n.Content[i+1], key.Value, valueType); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func fitScalar(n *yaml.Node, name string, t reflect.Type) error {
+func checkScalar(n *yaml.Node, name string, t reflect.Type) error {
 	if n.Tag == "!!null" {
 		return nil
 	}
@@ -89,7 +90,7 @@ func fitScalar(n *yaml.Node, name string, t reflect.Type) error {
 		}
 	case reflect.Struct, reflect.Map:
 	case reflect.Slice:
-		if t.Elem().Kind() == reflect.Uint8 { // bytes are written as text
+		if t.Elem().Kind() == reflect.Uint8 { // bytes are encoded as a string
 			return nil
 		}
 	default:
@@ -97,34 +98,34 @@ func fitScalar(n *yaml.Node, name string, t reflect.Type) error {
 			return nil
 		}
 	}
-	return misfit(n, name, fmt.Sprintf("%q", n.Value), t)
+	return typeError(n, name, fmt.Sprintf("%q", n.Value), t)
 }
 
-func misfit(n *yaml.Node, name, is string, t reflect.Type) error {
+func typeError(n *yaml.Node, name, got string, t reflect.Type) error {
 	want := "a number, without quotes"
 	switch t.Kind() {
 	case reflect.String:
-		want = "a text"
+		want = "a string"
 	case reflect.Bool:
 		want = "true or false, without quotes"
 	case reflect.Slice:
 		want = "a list"
 	case reflect.Struct, reflect.Map:
-		want = "fields below it"
+		want = "a mapping"
 		if known := fieldsOf(t); len(known) > 0 {
 			want += ": " + strings.Join(names(known), ", ")
 		}
 	}
-	return fmt.Errorf("line %d: %s is %s; want %s", n.Line, name, is, want)
+	return fmt.Errorf("line %d: %s is %s; want %s", n.Line, name, got, want)
 }
 
-// field is one of a structure, with the name that it has in a document.
+// field is a struct field with its JSON name.
 type field struct {
 	Name string
 	Type reflect.Type
 }
 
-// fieldsOf are the fields of a structure by their names in small letters: JSON does not tell them apart.
+// fieldsOf returns the fields of a struct by lowercase name, because encoding/json ignores case.
 func fieldsOf(t reflect.Type) map[string]field {
 	known := map[string]field{}
 	if t.Kind() != reflect.Struct {
@@ -147,10 +148,10 @@ func names(known map[string]field) []string {
 	return out
 }
 
-func unknown(key *yaml.Node, known map[string]field) error {
-	meant := "known here are " + strings.Join(names(known), ", ")
+func unknownFieldError(key *yaml.Node, known map[string]field) error {
+	hint := "valid fields are " + strings.Join(names(known), ", ")
 	if near := spelling.Nearest(key.Value, names(known)); near != "" {
-		meant = "did you mean " + near + "?"
+		hint = "did you mean " + near + "?"
 	}
-	return fmt.Errorf("line %d: unknown field %q; %s", key.Line, key.Value, meant)
+	return fmt.Errorf("line %d: unknown field %q; %s", key.Line, key.Value, hint)
 }
