@@ -72,10 +72,13 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// TestRecordsWithoutSections checks that records written before Host, Report and Orders had sections decode and encode
+// TestRecordsWithoutSections checks that records written before their types had embedded sections decode and encode
 // to the same JSON, apart from the order of keys.
 func TestRecordsWithoutSections(t *testing.T) {
-	for name, record := range map[string]any{"Host": &Host{}, "Report": &Report{}, "Orders": &Orders{}} {
+	for name, record := range map[string]any{
+		"Host": &Host{}, "Report": &Report{}, "Orders": &Orders{}, "Config": &spec.Config{},
+		"SiteConfig": &spec.SiteConfig{},
+	} {
 		old, err := os.ReadFile(filepath.Join("testdata", "flat", name+".json"))
 		if err != nil {
 			t.Fatal(err)
