@@ -22,35 +22,51 @@ import (
 	"roost/images"
 )
 
-// SiteFile is site.yaml: the public facts of a site, as `roost site init` writes them and the seed reads them. It
-// holds no secret and may be kept with the recipes.
+// SiteFile is site.yaml, the public description of a new site. roost site init writes it, and the seed reads it to
+// install the first controller. It contains no secrets and can be kept in version control.
 type SiteFile struct {
-	Name       string      `json:"name"`
-	Controller string      `json:"controller"` // API base URL of the first controller: https://10.77.0.2:7443
-	Root       string      `json:"root"`       // root CA certificate, PEM
-	Operators  []Operator  `json:"operators"`
-	First      Selector    `json:"first"`  // the machine that becomes the first controller
-	Config     spec.Config `json:"config"` // its configuration
+	// Name is the name of the site: up to 63 of a-z, 0-9 and inner hyphens.
+	Name string `json:"name" example:"harbor"`
+	// Controller is the API URL of the first controller. With static addresses in config, it must use one of them.
+	Controller string `json:"controller" example:"https://10.77.0.2:7443"`
+	// Root is the site's root CA certificate (PEM), as written by roost site init.
+	Root string `json:"root"`
+	// Operators are the initial operators. At least one is required.
+	Operators []Operator `json:"operators"`
+	// First selects the machine that becomes the first controller. Every given mac, serial and fingerprint must match.
+	First Selector `json:"first"`
+	// Config is the host configuration of the first controller. It also becomes the initial site configuration.
+	Config spec.Config `json:"config" required:"false"`
 }
 
-// Operator is a person who may use the API.
+// Operator is a user of the API.
 type Operator struct {
-	Name string        `json:"name"`
-	Key  images.Digest `json:"key"`  // fingerprint of the public key of their certificate
-	Role string        `json:"role"` // admin, operator or reader
+	// Name is the operator's name.
+	Name string `json:"name" example:"ann"`
+	// Key is the fingerprint of the public key in the operator's certificate, as sha256:HEX.
+	Key images.Digest `json:"key"`
+	// Role is the operator's role.
+	Role string `json:"role" enum:"admin,operator,reader" example:"admin"`
 }
 
-// Selector names the one machine that the seed admits by itself. Every given field must match; Any alone takes the
-// first machine that comes, which is for labs.
+// Selector selects the one machine that the seed approves automatically.
 type Selector struct {
-	MAC         string        `json:"mac,omitempty"`
-	Serial      string        `json:"serial,omitempty"`
-	Fingerprint images.Digest `json:"fingerprint,omitempty"` // of its node key, as its console shows it
-	Any         bool          `json:"any,omitempty"`
-	Name        string        `json:"name,omitempty"`        // host name it gets; controller-0 when empty
-	Personality string        `json:"personality,omitempty"` // controller when empty
-	Disk        string        `json:"disk,omitempty"`
-	Wipe        bool          `json:"wipe,omitempty"`
+	// MAC is the MAC address of one of the machine's NICs.
+	MAC string `json:"mac,omitempty" example:"52:54:00:12:34:56"`
+	// Serial is the machine's serial number.
+	Serial string `json:"serial,omitempty" example:"CZ2049001"`
+	// Fingerprint is the fingerprint of the node key, which the machine shows on its console, as sha256:HEX.
+	Fingerprint images.Digest `json:"fingerprint,omitempty"`
+	// Any selects the first machine that boots, if mac, serial and fingerprint are all empty. Use it only in labs.
+	Any bool `json:"any,omitempty"`
+	// Name is the host name to assign.
+	Name string `json:"name,omitempty" default:"controller-0" example:"edge-0"`
+	// Personality is the personality to assign.
+	Personality string `json:"personality,omitempty" enum:"controller,all-in-one" default:"controller"`
+	// Disk is the disk to install to. If empty, the installer selects one.
+	Disk string `json:"disk,omitempty" example:"/dev/nvme0n1"`
+	// Wipe allows erasing an installation disk that contains data.
+	Wipe bool `json:"wipe,omitempty"`
 }
 
 // Matches reports whether the machine is the selected one.
