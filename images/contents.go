@@ -2,37 +2,37 @@ package images
 
 import "fmt"
 
-// Contents says what a release is made of, for people and for the daemon that runs in it. It is attached to the release
-// beside its SBOM; what the running machine needs of it is in the image, at ComponentsPath.
+// Contents lists the components of a release, for operators and for the daemon. It is attached to the release next to
+// the SBOM. The part that a running host needs is also in the image, at ComponentsPath.
 type Contents struct {
 	Schema     int         `json:"schema"` // 1
 	Components []Component `json:"components"`
 	Units      []string    `json:"units"`            // enabled, sorted
-	Setuid     []Setuid    `json:"setuid,omitempty"` // programs that give rights to who calls them, by path
+	Setuid     []Setuid    `json:"setuid,omitempty"` // programs that run with elevated privileges, sorted by path
 }
 
-// MediaTypeContents is that of Contents as JSON.
+// MediaTypeContents is the media type of Contents encoded as JSON.
 const MediaTypeContents = "application/vnd.roost.contents.v1+json"
 
-// ComponentsPath is where an image keeps its named components, as a JSON list.
+// ComponentsPath is the file in an image that lists its components as JSON.
 const ComponentsPath = "/usr/lib/roost/components.json"
 
-// TemplatesPath is the directory of the image below which files with values of the machine lie, each at the path that
-// it has when it is written at boot.
+// TemplatesPath is the image directory that holds templates. The path of a template below it is the path to which the
+// template is rendered at boot.
 const TemplatesPath = "/usr/lib/roost/templates"
 
 // ContainersPath is the directory of the image that holds OCI archives for the container runtime.
 const ContainersPath = "/usr/lib/roost/containers"
 
-// Component is a part of an image that has a name.
+// Component is a named part of an image.
 type Component struct {
 	Name       string     `json:"name"`
 	Version    string     `json:"version,omitempty"`
-	Packages   int        `json:"packages,omitempty"`   // of the distribution
+	Packages   int        `json:"packages,omitempty"`   // number of distribution packages
 	Size       int64      `json:"size,omitempty"`       // bytes of its files in the image
-	Programs   []string   `json:"programs,omitempty"`   // built for it: NAME VERSION
-	Containers []string   `json:"containers,omitempty"` // images that the runtime has without pulling them
-	Units      []string   `json:"units,omitempty"`      // its units that are enabled
+	Programs   []string   `json:"programs,omitempty"`   // programs compiled for it, as "NAME VERSION"
+	Containers []string   `json:"containers,omitempty"` // container images that are preloaded into the runtime
+	Units      []string   `json:"units,omitempty"`      // enabled units
 	State      []StateDir `json:"state,omitempty"`
 	Ports      []Port     `json:"ports,omitempty"`
 }
@@ -40,13 +40,13 @@ type Component struct {
 // StateDir is a directory in /var that a component keeps state in.
 type StateDir struct {
 	Path     string `json:"path"`
-	Rollback string `json:"rollback"` // "keep", "restore" from a copy of before the trial, or "drop" what is there
+	Rollback string `json:"rollback"` // "keep", "restore" (from the snapshot before the trial) or "drop"
 }
 
-// Port is where a component listens.
+// Port is a port or port range on which a component listens.
 type Port struct {
 	Number   int    `json:"port"`
-	Last     int    `json:"last,omitempty"` // of a range that begins with Number; 0: it is one port
+	Last     int    `json:"last,omitempty"` // end of the range that starts at Number; 0 for a single port
 	Protocol string `json:"protocol"`       // tcp, udp
 	Unit     string `json:"unit,omitempty"`
 	Local    bool   `json:"local,omitempty"` // on the loopback interface only
@@ -63,7 +63,7 @@ func (p Port) String() string {
 	return fmt.Sprintf("%d/%s", p.Number, p.Protocol)
 }
 
-// Setuid is a program that runs with the rights of its owner, of its group, or with capabilities.
+// Setuid is a program that is setuid or setgid, or has file capabilities.
 type Setuid struct {
 	Path string `json:"path"`
 	Mode string `json:"mode"` // octal

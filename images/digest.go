@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Digest names bytes by their content, in the OCI form "sha256:" followed by 64 lower-case hexadecimal digits
-// (OCI image-spec, descriptor.md). The zero value names nothing and is not valid.
+// Digest is a content digest in OCI form: "sha256:" followed by 64 lower-case hexadecimal digits (OCI image-spec,
+// descriptor.md). The zero value is invalid.
 type Digest string
 
 // DigestOf returns the digest of b.
@@ -17,7 +17,7 @@ func DigestOf(b []byte) Digest {
 	return Digest("sha256:" + hex.EncodeToString(sum[:]))
 }
 
-// ParseDigest checks s and returns it as a Digest. Only SHA-256 is accepted: one algorithm, one name per content.
+// ParseDigest validates s and returns it as a Digest. It accepts only SHA-256, so that content has exactly one digest.
 func ParseDigest(s string) (Digest, error) {
 	algorithm, digits, ok := strings.Cut(s, ":")
 	if !ok || algorithm != "sha256" {
@@ -29,7 +29,7 @@ func ParseDigest(s string) (Digest, error) {
 	return Digest(s), nil
 }
 
-// Hex returns the digits without the algorithm, as file names and verity tools want them.
+// Hex returns the digest without the algorithm prefix, as used in file names and by verity tools.
 func (d Digest) Hex() string {
 	_, digits, _ := strings.Cut(string(d), ":")
 	return digits

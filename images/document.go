@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-// Schema is the version of the release document that this package writes and reads. Fields may be added under the same
-// number, readers ignore those they do not know; a change that an old reader must not ignore takes a new number.
+// Schema is the version of the release document that this package reads and writes. Adding a field keeps the number,
+// because readers ignore unknown fields. A change that an old reader must not ignore needs a new number.
 const Schema = 1
 
-// MaxDocument is the size limit of a release document and of every other JSON document of a release, in bytes: what OCI
-// registries are asked to take as a manifest.
+// MaxDocument is the maximum size in bytes of a release document and of any other JSON document of a release. It is
+// the manifest size that OCI registries are expected to accept.
 const MaxDocument = 4 << 20
 
 // Encode returns the canonical JSON of a valid release: fields in the order of the type, no spaces, no HTML escapes,
@@ -43,7 +43,7 @@ func DecodeRelease(data []byte) (*Release, error) {
 		return nil, fmt.Errorf("cannot decode release document: %w", err)
 	}
 	if head.Schema != Schema {
-		return nil, fmt.Errorf("cannot decode release document: schema %d, this program knows %d only",
+		return nil, fmt.Errorf("cannot decode release document: schema %d, this program supports only %d",
 			head.Schema, Schema)
 	}
 	r := new(Release)
@@ -56,9 +56,9 @@ func DecodeRelease(data []byte) (*Release, error) {
 	return r, nil
 }
 
-// DecodeJSON decodes one JSON object from data into v, as strictly as signed documents deserve: at most MaxDocument
-// bytes, nesting of at most 16, nothing after the object, and no object with two names that encoding/json would take
-// for one (names that differ in case only), so that no two readers can see two different documents.
+// DecodeJSON strictly decodes one JSON object from data into v. It rejects more than MaxDocument bytes, nesting deeper
+// than 16, trailing data, and duplicate names (including names that differ only in case, which encoding/json treats as
+// equal). Two readers therefore cannot interpret a signed document differently.
 func DecodeJSON(data []byte, v any) error {
 	if len(data) > MaxDocument {
 		return fmt.Errorf("%d bytes, limit %d", len(data), MaxDocument)
@@ -88,8 +88,8 @@ func checkObject(d *json.Decoder, depth int) error {
 		if err != nil {
 			return err
 		}
-		// Inside an object the decoder yields names as strings only. To upper case first: the long s is lower case as
-		// it is.
+		// Inside an object, names are always strings. Convert to upper case first, because ToLower alone would not
+		// fold the long s (U+017F).
 		name := strings.ToLower(strings.ToUpper(token.(string)))
 		if seen[name] {
 			return fmt.Errorf("duplicate name %q", token)

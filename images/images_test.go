@@ -213,7 +213,7 @@ func TestValidate(t *testing.T) {
 		"version":                     func(r *images.Release) { r.Version = "1_2" },
 		"lock":                        func(r *images.Release) { r.Lock = "" },
 		"architecture":                func(r *images.Release) { r.Architecture = "x86_64" },
-		"created: want whole seconds": func(r *images.Release) { r.Created = r.Created.Add(time.Millisecond) },
+		"created: want a time after": func(r *images.Release) { r.Created = r.Created.Add(time.Millisecond) },
 		"created: want UTC": func(r *images.Release) {
 			r.Created = r.Created.In(time.FixedZone("X", 3600))
 		},

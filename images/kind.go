@@ -30,7 +30,8 @@ func (k Kind) MediaType() string {
 	return ""
 }
 
-// Compressed reports whether the part travels as zstd. Its descriptor in the manifest then differs from its Part.
+// Compressed reports whether the part is transferred as zstd. Its descriptor in the manifest then differs from its
+// Part.
 func (k Kind) Compressed() bool { return k == KindRoot || k == KindVerity }
 
 // Part returns the part of kind k, the zero Part for an unknown kind.

@@ -2,8 +2,9 @@ package images
 
 import "fmt"
 
-// ParseName checks s as the name of a recipe, and so of its releases: 1 to 48 of a-z, 0-9 and single '-' inside. That
-// is at once a component of an OCI repository, a DNS label, and a word of a file name on the ESP (no '_', '+' or '.').
+// ParseName validates s as the name of a recipe and its releases: 1 to 48 characters of a-z and 0-9, with single '-'
+// between them. Such a name is valid as an OCI repository component, as a DNS label, and in a file name on the ESP (no
+// '_', '+' or '.').
 func ParseName(s string) (string, error) {
 	if s == "" || len(s) > 48 {
 		return "", fmt.Errorf("cannot parse name %q: want 1 to 48 characters", s)

@@ -15,14 +15,14 @@ const (
 	MediaTypeInToto = "application/vnd.in-toto+json"
 )
 
-// Release is the release document: everything a machine, the boot server or an operator must know before a byte of
-// the parts is fetched. It is the config blob of the OCI manifest; its JSON is canonical (see Encode).
+// Release is the release document: the metadata that a host, the boot server or an operator needs before downloading
+// any part. It is the config blob of the OCI manifest. Its JSON is canonical (see Encode).
 type Release struct {
 	Schema       int       `json:"schema"` // 1
 	Name         string    `json:"name"`   // the recipe's name, for example "edge"
 	Version      Version   `json:"version"`
 	Architecture string    `json:"architecture"` // Debian's name: amd64, arm64
-	Created      time.Time `json:"created"`      // the lock's SOURCE_DATE_EPOCH, UTC, whole seconds
+	Created      time.Time `json:"created"`      // the lock's SOURCE_DATE_EPOCH, in UTC, without fractions
 	Lock         Digest    `json:"lock"`         // digest of the lock file the release was built from
 
 	Kernel      string `json:"kernel"`      // kernel release, as uname -r prints it
@@ -38,8 +38,8 @@ type Release struct {
 	Update Update   `json:"update"`
 	Gates  []Gate   `json:"gates"`
 	Units  []string `json:"units,omitempty"` // units that the presets of the image enable, sorted
-	// Drivers are the kernel drivers with which the release finds its disk: modules of the initrd and what is built
-	// into the kernel, by module name with '_', sorted. Releases that do not tell have none.
+	// Drivers lists the kernel drivers that are available to find the system disk: initrd modules and built-in
+	// drivers, as sorted module names with '_'. It is empty if the release does not declare them.
 	Drivers []string `json:"drivers,omitempty"`
 }
 
@@ -50,7 +50,7 @@ type Part struct {
 	Size   int64  `json:"size"` // bytes
 }
 
-// Needs states what a machine must have; the updater refuses before download what will not fit.
+// Needs lists the hardware requirements of a release. The updater checks them before it downloads anything.
 type Needs struct {
 	Slot   int64 `json:"slot"`   // bytes of a root partition; layout size, not content size
 	Verity int64 `json:"verity"` // bytes of a verity partition
@@ -59,20 +59,20 @@ type Needs struct {
 	Memory int64 `json:"memory"` // bytes of RAM a discovery boot needs
 }
 
-// Update steers how machines take the release.
+// Update controls how hosts update to the release.
 type Update struct {
-	// boot attempts before fall back (UAPI.1 boot counting), 1 to 9
+	// boot attempts before fallback (UAPI.1 boot counting), 1 to 9
 	Tries         int     `json:"tries"`
 	RollbackFloor Version `json:"rollbackFloor,omitempty"` // versions below are refused once this release is committed
 	GateSeconds   int     `json:"gateSeconds"`             // seconds after boot until every gate must have passed
 }
 
-// Gate is one health check that a trial boot must pass. A gate that did not hold before the update need not hold after
-// it.
+// Gate is a health check that a trial boot must pass. A gate that was already failing before the update is not
+// required to pass after it.
 type Gate struct {
 	Name string `json:"name"` // unique in the release, shown as evidence
-	// "unit": the unit is active; "units": no unit failed; "controller": the site answers; "component": that of the
-	// gate's name is ready, where the host wants it; "program": exits 0
+	// "unit": the unit is active; "units": no unit has failed; "controller": the site is reachable; "component": the
+	// component named like the gate is ready, if enabled on the host; "program": the program exits with 0
 	Kind string   `json:"kind"`
 	Unit string   `json:"unit,omitempty"` // for kind unit
 	Exec []string `json:"exec,omitempty"` // for kind program: argv, run as an unprivileged transient unit

@@ -6,31 +6,31 @@ import (
 	"strings"
 )
 
-// Template is a text with values of the machine and its site in it, each written {{name}}. A recipe declares such
-// files, the machine writes them at boot and whenever its configuration changes.
+// Template is a text with {{name}} placeholders for host and site values. A recipe declares templates, and the host
+// renders them at boot and whenever its configuration changes.
 //
-// It has values and nothing else: no conditions, no loops, no functions. What needs them is written by a program that
-// knows the format of the file.
+// Templates only substitute values: there are no conditions, loops or functions. Files that need those are generated
+// by code specific to their format.
 type Template []templatePart
 
-// templatePart is a text, or the name of a value.
+// templatePart is either literal text or the name of a placeholder.
 type templatePart struct{ text, name string }
 
-// TemplateNames are the values that a machine can give. None is a secret.
+// TemplateNames returns the valid placeholder names. None of the values is secret.
 //
-//	address      first address of its configuration, without prefix length
-//	hostname     its name
-//	id           its number on the site, which stays when either of these changes
+//	address      first configured address of the host, without prefix length
+//	hostname     name of the host
+//	id           number of the host in the site; stable across address and name changes
 //	site         name of the site
 //	controller   address of the site's first controller
-//	nameserver   the first name server of its configuration; nameservers: all of them, with commas
-//	timeserver   the first time server; timeservers: all of them, with commas
+//	nameserver   first configured name server; nameservers: all of them, comma-separated
+//	timeserver   first time server; timeservers: all of them, comma-separated
 func TemplateNames() []string {
 	return []string{"address", "controller", "hostname", "id", "nameserver", "nameservers", "site",
 		"timeserver", "timeservers"}
 }
 
-// ParseTemplate reads a template. The error says which name no machine knows.
+// ParseTemplate parses a template. It returns an error for an unknown placeholder.
 func ParseTemplate(s string) (Template, error) {
 	var t Template
 	for {
@@ -44,14 +44,14 @@ func ParseTemplate(s string) (Template, error) {
 			return nil, fmt.Errorf("cannot read template: \"{{\" without \"}}\"")
 		}
 		if !slices.Contains(TemplateNames(), name) {
-			return nil, fmt.Errorf("cannot read template: %q is no value of a machine", name)
+			return nil, fmt.Errorf("cannot read template: unknown placeholder %q", name)
 		}
 		t, s = append(t, templatePart{name: name}), after
 	}
 }
 
-// Expand puts the values in. A value that is missing or empty, or holds anything but printable ASCII without quotes and
-// backslash is refused: in most formats it would become a setting of its own.
+// Expand substitutes the values. It rejects a value that is missing or empty, or that contains anything but printable
+// ASCII without quotes and backslashes, because such a value could inject a setting in most file formats.
 func (t Template) Expand(values map[string]string) (string, error) {
 	var b strings.Builder
 	for _, p := range t {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Limits of a release. They keep a document that lies from steering a machine into absurd work.
+// Limits of a release. They bound the work that a malformed or malicious document can cause.
 const (
 	blockSize  = 4096    // dm-verity data and hash blocks
 	maxPart    = 1 << 40 // bytes
@@ -17,12 +17,12 @@ const (
 	maxLine    = 2048 // bytes of command line, COMMAND_LINE_SIZE of x86 Linux
 )
 
-// Validate reports everything that is wrong with r, or nil.
+// Validate returns all problems of r joined into one error, or nil.
 func (r *Release) Validate() error {
-	var wrong []error
+	var errs []error
 	add := func(field string, err error) {
 		if err != nil {
-			wrong = append(wrong, fmt.Errorf("%s: %w", field, err))
+			errs = append(errs, fmt.Errorf("%s: %w", field, err))
 		}
 	}
 	if r.Schema != Schema {
@@ -49,12 +49,12 @@ func (r *Release) Validate() error {
 	for _, driver := range r.Drivers {
 		add("drivers", validateWord(driver))
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }
 
 func validateTime(t time.Time) error {
 	if t.Unix() <= 0 || t.Year() > 9999 || t.Nanosecond() != 0 {
-		return fmt.Errorf("want whole seconds after 1970, got %v", t)
+		return fmt.Errorf("want a time after 1970 without fractional seconds, got %v", t)
 	}
 	if t.Location() != time.UTC {
 		return fmt.Errorf("want UTC, got %v", t)
@@ -69,7 +69,7 @@ func validateRootHash(s string) error {
 	return nil
 }
 
-// validateCommandLine demands exactly the one roothash= that the document states.
+// validateCommandLine requires exactly one roothash=, equal to the root hash of the document.
 func validateCommandLine(line, rootHash string) error {
 	if len(line) > maxLine {
 		return fmt.Errorf("%d bytes, limit %d", len(line), maxLine)
@@ -175,10 +175,10 @@ func (g Gate) validate() error {
 		return err
 	}
 	if (g.Kind == "unit") != (g.Unit != "") {
-		return fmt.Errorf("kind %s with unit %q: the unit goes with kind unit and only with it", g.Kind, g.Unit)
+		return fmt.Errorf("kind %s with unit %q: unit must be set for kind unit, and only for it", g.Kind, g.Unit)
 	}
 	if (g.Kind == "program") != (len(g.Exec) > 0) {
-		return fmt.Errorf("kind %s with exec %q: exec goes with kind program and only with it", g.Kind, g.Exec)
+		return fmt.Errorf("kind %s with exec %q: exec must be set for kind program, and only for it", g.Kind, g.Exec)
 	}
 	if g.Kind == "unit" {
 		return validateUnit(g.Unit)

@@ -54,7 +54,7 @@ func (v Version) Compare(w Version) int {
 	}
 }
 
-// leading consumes c at the head of both strings. When only one has it, that one compares as sign.
+// leading consumes c at the start of both strings. If only one starts with c, that one compares as sign.
 func leading(a, b *string, c byte, sign int) (result int, done bool) {
 	inA, inB := strings.HasPrefix(*a, string(c)), strings.HasPrefix(*b, string(c))
 	switch {
@@ -85,8 +85,8 @@ func compareLength(a, b string) int {
 	return 1
 }
 
-// compareRun consumes one run of digits, else one run of letters, from both strings. A run of digits, be it only
-// zeros, is newer than none.
+// compareRun consumes one run of digits, or else one run of letters, from both strings. A run of digits, even all
+// zeros, is newer than no digits.
 func compareRun(a, b *string) int {
 	x, y := takeRun(a, isDigit), takeRun(b, isDigit)
 	if x == "" || y == "" {

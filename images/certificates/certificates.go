@@ -1,8 +1,8 @@
-// Package certificates finds the certificates that a computer has for a registry: those that its container tools use,
-// so that whoever can pull from a company's registry with docker or podman can with roost.
+// Package certificates loads the registry certificates that docker and podman use, so that roost can access any
+// private registry that they can.
 //
-// They lie where containers-certs.d(5) says, in a directory for each registry: authorities in files that end in .crt,
-// and the client's own certificate in one that ends in .cert, with its key beside it in .key.
+// The layout is that of containers-certs.d(5): one directory per registry, with CA certificates in *.crt files and a
+// client certificate in a *.cert file next to its *.key file.
 package certificates
 
 import (
@@ -17,8 +17,8 @@ import (
 	"strings"
 )
 
-// places returns the directories that may hold certificates for a registry.
-func places(registry string) []string {
+// searchDirs returns the directories that may hold certificates for a registry.
+func searchDirs(registry string) []string {
 	all := []string{"/etc/containers/certs.d", "/etc/docker/certs.d"}
 	if home, err := os.UserHomeDir(); err == nil {
 		all = append(all, filepath.Join(home, ".config/containers/certs.d"))
@@ -29,12 +29,12 @@ func places(registry string) []string {
 	return all
 }
 
-// Add has a transport use what this computer has for the registry, named HOST or HOST:PORT, beside the authorities
-// that it trusts anyway. Without any, the transport stays as it is.
+// Add configures t with the local certificates for registry (HOST or HOST:PORT), in addition to the CAs that t already
+// trusts. If there are none, t is unchanged.
 func Add(t *http.Transport, registry string) error {
-	for _, dir := range places(registry) {
+	for _, dir := range searchDirs(registry) {
 		entries, err := os.ReadDir(dir)
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // others' are others' business
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // skip other users' directories
 			continue
 		}
 		if err != nil {
@@ -51,8 +51,8 @@ func Add(t *http.Transport, registry string) error {
 
 func add(t *http.Transport, file string) error {
 	authority := strings.HasSuffix(file, ".crt")
-	name, own := strings.CutSuffix(file, ".cert")
-	if !authority && !own {
+	name, client := strings.CutSuffix(file, ".cert")
+	if !authority && !client {
 		return nil
 	}
 	config := &tls.Config{}
@@ -60,7 +60,7 @@ func add(t *http.Transport, file string) error {
 		config = t.TLSClientConfig.Clone()
 	}
 	t.TLSClientConfig = config
-	if own {
+	if client {
 		pair, err := tls.LoadX509KeyPair(file, name+".key")
 		config.Certificates = append(config.Certificates, pair)
 		return err
@@ -75,7 +75,7 @@ func add(t *http.Transport, file string) error {
 		}
 	}
 	if !config.RootCAs.AppendCertsFromPEM(pem) {
-		return fmt.Errorf("%s holds no certificate in PEM", file)
+		return fmt.Errorf("%s contains no PEM certificate", file)
 	}
 	return nil
 }

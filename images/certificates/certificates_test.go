@@ -50,7 +50,7 @@ func TestAdd(t *testing.T) {
 		{"ca.crt", "certificate required", certificate},
 		{"client.cert", "client.key: no such file", certificate},
 		{"client.key", "", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})},
-		{"other.crt", "other.crt holds no certificate in PEM", []byte("nothing")},
+		{"other.crt", "other.crt contains no PEM certificate", []byte("nothing")},
 	} {
 		path := filepath.Join(os.Getenv("HOME"), ".config/containers/certs.d", registry, file.name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755),

@@ -23,7 +23,7 @@ type archive struct {
 	blobs map[images.Digest]section
 }
 
-// section is where a file lies in the archive.
+// section locates a file within the archive.
 type section struct{ offset, size int64 }
 
 // maxArchiveFiles bounds how many members an archive may have.
@@ -55,7 +55,7 @@ func (a *archive) scan() error {
 			break
 		}
 		if err != nil {
-			return fmt.Errorf("cannot read archive after %d members (is it whole?): %w", n, err)
+			return fmt.Errorf("cannot read archive after %d members (is it truncated?): %w", n, err)
 		}
 		if n >= maxArchiveFiles {
 			return fmt.Errorf("cannot read archive: more than %d members", maxArchiveFiles)
@@ -65,7 +65,7 @@ func (a *archive) scan() error {
 		}
 	}
 	if documents[layoutFile] == nil || documents[indexFile] == nil {
-		return fmt.Errorf("it is no archive of an OCI layout: %s or %s is missing", layoutFile, indexFile)
+		return fmt.Errorf("not an OCI layout archive: %s or %s is missing", layoutFile, indexFile)
 	}
 	if err := checkLayout(documents[layoutFile]); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (a *archive) scan() error {
 	}
 	for _, m := range a.index.Manifests {
 		if s, ok := a.blobs[m.Digest]; !ok || s.size != m.Size {
-			return fmt.Errorf("archive is not whole: manifest %s is missing or has another size: %w",
+			return fmt.Errorf("archive is incomplete: manifest %s is missing or has the wrong size: %w",
 				m.Digest, ErrCorrupt)
 		}
 	}
@@ -84,7 +84,7 @@ func (a *archive) scan() error {
 
 func (a *archive) member(r *tar.Reader, h *tar.Header, total int64, documents map[string][]byte) error {
 	if h.Typeflag != tar.TypeReg {
-		return nil // directories; links have no place in a layout
+		return nil // skip directories; a layout has no links
 	}
 	name := strings.TrimPrefix(path.Clean("/"+h.Name), "/")
 	if name == layoutFile || name == indexFile {
@@ -116,7 +116,7 @@ func (a *archive) member(r *tar.Reader, h *tar.Header, total int64, documents ma
 
 func (a *archive) Close() error { return a.f.Close() }
 
-func (a *archive) tags(context.Context) ([]place, error) { return placesIn(a.index), nil }
+func (a *archive) tags(context.Context) ([]repoTag, error) { return tagsIn(a.index), nil }
 
 func (a *archive) manifest(ctx context.Context, repository, reference string) ([]byte, error) {
 	m, err := lookUp(a.index, repository, reference)
@@ -146,13 +146,12 @@ func (a *archive) blob(_ context.Context, _ string, d release.Descriptor, offset
 		return nil, fmt.Errorf("blob %s is missing: %w (%w)", d.Digest, ErrNotFound, ErrIncomplete)
 	}
 	if s.size != d.Size {
-		return nil, fmt.Errorf("blob %s has %d bytes, its descriptor says %d: %w", d.Digest, s.size, d.Size, ErrCorrupt)
+		return nil, fmt.Errorf("blob %s has %d bytes, want %d: %w", d.Digest, s.size, d.Size, ErrCorrupt)
 	}
 	return io.NopCloser(io.NewSectionReader(a.f, s.offset+offset, s.size-offset)), nil
 }
 
-// Export writes releases with all that is attached to them into one file, which appears whole or not at all. Equal
-// releases give equal bytes.
+// Export atomically writes releases and their attachments to one archive file. The output is deterministic.
 func Export(ctx context.Context, file string, o CopyOptions, releases ...*Release) error {
 	if err := export(ctx, file, o, releases); err != nil {
 		return fmt.Errorf("cannot export to %s: %w", file, err)
@@ -168,7 +167,7 @@ func export(ctx context.Context, file string, o CopyOptions, releases []*Release
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // after the move there is nothing to remove
+	defer os.Remove(f.Name()) // no effect after the move
 	w := &archiveWriter{tar: tar.NewWriter(f), done: map[images.Digest]bool{}}
 	if err = errors.Join(w.write(ctx, o, releases), f.Chmod(0o644), f.Close()); err != nil {
 		return noSpace(err)
@@ -176,7 +175,7 @@ func export(ctx context.Context, file string, o CopyOptions, releases []*Release
 	return noSpace(durable.Move(f.Name(), file))
 }
 
-// archiveWriter is an archive that is written once, front to back.
+// archiveWriter writes an archive sequentially.
 type archiveWriter struct {
 	tar   *tar.Writer
 	index release.Index
@@ -201,7 +200,7 @@ func (w *archiveWriter) write(ctx context.Context, o CopyOptions, releases []*Re
 		return err
 	}
 	for _, r := range releases {
-		c := copying{from: r, w: w, repository: r.Document.Name}
+		c := copier{from: r, w: w, repository: r.Document.Name}
 		if err := c.run(ctx, o); err != nil {
 			return err
 		}
@@ -236,6 +235,6 @@ func (w *archiveWriter) putBlob(ctx context.Context, _ string, d release.Descrip
 func (w *archiveWriter) putManifest(ctx context.Context, repository, reference, mediaType string, data []byte) error {
 	d := release.Descriptor{MediaType: mediaType, Digest: images.DigestOf(data), Size: int64(len(data)),
 		ArtifactType: artifactType(data)}
-	enter(&w.index, d, repository, reference)
+	addToIndex(&w.index, d, repository, reference)
 	return w.putBlob(ctx, repository, d, openBytes(data))
 }

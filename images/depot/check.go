@@ -9,15 +9,15 @@ import (
 	"roost/images/release"
 )
 
-// Problem is one manifest of a layout that is not whole.
+// Problem describes an incomplete or damaged manifest of a layout.
 type Problem struct {
 	Manifest images.Digest
 	Tag      string // its ref.name, "" if it has none
 	Err      error
 }
 
-// Check looks for what power cuts and failing disks leave in a layout directory: manifests and blobs that are missing
-// or of another size and, with deep set, of another digest, for which it reads every byte.
+// Check scans a layout directory for damage from power cuts or failing disks: manifests and blobs that are missing or
+// have the wrong size. With deep set, it also reads every blob and verifies its digest.
 func Check(path string, deep bool) ([]Problem, error) {
 	l, err := openLayout(path, false)
 	if err != nil {
@@ -56,7 +56,7 @@ func (l *layout) checkManifest(m release.Descriptor, deep bool) error {
 	if err != nil {
 		return err
 	}
-	var wrong []error
+	var errs []error
 	for _, b := range blobs {
 		body, err := l.blob(context.Background(), "", b, 0)
 		if err == nil {
@@ -68,7 +68,7 @@ func (l *layout) checkManifest(m release.Descriptor, deep bool) error {
 				err = fmt.Errorf("blob %s is %s: %w", b.Digest, got, ErrCorrupt)
 			}
 		}
-		wrong = append(wrong, err)
+		errs = append(errs, err)
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }

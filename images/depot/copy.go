@@ -12,22 +12,21 @@ import (
 	"roost/images/release"
 )
 
-// CopyOptions steer Copy and Export.
+// CopyOptions configures Copy and Export.
 type CopyOptions struct {
-	Progress func(Progress) // called often, from the goroutine that copies; nil: no report
-	Replace  bool           // let the version name this release where it names another one
+	Progress func(Progress) // called frequently from the copying goroutine; may be nil
+	Replace  bool           // overwrite the version tag if it points to another release
 }
 
-// Progress tells how far a copy is.
+// Progress reports the state of a copy.
 type Progress struct {
-	What  string // the part under way
+	What  string // the part being copied
 	Done  int64  // bytes of all parts that are in the destination
 	Total int64  // bytes of all parts
 }
 
-// Copy puts r, with all that is attached to it, into the depot to. Blobs that are there already are not sent again,
-// and a blob that an earlier attempt left half done is continued where the destination can. The manifest keeps its
-// digest.
+// Copy copies r and its attachments to the depot to. It skips blobs that already exist, and resumes a partial blob if
+// the destination supports that. The manifest keeps its digest.
 func Copy(ctx context.Context, r *Release, to *Depot, o CopyOptions) (*Release, error) {
 	copied, err := copyTo(ctx, r, to, o)
 	if err != nil {
@@ -46,10 +45,10 @@ func copyTo(ctx context.Context, r *Release, to *Depot, o CopyOptions) (*Release
 	if err != nil {
 		return nil, err
 	}
-	if err := to.vacant(ctx, repository, r, o); err != nil {
+	if err := to.checkVersionFree(ctx, repository, r, o); err != nil {
 		return nil, err
 	}
-	c := copying{from: r, w: w, to: to, repository: repository}
+	c := copier{from: r, w: w, to: to, repository: repository}
 	if err := c.run(ctx, o); err != nil {
 		return nil, err
 	}
@@ -58,32 +57,32 @@ func copyTo(ctx context.Context, r *Release, to *Depot, o CopyOptions) (*Release
 	return copied, err
 }
 
-// vacant refuses to give a version that names another release already: machines that run that one would never take the
-// new one, as it is not newer.
-func (d *Depot) vacant(ctx context.Context, repository string, r *Release, o CopyOptions) error {
-	there, err := d.storage.manifest(ctx, repository, Tag(r.Document.Version))
+// checkVersionFree returns ErrExists if the version already refers to another release. Hosts that run that release
+// would never accept the new one, because it is not newer.
+func (d *Depot) checkVersionFree(ctx context.Context, repository string, r *Release, o CopyOptions) error {
+	existing, err := d.storage.manifest(ctx, repository, Tag(r.Document.Version))
 	if errors.Is(err, ErrNotFound) || o.Replace {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if digest := images.DigestOf(there); digest != r.Manifest.Digest {
+	if digest := images.DigestOf(existing); digest != r.Manifest.Digest {
 		return fmt.Errorf("%w: version %s is %s there", ErrExists, r.Document.Version, digest)
 	}
 	return nil
 }
 
-// copying is one release on its way to another depot.
-type copying struct {
+// copier copies one release to another depot.
+type copier struct {
 	from       *Release
 	w          writer
-	to         *Depot // nil for a depot that is written from scratch and cannot be asked what it holds
+	to         *Depot // nil for a new archive, which cannot be queried
 	repository string
 }
 
-// run writes in the order of Publish.
-func (c *copying) run(ctx context.Context, o CopyOptions) error {
+// run writes in the same order as Publish.
+func (c *copier) run(ctx context.Context, o CopyOptions) error {
 	r, w, repository := c.from, c.w, c.repository
 	if err := c.parts(ctx, o); err != nil {
 		return err
@@ -96,7 +95,7 @@ func (c *copying) run(ctx context.Context, o CopyOptions) error {
 		return fmt.Errorf("cannot store manifest: %w", err)
 	}
 	if err := c.referrers(ctx); err != nil {
-		return fmt.Errorf("cannot copy papers: %w", err)
+		return fmt.Errorf("cannot copy attachments: %w", err)
 	}
 	if err := c.signatures(ctx); err != nil {
 		return fmt.Errorf("cannot copy signatures: %w", err)
@@ -108,7 +107,7 @@ func (c *copying) run(ctx context.Context, o CopyOptions) error {
 	return nil
 }
 
-func (c *copying) parts(ctx context.Context, o CopyOptions) error {
+func (c *copier) parts(ctx context.Context, o CopyOptions) error {
 	r := c.from
 	p := Progress{}
 	for _, x := range r.Manifest.Parts {
@@ -155,7 +154,8 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// streamFrom is stream from an offset. Without the first bytes only the destination can judge the digest; it does.
+// streamFrom is like stream, but starts at offset. It cannot verify the digest of a partial blob; the destination does
+// that.
 func (d *Depot) streamFrom(
 	ctx context.Context, repository string, x release.Descriptor, offset int64,
 ) (io.ReadCloser, error) {
@@ -164,11 +164,11 @@ func (d *Depot) streamFrom(
 	}
 	return resume(ctx, func(ctx context.Context, offset int64) (io.ReadCloser, error) {
 		return d.storage.blob(ctx, repository, x, offset)
-	}, offset, x.Size, d.patience), nil
+	}, offset, x.Size, d.retry), nil
 }
 
-// referrers copies every manifest that refers to r, then lists them.
-func (c *copying) referrers(ctx context.Context) error {
+// referrers copies every manifest that refers to the release, and then updates the referrers index.
+func (c *copier) referrers(ctx context.Context) error {
 	r := c.from
 	list, err := r.depot.referrers(ctx, r.repository, r.Manifest.Digest)
 	if err != nil || len(list) == 0 {
@@ -194,7 +194,7 @@ func (c *copying) referrers(ctx context.Context) error {
 }
 
 // manifest copies an attachment with its blobs.
-func (c *copying) manifest(ctx context.Context, reference string, data []byte) error {
+func (c *copier) manifest(ctx context.Context, reference string, data []byte) error {
 	blobs, err := release.Blobs(data)
 	if err != nil {
 		return err
@@ -210,8 +210,8 @@ func (c *copying) manifest(ctx context.Context, reference string, data []byte) e
 	return c.w.putManifest(ctx, c.repository, reference, release.MediaTypeManifest, data)
 }
 
-// signatures copies the attachment as it is, or adds its signatures to those that the destination has.
-func (c *copying) signatures(ctx context.Context) error {
+// signatures copies the signature attachment unchanged, or merges it with the signatures at the destination.
+func (c *copier) signatures(ctx context.Context) error {
 	r := c.from
 	tag := release.SignatureTag(r.Manifest.Digest)
 	data, err := r.depot.storage.manifest(ctx, r.repository, tag)

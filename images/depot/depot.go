@@ -19,11 +19,11 @@ import (
 	"roost/images/stall"
 )
 
-// What a caller may act on.
+// Errors that callers may handle.
 var (
 	ErrNotFound   = errors.New("not in the depot")
 	ErrCorrupt    = errors.New("content does not match its digest")
-	ErrIncomplete = errors.New("the depot is not whole")
+	ErrIncomplete = errors.New("the depot is incomplete")
 	ErrStalled    = stall.ErrStalled
 	ErrDenied     = errors.New("the registry refuses access")
 	ErrReadOnly   = errors.New("the depot is read-only")
@@ -31,28 +31,28 @@ var (
 	ErrExists     = errors.New("another release has this version")
 )
 
-// Options says how to reach a depot. The zero value is useful.
+// Options configures access to a depot. The zero value is usable.
 type Options struct {
-	// to a registry; nil: http.DefaultTransport, with the certificates of package certificates
+	// for registries; nil: http.DefaultTransport with the certificates from package certificates
 	Transport http.RoundTripper
 	Keychain  authn.Keychain // credentials for registries; nil: none
-	PlainHTTP bool           // speak HTTP without TLS to a registry that is not on this machine
-	Create    bool           // make a layout directory that does not exist yet
-	Stall     time.Duration  // how long a connection may deliver nothing before it counts as broken; 0: 30 s
-	Retries   int            // connections in a row that bring next to nothing before giving up; 0: 5
-	Pause     time.Duration  // wait before the first retry, doubled for each further one up to 30 s; 0: 1 s
+	PlainHTTP bool           // use HTTP without TLS even if the registry is not on loopback
+	Create    bool           // create the layout directory if it is missing
+	Stall     time.Duration  // time without data after which a connection counts as broken; 0: 30 s
+	Retries   int            // consecutive attempts without progress before giving up; 0: 5
+	Pause     time.Duration  // delay before the first retry, doubled each time up to 30 s; 0: 1 s
 }
 
 // Depot is an open depot. It is safe for concurrent use.
 type Depot struct {
 	reference Reference
 	storage   storage
-	patience  patience
+	retry     retryPolicy
 }
 
-// storage is what the three kinds of depot have in common. A reference is a tag or a digest.
+// storage is implemented by the three kinds of depot. A reference is a tag or a digest.
 type storage interface {
-	tags(ctx context.Context) ([]place, error)
+	tags(ctx context.Context) ([]repoTag, error)
 	manifest(ctx context.Context, repository, reference string) ([]byte, error)
 	blob(ctx context.Context, repository string, d release.Descriptor, offset int64) (io.ReadCloser, error)
 }
@@ -64,12 +64,12 @@ type writer interface {
 	putManifest(ctx context.Context, repository, reference, mediaType string, data []byte) error
 }
 
-// destination is a storage that has to know beforehand where something is to be stored. It says whether it can be.
+// destination is a storage that must be prepared before a push. prepare returns an error if the push cannot succeed.
 type destination interface {
 	prepare(ctx context.Context, repository string) error
 }
 
-// writer returns the storage if releases can be put into a repository of it.
+// writer returns the storage, prepared for writing to repository, or an error if it cannot accept releases.
 func (d *Depot) writer(ctx context.Context, repository string) (writer, error) {
 	w, ok := d.storage.(writer)
 	if !ok {
@@ -81,8 +81,8 @@ func (d *Depot) writer(ctx context.Context, repository string) (writer, error) {
 	return w, nil
 }
 
-// place is a tag in a repository.
-type place struct{ repository, tag string }
+// repoTag is a tag in a repository.
+type repoTag struct{ repository, tag string }
 
 // Open opens the depot that ref names; see Reference for the forms.
 func Open(ctx context.Context, ref string, o Options) (*Depot, error) {
@@ -96,7 +96,7 @@ func Open(ctx context.Context, ref string, o Options) (*Depot, error) {
 			r.Kind = KindArchive
 		}
 	}
-	d := &Depot{reference: r, patience: newPatience(o)}
+	d := &Depot{reference: r, retry: newRetryPolicy(o)}
 	switch r.Kind {
 	case KindLayout:
 		d.storage, err = openLayout(r.Path, o.Create)
@@ -111,7 +111,7 @@ func Open(ctx context.Context, ref string, o Options) (*Depot, error) {
 	return d, nil
 }
 
-// Close gives back what the depot holds open. Readers of its parts stop working.
+// Close releases the resources of the depot. Open part readers stop working.
 func (d *Depot) Close() error {
 	if c, ok := d.storage.(io.Closer); ok {
 		return c.Close()
@@ -119,34 +119,34 @@ func (d *Depot) Close() error {
 	return nil
 }
 
-// Reference returns where the depot is.
+// Reference returns the location of the depot.
 func (d *Depot) Reference() Reference { return d.reference }
 
 func (d *Depot) String() string { return d.reference.String() }
 
-// Entry is one release on the list of a depot. When Err is set only Repository and Tag are known.
+// Entry is one release in the listing of a depot. If Err is set, only Repository and Tag are valid.
 type Entry struct {
 	Repository   string         `json:"repository"`
 	Tag          string         `json:"tag"`
 	Name         string         `json:"name"`
 	Version      images.Version `json:"version"`
-	Digest       images.Digest  `json:"digest"` // of the manifest
+	Digest       images.Digest  `json:"digest"` // manifest digest
 	Created      time.Time      `json:"created"`
 	Architecture string         `json:"architecture"`
 	Err          error          `json:"-"` // why the release cannot be read
 }
 
-// List returns the releases in the depot by name and version, oldest first. What is no release is left out; a release
-// that cannot be read is listed with its error.
+// List returns the releases in the depot, sorted by name and version, oldest first. It omits other artifacts. An
+// unreadable release is listed with its error.
 func (d *Depot) List(ctx context.Context) ([]Entry, error) {
-	places, err := d.places(ctx)
+	repoTags, err := d.releaseTags(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list depot %s: %w", d, err)
 	}
-	entries := make([]Entry, len(places))
+	entries := make([]Entry, len(repoTags))
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(4)
-	for i, p := range places {
+	for i, p := range repoTags {
 		g.Go(func() error {
 			entries[i] = d.entry(gctx, p)
 			return gctx.Err()
@@ -165,18 +165,18 @@ func (d *Depot) List(ctx context.Context) ([]Entry, error) {
 	return entries, nil
 }
 
-// places returns the tags that may be releases.
-func (d *Depot) places(ctx context.Context) ([]place, error) {
-	places, err := d.storage.tags(ctx)
+// releaseTags returns the tags that may refer to releases.
+func (d *Depot) releaseTags(ctx context.Context) ([]repoTag, error) {
+	repoTags, err := d.storage.tags(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(places, func(p place) bool {
+	return slices.DeleteFunc(repoTags, func(p repoTag) bool {
 		return internalTag(p.tag) || (d.reference.Name != "" && p.repository != d.reference.Name)
 	}), nil
 }
 
-func (d *Depot) entry(ctx context.Context, p place) Entry {
+func (d *Depot) entry(ctx context.Context, p repoTag) Entry {
 	e := Entry{Repository: p.repository, Tag: p.tag}
 	data, err := d.storage.manifest(ctx, p.repository, p.tag)
 	if err == nil {
@@ -196,8 +196,8 @@ func (d *Depot) entry(ctx context.Context, p place) Entry {
 	return e
 }
 
-// Get returns a release by digest, by version, by NAME:VERSION, or, with an empty reference, the one that Open was
-// given, else the newest of the depot's only name.
+// Get returns a release by digest, by version or by NAME:VERSION. With an empty reference it returns the release
+// passed to Open or, if there was none, the newest release, provided that all releases have the same name.
 func (d *Depot) Get(ctx context.Context, reference string) (*Release, error) {
 	p, err := d.find(ctx, reference)
 	if err != nil {
@@ -216,7 +216,7 @@ func (d *Depot) Get(ctx context.Context, reference string) (*Release, error) {
 		return nil, fmt.Errorf("cannot read release %s in %s: %w", p.tag, d, err)
 	}
 	if r.repository == "" {
-		r.repository = r.Document.Name // found by digest; what is attached lies under its name
+		r.repository = r.Document.Name // found by digest; attachments are stored under the name
 	}
 	if r.Bundle.Signatures, err = d.signatures(ctx, r); err != nil {
 		return nil, fmt.Errorf("cannot read signatures of release %s in %s: %w", p.tag, d, err)
@@ -224,8 +224,8 @@ func (d *Depot) Get(ctx context.Context, reference string) (*Release, error) {
 	return r, nil
 }
 
-// find turns a reference into a place; its tag may be a digest.
-func (d *Depot) find(ctx context.Context, reference string) (place, error) {
+// find resolves a reference to a repoTag, whose tag may be a digest.
+func (d *Depot) find(ctx context.Context, reference string) (repoTag, error) {
 	if reference == "" {
 		reference = string(d.reference.Digest)
 	}
@@ -241,7 +241,7 @@ func (d *Depot) find(ctx context.Context, reference string) (place, error) {
 	}
 	if name, version, ok := strings.Cut(reference, ":"); ok {
 		if repository != "" && d.reference.Kind != KindRegistry && name != repository {
-			return place{}, ErrNotFound
+			return repoTag{}, ErrNotFound
 		}
 		if repository == "" {
 			repository = name
@@ -249,34 +249,35 @@ func (d *Depot) find(ctx context.Context, reference string) (place, error) {
 		reference = version
 	}
 	if reference != "" && repository != "" {
-		return place{repository, tagOf(reference)}, nil
+		return repoTag{repository, tagOf(reference)}, nil
 	}
 	return d.findNewest(ctx, reference)
 }
 
-// findDigest finds the repository of a digest where it matters: a registry has no blobs outside a repository.
-func (d *Depot) findDigest(ctx context.Context, repository string, digest images.Digest) (place, error) {
+// findDigest finds the repository of a digest. That matters only for a registry, where every blob belongs to a
+// repository.
+func (d *Depot) findDigest(ctx context.Context, repository string, digest images.Digest) (repoTag, error) {
 	if repository != "" || d.reference.Kind != KindRegistry {
-		return place{repository, string(digest)}, nil
+		return repoTag{repository, string(digest)}, nil
 	}
 	entries, err := d.List(ctx)
 	if err != nil {
-		return place{}, err
+		return repoTag{}, err
 	}
 	for _, e := range entries {
 		if e.Digest == digest {
-			return place{e.Repository, string(digest)}, nil
+			return repoTag{e.Repository, string(digest)}, nil
 		}
 	}
-	return place{}, ErrNotFound
+	return repoTag{}, ErrNotFound
 }
 
-// findNewest finds a version whatever its name, or the newest version, provided that one name only is in question. A
-// release that cannot be read and may be the one is an error: another must not silently take its place.
-func (d *Depot) findNewest(ctx context.Context, version string) (place, error) {
+// findNewest finds the given version under any name, or the newest version. All candidates must have the same name. If
+// an unreadable release could be the match, it returns an error instead of silently choosing another.
+func (d *Depot) findNewest(ctx context.Context, version string) (repoTag, error) {
 	entries, err := d.List(ctx)
 	if err != nil {
-		return place{}, err
+		return repoTag{}, err
 	}
 	var newest *Entry
 	var damaged []Entry
@@ -286,7 +287,7 @@ func (d *Depot) findNewest(ctx context.Context, version string) (place, error) {
 		case e.Err != nil:
 			damaged = append(damaged, e)
 		case newest != nil && newest.Name != e.Name:
-			return place{}, fmt.Errorf("the depot holds several names (%s, %s): say which as NAME:VERSION",
+			return repoTag{}, fmt.Errorf("the depot holds several names (%s, %s): select one with NAME:VERSION",
 				newest.Name, e.Name)
 		default:
 			newest = &entries[i]
@@ -295,11 +296,11 @@ func (d *Depot) findNewest(ctx context.Context, version string) (place, error) {
 	for _, e := range damaged {
 		tagged, err := images.ParseVersion(e.Tag)
 		if newest == nil || err != nil || newest.Repository == e.Repository && newest.Version.Compare(tagged) < 0 {
-			return place{}, fmt.Errorf("%s cannot be read: %w", place{e.Repository, e.Tag}.refName(), e.Err)
+			return repoTag{}, fmt.Errorf("%s cannot be read: %w", repoTag{e.Repository, e.Tag}.refName(), e.Err)
 		}
 	}
 	if newest == nil {
-		return place{}, ErrNotFound
+		return repoTag{}, ErrNotFound
 	}
-	return place{newest.Repository, newest.Tag}, nil
+	return repoTag{newest.Repository, newest.Tag}, nil
 }

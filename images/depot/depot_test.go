@@ -390,10 +390,10 @@ func TestOpenRefuses(t *testing.T) {
 	}
 	for ref, want := range map[string]string{
 		"oci:" + dir:                      "neither empty nor an OCI layout",
-		"archive:" + dir + "/something":   "no archive of an OCI layout",
+		"archive:" + dir + "/something":   "not an OCI layout archive",
 		"archive:" + dir + "/missing":     "no such file",
 		"edge:1":                          "want oci:DIR",
-		"docker://127.0.0.1:1/Upper/case": "no repository name",
+		"docker://127.0.0.1:1/Upper/case": "not a valid repository name",
 	} {
 		if _, err := depot.Open(context.Background(), ref, depot.Options{Create: true}); err == nil ||
 			!strings.Contains(err.Error(), want) {
@@ -401,7 +401,7 @@ func TestOpenRefuses(t *testing.T) {
 		}
 	}
 	if _, err := depot.Open(context.Background(), "oci:"+filepath.Join(dir, "new"), depot.Options{}); err == nil ||
-		!strings.Contains(err.Error(), "no OCI layout directory") {
+		!strings.Contains(err.Error(), "not an OCI layout directory") {
 		t.Errorf("missing layout without Create: %v", err)
 	}
 	archive := filepath.Join(dir, "archive")

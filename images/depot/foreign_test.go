@@ -80,7 +80,7 @@ func foreignRegistries(t *testing.T) map[string]foreign {
 		},
 		"Docker Hub after too many requests": {
 			quirks:  []quirk{askForPause(time.Hour)},
-			refusal: "it asks to come back in 1h0m0s",
+			refusal: "retry after 1h0m0s",
 		},
 		"Amazon ECR without the repository": {
 			quirks:  []quirk{refuse(http.MethodPost, "/blobs/uploads/", http.StatusNotFound)},
@@ -88,7 +88,7 @@ func foreignRegistries(t *testing.T) map[string]foreign {
 		},
 		"GitLab that names its token server by address": {
 			quirks:  []quirk{wantTokens(tokenServer.URL)},
-			refusal: "have it give a DNS name there",
+			refusal: "configure a DNS name for it",
 		},
 	}
 }

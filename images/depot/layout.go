@@ -29,26 +29,26 @@ const (
 	layoutContent     = `{"imageLayoutVersion":"1.0.0"}`
 	indexFile         = "index.json"
 	blobDirectory     = "blobs/sha256"
-	partialDirectory  = "partial" // ours: what is still arriving
+	partialDirectory  = "partial" // Roost extension: incomplete downloads
 	annotationRefName = "org.opencontainers.image.ref.name"
 	maxManifest       = images.MaxDocument
 )
 
-// layout is an OCI layout directory. Many processes may read and write it: files appear whole, and index.json is
-// changed under a lock on the directory.
+// layout is an OCI layout directory. Multiple processes may read and write it: files appear atomically, and index.json
+// is modified under a lock on the directory.
 type layout struct {
 	path string
-	mu   sync.Mutex // one change of the index at a time in this process, in addition to the lock
+	mu   sync.Mutex // serializes index changes within this process, in addition to the lock
 }
 
 func openLayout(path string, create bool) (*layout, error) {
 	l := &layout{path: path}
 	data, err := os.ReadFile(l.at(layoutFile))
 	if errors.Is(err, fs.ErrNotExist) && create {
-		return l, l.make()
+		return l, l.create()
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s is no OCI layout directory (it has no file %s)", path, layoutFile)
+		return nil, fmt.Errorf("%s is not an OCI layout directory (it has no file %s)", path, layoutFile)
 	}
 	if err != nil {
 		return nil, err
@@ -67,13 +67,13 @@ func checkLayout(data []byte) error {
 		return fmt.Errorf("cannot read %s: %w", layoutFile, err)
 	}
 	if !strings.HasPrefix(v.Version, "1.") {
-		return fmt.Errorf("cannot read %s: layout version %q, this program knows 1.x", layoutFile, v.Version)
+		return fmt.Errorf("cannot read %s: layout version %q, this program supports 1.x", layoutFile, v.Version)
 	}
 	return nil
 }
 
-// make writes an empty layout. The file that makes it one comes last.
-func (l *layout) make() error {
+// create writes an empty layout. The oci-layout file, which marks it as valid, is written last.
+func (l *layout) create() error {
 	if entries, err := os.ReadDir(l.path); err == nil && len(entries) > 0 {
 		known := func(e fs.DirEntry) bool {
 			return e.Name() == "blobs" || e.Name() == indexFile || e.Name() == partialDirectory ||
@@ -104,7 +104,7 @@ func (l *layout) at(name ...string) string {
 // blobPath is safe for any d that ParseDigest accepted: 64 hexadecimal digits and nothing else.
 func (l *layout) blobPath(d images.Digest) string { return l.at(blobDirectory, d.Hex()) }
 
-// locked runs change while no other process changes the directory's index.
+// locked runs change while holding the lock on the index.
 func (l *layout) locked(change func(d *durable.Dir) error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -117,7 +117,7 @@ func (l *layout) locked(change func(d *durable.Dir) error) error {
 	if err != nil {
 		return err
 	}
-	defer lock.Close() // gives up the lock
+	defer lock.Close() // releases the lock
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
 		return fmt.Errorf("cannot lock %s: %w", l.path, err)
 	}
@@ -149,35 +149,35 @@ func readBounded(path string) ([]byte, error) {
 	return data, err
 }
 
-// placeOf reads a ref.name annotation. Other tools write a bare tag; its repository is "".
-func placeOf(refName string) place {
+// parseRefName parses a ref.name annotation. Other tools write a bare tag, for which the repository is "".
+func parseRefName(refName string) repoTag {
 	repository, tag, _ := cutLast(refName, ":")
-	return place{repository, tag}
+	return repoTag{repository, tag}
 }
 
-func (p place) refName() string {
+func (p repoTag) refName() string {
 	if p.repository == "" {
 		return p.tag
 	}
 	return p.repository + ":" + p.tag
 }
 
-func (l *layout) tags(context.Context) ([]place, error) {
+func (l *layout) tags(context.Context) ([]repoTag, error) {
 	x, err := l.index()
 	if err != nil {
 		return nil, err
 	}
-	return placesIn(x), nil
+	return tagsIn(x), nil
 }
 
-func placesIn(x release.Index) []place {
-	var places []place
+func tagsIn(x release.Index) []repoTag {
+	var repoTags []repoTag
 	for _, m := range x.Manifests {
 		if ref := m.Annotations[annotationRefName]; ref != "" {
-			places = append(places, placeOf(ref))
+			repoTags = append(repoTags, parseRefName(ref))
 		}
 	}
-	return places
+	return repoTags
 }
 
 // lookUp finds a manifest in an index by tag or digest.
@@ -191,8 +191,8 @@ func lookUp(x release.Index, repository, reference string) (release.Descriptor, 
 		return release.Descriptor{}, ErrNotFound
 	}
 	for _, m := range x.Manifests {
-		p := placeOf(m.Annotations[annotationRefName])
-		if p == (place{repository, reference}) {
+		p := parseRefName(m.Annotations[annotationRefName])
+		if p == (repoTag{repository, reference}) {
 			return m, nil
 		}
 	}
@@ -231,7 +231,7 @@ func (l *layout) blob(_ context.Context, _ string, d release.Descriptor, offset 
 	}
 	info, err := f.Stat()
 	if err == nil && info.Size() != d.Size {
-		err = fmt.Errorf("blob %s has %d bytes, its descriptor says %d: %w", d.Digest, info.Size(), d.Size, ErrCorrupt)
+		err = fmt.Errorf("blob %s has %d bytes, want %d: %w", d.Digest, info.Size(), d.Size, ErrCorrupt)
 	}
 	if err == nil {
 		_, err = f.Seek(offset, io.SeekStart)
@@ -242,8 +242,8 @@ func (l *layout) blob(_ context.Context, _ string, d release.Descriptor, offset 
 	return f, nil
 }
 
-// hasBlob tells whether a blob is there for a manifest that is about to name it. It counts as written now, so that
-// Prune spares it.
+// hasBlob reports whether a blob exists. The caller is about to reference it from a manifest, so hasBlob updates its
+// modification time to protect it from Prune.
 func (l *layout) hasBlob(_ context.Context, _ string, d release.Descriptor) (bool, error) {
 	info, err := os.Stat(l.blobPath(d.Digest))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -252,12 +252,13 @@ func (l *layout) hasBlob(_ context.Context, _ string, d release.Descriptor) (boo
 	if err != nil || info.Size() != d.Size {
 		return false, err
 	}
-	// Whoever may not change the time is not the one who prunes either. What is gone by now was pruned a moment ago.
+	// Ignore permission errors: a user who cannot set the time cannot prune either. A blob that is missing now was
+	// just pruned.
 	err = os.Chtimes(l.blobPath(d.Digest), time.Time{}, time.Now())
 	return !errors.Is(err, fs.ErrNotExist), nil
 }
 
-// putBlob stores a blob. What an earlier attempt left is not fetched again: the source is opened behind it.
+// putBlob stores a blob. It resumes after the bytes that an earlier attempt stored.
 func (l *layout) putBlob(ctx context.Context, _ string, d release.Descriptor, open opener) error {
 	var f *os.File
 	var sum hash.Hash
@@ -267,7 +268,7 @@ func (l *layout) putBlob(ctx context.Context, _ string, d release.Descriptor, op
 		if ok || err != nil {
 			return err
 		}
-		// Another process may have finished the file between the two looks; then it is among the blobs now.
+		// Another process may have completed the blob since hasBlob; the next iteration then finds it.
 		if f, sum, offset, err = l.partial(d); err != nil && !errors.Is(err, errMoved) {
 			return err
 		}
@@ -275,7 +276,7 @@ func (l *layout) putBlob(ctx context.Context, _ string, d release.Descriptor, op
 	defer f.Close()
 	err := l.fill(ctx, f, sum, d, open, offset)
 	if errors.Is(err, ErrCorrupt) && offset > 0 {
-		// What an earlier attempt left may have been torn by a power cut: once more from the start.
+		// A power cut may have damaged the data of the earlier attempt, so retry from the start.
 		sum.Reset()
 		if _, err = f.Seek(0, io.SeekStart); err == nil {
 			err = f.Truncate(0)
@@ -286,13 +287,13 @@ func (l *layout) putBlob(ctx context.Context, _ string, d release.Descriptor, op
 	}
 	if shared := l.at(partialDirectory, d.Digest.Hex()); err != nil &&
 		(f.Name() != shared || errors.Is(err, ErrCorrupt) || errors.Is(err, unix.ENOSPC)) {
-		// Wrong bytes, what fits a full disk, and a private file are of no use to the next attempt.
+		// The next attempt cannot use corrupt data, a file that filled the disk, or a private file.
 		err = errors.Join(err, os.Remove(f.Name()))
 	}
 	return noSpace(err)
 }
 
-// fill completes the file f, which holds offset bytes with the hash sum, and moves it to its place.
+// fill completes the file f, whose first offset bytes are hashed in sum, and commits it.
 func (l *layout) fill(
 	ctx context.Context, f *os.File, sum hash.Hash, d release.Descriptor, open opener, offset int64,
 ) error {
@@ -309,19 +310,19 @@ func appendFrom(ctx context.Context, f *os.File, sum hash.Hash, d release.Descri
 	if err != nil {
 		return err
 	}
-	// One byte more than expected is enough to know that it is the wrong content.
+	// One extra byte is enough to detect content that is too long.
 	n, err := io.Copy(io.MultiWriter(f, sum), io.LimitReader(source, d.Size-offset+1))
 	if err == nil && offset+n != d.Size {
-		err = fmt.Errorf("%s came as %d bytes or more instead of %d: %w", d.Digest, offset+n, d.Size, ErrCorrupt)
+		err = fmt.Errorf("%s has %d bytes or more instead of %d: %w", d.Digest, offset+n, d.Size, ErrCorrupt)
 	}
 	return errors.Join(err, source.Close())
 }
 
-// errMoved means that a partial file was finished by another process while we opened it.
+// errMoved means that another process completed a partial file while this one was opening it.
 var errMoved = errors.New("file was finished meanwhile")
 
-// partial opens the file in which a blob arrives, with the hash of what it already has. Where another process is
-// filling the same file, it opens a private one.
+// partial opens the partial file of a blob and returns it with the hash and size of its current content. If another
+// process is writing that file, it opens a private one.
 func (l *layout) partial(d release.Descriptor) (*os.File, hash.Hash, int64, error) {
 	if _, err := durable.Disk(l.at(partialDirectory), 0o644); err != nil {
 		return nil, nil, 0, err
@@ -330,7 +331,7 @@ func (l *layout) partial(d release.Descriptor) (*os.File, hash.Hash, int64, erro
 	if err != nil {
 		return nil, nil, 0, err
 	}
-	if f, err = own(f); err != nil {
+	if f, err = lockPartial(f); err != nil {
 		return nil, nil, 0, err
 	}
 	sum := sha256.New()
@@ -348,9 +349,9 @@ func (l *layout) partial(d release.Descriptor) (*os.File, hash.Hash, int64, erro
 	return f, sum, n, nil
 }
 
-// own locks a partial file that was just opened. Where another process has it, the answer is a private file in its
-// place; where another process has finished it, errMoved.
-func own(f *os.File) (*os.File, error) {
+// lockPartial locks a partial file that was just opened. If another process holds the lock, it returns a private file
+// instead. If another process has completed the file, it returns errMoved.
+func lockPartial(f *os.File) (*os.File, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		private, err := os.CreateTemp(filepath.Dir(f.Name()), filepath.Base(f.Name())+".*")
 		if err == nil {
@@ -358,8 +359,7 @@ func own(f *os.File) (*os.File, error) {
 		}
 		return private, errors.Join(err, f.Close())
 	}
-	// The lock is on the file, not on its name: what is no longer under the name is a blob by now, and not ours to
-	// write.
+	// The lock is on the inode, not the name. If the file was renamed, it is now a blob and must not be written.
 	if opened, err := f.Stat(); err != nil || !sameFile(opened, f.Name()) {
 		return nil, errors.Join(errMoved, err, f.Close())
 	}
@@ -371,7 +371,7 @@ func sameFile(opened fs.FileInfo, name string) bool {
 	return err == nil && os.SameFile(opened, named)
 }
 
-// commit moves a complete file to its place among the blobs.
+// commit verifies a complete file and moves it into the blob directory.
 func (l *layout) commit(path string, sum hash.Hash, d release.Descriptor) error {
 	if got := hex.EncodeToString(sum.Sum(nil)); got != d.Digest.Hex() {
 		return fmt.Errorf("got sha256:%s instead of %s: %w", got, d.Digest, ErrCorrupt)
@@ -388,7 +388,7 @@ func (l *layout) putManifest(ctx context.Context, repository, reference, mediaTy
 	if err := l.putBlob(ctx, repository, d, openBytes(data)); err != nil {
 		return err
 	}
-	return noSpace(l.changeIndex(func(x *release.Index) { enter(x, d, repository, reference) }))
+	return noSpace(l.changeIndex(func(x *release.Index) { addToIndex(x, d, repository, reference) }))
 }
 
 // changeIndex rewrites index.json.
@@ -410,11 +410,11 @@ func (l *layout) changeIndex(change func(x *release.Index)) error {
 	})
 }
 
-// enter puts d into the index: by its digest alone, or under a tag that then names nothing else.
-func enter(x *release.Index, d release.Descriptor, repository, reference string) {
+// addToIndex adds d to the index, either by digest alone or under a tag, which then refers only to d.
+func addToIndex(x *release.Index, d release.Descriptor, repository, reference string) {
 	refName := ""
 	if _, err := images.ParseDigest(reference); err != nil {
-		refName = place{repository, reference}.refName()
+		refName = repoTag{repository, reference}.refName()
 		d.Annotations = map[string]string{annotationRefName: refName}
 	}
 	var kept []release.Descriptor
@@ -425,11 +425,11 @@ func enter(x *release.Index, d release.Descriptor, repository, reference string)
 		case m.Digest == d.Digest && (ref == refName || refName == ""):
 			known = true
 		case refName != "" && m.Digest == d.Digest && ref == "":
-			continue // entered below, under its new tag
+			continue // added below with its new tag
 		case refName != "" && ref == refName && m.ArtifactType != images.MediaTypeRelease:
 			continue // an older list of signatures or attachments
 		case refName != "" && ref == refName:
-			m.Annotations = nil // the tag moves; who asks for the older release by digest still finds it
+			m.Annotations = nil // the tag moves; the older release remains available by digest
 		}
 		kept = append(kept, m)
 	}
@@ -439,12 +439,12 @@ func enter(x *release.Index, d release.Descriptor, repository, reference string)
 	x.Manifests = kept
 }
 
-// artifactType is what the index says about a manifest besides its media type.
+// artifactType returns the artifact type of a manifest, for its index entry.
 func artifactType(manifest []byte) string {
 	var m struct {
 		ArtifactType string `json:"artifactType"`
 	}
-	_ = images.DecodeJSON(manifest, &m) // a manifest without one is as good
+	_ = images.DecodeJSON(manifest, &m) // the field is optional
 	return m.ArtifactType
 }
 
@@ -454,7 +454,7 @@ func openBytes(data []byte) opener {
 	}
 }
 
-// noSpace marks what a full disk causes.
+// noSpace wraps disk-full errors with ErrNoSpace.
 func noSpace(err error) error {
 	if errors.Is(err, ErrNoSpace) {
 		return err

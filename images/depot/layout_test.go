@@ -57,7 +57,7 @@ func TestPartialFileOfAnother(t *testing.T) {
 	if err := theirs.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if f, err := own(late); !errors.Is(err, errMoved) {
+	if f, err := lockPartial(late); !errors.Is(err, errMoved) {
 		t.Errorf("owned a blob: %v, %v", f, err)
 	}
 }

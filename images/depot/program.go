@@ -15,10 +15,10 @@ import (
 	"roost/images/release"
 )
 
-// programTag is the tag of a compiled program. It has the form of an attachment's, which lists of releases leave out.
+// programTag returns the tag of a compiled program. It has the form of an attachment tag, so release listings omit it.
 func programTag(key string) string { return "sha256-" + key + ".program" }
 
-// programs returns the repository that compiled programs lie in: that of the reference, or one of their own.
+// programs returns the repository for compiled programs: that of the reference, or a dedicated one.
 func (d *Depot) programs() string {
 	if d.reference.Repository != "" {
 		return d.reference.Repository
@@ -26,9 +26,9 @@ func (d *Depot) programs() string {
 	return release.ProgramName
 }
 
-// Program streams the compiled program with that key, the hexadecimal digest of all that it is made of. A program
-// that none of the keys has signed is release.ErrForeign, one that is not there ErrNotFound. The reader returns
-// io.EOF only if all bytes are what was signed.
+// Program streams the compiled program with the given key, the hexadecimal digest of its build inputs. It returns
+// release.ErrForeign if none of keys signed the program, and ErrNotFound if it is missing. The reader returns io.EOF
+// only if all bytes match the signed digest.
 func (d *Depot) Program(ctx context.Context, key string, keys []*ecdsa.PublicKey) (io.ReadCloser, error) {
 	body, err := d.program(ctx, key, keys)
 	if err != nil {
@@ -57,7 +57,7 @@ func (d *Depot) program(ctx context.Context, key string, keys []*ecdsa.PublicKey
 
 type programReader struct{ *decompressor }
 
-// Read reads on to the end of the transfer, where its digest is checked, before it says that the program has ended.
+// Read drains the transfer before it returns io.EOF, because the digest is checked at the end.
 func (r programReader) Read(p []byte) (int, error) {
 	n, err := r.decompressor.Read(p)
 	if err == io.EOF {
@@ -87,7 +87,7 @@ func (d *Depot) findProgram(ctx context.Context, key string, keys []*ecdsa.Publi
 	return release.VerifyProgram(manifest, signatures, key, keys)
 }
 
-// PutProgram puts a compiled program under its key, signed. One that this signer has signed stays as it is.
+// PutProgram signs a compiled program and stores it under its key. It does nothing if signer has already signed one.
 func (d *Depot) PutProgram(ctx context.Context, key, file string, signer crypto.Signer) error {
 	if err := d.putProgram(ctx, key, file, signer); err != nil {
 		return fmt.Errorf("cannot put program %s into %s: %w", key, d, err)
@@ -135,8 +135,8 @@ func (d *Depot) putProgram(ctx context.Context, key, file string, signer crypto.
 	return w.putManifest(ctx, d.programs(), programTag(key), release.MediaTypeManifest, a.Manifest)
 }
 
-// compressed returns the path of a temporary file with the compressed content of another. Equal files give equal
-// ones, so that several signers sign the same.
+// compressed compresses file into a temporary file and returns its path. The output is deterministic, so different
+// signers sign the same digest.
 func compressed(file string) (path string, err error) {
 	in, err := os.Open(file)
 	if err != nil {

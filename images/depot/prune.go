@@ -17,13 +17,13 @@ import (
 	"roost/images/release"
 )
 
-// remover is a storage from which things can be removed.
+// remover is a storage that supports deletion.
 type remover interface {
 	removeManifest(ctx context.Context, repository, reference string) error
 }
 
-// Remove removes a release: its tags, its signatures and its papers. The blobs stay until Prune finds that
-// nothing names them.
+// Remove removes a release with its tags, signatures and attachments. The blobs remain until Prune finds them
+// unreferenced.
 func (d *Depot) Remove(ctx context.Context, r *Release) error {
 	if err := d.remove(ctx, r); err != nil {
 		return fmt.Errorf("cannot remove release %s %s from %s: %w", r.Document.Name, r.Document.Version, d, err)
@@ -37,12 +37,12 @@ func (d *Depot) remove(ctx context.Context, r *Release) error {
 		return ErrReadOnly
 	}
 	signatures, referrers := release.SignatureTag(r.Manifest.Digest), release.ReferrersTag(r.Manifest.Digest)
-	// The release itself goes first: what is named must be whole. Tags go with their manifests in most registries; some
-	// want to be told, others have no way to.
+	// Remove the release first, so that a tag never refers to an incomplete one. Most registries delete tags with
+	// their manifests; some need an explicit request, and others do not support one.
 	references := []string{Tag(r.Document.Version), string(r.Manifest.Digest), signatures, referrers}
 	if p, err := d.storage.manifest(ctx, r.repository, references[0]); err != nil ||
 		images.DigestOf(p) != r.Manifest.Digest {
-		references = references[1:] // the tag names another release by now
+		references = references[1:] // the tag now refers to another release
 	}
 	attached, err := d.referrers(ctx, r.repository, r.Manifest.Digest)
 	if err != nil {
@@ -61,7 +61,7 @@ func (d *Depot) remove(ctx context.Context, r *Release) error {
 	for _, reference := range references {
 		err := s.removeManifest(ctx, r.repository, reference)
 		if errors.Is(err, ErrNotFound) || validTag(reference) && refused(err) && !errors.Is(err, ErrDenied) {
-			continue // distribution takes a tag for a wrong digest
+			continue // distribution rejects a tag as an invalid digest
 		}
 		if err != nil {
 			return err
@@ -74,8 +74,8 @@ func (l *layout) removeManifest(_ context.Context, repository, reference string)
 	found := false
 	err := l.changeIndex(func(x *release.Index) {
 		x.Manifests = slices.DeleteFunc(x.Manifests, func(m release.Descriptor) bool {
-			gone := string(m.Digest) == reference || placeOf(m.Annotations[annotationRefName]) == place{repository,
-				reference}
+			gone := string(m.Digest) == reference ||
+				parseRefName(m.Annotations[annotationRefName]) == repoTag{repository, reference}
 			found = found || gone
 			return gone
 		})
@@ -86,8 +86,8 @@ func (l *layout) removeManifest(_ context.Context, repository, reference string)
 	return err
 }
 
-// withdrawn returns the release that is no longer whole without the manifest: itself, or the one that it signs. It is
-// empty when the manifest has another name that stays.
+// withdrawn returns the release that removing the manifest would invalidate: the manifest itself, or the release that
+// it signs. The result is empty if the manifest keeps another tag.
 func (l *layout) withdrawn(repository, reference string) (images.Digest, error) {
 	x, err := l.index()
 	if err != nil {
@@ -102,8 +102,8 @@ func (l *layout) withdrawn(repository, reference string) (images.Digest, error) 
 		if m.Digest != found.Digest {
 			continue
 		}
-		name := placeOf(m.Annotations[annotationRefName])
-		if string(found.Digest) != reference && name.tag != "" && name != (place{repository, reference}) {
+		name := parseRefName(m.Annotations[annotationRefName])
+		if string(found.Digest) != reference && name.tag != "" && name != (repoTag{repository, reference}) {
 			return "", nil
 		}
 		hex, signs := strings.CutSuffix(strings.TrimPrefix(name.tag, "sha256-"), ".sig")
@@ -125,9 +125,9 @@ func (s *remote) removeManifest(ctx context.Context, repository, reference strin
 	return resp.Body.Close()
 }
 
-// Prune deletes from a layout directory the blobs that no manifest in its index names, and what never finished
-// arriving. Whatever was written less than age ago stays: it may belong to a publication under way, whose manifest
-// comes last. It returns how many bytes came free.
+// Prune deletes unreferenced blobs and incomplete downloads from a layout directory, and returns the number of bytes
+// freed. It keeps files younger than age, because they may belong to a publication in progress, whose manifest is
+// written last.
 func Prune(path string, age time.Duration) (int64, error) {
 	l, err := openLayout(path, false)
 	if err != nil {
@@ -135,7 +135,7 @@ func Prune(path string, age time.Duration) (int64, error) {
 	}
 	var freed int64
 	err = l.locked(func(*durable.Dir) error {
-		named, err := l.named()
+		referenced, err := l.referenced()
 		if err != nil {
 			return err
 		}
@@ -143,7 +143,7 @@ func Prune(path string, age time.Duration) (int64, error) {
 		for _, directory := range []string{blobDirectory, partialDirectory} {
 			n, err := removeOld(l.at(directory), before, func(name string) bool {
 				return directory == blobDirectory &&
-					named[name]
+					referenced[name]
 			})
 			freed += n
 			if err != nil {
@@ -158,16 +158,16 @@ func Prune(path string, age time.Duration) (int64, error) {
 	return freed, nil
 }
 
-// named returns the hexadecimal digests of all manifests in the index and of all that they name. An index that cannot
-// be read whole is an error: nothing is deleted on half the truth.
-func (l *layout) named() (map[string]bool, error) {
+// referenced returns the hexadecimal digests of all manifests in the index and of their blobs. It fails if any
+// manifest is unreadable, so that nothing is deleted based on incomplete information.
+func (l *layout) referenced() (map[string]bool, error) {
 	x, err := l.index()
 	if err != nil {
 		return nil, err
 	}
-	named := map[string]bool{}
+	referenced := map[string]bool{}
 	for _, m := range x.Manifests {
-		named[m.Digest.Hex()] = true
+		referenced[m.Digest.Hex()] = true
 		if m.MediaType != release.MediaTypeManifest {
 			continue
 		}
@@ -180,10 +180,10 @@ func (l *layout) named() (map[string]bool, error) {
 			return nil, err
 		}
 		for _, b := range blobs {
-			named[b.Digest.Hex()] = true
+			referenced[b.Digest.Hex()] = true
 		}
 	}
-	return named, nil
+	return referenced, nil
 }
 
 func removeOld(directory string, before time.Time, keep func(name string) bool) (freed int64, err error) {

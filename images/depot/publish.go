@@ -21,15 +21,14 @@ import (
 type Publication struct {
 	Document *images.Release
 	Parts    map[images.Kind]string // files as they are transported: root and verity compressed with zstd
-	// digest and size of these files, where known; a file that has others is refused when it is copied
+	// digests and sizes of these files, if known; a mismatch is detected while copying
 	Known  map[images.Kind]images.Part
 	Papers map[string][]byte // SBOM and provenance by media type
 	Signer crypto.Signer     // nil leaves the release unsigned
 }
 
-// Publish puts a release into the depot: blobs, then the manifest, its papers, its signature, and the tag last, so that
-// a name never stands for something incomplete. Publishing the same again changes nothing. It returns the release as
-// found.
+// Publish stores a release in the depot and returns it as stored. It writes the blobs, the manifest, the attachments,
+// the signature and finally the tag, so a tag never refers to an incomplete release. Publish is idempotent.
 func (d *Depot) Publish(ctx context.Context, p Publication) (*Release, error) {
 	r, err := d.publish(ctx, p)
 	if err != nil {
@@ -74,8 +73,8 @@ func (d *Depot) publish(ctx context.Context, p Publication) (*Release, error) {
 	if err := w.putManifest(ctx, repository, string(m.Digest), release.MediaTypeManifest, manifest); err != nil {
 		return nil, fmt.Errorf("cannot store manifest: %w", err)
 	}
-	if err := d.attachPapers(ctx, w, repository, m, p.Papers); err != nil {
-		return nil, fmt.Errorf("cannot attach papers: %w", err)
+	if err := d.attachDocuments(ctx, w, repository, m, p.Papers); err != nil {
+		return nil, fmt.Errorf("cannot attach SBOM and provenance: %w", err)
 	}
 	if err := d.attachSignature(ctx, w, repository, p, m.Digest); err != nil {
 		return nil, fmt.Errorf("cannot attach signature: %w", err)
@@ -90,7 +89,7 @@ func (d *Depot) publish(ctx context.Context, p Publication) (*Release, error) {
 	return r, err
 }
 
-// repositoryFor returns where releases called name go.
+// repositoryFor returns the repository for releases with the given name.
 func (d *Depot) repositoryFor(name string) (string, error) {
 	r := d.reference
 	if r.Name != "" && r.Name != name {
@@ -102,7 +101,7 @@ func (d *Depot) repositoryFor(name string) (string, error) {
 	return name, nil
 }
 
-// digests hashes the files of the parts, as far as they are not known.
+// digests returns the digests of the parts, hashing the files that are not in p.Known.
 func (p Publication) digests() (map[images.Kind]release.Descriptor, error) {
 	blobs := map[images.Kind]release.Descriptor{}
 	for _, kind := range images.Kinds() {
@@ -147,13 +146,13 @@ func openFile(name string) opener {
 	}
 }
 
-// attachPapers stores each paper as a referrer and lists it in the index under the fallback tag.
-func (d *Depot) attachPapers(
-	ctx context.Context, w writer, repository string, m *release.Manifest, papers map[string][]byte,
+// attachDocuments stores each document as a referrer and lists it in the index under the fallback tag.
+func (d *Depot) attachDocuments(
+	ctx context.Context, w writer, repository string, m *release.Manifest, documents map[string][]byte,
 ) error {
 	var list []release.Descriptor
-	for _, mediaType := range slices.Sorted(maps.Keys(papers)) {
-		a, err := release.BuildReferrer(m.Descriptor(), mediaType, papers[mediaType])
+	for _, mediaType := range slices.Sorted(maps.Keys(documents)) {
+		a, err := release.BuildReferrer(m.Descriptor(), mediaType, documents[mediaType])
 		if err != nil {
 			return err
 		}
@@ -168,7 +167,7 @@ func (d *Depot) attachPapers(
 	return d.listReferrers(ctx, w, repository, m.Digest, list)
 }
 
-// listReferrers adds to the index under the fallback tag what is not on it.
+// listReferrers adds the missing entries of list to the index under the fallback tag.
 func (d *Depot) listReferrers(
 	ctx context.Context, w writer, repository string, subject images.Digest, list []release.Descriptor,
 ) error {
@@ -225,7 +224,7 @@ func (d *Depot) attachSignature(
 	if err != nil {
 		return err
 	}
-	// ECDSA signatures differ each time; the same key need not sign the same payload twice.
+	// ECDSA signatures are randomized, so check whether this key has already signed the payload.
 	if key, ok := p.Signer.Public().(*ecdsa.PublicKey); ok && slices.ContainsFunc(have, func(h release.Signature) bool {
 		sum := sha256.Sum256(h.Payload)
 		return string(h.Payload) == string(s.Payload) && ecdsa.VerifyASN1(key, sum[:], h.Bytes)

@@ -17,11 +17,12 @@ import (
 	"roost/images/release"
 )
 
-// headerDatabase is what a GitLab registry says that stores manifests of known media types only.
+// headerDatabase is sent by GitLab registries that store only manifests of known media types.
 const headerDatabase = "Gitlab-Container-Registry-Database-Enabled"
 
-// prepare makes repository one that is pushed to. Where the registry may refuse a release for its media types, an empty
-// one is tried first: the parts have hundreds of megabytes. GitLab removes it within a day, as no tag names it.
+// prepare marks repository as a push destination. If the registry may reject the media types of a release, it first
+// pushes an empty release, because real parts have hundreds of megabytes. GitLab deletes that untagged probe within a
+// day.
 func (s *remote) prepare(ctx context.Context, repository string) error {
 	s.mu.Lock()
 	s.destinations[repository] = true
@@ -41,7 +42,7 @@ func (s *remote) prepare(ctx context.Context, repository string) error {
 	}
 	err = putAttachment(ctx, s, repository, string(images.DigestOf(empty.Manifest)), empty)
 	if err != nil && strings.Contains(err.Error(), "unknown media type") {
-		return fmt.Errorf("the registry does not store releases; take another one, or, if it is of your own GitLab, "+
+		return fmt.Errorf("the registry does not store releases; use another one or, on a self-managed GitLab, "+
 			"set REGISTRY_FF_DYNAMIC_MEDIA_TYPES=true in its environment: %w", err)
 	}
 	return err
@@ -65,7 +66,8 @@ func (s *remote) hasBlob(ctx context.Context, repository string, d release.Descr
 	return true, nil
 }
 
-// putBlob uploads a blob in one session. A broken connection continues where the registry says it stopped.
+// putBlob uploads a blob in one session. After a broken connection, it resumes at the offset that the registry
+// reports.
 func (s *remote) putBlob(ctx context.Context, repository string, d release.Descriptor, open opener) error {
 	if ok, err := s.hasBlob(ctx, repository, d); ok || err != nil {
 		return err
@@ -77,13 +79,13 @@ func (s *remote) putBlob(ctx context.Context, repository string, d release.Descr
 		if errors.Is(err, ErrCorrupt) {
 			u.cancel(ctx)
 		}
-		if err == nil || ctx.Err() != nil || permanent(err) && !u.spoiled() {
+		if err == nil || ctx.Err() != nil || permanent(err) && !u.resumeRejected() {
 			return err
 		}
-		if failures++; failures > s.patience.retries {
+		if failures++; failures > s.retry.retries {
 			return fmt.Errorf("gave up upload at byte %d of %d after %d attempts: %w", u.offset, d.Size, failures, err)
 		}
-		if err := s.patience.wait(ctx, failures, err); err != nil {
+		if err := s.retry.wait(ctx, failures, err); err != nil {
 			return err
 		}
 		u.resume(ctx, err)
@@ -93,24 +95,24 @@ func (s *remote) putBlob(ctx context.Context, repository string, d release.Descr
 	}
 }
 
-// upload is one blob on its way to a registry.
+// upload is the state of one blob upload.
 type upload struct {
 	*remote
 	repository string
 	blob       release.Descriptor
 	open       opener
-	location   string // of the session; "" before it is begun
+	location   string // session URL; "" before the session starts
 	offset     int64  // bytes that the registry has
 	ahead      int64  // bytes by which this registry overstates what it has
-	resumed    bool   // the session went on after a break
+	resumed    bool   // the session was resumed after an interruption
 }
 
-// spoiled reports whether the registry refused what a resumed session came to. In a new one it may take the blob.
-func (u *upload) spoiled() bool { return u.resumed && u.location == "" }
+// resumeRejected reports whether the registry rejected the result of a resumed session. A new session may succeed.
+func (u *upload) resumeRejected() bool { return u.resumed && u.location == "" }
 
-// attempt goes on until the blob is complete or something breaks.
+// attempt uploads until the blob is complete or an error occurs.
 func (u *upload) attempt(ctx context.Context) error {
-	watch := newSendWatchdog(ctx, u.patience.stall)
+	watch := newSendWatchdog(ctx, u.retry.stall)
 	defer watch.cancel(nil)
 	err := u.send(watch.ctx, watch)
 	if err != nil && errors.Is(context.Cause(watch.ctx), ErrStalled) {
@@ -134,20 +136,20 @@ func (u *upload) send(ctx context.Context, watch *sendWatchdog) error {
 		}
 		defer source.Close()
 		left := u.blob.Size - u.offset
-		body := &lent{r: watch.reader(io.LimitReader(source, left))}
+		body := &revocableReader{r: watch.reader(io.LimitReader(source, left))}
 		header := http.Header{"Content-Type": {"application/octet-stream"}}
-		if u.offset > 0 { // what has a range is a chunk to registries, and some have a limit for those
+		if u.offset > 0 { // registries treat a request with a range as a chunk, and some limit chunk size
 			header.Set("Content-Range", fmt.Sprintf("%d-%d", u.offset, u.blob.Size-1))
 		}
 		err = u.session(ctx, request{
 			method: http.MethodPatch, path: u.location, body: body, length: left, header: header,
-			want: []int{http.StatusAccepted, http.StatusNoContent, http.StatusCreated}, // the last by Amazon ECR
+			want: []int{http.StatusAccepted, http.StatusNoContent, http.StatusCreated}, // Amazon ECR returns 201
 		})
 		if err != nil {
-			stop() // or a source that is slow holds up the refusal
+			stop() // otherwise a slow source delays the error
 		}
-		if body.takeBack(); err == nil {
-			err = ended(source)
+		if body.revoke(); err == nil {
+			err = expectEOF(source)
 		}
 		if err != nil {
 			return err
@@ -164,42 +166,42 @@ func (u *upload) begin(ctx context.Context) error {
 		method: http.MethodPost, path: u.repository + "/blobs/uploads/", want: []int{http.StatusAccepted},
 	})
 	if errors.Is(err, ErrNotFound) {
-		return fmt.Errorf("the registry does not make repository %s by itself; create it there and try again "+
+		return fmt.Errorf("the registry does not create repository %s on push; create it there and try again "+
 			"(Amazon ECR: aws ecr create-repository --repository-name %[1]s): %w", u.repository, err)
 	}
 	return err
 }
 
-// lent is what a request reads its body from. The HTTP client may go on reading after a registry has answered early,
-// when the source is to be closed or read by others.
-type lent struct {
+// revocableReader is a request body that can be detached from its source. The HTTP client may continue reading after a
+// registry has responded early, while the caller needs to close or read the source.
+type revocableReader struct {
 	mu sync.Mutex
-	r  io.Reader // nil when taken back
+	r  io.Reader // nil once revoked
 }
 
-func (l *lent) Read(p []byte) (int, error) {
+func (l *revocableReader) Read(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.r == nil {
-		return 0, errors.New("the request is over")
+		return 0, errors.New("the request has finished")
 	}
 	return l.r.Read(p)
 }
 
-// takeBack waits for a read under way and allows no other.
-func (l *lent) takeBack() {
+// revoke waits for a read in progress and makes later reads fail.
+func (l *revocableReader) revoke() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.r = nil
 }
 
-// ended lets a source that checks its digest give its verdict, which it does at its end. A registry would refuse the
-// blob too, but cannot say whether another attempt could help.
-func ended(source io.Reader) error {
+// expectEOF reads the end of source, where a verifying reader checks its digest. The registry would also reject a
+// corrupt blob, but its error would not show whether a retry can help.
+func expectEOF(source io.Reader) error {
 	var extra [1]byte
 	n, err := io.ReadFull(source, extra[:])
 	if n > 0 {
-		return fmt.Errorf("more bytes than the descriptor says: %w", ErrCorrupt)
+		return fmt.Errorf("blob is longer than its descriptor states: %w", ErrCorrupt)
 	}
 	if err != io.EOF {
 		return err
@@ -207,18 +209,18 @@ func ended(source io.Reader) error {
 	return nil
 }
 
-// cancel has the registry drop what came of a blob that is not worth going on with. If it does not, it will one day.
+// cancel asks the registry to discard the upload. Errors are ignored, because registries expire abandoned uploads.
 func (u *upload) cancel(ctx context.Context) {
 	if u.location == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, u.patience.stall)
+	ctx, cancel := context.WithTimeout(ctx, u.retry.stall)
 	defer cancel()
 	_ = u.session(ctx, request{method: http.MethodDelete, path: u.location, want: []int{http.StatusNoContent,
 		http.StatusOK, http.StatusAccepted}})
 }
 
-// session sends a request of an upload and notes where the registry wants the next one.
+// session sends a request of the upload and records the location for the next one.
 func (u *upload) session(ctx context.Context, q request) error {
 	q.repository = u.repository
 	resp, err := u.do(ctx, q)
@@ -249,14 +251,15 @@ func (u *upload) finish(ctx context.Context) error {
 		header: http.Header{"Content-Type": {"application/octet-stream"}},
 	})
 	if err != nil {
-		u.location = "" // a refused session is of no use to another attempt
+		u.location = "" // a rejected session cannot be reused
 		return err
 	}
 	return resp.Body.Close()
 }
 
-// resume asks the registry how much of the session it has. When it does not say, or does not go on from there, the
-// upload starts again. Forgejo and Quay say one byte too many; an offset that was refused is tried a byte lower first.
+// resume asks the registry for the current offset of the session. If the registry does not report one, or rejects it,
+// the upload restarts. Forgejo and Quay report one byte too many, so a rejected offset is first retried one byte
+// lower.
 func (u *upload) resume(ctx context.Context, cause error) {
 	misplaced := statusOf(cause) == http.StatusRequestedRangeNotSatisfiable
 	if u.location == "" || misplaced && u.ahead > 0 {
@@ -278,8 +281,8 @@ func (u *upload) resume(ctx context.Context, cause error) {
 	u.offset, u.resumed = offset-u.ahead, true
 }
 
-// rangeEnd reads "0-N" as N+1 bytes. An empty upload is "0-0" to some registries; one byte is then sent at an offset
-// of 1 and refused by them, so it counts as nothing.
+// rangeEnd parses "0-N" as N+1 bytes. Some registries report an empty upload as "0-0" and would reject data at offset
+// 1, so "0-0" counts as zero bytes.
 func rangeEnd(s string) (int64, bool) {
 	first, last, ok := strings.Cut(strings.TrimPrefix(s, "bytes="), "-")
 	end, err := strconv.ParseInt(last, 10, 64)
@@ -295,17 +298,17 @@ func rangeEnd(s string) (int64, bool) {
 func (s *remote) putManifest(ctx context.Context, repository, reference, mediaType string, data []byte) error {
 	for n := 1; ; n++ {
 		err := s.putManifestOnce(ctx, repository, reference, mediaType, data)
-		if err == nil || permanent(err) || ctx.Err() != nil || n > s.patience.retries {
+		if err == nil || permanent(err) || ctx.Err() != nil || n > s.retry.retries {
 			return err
 		}
-		if err := s.patience.wait(ctx, n, err); err != nil {
+		if err := s.retry.wait(ctx, n, err); err != nil {
 			return err
 		}
 	}
 }
 
 func (s *remote) putManifestOnce(ctx context.Context, repository, reference, mediaType string, data []byte) error {
-	watch := newSendWatchdog(ctx, s.patience.stall)
+	watch := newSendWatchdog(ctx, s.retry.stall)
 	defer watch.cancel(nil)
 	resp, err := s.do(watch.ctx, request{
 		method: http.MethodPut, repository: repository, path: repository + "/manifests/" + reference,
@@ -321,8 +324,8 @@ func (s *remote) putManifestOnce(ctx context.Context, repository, reference, med
 	return resp.Body.Close()
 }
 
-// sendWatchdog cancels a request when the peer neither takes bytes nor answers. After the last byte a registry may
-// hash and sync the whole blob before it answers, so silence may last longer than while receiving.
+// sendWatchdog cancels a request when the peer neither reads nor responds. Its timeout is longer than that for
+// downloads, because a registry may hash and sync the entire blob before it responds.
 type sendWatchdog struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -341,7 +344,7 @@ func newSendWatchdog(ctx context.Context, stall time.Duration) *sendWatchdog {
 	return w
 }
 
-// reader returns r; each read from it is a sign of life.
+// reader wraps r so that each read resets the watchdog.
 func (w *sendWatchdog) reader(r io.Reader) io.Reader {
 	return readerFunc(func(p []byte) (int, error) {
 		w.timer.Reset(w.limit)

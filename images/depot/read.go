@@ -16,10 +16,10 @@ import (
 	"roost/images/release"
 )
 
-// maxWindow bounds the memory that a zstd frame may ask for, in bytes.
+// maxWindow limits the memory that a zstd frame may request, in bytes.
 const maxWindow = 64 << 20
 
-// Release is a release in a depot: its papers read, its parts to be streamed.
+// Release is a release in a depot. Its metadata is loaded, and its parts are streamed on demand.
 type Release struct {
 	Bundle   release.Bundle
 	Manifest *release.Manifest
@@ -29,7 +29,7 @@ type Release struct {
 	repository string
 }
 
-// Reference returns where exactly the release is, by digest.
+// Reference returns a reference to the release by digest.
 func (r *Release) Reference() Reference {
 	ref := r.depot.reference
 	ref.Version, ref.Digest = "", r.Manifest.Digest
@@ -41,7 +41,7 @@ func (r *Release) Reference() Reference {
 
 var errOtherArtifact = errors.New("not a release")
 
-// isRelease tells a release from any other OCI artifact without asking for more than that.
+// isRelease returns an error unless the manifest has the artifact type of a release. It validates nothing else.
 func isRelease(manifest []byte) error {
 	var m struct {
 		ArtifactType string `json:"artifactType"`
@@ -70,7 +70,7 @@ func (d *Depot) load(ctx context.Context, repository string, manifest []byte) (*
 	return r, nil
 }
 
-// signatures reads what is attached under the signature tag; no attachment is no signature.
+// signatures reads the signatures of r. It returns none if there is no signature attachment.
 func (d *Depot) signatures(ctx context.Context, r *Release) ([]release.Signature, error) {
 	attachment, err := d.storage.manifest(ctx, r.repository, release.SignatureTag(r.Manifest.Digest))
 	if errors.Is(err, ErrNotFound) {
@@ -84,7 +84,7 @@ func (d *Depot) signatures(ctx context.Context, r *Release) ([]release.Signature
 	})
 }
 
-// readSmall reads a whole blob of at most limit bytes.
+// readSmall reads an entire blob of at most limit bytes.
 func (d *Depot) readSmall(ctx context.Context, repository string, x release.Descriptor, limit int64) ([]byte, error) {
 	if x.Size > limit {
 		return nil, fmt.Errorf("blob %s has %d bytes, limit %d", x.Digest, x.Size, limit)
@@ -99,31 +99,32 @@ func (d *Depot) stream(ctx context.Context, repository string, x release.Descrip
 	open := func(ctx context.Context, offset int64) (io.ReadCloser, error) {
 		return d.storage.blob(ctx, repository, x, offset)
 	}
-	body := resume(ctx, open, 0, x.Size, d.patience)
+	body := resume(ctx, open, 0, x.Size, d.retry)
 	return &verifier{r: body, close: body.Close, digest: x.Digest, size: x.Size, hash: sha256.New()}
 }
 
-// Part streams one part as it is transported. The reader returns io.EOF only if all bytes came and matched the
-// descriptor's digest; else its error wraps ErrCorrupt, ErrStalled or the cause. Nothing is read before the first Read.
+// Part streams one part as it is stored. The reader returns io.EOF only if all bytes arrived and matched the
+// descriptor's digest. Otherwise its error wraps ErrCorrupt, ErrStalled or the cause. The transfer starts at the first
+// Read.
 func (r *Release) Part(ctx context.Context, kind images.Kind) (io.ReadCloser, release.Descriptor, error) {
 	x, ok := r.Manifest.Parts[kind]
 	if !ok {
-		return nil, x, r.lacks(kind)
+		return nil, x, r.missingPart(kind)
 	}
 	return r.depot.stream(ctx, r.repository, x), x, nil
 }
 
-func (r *Release) lacks(kind images.Kind) error {
+func (r *Release) missingPart(kind images.Kind) error {
 	return fmt.Errorf("cannot read part %q of release %s: %w", kind, r.Document.Version, ErrNotFound)
 }
 
-// Content streams one part as it is used, that is decompressed. The reader returns io.EOF only if content matched the
-// digest and size that the release document states, and never yields more bytes than that.
+// Content streams one part, decompressed. The reader returns io.EOF only if the content matched the digest and size in
+// the release document, and never returns more bytes than that size.
 func (r *Release) Content(ctx context.Context, kind images.Kind) (io.ReadCloser, images.Part, error) {
 	part := r.Document.Part(kind)
 	x, ok := r.Manifest.Parts[kind]
 	if !ok {
-		return nil, part, r.lacks(kind)
+		return nil, part, r.missingPart(kind)
 	}
 	body := r.depot.stream(ctx, r.repository, x)
 	if !kind.Compressed() {
@@ -142,7 +143,7 @@ func (r *Release) Content(ctx context.Context, kind images.Kind) (io.ReadCloser,
 	return v, part, nil
 }
 
-// decompressor tells content that is damaged from a transfer that failed.
+// decompressor distinguishes corrupt content from a failed transfer.
 type decompressor struct {
 	*zstd.Decoder
 	body *verifier
@@ -156,38 +157,38 @@ func (d *decompressor) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Papers returns the SBOM, the provenance and whatever else is attached to the release, by media type; each at most 64
-// MiB.
+// Attachments returns the SBOM, the provenance and any other attached documents, keyed by media type. Each may have at
+// most 64 MiB.
 func (r *Release) Papers(ctx context.Context) (map[string][]byte, error) {
 	const limit = 64 << 20
-	papers := map[string][]byte{}
+	documents := map[string][]byte{}
 	attachments, err := r.depot.referrers(ctx, r.repository, r.Manifest.Digest)
 	if err != nil {
-		return nil, fmt.Errorf("cannot list papers of release %s: %w", r.Document.Version, err)
+		return nil, fmt.Errorf("cannot list attachments of release %s: %w", r.Document.Version, err)
 	}
 	for _, a := range attachments {
 		data, err := r.depot.storage.manifest(ctx, r.repository, string(a.Digest))
 		if err != nil {
 			return nil, fmt.Errorf("cannot read attachment %s: %w", a.Digest, err)
 		}
-		subject, paper, err := release.ParseReferrer(data)
+		subject, document, err := release.ParseReferrer(data)
 		if err != nil || subject.Digest != r.Manifest.Digest {
-			continue // another tool's attachment, or a list that is wrong
+			continue // another tool's attachment, or a wrong index entry
 		}
-		if papers[paper.MediaType], err = r.depot.readSmall(ctx, r.repository, paper, limit); err != nil {
-			return nil, fmt.Errorf("cannot read paper %s: %w", paper.MediaType, err)
+		if documents[document.MediaType], err = r.depot.readSmall(ctx, r.repository, document, limit); err != nil {
+			return nil, fmt.Errorf("cannot read attachment %s: %w", document.MediaType, err)
 		}
 	}
-	return papers, nil
+	return documents, nil
 }
 
-// referrer is a storage with a referrers API of its own; the others have the index under the fallback tag.
+// referrer is a storage with a referrers API. Other storages use the index under the fallback tag.
 type referrer interface {
 	referrers(ctx context.Context, repository string, subject images.Digest) ([]release.Descriptor, error)
 }
 
-// referrers lists what is attached to subject. A registry without the API should answer 404, but 400, 401, 406 and an
-// empty list are seen as well; the tag then has the word.
+// referrers lists the attachments of subject. A registry without the API should return 404, but some return 400, 401,
+// 406 or an empty list. In all these cases the fallback tag is used.
 func (d *Depot) referrers(ctx context.Context, repository string, subject images.Digest) ([]release.Descriptor, error) {
 	if s, ok := d.storage.(referrer); ok {
 		list, err := s.referrers(ctx, repository, subject)
@@ -206,7 +207,7 @@ func (d *Depot) referrers(ctx context.Context, repository string, subject images
 	return index.Manifests, err
 }
 
-// verifier passes bytes on and withholds io.EOF until they have proved to be the right ones.
+// verifier passes bytes through and returns io.EOF only after their digest has matched.
 type verifier struct {
 	r      io.Reader
 	close  func() error
@@ -239,7 +240,7 @@ func (v *verifier) Read(p []byte) (int, error) {
 	return n, v.err
 }
 
-// finish judges the content once size bytes have passed.
+// finish verifies the content after size bytes were read.
 func (v *verifier) finish() error {
 	var extra [1]byte
 	n, err := io.ReadFull(v.r, extra[:])

@@ -10,21 +10,21 @@ import (
 	"roost/images"
 )
 
-// Reference says where a depot is and, optionally, which release in it is meant. The forms are
+// Reference locates a depot and, optionally, a release in it. The forms are
 //
-//	oci:DIR[:NAME[:VERSION]]          a layout directory, as containers/image writes it
-//	archive:FILE[:NAME[:VERSION]]     a single-file archive
-//	[docker://]HOST[/REPOSITORY[:VERSION|@DIGEST]]   a registry; HOST has a dot, a port or is localhost
-//	/DIR, ./DIR, out/DIR, FILE …      a path; a directory is a layout, a file an archive
+//	oci:DIR[:NAME[:VERSION]]                        a layout directory, as containers/image writes it
+//	archive:FILE[:NAME[:VERSION]]                   a single-file archive
+//	[docker://]HOST[/REPOSITORY[:VERSION|@DIGEST]]  a registry; HOST has a dot, a port or is localhost
+//	/DIR, ./DIR, out/DIR, FILE …                    a path; a directory is a layout, a file an archive
 //
-// What has a '/' but no host before it is a path, and so is one word alone. DIR:NAME is refused, as it may be meant as
-// HOST:PORT.
+// A single word is a path, and so is a string with a '/' whose first component is not a host. DIR:NAME is rejected,
+// because it could mean HOST:PORT.
 type Reference struct {
 	Kind       Kind
-	Path       string        // of the directory or file
-	Host       string        // of the registry, with port
+	Path       string        // directory or file
+	Host       string        // registry host, with port
 	Repository string        // in a registry; "" for all
-	Name       string        // of the release, in a layout or archive
+	Name       string        // release name, in a layout or archive
 	Version    string        // "" for none given
 	Digest     images.Digest // "" for none given
 }
@@ -37,10 +37,10 @@ const (
 	KindLayout   Kind = "oci"
 	KindArchive  Kind = "archive"
 	KindRegistry Kind = "registry"
-	kindPath     Kind = "" // layout or archive: the file system knows
+	kindPath     Kind = "" // layout or archive, depending on the file type
 )
 
-// ParseReference reads a reference. It does not look whether the depot exists.
+// ParseReference parses a reference. It does not check that the depot exists.
 func ParseReference(s string) (Reference, error) {
 	r, err := parseReference(s)
 	if err != nil {
@@ -96,10 +96,10 @@ func parsePath(kind Kind, s string) (Reference, error) {
 // repositoryPattern is the grammar of repository names in the OCI distribution specification.
 var repositoryPattern = regexp.MustCompile(`^[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*$`)
 
-// tagPattern is the grammar of tags there.
+// tagPattern is the grammar of tags in the same specification.
 var tagPattern = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9._-]{0,127}$`)
 
-// hasHost tells a registry's host from a directory, as container tools do.
+// hasHost reports whether s is a registry host rather than a directory, by the rule that container tools use.
 func hasHost(s string) bool { return strings.ContainsAny(s, ".:") || s == "localhost" }
 
 // hostPattern is a name or an address, with an optional port.
@@ -122,7 +122,7 @@ func parseRegistry(s string) (Reference, error) {
 		return Reference{}, errForm
 	}
 	if !hostPattern.MatchString(host) {
-		return Reference{}, fmt.Errorf("%q is no host", host)
+		return Reference{}, fmt.Errorf("%q is not a valid host", host)
 	}
 	r := Reference{Kind: KindRegistry, Host: host}
 	repository, digest, hasDigest := strings.Cut(rest, "@")
@@ -138,12 +138,12 @@ func parseRegistry(s string) (Reference, error) {
 		return Reference{}, fmt.Errorf("no repository")
 	}
 	if repository != "" && !validRepository(repository) {
-		return Reference{}, fmt.Errorf("%q is no repository name", repository)
+		return Reference{}, fmt.Errorf("%q is not a valid repository name", repository)
 	}
 	return r, r.checkVersion()
 }
 
-// checkVersion accepts a version or the tag that stands for it.
+// checkVersion accepts a version or its tag.
 func (r Reference) checkVersion() error {
 	if r.Version == "" || validTag(r.Version) {
 		return nil
@@ -176,7 +176,7 @@ func (r Reference) String() string {
 	return s
 }
 
-// Loopback reports whether the registry is on this machine, the only place where HTTP without TLS goes without saying.
+// Loopback reports whether the registry is on this machine. Only then is HTTP without TLS allowed by default.
 func (r Reference) Loopback() bool {
 	host, _, found := cutLast(r.Host, ":")
 	if !found {

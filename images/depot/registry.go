@@ -21,45 +21,45 @@ import (
 	"roost/images/release"
 )
 
-// RegistryConfig configures a Registry. The zero value serves everyone and lets no one push.
+// RegistryConfig configures a Registry. The zero value allows all pulls and no pushes.
 type RegistryConfig struct {
-	// Allow decides about each request; nil allows every pull and no push. A push includes the pulls that go with it.
-	// Its error goes to the client as 403, or as 401 if it wraps ErrLogin.
+	// Allow authorizes each request. If it is nil, pulls are allowed and pushes are not. Permission to push includes
+	// the pulls that a push needs. An error is returned to the client as 403, or as 401 if it wraps ErrLogin.
 	Allow func(r *http.Request, push bool, repository string) error
-	// Admit, if set, judges a release before it gets a name: when a tag is put on its manifest, with the signatures
-	// that are here by then. Its error goes to the client as 403. Whoever pushes by other means puts manifest,
-	// signature and tag in this order, as Publish and Copy do.
+	// Admit, if set, validates a release when it is tagged, using the signatures pushed so far. An error is returned
+	// to the client as 403. Other clients must push the manifest, the signature and the tag in this order, as Publish
+	// and Copy do.
 	Admit func(release.Bundle) error
-	// Arrived, if set, is called once a release has its name, and the push is not done before it returns. Its error
-	// goes to the client as 503 with a request to ask again.
+	// Arrived, if set, is called after a release is tagged, and the push does not complete until it returns. An error
+	// is returned to the client as 503 with Retry-After.
 	Arrived func(ctx context.Context, release images.Digest) error
-	// Withdraw, if set, removes a manifest by calling remove, or refuses: its error goes to the client as 403. release
-	// is the manifest, or, where the manifest is a release's signature, that release.
+	// Withdraw, if set, either deletes a manifest by calling remove, or returns an error, which the client receives as
+	// 403. release is the digest of the manifest or, for a signature, of the signed release.
 	Withdraw func(ctx context.Context, release images.Digest, remove func() error) error
 
-	MaxBlob int64         // bytes of the largest blob; 0: 64 GiB
-	Uploads int           // uploads begun and not finished; 0: 256
-	Stall   time.Duration // how long a pushing client may send nothing; what came until then stays. 0: 1 min
+	MaxBlob int64         // maximum blob size in bytes; 0: 64 GiB
+	Uploads int           // maximum number of unfinished uploads; 0: 256
+	Stall   time.Duration // idle timeout of a push, after which received data is kept; 0: 1 min
 	Logger  *slog.Logger
 }
 
-// ErrLogin is for Allow to say that the client has to say who it is.
+// ErrLogin is returned by Allow to require authentication.
 var ErrLogin = errors.New("log in first")
 
-// Registry serves a layout directory as an OCI registry (distribution-spec 1.1): pull with ranges, push in one piece
-// or in chunks, referrers, tag lists, deletion of manifests. Repository and tag are the two parts of ref.name in the
-// layout's index; blobs are shared by all repositories, which are one trust domain.
+// Registry serves a layout directory as an OCI registry (distribution-spec 1.1). It supports ranged pulls, monolithic
+// and chunked pushes, referrers, tag lists and manifest deletion. Repository and tag are the two parts of ref.name in
+// the layout's index. All repositories share their blobs and form one trust domain.
 //
-// Other processes may publish to the directory meanwhile. An upload survives a restart: the client asks how far it got
-// and goes on; what was acknowledged had been synced.
+// Other processes may publish to the directory concurrently. An upload survives a restart: acknowledged bytes have
+// been synced, so the client can query the offset and resume.
 type Registry struct {
 	layout  *layout
 	uploads *uploads
 	config  RegistryConfig
 }
 
-// NewRegistry opens the layout directory at path, making it if missing, and checks that what its index names is there.
-// Manifests whose blobs are missing are reported to the log and answered with an error, the others are served.
+// NewRegistry opens the layout directory at path, creating it if necessary, and checks that all blobs in its index
+// exist. Manifests with missing blobs are logged and return an error; the others are served.
 func NewRegistry(path string, c RegistryConfig) (*Registry, error) {
 	if c.MaxBlob <= 0 {
 		c.MaxBlob = 64 << 30
@@ -91,17 +91,17 @@ func NewRegistry(path string, c RegistryConfig) (*Registry, error) {
 	return &Registry{layout: l, uploads: u, config: c}, nil
 }
 
-// fault is an error for the client.
-type fault struct {
+// httpError is an error that is returned to the client.
+type httpError struct {
 	status int
-	code   string // of distribution-spec, "Error Codes"
+	code   string // see distribution-spec, "Error Codes"
 	detail string
 }
 
-func (f *fault) Error() string { return f.code + ": " + f.detail }
+func (f *httpError) Error() string { return f.code + ": " + f.detail }
 
-func faultf(status int, code, format string, args ...any) *fault {
-	return &fault{status, code, fmt.Sprintf(format, args...)}
+func httpErrorf(status int, code, format string, args ...any) *httpError {
+	return &httpError{status, code, fmt.Sprintf(format, args...)}
 }
 
 func (g *Registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -115,10 +115,10 @@ func (g *Registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (g *Registry) serve(w http.ResponseWriter, r *http.Request) error {
 	q, ok := parseRoute(r.URL.Path)
 	if !ok && r.Method == http.MethodPut {
-		return faultf(http.StatusBadRequest, "NAME_INVALID", "no such repository, tag or digest can be")
+		return httpErrorf(http.StatusBadRequest, "NAME_INVALID", "invalid repository, tag or digest")
 	}
 	if !ok {
-		return faultf(http.StatusNotFound, "NAME_UNKNOWN", "no such endpoint")
+		return httpErrorf(http.StatusNotFound, "NAME_UNKNOWN", "no such endpoint")
 	}
 	push := r.Method != http.MethodGet && r.Method != http.MethodHead
 	if q.endpoint == endpointUpload {
@@ -145,7 +145,7 @@ func (g *Registry) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	handler := handlers[q.endpoint][method]
 	if handler == nil {
-		return faultf(http.StatusMethodNotAllowed, "UNSUPPORTED", "%s is not supported here", r.Method)
+		return httpErrorf(http.StatusMethodNotAllowed, "UNSUPPORTED", "%s is not supported here", r.Method)
 	}
 	return handler(w, r, q)
 }
@@ -156,30 +156,30 @@ func (g *Registry) allow(r *http.Request, push bool, repository string) error {
 	case g.config.Allow != nil:
 		err = g.config.Allow(r, push, repository)
 	case push:
-		err = errors.New("this registry takes no pushes")
+		err = errors.New("this registry does not accept pushes")
 	}
 	if errors.Is(err, ErrLogin) {
-		return faultf(http.StatusUnauthorized, "UNAUTHORIZED", "%v", err)
+		return httpErrorf(http.StatusUnauthorized, "UNAUTHORIZED", "%v", err)
 	}
 	if err != nil {
-		return faultf(http.StatusForbidden, "DENIED", "%v", err)
+		return httpErrorf(http.StatusForbidden, "DENIED", "%v", err)
 	}
 	return nil
 }
 
-// fail answers with the error document of the specification. What is no fault is ours and goes to the log.
+// fail responds with an error document as the specification defines it. Server errors are logged.
 func (g *Registry) fail(w http.ResponseWriter, r *http.Request, err error) {
-	var f *fault
+	var f *httpError
 	switch {
 	case errors.As(err, &f):
 	case errors.Is(err, ErrNoSpace), errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
-		f = faultf(http.StatusInsufficientStorage, "UNKNOWN", "no space left in the registry")
+		f = httpErrorf(http.StatusInsufficientStorage, "UNKNOWN", "no space left in the registry")
 	case errors.Is(err, ErrNotFound), errors.Is(err, fs.ErrNotExist):
-		f = faultf(http.StatusNotFound, "MANIFEST_UNKNOWN", "not found")
+		f = httpErrorf(http.StatusNotFound, "MANIFEST_UNKNOWN", "not found")
 	case r.Context().Err() != nil:
-		return // the client has gone
+		return // the client disconnected
 	default:
-		f = faultf(http.StatusInternalServerError, "UNKNOWN", "internal error")
+		f = httpErrorf(http.StatusInternalServerError, "UNKNOWN", "internal error")
 	}
 	if f.status >= http.StatusInternalServerError {
 		g.config.Logger.Error("registry request failed", "method", r.Method, "path", r.URL.Path, "error", err)
@@ -204,7 +204,7 @@ func writeJSON(w http.ResponseWriter, status int, mediaType string, v any) {
 	w.Header().Set("Content-Type", mediaType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
 	w.WriteHeader(status)
-	_, _ = w.Write(data) // a client that has gone cannot be told
+	_, _ = w.Write(data) // the client may have disconnected
 }
 
 func (g *Registry) base(w http.ResponseWriter, _ *http.Request, _ route) error {
@@ -218,7 +218,7 @@ func (g *Registry) catalog(w http.ResponseWriter, r *http.Request, _ route) erro
 		return err
 	}
 	var names []string
-	for _, p := range placesIn(x) {
+	for _, p := range tagsIn(x) {
 		if validRepository(p.repository) {
 			names = append(names, p.repository)
 		}
@@ -237,13 +237,13 @@ func (g *Registry) tags(w http.ResponseWriter, r *http.Request, q route) error {
 		return err
 	}
 	var tags []string
-	for _, p := range placesIn(x) {
+	for _, p := range tagsIn(x) {
 		if p.repository == q.repository && validTag(p.tag) {
 			tags = append(tags, p.tag)
 		}
 	}
 	if len(tags) == 0 {
-		return faultf(http.StatusNotFound, "NAME_UNKNOWN", "no repository %s", q.repository)
+		return httpErrorf(http.StatusNotFound, "NAME_UNKNOWN", "no repository %s", q.repository)
 	}
 	tags, err = page(w, r, tags)
 	if err != nil {
@@ -256,7 +256,7 @@ func (g *Registry) tags(w http.ResponseWriter, r *http.Request, q route) error {
 	return nil
 }
 
-// page cuts the part of a list that the query asks for (n, last) and links to the next.
+// page returns the part of a list that the query selects (n, last), and sets the link to the next page.
 func page(w http.ResponseWriter, r *http.Request, names []string) ([]string, error) {
 	slices.Sort(names)
 	names = slices.Compact(names)
@@ -272,7 +272,7 @@ func page(w http.ResponseWriter, r *http.Request, names []string) ([]string, err
 	if s := query.Get("n"); s != "" {
 		var err error
 		if n, err = strconv.Atoi(s); err != nil || n < 0 {
-			return nil, faultf(http.StatusBadRequest, "PAGINATION_NUMBER_INVALID", "n=%q", s)
+			return nil, httpErrorf(http.StatusBadRequest, "PAGINATION_NUMBER_INVALID", "n=%q", s)
 		}
 	}
 	if n < len(names) {
@@ -295,7 +295,7 @@ func (g *Registry) getManifest(w http.ResponseWriter, r *http.Request, q route) 
 	}
 	m, err := lookUp(x, q.repository, q.argument)
 	if err != nil {
-		return faultf(http.StatusNotFound, "MANIFEST_UNKNOWN", "no manifest %s in %s", q.argument, q.repository)
+		return httpErrorf(http.StatusNotFound, "MANIFEST_UNKNOWN", "no manifest %s in %s", q.argument, q.repository)
 	}
 	data, err := g.layout.manifest(r.Context(), q.repository, string(m.Digest))
 	if err != nil {
@@ -307,7 +307,7 @@ func (g *Registry) getManifest(w http.ResponseWriter, r *http.Request, q route) 
 	h.Set("Docker-Content-Digest", string(m.Digest))
 	h.Set("Etag", `"`+string(m.Digest)+`"`)
 	if r.Method != http.MethodHead {
-		_, _ = w.Write(data) // a client that has gone cannot be told
+		_, _ = w.Write(data) // the client may have disconnected
 	}
 	return nil
 }
@@ -316,7 +316,7 @@ func (g *Registry) getBlob(w http.ResponseWriter, r *http.Request, q route) erro
 	digest := images.Digest(q.argument) // parseRoute checked it
 	f, err := os.Open(g.layout.blobPath(digest))
 	if errors.Is(err, fs.ErrNotExist) {
-		return faultf(http.StatusNotFound, "BLOB_UNKNOWN", "no blob %s", digest)
+		return httpErrorf(http.StatusNotFound, "BLOB_UNKNOWN", "no blob %s", digest)
 	}
 	if err != nil {
 		return err
@@ -345,7 +345,7 @@ func (g *Registry) referrers(w http.ResponseWriter, r *http.Request, q route) er
 	for _, m := range x.Manifests {
 		data, err := g.layout.manifest(r.Context(), q.repository, string(m.Digest))
 		if err != nil {
-			continue // damaged; the check at the start has said so
+			continue // damaged; already logged at startup
 		}
 		subject, d := subjectOf(data)
 		if subject != images.Digest(q.argument) || (filter != "" && d.ArtifactType != filter) {
@@ -367,8 +367,8 @@ func (g *Registry) referrers(w http.ResponseWriter, r *http.Request, q route) er
 	return nil
 }
 
-// subjectOf returns what a manifest refers to, and its own artifact type (else its config's media type) and
-// annotations.
+// subjectOf returns the subject of a manifest, and a descriptor with its annotations and artifact type (by default the
+// media type of its config).
 func subjectOf(manifest []byte) (images.Digest, release.Descriptor) {
 	var m struct {
 		ArtifactType string              `json:"artifactType"`
@@ -392,7 +392,7 @@ func (g *Registry) putManifest(w http.ResponseWriter, r *http.Request, q route) 
 	}
 	digest := images.DigestOf(data)
 	if validDigest(q.argument) && images.Digest(q.argument) != digest {
-		return faultf(http.StatusBadRequest, "DIGEST_INVALID", "the body is %s", digest)
+		return httpErrorf(http.StatusBadRequest, "DIGEST_INVALID", "the body is %s", digest)
 	}
 	mediaType, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
 	if err := g.checkManifest(r.Context(), data, mediaType); err != nil {
@@ -407,7 +407,7 @@ func (g *Registry) putManifest(w http.ResponseWriter, r *http.Request, q route) 
 	if g.config.Arrived != nil && !validDigest(q.argument) && isRelease(data) == nil {
 		if err := g.config.Arrived(r.Context(), digest); err != nil {
 			w.Header().Set("Retry-After", "1")
-			return faultf(http.StatusServiceUnavailable, "UNKNOWN", "%v", err)
+			return httpErrorf(http.StatusServiceUnavailable, "UNKNOWN", "%v", err)
 		}
 	}
 	if subject, _ := subjectOf(data); subject != "" {
@@ -420,7 +420,7 @@ func (g *Registry) putManifest(w http.ResponseWriter, r *http.Request, q route) 
 	return nil
 }
 
-// admit asks whether a release may have the name that it is about to get.
+// admit calls the Admit hook before a release is tagged.
 func (g *Registry) admit(ctx context.Context, q route, manifest []byte) error {
 	if g.config.Admit == nil || validDigest(q.argument) || isRelease(manifest) != nil {
 		return nil
@@ -428,39 +428,39 @@ func (g *Registry) admit(ctx context.Context, q route, manifest []byte) error {
 	d := &Depot{storage: g.layout}
 	r, err := d.load(ctx, q.repository, manifest)
 	if err != nil {
-		return faultf(http.StatusBadRequest, "MANIFEST_INVALID", "%v", err)
+		return httpErrorf(http.StatusBadRequest, "MANIFEST_INVALID", "%v", err)
 	}
 	if r.Bundle.Signatures, err = d.signatures(ctx, r); err != nil {
-		return faultf(http.StatusBadRequest, "MANIFEST_INVALID", "signatures of %s: %v", r.Manifest.Digest, err)
+		return httpErrorf(http.StatusBadRequest, "MANIFEST_INVALID", "signatures of %s: %v", r.Manifest.Digest, err)
 	}
 	if err := g.config.Admit(r.Bundle); err != nil {
 		g.config.Logger.Warn("release refused", "repository", q.repository, "reference", q.argument, "digest",
 			r.Manifest.Digest, "error", err)
-		return faultf(http.StatusForbidden, "DENIED", "%v", err)
+		return httpErrorf(http.StatusForbidden, "DENIED", "%v", err)
 	}
 	return nil
 }
 
-// checkManifest refuses what is no manifest and what names blobs that are not here.
+// checkManifest rejects an invalid manifest, and one that references missing blobs.
 func (g *Registry) checkManifest(ctx context.Context, data []byte, mediaType string) error {
 	switch mediaType {
 	case release.MediaTypeIndex:
 		if _, err := release.ParseIndex(data); err != nil {
-			return faultf(http.StatusBadRequest, "MANIFEST_INVALID", "%v", err)
+			return httpErrorf(http.StatusBadRequest, "MANIFEST_INVALID", "%v", err)
 		}
 		return nil
 	case release.MediaTypeManifest:
 	default:
-		return faultf(http.StatusUnsupportedMediaType, "MANIFEST_INVALID", "media type %q is not one of %s and %s",
+		return httpErrorf(http.StatusUnsupportedMediaType, "MANIFEST_INVALID", "media type %q is not one of %s and %s",
 			mediaType, release.MediaTypeManifest, release.MediaTypeIndex)
 	}
 	blobs, err := release.Blobs(data)
 	if err != nil {
-		return faultf(http.StatusBadRequest, "MANIFEST_INVALID", "%v", err)
+		return httpErrorf(http.StatusBadRequest, "MANIFEST_INVALID", "%v", err)
 	}
 	for _, b := range blobs {
 		if ok, err := g.layout.hasBlob(ctx, "", b); err != nil || !ok {
-			return faultf(http.StatusBadRequest, "MANIFEST_BLOB_UNKNOWN", "blob %s of %d bytes is not here",
+			return httpErrorf(http.StatusBadRequest, "MANIFEST_BLOB_UNKNOWN", "blob %s of %d bytes is missing",
 				b.Digest, b.Size)
 		}
 	}
@@ -468,9 +468,9 @@ func (g *Registry) checkManifest(ctx context.Context, data []byte, mediaType str
 }
 
 func (g *Registry) deleteManifest(w http.ResponseWriter, r *http.Request, q route) error {
-	asked := false
+	attempted := false
 	remove := func() error {
-		asked = true
+		attempted = true
 		return g.layout.removeManifest(r.Context(), q.repository, q.argument)
 	}
 	subject, err := g.layout.withdrawn(q.repository, q.argument)
@@ -483,9 +483,9 @@ func (g *Registry) deleteManifest(w http.ResponseWriter, r *http.Request, q rout
 	}
 	switch {
 	case errors.Is(err, ErrNotFound):
-		return faultf(http.StatusNotFound, "MANIFEST_UNKNOWN", "no manifest %s in %s", q.argument, q.repository)
-	case err != nil && subject != "" && !asked:
-		return faultf(http.StatusForbidden, "DENIED", "%v", err)
+		return httpErrorf(http.StatusNotFound, "MANIFEST_UNKNOWN", "no manifest %s in %s", q.argument, q.repository)
+	case err != nil && subject != "" && !attempted:
+		return httpErrorf(http.StatusForbidden, "DENIED", "%v", err)
 	case err != nil:
 		return err
 	}

@@ -27,16 +27,16 @@ type remote struct {
 	registry   name.Registry
 	repository string // "" for all
 	base       http.RoundTripper
-	own        *http.Transport // behind base; nil when the caller's is used as it is
+	own        *http.Transport // underlies base; nil if the caller's transport is used unchanged
 	keychain   authn.Keychain
-	patience   patience
+	retry      retryPolicy
 
 	mu           sync.Mutex
 	clients      map[string]*http.Client // by scope
-	destinations map[string]bool         // repositories that something is pushed to
+	destinations map[string]bool         // repositories that are being pushed to
 }
 
-// Limits on what a registry may answer.
+// Limits on list responses.
 const (
 	maxPages = 1000
 	pageSize = 1000
@@ -54,7 +54,7 @@ func openRemote(r Reference, o Options) (*remote, error) {
 	}
 	s := &remote{
 		registry: registry, repository: r.Repository, base: o.Transport, keychain: o.Keychain,
-		patience: newPatience(o), clients: map[string]*http.Client{}, destinations: map[string]bool{},
+		retry: newRetryPolicy(o), clients: map[string]*http.Client{}, destinations: map[string]bool{},
 	}
 	if s.base == nil {
 		s.base = http.DefaultTransport
@@ -74,8 +74,8 @@ func openRemote(r Reference, o Options) (*remote, error) {
 	return s, nil
 }
 
-// bulk returns a copy of t that speaks HTTP/1.1: parts of hundreds of megabytes, one after the other, gain nothing from
-// streams within a connection, and Go pulls them 1.7 times as fast without.
+// bulk returns a copy of t that uses only HTTP/1.1. Sequential transfers of hundreds of megabytes gain nothing from
+// multiplexing, and Go downloads them 1.7 times as fast without it.
 func bulk(t *http.Transport) *http.Transport {
 	t = t.Clone()
 	t.ForceAttemptHTTP2 = false
@@ -94,19 +94,19 @@ func (s *remote) Close() error {
 	return nil
 }
 
-// onlyTLS refuses requests without TLS, to which a redirect or go-containerregistry's guess about private addresses
-// would otherwise fall back.
+// onlyTLS rejects requests without TLS. A redirect, or go-containerregistry's heuristic for private addresses, could
+// otherwise downgrade the connection.
 type onlyTLS struct{ http.RoundTripper }
 
 func (t onlyTLS) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Scheme != "https" {
-		return nil, fmt.Errorf("refused to speak %s without TLS to %s", r.URL.Scheme, r.URL.Host)
+		return nil, fmt.Errorf("refusing to use %s without TLS for %s", r.URL.Scheme, r.URL.Host)
 	}
 	return t.RoundTripper.RoundTrip(r)
 }
 
-// client returns the HTTP client that may do action ("pull" or "pull,push") in a repository; the first call for it
-// logs in.
+// client returns an HTTP client that is authorized for action ("pull" or "pull,push") in repository. The first call
+// for a scope logs in.
 func (s *remote) client(ctx context.Context, repository, action string) (*http.Client, error) {
 	scope := s.registry.Scope("")
 	if repository != "" {
@@ -154,8 +154,8 @@ func (s *remote) resolve(path string) string {
 	return s.registry.Scheme() + "://" + s.registry.RegistryStr() + "/v2/" + path
 }
 
-// action returns the rights to ask for. Where something is pushed to, reading asks for those of a push, too: some
-// registries make a repository only then, and until then refuse to read it.
+// action returns the scope to request. Reads from a push destination also request push scope, because some registries
+// create the repository only then, and deny reads until it exists.
 func (s *remote) action(q request) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -183,7 +183,7 @@ func (s *remote) do(ctx context.Context, q request) (*http.Response, error) {
 	for key, values := range q.header {
 		r.Header[key] = values
 	}
-	r.Header.Set("Accept-Encoding", "identity") // what is hashed is what is sent
+	r.Header.Set("Accept-Encoding", "identity") // the digest covers the bytes as sent
 	resp, err := client.Do(r)
 	if err != nil {
 		return nil, err
@@ -194,21 +194,21 @@ func (s *remote) do(ctx context.Context, q request) (*http.Response, error) {
 	return resp, nil
 }
 
-// get reads a whole document of at most limit bytes, trying again when the connection breaks.
+// get reads an entire document of at most limit bytes, and retries if the connection breaks.
 func (s *remote) get(ctx context.Context, q request, limit int64) (data []byte, header http.Header, err error) {
 	for n := 1; ; n++ {
 		data, header, err = s.getOnce(ctx, q, limit)
-		if err == nil || permanent(err) || ctx.Err() != nil || n > s.patience.retries {
+		if err == nil || permanent(err) || ctx.Err() != nil || n > s.retry.retries {
 			return data, header, err
 		}
-		if err := s.patience.wait(ctx, n, err); err != nil {
+		if err := s.retry.wait(ctx, n, err); err != nil {
 			return nil, nil, err
 		}
 	}
 }
 
 func (s *remote) getOnce(ctx context.Context, q request, limit int64) ([]byte, http.Header, error) {
-	watch := stall.NewWatch(ctx, s.patience.stall)
+	watch := stall.NewWatch(ctx, s.retry.stall)
 	defer watch.Close()
 	watch.Start()
 	resp, err := s.do(watch.Context, q)
@@ -218,14 +218,14 @@ func (s *remote) getOnce(ctx context.Context, q request, limit int64) ([]byte, h
 	if err == nil {
 		header = resp.Header
 		data, err = io.ReadAll(io.LimitReader(watch.Reader(resp.Body), limit+1))
-		_ = resp.Body.Close() // what was read is judged, not how the connection ended
+		_ = resp.Body.Close() // only the data matters, not how the connection ended
 		stalled = errors.Is(context.Cause(watch.Context), ErrStalled)
 	}
 	if stalled && err != nil {
 		return nil, nil, ErrStalled
 	}
 	if err == nil && int64(len(data)) > limit {
-		return nil, nil, fmt.Errorf("answer has more than %d bytes: %w", limit, ErrCorrupt)
+		return nil, nil, fmt.Errorf("response has more than %d bytes: %w", limit, ErrCorrupt)
 	}
 	return data, header, err
 }
@@ -265,24 +265,24 @@ func (s *remote) blob(
 	return resp.Body, nil
 }
 
-// skipTo brings the body of a response to offset: nothing to do when the server honoured the range.
+// skipTo advances the response body to offset. That is a no-op if the server honored the range.
 func skipTo(resp *http.Response, offset, size int64) error {
 	if resp.StatusCode == http.StatusPartialContent {
 		want := fmt.Sprintf("bytes %d-%d/", offset, size-1)
 		if got := resp.Header.Get("Content-Range"); !strings.HasPrefix(got, want) {
-			return fmt.Errorf("asked for bytes from %d of %d, the answer is range %q: %w",
+			return fmt.Errorf("requested bytes from %d of %d, got range %q: %w",
 				offset, size, got, ErrCorrupt)
 		}
 		return nil
 	}
 	if resp.ContentLength >= 0 && resp.ContentLength != size {
-		return fmt.Errorf("answer has %d bytes instead of %d: %w", resp.ContentLength, size, ErrCorrupt)
+		return fmt.Errorf("response has %d bytes instead of %d: %w", resp.ContentLength, size, ErrCorrupt)
 	}
 	_, err := io.CopyN(io.Discard, resp.Body, offset)
 	return err
 }
 
-func (s *remote) tags(ctx context.Context) ([]place, error) {
+func (s *remote) tags(ctx context.Context) ([]repoTag, error) {
 	repositories := []string{s.repository}
 	if s.repository == "" {
 		var err error
@@ -290,25 +290,25 @@ func (s *remote) tags(ctx context.Context) ([]place, error) {
 			return nil, err
 		}
 	}
-	var places []place
+	var repoTags []repoTag
 	for _, repository := range repositories {
 		if !validRepository(repository) {
-			return nil, fmt.Errorf("the registry lists %q, which is no repository name", repository)
+			return nil, fmt.Errorf("the registry lists %q, which is not a valid repository name", repository)
 		}
 		tags, err := s.list(ctx, repository, repository+"/tags/list", "tags")
 		if errors.Is(err, ErrNotFound) {
-			continue // a repository nothing was pushed to yet
+			continue // the repository is still empty
 		}
 		if err != nil {
 			return nil, err
 		}
 		for _, tag := range tags {
 			if validTag(tag) {
-				places = append(places, place{repository, tag})
+				repoTags = append(repoTags, repoTag{repository, tag})
 			}
 		}
 	}
-	return places, nil
+	return repoTags, nil
 }
 
 // list follows the pages of a list of names.
@@ -331,7 +331,7 @@ func (s *remote) list(ctx context.Context, repository, path, field string) ([]st
 	return all, err
 }
 
-// pages reads a document that may come in pages.
+// pages reads a paginated document.
 func (s *remote) pages(ctx context.Context, repository, path, query string, read func(data []byte) error) error {
 	for range maxPages {
 		data, header, err := s.get(ctx, request{
@@ -352,7 +352,7 @@ func (s *remote) pages(ctx context.Context, repository, path, query string, read
 	return fmt.Errorf("list %s has more than %d pages", path, maxPages)
 }
 
-// nextPage takes the query from a header Link: </v2/…?n=…&last=…>; rel="next". The path is ours to know.
+// nextPage extracts the query from a Link header such as </v2/…?n=…&last=…>; rel="next". It ignores the path.
 func nextPage(link string) (query string, ok bool) {
 	target, rel, ok := strings.Cut(strings.TrimPrefix(link, "<"), ">")
 	if !ok || !strings.Contains(rel, `rel="next"`) {

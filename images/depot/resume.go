@@ -13,8 +13,8 @@ import (
 // opener opens some content at an offset.
 type opener func(ctx context.Context, offset int64) (io.ReadCloser, error)
 
-// patience says when a peer has had its chance.
-type patience struct {
+// retryPolicy defines the timeout, retry limit and backoff of transfers.
+type retryPolicy struct {
 	stall   time.Duration
 	retries int
 	pause   time.Duration
@@ -22,8 +22,8 @@ type patience struct {
 
 const maxPause = 30 * time.Second
 
-func newPatience(o Options) patience {
-	p := patience{stall: o.Stall, retries: o.Retries, pause: o.Pause}
+func newRetryPolicy(o Options) retryPolicy {
+	p := retryPolicy{stall: o.Stall, retries: o.Retries, pause: o.Pause}
 	if p.stall <= 0 {
 		p.stall = stall.DefaultTimeout
 	}
@@ -36,9 +36,9 @@ func newPatience(o Options) patience {
 	return p
 }
 
-// wait pauses before retry number n, which counts from 1 and is due to cause: as long as a busy registry asks, else
-// longer each time.
-func (p patience) wait(ctx context.Context, n int, cause error) error {
+// wait sleeps before retry number n (from 1), which cause triggered. It honors Retry-After, and otherwise backs off
+// exponentially.
+func (p retryPolicy) wait(ctx context.Context, n int, cause error) error {
 	pause := min(p.pause<<min(n-1, 16), maxPause)
 	var busy *busyError
 	if errors.As(cause, &busy) {
@@ -54,7 +54,7 @@ func (p patience) wait(ctx context.Context, n int, cause error) error {
 	}
 }
 
-// permanent reports whether trying again cannot help.
+// permanent reports whether a retry cannot succeed.
 func permanent(err error) bool {
 	for _, kind := range []error{
 		ErrNotFound, ErrDenied, ErrCorrupt, ErrReadOnly, ErrNoSpace, errRealm, context.Canceled,
@@ -68,23 +68,23 @@ func permanent(err error) bool {
 	return refused(err) || errors.As(err, &busy) && busy.after > maxBusy
 }
 
-// resumer reads content of a known size through connections that may break. It reopens at the offset reached.
+// resumer reads content of a known size, and reconnects at the current offset when a connection breaks.
 type resumer struct {
-	ctx      context.Context // of the whole transfer: a reader has no other way to take one
-	open     opener
-	patience patience
-	offset   int64
-	size     int64
+	ctx    context.Context // spans the transfer; Read cannot take a context
+	open   opener
+	retry  retryPolicy
+	offset int64
+	size   int64
 
 	body     io.ReadCloser
 	watch    *stall.Watch
-	failures int // connections in a row that did not bring enough in time
+	failures int // consecutive connections without progress
 	err      error
 }
 
 // resume returns a reader of the content from offset up to size. It opens nothing before the first Read.
-func resume(ctx context.Context, open opener, offset, size int64, p patience) *resumer {
-	return &resumer{ctx: ctx, open: open, patience: p, offset: offset, size: size}
+func resume(ctx context.Context, open opener, offset, size int64, p retryPolicy) *resumer {
+	return &resumer{ctx: ctx, open: open, retry: p, offset: offset, size: size}
 }
 
 func (r *resumer) Read(p []byte) (int, error) {
@@ -109,7 +109,7 @@ func (r *resumer) Read(p []byte) (int, error) {
 		}
 		switch {
 		case err != nil && r.offset >= r.size:
-			r.err = io.EOF // all that was promised is here, however the connection ended
+			r.err = io.EOF // all bytes arrived, so ignore how the connection ended
 		case err != nil:
 			if err == io.EOF {
 				err = io.ErrUnexpectedEOF
@@ -126,7 +126,7 @@ func (r *resumer) Read(p []byte) (int, error) {
 	return 0, r.err
 }
 
-// failed drops the connection and waits for the next attempt, or returns why there is none.
+// failed closes the connection and waits for the next attempt. It returns an error if there is no next attempt.
 func (r *resumer) failed(cause error) error {
 	r.disconnect()
 	if permanent(cause) && r.ctx.Err() == nil {
@@ -136,14 +136,14 @@ func (r *resumer) failed(cause error) error {
 		return err
 	}
 	r.failures++
-	if r.failures > r.patience.retries {
+	if r.failures > r.retry.retries {
 		return fmt.Errorf("gave up at byte %d of %d after %d attempts: %w", r.offset, r.size, r.failures, cause)
 	}
-	return r.patience.wait(r.ctx, r.failures, cause)
+	return r.retry.wait(r.ctx, r.failures, cause)
 }
 
 func (r *resumer) connect() error {
-	watch := stall.NewWatch(r.ctx, r.patience.stall)
+	watch := stall.NewWatch(r.ctx, r.retry.stall)
 	watch.Start()
 	body, err := r.open(watch.Context, r.offset)
 	if stalled := watch.Answered(); err != nil {
@@ -153,14 +153,14 @@ func (r *resumer) connect() error {
 		}
 		return r.failed(err)
 	}
-	watch.Moved = false // an answer alone is no progress
+	watch.Moved = false // a response header alone is not progress
 	r.body, r.watch = body, watch
 	return nil
 }
 
 func (r *resumer) disconnect() {
 	if r.body != nil {
-		_ = r.body.Close() // the content is judged by its digest, not by how the connection ended
+		_ = r.body.Close() // the digest verifies the content, so ignore the error
 		r.watch.Close()
 		r.body, r.watch = nil, nil
 	}

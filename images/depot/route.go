@@ -21,8 +21,8 @@ const (
 	endpointReferrers
 )
 
-// route is a parsed request path. Every part of it is checked: a repository is a repository name, argument is a tag, a
-// digest or an upload id, and none of them can hold a path separator where a file name is made of it.
+// route is a parsed and validated request path. argument is a tag, a digest or an upload ID. No part that is used in a
+// file name can contain a path separator.
 type route struct {
 	endpoint   endpoint
 	repository string
@@ -80,7 +80,7 @@ func validDigest(s string) bool {
 	return err == nil
 }
 
-// validUpload accepts what newUpload makes: 32 hexadecimal digits.
+// validUpload reports whether s is an upload ID: 32 hexadecimal digits.
 func validUpload(s string) bool {
 	if len(s) != 32 {
 		return false

@@ -6,7 +6,7 @@ import (
 	"roost/images"
 )
 
-// Tags of registries know fewer characters than versions. '_' is free as an escape: no version contains it.
+// Tags allow fewer characters than versions. '_' is safe as an escape character, because no version contains it.
 var tagEscapes = [...]struct{ version, tag string }{{"~", "_t"}, {"^", "_c"}}
 
 // Tag returns the tag of a version: the version itself, with '~' as "_t" and '^' as "_c", and "_0" before a leading
@@ -22,7 +22,7 @@ func Tag(v images.Version) string {
 	return s
 }
 
-// tagOf accepts a version or its tag, as people type both.
+// tagOf returns the tag for a version or a tag, because users may type either.
 func tagOf(s string) string { return Tag(images.Version(s)) }
 
 // internalTag reports whether a tag names an attachment instead of a release.

@@ -23,14 +23,13 @@ import (
 	"roost/images/release"
 )
 
-// uploadDirectory holds, for each upload, the file ID with the bytes and ID.json with how many of them were
-// acknowledged.
+// uploadDirectory holds two files per upload: ID with the data, and ID.json with the number of acknowledged bytes.
 const uploadDirectory = "uploads"
 
-// maxUploadAge is how long an upload may lie untouched before it is removed.
+// maxUploadAge is how long an upload may be idle before it is removed.
 const maxUploadAge = 24 * time.Hour
 
-// uploads are the uploads under way in a registry.
+// uploads tracks the unfinished uploads of a registry.
 type uploads struct {
 	layout  *layout
 	path    string
@@ -39,24 +38,24 @@ type uploads struct {
 	limit   int
 
 	mu   sync.Mutex
-	busy map[string]bool     // uploads that a request works on
-	sums map[string]*running // of uploads begun in this life
+	busy map[string]bool         // uploads with a request in progress
+	sums map[string]*runningHash // hashes of uploads that this process started
 }
 
-// running is the hash of the first n bytes of an upload, so that they need not be read again at the end.
-type running struct {
+// runningHash is the hash of the first n bytes of an upload. It avoids reading them again at the end.
+type runningHash struct {
 	hash.Hash
 	n int64
 }
 
-// uploadState is what ID.json says.
+// uploadState is the content of ID.json.
 type uploadState struct {
 	Size int64 `json:"size"` // bytes that are synced and acknowledged
 }
 
 func openUploads(l *layout, c RegistryConfig) (*uploads, error) {
 	u := &uploads{layout: l, path: l.at(uploadDirectory), maxBlob: c.MaxBlob, limit: c.Uploads,
-		busy: map[string]bool{}, sums: map[string]*running{}}
+		busy: map[string]bool{}, sums: map[string]*runningHash{}}
 	state, err := durable.Open(u.path, 0o600)
 	if err != nil {
 		return nil, err
@@ -67,7 +66,7 @@ func openUploads(l *layout, c RegistryConfig) (*uploads, error) {
 
 func (u *uploads) file(id string) string { return filepath.Join(u.path, id) }
 
-// sweep removes uploads that nobody touched for long, and halves of one.
+// sweep removes expired uploads, and state files whose data file is missing.
 func (u *uploads) sweep(now time.Time) error {
 	names, err := u.state.List()
 	if err != nil {
@@ -95,7 +94,7 @@ func (u *uploads) remove(id string) error {
 }
 
 // sum returns the running hash of an upload if it covers exactly size bytes.
-func (u *uploads) sum(id string, size int64) *running {
+func (u *uploads) sum(id string, size int64) *runningHash {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if sum := u.sums[id]; sum != nil && sum.n == size {
@@ -110,12 +109,12 @@ func (u *uploads) forget(id string) {
 	delete(u.sums, id)
 }
 
-// claim marks an upload as worked on, so that two requests cannot mix their bytes.
+// claim marks an upload as busy, so that two requests cannot interleave their data.
 func (u *uploads) claim(id string) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.busy[id] {
-		return faultf(http.StatusConflict, "BLOB_UPLOAD_INVALID", "another request is writing this upload")
+		return httpErrorf(http.StatusConflict, "BLOB_UPLOAD_INVALID", "another request is writing this upload")
 	}
 	u.busy[id] = true
 	return nil
@@ -139,7 +138,7 @@ func (u *uploads) begin() (string, error) {
 		return "", err
 	}
 	if len(names) >= 2*u.limit {
-		return "", faultf(http.StatusTooManyRequests, "TOOMANYREQUESTS", "%d uploads are under way", u.limit)
+		return "", httpErrorf(http.StatusTooManyRequests, "TOOMANYREQUESTS", "%d uploads are in progress", u.limit)
 	}
 	var random [16]byte
 	_, _ = rand.Read(random[:]) // never fails
@@ -147,7 +146,7 @@ func (u *uploads) begin() (string, error) {
 	if err := u.state.Create(id, nil); err != nil {
 		return "", err
 	}
-	u.sums[id] = &running{Hash: sha256.New()}
+	u.sums[id] = &runningHash{Hash: sha256.New()}
 	return id, u.save(id, 0)
 }
 
@@ -163,7 +162,7 @@ func (u *uploads) save(id string, size int64) error {
 func (u *uploads) size(id string) (int64, error) {
 	data, err := u.state.Read(id + ".json")
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, faultf(http.StatusNotFound, "BLOB_UPLOAD_UNKNOWN", "no upload %s", id)
+		return 0, httpErrorf(http.StatusNotFound, "BLOB_UPLOAD_UNKNOWN", "no upload %s", id)
 	}
 	if err != nil {
 		return 0, err
@@ -175,8 +174,8 @@ func (u *uploads) size(id string) (int64, error) {
 	return s.Size, nil
 }
 
-// add appends body to an upload and returns its new size. Whatever arrives before an error is kept, so that the client
-// can go on from there, except when the disk is full: then the upload is as before.
+// add appends body to an upload and returns its new size. Data received before an error is kept so that the client can
+// resume. If the disk is full, however, the upload is reset to its previous size.
 func (u *uploads) add(id string, body io.Reader) (int64, error) {
 	size, err := u.size(id)
 	if err != nil {
@@ -187,7 +186,7 @@ func (u *uploads) add(id string, body io.Reader) (int64, error) {
 		return size, err
 	}
 	defer f.Close()
-	// Behind the acknowledged bytes may lie what a crash left.
+	// A crash may have left data after the acknowledged bytes.
 	if err := f.Truncate(size); err != nil {
 		return size, err
 	}
@@ -201,14 +200,14 @@ func (u *uploads) add(id string, body io.Reader) (int64, error) {
 	}
 	n, copyErr := io.Copy(to, io.LimitReader(body, u.maxBlob-size+1))
 	if sum != nil {
-		sum.n += n // after a failed write it is behind or ahead of the file, matches no size, and is not used
+		sum.n += n // after a failed write, n matches no size, so the hash is not used
 	}
 	switch {
 	case noSpaceLeft(copyErr):
 		u.forget(id)
 		return size, noSpace(errors.Join(copyErr, f.Truncate(size)))
 	case size+n > u.maxBlob:
-		return size, errors.Join(faultf(http.StatusRequestEntityTooLarge, "SIZE_INVALID", "blobs may have %d bytes",
+		return size, errors.Join(httpErrorf(http.StatusRequestEntityTooLarge, "SIZE_INVALID", "blob limit is %d bytes",
 			u.maxBlob), u.remove(id))
 	}
 	if err := f.Sync(); err != nil {
@@ -238,15 +237,15 @@ func (u *uploads) finish(id string, digest images.Digest) error {
 		return err
 	}
 	sum := u.sum(id, size)
-	if sum == nil { // begun before a restart
-		sum = &running{Hash: sha256.New()}
+	if sum == nil { // started before a restart
+		sum = &runningHash{Hash: sha256.New()}
 		if _, err := io.Copy(sum, f); err != nil {
 			return err
 		}
 	}
 	err = u.layout.commit(u.file(id), sum, release.Descriptor{Digest: digest, Size: size})
 	if errors.Is(err, ErrCorrupt) {
-		err = faultf(http.StatusBadRequest, "DIGEST_INVALID", "%v", err)
+		err = httpErrorf(http.StatusBadRequest, "DIGEST_INVALID", "%v", err)
 	}
 	return errors.Join(err, u.remove(id))
 }
@@ -261,7 +260,7 @@ func (g *Registry) beginUpload(w http.ResponseWriter, r *http.Request, q route) 
 	}
 	digest := query.Get("digest")
 	if digest != "" && !validDigest(digest) {
-		return faultf(http.StatusBadRequest, "DIGEST_INVALID", "digest %q: this registry knows SHA-256 only", digest)
+		return httpErrorf(http.StatusBadRequest, "DIGEST_INVALID", "digest %q: only SHA-256 is supported", digest)
 	}
 	id, err := g.uploads.begin()
 	if err != nil {
@@ -292,7 +291,7 @@ func (g *Registry) patchUpload(w http.ResponseWriter, r *http.Request, q route) 
 	if err := g.checkRange(w, r, q); err != nil {
 		return err
 	}
-	size, err := g.uploads.add(q.argument, g.patient(w, r))
+	size, err := g.uploads.add(q.argument, g.timedBody(w, r))
 	if err != nil {
 		return clientGone(err)
 	}
@@ -300,7 +299,7 @@ func (g *Registry) patchUpload(w http.ResponseWriter, r *http.Request, q route) 
 	return nil
 }
 
-// checkRange refuses a chunk that does not begin where the upload ends, and says where that is.
+// checkRange rejects a chunk that does not start at the end of the upload, and reports the expected offset.
 func (g *Registry) checkRange(w http.ResponseWriter, r *http.Request, q route) error {
 	size, err := g.uploads.size(q.argument)
 	if err != nil {
@@ -313,7 +312,7 @@ func (g *Registry) checkRange(w http.ResponseWriter, r *http.Request, q route) e
 	first, _, _ := strings.Cut(strings.TrimPrefix(header, "bytes "), "-")
 	if first != fmt.Sprint(size) {
 		uploadHeader(w, q, q.argument, size)
-		return faultf(http.StatusRequestedRangeNotSatisfiable, "BLOB_UPLOAD_INVALID",
+		return httpErrorf(http.StatusRequestedRangeNotSatisfiable, "BLOB_UPLOAD_INVALID",
 			"chunk begins at %s, the upload has %d bytes", first, size)
 	}
 	return nil
@@ -322,12 +321,12 @@ func (g *Registry) checkRange(w http.ResponseWriter, r *http.Request, q route) e
 func (g *Registry) finishUpload(w http.ResponseWriter, r *http.Request, q route) error {
 	digest := r.URL.Query().Get("digest")
 	if !validDigest(digest) {
-		return faultf(http.StatusBadRequest, "DIGEST_INVALID", "digest %q: this registry knows SHA-256 only", digest)
+		return httpErrorf(http.StatusBadRequest, "DIGEST_INVALID", "digest %q: only SHA-256 is supported", digest)
 	}
 	return g.complete(w, r, q, q.argument, images.Digest(digest))
 }
 
-// complete takes the last bytes of an upload and makes it a blob.
+// complete receives the last bytes of an upload and commits it as a blob.
 func (g *Registry) complete(w http.ResponseWriter, r *http.Request, q route, id string, digest images.Digest) error {
 	if err := g.uploads.claim(id); err != nil {
 		return err
@@ -337,7 +336,7 @@ func (g *Registry) complete(w http.ResponseWriter, r *http.Request, q route, id 
 	if err := g.checkRange(w, r, q); err != nil {
 		return err
 	}
-	if _, err := g.uploads.add(id, g.patient(w, r)); err != nil {
+	if _, err := g.uploads.add(id, g.timedBody(w, r)); err != nil {
 		return clientGone(err)
 	}
 	if err := g.uploads.finish(id, digest); err != nil {
@@ -362,12 +361,12 @@ func (g *Registry) cancelUpload(w http.ResponseWriter, _ *http.Request, q route)
 	return nil
 }
 
-// patient returns the body of r, each read from which must bring something within the stall time.
-func (g *Registry) patient(w http.ResponseWriter, r *http.Request) io.Reader {
+// timedBody returns the body of r with the stall timeout applied to each read.
+func (g *Registry) timedBody(w http.ResponseWriter, r *http.Request) io.Reader {
 	control := http.NewResponseController(w)
 	return readerFunc(func(p []byte) (int, error) {
-		_ = control.SetReadDeadline(time.Now().Add(g.config.Stall)) // a connection without deadlines has no stall time
-		// Whoever ends a request cancels it and then sets a deadline, which the line above may just have replaced.
+		_ = control.SetReadDeadline(time.Now().Add(g.config.Stall)) // no timeout if deadlines are unsupported
+		// Aborting a request cancels its context and then sets a deadline, which the line above may have overwritten.
 		if err := r.Context().Err(); err != nil {
 			return 0, err
 		}
@@ -375,15 +374,15 @@ func (g *Registry) patient(w http.ResponseWriter, r *http.Request) io.Reader {
 	})
 }
 
-// clientGone tells a body that broke off from a failure of ours.
+// clientGone converts the error of a truncated request body into a client error.
 func clientGone(err error) error {
-	var f *fault
+	var f *httpError
 	if errors.As(err, &f) || errors.Is(err, ErrNoSpace) {
 		return err
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, context.Canceled) ||
 		errors.Is(err, os.ErrDeadlineExceeded) {
-		return faultf(http.StatusBadRequest, "BLOB_UPLOAD_INVALID", "the body ended early")
+		return httpErrorf(http.StatusBadRequest, "BLOB_UPLOAD_INVALID", "the body ended early")
 	}
 	return err
 }
@@ -405,15 +404,15 @@ func created(w http.ResponseWriter, q route, digest images.Digest) {
 	w.WriteHeader(http.StatusCreated)
 }
 
-// readBody reads a whole request body of at most limit bytes.
+// readBody reads an entire request body of at most limit bytes.
 func readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
 	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	var tooLarge *http.MaxBytesError
 	if errors.As(err, &tooLarge) {
-		return nil, faultf(http.StatusRequestEntityTooLarge, "SIZE_INVALID", "at most %d bytes", limit)
+		return nil, httpErrorf(http.StatusRequestEntityTooLarge, "SIZE_INVALID", "at most %d bytes", limit)
 	}
 	if err != nil {
-		return nil, faultf(http.StatusBadRequest, "MANIFEST_INVALID", "the body ended early")
+		return nil, httpErrorf(http.StatusBadRequest, "MANIFEST_INVALID", "the body ended early")
 	}
 	return data, nil
 }

@@ -28,17 +28,17 @@ func (g GUID) String() string {
 // IsZero reports whether g is the GUID of an unused entry.
 func (g GUID) IsZero() bool { return g == GUID{} }
 
-// swap turns text order into stored order and back.
+// swap converts between text order and on-disk order.
 func swap(b [16]byte) GUID {
 	return GUID{b[3], b[2], b[1], b[0], b[5], b[4], b[7], b[6], b[8], b[9], b[10], b[11], b[12], b[13], b[14], b[15]}
 }
 
-// SlotGUIDs returns the partition GUIDs of a root image with this root hash: the first half names the root partition,
-// the second half its verity partition (UAPI.2), so whoever knows the root hash finds both.
+// SlotGUIDs returns the partition GUIDs for a root hash. The first half of the hash identifies the root partition and
+// the second half the verity partition (UAPI.2), so the root hash is enough to find both.
 func SlotGUIDs(rootHash string) (root, verity GUID, err error) {
 	raw, err := hex.DecodeString(rootHash)
 	if err != nil || len(raw) != 32 {
-		return GUID{}, GUID{}, fmt.Errorf("cannot name slot: root hash %q is not 64 hexadecimal digits", rootHash)
+		return GUID{}, GUID{}, fmt.Errorf("invalid root hash %q: want 64 hexadecimal digits", rootHash)
 	}
 	return swap([16]byte(raw[:16])), swap([16]byte(raw[16:])), nil
 }

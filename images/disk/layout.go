@@ -16,19 +16,19 @@ const (
 	State   = "state"
 )
 
-// Sizes of the shipped recipes, in bytes.
+// Partition sizes of the shipped recipes, in bytes.
 const (
 	DefaultESP    int64 = 512 << 20
 	DefaultSlot   int64 = 8 << 30
 	DefaultVerity int64 = 96 << 20
 )
 
-// FreshMark stands at the start of a state partition that was never formatted, and in its tail while it is. Only where
-// it stands does the first boot make a file system.
+// FreshMark is written at the start of a state partition that was never formatted, and in its tail during formatting.
+// The first boot creates a file system only if it finds this marker.
 const FreshMark = "roost-fresh-v1\n"
 
 const (
-	align    = 1 << 20 // partitions start at whole MiB
+	align    = 1 << 20 // partitions are aligned to 1 MiB
 	minState = 64 << 20
 )
 
@@ -72,15 +72,16 @@ func (l Layout) withDefaults() Layout {
 	return l
 }
 
-// MinSize returns the bytes of the smallest disk that takes the layout.
+// MinSize returns the size in bytes of the smallest disk that fits the layout.
 func (l Layout) MinSize() int64 {
 	l = l.withDefaults()
 	return 2*align + 2*(l.ESP+l.Slot+l.Verity) + minState
 }
 
-// Table lays a disk of size bytes with the given sector size (512 or 4096) out; state takes what the others leave. The
-// GUIDs of the disk and its partitions are derived from seed: the same seed gives the same disk image, and an installer
-// passes random bytes. Slots get their real GUIDs by SetUUIDs once their content is proven.
+// Table returns the partition table for a disk of size bytes with the given sector size (512 or 4096). The state
+// partition takes the remaining space. The disk and partition GUIDs are derived from seed, so disk images are
+// reproducible; the installer passes random bytes. Slots get their final GUIDs from SetUUIDs once their content is
+// verified.
 func (l Layout) Table(size int64, sector int, seed []byte) (*Table, error) {
 	l = l.withDefaults()
 	for _, n := range []int64{l.ESP, l.Slot, l.Verity} {
@@ -111,11 +112,12 @@ func (l Layout) Table(size int64, sector int, seed []byte) (*Table, error) {
 	return t, nil
 }
 
-// StateTail is how many bytes at the end of the state partition its file system leaves free, for a LUKS2 header.
+// StateTail is the number of bytes that the file system leaves free at the end of the state partition, for a LUKS2
+// header.
 const StateTail = 32 << 20
 
-// ExtendState makes the state partition, where it is the last of the disk, as long as a disk of size bytes allows, and
-// reports whether the table changed. It never makes it shorter.
+// ExtendState grows the state partition to fill a disk of size bytes, if it is the last partition, and reports whether
+// the table changed. It never shrinks the partition.
 func (t *Table) ExtendState(size int64) bool {
 	state := -1
 	for i, p := range t.Partitions {

@@ -15,21 +15,21 @@ const (
 	revision    = 0x00010000
 	headerSize  = 92
 	entrySize   = 128
-	entryCount  = 128 // what we write; readers take up to maxEntries
+	entryCount  = 128 // entries written; up to maxEntries are accepted when reading
 	maxEntries  = 1024
 	entriesSize = entryCount * entrySize
 	nameUnits   = 36 // UTF-16 units of a partition name
 )
 
-// ErrNoTable is returned when a disk holds no GPT at all, as a blank disk does; a damaged table is another error.
+// ErrNoTable is returned if a disk has no GPT, such as a blank disk. A damaged table causes a different error.
 var ErrNoTable = errors.New("no GPT")
 
 // Table is a partition table. Sizes and offsets are in bytes.
 type Table struct {
-	Disk       GUID        // names the disk
+	Disk       GUID        // disk GUID
 	SectorSize int         // logical sector, 512 or 4096
 	Partitions []Partition // in entry order; unused entries left out
-	FromBackup bool        // the primary copy was unreadable and the backup was taken; the next write repairs it
+	FromBackup bool        // the primary copy was unreadable, so the backup was used; the next write repairs it
 }
 
 // Partition is one entry.
@@ -63,8 +63,8 @@ func (t *Table) FindUUID(uuid GUID) (Partition, bool) {
 	return Partition{}, false
 }
 
-// Read reads the table of a disk of size bytes, 512-byte sectors or 4096. The primary copy wins when it is whole, else
-// the backup is taken. It returns ErrNoTable when neither copy bears a signature.
+// Read reads the table of a disk of size bytes with 512-byte or 4096-byte sectors. It uses the primary copy if that is
+// intact, and otherwise the backup. It returns ErrNoTable if neither copy has a GPT signature.
 func Read(r io.ReaderAt, size int64) (*Table, error) {
 	var damage error
 	for _, sector := range []int64{512, 4096} {
@@ -138,7 +138,7 @@ func readCopy(r io.ReaderAt, size, sector, lba int64) (*Table, error) {
 		return nil, fmt.Errorf("entries: %w", err)
 	}
 	if sum := crc32.ChecksumIEEE(entries); sum != h.EntriesCRC {
-		return nil, fmt.Errorf("entries have checksum %08x, header says %08x", sum, h.EntriesCRC)
+		return nil, fmt.Errorf("entries have checksum %08x, want %08x", sum, h.EntriesCRC)
 	}
 	t := &Table{Disk: h.Disk, SectorSize: int(sector)}
 	if err := t.parseEntries(entries, h); err != nil {
@@ -158,12 +158,12 @@ func parseHeader(raw []byte, lba, sectors int64) (header, error) {
 	sum := bytes.Clone(raw[:h.HeaderSize])
 	clear(sum[16:20])
 	if got := crc32.ChecksumIEEE(sum); got != h.HeaderCRC {
-		return h, fmt.Errorf("header has checksum %08x, says %08x", got, h.HeaderCRC)
+		return h, fmt.Errorf("header has checksum %08x, want %08x", got, h.HeaderCRC)
 	}
 	last := uint64(sectors) - 1
 	switch {
 	case h.MyLBA != uint64(lba):
-		return h, fmt.Errorf("header at sector %d says it is at %d", lba, h.MyLBA)
+		return h, fmt.Errorf("header at sector %d records sector %d", lba, h.MyLBA)
 	case h.EntrySize != entrySize:
 		return h, fmt.Errorf("entry size %d", h.EntrySize)
 	case h.Entries == 0 || h.Entries > maxEntries:
@@ -212,7 +212,7 @@ func decodeName(units [nameUnits]uint16) string {
 	return string(utf16.Decode(units[:n]))
 }
 
-// encode returns the entry array and both headers for a disk of size bytes. It refuses what Read would refuse.
+// encode returns the entry array and both headers for a disk of size bytes. It rejects a table that Read would reject.
 func (t *Table) encode(size int64) (entries, primary, backup []byte, err error) {
 	sector := int64(t.SectorSize)
 	if sector != 512 && sector != 4096 {
@@ -222,7 +222,7 @@ func (t *Table) encode(size int64) (entries, primary, backup []byte, err error) 
 	last := size/sector - 1
 	first, end := 2+arraySectors, last-arraySectors-1
 	if first > end {
-		return nil, nil, nil, fmt.Errorf("a disk of %d bytes has no room for a partition table", size)
+		return nil, nil, nil, fmt.Errorf("a disk of %d bytes is too small for a partition table", size)
 	}
 	h := header{
 		Signature: [8]byte([]byte(signature)), Revision: revision, HeaderSize: headerSize, MyLBA: 1,
@@ -258,7 +258,7 @@ func (t *Table) encodeEntries() ([]byte, error) {
 		copy(e.Name[:], name)
 		at := entries[(p.Number-1)*entrySize:][:entrySize]
 		if !bytes.Equal(at, make([]byte, entrySize)) {
-			return nil, fmt.Errorf("two partitions are number %d", p.Number)
+			return nil, fmt.Errorf("two partitions have number %d", p.Number)
 		}
 		if _, err := binary.Encode(at, binary.LittleEndian, &e); err != nil {
 			return nil, err

@@ -13,8 +13,8 @@ type Device interface {
 	Sync() error // returns when everything written is on stable storage
 }
 
-// Write puts the table on a device of size bytes: protective MBR, both copies. A crash at any point leaves the old
-// table readable, or the new one: first the backup copy is written and flushed, then the primary.
+// Write writes the protective MBR and both copies of the table to a device of size bytes. It writes and flushes the
+// backup copy before the primary, so a crash at any point leaves either the old or the new table readable.
 func (t *Table) Write(d Device, size int64) error {
 	entries, primary, backup, err := t.encode(size)
 	if err != nil {
@@ -29,7 +29,7 @@ func (t *Table) Write(d Device, size int64) error {
 	}{
 		{entries, last - entriesSize, false},
 		{backup, last, true},
-		// 512 bytes on any sector size; the code area before it stays as written: zero
+		// 512 bytes for any sector size; the boot code area is zero
 		{ProtectiveMBR(size / sector), 0, false},
 		{entries, 2 * sector, false},
 		{primary, sector, true},
@@ -48,8 +48,8 @@ func (t *Table) Write(d Device, size int64) error {
 	return nil
 }
 
-// SetUUIDs gives partitions, named by their GPT names, new unique GUIDs, durably and all at once: after a crash either
-// all have the new GUIDs or none has. Doing it again does no harm and repairs a copy that a crash left behind.
+// SetUUIDs durably and atomically sets the unique GUIDs of partitions, which are selected by GPT name. After a crash,
+// either all or none have the new GUIDs. It is idempotent, and repairs a copy of the table that a crash left outdated.
 func SetUUIDs(d Device, size int64, uuids map[string]GUID) error {
 	t, err := Read(d, size)
 	if err != nil {
@@ -68,9 +68,9 @@ func SetUUIDs(d Device, size int64, uuids map[string]GUID) error {
 	return t.Write(d, size)
 }
 
-// ProtectiveMBR returns the first 512 bytes of a GPT disk with so many sectors (UEFI 2.10, section 5.2.3). Its entry
-// starts at cylinder 0, head 0, sector 2; the end is the value for a block that cylinders, heads and sectors cannot
-// say, for no disk of today has a geometry.
+// ProtectiveMBR returns the first 512 bytes of a GPT disk with the given number of sectors (UEFI 2.10, section 5.2.3).
+// Its entry starts at CHS 0/0/2 and ends at the value for "not representable in CHS", because modern disks have no
+// geometry.
 func ProtectiveMBR(sectors int64) []byte {
 	b := make([]byte, 512)
 	e := b[446:]

@@ -10,12 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Open returns the directory at path on a real disk, made with its parents if missing. Files get the permission perm
-// (0o600 for secrets); directories made on the way get the search bits that go with it.
+// Open opens the directory at path, creating it and its parents if necessary. Files are created with perm (0o600 for
+// secrets), and new directories with perm plus the matching search bits.
 func Open(path string, perm fs.FileMode) (*Dir, error) {
 	path = filepath.Clean(path)
 	if err := makeDirectory(path, perm|perm>>2&0o111); err != nil {
-		return nil, fmt.Errorf("cannot make directory %s: %w", path, err)
+		return nil, fmt.Errorf("cannot create directory %s: %w", path, err)
 	}
 	d, err := On(disk{path: path, perm: perm})
 	if err != nil {
@@ -24,18 +24,18 @@ func Open(path string, perm fs.FileMode) (*Dir, error) {
 	return d, nil
 }
 
-// Disk returns the directory at path on a real disk as a bare Medium, made with its parents if missing, for an owner
-// that appends to files and keeps its own order of writes. Everyone else wants [Open].
+// Disk returns the directory at path as a raw Medium, creating it and its parents if necessary. It is for callers that
+// append to files and order their own writes. All others should use [Open].
 func Disk(path string, perm fs.FileMode) (Medium, error) {
 	path = filepath.Clean(path)
 	if err := makeDirectory(path, perm|perm>>2&0o111); err != nil {
-		return nil, fmt.Errorf("cannot make directory %s: %w", path, err)
+		return nil, fmt.Errorf("cannot create directory %s: %w", path, err)
 	}
 	return disk{path: path, perm: perm}, nil
 }
 
-// Move renames the file from to to, replacing it, so that content and both names last: fsync of the file, rename,
-// fsync of both directories. It is for large files that were written in pieces; both names must be on one file system.
+// Move durably renames from to to, replacing any existing file: it syncs the file, renames it, and syncs both
+// directories. It is for large files that were written incrementally. Both paths must be on the same file system.
 func Move(from, to string) error {
 	for _, step := range []func() error{
 		func() error { return syncPath(from) },
@@ -50,7 +50,7 @@ func Move(from, to string) error {
 	return nil
 }
 
-// makeDirectory is os.MkdirAll that makes each new name last.
+// makeDirectory is like os.MkdirAll, but syncs each new directory entry.
 func makeDirectory(path string, perm fs.FileMode) error {
 	info, err := os.Stat(path)
 	switch {
@@ -79,7 +79,7 @@ func syncPath(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// disk is a directory of the running system as a Medium.
+// disk implements Medium on a real directory.
 type disk struct {
 	path string
 	perm fs.FileMode
@@ -101,7 +101,7 @@ func (d disk) Rename(from, to string, replace bool) error {
 	}
 	err := unix.Renameat2(unix.AT_FDCWD, d.at(from), unix.AT_FDCWD, d.at(to), unix.RENAME_NOREPLACE)
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOSYS) {
-		// A file system without the flag: a hard link is as exclusive, and the temporary goes after it.
+		// The file system does not support the flag. Creating a hard link is also exclusive.
 		if err = os.Link(d.at(from), d.at(to)); err == nil {
 			err = os.Remove(d.at(from))
 		}

@@ -1,19 +1,19 @@
-// Package durable keeps small files that survive power loss.
+// Package durable stores small files that survive power loss.
 //
-// A journal that says "slot B is written" is worth nothing when the file that holds it can come back empty, half new or
-// not at all. [Dir] promises: when Write, Create or Remove has returned nil, its effect survives a power cut; when
-// power goes before it returned, a reader later finds the whole old file or the whole new one, never a mixture and
-// never a file of the right length without content.
+// A journal entry such as "slot B is written" is useless if its file can be empty, torn or missing after a crash.
+// [Dir] promises that once Write, Create or Remove has returned nil, the effect survives a power cut. If power fails
+// earlier, a reader finds either the complete old file or the complete new one, never a mixture or a zero-filled file.
 //
-// It does what POSIX requires for that and no more: write a hidden temporary file, fsync it, rename it over the name,
-// fsync the directory. Dir stands on the small interface [Medium], so the same code runs on a real directory ([Open])
-// and on a medium that loses power at any operation (package durabletest); what is crash-tested is what ships.
+// It does only what POSIX requires: write a hidden temporary file, fsync it, rename it over the target, and fsync the
+// directory. Dir is built on the small [Medium] interface, so the same code runs on a real directory ([Open]) and on a
+// simulated disk that loses power at any operation (package durabletest).
 //
-// Rejected: an embedded database (bbolt, SQLite) for a handful of JSON documents that people must be able to read with
-// cat on a broken machine; O_SYNC writes in place, which tear; rename without the directory's fsync, which ext4
-// forgives by accident of its mount options and FAT does not.
+// Rejected: an embedded database (bbolt, SQLite), because operators must be able to read these few JSON documents with
+// cat on a broken host; in-place writes with O_SYNC, which can tear; rename without a directory fsync, which is safe
+// on ext4 only with certain mount options and is unsafe on FAT.
 //
-// One process owns a directory. Dir serialises its own writers; two processes writing one name would share a temporary.
+// A directory must be owned by one process. Dir serializes its own writers, but two processes that write the same name
+// would share a temporary file.
 package durable
 
 import (
@@ -28,20 +28,20 @@ import (
 	"sync"
 )
 
-// Medium is a flat directory as hardware gives it: nothing lasts until it is synced.
+// Medium is a flat directory in which nothing is durable until it is synced.
 type Medium interface {
 	Create(name string) (File, error)           // opens for writing, truncated
-	ReadFile(name string) ([]byte, error)       // the content as the running system sees it
+	ReadFile(name string) ([]byte, error)       // returns the current content, synced or not
 	Rename(from, to string, replace bool) error // atomic; without replace an existing to is fs.ErrExist
 	Remove(name string) error                   // a missing name is fs.ErrNotExist
 	Names() ([]string, error)                   // in any order
-	Sync() error                                // makes names (not content) last
+	Sync() error                                // persists names, but not content
 }
 
 // File is an open file of a Medium.
 type File interface {
 	io.WriteCloser
-	Sync() error // makes content (not the name) last
+	Sync() error // persists the content, but not the name
 }
 
 // Dir is a directory of files that survive power loss. It is safe for concurrent use.
@@ -50,8 +50,8 @@ type Dir struct {
 	medium Medium
 }
 
-// On returns a Dir on medium. It removes temporaries that an earlier life left and syncs, so that whatever a reader
-// sees from now on is also what a power cut would leave.
+// On returns a Dir on medium. It removes temporary files left by an earlier process and syncs the directory, so that
+// everything a reader sees from now on would survive a power cut.
 func On(medium Medium) (*Dir, error) {
 	d := &Dir{medium: medium}
 	names, err := medium.Names()
@@ -84,7 +84,7 @@ func (d *Dir) Read(name string) ([]byte, error) {
 	return data, nil
 }
 
-// Write sets the content of name, replacing it as a whole. After an error the old content or the new one is there.
+// Write atomically replaces the content of name. After an error, the file has either the old or the new content.
 func (d *Dir) Write(name string, data []byte) error {
 	_, err := d.WriteFrom(name, bytes.NewReader(data))
 	return err
@@ -101,7 +101,7 @@ func (d *Dir) Create(name string, data []byte) error {
 	return err
 }
 
-// Remove deletes name. Removing what is not there is no error, so that a step may run twice.
+// Remove deletes name. A missing file is not an error, so Remove is idempotent.
 func (d *Dir) Remove(name string) error {
 	if err := checkName(name); err != nil {
 		return err
@@ -125,7 +125,7 @@ func (d *Dir) List() ([]string, error) {
 	return names, nil
 }
 
-// Sync makes what was done to the directory by other means last too.
+// Sync persists changes that were made to the directory by other means.
 func (d *Dir) Sync() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -151,7 +151,7 @@ func (d *Dir) put(name string, r io.Reader, replace bool) (int64, error) {
 		err = d.medium.Rename(temporary, name, replace)
 	}
 	if err != nil {
-		_ = d.medium.Remove(temporary) // the first error tells the story; On removes what stays
+		_ = d.medium.Remove(temporary) // best effort; On removes leftovers
 		return n, fmt.Errorf("cannot write %s: %w", name, err)
 	}
 	return n, d.sync()
@@ -175,7 +175,7 @@ func isTemporary(name string) bool {
 	return strings.HasPrefix(name, ".") && strings.HasSuffix(name, temporarySuffix)
 }
 
-// checkName refuses what is not a plain file name: a Dir is flat, and a name from outside must not leave it.
+// checkName rejects anything but a plain file name: a Dir is flat, and an untrusted name must not escape it.
 func checkName(name string) error {
 	if name == "." || !fs.ValidPath(name) || path.Base(name) != name || strings.ContainsRune(name, 0) ||
 		isTemporary(name) {

@@ -8,7 +8,7 @@ import (
 	"roost/images"
 )
 
-// Release returns a small valid release document. Its parts name the content that [Content] returns.
+// Release returns a small valid release document. Its parts describe the bytes that [Content] returns.
 func Release(name string, version images.Version) *images.Release {
 	rootHash := images.DigestOf([]byte(name + string(version))).Hex()
 	r := &images.Release{

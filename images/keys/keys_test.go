@@ -110,7 +110,7 @@ func TestOpenRefusesBrokenSets(t *testing.T) {
 	}{
 		{"missing key", "KEK.key", nil, 0, "KEK.key"},
 		{"others can read", "db.key", read(original, "db.key"), 0o640, "chmod 600"},
-		{"foreign certificate", "db.crt", read(other, "db.crt"), 0o644, "belongs to another key"},
+		{"foreign certificate", "db.crt", read(other, "db.crt"), 0o644, "does not match"},
 		{"garbage key", "PK.key", []byte("garbage"), 0o600, "PEM block"},
 		{"trailing bytes", "PK.crt", append(read(original, "PK.crt"), "more"...), 0o644, "nothing after it"},
 		{"RSA release key", "release.key", read(original, "db.key"), 0o600, "not an ECDSA P-256 key"},

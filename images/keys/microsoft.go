@@ -8,12 +8,12 @@ import (
 	"github.com/foxboron/go-uefi/efi/util"
 )
 
-// Firmware judges the option ROMs of graphics, network and storage cards by db too. Nearly all are signed by
-// Microsoft: with the certificate of 2011, or since October 2025 with that of 2023 for option ROMs. Firmware does not
-// look at expiry. Left out is "Microsoft UEFI CA 2023": it signs boot loaders alone, and none of those is wanted.
+// Firmware also verifies the option ROMs of GPUs, NICs and storage controllers against db. Microsoft signs nearly all
+// of them, with its 2011 certificate or, since October 2025, with its 2023 option ROM certificate. Firmware ignores
+// expiry. "Microsoft UEFI CA 2023" is omitted because it signs only boot loaders, which Roost does not need.
 //
-// Source: github.com/microsoft/secureboot_objects at 06fe58a, PreSignedObjects/DB/Certificates, under the licence
-// beside them.
+// Source: github.com/microsoft/secureboot_objects at 06fe58a, PreSignedObjects/DB/Certificates, under the license in
+// the microsoft directory.
 var (
 	//go:embed microsoft/uefi-ca-2011.der
 	microsoft2011 []byte
@@ -24,16 +24,16 @@ var (
 // microsoftOwner is the SignatureOwner that Microsoft gives its certificates.
 const microsoftOwner = "77fa9abd-0359-4d32-bd60-28f4e78f784b"
 
-// OwnKeysOnly returns the set with nothing of Microsoft's in what it enrols into db. Firmware then starts no option
-// ROM but those that this set has signed: a machine may lose its picture, network boot or disks, for good where its
-// setup needs that picture.
+// OwnKeysOnly returns a copy of the set that does not enroll Microsoft's certificates into db. Firmware then runs only
+// option ROMs signed by this set. A machine may lose video output, network boot or its disks, and the loss is
+// permanent if firmware setup needs that video output.
 func (s *Set) OwnKeysOnly() *Set {
 	only := *s
-	only.alone = true
+	only.ownOnly = true
 	return &only
 }
 
-// trustOptionROMs appends the certificates of those who sign option ROMs.
+// trustOptionROMs appends the certificates that sign option ROMs.
 func trustOptionROMs(database *signature.SignatureDatabase) error {
 	for _, der := range [][]byte{microsoft2011, microsoftROM2023} {
 		if err := database.Append(signature.CERT_X509_GUID, *util.StringToGUID(microsoftOwner),

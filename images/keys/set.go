@@ -20,7 +20,7 @@ import (
 	"time"
 )
 
-// Names of the Secure Boot keys, as UEFI names the variables they go to (UEFI 2.10, 32.3).
+// Names of the Secure Boot keys, equal to the names of their UEFI variables (UEFI 2.10, 32.3).
 const (
 	PK  = "PK"
 	KEK = "KEK"
@@ -29,7 +29,7 @@ const (
 
 const (
 	rsaBits = 2048
-	// firmware does not look at expiry; a machine may outlive any shorter promise
+	// firmware ignores expiry, and a machine may outlive a shorter period
 	validity     = 25 * 365 * 24 * time.Hour
 	releaseKey   = "release.key"
 	releasePub   = "release.pub"
@@ -39,16 +39,15 @@ const (
 	certBlock    = "CERTIFICATE"
 )
 
-// ErrExists is returned by Init when the directory already holds something: keys are never overwritten.
+// ErrExists is returned by Init if the directory is not empty. Keys are never overwritten.
 var ErrExists = errors.New("already holds files")
 
-// Set is an opened key set. Its methods are safe for concurrent use; the keys behind it are used one operation at a
-// time by the signers themselves.
+// Set is an open key set. Its methods are safe for concurrent use; each signer serializes access to its key.
 type Set struct {
 	owner   string // GUID text, the SignatureOwner of everything enrolled
 	boot    map[string]pair
 	release crypto.Signer
-	alone   bool // db gets our certificate alone, see OwnKeysOnly
+	ownOnly bool // db gets only this set's certificate; see OwnKeysOnly
 }
 
 type pair struct {
@@ -56,24 +55,24 @@ type pair struct {
 	cert   *x509.Certificate
 }
 
-// Init makes a new key set in dir, which must not exist or be empty. name tells people whose keys these are; it becomes
-// part of the certificates' common names. The directory gets mode 0700, private keys 0600.
+// Init creates a key set in dir, which must be missing or empty. name identifies the owner and becomes part of the
+// certificates' common names. The directory gets mode 0700, and private keys 0600.
 func Init(dir, name string) (err error) {
 	if strings.TrimSpace(name) == "" || len(name) > 40 {
-		return fmt.Errorf("cannot make key set: name %q must have 1 to 40 characters", name)
+		return fmt.Errorf("cannot create key set: name %q must have 1 to 40 characters", name)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("cannot make key set: %w", err)
+		return fmt.Errorf("cannot create key set: %w", err)
 	}
 	present, err := os.ReadDir(dir)
 	if err != nil {
-		return fmt.Errorf("cannot make key set: %w", err)
+		return fmt.Errorf("cannot create key set: %w", err)
 	}
 	if len(present) > 0 {
-		return fmt.Errorf("cannot make key set in %s: %w; choose an empty directory", dir, ErrExists)
+		return fmt.Errorf("cannot create key set in %s: %w; choose an empty directory", dir, ErrExists)
 	}
 	if err := os.Chmod(dir, 0o700); err != nil {
-		return fmt.Errorf("cannot make key set: %w", err)
+		return fmt.Errorf("cannot create key set: %w", err)
 	}
 	files, err := generate(name)
 	if err != nil {
@@ -143,11 +142,13 @@ func DefaultDir() (string, error) {
 	return filepath.Join(dir, "roost", "keys"), nil
 }
 
-// Open loads the key set in dir and checks it: every key there, modes tight, certificates matching their keys.
+// Open loads the key set in dir. It checks that all keys exist, that only the owner can read them, and that the
+// certificates match their keys.
 func Open(dir string) (*Set, error) {
 	owner, err := os.ReadFile(filepath.Join(dir, ownerFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("cannot open key set %s: there is none; make it with roost keys init %s, or name another", dir, dir)
+		return nil, fmt.Errorf("cannot open key set %s: not found; create it with roost keys init %s, or name another",
+			dir, dir)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot open key set %s: %w", dir, err)
@@ -172,7 +173,7 @@ func Open(dir string) (*Set, error) {
 	return s, nil
 }
 
-// SecureBootDB returns the key that signs what firmware starts, with its certificate.
+// SecureBootDB returns the key that signs EFI binaries, and its certificate.
 func (s *Set) SecureBootDB() (crypto.Signer, *x509.Certificate) {
 	p := s.boot[DB]
 	return p.signer, p.cert
@@ -181,11 +182,10 @@ func (s *Set) SecureBootDB() (crypto.Signer, *x509.Certificate) {
 // Release returns the key that signs releases (ECDSA P-256).
 func (s *Set) Release() crypto.Signer { return s.release }
 
-// ReleasePublicPEM returns the public half of the release key as a PEM "PUBLIC KEY" block, as cosign and the images
-// read it.
+// ReleasePublicPEM returns the public release key as a PEM "PUBLIC KEY" block, the format that cosign and images use.
 func (s *Set) ReleasePublicPEM() ([]byte, error) { return marshalPublic(s.release.Public()) }
 
-// Owner returns the GUID that marks everything this set enrols into firmware.
+// Owner returns the SignatureOwner GUID of the certificates that this set enrolls.
 func (s *Set) Owner() string { return s.owner }
 
 // Certificate returns the certificate of PK, KEK or DB; nil for any other name.
@@ -226,7 +226,7 @@ func loadPair(base string) (pair, error) {
 		return pair{}, fmt.Errorf("cannot use %s.crt: not an RSA certificate, firmware would refuse it", base)
 	}
 	if !public.Equal(signer.Public()) {
-		return pair{}, fmt.Errorf("cannot use %s.crt: it belongs to another key than %s.key", base, base)
+		return pair{}, fmt.Errorf("cannot use %s.crt: it does not match %s.key", base, base)
 	}
 	return pair{signer, cert}, nil
 }
@@ -333,7 +333,7 @@ func syncDir(dir string) (err error) {
 func newGUID() (string, error) {
 	var b [16]byte
 	if _, err := rand.Read(b[:]); err != nil {
-		return "", fmt.Errorf("cannot make owner GUID: %w", err)
+		return "", fmt.Errorf("cannot generate owner GUID: %w", err)
 	}
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[0:4], b[4:6], b[6:8], b[8:10], b[10:]), nil

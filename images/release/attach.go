@@ -17,7 +17,7 @@ const (
 	annotationSignature    = "dev.cosignproject.cosign/signature"
 )
 
-// maxSignatures bounds how many signatures of one release are read, maxPayload the bytes of one payload.
+// maxSignatures limits the number of signatures of a release, and maxPayload the size of a payload in bytes.
 const (
 	maxSignatures = 64
 	maxPayload    = 64 << 10
@@ -26,11 +26,11 @@ const (
 // SignatureTag returns the tag under which a registry holds the signatures of a manifest.
 func SignatureTag(manifest images.Digest) string { return "sha256-" + manifest.Hex() + ".sig" }
 
-// ReferrersTag returns the fallback tag of the index of what refers to a manifest (OCI distribution-spec 1.1, for
-// registries without the referrers API).
+// ReferrersTag returns the fallback tag of a manifest's referrers index (OCI distribution-spec 1.1, for registries
+// without the referrers API).
 func ReferrersTag(manifest images.Digest) string { return "sha256-" + manifest.Hex() }
 
-// Attachment is a manifest beside a release, with its small blobs (config and payloads) by digest.
+// Attachment is a manifest attached to a release, with its small blobs (config and payloads) keyed by digest.
 type Attachment struct {
 	Manifest []byte
 	Blobs    map[images.Digest][]byte
@@ -79,8 +79,8 @@ func BuildSignatures(signatures []Signature) (*Attachment, error) {
 	return a, nil
 }
 
-// ParseSignatures reads a signature attachment. It calls read for each payload; read must return the blob's bytes,
-// whose digest is checked here. Layers of other media types are passed over.
+// ParseSignatures parses a signature attachment. It calls read to fetch each payload and verifies the digest of the
+// result. It skips layers of other media types.
 func ParseSignatures(manifest []byte, read func(Descriptor) ([]byte, error)) ([]Signature, error) {
 	m, err := parse(manifest, "")
 	if err != nil {
@@ -115,14 +115,14 @@ func ParseSignatures(manifest []byte, read func(Descriptor) ([]byte, error)) ([]
 	return signatures, nil
 }
 
-// BuildReferrer returns the manifest that attaches one paper (SBOM, provenance) of the given media type to subject.
-func BuildReferrer(subject Descriptor, mediaType string, paper []byte) (*Attachment, error) {
+// BuildReferrer returns the manifest that attaches a document (SBOM, provenance) of the given media type to subject.
+func BuildReferrer(subject Descriptor, mediaType string, document []byte) (*Attachment, error) {
 	empty := []byte("{}")
 	subject = Descriptor{MediaType: subject.MediaType, Digest: subject.Digest, Size: subject.Size}
 	m := manifestJSON{
 		SchemaVersion: 2, MediaType: MediaTypeManifest, ArtifactType: mediaType,
 		Config:  Descriptor{MediaType: mediaTypeEmpty, Digest: images.DigestOf(empty), Size: int64(len(empty))},
-		Layers:  []Descriptor{{MediaType: mediaType, Digest: images.DigestOf(paper), Size: int64(len(paper))}},
+		Layers:  []Descriptor{{MediaType: mediaType, Digest: images.DigestOf(document), Size: int64(len(document))}},
 		Subject: &subject,
 	}
 	data, err := encode(m)
@@ -130,27 +130,27 @@ func BuildReferrer(subject Descriptor, mediaType string, paper []byte) (*Attachm
 		return nil, fmt.Errorf("cannot build referrer: %w", err)
 	}
 	return &Attachment{Manifest: data, Blobs: map[images.Digest][]byte{m.Config.Digest: empty,
-		m.Layers[0].Digest: paper}}, nil
+		m.Layers[0].Digest: document}}, nil
 }
 
-// ParseReferrer reads a manifest that BuildReferrer made: what it is attached to and the paper it attaches.
-func ParseReferrer(manifest []byte) (subject, paper Descriptor, err error) {
+// ParseReferrer parses a manifest from BuildReferrer and returns its subject and the attached document.
+func ParseReferrer(manifest []byte) (subject, document Descriptor, err error) {
 	m := new(manifestJSON)
 	if err := images.DecodeJSON(manifest, m); err != nil {
-		return subject, paper, fmt.Errorf("cannot parse referrer: %w", err)
+		return subject, document, fmt.Errorf("cannot parse referrer: %w", err)
 	}
 	if m.MediaType != MediaTypeManifest || m.Subject == nil || len(m.Layers) != 1 {
-		return subject, paper, fmt.Errorf("cannot parse referrer: want an image manifest with a subject and one layer")
+		return subject, document, fmt.Errorf("cannot parse referrer: want a manifest with a subject and one layer")
 	}
 	for _, d := range []Descriptor{*m.Subject, m.Layers[0]} {
 		if err := d.validate(d.MediaType, maxBlob); err != nil {
-			return subject, paper, fmt.Errorf("cannot parse referrer: %w", err)
+			return subject, document, fmt.Errorf("cannot parse referrer: %w", err)
 		}
 	}
 	return *m.Subject, m.Layers[0], nil
 }
 
-// Index is an OCI image index: the list of a layout directory, or of what refers to a manifest.
+// Index is an OCI image index: the contents of a layout directory, or the referrers of a manifest.
 type Index struct {
 	Manifests []Descriptor
 }
@@ -159,7 +159,7 @@ type Index struct {
 func (x Index) Encode() ([]byte, error) {
 	manifests := x.Manifests
 	if manifests == nil {
-		manifests = []Descriptor{} // the specification wants the list, be it empty
+		manifests = []Descriptor{} // the specification requires the list even if it is empty
 	}
 	return encode(struct {
 		SchemaVersion int          `json:"schemaVersion"`
@@ -192,8 +192,8 @@ func ParseIndex(data []byte) (Index, error) {
 	return Index{Manifests: x.Manifests}, nil
 }
 
-// Blobs returns the config and the layers of any OCI image manifest: what must be copied with it. Layers that the image
-// specification calls non-distributable are elsewhere by definition.
+// Blobs returns the config and layers of any OCI image manifest, that is, the blobs to copy with it. It omits
+// non-distributable layers, which by definition are stored elsewhere.
 func Blobs(manifest []byte) ([]Descriptor, error) {
 	m := new(manifestJSON)
 	if err := images.DecodeJSON(manifest, m); err != nil {

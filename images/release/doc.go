@@ -1,18 +1,18 @@
-// Package release says what a release is in bytes and whether to trust it: bytes in, verdict out, no I/O.
+// Package release encodes, signs and verifies releases. It does no I/O.
 //
 // A release is an OCI image manifest whose config is the release document and whose layers are the four parts. This
-// package builds and parses that manifest, signs its digest, and judges a release against a [Policy]. The signature is
-// cosign's: a "simple signing" payload that names the manifest digest and the release's fixed logical name, signed with
-// ECDSA P-256 over SHA-256, kept beside the release under the tag sha256-<hex>.sig. So `cosign verify --key` and
-// containers/image's sigstoreSigned policy accept what this package accepts, from any registry and with no service
-// online.
+// package builds and parses that manifest, signs its digest, and verifies a release against a [Policy]. Signatures use
+// cosign's format: a "simple signing" payload with the manifest digest and the release's fixed logical name, signed
+// with ECDSA P-256 over SHA-256 and stored under the tag sha256-<hex>.sig. `cosign verify --key` and the
+// sigstoreSigned policy of containers/image therefore accept the same releases as this package, from any registry and
+// offline.
 //
-// Promises: [Verify] returns a verdict only when one of the policy's keys signed exactly this manifest under exactly
-// this name, and every later byte is named by a digest in that manifest. Everything that is parsed is bounded and
-// strict, so no two readers see two documents. Errors tell apart what an operator treats differently: nothing signed
-// it, somebody else signed it, it was changed, it is another release than the one asked for, it is too old.
+// Promises: [Verify] succeeds only if one of the policy's keys signed exactly this manifest under exactly this name,
+// and digests in that manifest cover all other bytes. Parsing is bounded and strict, so two readers cannot interpret a
+// document differently. Errors distinguish the cases that an operator handles differently: unsigned, signed by an
+// untrusted key, modified, not the requested release, or too old.
 //
-// Rejected: OpenPGP (no HSM path worth the name, no registry convention), keyless Sigstore (needs services that an
-// isolated site has not), TUF (its place is above this: which release should run; not whether these bytes are whole),
-// and linking sigstore's own libraries into a daemon, for twenty lines of ECDSA.
+// Rejected: OpenPGP (poor HSM support, no registry convention); keyless Sigstore (needs services that an isolated site
+// cannot reach); TUF (it selects which release should run, which is a layer above integrity); and linking sigstore's
+// libraries into a daemon for twenty lines of ECDSA.
 package release

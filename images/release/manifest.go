@@ -9,7 +9,7 @@ import (
 	"roost/images"
 )
 
-// Media types and annotations that the OCI image specification 1.1 and cosign fix.
+// Media types and annotations defined by the OCI image specification 1.1 and by cosign.
 const (
 	MediaTypeManifest = "application/vnd.oci.image.manifest.v1+json"
 	MediaTypeIndex    = "application/vnd.oci.image.index.v1+json"
@@ -19,10 +19,10 @@ const (
 	annotationCreated = "org.opencontainers.image.created"
 )
 
-// maxBlob is the largest transported part that a manifest may name, in bytes.
+// maxBlob is the maximum size in bytes of a blob in a manifest.
 const maxBlob = 64 << 30
 
-// Descriptor names a blob in a depot: its bytes as transported.
+// Descriptor describes a blob as it is stored in a depot and transferred.
 type Descriptor struct {
 	MediaType    string            `json:"mediaType"`
 	Digest       images.Digest     `json:"digest"`
@@ -46,13 +46,13 @@ func (d Descriptor) validate(mediaType string, limit int64) error {
 
 // Manifest is the parsed OCI manifest of a release.
 type Manifest struct {
-	Digest images.Digest // of the manifest's bytes: the identity of the release
-	Size   int64         // of the manifest, in bytes
+	Digest images.Digest // digest of the manifest, which identifies the release
+	Size   int64         // size of the manifest in bytes
 	Config Descriptor    // the release document
 	Parts  map[images.Kind]Descriptor
 }
 
-// manifestJSON is an OCI image manifest as every manifest of this package has it.
+// manifestJSON is the subset of an OCI image manifest that this package uses.
 type manifestJSON struct {
 	SchemaVersion int               `json:"schemaVersion"`
 	MediaType     string            `json:"mediaType"`
@@ -63,8 +63,8 @@ type manifestJSON struct {
 	Annotations   map[string]string `json:"annotations,omitempty"`
 }
 
-// BuildManifest returns the manifest of the release whose document is given, encoded, and whose parts are transported
-// as blobs say. Of a blob, Digest and Size count; media type and title are set here. Equal input gives equal bytes.
+// BuildManifest returns the manifest for an encoded release document and the blobs of its parts. It uses only the
+// Digest and Size of each blob, and sets the media type and title itself. The output is deterministic.
 func BuildManifest(document []byte, blobs map[images.Kind]Descriptor) ([]byte, error) {
 	r, err := images.DecodeRelease(document)
 	if err != nil {
@@ -93,7 +93,7 @@ func BuildManifest(document []byte, blobs map[images.Kind]Descriptor) ([]byte, e
 	if err != nil {
 		return nil, fmt.Errorf("cannot build manifest: %w", err)
 	}
-	// What this function writes, the strict reader must read.
+	// Check that the strict parser accepts the result.
 	parsed, err := ParseManifest(data)
 	if err == nil {
 		err = parsed.matches(r)
@@ -104,8 +104,8 @@ func BuildManifest(document []byte, blobs map[images.Kind]Descriptor) ([]byte, e
 	return data, nil
 }
 
-// BuildEmpty returns an artifact without content that has the media types of a release. A registry that refuses it
-// would refuse releases.
+// BuildEmpty returns an empty artifact with the media types of a release. It is used to probe whether a registry
+// accepts releases.
 func BuildEmpty() (*Attachment, error) {
 	empty := []byte("{}")
 	blob := Descriptor{MediaType: images.MediaTypeConfig, Digest: images.DigestOf(empty), Size: int64(len(empty))}
@@ -122,7 +122,7 @@ func BuildEmpty() (*Attachment, error) {
 	return &Attachment{Manifest: data, Blobs: map[images.Digest][]byte{m.Config.Digest: empty}}, nil
 }
 
-// ParseManifest reads the manifest of a release. It refuses other artifacts, missing, doubled and unknown parts.
+// ParseManifest parses the manifest of a release. It rejects other artifacts, and missing, duplicate or unknown parts.
 func ParseManifest(data []byte) (*Manifest, error) {
 	m, err := parse(data, images.MediaTypeRelease)
 	if err != nil {
@@ -152,13 +152,13 @@ func ParseManifest(data []byte) (*Manifest, error) {
 	return &Manifest{Digest: images.DigestOf(data), Size: int64(len(data)), Config: m.Config, Parts: parts}, nil
 }
 
-// Descriptor returns the descriptor under which an index names the manifest.
+// Descriptor returns the descriptor of the manifest for use in an index.
 func (m *Manifest) Descriptor() Descriptor {
 	return Descriptor{MediaType: MediaTypeManifest, Digest: m.Digest, Size: m.Size,
 		ArtifactType: images.MediaTypeRelease}
 }
 
-// matches checks that the parts that travel as they are used are described alike in document and manifest.
+// matches checks that the document and the manifest agree on the uncompressed parts.
 func (m *Manifest) matches(r *images.Release) error {
 	for kind, blob := range m.Parts {
 		part := r.Part(kind)

@@ -8,17 +8,17 @@ import (
 	"roost/images"
 )
 
-// MediaTypeProgram is that of a compiled program: an ELF file, zstd in transport.
+// MediaTypeProgram is the media type of a compiled program: a zstd-compressed ELF file.
 const MediaTypeProgram = "application/vnd.roost.program.v1+zstd"
 
-// ProgramName is what the signatures of compiled programs name in place of a release.
+// ProgramName replaces the release name in signatures of compiled programs.
 const ProgramName = "programs"
 
-// ErrForeign says that a compiled program is signed by nobody who is trusted.
+// ErrForeign is returned for a compiled program that no trusted key has signed.
 var ErrForeign = errors.New("no trusted key has signed it")
 
-// BuildProgram returns the manifest of a compiled program. The key names all that it was made of; it is part of what
-// is signed, so that no program can take the place of another.
+// BuildProgram returns the manifest of a compiled program. key identifies all build inputs. It is covered by the
+// signature, so one program cannot be substituted for another.
 func BuildProgram(key string, blob Descriptor) (*Attachment, error) {
 	empty := []byte("{}")
 	m := manifestJSON{

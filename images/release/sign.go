@@ -13,14 +13,14 @@ import (
 	"roost/images"
 )
 
-// LogicalHost is the host part of the name that a signature states. It is no machine: the name of a release must not
-// change with the registry it is copied to.
+// LogicalHost is the host part of the name in a signature. It is not a real host: the name of a release must stay the
+// same when the release is copied to another registry.
 const LogicalHost = "roost.local"
 
-// Reference returns the docker-reference that the signature of a release called name states.
+// Reference returns the docker-reference in the signature of the named release.
 func Reference(name string) string { return LogicalHost + "/" + name }
 
-// payloadType is the value that cosign's signature specification fixes.
+// payloadType is defined by cosign's signature specification.
 const payloadType = "cosign container image signature"
 
 // payload is cosign's simple signing document (SIGNATURE_SPEC.md; containers/image signature-protocols).
@@ -36,13 +36,13 @@ type payload struct {
 	} `json:"critical"`
 	Optional struct {
 		Creator string `json:"creator,omitempty"`
-		Key     string `json:"key,omitempty"` // KeyID of the signer: a hint for better errors, proves nothing by itself
+		Key     string `json:"key,omitempty"` // KeyID of the signer; an untrusted hint for error messages
 	} `json:"optional"`
 }
 
 // Signature is one signature of a release.
 type Signature struct {
-	Payload []byte // what is signed
+	Payload []byte // the signed bytes
 	Bytes   []byte // ASN.1 DER ECDSA signature over the SHA-256 of Payload
 }
 
@@ -125,7 +125,7 @@ func publicKey(key crypto.PublicKey) (*ecdsa.PublicKey, error) {
 	return k, nil
 }
 
-// SplitKeys cuts a trust file into its PEM blocks, for programs that take one key per file.
+// SplitKeys splits a trust file into its PEM blocks, for programs that take one key per file.
 func SplitKeys(data []byte) [][]byte {
 	var blocks [][]byte
 	for {

@@ -10,7 +10,7 @@ import (
 	"roost/images"
 )
 
-// Verdicts of Verify. Each error it returns wraps exactly one of them, except for what cannot be parsed at all.
+// Errors of Verify. Each error that it returns wraps exactly one of them, except for parse errors.
 var (
 	ErrUnsigned     = errors.New("release is not signed")
 	ErrWrongKey     = errors.New("release is signed by a key that is not trusted")
@@ -22,15 +22,16 @@ var (
 	ErrRefused      = errors.New("release is refused")
 )
 
-// Policy says which release a machine takes. The zero value trusts nothing.
+// Policy defines which releases a host accepts. The zero value trusts nothing.
 type Policy struct {
 	Keys         []*ecdsa.PublicKey // any one of them must have signed
-	Name         string             // the release's name; "" accepts any name, which only a listing should
+	Name         string             // required name; "" accepts any, which is meant only for listings
 	Architecture string             // "" accepts any
-	Floor        images.Version     // versions below are refused, forced or not; "" is no floor
-	Current      Current            // what the machine runs; the zero value is nothing
-	Refused      []images.Digest    // manifests that failed here and were not cleared; forced or not
-	Force        bool               // take an older or rebuilt release
+	Floor        images.Version     // lower versions are rejected even with Force; "" for no floor
+	Current      Current            // the running release; zero if there is none
+	// releases that failed on this host and were not cleared; rejected even with Force
+	Refused []images.Digest
+	Force   bool // accept an older or rebuilt release
 }
 
 // Current is the release that a machine runs.
@@ -39,28 +40,28 @@ type Current struct {
 	Digest  images.Digest
 }
 
-// Bundle is what a depot holds of a release besides its parts.
+// Bundle is the metadata of a release in a depot: everything except its parts.
 type Bundle struct {
 	Manifest   []byte
 	Document   []byte // the config blob
 	Signatures []Signature
 }
 
-// Verified is a release that a policy accepted. Its parts are trusted as far as they match their digests.
+// Verified is a release that a policy accepted. Its parts are trusted if they match their digests.
 type Verified struct {
 	Manifest *Manifest
 	Release  *images.Release
 	Key      *ecdsa.PublicKey // the trusted key that signed
-	Already  bool             // this manifest is what the machine runs; there is nothing to do
+	Already  bool             // the host already runs this release
 }
 
-// Verify judges a release by p.
+// Verify verifies a release against p.
 func Verify(b Bundle, p Policy) (*Verified, error) {
 	key, reference, err := verifySignatures(images.DigestOf(b.Manifest), b.Signatures, p)
 	if err != nil {
 		return nil, fmt.Errorf("cannot verify release: %w", err)
 	}
-	// From here on the manifest's bytes are what the owner of a trusted key signed.
+	// The manifest is authentic from here on.
 	m, err := ParseManifest(b.Manifest)
 	if err != nil {
 		return nil, fmt.Errorf("cannot verify release: %w", err)
@@ -77,7 +78,7 @@ func Verify(b Bundle, p Policy) (*Verified, error) {
 		return nil, fmt.Errorf("cannot verify release %s %s: %w", r.Name, r.Version, err)
 	}
 	if reference != Reference(r.Name) {
-		return nil, fmt.Errorf("cannot verify release: %w: signed as %s, its document says %s", ErrIdentity,
+		return nil, fmt.Errorf("cannot verify release: %w: signed as %s, but its document names %s", ErrIdentity,
 			reference, Reference(r.Name))
 	}
 	v := &Verified{Manifest: m, Release: r, Key: key, Already: p.Current.Digest == m.Digest}
@@ -87,8 +88,8 @@ func Verify(b Bundle, p Policy) (*Verified, error) {
 	return v, nil
 }
 
-// verifySignatures returns the trusted key that signed manifest and the reference it signed for, or the verdict of the
-// signature that came closest.
+// verifySignatures returns the trusted key that signed manifest and the signed reference. If no signature is valid, it
+// returns the error of the one that passed the most checks.
 func verifySignatures(manifest images.Digest, signatures []Signature, p Policy) (*ecdsa.PublicKey, string, error) {
 	closest := fmt.Errorf("%w: no signature of %s", ErrUnsigned, manifest)
 	rank := 0
@@ -104,7 +105,7 @@ func verifySignatures(manifest images.Digest, signatures []Signature, p Policy) 
 	return nil, "", closest
 }
 
-// verifySignature judges one signature; rank tells how far it got.
+// verifySignature verifies one signature. On failure, a higher rank means that more checks passed.
 func verifySignature(
 	manifest images.Digest, s Signature, p Policy,
 ) (key *ecdsa.PublicKey, reference string, rank int, err error) {
@@ -130,7 +131,7 @@ func verifySignature(
 		return nil, "", 3, fmt.Errorf("%w: a trusted key signed a payload of type %q", ErrIdentity,
 			shorten(critical.Type))
 	case critical.Image.DockerManifestDigest != manifest:
-		return nil, "", 4, fmt.Errorf("%w: signed is manifest %s, this is %s", ErrTampered,
+		return nil, "", 4, fmt.Errorf("%w: the signature covers manifest %s, not %s", ErrTampered,
 			shorten(string(critical.Image.DockerManifestDigest)), manifest)
 	case p.Name != "" && reference != Reference(p.Name):
 		return nil, "", 5, fmt.Errorf("%w: signed as %s, want %s", ErrIdentity, shorten(reference), Reference(p.Name))
@@ -138,7 +139,7 @@ func verifySignature(
 	return p.Keys[i], reference, 0, nil
 }
 
-// admit applies what a policy says about a release whose origin is proven.
+// admit applies the remaining rules of the policy to an authenticated release.
 func (p Policy) admit(v *Verified) error {
 	r, digest := v.Release, v.Manifest.Digest
 	if p.Architecture != "" && r.Architecture != p.Architecture {
@@ -165,7 +166,7 @@ func (p Policy) admit(v *Verified) error {
 	return nil
 }
 
-// shorten keeps foreign text out of logs beyond a line.
+// shorten truncates and quotes untrusted text for error messages and logs.
 func shorten(s string) string {
 	const limit = 160
 	if len(s) > limit {

@@ -1,15 +1,15 @@
-// Package rootfs holds the two formats of a root image: EROFS (the file system) and dm-verity (the proof that every
-// block of it is the one that was built).
+// Package rootfs implements the two formats of a root image: EROFS (the file system) and dm-verity (the hash tree that
+// authenticates every block).
 //
-// It exists because the builder must write both without the tools of a distribution, and the updater and the initrd
-// must check them before and while they are used. [Write] makes an image, [Hasher] its hash tree while the image is
-// being written, [Verify] reads both back, and [Superblock.Target] is what device mapper is told.
+// The builder must write both without distribution tools, and the updater and the initrd must verify them before and
+// during use. [Write] creates an image, [Hasher] computes its hash tree while the image is written, [Verify] checks
+// both, and [Superblock.Target] returns the device-mapper table.
 //
-// Promises: equal input gives equal bytes on any number of processors; images pass fsck.erofs and the kernel mounts
-// them; trees pass veritysetup; nothing of a superblock is believed that the formats here would not have written;
-// memory stays bounded whatever the size of the image.
+// Promises: the output is deterministic on any number of CPUs; images pass fsck.erofs and the kernel mounts them; hash
+// trees pass veritysetup; a superblock is accepted only if this package could have written it; memory use is bounded
+// for any image size.
 //
-// Rejected: erofs/go-erofs for writing (every hard link becomes a copy, no UUID or label, data is spooled twice);
-// containerd/go-dmverity (one thread, and parameters read back unchecked); compression inside the image (it defeats
-// deltas and costs time on real-time processors; transport is compressed instead).
+// Rejected: erofs/go-erofs for writing (it copies hard links, has no UUID or label, and spools data twice);
+// containerd/go-dmverity (single-threaded, and does not validate the parameters that it reads); compression inside the
+// image (it defeats deltas and costs time on real-time CPUs; transfers are compressed instead).
 package rootfs

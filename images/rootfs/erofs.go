@@ -14,18 +14,18 @@ type Entry struct {
 	Path     string    // slashes, none leading; "." is the root directory
 	Mode     uint32    // type and permissions as in stat(2)
 	UID, GID uint32    //
-	Time     time.Time // last modification, whole nanoseconds kept
+	Time     time.Time // modification time, with nanosecond precision
 
-	Target string // of a symbolic link
-	// path of the entry that this one is another name of; all else but Path is then taken from there
+	Target string // symbolic link target
+	// hard link target; if set, all fields except Path are taken from that entry
 	Link   string
-	Major  uint32            // of a device
+	Major  uint32            // device number
 	Minor  uint32            //
 	Xattrs map[string]string // full names, such as security.capability
 
-	Size int64                         // of a regular file
+	Size int64                         // size of a regular file
 	Open func() (io.ReadCloser, error) // yields exactly Size bytes; may be nil when Size is 0
-	// names the content, for example by digest: files of equal, non-empty Content share blocks
+	// content identifier, such as a digest; files with the same non-empty Content share blocks
 	Content string
 }
 
@@ -41,14 +41,14 @@ const (
 	TypeSocket    = 0o140000
 )
 
-// MaxLabel is how many bytes a label may have: the kernel mounts no image whose label has no end within its 16.
+// MaxLabel is the maximum length of a label in bytes. The kernel requires a terminating NUL within the 16-byte field.
 const MaxLabel = 15
 
-// Options names an image. Equal entries and options give equal bytes.
+// Options identifies an image. Equal entries and options produce equal bytes.
 type Options struct {
 	Label string    // at most MaxLabel bytes
-	UUID  [16]byte  // of the file system
-	Time  time.Time // when it was built
+	UUID  [16]byte  // file system UUID
+	Time  time.Time // build time
 }
 
 // Layout of EROFS (Linux Documentation/filesystems/erofs.rst and fs/erofs/erofs_fs.h).
@@ -58,7 +58,7 @@ const (
 	erofsSuper      = 128
 	compatChecksum  = 1
 	compatMTime     = 2
-	unit            = 32 // inodes lie at multiples of it; their number counts it
+	unit            = 32 // inode alignment; an inode number is an offset in these units
 	inodeSize       = 64 // extended inode
 	unitsPerBlock   = blockSize / unit
 	rootUnit        = 4 // number of the root directory's inode; 0 means "none" to some tools
@@ -68,10 +68,9 @@ const (
 	inline          = 2 // the last, partial block follows the inode
 )
 
-// Write writes an EROFS image of the entries, which may come in any order, to w: uncompressed, 4096-byte blocks, the
-// tails of files next to their inodes, the blocks of file data first and all metadata behind them. It needs memory for
-// the metadata and the tails (about 3 KiB for each entry) and streams the rest. It returns the size of the image in
-// bytes.
+// Write writes an uncompressed EROFS image of the entries, in any order, to w, and returns its size in bytes. The
+// image has 4096-byte blocks, with file data first and all metadata after it; file tails are inlined after their
+// inodes. Write keeps the metadata and tails in memory (about 3 KiB per entry) and streams the rest.
 func Write(w io.Writer, entries []Entry, o Options) (int64, error) {
 	size, err := write(w, entries, o)
 	if err != nil {
@@ -88,7 +87,7 @@ func write(w io.Writer, entries []Entry, o Options) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	l, err := place(inodes)
+	l, err := allocate(inodes)
 	if err != nil {
 		return 0, err
 	}
@@ -117,7 +116,7 @@ func write(w io.Writer, entries []Entry, o Options) (int64, error) {
 	return l.blocks() * blockSize, nil
 }
 
-// layout says where things lie.
+// layout describes the data and metadata areas of an image.
 type layout struct {
 	data int64  // blocks of file data, after the superblock's
 	meta []byte // the metadata blocks; inodes are numbered from its start
@@ -125,9 +124,9 @@ type layout struct {
 
 func (l *layout) blocks() int64 { return 1 + l.data + int64(len(l.meta)/blockSize) }
 
-// place numbers the inodes and gives data its blocks. The first inode is the root directory: its number must fit 16
+// allocate assigns inode numbers and data blocks. The root directory comes first, because its number must fit in 16
 // bits.
-func place(inodes []*inode) (*layout, error) {
+func allocate(inodes []*inode) (*layout, error) {
 	free := make([][]int64, unitsPerBlock+1) // blocks by their free units
 	blocks := int64(0)
 	shared := map[string]*inode{}
@@ -142,22 +141,22 @@ func place(inodes []*inode) (*layout, error) {
 		if need > unitsPerBlock {
 			return nil, fmt.Errorf("%s: %d bytes of extended attributes are too many", n.entry.Path, len(n.xattrs))
 		}
-		room := need
-		for room <= unitsPerBlock && len(free[room]) == 0 {
-			room++
+		available := need
+		for available <= unitsPerBlock && len(free[available]) == 0 {
+			available++
 		}
 		block := blocks
-		if room > unitsPerBlock {
-			room, blocks = unitsPerBlock, blocks+1
+		if available > unitsPerBlock {
+			available, blocks = unitsPerBlock, blocks+1
 			if i == 0 {
-				room -= rootUnit
+				available -= rootUnit
 			}
 		} else {
-			last := len(free[room]) - 1
-			block, free[room] = free[room][last], free[room][:last]
+			last := len(free[available]) - 1
+			block, free[available] = free[available][last], free[available][:last]
 		}
-		n.nid = block*unitsPerBlock + int64(unitsPerBlock-room)
-		free[room-need] = append(free[room-need], block)
+		n.nid = block*unitsPerBlock + int64(unitsPerBlock-available)
+		free[available-need] = append(free[available-need], block)
 
 		n.number = i + 1
 		if key := n.entry.Content; key != "" && n.full > 0 && n.entry.Mode&TypeMask == TypeRegular {
@@ -172,7 +171,7 @@ func place(inodes []*inode) (*layout, error) {
 		l.data += n.full
 	}
 	l.meta = make([]byte, blocks*blockSize)
-	for _, n := range inodes { // all numbers are known
+	for _, n := range inodes { // all inode numbers are assigned now
 		if n.children != nil {
 			n.fixed = n.directory()
 		}

@@ -11,8 +11,8 @@ import (
 	"sync"
 )
 
-// Hasher computes the hash tree of a root image that is written to it, on all processors. It keeps the tree in memory:
-// 0.8 % of the image.
+// Hasher computes the hash tree of the root image written to it, using all CPUs. It keeps the tree in memory, which
+// takes 0.8% of the image size.
 type Hasher struct {
 	salt    []byte
 	uuid    [16]byte
@@ -29,7 +29,7 @@ func NewHasher(salt []byte, uuid [16]byte) *Hasher {
 	return &Hasher{salt: salt, uuid: uuid, slots: make(chan struct{}, runtime.GOMAXPROCS(0))}
 }
 
-// Write takes the next bytes of the image. It never fails.
+// Write hashes the next bytes of the image. It never fails.
 func (h *Hasher) Write(p []byte) (int, error) {
 	n := len(p)
 	h.size += int64(n)
@@ -54,7 +54,7 @@ func (h *Hasher) buffer() []byte {
 	return make([]byte, 0, chunkSize)
 }
 
-// dispatch hands the pending chunk to a processor. Its digests make exactly one leaf block.
+// dispatch hashes the pending chunk in a goroutine. Its digests fill exactly one leaf block.
 func (h *Hasher) dispatch() {
 	chunk, leaf := h.pending, new([blockSize]byte)
 	h.pending, h.leaves = nil, append(h.leaves, leaf)
@@ -73,15 +73,15 @@ type Tree struct {
 	levels [][]byte // leaves first
 }
 
-// Tree waits for the hashing to end and returns the tree. The image must have a whole number of blocks, at least two.
-// The Hasher is used up.
+// Tree waits for hashing to finish and returns the tree. The image size must be a multiple of the block size, and at
+// least two blocks. The Hasher cannot be used afterwards.
 func (h *Hasher) Tree() (*Tree, error) {
 	if len(h.pending) > 0 {
 		h.dispatch()
 	}
 	h.work.Wait()
 	if h.size%blockSize != 0 || h.size < 2*blockSize {
-		return nil, fmt.Errorf("cannot hash root image: %d bytes are not two or more whole blocks", h.size)
+		return nil, fmt.Errorf("cannot hash root image: %d bytes are not two or more full blocks", h.size)
 	}
 	if len(h.salt) > maxSalt {
 		return nil, errors.New("cannot hash root image: salt is longer than 256 bytes")
@@ -106,7 +106,7 @@ func (h *Hasher) Tree() (*Tree, error) {
 	return t, nil
 }
 
-// RootHash returns the digest that stands for the whole image, in lower-case hexadecimal.
+// RootHash returns the root digest in lower-case hexadecimal.
 func (t *Tree) RootHash() string { return hex.EncodeToString(t.root[:]) }
 
 // WriteTo writes the verity data: superblock, then the tree from the top.
@@ -122,7 +122,7 @@ func (t *Tree) WriteTo(w io.Writer) (int64, error) {
 	return written, err
 }
 
-// blockHash hashes blocks one after the other.
+// blockHash hashes blocks sequentially.
 type blockHash struct {
 	hash.Hash
 	salt []byte

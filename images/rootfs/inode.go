@@ -13,17 +13,17 @@ import (
 // inode is an object of the image with one or more names.
 type inode struct {
 	entry    *Entry
-	children []child // of a directory, by name; includes "." and ".."; nil for all else
+	children []child // directory entries sorted by name, including "." and ".."; nil for other types
 	links    int
 	xattrs   []byte
-	fixed    []byte // data of what is not a regular file
-	same     *inode // has the same data
+	fixed    []byte // content of a directory or symbolic link
+	same     *inode // inode whose data this one shares
 
 	size   int64
 	full   int64 // blocks in the data area
-	tail   int   // bytes behind the inode
+	tail   int   // bytes inlined after the inode
 	nid    int64
-	number int // for tools that want small inode numbers
+	number int // for tools that need small inode numbers
 	start  int64
 }
 
@@ -32,8 +32,8 @@ type child struct {
 	*inode
 }
 
-// treeOf arranges entries and returns the inodes, the root first, the others in the order of their first names: every
-// directory followed by what is in it.
+// treeOf builds the directory tree and returns its inodes in depth-first order of their first names, starting with the
+// root.
 func treeOf(entries []Entry) ([]*inode, error) {
 	byPath := make(map[string]*inode, len(entries))
 	sorted := make([]*Entry, 0, len(entries))
@@ -49,7 +49,7 @@ func treeOf(entries []Entry) ([]*inode, error) {
 	var links []*Entry
 	for _, e := range sorted {
 		if byPath[e.Path] != nil {
-			return nil, fmt.Errorf("%s is there twice", e.Path)
+			return nil, fmt.Errorf("duplicate entry %s", e.Path)
 		}
 		if e.Link != "" {
 			links = append(links, e)
@@ -71,7 +71,7 @@ func treeOf(entries []Entry) ([]*inode, error) {
 	for _, e := range links {
 		n := byPath[e.Link]
 		if n == nil || n.children != nil || byPath[e.Path] != nil {
-			return nil, fmt.Errorf("%s cannot be another name of %s", e.Path, e.Link)
+			return nil, fmt.Errorf("%s cannot be a hard link to %s", e.Path, e.Link)
 		}
 		byPath[e.Path] = n
 		if err := attach(byPath, e.Path, n); err != nil {
@@ -97,7 +97,7 @@ func comparePaths(a, b *Entry) int {
 	return strings.Compare(strings.ReplaceAll(a.Path, "/", "\x00"), strings.ReplaceAll(b.Path, "/", "\x00"))
 }
 
-// attach gives n a name in its directory.
+// attach links n into its parent directory.
 func attach(byPath map[string]*inode, name string, n *inode) error {
 	n.links++
 	if name == "." {
@@ -110,7 +110,7 @@ func attach(byPath map[string]*inode, name string, n *inode) error {
 	}
 	parent := byPath[path.Dir(name)]
 	if parent == nil || parent.children == nil {
-		return fmt.Errorf("%s is in no directory", name)
+		return fmt.Errorf("%s has no parent directory", name)
 	}
 	parent.children = append(parent.children, child{path.Base(name), n})
 	if n.entry.Mode&TypeMask == TypeDirectory {
@@ -144,7 +144,7 @@ func newInode(e *Entry) (*inode, error) {
 	return n, nil
 }
 
-// split decides what of the data goes into blocks and what behind the inode, which all in all may take limit bytes.
+// split divides the data into full blocks and an inline tail. The inode and its tail may take at most limit bytes.
 func (n *inode) split(limit int) {
 	if n.children != nil {
 		n.size = n.directorySize()
@@ -158,7 +158,7 @@ func (n *inode) split(limit int) {
 // tailAt returns the offset of the tail in the metadata.
 func (n *inode) tailAt() int64 { return n.nid*unit + inodeSize + int64(len(n.xattrs)) }
 
-// directorySize returns the bytes that the entries of a directory take.
+// directorySize returns the size of a directory's entries in bytes.
 func (n *inode) directorySize() int64 {
 	size, used := int64(0), 0
 	for _, c := range n.children {
@@ -171,7 +171,7 @@ func (n *inode) directorySize() int64 {
 	return size + int64(used)
 }
 
-// directory returns the entries: in each block first the fixed parts, then the names.
+// directory encodes the entries. Each block holds the fixed-size headers, followed by the names.
 func (n *inode) directory() []byte {
 	out := make([]byte, 0, n.size)
 	for rest := n.children; len(rest) > 0; {
@@ -195,7 +195,7 @@ func (n *inode) directory() []byte {
 	return out
 }
 
-// fileType returns the type as directory entries hold it.
+// fileType returns the file type code for a directory entry.
 func (n *inode) fileType() byte {
 	switch n.entry.Mode & TypeMask {
 	case TypeRegular:
@@ -214,13 +214,13 @@ func (n *inode) fileType() byte {
 	return 7 // symbolic link
 }
 
-// prefix is a start of attribute names that is stored as a number.
+// prefix is an attribute name prefix that is stored as an index.
 type prefix struct {
 	name  string
 	index byte
 }
 
-// encodeXattrs returns the attributes as they follow an inode.
+// encodeXattrs encodes the extended attributes that follow an inode.
 func encodeXattrs(attrs map[string]string) ([]byte, error) {
 	if len(attrs) == 0 {
 		return nil, nil

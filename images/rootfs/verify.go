@@ -11,12 +11,12 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// ErrCorrupt is in every error of Verify that says the bytes are not those the root hash stands for.
+// ErrCorrupt is wrapped by errors of Verify when the data does not match the root hash.
 var ErrCorrupt = errors.New("corrupt")
 
-// Verify reads a root image and its verity data and checks every block against the root hash, on all processors. It
-// reads whole blocks at block offsets into page-aligned memory, so both may be devices opened for direct I/O, and it
-// may be longer than what the superblock says. Memory stays below 2 MiB and 1/16,000 of the image.
+// Verify checks every block of a root image and its verity data against the root hash, using all CPUs. It reads
+// aligned blocks into page-aligned memory, so both readers may be devices opened for direct I/O. They may be longer
+// than the superblock states. Memory use stays below 2 MiB plus 1/16,000 of the image.
 func Verify(ctx context.Context, data, verity io.ReaderAt, rootHash string) error {
 	root, err := parseRootHash(rootHash)
 	if err != nil {
@@ -72,14 +72,14 @@ func verifyTree(ctx context.Context, s Superblock, verity io.ReaderAt, root [dig
 		}
 		used := levels[level-1] * digestSize
 		if !isZero(below[used:]) {
-			return nil, fmt.Errorf("cannot trust verity superblock: the tree is of a longer image: %w", ErrCorrupt)
+			return nil, fmt.Errorf("cannot trust verity superblock: the tree covers a longer image: %w", ErrCorrupt)
 		}
 		want = below[:used]
 	}
 	return want, nil
 }
 
-// verifier checks one leaf block and the data under it after the other.
+// verifier checks leaf blocks and the data that they cover, one at a time.
 type verifier struct {
 	s            Superblock
 	data, verity io.ReaderAt
@@ -102,7 +102,7 @@ func (v *verifier) verify(i int64, want []byte) error {
 		return fmt.Errorf("cannot read root image at block %d: %w", first, err)
 	}
 	if !isZero(v.leaf[blocks*digestSize:]) {
-		return fmt.Errorf("cannot trust verity superblock: the tree is of a longer image: %w", ErrCorrupt)
+		return fmt.Errorf("cannot trust verity superblock: the tree covers a longer image: %w", ErrCorrupt)
 	}
 	var sum [digestSize]byte
 	for b := range blocks {
@@ -113,8 +113,8 @@ func (v *verifier) verify(i int64, want []byte) error {
 	return nil
 }
 
-// isZero tells whether the unused end of a hash block is. The superblock's number of data blocks is under no hash;
-// that the tree has digests for exactly so many proves it.
+// isZero reports whether b, the unused end of a hash block, is all zeros. No hash covers the block count in the
+// superblock, so the count is verified by checking that the tree has exactly that many digests.
 func isZero(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
 
 func readBlocks(r io.ReaderAt, p []byte, block int64) error {

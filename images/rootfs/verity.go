@@ -17,21 +17,21 @@ const (
 	superSize     = 512
 	verityMagic   = "verity\x00\x00"
 	maxSalt       = 256
-	maxDataBlocks = 1 << 40 // 4 PiB: beyond it something is wrong, and arithmetic stays far from overflow
+	maxDataBlocks = 1 << 40 // 4 PiB; a sanity limit that also rules out overflow
 )
 
-// Superblock is the head of verity data: what veritysetup (format version 1) writes at its start and a machine must
-// know to read the tree. Hash and block sizes are fixed: SHA-256, 4096 and 4096.
+// Superblock is the header of verity data in veritysetup's format version 1. It holds the parameters needed to read
+// the tree. The hash is always SHA-256, and data and hash blocks are 4096 bytes.
 type Superblock struct {
 	UUID       [16]byte
 	DataBlocks int64  // 4096-byte blocks of the root image
-	Salt       []byte // put before each block when it is hashed; at most 256 bytes
+	Salt       []byte // prepended to each block for hashing; at most 256 bytes
 }
 
-// ReadSuperblock reads the superblock at the start of verity data. Everything that Encode would not have written is
-// refused.
+// ReadSuperblock reads the superblock at the start of verity data. It rejects any superblock that this package would
+// not have written.
 func ReadSuperblock(r io.ReaderAt) (Superblock, error) {
-	b := make([]byte, blockSize) // a whole block, so that a device opened for direct I/O can be read
+	b := make([]byte, blockSize) // a full block, as direct I/O requires
 	if n, err := r.ReadAt(b, 0); n < superSize {
 		return Superblock{}, fmt.Errorf("cannot read verity superblock: %w", cmpError(err, io.ErrUnexpectedEOF))
 	}
@@ -122,8 +122,8 @@ type Target struct {
 	Params  string
 }
 
-// Target returns the device-mapper row that makes a verified device of dataDevice and hashDevice, each a path or
-// major:minor, for this root hash. options are dm-verity's optional parameters, such as "panic_on_corruption".
+// Target returns the device-mapper target that verifies dataDevice against hashDevice and rootHash. Each device is a
+// path or major:minor. options are dm-verity's optional parameters, such as "panic_on_corruption".
 func (s Superblock) Target(dataDevice, hashDevice, rootHash string, options ...string) (Target, error) {
 	if _, err := parseRootHash(rootHash); err != nil {
 		return Target{}, err

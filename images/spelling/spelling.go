@@ -1,9 +1,9 @@
-// Package spelling finds the word that somebody meant.
+// Package spelling suggests corrections for misspelled words.
 package spelling
 
 import "strings"
 
-// Nearest returns the known word nearest to word, or "" when none is near enough to be what was meant.
+// Nearest returns the known word that is closest to word, or "" if none is close enough.
 func Nearest(word string, known []string) string {
 	best, bound := "", max(1, len(word)/3)+1
 	for _, k := range known {

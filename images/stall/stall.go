@@ -1,8 +1,8 @@
-// Package stall gives up peers that hold the line without sending.
+// Package stall aborts transfers whose peer keeps the connection open but stops sending.
 //
-// What a transfer may take in all is unknown: it depends on size and line. What is known is that a peer that sends
-// nothing for half a minute will not go on. Only the time in which this side waits counts, so a slow consumer is never
-// taken for a stalled peer.
+// A total timeout does not work, because the duration of a transfer depends on its size and on the link. A peer that
+// sends nothing for half a minute, however, is unlikely to resume. Only time spent waiting for the peer counts, so a
+// slow consumer is never mistaken for a stalled peer.
 package stall
 
 import (
@@ -14,59 +14,59 @@ import (
 	"time"
 )
 
-// DefaultTimeout is how long a peer may leave this side waiting, where nobody says otherwise.
+// DefaultTimeout is the default time to wait for a peer to make progress.
 const DefaultTimeout = 30 * time.Second
 
-// leastBytes have to come within one stall time; less is a peer that holds the line without moving.
-const leastBytes = 4096
+// minProgress is the number of bytes that must arrive within one timeout. A slower peer counts as stalled.
+const minProgress = 4096
 
-// ErrStalled says that a peer was given up.
-var ErrStalled = errors.New("the other side stopped sending")
+// ErrStalled is returned when a transfer is aborted because the peer stalled.
+var ErrStalled = errors.New("the peer stopped sending")
 
-// Watch cancels a connection that has been waited for too long. It is for one goroutine.
+// Watch cancels a connection when its peer stalls. It is not safe for concurrent use.
 type Watch struct {
-	Context context.Context // of the connection
-	Moved   bool            // enough came in time at least once
+	Context context.Context // canceled when the peer stalls
+	Moved   bool            // the peer made progress at least once
 
 	cancel  context.CancelCauseFunc
-	stall   time.Duration
-	left    time.Duration // to wait for the next leastBytes
+	timeout time.Duration
+	left    time.Duration // time left for the next minProgress bytes
 	bytes   int
 	started time.Time
 	timer   *time.Timer
 }
 
-// NewWatch watches a connection below ctx. Close ends it.
-func NewWatch(ctx context.Context, stall time.Duration) *Watch {
-	w := &Watch{stall: stall, left: stall}
+// NewWatch returns a Watch whose Context is derived from ctx. The caller must call Close.
+func NewWatch(ctx context.Context, timeout time.Duration) *Watch {
+	w := &Watch{timeout: timeout, left: timeout}
 	w.Context, w.cancel = context.WithCancelCause(ctx)
 	return w
 }
 
-// Start begins a wait.
+// Start starts the timer before a blocking operation.
 func (w *Watch) Start() {
 	w.started = time.Now()
 	w.timer = time.AfterFunc(w.left, func() { w.cancel(ErrStalled) })
 }
 
-// Stop ends the wait, which brought n bytes, and reports whether the time was up.
+// Stop stops the timer after an operation that received n bytes, and reports whether the timeout expired.
 func (w *Watch) Stop(n int) (stalled bool) {
 	w.timer.Stop()
 	w.bytes += n
 	w.left -= time.Since(w.started)
-	if w.bytes >= leastBytes {
-		w.bytes, w.left, w.Moved = 0, w.stall, true
+	if w.bytes >= minProgress {
+		w.bytes, w.left, w.Moved = 0, w.timeout, true
 	}
 	return errors.Is(context.Cause(w.Context), ErrStalled)
 }
 
-// Answered ends the wait for an answer, after which there is the whole time again.
-func (w *Watch) Answered() (stalled bool) { return w.Stop(leastBytes) }
+// Answered is like Stop for a received response header. It resets the timeout.
+func (w *Watch) Answered() (stalled bool) { return w.Stop(minProgress) }
 
 // Close cancels the connection.
 func (w *Watch) Close() { w.cancel(nil) }
 
-// Reader returns r, each read from which is a wait.
+// Reader wraps r so that every read is timed.
 func (w *Watch) Reader(r io.Reader) io.Reader { return reader{r, w} }
 
 type reader struct {
@@ -83,29 +83,29 @@ func (r reader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Transport returns base (nil: http.DefaultTransport) for requests that read: one whose peer does not answer, or stops
-// in the middle of its answer, fails with ErrStalled.
-func Transport(base http.RoundTripper, stall time.Duration) http.RoundTripper {
+// Transport wraps base (http.DefaultTransport if nil) for downloads. A request fails with ErrStalled if the peer does
+// not respond, or stalls in the middle of the response.
+func Transport(base http.RoundTripper, timeout time.Duration) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport
 	}
-	return transport{base, stall}
+	return transport{base, timeout}
 }
 
 type transport struct {
-	base  http.RoundTripper
-	stall time.Duration
+	base    http.RoundTripper
+	timeout time.Duration
 }
 
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	watch := NewWatch(r.Context(), t.stall)
+	watch := NewWatch(r.Context(), t.timeout)
 	watch.Start()
 	response, err := t.base.RoundTrip(r.WithContext(watch.Context))
 	stalled := watch.Answered()
 	if err != nil {
 		watch.Close()
 		if stalled {
-			err = fmt.Errorf("no answer from %s: %w", r.URL.Host, ErrStalled)
+			err = fmt.Errorf("no response from %s: %w", r.URL.Host, ErrStalled)
 		}
 		return nil, err
 	}

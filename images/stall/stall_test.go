@@ -13,7 +13,7 @@ import (
 // TestTransport asks servers that answer, that do not, and that stop in the middle.
 func TestTransport(t *testing.T) {
 	const stall = 200 * time.Millisecond
-	text := strings.Repeat("x", 3*leastBytes)
+	text := strings.Repeat("x", 3*minProgress)
 	for name, test := range map[string]struct {
 		serve http.HandlerFunc
 		want  error
@@ -22,7 +22,7 @@ func TestTransport(t *testing.T) {
 		"slowly": {func(w http.ResponseWriter, _ *http.Request) {
 			for i := range 3 { // longer than the limit in all, never at once
 				time.Sleep(stall / 2)
-				io.WriteString(w, text[i*leastBytes:(i+1)*leastBytes])
+				io.WriteString(w, text[i*minProgress:(i+1)*minProgress])
 				w.(http.Flusher).Flush()
 			}
 		}, nil},

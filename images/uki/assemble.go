@@ -17,13 +17,13 @@ const (
 	sectionKernel      = ".linux"
 )
 
-// Parts is what a UKI is made of.
+// Parts are the inputs of a UKI.
 type Parts struct {
 	Stub        []byte // linuxx64.efi.stub of systemd
 	OSRelease   string // os-release(5) text; systemd-boot shows and sorts by it
 	CommandLine string // one line; must hold exactly one roothash=
 	Uname       string // kernel release
-	SBAT        string // further SBAT lines, each ended by a newline, after the stub's own
+	SBAT        string // newline-terminated SBAT lines to append to those of the stub
 	Kernel      []byte
 	Initrd      []byte
 }
@@ -55,7 +55,7 @@ func assemble(p Parts) ([]byte, error) {
 	for _, s := range h.sections {
 		data := p.Stub[s.Offset : s.Offset+s.Size]
 		switch s.name() {
-		case sectionSBAT: // replaced below by itself and the further lines
+		case sectionSBAT: // added again below, with the extra lines
 			sbat = bytes.TrimRight(data[:min(s.VirtualSize, s.Size)], "\x00")
 		case sectionOSRelease, sectionCommandLine, sectionInitrd, sectionUname, sectionKernel:
 			return nil, fmt.Errorf("stub has a section %s already", s.name())
@@ -79,7 +79,7 @@ type writer struct {
 	added uint32 // bytes of added sections
 }
 
-// keep takes a section of the stub: its place in memory stays, its place in the file is the next.
+// keep copies a section of the stub. The section keeps its virtual address and gets the next file offset.
 func (w *writer) keep(s section, data []byte) {
 	s.Offset = 0
 	if s.Size != 0 {
@@ -119,7 +119,7 @@ func (w *writer) finish() ([]byte, error) {
 			w.fileAlign(), memory, len(w.out))
 	}
 	if w.table+len(w.sections)*sectionSize > len(w.raw) {
-		return nil, fmt.Errorf("stub has no room for %d section headers", len(w.sections))
+		return nil, fmt.Errorf("stub has no space for %d section headers", len(w.sections))
 	}
 	for i, s := range w.sections {
 		if _, err := binary.Encode(w.out[w.table+i*sectionSize:], le, s); err != nil {
@@ -129,7 +129,7 @@ func (w *writer) finish() ([]byte, error) {
 	last := w.sections[len(w.sections)-1]
 	le.PutUint16(w.out[w.coff+6:], uint16(len(w.sections)))
 	clear(w.out[w.coff+12 : w.coff+20]) // no symbol table
-	le.PutUint32(w.out[w.opt+optInitialised:], le.Uint32(w.raw[w.opt+optInitialised:])+w.added)
+	le.PutUint32(w.out[w.opt+optInitialized:], le.Uint32(w.raw[w.opt+optInitialized:])+w.added)
 	le.PutUint32(w.out[w.opt+optImageSize:], roundUp(last.VirtualAddress+last.VirtualSize, pageSize))
 	clear(w.out[w.opt+optSize+8*certDirectory:][:8]) // no signature
 	clear(w.out[w.opt+optChecksum:][:4])

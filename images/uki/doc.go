@@ -1,14 +1,13 @@
-// Package uki assembles and reads unified kernel images (UAPI.5): one PE file with kernel, initrd, command line and OS
-// identity around systemd's stub, which firmware starts as a program and verifies as one.
+// Package uki assembles and reads unified kernel images (UAPI.5). A UKI is one PE file that combines systemd's stub
+// with a kernel, initrd, command line and os-release. Firmware verifies and starts it like any EFI binary.
 //
-// It exists because the command line in it carries the root hash: signing this file covers every byte that will run.
-// The same file is read back by the boot server (to split kernel and initrd off for BIOS machines) and by the initrd's
-// authors (the rule for root hashes on a command line). Signing is in the subpackage authenticode, so that a reader
-// does not carry it.
+// The command line contains the root hash, so the signature of the UKI covers every byte that will run. The boot
+// server reads UKIs to extract the kernel and initrd for BIOS machines, and the initrd uses the same rule to parse the
+// root hash. Signing is in the subpackage authenticode, so that readers do not link it.
 //
-// Promises: equal parts give equal bytes; the file has no gaps, so what is signed is everything; [Open] believes no
-// offset, and a command line with two root hashes is refused wherever it is met.
+// Promises: the output is deterministic; the file has no gaps, so the signature covers all of it; [Open] validates
+// every offset; a command line with two root hashes is always rejected.
 //
-// Rejected: objcopy and ukify (host tools; objcopy's layout leaves gaps); multi-profile UKIs (one purpose, one file,
-// until a recovery profile is wanted).
+// Rejected: objcopy and ukify (host tools, and objcopy leaves gaps); multi-profile UKIs (not needed until there is a
+// recovery profile).
 package uki

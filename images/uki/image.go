@@ -14,11 +14,11 @@ type Image struct {
 	sections map[string]section
 }
 
-// maxText bounds the sections that are read whole.
+// maxText limits the size of sections that are read into memory.
 const maxText = 64 << 10
 
-// Open reads the headers of a UKI of size bytes, signed or not, and checks that its parts are all there, once each,
-// within the file.
+// Open reads the headers of a signed or unsigned UKI of size bytes. It checks that each required section occurs
+// exactly once and lies within the file.
 func Open(r io.ReaderAt, size int64) (*Image, error) {
 	h, err := parseHeader(size, func(n int) ([]byte, error) {
 		b := make([]byte, n)
@@ -65,7 +65,7 @@ func (i *Image) CommandLine() (string, error) {
 // OSRelease returns the os-release text.
 func (i *Image) OSRelease() (string, error) { return i.text(sectionOSRelease) }
 
-// Identity returns what a loader sorts by: IMAGE_ID and IMAGE_VERSION of the os-release.
+// Identity returns IMAGE_ID and IMAGE_VERSION from os-release. The boot loader sorts entries by them.
 func (i *Image) Identity() (id, version string, err error) {
 	release, err := i.OSRelease()
 	if err != nil {
@@ -101,7 +101,7 @@ func (i *Image) section(name string) *io.SectionReader {
 func (i *Image) text(name string) (string, error) {
 	r := i.section(name)
 	if r.Size() > maxText {
-		return "", fmt.Errorf("section %s has %d bytes, more than text has", name, r.Size())
+		return "", fmt.Errorf("section %s has %d bytes, too many for text", name, r.Size())
 	}
 	b, err := io.ReadAll(r)
 	if err != nil {
@@ -113,11 +113,11 @@ func (i *Image) text(name string) (string, error) {
 	return strings.TrimRight(string(bytes.TrimRight(b, "\x00")), " \n"), nil
 }
 
-// ErrRootHash is in every error of RootHash.
+// ErrRootHash is wrapped by every error of RootHash.
 var ErrRootHash = errors.New("command line must have exactly one roothash= of 64 lower-case hexadecimal digits")
 
-// RootHash returns the root hash that a kernel command line names. A line without one, with two, even if equal, or
-// with one that is quoted or malformed is refused: nothing ambiguous decides what runs.
+// RootHash returns the root hash on a kernel command line. To rule out ambiguity, it rejects a line with no root hash,
+// with two (even if equal), or with a quoted or malformed one.
 func RootHash(line string) (string, error) {
 	if strings.Count(line, "roothash") != 1 {
 		return "", ErrRootHash

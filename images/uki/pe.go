@@ -20,9 +20,9 @@ const (
 	machineARM64   = 0xaa64
 	magicPE32Plus  = 0x20b
 	pageSize       = 4096
-	readableData   = 0x40000040 // initialised data, readable
+	readableData   = 0x40000040 // initialized data, readable
 	certDirectory  = 4
-	optInitialised = 8
+	optInitialized = 8
 	optSecAlign    = 32
 	optFileAlign   = 36
 	optImageSize   = 56
@@ -45,9 +45,9 @@ type section struct {
 	Name            [8]byte
 	VirtualSize     uint32
 	VirtualAddress  uint32
-	Size            uint32   // of raw data, padding included
-	Offset          uint32   // of raw data
-	Unused          [12]byte // relocations and line numbers, which images have not
+	Size            uint32   // size of the raw data, including padding
+	Offset          uint32   // file offset of the raw data
+	Unused          [12]byte // relocations and line numbers; unused in images
 	Characteristics uint32
 }
 
@@ -56,7 +56,7 @@ func (s section) name() string { return string(bytes.TrimRight(s.Name[:], "\x00"
 // parseHeader checks the headers of a PE file of size bytes. read returns the first n bytes of the file.
 func parseHeader(size int64, read func(n int) ([]byte, error)) (*header, error) {
 	if size < dosHeader || size > maxFile {
-		return nil, fmt.Errorf("%d bytes is no size for one", size)
+		return nil, fmt.Errorf("invalid size of %d bytes", size)
 	}
 	dos, err := read(dosHeader)
 	if err != nil {
@@ -68,7 +68,7 @@ func parseHeader(size int64, read func(n int) ([]byte, error)) (*header, error) 
 	}
 	end := coff + coffSize + optSize
 	if int64(end) > size {
-		return nil, errors.New("headers are cut off")
+		return nil, errors.New("headers are truncated")
 	}
 	raw, err := read(end)
 	if err != nil {
@@ -102,8 +102,8 @@ func parseHeader(size int64, read func(n int) ([]byte, error)) (*header, error) 
 	return h, h.parseSections(count, size)
 }
 
-// parseSections checks that the sections lie one behind the other without gaps, which is what makes hashing the file
-// and hashing its sections the same.
+// parseSections checks that the sections are contiguous. Only then is hashing the file equivalent to hashing its
+// sections.
 func (h *header) parseSections(count int, size int64) error {
 	next := uint32(len(h.raw))
 	for i := range count {
@@ -113,7 +113,7 @@ func (h *header) parseSections(count int, size int64) error {
 		}
 		if s.Size != 0 {
 			if s.Offset != next || int64(s.Offset)+int64(s.Size) > size {
-				return fmt.Errorf("section %q at %d with %d bytes; the one before ends at %d, the file at %d",
+				return fmt.Errorf("section %q at %d with %d bytes; the previous one ends at %d, the file at %d",
 					s.name(), s.Offset, s.Size, next, size)
 			}
 			next += s.Size
@@ -123,8 +123,8 @@ func (h *header) parseSections(count int, size int64) error {
 	return nil
 }
 
-// Checksum computes the PE checksum of a file whose checksum field holds zero, and whose length is a multiple of 2.
-// Firmware does not look at it; tools do.
+// Checksum computes the PE checksum of a file of even length whose checksum field is zero. Firmware ignores the
+// checksum, but some tools check it.
 func Checksum(file []byte) uint32 {
 	sum := uint64(0)
 	for b := file; len(b) >= 2; b = b[2:] {
@@ -136,25 +136,25 @@ func Checksum(file []byte) uint32 {
 	return uint32(sum) + uint32(len(file))
 }
 
-// Places says where a PE file keeps what its signature does not cover.
-type Places struct {
+// Offsets locates the parts of a PE file that its signature does not cover.
+type Offsets struct {
 	Checksum     int // offset of the 4-byte checksum
-	Directory    int // offset of the 8-byte directory entry that finds the signatures
-	End          int // end of what is signed
+	Directory    int // offset of the 8-byte directory entry that points to the signatures
+	End          int // end of the signed data
 	Certificates int // start of the signatures, the length of the file when there are none
 }
 
-// Layout checks a PE file strictly enough that everything in it is either signed or a signature, and says where.
-func Layout(pe []byte) (Places, error) {
+// Layout validates that every byte of a PE file is either signed or part of a signature, and returns the offsets.
+func Layout(pe []byte) (Offsets, error) {
 	h, err := parseHeader(int64(len(pe)), func(n int) ([]byte, error) { return pe[:n], nil })
 	if err != nil {
-		return Places{}, err
+		return Offsets{}, err
 	}
 	end := len(h.raw)
 	for _, s := range h.sections {
 		end = max(end, int(s.Offset+s.Size))
 	}
-	p := Places{Checksum: h.opt + optChecksum, Directory: h.opt + optSize + 8*certDirectory}
+	p := Offsets{Checksum: h.opt + optChecksum, Directory: h.opt + optSize + 8*certDirectory}
 	at, size := int64(binary.LittleEndian.Uint32(pe[p.Directory:])),
 		int64(binary.LittleEndian.Uint32(pe[p.Directory+4:]))
 	if size == 0 {
@@ -162,7 +162,7 @@ func Layout(pe []byte) (Places, error) {
 		return p, nil
 	}
 	if at < int64(end) || at%8 != 0 || at+size != int64(len(pe)) {
-		return Places{}, fmt.Errorf("signatures at %d with %d bytes in a file of %d whose sections end at %d",
+		return Offsets{}, fmt.Errorf("signatures at %d with %d bytes in a file of %d whose sections end at %d",
 			at, size, len(pe), end)
 	}
 	p.End, p.Certificates = int(at), int(at)

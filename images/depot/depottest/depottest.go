@@ -18,14 +18,13 @@ import (
 	"roost/images/release/releasetest"
 )
 
-// SBOM and Provenance are the papers of every release made here.
+// SBOM and Provenance are attached to every release that this package creates.
 const (
 	SBOM       = `{"spdxVersion":"SPDX-2.3"}`
 	Provenance = `{"_type":"https://in-toto.io/Statement/v1"}`
 )
 
-// Publication returns what it takes to publish r, whose parts must be those of imagestest. A nil key leaves it
-// unsigned.
+// Publication returns the publication for r, whose parts must come from imagestest. A nil key leaves it unsigned.
 func Publication(t testing.TB, r *images.Release, key *ecdsa.PrivateKey) depot.Publication {
 	t.Helper()
 	p := depot.Publication{
@@ -46,7 +45,7 @@ func Publication(t testing.TB, r *images.Release, key *ecdsa.PrivateKey) depot.P
 	return p
 }
 
-// Publish puts r, signed by key, into the depot that ref names, and returns it as found there.
+// Publish publishes r, signed with key, to the depot at ref, and returns the stored release.
 func Publish(t testing.TB, ref string, r *images.Release, key *ecdsa.PrivateKey) *depot.Release {
 	t.Helper()
 	d := Open(t, ref)
@@ -57,7 +56,7 @@ func Publish(t testing.TB, ref string, r *images.Release, key *ecdsa.PrivateKey)
 	return published
 }
 
-// Open opens the depot that ref names until the end of the test. A layout is made if missing.
+// Open opens the depot at ref for the duration of the test. It creates a missing layout.
 func Open(t testing.TB, ref string) *depot.Depot {
 	t.Helper()
 	d, err := depot.Open(context.Background(), ref, depot.Options{Create: true})
@@ -68,8 +67,8 @@ func Open(t testing.TB, ref string) *depot.Depot {
 	return d
 }
 
-// Locked serves an empty registry that wants a password until the end of the test, and gives the test's user that
-// password as docker login does. It returns the registry's host.
+// Locked starts an empty, password-protected registry for the duration of the test, and stores the password as docker
+// login would. It returns the registry's host.
 func Locked(t *testing.T) (host string) {
 	t.Helper()
 	registry, err := depot.NewRegistry(filepath.Join(t.TempDir(), "registry"),

@@ -1,8 +1,8 @@
-// Package gpgme stands in for the cgo binding of GnuPG that containers/image links for its OpenPGP signatures.
+// Package gpgme is a stub for the cgo binding of GnuPG that containers/image links for OpenPGP signatures.
 //
-// Roost uses that library for cosign signatures only. With this module in place of the real one it builds without a C
-// compiler, without libgpgme and without build tags. It has what containers/image mentions and nothing else; [New]
-// always fails, so every use of OpenPGP there ends in a clear error and never in a wrong verdict.
+// Roost uses that library only for cosign signatures. Replacing the real module with this one lets it build without a
+// C compiler, libgpgme or build tags. The stub declares only the names that containers/image references. [New] always
+// fails, so any use of OpenPGP produces a clear error and never a wrong result.
 package gpgme
 
 import (
@@ -11,10 +11,10 @@ import (
 	"os"
 )
 
-// ErrUnavailable is the answer to everything.
+// ErrUnavailable is returned by every operation.
 var ErrUnavailable = errors.New("cannot use OpenPGP signatures: built without GnuPG")
 
-// Types and constants that the caller names. None of their values has a meaning here.
+// Types and constants that containers/image references. Their values are unused.
 type (
 	Protocol     int
 	SigMode      int

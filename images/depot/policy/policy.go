@@ -1,10 +1,10 @@
-// Package policy asks containers/image for its verdict on a release in a registry: the library under podman, skopeo and
-// CRI-O, with the policy that an administrator would write for them (sigstoreSigned, use-sigstore-attachments,
+// Package policy verifies a release in a registry with containers/image, the library behind podman, skopeo and CRI-O.
+// It uses the policy that an administrator would write for those tools (sigstoreSigned, use-sigstore-attachments,
 // exactRepository).
 //
-// release.Verify is what machines trust; this is the second opinion that `roost image verify` gives to operators,
-// written by others from the same specification. It is a package of its own because the library weighs more than all
-// of depot, and the daemon need not carry it. Nothing of the host's own containers configuration is read.
+// Hosts rely on release.Verify. `roost image verify` additionally runs this independent implementation of the same
+// specification. It is a separate package because the library is larger than all of depot, and the daemon does not
+// need it. The local containers configuration is never read.
 package policy
 
 import (
@@ -27,19 +27,19 @@ import (
 	"roost/images/release"
 )
 
-// Options says how to reach the registry.
+// Options configures access to the registry.
 type Options struct {
-	PlainHTTP bool // accept HTTP and unknown certificates; on this machine that goes without saying
-	// directory with ca.crt, client.cert and client.key, as /etc/containers/certs.d has them
+	PlainHTTP bool // accept HTTP and unknown certificates; implied for loopback registries
+	// directory with ca.crt, client.cert and client.key, as in /etc/containers/certs.d
 	Certificates string
 	Keychain     authn.Keychain // credentials; nil: none
 }
 
-// ErrRefused is wrapped by Check when containers/image has looked at the release and its policy refuses it.
+// ErrRefused is wrapped by Check when the policy of containers/image rejects the release.
 var ErrRefused = errors.New("containers/image refuses the release")
 
-// Check reports whether containers/image accepts that one of keys (PEM, as in a trust file) signed the release at ref,
-// which must name one release in a registry, as the release called name.
+// Check uses containers/image to verify that one of keys (PEM, as in a trust file) signed the release at ref under the
+// given name. ref must identify one release in a registry.
 func Check(ctx context.Context, ref string, keys []byte, name string, o Options) error {
 	r, err := depot.ParseReference(ref)
 	if err != nil {
@@ -97,7 +97,7 @@ func check(ctx context.Context, r depot.Reference, dir string, keys []byte, name
 	return err
 }
 
-// systemContext points the library at files of ours instead of the host's.
+// systemContext points the library at configuration files in dir instead of those of the system.
 func systemContext(r depot.Reference, dir string, o Options) (*types.SystemContext, error) {
 	registries, attachments := filepath.Join(dir, "registries.conf"), filepath.Join(dir, "registries.d")
 	none := filepath.Join(dir, "none")
@@ -132,7 +132,7 @@ func systemContext(r depot.Reference, dir string, o Options) (*types.SystemConte
 	return system, nil
 }
 
-// credentials asks the keychain for what the registry wants; nil is none.
+// credentials returns the keychain's credentials for the registry, or nil.
 func credentials(r depot.Reference, keychain authn.Keychain) (*types.DockerAuthConfig, error) {
 	if keychain == nil {
 		return nil, nil
@@ -153,8 +153,8 @@ func credentials(r depot.Reference, keychain authn.Keychain) (*types.DockerAuthC
 		IdentityToken: config.IdentityToken}, nil
 }
 
-// newPolicy refuses everything but the one repository, and there everything that no key signed under the release's
-// name.
+// newPolicy returns a policy that accepts only images in the given repository that one of keys signed under the
+// release's name.
 func newPolicy(r depot.Reference, dir string, keys []byte, name string) (*signature.PolicyContext, error) {
 	identity, err := signature.NewPRMExactRepository(release.Reference(name))
 	if err != nil {

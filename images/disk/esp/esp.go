@@ -1,16 +1,16 @@
-// Package esp makes and reads the EFI system partition of a Roost machine: a FAT32 volume with systemd-boot at both
-// names that firmware looks for, its configuration, and UKIs in /EFI/Linux.
+// Package esp formats and reads the EFI system partition of a Roost host: a FAT32 volume with systemd-boot at both
+// paths that firmware tries, its configuration, and UKIs in /EFI/Linux.
 //
-// It exists because the builder has no vfat mount to rely on and the installer formats a blank partition; where the
-// running system has the ESP mounted (the updater), plain files are used instead and only the names here matter.
+// The builder cannot rely on mounting vfat, and the installer formats a blank partition. The updater works on the
+// mounted ESP with plain file operations, and uses only the path names from this package.
 //
-// Promises: a volume depends on its input alone (same files, same bytes, whatever the clock says or the device held
-// before), fsck.fat finds nothing to say, and when Format returns everything is on stable storage.
+// Promises: a volume depends only on its input, not on the clock or on earlier contents of the device; fsck.fat
+// reports no problems; everything is on stable storage when Format returns.
 //
-// Rejected for writing: go-diskfs 1.9.4. Measured with fsck.fat on volumes of 34 to 256 MiB, made with its option for
-// reproducible ones: the ".." entries of directories under the root name the wrong cluster at every size, the FATs are
-// two entries short at 64 MiB, the count of free clusters is missing, and timestamps are still the present. It reads
-// volumes well and does so here.
+// Rejected for writing: go-diskfs 1.9.4. On volumes of 34 to 256 MiB created with its reproducible option, fsck.fat
+// shows that the ".." entries of top-level directories point to the wrong cluster at every size, the FATs are two
+// entries short at 64 MiB, and the free cluster count is missing. Timestamps also still use the current time. It reads
+// volumes correctly, and this package uses it for that.
 package esp
 
 import (
@@ -28,14 +28,14 @@ import (
 
 // Names on the ESP.
 const (
-	FallbackLoader = "EFI/BOOT/BOOTX64.EFI"            // what firmware starts when it has no boot entry
-	Loader         = "EFI/systemd/systemd-bootx64.efi" // what the boot entry names
+	FallbackLoader = "EFI/BOOT/BOOTX64.EFI"            // started by firmware that has no boot entry
+	Loader         = "EFI/systemd/systemd-bootx64.efi" // target of the firmware boot entry
 	LoaderConf     = "loader/loader.conf"
 	UKIDirectory   = "EFI/Linux"
 )
 
-// Config is the content of LoaderConf: no menu, no editor, nothing found but what UKIDirectory holds, and no key is
-// enrolled without an operator's approval.
+// Config is the content of LoaderConf: no menu, no editor, no entries except those in UKIDirectory, and no automatic
+// key enrollment.
 const Config = "timeout 0\neditor no\nauto-entries no\nauto-firmware no\nsecure-boot-enroll off\n"
 
 // MinSize is the size in bytes of the smallest volume that is FAT32 and not FAT16 on 512-byte sectors: 65,525 clusters.
@@ -48,15 +48,15 @@ type File struct {
 	Content io.Reader // read once, to its end
 }
 
-// Volume says how to format.
+// Volume holds the formatting parameters.
 type Volume struct {
 	Label  string    // at most 11 characters: upper-case letters, digits, '-', '_' and blanks
 	Serial uint32    // the volume's id; blkid shows it as UUID XXXX-XXXX
-	Time   time.Time // timestamp of everything on it; FAT knows 1980 to 2107
+	Time   time.Time // timestamp of all files; FAT supports 1980 to 2107
 	Sector int       // logical sector of the device, 512 (also when 0) or 4096
 }
 
-// Files returns what belongs on an ESP that boots this UKI. ukiName is the file name under UKIDirectory.
+// Files returns the files of an ESP that boots the given UKI. ukiName is its file name in UKIDirectory.
 func Files(loader func() io.Reader, ukiName string, uki io.Reader) []File {
 	return []File{
 		{FallbackLoader, loader()},
@@ -66,7 +66,7 @@ func Files(loader func() io.Reader, ukiName string, uki io.Reader) []File {
 	}
 }
 
-// Read opens the FAT32 volume at offset for looking at.
+// Read opens the FAT32 volume at offset, read-only.
 func Read(d *os.File, offset, size int64) (fs.FS, error) {
 	volume, err := fat32.Read(file.New(d, true), size, offset, 0)
 	if err != nil {

@@ -26,11 +26,11 @@ const (
 	mediaFixed      = 0xf8
 )
 
-// geometry is where things lie on a volume. Clusters count from 2.
+// geometry is the layout of a volume. Cluster numbers start at 2.
 type geometry struct {
 	sector, cluster int64 // bytes
-	sectors         int64 // of the volume
-	fatSectors      int64 // of one FAT
+	sectors         int64 // size of the volume
+	fatSectors      int64 // size of one FAT
 	data            int64 // offset of cluster 2 in bytes
 	clusters        int64
 }
@@ -60,7 +60,7 @@ func geometryOf(size, sector int64) (geometry, error) {
 	return g, nil
 }
 
-// volume is a FAT32 volume being written: every chain is contiguous, clusters are handed out upwards.
+// volume is a FAT32 volume being written. Clusters are allocated in ascending order, so every chain is contiguous.
 type volume struct {
 	geometry
 	d      Device
@@ -70,7 +70,7 @@ type volume struct {
 	next   int64 // first free cluster
 }
 
-// Format makes a FAT32 volume with these files in d, from offset on, size bytes long. What was there is lost.
+// Format writes a FAT32 volume of size bytes with the given files to d at offset. It destroys the existing data.
 func Format(d Device, offset, size int64, spec Volume, files []File) error {
 	if err := format(d, offset, size, spec, files); err != nil {
 		return fmt.Errorf("cannot format ESP: %w", err)
@@ -94,7 +94,7 @@ func format(d Device, offset, size int64, spec Volume, files []File) error {
 	v := &volume{geometry: g, d: d, offset: offset, stamp: stampOf(spec.Time), fat: make([]uint32, g.clusters+2),
 		next: rootCluster}
 	v.fat[0], v.fat[1] = 0x0fffff00|mediaFixed, endOfChain
-	if err := v.place(root); err != nil {
+	if err := v.allocateDirs(root); err != nil {
 		return err
 	}
 	if err := v.fill(root); err != nil {
@@ -109,8 +109,8 @@ func format(d Device, offset, size int64, spec Volume, files []File) error {
 	return d.Sync()
 }
 
-// place gives every directory its clusters.
-func (v *volume) place(n *node) (err error) {
+// allocateDirs allocates the clusters of every directory.
+func (v *volume) allocateDirs(n *node) (err error) {
 	if !n.directory {
 		return nil
 	}
@@ -122,7 +122,7 @@ func (v *volume) place(n *node) (err error) {
 		return err
 	}
 	for _, c := range n.children {
-		if err := v.place(c); err != nil {
+		if err := v.allocateDirs(c); err != nil {
 			return err
 		}
 	}
@@ -145,7 +145,7 @@ func (v *volume) fill(n *node) error {
 		read, err := io.ReadFull(n.content, buffer)
 		if read > 0 {
 			if _, allocErr := v.allocate(int64(read)); allocErr != nil {
-				return fmt.Errorf("cannot put %s on it: %w", n.name, allocErr)
+				return fmt.Errorf("cannot add %s: %w", n.name, allocErr)
 			}
 			at := v.at(start) + n.size
 			clear(buffer[read:]) // the rest of the last cluster
@@ -158,11 +158,11 @@ func (v *volume) fill(n *node) error {
 			break
 		}
 		if err != nil {
-			return fmt.Errorf("cannot put %s on it: %w", n.name, err)
+			return fmt.Errorf("cannot add %s: %w", n.name, err)
 		}
 	}
 	if n.size > 1<<32-1 {
-		return fmt.Errorf("cannot put %s on it: FAT files end at 4 GiB", n.name)
+		return fmt.Errorf("cannot add %s: FAT limits files to 4 GiB", n.name)
 	}
 	if n.size > 0 {
 		n.cluster = start
@@ -175,7 +175,7 @@ func (v *volume) fill(n *node) error {
 func (v *volume) allocate(n int64) (int64, error) {
 	first, count := v.next, v.roundUp(n)/v.cluster
 	if first+count > v.clusters+2 {
-		return 0, errors.New("no space left on it")
+		return 0, errors.New("no space left on the volume")
 	}
 	v.next += count
 	v.chain(first, v.next)
@@ -228,7 +228,7 @@ func (v *volume) writeDirectory(n *node, parent int64, label *[11]byte) error {
 	return nil
 }
 
-// writeTables writes both FATs, then the reserved area with the boot sector, which makes it a volume.
+// writeTables writes both FATs and then the reserved area, whose boot sector makes the volume valid.
 func (v *volume) writeTables(serial uint32, label [11]byte) error {
 	fat := make([]byte, v.fatSectors*v.sector)
 	for i, c := range v.fat {
@@ -257,7 +257,7 @@ func (v *volume) bootSector(serial uint32, label [11]byte) []byte {
 	le.PutUint16(b[14:], reservedSectors)
 	b[16] = fatCopies
 	b[21] = mediaFixed
-	le.PutUint16(b[24:], 63) // sectors per track and heads: nobody looks, zero upsets some
+	le.PutUint16(b[24:], 63) // sectors per track and heads: unused, but some readers reject zero
 	le.PutUint16(b[26:], 255)
 	le.PutUint32(b[32:], uint32(v.sectors))
 	le.PutUint32(b[36:], uint32(v.fatSectors))

@@ -20,14 +20,14 @@ const (
 	longPerSlot   = 13 // UTF-16 units in one entry of a long name
 )
 
-// node is a file or directory that is to be on the volume.
+// node is a file or directory to be written to the volume.
 type node struct {
 	name      string
 	short     [11]byte
 	directory bool
 	children  []*node
 	content   io.Reader
-	cluster   int64 // first; 0 for an empty file
+	cluster   int64 // first cluster; 0 for an empty file
 	size      int64
 }
 
@@ -36,7 +36,7 @@ func treeOf(files []File) (*node, error) {
 	root := &node{directory: true}
 	for _, f := range files {
 		if !fs.ValidPath(f.Path) || f.Path == "." {
-			return nil, fmt.Errorf("cannot put %s on it: not a path", f.Path)
+			return nil, fmt.Errorf("cannot add %s: not a path", f.Path)
 		}
 		at := root
 		dir, base := path.Split(f.Path)
@@ -46,26 +46,26 @@ func treeOf(files []File) (*node, error) {
 			}
 			next, err := at.child(name)
 			if err != nil {
-				return nil, fmt.Errorf("cannot put %s on it: %w", f.Path, err)
+				return nil, fmt.Errorf("cannot add %s: %w", f.Path, err)
 			}
 			if next.content != nil {
-				return nil, fmt.Errorf("cannot put %s on it: %s is a file", f.Path, name)
+				return nil, fmt.Errorf("cannot add %s: %s is a file", f.Path, name)
 			}
 			next.directory, at = true, next
 		}
 		n, err := at.child(base)
 		if err != nil {
-			return nil, fmt.Errorf("cannot put %s on it: %w", f.Path, err)
+			return nil, fmt.Errorf("cannot add %s: %w", f.Path, err)
 		}
 		if n.directory || n.content != nil {
-			return nil, fmt.Errorf("cannot put %s on it twice (FAT does not tell case apart)", f.Path)
+			return nil, fmt.Errorf("cannot add %s twice (FAT is case-insensitive)", f.Path)
 		}
 		n.content = f.Content
 	}
 	return root, nil
 }
 
-// child returns the child of that name, whatever its case, or adds one.
+// child returns the child with that name, ignoring case, and adds it if it is missing.
 func (n *node) child(name string) (*node, error) {
 	for _, c := range n.children {
 		if strings.EqualFold(c.name, name) {
@@ -74,19 +74,19 @@ func (n *node) child(name string) (*node, error) {
 	}
 	for _, r := range name {
 		if r <= ' ' || r > '~' || strings.ContainsRune(`"*/:<>?\|`, r) {
-			return nil, fmt.Errorf("name %q has a character that FAT or firmware cannot take", name)
+			return nil, fmt.Errorf("name %q has a character that FAT or firmware does not support", name)
 		}
 	}
 	if len(name) > 255 || strings.HasSuffix(name, ".") {
-		return nil, fmt.Errorf("name %q is not one that FAT can take", name)
+		return nil, fmt.Errorf("name %q is not valid on FAT", name)
 	}
 	c := &node{name: name, short: n.shortName(name)}
 	n.children = append(n.children, c)
 	return c, nil
 }
 
-// shortName finds an 8.3 name that no sibling has. A name that is 8.3 and upper-case already is its own; generated ones
-// carry '~', which no name that is its own can, so the two never meet.
+// shortName returns an 8.3 name that no sibling has. An upper-case 8.3 name is used as is. Generated names contain
+// '~', which such a name cannot, so the two kinds never collide.
 func (n *node) shortName(name string) [11]byte {
 	stem, ext := name, ""
 	if dot := strings.LastIndexByte(name, '.'); dot > 0 {
@@ -105,7 +105,7 @@ func (n *node) shortName(name string) [11]byte {
 	}
 }
 
-// clean83 keeps what a short name may hold, in upper case.
+// clean83 converts s to upper case and drops characters that are invalid in a short name.
 func clean83(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -125,7 +125,7 @@ func pack83(stem, ext string) (short [11]byte) {
 	return short
 }
 
-// isShort reports whether the short name says all.
+// isShort reports whether the name needs no long-name entries.
 func (n *node) isShort() bool {
 	stem, ext := strings.TrimRight(string(n.short[:8]), " "), strings.TrimRight(string(n.short[8:]), " ")
 	if ext != "" {
@@ -134,7 +134,7 @@ func (n *node) isShort() bool {
 	return stem == n.name
 }
 
-// slots returns the directory entries that n takes.
+// slots returns the number of directory entries that n needs.
 func (n *node) slots() int {
 	if n.isShort() {
 		return 1

@@ -34,12 +34,12 @@ const (
 	isoMaxFile = 1<<32 - isoSector
 )
 
-// WriteISO makes f, which is emptied first, an image that boots by UEFI from an optical drive or, written as it is,
-// from a USB stick: an EFI system partition whose only program is the UKI, and the root image and verity data both as
-// files (root.img, verity.img) and as partitions named by the root hash.
+// WriteISO truncates f and writes an image that boots by UEFI from an optical drive or, copied verbatim, from a USB
+// stick. The image has an EFI system partition with the UKI as its only binary. The root image and the verity data
+// appear both as files (root.img, verity.img) and as partitions with GUIDs derived from the root hash.
 func WriteISO(f *os.File, p Parts) error {
 	if err := writeISO(f, p); err != nil {
-		return fmt.Errorf("cannot make ISO image: %w", err)
+		return fmt.Errorf("cannot create ISO image: %w", err)
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func writeISO(f *os.File, p Parts) error {
 		return err
 	}
 	if p.Root.Size > isoMaxFile || p.Root.Size%4096 != 0 || p.Verity.Size%4096 != 0 {
-		return fmt.Errorf("root image of %d bytes and verity data of %d are too large, or not whole blocks",
+		return fmt.Errorf("root image of %d bytes and verity data of %d are too large, or not block-aligned",
 			p.Root.Size, p.Verity.Size)
 	}
 	i := newISO(p.Name+"_"+string(p.Version), p.RootHash, p.Created, p.UKI.Size)
@@ -69,23 +69,23 @@ func writeISO(f *os.File, p Parts) error {
 	return f.Sync()
 }
 
-// Enrolment is what a machine in Setup Mode takes its Secure Boot keys from.
+// Enrollment is the content of a medium that enrolls Secure Boot keys into a machine in Setup Mode.
 type Enrolment struct {
-	Name    string            // of whose keys they are
-	Created time.Time         // timestamp of everything
+	Name    string            // owner of the keys
+	Created time.Time         // timestamp of all files
 	Loader  []byte            // systemd-boot
 	Updates map[string][]byte // authenticated updates by variable: PK, KEK and db
 }
 
-// enrolConfig has systemd-boot enrol without a question, after its countdown.
-const enrolConfig = "timeout 0\neditor no\nsecure-boot-enroll force\n"
+// enrollConfig makes systemd-boot enroll the keys after its countdown, without a prompt.
+const enrollConfig = "timeout 0\neditor no\nsecure-boot-enroll force\n"
 
-// WriteEnrolment makes f, which is emptied first, an image that boots like one of WriteISO and enrols keys into a
-// machine whose firmware is in Setup Mode; then it reboots. Any other machine it leaves as it is.
+// WriteEnrollment truncates f and writes an image that boots like one from WriteISO. If the firmware is in Setup Mode,
+// the image enrolls the keys and reboots. Otherwise it changes nothing.
 func WriteEnrolment(f *os.File, e Enrolment) error {
 	files := []esp.File{
 		{Path: esp.FallbackLoader, Content: bytes.NewReader(e.Loader)},
-		{Path: esp.LoaderConf, Content: strings.NewReader(enrolConfig)},
+		{Path: esp.LoaderConf, Content: strings.NewReader(enrollConfig)},
 	}
 	seed := sha256.New()
 	for _, variable := range slices.Sorted(maps.Keys(e.Updates)) {
@@ -96,12 +96,12 @@ func WriteEnrolment(f *os.File, e Enrolment) error {
 	i := newISO(e.Name, hex.EncodeToString(seed.Sum(nil)), e.Created, int64(len(e.Loader)))
 	_, err := i.write(f, files)
 	if err := errors.Join(err, f.Sync()); err != nil {
-		return fmt.Errorf("cannot make enrolment image: %w", err)
+		return fmt.Errorf("cannot create enrollment image: %w", err)
 	}
 	return nil
 }
 
-// iso is an image to be made: an EFI system partition first, then files, each a partition too.
+// iso describes an image: an EFI system partition followed by files, each of which is also a partition.
 type iso struct {
 	name, seed string
 	created    time.Time
@@ -115,12 +115,12 @@ type isoFile struct {
 	size                  int64
 }
 
-// newISO returns an image whose EFI system partition has room for programs of size bytes. The partition is one sector
-// longer than its file system: that brings what follows to whole 4096 bytes, the blocks of dm-verity.
+// newISO returns an image whose EFI system partition fits size bytes of binaries. The partition is one sector longer
+// than its file system, which aligns the following files to the 4096-byte blocks of dm-verity.
 func newISO(name, seed string, created time.Time, size int64) *iso {
-	room := roundUp(max(esp.MinSize, size+size/32+2<<20), 1<<20)
+	espSize := roundUp(max(esp.MinSize, size+size/32+2<<20), 1<<20)
 	return &iso{name: name, seed: seed, created: created,
-		files: []isoFile{{isoESP, "iso-esp", disk.ESPA, guidOf("iso " + seed), room + isoSector}}}
+		files: []isoFile{{isoESP, "iso-esp", disk.ESPA, guidOf("iso " + seed), espSize + isoSector}}}
 }
 
 // guidOf returns a GUID (version 8, RFC 9562) that depends on the seed only.
@@ -131,12 +131,13 @@ func guidOf(seed string) disk.GUID {
 	return g
 }
 
-// write makes all of the image but the content of the files behind the EFI system partition, and says where that goes.
+// write writes the image except for the content of the files after the EFI system partition, and returns the offset of
+// each file.
 func (i *iso) write(f *os.File, programs []esp.File) (at map[string]int64, err error) {
 	if err := f.Truncate(0); err != nil {
 		return nil, err
 	}
-	if err := i.lay(f); err != nil {
+	if err := i.createFS(f); err != nil {
 		return nil, err
 	}
 	if err := stamp(f, i.created); err != nil {
@@ -150,7 +151,7 @@ func (i *iso) write(f *os.File, programs []esp.File) (at map[string]int64, err e
 	for number, file := range i.files {
 		offset := at[file.name]
 		if number > 0 && offset%4096 != 0 {
-			return nil, fmt.Errorf("%s lies at byte %d, which is no whole block", file.name, offset)
+			return nil, fmt.Errorf("%s starts at byte %d, which is not block-aligned", file.name, offset)
 		}
 		table.Partitions = append(table.Partitions, disk.Partition{
 			Number: number + 1, Name: file.partition, Type: disk.Types()[file.kind], UUID: file.uuid,
@@ -158,7 +159,7 @@ func (i *iso) write(f *os.File, programs []esp.File) (at map[string]int64, err e
 		})
 		end = max(end, offset+file.size)
 	}
-	size := roundUp(end, 1<<20) + 1<<20 // the backup table lies behind
+	size := roundUp(end, 1<<20) + 1<<20 // leave space for the backup table
 	if err := f.Truncate(size); err != nil {
 		return nil, err
 	}
@@ -169,9 +170,9 @@ func (i *iso) write(f *os.File, programs []esp.File) (at map[string]int64, err e
 	return at, writeTable(f, size, &table)
 }
 
-// lay has go-diskfs lay the file system out. It takes files from a directory; these are holes of the right size, so
-// that contents are written once, straight to their places.
-func (i *iso) lay(f *os.File) error {
+// createFS creates the ISO 9660 file system with go-diskfs, which reads files from a directory. It is given sparse
+// placeholders of the right size, so that the real content is written only once, at its final offset.
+func (i *iso) createFS(f *os.File) error {
 	workspace, err := os.MkdirTemp("", "roost-iso-")
 	if err != nil {
 		return err
@@ -183,7 +184,7 @@ func (i *iso) lay(f *os.File) error {
 			return err
 		}
 	}
-	target := &holes{File: f}
+	target := &sparseFile{File: f}
 	image, err := iso9660.Create(file.New(target, false), 0, 0, isoSector, workspace)
 	if err != nil {
 		return err
@@ -214,21 +215,22 @@ func (i *iso) find(f *os.File) (map[string]int64, error) {
 		}
 		where, ok := info.Sys().(*iso9660.StatT)
 		if !ok {
-			return nil, fmt.Errorf("no place of %s is known", file.name)
+			return nil, fmt.Errorf("cannot find the offset of %s", file.name)
 		}
 		at[file.name] = int64(where.Location) * isoSector
 	}
 	return at, nil
 }
 
-// holes is a file for go-diskfs to write to: zeros stay holes, and the first error is kept, as Finalize drops some.
-type holes struct {
+// sparseFile is the output file for go-diskfs. It leaves holes for zeros and records the first error, because Finalize
+// drops some errors.
+type sparseFile struct {
 	*os.File
 	err error
 }
 
 // WriteAt writes b unless it is all zero.
-func (h *holes) WriteAt(b []byte, at int64) (int, error) {
+func (h *sparseFile) WriteAt(b []byte, at int64) (int, error) {
 	if len(bytes.Trim(b, "\x00")) == 0 {
 		return len(b), nil
 	}
@@ -239,8 +241,8 @@ func (h *holes) WriteAt(b []byte, at int64) (int, error) {
 	return n, err
 }
 
-// stamp puts one time where go-diskfs puts the present, in the local time zone: into the volume descriptor and the
-// records of the root directory (ECMA-119, 8.4 and 9.1).
+// stamp replaces the current local time, which go-diskfs writes, with t in the volume descriptor and in the root
+// directory records (ECMA-119, 8.4 and 9.1).
 func stamp(f *os.File, t time.Time) error {
 	t = t.UTC()
 	short := []byte{byte(t.Year() - 1900), byte(t.Month()), byte(t.Day()), byte(t.Hour()), byte(t.Minute()),
@@ -249,7 +251,7 @@ func stamp(f *os.File, t time.Time) error {
 	if _, err := f.ReadAt(volume, isoPrimary); err != nil {
 		return err
 	}
-	record := volume[156:190] // of the root directory
+	record := volume[156:190] // root directory record
 	at := int64(binary.LittleEndian.Uint32(record[2:])) * isoSector
 	if _, err := f.ReadAt(directory, at); err != nil {
 		return err
@@ -259,7 +261,7 @@ func stamp(f *os.File, t time.Time) error {
 		copy(rest[18:], short)
 	}
 	date, none := t.Format("20060102150405")+"00\x00", strings.Repeat("0", 16)+"\x00"
-	copy(volume[813:], date+date+none+none) // made, changed, expires, takes effect
+	copy(volume[813:], date+date+none+none) // creation, modification, expiration, effective
 	_, err := f.WriteAt(volume, isoPrimary)
 	if err != nil {
 		return err

@@ -1,18 +1,18 @@
-// Package media makes whole bootable media of a release: the raw disk of a machine that needs no installer, and an ISO
-// image for optical drives and USB sticks.
+// Package media creates bootable media from a release: a raw disk image that needs no installer, and an ISO image for
+// optical drives and USB sticks.
 //
-// It exists for people who try Roost in a virtual machine, write a stick, or hand an image to a cloud. What it writes
-// is what the installer would have written: same partitions, same files, same GUIDs of the slot.
+// The media are for trying Roost in a VM, booting from a stick, or uploading to a cloud. A disk image has the same
+// partitions, files and slot GUIDs that the installer would write.
 //
-// Promises: equal input gives equal bytes; a raw disk is sparse; both boot with Secure Boot enforcing the release's
-// keys; nothing is mounted and no right of root is needed.
+// Promises: the output is deterministic; a raw disk image is sparse; both boot with Secure Boot enforcing the
+// release's keys; nothing is mounted, and root privileges are not needed.
 //
-// go-diskfs writes the partition tables and the ISO 9660 file systems. Two things are put right afterwards: version
-// 1.9.4 writes the present, in local time, into ISO images, and a protective MBR that strict readers refuse and that
-// wraps beyond 2 TiB. FAT32 volumes are our own; package esp says why.
+// go-diskfs writes the partition tables and ISO 9660 file systems. This package corrects two faults of version 1.9.4
+// afterwards: it writes the current local time into ISO images, and its protective MBR overflows beyond 2 TiB and is
+// rejected by strict readers. FAT32 volumes are written by package esp, which explains why.
 //
-// Rejected: making media with xorriso and sgdisk (the product needs Go and Linux only); Rock Ridge or Joliet names
-// (more places with times to put right, for three files).
+// Rejected: xorriso and sgdisk (Roost needs only Go and Linux); Rock Ridge or Joliet names (more timestamps to
+// correct, for only three files).
 package media
 
 import (
@@ -30,12 +30,12 @@ import (
 	"roost/images/disk/esp"
 )
 
-// Parts is the release that goes on a medium.
+// Parts is the release to write to a medium.
 type Parts struct {
-	Name     string // of the recipe
+	Name     string // recipe name
 	Version  images.Version
 	RootHash string
-	Created  time.Time // timestamp of everything
+	Created  time.Time // timestamp of all files
 
 	Loader []byte // signed systemd-boot; not on an ISO
 	UKI    Part
@@ -49,11 +49,11 @@ type Part struct {
 	Size    int64     // bytes
 }
 
-// WriteDisk makes f, which is emptied first, a disk of size bytes with the release in slot A. Slot B is empty, the
-// state partition bears the mark that has the first boot format it.
+// WriteDisk truncates f and writes a disk image of size bytes with the release in slot A. Slot B is empty. The state
+// partition has disk.FreshMark, so the first boot formats it.
 func WriteDisk(f *os.File, size int64, layout disk.Layout, p Parts) error {
 	if err := writeDisk(f, size, layout, p); err != nil {
-		return fmt.Errorf("cannot make disk image: %w", err)
+		return fmt.Errorf("cannot create disk image: %w", err)
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func writeTable(f *os.File, size int64, table *disk.Table) error {
 	if err := t.Write(f, size); err != nil {
 		return fmt.Errorf("cannot write partition table: %w", err)
 	}
-	// go-diskfs's protective MBR has no cylinders, heads and sectors, for which OpenStack refuses the image.
+	// OpenStack rejects go-diskfs's protective MBR, which has no CHS values.
 	if _, err := f.WriteAt(disk.ProtectiveMBR(size/int64(sector)), 0); err != nil {
 		return fmt.Errorf("cannot write partition table: %w", err)
 	}
@@ -138,14 +138,14 @@ func fill(f *os.File, to disk.Partition, p Part) error {
 	return nil
 }
 
-// copySparse copies a part into a file full of holes and leaves those that stay zero.
+// copySparse copies a part into a sparse file, skipping chunks that are all zeros.
 func copySparse(f io.WriterAt, offset int64, p Part) error {
 	buffer, zero := make([]byte, 1<<20), make([]byte, 1<<20)
 	copied := int64(0)
 	for {
 		n, err := io.ReadFull(p.Content, buffer)
 		if copied+int64(n) > p.Size {
-			return fmt.Errorf("content is longer than the %d bytes it was said to have", p.Size)
+			return fmt.Errorf("content is longer than its declared size of %d bytes", p.Size)
 		}
 		if n > 0 && !bytes.Equal(buffer[:n], zero[:n]) {
 			if _, err := f.WriteAt(buffer[:n], offset+copied); err != nil {
@@ -165,7 +165,7 @@ func copySparse(f io.WriterAt, offset int64, p Part) error {
 	}
 }
 
-// serialOf makes a volume serial of a partition's GUID.
+// serialOf derives a volume serial number from a partition GUID.
 func serialOf(g disk.GUID) uint32 {
 	return uint32(g[0])<<24 | uint32(g[1])<<16 | uint32(g[2])<<8 | uint32(g[3])
 }

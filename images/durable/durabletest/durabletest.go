@@ -1,11 +1,11 @@
-// Package durabletest is a disk that loses power, for tests of code that uses package durable.
+// Package durabletest simulates a disk that loses power, for testing code that uses package durable.
 //
-// A [Disk] holds directories in memory as an unforgiving drive would: file content lasts once the file is synced,
-// names last once the directory is synced, and of everything else a power cut keeps what the seed says: nothing, all,
-// some of the names, part of a write, a file of the right length with zeros. [EveryCut] runs a step over and over,
-// cuts the power at each operation of it, and hands every disk that could result to a check.
+// A [Disk] keeps directories in memory with worst-case semantics: file content is durable once the file is synced, and
+// names are durable once the directory is synced. A seed selects which unsynced changes survive a power cut: none,
+// all, some names, part of a write, or a zero-filled file of the right length. [EveryCut] runs a step repeatedly, cuts
+// the power at each of its operations, and passes the resulting disks to a check.
 //
-// Renames are atomic here, as on ext4 and XFS. FAT is worse; its states are modelled where the ESP is written.
+// Renames are atomic here, as on ext4 and XFS. FAT gives weaker guarantees, which the tests of the ESP writer model.
 package durabletest
 
 import (
@@ -22,7 +22,7 @@ import (
 	"roost/images/durable"
 )
 
-// ErrPowerCut is what every operation returns from the moment the power is gone.
+// ErrPowerCut is returned by every operation after the power cut.
 var ErrPowerCut = errors.New("power cut")
 
 // Disk is a set of directories that lose power together. It is safe for concurrent use.
@@ -30,22 +30,22 @@ type Disk struct {
 	mu          sync.Mutex
 	directories map[string]*directory
 	operations  int
-	cut         int // the operation that no longer happens; 0 = the power stays on
+	cut         int // first operation that fails; 0 for no power cut
 	torn        bool
 }
 
-// New returns an empty disk with power.
+// New returns an empty disk.
 func New() *Disk { return &Disk{directories: map[string]*directory{}} }
 
-// Dir returns the directory called name, empty when it is new.
+// Dir returns the named directory, creating it if necessary.
 func (d *Disk) Dir(name string) (*durable.Dir, error) { return durable.On(d.Medium(name)) }
 
-// Medium returns the directory called name as durable.On takes it.
+// Medium returns the named directory as a durable.Medium.
 func (d *Disk) Medium(name string) durable.Medium {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.directories[name] == nil {
-		d.directories[name] = &directory{disk: d, names: map[string]*content{}, lasting: map[string]*content{}}
+		d.directories[name] = &directory{disk: d, names: map[string]*content{}, synced: map[string]*content{}}
 	}
 	return d.directories[name]
 }
@@ -57,7 +57,7 @@ func (d *Disk) Operations() int {
 	return d.operations
 }
 
-// CutAt takes the power when the n-th operation from now begins (1 is the next). With torn set and that operation a
+// CutAt cuts the power when the n-th operation from now begins (1 is the next). If torn is set and that operation is a
 // write, half of it still reaches the drive's cache.
 func (d *Disk) CutAt(n int, torn bool) {
 	d.mu.Lock()
@@ -65,8 +65,8 @@ func (d *Disk) CutAt(n int, torn bool) {
 	d.cut, d.torn = d.operations+n, torn
 }
 
-// Tick counts one operation of something that is not a durable.Dir (a partition, a firmware variable) in the same
-// order of events, and returns ErrPowerCut when it must not happen.
+// Tick counts an operation outside a durable.Dir (on a partition or a firmware variable) in the same sequence. It
+// returns ErrPowerCut if the operation must fail.
 func (d *Disk) Tick() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -81,13 +81,13 @@ func (d *Disk) tick() error {
 	return nil
 }
 
-// Seeds of Restart with a fixed meaning. Any other seed picks what survives at random, the same each time.
+// Seeds with a fixed meaning for Restart. Any other seed selects the surviving changes pseudo-randomly.
 const (
 	OnlySynced uint64 = 0 // nothing survives that was not synced
 	Everything uint64 = 1 // everything survives, synced or not
 )
 
-// Restart returns the disk as it is found when power comes back. The receiver is left as it was.
+// Restart returns the state of the disk after power is restored. It does not modify d.
 func (d *Disk) Restart(seed uint64) *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -99,7 +99,7 @@ func (d *Disk) Restart(seed uint64) *Disk {
 	return next
 }
 
-// survival decides what an unsynced effect comes to.
+// survival decides which unsynced changes survive.
 type survival struct {
 	seed   uint64
 	random *rand.Rand
@@ -112,23 +112,23 @@ func (s *survival) keeps() bool {
 	return s.random.IntN(2) == 1
 }
 
-// data returns what the drive holds of c.
+// data returns the content of c after the power cut.
 func (s *survival) data(c *content) []byte {
-	if bytes.Equal(c.data, c.lasting) || s.seed == Everything {
+	if bytes.Equal(c.data, c.synced) || s.seed == Everything {
 		return bytes.Clone(c.data)
 	}
 	if s.seed == OnlySynced {
-		return bytes.Clone(c.lasting)
+		return bytes.Clone(c.synced)
 	}
-	// What was synced does not go because more is appended behind it: the drive rewrites the same bytes.
+	// Appending does not endanger synced data, because the drive rewrites the same bytes.
 	kept := 0
-	if bytes.HasPrefix(c.data, c.lasting) {
-		kept = len(c.lasting)
+	if bytes.HasPrefix(c.data, c.synced) {
+		kept = len(c.synced)
 	}
 	n := kept + s.random.IntN(len(c.data)-kept+1)
 	switch s.random.IntN(4) {
 	case 0:
-		return bytes.Clone(c.lasting)
+		return bytes.Clone(c.synced)
 	case 1:
 		return bytes.Clone(c.data[:n])
 	case 2:
@@ -140,17 +140,17 @@ func (s *survival) data(c *content) []byte {
 	}
 }
 
-// content is a file apart from its name.
+// content is the data of a file, independent of its name.
 type content struct {
-	data    []byte // as the running system sees it
-	lasting []byte // as synced
+	data   []byte // current content
+	synced []byte // content at the last sync
 }
 
 // directory is one durable.Medium of a disk.
 type directory struct {
 	disk    *Disk
 	names   map[string]*content
-	lasting map[string]*content
+	synced  map[string]*content
 	pending []func(map[string]*content) // changes of names since the last sync, in order
 }
 
@@ -160,7 +160,7 @@ func (d *directory) change(f func(map[string]*content)) {
 }
 
 func (d *directory) restart(next *Disk, pick *survival) *directory {
-	names := maps.Clone(d.lasting)
+	names := maps.Clone(d.synced)
 	for _, f := range d.pending {
 		if pick.keeps() {
 			f(names)
@@ -169,9 +169,9 @@ func (d *directory) restart(next *Disk, pick *survival) *directory {
 	r := &directory{disk: next, names: map[string]*content{}}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		data := pick.data(names[name])
-		r.names[name] = &content{data: data, lasting: data}
+		r.names[name] = &content{data: data, synced: data}
 	}
-	r.lasting = maps.Clone(r.names)
+	r.synced = maps.Clone(r.names)
 	return r
 }
 
@@ -251,7 +251,7 @@ func (d *directory) Sync() error {
 	if err := d.disk.tick(); err != nil {
 		return err
 	}
-	d.lasting, d.pending = maps.Clone(d.names), nil
+	d.synced, d.pending = maps.Clone(d.names), nil
 	return nil
 }
 
@@ -280,26 +280,26 @@ func (f *file) Sync() error {
 	if err := f.disk.tick(); err != nil {
 		return err
 	}
-	f.content.lasting = bytes.Clone(f.content.data)
+	f.content.synced = bytes.Clone(f.content.data)
 	return nil
 }
 
 func (f *file) Close() error { return nil }
 
-// Cut names one power cut, for the message of a failed check.
+// Cut identifies a power cut in test failure messages.
 type Cut struct {
-	Operation int // 1 is the first of the step; one more than the last means: just after the step
+	Operation int // 1-based within the step; one past the last means just after the step
 	Torn      bool
-	Seed      uint64 // what survived, see Disk.Restart
+	Seed      uint64 // selects the surviving changes; see Disk.Restart
 }
 
 func (c Cut) String() string {
 	return fmt.Sprintf("power cut at operation %d (torn %t, survivors by seed %d)", c.Operation, c.Torn, c.Seed)
 }
 
-// EveryCut tries step with the power cut at each of its operations, and calls check with each disk found after. The
-// disk is made anew by setup for every cut. A cut past the last operation is tried too: there step must return nil,
-// and check is told by done that its effect was promised.
+// EveryCut runs step with a power cut at each of its operations, and calls check with each resulting disk. It calls
+// setup on a new disk for every cut. It also cuts the power after the last operation: step must then return nil, and
+// check receives done=true, meaning that the effect must be durable.
 func EveryCut(t testing.TB, setup func(*Disk) error, step func(*Disk) error, check func(d *Disk, cut Cut, done bool)) {
 	t.Helper()
 	const seeds = 12

@@ -26,7 +26,7 @@ func Key(t testing.TB) *ecdsa.PrivateKey {
 	return key
 }
 
-// PEM returns a public key as trust files hold it.
+// PEM encodes a public key in the format of trust files.
 func PEM(t testing.TB, key *ecdsa.PublicKey) []byte {
 	t.Helper()
 	der, err := x509.MarshalPKIXPublicKey(key)
@@ -36,7 +36,7 @@ func PEM(t testing.TB, key *ecdsa.PublicKey) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})
 }
 
-// Blob returns part kind of r as it is transported, made from imagestest.Content.
+// Blob returns the given part of r as it is transferred. The content comes from imagestest.Content.
 func Blob(t testing.TB, r *images.Release, kind images.Kind) []byte {
 	t.Helper()
 	content := imagestest.Content(r, kind)

@@ -1,13 +1,13 @@
-// Package authenticode signs programs that UEFI firmware starts and checks such signatures (Windows Authenticode
-// Portable Executable Signature Format, 2008; UEFI 2.10, 32.5).
+// Package authenticode signs EFI binaries and verifies their signatures (Windows Authenticode Portable Executable
+// Signature Format, 2008; UEFI 2.10, 32.5).
 //
-// It exists so that a key behind crypto.Signer, a file or a token, signs UKIs and the boot loader without host tools.
+// It lets any crypto.Signer, backed by a file or a token, sign UKIs and the boot loader without host tools.
 //
-// Promises: equal file, key and certificate give equal bytes (RSA PKCS #1 v1.5, no signing time); a PE file whose
-// layout would let firmware and us hash different bytes is refused.
+// Promises: the same file, key and certificate produce the same bytes (RSA PKCS #1 v1.5, no signing time); a PE file
+// is rejected if firmware could hash different bytes of it than this package does.
 //
-// Rejected: go-uefi's authenticode (signing time from the clock, attributes unsorted, a file system abstraction and an
-// HTTP client among its imports). Tests hold its verifier and sbverify against this signer.
+// Rejected: go-uefi's authenticode (it takes the signing time from the clock, does not sort attributes, and imports a
+// file system abstraction and an HTTP client). Tests check this signer against its verifier and against sbverify.
 package authenticode
 
 import (
@@ -25,7 +25,7 @@ import (
 	"roost/images/uki"
 )
 
-// ErrSignature is in every error of Verify that says a file is not signed by the certificate.
+// ErrSignature is wrapped by errors of Verify when the file has no valid signature for the certificate.
 var ErrSignature = errors.New("no valid signature")
 
 const (
@@ -35,8 +35,8 @@ const (
 	certAlignment = 8
 )
 
-// Digest returns the Authenticode digest of a PE file: what a signature covers, and what firmware compares with dbx.
-// It is the same before and after signing.
+// Digest returns the Authenticode digest of a PE file, which a signature covers and which firmware looks up in dbx.
+// Signing does not change it.
 func Digest(pe []byte) (images.Digest, error) {
 	l, err := uki.Layout(pe)
 	if err != nil {
@@ -47,7 +47,7 @@ func Digest(pe []byte) (images.Digest, error) {
 
 // digest hashes everything but the checksum, the directory entry of the signatures and the signatures, padded to 8
 // bytes.
-func digest(pe []byte, l uki.Places) []byte {
+func digest(pe []byte, l uki.Offsets) []byte {
 	h := sha256.New()
 	h.Write(pe[:l.Checksum])
 	h.Write(pe[l.Checksum+4 : l.Directory])
@@ -58,17 +58,17 @@ func digest(pe []byte, l uki.Places) []byte {
 
 func padding(n int) int { return (certAlignment - n%certAlignment) % certAlignment }
 
-// Sign returns the PE file with a signature by signer, an RSA key, under cert. Signatures it had are dropped.
+// Sign returns the PE file signed with signer, the RSA key of cert. It drops existing signatures.
 func Sign(pe []byte, signer crypto.Signer, cert *x509.Certificate) ([]byte, error) {
 	l, err := uki.Layout(pe)
 	if err != nil {
 		return nil, fmt.Errorf("cannot sign program: %w", err)
 	}
 	if key, ok := signer.Public().(*rsa.PublicKey); !ok || !key.Equal(cert.PublicKey) {
-		return nil, errors.New("cannot sign program: the certificate is not one of this RSA key")
+		return nil, errors.New("cannot sign program: the certificate does not match this RSA key")
 	}
 	signature, err := signedData(digest(pe, l), cert, func(sum []byte) ([]byte, error) {
-		return signer.Sign(rand.Reader, sum, crypto.SHA256) // PKCS #1 v1.5 takes no randomness for the result
+		return signer.Sign(rand.Reader, sum, crypto.SHA256) // PKCS #1 v1.5 is deterministic
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot sign program: %w", err)
@@ -89,7 +89,7 @@ func Sign(pe []byte, signer crypto.Signer, cert *x509.Certificate) ([]byte, erro
 	return out, nil
 }
 
-// Verify checks that one of the signatures of a PE file was made by the key of cert. It does not judge the certificate.
+// Verify checks that the key of cert made one of the signatures of a PE file. It does not validate the certificate.
 func Verify(pe []byte, cert *x509.Certificate) error {
 	l, err := uki.Layout(pe)
 	if err != nil {

@@ -40,8 +40,7 @@ func algorithm(b *cryptobyte.Builder, oid asn1.ObjectIdentifier) {
 	})
 }
 
-// indirectData returns the content of SpcIndirectDataContent, its outer tag and length left out: that is what is
-// digested.
+// indirectData returns SpcIndirectDataContent without its outer tag and length, which is the form that is digested.
 func indirectData(digest []byte) ([]byte, error) {
 	var b cryptobyte.Builder
 	sequence(&b, func(b *cryptobyte.Builder) { // SpcAttributeTypeAndOptionalValue
@@ -67,7 +66,7 @@ func indirectData(digest []byte) ([]byte, error) {
 	return b.Bytes()
 }
 
-// attributes returns the content of the SET of signed attributes, sorted as DER asks.
+// attributes returns the content of the SET of signed attributes, sorted as DER requires.
 func attributes(content []byte) ([]byte, error) {
 	sum := sha256.Sum256(content)
 	var b cryptobyte.Builder
@@ -141,7 +140,7 @@ func asSet(attrs []byte) []byte {
 
 // verifySignedData checks a PKCS #7 signature over the digest of a program.
 func verifySignedData(der, digest []byte, cert *x509.Certificate) error {
-	malformed := errors.New("signature is malformed or of another kind")
+	malformed := errors.New("signature is malformed or unsupported")
 	content, signers, ok := parseSignedData(der)
 	if !ok {
 		return malformed
@@ -150,9 +149,9 @@ func verifySignedData(der, digest []byte, cert *x509.Certificate) error {
 	if err != nil {
 		return err
 	}
-	// The digest stands at the end; what is before it differs between signers.
+	// The digest is at the end; the bytes before it differ between signers.
 	if len(content) < len(want) || !bytes.HasSuffix(content, want[len(want)-digestInfoSize:]) {
-		return errors.New("signature is of another file")
+		return errors.New("signature belongs to another file")
 	}
 	attrs, signature, ok := parseSignerInfo(signers)
 	if !ok {
@@ -197,7 +196,7 @@ func parseSignerInfo(signers cryptobyte.String) (attrs, signature cryptobyte.Str
 	return attrs, signature, ok
 }
 
-// hasDigest looks for the message digest among signed attributes.
+// hasDigest reports whether the signed attributes contain sum as the message digest.
 func hasDigest(attrs cryptobyte.String, sum []byte) bool {
 	for !attrs.Empty() {
 		var attr, values, value cryptobyte.String

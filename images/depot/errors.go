@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 )
 
-// classify gives an error of a registry the kind that callers branch on.
+// classify wraps a registry error with the sentinel error for its HTTP status.
 func classify(err error) error {
 	switch statusOf(err) {
 	case http.StatusNotFound:
@@ -23,12 +23,12 @@ func classify(err error) error {
 	case http.StatusMethodNotAllowed:
 		return fmt.Errorf("%w: %w", ErrReadOnly, err)
 	case http.StatusRequestEntityTooLarge:
-		return fmt.Errorf("the registry, or a proxy before it, takes nothing of this size: %w", err)
+		return fmt.Errorf("the registry, or a proxy in front of it, rejects requests of this size: %w", err)
 	}
 	return err
 }
 
-// statusOf returns the HTTP status behind an error of a registry, or 0.
+// statusOf returns the HTTP status of a registry error, or 0.
 func statusOf(err error) int {
 	var e *transport.Error
 	if !errors.As(err, &e) {
@@ -37,7 +37,7 @@ func statusOf(err error) int {
 	return e.StatusCode
 }
 
-// refused reports whether the registry understood a request and will not do it, now or later.
+// refused reports whether the registry rejected a request permanently.
 func refused(err error) bool {
 	var e *transport.Error
 	if !errors.As(err, &e) || e.Temporary() {
@@ -50,10 +50,10 @@ func refused(err error) bool {
 	return e.StatusCode >= 400 && e.StatusCode < 500
 }
 
-// errRealm explains a refusal of go-containerregistry, which sends credentials to no address of a private network
-// unless it is the registry's own.
-var errRealm = errors.New("the registry names an address of a private network as its token server; " +
-	"have it give a DNS name there (GitLab: external_url) and try again")
+// errRealm explains an error of go-containerregistry, which does not send credentials to a private address other than
+// that of the registry itself.
+var errRealm = errors.New("the registry advertises a private IP address as its token server; " +
+	"configure a DNS name for it (GitLab: external_url) and try again")
 
 // loginError explains why a login failed.
 func loginError(err error) error {
@@ -63,22 +63,22 @@ func loginError(err error) error {
 	return classify(err)
 }
 
-// maxBusy is how long a registry may ask to be left alone before it is up to a person to come back.
+// maxBusy is the longest Retry-After that is honored. A longer one is returned to the user as an error.
 const maxBusy = 5 * time.Minute
 
-// busyError is a registry's request to come back later (RFC 9110, Retry-After).
+// busyError is a registry's request to retry later (RFC 9110, Retry-After).
 type busyError struct {
 	error
 	after time.Duration
 }
 
 func (e *busyError) Error() string {
-	return fmt.Sprintf("%v; it asks to come back in %s", e.error, e.after)
+	return fmt.Sprintf("%v; retry after %s", e.error, e.after)
 }
 
 func (e *busyError) Unwrap() error { return e.error }
 
-// busy adds to err what the registry said about coming back.
+// busy adds the Retry-After delay of resp to err.
 func busy(err error, resp *http.Response) error {
 	if resp.StatusCode != http.StatusTooManyRequests && resp.StatusCode != http.StatusServiceUnavailable {
 		return err

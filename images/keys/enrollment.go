@@ -11,9 +11,9 @@ import (
 	"github.com/foxboron/go-uefi/efivar"
 )
 
-// SignatureList returns the certificate of PK, KEK or DB as an EFI_SIGNATURE_LIST (UEFI 2.10, 32.4.1): the bytes such
-// a variable holds, and what a virtual machine's variable store is filled with. For DB, lists with Microsoft's
-// certificates for option ROMs follow, unless the set is OwnKeysOnly.
+// SignatureList returns the certificate of PK, KEK or DB as an EFI_SIGNATURE_LIST (UEFI 2.10, 32.4.1). This is the
+// content of the firmware variable, and is used to populate the variable store of a VM. For DB, Microsoft's option ROM
+// certificates are appended, unless the set came from OwnKeysOnly.
 func (s *Set) SignatureList(use string) ([]byte, error) {
 	database, err := s.database(use)
 	if err != nil {
@@ -22,9 +22,10 @@ func (s *Set) SignatureList(use string) ([]byte, error) {
 	return database.Bytes(), nil
 }
 
-// Update returns the content of a .auth file: an EFI_VARIABLE_AUTHENTICATION_2 header and the signature list, signed by
-// the key that UEFI asks for (PK signs PK and KEK, KEK signs db). It is what SetVariable, KeyTool and systemd-boot's
-// enrolment take. It carries the present time; firmware refuses an update older than the one it holds.
+// Update returns the content of a .auth file: an EFI_VARIABLE_AUTHENTICATION_2 header and the signature list, signed
+// with the key that UEFI requires (PK signs PK and KEK, KEK signs db). SetVariable, KeyTool and systemd-boot accept
+// this format. The update carries the current time, because firmware rejects one that is older than the stored
+// variable.
 func (s *Set) Update(use string) ([]byte, error) {
 	database, err := s.database(use)
 	if err != nil {
@@ -46,8 +47,8 @@ func (s *Set) Update(use string) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// Export writes the public material of the set into dir, which is made if need be: PK, KEK and db each as .crt (PEM),
-// .cer (DER), .esl and .auth, release.pub and owner.guid. Files of these names are replaced.
+// Export writes the public parts of the set to dir, creating it if necessary: PK, KEK and db, each as .crt (PEM), .cer
+// (DER), .esl and .auth, plus release.pub and owner.guid. It overwrites existing files.
 func (s *Set) Export(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("cannot export keys: %w", err)
@@ -81,13 +82,13 @@ func (s *Set) Export(dir string) error {
 func (s *Set) database(use string) (*signature.SignatureDatabase, error) {
 	p, ok := s.boot[use]
 	if !ok {
-		return nil, fmt.Errorf("cannot enrol %q: want %s, %s or %s", use, PK, KEK, DB)
+		return nil, fmt.Errorf("cannot enroll %q: want %s, %s or %s", use, PK, KEK, DB)
 	}
 	database := signature.NewSignatureDatabase()
 	if err := database.Append(signature.CERT_X509_GUID, *util.StringToGUID(s.owner), p.cert.Raw); err != nil {
-		return nil, fmt.Errorf("cannot make signature list of %s: %w", use, err)
+		return nil, fmt.Errorf("cannot create signature list of %s: %w", use, err)
 	}
-	if use == DB && !s.alone {
+	if use == DB && !s.ownOnly {
 		if err := trustOptionROMs(database); err != nil {
 			return nil, fmt.Errorf("cannot add Microsoft's certificates to %s: %w", use, err)
 		}
