@@ -297,9 +297,9 @@ func TestTemplate(t *testing.T) {
 		{text: "no values }} { {", want: "no values }} { {"},
 		{text: "{{hostname}}:{{address}}\n{{hostname}}", want: "edge-1:10.0.0.1\nedge-1"},
 		{text: "iqn:{{id}}", want: "iqn:6c6f-1"},
-		{text: "{{host}}", fault: "no value"},
+		{text: "{{host}}", fault: "unknown placeholder"},
 		{text: "{{hostname", fault: "without"},
-		{text: "{{{hostname}}", fault: "no value"},
+		{text: "{{{hostname}}", fault: "unknown placeholder"},
 	} {
 		template, err := images.ParseTemplate(test.text)
 		if test.fault != "" {

@@ -11,67 +11,69 @@ import (
 	"roost/pxe/dhcp"
 )
 
-// Client is what is known of a machine that asks. From DHCP all it said is known; from TFTP and HTTP what its last DHCP
-// request said, or, after a restart, its MAC and address alone.
+// Client describes a requesting machine. For DHCP it reflects the current packet. For TFTP and HTTP it reflects the
+// last DHCP request or, after a server restart, only the MAC and IP address.
 type Client = dhcp.Client
 
-// Verdict is the answer to "what may this machine boot". The zero Verdict refuses.
+// Verdict is the decision on which release a machine may boot. The zero Verdict refuses.
 type Verdict struct {
 	Release images.Digest // the manifest digest of the release to boot
-	Refuse  string        // why it may not; shown to the operator, and to the machine where a protocol can
-	// with Refuse: nothing is wrong, the machine is to start from its disk
+	Refuse  string        // reason for a refusal; shown to the operator, and to the machine if the protocol allows
+	// with Refuse: this is not an error, the machine should boot from its disk
 	FromDisk bool
 }
 
-// Assigner decides who boots what. It is asked for every request, so it must answer from memory, and may be asked by
-// many goroutines at one time. A refused machine gets silence from DHCP, so that its firmware goes on to its disk.
+// Assigner decides which release each machine boots. It is called concurrently and for every request, so it must
+// answer from memory. A refused machine gets no DHCP reply, so its firmware falls back to its disk.
 type Assigner interface {
 	Assign(ctx context.Context, c Client) Verdict
 }
 
-// AssignerFunc makes a function an Assigner.
+// AssignerFunc adapts a function to the Assigner interface.
 type AssignerFunc func(ctx context.Context, c Client) Verdict
 
 // Assign calls f.
 func (f AssignerFunc) Assign(ctx context.Context, c Client) Verdict { return f(ctx, c) }
 
-// Everyone gives one release to every machine that asks, as for discovery.
+// AssignAll returns an Assigner that gives the same release to every machine, for example for discovery.
 func Everyone(release images.Digest) Assigner {
 	return AssignerFunc(func(context.Context, Client) Verdict { return Verdict{Release: release} })
 }
 
-// Shelf is where releases lie ready to be sent.
+// Catalog provides the releases that can be served.
 type Shelf interface {
-	// Offer describes the release with this manifest digest. It is asked for every request: it must answer from memory.
+	// Offer describes the release with this manifest digest. It is called for every request, so it must answer from
+	// memory.
 	Offer(ctx context.Context, release images.Digest) (*Offer, error)
 }
 
 // Offer is a release as the boot server sends it.
 type Offer struct {
-	Release      images.Digest // of the manifest
-	Name         string        // of the recipe
+	Release      images.Digest // manifest digest
+	Name         string        // recipe name
 	Version      images.Version
 	Architecture string // Debian's name
 	RootHash     string
 	Created      time.Time
 	UKI          File
 	Root         File // compressed with zstd, as in the depot
-	Verity       File // the same
+	Verity       File // compressed like Root
 }
 
-// File is content to send. Opened as *os.File it goes out by sendfile.
+// File is a file to serve. If Open returns an *os.File, it is sent with sendfile.
 type File struct {
-	Digest images.Digest // of these bytes, for the ETag
+	Digest images.Digest // digest of the content, for the ETag
 	Size   int64
 	Open   func() (io.ReadSeekCloser, error)
 }
 
-// Names of TFTP. The UKI's has part of the digest, so that a proxy in between or a stale offer cannot mix releases.
+// TFTP file names. The UKI's name contains part of the digest, so that a proxy or a stale offer cannot mix up
+// releases.
 const ipxeName = "undionly.kpxe"
 
 func (o *Offer) tftpName() string { return "roost-" + o.Release.Hex()[:12] + ".efi" }
 
-// decide joins the verdict on c with the release it names. An error is the reason of a refusal.
+// decide asks the Assigner about c and returns the assigned release. An error is the reason for a refusal.
 func (s *Server) decide(ctx context.Context, c Client) (*Offer, error) {
 	verdict := s.config.Assigner.Assign(ctx, c)
 	if verdict.FromDisk {
@@ -101,19 +103,19 @@ func (s *Server) decide(ctx context.Context, c Client) (*Offer, error) {
 	return offer, nil
 }
 
-// refusal is a decision against a machine, as opposed to a failure of ours.
+// refusal is a deliberate decision not to serve a machine, as opposed to a server error.
 type refusal string
 
 func (r refusal) Error() string { return string(r) }
 
-// fromDisk is a refusal of a machine that is to start from its disk.
+// fromDisk is the refusal of a machine that should boot from its disk.
 type fromDisk struct{ refusal }
 
 func (d fromDisk) Unwrap() error { return d.refusal }
 
-// boot is the decision in the words of DHCP.
-func (a *attendance) boot(c Client) dhcp.Boot {
-	offer, err := a.decide(a.ctx, a.roster.complete(c))
+// boot translates the decision for c into a DHCP boot reply.
+func (a *service) boot(c Client) dhcp.Boot {
+	offer, err := a.decide(a.ctx, a.clients.complete(c))
 	if err != nil {
 		_, disk := errors.AsType[fromDisk](err)
 		return dhcp.Boot{Refused: err.Error(), FromDisk: disk}

@@ -12,64 +12,64 @@ import (
 	"roost/pxe/lease"
 )
 
-// Mode is how the server takes part in an interface's DHCP. TFTP and HTTP are served in every mode.
+// Mode is the server's DHCP role on an interface. TFTP and HTTP are served in every mode.
 type Mode = dhcp.Mode
 
 // Modes.
 const (
-	Off   = dhcp.Off   // another DHCP server names ours in its boot options
-	Own   = dhcp.Own   // addresses and boot answers are ours
-	Proxy = dhcp.Proxy // boot answers beside a foreign DHCP server, which keeps the addresses
+	Off   = dhcp.Off   // no DHCP; another server's boot options point to this one
+	Own   = dhcp.Own   // full DHCP server: addresses and boot options
+	Proxy = dhcp.Proxy // proxyDHCP: boot options only; another server assigns addresses
 )
 
-// Config says what a server serves.
+// Config configures a Server.
 type Config struct {
 	Interfaces []Interface
 	Assigner   Assigner
 	Shelf      Shelf
 	Site       Site
 
-	Leases    string        // directory of the lease log, for this server alone; "" = leases are forgotten at exit
-	Records   lease.Records // keep the leases in place of a log; what a log in Leases still has moves there
-	Lease     time.Duration // of machines in service; 0 = 10 min
-	BootLease time.Duration // of firmware and initrd, which do not renew: it lasts on while they load files; 0 = 5 min
+	Leases    string        // lease log directory, exclusive to this server; "" = no persistence
+	Records   lease.Records // replaces the log; leases still in Leases are migrated
+	Lease     time.Duration // lease time for installed hosts; 0 = 10 min
+	BootLease time.Duration // for firmware and initrd; extended during downloads; 0 = 5 min
 
 	IPXE      []byte // undionly.kpxe, for BIOS machines; nil = they are refused
 	Ports     Ports
-	Transfers int           // TFTP transfers at one time, in all; 0 = 1024
-	PerHost   int           // HTTP requests of one host at one time; 0 = 8. TFTP has half of it
-	Probe     time.Duration // between two looks for foreign DHCP servers; 0 = 5 min
-	Patient   bool          // wait for ports that another program has, instead of ending with an error
+	Transfers int           // total concurrent TFTP transfers; 0 = 1024
+	PerHost   int           // concurrent HTTP requests per host; 0 = 8. TFTP allows half as many
+	Probe     time.Duration // interval between probes for foreign DHCP servers; 0 = 5 min
+	Patient   bool          // wait for ports that are in use instead of failing
 
-	OnEvent func(Event)  // called for each step of each boot, in order, from one goroutine; nil = nobody listens
+	OnEvent func(Event)  // called for each boot step, in order, from one goroutine; may be nil
 	Log     *slog.Logger // nil = discard
 }
 
 // Interface is one network interface to serve.
 type Interface struct {
 	Name    string
-	MAC     string // found by it, if given: systemd may give the interface another name while it starts
+	MAC     string // if set, identifies the NIC, because systemd may rename it during boot
 	Mode    Mode
-	Address netip.Addr    // ours on it; zero = its first IPv4 address
-	Network Network       // of Own: the network on the wire
-	Relayed []Network     // of Own: networks behind relay agents, each with its Prefix
-	Foreign ForeignPolicy // of Own: what to do about a foreign DHCP server
+	Address netip.Addr    // server address; zero = the interface's first IPv4 address
+	Network Network       // Own mode: the on-link network
+	Relayed []Network     // Own mode: networks behind relay agents; Prefix is required
+	Foreign ForeignPolicy // Own mode: reaction to a foreign DHCP server
 }
 
-// ForeignPolicy is what an own network does when a foreign DHCP server is on it.
+// ForeignPolicy defines how an interface in Own mode reacts to a foreign DHCP server.
 type ForeignPolicy string
 
-// Policies. Both report it.
+// Policies. Both report the foreign server.
 const (
-	Warn   ForeignPolicy = ""       // go on, but refuse no address that the foreign server may have given
-	Refuse ForeignPolicy = "refuse" // offer nothing to machines we do not know, until it is gone
+	Warn   ForeignPolicy = ""       // keep serving, but do not NAK addresses that it may have assigned
+	Refuse ForeignPolicy = "refuse" // make no offers to unknown machines while it is present
 )
 
-// Network is a block of addresses and what its machines are told.
+// Network is an address range and the DHCP options for its clients.
 type Network struct {
-	Prefix       netip.Prefix          // zero = that of the interface's address
-	First, Last  netip.Addr            // addresses to give out, inclusive
-	Reservations map[string]netip.Addr // fixed addresses by MAC ("52:54:00:12:34:56"), inside the block or outside
+	Prefix       netip.Prefix          // zero = the prefix of the interface's address
+	First, Last  netip.Addr            // address range, inclusive
+	Reservations map[string]netip.Addr // fixed addresses by MAC ("52:54:00:12:34:56"); need not be in range
 	Router       netip.Addr
 	DNS, NTP     []netip.Addr
 	Domain       string
@@ -80,10 +80,10 @@ type Ports struct {
 	DHCP, DHCPClient, BINL, TFTP, HTTP uint16
 }
 
-// HTTPPort is where machines find the boot server's HTTP.
+// HTTPPort is the default HTTP port of the boot server.
 const HTTPPort = 8069
 
-// Site is what /v1/site tells the initrd: where the control plane is.
+// Site is the response of /v1/site, from which the initrd learns the location of the control plane.
 type Site struct {
 	Name          string `json:"name"`
 	Controller    string `json:"controller"`    // URL
@@ -119,26 +119,26 @@ func (c *Config) fill() {
 	}
 }
 
-// check finds what would only show when the first machine asks.
+// check finds configuration errors that would otherwise surface only at the first request.
 func (c *Config) check() error {
 	if c.Assigner == nil || c.Shelf == nil {
-		return errors.New("cannot serve without Assigner and Shelf")
+		return errors.New("cannot serve without Assigner and Catalog")
 	}
 	if len(c.Interfaces) == 0 {
-		return errors.New("cannot serve: no interface is named")
+		return errors.New("cannot serve: no interface is configured")
 	}
 	seen := map[string]bool{}
 	var taken []Network
 	for _, i := range c.Interfaces {
 		if seen[i.Name] || i.Name == "" {
-			return fmt.Errorf("cannot serve interface %q: its name is empty or there twice", i.Name)
+			return fmt.Errorf("cannot serve interface %q: its name is empty or a duplicate", i.Name)
 		}
 		seen[i.Name] = true
 		switch {
 		case i.Mode != Own && i.Mode != Proxy && i.Mode != Off:
 			return fmt.Errorf("cannot serve %s: mode %q is not own, proxy or off", i.Name, i.Mode)
 		case i.Foreign != Warn && i.Foreign != Refuse:
-			return fmt.Errorf("cannot serve %s: policy %q for foreign servers is not known", i.Name, i.Foreign)
+			return fmt.Errorf("cannot serve %s: unknown policy %q for foreign servers", i.Name, i.Foreign)
 		case i.Address.IsValid() && !i.Address.Is4():
 			return fmt.Errorf("cannot serve %s: %s is not an IPv4 address", i.Name, i.Address)
 		case i.Mode != Own:
@@ -150,7 +150,7 @@ func (c *Config) check() error {
 			}
 			for _, other := range taken {
 				if network.overlaps(&other) {
-					return fmt.Errorf("cannot serve %s: addresses %s to %s are given out twice", i.Name,
+					return fmt.Errorf("cannot serve %s: addresses %s to %s overlap another range", i.Name,
 						network.First, network.Last)
 				}
 			}
@@ -167,7 +167,7 @@ func (n *Network) overlaps(other *Network) bool {
 
 func (n *Network) check(relayed bool) error {
 	if !n.First.IsValid() && len(n.Reservations) == 0 {
-		return errors.New("a network of our own needs a range of addresses or reservations")
+		return errors.New("a DHCP network needs an address range or reservations")
 	}
 	if relayed && !n.Prefix.IsValid() {
 		return errors.New("a network behind a relay needs its prefix")
@@ -183,7 +183,7 @@ func (n *Network) check(relayed bool) error {
 	return nil
 }
 
-// ranges returns what the lease store gives out: the networks of all own interfaces in order.
+// ranges returns the address ranges for the lease store: the networks of all interfaces in Own mode, in order.
 func (c *Config) ranges() ([]lease.Range, error) {
 	var all []lease.Range
 	for _, i := range c.Interfaces {

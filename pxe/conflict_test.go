@@ -34,7 +34,7 @@ func TestAddressInUse(t *testing.T) {
 	if got := w.ask(pxeClass); strings.Contains(got, "OFFER") {
 		t.Errorf("another machine is offered an address, and none is left:\n%s", got)
 	}
-	p.logged(t, "an address of ours is in use by another machine", time.Minute)
+	p.logged(t, "address is in use by another machine", time.Minute)
 	p.stop()
 	p.logged(t, "Free:map[eth0:0]", time.Minute)
 	for len(p.events) > 0 {

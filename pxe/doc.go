@@ -1,20 +1,20 @@
-// Package pxe is the boot server: it makes a machine without a system start one of ours from the network.
+// Package pxe implements the boot server, which boots blank machines into a Roost release over the network.
 //
-// Firmware asks four protocols for one thing, and the usual answer is four programs (dnsmasq, tftpd, nginx, a script)
-// that know nothing of each other: a host refused in one is served by the next. Here one [Assigner] says who may boot
-// what, and DHCP, proxyDHCP and BINL (port 4011), TFTP and HTTP all ask it, for every request.
+// Network boot involves four protocols. The usual setup uses four independent programs (dnsmasq, tftpd, nginx and a
+// script), so a host that one refuses is still served by the next. Here a single [Assigner] decides which machine may
+// boot which release, and DHCP, proxyDHCP and BINL (port 4011), TFTP and HTTP consult it for every request.
 //
-// What is served is one signed file: the UKI goes straight to UEFI firmware, by TFTP to PXE clients and by HTTP to
-// HTTP boot clients, always both, since firmware tries them in its own order. The initrd in it comes back over HTTP
-// for the root image. BIOS machines get iPXE and a script with the kernel and initrd out of the same UKI; a UEFI
-// machine whose card brings iPXE gets a script that starts the UKI.
+// The server sends one signed file, the UKI, directly to UEFI firmware: by TFTP to PXE clients and by HTTP to HTTP
+// boot clients. Both are always enabled, because firmware tries them in its own order. The initrd in the UKI then
+// downloads the root image over HTTP. BIOS machines get iPXE and a script that loads the kernel and initrd from the
+// same UKI. A UEFI machine whose NIC runs iPXE gets a script that starts the UKI.
 //
-// Promises: names are exact, no client string ever becomes a path; a host without a live lease (as a proxy: without a
-// recent offer) gets nothing from TFTP and HTTP; work is bounded per host and in all; addresses survive restarts
-// (package lease); a foreign DHCP server on an own network is reported. Each interface is served by itself: when its
-// link, address or very existence changes, its sockets are opened anew within two seconds, and the others do not
-// notice.
+// Promises: file names are matched exactly, and no client string is used as a path; TFTP and HTTP serve nothing to a
+// host without a valid lease (in proxy mode, without a recent offer); work is bounded per host and in total; leases
+// survive restarts (package lease); a foreign DHCP server on an interface in Own mode is reported. Interfaces are
+// served independently: if one changes its link or address, or is recreated, its sockets are reopened within two
+// seconds without affecting the others.
 //
-// Trust does not rest here. The boot network is hostile, DHCP and HTTP are plain: what boots is judged by Secure Boot
-// and the root hash in the signed UKI, never by where it came from.
+// This package is not a root of trust. The boot network is untrusted, and DHCP and HTTP are unauthenticated. Secure
+// Boot and the root hash in the signed UKI verify the software that boots, regardless of its source.
 package pxe

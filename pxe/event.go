@@ -8,38 +8,38 @@ import (
 	"roost/pxe/dhcp"
 )
 
-// EventKind says what happened.
+// EventKind identifies a step of a boot.
 type EventKind string
 
-// Kinds of events, in the order of a good boot.
+// Event kinds, in the order of a successful boot.
 const (
 	Discovered   EventKind = "discover"  // DHCP DISCOVER of a machine that wants to boot
-	Refused      EventKind = "refused"   // it is not served, see Reason
-	FromDisk     EventKind = "disk"      // it is not served, for it is to start from its disk, see Reason
-	Exhausted    EventKind = "exhausted" // no address is left for it
-	Offered      EventKind = "offer"     // it was sent an offer
-	Requested    EventKind = "request"   // as a proxy: it takes Client.Address from the foreign server
-	Acknowledged EventKind = "ack"       // it has Client.Address
-	Denied       EventKind = "nak"       // the address it had is refused
-	// Client.Address is in use: it found so, or another machine answered there, see Reason
+	Refused      EventKind = "refused"   // not served; see Reason
+	FromDisk     EventKind = "disk"      // not served because it should boot from disk; see Reason
+	Exhausted    EventKind = "exhausted" // no free address
+	Offered      EventKind = "offer"     // an offer was sent
+	Requested    EventKind = "request"   // proxy mode: it requests Client.Address from the foreign server
+	Acknowledged EventKind = "ack"       // Client.Address is leased to it
+	Denied       EventKind = "nak"       // its requested address was rejected
+	// Client.Address is in use, as detected by the client or by the server's probe; see Reason
 	Declined    EventKind = "decline"
-	BootServer  EventKind = "binl"        // it was answered on port 4011
+	BootServer  EventKind = "binl"        // a reply was sent on port 4011
 	TFTPStarted EventKind = "tftp-start"  // File
 	TFTPDone    EventKind = "tftp-done"   // File, Bytes, Took
 	TFTPFailed  EventKind = "tftp-failed" // File, Bytes, Took, Reason
 	HTTPStarted EventKind = "http-start"  // File
 	HTTPDone    EventKind = "http-done"   // File, Bytes, Took
 	HTTPFailed  EventKind = "http-failed" // File, Bytes, Took, Reason
-	ForeignDHCP EventKind = "foreign"     // a foreign DHCP server is on an own network: Client.Interface, Foreign
+	ForeignDHCP EventKind = "foreign"     // foreign DHCP server detected in Own mode: Client.Interface, Foreign
 )
 
-// Event is one line of a machine's boot.
+// Event is one step of a machine's boot.
 type Event struct {
 	Time    time.Time
-	Boot    time.Time // when this boot of the machine began; with the MAC it names the boot
+	Boot    time.Time // start of this boot; identifies the boot together with the MAC
 	Kind    EventKind
 	Client  Client
-	Release images.Digest // what is being booted, when known
+	Release images.Digest // the release being booted, if known
 	File    string        // TFTP name or HTTP path
 	Bytes   int64         // sent
 	Took    time.Duration
@@ -47,13 +47,13 @@ type Event struct {
 	Foreign dhcp.Foreign
 }
 
-// emit queues an event for OnEvent. A listener that does not keep up loses events rather than holding up a boot.
+// emit queues an event for OnEvent. If the listener falls behind, events are dropped so that boots are not delayed.
 func (s *Server) emit(e Event) {
 	if e.Time.IsZero() {
 		e.Time = time.Now()
 	}
 	if e.Boot.IsZero() {
-		e.Boot = s.roster.began(e.Client)
+		e.Boot = s.clients.began(e.Client)
 	}
 	select {
 	case s.events <- e:
@@ -62,25 +62,25 @@ func (s *Server) emit(e Event) {
 	}
 }
 
-// tell hands events to OnEvent until ctx ends and the queue is empty.
-func (s *Server) tell(ctx context.Context) {
+// dispatch passes events to OnEvent until ctx is done and the queue is empty.
+func (s *Server) dispatch(ctx context.Context) {
 	for {
 		select {
 		case e := <-s.events:
-			s.hand(e)
+			s.deliver(e)
 			continue
 		default:
 		}
 		select {
 		case e := <-s.events:
-			s.hand(e)
+			s.deliver(e)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-func (s *Server) hand(e Event) {
+func (s *Server) deliver(e Event) {
 	if lost := s.lost.Swap(0); lost > 0 {
 		s.config.Log.Warn("boot events were lost; OnEvent is too slow", "events", lost)
 	}

@@ -10,14 +10,14 @@ import (
 	"roost/pxe/dhcp"
 )
 
-// probeWait is how long foreign servers have to answer. Those that check an address with ping first take a second or
-// more, dnsmasq three.
+// probeWait is how long to wait for offers from foreign servers. Servers that ping an address first take a second or
+// more; dnsmasq takes three.
 const probeWait = 5 * time.Second
 
-// probe looks for foreign DHCP servers at start and from time to time.
-func (a *attendance) probe() error {
+// probe checks for foreign DHCP servers at startup and then periodically.
+func (a *service) probe() error {
 	for {
-		a.look()
+		a.probeOnce()
 		select {
 		case <-a.ctx.Done():
 			return nil
@@ -26,16 +26,16 @@ func (a *attendance) probe() error {
 	}
 }
 
-func (a *attendance) look() {
+func (a *service) probeOnce() {
 	log := a.config.Log.With("interface", a.iface.Name)
 	iface, err := net.InterfaceByName(a.iface.Name)
 	if err != nil {
-		return // the watch sees it too
+		return // watch detects this too
 	}
-	found, err := dhcp.Probe(a.ctx, iface, a.place.address, a.config.Ports.DHCPClient, a.config.Ports.DHCP, probeWait)
+	found, err := dhcp.Probe(a.ctx, iface, a.binding.address, a.config.Ports.DHCPClient, a.config.Ports.DHCP, probeWait)
 	if err != nil {
 		if a.ctx.Err() == nil {
-			log.Warn("cannot look for foreign DHCP servers", "error", err)
+			log.Warn("cannot probe for foreign DHCP servers", "error", err)
 		}
 		return
 	}
@@ -48,29 +48,29 @@ func (a *attendance) look() {
 			continue
 		}
 		a.emit(Event{Kind: ForeignDHCP, Client: Client{Interface: a.iface.Name}, Foreign: f})
-		log.Warn("a foreign DHCP server is on this network; machines may get their boot answer from it", "server",
+		log.Warn("a foreign DHCP server is on this network; machines may boot from it instead", "server",
 			f.Server, "offers", f.Offered)
 	}
 	if a.iface.Mode == Proxy {
 		if servers == 0 {
-			log.Warn("no DHCP server answers on this network; as a proxy we give no addresses")
+			log.Warn("no DHCP server responds on this network, and proxy mode assigns no addresses")
 		}
 		return
 	}
-	a.met(a.iface.Name, found)
-	rival := dhcp.Alone
+	a.setForeign(a.iface.Name, found)
+	authority := dhcp.Authoritative
 	if servers > 0 {
-		rival = dhcp.Beside
+		authority = dhcp.Shared
 		if a.iface.Foreign == Refuse {
-			rival = dhcp.Yield
-			log.Warn("no addresses are offered to new machines while the foreign DHCP server is there")
+			authority = dhcp.KnownOnly
+			log.Warn("no addresses are offered to new machines while the foreign DHCP server is present")
 		}
 	}
-	a.rival.Store(int32(rival))
+	a.authority.Store(int32(authority))
 }
 
-// neighbour returns the MAC that the kernel knows for an address on a link, nil when it knows none.
-func neighbour(index int, address netip.Addr) net.HardwareAddr {
+// neighbor returns the MAC for an address from the kernel's neighbor table, or nil.
+func neighbor(index int, address netip.Addr) net.HardwareAddr {
 	list, err := netlink.NeighList(index, netlink.FAMILY_V4)
 	if err != nil {
 		return nil

@@ -19,8 +19,8 @@ import (
 	"roost/images/uki"
 )
 
-// Routes. A path is matched against the names of the one release that the client may boot: there is nothing to
-// traverse.
+// Routes. A request path is compared with the paths of the one release that the client may boot, so path traversal is
+// impossible.
 func routeUKI(o *Offer) string    { return "/boot/" + o.Release.Hex() + ".efi" }
 func routeKernel(o *Offer) string { return "/boot/" + o.Release.Hex() + "/vmlinuz" }
 func routeInitrd(o *Offer) string { return "/boot/" + o.Release.Hex() + "/initrd" }
@@ -31,18 +31,18 @@ func routeVerity(o *Offer) string { return "/root/" + o.RootHash + ".verity.zst"
 
 const routeSite = "/v1/site"
 
-// doors counts requests under way by host.
-type doors struct {
+// limiter counts concurrent requests per host and in total.
+type limiter struct {
 	limit int
 	mu    sync.Mutex
 	open  map[netip.Addr]int
 	all   int
 }
 
-// maxRequests are answered at one time, of all hosts.
+// maxRequests limits the total number of concurrent requests.
 const maxRequests = 4096
 
-func (d *doors) enter(host netip.Addr) bool {
+func (d *limiter) acquire(host netip.Addr) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.open == nil {
@@ -56,7 +56,7 @@ func (d *doors) enter(host netip.Addr) bool {
 	return true
 }
 
-func (d *doors) leave(host netip.Addr) {
+func (d *limiter) release(host netip.Addr) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.all--
@@ -65,13 +65,13 @@ func (d *doors) leave(host netip.Addr) {
 	}
 }
 
-func (a *attendance) openHTTP(group *errgroup.Group) error {
-	at := netip.AddrPortFrom(a.place.address, a.config.Ports.HTTP)
+func (a *service) openHTTP(group *errgroup.Group) error {
+	at := netip.AddrPortFrom(a.binding.address, a.config.Ports.HTTP)
 	listener, err := net.ListenTCP("tcp4", net.TCPAddrFromAddrPort(at))
 	if err != nil {
 		return fmt.Errorf("cannot listen for HTTP on %s: %w", at, err)
 	}
-	server := &http.Server{Handler: http.HandlerFunc(a.answer), ReadHeaderTimeout: 10 * time.Second,
+	server := &http.Server{Handler: http.HandlerFunc(a.serveHTTP), ReadHeaderTimeout: 10 * time.Second,
 		ReadTimeout:  10 * time.Second,
 		WriteTimeout: 30 * time.Minute, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10}
 	group.Go(func() error {
@@ -82,7 +82,7 @@ func (a *attendance) openHTTP(group *errgroup.Group) error {
 	})
 	group.Go(func() error {
 		<-a.ctx.Done()
-		// What is about to end may end and be reported; the rest is cut, and resumed by the machine.
+		// Give nearly finished transfers time to complete and be reported. Clients resume the others.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(a.ctx), time.Second)
 		defer cancel()
 		if err := server.Shutdown(ctx); !errors.Is(err, context.DeadlineExceeded) {
@@ -93,8 +93,8 @@ func (a *attendance) openHTTP(group *errgroup.Group) error {
 	return nil
 }
 
-// answer is the HTTP handler.
-func (a *attendance) answer(w http.ResponseWriter, r *http.Request) {
+// serveHTTP is the HTTP handler.
+func (a *service) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
 		http.Error(w, "no peer address", http.StatusInternalServerError)
@@ -106,16 +106,16 @@ func (a *attendance) answer(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "only GET and HEAD", http.StatusMethodNotAllowed)
 		return
 	}
-	if !a.doors.enter(host) {
-		http.Error(w, "too many requests at one time", http.StatusServiceUnavailable)
+	if !a.limiter.acquire(host) {
+		http.Error(w, "too many concurrent requests", http.StatusServiceUnavailable)
 		return
 	}
-	defer a.doors.leave(host)
+	defer a.limiter.release(host)
 	c, ok := a.identify(host)
 	if !ok {
 		a.config.Log.Info("refused HTTP request", "interface", a.iface.Name, "peer", host, "reason",
-			"it has no lease or offer of ours")
-		http.Error(w, "this host has no lease or offer of this server", http.StatusForbidden)
+			"no lease or offer from this server")
+		http.Error(w, "this host has no lease or offer from this server", http.StatusForbidden)
 		return
 	}
 	if r.URL.Path == routeSite {
@@ -130,7 +130,7 @@ func (a *attendance) answer(w http.ResponseWriter, r *http.Request) {
 	a.file(w, r, c, offer)
 }
 
-func (a *attendance) refuse(w http.ResponseWriter, r *http.Request, c Client, err error) {
+func (a *service) refuse(w http.ResponseWriter, r *http.Request, c Client, err error) {
 	status := http.StatusForbidden
 	if _, decided := errors.AsType[refusal](err); !decided {
 		status = http.StatusInternalServerError
@@ -140,7 +140,7 @@ func (a *attendance) refuse(w http.ResponseWriter, r *http.Request, c Client, er
 	http.Error(w, err.Error(), status)
 }
 
-func (a *attendance) site(w http.ResponseWriter, r *http.Request, c Client) {
+func (a *service) site(w http.ResponseWriter, r *http.Request, c Client) {
 	body, err := json.Marshal(a.config.Site)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -150,8 +150,8 @@ func (a *attendance) site(w http.ResponseWriter, r *http.Request, c Client) {
 	a.send(w, r, c, nil, time.Time{}, strings.NewReader(string(body)+"\n"))
 }
 
-// file answers with one of the files of offer.
-func (a *attendance) file(w http.ResponseWriter, r *http.Request, c Client, offer *Offer) {
+// file serves one of the files of offer.
+func (a *service) file(w http.ResponseWriter, r *http.Request, c Client, offer *Offer) {
 	part, kind, section := File{}, "application/octet-stream", (func(*uki.Image) io.ReadSeeker)(nil)
 	switch r.URL.Path {
 	case routeUKI(offer):
@@ -171,7 +171,7 @@ func (a *attendance) file(w http.ResponseWriter, r *http.Request, c Client, offe
 	case routeInitrd(offer):
 		part, section = offer.UKI, func(image *uki.Image) io.ReadSeeker { return image.Initrd() }
 	default:
-		http.Error(w, "this host may boot another release, or there is no such file", http.StatusNotFound)
+		http.Error(w, "no such file in the release assigned to this host", http.StatusNotFound)
 		return
 	}
 	content, err := part.Open()
@@ -180,7 +180,7 @@ func (a *attendance) file(w http.ResponseWriter, r *http.Request, c Client, offe
 		return
 	}
 	defer content.Close() // opened for reading
-	defer a.hold(c)()
+	defer a.keepLease(c)()
 	w.Header().Set("Content-Type", kind)
 	w.Header().Set("ETag", `"`+part.Digest.Hex()+`"`)
 	var body io.ReadSeeker = content
@@ -196,8 +196,8 @@ func (a *attendance) file(w http.ResponseWriter, r *http.Request, c Client, offe
 	a.send(w, r, c, offer, offer.Created, body)
 }
 
-// send writes body as ServeContent does (ranges, conditions, HEAD) and reports it.
-func (a *attendance) send(
+// send serves body with http.ServeContent (ranges, conditions, HEAD) and emits events for the transfer.
+func (a *service) send(
 	w http.ResponseWriter, r *http.Request, c Client, offer *Offer, modified time.Time, body io.ReadSeeker,
 ) {
 	e := Event{Client: c, File: r.URL.Path}
@@ -216,21 +216,21 @@ func (a *attendance) send(
 	e.Time, e.Bytes, e.Took = time.Time{}, counted.sent, time.Since(begun)
 	log := a.config.Log.With("interface", a.iface.Name, "peer", r.RemoteAddr, "file", r.URL.Path, "bytes",
 		e.Bytes, "took", e.Took)
-	// A machine may hang up as soon as it has the last byte.
+	// A client may disconnect as soon as it has the last byte.
 	length, err := strconv.ParseInt(w.Header().Get("Content-Length"), 10, 64)
-	whole := err == nil && counted.sent == length
-	if err := counted.failed; err != nil || !whole && errors.Is(r.Context().Err(), context.Canceled) {
+	complete := err == nil && counted.sent == length
+	if err := counted.failed; err != nil || !complete && errors.Is(r.Context().Err(), context.Canceled) {
 		e.Kind, e.Reason = HTTPFailed, fmt.Sprint(errors.Join(err, r.Context().Err()))
 		log.Warn("HTTP transfer failed", "error", e.Reason)
 	} else {
 		e.Kind = HTTPDone
-		a.roster.fetched(c)
+		a.clients.fetched(c)
 		log.Info("sent file by HTTP", "status", counted.status)
 	}
 	a.emit(e)
 }
 
-// counter counts what is sent and keeps sendfile possible.
+// counter counts the bytes sent without disabling sendfile.
 type counter struct {
 	http.ResponseWriter
 	status int
@@ -262,7 +262,7 @@ func (c *counter) note(n int64, err error) {
 	}
 }
 
-// readerAt reads at offsets through a seeker that one goroutine has for itself.
+// readerAt adapts a ReadSeeker to io.ReaderAt. It is not safe for concurrent use.
 type readerAt struct{ r io.ReadSeeker }
 
 func (r readerAt) ReadAt(b []byte, offset int64) (int, error) {

@@ -8,7 +8,7 @@ import (
 	"roost/images/uki"
 )
 
-// script is what iPXE on a BIOS machine runs: it cannot start a UKI, so it gets its parts.
+// script returns the iPXE script for a BIOS machine, which cannot start a UKI and loads its kernel and initrd instead.
 func script(base string, o *Offer, image *uki.Image) io.ReadSeeker {
 	return strings.NewReader(fmt.Sprintf(`#!ipxe
 echo Roost: starting %s %s for discovery; installing it will need UEFI
@@ -22,10 +22,11 @@ reboot
 `, o.Name, o.Version, base+routeKernel(o), commandLine(image), base+routeInitrd(o), o.Name, o.Version))
 }
 
-// chain is what iPXE on a UEFI machine runs. Started by its URL alone, the UKI would get its own name as arguments,
-// and with Secure Boot off systemd-stub 257 takes arguments for the whole command line: the kernel would miss the root
-// hash. So it gets the line that is in it, behind a name that the kernel takes for the setting of a module it does not
-// have. With Secure Boot on the stub ignores both. When it fails, the firmware goes on to its next boot option.
+// chain returns the iPXE script for a UEFI machine. If the UKI were started by its URL alone, it would receive its own
+// name as arguments. With Secure Boot off, systemd-stub 257 uses the arguments as the entire command line, so the root
+// hash would be missing. The script therefore passes the embedded command line, after a name that the kernel treats as
+// a parameter of an unknown module. With Secure Boot on, the stub ignores both. If the script fails, the firmware
+// tries its next boot option.
 func chain(base string, o *Offer, image *uki.Image) io.ReadSeeker {
 	return strings.NewReader(fmt.Sprintf(`#!ipxe
 echo Roost: starting %s %s

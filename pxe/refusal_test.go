@@ -20,8 +20,8 @@ func TestFirmwareWithoutRelease(t *testing.T) {
 	offer, _ := releases.stock(t, "1", 100_000)
 	r := start(t, pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release)})
 	reasons := map[iana.Arch]string{
-		iana.EFI_IA32:     "release edge 1 is for amd64, the machine's firmware is UEFI of 32 bits, which cannot start a 64-bit system",
-		iana.EFI_X86_HTTP: "release edge 1 is for amd64, the machine's firmware is UEFI of 32 bits, which cannot start a 64-bit system",
+		iana.EFI_IA32:     "release edge 1 is for amd64, the machine's firmware is 32-bit UEFI, which cannot start a 64-bit system",
+		iana.EFI_X86_HTTP: "release edge 1 is for amd64, the machine's firmware is 32-bit UEFI, which cannot start a 64-bit system",
 		iana.EFI_ARM64:    "release edge 1 is for amd64, the machine's firmware is EFI ARM64",
 	}
 	for arch := range reasons {

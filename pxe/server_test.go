@@ -459,14 +459,14 @@ func TestTroubleIsToldOnce(t *testing.T) {
 	r := start(t, pxe.Config{Shelf: shelf{}, Assigner: pxe.Everyone("sha256:00"), Interfaces: []pxe.Interface{wrong}})
 	for end := time.Now().Add(time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		// it is tried five times a second
-		if err := r.server.Trouble(); err != nil && !strings.Contains(err.Error(), "cannot give out 10.9.0.1 on lo") {
+		if err := r.server.Trouble(); err != nil && !strings.Contains(err.Error(), "cannot assign 10.9.0.1 on lo") {
 			t.Fatal(err)
 		}
 	}
 	if err := r.server.Trouble(); err == nil {
 		t.Error("nothing is told")
 	}
-	if n := strings.Count(r.log.String(), "interface is not served for now"); n != 1 {
+	if n := strings.Count(r.log.String(), "cannot serve interface; retrying"); n != 1 {
 		t.Errorf("told %d times", n)
 	}
 }
@@ -491,7 +491,7 @@ func TestOwnAddressIsKept(t *testing.T) {
 	if got, err := second.Address(t.Context()); !errors.Is(err, pxetest.ErrIgnored) {
 		t.Errorf("the second machine gets %s, %v", got, err)
 	}
-	if _, err := pxe.New(config); err == nil || !strings.Contains(err.Error(), "another boot server has them") {
+	if _, err := pxe.New(config); err == nil || !strings.Contains(err.Error(), "locked by another boot server") {
 		t.Errorf("a second server on the same leases: %v", err)
 	}
 }
@@ -629,7 +629,7 @@ func TestLeasesSurviveRestart(t *testing.T) {
 		r := start(t, config)
 		for n := range 20 {
 			if life == 1 && n == 0 {
-				// The first machine is in the middle of its boot: its address alone opens the door.
+				// The first machine is in the middle of its boot: its address alone identifies it.
 				client := &http.Client{
 					Transport: &http.Transport{
 						DialContext: (&net.Dialer{
@@ -677,16 +677,16 @@ func TestConfigIsChecked(t *testing.T) {
 		return pxe.Config{Shelf: releases, Assigner: everyone, Interfaces: []pxe.Interface{i}}
 	}
 	for want, config := range map[string]pxe.Config{
-		"":                      with(func(*pxe.Interface) {}),
-		"without Assigner":      {Shelf: releases, Interfaces: []pxe.Interface{own}},
-		"no interface":          {Shelf: releases, Assigner: everyone},
-		"there twice":           {Shelf: releases, Assigner: everyone, Interfaces: []pxe.Interface{own, own}},
-		"not own, proxy or off": with(func(i *pxe.Interface) { i.Mode = "both" }),
-		"is not known":          with(func(i *pxe.Interface) { i.Foreign = "fight" }),
-		"not an IPv4":           with(func(i *pxe.Interface) { i.Address = netip.MustParseAddr("::1") }),
-		"needs a range":         with(func(i *pxe.Interface) { i.Network = pxe.Network{} }),
-		"needs its prefix":      with(func(i *pxe.Interface) { i.Relayed = []pxe.Network{i.Network} }),
-		"given out twice": {Shelf: releases, Assigner: everyone,
+		"":                       with(func(*pxe.Interface) {}),
+		"without Assigner":       {Shelf: releases, Interfaces: []pxe.Interface{own}},
+		"no interface":           {Shelf: releases, Assigner: everyone},
+		"a duplicate":            {Shelf: releases, Assigner: everyone, Interfaces: []pxe.Interface{own, own}},
+		"not own, proxy or off":  with(func(i *pxe.Interface) { i.Mode = "both" }),
+		"unknown policy":         with(func(i *pxe.Interface) { i.Foreign = "fight" }),
+		"not an IPv4":            with(func(i *pxe.Interface) { i.Address = netip.MustParseAddr("::1") }),
+		"needs an address range": with(func(i *pxe.Interface) { i.Network = pxe.Network{} }),
+		"needs its prefix":       with(func(i *pxe.Interface) { i.Relayed = []pxe.Network{i.Network} }),
+		"overlap another range": {Shelf: releases, Assigner: everyone,
 			Interfaces: []pxe.Interface{own, {Name: "eth1", Mode: pxe.Own,
 				Network: pxe.Network{
 					First: netip.MustParseAddr("10.0.0.20"), Last: netip.MustParseAddr("10.0.0.30"),

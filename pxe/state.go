@@ -7,30 +7,30 @@ import (
 	"roost/pxe/dhcp"
 )
 
-// Foreign is a DHCP server that is not ours.
+// Foreign is another DHCP server on the network.
 type Foreign = dhcp.Foreign
 
-// State is what somebody may have to act on.
+// State reports conditions that may need an operator's attention.
 type State struct {
-	// DHCP servers beside ours on networks of our own, by interface. One that was not looked at yet is not in it
+	// foreign DHCP servers by interface, in Own mode; an interface is absent until its first probe
 	Foreign map[string][]Foreign
-	// addresses that are left for new machines, by interface; of several networks on one, those of the shortest
+	// free addresses by interface; the minimum if the interface has several networks
 	Free map[string]int
-	// machines that booted so often in a row as Repeats says, by MAC address, with the time when the first of these
-	// boots began
+	// machines that booted at least Repeats times, by MAC address, with the start of the oldest of their last Repeats
+	// boots
 	Repeated map[string]time.Time
 	// when each installed machine last tried to boot from the network, by MAC address
 	FromDisk map[string]time.Time
 }
 
-// Repeats is the number of boots after which a machine is in [State].
+// Repeats is the number of boots after which a machine appears in [State.Repeated].
 const Repeats = 5
 
-// State returns how the server stands now.
+// State returns the current state of the server.
 func (s *Server) State() State {
 	now := time.Now()
-	out := State{Foreign: map[string][]Foreign{}, Free: map[string]int{}, Repeated: s.roster.repeated()}
-	out.FromDisk = s.roster.fromDisk()
+	out := State{Foreign: map[string][]Foreign{}, Free: map[string]int{}, Repeated: s.clients.repeated()}
+	out.FromDisk = s.clients.fromDisk()
 	s.mu.Lock()
 	for name, found := range s.foreign {
 		out.Foreign[name] = found
@@ -54,15 +54,15 @@ func (s *Server) State() State {
 	return out
 }
 
-// met keeps who else answered on an interface.
-func (s *Server) met(name string, found []Foreign) {
+// setForeign records the foreign servers found on an interface.
+func (s *Server) setForeign(name string, found []Foreign) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.foreign[name] = found
 }
 
 // repeated returns the machines with [Repeats] boots, and when the first of these began.
-func (r *roster) repeated() map[string]time.Time {
+func (r *clientTable) repeated() map[string]time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := map[string]time.Time{}
@@ -75,7 +75,7 @@ func (r *roster) repeated() map[string]time.Time {
 }
 
 // fromDisk returns when each installed machine was last refused.
-func (r *roster) fromDisk() map[string]time.Time {
+func (r *clientTable) fromDisk() map[string]time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := map[string]time.Time{}
@@ -87,8 +87,8 @@ func (r *roster) fromDisk() map[string]time.Time {
 	return out
 }
 
-// begin notes that a machine begins another boot.
-func (v *visit) begin(now time.Time) {
+// begin records the start of a new boot.
+func (v *session) begin(now time.Time) {
 	v.began, v.fetched = now, false
 	v.boots = append(v.boots[max(0, len(v.boots)-Repeats+1):], now)
 }

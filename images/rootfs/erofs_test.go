@@ -211,13 +211,13 @@ func TestWriteRefuses(t *testing.T) {
 		want    string
 	}{
 		{"nothing", nil, "no root directory"},
-		{"no root", []rootfs.Entry{file("a", nil)}, "no directory"},
+		{"no root", []rootfs.Entry{file("a", nil)}, "no parent directory"},
 		{"root is a file", []rootfs.Entry{file(".", nil)}, "root"},
-		{"twice", []rootfs.Entry{directory("."), file("a", nil), file("a", nil)}, "twice"},
+		{"twice", []rootfs.Entry{directory("."), file("a", nil), file("a", nil)}, "duplicate entry"},
 		{"no parent", []rootfs.Entry{directory("."), file("a/b", nil)}, "no parent directory"},
 		{"parent is a file", []rootfs.Entry{directory("."), file("a", nil), file("a/b", nil)}, "no parent directory"},
-		{"dangling link", []rootfs.Entry{directory("."), {Path: "a", Link: "b"}}, "another name"},
-		{"link to directory", []rootfs.Entry{directory("."), directory("b"), {Path: "a", Link: "b"}}, "another name"},
+		{"dangling link", []rootfs.Entry{directory("."), {Path: "a", Link: "b"}}, "hard link"},
+		{"link to directory", []rootfs.Entry{directory("."), directory("b"), {Path: "a", Link: "b"}}, "hard link"},
 		{"absolute", []rootfs.Entry{directory("."), file("/a", nil)}, "not a path"},
 		{"dots", []rootfs.Entry{directory("."), file("a/../b", nil)}, "not a path"},
 		{"long name", []rootfs.Entry{directory("."), file(strings.Repeat("n", 256), nil)}, "not a path"},

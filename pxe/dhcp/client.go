@@ -11,10 +11,10 @@ import (
 	"github.com/insomniacslk/dhcp/iana"
 )
 
-// Method is the way in which a client wants to boot; it follows from what it says of itself.
+// Method is the boot method of a client, derived from its DHCP options.
 type Method string
 
-// Methods. The empty Method is a client that asks for an address and nothing else.
+// Boot methods. The empty Method is a client that requests only an address.
 const (
 	BIOS     Method = "bios"      // PXE ROM of a BIOS machine: a TFTP name of a small loader
 	UEFI     Method = "uefi"      // UEFI PXE: a TFTP name of the UKI
@@ -24,23 +24,23 @@ const (
 	Initrd   Method = "initrd"    // the initrd inside the UKI: the base URL of the site's boot server
 )
 
-// Client is what one packet tells of the machine that sent it.
+// Client describes the sender of a packet.
 type Client struct {
-	Interface string           // where the packet came in
+	Interface string           // receiving interface
 	Relay     netip.Addr       // the relay agent that forwarded it, zero when on link
 	MAC       net.HardwareAddr // chaddr
-	Address   netip.Addr       // the address it has, asks for or is offered; may be zero
-	// option 97 in the usual text form, empty when absent. Many boards share one: not an identity
+	Address   netip.Addr       // current, requested or offered address; may be zero
+	// option 97 in text form, or empty; many boards share one, so it does not identify a machine
 	UUID    string
 	Arch    iana.Arch // option 93, 0 (BIOS) when absent: see HasArch
-	HasArch bool      // the client told its architecture
+	HasArch bool      // the client sent its architecture
 	Class   string    // option 60
 	Method  Method
 }
 
-// Architecture returns Debian's name of the architecture whose release the client can start, empty when there is none.
-// 7 and 9 are one: RFC 4578 prints them swapped, and vendors followed either reading. UEFI of 32 bits (6, and 15 for
-// HTTP boot) starts nothing of ours, whatever the processor can do.
+// Architecture returns Debian's name for the architecture that the client can boot, or "" if there is none. Types 7
+// and 9 are equivalent: RFC 4578 swaps them, and vendors follow either reading. 32-bit UEFI (6, and 15 for HTTP boot)
+// cannot boot any release, regardless of the CPU.
 func (c Client) Architecture() string {
 	switch c.Arch {
 	case iana.INTEL_X86PC, iana.EFI_X86_64, iana.EFI_BC, iana.EFI_X86_64_HTTP, iana.INTEL_X86PC_HTTP:
@@ -53,15 +53,15 @@ func (c Client) Architecture() string {
 	return ""
 }
 
-// Firmware names the client's firmware for people.
+// Firmware describes the client's firmware for messages.
 func (c Client) Firmware() string {
 	if c.Arch == iana.EFI_IA32 || c.Arch == iana.EFI_X86_HTTP {
-		return "UEFI of 32 bits, which cannot start a 64-bit system"
+		return "32-bit UEFI, which cannot start a 64-bit system"
 	}
 	return c.Arch.String()
 }
 
-// client reads from m who sent it.
+// client extracts the description of the sender from m.
 func (m *message) client(iface string) Client {
 	c := Client{Interface: iface, Relay: m.giaddr, MAC: net.HardwareAddr(append([]byte(nil), m.hardware...)),
 		Class: m.class()}
@@ -98,7 +98,7 @@ func method(c Client, ipxe bool) Method {
 	return BIOS
 }
 
-// Classes of option 60 that get a boot answer. Firmware appends ":Arch:…", the answer is the bare word.
+// Option 60 classes that get a boot reply. Firmware appends ":Arch:…"; the reply has only the bare class.
 const (
 	classPXE   = "PXEClient"
 	classHTTP  = "HTTPClient"

@@ -16,32 +16,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Detector finds out whether an address is in use before it is offered (RFC 2131 §2.2): people give machines fixed
-// addresses, and a lease log can be lost. On the wire it asks by ARP, which every machine answers; behind relays by
-// ping.
+// Detector checks whether an address is in use before it is offered (RFC 2131 §2.2), because machines may have static
+// addresses and a lease log can be lost. It probes on-link addresses with ARP, which every machine answers, and
+// addresses behind relays with ping.
 type Detector struct {
-	wire      netip.Prefix
-	arp, ping *line
+	onLink    netip.Prefix
+	arp, ping *socket
 
-	mu     sync.Mutex
-	asked  map[netip.Addr][]question
-	silent map[netip.Addr]time.Time // when nobody answered
-	swept  time.Time                // when those of long ago were forgotten
+	mu      sync.Mutex
+	pending map[netip.Addr][]query
+	silent  map[netip.Addr]time.Time // time of the last unanswered probe
+	swept   time.Time                // last cleanup of silent
 }
 
-// question waits for an answer to its address.
-type question struct {
-	client string // the Ethernet address that may have it
+// query waits for a reply from one address.
+type query struct {
+	client string // MAC of the client, which is allowed to hold the address
 	done   func(by string)
 }
 
 const (
-	answerWait = 250 * time.Millisecond
-	silentFor  = 30 * time.Second // as an offer is held: a client that asks again gets its offer at once
+	replyTimeout = 250 * time.Millisecond
+	silentFor    = 30 * time.Second // equals the offer hold time, so a retrying client gets its offer at once
 )
 
-// line is a socket to ask by.
-type line struct {
+// socket sends probes and reads replies.
+type socket struct {
 	file   *os.File
 	conn   syscall.RawConn
 	send   func(fd int, a netip.Addr) error
@@ -49,12 +49,13 @@ type line struct {
 	buffer []byte
 }
 
-// NewDetector returns a detector for an interface, on which wire is the network. Run must run for it to hear answers.
-func NewDetector(iface *net.Interface, wire netip.Prefix) (*Detector, error) {
-	d := &Detector{wire: wire, asked: map[netip.Addr][]question{}, silent: map[netip.Addr]time.Time{}}
+// NewDetector returns a detector for an interface with the given on-link prefix. It receives replies only while Run is
+// running.
+func NewDetector(iface *net.Interface, onLink netip.Prefix) (*Detector, error) {
+	d := &Detector{onLink: onLink, pending: map[netip.Addr][]query{}, silent: map[netip.Addr]time.Time{}}
 	var err error
 	if d.arp, err = openARP(iface); err != nil {
-		return nil, fmt.Errorf("cannot ask by ARP on %s: %w", iface.Name, err)
+		return nil, fmt.Errorf("cannot open ARP socket on %s: %w", iface.Name, err)
 	}
 	if d.ping, err = openPing(iface); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot ping on %s: %w", iface.Name, err), d.arp.file.Close())
@@ -62,26 +63,26 @@ func NewDetector(iface *net.Interface, wire netip.Prefix) (*Detector, error) {
 	return d, nil
 }
 
-// Run hears answers until ctx ends, then it closes the detector and returns nil.
+// Run receives replies until ctx is done. It then closes the detector and returns nil.
 func (d *Detector) Run(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = errors.Join(d.arp.file.Close(), d.ping.file.Close()) })
 	defer stop()
-	var heard sync.WaitGroup
+	var readers sync.WaitGroup
 	failed := make([]error, 2)
-	for i, l := range []*line{d.arp, d.ping} {
-		heard.Go(func() {
-			failed[i] = l.conn.Read(func(fd uintptr) bool { d.hear(l, int(fd)); return false })
+	for i, l := range []*socket{d.arp, d.ping} {
+		readers.Go(func() {
+			failed[i] = l.conn.Read(func(fd uintptr) bool { d.receive(l, int(fd)); return false })
 		})
 	}
-	heard.Wait()
+	readers.Wait()
 	if ctx.Err() != nil {
 		return nil
 	}
-	return fmt.Errorf("cannot hear who uses an address: %w", errors.Join(failed...))
+	return fmt.Errorf("cannot receive replies to address probes: %w", errors.Join(failed...))
 }
 
-// InUse asks whether another machine than client uses an address, and calls done once, at once or from another
-// goroutine: with who does, or with "" when nobody answered.
+// InUse checks whether a machine other than client uses an address. It calls done once, either immediately or from
+// another goroutine, with a description of that machine, or with "" if there was no reply.
 func (d *Detector) InUse(client net.HardwareAddr, a netip.Addr, done func(by string)) {
 	d.mu.Lock()
 	if time.Since(d.silent[a]) < silentFor {
@@ -89,27 +90,27 @@ func (d *Detector) InUse(client net.HardwareAddr, a netip.Addr, done func(by str
 		done("")
 		return
 	}
-	l := d.line(a)
-	d.asked[a] = append(d.asked[a], question{string(client), done})
-	first := len(d.asked[a]) == 1
+	l := d.socketFor(a)
+	d.pending[a] = append(d.pending[a], query{string(client), done})
+	first := len(d.pending[a]) == 1
 	d.mu.Unlock()
 	if first {
-		// What cannot be asked is answered by nobody.
+		// A probe that cannot be sent counts as unanswered.
 		_ = l.conn.Control(func(fd uintptr) { _ = l.send(int(fd), a) })
-		time.AfterFunc(answerWait, func() { d.giveUp(l, a) })
+		time.AfterFunc(replyTimeout, func() { d.expire(l, a) })
 	}
 }
 
-func (d *Detector) line(a netip.Addr) *line {
-	if d.wire.Contains(a) {
+func (d *Detector) socketFor(a netip.Addr) *socket {
+	if d.onLink.Contains(a) {
 		return d.arp
 	}
 	return d.ping
 }
 
-// hear takes all answers that have come. Whoever holds mu has then heard of everything that came before.
-func (d *Detector) hear(l *line, fd int) {
-	var tell []func()
+// receive drains the socket while holding mu, so the next holder of mu sees all replies that arrived earlier.
+func (d *Detector) receive(l *socket, fd int) {
+	var callbacks []func()
 	d.mu.Lock()
 	for {
 		n, _, err := unix.Recvfrom(fd, l.buffer, unix.MSG_DONTWAIT)
@@ -120,42 +121,42 @@ func (d *Detector) hear(l *line, fd int) {
 			break
 		}
 		a, by := l.read(l.buffer[:n])
-		var rest []question
-		for _, q := range d.asked[a] {
+		var rest []query
+		for _, q := range d.pending[a] {
 			if string(by) == q.client { // it still has the address, and may keep it
 				rest = append(rest, q)
 				continue
 			}
-			tell = append(tell, func() { q.done(user(by)) })
+			callbacks = append(callbacks, func() { q.done(describeHolder(by)) })
 		}
-		if _, ok := d.asked[a]; ok {
-			d.asked[a] = rest
+		if _, ok := d.pending[a]; ok {
+			d.pending[a] = rest
 		}
 	}
 	d.mu.Unlock()
-	for _, f := range tell {
+	for _, f := range callbacks {
 		f()
 	}
 }
 
-func user(by net.HardwareAddr) string {
+func describeHolder(by net.HardwareAddr) string {
 	if by == nil {
 		return "a machine that answers ping"
 	}
 	return by.String()
 }
 
-// giveUp ends the wait for answers about an address. One that has come and was not read yet counts.
-func (d *Detector) giveUp(l *line, a netip.Addr) {
-	_ = l.conn.Control(func(fd uintptr) { d.hear(l, int(fd)) }) // fails when the detector is closed
+// expire stops waiting for replies from an address. A reply that has arrived but was not read yet still counts.
+func (d *Detector) expire(l *socket, a netip.Addr) {
+	_ = l.conn.Control(func(fd uintptr) { d.receive(l, int(fd)) }) // fails when the detector is closed
 	now := time.Now()
 	d.mu.Lock()
-	left := d.asked[a]
-	delete(d.asked, a)
+	left := d.pending[a]
+	delete(d.pending, a)
 	if len(left) > 0 {
 		d.silent[a] = now
 	}
-	if now.Sub(d.swept) >= silentFor { // not each time: thousands of machines may start at once
+	if now.Sub(d.swept) >= silentFor { // rate-limited, because thousands of machines may boot at once
 		maps.DeleteFunc(d.silent, func(_ netip.Addr, when time.Time) bool { return now.Sub(when) >= silentFor })
 		d.swept = now
 	}
@@ -165,8 +166,8 @@ func (d *Detector) giveUp(l *line, a netip.Addr) {
 	}
 }
 
-// openLine makes a socket that the runtime can wait for.
-func openLine(domain, kind, protocol int, prepare func(fd int) error) (*line, error) {
+// openSocket opens a non-blocking socket for the runtime's poller.
+func openSocket(domain, kind, protocol int, prepare func(fd int) error) (*socket, error) {
 	fd, err := unix.Socket(domain, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, protocol)
 	if err != nil {
 		return nil, err
@@ -179,7 +180,7 @@ func openLine(domain, kind, protocol int, prepare func(fd int) error) (*line, er
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return &line{file: file, conn: conn, buffer: make([]byte, 1500)}, nil
+	return &socket{file: file, conn: conn, buffer: make([]byte, 1500)}, nil
 }
 
 const (
@@ -188,25 +189,25 @@ const (
 	arpReply   = 2
 )
 
-func openARP(iface *net.Interface) (*line, error) {
-	everyone := &unix.SockaddrLinklayer{
+func openARP(iface *net.Interface) (*socket, error) {
+	allHosts := &unix.SockaddrLinklayer{
 		Protocol: bigEndian(unix.ETH_P_ARP),
 		Ifindex:  iface.Index,
 		Halen:    6,
 		Addr:     [8]byte{255, 255, 255, 255, 255, 255},
 	}
-	l, err := openLine(unix.AF_PACKET, unix.SOCK_DGRAM, int(everyone.Protocol), func(fd int) error {
-		return unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: everyone.Protocol, Ifindex: iface.Index})
+	l, err := openSocket(unix.AF_PACKET, unix.SOCK_DGRAM, int(allHosts.Protocol), func(fd int) error {
+		return unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: allHosts.Protocol, Ifindex: iface.Index})
 	})
 	if err != nil {
 		return nil, err
 	}
 	l.send = func(fd int, a netip.Addr) error {
-		// An ARP probe (RFC 5227 §2.1.1): it has no sender's address, so that nobody learns one, and no gateway answers
-		// for others.
+		// An ARP probe (RFC 5227 §2.1.1) has no sender address, so it does not update ARP caches and gateways do not
+		// answer it by proxy.
 		b := []byte{0, ethernet, 8, 0, 6, 4, 0, arpRequest}
 		b = append(append(b, iface.HardwareAddr...), make([]byte, 4+6)...)
-		return unix.Sendto(fd, append(b, a.AsSlice()...), 0, everyone)
+		return unix.Sendto(fd, append(b, a.AsSlice()...), 0, allHosts)
 	}
 	l.read = func(b []byte) (netip.Addr, net.HardwareAddr) {
 		if len(b) < arpSize || b[7] != arpReply || b[4] != 6 || b[5] != 4 {
@@ -221,17 +222,17 @@ func bigEndian(n uint16) uint16 {
 	return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, n))
 }
 
-func openPing(iface *net.Interface) (*line, error) {
-	l, err := openLine(unix.AF_INET, unix.SOCK_RAW, unix.IPPROTO_ICMP, func(fd int) error {
+func openPing(iface *net.Interface) (*socket, error) {
+	l, err := openSocket(unix.AF_INET, unix.SOCK_RAW, unix.IPPROTO_ICMP, func(fd int) error {
 		return unix.SetsockoptString(fd, unix.SOL_SOCKET, unix.SO_BINDTODEVICE, iface.Name)
 	})
 	if err != nil {
 		return nil, err
 	}
-	const echoReply, echoRequest, id = 0, 8, 0x526f // of RFC 792; "Ro"
+	const echoReply, echoRequest, id = 0, 8, 0x526f // RFC 792; the ID is "Ro"
 	l.send = func(fd int, a netip.Addr) error {
 		b := []byte{echoRequest, 0, 0, 0, id >> 8, id & 0xff, 0, 1}
-		// the sum of the other words, which carries nothing over
+		// checksum of the other words; the sum has no carry
 		binary.BigEndian.PutUint16(b[2:], ^uint16(echoRequest<<8+id+1))
 		return unix.Sendto(fd, b, 0, &unix.SockaddrInet4{Addr: a.As4()})
 	}

@@ -1,18 +1,18 @@
-// Package dhcp answers the DHCPv4 questions of machines that boot from the network.
+// Package dhcp implements a DHCPv4 and proxyDHCP server for network boot.
 //
-// It exists because a boot server must give firmware exactly what that firmware's parser wants, and because a server
-// that also owns the addresses must never contradict itself. [Engine] decides one packet at a time: in an own network
-// it gives addresses from a lease store and boot answers with them; as a proxy beside a foreign DHCP server it gives
-// boot answers only. [Server] is the socket around it. [Probe] looks for foreign servers.
+// A boot server must send firmware exactly the format that its parser expects, and must keep its boot replies
+// consistent with the addresses that it assigns. [Engine] handles one packet at a time. In Own mode it assigns
+// addresses from a lease store and adds boot options; in Proxy mode it sends only boot options, next to a foreign DHCP
+// server. [Server] connects an Engine to a socket. [Probe] detects foreign servers.
 //
-// Promises: every answer carries option 54, echoes options 61, 82 and 97, names the boot file in the file field and in
-// option 67, keeps the broadcast flag and stays within the client's option 57. An acknowledgement leaves only after the
-// lease is durable. An address that another machine uses is not offered ([Detector]). As a proxy the engine never
-// answers a REQUEST on port 67 (firmware would take the reply as its lease and fail); it answers on 4011. No packet
-// makes it panic, and one it cannot read draws no answer.
+// Promises: every reply carries option 54, echoes options 61, 82 and 97, has the boot file in both the file field and
+// option 67, preserves the broadcast flag and respects the client's option 57. An ACK is sent only after the lease is
+// durable. An address that another machine uses is not offered ([Detector]). In Proxy mode the engine answers a
+// REQUEST only on port 4011, never on port 67, where firmware would mistake the reply for its lease and fail. No
+// packet causes a panic, and malformed packets get no reply.
 //
-// Packets are read and written by hand here, in a few hundred lines: github.com/insomniacslk/dhcp, which tests use as
-// the second opinion and the probe as its codec, drops packets without an End option, does not read options from
-// overloaded fields, cuts long boot files and needs 63 allocations per reply (13 µs; here it is under 2). Rejected
-// too: an embedded Kea or dnsmasq, whose verdict on who may boot could not be the same as that of TFTP and HTTP.
+// Rejected: github.com/insomniacslk/dhcp as the server's codec. It drops packets without an End option, ignores
+// options in overloaded fields, truncates long boot file names, and needs 63 allocations per reply (13 µs, against
+// under 2 here). Tests use it as an independent implementation, and Probe uses it as its codec. Also rejected: an
+// embedded Kea or dnsmasq, which could not share its boot decisions with TFTP and HTTP.
 package dhcp

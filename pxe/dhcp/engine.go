@@ -13,14 +13,14 @@ import (
 	"roost/pxe/lease"
 )
 
-// Mode is how the server takes part in an interface's DHCP.
+// Mode is the server's DHCP role on an interface.
 type Mode string
 
 // Modes.
 const (
-	Off   Mode = "off"   // no DHCP: another server names ours in its boot options
-	Own   Mode = "own"   // ours are the addresses and the boot answers
-	Proxy Mode = "proxy" // a foreign server gives addresses, we give boot answers beside it
+	Off   Mode = "off"   // no DHCP; another server's boot options point to this one
+	Own   Mode = "own"   // full DHCP server: addresses and boot options
+	Proxy Mode = "proxy" // proxyDHCP: boot options only; a foreign server assigns addresses
 )
 
 // Ports of the protocol.
@@ -30,7 +30,7 @@ const (
 	BINLPort   = 4011
 )
 
-// Subnet is one network whose addresses are given out.
+// Subnet is a network in which the server assigns addresses.
 type Subnet struct {
 	Prefix netip.Prefix
 	Range  int // index of its range in the lease store
@@ -40,66 +40,65 @@ type Subnet struct {
 	Domain string
 }
 
-// Boot is the answer to a client that wants to boot: a TFTP name or a URL, as its Method needs, or a refusal.
+// Boot is the reply to a booting client: a TFTP file name or a URL, depending on its Method, or a refusal.
 type Boot struct {
 	File    string // at most 127 bytes
-	Refused string // the reason; the client gets no answer at all, so its firmware tries what comes next
+	Refused string // reason for a refusal; no reply is sent, so the firmware tries its next boot option
 
-	FromDisk bool // with Refused: what comes next is its disk, as it should be
+	FromDisk bool // with Refused: the client is expected to boot from its disk
 }
 
-// Step names what happened to a client.
+// Step is an event in a client's DHCP exchange.
 type Step string
 
-// Steps of a client, in the order of a good boot.
+// Steps, in the order of a successful boot.
 const (
-	Discovered Step = "discover" // it asks
-	Refused    Step = "refused"  // it gets no answer, see the reason
-	FromDisk   Step = "disk"     // it gets no answer, for it is to start from its disk, see the reason
+	Discovered Step = "discover" // DISCOVER received
+	Refused    Step = "refused"  // no reply; see the reason
+	FromDisk   Step = "disk"     // no reply because it should boot from disk; see the reason
 	Exhausted  Step = "exhausted"
-	Offering   Step = "offer"   // it was sent an offer, as a proxy without an address
-	Requested  Step = "request" // seen as a proxy: the foreign server is asked for Client.Address
-	Acked      Step = "ack"     // it has Client.Address
-	Naked      Step = "nak"     // its address was refused
-	// Client.Address is in use: it found so, or another machine answered there, see the reason
+	Offering   Step = "offer"   // offer sent; in Proxy mode without an address
+	Requested  Step = "request" // Proxy mode: it requests Client.Address from the foreign server
+	Acked      Step = "ack"     // Client.Address is leased to it
+	Naked      Step = "nak"     // its requested address was rejected
+	// Client.Address is in use, as detected by the client or by the server's probe; see the reason
 	Declined Step = "decline"
-	Binl     Step = "binl" // it was answered on port 4011
+	Binl     Step = "binl" // reply sent on port 4011
 )
 
-// Rivalry is how an own network takes a foreign DHCP server on the same wire.
-type Rivalry int
+// Authority defines how a server in Own mode coexists with a foreign DHCP server on the same link.
+type Authority int
 
-// Rivalries.
+// Levels of authority.
 const (
-	Alone  Rivalry = iota // none was seen: we are authoritative and refuse addresses we did not give
-	Beside                // one was seen: we serve, but refuse nothing that it may have given
-	Yield                 // one was seen and policy says hold back: only clients that we know are answered
+	Authoritative Authority = iota // no foreign server: NAK requests for unknown addresses
+	Shared                         // foreign server present: do not NAK addresses that it may have assigned
+	KnownOnly                      // foreign server present, and the policy is to serve only known clients
 )
 
-// Config says what an engine serves. The functions must not block.
+// Config configures an Engine. Its functions must not block.
 type Config struct {
 	Interface string
 	Mode      Mode
-	Server    netip.Addr // our address on the interface: option 54, siaddr, boot server
+	Server    netip.Addr // server address on the interface: option 54, siaddr, boot server
 	Subnets   []Subnet   // for Own: the on-link network first, then those behind relays
 	Leases    *lease.Store
-	Lease     time.Duration // of machines in service; 0 = 10 min
-	BootLease time.Duration // of firmware and initrd, which do not renew; 0 = 5 min
+	Lease     time.Duration // lease time for installed hosts; 0 = 10 min
+	BootLease time.Duration // lease time for firmware and initrd, which do not renew; 0 = 5 min
 	Client    uint16        // port that clients listen on; 0 = 68
 	Relay     uint16        // port that relays listen on; 0 = 67
 	Decide    func(Client) Boot
-	Observe   func(Step, Client, string) // the last argument is the reason of a refusal
-	Rival     func() Rivalry             // what is known of foreign servers on the interface; nil = none
-	// InUse finds out whether another machine than the client uses an address, see [Detector]; nil = addresses are
-	// offered unasked.
+	Observe   func(Step, Client, string) // the last argument is the reason for a refusal
+	Authority func() Authority           // current authority on the interface; nil = Authoritative
+	// InUse checks whether another machine uses an address; see [Detector]. If nil, addresses are offered unchecked.
 	InUse func(client net.HardwareAddr, a netip.Addr, done func(by string))
 	Log   *slog.Logger
 }
 
-// Engine decides what to answer. It is safe for concurrent use.
+// Engine computes the replies to DHCP packets. It is safe for concurrent use.
 type Engine struct {
 	config   Config
-	messages sync.Pool // of *message, which are large
+	messages sync.Pool // *message, pooled because it is large
 }
 
 // New returns an engine. Zero values of config are filled in.
@@ -116,8 +115,8 @@ func New(config Config) *Engine {
 	if config.Relay == 0 {
 		config.Relay = ServerPort
 	}
-	if config.Rival == nil {
-		config.Rival = func() Rivalry { return Alone }
+	if config.Authority == nil {
+		config.Authority = func() Authority { return Authoritative }
 	}
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
@@ -131,7 +130,7 @@ type Reply struct {
 	To      netip.AddrPort
 }
 
-// exchange is one packet on its way to an answer.
+// exchange is the state of handling one packet.
 type exchange struct {
 	*Engine
 	m      *message
@@ -145,10 +144,10 @@ type exchange struct {
 	send   func(Reply)
 }
 
-// Answer decides on a datagram that came to port 67, or to port 4011 when binl is set. from is who sent it; on port 67
-// its address is unspecified when it was broadcast, for then the client is on the wire, whatever address it has. send
-// is called at most once: at once, or from the lease store's goroutine when the lease is durable. The datagram may be
-// reused when Answer returns. A packet that is not understood is an error; one that needs no answer is not.
+// Answer handles a datagram received on port 67, or on port 4011 if binl is set. from is the sender. For a broadcast
+// to port 67 its address must be unspecified, because the client is then on-link whatever its address. send is called
+// at most once: immediately, or from the lease store's goroutine when the lease is durable. The datagram may be reused
+// after Answer returns. Answer returns an error for a malformed packet, but not for one that needs no reply.
 func (e *Engine) Answer(now time.Time, datagram []byte, from netip.AddrPort, binl bool, send func(Reply)) error {
 	m, ok := e.messages.Get().(*message)
 	if !ok {
@@ -177,7 +176,7 @@ func (e *Engine) Answer(now time.Time, datagram []byte, from netip.AddrPort, bin
 	return nil
 }
 
-// decide asks for the verdict on a client that wants to boot, and reports whether it may be answered.
+// decide calls Config.Decide for a booting client, and reports whether to reply.
 func (x *exchange) decide() bool {
 	if x.client.Method == "" {
 		return true
@@ -198,7 +197,7 @@ func (x *exchange) observe(step Step) {
 	}
 }
 
-// binl answers a boot server request (PXE 2.1 §2.2.4): the client has an address and asks only what to boot.
+// binl answers a boot server request (PXE 2.1 §2.2.4): the client has an address and requests only the boot file.
 func (x *exchange) binl() {
 	if (x.m.kind != typeRequest && x.m.kind != typeInform) || x.client.Method == "" || x.config.Mode == Off {
 		return
@@ -212,7 +211,7 @@ func (x *exchange) binl() {
 	}
 	w := x.reply(typeAck, netip.Addr{}, x.m.ciaddr)
 	x.bootOptions(w)
-	to := x.from // firmware asks from port 4011 and listens there; older ROMs ask from 68
+	to := x.from // firmware sends from and listens on port 4011; older ROMs use 68
 	if !to.Addr().IsValid() || to.Addr().IsUnspecified() {
 		to = netip.AddrPortFrom(broadcast, to.Port())
 	}
@@ -220,8 +219,8 @@ func (x *exchange) binl() {
 	x.send(Reply{Payload: x.finish(w), To: to})
 }
 
-// proxy answers DISCOVER without an address and only watches everything else on port 67: which address the client
-// takes from the foreign server is how TFTP and HTTP know it later.
+// proxy answers DISCOVER without an address, and only observes other packets on port 67. TFTP and HTTP later identify
+// the client by the address that it requests from the foreign server.
 func (x *exchange) proxy() {
 	if x.client.Method == "" {
 		return
@@ -245,13 +244,13 @@ func (x *exchange) proxy() {
 	}
 }
 
-// own serves an interface whose addresses are ours (RFC 2131 §4.3).
+// own handles a packet in Own mode (RFC 2131 §4.3).
 func (x *exchange) own() {
 	if over := address(x.m.relay(relayServer)); over.IsValid() {
 		x.server = over
 	}
 	if x.subnet = x.choose(); x.subnet == nil {
-		return // a relay of a network that is not ours
+		return // relayed from an unknown network
 	}
 	switch x.m.kind {
 	case typeDiscover:
@@ -261,7 +260,7 @@ func (x *exchange) own() {
 	case typeDecline:
 		x.decline()
 	case typeRelease:
-		if x.mine() {
+		if x.forThisServer() {
 			x.config.Leases.Release(x.now, x.subnet.Range, x.m.ciaddr, x.key)
 		}
 	case typeInform:
@@ -269,8 +268,8 @@ func (x *exchange) own() {
 	}
 }
 
-// choose finds the network of the client: link selection, relay address, else the on-link network. A client with an
-// address speaks past its relay, and its address tells where it is (RFC 2131 §4.3.2).
+// choose selects the client's subnet by link selection, then by relay address, and defaults to the on-link network. A
+// client that has an address bypasses its relay, so its address determines the subnet (RFC 2131 §4.3.2).
 func (x *exchange) choose() *Subnet {
 	if link := address(x.m.relay(relayLink)); link.IsValid() {
 		return x.network(link)
@@ -286,22 +285,22 @@ func (x *exchange) choose() *Subnet {
 	return x.network(x.config.Server)
 }
 
-// network returns the network that an address is in, nil when it is none of ours.
-func (x *exchange) network(where netip.Addr) *Subnet {
+// network returns the configured subnet that contains an address, or nil.
+func (x *exchange) network(addr netip.Addr) *Subnet {
 	for i := range x.config.Subnets {
-		if x.config.Subnets[i].Prefix.Contains(where) {
+		if x.config.Subnets[i].Prefix.Contains(addr) {
 			return &x.config.Subnets[i]
 		}
 	}
 	return nil
 }
 
-// mine reports whether option 54 names this server.
-func (x *exchange) mine() bool { return address(x.m.options[optionServer]) == x.server }
+// forThisServer reports whether option 54 identifies this server.
+func (x *exchange) forThisServer() bool { return address(x.m.options[optionServer]) == x.server }
 
 func (x *exchange) discover() {
 	x.observe(Discovered)
-	if (x.config.Rival() == Yield && !x.known()) || !x.decide() {
+	if (x.config.Authority() == KnownOnly && !x.known()) || !x.decide() {
 		return
 	}
 	got, ok := x.config.Leases.Offer(x.now, x.subnet.Range, x.key, address(x.m.options[optionAddress]))
@@ -321,15 +320,15 @@ func (x *exchange) discover() {
 		return
 	}
 	later := *x
-	later.m = nil // the datagram is another one by then
+	later.m = nil // the datagram may be reused by then
 	later.offer(reply, maxInUse)
 }
 
-// maxInUse bounds how many addresses in use one DISCOVER can meet; the next one goes on behind them.
+// maxInUse limits the address conflicts that one DISCOVER may encounter. The next DISCOVER continues after them.
 const maxInUse = 32
 
-// offer sends an offer unless another machine uses its address. Then that one rests, as if the client had declined it,
-// and the client is offered another.
+// offer sends an offer if its address is free. Otherwise it quarantines the address, as for a DECLINE, and tries
+// another.
 func (x *exchange) offer(reply Reply, tries int) {
 	x.config.InUse(x.client.MAC, x.client.Address, func(by string) {
 		if by == "" {
@@ -356,7 +355,7 @@ func (x *exchange) offer(reply Reply, tries int) {
 func (x *exchange) request() {
 	want := address(x.m.options[optionAddress])
 	if x.m.options[optionServer] != nil { // SELECTING
-		if !x.mine() {
+		if !x.forThisServer() {
 			x.config.Leases.Withdraw(x.now, x.subnet.Range, x.key)
 			return
 		}
@@ -382,7 +381,7 @@ func (x *exchange) request() {
 	client, config, send := x.client, x.config, x.send
 	err := leases.Bind(x.now, x.subnet.Range, bound, func(err error) {
 		if err != nil {
-			return // the store says so once; the client asks again
+			return // the store logs the error, and the client retries
 		}
 		if client.Method != "" {
 			config.Observe(Acked, client, "")
@@ -394,15 +393,15 @@ func (x *exchange) request() {
 	}
 }
 
-// known reports whether the client ever had an address of ours.
+// known reports whether the client ever had a lease from this server.
 func (x *exchange) known() bool {
 	l, ok := x.config.Leases.Known(x.subnet.Range, x.key)
 	return ok && l.State != lease.Offered
 }
 
 func (x *exchange) nak() {
-	if x.config.Rival() != Alone && !x.known() && x.m.options[optionServer] == nil {
-		return // perhaps the foreign server gave it
+	if x.config.Authority() != Authoritative && !x.known() && x.m.options[optionServer] == nil {
+		return // the foreign server may have assigned it
 	}
 	w := x.reply(typeNak, netip.Addr{}, netip.Addr{})
 	if x.m.giaddr.IsValid() {
@@ -414,13 +413,13 @@ func (x *exchange) nak() {
 
 func (x *exchange) decline() {
 	x.client.Address = address(x.m.options[optionAddress])
-	if x.mine() && x.config.Leases.Decline(x.now, x.subnet.Range, x.client.Address, x.key) {
+	if x.forThisServer() && x.config.Leases.Decline(x.now, x.subnet.Range, x.client.Address, x.key) {
 		x.observe(Declined)
 	}
 }
 
-// inform tells a machine with an address of its own what else there is to know. It must carry no lease (RFC 2131
-// §4.3.5).
+// inform sends configuration options to a client that already has an address. The reply must not contain a lease (RFC
+// 2131 §4.3.5).
 func (x *exchange) inform() {
 	if !x.m.ciaddr.IsValid() || !x.decide() {
 		return
@@ -431,8 +430,8 @@ func (x *exchange) inform() {
 	x.send(Reply{Payload: x.finish(w), To: x.destination(x.m.ciaddr, false)})
 }
 
-// length is how long the client's lease lasts. It is stretched by nothing: short leases free addresses of machines
-// that boot once.
+// length returns the client's lease time. Boot leases are short, to free the addresses of machines that boot only
+// once.
 func (x *exchange) length() time.Duration {
 	if x.client.Method != "" {
 		return x.config.BootLease
@@ -442,8 +441,8 @@ func (x *exchange) length() time.Duration {
 
 var broadcast = netip.AddrFrom4([4]byte{255, 255, 255, 255})
 
-// destination is RFC 2131 §4.1, with one choice of ours: a client without an address is reached by broadcast even when
-// it did not set the flag, which every client hears, instead of unicast to an address it does not have yet.
+// destination follows RFC 2131 §4.1 with one exception: a reply to a client without an address is always broadcast,
+// even without the broadcast flag, because every client can receive a broadcast.
 func (x *exchange) destination(ciaddr netip.Addr, nak bool) netip.AddrPort {
 	switch {
 	case x.m.giaddr.IsValid() && x.m.relay(relaySourcePort) != nil && x.from.Port() != 0:
@@ -456,11 +455,11 @@ func (x *exchange) destination(ciaddr netip.Addr, nak bool) netip.AddrPort {
 	return netip.AddrPortFrom(broadcast, x.config.Client)
 }
 
-// reply starts an answer: header, type, server, and what must be echoed.
+// reply starts a reply with the header, message type, server identifier and echoed options.
 func (x *exchange) reply(kind byte, yiaddr, ciaddr netip.Addr) *writer {
 	w := &writer{b: make([]byte, headerSize, 576), limit: 548}
 	if maximum := x.m.options[optionMaximum]; len(maximum) == 2 {
-		// The option counts the IP datagram (as every firmware reads it). 1472 is what Ethernet carries.
+		// The option is the size of the IP datagram, as all firmware interprets it. 1472 is the limit on Ethernet.
 		w.limit = min(max(int(binary.BigEndian.Uint16(maximum))-28, 548), 1472)
 	}
 	w.limit -= len(x.m.options[optionRelay]) + 2 + 1
@@ -506,14 +505,14 @@ func (x *exchange) networkOptions(w *writer) {
 	w.text(optionDomain, x.subnet.Domain)
 }
 
-// bootOptions says what to boot, in every place where some client looks for it.
+// bootOptions writes the boot file to every field in which some client expects it.
 func (x *exchange) bootOptions(w *writer) {
 	if x.boot.File == "" {
 		return
 	}
 	put(w.b[20:], x.config.Server)      // siaddr
 	copy(w.b[108:235], x.boot.File)     // file, NUL-terminated; U-Boot reads nothing else
-	nul := []byte(x.boot.File + "\x00") // EDK2 writes a NUL behind option 67 when there is none, over the next option
+	nul := []byte(x.boot.File + "\x00") // without a NUL in option 67, EDK2 overwrites the next option with one
 	switch x.client.Method {
 	case Initrd:
 		w.text(optionClass, classRoost)
@@ -523,7 +522,7 @@ func (x *exchange) bootOptions(w *writer) {
 		nul = nul[:len(nul)-1]
 	default:
 		w.text(optionClass, classPXE)
-		w.option(optionVendor, 6, 1, 8, 255) // boot the named file, ask nobody else (PXE 2.1 table 2-3)
+		w.option(optionVendor, 6, 1, 8, 255) // boot the named file without discovery (PXE 2.1 table 2-3)
 		w.text(optionTFTPServer, x.config.Server.String())
 		if x.client.Method == IPXE || x.client.Method == IPXEUEFI {
 			w.option(optionIPXE, 176, 1, 1) // no-pxedhcp: saves the wait for a proxy
@@ -531,11 +530,12 @@ func (x *exchange) bootOptions(w *writer) {
 	}
 	w.option(optionBootFile, nul...)
 	if len(w.b) < w.limit {
-		w.b = append(w.b, optionPad) // room for that NUL where the value must not have one
+		w.b = append(w.b, optionPad) // space for that NUL if the value must not include one
 	}
 }
 
-// finish closes the answer: relay information last (RFC 3046 §2.1), End, and padding to the size BOOTP relays expect.
+// finish completes the reply: relay information last (RFC 3046 §2.1), End, and padding to the size BOOTP relays
+// expect.
 func (x *exchange) finish(w *writer) []byte {
 	if relay := x.m.options[optionRelay]; len(relay) > 0 && len(relay) <= 255 {
 		w.b = append(append(w.b, optionRelay, byte(len(relay))), relay...)

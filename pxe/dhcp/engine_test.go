@@ -28,11 +28,11 @@ var (
 // wire is an engine with a recorder of what it said.
 type wire struct {
 	*Engine
-	t       testing.TB
-	leases  *lease.Store
-	steps   []string
-	refuse  string
-	rivalry Rivalry
+	t         testing.TB
+	leases    *lease.Store
+	steps     []string
+	refuse    string
+	authority Authority
 }
 
 func newWire(t testing.TB, mode Mode) *wire {
@@ -68,7 +68,7 @@ func newWire(t testing.TB, mode Mode) *wire {
 		Observe: func(s Step, c Client, reason string) {
 			w.steps = append(w.steps, strings.TrimSpace(fmt.Sprintf("%s %s %s", s, c.Address, reason)))
 		},
-		Rival: func() Rivalry { return w.rivalry },
+		Authority: func() Authority { return w.authority },
 	})
 	return w
 }
@@ -232,66 +232,67 @@ func TestRequests(t *testing.T) {
 	const ack, nak, none = dhcpv4.MessageTypeAck, dhcpv4.MessageTypeNak, dhcpv4.MessageTypeNone
 	other := net.HardwareAddr{0x52, 0x54, 0, 0, 0, 2}
 	for _, c := range []struct {
-		name   string
-		modify []dhcpv4.Modifier
-		want   dhcpv4.MessageType
-		to     string
-		rival  Rivalry
+		name      string
+		modify    []dhcpv4.Modifier
+		want      dhcpv4.MessageType
+		to        string
+		authority Authority
 	}{
 		{
 			"selecting us", []dhcpv4.Modifier{option(54, four("10.77.0.1")...), option(50, four("{leased}")...)}, ack,
-			"255.255.255.255:68", Alone,
+			"255.255.255.255:68", Authoritative,
 		},
 		{
 			"selecting another server",
-			[]dhcpv4.Modifier{option(54, four("10.77.0.2")...), option(50, four("10.77.0.50")...)}, none, "", Alone,
+			[]dhcpv4.Modifier{option(54, four("10.77.0.2")...), option(50, four("10.77.0.50")...)},
+			none, "", Authoritative,
 		},
-		{"selecting nothing", []dhcpv4.Modifier{option(54, four("10.77.0.1")...)}, none, "", Alone},
+		{"selecting nothing", []dhcpv4.Modifier{option(54, four("10.77.0.1")...)}, none, "", Authoritative},
 		{
 			"selecting what another has",
 			[]dhcpv4.Modifier{
 				dhcpv4.WithHwAddr(other), option(54, four("10.77.0.1")...), option(50, four("{leased}")...),
-			}, nak, "255.255.255.255:68", Alone,
+			}, nak, "255.255.255.255:68", Authoritative,
 		},
-		{"init-reboot", []dhcpv4.Modifier{option(50, four("{leased}")...)}, ack, "255.255.255.255:68", Alone},
+		{"init-reboot", []dhcpv4.Modifier{option(50, four("{leased}")...)}, ack, "255.255.255.255:68", Authoritative},
 		{
 			"init-reboot on the wrong network", []dhcpv4.Modifier{option(50, four("192.168.1.7")...)}, nak,
-			"255.255.255.255:68", Alone,
+			"255.255.255.255:68", Authoritative,
 		},
 		{
 			"init-reboot with a stranger's address",
 			[]dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("{leased}")...)}, nak, "255.255.255.255:68",
-			Alone,
+			Authoritative,
 		},
 		{
 			"init-reboot of an unknown client, free address",
 			[]dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("10.77.0.150")...)}, ack, "255.255.255.255:68",
-			Alone,
+			Authoritative,
 		},
 		{
 			"init-reboot outside the range",
 			[]dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("10.77.0.50")...)}, nak, "255.255.255.255:68",
-			Alone,
+			Authoritative,
 		},
 		{
 			"the same beside a foreign server",
-			[]dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("10.77.0.50")...)}, none, "", Beside,
+			[]dhcpv4.Modifier{dhcpv4.WithHwAddr(other), option(50, four("10.77.0.50")...)}, none, "", Shared,
 		},
 		{
 			"renewing", []dhcpv4.Modifier{dhcpv4.WithClientIP(four("{leased}")), dhcpv4.WithBroadcast(false)}, ack,
-			"{leased}:68", Alone,
+			"{leased}:68", Authoritative,
 		},
 		{
 			"renewing a stranger's address",
 			[]dhcpv4.Modifier{dhcpv4.WithHwAddr(other), dhcpv4.WithClientIP(four("{leased}"))}, nak,
-			"255.255.255.255:68", Alone,
+			"255.255.255.255:68", Authoritative,
 		},
-		{"no address at all", nil, none, "", Alone},
+		{"no address at all", nil, none, "", Authoritative},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWire(t, Own)
 			leased := w.lease(t)
-			w.rivalry = c.rival
+			w.authority = c.authority
 			p := packet(t, dhcpv4.MessageTypeRequest, c.modify...)
 			fill(p, leased)
 			reply, to := w.ask(p, onLink, false)
@@ -403,7 +404,7 @@ func TestRefusalIsSilence(t *testing.T) {
 func TestYieldToForeignServer(t *testing.T) {
 	w := newWire(t, Own)
 	w.lease(t)
-	w.rivalry = Yield
+	w.authority = KnownOnly
 	if offer, _ := w.ask(packet(t, dhcpv4.MessageTypeDiscover, dhcpv4.WithHwAddr(net.HardwareAddr{2, 0, 0, 0, 0, 9})),
 		onLink, false); offer != nil {
 		t.Error("an unknown client is offered an address beside a foreign server")

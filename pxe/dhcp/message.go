@@ -73,18 +73,18 @@ var (
 	errAddress = errors.New("hardware address is longer than its field")
 )
 
-// message is a received packet taken apart. Slices point into the datagram, which must not change while they are used.
+// message is a parsed packet. Its slices point into the datagram, which must not change while they are in use.
 type message struct {
 	data           []byte // the header
 	flags          uint16
 	kind           byte // option 53
 	ciaddr, giaddr netip.Addr
-	hardware       []byte // chaddr, as long as hlen says
+	hardware       []byte // chaddr, hlen bytes
 	options        [256][]byte
 }
 
-// parse takes datagram apart into m, which may have been used before. It accepts what firmware of thirty years sends:
-// no End option, options in the file and sname fields (option 52), options in pieces (RFC 3396).
+// parse parses datagram into m, which may be reused. It accepts the quirks of old firmware: a missing End option,
+// options in the file and sname fields (option 52), and split options (RFC 3396).
 func (m *message) parse(datagram []byte) error {
 	clear(m.options[:])
 	switch {
@@ -156,7 +156,7 @@ func address(b []byte) netip.Addr {
 	return netip.AddrFrom4([4]byte(b))
 }
 
-// key returns who the client is to the lease store, or "" when it does not say.
+// key returns the client's key in the lease store, or "" if the packet has no identifier.
 func (m *message) key() lease.Key {
 	if m.data[1] == ethernet && len(m.hardware) == 6 && [6]byte(m.hardware) != ([6]byte{}) {
 		return lease.Key(m.hardware)
@@ -177,7 +177,7 @@ func (m *message) relay(code byte) []byte {
 	return nil
 }
 
-// host returns option 12 when it is a host name that a log or a screen can show.
+// host returns option 12 if it is a host name that is safe to log or display.
 func (m *message) host() string {
 	name := m.options[optionHost]
 	if len(name) > 63 {
@@ -194,20 +194,21 @@ func (m *message) host() string {
 // class returns option 60 without the NUL that some firmware adds.
 func (m *message) class() string { return strings.TrimRight(string(m.options[optionClass]), "\x00") }
 
-// ipxe reports whether the client is iPXE: it says so in option 77, as raw text or length-prefixed (RFC 3004), and has
-// its own option 175.
+// ipxe reports whether the client is iPXE, which identifies itself in option 77 (as raw text or length-prefixed, RFC
+// 3004) and by option 175.
 func (m *message) ipxe() bool {
 	user := string(m.options[optionUserClass])
 	return m.options[optionIPXE] != nil || user == "iPXE" || user == "\x04iPXE"
 }
 
-// writer builds a reply within the size that the client takes.
+// writer builds a reply within the client's size limit.
 type writer struct {
 	b     []byte
-	limit int // bytes that options may reach, End and relay information not counted
+	limit int // maximum size, excluding End and relay information
 }
 
-// option appends an option if it fits. Values over 255 bytes are left out: firmware does not rejoin pieces.
+// option appends an option if it fits. It omits values over 255 bytes, because firmware does not reassemble split
+// options.
 func (w *writer) option(code byte, value ...byte) {
 	if len(value) <= 255 && len(w.b)+2+len(value) <= w.limit {
 		w.b = append(append(w.b, code, byte(len(value))), value...)

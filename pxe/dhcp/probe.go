@@ -14,18 +14,19 @@ import (
 	"github.com/insomniacslk/dhcp/iana"
 )
 
-// Foreign is a DHCP server that is not ours.
+// Foreign is another DHCP server on the network.
 type Foreign struct {
 	Server  netip.Addr // its identifier (option 54), else the address it sent from
-	Offered netip.Addr // the address it offered; zero for a proxy, which gives none
+	Offered netip.Addr // the address that it offered; zero for a proxy
 }
 
-// probeClient is the client identifier of the probes of the server at own: for foreign servers' logs, and for our own
-// engine to pass over.
+// probeClient returns the client identifier for probes from the server at own. It appears in foreign servers' logs,
+// and lets the local engine ignore the probe.
 func probeClient(own netip.Addr) string { return "\x00roost-probe-" + own.String() }
 
-// Probe asks on an interface as a PXE client would and returns who answered within wait, our own address left out. It
-// takes no address: the offers are left to expire. client is the port to listen on (68), server the port to ask (67).
+// Probe sends a PXE DISCOVER on an interface and returns the servers, other than own, that respond within wait. It
+// requests no address, so the offers expire. client is the port to listen on (68), and server the port to send to
+// (67).
 func Probe(
 	ctx context.Context, iface *net.Interface, own netip.Addr, client, server uint16, wait time.Duration,
 ) ([]Foreign, error) {
@@ -82,12 +83,12 @@ func probeDiscover(iface *net.Interface, own netip.Addr) (*dhcpv4.DHCPv4, error)
 		dhcpv4.WithOption(dhcpv4.OptClientArch(iana.EFI_X86_64)),
 		dhcpv4.WithOption(dhcpv4.OptGeneric(dhcpv4.OptionClientMachineIdentifier, make([]byte, 17))))
 	if err != nil {
-		return nil, fmt.Errorf("cannot make a DHCP probe: %w", err)
+		return nil, fmt.Errorf("cannot build a DHCP probe: %w", err)
 	}
 	return discover, nil
 }
 
-// offerOf reads an answer to our probe.
+// offerOf parses a reply to the probe.
 func offerOf(packet []byte, transaction dhcpv4.TransactionID, from netip.Addr) (Foreign, bool) {
 	offer, err := dhcpv4.FromBytes(packet)
 	if err != nil || offer.TransactionID != transaction || offer.MessageType() != dhcpv4.MessageTypeOffer {

@@ -16,9 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Listen opens a UDP socket for an interface. It hears and sends on that interface only, whatever its addresses are.
-// Unless shared, it fails when another program has the port on that interface: two DHCP servers on one port would both
-// hear every broadcast and nobody would notice. A proxy on the machine of the foreign server must share.
+// Listen opens a UDP socket that is bound to one interface, regardless of its addresses. Unless shared is set, it
+// fails if another program uses the port on that interface, because two DHCP servers would otherwise both receive
+// every broadcast unnoticed. A proxy that runs on the same machine as the foreign server must set shared.
 func Listen(ctx context.Context, iface string, port uint16, shared bool) (*net.UDPConn, error) {
 	config := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		var failed error
@@ -27,8 +27,8 @@ func Listen(ctx context.Context, iface string, port uint16, shared bool) (*net.U
 			if failed == nil && shared {
 				failed = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
 			}
-			// A boot storm arrives faster than one core reads. Without the right to exceed the system's limit the
-			// default stays.
+			// A boot storm arrives faster than one core can read. Without the privilege to exceed the system limit,
+			// the default buffer size applies.
 			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 4<<20)
 		})
 		return errors.Join(err, failed)
@@ -43,16 +43,16 @@ func Listen(ctx context.Context, iface string, port uint16, shared bool) (*net.U
 // Server moves datagrams between a socket and an engine.
 type Server struct {
 	Engine *Engine
-	Source netip.Addr // source address of what is sent
-	BINL   bool       // the socket is the one of port 4011
+	Source netip.Addr // source address of replies
+	BINL   bool       // the socket is bound to port 4011
 	Log    *slog.Logger
 }
 
-// batch is how many datagrams one system call moves.
+// batch is the maximum number of datagrams per system call.
 const batch = 64
 
-// Serve answers what comes in on conn until ctx ends, then it returns nil. It returns an error when the socket does
-// not work any more. It closes conn.
+// Serve handles packets from conn until ctx is done, and then returns nil. It returns an error if the socket fails. It
+// closes conn.
 func (s *Server) Serve(ctx context.Context, conn *net.UDPConn) error {
 	outbox := make(chan Reply, 1024)
 	ctx, cancel := context.WithCancel(ctx)
@@ -73,7 +73,7 @@ func (s *Server) Serve(ctx context.Context, conn *net.UDPConn) error {
 
 func (s *Server) read(conn *ipv4.PacketConn, outbox chan<- Reply) error {
 	if err := conn.SetControlMessage(ipv4.FlagDst, true); err != nil {
-		return fmt.Errorf("cannot learn where packets are sent to: %w", err)
+		return fmt.Errorf("cannot enable packet destination info: %w", err)
 	}
 	messages := make([]ipv4.Message, batch)
 	for i := range messages {
@@ -82,7 +82,7 @@ func (s *Server) read(conn *ipv4.PacketConn, outbox chan<- Reply) error {
 	send := func(r Reply) {
 		select {
 		case outbox <- r:
-		default: // the client asks again; waiting would only make the queue of the kernel overflow instead
+		default: // drop it; the client retries, and blocking would overflow the kernel's queue
 		}
 	}
 	for {
@@ -111,7 +111,7 @@ func (s *Server) read(conn *ipv4.PacketConn, outbox chan<- Reply) error {
 	}
 }
 
-// sentHere tells whether a datagram was sent to the server's own address, and not by broadcast.
+// sentHere reports whether a datagram was unicast to the server's address.
 func (s *Server) sentHere(control []byte) bool {
 	var c ipv4.ControlMessage
 	if err := c.Parse(control); err != nil {
@@ -149,7 +149,7 @@ func message4(r Reply, control []byte) ipv4.Message {
 	return ipv4.Message{Buffers: [][]byte{r.Payload}, OOB: control, Addr: net.UDPAddrFromAddrPort(r.To)}
 }
 
-// flush sends messages. One that cannot be sent (no route, link down) does not hold up those behind it.
+// flush sends messages. One that cannot be sent (no route, link down) does not block the rest.
 func (s *Server) flush(conn *ipv4.PacketConn, messages []ipv4.Message) {
 	for len(messages) > 0 {
 		n, err := conn.WriteBatch(messages, 0)
@@ -158,7 +158,7 @@ func (s *Server) flush(conn *ipv4.PacketConn, messages []ipv4.Message) {
 		}
 		if err != nil {
 			n = max(n, 0)
-			s.Log.Warn("cannot send a DHCP answer", "to", messages[n].Addr, "error", err)
+			s.Log.Warn("cannot send a DHCP reply", "to", messages[n].Addr, "error", err)
 			n++
 		}
 		messages = messages[n:]

@@ -5,8 +5,8 @@ import "time"
 // own is the key under which the server holds its own address.
 const own = "id:the server"
 
-// clamp shortens leases that end later than one granted now would: the clock was ahead when they were granted, and they
-// would block their addresses for years. The caller holds mu.
+// clamp shortens leases that end later than a lease granted now could. They were granted while the clock was ahead,
+// and might block their addresses for years. The caller holds mu.
 func (s *Store) clamp(now time.Time) {
 	longest := max(s.config.Longest, s.config.Hold, s.config.Quarantine)
 	limit := now.Round(0).Add(longest + time.Minute) // without the monotonic reading, which hides steps of the clock

@@ -1,26 +1,25 @@
-// Package lease remembers which machine holds which IPv4 address.
+// Package lease stores DHCP leases of IPv4 addresses.
 //
-// A DHCP server that forgets hands one address to two machines. [Store] promises: once the callback of [Store.Bind] was
-// called without an error, the binding survives kill -9 and power loss, and no other machine gets that address before
-// the lease ends. It keeps this promise at thousands of bindings per second on one ordinary disk: bindings are lines
-// appended to a log, and one fsync covers every line that arrived while the previous fsync ran (group commit), so the
-// wait is one to two fsyncs, never a timer.
+// A DHCP server that loses leases assigns addresses twice. [Store] promises that once the callback of [Store.Bind] has
+// reported success, the binding survives kill -9 and power loss, and no other machine gets the address before the
+// lease ends. It sustains thousands of bindings per second on an ordinary disk: bindings are appended to a log, and
+// one fsync covers all lines that arrived during the previous one (group commit). The latency is one to two fsyncs,
+// with no timer.
 //
-// Machines are known by hardware address within one range of addresses, not by client identifier: firmware, boot
-// loader, initrd and operating system of one machine send four different identifiers, and boards with the same UUID
-// send the same one. So a machine keeps its address through all stages of its boot, as with Kea's match-client-id set
-// to false.
+// Within a range, machines are identified by hardware address, not by client identifier. The firmware, boot loader,
+// initrd and operating system of one machine send four different identifiers, and boards with the same UUID send the
+// same one. A machine therefore keeps its address through all boot stages, as with Kea's match-client-id set to false.
 //
-// The log is text, a checksum and a fact per line, so that a person can read it on a broken site. It is rewritten
-// (compacted) into a new file when it has grown to several times its live content; names of files count up and the old
-// one goes only after the new one is safe, so that a reader may apply all it finds in order and get the truth. Lines
-// with a wrong checksum are skipped: a torn tail was never acknowledged, and a flipped bit must not take the other
-// leases along.
+// The log is text, with a checksum and one record per line, so that an operator can read it on a broken site. It is
+// compacted into a new file when it has grown to several times its live content. File names are numbered, and the old
+// file is removed only after the new one is durable, so replaying all files in order gives the correct state. Lines
+// with a wrong checksum are skipped: a torn tail was never acknowledged, and one flipped bit must not invalidate other
+// leases.
 //
-// Boot servers that take turns share their leases: [Records] keep them in place of the log, in a database that all of
-// them reach. The promise is the same, for each server loads them when its turn comes.
+// Boot servers that fail over to each other share their leases through [Records], a common database that replaces the
+// log. The same promise holds, because each server loads the leases when it becomes active.
 //
-// Rejected: an embedded database (its commit costs several page writes for forty bytes); rewriting a snapshot per
-// change (quadratic under a boot storm); answering before the fsync (the reason why restarts hand out duplicates
-// elsewhere).
+// Rejected: an embedded database (a commit writes several pages for forty bytes); rewriting a snapshot on every change
+// (quadratic in a boot storm); replying before the fsync (the reason why other servers assign duplicates after a
+// restart).
 package lease

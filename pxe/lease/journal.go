@@ -12,19 +12,19 @@ import (
 	"roost/images/durable"
 )
 
-// journal keeps leases on a medium: files leases-<number>.log, each starting with a snapshot, of which normally one
-// exists.
+// journal stores leases in files named leases-<number>.log, each of which starts with a snapshot. Normally only one
+// file exists.
 type journal struct {
 	medium   durable.Medium
 	snapshot func() []byte // the live content as lines
-	compact  int64         // bytes that are worth a rewrite when three quarters of them are stale
+	compact  int64         // minimum file size for compaction, which also requires three quarters to be stale
 	log      *slog.Logger
 
 	file   durable.File
 	number int64
 	size   int64 // bytes of the current file
 	live   int64 // bytes of its snapshot
-	broken bool  // the tail of the file is in doubt: only a rewrite helps
+	broken bool  // the tail of the file may be damaged, so it must be rewritten
 }
 
 // Load reads the log. The next Save rewrites it.
@@ -44,12 +44,12 @@ func (j *journal) Load(context.Context) ([]Lease, error) {
 		leases = append(leases, l)
 	}
 	if bad > 0 {
-		j.log.Warn("lease log has damaged lines, which were left out", "lines", bad)
+		j.log.Warn("skipped damaged lines in the lease log", "lines", bad)
 	}
 	return leases, nil
 }
 
-// Save appends to the log, or rewrites it. What changed is in the tables already, so the snapshot holds it.
+// Save appends to the log or rewrites it. The tables already contain the changes, so the snapshot includes them.
 func (j *journal) Save(_ context.Context, changed []Lease) error {
 	if !j.broken && (j.size < j.compact || j.size < 4*j.live) {
 		var lines []byte
@@ -82,7 +82,7 @@ func (j *journal) logs() ([]string, error) {
 	return names, nil
 }
 
-// read returns the lines of all files, oldest first. An unfinished last line is among them; its checksum tells.
+// read returns the lines of all files, oldest first. That includes a torn last line, which fails its checksum.
 func (j *journal) read() ([][]byte, error) {
 	names, err := j.logs()
 	if err != nil {
@@ -123,7 +123,7 @@ func (j *journal) append(lines []byte) error {
 	return nil
 }
 
-// rewrite starts the next file with snapshot and removes the older ones once it is safe.
+// rewrite starts a new file with snapshot, and removes the older files once it is durable.
 func (j *journal) rewrite(snapshot []byte) error {
 	j.broken = true
 	old, err := j.logs()
@@ -143,7 +143,7 @@ func (j *journal) rewrite(snapshot []byte) error {
 		err = j.medium.Sync()
 	}
 	if err != nil {
-		// Half a log on a full disk would take the room that the next attempt needs.
+		// On a full disk, a partial log would use the space that the next attempt needs.
 		return errors.Join(fmt.Errorf("cannot write lease log: %w", err), file.Close(), j.medium.Remove(name))
 	}
 	for _, name := range old {
@@ -151,7 +151,7 @@ func (j *journal) rewrite(snapshot []byte) error {
 			return errors.Join(fmt.Errorf("cannot remove old lease log: %w", err), file.Close())
 		}
 	}
-	// The names need no second sync: a file that comes back holds older facts and is read first.
+	// The removals need no sync: a file that reappears has older records and is read first.
 	err = j.Close()
 	j.file, j.size, j.live, j.broken = file, int64(len(snapshot)), int64(len(snapshot)), false
 	return err
@@ -167,5 +167,4 @@ func (j *journal) Close() error {
 	return file.Close()
 }
 
-// isNotExist keeps the journal's reading of a directory short.
 func isNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }

@@ -10,23 +10,23 @@ import (
 	"time"
 )
 
-// State is what is known of one address.
+// State is the state of an address.
 type State string
 
-// States of an address. Offered lives in memory only: nobody relies on an address before it is acknowledged.
+// Address states. Offered is not persisted, because no client relies on an address before the ACK.
 const (
 	Offered  State = "offered"
 	Bound    State = "bound"
-	Released State = "released" // given back, or expired by request; remembered so that the machine gets it again
-	Declined State = "declined" // a client found the address in use; nobody gets it until the quarantine ends
+	Released State = "released" // released by the client; kept so that it gets the same address again
+	Declined State = "declined" // found in use; quarantined
 )
 
-// Lease is the tie between an address and a machine.
+// Lease binds an address to a machine.
 type Lease struct {
 	Address netip.Addr
 	Key     Key
 	State   State
-	Until   time.Time // end of the lease, the hold of an offer, or the quarantine; whole seconds
+	Until   time.Time // end of the lease, offer or quarantine; stored in seconds
 	Host    string    // host name as the client gave it, may be empty
 }
 
@@ -45,7 +45,7 @@ func (k Key) String() string {
 // maxKey bounds a key: the longest client identifier (RFC 2132 §9.14) and its prefix.
 const maxKey = 255 + 3
 
-// castagnoli is the CRC of iSCSI and ext4; hardware computes it.
+// checksum returns the CRC-32C of line, which is hardware-accelerated.
 func checksum(line []byte) uint32 { return crc32.Checksum(line, crc32.MakeTable(crc32.Castagnoli)) }
 
 // appendRecord appends l as one line: checksum, state, address, key, end in Unix seconds, quoted host name.
@@ -76,7 +76,7 @@ func parseRecord(line []byte) (Lease, error) {
 	}
 	want, err := strconv.ParseUint(string(fields[0]), 16, 32)
 	if err != nil || uint32(want) != checksum(line[9:]) {
-		return Lease{}, fmt.Errorf("cannot parse lease record: checksum differs")
+		return Lease{}, fmt.Errorf("cannot parse lease record: checksum mismatch")
 	}
 	l := Lease{State: State(fields[1])}
 	if l.State != Bound && l.State != Released && l.State != Declined {

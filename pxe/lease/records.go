@@ -8,21 +8,20 @@ import (
 	"time"
 )
 
-// Records keep leases beyond the life of a process, for example in a database that several boot servers share. They are
-// asked one thing at a time. Where servers share them, Save must fail once another server has loaded them.
+// Records persists leases, for example in a database that several boot servers share. Its methods are not called
+// concurrently. If the records are shared, Save must fail once another server has loaded them.
 type Records interface {
-	// Load returns what was saved, in the order of the changes: of two leases of one address or machine, the last
-	// holds.
+	// Load returns the saved leases in the order of their changes. The last lease for an address or machine wins.
 	Load(ctx context.Context) ([]Lease, error)
-	// Save returns nil when all these leases will be loaded from now on. After an error each may be or not. There may
-	// be none.
+	// Save returns nil once all leases in changed, which may be empty, are durable. After an error, each may or may
+	// not have been saved.
 	Save(ctx context.Context, changed []Lease) error
 }
 
-// patience is how long records may take to answer. By then a client has asked again.
-const patience = 4 * time.Second
+// recordsTimeout limits each call to Records. A client has retried by then.
+const recordsTimeout = 4 * time.Second
 
-// newest leaves out what a later lease in the list replaces.
+// newest removes leases that a later one in the list supersedes.
 func newest(leases []Lease) []Lease {
 	seen, out := map[netip.Addr]bool{}, leases[:0:0]
 	for _, l := range slices.Backward(leases) {
@@ -35,9 +34,9 @@ func newest(leases []Lease) []Lease {
 	return out
 }
 
-// move copies into records what a log knows better. The log stays as long as one of its leases lasts: a release before
-// this one may be started again and go on with it.
-func move(ctx context.Context, log *journal, to Records, now time.Time) error {
+// migrate copies the leases that are newer in the log to the records. It keeps the log while any of its leases is
+// live, because an earlier release may need it after a rollback.
+func migrate(ctx context.Context, log *journal, to Records, now time.Time) error {
 	leases, err := log.Load(ctx)
 	if err != nil || len(leases) == 0 {
 		return err

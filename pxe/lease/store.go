@@ -13,24 +13,24 @@ import (
 	"roost/images/durable"
 )
 
-// ErrTaken is what Bind returns when the address is not the client's to have: another machine holds it, it is in
-// quarantine, reserved, or not in the range. A DHCP server answers it with NAK.
+// ErrTaken is returned by Bind if the address is leased to another machine, quarantined, reserved or out of range. A
+// DHCP server responds with a NAK.
 var ErrTaken = errors.New("address is not available to this client")
 
-// Config says what a store gives out and where it remembers it.
+// Config configures a Store.
 type Config struct {
 	Ranges     []Range        // one per network served; calls name a range by its index
-	Hold       time.Duration  // how long an offer keeps its address without being taken; 0 = 30 s
-	Quarantine time.Duration  // how long a declined address rests; 0 = 10 min
-	Longest    time.Duration  // of any lease; later ends come from a wrong clock, and are cut; 0 = no limit
-	Medium     durable.Medium // directory of the log, used by this store alone; nil = remember in memory only
-	Compact    int64          // bytes of log that are worth a rewrite when three quarters of them are stale; 0 = 4 MiB
-	Records    Records        // keep the leases in place of a log; what the log at Medium still has moves there
+	Hold       time.Duration  // how long an offer reserves its address; 0 = 30 s
+	Quarantine time.Duration  // how long a declined address is withheld; 0 = 10 min
+	Longest    time.Duration  // maximum lease time; clamps leases from a wrong clock; 0 = no limit
+	Medium     durable.Medium // log directory, exclusive to this store; nil = memory only
+	Compact    int64          // minimum log size in bytes for compaction; 0 = 4 MiB
+	Records    Records        // replaces the log; leases still in Medium are migrated
 	Log        *slog.Logger   // nil = discard
 }
 
-// Store gives out addresses. Its methods are safe for concurrent use and do not block on the disk. Run must run for
-// bindings to become durable.
+// Store allocates addresses. Its methods are safe for concurrent use and do not block on the disk. Bindings become
+// durable only while Run is running.
 type Store struct {
 	config  Config
 	records Records // nil: memory only
@@ -39,11 +39,11 @@ type Store struct {
 	blocks  []*block
 	limit   time.Time     // latest end of a lease, as of the last call of clamp
 	changed []Lease       // not yet saved
-	waiting []func(error) // whom to tell when they are safe
+	waiting []func(error) // callbacks to run once they are durable
 	wake    chan struct{} // holds one token while there is something to save
 }
 
-// Open returns a store with the leases that were kept.
+// Open returns a store with the persisted leases.
 func Open(config Config) (*Store, error) {
 	if config.Hold == 0 {
 		config.Hold = 30 * time.Second
@@ -65,14 +65,14 @@ func Open(config Config) (*Store, error) {
 		}
 		s.blocks = append(s.blocks, b)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), recordsTimeout)
 	defer cancel()
 	if config.Medium != nil {
 		log := &journal{medium: config.Medium, snapshot: s.snapshot, compact: config.Compact, log: config.Log}
 		if s.records == nil {
 			s.records = log
-		} else if err := move(ctx, log, s.records, time.Now()); err != nil {
-			return nil, fmt.Errorf("cannot take over the lease log: %w", err)
+		} else if err := migrate(ctx, log, s.records, time.Now()); err != nil {
+			return nil, fmt.Errorf("cannot migrate the lease log: %w", err)
 		}
 	}
 	if s.records == nil {
@@ -93,19 +93,19 @@ func Open(config Config) (*Store, error) {
 func (s *Store) load(leases []Lease) {
 	foreign := 0
 	for _, l := range leases {
-		if b := s.home(l.Address, l.Key); b != nil {
+		if b := s.blockFor(l.Address, l.Key); b != nil {
 			b.set(l)
 		} else {
 			foreign++
 		}
 	}
 	if foreign > 0 {
-		s.config.Log.Warn("leases outside the configured ranges were left out", "leases", foreign)
+		s.config.Log.Warn("ignored leases outside the configured ranges", "leases", foreign)
 	}
 }
 
-// home finds the block that an address of the log belongs to.
-func (s *Store) home(address netip.Addr, key Key) *block {
+// blockFor returns the block that a persisted lease belongs to, or nil.
+func (s *Store) blockFor(address netip.Addr, key Key) *block {
 	for _, b := range s.blocks {
 		if b.reserved[key] == address || b.covers(address, "") {
 			return b
@@ -123,7 +123,7 @@ func (s *Store) snapshot() []byte {
 		for _, e := range b.byAddress {
 			switch {
 			case e.State == Offered:
-			case b.byKey[e.Key] != e: // comes first: the last line of a machine says what it has
+			case b.byKey[e.Key] != e: // written first, because a machine's last line wins
 				former = appendRecord(former, &e.Lease)
 			default:
 				lines = appendRecord(lines, &e.Lease)
@@ -145,14 +145,13 @@ func (s *Store) Offer(now time.Time, index int, key Key, want netip.Addr) (netip
 		return netip.Addr{}, false
 	}
 	if e := b.byAddress[address]; e != nil && e.Key == key && e.State == Bound && now.Before(e.Until) {
-		return address, true // a live lease is more than an offer
+		return address, true // do not downgrade a live lease to an offer
 	}
 	b.set(Lease{Address: address, Key: key, State: Offered, Until: now.Add(s.config.Hold)})
 	return address, true
 }
 
-// Hold keeps an address out of use for as long as the store lives: it is the server's own. The one held before becomes
-// free.
+// Hold reserves the server's own address for the lifetime of the store, and frees the previous one.
 func (s *Store) Hold(index int, address netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -161,7 +160,7 @@ func (s *Store) Hold(index int, address netip.Addr) {
 	}
 }
 
-// Withdraw ends the hold of an offer that the client did not take.
+// Withdraw releases an offer that the client did not accept.
 func (s *Store) Withdraw(now time.Time, index int, key Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,10 +170,9 @@ func (s *Store) Withdraw(now time.Time, index int, key Key) {
 	}
 }
 
-// Bind gives l.Address to l.Key until l.Until, renewing what it has or claiming what is free. On ErrTaken nothing has
-// changed and done is not called. Otherwise done is called exactly once, from another goroutine when there is a log:
-// with nil when the binding is durable, else with the reason; in that case the client must not be told it has the
-// address.
+// Bind leases l.Address to l.Key until l.Until, either renewing a lease or claiming a free address. On ErrTaken
+// nothing changes and done is not called. Otherwise done is called exactly once, from another goroutine if leases are
+// persisted. It receives nil when the binding is durable. If it receives an error, the client must not get an ACK.
 func (s *Store) Bind(now time.Time, index int, l Lease, done func(error)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,7 +187,7 @@ func (s *Store) Bind(now time.Time, index int, l Lease, done func(error)) error 
 	return nil
 }
 
-// Extend lets the live lease on address, if there is one, last until a later time.
+// Extend extends the live lease on address, if there is one.
 func (s *Store) Extend(now time.Time, address netip.Addr, until time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -202,8 +200,8 @@ func (s *Store) Extend(now time.Time, address netip.Addr, until time.Time) {
 	}
 }
 
-// Release ends the lease of key on address, if it has one. The machine gets the same address again while nobody needs
-// it.
+// Release ends the lease of key on address, if it has one. The machine gets the same address again unless another
+// machine needs it.
 func (s *Store) Release(now time.Time, index int, address netip.Addr, key Key) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -229,7 +227,7 @@ func (s *Store) Decline(now time.Time, index int, address netip.Addr, key Key) b
 	return true
 }
 
-// record queues what e is now to be saved. The caller holds mu.
+// record queues the current state of e to be saved. The caller holds mu.
 func (s *Store) record(e *entry, done func(error)) {
 	if s.records == nil {
 		if done != nil {
@@ -259,7 +257,7 @@ func (s *Store) Holder(now time.Time, address netip.Addr) (Lease, bool) {
 	return Lease{}, false
 }
 
-// Known returns what the range remembers of key, live or not.
+// Known returns the latest lease of key in the range, even if it has expired.
 func (s *Store) Known(index int, key Key) (Lease, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -284,7 +282,7 @@ func (s *Store) Free(now time.Time, index int) int {
 	return n
 }
 
-// Leases returns every address that is not plainly free, by address.
+// Leases returns the leases of all addresses that are not free, sorted by address.
 func (s *Store) Leases(now time.Time) []Lease {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -300,8 +298,9 @@ func (s *Store) Leases(now time.Time) []Lease {
 	return all
 }
 
-// Run saves bindings until ctx ends; then it saves what is pending and returns. It fails only when its log does not
-// take that last write. Records may refuse it, for another server's turn has come; no client was told of it.
+// Run saves bindings until ctx is done, then saves the pending ones and returns. It fails only if that last write to
+// the log fails. Shared Records may reject the write because another server has taken over, which is harmless: no
+// client has received an ACK for it.
 func (s *Store) Run(ctx context.Context) error {
 	if s.records == nil {
 		<-ctx.Done()
@@ -317,13 +316,13 @@ func (s *Store) Run(ctx context.Context) error {
 			return nil
 		case <-s.wake:
 			if err := s.flush(); err != nil {
-				s.config.Log.Error("leases cannot be made durable; clients get no answer", "error", err)
+				s.config.Log.Error("cannot persist leases; clients get no reply", "error", err)
 			}
 		}
 	}
 }
 
-// flush saves what changed and tells those who wait. What could not be saved is saved with the next change.
+// flush saves the changes and runs the waiting callbacks. Failed changes are retried with the next change.
 func (s *Store) flush() error {
 	s.mu.Lock()
 	changed, waiting := s.changed, s.waiting
@@ -332,7 +331,7 @@ func (s *Store) flush() error {
 	if len(changed) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), recordsTimeout)
 	defer cancel()
 	err := s.records.Save(ctx, changed)
 	if err != nil {

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Range is a block of addresses to give out, with the reservations of its network.
+// Range is a pool of addresses, with the reservations of its network.
 type Range struct {
 	First, Last netip.Addr         // inclusive; both zero: reservations only
-	Reserved    map[Key]netip.Addr // these clients get exactly this address, in the block or outside of it
+	Reserved    map[Key]netip.Addr // fixed addresses, which may be outside the pool
 }
 
 // maxRange bounds memory: a /12 has 2^20 addresses.
@@ -20,19 +20,19 @@ const maxRange = 1 << 20
 // entry is the record of one address that is or was used.
 type entry struct {
 	Lease
-	block *block
-	place int // index in the block's heap, -1 when not there (reserved addresses never compete)
+	block     *block
+	heapIndex int // -1 if not in the block's heap, as for reserved addresses
 }
 
-// block is the table of one Range. All its work is O(log n) whatever a hostile client asks.
+// block is the table of one Range. Every operation is O(log n), even for a hostile client.
 type block struct {
 	first, size uint32
 	reserved    map[Key]netip.Addr
 	owner       map[netip.Addr]Key // the reverse of reserved
 	byAddress   map[netip.Addr]*entry
 	byKey       map[Key]*entry
-	free        []uint32 // offsets that nobody ever used, in no order
-	position    []int32  // where an offset sits in free, -1 when it does not
+	free        []uint32 // offsets of never-used addresses, unordered
+	position    []int32  // index of each offset in free, or -1
 	ends        byEnd    // used addresses, the one that ends first on top
 }
 
@@ -100,11 +100,12 @@ func (b *block) available(now time.Time, address netip.Addr, key Key) bool {
 	return e == nil || e.free(now) || (e.Key == key && e.State != Declined)
 }
 
-// free reports whether anybody may have the address of e: what is declined or held becomes free when its time is over.
+// free reports whether the address of e is available to any client. Declined and offered addresses expire too.
 func (e *entry) free(now time.Time) bool { return e.State == Released || !now.Before(e.Until) }
 
-// choose picks an address for key: its reservation, the one it had, the one it wants, one that its key points at (so
-// that a server that lost its table still gives most machines what they had), any unused, the one longest out of use.
+// choose picks an address for key. In order of preference: its reservation, its previous address, its requested
+// address, an address derived from its key (so that most machines keep their address if the table is lost), any unused
+// address, and the address that has been free the longest.
 func (b *block) choose(now time.Time, key Key, want netip.Addr) (netip.Addr, bool) {
 	if address, ok := b.reserved[key]; ok {
 		e := b.byAddress[address]
@@ -138,11 +139,11 @@ func hash(key Key) uint32 {
 	return (h ^ h>>16) & 0x7fffffff
 }
 
-// set makes l the record of its address and takes the key's former address away from it.
+// set stores l as the record of its address, and releases the key's previous address.
 func (b *block) set(l Lease) *entry {
 	e := b.byAddress[l.Address]
 	if e == nil {
-		e = &entry{block: b, place: -1}
+		e = &entry{block: b, heapIndex: -1}
 		b.byAddress[l.Address] = e
 		b.unfree(l.Address)
 	} else if e.Key != l.Key && b.byKey[e.Key] == e {
@@ -176,16 +177,16 @@ func (b *block) unfree(address netip.Addr) {
 	b.position[offset] = -1
 }
 
-// order puts e at its place in the heap of ends.
+// order updates the position of e in the heap.
 func (b *block) order(e *entry) {
 	offset := number(e.Address) - b.first
 	_, reserved := b.owner[e.Address]
 	switch {
 	case offset >= b.size || reserved:
-	case e.place < 0:
+	case e.heapIndex < 0:
 		heap.Push(&b.ends, e)
 	default:
-		heap.Fix(&b.ends, e.place)
+		heap.Fix(&b.ends, e.heapIndex)
 	}
 }
 
@@ -201,17 +202,17 @@ func (h byEnd) Less(i, j int) bool {
 }
 func (h byEnd) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].place, h[j].place = i, j
+	h[i].heapIndex, h[j].heapIndex = i, j
 }
 func (h *byEnd) Push(x any) {
 	e := x.(*entry)
-	e.place = len(*h)
+	e.heapIndex = len(*h)
 	*h = append(*h, e)
 }
 func (h *byEnd) Pop() any {
 	old := *h
 	e := old[len(old)-1]
-	e.place = -1
+	e.heapIndex = -1
 	*h = old[:len(old)-1]
 	return e
 }

@@ -23,17 +23,17 @@ import (
 // ErrIgnored means that no DHCP server answered, which is how a boot server refuses.
 var ErrIgnored = errors.New("no DHCP answer")
 
-// Machine is one machine.
+// Machine is a simulated machine.
 type Machine struct {
 	MAC      net.HardwareAddr
 	Arch     iana.Arch     // 7 loads by TFTP, 16 by HTTP
 	Relay    *Relay        // its network
-	TFTPPort uint16        // of the server
-	Wait     time.Duration // before the first repeat of a DHCP request; 0 = 4 s, as EDK2
-	Tries    int           // of a DHCP request; 0 = 4
+	TFTPPort uint16        // the server's TFTP port
+	Wait     time.Duration // delay before the first DHCP retransmission; 0 = 4 s, as in EDK2
+	Tries    int           // attempts per DHCP request; 0 = 4
 }
 
-// Boot is what a machine got.
+// Boot is the result of a network boot.
 type Boot struct {
 	Address netip.Addr // by DHCP
 	File    string     // TFTP name or URL
@@ -53,7 +53,7 @@ func (m *Machine) Address(ctx context.Context) (netip.Addr, error) {
 	return address, nil
 }
 
-// Load is what firmware does: address, boot file, content.
+// Load performs the firmware's steps: it gets an address and a boot file name, and downloads the file.
 func (m *Machine) Load(ctx context.Context) (*Boot, error) {
 	class := fmt.Sprintf("PXEClient:Arch:%05d:UNDI:003016", m.Arch)
 	if m.Arch == iana.EFI_X86_64_HTTP {
@@ -82,7 +82,7 @@ func (m *Machine) Load(ctx context.Context) (*Boot, error) {
 	return b, err
 }
 
-// tftp loads as EDK2 does: first a request that asks for the size and is aborted, then one for the file.
+// tftp downloads like EDK2: an aborted request for the size, followed by a request for the file.
 func (b *Boot) tftp(server netip.AddrPort) ([]byte, error) {
 	var content []byte
 	for _, options := range [][]string{{"tsize", "0", "blksize", "1468", "windowsize", "4"},
@@ -100,7 +100,7 @@ func (b *Boot) tftp(server netip.AddrPort) ([]byte, error) {
 	return content, nil
 }
 
-// Init is what the initrd does next: DHCP again under its own class, and the facts of the site.
+// Init performs the initrd's steps: it repeats DHCP with its own class, and fetches the site information.
 func (m *Machine) Init(ctx context.Context, b *Boot) error {
 	ack, err := m.lease(ctx, "Roost", dhcpv4.WithOption(dhcpv4.OptClientIdentifier(append([]byte{1}, m.MAC...))))
 	if err != nil {
@@ -123,7 +123,7 @@ func (m *Machine) Init(ctx context.Context, b *Boot) error {
 	return json.Unmarshal(site, &b.Site)
 }
 
-// Get loads a URL from the machine's address. HEAD first, as firmware does, to know the size.
+// Get downloads a URL from the machine's address. Like firmware, it first sends HEAD to get the size.
 func (b *Boot) Get(ctx context.Context, address string) ([]byte, error) {
 	var size int64
 	for _, method := range []string{http.MethodHead, http.MethodGet} {
@@ -148,7 +148,7 @@ func (b *Boot) Get(ctx context.Context, address string) ([]byte, error) {
 			continue
 		}
 		if size < 0 || int64(body.Len()) != size {
-			return nil, fmt.Errorf("cannot load %s: %d bytes, HEAD said %d", address, body.Len(), size)
+			return nil, fmt.Errorf("cannot load %s: %d bytes, HEAD reported %d", address, body.Len(), size)
 		}
 		return body.Bytes(), nil
 	}

@@ -21,7 +21,7 @@ type Relay struct {
 	waiting map[dhcpv4.TransactionID]chan *dhcpv4.DHCPv4
 }
 
-// NewRelay opens a relay at address, on a port of its own, to the DHCP server at server. Close ends it.
+// NewRelay opens a relay at address, on an ephemeral port, to the DHCP server at server. The caller must call Close.
 func NewRelay(address netip.Addr, server netip.AddrPort) (*Relay, error) {
 	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.AddrPortFrom(address, 0)))
 	if err != nil {
@@ -33,7 +33,7 @@ func NewRelay(address netip.Addr, server netip.AddrPort) (*Relay, error) {
 	return r, nil
 }
 
-// Close ends the relay.
+// Close stops the relay.
 func (r *Relay) Close() error { return r.conn.Close() }
 
 func (r *Relay) read() {
@@ -57,8 +57,8 @@ func (r *Relay) read() {
 	}
 }
 
-// exchange sends p until it is answered, tries times, wait apart and doubling, as firmware does. It returns nil when
-// nobody answers.
+// exchange sends p up to tries times with exponential backoff from wait, as firmware does. It returns nil if there is
+// no reply.
 func (r *Relay) exchange(ctx context.Context, p *dhcpv4.DHCPv4, wait time.Duration, tries int) (*dhcpv4.DHCPv4, error) {
 	p.GatewayIPAddr = r.conn.LocalAddr().(*net.UDPAddr).IP
 	p.UpdateOption(dhcpv4.OptRelayAgentInfo(dhcpv4.OptGeneric(dhcpv4.GenericOptionCode(1), []byte("loopback")),

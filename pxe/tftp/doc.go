@@ -1,21 +1,21 @@
-// Package tftp gives boot files to firmware, read-only.
+// Package tftp implements a read-only TFTP server for boot files.
 //
-// TFTP waits for an acknowledgement after every block, so its speed is one block per round trip, unless both sides
-// agree on windows (RFC 7440). UEFI firmware (EDK2) asks for windows of four blocks by itself, and the Go server
-// everybody uses, github.com/pin/tftp, drops that option. So this package listens itself, decides who may have what,
-// and sends windowed transfers itself; a plain request is handed, in normal form, to pin/tftp.
+// TFTP waits for an ACK after every block, so it transfers one block per round trip unless both sides negotiate
+// windows (RFC 7440). UEFI firmware (EDK2) requests windows of four blocks, but the common Go server,
+// github.com/pin/tftp, ignores that option. This package therefore listens, authorizes requests and sends windowed
+// transfers itself. It passes other requests, normalized, to pin/tftp.
 //
-// Promises: a peer that Find does not know gets no byte. A request with options is answered by a small OACK until the
-// peer has acknowledged it, three times a second apart at most, so a forged source address gains nothing. A client
-// that was there and falls silent is given up after eight seconds. Names are exact: there is no directory and no path.
-// Transfers are bounded, per host and in all. A client that asks only for the size (EDK2 does, and then aborts with
-// error 8) is answered from the file's description and is not a failure.
+// Promises: a peer that Find does not recognize receives nothing. A request with options gets only a small OACK, at
+// most three times a second apart, until the peer acknowledges it, so a forged source address causes no amplification.
+// A client that stops responding times out after eight seconds. Names are matched exactly; there are no directories or
+// paths. Transfers are limited per host and in total. A client that queries only the size (EDK2 does, and then aborts
+// with error 8) is answered without opening the file and does not count as a failure.
 //
-// Repeats are paced by the measured round trip, not by the second that RFC 1350's era suggests: one lost packet in a
-// hundred costs milliseconds each. A duplicate acknowledgement repeats a window at most once and never a lone block
-// (Sorcerer's Apprentice, RFC 1123 §4.2.3.1).
+// The retransmission timeout follows the measured round trip instead of a fixed second, so each lost packet costs
+// milliseconds. A duplicate ACK retransmits a window at most once, and never a single block (Sorcerer's Apprentice,
+// RFC 1123 §4.2.3.1).
 //
-// Rejected: pin/tftp for everything (no windows, options compared by case, 512-byte blocks then; five seconds per lost
-// packet by default); its "anticipate" mode (unasked blocks that firmware does not expect); dnsmasq or atftpd (their
-// verdict on who may boot is not ours).
+// Rejected: pin/tftp for everything (no windows; options are case-sensitive, with a fallback to 512-byte blocks; five
+// seconds per lost packet by default); its "anticipate" mode (sends blocks that firmware does not expect); dnsmasq or
+// atftpd (they cannot share the boot decision).
 package tftp

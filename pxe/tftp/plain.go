@@ -14,8 +14,8 @@ import (
 	pin "github.com/pin/tftp/v3"
 )
 
-// plain hands requests without windows to pin/tftp. Its server reads from us as if we were the socket; the file name
-// in the request is the ticket under which the file waits.
+// plain passes requests without windows to pin/tftp, whose server reads from it as if it were a socket. The file name
+// in each request is the key of a ticket.
 type plain struct {
 	server   *pin.Server
 	requests chan packet
@@ -31,7 +31,7 @@ type packet struct {
 	from *net.UDPAddr
 }
 
-// ticket is one transfer at pin/tftp.
+// ticket is one transfer that pin/tftp performs.
 type ticket struct {
 	file File
 	sent int64
@@ -45,17 +45,17 @@ func newPlain(timeout time.Duration) *plain {
 	p.server.SetTimeout(timeout)
 	p.server.SetRetries(tries - 1)
 	p.server.SetBackoff(func(int) time.Duration { return 0 })
-	p.server.SetBlockSizeNegotiation(false) // the block is granted already
+	p.server.SetBlockSizeNegotiation(false) // the block size is already negotiated
 	return p
 }
 
 // run serves until stop. pin/tftp returns only when it is shut down.
 func (p *plain) run() { _ = p.server.Serve(p) }
 
-// stop waits for transfers that are under way; each ends within its timeouts.
+// stop waits for transfers in progress, which their timeouts bound.
 func (p *plain) stop() { p.server.Shutdown() }
 
-// reaches reports whether a socket that is bound to no address sends to peer from own, as pin/tftp's will.
+// reaches reports whether an unbound socket, as pin/tftp uses, would send to peer from the address own.
 func (p *plain) reaches(own netip.Addr, peer netip.AddrPort) bool {
 	conn, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(peer))
 	if err != nil {
@@ -65,7 +65,7 @@ func (p *plain) reaches(own netip.Addr, peer netip.AddrPort) bool {
 	return conn.Close() == nil && local == own
 }
 
-// send carries out a transfer and returns how many bytes pin/tftp got rid of.
+// send performs a transfer and returns the number of bytes that pin/tftp sent.
 func (p *plain) send(peer netip.AddrPort, r request, file File) (int64, error) {
 	t := &ticket{file: file, done: make(chan struct{})}
 	p.mu.Lock()
@@ -154,7 +154,7 @@ func (p *plain) Close() error {
 	return nil
 }
 
-// The rest of net.PacketConn. pin/tftp answers from sockets of its own.
+// The rest of net.PacketConn. pin/tftp replies from its own sockets.
 
 func (p *plain) WriteTo([]byte, net.Addr) (int, error) { return 0, os.ErrInvalid }
 func (p *plain) LocalAddr() net.Addr                   { return &net.UDPAddr{IP: net.IPv4zero, Port: Port} }

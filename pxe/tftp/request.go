@@ -32,7 +32,7 @@ const (
 	headerSize   = 4   // operation and block number
 )
 
-// request is a read or write request as far as the server understands it. Zero fields were not asked for.
+// request is a parsed read or write request. A zero field means that the option was not requested.
 type request struct {
 	write     bool
 	name      string
@@ -45,13 +45,13 @@ type request struct {
 
 var (
 	errNotRequest   = errors.New("packet is not a request")
-	errUnterminated = errors.New("request has a string without end")
+	errUnterminated = errors.New("request has an unterminated string")
 	errLong         = errors.New("request is longer than 512 bytes")
 	errName         = errors.New("request names no file")
 )
 
-// parseRequest reads a packet that came to port 69. Options with values outside of their range are as if not asked; of
-// an option named twice the first counts. Names of options and modes are compared without case (RFC 2347).
+// parseRequest parses a packet received on port 69. It ignores options with out-of-range values, and uses the first of
+// duplicate options. Option and mode names are case-insensitive (RFC 2347).
 func parseRequest(packet []byte) (request, error) {
 	if len(packet) > maxRequest {
 		return request{}, errLong
@@ -110,13 +110,13 @@ func (r *request) option(name, value string) {
 	}
 }
 
-// plain reports whether pin/tftp does what r asks. Without options it would repeat the first block to whoever is named
-// as source.
+// plain reports whether pin/tftp can handle r. It must not get a request without options, because it would retransmit
+// the first block to a possibly forged source address.
 func (r *request) plain() bool {
 	return r.window == 0 && r.timeout == 0 && (r.blockSize >= defaultBlock || r.blockSize == 0 && r.wantSize)
 }
 
-// packet writes r as a request for another name, in normal form.
+// packet encodes r in normalized form, with a different file name.
 func (r *request) packet(name string) []byte {
 	b := []byte{0, opRead}
 	add := func(parts ...string) {
@@ -134,7 +134,7 @@ func (r *request) packet(name string) []byte {
 	return b
 }
 
-// accepted appends the OACK for what is granted. It returns nil when nothing is, so that the transfer starts with data.
+// accepted returns the OACK for the granted options, or nil if there are none and the transfer starts with data.
 func (r *request) accepted(size int64) []byte {
 	b := []byte{0, opOption}
 	add := func(name string, value int64) {

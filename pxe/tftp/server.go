@@ -14,22 +14,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Port is where requests go.
+// Port is the standard TFTP port.
 const Port = 69
 
-// What Find answers besides a file. Any other error is told to the client as access denied.
+// Errors that Find may return. Any other error is sent to the client as an access violation.
 var (
-	ErrUnknownPeer = errors.New("peer is not known") // it gets no answer at all
+	ErrUnknownPeer = errors.New("peer is not known") // no reply is sent
 	ErrNotFound    = errors.New("no such file")
 )
 
-// File is something to send.
+// File is a file to serve.
 type File struct {
 	Size int64
 	Open func() (io.ReadSeekCloser, error) // called when the client has confirmed that it wants the content
 }
 
-// Outcome is how far a transfer got.
+// Outcome is the state of a transfer.
 type Outcome string
 
 // Outcomes.
@@ -39,7 +39,7 @@ const (
 	Probed  Outcome = "probed"  // the client asked for the size only
 	Failed  Outcome = "failed"  // see Err
 	Refused Outcome = "refused" // see Err
-	Busy    Outcome = "busy"    // too many transfers; the client asks again
+	Busy    Outcome = "busy"    // too many transfers; the client retries
 )
 
 // Transfer is a report on one request.
@@ -50,20 +50,20 @@ type Transfer struct {
 	Size     int64 // bytes of the file
 	Sent     int64 // bytes acknowledged
 	Window   int   // blocks per acknowledgement
-	Repeats  int   // windows that were sent again; of transfers with windows
+	Repeats  int   // retransmitted windows, for windowed transfers
 	Duration time.Duration
 	Err      error
 }
 
-// Config says what a server serves.
+// Config configures a Server.
 type Config struct {
 	Find      func(ctx context.Context, peer netip.AddrPort, name string) (File, error)
-	Observe   func(Transfer) // nil = nobody listens; must not block
-	Timeout   time.Duration  // wait for an acknowledgement before the round trip is known; 0 = 1 s
-	Transfers int            // at one time, in all; 0 = 1024
-	PerHost   int            // at one time, per address; 0 = 4
+	Observe   func(Transfer) // may be nil; must not block
+	Timeout   time.Duration  // ACK timeout until the round trip is measured; 0 = 1 s
+	Transfers int            // total concurrent transfers; 0 = 1024
+	PerHost   int            // concurrent transfers per address; 0 = 4
 	Window    int            // largest window granted; 0 = 64
-	MaxBlock  int            // largest block granted; 0 = what the MTU of the socket's interface carries, at most 1468
+	MaxBlock  int            // largest block granted; 0 = derived from the interface MTU, at most 1468
 	Log       *slog.Logger
 }
 
@@ -72,7 +72,7 @@ type Server struct {
 	config Config
 
 	mu      sync.Mutex
-	active  map[netip.AddrPort]bool // clients' ports with a transfer under way
+	active  map[netip.AddrPort]bool // client ports with a transfer in progress
 	perHost map[netip.Addr]int
 }
 
@@ -98,8 +98,8 @@ func New(config Config) *Server {
 	return &Server{config: config, active: map[netip.AddrPort]bool{}, perHost: map[netip.Addr]int{}}
 }
 
-// Serve answers requests on conn until ctx ends, then it breaks off transfers, waits for them and returns nil. It
-// closes conn. conn must be bound to one address of this machine; transfers use that address and a port of their own.
+// Serve handles requests on conn until ctx is done. It then aborts the transfers, waits for them and returns nil. It
+// closes conn, which must be bound to one local address. Each transfer uses that address and its own port.
 func (s *Server) Serve(ctx context.Context, conn *net.UDPConn) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -173,7 +173,7 @@ func (l *listener) read(ctx context.Context, work *sync.WaitGroup) error {
 	}
 }
 
-// admit reserves a place for a transfer. A repeated request of a client that is being served needs no second answer.
+// admit reserves a transfer slot. It ignores a retransmitted request from a client that is already being served.
 func (l *listener) admit(peer netip.AddrPort) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -198,7 +198,7 @@ func (l *listener) leave(peer netip.AddrPort) {
 	}
 }
 
-// serve decides on one request and carries it out.
+// serve authorizes and performs one request.
 func (l *listener) serve(ctx context.Context, peer netip.AddrPort, r request) {
 	report := Transfer{Peer: peer, Name: r.name, Window: max(1, r.window)}
 	file, err := l.config.Find(ctx, peer, r.name)
@@ -245,16 +245,16 @@ func (l *listener) serve(ctx context.Context, peer netip.AddrPort, r request) {
 	l.config.Observe(report)
 }
 
-// grant lowers what the client asks for to what it gets.
+// grant lowers the requested options to the server's limits.
 func (l *listener) grant(r *request) {
 	r.blockSize = min(r.blockSize, l.maxBlock)
 	r.window = min(r.window, l.config.Window)
 	if r.timeout > 10 {
-		r.timeout = 0 // an abandoned transfer must not hold its place for long
+		r.timeout = 0 // an abandoned transfer must not hold its slot for long
 	}
 }
 
-// send carries out a transfer with our own sender.
+// send performs a transfer with this package's sender.
 func (l *listener) send(
 	ctx context.Context, peer netip.AddrPort, r request, file File,
 ) (sent int64, repeats int, err error) {
@@ -272,7 +272,7 @@ func (l *listener) send(
 	if t.block == 0 {
 		t.block = defaultBlock
 	}
-	if t.window > 1 && t.block >= defaultBlock { // or OACK and ERROR would be cut up too
+	if t.window > 1 && t.block >= defaultBlock { // smaller segments would also split OACK and ERROR
 		segment := func(size int) error { return setSegment(conn, size) }
 		if segment(headerSize+t.block) == nil {
 			t.segment = segment
@@ -282,10 +282,10 @@ func (l *listener) send(
 	return t.sent, t.repeats, err
 }
 
-// run is a transfer from the first packet to the last.
+// run performs the entire transfer.
 func (t *transfer) run(oack []byte, file File) error {
 	if oack != nil {
-		if err := t.greet(oack); err != nil {
+		if err := t.negotiate(oack); err != nil {
 			return err
 		}
 	}
@@ -301,7 +301,7 @@ func (t *transfer) run(oack []byte, file File) error {
 	return errors.Join(err, content.Close())
 }
 
-// setSegment makes the kernel cut each datagram of conn into datagrams of size bytes; 0 ends it.
+// setSegment makes the kernel split each datagram of conn into segments of size bytes. 0 disables segmentation.
 func setSegment(conn *net.UDPConn, size int) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {

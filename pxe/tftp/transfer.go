@@ -12,48 +12,48 @@ import (
 	"time"
 )
 
-// Bounds of the pace of repeats.
+// Retransmission limits.
 const (
-	fastest  = 20 * time.Millisecond // firmware on a busy host is away for longer than a round trip
-	tries    = 3                     // at one timeout each, until the client has acknowledged something
-	patience = 8                     // timeouts without any acknowledgement, after that
-	echoes   = 8                     // windows that must go well between two repeats that no clock asked for
+	minRTO            = 20 * time.Millisecond // firmware on a busy host can pause for longer than a round trip
+	tries             = 3                     // attempts, one timeout each, before the first ACK
+	maxIdle           = 8                     // timeouts without an ACK, after the first ACK
+	fastRetransmitGap = 8                     // acknowledged windows required between two fast retransmits
 )
 
 // errAborted is the client's ERROR packet.
 var errAborted = errors.New("client aborted")
 
-// errSilent means that the client does not acknowledge any more.
+// errSilent means that the client stopped sending ACKs.
 var errSilent = errors.New("client stopped answering")
 
 // transfer sends one file in windows of blocks (RFC 7440); a window of one is the protocol of RFC 1350.
 type transfer struct {
-	conn    net.Conn // connected to the client: the kernel drops what others send
+	conn    net.Conn // connected to the client, so the kernel drops packets from others
 	segment func(size int) error
 	block   int // bytes of data in a block
 	window  int // blocks in a window
 	timeout time.Duration
 	source  *bufio.Reader
 
-	buffer  []byte        // the window: blocks with headers, back to back
-	blocks  int           // blocks in buffer
-	first   int64         // number of the first block in buffer, counting from 1
-	last    bool          // buffer holds the last block of the file
-	tail    int           // bytes (with header) of the last block in buffer
-	trip    time.Duration // smoothed round trip of a window
-	jitter  time.Duration // its smoothed deviation
-	sentAt  time.Time
-	fresh   bool // the window was sent once: its acknowledgement measures the round trip
-	smooth  int  // windows acknowledged since the last repeat on a hint
-	stale   int  // acknowledgements that repeats may have drawn and that say nothing
-	answer  [64]byte
-	sent    int64 // bytes of data acknowledged
-	repeats int   // windows sent again
-	offered bool  // the client has acknowledged something: it is there and wants the file
+	buffer       []byte        // the window: blocks with headers, back to back
+	blocks       int           // blocks in buffer
+	first        int64         // number of the first block in buffer, counting from 1
+	last         bool          // buffer holds the last block of the file
+	tail         int           // bytes (with header) of the last block in buffer
+	srtt         time.Duration // smoothed round trip of a window
+	rttvar       time.Duration // its smoothed deviation
+	sentAt       time.Time
+	fresh        bool // the window was not retransmitted, so its ACK is a valid RTT sample
+	ackedWindows int  // windows acknowledged since the last fast retransmit
+	stale        int  // duplicate ACKs that retransmissions may still cause
+	answer       [64]byte
+	sent         int64 // bytes of data acknowledged
+	repeats      int   // windows sent again
+	confirmed    bool  // the client has sent an ACK, so it exists and wants the file
 }
 
-// greet sends the OACK until the client acknowledges it with block 0.
-func (t *transfer) greet(oack []byte) error {
+// negotiate sends the OACK until the client acknowledges it with block 0.
+func (t *transfer) negotiate(oack []byte) error {
 	for range tries {
 		if _, err := t.conn.Write(oack); err != nil {
 			return fmt.Errorf("cannot send options: %w", err)
@@ -69,8 +69,8 @@ func (t *transfer) greet(oack []byte) error {
 				return err
 			}
 			if ack == 0 {
-				t.offered, t.trip = true, time.Since(begun)
-				t.jitter = t.trip / 2
+				t.confirmed, t.srtt = true, time.Since(begun)
+				t.rttvar = t.srtt / 2
 				return nil
 			}
 		}
@@ -78,11 +78,11 @@ func (t *transfer) greet(oack []byte) error {
 	return errSilent
 }
 
-// send moves the whole file.
+// send transfers the entire file.
 func (t *transfer) send(file io.Reader) error {
 	t.source = bufio.NewReaderSize(file, 64<<10)
 	t.buffer = make([]byte, t.window*(headerSize+t.block))
-	t.first, t.smooth = 1, echoes
+	t.first, t.ackedWindows = 1, fastRetransmitGap
 	for {
 		if err := t.fill(); err != nil {
 			return err
@@ -116,75 +116,75 @@ func (t *transfer) fill() error {
 
 // deliver sends the window until some of it is acknowledged.
 func (t *transfer) deliver() error {
-	begun, wait := time.Now(), t.pace()
+	begun, wait := time.Now(), t.rto()
 	for try := 1; ; try++ {
 		if err := t.push(); err != nil {
 			return err
 		}
 		if t.fresh = try == 1; !t.fresh {
 			t.repeats++
-			t.stale += t.blocks // what of this is not news to the client draws an acknowledgement of its own
+			t.stale += t.blocks // each block that the client already has causes a duplicate ACK
 		}
 		for again := false; !again; {
 			ack, err := t.receive(t.sentAt.Add(wait))
 			switch {
 			case errors.Is(err, os.ErrDeadlineExceeded):
-				// Before its first acknowledgement the client may be a forged address: it gets one packet and asks
-				// again. One that has proved to be there may be busy: firmware on a crowded host can sleep for
-				// seconds.
-				if !t.offered || time.Since(begun) >= patience*t.timeout {
+				// Before the first ACK the address may be forged, so send only one packet and let the client retry. A
+				// confirmed client may just be slow: firmware on a busy host can pause for seconds.
+				if !t.confirmed || time.Since(begun) >= maxIdle*t.timeout {
 					return errSilent
 				}
 				again, wait = true, min(2*wait, t.timeout)
 			case errors.Is(err, syscall.ECONNREFUSED) && t.last:
-				t.take(t.blocks) // the client closed its port after the last block: its acknowledgement was lost
+				t.advance(t.blocks) // the client closed its port after the last block: its acknowledgement was lost
 				return nil
 			case err != nil:
 				return err
 			default:
 				taken := int(uint16(ack - uint16(t.first-1)))
 				if taken > 0 && taken <= t.blocks {
-					t.take(taken)
+					t.advance(taken)
 					return nil
 				}
-				again = taken == 0 && t.hinted()
+				again = taken == 0 && t.fastRetransmit()
 			}
 		}
 	}
 }
 
-// hinted decides on an acknowledgement that brings no progress: the client misses the first block of the window, or
-// this is an echo of an older acknowledgement; they look the same. So as many are passed over as repeats may have
-// caused, only some windows are repeated on such a hint, and a lone block waits for the clock.
-func (t *transfer) hinted() bool {
+// fastRetransmit reports whether a duplicate ACK should trigger a retransmission. Such an ACK means either that the
+// first block of the window was lost or that an earlier retransmission was redundant, and the two look the same. So it
+// ignores as many duplicates as retransmissions may have caused, limits the rate of fast retransmits, and leaves
+// single blocks to the timeout.
+func (t *transfer) fastRetransmit() bool {
 	if t.stale > 0 {
 		t.stale--
 		return false
 	}
-	if t.window == 1 || t.smooth < echoes || time.Since(t.sentAt) < t.trip/2 {
+	if t.window == 1 || t.ackedWindows < fastRetransmitGap || time.Since(t.sentAt) < t.srtt/2 {
 		return false
 	}
-	t.smooth = 0
+	t.ackedWindows = 0
 	return true
 }
 
-// pace is the wait before the first repeat: the round trip and four times its usual deviation, as TCP does (RFC 6298).
-func (t *transfer) pace() time.Duration {
-	if t.trip == 0 {
+// rto returns the initial retransmission timeout: the smoothed round trip plus four deviations, as in TCP (RFC 6298).
+func (t *transfer) rto() time.Duration {
+	if t.srtt == 0 {
 		return t.timeout
 	}
-	return min(max(t.trip+4*t.jitter, fastest), t.timeout)
+	return min(max(t.srtt+4*t.rttvar, minRTO), t.timeout)
 }
 
-// take removes n acknowledged blocks from the head of the window.
-func (t *transfer) take(n int) {
+// advance removes n acknowledged blocks from the start of the window.
+func (t *transfer) advance(n int) {
 	if t.fresh {
-		off := time.Since(t.sentAt) - t.trip
-		t.trip += off / 8
-		t.jitter += (max(off, -off) - t.jitter) / 4
+		off := time.Since(t.sentAt) - t.srtt
+		t.srtt += off / 8
+		t.rttvar += (max(off, -off) - t.rttvar) / 4
 	}
-	t.offered = true
-	if t.smooth++; t.smooth >= echoes {
+	t.confirmed = true
+	if t.ackedWindows++; t.ackedWindows >= fastRetransmitGap {
 		t.stale = 0
 	}
 	size := headerSize + t.block
@@ -197,7 +197,7 @@ func (t *transfer) take(n int) {
 	t.first += int64(n)
 }
 
-// push sends all blocks of the window, in one system call where the kernel can cut it up (UDP_SEGMENT).
+// push sends all blocks of the window, in one system call if the kernel supports UDP_SEGMENT.
 func (t *transfer) push() error {
 	t.sentAt = time.Now()
 	size := headerSize + t.block
@@ -209,7 +209,7 @@ func (t *transfer) push() error {
 		}
 		_, err := t.conn.Write(all[:n])
 		if t.segment != nil && (errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EINVAL)) {
-			if err := t.segment(0); err != nil { // an interface that cannot checksum what it is to cut
+			if err := t.segment(0); err != nil { // the NIC cannot checksum segmented datagrams
 				return fmt.Errorf("cannot send: %w", err)
 			}
 			t.segment = nil
@@ -223,7 +223,7 @@ func (t *transfer) push() error {
 	return nil
 }
 
-// maxSegments is the largest datagram that is cut up: the kernel takes 64 segments and 65507 bytes.
+// maxSegments is the size of the largest datagram to segment. The kernel allows 64 segments and 65507 bytes.
 const maxSegments = 64000
 
 // receive waits for an acknowledgement and returns its block number.

@@ -1,4 +1,4 @@
-// Package tftptest is a TFTP client as firmware is one, for tests and load generators.
+// Package tftptest provides a TFTP client that behaves like firmware, for tests and load generators.
 package tftptest
 
 import (
@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// Client fetches one file (RFC 1350, 2347, 2348, 2349, 7440). It behaves as EDK2 does: every block that is not the
-// next draws an acknowledgement and starts the count of the window anew.
+// Client fetches one file (RFC 1350, 2347, 2348, 2349, 7440). Like EDK2, it acknowledges every out-of-order block and
+// restarts its window count.
 type Client struct {
 	Conn    net.PacketConn
 	Server  netip.AddrPort
@@ -24,9 +24,9 @@ type Client struct {
 	Timeout time.Duration // 0 = 1 s
 	Probe   bool          // abort with error 8 once the options are known
 	Twice   bool          // acknowledge everything twice
-	Peer    net.Addr      // where the answer comes from, when it is known before
+	Peer    net.Addr      // source of the replies, if known in advance
 
-	OACK    map[string]string // what was granted
+	OACK    map[string]string // granted options
 	Packets int               // DATA packets received
 }
 

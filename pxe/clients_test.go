@@ -10,15 +10,15 @@ import (
 
 // TestRepeatedBoots has one machine boot again and again, and another one once, with many questions.
 func TestRepeatedBoots(t *testing.T) {
-	r, start := newRoster(), time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
+	r, start := newClientTable(), time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
 	often := Client{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, 0, 1}}
 	once := Client{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, 0, 2}}
 	for n := range 6 {
 		if got := r.repeated(); (len(got) != 0) != (n >= Repeats) {
 			t.Fatalf("after %d boots, %v repeat them", n, got)
 		}
-		r.saw(start.Add(time.Duration(n)*5*time.Minute), dhcp.Discovered, often)
-		r.saw(start.Add(time.Duration(n)*time.Second), dhcp.Discovered, once)
+		r.observe(start.Add(time.Duration(n)*5*time.Minute), dhcp.Discovered, often)
+		r.observe(start.Add(time.Duration(n)*time.Second), dhcp.Discovered, once)
 	}
 	got := r.repeated()
 	if began := got[often.MAC.String()]; len(got) != 1 || !began.Equal(start.Add(5*time.Minute)) {
@@ -28,11 +28,11 @@ func TestRepeatedBoots(t *testing.T) {
 
 // TestFromDisk checks that the last attempt of an installed machine is remembered, and none of a new machine.
 func TestFromDisk(t *testing.T) {
-	r, start := newRoster(), time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
+	r, start := newClientTable(), time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
 	installed := Client{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, 0, 1}}
-	r.saw(start, dhcp.FromDisk, installed)
-	r.saw(start.Add(time.Minute), dhcp.FromDisk, installed)
-	r.saw(start, dhcp.Discovered, Client{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, 0, 2}})
+	r.observe(start, dhcp.FromDisk, installed)
+	r.observe(start.Add(time.Minute), dhcp.FromDisk, installed)
+	r.observe(start, dhcp.Discovered, Client{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, 0, 2}})
 	if got := r.fromDisk(); len(got) != 1 || !got[installed.MAC.String()].Equal(start.Add(time.Minute)) {
 		t.Errorf("refused machines: %v", got)
 	}

@@ -20,7 +20,7 @@ func TestStock(t *testing.T) {
 	found := depottest.Publish(t, filepath.Join(t.TempDir(), "depot"), release, nil)
 	dir := t.TempDir()
 	for _, life := range []string{"empty", "filled", "damaged"} {
-		stock, err := pxe.NewStock(dir)
+		stock, err := pxe.NewCache(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,7 +80,7 @@ func TestStockRefusesDamage(t *testing.T) {
 	if err := os.WriteFile(path, content, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	stock, err := pxe.NewStock(t.TempDir())
+	stock, err := pxe.NewCache(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}

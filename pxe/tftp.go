@@ -14,8 +14,8 @@ import (
 	"roost/pxe/tftp"
 )
 
-func (a *attendance) openTFTP(group *errgroup.Group) error {
-	at := netip.AddrPortFrom(a.place.address, a.config.Ports.TFTP)
+func (a *service) openTFTP(group *errgroup.Group) error {
+	at := netip.AddrPortFrom(a.binding.address, a.config.Ports.TFTP)
 	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(at))
 	if err != nil {
 		return fmt.Errorf("cannot listen for TFTP on %s: %w", at, err)
@@ -26,8 +26,8 @@ func (a *attendance) openTFTP(group *errgroup.Group) error {
 	return nil
 }
 
-// find is the verdict in the words of TFTP.
-func (a *attendance) find(ctx context.Context, peer netip.AddrPort, name string) (tftp.File, error) {
+// find implements tftp.Config.Find.
+func (a *service) find(ctx context.Context, peer netip.AddrPort, name string) (tftp.File, error) {
 	c, ok := a.identify(peer.Addr())
 	if !ok {
 		return tftp.File{}, tftp.ErrUnknownPeer
@@ -39,32 +39,32 @@ func (a *attendance) find(ctx context.Context, peer netip.AddrPort, name string)
 	}
 	switch {
 	case name == offer.tftpName():
-		return tftp.File{Size: offer.UKI.Size, Open: a.holding(c, offer.UKI.Open)}, nil
+		return tftp.File{Size: offer.UKI.Size, Open: a.withLease(c, offer.UKI.Open)}, nil
 	case name == ipxeName && a.config.IPXE != nil:
-		return tftp.File{Size: int64(len(a.config.IPXE)), Open: a.holding(c, func() (io.ReadSeekCloser, error) {
+		return tftp.File{Size: int64(len(a.config.IPXE)), Open: a.withLease(c, func() (io.ReadSeekCloser, error) {
 			return memory{bytes.NewReader(a.config.IPXE)}, nil
 		})}, nil
 	}
 	return tftp.File{}, tftp.ErrNotFound
 }
 
-// memory is content that needs no closing.
+// memory is an in-memory file with a no-op Close.
 type memory struct{ *bytes.Reader }
 
 func (memory) Close() error { return nil }
 
-// transferred is where the TFTP server reports.
-func (a *attendance) transferred(t tftp.Transfer) {
+// transferred implements tftp.Config.Observe.
+func (a *service) transferred(t tftp.Transfer) {
 	log := a.config.Log.With("interface", a.iface.Name, "peer", t.Peer, "file", t.Name)
 	switch t.Outcome {
 	case tftp.Probed:
-		return // the firmware asked for the size and comes back
+		return // the firmware only queried the size
 	case tftp.Busy:
-		log.Warn("too many TFTP transfers; the machine must ask again")
+		log.Warn("too many TFTP transfers; the machine must retry")
 		return
 	case tftp.Refused:
 		if errors.Is(t.Err, tftp.ErrUnknownPeer) {
-			log.Debug("ignored TFTP request", "reason", t.Err) // anybody can forge these by the thousand
+			log.Debug("ignored TFTP request", "reason", t.Err) // these are easy to forge in large numbers
 		} else {
 			log.Info("refused TFTP request", "reason", t.Err)
 		}
@@ -72,13 +72,13 @@ func (a *attendance) transferred(t tftp.Transfer) {
 	}
 	c, ok := a.identify(t.Peer.Addr())
 	if !ok && !errors.Is(t.Err, net.ErrClosed) {
-		c = Client{Interface: a.iface.Name, Address: t.Peer.Addr()} // its lease ended under way
+		c = Client{Interface: a.iface.Name, Address: t.Peer.Addr()} // its lease expired during the transfer
 	}
 	e := Event{Kind: TFTPStarted, Client: c, File: t.Name, Bytes: t.Sent, Took: t.Duration}
 	switch t.Outcome {
 	case tftp.Done:
 		e.Kind = TFTPDone
-		a.roster.fetched(c)
+		a.clients.fetched(c)
 		log.Info("sent file by TFTP", "bytes", t.Sent, "window", t.Window, "repeats", t.Repeats, "took", t.Duration)
 	case tftp.Failed:
 		e.Kind, e.Reason = TFTPFailed, t.Err.Error()
