@@ -129,7 +129,7 @@ func TestRefusedOnTheCommandLine(t *testing.T) {
 		{[]string{"update", "start", depot + ":edge:9.9"}, []string{"cannot read release 9.9 in ", "not in the depot"}},
 		{
 			[]string{"update", "start", "oci:" + depot + "x"},
-			[]string{"cannot open depot", "is no OCI layout directory"},
+			[]string{"cannot open depot", "is not an OCI layout directory"},
 		},
 	} {
 		s.expects(step.want, step.args...)
