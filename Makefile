@@ -11,7 +11,7 @@ ROOT := test/sudo
 export PATH := $(CURDIR)/out:$(PATH)
 HOST := qemu-system-x86 qemu-utils ovmf systemd systemd-boot-efi erofs-utils cryptsetup-bin sbsigntool gdisk dosfstools mtools efitools e2fsprogs iproute2 nftables dnsmasq-base xorriso xz-utils zstd gpgv dbus openssl uidmap ipxe mmdebstrap
 
-.PHONY: run check test lint soak pictures bench build install deb host runner
+.PHONY: run check test lint soak docs pictures bench build install deb host runner
 
 build:
 	@echo "Compiling roost: some minutes the first time, and silent; then seconds."
@@ -29,7 +29,7 @@ deb:
 run: host runner
 	$(ROOT) out/runner run
 
-# The scenarios and what they need are in test/runner/scenarios.yaml; test/README.md describes the targets.
+# The scenarios and what they need are in test/runner/scenarios.yaml; docs/testing.md describes the targets.
 NEEDS := GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 go run ./test/runner needs
 
 check test: HOST += $(shell $(NEEDS))
@@ -57,10 +57,14 @@ lint:
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	go test -vet=off ./test ./test/runner
 
-# pictures makes those of the console that README.md shows.
+# docs regenerates docs/reference.
+docs:
+	go test . -run 'TestReference$$' -count 1 -update
+
+# pictures regenerates the screenshots of the console in docs/pictures.
 pictures: HOST += chromium-headless-shell fonts-dejavu-core
 pictures: host
-	go test ./appliance/console -run 'TestPictures$$' -count 1 -pictures pictures
+	go test ./appliance/console -run 'TestPictures$$' -count 1 -pictures $(CURDIR)/docs/pictures
 
 # bench compares Roost with its peers, which it takes from a Debian 13 tree of its own: nothing of theirs is installed here.
 bench: HOST += chromium-headless-shell fonts-dejavu-core
