@@ -9,39 +9,34 @@ import (
 	"strings"
 	"time"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
-// endLimit is how long killed processes may take to go.
-const endLimit = 10 * time.Second
+// killTimeout is how long killed processes may take to exit.
+const killTimeout = 10 * time.Second
 
-// cgroup is a container's subtree of the unified hierarchy (kernel: Documentation/admin-guide/cgroup-v2.rst). Its
-// systemd sees it as the whole.
+// cgroup is a container's subtree of the unified hierarchy (kernel: Documentation/admin-guide/cgroup-v2.rst). The
+// container's systemd sees it as the root.
 type cgroup struct{ path string }
 
-// hierarchy finds where the unified hierarchy is mounted; empty when it is not.
+// hierarchy returns the mount point of the unified hierarchy, or "" if it is not mounted.
 func hierarchy() (string, error) {
-	b, err := os.ReadFile("/proc/self/mountinfo")
+	mounts, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) {
+		found := m.FSType == "cgroup2" && m.Root == "/"
+		return !found, found
+	})
 	if err != nil {
 		return "", fmt.Errorf("cannot find the cgroup hierarchy: %v", err)
 	}
-	return parseHierarchy(string(b)), nil
-}
-
-// parseHierarchy reads mountinfo (proc_pid_mountinfo(5)).
-func parseHierarchy(mounts string) string {
-	for _, line := range strings.Split(mounts, "\n") {
-		before, after, ok := strings.Cut(line, " - ")
-		fields := strings.Fields(before)
-		if ok && strings.HasPrefix(after, "cgroup2 ") && len(fields) > 4 && fields[3] == "/" {
-			return fields[4]
-		}
+	if len(mounts) == 0 {
+		return "", nil
 	}
-	return ""
+	return mounts[0].Mountpoint, nil
 }
 
-// openCgroup makes the machine's cgroup. On a computer that mounts no unified hierarchy it is mounted at private, which
-// nobody else sees if the caller has mounts of its own.
+// openCgroup creates the machine's cgroup. If the host has not mounted the unified hierarchy, it is mounted at
+// private, which is visible only in the caller's mount namespace.
 func openCgroup(m *Machine, private string) (cgroup, error) {
 	root, err := hierarchy()
 	if err != nil {
@@ -50,14 +45,14 @@ func openCgroup(m *Machine, private string) (cgroup, error) {
 	if root == "" {
 		root = private
 		if err := os.MkdirAll(root, 0o755); err != nil {
-			return cgroup{}, fmt.Errorf("cannot make cgroup of %s: %v", m.Name, err)
+			return cgroup{}, fmt.Errorf("cannot create cgroup of %s: %v", m.Name, err)
 		}
 		if err := unix.Mount("cgroup2", root, "cgroup2", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
 			return cgroup{}, fmt.Errorf("cannot mount the unified cgroup hierarchy: %v", err)
 		}
 	}
 	c := cgroupOf(m, root)
-	if err := c.renew(); err != nil {
+	if err := c.recreate(); err != nil {
 		return cgroup{}, err
 	}
 	delegate(root)
@@ -65,14 +60,14 @@ func openCgroup(m *Machine, private string) (cgroup, error) {
 	return c, nil
 }
 
-// renew makes the cgroup anew. One that gave controllers to children takes no process any more, and so could not start
-// again.
-func (c cgroup) renew() error {
+// recreate removes and creates the cgroup. A cgroup that has enabled controllers for its children accepts no process,
+// so the container could not restart in it.
+func (c cgroup) recreate() error {
 	if err := c.remove(); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(c.path, 0o755); err != nil {
-		return fmt.Errorf("cannot make cgroup %s: %v", c.path, err)
+		return fmt.Errorf("cannot create cgroup %s: %v", c.path, err)
 	}
 	return nil
 }
@@ -81,9 +76,8 @@ func cgroupOf(m *Machine, root string) cgroup {
 	return cgroup{filepath.Join(root, "roost-"+m.lab.name, m.Name)}
 }
 
-// delegate offers every controller to the children, one by one: some may be in use by the older hierarchies, and a
-// cgroup with processes of its own can offer none. What is not offered is missing in the container, and systemd lives
-// with that.
+// delegate enables each controller for the children, ignoring errors: cgroup v1 may be using some, and a cgroup with
+// processes can enable none. systemd in the container tolerates missing controllers.
 func delegate(dir string) {
 	b, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers"))
 	if err != nil {
@@ -94,21 +88,21 @@ func delegate(dir string) {
 	}
 }
 
-// remove kills what is left in the cgroup and removes it with all below.
+// remove kills the cgroup's processes and removes it recursively.
 func (c cgroup) remove() error {
 	if _, err := os.Stat(c.path); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err := os.WriteFile(filepath.Join(c.path, "cgroup.kill"), []byte("1"), 0); err != nil {
-		return fmt.Errorf("cannot end the processes in %s: %v", c.path, err)
+		return fmt.Errorf("cannot kill the processes in %s: %v", c.path, err)
 	}
-	if err := c.awaitEmpty(endLimit); err != nil {
+	if err := c.awaitEmpty(killTimeout); err != nil {
 		return err
 	}
 	return removeTree(c.path)
 }
 
-// awaitEmpty waits until no process is left: cgroup.events tells changes by POLLPRI.
+// awaitEmpty waits until the cgroup has no process. cgroup.events signals changes with POLLPRI.
 func (c cgroup) awaitEmpty(limit time.Duration) error {
 	f, err := os.Open(filepath.Join(c.path, "cgroup.events"))
 	if err != nil {
@@ -126,7 +120,7 @@ func (c cgroup) awaitEmpty(limit time.Duration) error {
 		}
 		left := time.Until(deadline)
 		if left <= 0 {
-			return fmt.Errorf("cannot end the processes in %s within %s", c.path, limit)
+			return fmt.Errorf("cannot kill the processes in %s within %s", c.path, limit)
 		}
 		fds := []unix.PollFd{{Fd: int32(f.Fd()), Events: unix.POLLPRI}}
 		if _, err := unix.Poll(fds, int(left.Milliseconds())+1); err != nil && !errors.Is(err, unix.EINTR) {
@@ -135,7 +129,7 @@ func (c cgroup) awaitEmpty(limit time.Duration) error {
 	}
 }
 
-// removeCgroups removes the cgroup that a lab's containers were in.
+// removeCgroups removes the parent cgroup of a lab's containers.
 func removeCgroups(lab string) error {
 	root, err := hierarchy()
 	if err != nil || root == "" {
@@ -144,8 +138,8 @@ func removeCgroups(lab string) error {
 	return cgroup{filepath.Join(root, "roost-"+lab)}.remove()
 }
 
-// removeTree removes cgroups from the leaves up. Their files are no files and go by themselves. A container's keeper
-// may be removing the same ones.
+// removeTree removes cgroups bottom-up; their interface files need no removal. A container's supervisor may be
+// removing the same cgroups concurrently.
 func removeTree(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {

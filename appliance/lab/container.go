@@ -19,12 +19,12 @@ import (
 	"roost/updater/labdisk"
 )
 
-// container is a machine as systemd in namespaces of its own. A process of ours, the keeper, is its power supply: when
-// the keeper ends, however it ends, so does the container, and with it its mounts, devices and links, all of which
-// only its namespaces hold.
+// container is a machine that runs systemd in its own namespaces. It runs as long as its supervisor process. When that
+// exits for any reason, so does the container, and the kernel releases its mounts, devices and links, which only its
+// namespaces reference.
 type container struct{ *Machine }
 
-// Root is a release, unpacked and checked, that containers begin with.
+// Root is the unpacked and verified release that containers boot first.
 type Root struct {
 	Manifest images.Digest   `json:"manifest,omitempty"`
 	Files    labdisk.Release `json:"files,omitzero"`
@@ -40,8 +40,8 @@ func (m *Machine) diskName(n int) string {
 	return fmt.Sprintf("roost-%s-%s-disk%d", m.lab.name, m.Name, n+1)
 }
 
-// Unpack makes a release ready for containers: decompressed, and its root image judged block by block by its root
-// hash. What is there already is used as it is.
+// Unpack decompresses a release for containers, and verifies its root image against the root hash. A release that is
+// already unpacked is reused.
 func (l *Lab) Unpack(ctx context.Context, r *depot.Release) (Root, error) {
 	dir := filepath.Join(l.dir, "images", r.Manifest.Digest.Hex())
 	files := labdisk.Release{
@@ -99,7 +99,7 @@ func unpackPart(ctx context.Context, r *depot.Release, kind images.Kind, path st
 	return f, nil
 }
 
-// create makes the directory that is the container's /var, its slots, and its block devices as sparse files.
+// create creates the container's /var, its slots, and the sparse files behind its block devices.
 func (c container) create() error {
 	if c.Root.Manifest == "" {
 		return fmt.Errorf("cannot create container %s: it has no release", c.Name)
@@ -115,7 +115,7 @@ func (c container) create() error {
 	return c.createDisks()
 }
 
-// createDisks makes the further disks of a machine, as sparse files.
+// createDisks creates a machine's data disks as sparse files.
 func (m *Machine) createDisks() error {
 	for n, size := range m.Disks {
 		f, err := os.OpenFile(m.DataPath(n), os.O_CREATE|os.O_RDWR, 0o600)
@@ -129,64 +129,64 @@ func (m *Machine) createDisks() error {
 	return nil
 }
 
-// hardware is what the container is told to have.
+// hardware returns the inventory that the container reports.
 func (c container) hardware() *api.Inventory {
 	i := &api.Inventory{Schema: 1}
 	i.System.Vendor, i.System.Product = "Roost", "Lab container"
 	i.System.Serial, i.System.UUID = c.lab.name+"-"+c.Name, c.UUID()
 	i.Firmware.Kind, i.Firmware.SecureBoot = "container", "unsupported"
 	i.NICs = []api.NIC{{Name: guestNIC, MAC: c.MAC(), Driver: "veth", Carrier: true, NUMA: -1}}
-	for n := 1; n <= c.Cards; n++ {
-		i.NICs = append(i.NICs, api.NIC{Name: fmt.Sprintf("eth%d", n), MAC: c.CardMAC(n), Driver: "veth",
+	for n := 1; n <= c.ExtraNICs; n++ {
+		i.NICs = append(i.NICs, api.NIC{Name: fmt.Sprintf("eth%d", n), MAC: c.ExtraMAC(n), Driver: "veth",
 			Carrier: true, NUMA: -1})
 	}
 	i.Disks = []api.Disk{{Path: "/var", Size: c.Disk, Sector: 512, Bus: "container"}}
 	return i
 }
 
-// start starts the keeper and returns when the container's own first process is under way, or could not be started.
+// start starts the supervisor, and returns when the container's init process has started or failed to start.
 func (c container) start(ctx context.Context) error {
 	log, err := os.OpenFile(filepath.Join(c.dir, "keeper.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("cannot power on %s: %v", c.Name, err)
 	}
 	defer log.Close()
-	told, tell, err := os.Pipe()
+	status, statusWriter, err := os.Pipe()
 	if err != nil {
 		return fmt.Errorf("cannot power on %s: %v", c.Name, err)
 	}
-	defer told.Close()
+	defer status.Close()
 	cmd := exec.Command("/proc/self/exe")
-	cmd.Args = []string{keeperName, c.dir}
+	cmd.Args = []string{supervisorName, c.dir}
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.ExtraFiles = []*os.File{tell}
+	cmd.ExtraFiles = []*os.File{statusWriter}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Unshareflags: syscall.CLONE_NEWNS}
 	err = c.lab.network.do(cmd.Start)
-	tell.Close()
+	statusWriter.Close()
 	if err != nil {
 		return fmt.Errorf("cannot power on %s: %v", c.Name, err)
 	}
-	go cmd.Wait() // reaps the keeper, should it end before this process
-	stop := context.AfterFunc(ctx, func() { told.Close() })
+	go cmd.Wait() // reaps the supervisor if it exits first
+	stop := context.AfterFunc(ctx, func() { status.Close() })
 	defer stop()
-	trouble, err := io.ReadAll(told)
+	failure, err := io.ReadAll(status)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
 		return fmt.Errorf("cannot power on %s: %v", c.Name, err)
-	case len(trouble) > 0:
-		return fmt.Errorf("cannot power on %s: %s", c.Name, trouble)
+	case len(failure) > 0:
+		return fmt.Errorf("cannot power on %s: %s", c.Name, failure)
 	}
 	return nil
 }
 
-// stop ends the keeper; one that does not listen is killed, and the container with it.
+// stop terminates the supervisor, or kills it and the container if it does not respond.
 func (c container) stop(pid int) error {
-	if err := end(pid, syscall.SIGTERM); err == nil {
+	if err := terminate(pid, syscall.SIGTERM); err == nil {
 		return nil
 	}
-	return end(pid, syscall.SIGKILL)
+	return terminate(pid, syscall.SIGKILL)
 }
 
 func (c container) reset(context.Context) error    { return c.signal(syscall.SIGHUP) }
@@ -200,8 +200,8 @@ func (c container) signal(s syscall.Signal) error {
 	return syscall.Kill(pid, s)
 }
 
-// clear removes the cgroup, all that a killed keeper can leave.
-func (c container) clear() error {
+// cleanUp removes the cgroup, which is all that a killed supervisor can leave behind.
+func (c container) cleanUp() error {
 	root, err := hierarchy()
 	if err != nil || root == "" {
 		return err
@@ -212,7 +212,7 @@ func (c container) clear() error {
 	return os.RemoveAll(c.initPath())
 }
 
-// Command prepares a command that will run inside a running container, as root there.
+// Command returns a command that runs as root inside a running container.
 func (m *Machine) Command(ctx context.Context, argv ...string) (*exec.Cmd, error) {
 	if m.Kind != Container {
 		return nil, fmt.Errorf("cannot run a command in %s: only containers can be entered; use ssh, or the console",
@@ -222,12 +222,13 @@ func (m *Machine) Command(ctx context.Context, argv ...string) (*exec.Cmd, error
 		return nil, fmt.Errorf("cannot run a command in %s: it is off", m.Name)
 	}
 	cmd := exec.CommandContext(ctx, "/proc/self/exe")
-	cmd.Args = append([]string{visitorName, strconv.Itoa(m.initPID())}, argv...)
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it ends what it started inside
+	cmd.Args = append([]string{execName, strconv.Itoa(m.initPID())}, argv...)
+	// it terminates its child in the container
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	return cmd, nil
 }
 
-// initPID is the container's first process, as this computer numbers it.
+// initPID returns the host's PID of the container's init process.
 func (m *Machine) initPID() int {
 	b, err := os.ReadFile(m.initPath())
 	if err != nil {

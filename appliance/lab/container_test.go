@@ -116,7 +116,7 @@ func upContainer(t *testing.T, root Root, name string) (*Lab, *Machine) {
 			t.Error(err)
 		}
 	})
-	m, err := l.Add(Spec{Name: "c1", Kind: Container, Root: root, Disks: []int64{1 << 20, 2 << 20}, Cards: 1})
+	m, err := l.Add(Spec{Name: "c1", Kind: Container, Root: root, Disks: []int64{1 << 20, 2 << 20}, ExtraNICs: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -257,7 +257,7 @@ func seesItself(t *testing.T, root Root) {
 		len(b) != 1<<20 {
 		t.Errorf("the first disk holds %.20q, %v", b, err)
 	}
-	if want := []string{"lo ", guestNIC + " " + m.MAC(), "eth1 " + m.CardMAC(1)}; !reflect.DeepEqual(s.Links, want) {
+	if want := []string{"lo ", guestNIC + " " + m.MAC(), "eth1 " + m.ExtraMAC(1)}; !reflect.DeepEqual(s.Links, want) {
 		t.Errorf("links %q, want %q", s.Links, want)
 	}
 	if s.Kmsg != "<nil>" || !strings.Contains(s.SetTime, "not permitted") || !strings.Contains(s.Root, "read-only") ||
@@ -295,7 +295,7 @@ func claimsName(t *testing.T, root Root) {
 	if err := l.Down(); err != nil {
 		t.Error(err)
 	}
-	if err := other.network.do(func() error { return raise(Bridge) }); err != nil {
+	if err := other.network.do(func() error { return linkUp(Bridge) }); err != nil {
 		t.Errorf("the lab that had the name before takes the network down: %v", err)
 	}
 	if err := other.Down(); err != nil {
@@ -368,7 +368,7 @@ func crash(t *testing.T, root Root) {
 		t.Fatal(err)
 	}
 	defer died.Close()
-	if err := end(m.pid(), syscall.SIGKILL); err != nil {
+	if err := terminate(m.pid(), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	if err := awaitExit(died, 10*time.Second); err != nil {
@@ -381,7 +381,7 @@ func crash(t *testing.T, root Root) {
 		t.Fatalf("on again after a crash: %v", err)
 	}
 	look(t, m, 2)
-	if err := end(m.pid(), syscall.SIGKILL); err != nil {
+	if err := terminate(m.pid(), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	if err := m.PowerOff(); err != nil {
@@ -478,25 +478,6 @@ func refuses(t *testing.T, root Root) {
 	}
 }
 
-func TestParseHierarchy(t *testing.T) {
-	for _, test := range []struct{ mounts, want string }{
-		{"", ""},
-		{"31 23 0:28 / /sys/fs/cgroup rw - tmpfs tmpfs rw\n41 31 0:38 / /sys/fs/cgroup/unified rw,relatime shared:4 - cgroup2 cgroup2 rw\n", "/sys/fs/cgroup/unified"},
-		{"30 23 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw,nsdelegate\n", "/sys/fs/cgroup"},
-		{"30 23 0:26 /../other /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n", ""},
-		{"30 23 0:26 / - cgroup2\n", ""},
-	} {
-		if got := parseHierarchy(test.mounts); got != test.want {
-			t.Errorf("%q: got %q, want %q", test.mounts, got, test.want)
-		}
-	}
-}
-
-func FuzzParseHierarchy(f *testing.F) {
-	f.Add("30 23 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n")
-	f.Fuzz(func(t *testing.T, mounts string) { parseHierarchy(mounts) })
-}
-
 // TestBootID makes ids as the kernel does: random, version 4.
 func TestBootID(t *testing.T) {
 	a, b := string(bootID()), string(bootID())
@@ -507,7 +488,7 @@ func TestBootID(t *testing.T) {
 
 // TestHelper leaves other programs' arguments alone.
 func TestHelper(t *testing.T) {
-	for _, args := range [][]string{nil, {"roost"}, {"roost", "lab", "up"}, {keeperName}} {
+	for _, args := range [][]string{nil, {"roost"}, {"roost", "lab", "up"}, {supervisorName}} {
 		if _, done := Helper(args); done {
 			t.Errorf("%q is taken for a helper", args)
 		}

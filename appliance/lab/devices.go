@@ -11,17 +11,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// settings of the kernel that Kubernetes writes at every start and that are the whole computer's. The container gets a
-// copy of each to write to, which has no effect.
-func settings() []string {
+// globalSysctls returns the host-wide sysctls that Kubernetes writes at every start. The container gets a writable
+// copy of each, which has no effect.
+func globalSysctls() []string {
 	return []string{"vm/overcommit_memory", "vm/panic_on_oom", "kernel/panic", "kernel/panic_on_oops",
 		"kernel/keys/root_maxkeys", "kernel/keys/root_maxbytes"}
 }
 
 const secure = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
 
-// mountKernel mounts the kernel's own file systems so that the container sees itself, and can change its network but
-// not the computer.
+// mountKernel mounts procfs and sysfs so that the container can change its own network, but not the host.
 func (g *guest) mountKernel() error {
 	err := g.mountAll([]mount{
 		{"proc", "proc", "proc", secure, ""},
@@ -35,10 +34,10 @@ func (g *guest) mountKernel() error {
 	}
 	if exists(g.in("proc/sysrq-trigger")) {
 		if err := unix.Mount("/dev/null", g.in("proc/sysrq-trigger"), "", unix.MS_BIND, ""); err != nil {
-			return fmt.Errorf("cannot cover /proc/sysrq-trigger: %v", err)
+			return fmt.Errorf("cannot mask /proc/sysrq-trigger: %v", err)
 		}
 	}
-	if exists(g.in("sys/firmware")) { // the computer's firmware, its EFI variables among it
+	if exists(g.in("sys/firmware")) { // includes the host's EFI variables
 		if err := unix.Mount("tmpfs", g.in("sys/firmware"), "tmpfs", secure|unix.MS_RDONLY, "size=0"); err != nil {
 			return fmt.Errorf("cannot hide /sys/firmware: %v", err)
 		}
@@ -47,7 +46,7 @@ func (g *guest) mountKernel() error {
 		return err
 	}
 	copies := map[string][]byte{"kernel/random/boot_id": bootID()}
-	for _, name := range settings() {
+	for _, name := range globalSysctls() {
 		value, err := os.ReadFile(g.in("proc/sys/" + name))
 		if err != nil {
 			continue // this kernel has no such setting
@@ -55,14 +54,14 @@ func (g *guest) mountKernel() error {
 		copies[name] = value
 	}
 	for name, value := range copies {
-		if err := g.cover(name, value); err != nil {
+		if err := g.maskSysctl(name, value); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// bootID is a new one at each start, which programs tell boots apart by.
+// bootID returns a random boot ID, by which programs detect a reboot.
 func bootID() []byte {
 	b := make([]byte, 16)
 	rand.Read(b) // never fails
@@ -70,8 +69,8 @@ func bootID() []byte {
 	return []byte(fmt.Sprintf("%x-%x-%x-%x-%x\n", b[:4], b[4:6], b[6:8], b[8:10], b[10:]))
 }
 
-// cover puts a file in the place of a kernel setting.
-func (g *guest) cover(name string, value []byte) error {
+// maskSysctl bind-mounts a regular file over a sysctl.
+func (g *guest) maskSysctl(name string, value []byte) error {
 	file := g.in("run/roost/sysctl/" + name)
 	err := os.MkdirAll(filepath.Dir(file), 0o755)
 	if err == nil {
@@ -81,12 +80,12 @@ func (g *guest) cover(name string, value []byte) error {
 		err = unix.Mount(file, g.in("proc/sys/"+name), "", unix.MS_BIND, "")
 	}
 	if err != nil {
-		return fmt.Errorf("cannot cover /proc/sys/%s: %v", name, err)
+		return fmt.Errorf("cannot mask /proc/sys/%s: %v", name, err)
 	}
 	return nil
 }
 
-// hideDisks leaves of the computer's block devices those that the container was given.
+// hideDisks hides all block devices of the host except those of the container.
 func (g *guest) hideDisks() error {
 	for _, dir := range []string{"sys/block", "sys/class/block"} {
 		links := map[string]string{}
@@ -109,7 +108,7 @@ func (g *guest) hideDisks() error {
 	return nil
 }
 
-// blockDevices are the kernel's names of the block devices that the container was given.
+// blockDevices returns the kernel names of the container's block devices.
 func (g *guest) blockDevices() (names []string) {
 	for _, disk := range g.hardware.Disks {
 		if name, ok := strings.CutPrefix(disk.Path, "/dev/"); ok {
@@ -119,16 +118,16 @@ func (g *guest) blockDevices() (names []string) {
 	return names
 }
 
-// mountCgroup makes the container's cgroup the root of all it sees.
+// mountCgroup enters a cgroup namespace whose root is the container's cgroup.
 func (g *guest) mountCgroup() error {
 	if err := unix.Unshare(unix.CLONE_NEWCGROUP); err != nil {
-		return fmt.Errorf("cannot make a cgroup name space: %v", err)
+		return fmt.Errorf("cannot create a cgroup namespace: %v", err)
 	}
 	return g.mountAll([]mount{{"cgroup2", "sys/fs/cgroup", "cgroup2", secure, ""}})
 }
 
-// makeDevices fills a /dev of the container's own. There is no /dev/kvm: what asks for it must run without. /dev/kmsg
-// is null: the kernel's log is the computer's.
+// makeDevices populates a private /dev. It has no /dev/kvm, so guests are emulated. /dev/kmsg is the null device,
+// because the kernel log belongs to the host.
 func (g *guest) makeDevices() error {
 	if err := g.mountAll([]mount{{"tmpfs", "dev", "tmpfs", unix.MS_NOSUID, "mode=0755,size=4m"}}); err != nil {
 		return err
@@ -158,7 +157,7 @@ func (g *guest) makeDevices() error {
 		path := g.in("dev/" + d.name)
 		if err := errors.Join(unix.Mknod(path, unix.S_IFCHR, int(unix.Mkdev(d.major, d.minor))),
 			unix.Chmod(path, d.mode)); err != nil {
-			return fmt.Errorf("cannot make /dev/%s: %v", d.name, err)
+			return fmt.Errorf("cannot create /dev/%s: %v", d.name, err)
 		}
 	}
 	for name, target := range map[string]string{"ptmx": "pts/ptmx", "fd": "/proc/self/fd", "stdin": "/proc/self/fd/0",
@@ -173,7 +172,7 @@ func (g *guest) makeDevices() error {
 	return g.makeConsole()
 }
 
-// makeDisks makes the nodes of the container's block devices, and their stable names as udev would.
+// makeDisks creates the nodes of the container's block devices, and the stable links that udev would create.
 func (g *guest) makeDisks() error {
 	for _, disk := range g.hardware.Disks {
 		name, ok := strings.CutPrefix(disk.Path, "/dev/")
@@ -181,7 +180,7 @@ func (g *guest) makeDisks() error {
 			continue
 		}
 		var stat unix.Stat_t
-		err := unix.Stat(disk.Path, &stat) // the computer's node
+		err := unix.Stat(disk.Path, &stat) // the host's node
 		if err == nil {
 			err = unix.Mknod(g.in("dev/"+name), unix.S_IFBLK|0o660, int(stat.Rdev))
 		}
@@ -189,13 +188,13 @@ func (g *guest) makeDisks() error {
 			err = os.Symlink("../../"+name, g.in(strings.TrimPrefix(disk.ID, "/")))
 		}
 		if err != nil {
-			return fmt.Errorf("cannot make %s: %v", disk.Path, err)
+			return fmt.Errorf("cannot create %s: %v", disk.Path, err)
 		}
 	}
 	return nil
 }
 
-// makeConsole puts the terminal that this process was given at /dev/console.
+// makeConsole mounts this process's terminal at /dev/console.
 func (g *guest) makeConsole() error {
 	terminal, err := os.Readlink("/proc/self/fd/0")
 	if err == nil {
@@ -205,7 +204,7 @@ func (g *guest) makeConsole() error {
 		err = unix.Mount(terminal, g.in("dev/console"), "", unix.MS_BIND, "")
 	}
 	if err != nil {
-		return fmt.Errorf("cannot make /dev/console: %v", err)
+		return fmt.Errorf("cannot create /dev/console: %v", err)
 	}
 	return nil
 }

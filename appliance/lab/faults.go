@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SetDiskWarning sets the critical warning that the NVMe disk of a virtual machine reports (NVM Express Base
-// Specification 2.0, section 5.16.1.3); 0 is none.
+// SetDiskWarning sets the critical warning of a VM's NVMe disk (NVM Express Base Specification 2.0, section 5.16.1.3).
+// 0 clears it.
 func (m *Machine) SetDiskWarning(ctx context.Context, bits uint8) error {
 	var commands []qmpCommand
 	for _, controller := range []string{"path0", "path1"} {
@@ -23,13 +23,13 @@ func (m *Machine) SetDiskWarning(ctx context.Context, bits uint8) error {
 	return vm{m}.control(ctx, commands...)
 }
 
-// SetCarrier gives the n-th further card of a virtual machine its signal, or takes it away.
+// SetCarrier sets the link state of a VM's n-th extra NIC.
 func (m *Machine) SetCarrier(ctx context.Context, n int, up bool) error {
 	return vm{m}.control(ctx, qmpCommand{"set_link", map[string]any{"name": fmt.Sprint("card", n), "up": up}})
 }
 
-// LimitState gives a container that has not run yet a /var of so many bytes, in memory. A test can fill it without
-// filling this computer's disk.
+// LimitState gives a container that has not run yet a tmpfs of size bytes as /var, so that a test can fill it without
+// filling the host's disk.
 func (m *Machine) LimitState(size int64) error {
 	if err := unix.Mount("tmpfs", m.statePath(), "tmpfs", 0, fmt.Sprint("mode=0755,size=", size)); err != nil {
 		return fmt.Errorf("cannot limit /var of %s: %v", m.Name, err)
@@ -46,7 +46,7 @@ func (m *Machine) releaseState() error {
 	return nil
 }
 
-// Path returns where this computer finds a file of a container, until that restarts.
+// Path returns the host's path of a file in a container. It is valid until the container restarts.
 func (m *Machine) Path(name string) string {
 	return filepath.Join("/proc", strconv.Itoa(m.initPID()), "root", name)
 }

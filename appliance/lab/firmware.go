@@ -34,7 +34,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// accelerator is how QEMU runs machines.
+// accelerator is a QEMU accelerator and its arguments.
 type accelerator struct {
 	name string
 	cpu  string
@@ -49,8 +49,8 @@ var (
 		args: []string{"-accel", "tcg,thread=multi,tb-size=512"}}
 )
 
-// probeAccelerator finds out whether KVM really runs firmware here: /dev/kvm may open and still not be able to. The
-// answer is kept in the lab's directory.
+// probeAccelerator checks whether KVM can run firmware: being able to open /dev/kvm does not prove it. The result is
+// cached in the lab's directory.
 func (l *Lab) probeAccelerator(ctx context.Context) (accelerator, error) {
 	file := filepath.Join(l.dir, "accelerator")
 	if b, err := os.ReadFile(file); err == nil {
@@ -89,7 +89,7 @@ func kvmBoots(ctx context.Context, emulator string, fw firmware) bool {
 	return out.any
 }
 
-// firstByte ends the probe as soon as the firmware speaks.
+// firstByte ends the probe at the firmware's first output.
 type firstByte struct {
 	any  bool
 	seen func()
@@ -103,7 +103,7 @@ func (w *firstByte) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// pidfdOpen returns a file that becomes readable when the process ends.
+// pidfdOpen returns a file that becomes readable when the process exits.
 func pidfdOpen(pid int) (*os.File, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
@@ -124,7 +124,7 @@ func awaitExit(pidfd *os.File, limit time.Duration) error {
 			return err
 		}
 		if n == 0 {
-			return fmt.Errorf("the process did not end within %d s", int(limit.Seconds()))
+			return fmt.Errorf("the process did not exit within %d s", int(limit.Seconds()))
 		}
 		return nil
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// join finds the site, as the initrd does on a machine that boots from the network, and leaves the record of this
-// boot. A container that was installed knows its site and asks nobody.
+// join discovers the site, as the initrd does after a network boot, and writes the boot record. An installed container
+// skips the discovery.
 func (g *guest) join() error {
 	record := &bootRecord{Origin: "container", RootHash: g.started.RootHash, Trial: g.started.Trial,
 		Interface: guestNIC, MAC: g.MAC(), Hardware: g.hardware}
@@ -26,7 +26,7 @@ func (g *guest) join() error {
 		record.Release = string(g.Root.Manifest)
 	}
 	if !exists(g.in("var/lib/roost/identity/host-id")) {
-		if err := g.askUntilAnswered(record); err != nil {
+		if err := g.awaitBootServer(record); err != nil {
 			return err
 		}
 	}
@@ -51,11 +51,11 @@ func (g *guest) join() error {
 	return g.nameNIC()
 }
 
-// masked are units of a release that cannot do their work in a container, or must not. Units that ask systemd
-// themselves (ConditionVirtualization=, ConditionCapability=, ConditionPathIsReadWrite=) are not here.
+// masked returns the units that cannot or must not run in a container. It omits those that have a condition for that
+// (ConditionVirtualization=, ConditionCapability=, ConditionPathIsReadWrite=).
 func masked() []string {
 	return []string{
-		"console-getty.service", // systemd adds it in containers only; nobody logs in at a console
+		"console-getty.service", // systemd adds it only in containers; there is no console login
 	}
 }
 
@@ -72,8 +72,7 @@ func (g *guest) maskUnits() error {
 	return nil
 }
 
-// limitTrial has systemd restart the machine when the daemon of a release on trial ends at every start, as the initrd
-// does.
+// limitTrial makes systemd reboot the machine if roostd keeps crashing during a trial boot, as the initrd does.
 func (g *guest) limitTrial() error {
 	dir := g.in("run/systemd/system/roostd.service.d")
 	err := os.MkdirAll(dir, 0o755)
@@ -86,8 +85,8 @@ func (g *guest) limitTrial() error {
 	return nil
 }
 
-// nameNIC tells systemd-networkd which interface the generated configuration means: a virtual one has no permanent
-// address to be found by, and is not taken for a wired one.
+// nameNIC makes the generated networkd configuration match the veth interface, which has no permanent MAC address and
+// does not count as a physical NIC.
 func (g *guest) nameNIC() error {
 	for name, match := range map[string]string{
 		"10-roost-00.network":      "PermanentMACAddress=\nMACAddress=" + g.MAC() + "\nName=" + guestNIC + "\n",
@@ -104,32 +103,32 @@ func (g *guest) nameNIC() error {
 	return nil
 }
 
-// askUntilAnswered waits for a boot server as long as it takes, and says so on the console.
-func (g *guest) askUntilAnswered(record *bootRecord) error {
+// awaitBootServer retries until a boot server responds, and prints the first error to the console.
+func (g *guest) awaitBootServer(record *bootRecord) error {
 	for _, name := range []string{"lo", guestNIC} {
-		if err := raise(name); err != nil {
+		if err := linkUp(name); err != nil {
 			return err
 		}
 	}
-	for told := false; ; told = true {
-		err := ask(record)
+	for printed := false; ; printed = true {
+		err := discover(record)
 		if err == nil {
 			return nil
 		}
-		if !told {
-			fmt.Printf("roost: %v; asking until one answers\n", err)
+		if !printed {
+			fmt.Printf("roost: %v; retrying\n", err)
 		}
 		time.Sleep(time.Second) // between attempts, like firmware
 	}
 }
 
-var errNoBootServer = errors.New("no boot server of a site answers")
+var errNoBootServer = errors.New("no boot server responds")
 
-// ask takes an address from a DHCP server that knows Roost and asks its boot server for the site.
-func ask(record *bootRecord) error {
+// discover gets a lease from a DHCP server of Roost, and fetches the site's identity from its boot server.
+func discover(record *bootRecord) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	lease, err := takeAddress(ctx, record.MAC)
+	lease, err := requestLease(ctx, record.MAC)
 	if err != nil {
 		return err
 	}
@@ -146,20 +145,20 @@ func ask(record *bootRecord) error {
 	return err
 }
 
-func takeAddress(ctx context.Context, mac string) (*dhcpv4.DHCPv4, error) {
+func requestLease(ctx context.Context, mac string) (*dhcpv4.DHCPv4, error) {
 	address, err := net.ParseMAC(mac)
 	if err != nil {
 		return nil, err
 	}
 	client, err := nclient4.New(guestNIC, nclient4.WithTimeout(time.Second), nclient4.WithRetry(2))
 	if err != nil {
-		return nil, fmt.Errorf("cannot ask for an address: %v", err)
+		return nil, fmt.Errorf("cannot request an address: %v", err)
 	}
 	defer client.Close()
 	options := []dhcpv4.Modifier{
 		dhcpv4.WithBroadcast(true),
 		dhcpv4.WithOption(dhcpv4.OptClassIdentifier("Roost")),
-		// as systemd-networkd later, to keep the lease
+		// the same as systemd-networkd sends later, which keeps the lease
 		dhcpv4.WithOption(dhcpv4.OptClientIdentifier(append([]byte{1}, address...))),
 		dhcpv4.WithRequestedOptions(dhcpv4.OptionSubnetMask, dhcpv4.OptionBootfileName, dhcpv4.OptionClassIdentifier),
 	}
@@ -169,7 +168,7 @@ func takeAddress(ctx context.Context, mac string) (*dhcpv4.DHCPv4, error) {
 	}
 	lease, err := client.RequestFromOffer(ctx, offer, options...)
 	if err != nil {
-		return nil, fmt.Errorf("cannot take the offered address: %v", err)
+		return nil, fmt.Errorf("cannot request the offered address: %v", err)
 	}
 	return lease.ACK, nil
 }
@@ -177,16 +176,16 @@ func takeAddress(ctx context.Context, mac string) (*dhcpv4.DHCPv4, error) {
 func fetchSite(ctx context.Context, base string) (json.RawMessage, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/v1/site", nil)
 	if err != nil {
-		return nil, fmt.Errorf("cannot ask for the site: %v", err)
+		return nil, fmt.Errorf("cannot fetch the site's identity: %v", err)
 	}
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
-		return nil, fmt.Errorf("cannot ask for the site: %v", err)
+		return nil, fmt.Errorf("cannot fetch the site's identity: %v", err)
 	}
 	defer response.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
 	if err != nil || response.StatusCode != http.StatusOK || !json.Valid(b) {
-		return nil, fmt.Errorf("cannot ask for the site: %s, %v", response.Status, err)
+		return nil, fmt.Errorf("cannot fetch the site's identity: %s, %v", response.Status, err)
 	}
 	return b, nil
 }

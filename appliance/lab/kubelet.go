@@ -8,10 +8,11 @@ import (
 	"strings"
 )
 
-// A kubelet that finds the cgroups of its QoS classes at its start resets memory.low and cpu.weight there, and exits if
-// the files are missing. When it creates the cgroups it only logs that error, and creating one that exists is harmless.
-// No setting avoids the reset (Kubernetes 1.37, qosContainerManagerImpl.Start). The kubelet takes a cgroup for absent
-// if it cannot read its list of controllers, so the lists are covered with a socket, which nobody can open.
+// kubeletDropIn lets a kubelet restart without the memory or cpu controller. If the cgroups of its QoS classes exist
+// at its start, it resets memory.low and cpu.weight there, and exits if those files are missing. If it creates the
+// cgroups, it only logs that error, and creating an existing one is harmless. No setting avoids the reset (Kubernetes
+// 1.37, qosContainerManagerImpl.Start). The kubelet considers a cgroup absent if it cannot read cgroup.controllers, so
+// the drop-in masks that file with a socket, which cannot be opened.
 func kubeletDropIn() string {
 	text := "[Service]\n"
 	for _, class := range []string{"burstable", "besteffort"} {

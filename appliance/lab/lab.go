@@ -14,7 +14,7 @@ import (
 	"syscall"
 )
 
-// Keys are EFI signature lists to enrol into the firmware of new machines; Secure Boot is then enforcing.
+// Keys are the EFI signature lists that are enrolled in the firmware of new machines, which then enforces Secure Boot.
 type Keys struct{ PK, KEK, DB []byte }
 
 // Config describes a lab.
@@ -51,29 +51,29 @@ func Up(ctx context.Context, c Config) (*Lab, error) {
 		return nil, err
 	}
 	if os.Geteuid() != 0 {
-		return nil, errors.New("cannot make a lab: it needs root for network namespaces and tap devices; run it with sudo")
+		return nil, errors.New("cannot create a lab: it needs root for network namespaces and tap devices; run it with sudo")
 	}
 	if err := l.claim(); err != nil {
-		return nil, fmt.Errorf("cannot make lab %s: %w", l.name, err)
+		return nil, fmt.Errorf("cannot create lab %s: %w", l.name, err)
 	}
 	if err := os.MkdirAll(l.dir, 0o700); err != nil {
-		return nil, fmt.Errorf("cannot make lab %s: %v", l.name, err)
+		return nil, fmt.Errorf("cannot create lab %s: %v", l.name, err)
 	}
 	if err := os.WriteFile(filepath.Join(l.dir, "name"), []byte(l.name), 0o600); err != nil {
-		return nil, fmt.Errorf("cannot make lab %s: %v", l.name, err)
+		return nil, fmt.Errorf("cannot create lab %s: %v", l.name, err)
 	}
 	return l, l.network.up()
 }
 
-// claims has a link for the name of each lab that is up, to its directory. It goes with the network at a restart of
-// the computer.
+// claims has a symlink from the name of each active lab to its directory. Like the lab's network, it does not survive
+// a reboot of the host.
 const claims = "/run/roost-lab"
 
 func (l *Lab) claimPath() string { return filepath.Join(claims, l.name) }
 
-// claim makes the name this lab's own: its network and control groups are known by it on this computer. A lab of the
-// same name in another directory loses it, unless one of its machines runs: what a killed program left is in nobody's
-// way.
+// claim reserves the lab's name, which identifies its network namespace and cgroups on this host. It takes the name
+// from a lab in another directory unless one of that lab's machines is running, so leftovers of a killed program block
+// nothing.
 func (l *Lab) claim() error {
 	switch owner, err := os.Readlink(l.claimPath()); {
 	case errors.Is(err, os.ErrNotExist):
@@ -109,12 +109,12 @@ func Open(c Config) (*Lab, error) {
 		return nil, err
 	}
 	if _, err := os.Stat(l.dir); err != nil {
-		return nil, fmt.Errorf("cannot open lab %s: %w; make it with roost lab up", l.name, ErrNotFound)
+		return nil, fmt.Errorf("cannot open lab %s: %w; create it with roost lab up", l.name, ErrNotFound)
 	}
 	return l, nil
 }
 
-// prepare finds what virtual machines need. A lab of containers needs neither QEMU nor firmware.
+// prepare locates QEMU and the firmware. A lab of containers needs neither.
 func (l *Lab) prepare(ctx context.Context) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -145,13 +145,13 @@ func configure(c Config) (*Lab, error) {
 	if c.Dir == "" {
 		state, err := stateDir()
 		if err != nil {
-			return nil, fmt.Errorf("cannot find a place for lab %s: %v", c.Name, err)
+			return nil, fmt.Errorf("cannot find a directory for lab %s: %v", c.Name, err)
 		}
 		c.Dir = filepath.Join(state, "lab", c.Name)
 	}
 	dir, err := filepath.Abs(c.Dir)
 	if err != nil {
-		return nil, fmt.Errorf("cannot find a place for lab %s: %v", c.Name, err)
+		return nil, fmt.Errorf("cannot find a directory for lab %s: %v", c.Name, err)
 	}
 	return &Lab{SecureBoot: c.SecureBoot, name: c.Name, dir: dir, network: network{name: "roost-" + c.Name}}, nil
 }
@@ -159,14 +159,14 @@ func configure(c Config) (*Lab, error) {
 // Name returns the lab's name.
 func (l *Lab) Name() string { return l.name }
 
-// Namespace returns the name of the lab's network namespace, as ip-netns(8) knows it.
+// Namespace returns the name of the lab's network namespace, for ip-netns(8).
 func (l *Lab) Namespace() string { return l.network.name }
 
-// Interface returns the name of the lab's bridge inside the namespace: where a boot server serves.
+// Interface returns the name of the lab's bridge, on which a boot server listens.
 func (l *Lab) Interface() string { return Bridge }
 
-// Accelerator finds out how virtual machines run here: "kvm", "tcg" (emulation), or "none" where QEMU or firmware is
-// missing; adding one then says what to install.
+// Accelerator returns "kvm", "tcg" (emulation), or "none" if QEMU or the firmware is missing. Adding a VM then returns
+// an error that names the packages.
 func (l *Lab) Accelerator() string {
 	if err := l.prepare(context.Background()); err != nil {
 		return "none"
@@ -177,7 +177,7 @@ func (l *Lab) Accelerator() string {
 // Do runs f on a thread inside the lab's network. Sockets that f opens and processes that it starts belong to it.
 func (l *Lab) Do(f func() error) error { return l.network.do(f) }
 
-// Command prepares a command that will run inside the lab's network. It must be started with Start.
+// Start starts a command in the lab's network namespace.
 func (l *Lab) Start(cmd *exec.Cmd) error {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
@@ -185,7 +185,7 @@ func (l *Lab) Start(cmd *exec.Cmd) error {
 	return l.network.do(cmd.Start)
 }
 
-// Add makes a machine, powered off. A machine of that name is returned as it is.
+// Add creates a machine, powered off. The files of an existing machine of that name are kept.
 func (l *Lab) Add(s Spec) (*Machine, error) {
 	if !validName.MatchString(s.Name) {
 		return nil, fmt.Errorf("cannot use machine name %q: want a letter and up to seven lower-case letters or digits", s.Name)
@@ -244,7 +244,7 @@ func (l *Lab) Down() error {
 			return err
 		}
 	}
-	if owner, err := os.Readlink(l.claimPath()); err != nil || owner == l.dir { // else they are another lab's by now
+	if owner, err := os.Readlink(l.claimPath()); err != nil || owner == l.dir { // otherwise another lab owns them now
 		if err := errors.Join(removeCgroups(l.name), l.network.down(), os.RemoveAll(l.claimPath())); err != nil {
 			return err
 		}

@@ -10,8 +10,7 @@ import (
 	"roost/appliance/api"
 )
 
-// loop is a file as a block device. The kernel lets go of it when the last who holds it closes it: there is nothing to
-// clean up after a crash.
+// loop is a loop device. The kernel detaches it at its last close, so a crash leaves nothing to clean up.
 type loop struct {
 	file *os.File // the device
 	name string   // stable, below /dev/disk/by-id
@@ -45,7 +44,7 @@ func attachLoop(path, name string) (loop, error) {
 			return loop{file: device, name: name}, nil
 		}
 		device.Close()
-		if !errors.Is(err, unix.EBUSY) { // else somebody was faster
+		if !errors.Is(err, unix.EBUSY) { // EBUSY: another process took this device first
 			return loop{}, fmt.Errorf("cannot make a block device of %s: %v", path, err)
 		}
 	}

@@ -16,22 +16,22 @@ import (
 	"time"
 )
 
-// Kind is how a machine runs.
+// Kind is the type of a machine.
 type Kind string
 
 // The kinds of machine.
 const (
-	VirtualMachine Kind = "vm"        // QEMU: firmware, a kernel of its own, a disk
-	Container      Kind = "container" // systemd of a release on the kernel of this computer, at native speed
+	VirtualMachine Kind = "vm"        // QEMU, with firmware, kernel and disk
+	Container      Kind = "container" // a release's systemd on the host's kernel
 )
 
-// Spec says what a machine is made of. The zero value of a field takes the default. Containers use Name, Kind, Disk
-// (which they only name as their size), Disks and Root; virtual machines all but Root.
+// Spec describes a machine. Zero values select defaults. Containers use Name, Kind, Disk (only as the reported size),
+// Disks and Root; VMs use everything but Root.
 type Spec struct {
 	Name     string `json:"name"`
 	Kind     Kind   `json:"kind"`            // VirtualMachine (default) or Container
 	Memory   int64  `json:"memory"`          // bytes; default 2 GiB
-	CPUs     int    `json:"cpus"`            // default 1, see processors
+	CPUs     int    `json:"cpus"`            // default 1, see defaultCPUs
 	Disk     int64  `json:"disk"`            // bytes of the (sparse) disk; default 32 GiB; negative means none
 	DiskKind string `json:"diskKind"`        // virtio (default), nvme, sata, usb, sd
 	NIC      string `json:"nic"`             // virtio-net-pci (default), e1000e (which OVMF cannot boot from)
@@ -39,24 +39,23 @@ type Spec struct {
 	Image    string `json:"image,omitempty"` // raw disk image to start from instead of an empty disk
 	Vars     string `json:"vars,omitempty"`  // variable store of UEFI firmware to start from, keys included
 	CDROM    string `json:"cdrom,omitempty"` // ISO image in the drive
-	// ReadFrom is the UUID of a partition that UEFI firmware is to name as where it read the image from. It is for
-	// disks that OVMF has no driver for, such as SD cards: the image itself comes from elsewhere.
+	// ReadFrom is the UUID of the partition that the firmware reports as the source of the UKI. It is for disks that
+	// OVMF has no driver for, such as SD cards: the UKI itself is loaded from elsewhere.
 	ReadFrom string `json:"readFrom,omitempty"`
 	// legacy firmware instead of UEFI, for machines that only discovery supports
 	BIOS bool `json:"bios,omitempty"`
 
 	Root Root `json:"root"` // what a container runs, from Lab.Unpack
-	// bytes of each further disk; a virtual machine's are virtio with serial NAME-diskN
+	// size in bytes of each data disk; those of a VM are virtio disks with the serial NAME-diskN
 	Disks []int64 `json:"disks,omitempty"`
-	// further network cards, which nothing configures: a container's are eth1 and on, in the same network; a virtual
-	// machine's lead nowhere
-	Cards int `json:"cards,omitempty"`
+	// number of extra, unconfigured NICs: eth1 and up on the same network for a container, unconnected for a VM
+	ExtraNICs int `json:"cards,omitempty"`
 }
 
-// processors that a virtual machine gets: with a second one OVMF hangs now and then as it hands over, more often on a
-// busy computer. It waits for ever for a processor that was in system management mode as it was called (edk2 issue
-// 10293). And emulated, a second one can meet an instruction that the kernel is just changing, which is a panic.
-const processors = 1
+// defaultCPUs is 1 because OVMF sometimes hangs at ExitBootServices with a second CPU, more often on a busy host: it
+// waits forever for a CPU that was in SMM when it was called (edk2 issue 10293). Under emulation, a second CPU can
+// also execute an instruction that the kernel is patching, which causes a panic.
+const defaultCPUs = 1
 
 func (s Spec) withDefaults() Spec {
 	if s.Kind == "" {
@@ -66,7 +65,7 @@ func (s Spec) withDefaults() Spec {
 		s.Memory = 2 << 30
 	}
 	if s.CPUs == 0 {
-		s.CPUs = processors
+		s.CPUs = defaultCPUs
 	}
 	if s.Disk == 0 {
 		s.Disk = 32 << 30
@@ -95,10 +94,10 @@ func (m *Machine) consolePath() string { return filepath.Join(m.dir, "console.so
 func (m *Machine) controlPath() string { return filepath.Join(m.dir, "control.sock") }
 func (m *Machine) pidPath() string     { return filepath.Join(m.dir, "pid") }
 
-// DataPath is the file of a further disk, by its place in Spec.Disks.
+// DataPath returns the file of the data disk with index n in Spec.Disks.
 func (m *Machine) DataPath(n int) string { return filepath.Join(m.dir, fmt.Sprintf("disk%d.raw", n+1)) }
 
-// DataID is the stable name of a further disk inside the machine, by its place in Spec.Disks.
+// DataID returns the stable name, inside the machine, of the data disk with index n in Spec.Disks.
 func (m *Machine) DataID(n int) string {
 	if m.Kind == Container {
 		return "/dev/disk/by-id/" + m.diskName(n)
@@ -117,8 +116,10 @@ func (m *Machine) portName() string {
 // MAC is the machine's hardware address: locally administered, derived from the names of lab and machine.
 func (m *Machine) MAC() string { return macOf(m.lab.name + "/" + m.Name) }
 
-// CardMAC is that of the n-th further network card.
-func (m *Machine) CardMAC(n int) string { return macOf(fmt.Sprintf("%s/%s/%d", m.lab.name, m.Name, n)) }
+// ExtraMAC returns the MAC address of the n-th extra NIC.
+func (m *Machine) ExtraMAC(n int) string {
+	return macOf(fmt.Sprintf("%s/%s/%d", m.lab.name, m.Name, n))
+}
 
 func macOf(name string) string {
 	sum := sha256.Sum256([]byte(name))
@@ -132,27 +133,27 @@ func (m *Machine) UUID() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 }
 
-// hull is how a machine of one kind is made and moved.
-type hull interface {
+// backend creates and controls a machine of one kind.
+type backend interface {
 	create() error
 	start(context.Context) error
 	stop(pid int) error
 	reset(context.Context) error
 	shutdown(context.Context) error
-	clear() error // what a crash may have left; the machine is off
+	cleanUp() error // removes leftovers of a crash; the machine is off
 }
 
-func (m *Machine) hull() hull {
+func (m *Machine) backend() backend {
 	if m.Kind == Container {
 		return container{m}
 	}
 	return vm{m}
 }
 
-// create writes the machine's files; what exists is kept.
+// create creates the machine's files, and keeps existing ones.
 func (m *Machine) create() error {
 	if diskDevices[m.DiskKind] == "" {
-		return fmt.Errorf("cannot create machine %s: no disk is of kind %q", m.Name, m.DiskKind)
+		return fmt.Errorf("cannot create machine %s: unknown disk kind %q", m.Name, m.DiskKind)
 	}
 	if m.WriteLog && (m.Kind == Container || m.DiskKind != "virtio") {
 		return fmt.Errorf("cannot create machine %s: only a virtio disk can be recorded", m.Name)
@@ -160,7 +161,7 @@ func (m *Machine) create() error {
 	if err := os.MkdirAll(m.dir, 0o700); err != nil {
 		return fmt.Errorf("cannot create machine %s: %v", m.Name, err)
 	}
-	return m.hull().create()
+	return m.backend().create()
 }
 
 // PowerOn starts the machine; a running machine is left alone.
@@ -168,10 +169,10 @@ func (m *Machine) PowerOn(ctx context.Context) error {
 	if m.Running() {
 		return nil
 	}
-	return m.hull().start(ctx)
+	return m.backend().start(ctx)
 }
 
-// Running reports whether the machine's process is there.
+// Running reports whether the machine's process exists.
 func (m *Machine) Running() bool {
 	pid := m.pid()
 	return pid > 0 && syscall.Kill(pid, 0) == nil
@@ -186,7 +187,7 @@ func (m *Machine) pid() int {
 	if err != nil {
 		return 0
 	}
-	// A number alone may by now belong to somebody else.
+	// The PID may have been reused.
 	name, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if err != nil || !strings.Contains(string(name), m.dir) {
 		return 0
@@ -194,14 +195,14 @@ func (m *Machine) pid() int {
 	return pid
 }
 
-// PowerOff takes the power away at once, as pulling the plug does, and waits until the machine is gone.
+// PowerOff cuts the power without a shutdown, and waits until the machine's process has exited.
 func (m *Machine) PowerOff() error {
 	if pid := m.pid(); pid != 0 {
-		if err := m.hull().stop(pid); err != nil {
+		if err := m.backend().stop(pid); err != nil {
 			return fmt.Errorf("cannot power off %s: %v", m.Name, err)
 		}
 	}
-	if err := m.hull().clear(); err != nil {
+	if err := m.backend().cleanUp(); err != nil {
 		return fmt.Errorf("cannot power off %s: %v", m.Name, err)
 	}
 	return os.RemoveAll(m.pidPath())
@@ -221,8 +222,8 @@ func (m *Machine) Remove() error {
 	return nil
 }
 
-// end sends a signal to a process and waits until it is gone.
-func end(pid int, signal syscall.Signal) error {
+// terminate sends a signal to a process, and waits until it has exited.
+func terminate(pid int, signal syscall.Signal) error {
 	fd, err := pidfdOpen(pid)
 	if errors.Is(err, syscall.ESRCH) {
 		return nil
@@ -238,17 +239,17 @@ func end(pid int, signal syscall.Signal) error {
 }
 
 // Reset presses the reset button.
-func (m *Machine) Reset(ctx context.Context) error { return m.hull().reset(ctx) }
+func (m *Machine) Reset(ctx context.Context) error { return m.backend().reset(ctx) }
 
 // Shutdown presses the power button: the operating system is asked to shut down.
-func (m *Machine) Shutdown(ctx context.Context) error { return m.hull().shutdown(ctx) }
+func (m *Machine) Shutdown(ctx context.Context) error { return m.backend().shutdown(ctx) }
 
 func lastLine(b []byte) string {
 	lines := strings.Split(strings.TrimSpace(string(b)), "\n")
 	return lines[len(lines)-1]
 }
 
-// SetCable plugs the network cable in or pulls it.
+// SetCable connects or disconnects the machine's network.
 func (m *Machine) SetCable(in bool) error { return m.lab.network.setLink(m.portName(), in) }
 
 // Console connects a terminal to the serial console until ctx ends, in is closed, or the machine powers off.

@@ -18,16 +18,16 @@ import (
 // Addresses of a lab. Every lab has a namespace of its own, so all use the same.
 const (
 	Subnet     = "10.77.0.0/24"
-	Gateway    = "10.77.0.1" // the lab's own side
+	Gateway    = "10.77.0.1" // the bridge's address
 	Controller = "10.77.0.2" // a site's first controller, by convention
-	Bridge     = "roost0"    // the lab's own side, as an interface of its namespace: where a boot server serves
+	Bridge     = "roost0"    // the bridge in the lab's namespace; a boot server listens there
 	mtu        = 1500
 )
 
 // network is a lab's network namespace.
 type network struct{ name string }
 
-// up makes the namespace and its bridge; it is no error when both are there.
+// up creates the namespace and its bridge, if they do not exist.
 func (n network) up() error {
 	if _, err := os.Stat(filepath.Join(namespaces, n.name)); err != nil {
 		if err := shareNamespaces(); err != nil {
@@ -38,7 +38,7 @@ func (n network) up() error {
 		}
 	}
 	return n.do(func() error {
-		if err := raise("lo"); err != nil {
+		if err := linkUp("lo"); err != nil {
 			return err
 		}
 		if _, err := netlink.LinkByName(Bridge); err == nil {
@@ -46,7 +46,7 @@ func (n network) up() error {
 		}
 		bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: Bridge, MTU: mtu}}
 		if err := netlink.LinkAdd(bridge); err != nil {
-			return fmt.Errorf("cannot make bridge %s: %v", Bridge, err)
+			return fmt.Errorf("cannot create bridge %s: %v", Bridge, err)
 		}
 		_, subnet, err := net.ParseCIDR(Subnet)
 		if err != nil {
@@ -56,22 +56,21 @@ func (n network) up() error {
 		if err := netlink.AddrReplace(bridge, address); err != nil {
 			return fmt.Errorf("cannot set the address of %s: %v", Bridge, err)
 		}
-		return raise(Bridge)
+		return linkUp(Bridge)
 	})
 }
 
 // namespaces is where ip-netns(8) looks for network namespaces.
 const namespaces = "/run/netns"
 
-// shareNamespaces makes that directory a mount of its own, which others see, as ip-netns(8) does at its first use.
-// Done only then, it would cover what is mounted there: a name could be removed no more, and the lab behind it not be
-// entered.
+// shareNamespaces makes that directory a shared mount, as ip-netns(8) does at its first use. If ip-netns did it later,
+// it would hide our mounts, and the lab's namespace could be neither entered nor removed.
 func shareNamespaces() error {
 	if err := os.MkdirAll(namespaces, 0o755); err != nil {
 		return err
 	}
 	err := unix.Mount("", namespaces, "none", unix.MS_SHARED|unix.MS_REC, "")
-	if !errors.Is(err, unix.EINVAL) { // it is one already
+	if !errors.Is(err, unix.EINVAL) { // EINVAL: it is not a mount point yet
 		return err
 	}
 	if err := unix.Mount(namespaces, namespaces, "none", unix.MS_BIND|unix.MS_REC, ""); err != nil {
@@ -80,18 +79,18 @@ func shareNamespaces() error {
 	return unix.Mount("", namespaces, "none", unix.MS_SHARED|unix.MS_REC, "")
 }
 
-// createNamespace makes a named network namespace, in the directory for them, without moving this process.
+// createNamespace creates a named network namespace without moving this process into it.
 func createNamespace(name string) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	here, err := netns.Get()
 	if err != nil {
-		return fmt.Errorf("cannot make network namespace %s: %v", name, err)
+		return fmt.Errorf("cannot create network namespace %s: %v", name, err)
 	}
 	defer here.Close()
 	h, err := netns.NewNamed(name) // enters it
 	if err != nil {
-		return fmt.Errorf("cannot make network namespace %s: %v", name, err)
+		return fmt.Errorf("cannot create network namespace %s: %v", name, err)
 	}
 	h.Close()
 	if err := netns.Set(here); err != nil {
@@ -100,18 +99,18 @@ func createNamespace(name string) error {
 	return nil
 }
 
-func raise(name string) error {
+func linkUp(name string) error {
 	link, err := netlink.LinkByName(name)
 	if err != nil {
-		return fmt.Errorf("cannot raise %s: %v", name, err)
+		return fmt.Errorf("cannot bring up %s: %v", name, err)
 	}
 	if err := netlink.LinkSetUp(link); err != nil {
-		return fmt.Errorf("cannot raise %s: %v", name, err)
+		return fmt.Errorf("cannot bring up %s: %v", name, err)
 	}
 	return nil
 }
 
-// tap makes a persistent tap device on the bridge.
+// tap creates a persistent tap device on the bridge.
 func (n network) tap(name string) error {
 	return n.do(func() error {
 		if _, err := netlink.LinkByName(name); err == nil {
@@ -124,16 +123,15 @@ func (n network) tap(name string) error {
 		tap := &netlink.Tuntap{LinkAttrs: netlink.LinkAttrs{Name: name, MTU: mtu, MasterIndex: bridge.Attrs().Index},
 			Mode: netlink.TUNTAP_MODE_TAP}
 		if err := netlink.LinkAdd(tap); err != nil {
-			return fmt.Errorf("cannot make tap device %s: %v", name, err)
+			return fmt.Errorf("cannot create tap device %s: %v", name, err)
 		}
-		return raise(name)
+		return linkUp(name)
 	})
 }
 
-// finishChecksums has the kernel write the checksums of what it sends into a virtual cable (ethtool's
-// ETHTOOL_STXCSUM), as it must be on a real one: a switch of the container's that is no kernel passes packets on as
-// they are.
-func finishChecksums(port string) error {
+// disableChecksumOffload turns off TX checksum offload on a veth port (ETHTOOL_STXCSUM). A userspace switch in the
+// container forwards packets unchanged, so they need valid checksums.
+func disableChecksumOffload(port string) error {
 	s, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("cannot set up %s: %v", port, err)
@@ -170,7 +168,7 @@ func (n network) unplug(name string) error {
 	})
 }
 
-// setLink plugs or unplugs a machine's cable.
+// setLink sets a machine's port up or down.
 func (n network) setLink(name string, up bool) error {
 	return n.do(func() error {
 		link, err := netlink.LinkByName(name)
@@ -193,12 +191,11 @@ func (n network) down() error {
 	return nil
 }
 
-// do runs f with the calling thread inside the namespace. Sockets that f opens and processes that it starts belong
-// there for good.
+// do runs f on a thread inside the namespace. Sockets that f opens and processes that it starts remain there.
 func (n network) do(f func() error) error {
 	result := make(chan error, 1)
 	go func() {
-		// The thread ends with this goroutine if it cannot be moved back: it stays locked.
+		// If the thread cannot be moved back, it stays locked and exits with this goroutine.
 		runtime.LockOSThread()
 		result <- n.enter(f)
 	}()

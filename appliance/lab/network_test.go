@@ -31,7 +31,7 @@ func TestNamespacesStay(t *testing.T) {
 			t.Fatalf("ip netns %s: %v: %s", verb, err, out)
 		}
 	}
-	if err := n.do(func() error { return raise(Bridge) }); err != nil {
+	if err := n.do(func() error { return linkUp(Bridge) }); err != nil {
 		t.Error(err)
 	}
 	if err := n.down(); err != nil {

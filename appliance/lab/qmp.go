@@ -38,7 +38,7 @@ func dialQMP(ctx context.Context, socket string) (*qmp, error) {
 	var greeting json.RawMessage
 	if err := q.dec.Decode(&greeting); err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("cannot talk to the machine's control socket: %v", err)
+		return nil, fmt.Errorf("cannot read the greeting of the machine's control socket: %v", err)
 	}
 	if _, err := q.execute("qmp_capabilities", nil); err != nil {
 		conn.Close()
@@ -65,7 +65,7 @@ func (q *qmp) execute(command string, arguments any) (json.RawMessage, error) {
 	for {
 		var m qmpMessage
 		if err := q.dec.Decode(&m); err != nil {
-			return nil, fmt.Errorf("cannot read the machine's answer to %s: %v", command, err)
+			return nil, fmt.Errorf("cannot read the machine's response to %s: %v", command, err)
 		}
 		switch {
 		case m.Error != nil:
@@ -73,7 +73,7 @@ func (q *qmp) execute(command string, arguments any) (json.RawMessage, error) {
 		case m.Return != nil:
 			return m.Return, nil
 		case m.Event == "":
-			return nil, errors.New("cannot understand the machine's control socket")
+			return nil, errors.New("cannot parse a message from the machine's control socket")
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 )
 
-// Recording is where a machine's state at one moment and all that it writes to its disk from then on are kept.
+// Recording is a directory with a snapshot of a machine's disk and a log of all later writes.
 type Recording struct {
 	Dir string // an existing directory
 }
@@ -17,14 +17,14 @@ type Recording struct {
 // Paths of a recording's files.
 func (r Recording) Base() string { return filepath.Join(r.Dir, "base.raw") }   // the disk when the recording began
 func (r Recording) Log() string  { return filepath.Join(r.Dir, "writes.log") } // QEMU's blklogwrites
-// the firmware's variable store then
+// Variables is the firmware's variable store when the recording began.
 func (r Recording) Variables() string { return filepath.Join(r.Dir, "vars.fd") }
 
-// Record copies the disk and the variable store of a running machine of Spec.WriteLog, and records every write and
-// flush of the disk from that moment on. The machine stands still for the copy, and notices nothing of it.
+// Record copies the disk and the variable store of a running machine with Spec.WriteLog, and then logs every write and
+// flush. The machine is paused during the copy, which the guest does not notice.
 func (m *Machine) Record(ctx context.Context, r Recording) (err error) {
 	if !m.WriteLog {
-		return fmt.Errorf("cannot record %s: it was not made for it", m.Name)
+		return fmt.Errorf("cannot record %s: it has no write log", m.Name)
 	}
 	defer func() {
 		if err != nil {
@@ -56,15 +56,15 @@ func (m *Machine) Record(ctx context.Context, r Recording) (err error) {
 		reopen("logged"))
 }
 
-// StopRecording ends a recording: the log is complete then. While the machine stands still for it, check is called, if
-// not nil, to compare the disk with the log. The machine then goes on.
+// StopRecording completes the log. If check is not nil, it is called while the machine is paused, to compare the disk
+// with the log. The machine then resumes.
 func (m *Machine) StopRecording(ctx context.Context, check func() error) (err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("cannot end the recording of %s: %w", m.Name, err)
 		}
 	}()
-	// Flushes too, which brings the log's count of entries up to date.
+	// This also flushes, which updates the log's entry count.
 	if err := (vm{m}).control(ctx, qmpCommand{name: "stop"}); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (m *Machine) StopRecording(ctx context.Context, check func() error) (err er
 	return err
 }
 
-// reopen puts another node below the machine's disk.
+// reopen returns the command that changes the node below the machine's disk.
 func reopen(below string) qmpCommand {
 	return qmpCommand{"blockdev-reopen", map[string]any{"options": []any{
 		map[string]any{"driver": "raw", "node-name": "raw", "file": below, "discard": "unmap"}}}}

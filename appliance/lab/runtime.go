@@ -13,17 +13,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The OCI runtime of a release's container engine, and where it lies while the lab's own stands in its place.
+// The path of runc in a release, and its path while the lab's wrapper replaces it.
 const (
 	runtimePath = "usr/sbin/runc"
 	runtimeReal = "run/roost/lab/runc"
 )
 
-// coverRuntime puts this program in the place of runc, where the release has one. A container of the lab has no
-// controllers of processor, memory and processes where the computer uses them in older hierarchies, and may not raise
-// its own limits; runc fails where it is asked for one of them, and who asks (the kubelet) cannot be told not to. So
-// the pods of a container run without those limits. Everything else is as asked.
-func (g *guest) coverRuntime() error {
+// wrapRuntime mounts this program over runc, if the release has one. A lab container has no cpu, memory and pids
+// controllers if the host uses them in cgroup v1, and may not raise its own limits. runc fails on requests for those,
+// and the kubelet cannot be configured to omit them. The wrapper removes them, so pods run without those limits.
+func (g *guest) wrapRuntime() error {
 	if !exists(g.in(runtimePath)) {
 		return nil
 	}
@@ -41,7 +40,7 @@ func (g *guest) coverRuntime() error {
 		err = unix.Mount(self, g.in(runtimePath), "", unix.MS_BIND, "")
 	}
 	if err != nil {
-		return fmt.Errorf("cannot stand in for runc: %v", err)
+		return fmt.Errorf("cannot wrap runc: %v", err)
 	}
 	return nil
 }
@@ -51,10 +50,10 @@ func isRuntime(args []string) bool {
 	return filepath.Base(args[0]) == "runc" && exists("/"+runtimeReal)
 }
 
-// runRuntime becomes the real runc, after it took from the bundle of a new container what cannot be had.
+// runRuntime removes unsupported settings from the bundle of a new container, and executes the real runc.
 func runRuntime(args []string) error {
 	if bundle := bundleOf(args); bundle != "" {
-		if err := relieve(filepath.Join(bundle, "config.json")); err != nil {
+		if err := relaxLimits(filepath.Join(bundle, "config.json")); err != nil {
 			return err
 		}
 	}
@@ -75,23 +74,23 @@ func bundleOf(args []string) string {
 	return "."
 }
 
-// relieve rewrites a container's configuration.
-func relieve(path string) error {
+// relaxLimits rewrites a container's configuration; see [without].
+func relaxLimits(path string) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return fmt.Errorf("cannot read container: %v", err)
 	}
 	controllers, err := os.ReadFile("/sys/fs/cgroup/cgroup.controllers")
 	if err != nil {
-		return fmt.Errorf("cannot see controllers: %v", err)
+		return fmt.Errorf("cannot read the cgroup controllers: %v", err)
 	}
 	score, err := os.ReadFile("/proc/self/oom_score_adj")
 	if err != nil {
-		return fmt.Errorf("cannot see the score: %v", err)
+		return fmt.Errorf("cannot read the OOM score: %v", err)
 	}
 	least, err := strconv.Atoi(strings.TrimSpace(string(score)))
 	if err != nil {
-		return fmt.Errorf("cannot see the score: %v", err)
+		return fmt.Errorf("cannot parse the OOM score: %v", err)
 	}
 	if b, err = without(b, strings.Fields(string(controllers)), least); err != nil {
 		return err
@@ -99,9 +98,8 @@ func relieve(path string) error {
 	return os.WriteFile(path, b, 0o644)
 }
 
-// without returns a configuration (OCI runtime specification, config.json) without the limits of controllers that are
-// not among those given, without limits on resources, and with a score by which the kernel kills that is not below
-// least.
+// without returns an OCI config.json without rlimits and without the limits of missing controllers. Its OOM score is
+// raised to least.
 func without(config []byte, controllers []string, least int) ([]byte, error) {
 	spec := map[string]any{}
 	if err := json.Unmarshal(config, &spec); err != nil {

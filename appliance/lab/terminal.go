@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// terminal is a container's console: a pseudo-terminal whose output goes to a log and to whoever is connected.
+// terminal is a container's console: a pseudo-terminal whose output goes to a log and to all connected clients.
 type terminal struct {
 	master, slave *os.File
 	log           *os.File
@@ -22,13 +22,13 @@ type terminal struct {
 	peers map[net.Conn]bool
 }
 
-// openTerminal serves a new terminal at a Unix socket. The slave stays open here, so that the master does not see an
-// end of file while nobody else has it.
+// openTerminal serves a new terminal at a Unix socket. It keeps the slave open, so that the master does not read EOF
+// while no other process has it.
 func openTerminal(socket, log string) (*terminal, error) {
 	t := &terminal{peers: map[net.Conn]bool{}, drained: make(chan struct{})}
 	var err error
 	if t.master, err = os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0); err != nil {
-		return nil, fmt.Errorf("cannot make a console: %v", err)
+		return nil, fmt.Errorf("cannot create a console: %v", err)
 	}
 	fd := int(t.master.Fd())
 	number, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
@@ -53,15 +53,15 @@ func openTerminal(socket, log string) (*terminal, error) {
 	if err != nil {
 		close(t.drained)
 		t.close()
-		return nil, fmt.Errorf("cannot make a console: %v", err)
+		return nil, fmt.Errorf("cannot create a console: %v", err)
 	}
-	go t.show()
+	go t.copyOutput()
 	go t.accept()
 	return t, nil
 }
 
-// show copies output until nobody has the slave any more.
-func (t *terminal) show() {
+// copyOutput copies output until the slave is closed.
+func (t *terminal) copyOutput() {
 	defer close(t.drained)
 	buf := make([]byte, 4096)
 	for {
@@ -74,7 +74,7 @@ func (t *terminal) show() {
 		}
 		t.mu.Lock()
 		for peer := range t.peers {
-			err := peer.SetWriteDeadline(time.Now().Add(time.Second)) // one who does not read must not hold up the rest
+			err := peer.SetWriteDeadline(time.Now().Add(time.Second)) // a stalled client must not block the others
 			if err == nil {
 				_, err = peer.Write(buf[:n])
 			}
@@ -86,7 +86,7 @@ func (t *terminal) show() {
 	}
 }
 
-// accept lets people in until the listener is closed.
+// accept accepts clients until the listener is closed.
 func (t *terminal) accept() {
 	for {
 		peer, err := t.listener.Accept()
@@ -96,12 +96,12 @@ func (t *terminal) accept() {
 		t.mu.Lock()
 		t.peers[peer] = true
 		t.mu.Unlock()
-		go t.listen(peer)
+		go t.copyInput(peer)
 	}
 }
 
-// listen types what a peer says.
-func (t *terminal) listen(peer net.Conn) {
+// copyInput writes a client's input to the terminal.
+func (t *terminal) copyInput(peer net.Conn) {
 	defer peer.Close()
 	buf := make([]byte, 256)
 	for {

@@ -36,8 +36,8 @@ const (
 	variableHeaderSize = 60
 )
 
-// enrolled are the variables of a machine with the given Secure Boot keys (EFI signature lists) enrolled and Secure
-// Boot on, as if a person had done it in the firmware's menu.
+// enrolled returns the variables that enroll the given EFI signature lists and enable Secure Boot, as the firmware's
+// setup menu would.
 func enrolled(pk, kek, db []byte) []variable {
 	return []variable{
 		{"PK", guidGlobal, attrAuthenticated, pk},
@@ -47,8 +47,8 @@ func enrolled(pk, kek, db []byte) []variable {
 	}
 }
 
-// readFrom is what systemd-stub sets when firmware has read it from a partition. It leaves the variable alone when
-// that is none.
+// readFrom returns the variable that systemd-stub sets when it was loaded from a partition. Otherwise the stub leaves
+// it unchanged.
 func readFrom(partition string) variable {
 	var value []byte
 	for _, unit := range utf16.Encode([]rune(partition + "\x00")) {
@@ -76,8 +76,7 @@ func VariableStore(template []byte, efivars fs.FS) ([]byte, error) {
 	return addVariables(template, vars)
 }
 
-// addVariables appends variables to an EDK2 variable store. The store must hold none: the lab makes fresh machines
-// only.
+// addVariables appends variables to an EDK2 variable store, which must be empty.
 func addVariables(template []byte, vars []variable) ([]byte, error) {
 	start, end, err := storeBounds(template)
 	if err != nil {
@@ -85,7 +84,7 @@ func addVariables(template []byte, vars []variable) ([]byte, error) {
 	}
 	out := bytes.Clone(template)
 	if !bytes.Equal(out[start:start+variableHeaderSize], bytes.Repeat([]byte{0xff}, variableHeaderSize)) {
-		return nil, errors.New("cannot use the firmware's variable store: it already holds variables")
+		return nil, errors.New("cannot use the firmware's variable store: it already has variables")
 	}
 	at := start
 	for _, v := range vars {
@@ -94,7 +93,7 @@ func addVariables(template []byte, vars []variable) ([]byte, error) {
 			return nil, err
 		}
 		if at+len(b) > end {
-			return nil, fmt.Errorf("cannot enrol %s: the variable store is full", v.name)
+			return nil, fmt.Errorf("cannot enroll %s: the variable store is full", v.name)
 		}
 		copy(out[at:], b)
 		at = (at + len(b) + 3) &^ 3
@@ -108,7 +107,7 @@ func storeBounds(b []byte) (start, end int, err error) {
 		return 0, 0, errors.New("it is too short")
 	}
 	if !bytes.Equal(b[16:32], mustGUID(firmwareVolumeGUID)) || string(b[40:44]) != "_FVH" {
-		return 0, 0, errors.New("it is no firmware volume")
+		return 0, 0, errors.New("it is not a firmware volume")
 	}
 	header := int(binary.LittleEndian.Uint16(b[48:]))
 	if header+storeHeaderSize+variableHeaderSize > len(b) {
@@ -116,7 +115,7 @@ func storeBounds(b []byte) (start, end int, err error) {
 	}
 	store := b[header:]
 	if !bytes.Equal(store[:16], mustGUID(variableStoreGUID)) {
-		return 0, 0, errors.New("it is no authenticated variable store")
+		return 0, 0, errors.New("it is not an authenticated variable store")
 	}
 	size := int(binary.LittleEndian.Uint32(store[16:]))
 	if size < storeHeaderSize+variableHeaderSize || header+size > len(b) {

@@ -10,10 +10,10 @@ import (
 	"syscall"
 )
 
-// vm is a machine as a QEMU process: real firmware, a kernel of its own, a disk.
+// vm is a machine that runs in QEMU, with real firmware, its own kernel and a disk.
 type vm struct{ *Machine }
 
-// create writes the machine's files; what exists is kept.
+// create creates the machine's files, and keeps existing ones.
 func (m vm) create() error {
 	if err := m.lab.prepare(context.Background()); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (m vm) start(ctx context.Context) error {
 		cmd := exec.CommandContext(ctx, m.lab.emulator, args...)
 		cmd.Stdout, cmd.Stderr = log, log
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-		return cmd.Run() // with -daemonize, returns once the machine's sockets are there
+		return cmd.Run() // with -daemonize, returns when the sockets exist
 	})
 	if err != nil {
 		tail, _ := os.ReadFile(log.Name())
@@ -108,8 +108,8 @@ func (m vm) start(ctx context.Context) error {
 	return nil
 }
 
-// arguments is QEMU's command line. The boot order is left to the firmware: bootindex would rewrite BootOrder at every
-// start. The network card carries no option ROM, because QEMU's iPXE would hide the firmware's own PXE.
+// arguments returns QEMU's command line. It sets no bootindex, which would rewrite BootOrder at every start. The NIC
+// has no option ROM, because QEMU's iPXE would hide the firmware's own PXE client.
 func (m vm) arguments() []string {
 	a := []string{
 		"-name", m.lab.name + "-" + m.Name, "-uuid", m.UUID(),
@@ -144,13 +144,13 @@ func (m vm) arguments() []string {
 			m.DataPath(n), n+1),
 			"-device", fmt.Sprintf("virtio-blk-pci,drive=data%d,serial=%s-disk%d", n+1, m.Name, n+1))
 	}
-	for n := 1; n <= m.Cards; n++ {
-		a = append(a, "-device", fmt.Sprintf("virtio-net-pci,id=card%d,mac=%s,romfile=", n, m.CardMAC(n)))
+	for n := 1; n <= m.ExtraNICs; n++ {
+		a = append(a, "-device", fmt.Sprintf("virtio-net-pci,id=card%d,mac=%s,romfile=", n, m.ExtraMAC(n)))
 	}
 	return a
 }
 
-// romFile empties the option ROM for UEFI machines; a BIOS machine has no network boot but that ROM.
+// romFile disables the option ROM for UEFI machines. A BIOS machine needs it for network boot.
 func (m vm) romFile() string {
 	if m.BIOS {
 		return ""
@@ -167,15 +167,14 @@ var diskDevices = map[string]string{
 	"sd":     "sd-card",
 }
 
-// diskArguments names the nodes that Record rewires: file below raw. A machine that may be recorded differs in three
-// ways. QEMU 7.2's driver garbles its log at a write of zeros that meets another write, so the guest has to write them
-// out. It fails a write of more than 1022 pieces, which QEMU makes of many small ones where it merges them. And a
-// flush does not reach the medium of this computer: else the log would count as flushed what was written while the
-// flush took its time.
+// diskArguments names the nodes that Record reconnects: file below raw. A recordable machine differs in three ways.
+// Write-zeroes is off, because QEMU 7.2 corrupts its log when one overlaps another write. Request merging is off,
+// because the log driver fails writes of more than 1022 segments. And flushes do not reach the host's disk, because
+// the log would count writes during a slow flush as flushed.
 func (m vm) diskArguments() []string {
 	file := "driver=file,filename=" + m.DiskPath() + ",aio=threads,discard=unmap,node-name=file"
 	device := diskDevices[m.DiskKind] + ",drive=raw"
-	if m.DiskKind != "sd" { // a card has a number that QEMU gives it
+	if m.DiskKind != "sd" { // QEMU assigns the serial of an SD card
 		device += ",serial=" + m.lab.name + "-" + m.Name
 	}
 	if m.WriteLog {
@@ -185,12 +184,12 @@ func (m vm) diskArguments() []string {
 	a := []string{"-blockdev", file, "-blockdev", "driver=raw,file=file,node-name=raw,discard=unmap"}
 	switch m.DiskKind {
 	case "usb":
-		device += ",removable=on" // as sticks say of themselves
+		device += ",removable=on" // as USB sticks report
 		a = append(a, "-device", "qemu-xhci")
 	case "sd":
 		a = append(a, "-device", "sdhci-pci")
 	case "nvme":
-		// A disk with two paths to it, as servers have: the kernel then shows the disk beside hidden paths.
+		// A multipath disk, as in servers: the kernel shows it along with its hidden paths.
 		serial := m.lab.name + "-" + m.Name
 		return append(
 			a,
@@ -207,8 +206,8 @@ func (m vm) diskArguments() []string {
 	return append(a, "-device", device)
 }
 
-// stop takes the power away at once.
-func (m vm) stop(pid int) error { return end(pid, syscall.SIGKILL) }
+// stop cuts the power.
+func (m vm) stop(pid int) error { return terminate(pid, syscall.SIGKILL) }
 
 func (m vm) reset(ctx context.Context) error { return m.control(ctx, qmpCommand{name: "system_reset"}) }
 
@@ -216,7 +215,7 @@ func (m vm) shutdown(ctx context.Context) error {
 	return m.control(ctx, qmpCommand{name: "system_powerdown"})
 }
 
-func (m vm) clear() error { return nil }
+func (m vm) cleanUp() error { return nil }
 
 func (m vm) control(ctx context.Context, commands ...qmpCommand) error {
 	q, err := dialQMP(ctx, m.controlPath())

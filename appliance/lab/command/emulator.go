@@ -13,15 +13,15 @@ import (
 	buildcommand "roost/builder/command"
 )
 
-// emulatorCommand is a verb of the lab that builds on what makes images.
+// emulatorCommand returns roost lab emulator, which uses the builder to fetch QEMU.
 func emulatorCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "emulator [DIR]",
-		Short: "Unpack a faster QEMU for the lab where this computer's own is old",
-		Long: "Unpack Debian 13's QEMU for the lab, without installing it, where this computer's own is older: machines\n" +
-			"without KVM start in three quarters of the time. The lab finds it by itself. Where this computer's own is as\n" +
-			"new, an unpacked one is removed.\n\n" +
-			"DIR is to be a directory on your PATH, or that of roost itself; without it the lab has a place of its own.",
+		Short: "Unpack a faster QEMU for the lab if the installed one is old",
+		Long: "Unpack Debian 13's QEMU for the lab, without installing it, if the installed QEMU is older. Emulated machines\n" +
+			"then boot in three quarters of the time. The lab finds it automatically. If the installed QEMU is recent\n" +
+			"enough, an unpacked one is removed.\n\n" +
+			"DIR must be on your PATH, or be the directory of roost. By default the lab's state directory is used.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			dir := append(args, "")[0]
@@ -40,11 +40,11 @@ func emulatorCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			said := "This computer's own QEMU is as fast: the lab uses that."
+			message := "The installed QEMU is recent enough; the lab uses it."
 			if unpacked {
-				said = fmt.Sprintf("Debian 13's QEMU is in %s, for the lab alone.", dir)
+				message = fmt.Sprintf("Debian 13's QEMU is in %s, for the lab only.", dir)
 			}
-			_, err = fmt.Fprintln(c.ErrOrStderr(), said)
+			_, err = fmt.Fprintln(c.ErrOrStderr(), message)
 			return err
 		},
 	}

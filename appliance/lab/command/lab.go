@@ -1,4 +1,4 @@
-// Package command is what a user types to a lab: the verbs of roost lab.
+// Package command implements roost lab.
 package command
 
 import (
@@ -20,12 +20,12 @@ import (
 	"roost/images/keys"
 )
 
-// Lab holds the verbs for a lab.
+// Lab returns roost lab with its verbs.
 func Lab() *cobra.Command {
 	var name string
 	open := func() (*lab.Lab, error) { return lab.Open(lab.Config{Name: name}) }
 	down := &cobra.Command{
-		Use: "down", Short: "Power every machine off and remove the lab, disks included", Args: cli.Exact(0),
+		Use: "down", Short: "Power off all machines, and remove the lab and its disks", Args: cli.Exact(0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			l, err := open()
 			if errors.Is(err, lab.ErrNotFound) {
@@ -40,22 +40,22 @@ func Lab() *cobra.Command {
 			}
 			fmt.Fprintf(
 				c.ErrOrStderr(),
-				"Lab %s is gone, disks included. Sites that were made in it are still known here: see roost site list.\n",
+				"Removed lab %s and its disks. The contexts of its sites remain; see roost site list.\n",
 				name,
 			)
 			return nil
 		},
 	}
 	c := cli.Noun("lab",
-		"A virtual site on this computer: virtual machines with real firmware, or containers, on a private network",
-		up(&name), status(open), console(open), power(open), inside(open), emulatorCommand(), down)
+		"Run a virtual site on this computer, in VMs or containers on a private network",
+		up(&name), status(open), console(open), power(open), execCommand(open), emulatorCommand(), down)
 	c.PersistentFlags().StringVar(&name, "name", defaultName, "name of the lab")
 	return c
 }
 
 const (
 	defaultName = "lab"
-	depotPath   = "out/depot" // where roost build publishes and roost pxe serve looks
+	depotPath   = "out/depot" // the default of roost build and roost pxe serve
 )
 
 // opener opens the lab that the command line names.
@@ -74,7 +74,7 @@ func (open opener) complete(words ...string) cobra.CompletionFunc {
 	return func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		var names []string
 		if l, err := open(); err == nil && len(args) == 0 {
-			machines, _ := l.Machines() // none is offered where they cannot be read
+			machines, _ := l.Machines() // no completions after an error
 			for _, m := range machines {
 				names = append(names, m.Name)
 			}
@@ -88,7 +88,7 @@ func (open opener) complete(words ...string) cobra.CompletionFunc {
 
 func power(open opener) *cobra.Command {
 	return &cobra.Command{
-		Use: "power MACHINE on|off|reset|shutdown", Short: "Press a machine's buttons; off pulls the plug",
+		Use: "power MACHINE on|off|reset|shutdown", Short: "Control a machine's power; off cuts it without a shutdown",
 		Args:              cli.Exact(2),
 		ValidArgsFunction: open.complete("on", "off", "reset", "shutdown"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -106,7 +106,7 @@ func power(open opener) *cobra.Command {
 			case "shutdown":
 				return m.Shutdown(c.Context())
 			}
-			return &cli.UsageError{Command: c, Err: fmt.Errorf("cannot do %q: want on, off, reset or shutdown",
+			return &cli.UsageError{Command: c, Err: fmt.Errorf("unknown action %q: want on, off, reset or shutdown",
 				args[1])}
 		},
 	}
@@ -126,14 +126,14 @@ func console(open opener) *cobra.Command {
 	}
 }
 
-func inside(open opener) *cobra.Command {
+func execCommand(open opener) *cobra.Command {
 	var in string
 	c := &cobra.Command{
 		Use: "exec -- COMMAND [ARG...]", Short: "Run a command inside the lab's network, or in a container with --in",
 		Args: cobra.MinimumNArgs(1),
-		Long: "Run a command inside the lab's network, where its machines are and the lab's own side is called " +
-			lab.Bridge + "; or, with\n" +
-			"--in, in a container. The command roost is this one, also where it is not on PATH; bash gives a shell there.",
+		Long: "Run a command in the lab's network namespace, where the bridge " + lab.Bridge +
+			" connects the machines, or with\n" +
+			"--in in a container. The command roost is this program, even if it is not on PATH. Run bash for a shell.",
 		Example: "  roost lab exec -- roost pxe serve --seed out/mysite/site.yaml\n  roost lab exec -- roost host list",
 		RunE: func(c *cobra.Command, args []string) error {
 			l, err := open()
@@ -160,15 +160,15 @@ func inside(open opener) *cobra.Command {
 			if err := l.Start(cmd); err != nil {
 				return fmt.Errorf("cannot run %s: %v", args[0], err)
 			}
-			return ended(cmd.Wait())
+			return exitError(cmd.Wait())
 		},
 	}
-	c.Flags().StringVar(&in, "in", "", "the container to run it in, as root there")
+	c.Flags().StringVar(&in, "in", "", "run the command as root in this container")
 	cli.Offer(c, "in", open.complete())
 	return c
 }
 
-func ended(err error) error {
+func exitError(err error) error {
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) {
 		return err
@@ -179,36 +179,36 @@ func ended(err error) error {
 	return &cli.ExitError{Status: exit.ExitCode()}
 }
 
-// wanted is what roost lab up is asked to make.
-type wanted struct {
+// upOptions are the flags of roost lab up.
+type upOptions struct {
 	count          int
 	memory, disk   int64   // MiB and GiB of each machine
-	disks          []int64 // GiB of each further disk of a machine
+	disks          []int64 // GiB of each data disk
 	kind           string
 	keys           string // key set for the firmware
 	depot, release string // what containers run
 }
 
 func up(name *string) *cobra.Command {
-	var w wanted
+	var w upOptions
 	c := &cobra.Command{
-		Use: "up", Short: "Make the lab, its network and its machines, powered off", Args: cli.Exact(0),
-		Long: "Make the lab, its network and its machines, powered off. What is there already stays.\n\n" +
-			"Machines are virtual (m1, m2 …): real firmware, an empty disk, a kernel of their own. Or they are containers (c1, c2 …):\n" +
-			"systemd of a release from a depot, on this computer's kernel, at its full speed. Containers join the same site, but have no\n" +
-			"firmware, and updates leave them the kernel that they have. Both kinds may be in one lab.\n\n" +
-			"Both boot from the lab's network, where nothing answers them until a boot server runs there:\n\n" +
+		Use: "up", Short: "Create the lab, its network and its machines, powered off", Args: cli.Exact(0),
+		Long: "Create the lab, its network and its machines, powered off. Existing machines are kept.\n\n" +
+			"VMs (m1, m2 …) have real firmware, an empty disk and their own kernel. Containers (c1, c2 …) run the systemd of a\n" +
+			"release on this computer's kernel, at native speed. They have no firmware, and an update does not change their\n" +
+			"kernel. A lab and a site may have both kinds.\n\n" +
+			"Machines boot from the lab's network, so they need a boot server there:\n\n" +
 			Next(defaultName, "m1", "MAC", depotPath),
-		RunE: func(c *cobra.Command, _ []string) error { return w.make(c, *name) },
+		RunE: func(c *cobra.Command, _ []string) error { return w.run(c, *name) },
 	}
-	c.Flags().StringVar(&w.kind, "kind", string(lab.VirtualMachine), "what the machines are: vm or container")
+	c.Flags().StringVar(&w.kind, "kind", string(lab.VirtualMachine), "kind of machine: vm or container")
 	c.Flags().StringVar(&w.depot, "depot", depotPath, "depot with the release that containers run")
 	c.Flags().
 		StringVar(&w.release, "release", "",
-			"which release of the depot: digest, version or NAME:VERSION; the newest when empty")
+			"release that containers run: digest, version or NAME:VERSION; the newest when empty")
 	c.Flags().
 		Int64SliceVar(&w.disks, "data-disk", nil,
-			"size in `GiB` of a further disk of each machine (sparse); may be given several times")
+			"size in `GiB` of a data disk for each machine (sparse); may be repeated")
 	c.Flags().IntVarP(&w.count, "machines", "n", 2, "number of machines")
 	c.Flags().Int64Var(&w.memory, "memory", 2048, "memory of each machine in MiB")
 	c.Flags().Int64Var(&w.disk, "disk", 32, "disk of each machine in GiB (sparse)")
@@ -218,13 +218,13 @@ func up(name *string) *cobra.Command {
 	return c
 }
 
-func (w *wanted) make(c *cobra.Command, name string) error {
+func (w *upOptions) run(c *cobra.Command, name string) error {
 	if w.count < 1 {
-		return &cli.UsageError{Command: c, Err: fmt.Errorf("cannot make a lab of %d machines: want 1 or more",
+		return &cli.UsageError{Command: c, Err: fmt.Errorf("cannot create a lab of %d machines: want 1 or more",
 			w.count)}
 	}
 	if w.kind != string(lab.VirtualMachine) && w.kind != string(lab.Container) {
-		return &cli.UsageError{Command: c, Err: fmt.Errorf("cannot make a %q: want vm or container", w.kind)}
+		return &cli.UsageError{Command: c, Err: fmt.Errorf("unknown kind %q: want vm or container", w.kind)}
 	}
 	if err := lab.CheckNeeds(lab.Kind(w.kind)); err != nil {
 		return err
@@ -238,13 +238,15 @@ func (w *wanted) make(c *cobra.Command, name string) error {
 		config.SecureBoot = enrolled
 	}
 	if lab.Kind(w.kind) != lab.Container {
-		return w.raise(c, config, nil)
+		return w.createMachines(c, config, nil)
 	}
-	return depotarg.WithRelease(c, w.depot, w.release, func(r *depot.Release) error { return w.raise(c, config, r) })
+	return depotarg.WithRelease(c, w.depot, w.release, func(r *depot.Release) error {
+		return w.createMachines(c, config, r)
+	})
 }
 
-// raise makes the lab and its machines; containers run the release.
-func (w *wanted) raise(c *cobra.Command, config lab.Config, r *depot.Release) error {
+// createMachines creates the lab and its machines. Containers run the release r.
+func (w *upOptions) createMachines(c *cobra.Command, config lab.Config, r *depot.Release) error {
 	l, err := lab.Up(c.Context(), config)
 	if err != nil {
 		return err
@@ -271,18 +273,18 @@ func (w *wanted) raise(c *cobra.Command, config lab.Config, r *depot.Release) er
 	fmt.Fprintf(c.OutOrStdout(), "Lab %s is up (%s).\n", l.Name(), how)
 	if program, err := lab.FindEmulator(); err == nil && how == "tcg" && lab.Slow(c.Context(), program) {
 		fmt.Fprintln(c.ErrOrStderr(),
-			"Its machines are emulated, and this computer's QEMU is slow at that. To get a faster one: roost lab emulator")
+			"Its machines are emulated, and the installed QEMU is slow. To get a faster one: roost lab emulator")
 	}
 	if first != nil {
 		fmt.Fprintf(c.OutOrStdout(),
-			"Nothing answers its machines yet. To make %s the first controller of a site:\n\n%s",
+			"It has no boot server yet. To make %s the first controller of a site:\n\n%s",
 			first.Name, Next(l.Name(), first.Name, first.MAC(), w.depot))
 	}
 	return nil
 }
 
-// spec says what each machine is made of, and how fast it will run.
-func (w *wanted) spec(ctx context.Context, l *lab.Lab, r *depot.Release) (spec lab.Spec, how string, err error) {
+// spec returns the specification of each machine, and how it runs.
+func (w *upOptions) spec(ctx context.Context, l *lab.Lab, r *depot.Release) (spec lab.Spec, how string, err error) {
 	spec = lab.Spec{Memory: w.memory << 20, Disk: w.disk << 30}
 	for _, gigabytes := range w.disks {
 		spec.Disks = append(spec.Disks, gigabytes<<30)
@@ -295,8 +297,7 @@ func (w *wanted) spec(ctx context.Context, l *lab.Lab, r *depot.Release) (spec l
 	return spec, "native speed", err
 }
 
-// Next is what to type after roost lab up, a command on each line: it makes a machine the first controller of a site,
-// with a release from a depot.
+// Next returns the commands, one on each line, that make a machine the first controller of a site after roost lab up.
 func Next(name, machine, mac, depot string) string {
 	in := "roost lab"
 	if name != defaultName {
@@ -314,7 +315,7 @@ func Next(name, machine, mac, depot string) string {
 	}, "\n")
 }
 
-// firmwareKeys reads what firmware enrols from a key set.
+// firmwareKeys reads the signature lists of a key set.
 func firmwareKeys(dir string) (*lab.Keys, error) {
 	set, err := keys.Open(dir)
 	if err != nil {

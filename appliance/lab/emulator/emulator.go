@@ -1,5 +1,5 @@
-// Package emulator gives a computer with an old QEMU that of Debian 13, beside its own and without installing it:
-// machines that are emulated start in three quarters of the time. A computer whose QEMU is as new keeps it.
+// Package emulator unpacks Debian 13's QEMU, without installing it, on a host whose own QEMU is older. Emulated
+// machines then boot in three quarters of the time.
 package emulator
 
 import (
@@ -17,7 +17,7 @@ import (
 	"roost/builder/recipe"
 )
 
-// wrapper runs the program with the libraries and the firmware that came with it.
+// wrapper runs QEMU with the unpacked libraries and firmware.
 const wrapper = `#!/bin/sh
 here=$(dirname "$0")/qemu/usr
 export QEMU_MODULE_DIR="$here/lib/x86_64-linux-gnu/qemu"
@@ -27,9 +27,9 @@ exec "$here/lib64/ld-linux-x86-64.so.2" --library-path "$here/lib/x86_64-linux-g
 //go:embed qemu.yaml
 var files embed.FS
 
-// Prepare puts the program [lab.Emulator] into dir, and all that it needs below dir/qemu, unless the computer's own is
-// as fast: then what an earlier call put there is removed. It tells whether dir has one now. Work opens a workshop
-// that is watched, for where packages have to be fetched.
+// Prepare writes [lab.Emulator] to dir, and its dependencies to dir/qemu. If the installed QEMU is recent enough, it
+// removes them instead. It reports whether dir has a QEMU afterwards. work provides the builder that fetches the
+// packages.
 func Prepare(
 	ctx context.Context, dir string, work func(do func(*builder.Workshop) error) error,
 ) (unpacked bool, err error) {
@@ -40,7 +40,7 @@ func Prepare(
 	if exec.CommandContext(ctx, filepath.Join(dir, lab.Emulator), "--version").Run() == nil {
 		return true, nil
 	}
-	// The program comes last: where it is, all that it needs is.
+	// The wrapper is written last, so that its presence implies a complete tree.
 	if err := os.RemoveAll(filepath.Join(dir, lab.Emulator)); err != nil {
 		return false, err
 	}
@@ -51,7 +51,7 @@ func Prepare(
 	return true, os.WriteFile(filepath.Join(dir, lab.Emulator), []byte(wrapper), 0o755)
 }
 
-// unpack resolves and fetches the packages as for an image, and unpacks them into a directory, which is made anew.
+// unpack resolves and fetches the packages as for an image, and extracts them into dir, which it recreates.
 func unpack(ctx context.Context, w *builder.Workshop, dir string) error {
 	r, err := recipe.Loader{FS: files, Shipped: w.Shipped}.Load("qemu.yaml")
 	if err != nil {

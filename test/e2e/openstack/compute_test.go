@@ -22,7 +22,7 @@ const activeTarget = "target 180 s"
 func TestCompute(t *testing.T) {
 	s := start(t, "openstack-compute")
 	s.Build("1", "cloud")
-	s.MakeSingle(lab.Spec{Cards: 1}, "--openstack", "--personality", "all-in-one")
+	s.MakeSingle(lab.Spec{ExtraNICs: 1}, "--openstack", "--personality", "all-in-one")
 	s.BringUp(cloudComponents()...)
 	s.Step("measure it", s.measureCloud)
 	s.Step("a virtual machine starts", s.startGuest("first"))
@@ -184,7 +184,7 @@ func (s *site) openOutside(name string) func(context.Context) error {
 				"yard":    {"subnet": "192.168.9.0/24"}
 			},
 			"routers":  {"door": {"external": "outside", "networks": ["yard"]}}
-		}`, s.Controller.CardMAC(1), lab.Subnet, lab.Gateway)
+		}`, s.Controller.ExtraMAC(1), lab.Subnet, lab.Gateway)
 		if err := s.configureOpenStack(ctx, desired); err != nil {
 			return err
 		}

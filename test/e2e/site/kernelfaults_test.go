@@ -17,7 +17,7 @@ func TestKernelFaults(t *testing.T) {
 	s := start(t, "kernel-faults")
 	s.Build("1", "edge-root")
 	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{
-		Name: "m2", Memory: 3 << 30, DiskKind: "nvme", Disks: []int64{64 << 20, 64 << 20}, Cards: 1,
+		Name: "m2", Memory: 3 << 30, DiskKind: "nvme", Disks: []int64{64 << 20, 64 << 20}, ExtraNICs: 1,
 	})})
 	s.Step("discover and install the first controller", s.InstallController)
 	s.Step("give the site an SSH key", s.allowLogin)
@@ -70,7 +70,7 @@ func (s *site) nameKernelFaults(ctx context.Context) error {
 		return err
 	}
 	defer root.Close()
-	if err := root.run(ctx, "mkdir -p /run/systemd/network; mac="+s.Worker.CardMAC(1)+useDevices); err != nil {
+	if err := root.run(ctx, "mkdir -p /run/systemd/network; mac="+s.Worker.ExtraMAC(1)+useDevices); err != nil {
 		return err
 	}
 	return errors.Join(s.nameFaults(ctx, s.kernelFaults(root)), s.nameFaults(ctx, s.systemFaults(root)))

@@ -15,7 +15,7 @@ import (
 	"roost/updater/labdisk"
 )
 
-// bootRecord is /run/roost/boot.json, as the initrd writes it on a machine that has one.
+// bootRecord is /run/roost/boot.json, as the initrd writes it on other machines.
 type bootRecord struct {
 	Origin     string          `json:"origin"` // container
 	RootHash   string          `json:"rootHash"`
@@ -29,62 +29,62 @@ type bootRecord struct {
 	Hardware   *api.Inventory  `json:"hardware"`
 }
 
-// guest is the first process of a container on its way to become systemd. It does what the initrd does on a machine.
+// guest is a container's init process before it executes systemd. It does the initrd's work.
 type guest struct {
 	*Machine
-	root     string // where the container's root is being put together
+	root     string // where the container's root is assembled
 	started  labdisk.Started
 	hardware *api.Inventory
 }
 
-// begin is the main of a container's first process. It returns only when something failed.
-func begin(dir string, facts io.Reader, trouble io.WriteCloser) error {
-	runtime.LockOSThread() // name space of cgroups, capabilities: they belong to threads
+// runInit is the main function of a container's init process. It returns only on failure.
+func runInit(dir string, inventory io.Reader, failure io.WriteCloser) error {
+	runtime.LockOSThread() // cgroup namespace and capabilities are per thread
 	unix.CloseOnExec(3)
 	unix.CloseOnExec(4)
-	g, err := newGuest(dir, facts)
+	g, err := newGuest(dir, inventory)
 	if err == nil {
 		err = g.assemble()
 	}
 	if err != nil {
-		fmt.Fprint(trouble, err)
+		fmt.Fprint(failure, err)
 		return err
 	}
-	trouble.Close()
+	failure.Close()
 	if err := g.join(); err != nil {
 		return err
 	}
 	if err := g.enter(); err != nil {
 		return err
 	}
-	return becomeSystemd()
+	return execSystemd()
 }
 
-func newGuest(dir string, facts io.Reader) (*guest, error) {
+func newGuest(dir string, inventory io.Reader) (*guest, error) {
 	m, err := readMachine(dir)
 	if err != nil {
 		return nil, err
 	}
 	g := &guest{Machine: m, root: m.mountPath(), hardware: &api.Inventory{}}
-	if err := json.NewDecoder(facts).Decode(g.hardware); err != nil {
-		return nil, fmt.Errorf("cannot hear what the machine has: %v", err) // the keeper is gone
+	if err := json.NewDecoder(inventory).Decode(g.hardware); err != nil {
+		return nil, fmt.Errorf("cannot read the machine's inventory: %v", err) // the supervisor has exited
 	}
 	return g, nil
 }
 
 func (g *guest) in(name string) string { return filepath.Join(g.root, name) }
 
-// assemble puts the root together, outside in.
+// assemble mounts the container's file systems.
 func (g *guest) assemble() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-		return fmt.Errorf("cannot keep mounts to itself: %v", err)
+		return fmt.Errorf("cannot make mounts private: %v", err)
 	}
 	if err := unix.Sethostname([]byte("(none)")); err != nil {
-		// as a kernel that just started; else it is the computer's
-		return fmt.Errorf("cannot forget the host name: %v", err)
+		// A freshly booted kernel has this name; otherwise the host's would be inherited.
+		return fmt.Errorf("cannot reset the host name: %v", err)
 	}
 	for _, step := range []func() error{g.mountRoot, g.mountState, g.mountEtc, g.mountKernel, g.mountCgroup,
-		g.makeDevices, g.coverRuntime} {
+		g.makeDevices, g.wrapRuntime} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -92,8 +92,8 @@ func (g *guest) assemble() error {
 	return nil
 }
 
-// mountRoot mounts the root image that the loader chose, straight from its file where the kernel can (since 6.12),
-// else through a loop device.
+// mountRoot mounts the root image that the loader selected: directly from its file since Linux 6.12, otherwise through
+// a loop device.
 func (g *guest) mountRoot() (err error) {
 	if g.started, err = (&labdisk.Disk{Dir: g.slotsPath()}).Start(); err != nil {
 		return err
@@ -103,7 +103,7 @@ func (g *guest) mountRoot() (err error) {
 		var d loop
 		if d, err = attachLoop(g.started.Root, ""); err == nil {
 			err = unix.Mount(d.file.Name(), g.root, "erofs", unix.MS_RDONLY|unix.MS_NODEV, "")
-			d.file.Close() // the mount holds it now
+			d.file.Close() // the mount keeps it attached
 		}
 	}
 	if err != nil {
@@ -122,7 +122,7 @@ func (g *guest) mountState() error {
 	}
 	if err := unix.Mount("tmpfs", g.in("run"), "tmpfs", unix.MS_NOSUID|unix.MS_NODEV,
 		"mode=0755,size=20%"); err != nil {
-		return fmt.Errorf("cannot mount memory on /run: %v", err)
+		return fmt.Errorf("cannot mount tmpfs on /run: %v", err)
 	}
 	slots := g.in(labdisk.Place)
 	err := os.MkdirAll(slots, 0o755)
@@ -135,17 +135,17 @@ func (g *guest) mountState() error {
 	return nil
 }
 
-// mountEtc lays a volatile upper layer over the image's /etc and puts the machine's identity into it.
+// mountEtc mounts a volatile overlay on /etc, and writes the machine's identity into it.
 func (g *guest) mountEtc() error {
 	layers := g.in("run/roost/etc")
 	for _, dir := range []string{layers + "/upper", layers + "/work"} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("cannot lay an overlay over /etc: %v", err)
+			return fmt.Errorf("cannot mount an overlay on /etc: %v", err)
 		}
 	}
 	options := fmt.Sprintf("lowerdir=%s,upperdir=%s/upper,workdir=%s/work", g.in("etc"), layers, layers)
 	if err := unix.Mount("overlay", g.in("etc"), "overlay", unix.MS_NOSUID|unix.MS_NODEV, options); err != nil {
-		return fmt.Errorf("cannot lay an overlay over /etc: %v", err)
+		return fmt.Errorf("cannot mount an overlay on /etc: %v", err)
 	}
 	for _, name := range []string{"machine-id", "hostname"} {
 		b, err := os.ReadFile(g.in("var/lib/roost/identity/" + name))
@@ -178,7 +178,7 @@ func (g *guest) mountAll(table []mount) error {
 	return nil
 }
 
-// enter leaves the computer's file systems for the container's root and gives up what reaches past it.
+// enter pivots into the container's root, and drops the capabilities that affect the host.
 func (g *guest) enter() error {
 	if err := unix.Chdir(g.root); err != nil {
 		return fmt.Errorf("cannot enter the root: %v", err)
@@ -187,9 +187,9 @@ func (g *guest) enter() error {
 		return fmt.Errorf("cannot enter the root: %v", err)
 	}
 	if err := unix.Unmount(".", unix.MNT_DETACH); err != nil {
-		return fmt.Errorf("cannot leave the computer's root: %v", err)
+		return fmt.Errorf("cannot unmount the host's root: %v", err)
 	}
-	// Pods mount for each other; systemd shares mounts itself only where it is not in a container.
+	// Pods need mount propagation, and systemd does not enable it in a container.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""); err != nil {
 		return fmt.Errorf("cannot share mounts inside: %v", err)
 	}
@@ -198,13 +198,13 @@ func (g *guest) enter() error {
 		unix.CAP_MAC_ADMIN, unix.CAP_MAC_OVERRIDE,
 	} {
 		if err := unix.Prctl(unix.PR_CAPBSET_DROP, capability, 0, 0, 0); err != nil {
-			return fmt.Errorf("cannot give up capability %d: %v", capability, err)
+			return fmt.Errorf("cannot drop capability %d: %v", capability, err)
 		}
 	}
 	return nil
 }
 
-func becomeSystemd() error {
+func execSystemd() error {
 	unix.Umask(0o022)
 	const init = "/usr/lib/systemd/systemd"
 	err := unix.Exec(init, []string{init}, []string{"PATH=/usr/sbin:/usr/bin", "TERM=linux", "container=roost"})

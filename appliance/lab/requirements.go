@@ -15,16 +15,16 @@ import (
 // Emulator is the program that runs virtual machines.
 const Emulator = "qemu-system-x86_64"
 
-// recent is the major version of QEMU that is fast enough.
-const recent = 10
+// minQEMU is the oldest major version of QEMU that is fast enough.
+const minQEMU = 10
 
-// Debian's packages that virtual machines need on this computer. Containers need none.
+// Debian packages that VMs need on the host. Containers need none.
 const (
 	emulatorPackage = "qemu-system-x86"
 	firmwarePackage = "ovmf"
 )
 
-// CheckNeeds names all that is missing for machines of a kind, and how to get it.
+// CheckNeeds returns an error that names the missing packages for machines of a kind.
 func CheckNeeds(kind Kind) error {
 	if kind == Container {
 		return nil
@@ -40,22 +40,22 @@ func CheckNeeds(kind Kind) error {
 		return nil
 	}
 	return fmt.Errorf(
-		"cannot run virtual machines: this computer lacks %s; install it with\n\n    sudo apt install %s\n\n"+
-			"or make containers, which need nothing: roost lab up --kind container",
+		"cannot run virtual machines: missing package %s; install it with\n\n    sudo apt install %s\n\n"+
+			"or use containers, which need nothing: roost lab up --kind container",
 		strings.Join(missing, " and "), strings.Join(missing, " "))
 }
 
 // FindEmulator returns the QEMU that roost lab emulator has unpacked for the lab or beside this program, else the
 // first on the path.
 func FindEmulator() (string, error) {
-	var places []string
+	var dirs []string
 	if dir, err := EmulatorDir(); err == nil {
-		places = append(places, dir)
+		dirs = append(dirs, dir)
 	}
 	if self, err := os.Executable(); err == nil {
-		places = append(places, filepath.Dir(self))
+		dirs = append(dirs, filepath.Dir(self))
 	}
-	for _, dir := range places {
+	for _, dir := range dirs {
 		if program := filepath.Join(dir, Emulator); exists(program) && exists(filepath.Join(dir, "qemu")) {
 			return program, nil
 		}
@@ -63,15 +63,15 @@ func FindEmulator() (string, error) {
 	return exec.LookPath(Emulator)
 }
 
-// Slow tells whether a QEMU is older than the one that roost lab emulator unpacks, or not there at all.
+// Slow reports whether a QEMU is missing, or older than the one that roost lab emulator unpacks.
 func Slow(ctx context.Context, program string) bool {
 	version, err := exec.CommandContext(ctx, program, "--version").Output()
-	return err != nil || major(string(version)) < recent
+	return err != nil || major(string(version)) < minQEMU
 }
 
 var versionLine = regexp.MustCompile(`QEMU emulator version (\d+)\.`)
 
-// major reads the major version of what QEMU says of itself; 0 if it does not say.
+// major returns the major version in QEMU's --version output, or 0.
 func major(text string) int {
 	found := versionLine.FindStringSubmatch(text)
 	if found == nil {
@@ -81,13 +81,13 @@ func major(text string) int {
 	return n
 }
 
-// EmulatorDir is where the lab looks for an unpacked emulator first.
+// EmulatorDir returns the directory that is searched first for an unpacked QEMU.
 func EmulatorDir() (string, error) {
 	state, err := stateDir()
 	return filepath.Join(state, "emulator"), err
 }
 
-// stateDir is where labs are, and what they share.
+// stateDir returns the directory of all labs and their shared files.
 func stateDir() (string, error) {
 	if state := os.Getenv("XDG_STATE_HOME"); state != "" {
 		return filepath.Join(state, "roost"), nil

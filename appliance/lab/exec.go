@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// visit runs a command in the namespaces and the cgroup of process pid, and returns its exit status.
-func visit(pid string, argv []string) (int, error) {
+// execIn runs a command in the namespaces and the cgroup of process pid, and returns its exit status.
+func execIn(pid string, argv []string) (int, error) {
 	runtime.LockOSThread()
 	if len(argv) == 0 {
 		return 2, errors.New("cannot run a command in the container: none is given")
@@ -30,7 +30,7 @@ func visit(pid string, argv []string) (int, error) {
 	if err := os.Setenv("PATH", "/usr/sbin:/usr/bin"); err != nil {
 		return 1, err
 	}
-	// Not Pdeathsig: os/exec would take the container's numbers of processes for a parent that is gone.
+	// Pdeathsig cannot be used: across PID namespaces, os/exec would conclude that the parent has exited.
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
@@ -49,7 +49,7 @@ func visit(pid string, argv []string) (int, error) {
 	return 0, nil
 }
 
-// enterCgroup moves this process to where the container's systemd is.
+// enterCgroup moves this process into the cgroup of the container's systemd.
 func enterCgroup(pid string) error {
 	b, err := os.ReadFile("/proc/" + pid + "/cgroup")
 	if err != nil {
@@ -57,7 +57,7 @@ func enterCgroup(pid string) error {
 	}
 	root, err := hierarchy()
 	if err != nil || root == "" {
-		return err // the keeper has the hierarchy for itself
+		return err // only the supervisor has mounted the hierarchy
 	}
 	for _, line := range strings.Split(string(b), "\n") {
 		path, ok := strings.CutPrefix(line, "0::")
