@@ -177,7 +177,7 @@
 # The builder
 - {name: first-hour, tier: soak, limit: 60m,
    packages: [./test/bare], tests: [TestFirstHour],
-   shows: "README's quick start with the Debian package, on a bare Debian 12 and 13"}
+   shows: "the quick start with the Debian package, on a bare Debian 12 and 13"}
 - {name: relock, tier: soak, limit: 20m,
    packages: [./test/e2e], tests: [TestRelock],
    shows: "the fixture locks a copy again when the mirror has dropped a package"}

@@ -1,0 +1,1 @@
+sudo env PATH="$PATH" roost lab up --kind container --machines 4

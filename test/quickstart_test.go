@@ -1,0 +1,39 @@
+package test
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestQuickStart checks that the scenario first-hour types exactly the commands of the quick start.
+func TestQuickStart(t *testing.T) {
+	page, err := os.ReadFile("../docs/quickstart.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var shown, typed []string
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+		for line := range strings.Lines(block[1]) {
+			command, _, _ := strings.Cut(line, " # ")
+			if command = strings.TrimSpace(command); !strings.HasSuffix(command, "-- bash") { // an interactive shell
+				shown = append(shown, command)
+			}
+		}
+	}
+	for _, name := range []string{"build", "lab", "site", "update", "controllers"} {
+		script, err := os.ReadFile("bare/testdata/quickstart/" + name + ".sh")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for line := range strings.Lines(string(script)) {
+			typed = append(typed, strings.TrimSpace(line))
+		}
+	}
+	if !slices.Equal(shown, typed) {
+		t.Errorf("the quick start shows\n%s\n\nbut test/bare types\n%s", strings.Join(shown, "\n"),
+			strings.Join(typed, "\n"))
+	}
+}
