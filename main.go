@@ -22,6 +22,24 @@ import (
 	buildcommand "roost/builder/command"
 )
 
+// environment is the text of roost help environment.
+const environment = `Environment variables that roost reads. Flags take precedence.
+
+    ROOST_SITE          site to connect to: a name or the path of a context
+                        file; see --site
+    ROOST_KEYS          directory of the signing key set; see --keys
+    ROOST_CACHE         directory of the build cache; see --cache
+    ROOST_MIRROR        Debian mirrors, separated by spaces; see --mirror
+    ROOST_IMAGE_MIRROR  container registry mirrors; see --image-mirror
+    ROOST_SOCKET        on a host, the socket that roost alarm sends to
+    VISUAL, EDITOR      editor for --edit (default: vi)
+    XDG_CONFIG_HOME     contexts and keys are in its subdirectory roost
+                        (default: ~/.config)
+    XDG_CACHE_HOME      the build cache is in its subdirectory roost
+                        (default: ~/.cache)
+    XDG_STATE_HOME      labs are in its subdirectory roost
+                        (default: ~/.local/state)`
+
 func main() {
 	if status, done := lab.Helper(os.Args); done {
 		os.Exit(status)
@@ -40,7 +58,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	return cli.Report(ctx, root.ExecuteContext(ctx), stderr)
 }
 
-// commands returns roost with all its verbs, which print to stdout.
+// commands returns the command tree, which prints to stdout.
 func commands(stdout io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "roost",
@@ -64,10 +82,12 @@ func commands(stdout io.Writer) *cobra.Command {
 		command.Update(), command.Alarm(), command.Event(), command.Receiver(), command.Kubernetes(), command.Ceph(),
 		command.OpenStack(), command.Audit(), command.Support(), command.Console(), command.Version(),
 		labcommand.Lab(),
-		cli.Manual(), cli.HelpTopic("exit-codes", "Exit status of roost", cli.ExitCodes),
+		cli.Manual(), cli.HelpTopic("exit-codes", "Exit codes", cli.ExitCodes),
+		cli.HelpTopic("environment", "Environment variables", environment),
 	)
 	root.PersistentFlags().String("site", "",
-		"site to connect to: a name, or the path of a context file; default $ROOST_SITE, else the only site known")
+		"site to connect to: a name or the path of a context file (default: $ROOST_SITE, else the only "+
+			"configured site)")
 	cli.Offer(root, "site", command.CompleteSite)
 	cli.Conform(root)
 	return root

@@ -38,7 +38,7 @@ func TestScript(t *testing.T) {
 	})
 }
 
-// TestLabNext: what roost lab up says to type next are commands that there are, with flags that they have.
+// TestLabNext checks that the commands that roost lab up suggests exist and accept their flags.
 func TestLabNext(t *testing.T) {
 	next := labcommand.Next("other", "m1", "52:54:00:aa:bb:cc", "here/depot")
 	if !strings.Contains(next, " --name other ") || !strings.Contains(next, " --depot here/depot") {
@@ -61,7 +61,7 @@ func TestLabNext(t *testing.T) {
 	}
 }
 
-// TestRemedies: every command that an alarm tells people to run exists, with these flags and arguments.
+// TestRemedies checks that every command in an alarm's remedy exists and accepts its flags and arguments.
 func TestRemedies(t *testing.T) {
 	checked := 0
 	for _, kind := range catalogue.All() {
@@ -87,8 +87,7 @@ func TestRemedies(t *testing.T) {
 	}
 }
 
-// TestConsoleVerbs: every command that stands at the foot of a page of the console exists, with these flags and
-// arguments.
+// TestConsoleVerbs checks that every command in a console page's footer exists and accepts its flags and arguments.
 func TestConsoleVerbs(t *testing.T) {
 	for _, verb := range console.Verbs() {
 		if err := conforms(verb, true); err != nil {

@@ -16,7 +16,7 @@ import (
 	"roost/appliance/trust"
 )
 
-// ownLoopback is an address of this computer at which nobody serves a site yet.
+// ownLoopback returns a loopback address whose API port is free.
 func ownLoopback(t *testing.T) string {
 	t.Helper()
 	for range 100 {

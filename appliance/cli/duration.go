@@ -10,18 +10,18 @@ import (
 // ParseDuration parses a duration that may begin with days: 2d, 1d12h.
 func ParseDuration(text string) (time.Duration, error) {
 	rest := text
-	var span time.Duration
-	if days, after, of := strings.Cut(text, "d"); of {
+	var total time.Duration
+	if days, after, found := strings.Cut(text, "d"); found {
 		n, err := strconv.ParseUint(days, 10, 16)
 		if err != nil {
 			return 0, err
 		}
-		if span, rest = time.Duration(n)*24*time.Hour, after; rest == "" {
-			return span, nil
+		if total, rest = time.Duration(n)*24*time.Hour, after; rest == "" {
+			return total, nil
 		}
 	}
 	more, err := time.ParseDuration(rest)
-	return span + more, err
+	return total + more, err
 }
 
 // Duration is a duration flag that also accepts days.
@@ -32,15 +32,15 @@ func (s *Duration) Type() string { return "duration" }
 func (s *Duration) String() string { return time.Duration(*s).String() }
 
 func (s *Duration) Set(text string) error {
-	span, err := ParseDuration(text)
+	total, err := ParseDuration(text)
 	if err != nil {
 		return errors.New("want a duration, such as 2d or 1h30m")
 	}
-	*s = Duration(span)
+	*s = Duration(total)
 	return nil
 }
 
-// ParseSince parses the value of --since. An empty text gives the zero time.
+// ParseSince parses the value of --since. An empty value returns the zero time.
 func ParseSince(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
@@ -48,14 +48,14 @@ func ParseSince(text string, now time.Time) (time.Time, error) {
 	if ago, err := ParseDuration(strings.TrimPrefix(text, "-")); err == nil {
 		return now.Add(-ago), nil
 	}
-	for _, form := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(form, text, now.Location()); err == nil {
+	for _, layout := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
 			return t, nil
 		}
 	}
-	for _, form := range []string{time.TimeOnly, "15:04"} { // of today
+	for _, layout := range []string{time.TimeOnly, "15:04"} { // a time of the current day
 		today := now.Format(time.DateOnly) + " " + text
-		if t, err := time.ParseInLocation(time.DateOnly+" "+form, today, now.Location()); err == nil {
+		if t, err := time.ParseInLocation(time.DateOnly+" "+layout, today, now.Location()); err == nil {
 			return t, nil
 		}
 	}

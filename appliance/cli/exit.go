@@ -7,14 +7,14 @@ import (
 	"io"
 )
 
-// ExitCodes documents the exit codes that scripts can rely on; Report returns them.
+// ExitCodes documents the exit codes that scripts can rely on. [Report] returns them.
 const ExitCodes = `Exit status of roost:
 
     0    success
-    1    failure; the message says what failed, why, and what to do
+    1    failure; the message states what failed, why, and the next step
     2    invalid command line, nothing was done: an unknown command or flag,
          a wrong number of arguments, a missing flag, or an invalid value
-    3    with --all-sites: some sites did not answer; the answers of the
+    3    with --all-sites: some sites did not respond; the results of the
          others were printed
     130  interrupted by Ctrl-C or SIGTERM
 
@@ -25,7 +25,7 @@ the signal's number if a signal ended the program.`
 func Report(ctx context.Context, err error, stderr io.Writer) int {
 	var usage *UsageError
 	var program *ExitError
-	var missing *PartialError
+	var partial *PartialError
 	switch {
 	case err == nil:
 		return 0
@@ -38,8 +38,8 @@ func Report(ctx context.Context, err error, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "roost: interrupted")
 		return 130
 	}
-	fmt.Fprintf(stderr, "roost: %s\n", Printable(err.Error())) // it may hold what another machine answered
-	if errors.As(err, &missing) {
+	fmt.Fprintf(stderr, "roost: %s\n", Printable(err.Error())) // the error may contain text from a remote peer
+	if errors.As(err, &partial) {
 		return 3
 	}
 	return 1
@@ -53,14 +53,15 @@ type ExitError struct {
 
 func (e *ExitError) Error() string { return fmt.Sprintf("exit status %d", e.Status) }
 
-// PartialError lists the sites that did not answer. The answers of the others were printed.
+// PartialError lists the sites that did not respond to a query with --all-sites. The results of the other sites were
+// printed.
 type PartialError struct {
-	Sites   int // that were asked
+	Sites   int // number of sites that were queried
 	Missing []error
 }
 
 func (e *PartialError) Error() string {
-	text := fmt.Sprintf("%d of %d sites did not answer:", len(e.Missing), e.Sites)
+	text := fmt.Sprintf("%d of %d sites did not respond:", len(e.Missing), e.Sites)
 	for _, err := range e.Missing {
 		text += "\n  " + err.Error()
 	}

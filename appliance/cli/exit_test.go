@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestReport: every failure is told, that of a program that a verb ran too. Only roost lab exec ends as its program
-// did.
+// TestReport checks that every failure is printed, including that of a subprocess. Only roost lab exec passes on its
+// program's exit status.
 func TestReport(t *testing.T) {
 	failed := exec.Command("/bin/sh", "-c", "exit 7").Run()
 	interrupted, interrupt := context.WithCancel(t.Context())

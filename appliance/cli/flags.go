@@ -13,7 +13,7 @@ import (
 // Offer registers shell completion for the value of a flag.
 func Offer(c *cobra.Command, flag string, values cobra.CompletionFunc) {
 	if err := c.RegisterFlagCompletionFunc(flag, values); err != nil {
-		panic(err) // the flag is defined above, and offered once
+		panic(err) // the flag is undefined or already has a completion
 	}
 }
 
@@ -53,8 +53,8 @@ func (o choice) Set(word string) error {
 	return nil
 }
 
-// Restrict makes any other value of a string flag than these words a usage error, and offers them for completion. An
-// empty value is left to the verb.
+// Restrict limits a string flag to the given words and offers them for completion. Any other value is a usage error,
+// except the empty string, which the command must handle.
 func Restrict(c *cobra.Command, name string, words ...string) {
 	flag := c.Flags().Lookup(name)
 	flag.Value = restricted{flag.Value, words}
@@ -73,24 +73,27 @@ func (r restricted) Set(word string) error {
 	return r.Value.Set(word)
 }
 
+// Either joins two or more alternatives, as in "a, b or c".
 func Either(words []string) string {
 	last := len(words) - 1
 	return strings.Join(words[:last], ", ") + " or " + words[last]
 }
 
+// AllSites is the name of the flag that [AllSitesFlag] defines.
 const AllSites = "all-sites"
 
-// AllSitesFlag is for verbs that only read.
+// AllSitesFlag defines --all-sites on a read-only command.
 func AllSitesFlag(c *cobra.Command) *bool {
 	return c.Flags().Bool(AllSites, false,
-		"ask every site that this computer knows; sites that do not answer are listed last, and the exit status is 3")
+		"query all configured sites; sites that do not respond are listed last, and the exit status is 3")
 }
 
-// explainAllSites explains the error of a verb without --all-sites, and returns other errors unchanged.
+// explainAllSites replaces the error for an unsupported --all-sites with a hint, and returns other errors unchanged.
 func explainAllSites(err error) error {
 	if err != nil && err.Error() == "unknown flag: --"+AllSites {
-		return errors.New("--all-sites is for verbs that only read, such as roost host list --all-sites; " +
-			"name one site with --site")
+		return errors.New(
+			"--all-sites is only for read-only commands, such as roost host list --all-sites; select one site " +
+				"with --site")
 	}
 	return err
 }

@@ -13,30 +13,30 @@ import (
 // columns is the width of help texts. Examples are not wrapped.
 const columns = 80
 
-// helpCommand is the verb that prints the help of others.
+// helpCommand returns the roost help command.
 func helpCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "help [COMMAND]", Short: "Explain a command",
+		Use: "help [COMMAND]", Short: "Show help for a command",
 		ValidArgsFunction: completeHelp,
 		RunE: func(c *cobra.Command, args []string) error {
-			about, rest, err := c.Root().Find(args)
-			if err == nil && about.HasSubCommands() {
-				err = NoArgs(about, rest)
+			target, rest, err := c.Root().Find(args)
+			if err == nil && target.HasSubCommands() {
+				err = NoArgs(target, rest)
 			}
 			if err != nil {
 				return err
 			}
-			about.InitDefaultHelpFlag()
-			about.InitDefaultVersionFlag()
-			return about.Help()
+			target.InitDefaultHelpFlag()
+			target.InitDefaultVersionFlag()
+			return target.Help()
 		},
 	}
 }
 
 // completeHelp completes the arguments of roost help.
 func completeHelp(c *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
-	if about, rest, err := c.Root().Find(args); err == nil && len(rest) == 0 {
-		for _, verb := range about.Commands() {
+	if target, rest, err := c.Root().Find(args); err == nil && len(rest) == 0 {
+		for _, verb := range target.Commands() {
 			if verb.IsAvailableCommand() || verb.IsAdditionalHelpTopicCommand() {
 				names = append(names, cobra.CompletionWithDesc(verb.Name(), verb.Short))
 			}
@@ -45,7 +45,7 @@ func completeHelp(c *cobra.Command, args []string, _ string) (names []string, _ 
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// writeHelp prints a command's help. Write errors are ignored: nobody could act on them.
+// writeHelp prints a command's help. It ignores write errors, which the caller could not handle.
 func writeHelp(w io.Writer, c *cobra.Command) {
 	fmt.Fprintf(w, "%s\n", wrap(cmp.Or(c.Long, c.Short), 0))
 	if c.Runnable() || c.HasSubCommands() {
@@ -56,7 +56,7 @@ func writeHelp(w io.Writer, c *cobra.Command) {
 
 func writeUsage(w io.Writer, c *cobra.Command) error {
 	var b strings.Builder
-	part := func(title, text string) {
+	section := func(title, text string) {
 		if text = strings.TrimRight(text, "\n "); text != "" {
 			fmt.Fprintf(&b, "%s:\n%s\n\n", title, text)
 		}
@@ -65,29 +65,29 @@ func writeUsage(w io.Writer, c *cobra.Command) error {
 	if c.HasAvailableSubCommands() {
 		line = "  " + c.CommandPath() + " COMMAND"
 	}
-	part("Usage", line)
+	section("Usage", line)
 	if len(c.Aliases) > 0 {
-		part("Aliases", "  "+c.NameAndAliases())
+		section("Aliases", "  "+c.NameAndAliases())
 	}
-	part("Examples", c.Example)
-	part("Commands", listCommands(c, (*cobra.Command).IsAvailableCommand))
-	part("Help topics", listCommands(c, (*cobra.Command).IsAdditionalHelpTopicCommand))
-	part("Flags", c.LocalFlags().FlagUsagesWrapped(columns))
-	part("Flags of all commands", c.InheritedFlags().FlagUsagesWrapped(columns))
+	section("Examples", c.Example)
+	section("Commands", listCommands(c, (*cobra.Command).IsAvailableCommand))
+	section("Help topics", listCommands(c, (*cobra.Command).IsAdditionalHelpTopicCommand))
+	section("Flags", c.LocalFlags().FlagUsagesWrapped(columns))
+	section("Global flags", c.InheritedFlags().FlagUsagesWrapped(columns))
 	if c.HasAvailableSubCommands() {
-		fmt.Fprintf(&b, "%s COMMAND --help explains a command.\n", c.CommandPath())
+		fmt.Fprintf(&b, "Run %s COMMAND --help for details.\n", c.CommandPath())
 	}
 	_, err := io.WriteString(w, strings.TrimRight(b.String(), "\n")+"\n")
 	return err
 }
 
-// listCommands returns the subcommands of c that kind accepts, each with its short help.
-func listCommands(c *cobra.Command, kind func(*cobra.Command) bool) string {
+// listCommands lists the subcommands of c that match, each with its summary.
+func listCommands(c *cobra.Command, match func(*cobra.Command) bool) string {
 	var b strings.Builder
-	for _, below := range c.Commands() {
-		if kind(below) {
-			name := fmt.Sprintf("  %-*s ", below.NamePadding(), below.Name())
-			fmt.Fprintf(&b, "%s%s\n", name, wrap(below.Short, len(name)))
+	for _, sub := range c.Commands() {
+		if match(sub) {
+			name := fmt.Sprintf("  %-*s ", sub.NamePadding(), sub.Name())
+			fmt.Fprintf(&b, "%s%s\n", name, wrap(sub.Short, len(name)))
 		}
 	}
 	return b.String()
@@ -97,7 +97,7 @@ func listCommands(c *cobra.Command, kind func(*cobra.Command) bool) string {
 func wrap(text string, indent int) string {
 	var b strings.Builder
 	at, margin := indent, "\n"+strings.Repeat(" ", indent)
-	begin := true // of a paragraph
+	begin := true // at the start of a paragraph
 	for line := range strings.SplitSeq(strings.TrimSpace(text), "\n") {
 		if line == "" || line[0] == ' ' || line[0] == '\t' {
 			if b.Len() > 0 {

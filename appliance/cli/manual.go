@@ -11,46 +11,96 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Manual writes the manual pages that are installed beside roost. Nobody else needs it, so help does not show
-// it.
+// Manual returns the roost manual command, which writes the manual pages or the Markdown reference. It is hidden,
+// because only packaging and the documentation need it.
 func Manual() *cobra.Command {
-	return &cobra.Command{
-		Use:    "manual DIR",
-		Short:  "Write the manual pages of all verbs",
-		Args:   Exact(1),
+	c := &cobra.Command{
+		Use:    "manual DIR|--markdown",
+		Short:  "Write the manual pages to DIR, or print the command-line reference as Markdown",
 		Hidden: true,
-		RunE: func(c *cobra.Command, args []string) error {
-			root := c.Root()
-			if err := writePage(args[0], root, nil); err != nil {
-				return err
-			}
-			for _, noun := range root.Commands() {
-				if !noun.IsAvailableCommand() || noun.Name() == "help" {
-					continue
-				}
-				if err := writePage(args[0], noun, verbs(noun)); err != nil {
-					return err
-				}
-			}
-			return nil
-		},
 	}
+	markdown := c.Flags().Bool("markdown", false, "print one Markdown page instead of writing manual pages")
+	c.Args = func(c *cobra.Command, args []string) error {
+		if *markdown {
+			return Exact(0)(c, args)
+		}
+		return Exact(1)(c, args)
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if *markdown {
+			return writeMarkdown(c.OutOrStdout(), c.Root())
+		}
+		return writePages(args[0], c.Root())
+	}
+	return c
 }
 
-// verbs lists what a person can call below c, c itself included.
-func verbs(c *cobra.Command) (all []*cobra.Command) {
-	if !c.HasSubCommands() {
-		return []*cobra.Command{c}
+// writePages writes a manual page for root and one for each of its subcommands.
+func writePages(dir string, root *cobra.Command) error {
+	if err := writePage(dir, root, nil); err != nil {
+		return err
 	}
+	for _, noun := range subcommands(root) {
+		if err := writePage(dir, noun, leaves(noun)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// subcommands returns the subcommands of c that its help lists.
+func subcommands(c *cobra.Command) (visible []*cobra.Command) {
 	for _, sub := range c.Commands() {
 		if sub.IsAvailableCommand() {
-			all = append(all, verbs(sub)...)
+			visible = append(visible, sub)
 		}
+	}
+	return visible
+}
+
+// isGroup reports whether a command only groups subcommands. A command with both subcommands and flags of its own, such
+// as roost site config, is not a group.
+func isGroup(c *cobra.Command) bool {
+	hasFlags := false
+	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { hasFlags = hasFlags || isDocumented(f) })
+	return c.HasSubCommands() && !hasFlags
+}
+
+func isDocumented(f *pflag.Flag) bool { return !f.Hidden && f.Name != "help" }
+
+// leaves returns the commands in the tree of c that are not groups.
+func leaves(c *cobra.Command) (all []*cobra.Command) {
+	if !isGroup(c) {
+		all = append(all, c)
+	}
+	for _, sub := range subcommands(c) {
+		all = append(all, leaves(sub)...)
 	}
 	return all
 }
 
-// writePage writes the page of a command, which shows these verbs; that of roost itself lists the pages of all others.
+// ownFlags returns the flags that a command accepts, including those of its group, but not the global ones.
+func ownFlags(c *cobra.Command) *pflag.FlagSet {
+	flags := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
+	flags.AddFlagSet(c.LocalFlags())
+	c.InheritedFlags().VisitAll(func(f *pflag.Flag) {
+		if c.Root().PersistentFlags().Lookup(f.Name) == nil {
+			flags.AddFlag(f)
+		}
+	})
+	return flags
+}
+
+// flagName formats the short and long names of a flag.
+func flagName(f *pflag.Flag) string {
+	if f.Shorthand != "" {
+		return "-" + f.Shorthand + ", --" + f.Name
+	}
+	return "--" + f.Name
+}
+
+// writePage writes the manual page of a command, with a section for each of verbs. Without verbs, it writes the index
+// page, which lists the other pages and the help topics.
 func writePage(dir string, c *cobra.Command, verbs []*cobra.Command) error {
 	name := strings.ReplaceAll(c.CommandPath(), " ", "-")
 	var b strings.Builder
@@ -83,7 +133,7 @@ func writePage(dir string, c *cobra.Command, verbs []*cobra.Command) error {
 			text = v.Short + "."
 		}
 		b.WriteString(title + paragraphs(text))
-		writeFlags(&b, v.NonInheritedFlags())
+		writeFlags(&b, ownFlags(v))
 		if v.Example != "" {
 			fmt.Fprintf(&b, ".PP\n.nf\n%s\n.fi\n", roff(v.Example))
 		}
@@ -99,7 +149,7 @@ func writePage(dir string, c *cobra.Command, verbs []*cobra.Command) error {
 		}
 	}
 	if c.HasAvailableInheritedFlags() || len(verbs) == 0 {
-		b.WriteString(".SH \"OPTIONS OF ALL COMMANDS\"\n")
+		b.WriteString(".SH \"GLOBAL OPTIONS\"\n")
 		writeFlags(&b, c.Root().PersistentFlags())
 	}
 	if len(verbs) > 0 {
@@ -113,29 +163,32 @@ func writePage(dir string, c *cobra.Command, verbs []*cobra.Command) error {
 
 func writeFlags(w io.Writer, flags *pflag.FlagSet) {
 	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Name == "help" {
+		if !isDocumented(f) {
 			return
 		}
 		value, usage := pflag.UnquoteUsage(f)
-		name := "--" + f.Name
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		fmt.Fprintf(w, ".TP\n.BR \"%s\" \" %s\"\n%s\n", roff(name), value, roff(usage))
+		fmt.Fprintf(w, ".TP\n.BR \"%s\" \" %s\"\n%s\n", roff(flagName(f)), value, roff(usage))
 	})
 }
 
-// paragraphs sets a text whose paragraphs are parted by empty lines.
+// paragraphs formats a help text, whose paragraphs are separated by empty lines. Indented paragraphs keep their layout.
 func paragraphs(text string) string {
 	var b strings.Builder
 	for _, p := range strings.Split(text, "\n\n") {
+		if isPreformatted(p) {
+			fmt.Fprintf(&b, ".PP\n.nf\n%s\n.fi\n", roff(p))
+			continue
+		}
 		fmt.Fprintf(&b, ".PP\n%s\n", roff(p))
 	}
 	return b.String()
 }
 
-// roff escapes what roff would take for its own: backslashes, hyphens that are to stay hyphens, and dots and quotes at
-// the begin of a line.
+func isPreformatted(paragraph string) bool {
+	return strings.HasPrefix(paragraph, " ") || strings.HasPrefix(paragraph, "\t")
+}
+
+// roff escapes the characters that roff interprets: backslashes, hyphens, and dots and quotes at the start of a line.
 func roff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'").Replace(text)
 	if strings.HasPrefix(text, ".") || strings.HasPrefix(text, "'") {

@@ -12,10 +12,10 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Table is the output of a verb: rows for people, and a value for programs.
+// Table is the output of a command: rows for the table formats, and a value for JSON and YAML.
 type Table struct {
 	Head  []string
-	Wide  []string // columns that only -o wide shows, so that the others fit into 80 characters
+	Wide  []string // columns that only -o wide shows, so that the others fit in 80 columns
 	Rows  [][]string
 	Value any
 }
@@ -31,7 +31,7 @@ func (t Table) Print(w io.Writer, format string) error {
 		return writeYAML(w, t.Value)
 	case "table", "wide":
 		tw := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
-		oneLine := strings.NewReplacer("\n", "; ", "\t", " ") // hosts join their errors with line feeds
+		oneLine := strings.NewReplacer("\n", "; ", "\t", " ") // hosts join their errors with newlines
 		for _, r := range append([][]string{t.Head}, t.Rows...) {
 			var shown []string
 			for i, cell := range r {
@@ -46,12 +46,13 @@ func (t Table) Print(w io.Writer, format string) error {
 	return fmt.Errorf("cannot print as %q: want table, json or yaml", format)
 }
 
-// OutputFlag adds -o to a verb that prints a table.
+// OutputFlag defines -o with the formats table, json and yaml.
 func OutputFlag(c *cobra.Command) *string { return FormatFlag(c, "table", "json", "yaml") }
 
 // WideFlag is like [OutputFlag], for a table with wide columns.
 func WideFlag(c *cobra.Command) *string { return FormatFlag(c, "table", "wide", "json", "yaml") }
 
+// FormatFlag defines -o with the given formats. The first is the default.
 func FormatFlag(c *cobra.Command, words ...string) *string {
 	format := words[0]
 	c.Flags().VarP(choice{&format, words}, "output", "o", "output format: "+Either(words))

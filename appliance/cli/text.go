@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 )
 
-// Printable escapes everything that a terminal could interpret as a command. Line feeds and tabs are kept.
+// Printable escapes all characters that a terminal could interpret as control sequences, except newlines and tabs.
 func Printable(text string) string {
 	var b strings.Builder
 	for _, r := range text {
@@ -25,10 +25,11 @@ func Printable(text string) string {
 	return b.String()
 }
 
-// Megabytes writes a size in bytes for people.
+// Megabytes formats a size in bytes as decimal megabytes.
 func Megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
-// TerminalWidth returns the columns of the terminal that w writes to, at least 80; 0 if it is no terminal.
+// TerminalWidth returns the width of the terminal that w writes to, but at least 80. It returns 0 if w is not a
+// terminal.
 func TerminalWidth(w io.Writer) int {
 	if file, ok := w.(*os.File); ok {
 		if width, _, err := term.GetSize(int(file.Fd())); err == nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// UsageError is an invalid command line. Nothing was done.
+// UsageError reports an invalid command line. The command had no effect.
 type UsageError struct {
 	Command *cobra.Command
 	Err     error
@@ -17,7 +17,7 @@ type UsageError struct {
 
 func (e *UsageError) Error() string { return e.Err.Error() }
 
-// Usage wraps an error in a [UsageError], unless it is one.
+// Usage wraps an error in a [UsageError], unless it is nil or already one.
 func Usage(c *cobra.Command, err error) error {
 	var already *UsageError
 	if err == nil || errors.As(err, &already) {
@@ -35,19 +35,19 @@ func Noun(use, short string, verbs ...*cobra.Command) *cobra.Command {
 
 func printHelp(c *cobra.Command, _ []string) error { return c.Help() }
 
-// NoArgs refuses an unknown verb, and suggests similar ones.
+// NoArgs rejects any argument as an unknown subcommand, and suggests similar ones.
 func NoArgs(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	c.SuggestionsMinimumDistance = 2
-	var alike []string
+	var suggestions []string
 	for _, verb := range c.SuggestionsFor(args[0]) {
-		alike = append(alike, strconv.Quote(c.CommandPath()+" "+verb))
+		suggestions = append(suggestions, strconv.Quote(c.CommandPath()+" "+verb))
 	}
 	text := fmt.Sprintf("unknown command %q", c.CommandPath()+" "+args[0])
-	if len(alike) > 0 {
-		text += "; did you mean " + strings.Join(alike, " or ")
+	if len(suggestions) > 0 {
+		text += "; did you mean " + strings.Join(suggestions, " or ")
 	}
 	return &UsageError{c, errors.New(text)}
 }
@@ -67,6 +67,7 @@ func Exact(n int) cobra.PositionalArgs {
 	}
 }
 
+// AtMostOne accepts zero or one argument.
 func AtMostOne(c *cobra.Command, args []string) error {
 	if len(args) > 1 {
 		return &UsageError{c, fmt.Errorf("want %s", c.UseLine())}
@@ -74,7 +75,7 @@ func AtMostOne(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// PathArg accepts the output path as an optional argument. The flag came first and still works.
+// PathArg accepts an output path as an optional argument. The flag is the older form and remains supported.
 func PathArg(flag string, into *string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) > 1 || len(args) == 1 && c.Flags().Changed(flag) {
@@ -91,7 +92,7 @@ func PathArg(flag string, into *string) cobra.PositionalArgs {
 func Conform(root *cobra.Command) {
 	root.Args = NoArgs
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		if c.HasSubCommands() { // the flag may be valid, and the verb before it misspelt
+		if c.HasSubCommands() { // the flag may be valid, and the verb before it misspelled
 			if err := NoArgs(c, c.Flags().Args()); err != nil {
 				return err
 			}
@@ -117,7 +118,7 @@ func conform(c *cobra.Command) {
 	if check := c.Args; check != nil {
 		c.Args = func(c *cobra.Command, args []string) error { return Usage(c, check(c, args)) }
 	}
-	for _, below := range c.Commands() {
-		conform(below)
+	for _, sub := range c.Commands() {
+		conform(sub)
 	}
 }

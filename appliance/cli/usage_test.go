@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// TestPathArg: verbs that write access to a place take it as an argument, or by the flag that they always had.
+// TestPathArg checks that an output path can be an argument or the older flag, but not both.
 func TestPathArg(t *testing.T) {
 	for _, c := range []struct {
 		args []string

@@ -12,24 +12,25 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Wait is the --wait flag of a verb: absent, without a limit (--wait), or with a timeout (--wait=20m or
-// --wait 20m).
+// Wait is the --wait flag. It is absent, set without a timeout (--wait), or set with one (--wait=20m or --wait 20m).
+// The second form with a timeout requires [Conform].
 type Wait struct {
 	On      bool          // the flag is set
 	Timeout time.Duration // 0 means no timeout
 
 	flags *pflag.FlagSet
-	bare  bool // it was given without a value
-	next  int  // index of the argument that follows it then
+	bare  bool // the flag was given without a value
+	next  int  // if bare, the index of the argument that follows the flag
 }
 
+// Define defines the flag on a command.
 func (w *Wait) Define(c *cobra.Command, help string) {
 	w.flags = c.Flags()
 	w.flags.VarPF(w, "wait", "", help+"; --wait 20m sets a timeout").NoOptDefVal = "true"
 }
 
-// takeTimeout returns the arguments without a duration that follows a bare --wait, which it takes as the timeout. The
-// duration remains an argument if the verb needs it: a host may be named 2m.
+// takeTimeout consumes a duration that follows a bare --wait as the timeout, and returns the other arguments. The
+// duration remains an argument if the command needs it, because a host may be named 2m.
 func (w *Wait) takeTimeout(args []string, valid func([]string) bool) []string {
 	if !w.bare || w.next >= len(args) {
 		return args
@@ -67,7 +68,7 @@ func (w *Wait) Set(word string) (err error) {
 	return nil
 }
 
-// WithTimeout returns a context that ends at the timeout, if there is one.
+// WithTimeout returns a context that is canceled after the timeout, if one is set.
 func (w *Wait) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if w.Timeout > 0 {
 		return context.WithTimeout(ctx, w.Timeout)

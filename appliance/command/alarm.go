@@ -14,17 +14,17 @@ import (
 	"roost/appliance/client"
 )
 
-// Alarm returns the verbs for what is wrong on a site.
+// Alarm returns the roost alarm command.
 func Alarm() *cobra.Command {
 	return cli.Noun(
-		"alarm", "Show what is wrong on a site, since when, and what to do",
+		"alarm", "List, explain and manage the alarms of a site",
 		alarmListCommand(), alarmExplainCommand(), alarmAcknowledgeCommand(), alarmShelveCommand(),
 		alarmUnshelveCommand(), alarmRaiseCommand(), alarmClearCommand(), alarmLogCommand(),
 		alarmKindsCommand(), alarmDisableCommand(), alarmEnableCommand(),
 	)
 }
 
-// alarmVerb returns a verb that does something to one alarm, and prints it.
+// alarmVerb returns a command that applies an action to one alarm and prints the alarm.
 func alarmVerb(use, short string, do func(context.Context, *client.Client, string) (*api.Alarm, error)) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeAlarms)}
 	format := cli.WideFlag(c)
@@ -53,23 +53,24 @@ func alarmTable(alarms []api.Alarm, now time.Time) cli.Table {
 	})
 	t := cli.Table{
 		Value: alarms,
-		Head:  []string{"SEVERITY", "ALARM", "ON", "STATE", "FOR", "ID", "PROBLEM", "NEXT"},
-		Wide:  []string{"ON", "STATE", "ID"},
+		Head:  []string{"SEVERITY", "ALARM", "ENTITY", "STATE", "AGE", "ID", "PROBLEM", "NEXT"},
+		Wide:  []string{"ENTITY", "STATE", "ID"},
 	}
 	for _, a := range alarms {
 		state := alarmState(a, now)
-		if a.State == api.Ended || state != string(a.State) { // without the column, it would pass for a new alarm
-			t.Wide = []string{"ON", "ID"}
+		// Without the STATE column, a cleared or handled alarm would look like a new one.
+		if a.State == api.Ended || state != stateLabel(a.State) {
+			t.Wide = []string{"ENTITY", "ID"}
 		}
 		t.Rows = append(t.Rows, []string{
-			string(a.Severity), a.Label(), a.Name, state, roughly(now.Sub(a.Began())), a.ID, cli.Printable(alarmProblem(a)),
-			cli.Printable(cmp.Or(a.Next, a.OwnRemedy, "roost alarm explain "+a.Kind)),
+			string(a.Severity), a.Label(), a.Name, state, shortDuration(now.Sub(a.Began())), a.ID,
+			cli.Printable(alarmProblem(a)), cli.Printable(cmp.Or(a.Next, a.OwnRemedy, "roost alarm explain "+a.Kind)),
 		})
 	}
 	return t
 }
 
-// alarmProblem returns the text of an alarm, with its host and the kinds of alarms that it hides.
+// alarmProblem returns the text of an alarm, with its host and the alarm kinds that it suppresses.
 func alarmProblem(a api.Alarm) string {
 	text := a.Text
 	if host, _, _ := strings.Cut(a.Name, "/"); strings.HasPrefix(a.Entity, "host/") && !strings.HasPrefix(text, host) {
@@ -85,13 +86,24 @@ func stateOrder(s api.State) int {
 	return slices.Index([]api.State{api.Standing, api.Pending, api.Ended}, s)
 }
 
-// alarmState returns why an alarm may need nobody now.
+// stateLabel returns the display name of an alarm state. JSON and YAML keep the stored value.
+func stateLabel(s api.State) string {
+	switch s {
+	case api.Standing:
+		return "active"
+	case api.Ended:
+		return "cleared"
+	}
+	return string(s)
+}
+
+// alarmState returns the STATE column, which shows why an alarm may not need attention now.
 func alarmState(a api.Alarm, now time.Time) string {
 	switch {
 	case a.State != api.Standing:
-		return string(a.State)
+		return stateLabel(a.State)
 	case a.Cause != "":
-		return "follows from " + a.Cause
+		return "caused by " + a.Cause
 	case a.Shelved != nil && now.Before(a.Shelved.Until):
 		return "shelved until " + a.Shelved.Until.Local().Format("2006-01-02 15:04")
 	case a.Acknowledged != nil:
@@ -99,5 +111,5 @@ func alarmState(a api.Alarm, now time.Time) string {
 	case a.Unstable:
 		return "unstable"
 	}
-	return string(a.State)
+	return stateLabel(a.State)
 }

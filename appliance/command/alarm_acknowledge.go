@@ -11,13 +11,15 @@ import (
 
 func alarmAcknowledgeCommand() *cobra.Command {
 	var mark api.Mark
-	c := alarmVerb("acknowledge ALARM", "Tell others that you are working on an alarm",
+	c := alarmVerb("acknowledge ALARM", "Acknowledge an alarm, to show that you are working on it",
 		func(ctx context.Context, site *client.Client, alarm string) (*api.Alarm, error) {
 			return site.Acknowledge(ctx, alarm, mark)
 		})
-	c.Long = "Tell others that you are working on an alarm. It stays in the list with your name, until it is over, gets\n" +
-		"worse, or is raised again. ALARM is an id, a kind or the name of a custom alarm; worker-0/leak names its host."
-	c.Example = "  roost alarm acknowledge disk-failing --note 'the new disk comes on Monday'"
-	c.Flags().StringVar(&mark.Note, "note", "", "what you do about it")
+	c.Long = "Acknowledge an alarm, to show that you are working on it. The alarm stays in the list, marked with your " +
+		"name, until it clears, becomes more severe or is raised again.\n\n" +
+		"ALARM is an ID, a kind or the name of a custom alarm. Prefix the name with a host to select that host's " +
+		"alarm, as in worker-0/leak."
+	c.Example = "  roost alarm acknowledge disk-failing --note 'new disk arrives on Monday'"
+	c.Flags().StringVar(&mark.Note, "note", "", "note for other operators")
 	return c
 }

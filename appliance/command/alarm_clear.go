@@ -17,15 +17,16 @@ func alarmClearCommand() *cobra.Command {
 	n := &notice{Notice: api.Notice{Verb: api.Clear}}
 	c := &cobra.Command{
 		Use:   "clear ALARM",
-		Short: "End an alarm that a program or a person raised",
-		Long: "End an alarm that a program or a person raised. On a host, ALARM is the name that it was raised with; elsewhere it is\n" +
-			"that name or the id. There you also end an alarm that reports a past event, such as host-crashed.\n" +
-			"All others end by themselves when nothing is wrong any more.",
+		Short: "Clear a custom alarm, or an alarm that reports a past event",
+		Long: "Clear a custom alarm that a program or an operator raised. On a host, ALARM is the name that it was " +
+			"raised with. Elsewhere, ALARM is that name or the ID, and you can also clear an alarm that reports a " +
+			"past event, such as host-crashed.\n\n" +
+			"All other alarms clear automatically when their condition ends.",
 		Example: "  roost alarm clear backup-failed\n  roost alarm clear leak --host worker-0",
 		Args:    cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			n.Name = args[0]
-			return n.say(c, func(ctx context.Context, site *client.Client) error {
+			return n.send(c, func(ctx context.Context, site *client.Client) error {
 				ref := n.Name
 				if n.host != "" && !alarmID.MatchString(ref) {
 					ref = n.host + "/" + ref
@@ -35,6 +36,6 @@ func alarmClearCommand() *cobra.Command {
 			})
 		},
 	}
-	n.flags(c)
+	n.defineOwnerFlags(c)
 	return c
 }

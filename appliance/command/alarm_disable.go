@@ -14,17 +14,18 @@ func alarmDisableCommand() *cobra.Command {
 	var host, reason string
 	c := &cobra.Command{
 		Use:   "disable ALARM --reason TEXT",
-		Short: "Switch a kind of alarm off, for the site or for one host",
-		Long: "Switch a kind of alarm off, for the site or for one host. It is part of their configuration. What can become\n" +
-			"critical, or is about security, cannot be switched off. Updates still wait for what endangers the last copy of data.",
+		Short: "Disable an alarm kind for the site or for one host",
+		Long: "Disable an alarm kind for the site or for one host. The setting is stored in the site or host " +
+			"configuration. Security alarms and alarms that can become critical cannot be disabled. A disabled " +
+			"alarm still blocks updates if the last copy of data is at risk.",
 		Example:           "  roost alarm disable disk-worn --reason 'all disks are replaced in March' --host worker-0",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeAlarmKinds),
 	}
-	c.Flags().StringVar(&reason, "reason", "", "why nobody wants to hear of it")
+	c.Flags().StringVar(&reason, "reason", "", "reason for disabling the alarm (required)")
 	hostFlag(c, &host)
 	if err := c.MarkFlagRequired("reason"); err != nil {
-		panic(err) // it is defined above
+		panic(err) // the flag is defined above
 	}
 	c.RunE = func(c *cobra.Command, args []string) error { return setAlarmDisabled(c, args[0], host, reason) }
 	return c
@@ -34,7 +35,7 @@ func alarmEnableCommand() *cobra.Command {
 	var host string
 	c := &cobra.Command{
 		Use:               "enable ALARM",
-		Short:             "Switch a kind of alarm on again, for the site or for one host",
+		Short:             "Enable a disabled alarm kind for the site or for one host",
 		Example:           "  roost alarm enable disk-worn --host worker-0",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeAlarmKinds),
@@ -45,11 +46,11 @@ func alarmEnableCommand() *cobra.Command {
 }
 
 func hostFlag(c *cobra.Command, host *string) {
-	c.Flags().StringVar(host, "host", "", "only on this host; the whole site when empty")
+	c.Flags().StringVar(host, "host", "", "apply to this host only (default: the entire site)")
 	cli.Offer(c, "host", completeHosts)
 }
 
-// setAlarmDisabled switches a kind off for a reason, or on without one.
+// setAlarmDisabled disables an alarm kind, or enables it if reason is empty.
 func setAlarmDisabled(c *cobra.Command, kind, host, reason string) error {
 	if _, known := catalogue.Get(kind); !known {
 		return cli.Usage(c, fmt.Errorf("cannot change alarm: %w", catalogue.Unknown(kind)))
@@ -59,7 +60,7 @@ func setAlarmDisabled(c *cobra.Command, kind, host, reason string) error {
 		return err
 	}
 	defer site.Close()
-	ctx, where := c.Context(), "the whole site"
+	ctx, where := c.Context(), "the entire site"
 	shared, err := site.SiteConfig(ctx, 0)
 	if err != nil {
 		return err
@@ -73,7 +74,7 @@ func setAlarmDisabled(c *cobra.Command, kind, host, reason string) error {
 		if failed != nil {
 			return failed
 		}
-		_, differs := shared.Alarms[kind] // then an empty entry says that the host has it otherwise
+		_, differs := shared.Alarms[kind] // if so, the host needs an empty entry to override the site's
 		own.Alarms = withDisabled(own.Alarms, kind, reason, differs)
 		_, err = site.Configure(ctx, host, own)
 	}
@@ -88,8 +89,8 @@ func setAlarmDisabled(c *cobra.Command, kind, host, reason string) error {
 	return err
 }
 
-// withDisabled returns alarms with one kind off for a reason, or on. An entry that changes nothing is removed unless it is
-// kept.
+// withDisabled returns a copy of alarms with one kind disabled, or enabled if reason is empty. An entry that overrides
+// nothing is removed unless keep is set.
 func withDisabled(alarms spec.Alarms, kind, reason string, keep bool) spec.Alarms {
 	out := spec.Alarms{}
 	for id, change := range alarms {

@@ -12,9 +12,9 @@ import (
 func alarmExplainCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "explain ALARM",
-		Short: "Explain a kind of alarm: what it means, and what to do",
-		Long: "Explain a kind of alarm: what it means, and what to do. This needs no site; if yours answers, its own limits\n" +
-			"and delays are shown.",
+		Short: "Explain an alarm kind and its remedy",
+		Long: "Explain an alarm kind and its remedy. This command works without a site. If your site is reachable, " +
+			"its thresholds and delays are shown instead of the defaults.",
 		Example:           "  roost alarm explain disk-failing",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeAlarmKinds),
@@ -22,7 +22,7 @@ func alarmExplainCommand() *cobra.Command {
 	format := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if _, known := catalogue.Get(args[0]); !known {
-			return cli.Usage(c, fmt.Errorf("cannot explain: %w", catalogue.Unknown(args[0])))
+			return cli.Usage(c, fmt.Errorf("cannot explain alarm: %w", catalogue.Unknown(args[0])))
 		}
 		kind, _ := catalogue.Of(siteAlarms(c), args[0])
 		if *format != "table" {

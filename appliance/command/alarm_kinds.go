@@ -14,10 +14,11 @@ import (
 func alarmKindsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "kinds",
-		Short: "List all kinds of alarms",
-		Long: "List all kinds of alarms, with the values of your site if it answers. roost alarm explain has more about\n" +
-			"each. To change limits and delays, set alarms in the site's configuration (roost site config --edit), or in that\n" +
-			"of one host:\n\n" +
+		Short: "List all alarm kinds",
+		Long: "List all alarm kinds, with your site's settings if it is reachable. Use roost alarm explain for " +
+			"details.\n\n" +
+			"To override thresholds and delays, set alarms in the site configuration (roost site config --edit) " +
+			"or in a host's configuration:\n\n" +
 			"  alarms:\n" +
 			"    filesystem-full: {limit: 90, worse: 97, after: 5m}\n" +
 			"    link-unstable: {severity: warning, quiet: 1h}",
@@ -27,7 +28,7 @@ func alarmKindsCommand() *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		alarms := siteAlarms(c)
 		kinds := catalogue.All()
-		t := cli.Table{Head: []string{"ALARM", "SEVERITY", "UPDATES", "OFF", "TITLE"}, Wide: []string{"UPDATES"}}
+		t := cli.Table{Head: []string{"ALARM", "SEVERITY", "UPDATES", "DISABLED", "TITLE"}, Wide: []string{"UPDATES"}}
 		for i := range kinds {
 			kinds[i], _ = catalogue.Of(alarms, kinds[i].ID)
 			k := &kinds[i]
@@ -39,7 +40,7 @@ func alarmKindsCommand() *cobra.Command {
 	return c
 }
 
-// kindTitle marks kinds that nothing raises yet: an operator must not rely on them.
+// kindTitle returns the title of a kind. It marks planned kinds, which operators must not rely on yet.
 func kindTitle(k *catalogue.Kind) string {
 	if k.Planned {
 		return "(planned, not raised yet) " + k.Title
@@ -47,7 +48,7 @@ func kindTitle(k *catalogue.Kind) string {
 	return k.Title
 }
 
-// siteAlarms returns how the site judges alarms, as far as it answers in time.
+// siteAlarms returns the site's alarm overrides, or none if the site does not respond in time.
 func siteAlarms(c *cobra.Command) (alarms spec.Alarms) {
 	querySite(c, func(ctx context.Context, site *client.Client) ([]string, error) {
 		config, err := site.SiteConfig(ctx, 0)

@@ -16,24 +16,26 @@ func alarmListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List what is wrong, the most severe first, with the command that helps",
-		Long: "List what is wrong, the most severe first, with the command that helps. An alarm that follows from\n" +
-			"another one, such as those of a host that is off, is left out, and so are shelved ones.",
+		Short:   "List active alarms, most severe first, with the next step for each",
+		Long: "List active alarms, most severe first, with the next step for each. Shelved alarms are hidden, and " +
+			"so are alarms that another alarm causes, such as those of an offline host. Use --all to show them.",
 		Example: "  roost alarm list\n  roost alarm list --all -o wide\n  roost alarm list --watch",
 		Args:    cli.Exact(0),
 	}
 	format := cli.WideFlag(c)
 	everywhere := cli.AllSitesFlag(c)
-	all := c.Flags().Bool("all", false, "also list those left out, conditions that may become alarms, and what ended within a day")
+	all := c.Flags().Bool("all", false,
+		"include hidden and pending alarms, and alarms that cleared in the last 24 hours")
 	watch := c.Flags().BoolP("watch", "w", false, "print the list again after every change, until interrupted")
 	c.MarkFlagsMutuallyExclusive("watch", cli.AllSites)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		table := func(alarms []api.Alarm) cli.Table { return alarmTable(alarms, time.Now()) }
 		if *everywhere {
-			return printAllSites(c, *format, table, func(ctx context.Context, site *client.Client) ([]api.Alarm, error) {
+			read := func(ctx context.Context, site *client.Client) ([]api.Alarm, error) {
 				alarms, _, err := site.Alarms(ctx, *all)
 				return alarms, err
-			})
+			}
+			return printAllSites(c, *format, table, read)
 		}
 		site, err := connect(c)
 		if err != nil {
@@ -45,7 +47,7 @@ func alarmListCommand() *cobra.Command {
 				return 0, err
 			}
 			if len(alarms) == 0 && (*format == "table" || *format == "wide") {
-				_, err := fmt.Fprintln(c.OutOrStdout(), "Nothing is wrong.")
+				_, err := fmt.Fprintln(c.OutOrStdout(), "No active alarms.")
 				return revision, err
 			}
 			return revision, table(alarms).Print(c.OutOrStdout(), *format)

@@ -14,23 +14,24 @@ import (
 
 func alarmShelveCommand() *cobra.Command {
 	var mark api.Mark
-	span := 8 * time.Hour
-	c := alarmVerb("shelve ALARM", "Hide an alarm for a while",
+	duration := 8 * time.Hour
+	c := alarmVerb("shelve ALARM", "Hide an alarm temporarily",
 		func(ctx context.Context, site *client.Client, alarm string) (*api.Alarm, error) {
-			mark.Until = time.Now().Add(span)
+			mark.Until = time.Now().Add(duration)
 			return site.Shelve(ctx, alarm, mark)
 		})
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
-		if span <= 0 || span > 30*24*time.Hour {
-			return cli.Usage(c, errors.New("cannot shelve alarm: want a duration of at most 720h, for example --for 8h"))
+		if duration <= 0 || duration > 30*24*time.Hour {
+			return cli.Usage(c,
+				errors.New("cannot shelve alarm: want a duration of at most 720h, for example --for 8h"))
 		}
 		return nil
 	}
-	c.Long = "Hide an alarm for a while, at most 30 days. It returns at once if it becomes critical, and still holds\n" +
-		"back updates."
+	c.Long = "Hide an alarm temporarily, for at most 30 days. It reappears immediately if it becomes critical. A " +
+		"shelved alarm still blocks updates."
 	c.Example = "  roost alarm shelve disk-worn --for 72h --note 'replaced at the next visit'"
-	c.Flags().Var((*cli.Duration)(&span), "for", "how long, such as 8h or 2d")
-	c.Flags().StringVar(&mark.Note, "note", "", "why")
+	c.Flags().Var((*cli.Duration)(&duration), "for", "how long to hide the alarm, such as 8h or 2d")
+	c.Flags().StringVar(&mark.Note, "note", "", "reason for shelving the alarm")
 	return c
 }
 

@@ -12,7 +12,7 @@ import (
 	"roost/appliance/spec"
 )
 
-// TestAlarmTable: who looks at the list sees first what is worst, and why something needs nobody.
+// TestAlarmTable checks that the most severe alarms come first, and that the state shows which need no attention.
 func TestAlarmTable(t *testing.T) {
 	now := time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
 	alarm := func(severity api.Severity, kind string, state api.State, age time.Duration) api.Alarm {
@@ -30,9 +30,9 @@ func TestAlarmTable(t *testing.T) {
 		alarm(api.Critical, "large", api.Standing, 5*time.Minute),
 	}, now)
 	want := [][]string{
-		{"critical", "large", "standing", "5m"}, {"major", "shelved", "standing", "3h"},
+		{"critical", "large", "active", "5m"}, {"major", "shelved", "active", "3h"},
 		{"major", "taken", "acknowledged by ann", "2d"},
-		{"minor", "small", "standing", "0s"}, {"critical", "over", "ended", "60s"},
+		{"minor", "small", "active", "0s"}, {"critical", "over", "cleared", "60s"},
 	}
 	for i, row := range table.Rows {
 		if got := []string{row[0], row[1], row[3], row[4]}; !slices.Equal(got, want[i]) {
@@ -44,8 +44,8 @@ func TestAlarmTable(t *testing.T) {
 	}
 }
 
-// TestSwitched switches kinds of alarms off and on beside other changes of theirs.
-func TestSwitched(t *testing.T) {
+// TestWithDisabled disables and enables alarm kinds that also have other overrides.
+func TestWithDisabled(t *testing.T) {
 	have := spec.Alarms{"disk-worn": {After: "1h"}, "link-unstable": {Off: "old cables"}}
 	for _, test := range []struct {
 		kind, reason string

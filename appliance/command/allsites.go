@@ -21,34 +21,36 @@ import (
 )
 
 const (
-	surveyWidth = 64               // sites to ask concurrently
-	surveyLimit = 20 * time.Second // for all requests to one site
-	reachLimit  = 4 * time.Second  // to connect to a controller
+	maxConcurrentSites = 64               // sites that are queried concurrently
+	siteTimeout        = 20 * time.Second // for all requests to one site
+	dialTimeout        = 4 * time.Second  // for connecting to a controller
 )
 
-// siteResult is the answer of one site.
+// siteResult is the response of one site.
 type siteResult[T any] struct {
 	site  string
 	items []T
 	err   error
 }
 
-// siteResults holds the answers of all known sites, in the order of their names.
+// siteResults holds the responses of all configured sites, sorted by site name.
 type siteResults[T any] []siteResult[T]
 
-// queryAllSites sends the same request to all known sites.
-func queryAllSites[T any](c *cobra.Command, read func(context.Context, *client.Client) ([]T, error)) (siteResults[T], error) {
+// queryAllSites sends the same request to all configured sites.
+func queryAllSites[T any](
+	c *cobra.Command, read func(context.Context, *client.Client) ([]T, error),
+) (siteResults[T], error) {
 	if c.Flags().Changed("site") {
 		return nil, cli.Usage(c, errors.New("want --site or --all-sites, not both"))
 	}
 	names := client.Known()
 	if len(names) == 0 {
-		_, err := client.Open("") // its error says how to add one
+		_, err := client.Open("") // the error explains how to add a site
 		return nil, err
 	}
-	dialer := net.Dialer{Timeout: reachLimit}
+	dialer := net.Dialer{Timeout: dialTimeout}
 	renew, stale := make([]bool, len(names)), make([]bool, len(names))
-	answers := queryConcurrently(c.Context(), names, func(ctx context.Context, i int) ([]T, error) {
+	results := queryConcurrently(c.Context(), names, func(ctx context.Context, i int) ([]T, error) {
 		own, _, err := client.Load(names[i])
 		if err != nil {
 			return nil, err
@@ -65,23 +67,23 @@ func queryAllSites[T any](c *cobra.Command, read func(context.Context, *client.C
 	if c.Context().Err() != nil {
 		return nil, c.Context().Err()
 	}
-	var old []string
+	var expiring []string
 	for i, soon := range renew {
 		if soon {
-			old = append(old, names[i])
+			expiring = append(expiring, names[i])
 		}
 		if stale[i] {
 			warnStale(c.ErrOrStderr(), names[i])
 		}
 	}
-	if len(old) > 0 {
+	if len(expiring) > 0 {
 		fmt.Fprintf(c.ErrOrStderr(), "warning: your certificates for these sites have expired or expire soon: %s; "+
-			"renew each with: roost operator renew --site NAME\n", strings.Join(old, ", "))
+			"renew each with: roost operator renew --site NAME\n", strings.Join(expiring, ", "))
 	}
-	return answers, nil
+	return results, nil
 }
 
-// printAllSites sends the same request to all known sites and prints the answers.
+// printAllSites sends the same request to all configured sites and prints the responses.
 func printAllSites[T any](
 	c *cobra.Command, format string, table func([]T) cli.Table, read func(context.Context, *client.Client) ([]T, error),
 ) error {
@@ -93,46 +95,49 @@ func printAllSites[T any](
 }
 
 // queryConcurrently reads from sites concurrently, each with a timeout.
-func queryConcurrently[T any](ctx context.Context, names []string, read func(context.Context, int) ([]T, error)) siteResults[T] {
-	answers := make(siteResults[T], len(names))
+func queryConcurrently[T any](
+	ctx context.Context, names []string, read func(context.Context, int) ([]T, error),
+) siteResults[T] {
+	results := make(siteResults[T], len(names))
 	var group errgroup.Group
-	group.SetLimit(surveyWidth)
+	group.SetLimit(maxConcurrentSites)
 	for i, name := range names {
 		group.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, surveyLimit)
+			ctx, cancel := context.WithTimeout(ctx, siteTimeout)
 			defer cancel()
 			items, err := read(ctx, i)
-			answers[i] = siteResult[T]{name, items, err}
+			results[i] = siteResult[T]{name, items, err}
 			return nil
 		})
 	}
-	_ = group.Wait() // what failed is in the answers
-	return answers
+	_ = group.Wait() // errors are recorded in the results
+	return results
 }
 
-// print writes one table, or one list of records, each with its site. It returns [Unanswered] if a site is missing.
+// print writes one table or one list of records, with the site in each row or record. It returns a [cli.PartialError]
+// if a site failed.
 func (s siteResults[T]) print(c *cobra.Command, format string, table func([]T) cli.Table) error {
-	whole := table(nil)
-	whole.Head = append([]string{"SITE"}, whole.Head...)
-	whole.Rows = nil
-	records, silent := []siteRecord{}, []siteRecord{}
+	merged := table(nil)
+	merged.Head = append([]string{"SITE"}, merged.Head...)
+	merged.Rows = nil
+	records, failed := []siteRecord{}, []siteRecord{}
 	missing := &cli.PartialError{Sites: len(s)}
 	for _, a := range s {
 		if a.err != nil {
-			why := shortError(a.err)
-			silent = append(silent, siteRecord{a.site, map[string]string{"error": why}})
-			missing.Missing = append(missing.Missing, fmt.Errorf("%s: %s", a.site, why))
+			reason := shortError(a.err)
+			failed = append(failed, siteRecord{a.site, map[string]string{"error": reason}})
+			missing.Missing = append(missing.Missing, fmt.Errorf("%s: %s", a.site, reason))
 			continue
 		}
 		for _, row := range table(a.items).Rows {
-			whole.Rows = append(whole.Rows, append([]string{a.site}, row...))
+			merged.Rows = append(merged.Rows, append([]string{a.site}, row...))
 		}
 		for _, item := range a.items {
 			records = append(records, siteRecord{a.site, item})
 		}
 	}
-	whole.Value = slices.Concat(records, silent)
-	if err := whole.Print(c.OutOrStdout(), format); err != nil {
+	merged.Value = slices.Concat(records, failed)
+	if err := merged.Print(c.OutOrStdout(), format); err != nil {
 		return err
 	}
 	if len(missing.Missing) > 0 {
@@ -159,27 +164,27 @@ func (r siteRecord) MarshalJSON() ([]byte, error) {
 	return slices.Concat(site[:len(site)-1], []byte(","), value[1:]), nil
 }
 
-// shortError shortens the reason why a site did not answer, because there may be dozens of them.
+// shortError shortens a site's error to one line, because dozens of sites may fail.
 func shortError(err error) string {
-	var refused *api.Problem
+	var problem *api.Problem
 	var request *url.Error
 	switch {
-	case errors.As(err, &refused):
-		return refused.Detail
+	case errors.As(err, &problem):
+		return problem.Detail
 	case errors.As(err, &request):
-		where := request.URL
+		address := request.URL
 		if u, err := url.Parse(request.URL); err == nil {
-			where = u.Host
+			address = u.Host
 		}
 		if request.Timeout() {
-			return "no answer from " + where + " in time"
+			return "request to " + address + " timed out"
 		}
 		err = request.Err
-		var broken *net.OpError
-		if errors.As(err, &broken) {
-			err = broken.Err
+		var opErr *net.OpError
+		if errors.As(err, &opErr) {
+			err = opErr.Err
 		}
-		return "no answer from " + where + ": " + err.Error()
+		return "cannot reach " + address + ": " + err.Error()
 	}
 	return err.Error()
 }

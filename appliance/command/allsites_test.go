@@ -18,8 +18,8 @@ import (
 	"roost/appliance/cli"
 )
 
-// TestAllSitesQueryIsBounded asks 60 sites of which some hang: that takes as long as one that hangs, and the others' answers
-// are there in order.
+// TestAllSitesQueryIsBounded queries 60 sites, some of which hang. The query takes one timeout in total, and the
+// other results are in order.
 func TestAllSitesQueryIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var names []string
@@ -35,14 +35,14 @@ func TestAllSitesQueryIsBounded(t *testing.T) {
 			time.Sleep(time.Second)
 			return []api.Host{{Name: fmt.Sprint("host-", i)}}, nil
 		})
-		if took := time.Since(begin); took != surveyLimit {
+		if took := time.Since(begin); took != siteTimeout {
 			t.Errorf("it takes %s", took)
 		}
 		c, out := &cobra.Command{}, &strings.Builder{}
 		c.SetOut(out)
 		var missing *cli.PartialError
 		if err := found.print(c, "table", hostTable); !errors.As(err, &missing) || len(missing.Missing) != 6 ||
-			!strings.HasPrefix(err.Error(), "6 of 60 sites did not answer:\n  site-00: no answer from 10.0.0.1:7443 in time\n") {
+			!strings.HasPrefix(err.Error(), "6 of 60 sites did not respond:\n  site-00: request to 10.0.0.1:7443 timed out\n") {
 			t.Errorf("it ends with %v", err)
 		}
 		lines := strings.Split(out.String(), "\n")
@@ -67,10 +67,10 @@ func TestShortError(t *testing.T) {
 			&url.Error{Op: "Get", URL: "https://10.0.0.1:7443/v1/site", Err: err})
 	}
 	for want, err := range map[string]error{
-		"no answer from 10.0.0.1:7443: connection refused": request(&net.OpError{
+		"cannot reach 10.0.0.1:7443: connection refused": request(&net.OpError{
 			Op: "dial", Err: errors.New("connection refused"),
 		}),
-		"no answer from 10.0.0.1:7443 in time": request(context.DeadlineExceeded),
+		"request to 10.0.0.1:7443 timed out": request(context.DeadlineExceeded),
 		"cannot do this as operator/bob": &api.Problem{
 			Kind: api.Denied, Detail: "cannot do this as operator/bob", Hint: "ask ann",
 		},

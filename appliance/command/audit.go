@@ -11,9 +11,9 @@ import (
 	"roost/appliance/client"
 )
 
-// Audit returns the verb that shows the audit log.
+// Audit returns the roost audit command.
 func Audit() *cobra.Command {
-	c := &cobra.Command{Use: "audit", Short: "Show the site's audit log: who did what, and when", Args: cli.Exact(0)}
+	c := &cobra.Command{Use: "audit", Short: "Show the site's audit log", Args: cli.Exact(0)}
 	format := cli.WideFlag(c)
 	all := cli.AllSitesFlag(c)
 	read := func(ctx context.Context, site *client.Client) ([]api.Record, error) {
@@ -45,7 +45,8 @@ func auditTable(records []api.Record) cli.Table {
 	}
 	for _, r := range records {
 		t.Rows = append(t.Rows, []string{
-			r.Time.Format(time.RFC3339), r.Actor, dash(r.Source), r.Action, r.Subject, r.Result, dash(r.Detail),
+			r.Time.Format(time.RFC3339), r.Actor, dash(r.Source), api.AuditLabel(r.Action), r.Subject, r.Result,
+			dash(r.Detail),
 		})
 	}
 	return t

@@ -15,7 +15,7 @@ import (
 // completionTimeout is how long a shell waits for a site that does not respond.
 const completionTimeout = time.Second
 
-// querySite returns what list reads from the site, or nothing if the site does not answer in time.
+// querySite returns the result of list, or nil if the site does not respond in time.
 func querySite(c *cobra.Command, list func(context.Context, *client.Client) ([]string, error)) []string {
 	name, err := c.Flags().GetString("site")
 	if err != nil {
@@ -35,7 +35,7 @@ func querySite(c *cobra.Command, list func(context.Context, *client.Client) ([]s
 	return names
 }
 
-// CompleteSite completes the value of --site: names of known sites, or files.
+// CompleteSite completes the value of --site with the names of configured sites, or with files.
 func CompleteSite(_ *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
 	if strings.Contains(word, "/") {
 		return nil, cobra.ShellCompDirectiveDefault
@@ -59,7 +59,7 @@ func completeReleases(c *cobra.Command, _ []string, _ string) ([]string, cobra.S
 	return releaseNames(c), cobra.ShellCompDirectiveNoFileComp
 }
 
-// completeReleasesOrFiles completes the releases in the site's depot as NAME:VERSION, and files where none matches.
+// completeReleasesOrFiles is like completeReleases, but falls back to files.
 func completeReleasesOrFiles(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	return releaseNames(c), cobra.ShellCompDirectiveDefault
 }
@@ -74,7 +74,7 @@ func releaseNames(c *cobra.Command) []string {
 	})
 }
 
-// completeAlarms completes the ids of alarms.
+// completeAlarms completes alarm IDs.
 func completeAlarms(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	return querySite(c, func(ctx context.Context, site *client.Client) (names []string, err error) {
 		alarms, _, err := site.Alarms(ctx, true)
@@ -85,7 +85,7 @@ func completeAlarms(c *cobra.Command, _ []string, _ string) ([]string, cobra.She
 	}), cobra.ShellCompDirectiveNoFileComp
 }
 
-// completeAlarmKinds completes the names of kinds of alarms.
+// completeAlarmKinds completes alarm kinds.
 func completeAlarmKinds(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
 	for _, k := range catalogue.All() {
 		names = append(names, cobra.CompletionWithDesc(k.ID, kindTitle(&k)))
@@ -115,7 +115,7 @@ func completeReceivers(c *cobra.Command, _ []string, _ string) ([]string, cobra.
 	}), cobra.ShellCompDirectiveNoFileComp
 }
 
-// completeSessions completes the ids of browsers' sessions.
+// completeSessions completes the IDs of console sessions.
 func completeSessions(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	return querySite(c, func(ctx context.Context, site *client.Client) (ids []string, err error) {
 		all, err := site.Sessions(ctx)

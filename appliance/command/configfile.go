@@ -10,7 +10,7 @@ import (
 	"roost/appliance/spec/document"
 )
 
-// readConfig reads a configuration. Unknown fields are errors, so that a misspelt field is not ignored.
+// readConfig reads a configuration. Unknown fields are errors, so that a misspelled field is not ignored.
 func readConfig(file string, stdin io.Reader, into any, verb string) error {
 	read := func() ([]byte, error) { return os.ReadFile(file) }
 	if file == "-" {

@@ -11,7 +11,7 @@ import (
 	"roost/appliance/client"
 )
 
-// connect returns a client of the site that --site names, and warns if the certificate for it expires soon.
+// connect returns a client for the site that --site selects, and warns if the operator's certificate expires soon.
 func connect(c *cobra.Command) (*client.Client, error) {
 	_, site, err := connectWithContext(c)
 	return site, err
@@ -37,15 +37,15 @@ func connectWithContext(c *cobra.Command) (*client.Context, *client.Client, erro
 	return own, site, err
 }
 
-// warnStale marks the response of a controller without quorum.
+// warnStale warns that a response came from a controller without quorum.
 func warnStale(w io.Writer, site string) {
-	fmt.Fprintf(w, "warning: the controller of site %s that answers has no quorum; its data may be stale\n", site)
+	fmt.Fprintf(w, "warning: the responding controller of site %s has no quorum; its data may be stale\n", site)
 }
 
-// warnBefore is how long before a certificate expires its holder is warned.
+// warnBefore is how long before expiry the certificate warning starts.
 const warnBefore = 60 * 24 * time.Hour
 
-// expiryWarning returns a warning if the certificate has expired or expires soon, else an empty text.
+// expiryWarning returns a warning if the certificate has expired or expires soon, and "" otherwise.
 func expiryWarning(own *client.Context, site string, now time.Time) string {
 	end := own.Expires()
 	if end.IsZero() || now.Before(end.Add(-warnBefore)) {
@@ -67,7 +67,7 @@ func expiryWarning(own *client.Context, site string, now time.Time) string {
 	)
 }
 
-// siteFlag returns the --site flag that the next command needs to reach the same site.
+// siteFlag returns the --site flag that a suggested command needs to reach the same site.
 func siteFlag(c *cobra.Command) string {
 	if f := c.Flag("site"); f != nil && f.Changed {
 		return " --site " + f.Value.String()

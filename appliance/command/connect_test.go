@@ -12,7 +12,7 @@ import (
 	"roost/appliance/trust"
 )
 
-// TestExpiryWarning: everybody who uses a site hears in time that their certificate ends, and how to renew it.
+// TestExpiryWarning checks that operators are warned before their certificate expires, with the command to renew it.
 func TestExpiryWarning(t *testing.T) {
 	key, err := certificate.NewKey()
 	if err != nil {

@@ -18,45 +18,46 @@ import (
 	"roost/images"
 )
 
-// consoleLink is what a browser needs to sign in.
+// consoleLink is a one-time sign-in link for the web console.
 type consoleLink struct {
 	URL         string        `json:"url"`
 	Expires     time.Time     `json:"expires"`
-	Certificate images.Digest `json:"certificate"` // SHA-256 of the certificate that the controller shows
-	// the same by the site's own DNS name, at which browsers know the certificate; empty: it has none
+	Certificate images.Digest `json:"certificate"` // SHA-256 of the controller's TLS certificate
+	// Named is URL with the DNS name of the installed console certificate, if there is one.
 	Named  string `json:"named,omitempty"`
 	Device bool   `json:"device,omitempty"` // the browser stays signed in for 90 days
-	// the same at the site's floating address, where pages outlive their controller; empty: it has none
+	// Floating is URL with the site's virtual IP, if there is one. Pages opened there survive a failover.
 	Floating string `json:"floating,omitempty"`
 }
 
-// Console returns the verb that lets a browser sign in to the site's web console.
+// Console returns the roost console command.
 func Console() *cobra.Command {
 	var role, root string
 	var code, device bool
 	c := &cobra.Command{
 		Use:   "console",
-		Short: "Print a link that signs a browser in to the site's web console",
-		Long: "Print a link that signs a browser in to the site's web console, as you. The link works once, within 5\n" +
-			"minutes; the session lasts 12 hours, and ends at once when you are removed from the site.\n\n" +
-			"--device enrols a phone: it stays signed in for 90 days, in any network. What cannot be undone needs a new link\n" +
-			"after 12 hours. roost session list shows your browsers, and roost session end signs a lost phone out.\n\n" +
-			"Browsers warn of the site's certificate, because they do not know who signed it. Compare the fingerprint, or\n" +
-			"import the site's root certificate, which --root-certificate saves. A site with a DNS name can have a\n" +
-			"certificate that browsers know: roost site certificate install.",
+		Short: "Print a sign-in link for the site's web console",
+		Long: "Print a link that signs a browser in to the site's web console as you. The link works once, within 5 " +
+			"minutes. The session lasts 12 hours, and ends immediately if you are removed from the site.\n\n" +
+			"--device enrolls a phone, which stays signed in for 90 days on any network. After the first 12 " +
+			"hours, irreversible actions require a new link. Use roost session list to list your sessions, and " +
+			"roost session end to sign out a lost phone.\n\n" +
+			"Browsers warn about the site's certificate because they do not trust its issuer. Compare the " +
+			"fingerprint, or import the site's root certificate, which --root-certificate saves. If the site has " +
+			"a DNS name, you can install a trusted certificate with roost site certificate install.",
 		Example: "  roost console\n  roost console --qr                 # for a phone\n" +
 			"  roost console --device --qr        # for your own phone, for 90 days\n" +
-			"  roost console --role reader        # for a screen on the wall",
+			"  roost console --role reader        # for a wall display",
 		Args: cli.Exact(0),
 	}
 	format := cli.OutputFlag(c)
 	f := c.Flags()
 	f.VarP(cli.Choice(&role, []string{"admin", "operator", "reader"}), "role", "",
-		"the most that the session may do: admin, operator or reader; your own role when empty")
+		"limit the session to this role: admin, operator or reader (default: your role)")
 	cli.Offer(c, "role",
 		cobra.FixedCompletions([]string{"admin", "operator", "reader"}, cobra.ShellCompDirectiveNoFileComp))
-	f.BoolVar(&code, "qr", false, "also print the link as a QR code, which a phone can read")
-	f.BoolVar(&device, "device", false, "enrol a device of your own, such as a phone, for 90 days")
+	f.BoolVar(&code, "qr", false, "also print the link as a QR code")
+	f.BoolVar(&device, "device", false, "enroll a personal device, such as a phone, for 90 days")
 	f.StringVar(
 		&root,
 		"root-certificate",
@@ -75,7 +76,7 @@ func Console() *cobra.Command {
 		}
 		ticket, address, err := site.Ticket(c.Context(), api.Ticket{Role: role, Device: device})
 		if device && api.Invalid.In(err) {
-			return fmt.Errorf("cannot enrol a device: the site's release may be too old for it: %w", err)
+			return fmt.Errorf("cannot enroll device: the site's release may be too old: %w", err)
 		}
 		if err != nil {
 			return err
@@ -95,7 +96,7 @@ func Console() *cobra.Command {
 	return c
 }
 
-// withHost returns an address with a name in the place of its host.
+// withHost replaces the host of a URL and keeps its port.
 func withHost(address, name string) string {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -111,21 +112,21 @@ func (l consoleLink) print(w io.Writer, code bool) error {
 	if code {
 		picture, err := qr.Encode(link, qr.L)
 		if err != nil {
-			return fmt.Errorf("cannot make QR code: %w", err)
+			return fmt.Errorf("cannot create QR code: %w", err)
 		}
 		fmt.Fprintf(w, "%s\n", renderQR(picture))
 	}
 	if l.Device {
-		fmt.Fprintln(w, "It enrols the device that opens it for 90 days.")
+		fmt.Fprintln(w, "The device that opens the link is enrolled for 90 days.")
 	}
 	if l.Named != "" {
-		fmt.Fprintf(w, "Where that name is not known, open this instead:\n%s\n\n", l.URL)
+		fmt.Fprintf(w, "If that name does not resolve, open this link instead:\n%s\n\n", l.URL)
 	} else if link != l.URL {
-		fmt.Fprintf(w, "Where the site's floating address is out of reach, open this instead:\n%s\n\n", l.URL)
+		fmt.Fprintf(w, "If the site address is unreachable, open this link instead:\n%s\n\n", l.URL)
 	}
 	_, err := fmt.Fprintf(
 		w,
-		"The link works once, within 5 minutes. If the browser warns, go on only if the certificate's SHA-256\n"+
+		"The link works once, within 5 minutes. If the browser warns, continue only if the certificate's SHA-256\n"+
 			"fingerprint is\n%s\n",
 		formatFingerprint(l.Certificate),
 	)
@@ -148,10 +149,10 @@ func formatFingerprint(d images.Digest) string {
 	return b.String()
 }
 
-// renderQR draws a QR code with half blocks, light on dark as terminals are, and with the margin that readers need.
+// renderQR draws a QR code with half blocks, light on dark for terminals, including the quiet zone that scanners need.
 func renderQR(code *qr.Code) string {
 	const margin = 2
-	light := func(x, y int) bool { return !code.Black(x, y) } // outside of the code, too
+	light := func(x, y int) bool { return !code.Black(x, y) } // also true outside the code
 	var b strings.Builder
 	for y := -margin; y < code.Size+margin; y += 2 {
 		for x := -margin; x < code.Size+margin; x++ {

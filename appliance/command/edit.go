@@ -17,11 +17,11 @@ import (
 	"roost/appliance/spec/document"
 )
 
-// headerPrefix begins the lines that roost writes above what is edited.
+// headerPrefix starts the comment lines that roost writes above the edited text.
 const headerPrefix = "#: "
 
-// editConfig opens the configuration of subject in the operator's editor, again and again until apply accepts it or the
-// operator saves no change. verb is the command that takes such a file.
+// editConfig opens the configuration of subject in the operator's editor, and reopens it until apply accepts it or the
+// operator saves it unchanged. verb is the command that accepts such a file.
 func editConfig[T any](c *cobra.Command, have *T, subject, verb string, apply func(*T) error) error {
 	var b bytes.Buffer
 	if err := document.Write(&b, have); err != nil {
@@ -31,25 +31,25 @@ func editConfig[T any](c *cobra.Command, have *T, subject, verb string, apply fu
 	if err != nil {
 		return err
 	}
-	text, refusal := b.Bytes(), error(nil)
+	text, applyErr := b.Bytes(), error(nil)
 	for {
-		edited, err := openEditor(c, path, subject, text, refusal)
+		edited, err := openEditor(c, path, subject, text, applyErr)
 		if err != nil {
 			return err
 		}
 		if bytes.Equal(edited, text) {
-			if refusal != nil {
-				return fmt.Errorf("%w\nyour changes are in %s; apply them with %s --file", refusal, path, verb)
+			if applyErr != nil {
+				return fmt.Errorf("%w\nyour changes are in %s; apply them with %s --file", applyErr, path, verb)
 			}
 			fmt.Fprintln(c.ErrOrStderr(), "Nothing was changed.")
 			return os.Remove(path)
 		}
-		text, refusal = edited, applyText(edited, apply)
-		if refusal == nil {
+		text, applyErr = edited, applyText(edited, apply)
+		if applyErr == nil {
 			return os.Remove(path)
 		}
-		if !api.Invalid.In(refusal) && !isParseError(refusal) {
-			return fmt.Errorf("%w\nyour changes are in %s", refusal, path) // editing does not help
+		if !api.Invalid.In(applyErr) && !isParseError(applyErr) {
+			return fmt.Errorf("%w\nyour changes are in %s", applyErr, path) // another edit cannot fix this
 		}
 	}
 }
@@ -70,7 +70,7 @@ func applyText[T any](text []byte, apply func(*T) error) error {
 	return apply(want)
 }
 
-// createDraft creates the file to edit, readable by the operator only: it may hold passwords.
+// createDraft creates the file to edit. Only the operator can read it, because it may contain passwords.
 func createDraft() (path string, err error) {
 	file, err := os.CreateTemp("", "roost-config-*.yaml")
 	if err != nil {
@@ -79,13 +79,12 @@ func createDraft() (path string, err error) {
 	return file.Name(), file.Close()
 }
 
-// openEditor lets the operator edit a text. If the text was refused, the reason stands above it, and is removed from
-// the result.
-func openEditor(c *cobra.Command, path, subject string, text []byte, refusal error) ([]byte, error) {
+// openEditor lets the operator edit text. The header shows applyErr, if any, and is removed from the result.
+func openEditor(c *cobra.Command, path, subject string, text []byte, applyErr error) ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteString(headerPrefix + "Configuration of " + subject + ". Save and quit to apply it.\n")
-	if refusal != nil {
-		for line := range strings.Lines(refusal.Error()) {
+	if applyErr != nil {
+		for line := range strings.Lines(applyErr.Error()) {
 			b.WriteString(headerPrefix + strings.TrimRight(line, "\n") + "\n")
 		}
 	}
@@ -94,7 +93,7 @@ func openEditor(c *cobra.Command, path, subject string, text []byte, refusal err
 		return nil, fmt.Errorf("cannot edit configuration: %w", err)
 	}
 	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), "vi")
-	run := exec.CommandContext(c.Context(), "sh", "-c", editor+` "$1"`, "sh", path) // it may have arguments
+	run := exec.CommandContext(c.Context(), "sh", "-c", editor+` "$1"`, "sh", path) // the editor may have arguments
 	run.Stdin, run.Stdout, run.Stderr = c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()
 	if err := run.Run(); err != nil {
 		return nil, fmt.Errorf("cannot edit configuration with %s: %w; set EDITOR to an installed editor", editor, err)
@@ -106,9 +105,10 @@ func openEditor(c *cobra.Command, path, subject string, text []byte, refusal err
 	return stripHeader(edited), nil
 }
 
-// stripHeader converts a text to UTF-8 and removes the remarks above it.
+// stripHeader converts text to UTF-8 and removes the header.
 func stripHeader(text []byte) []byte {
-	plain, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text) // Windows editors mark UTF-16 this way
+	// Windows editors may save UTF-16 with a BOM
+	plain, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text)
 	if err != nil {
 		plain = text
 	}

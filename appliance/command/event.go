@@ -6,8 +6,8 @@ import (
 	"roost/appliance/cli"
 )
 
-// Event returns the verbs for what happened on a site.
+// Event returns the roost event command.
 func Event() *cobra.Command {
-	return cli.Noun("event", "Show what happened on a site: alarms that came and went, and who did what",
+	return cli.Noun("event", "Show the site's event log: alarm changes and operator actions",
 		eventListCommand())
 }

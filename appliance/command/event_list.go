@@ -19,18 +19,19 @@ func eventListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List what happened, the newest first",
-		Long: "List what happened within the last 90 days, the newest first: alarms that came and went, and who did what.\n" +
-			"With --watch the newest comes last, and new events follow as they happen.",
+		Short:   "List events, newest first",
+		Long: "List the events of the last 90 days, newest first: alarm changes and operator actions. With --watch, " +
+			"the order is reversed and new events are appended as they occur.",
 		Example: "  roost event list --since 2d --host worker-0\n  roost event list --watch",
 		Args:    cli.Exact(0),
 	}
 	format := cli.WideFlag(c)
 	f := c.Flags()
-	since := f.String("since", "", "only events since this time: a duration ago (2d, 1h30m), or a date and time (2026-12-20 10:00)")
-	host := f.String("host", "", "only events of this host")
-	lines := f.IntP("lines", "n", 100, "number of most recent events; 0 for all, which is the default with --since")
-	watch := f.BoolP("watch", "w", false, "also print new events as they happen, until interrupted")
+	since := f.String("since", "",
+		"show events since a duration ago (2d, 1h30m) or a date and time (2026-12-20 10:00)")
+	host := f.String("host", "", "show events of this host only")
+	lines := f.IntP("lines", "n", 100, "number of most recent events; 0 shows all, which is the default with --since")
+	watch := f.BoolP("watch", "w", false, "keep printing new events until interrupted")
 	cli.Offer(c, "host", completeHosts)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		from, err := cli.ParseSince(*since, time.Now())
@@ -57,11 +58,11 @@ func eventListCommand() *cobra.Command {
 			return err
 		}
 		return site.Watch(c.Context(), revision, []string{"event", "audit"}, func(change api.Event) error {
-			begin := cmp.Or(change.ID, last) // of a watch that was interrupted for long, the change has none
+			begin := cmp.Or(change.ID, last) // after a long interruption, the change has no ID
 			if begin == "" || begin < last || change.ID == last {
-				return nil // it was printed with one before it
+				return nil // already printed with an earlier change
 			}
-			// What a watch brings has no names of hosts, and is not of one host.
+			// Query again: watch events have no host names and are not filtered by host.
 			events, _, err := site.Events(c.Context(), *host, eventTime(begin), 0)
 			if err == nil {
 				last, err = printEvents(c.OutOrStdout(), events, *format, width, cmp.Or(last, "0"))
@@ -72,7 +73,7 @@ func eventListCommand() *cobra.Command {
 	return c
 }
 
-// eventTime returns the time with which the id of an event begins.
+// eventTime returns the timestamp that an event ID starts with.
 func eventTime(id string) time.Time {
 	moment, err := strconv.ParseInt(id[:min(len(id), 16)], 16, 64)
 	if err != nil {
@@ -81,8 +82,8 @@ func eventTime(id string) time.Time {
 	return time.Unix(0, moment)
 }
 
-// printEvents prints those of events that came after last, the newest last, and returns the id of that. The first call,
-// which has no last, prints the head of the table.
+// printEvents prints the events after the ID last, oldest first, and returns the ID of the newest. If last is empty,
+// it also prints the table header.
 func printEvents(w io.Writer, events []api.Entry, format string, width int, last string) (string, error) {
 	events = slices.DeleteFunc(events, func(e api.Entry) bool { return e.ID <= last })
 	slices.Reverse(events)
@@ -91,7 +92,7 @@ func printEvents(w io.Writer, events []api.Entry, format string, width int, last
 	}
 	t := eventTable(events, format, width)
 	for _, row := range t.Rows {
-		row[1] = fmt.Sprintf("%-*s", widestName, row[1]) // so that later lines stand below these
+		row[1] = fmt.Sprintf("%-*s", nameWidth, row[1]) // aligns the rows of later calls
 	}
 	var text strings.Builder
 	if err := t.Print(&text, format); err != nil {
@@ -109,69 +110,73 @@ func printEvents(w io.Writer, events []api.Entry, format string, width int, last
 }
 
 const (
-	widestName  = 16
-	beforeEvent = len("Dec 20 03:37") + widestName + 2*len("  ") // columns
+	nameWidth   = 16
+	eventOffset = len("Dec 20 03:37") + nameWidth + 2*len("  ") // columns
 )
 
-// eventTable cuts the lines of the format table to width columns, unless that is 0.
+// eventTable formats events. In the table format, it truncates lines to width columns unless width is 0.
 func eventTable(events []api.Entry, format string, width int) cli.Table {
-	t := cli.Table{Head: []string{"TIME", "ON", "EVENT", "ALARM", "BY"}, Wide: []string{"ALARM", "BY"}, Value: events}
+	t := cli.Table{
+		Head:  []string{"TIME", "ENTITY", "EVENT", "ALARM", "BY"},
+		Wide:  []string{"ALARM", "BY"},
+		Value: events,
+	}
 	for _, e := range events {
-		on, what := cli.Printable(e.Name), strings.Join(strings.Fields(cli.Printable(eventText(e))), " ")
+		entity, summary := cli.Printable(e.Name), strings.Join(strings.Fields(cli.Printable(eventText(e))), " ")
 		if format == "table" {
-			on, _, _ = strings.Cut(on, "/")
+			entity, _, _ = strings.Cut(entity, "/")
 		}
 		if format == "table" && width > 0 {
-			on, what = shorten(on, widestName), shorten(what, width-beforeEvent)
+			entity, summary = shorten(entity, nameWidth), shorten(summary, width-eventOffset)
 		}
-		t.Rows = append(t.Rows, []string{e.Time.Local().Format("Jan _2 15:04"), dash(on), what, dash(e.Kind),
+		t.Rows = append(t.Rows, []string{e.Time.Local().Format("Jan _2 15:04"), dash(entity), summary, dash(e.Kind),
 			dash(cmp.Or(e.ByName, e.By))})
 	}
 	return t
 }
 
-// eventText returns what happened in a few words.
+// eventText summarizes an event in one line.
 func eventText(e api.Entry) string {
-	on, _, _ := strings.Cut(e.Name, "/")
-	text := cmp.Or(strings.TrimPrefix(e.Text, on+": "), e.Title, e.Kind)
+	entity, _, _ := strings.Cut(e.Name, "/")
+	text := cmp.Or(strings.TrimPrefix(e.Text, entity+": "), e.Title, e.Kind)
 	if e.Alarm != "" && e.Label() != e.Kind {
 		text = e.Label() + ": " + text
 	}
-	_, who, _ := strings.Cut(e.By, "/")
-	who = cmp.Or(e.ByName, who)
+	_, actor, _ := strings.Cut(e.By, "/")
+	actor = cmp.Or(e.ByName, actor)
 	switch {
 	case e.Change == "logged" && e.Severity == "":
 		return text
 	case e.Change == "raised", e.Change == "logged":
 		return string(e.Severity) + ": " + text
 	case e.Alarm == "":
-		if text = e.Change; e.Text != "" {
+		if text = api.AuditLabel(e.Change); e.Text != "" {
 			text += ": " + e.Text
 		}
 		if e.Result != "" {
 			text = "refused to " + text
 		}
-		if e.By == e.Entity { // a host did it itself
+		if e.By == e.Entity { // the host is both actor and subject
 			return text
 		}
-		return who + ": " + text
+		return actor + ": " + text
 	case e.By != "":
 		if e.Note != "" {
 			text = e.Note
 		}
-		return who + ": " + e.Change + " " + e.Label() + ": " + strings.TrimPrefix(text, e.Label()+": ")
+		return actor + ": " + e.Change + " " + e.Label() + ": " + strings.TrimPrefix(text, e.Label()+": ")
 	case e.Change == "worse", e.Change == "better":
 		return "now " + string(e.Severity) + ": " + text
 	case e.Change == "cleared":
-		return "over: " + text
+		return "cleared: " + text
 	}
 	return e.Change + ": " + text
 }
 
-// shorten cuts a text to so many characters.
-func shorten(text string, most int) string {
-	if r := []rune(text); len(r) > most {
-		return strings.TrimSpace(string(r[:most-1])) + "…"
+// shorten truncates text to limit characters.
+func shorten(text string, limit int) string {
+	if r := []rune(text); len(r) > limit {
+		return strings.TrimSpace(string(r[:limit-1])) + "…"
 	}
 	return text
 }

@@ -12,8 +12,8 @@ import (
 	"roost/appliance/cli"
 )
 
-// TestEventTable: what happened fits a terminal, whatever hosts and programs write into it, and later lines stand below
-// the first.
+// TestEventTable checks that events fit a terminal regardless of their text, and that later rows align with the
+// first.
 func TestEventTable(t *testing.T) {
 	at := time.Date(2026, 12, 20, 3, 37, 0, 0, time.Local)
 	entry := func(n int, change, by, text string) api.Entry {
@@ -38,7 +38,7 @@ func TestEventTable(t *testing.T) {
 	if err != nil || eventTime(last) != time.Unix(0, at.UnixNano()+4) {
 		t.Errorf("%v: the last event is %q", err, last)
 	}
-	want := `TIME          ON                EVENT
+	want := `TIME          ENTITY            EVENT
 Dec 20 03:37  a-host-with-a-v…  bob: refused to lock host: it is locked
 Dec 20 03:37  worker-0          ann: acknowledged disk-failing: new disk
 Dec 20 03:37  worker-0          major: disk S6X\x1b[2J has 4 % of its spare blo…

@@ -14,7 +14,7 @@ func dash(s string) string {
 	return s
 }
 
-// short abbreviates a digest for people.
+// short abbreviates a digest for display.
 func short(hex string) string { return hex[:min(12, len(hex))] }
 
 func day(t time.Time) string {
@@ -32,8 +32,8 @@ func ago(t time.Time) string {
 	return time.Since(t).Round(time.Second).String() + " ago"
 }
 
-// roughly returns a duration in its largest unit.
-func roughly(d time.Duration) string {
+// shortDuration formats a duration in a single unit, such as 3d.
+func shortDuration(d time.Duration) string {
 	for _, unit := range []struct {
 		name string
 		size time.Duration

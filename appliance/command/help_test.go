@@ -16,7 +16,7 @@ import (
 
 const columns = 80
 
-// TestTablesFit: what a healthy site lists fits a terminal of 80 columns, and -o wide has the rest.
+// TestTablesFit checks that the tables of a healthy site fit 80 columns, and that -o wide shows the other columns.
 func TestTablesFit(t *testing.T) {
 	now := time.Now()
 	release := api.Release{
@@ -55,7 +55,7 @@ func TestTablesFit(t *testing.T) {
 	}
 }
 
-// TestHelpFits: help texts do, too, except for examples.
+// TestHelpFits checks that help fits 80 columns, except for examples.
 func TestHelpFits(t *testing.T) {
 	root := &cobra.Command{Use: "roost", Short: "test"}
 	root.AddCommand(Site(), Operator(), Host(), Release(), Update(), Kubernetes(), Ceph(), OpenStack(), Audit())

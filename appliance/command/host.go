@@ -14,11 +14,11 @@ import (
 	"roost/images"
 )
 
-// Host returns the verbs for the machines of a site.
+// Host returns the roost host command.
 func Host() *cobra.Command {
 	return cli.Noun(
 		"host",
-		"Approve, monitor and manage the machines of a site",
+		"Approve, monitor and manage the hosts of a site",
 		hostListCommand(),
 		hostShowCommand(),
 		hostHealthCommand(),
@@ -35,10 +35,10 @@ func Host() *cobra.Command {
 	)
 }
 
-// hostAction does one thing to one host, and returns the host to print; nil to print nothing.
+// hostAction acts on one host and returns the host to print, or nil to print nothing.
 type hostAction func(c *cobra.Command, site *client.Client, host string) (*api.Host, error)
 
-// hostVerb returns a verb that runs an action on one host and prints the host.
+// hostVerb returns a command that runs an action on one host and prints the host.
 func hostVerb(use, shortHelp string, do hostAction) *cobra.Command {
 	v := &cobra.Command{Use: use, Short: shortHelp, Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeHosts)}
 	format := cli.WideFlag(v)
@@ -65,16 +65,16 @@ func printHost(c *cobra.Command, h *api.Host, format string) error {
 	return t.Print(c.OutOrStdout(), format)
 }
 
-// printAccepted prints what a host was asked to do. The host's record has not changed yet and would look as if nothing
-// had happened, so only programs get it.
-func printAccepted(c *cobra.Command, h *api.Host, asked, format string) error {
+// printAccepted confirms an asynchronous request. The host's record has not changed yet and would mislead a user, so
+// it is printed only as JSON or YAML.
+func printAccepted(c *cobra.Command, h *api.Host, message, format string) error {
 	if format == "json" || format == "yaml" {
-		fmt.Fprintln(c.ErrOrStderr(), asked)
+		fmt.Fprintln(c.ErrOrStderr(), message)
 		return printHost(c, h, format)
 	}
 	_, err := fmt.Fprintf(c.OutOrStdout(),
-		"%s\n  roost host list --watch%s   shows its progress; --wait waits for the end\n",
-		asked, siteFlag(c))
+		"%s\n  roost host list --watch%s   shows its progress; add --wait to wait for completion\n",
+		message, siteFlag(c))
 	return err
 }
 
@@ -82,14 +82,14 @@ func hostTable(hosts []api.Host) cli.Table {
 	t := cli.Table{Value: hosts,
 		Head: []string{
 			"NAME", "PERSONALITY", "STATE", "RELEASE", "UPDATE", "PHASE", "ADMINISTRATIVE", "OPERATIONAL",
-			"AVAILABILITY", "SLOT", "SEEN", "FINGERPRINT", "MAC", "SERIAL", "ADDRESS", "REASON", "LOGS",
+			"AVAILABILITY", "SLOT", "LAST SEEN", "FINGERPRINT", "MAC", "SERIAL", "ADDRESS", "REASON", "LOGS",
 		},
 		Wide: []string{
-			"PHASE", "ADMINISTRATIVE", "OPERATIONAL", "AVAILABILITY", "SLOT", "SEEN", "FINGERPRINT", "MAC", "SERIAL",
-			"ADDRESS", "LOGS",
+			"PHASE", "ADMINISTRATIVE", "OPERATIONAL", "AVAILABILITY", "SLOT", "LAST SEEN", "FINGERPRINT", "MAC",
+			"SERIAL", "ADDRESS", "LOGS",
 		},
 	}
-	byName := func(a, b api.Host) int { // compared as versions, worker-2 comes before worker-10
+	byName := func(a, b api.Host) int { // version order puts worker-2 before worker-10
 		return cmp.Or(images.Version(a.Name).Compare(images.Version(b.Name)), strings.Compare(a.Name, b.Name))
 	}
 	for _, h := range slices.SortedFunc(slices.Values(hosts), byName) {
@@ -114,7 +114,7 @@ func hostTable(hosts []api.Host) cli.Table {
 	return t
 }
 
-// hostState returns the most important one of a host's phase and its three states.
+// hostState summarizes a host's phase and its three states as the most significant one.
 func hostState(h api.Host) string {
 	switch {
 	case h.Availability == api.Offline:
@@ -136,7 +136,7 @@ func logsHint(h *api.Host) string {
 	}
 	for _, c := range h.Components {
 		if c.State == api.Failed {
-			name, _, _ := strings.Cut(c.Name, "-") // the journal has openstack-controller and others as one
+			name, _, _ := strings.Cut(c.Name, "-") // --component takes the family, such as openstack
 			return "roost host logs " + h.Name + " --component " + name + " --priority warning"
 		}
 	}

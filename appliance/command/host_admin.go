@@ -12,29 +12,30 @@ import (
 	"roost/appliance/client"
 )
 
-// adminVerb is a verb that asks for a change of a host's state and can wait for it.
+// adminVerb describes a command that requests a change of a host's administrative state and can wait for it.
 type adminVerb struct {
 	use, short, long, example string
 
 	request  func(*client.Client, context.Context, string, api.Administration) (*api.Administered, error)
-	force    string                     // help of --force; empty: there is nothing to override
-	now      string                     // help of --now; empty: there is no such flag
-	wait     string                     // help of --wait
-	effects  func(*api.Host) [][]string // rows of what the request means
-	accepted func(*api.Host) string     // printed unless the verb waits
-	done     func(*api.Host) error      // nil once the request is complete
+	force    string                     // help for --force; if empty, there is no --force or --dry-run
+	now      string                     // help for --now; if empty, there is no such flag
+	wait     string                     // help for --wait
+	effects  func(*api.Host) [][]string // returns the impact of the request as table rows
+	accepted func(*api.Host) string     // returns the message to print without --wait
+	done     func(*api.Host) error      // returns nil once the request is complete
 }
 
 func (a adminVerb) command() *cobra.Command {
 	var want api.Administration
 	var wait cli.Wait
 	c := &cobra.Command{
-		Use: a.use, Short: a.short, Long: a.long, Example: a.example, Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeHosts),
+		Use: a.use, Short: a.short, Long: a.long, Example: a.example,
+		Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
 	format := cli.WideFlag(c)
 	f := c.Flags()
 	if a.force != "" {
-		f.BoolVar(&want.DryRun, "dry-run", false, "only show the consequences, and what is to be said against it")
+		f.BoolVar(&want.DryRun, "dry-run", false, "only show the impact and any blockers")
 		f.BoolVar(&want.Force, "force", false, a.force)
 	}
 	if a.now != "" {
@@ -46,17 +47,17 @@ func (a adminVerb) command() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		answer, err := a.request(site, c.Context(), args[0], want)
+		response, err := a.request(site, c.Context(), args[0], want)
 		if err != nil {
 			return err
 		}
 		if want.DryRun {
-			return a.consequences(answer).Print(c.OutOrStdout(), *format)
+			return a.impactTable(response).Print(c.OutOrStdout(), *format)
 		}
-		a.tell(c.ErrOrStderr(), answer)
-		h := answer.Host
+		a.printImpact(c.ErrOrStderr(), response)
+		h := response.Host
 		if wait.On && a.now != "" && isOnlyController(c.Context(), site, h) {
-			fmt.Fprintln(c.ErrOrStderr(), "Nobody can tell when the site's only controller is off, so this command does not wait.")
+			fmt.Fprintln(c.ErrOrStderr(), "Not waiting: the site cannot report that its only controller is off.")
 			wait.On = false
 		}
 		if wait.On {
@@ -71,31 +72,31 @@ func (a adminVerb) command() *cobra.Command {
 	return c
 }
 
-// consequences lists what a request means and what is to be said against it, one in each row.
-func (a adminVerb) consequences(answer *api.Administered) cli.Table {
-	t := cli.Table{Head: []string{"HOST", "CONSEQUENCE", "WHAT"}, Value: answer}
-	t.Rows = a.effects(answer.Host)
-	for _, o := range answer.Objections {
-		word := "needs --force"
+// impactTable lists the impact of a request and its blockers, one per row.
+func (a adminVerb) impactTable(response *api.Administered) cli.Table {
+	t := cli.Table{Head: []string{"HOST", "IMPACT", "DETAIL"}, Value: response}
+	t.Rows = a.effects(response.Host)
+	for _, o := range response.Objections {
+		label := "needs --force"
 		if o.Final {
-			word = "impossible"
+			label = "impossible"
 		}
-		t.Rows = append(t.Rows, []string{answer.Host.Name, word, o.Reason})
+		t.Rows = append(t.Rows, []string{response.Host.Name, label, o.Reason})
 	}
 	if len(t.Rows) == 0 {
-		t.Rows = [][]string{{answer.Host.Name, "none", "-"}}
+		t.Rows = [][]string{{response.Host.Name, "none", "-"}}
 	}
 	return t
 }
 
-// tell prints the consequences as text, and which objections were overridden.
-func (a adminVerb) tell(w io.Writer, answer *api.Administered) {
+// printImpact prints the impact as text, and the blockers that --force overrode.
+func (a adminVerb) printImpact(w io.Writer, response *api.Administered) {
 	if a.effects != nil {
-		for _, row := range a.effects(answer.Host) {
+		for _, row := range a.effects(response.Host) {
 			fmt.Fprintf(w, "%s: %s\n", row[1], row[2])
 		}
 	}
-	for _, o := range answer.Objections {
+	for _, o := range response.Objections {
 		fmt.Fprintf(w, "overridden by --force: %s\n", o.Reason)
 	}
 }

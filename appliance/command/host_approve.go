@@ -20,10 +20,10 @@ func hostApproveCommand() *cobra.Command {
 	var approval api.Approval
 	var fingerprint, install, rootKey string
 	var wait cli.Wait
-	var shares resourceFlags
-	const what = "Approve a discovered machine: install it and add it to the site"
+	var resourceOptions resourceFlags
+	const summary = "Approve a discovered machine, install it and add it to the site"
 	approve := hostVerb("approve HOST",
-		what, func(c *cobra.Command, site *client.Client, host string) (*api.Host, error) {
+		summary, func(c *cobra.Command, site *client.Client, host string) (*api.Host, error) {
 			if approval.Personality == "" {
 				h, err := site.Host(c.Context(), host)
 				if err == nil && !h.IsFormer() {
@@ -34,7 +34,7 @@ func hostApproveCommand() *cobra.Command {
 				}
 			}
 			if c.Flags().Changed(platformFlag) || c.Flags().Changed(pagesFlag) {
-				resources, err := shares.parse()
+				resources, err := resourceOptions.parse()
 				if err != nil {
 					return nil, cli.Usage(c, err)
 				}
@@ -45,7 +45,7 @@ func hostApproveCommand() *cobra.Command {
 				return nil, cli.Usage(c, err)
 			}
 			if rootKey != "" && !approval.Personality.RunsControlPlane() {
-				return nil, cli.Usage(c, errors.New("--root-key is for --personality controller"))
+				return nil, cli.Usage(c, errors.New("--root-key requires --personality controller"))
 			}
 			if approval.Release, err = findRelease(c, site, install); err != nil {
 				return nil, err
@@ -69,37 +69,39 @@ func hostApproveCommand() *cobra.Command {
 		if err == nil {
 			_, _, err = client.Load(name)
 		}
-		if err != nil && approval.Personality == "" { // no site can say that none is needed
+		if err != nil && approval.Personality == "" { // without a site, the host cannot be a returning one
 			return noPersonality(c)
 		}
 		return nil
 	}
-	approve.Long = what + ".\n\n" +
-		"HOST is its name, or its MAC address, serial number or IP address, as roost host list -o wide shows them.\n\n" +
-		"A host that was added after the backup from which the site was restored waits here, too. It needs no flags: it\n" +
-		"returns without being installed, and keeps its configuration.\n\n" +
-		"To reinstall a host that is in service, remove it from the site with roost host forget, boot it from the\n" +
-		"network, and approve it as a new machine.\n\n" +
-		"With --personality controller, the machine joins the site's controllers. It needs --root-key, and --fingerprint\n" +
-		"makes sure that the key signs for this machine.\n\n" +
-		"--platform-cpus and --huge-pages together replace the site's resource settings on this host: if only one is\n" +
-		"given, the other is empty. An empty --platform-cpus alone gives the host none of the site's settings."
+	approve.Long = summary + ".\n\n" +
+		"HOST is the machine's name, MAC address, serial number or IP address, as shown by roost host list -o " +
+		"wide.\n\n" +
+		"After a restore, hosts that were added later than the backup also wait for approval. They need no " +
+		"flags: they rejoin without reinstallation and keep their configuration.\n\n" +
+		"To reinstall a host that is in service, remove it with roost host forget, boot it from the network, " +
+		"and approve it as a new machine.\n\n" +
+		"With --personality controller, the machine joins the control plane. This requires --root-key. Add " +
+		"--fingerprint to ensure that the root key signs for the intended machine.\n\n" +
+		"--platform-cpus and --huge-pages together replace the site's resource settings on this host: if you " +
+		"give only one, the other is empty. An empty --platform-cpus alone removes all of the site's resource " +
+		"settings from the host."
 	f := approve.Flags()
 	f.StringVar((*string)(&approval.Personality), "personality", "",
-		"controller, worker, storage, all-in-one or witness (required, unless the host returns to a restored site)")
+		"controller, worker, storage, all-in-one or witness (required, unless the host rejoins a restored site)")
 	cli.Restrict(approve, "personality", api.Personalities()...)
-	f.StringVar(&approval.Name, "as", "", "name of the host; its current name when empty")
+	f.StringVar(&approval.Name, "as", "", "name of the host (default: its current name)")
 	f.StringVar(&fingerprint, "fingerprint", "",
 		"approve only if the machine's key has this fingerprint, as shown on its console")
 	f.StringVar(&rootKey, "root-key", "",
-		"for a controller: file with the site's root key, which signs on this computer and does not leave it")
+		"file with the site's root key, required for a controller; the key does not leave this computer")
 	f.StringVar(&install, "release", "",
-		"release to install, NAME:VERSION or digest; the site's current release when empty")
+		"release to install: NAME:VERSION or digest (default: the site's current release)")
 	cli.Offer(approve, "release", completeReleases)
-	f.StringVar(&approval.Disk, "disk", "", "disk to install to; when empty, the smallest that is large enough")
-	f.BoolVar(&approval.Wipe, "wipe", false, "install even if the disk holds data, which is lost")
-	f.BoolVar(&approval.Vote, "vote", false, "let a worker or storage host be the witness of two controllers, too")
-	shares.define(approve)
+	f.StringVar(&approval.Disk, "disk", "", "disk to install to (default: the smallest disk that is large enough)")
+	f.BoolVar(&approval.Wipe, "wipe", false, "install even if the disk contains data, and erase that data")
+	f.BoolVar(&approval.Vote, "vote", false, "also make this worker or storage host the witness for two controllers")
+	resourceOptions.define(approve)
 	wait.Define(approve, "wait until the host is available")
 	return approve
 }
@@ -108,8 +110,8 @@ func noPersonality(c *cobra.Command) error {
 	return cli.Usage(c, errors.New(`required flag(s) "personality" not set`))
 }
 
-// signAuthority signs the authority of a discovered machine that becomes a controller, with the root key in a file. The
-// machine's key has the given fingerprint; if that is empty, the site is believed.
+// signAuthority uses the root key file to sign the certificate authority of a discovered machine that becomes a
+// controller. The machine's key must have the given fingerprint, or, if that is empty, the one that the site reports.
 func signAuthority(
 	c *cobra.Command, site *client.Client, host, rootKey string, fingerprint images.Digest,
 ) (chain string, err error) {
@@ -130,8 +132,8 @@ func signAuthority(
 		return "", err
 	}
 	request, err := site.AuthorityRequest(c.Context(), h.ID)
-	if api.NotFound.In(err) { // the host is there, so the route is not
-		return "", fmt.Errorf("cannot make host %s a controller: the site runs a release that knows one controller only; "+
+	if api.NotFound.In(err) { // the host exists, so the route is missing
+		return "", fmt.Errorf("cannot make host %s a controller: the site's release supports only one controller; "+
 			"update it first with roost update start", h.Name)
 	}
 	if err != nil {
@@ -144,10 +146,10 @@ func signAuthority(
 func awaitHost(c *cobra.Command, site *client.Client, id string, wait *cli.Wait) (*api.Host, error) {
 	ctx, cancel := wait.WithTimeout(c.Context())
 	defer cancel()
-	arrived := errors.New("arrived")
+	errReady := errors.New("arrived")
 	var last string
 	var h *api.Host
-	look := func() error {
+	poll := func() error {
 		var err error
 		if h, err = site.Host(ctx, id); err != nil {
 			return err
@@ -157,7 +159,7 @@ func awaitHost(c *cobra.Command, site *client.Client, id string, wait *cli.Wait)
 			fmt.Fprintln(c.ErrOrStderr(), strings.TrimSpace(step))
 		}
 		if h.Phase == api.InService && h.Availability == api.Available {
-			return arrived
+			return errReady
 		}
 		return nil
 	}
@@ -165,11 +167,11 @@ func awaitHost(c *cobra.Command, site *client.Client, id string, wait *cli.Wait)
 	if err != nil {
 		return nil, err
 	}
-	if err = look(); err == nil {
-		err = site.Watch(ctx, revision, []string{"host"}, func(api.Event) error { return look() })
+	if err = poll(); err == nil {
+		err = site.Watch(ctx, revision, []string{"host"}, func(api.Event) error { return poll() })
 	}
 	switch {
-	case errors.Is(err, arrived):
+	case errors.Is(err, errReady):
 		return h, nil
 	case ctx.Err() != nil && c.Context().Err() == nil:
 		return nil, fmt.Errorf("timed out after %s: %s", wait.Timeout, last)

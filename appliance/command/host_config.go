@@ -23,16 +23,18 @@ func hostConfigCommand() *cobra.Command {
 	config := &cobra.Command{
 		Use:   "config HOST",
 		Short: "Show or replace a host's configuration",
-		Long: "Show a host's configuration as YAML, or replace it with --file or --edit, after showing what changes and\n" +
-			"what restarts. The host applies a new configuration within seconds.\n\n" +
-			"The file replaces the entire configuration: a field that it omits is removed from the host, except for\n" +
-			"hostname. If the file has a revision and the configuration has changed since, it is refused; a file without a\n" +
-			"revision, such as one kept in version control, is always accepted. A change of interfaces is on trial: unless\n" +
-			"full-size packets reach the site over a new connection, the host rolls it back after 3 minutes.\n\n" +
-			"Values that differ from roost site config stay as they are when the site's configuration changes. With\n" +
-			"--follow, the host returns to the site's values of the given fields.\n\n" +
+		Long: "Show a host's configuration as YAML, or replace it with --file or --edit. The command first shows " +
+			"which fields change and which services restart. The host applies a new configuration within " +
+			"seconds.\n\n" +
+			"The file replaces the entire configuration: omitted fields are removed from the host, except for " +
+			"hostname. If the file has a revision and the configuration has changed since, the file is rejected. " +
+			"A file without a revision, such as one kept in version control, skips this check. A change of " +
+			"interfaces is applied on trial: unless full-size packets reach the site over a new connection, the " +
+			"host rolls it back after 3 minutes.\n\n" +
+			"Values that differ from roost site config are overrides, which persist when the site configuration " +
+			"changes. Use --follow to reset fields to the site's values.\n\n" +
 			"Fields: " + strings.Join(fieldsOf[spec.Config](), ", ") +
-			". Leave out fields that the host does not need.",
+			". Omit fields that the host does not need.",
 		Example: "  roost host config controller-0 --edit\n" +
 			"  roost host config controller-0 > config.yaml\n" +
 			"  roost host config controller-0 --file config.yaml --dry-run\n" +
@@ -42,18 +44,18 @@ func hostConfigCommand() *cobra.Command {
 		ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
 	f := config.Flags()
-	f.StringVar(&file, "file", "", "YAML or JSON with the new configuration; - for standard input")
-	f.BoolVar(&edit, "edit", false, "edit it in the editor set by VISUAL or EDITOR")
-	f.StringSliceVar(&follow, "follow", nil, "return these fields to the site's values; all for every field")
-	f.BoolVarP(&dry, "dry-run", "n", false, "only show what would change and restart")
-	f.BoolVar(&force, "force", false, "change interfaces or vote even if the quorum needs this host now")
+	f.StringVar(&file, "file", "", "YAML or JSON file with the new configuration; - reads standard input")
+	f.BoolVar(&edit, "edit", false, "edit the configuration in $VISUAL or $EDITOR")
+	f.StringSliceVar(&follow, "follow", nil, "reset these fields to the site's values; all resets every field")
+	f.BoolVarP(&dry, "dry-run", "n", false, "only show the changes and restarts")
+	f.BoolVar(&force, "force", false, "change interfaces or vote even if the site needs this host for quorum")
 	config.MarkFlagsMutuallyExclusive("file", "edit", "follow")
 	fields := append(fieldsOf[spec.SiteConfig]()[2:], "all")
 	cli.Offer(config, "follow", cobra.FixedCompletions(fields, cobra.ShellCompDirectiveNoFileComp))
 	format := cli.OutputFlag(config)
 	config.RunE = func(c *cobra.Command, args []string) error {
 		if dry && file == "" && !edit && len(follow) == 0 {
-			return &cli.UsageError{Command: c, Err: errors.New("--dry-run needs a new configuration: add --file, --edit or --follow")}
+			return cli.Usage(c, errors.New("--dry-run needs a new configuration: add --file, --edit or --follow"))
 		}
 		for _, field := range follow {
 			if top, _, _ := strings.Cut(field, "."); !slices.Contains(fields, top) {
@@ -117,8 +119,8 @@ func (h *hostChange) follow(fields []string) error {
 	return h.print(h.site.FollowSite(ctx, h.host, fields))
 }
 
-// show prints a plan: the result of a dry run, and otherwise a message. A controller of an earlier release makes no
-// plans for hosts, which does not prevent a change.
+// show prints a plan, to stdout for a dry run and to stderr otherwise. A controller of an earlier release cannot plan
+// host changes, which does not prevent the change itself.
 func (h *hostChange) show(plan *api.ConfigPlan, err error) error {
 	if api.NotFound.In(err) {
 		if _, err := h.site.Config(h.command.Context(), h.host); err != nil || !h.dry {

@@ -10,13 +10,14 @@ import (
 )
 
 func hostForgetCommand() *cobra.Command {
-	const what = "Remove a host from the site and revoke its access"
-	return hostVerb("forget HOST", what, func(c *cobra.Command, site *client.Client, host string) (*api.Host, error) {
-		if err := site.Forget(c.Context(), host); err != nil {
-			return nil, err
-		}
-		fmt.Fprintf(c.ErrOrStderr(),
-			"Host %s was removed from the site. To add it again, boot it from the network and approve it.\n", host)
-		return nil, nil
-	})
+	const summary = "Remove a host from the site and revoke its access"
+	return hostVerb("forget HOST", summary,
+		func(c *cobra.Command, site *client.Client, host string) (*api.Host, error) {
+			if err := site.Forget(c.Context(), host); err != nil {
+				return nil, err
+			}
+			fmt.Fprintf(c.ErrOrStderr(),
+				"Host %s was removed from the site. To add it again, boot it from the network and approve it.\n", host)
+			return nil, nil
+		})
 }

@@ -10,9 +10,9 @@ import (
 func hostHealthCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "health HOST",
-		Short: "Show what needs attention on a host, and the next step for each",
-		Long: "Show what needs attention on a host, and the next step for each: its alarms, also shelved and\n" +
-			"pending ones, and the health gates, components and releases that failed on it.",
+		Short: "Show a host's problems and the next step for each",
+		Long: "Show a host's problems and the next step for each: its alarms, including shelved and pending ones, " +
+			"and its failed health gates, components and releases.",
 		Example:           "  roost host health worker-0\n  roost host health worker-0 -o json",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeHosts),
@@ -38,7 +38,7 @@ func healthTable(health *api.Health) cli.Table {
 		t.Rows = append(t.Rows, []string{f.Kind, f.Name, dash(string(f.Severity)), f.Problem, dash(f.Next)})
 	}
 	if len(t.Rows) == 0 {
-		t.Rows = [][]string{{"host", health.Host, "-", "none, it is " + string(health.Availability), "-"}}
+		t.Rows = [][]string{{"host", health.Host, "-", "none; the host is " + string(health.Availability), "-"}}
 	}
 	return t
 }

@@ -14,7 +14,7 @@ func hostListCommand() *cobra.Command {
 	list := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the site's machines and their states",
+		Short:   "List the site's hosts and discovered machines",
 		Args:    cli.Exact(0),
 	}
 	format := cli.WideFlag(list)

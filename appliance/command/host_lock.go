@@ -12,22 +12,23 @@ import (
 func hostLockCommand() *cobra.Command {
 	return adminVerb{
 		use:   "lock HOST",
-		short: "Keep pods and virtual machines away from a host, for example to work on it",
-		long: "Keep pods and virtual machines away from a host, for example to work on it. No new ones start\n" +
-			"there. Pods are evicted as by kubectl drain: their disruption budgets hold, and those of DaemonSets\n" +
-			"and of the cluster itself stay. Virtual machines are shut down until the host is unlocked. The host\n" +
-			"goes on reporting and gets updates; it stays locked when it restarts.\n\n" +
-			"The host is locked once all have left. Until then roost host show says which are left, and why.",
+		short: "Cordon and drain a host, for example for maintenance",
+		long: "Cordon and drain a host, for example for maintenance. No new pods or VMs start on it. Pods are " +
+			"evicted as with kubectl drain: disruption budgets are respected, and DaemonSet pods and the " +
+			"cluster's own pods remain. VMs are shut down until the host is unlocked. The host continues to " +
+			"report its status and to receive updates, and stays locked across restarts.\n\n" +
+			"The host is locked once it is drained. Until then, roost host show lists the remaining workloads and " +
+			"why they remain.",
 		example: "  roost host lock worker-0 --dry-run\n  roost host lock worker-0 --wait=30m",
 		request: (*client.Client).Lock,
-		force: "override objections, and end pods at once, regardless of disruption budgets; " +
-			"those without a controller are lost",
-		wait: "wait until all pods and virtual machines have left",
+		force: "override blockers and delete pods immediately, ignoring disruption budgets; pods without a " +
+			"controller are lost",
+		wait: "wait until the host is drained",
 		effects: func(h *api.Host) [][]string {
 			var rows [][]string
 			if h.Stop != nil {
-				for _, what := range h.Stop.Loads {
-					rows = append(rows, []string{h.Name, "must leave", what})
+				for _, workload := range h.Stop.Loads {
+					rows = append(rows, []string{h.Name, "must leave", workload})
 				}
 			}
 			return rows
@@ -36,7 +37,7 @@ func hostLockCommand() *cobra.Command {
 		done: func(h *api.Host) error {
 			switch {
 			case h.Lock == nil:
-				return &permanentError{errors.New("host " + h.Name + " was unlocked meanwhile")}
+				return &permanentError{errors.New("host " + h.Name + " was unlocked while waiting")}
 			case h.Administrative != api.Locked || len(h.Lock.Left) > 0:
 				return errors.New("not yet")
 			}

@@ -23,26 +23,25 @@ func hostLogsCommand() *cobra.Command {
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
-	c.Long = "Show the journal of a host, or only the lines of some units or of one component. This needs the role\n" +
-		"operator, because programs write passwords and tokens into journals. Every access is recorded in the audit log.\n" +
-		"\n\n" +
-		"If a program logs plain text without a priority, the priority is read from the line itself."
+	c.Long = "Show the journal of a host, optionally filtered by unit or component. This requires the operator role, " +
+		"because journals can contain passwords and tokens. Every access is recorded in the audit log.\n\n" +
+		"If a program logs plain text without a priority, the priority is derived from the text of the line."
 	c.Example = "  roost host logs worker-0 --component ceph --since 1h\n" +
 		"  roost host logs controller-0 --unit openstack-nova-compute.service --priority err\n" +
 		"  roost host logs worker-0 --follow"
 	format := cli.FormatFlag(c, "text", "json")
 	f := c.Flags()
 	f.StringSliceVarP(&query.Units, "unit", "u", nil,
-		"only lines of this systemd unit, or of units that match a pattern; may be repeated")
+		"show only this systemd unit, or units that match a pattern; may be repeated")
 	f.StringVar(&query.Component, "component", "",
-		"only lines of this component: kubernetes, ceph, openstack, roost, or the kernel")
+		"show only this component: kubernetes, ceph, openstack, roost or kernel")
 	f.StringVarP(&query.Priority, "priority", "p", "",
-		"only lines of at least this priority: "+strings.Join(api.Priorities(), ", "))
+		"minimum priority: "+strings.Join(api.Priorities(), ", "))
 	f.StringVar(&since, "since", "",
-		"only lines since this time: a duration ago (2d, 1h30m), or a date and time (2026-12-20 10:00)")
+		"show lines since a duration ago (2d, 1h30m) or a date and time (2026-12-20 10:00)")
 	f.IntVarP(&query.Lines, "lines", "n", 100,
-		"number of most recent lines; 0 for all, which is the default with --since")
-	f.BoolVarP(&query.Follow, "follow", "f", false, "also print new lines as they arrive, until interrupted")
+		"number of most recent lines; 0 shows all, which is the default with --since")
+	f.BoolVarP(&query.Follow, "follow", "f", false, "keep printing new lines until interrupted")
 	c.MarkFlagsMutuallyExclusive("unit", "component")
 	cli.Offer(c, "component", cobra.FixedCompletions(loggingComponents(), cobra.ShellCompDirectiveNoFileComp))
 	cli.Offer(c, "priority", cobra.FixedCompletions(api.Priorities(), cobra.ShellCompDirectiveNoFileComp))
@@ -88,7 +87,7 @@ func writeLine(w io.Writer, line *api.JournalLine, format string) error {
 		source += "[" + strconv.Itoa(line.PID) + "]"
 	}
 	head := line.Time.Local().Format(time.DateTime) + " " + cli.Printable(source) + ": "
-	message := strings.ReplaceAll(cli.Printable(strings.TrimRight(line.Message, "\n")), "\n", "\n"+strings.Repeat(" ", 4))
+	message := strings.ReplaceAll(cli.Printable(strings.TrimRight(line.Message, "\n")), "\n", "\n    ")
 	_, err := fmt.Fprintln(w, head+message)
 	return err
 }

@@ -31,7 +31,7 @@ func FuzzWriteLine(f *testing.F) {
 	})
 }
 
-// TestLogsHint: of a host that is not well, people are told what to type next.
+// TestLogsHint checks the command that is suggested for an unhealthy host.
 func TestLogsHint(t *testing.T) {
 	host := func(state api.State, components ...api.Component) *api.Host {
 		return &api.Host{

@@ -14,7 +14,7 @@ import (
 	"roost/appliance/fault/hold"
 )
 
-const forceQuorumHelp = "proceed even if the site loses its quorum without this host"
+const forceQuorumHelp = "proceed even if the site loses quorum without this host"
 
 func hostRestartCommand() *cobra.Command {
 	var now, dry, force bool
@@ -22,22 +22,22 @@ func hostRestartCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:               "restart HOST",
 		Aliases:           []string{"reboot"},
-		Short:             "Restart a host gracefully, after showing the consequences",
+		Short:             "Show the impact of a restart, then restart a host gracefully",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
-	c.Long = "Restart a host gracefully: pods get their preStop hooks, SIGTERM and their grace period, virtual\n" +
-		"machines are shut down, then databases and storage stop. If the host is busy, for example recovering data, it\n" +
-		"waits up to 30 minutes first; roost host show says for what.\n\n" +
-		"--now skips that wait, also for an update that is waiting to restart the host.\n\n" +
-		"A restart is refused if the site would lose its quorum, because another voter is down or about to restart."
+	c.Long = "Restart a host gracefully: pods get their preStop hooks, SIGTERM and their grace period, VMs are shut " +
+		"down, then databases and storage stop. If the host is busy, for example recovering data, it first waits " +
+		"up to 30 minutes; roost host show shows the reason.\n\n" +
+		"--now skips that wait. It also applies to an update that is waiting to restart the host.\n\n" +
+		"The restart is refused if the site would lose quorum because another voter is down or about to restart."
 	c.Example = "  roost host restart worker-0 --dry-run\n  roost host restart worker-0 --wait"
 	format := cli.WideFlag(c)
 	f := c.Flags()
-	f.BoolVar(&dry, "dry-run", false, "only show what would stop, what would be lost and what would be kept")
-	f.BoolVar(&now, "now", false, "do not wait, even if the host is busy")
+	f.BoolVar(&dry, "dry-run", false, "only show what a restart would stop, lose and keep")
+	f.BoolVar(&now, "now", false, "restart immediately, even if the host is busy")
 	f.BoolVar(&force, "force", false, forceQuorumHelp)
-	wait.Define(c, "wait until the host is back and available")
+	wait.Define(c, "wait until the host is available again")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		site, err := connect(c)
 		if err != nil {
@@ -78,8 +78,8 @@ func hostRestartCommand() *cobra.Command {
 	return c
 }
 
-// dataRisk names the alarm because of which the host may have the last copy of something; empty: there is none, or
-// the site cannot say.
+// dataRisk describes the alarm that indicates that the host may hold the last copy of some data. It returns "" if
+// there is none or the site cannot be queried.
 func dataRisk(ctx context.Context, site *client.Client, h *api.Host) string {
 	alarms, _, err := site.Alarms(ctx, true)
 	if err != nil || len(alarms) == 0 {
@@ -95,7 +95,8 @@ func dataRisk(ctx context.Context, site *client.Client, h *api.Host) string {
 	return ""
 }
 
-// quorumRisk returns why the site would lose its quorum without a host; empty: it would not, or the site cannot say.
+// quorumRisk returns why the site would lose quorum without a host. It returns "" if it would not or the site cannot
+// be queried.
 func quorumRisk(ctx context.Context, site *client.Client, h *api.Host) string {
 	status, err := site.Status(ctx)
 	if err != nil || status.Store == nil {
@@ -116,19 +117,19 @@ func pointers[T any](list []T) []*T {
 	return out
 }
 
-// stopTable lists the consequences of a restart, one in each row.
+// stopTable lists the impact of a restart, one item per row.
 func stopTable(h *api.Host) cli.Table {
-	t := cli.Table{Head: []string{"HOST", "RESTART", "WHAT"}, Value: h.Stop}
+	t := cli.Table{Head: []string{"HOST", "IMPACT", "DETAIL"}, Value: h.Stop}
 	if h.Stop == nil {
-		t.Rows = [][]string{{h.Name, "unknown", "the release on the host does not report what a restart stops"}}
+		t.Rows = [][]string{{h.Name, "unknown", "the host's release does not report the impact of a restart"}}
 		return t
 	}
 	for _, part := range []struct {
-		word string
-		list []string
+		label string
+		list  []string
 	}{{"waits for", h.Stop.Wait}, {"stops", h.Stop.Stops}, {"loses", h.Stop.Lost}, {"keeps", h.Stop.Stays}} {
-		for _, what := range part.list {
-			t.Rows = append(t.Rows, []string{h.Name, part.word, what})
+		for _, detail := range part.list {
+			t.Rows = append(t.Rows, []string{h.Name, part.label, detail})
 		}
 	}
 	if len(t.Rows) == 0 {
@@ -137,7 +138,7 @@ func stopTable(h *api.Host) cli.Table {
 	return t
 }
 
-// printStop prints the consequences of a restart as text.
+// printStop prints the impact of a restart as text.
 func printStop(w io.Writer, h *api.Host) {
 	for _, row := range stopTable(h).Rows {
 		fmt.Fprintf(w, "%s: %s\n", row[1], row[2])

@@ -19,11 +19,11 @@ func hostRollbackCommand() *cobra.Command {
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
-	c.Long = "Roll a host back to the release in its other slot. The host restarts gracefully, as with roost host\n" +
-		"restart, and refuses the release that it leaves until you run roost host clear."
+	c.Long = "Roll a host back to the release in its other slot. The host restarts gracefully, as with roost host " +
+		"restart. It then rejects the release that it rolled back from until you run roost host clear."
 	format := cli.WideFlag(c)
 	c.Flags().BoolVar(&force, "force", false, forceQuorumHelp)
-	wait.Define(c, "wait until the host is back and available")
+	wait.Define(c, "wait until the host is available again")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		site, err := connect(c)
 		if err != nil {
@@ -37,12 +37,12 @@ func hostRollbackCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		asked := fmt.Sprintf("Host %s will restart from %s into %s, the release in its other slot.",
+		message := fmt.Sprintf("Host %s will restart from %s into %s, the release in its other slot.",
 			h.Name, releaseName(before.Software.Running), releaseName(before.Software.Fallback))
 		if !wait.On {
-			return printAccepted(c, h, asked, *format)
+			return printAccepted(c, h, message, *format)
 		}
-		fmt.Fprintln(c.ErrOrStderr(), asked)
+		fmt.Fprintln(c.ErrOrStderr(), message)
 		h, err = awaitBoot(c, &wait, site, before, func(h *api.Host) error { return rolledBack(before, h) })
 		if err != nil {
 			return err
@@ -56,11 +56,11 @@ func hostRollbackCommand() *cobra.Command {
 func rolledBack(before, h *api.Host) error {
 	switch {
 	case h.Software.Rollback == "" && h.Software.Phase == api.UpdateRefused:
-		return &permanentError{fmt.Errorf("host %s refuses: %s", h.Name, h.Software.Error)}
+		return &permanentError{fmt.Errorf("host %s rejected the rollback: %s", h.Name, h.Software.Error)}
 	case h.BootID == before.BootID || !recovered(before, h):
 		return errors.New("not yet")
 	case h.Software.Phase.RollingBack():
-		return errors.New("not yet") // the update engine still collects evidence
+		return errors.New("not yet") // the updater is still collecting diagnostics
 	case releaseName(h.Software.Running) != releaseName(before.Software.Fallback):
 		return &permanentError{fmt.Errorf("host %s restarted, but runs %s; for details, run roost host show %[1]s",
 			h.Name, releaseName(h.Software.Running))}

@@ -34,7 +34,7 @@ func TestRolledBack(t *testing.T) {
 			Software:   api.Software{Running: two, Phase: "refused", Error: "no room"},
 			HostStatus: api.HostStatus{BootID: "a", Availability: api.Available},
 		},
-			"host  refuses: no room"},
+			"host  rejected the rollback: no room"},
 		{"starts", api.Host{
 			Software:   api.Software{Running: one},
 			HostStatus: api.HostStatus{BootID: "b", Availability: api.Failed},

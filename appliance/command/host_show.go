@@ -15,7 +15,7 @@ import (
 func hostShowCommand() *cobra.Command {
 	show := &cobra.Command{
 		Use:               "show HOST",
-		Short:             "Show a host's hardware, software and failures in full",
+		Short:             "Show a host's hardware, software and failures in detail",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
@@ -41,7 +41,7 @@ func hostShowCommand() *cobra.Command {
 	return show
 }
 
-// hostDetails is a host with its hardware.
+// hostDetails is a host with its hardware inventory.
 type hostDetails struct {
 	*api.Host
 	Logs      string         `json:"logs,omitempty"` // command that shows why the host is unhealthy
@@ -57,7 +57,7 @@ func readHostDetails(ctx context.Context, site *client.Client, name string) (*ho
 	return &hostDetails{h, logsHint(h), inventory}, err
 }
 
-// findHost shows the hosts with a name at all sites, and skips sites that have none.
+// findHost prints the hosts with the given name from all sites, and skips sites that have none.
 func findHost(c *cobra.Command, name, format string) error {
 	found, err := queryAllSites(c, func(ctx context.Context, site *client.Client) ([]*hostDetails, error) {
 		h, err := readHostDetails(ctx, site, name)

@@ -12,13 +12,13 @@ import (
 func hostShutdownCommand() *cobra.Command {
 	return adminVerb{
 		use:   "shutdown HOST",
-		short: "Shut down a host gracefully, until somebody switches it on",
-		long: "Shut down a host gracefully, until somebody switches it on. Everything stops in the same order as\n" +
-			"with roost host restart. When the host is switched on, it returns to the site by itself.",
+		short: "Shut down a host gracefully and power it off",
+		long: "Shut down a host gracefully and power it off. Workloads and services stop in the same order as with " +
+			"roost host restart. When the host is powered on again, it rejoins the site automatically.",
 		example: "  roost host shutdown worker-0 --dry-run\n  roost host shutdown worker-0 --wait",
 		request: (*client.Client).Shutdown,
-		force:   "override objections",
-		now:     "do not wait, even if the host is busy",
+		force:   "override blockers",
+		now:     "shut down immediately, even if the host is busy",
 		wait:    "wait until the host is off",
 		effects: func(h *api.Host) [][]string { return stopTable(h).Rows },
 		accepted: func(h *api.Host) string {

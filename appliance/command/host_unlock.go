@@ -11,10 +11,9 @@ import (
 
 func hostUnlockCommand() *cobra.Command {
 	return adminVerb{
-		use:   "unlock HOST",
-		short: "Let pods and virtual machines run on a host again",
-		long: "Let pods and virtual machines run on a host again. This also takes back a lock that is not\n" +
-			"complete yet.",
+		use:     "unlock HOST",
+		short:   "Allow pods and VMs to run on a host again",
+		long:    "Allow pods and VMs to run on a host again. This also cancels a lock that is still in progress.",
 		example: "  roost host unlock worker-0",
 		request: (*client.Client).Unlock,
 		wait:    "wait until the host is available",

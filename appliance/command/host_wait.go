@@ -13,21 +13,22 @@ import (
 	"roost/appliance/client"
 )
 
-// recovered reports whether a host serves again. A host that was unhealthy before the restart may still be degraded.
+// recovered reports whether a host is back in service. A host that was unhealthy before the restart may still be
+// degraded.
 func recovered(before, h *api.Host) bool {
 	return h.Availability == api.Available ||
 		h.Availability == api.Degraded && (before.Availability == api.Degraded || before.Availability == api.Failed)
 }
 
-// permanentError is the reason why waiting any longer is pointless.
+// permanentError is an error that further waiting cannot resolve.
 type permanentError struct{ error }
 
 func (g *permanentError) Unwrap() error { return g.error }
 
-// awaitBoot waits until arrived accepts the restarted host, and prints each change of its state. The site may be
-// unreachable meanwhile, because the host may be its controller.
+// awaitBoot polls a host until done returns nil or a permanentError, and prints each change of its state. It tolerates
+// an unreachable site, because the host may be the site's controller.
 func awaitBoot(
-	c *cobra.Command, w *cli.Wait, site *client.Client, before *api.Host, arrived func(*api.Host) error,
+	c *cobra.Command, w *cli.Wait, site *client.Client, before *api.Host, done func(*api.Host) error,
 ) (*api.Host, error) {
 	ctx, cancel := w.WithTimeout(c.Context())
 	defer cancel()
@@ -36,7 +37,7 @@ func awaitBoot(
 	defer tick.Stop()
 	for {
 		h, err := site.Host(ctx, before.ID)
-		step := before.Name + ": the site does not answer"
+		step := before.Name + ": the site is unreachable"
 		switch {
 		case err == nil:
 			step = strings.TrimSpace(fmt.Sprintf("%s: %s %s", h.Name, h.Availability, h.Reason))
@@ -48,8 +49,8 @@ func awaitBoot(
 			fmt.Fprintln(c.ErrOrStderr(), step)
 		}
 		if err == nil {
-			var end *permanentError
-			if err = arrived(h); err == nil || errors.As(err, &end) {
+			var permanent *permanentError
+			if err = done(h); err == nil || errors.As(err, &permanent) {
 				return h, err
 			}
 		}

@@ -10,20 +10,23 @@ import (
 	"roost/appliance/component/kubernetes"
 )
 
-// Kubernetes returns the verbs for the site's cluster.
+// Kubernetes returns the roost kubernetes command.
 func Kubernetes() *cobra.Command {
 	var file string
 	config := &cobra.Command{
 		Use:   "kubeconfig [FILE]",
-		Short: "Get a kubeconfig for the site's Kubernetes",
-		Long: "Write a kubeconfig with a new key and a certificate that is valid for a day. Its permissions follow from\n" +
-			"your role (admin: everything; operator: edit, except in privileged namespaces; reader: view). It names the\n" +
-			"site's address if there is one. The private key does not leave this computer.",
+		Short: "Get a kubeconfig for the site's Kubernetes cluster",
+		Long: "Write a kubeconfig with a new key and a certificate that is valid for one day. The private key does " +
+			"not leave this computer. The kubeconfig uses the site address if there is one. Its permissions " +
+			"depend on your role:\n\n" +
+			"  admin     full access\n" +
+			"  operator  edit, except in privileged namespaces\n" +
+			"  reader    view",
 		Example: "  roost kubernetes kubeconfig edge.kubeconfig\n  kubectl --kubeconfig edge.kubeconfig get nodes",
 		Args:    cli.PathArg("file", &file),
 	}
 	config.Flags().StringVar(&file, "file", "",
-		"file to write to, same as FILE, readable by you only; when empty, print the kubeconfig")
+		"output file, same as FILE, readable only by you (default: standard output)")
 	config.RunE = func(c *cobra.Command, _ []string) error {
 		api, err := connect(c)
 		if err != nil {
@@ -55,5 +58,5 @@ func Kubernetes() *cobra.Command {
 		}
 		return nil
 	}
-	return cli.Noun("kubernetes", "Use the site's Kubernetes", config)
+	return cli.Noun("kubernetes", "Access the site's Kubernetes cluster", config)
 }

@@ -11,29 +11,30 @@ import (
 	"roost/appliance/client"
 )
 
-// notice is a verb by which programs and people say something.
+// notice holds the arguments of roost alarm raise, clear and log.
 type notice struct {
 	api.Notice
 	host string
 }
 
-// flags adds those that all of these verbs have.
-func (n *notice) flags(c *cobra.Command) {
+// defineOwnerFlags defines the flags that all three commands have.
+func (n *notice) defineOwnerFlags(c *cobra.Command) {
 	c.Flags().StringVar(&n.Program, "program", "",
-		"on a host: whose alarm it is; default the service that runs this, or the user")
-	c.Flags().StringVar(&n.host, "host", "", "elsewhere: the host that it is about; default the site as a whole")
+		"program that owns the alarm, on a host only (default: the calling service or user)")
+	c.Flags().StringVar(&n.host, "host", "",
+		"host that the alarm or message refers to, when not run on a host (default: the site)")
 	c.MarkFlagsMutuallyExclusive("program", "host")
 }
 
-func (n *notice) texts(c *cobra.Command) {
+func (n *notice) defineTextFlags(c *cobra.Command) {
 	severities := []string{"warning", "minor", "major", "critical"}
-	c.Flags().Var(cli.Choice((*string)(&n.Severity), severities), "severity", "how bad it is: "+cli.Either(severities))
+	c.Flags().Var(cli.Choice((*string)(&n.Severity), severities), "severity", "severity: "+cli.Either(severities))
 	cli.Offer(c, "severity", cobra.FixedCompletions(severities, cobra.ShellCompDirectiveNoFileComp))
-	c.Flags().StringVar(&n.Title, "title", "", "a few words for lists")
+	c.Flags().StringVar(&n.Title, "title", "", "short title to show in lists")
 }
 
-// isHere reports whether this is a host and the notice is for its own daemon.
-func (n *notice) isHere(c *cobra.Command) bool {
+// isLocal reports whether the command runs on a host and addresses that host's daemon.
+func (n *notice) isLocal(c *cobra.Command) bool {
 	if site := c.Flags().Lookup("site"); n.host != "" || site != nil && site.Changed {
 		return false
 	}
@@ -44,18 +45,18 @@ func (n *notice) remark() api.Remark {
 	return api.Remark{Host: n.host, Name: n.Name, Severity: n.Severity, Title: n.Title, Text: n.Text, Remedy: n.Remedy}
 }
 
-// say tells this host's daemon, or the site.
-func (n *notice) say(c *cobra.Command, remote func(ctx context.Context, site *client.Client) error) error {
-	check := n.Notice // what is sent keeps its words
+// send sends the notice to the local daemon, or calls remote to send it to the site.
+func (n *notice) send(c *cobra.Command, remote func(ctx context.Context, site *client.Client) error) error {
+	check := n.Notice // validate a copy, so that the notice is sent unchanged
 	if err := check.Validate(); err != nil {
 		return cli.Usage(c, err)
 	}
-	if n.isHere(c) {
+	if n.isLocal(c) {
 		_, err := client.Local{}.Tell(c.Context(), n.Notice)
 		return err
 	}
 	if n.Program != "" || n.Expires != 0 {
-		return cli.Usage(c, errors.New("cannot use --program and --expires here: only programs on a host have them"))
+		return cli.Usage(c, errors.New("cannot use --program or --expires: they are only available on a host"))
 	}
 	site, err := connect(c)
 	if err != nil {

@@ -11,24 +11,24 @@ import (
 	"roost/appliance/client"
 )
 
-// OnHost returns roost as hosts have it: with the verbs that need no site, for people and scripts there.
+// OnHost returns the roost command that is installed on hosts. It has only the commands that work without a site.
 func OnHost() *cobra.Command {
 	root := &cobra.Command{
-		Use: "roost", Short: "Report what is wrong on this host", SilenceErrors: true, SilenceUsage: true,
-		Long: "Report what is wrong on this host. All else is done with roost on your own computer.",
+		Use: "roost", Short: "Manage the alarms of this host", SilenceErrors: true, SilenceUsage: true,
+		Long: "Manage the alarms of this host. For all other tasks, run roost on your own computer.",
 	}
 	root.AddCommand(cli.Noun(
-		"alarm", "Raise, clear and list alarms of this host", localAlarmListCommand(), alarmRaiseCommand(), alarmClearCommand(),
-		alarmLogCommand(),
+		"alarm", "Raise, clear and list the alarms of this host",
+		localAlarmListCommand(), alarmRaiseCommand(), alarmClearCommand(), alarmLogCommand(),
 	))
 	cli.Conform(root)
 	return root
 }
 
-// localAlarmListCommand lists without a site.
+// localAlarmListCommand lists alarms through the local daemon.
 func localAlarmListCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "list", Short: "List what is wrong on this host, also while no site can be reached", Args: cli.Exact(0),
+		Use: "list", Short: "List the alarms of this host, even if the site is unreachable", Args: cli.Exact(0),
 		Example: "  roost alarm list",
 	}
 	format := cli.OutputFlag(c)
@@ -37,11 +37,11 @@ func localAlarmListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		t := cli.Table{Value: all, Head: []string{"SEVERITY", "ALARM", "FOR", "PROBLEM"}}
+		t := cli.Table{Value: all, Head: []string{"SEVERITY", "ALARM", "AGE", "PROBLEM"}}
 		for _, n := range all {
 			since := "-"
 			if !n.Since.IsZero() {
-				since = roughly(time.Since(n.Since))
+				since = shortDuration(time.Since(n.Since))
 			}
 			t.Rows = append(t.Rows, []string{string(n.Severity), cmp.Or(n.Title, n.Name), since, cli.Printable(n.Text)})
 		}

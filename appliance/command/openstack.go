@@ -12,15 +12,17 @@ import (
 	"roost/images/durable"
 )
 
-// OpenStack returns the verbs for the site's cloud.
+// OpenStack returns the roost openstack command.
 func OpenStack() *cobra.Command {
 	credentials := &cobra.Command{
 		Use:   "credentials DIR",
-		Short: "Get credentials for the site's OpenStack",
-		Long: "Write the credentials of your role to DIR, readable by you only: clouds.yaml, openrc for shells, and\n" +
-			"ca.crt, the certificate that verifies the site. Your permissions follow from your role (admin: everything;\n" +
-			"operator: member; reader: reader), in the project admin and in those of the site's configuration. The site\n" +
-			"records who got credentials.",
+		Short: "Get credentials for the site's OpenStack cloud",
+		Long: "Write credentials to DIR, readable only by you: clouds.yaml, openrc for shells, and ca.crt, the " +
+			"site's CA certificate. The request is recorded in the audit log. Your permissions apply to the admin " +
+			"project and to the projects in the site configuration, and depend on your role:\n\n" +
+			"  admin     full access\n" +
+			"  operator  member\n" +
+			"  reader    reader",
 		Example: "  roost openstack credentials ~/edge\n  cd ~/edge && OS_CLOUD=edge openstack server list",
 		Args:    cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -29,7 +31,7 @@ func OpenStack() *cobra.Command {
 				return err
 			}
 			defer site.Close()
-			facts, err := site.Site(c.Context())
+			record, err := site.Site(c.Context())
 			if err != nil {
 				return err
 			}
@@ -37,7 +39,7 @@ func OpenStack() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			access, err := openstack.NewCredentials(facts.Name, issued)
+			access, err := openstack.NewCredentials(record.Name, issued)
 			if err != nil {
 				return err
 			}
@@ -48,7 +50,7 @@ func OpenStack() *cobra.Command {
 			return saveCredentials(dir, access)
 		},
 	}
-	return cli.Noun("openstack", "Use the site's OpenStack", credentials)
+	return cli.Noun("openstack", "Access the site's OpenStack cloud", credentials)
 }
 
 func saveCredentials(dir string, access *openstack.Credentials) error {

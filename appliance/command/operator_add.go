@@ -19,9 +19,9 @@ import (
 // newOperator holds the arguments of roost operator add.
 type newOperator struct {
 	name, role string
-	key        string // public key that the new operator made; empty: make one here
-	file       string // where their context is written; empty: SITE-NAME.json
-	rootKey    string // file; empty: the caller is an admin
+	key        string // the new operator's public key; if empty, a key pair is generated
+	file       string // path of the context file to write; if empty, SITE-NAME.json
+	rootKey    string // path of the root key; if empty, the caller must be an admin
 	replace    bool
 }
 
@@ -30,14 +30,15 @@ func operatorAddCommand() *cobra.Command {
 	add := &cobra.Command{
 		Use:   "add NAME --role ROLE",
 		Short: "Add an operator to the site, or change their role",
-		Long: "Add an operator to the site, or change the role of an existing one. An admin may do everything, including\n" +
-			"this; an operator runs machines; a reader has read-only access. The command writes a file with all that\n" +
-			"they need to reach the site.\n\n" +
-			"With --key, their private key never leaves their computer: they run roost operator key and send you the\n" +
-			"public key that it prints; the file that you return holds no secret. Without --key, the file holds a new\n" +
-			"private key: hand it over where nobody else can read it.\n\n" +
-			"With --root-key, no admin's key is needed: this recovers a site whose only admin lost theirs. The site's\n" +
-			"root key stays on this computer, and authorizes only adding, listing and removing operators.",
+		Long: "Add an operator to the site, or change the role of an existing one. An admin has full access, " +
+			"including managing operators; an operator manages hosts; a reader has read-only access. The command " +
+			"writes a context file, which the new operator needs to connect to the site.\n\n" +
+			"With --key, their private key never leaves their computer: they run roost operator key and send you " +
+			"the public key, and the context file contains no secret. Without --key, the file contains a new " +
+			"private key, so transfer it over a secure channel.\n\n" +
+			"With --root-key, you need no admin key. Use this to recover a site whose only admin has lost their " +
+			"key. The root key stays on this computer, and authorizes only adding, listing and removing " +
+			"operators.",
 		Example: "  roost operator add bob --role operator --key roost-key-A3r…\n" +
 			"  roost operator add eve --role reader --file eve.json\n" +
 			"  roost operator add ann --role admin --replace --root-key mysite/root.key",
@@ -49,9 +50,9 @@ func operatorAddCommand() *cobra.Command {
 		&a.key,
 		"key",
 		"",
-		"their public key, as printed by roost operator key on their computer; when empty, a new key is made here",
+		"their public key, from roost operator key (default: generate a key pair)",
 	)
-	f.StringVar(&a.file, "file", "", "write their context to this file; SITE-NAME.json when empty")
+	f.StringVar(&a.file, "file", "", "context file to write (default: SITE-NAME.json)")
 	f.BoolVar(
 		&a.replace,
 		"replace",
@@ -76,30 +77,30 @@ func (a *newOperator) run(c *cobra.Command) error {
 		return err
 	}
 	defer site.Close()
-	there, err := site.Operators(c.Context())
+	existing, err := site.Operators(c.Context())
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(there, func(o api.Operator) bool { return o.Name == a.name })
+	i := slices.IndexFunc(existing, func(o api.Operator) bool { return o.Name == a.name })
 	if i >= 0 && a.key == "" && !a.replace {
-		return changeRole(c, site, own.Site, there[i], a.role)
+		return changeRole(c, site, own.Site, existing[i], a.role)
 	}
 	theirs := &client.Context{Site: own.Site, URL: own.URL, Controllers: own.Controllers, Root: own.Root}
-	public, err := a.public(theirs)
+	publicKey, err := a.publicKey(theirs)
 	if err != nil {
 		return err
 	}
-	file, err := a.target(own.Site)
+	file, err := a.contextFile(own.Site)
 	if err != nil {
 		return err
 	}
 	o, err := site.SetOperator(
 		c.Context(),
 		api.Operator{
-			Fingerprint: trust.Fingerprint(public),
+			Fingerprint: trust.Fingerprint(publicKey),
 			Name:        a.name,
 			Role:        a.role,
-			Key:         trust.ShowKey(public),
+			Key:         trust.ShowKey(publicKey),
 			Replace:     a.replace,
 		},
 	)
@@ -111,16 +112,17 @@ func (a *newOperator) run(c *cobra.Command) error {
 		return fmt.Errorf("%s is now %s, but: %w; to write the file again, repeat the command with --replace",
 			a.name, a.role, err)
 	}
-	a.explain(c.OutOrStdout(), theirs, file)
+	a.printInstructions(c.OutOrStdout(), theirs, file)
 	if a.replace && i >= 0 {
 		fmt.Fprintln(c.OutOrStdout(), "Their previous key is revoked.")
-		printCredentials(c.OutOrStdout(), &there[i])
+		printCredentials(c.OutOrStdout(), &existing[i])
 	}
 	return nil
 }
 
-// public returns the new operator's public key. If it makes the key pair, the private key goes into their context.
-func (a *newOperator) public(theirs *client.Context) (*ecdsa.PublicKey, error) {
+// publicKey returns the new operator's public key. If it generates the key pair, it stores the private key in their
+// context.
+func (a *newOperator) publicKey(theirs *client.Context) (*ecdsa.PublicKey, error) {
 	if a.key != "" {
 		return trust.ReadKey(a.key)
 	}
@@ -133,9 +135,9 @@ func (a *newOperator) public(theirs *client.Context) (*ecdsa.PublicKey, error) {
 	return &key.PublicKey, err
 }
 
-// target returns the file to write the context to. After a recovery with the root key, on a computer that does not
-// know the site, that is the place where roost looks for contexts. Existing files are never overwritten.
-func (a *newOperator) target(site string) (string, error) {
+// contextFile returns the path to write the context to. For a recovery with the root key on a computer that has no
+// context for the site, that is the default context path. Existing files are never overwritten.
+func (a *newOperator) contextFile(site string) (string, error) {
 	file := a.file
 	if file == "" {
 		file = site + "-" + a.name + ".json"
@@ -145,7 +147,7 @@ func (a *newOperator) target(site string) (string, error) {
 	}
 	if !missing(file) {
 		return "", fmt.Errorf(
-			"cannot write context of %s: %s exists; remove it, or name another file with --file",
+			"cannot write context of %s: %s exists; remove it, or choose another file with --file",
 			a.name,
 			file,
 		)
@@ -153,20 +155,22 @@ func (a *newOperator) target(site string) (string, error) {
 	return file, nil
 }
 
-// explain prints what to do with the context.
-func (a *newOperator) explain(w io.Writer, theirs *client.Context, file string) {
+// printInstructions explains how to install the context file.
+func (a *newOperator) printInstructions(w io.Writer, theirs *client.Context, file string) {
 	fmt.Fprintf(w, "%s is now %s of site %s.\n", a.name, a.role, theirs.Site)
-	place, err := client.ContextPath(theirs.Site)
+	defaultPath, err := client.ContextPath(theirs.Site)
 	switch {
-	case err == nil && file == place:
+	case err == nil && file == defaultPath:
 		fmt.Fprintf(w, "Their certificate and key are in %s, where roost finds them.\n", file)
 		return
 	case theirs.Key == "":
-		fmt.Fprintf(w, "Send them %s, which holds no secret. On the computer with their key, they run:\n", file)
+		fmt.Fprintf(w,
+			"Send them %s, which contains no secret. On the computer that has their key, they run:\n", file)
 	default:
 		fmt.Fprintf(
 			w,
-			"Hand them %s where nobody else can read it, because it holds their private key, then delete it here. They run:\n",
+			"Send them %s over a secure channel, because it contains their private key, then delete your "+
+				"copy. They run:\n",
 			file,
 		)
 	}
@@ -180,11 +184,11 @@ func changeRole(c *cobra.Command, site *client.Client, name string, o api.Operat
 			o.Name, role, name)
 		return nil
 	}
-	now, err := site.SetOperator(c.Context(), api.Operator{Fingerprint: o.Fingerprint, Name: o.Name, Role: role})
+	updated, err := site.SetOperator(c.Context(), api.Operator{Fingerprint: o.Fingerprint, Name: o.Name, Role: role})
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(c.OutOrStdout(), "%s was %s and is now %s of site %s, with the same key.\n", o.Name, o.Role, role, name)
-	printCredentials(c.OutOrStdout(), now)
+	printCredentials(c.OutOrStdout(), updated)
 	return nil
 }

@@ -19,28 +19,28 @@ import (
 func operatorKeyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "key",
-		Short: "Print your public key, for an admin who adds you to a site",
-		Long: "Print your public key, for an admin who adds you to a site with roost operator add --key. If you have no\n" +
-			"key, one is made; it serves for all sites. The private key stays on this computer.",
+		Short: "Print your public key, so that an admin can add you to a site",
+		Long: "Print your public key, so that an admin can add you to a site with roost operator add --key. If you " +
+			"have no key, one is generated and used for all sites. The private key stays on this computer.",
 		Args: cli.Exact(0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			key, err := loadOrCreateKey()
 			if err != nil {
 				return err
 			}
-			word := trust.ShowKey(&key.PublicKey)
-			fmt.Fprintln(c.OutOrStdout(), word)
+			public := trust.ShowKey(&key.PublicKey)
+			fmt.Fprintln(c.OutOrStdout(), public)
 			fmt.Fprintf(
 				c.ErrOrStderr(),
 				"Send this to an admin of the site, who runs: roost operator add YOUR-NAME --role ROLE --key %s\n",
-				word,
+				public,
 			)
 			return nil
 		},
 	}
 }
 
-// loadOrCreateKey reads the user's key, or makes one.
+// loadOrCreateKey reads the user's key, and generates it if it does not exist.
 func loadOrCreateKey() (*ecdsa.PrivateKey, error) {
 	path, err := client.KeyPath()
 	if err != nil {

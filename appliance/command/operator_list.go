@@ -44,7 +44,7 @@ func operatorListCommand() *cobra.Command {
 }
 
 func operatorTable(operators []api.Operator) cli.Table {
-	t := cli.Table{Head: []string{"NAME", "ROLE", "KEY", "ADDED", "BY", "CERTIFICATE ENDS"}, Value: operators}
+	t := cli.Table{Head: []string{"NAME", "ROLE", "KEY", "ADDED", "BY", "CERTIFICATE EXPIRES"}, Value: operators}
 	for _, o := range operators {
 		t.Rows = append(
 			t.Rows,

@@ -16,9 +16,9 @@ func operatorRemoveCommand() *cobra.Command {
 		Use:     "remove OPERATOR",
 		Aliases: []string{"rm"},
 		Short:   "Revoke an operator's access and close their connections",
-		Long: "Revoke an operator's access and close their connections. OPERATOR is a name, or the first digits of a\n" +
-			"key. Credentials that they got for the site's components stay valid until they expire; the command lists them.\n" +
-			"The last admin cannot be removed.",
+		Long: "Revoke an operator's access and close their connections. OPERATOR is a name, or the first digits of " +
+			"a key fingerprint. Component credentials that were issued to them remain valid until they expire; " +
+			"the command lists them. The last admin cannot be removed.",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeOperators),
 	}
@@ -29,11 +29,11 @@ func operatorRemoveCommand() *cobra.Command {
 			return err
 		}
 		defer site.Close()
-		there, err := site.Operators(c.Context())
+		operators, err := site.Operators(c.Context())
 		if err != nil {
 			return err
 		}
-		o, err := findOperator(there, args[0])
+		o, err := findOperator(operators, args[0])
 		if err != nil {
 			return err
 		}
@@ -47,21 +47,21 @@ func operatorRemoveCommand() *cobra.Command {
 	return remove
 }
 
-func findOperator(there []api.Operator, name string) (found *api.Operator, err error) {
-	for i, o := range there {
+func findOperator(operators []api.Operator, name string) (found *api.Operator, err error) {
+	for i, o := range operators {
 		byKey := string(o.Fingerprint) == name || len(name) >= 8 && strings.HasPrefix(o.Fingerprint.Hex(), name)
 		if o.Name != name && !byKey {
 			continue
 		}
 		if found != nil {
 			return nil, fmt.Errorf(
-				"%q matches two operators, %s and %s; name one by its key",
+				"%q matches two operators, %s and %s; select one by its key",
 				name,
 				short(found.Fingerprint.Hex()),
 				short(o.Fingerprint.Hex()),
 			)
 		}
-		found = &there[i]
+		found = &operators[i]
 	}
 	if found == nil {
 		return nil, fmt.Errorf("cannot find operator %q; roost operator list shows all", name)

@@ -12,8 +12,7 @@ import (
 	"roost/appliance/cli"
 )
 
-// printPlan prints each change, restart and warning once, with the hosts that it concerns, then the values in which
-// hosts differ from the site.
+// printPlan prints each change, restart and warning once, with the affected hosts, followed by the host overrides.
 func printPlan(w io.Writer, plan *api.ConfigPlan, format string) error {
 	if format != "table" {
 		return cli.Table{Value: plan}.Print(w, format)
@@ -48,7 +47,7 @@ func linesOf[T any](items []T, line func(T) string) (lines []string) {
 	return lines
 }
 
-// describe formats a change. If a list is too long for one line, the items that it loses and gains follow in full.
+// describe formats a change. If a list is too long for one line, its removed and added items follow in full.
 func describe(change api.FieldChange) string {
 	before, after := shortJSON(change.Before), shortJSON(change.After)
 	var items string
@@ -62,7 +61,7 @@ func describe(change api.FieldChange) string {
 		return fmt.Sprintf("%s: %s%s", change.Field, after, items)
 	case items != "":
 		return change.Field + ":" + items
-	case before == after: // they differ in a password, or after the part that is shown
+	case before == after: // the difference is in a password or in the truncated part
 		return fmt.Sprintf("%s: changes within %s", change.Field, after)
 	}
 	return fmt.Sprintf("%s: %s instead of %s", change.Field, after, before)
@@ -90,15 +89,15 @@ func asJSON(value any) string {
 
 // shortJSON formats a value as JSON and shortens it to one line.
 func shortJSON(value any) string {
-	const most = 100
+	const limit = 100
 	text := asJSON(value)
-	if short := []rune(text); len(short) > most {
-		return string(short[:most]) + "…"
+	if short := []rune(text); len(short) > limit {
+		return string(short[:limit]) + "…"
 	}
 	return text
 }
 
-// overrideLines lists the hosts that differ from the site's configuration.
+// overrideLines lists the fields in which hosts override the site configuration.
 func overrideLines(plan *api.ConfigPlan) (lines []string) {
 	for _, h := range plan.Hosts {
 		own := slices.DeleteFunc(slices.Clone(h.Own), func(f string) bool { return slices.Contains(h.Removed, f) })

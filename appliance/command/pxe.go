@@ -20,19 +20,19 @@ import (
 func PXE() *cobra.Command {
 	var server seed.BootServer
 	var interfaces []string
-	var usual seed.Serving
-	var which, seedFile, rootKey, state, ipxe, restore string
+	var defaults seed.Serving
+	var selector, seedFile, rootKey, state, ipxe, restore string
 	serve := &cobra.Command{
 		Use:   "serve",
 		Short: "Serve a release to machines that boot from the network; with --seed, install a site's first controller",
-		Long: "Serve a release to machines that boot from the network. UEFI PXE and UEFI HTTP boot load the signed\n" +
+		Long: "Serve a release to machines that boot from the network. UEFI PXE and UEFI HTTP boot load the signed " +
 			"kernel image directly.\n\n" +
-			"With --seed, also install the machine that site.yaml names as the site's first controller, and exit when the\n" +
-			"controller has taken over.\n\n" +
-			"With --seed and --restore, replace a lost controller: the machine that site.yaml names starts with a\n" +
-			"backup from roost site backup. The other hosts reconnect by themselves. Backups hold no releases: push\n" +
+			"With --seed, also install the machine that site.yaml specifies as the site's first controller, and " +
+			"exit when that controller has taken over.\n\n" +
+			"With --seed and --restore, replace a lost controller: the machine starts from a backup created by " +
+			"roost site backup, and the other hosts reconnect automatically. Backups contain no releases, so push " +
 			"them again.\n\n" +
-			"This needs root, for the ports of DHCP and TFTP.",
+			"This command requires root to bind the DHCP and TFTP ports.",
 		Example: "  roost pxe serve -i eth1=dhcp:10.77.0.100-10.77.0.199 -i eth2=proxy -i eth3=off\n" +
 			"  roost pxe serve --seed mysite/site.yaml\n" +
 			"  roost pxe serve --seed mysite/site.yaml --restore mysite.backup",
@@ -50,7 +50,7 @@ func PXE() *cobra.Command {
 			} else if len(interfaces) == 0 {
 				return &cli.UsageError{Command: c, Err: errors.New("want an interface to serve on: -i NIC")}
 			}
-			if server.PXE.Interfaces, err = seed.BootInterfaces(interfaces, usual, site); err != nil {
+			if server.PXE.Interfaces, err = seed.BootInterfaces(interfaces, defaults, site); err != nil {
 				return err
 			}
 			if ipxe != "" {
@@ -64,7 +64,7 @@ func PXE() *cobra.Command {
 			if server.PXE.Leases == "" {
 				server.PXE.Leases = filepath.Join(state, "leases")
 			}
-			return depotarg.WithRelease(c, server.Depot, which, func(r *depot.Release) error {
+			return depotarg.WithRelease(c, server.Depot, selector, func(r *depot.Release) error {
 				return serveRelease(c, &server, r)
 			})
 		},
@@ -73,23 +73,23 @@ func PXE() *cobra.Command {
 	f.StringSliceVarP(&interfaces, "interface", "i", nil,
 		"network interface to serve: NIC, NIC=dhcp:FIRST-LAST, NIC=dhcp:FIRST-LAST:ROUTER, NIC=proxy or NIC=off; "+
 			"may be repeated; with --seed, defaults to the one in the site's network")
-	f.StringVar(&usual.Mode, "mode", "",
-		"mode of interfaces given by name only. dhcp: as DHCP server; proxy: beside a DHCP server; "+
-			"off: TFTP and HTTP only. Defaults to dhcp, with --seed to the mode of the site's controller")
+	f.StringVar(&defaults.Mode, "mode", "",
+		"mode for interfaces given by name only: dhcp (act as DHCP server), proxy (alongside another DHCP "+
+			"server) or off (TFTP and HTTP only); defaults to dhcp, or with --seed to the controller's mode")
 	cli.Restrict(serve, "mode", "dhcp", "proxy", "off")
-	f.StringVar(&usual.Range, "range", "",
-		"with dhcp, addresses to hand out: FIRST-LAST; with --seed, defaults to the site's range")
-	f.StringVar(&usual.Router, "router", "", "with dhcp, default gateway to hand out")
-	f.StringVar(&server.Depot, "depot", "out/depot", "OCI layout directory that holds the release")
-	f.StringVar(&which, "release", "", "release to serve: digest, version or NAME:VERSION; the newest when empty")
-	f.StringVar(&ipxe, "ipxe", "", "path of undionly.kpxe, to discover BIOS machines; in Debian's package ipxe")
-	f.StringVar(&seedFile, "seed", "", "site.yaml of the site whose first controller to install")
-	f.StringVar(&rootKey, "root-key", "", "the site's root key; root.key beside site.yaml when empty")
-	f.StringVar(&restore, "restore", "", "with --seed, the backup that the controller starts with")
+	f.StringVar(&defaults.Range, "range", "",
+		"DHCP address range: FIRST-LAST; with --seed, defaults to the site's range")
+	f.StringVar(&defaults.Router, "router", "", "default gateway to announce by DHCP")
+	f.StringVar(&server.Depot, "depot", "out/depot", "OCI layout directory that contains the release")
+	f.StringVar(&selector, "release", "", "release to serve: digest, version or NAME:VERSION (default: the newest)")
+	f.StringVar(&ipxe, "ipxe", "", "path of undionly.kpxe from Debian's ipxe package, to discover BIOS machines")
+	f.StringVar(&seedFile, "seed", "", "site file (site.yaml) of the site whose first controller to install")
+	f.StringVar(&rootKey, "root-key", "", "file with the site's root key (default: root.key next to site.yaml)")
+	f.StringVar(&restore, "restore", "", "backup file to restore the controller from; requires --seed")
 	f.StringVar(&state, "state", "",
-		"directory for leases and the admitted machine; when empty, seed beside site.yaml, or pxe beside the depot")
+		"directory for leases and the seed's state (default: seed next to site.yaml, or pxe next to the depot)")
 	f.StringVar(&server.PXE.Leases, "leases", "",
-		"directory of the lease log; when empty, leases in the --state directory")
+		"directory of the lease log (default: leases in the --state directory)")
 	return cli.Noun("pxe", "Serve releases to machines that boot from the network", serve)
 }
 
@@ -97,7 +97,7 @@ func PXE() *cobra.Command {
 func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) error {
 	server.Release, server.PXE.OnEvent = r.Manifest.Digest, printBoot(c.OutOrStdout())
 	server.Log = slog.New(bootWarnings{w: c.ErrOrStderr()})
-	fmt.Fprintf(c.OutOrStdout(), "Serving %s %s on %s. Interrupt to stop.\n",
+	fmt.Fprintf(c.OutOrStdout(), "Serving %s %s on %s. Press Ctrl-C to stop.\n",
 		r.Document.Name, r.Document.Version, seed.DescribeServing(server.PXE.Interfaces))
 	err := server.Run(c.Context())
 	if c.Context().Err() != nil {
@@ -112,13 +112,13 @@ func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) e
 }
 
 func readSeed(seedFile, rootKey, state string) (*seed.Config, error) {
-	beside := func(path *string, name string) {
+	defaultTo := func(path *string, name string) {
 		if *path == "" {
 			*path = filepath.Join(filepath.Dir(seedFile), name)
 		}
 	}
-	beside(&rootKey, "root.key")
-	beside(&state, "seed")
+	defaultTo(&rootKey, "root.key")
+	defaultTo(&state, "seed")
 	text, err := os.ReadFile(seedFile)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read site file: %w", err)

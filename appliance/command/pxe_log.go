@@ -11,7 +11,7 @@ import (
 	"roost/pxe"
 )
 
-// printBoot prints each step of each boot as a line.
+// printBoot returns a function that prints one line for each boot event.
 func printBoot(w io.Writer) func(pxe.Event) {
 	return func(e pxe.Event) {
 		line := fmt.Sprintf("%s  %s  %-12s", e.Time.Format(time.TimeOnly), e.Client.MAC, e.Kind)
@@ -25,17 +25,18 @@ func printBoot(w io.Writer) func(pxe.Event) {
 			line += "  " + e.Reason
 		}
 		if e.Kind == pxe.ForeignDHCP {
-			line = fmt.Sprintf("%s  warning: another DHCP server, %s, answers on %s; serve with -i %s=proxy beside it",
+			line = fmt.Sprintf("%s  warning: another DHCP server, %s, is active on %s; use -i %s=proxy to run alongside it",
 				e.Time.Format(time.TimeOnly), e.Foreign.Server, e.Client.Interface, e.Client.Interface)
 		}
 		fmt.Fprintln(w, line)
 	}
 }
 
-// bootWarnings is a log of what goes wrong, in lines like those of printBoot, which tells the rest.
+// bootWarnings is a slog handler that prints warnings and errors in the style of printBoot. It drops lower levels,
+// which printBoot already covers.
 type bootWarnings struct {
-	w    io.Writer
-	with []slog.Attr
+	w     io.Writer
+	attrs []slog.Attr
 }
 
 func (h bootWarnings) Enabled(_ context.Context, level slog.Level) bool {
@@ -43,31 +44,31 @@ func (h bootWarnings) Enabled(_ context.Context, level slog.Level) bool {
 }
 
 func (h bootWarnings) Handle(_ context.Context, r slog.Record) error {
-	var about []string
+	var fields []string
 	cause := ""
 	add := func(a slog.Attr) bool {
 		if a.Key == "error" {
 			cause = ": " + a.Value.String()
 		} else {
-			about = append(about, a.Key+" "+a.Value.String())
+			fields = append(fields, a.Key+" "+a.Value.String())
 		}
 		return true
 	}
-	for _, a := range h.with {
+	for _, a := range h.attrs {
 		add(a)
 	}
 	r.Attrs(add)
 	line := r.Time.Format(time.TimeOnly) + "  warning: " + r.Message
-	if len(about) > 0 {
-		line += " (" + strings.Join(about, ", ") + ")"
+	if len(fields) > 0 {
+		line += " (" + strings.Join(fields, ", ") + ")"
 	}
-	_, err := fmt.Fprintln(h.w, line+cause) // one write, so lines stay whole
+	_, err := fmt.Fprintln(h.w, line+cause) // a single write keeps lines from interleaving
 	return err
 }
 
-func (h bootWarnings) WithAttrs(with []slog.Attr) slog.Handler {
-	return bootWarnings{h.w, append(h.with[:len(h.with):len(h.with)], with...)}
+func (h bootWarnings) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return bootWarnings{h.w, append(h.attrs[:len(h.attrs):len(h.attrs)], attrs...)}
 }
 
-// WithGroup is for programs; people read the lines.
+// WithGroup ignores groups: the output is for users, not for parsing.
 func (h bootWarnings) WithGroup(string) slog.Handler { return h }

@@ -11,7 +11,7 @@ import (
 	"roost/pxe"
 )
 
-// TestBootLines: what goes well and what does not is told in lines of one style, and nothing twice.
+// TestBootLines checks that events and warnings have the same style and are printed once.
 func TestBootLines(t *testing.T) {
 	var said strings.Builder
 	log := slog.New(bootWarnings{w: &said}).With("interface", "eth1")

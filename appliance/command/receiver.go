@@ -11,11 +11,12 @@ import (
 	"roost/appliance/client"
 )
 
-// Receiver returns the verbs for who is told of alarms.
+// Receiver returns the roost receiver command.
 func Receiver() *cobra.Command {
 	return cli.Noun(
-		"receiver", "Manage who outside the site is told of alarms, and notices when the whole site is silent",
-		receiverListCommand(), receiverAddCommand(), receiverRemoveCommand(), receiverTestCommand(), receiverMIBCommand(),
+		"receiver", "Manage alarm receivers and heartbeat monitors",
+		receiverListCommand(), receiverAddCommand(), receiverRemoveCommand(), receiverTestCommand(),
+		receiverMIBCommand(),
 	)
 }
 
@@ -47,8 +48,8 @@ func printReceiver(c *cobra.Command, format string) func(*api.Receiver, error) e
 
 func receiverTable(receivers []api.Receiver) cli.Table {
 	t := cli.Table{
-		Head: []string{"NAME", "TYPE", "AT", "FROM SEVERITY", "DELAYS", "LAST MESSAGE", "PROBLEM"},
-		Wide: []string{"FROM SEVERITY", "DELAYS"}, Value: receivers,
+		Head: []string{"NAME", "TYPE", "ADDRESS", "MIN SEVERITY", "DELAYS", "LAST MESSAGE", "PROBLEM"},
+		Wide: []string{"MIN SEVERITY", "DELAYS"}, Value: receivers,
 	}
 	for _, r := range receivers {
 		last := "none yet"

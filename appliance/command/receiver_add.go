@@ -21,26 +21,25 @@ func receiverAddCommand() *cobra.Command {
 	var delays map[string]string
 	c := &cobra.Command{
 		Use:   "add NAME TYPE URL",
-		Short: "Have the site tell somebody of alarms, or notice when the site is silent",
-		Long: "Have the site tell somebody of alarms, or notice when the site is silent. A new receiver gets the active\n" +
-			"alarms at once. A receiver of the same name is changed. TYPE is one of:\n" +
-			"\n" +
-			"  webhook       gets each message as JSON by POST. If there is a secret, the header\n" +
-			"                Roost-Signature holds sha256= and the HMAC-SHA-256 of the body.\n" +
-			"  heartbeat     is asked for URL every 5 minutes, and tells people when that ends,\n" +
-			"                as services such as healthchecks.io do: a dead site cannot.\n" +
-			"  mail          is a relay, smtp://HOST with STARTTLS or smtps://HOST.\n" +
-			"  alertmanager  is that of Prometheus, at its base URL.\n" +
-			"  snmp          gets informs of version 2c, snmp://HOST; the secret is the community.\n" +
-			"  slack         is an incoming webhook of Slack, Mattermost or Rocket.Chat.\n" +
-			"  ntfy          is the URL of a topic; the secret is a token.\n" +
-			"\n" +
-			"A new alarm is sent after a delay, so that a short fault wakes nobody: critical 10s, major 1m, minor 10m.\n" +
-			"Warnings are only in the daily summary at 08:00; snmp gets them after 10m. --delay changes that.\n" +
-			"Alertmanager gets every alarm at once.\n" +
-			"\n" +
-			"The site never shows URL and secret again, only the host in URL. If URL holds a key, write - and give it on\n" +
-			"standard input, so that your shell does not keep it.",
+		Short: "Add an alarm receiver or a heartbeat monitor",
+		Long: "Add an alarm receiver or a heartbeat monitor, or update the one with the same name. A new receiver " +
+			"gets the active alarms immediately. TYPE is one of:\n\n" +
+			"  webhook       POST each notification as JSON. With a secret, the header\n" +
+			"                Roost-Signature is sha256= and the HMAC-SHA-256 of the body.\n" +
+			"  heartbeat     Request URL every 5 minutes, so that a monitor such as\n" +
+			"                healthchecks.io can alert you when the entire site is down.\n" +
+			"  mail          Send email through smtp://HOST (STARTTLS) or smtps://HOST.\n" +
+			"  alertmanager  Send alerts to the Prometheus Alertmanager at this base URL.\n" +
+			"  snmp          Send SNMPv2c informs to snmp://HOST. The secret is the\n" +
+			"                community.\n" +
+			"  slack         Post to a Slack, Mattermost or Rocket.Chat incoming webhook.\n" +
+			"  ntfy          Publish to this topic URL. The secret is an access token.\n\n" +
+			"A new alarm is sent after a delay, so that transient faults cause no notification: 10s for critical, " +
+			"1m for major and 10m for minor alarms. Warnings appear only in the daily summary at 08:00, except " +
+			"that snmp gets them after 10m. Use --delay to change this. Alertmanager gets every alarm " +
+			"immediately.\n\n" +
+			"The site never shows the secret or the full URL again, only the URL's host. If URL contains a key, " +
+			"pass - and provide the URL on standard input, to keep it out of your shell history.",
 		Example: "  roost receiver add on-call webhook https://alarms.example.org/roost --secret-file key\n" +
 			"  roost receiver add office mail smtp://relay.example.org --to office@example.org\n" +
 			"  roost receiver add chat slack - --delay major=0s,warning=1h < url\n" +
@@ -55,17 +54,20 @@ func receiverAddCommand() *cobra.Command {
 	}
 	format := cli.WideFlag(c)
 	f := c.Flags()
-	f.StringVar(&secret, "secret-file", "", "file with the secret; - is standard input")
-	f.StringVar(&authority, "authority", "", "file with the certificate, PEM, of the authority that the receiver's is from, if it is no public one")
-	f.StringVar(&severity, "severity", "", "the least severity to tell of: warning, minor, major or critical (default warning)")
+	f.StringVar(&secret, "secret-file", "", "file with the secret; - reads standard input")
+	f.StringVar(&authority, "authority", "",
+		"PEM file with the CA certificate of the receiver, if its CA is not public")
+	f.StringVar(&severity, "severity", "",
+		"minimum severity to send: warning, minor, major or critical (default warning)")
 	f.BoolVar(&r.Heartbeat, "heartbeat", false,
-		"also send heartbeats, whatever happens; for webhook, alertmanager and snmp")
+		"also send periodic heartbeats; for webhook, alertmanager and snmp")
 	f.StringToStringVar(&delays, "delay", nil,
-		"how long an alarm is active before it is sent, as SEVERITY=DURATION; SEVERITY=daily for the daily summary only")
-	f.StringVar(&r.User, "user", "", "as whom to sign in there, with the secret as password")
-	f.StringSliceVar(&r.To, "to", nil, "addresses that a mail relay is to write to")
-	f.StringVar(&r.From, "from", "", "sender of letters (default the first address of --to)")
-	f.BoolVar(&r.Trap, "trap", false, "send SNMP traps, which may be lost unseen, in place of informs")
+		"how long an alarm must be active before it is sent, as SEVERITY=DURATION; SEVERITY=daily sends it "+
+			"only in the daily summary")
+	f.StringVar(&r.User, "user", "", "user name for authentication; the secret is the password")
+	f.StringSliceVar(&r.To, "to", nil, "email recipients")
+	f.StringVar(&r.From, "from", "", "email sender (default: the first address of --to)")
+	f.BoolVar(&r.Trap, "trap", false, "send SNMP traps instead of informs; traps are unacknowledged and can be lost")
 	cli.Offer(c, "severity",
 		cobra.FixedCompletions([]string{"critical", "major", "minor", "warning"}, cobra.ShellCompDirectiveNoFileComp))
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
@@ -91,7 +93,7 @@ func receiverAddCommand() *cobra.Command {
 		if authority != "" {
 			text, err := os.ReadFile(authority)
 			if err != nil {
-				return fmt.Errorf("cannot read the receiver's authority: %w", err)
+				return fmt.Errorf("cannot read the receiver's CA certificate: %w", err)
 			}
 			r.Authority = string(text)
 		}
@@ -103,7 +105,7 @@ func receiverAddCommand() *cobra.Command {
 			return err
 		}
 		stored, err := site.SetReceiver(c.Context(), r)
-		// The site decides: it accepts --heartbeat for a receiver that an earlier release stored with it.
+		// Only the site can check this: it accepts --heartbeat for a receiver that an earlier release stored with it.
 		if api.Invalid.In(err) && r.CheckHeartbeat() != nil {
 			return cli.Usage(c, err)
 		}
@@ -112,7 +114,7 @@ func receiverAddCommand() *cobra.Command {
 	return c
 }
 
-// readLine reads a secret of one line from a file; - is in.
+// readLine reads a one-line secret from a file, or from in if path is "-".
 func readLine(in io.Reader, path string) (string, error) {
 	if path != "-" {
 		file, err := os.Open(path)

@@ -13,7 +13,7 @@ import (
 
 func receiverListCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List who is told of alarms, and what became of the last message",
+		Use: "list", Aliases: []string{"ls"}, Short: "List receivers and their delivery status",
 		Args: cli.Exact(0),
 	}
 	format := cli.WideFlag(c)
@@ -34,7 +34,8 @@ func receiverListCommand() *cobra.Command {
 			return err
 		}
 		if len(receivers) == 0 && (*format == "table" || *format == "wide") {
-			_, err := fmt.Fprintln(c.OutOrStdout(), "Nobody is told of alarms. roost receiver add changes that.")
+			_, err := fmt.Fprintln(c.OutOrStdout(),
+				"No alarm receivers are configured. Add one with roost receiver add.")
 			return err
 		}
 		return receiverTable(receivers).Print(c.OutOrStdout(), *format)

@@ -12,7 +12,7 @@ import (
 func receiverMIBCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "mib",
-		Short:   "Print the MIB module of the notifications that SNMP receivers get",
+		Short:   "Print the MIB module for SNMP notifications",
 		Example: "  roost receiver mib > /usr/share/snmp/mibs/ROOST-MIB.txt",
 		Args:    cli.Exact(0),
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -7,5 +7,5 @@ import (
 )
 
 func receiverRemoveCommand() *cobra.Command {
-	return receiverVerb("remove NAME", "End messages to a receiver", (*client.Client).RemoveReceiver)
+	return receiverVerb("remove NAME", "Remove a receiver", (*client.Client).RemoveReceiver)
 }

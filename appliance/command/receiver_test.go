@@ -10,7 +10,7 @@ import (
 	"roost/appliance/cli"
 )
 
-// TestInvalidWords: a command line that cannot be meant is an error of its own, as with other verbs. It needs no site.
+// TestInvalidWords checks that invalid values are usage errors, even without a site.
 func TestInvalidWords(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	for _, test := range []struct {

@@ -7,8 +7,9 @@ import (
 )
 
 func receiverTestCommand() *cobra.Command {
-	c := receiverVerb("test NAME", "Send a message to a receiver now, and tell whether it was accepted",
+	c := receiverVerb("test NAME", "Send a test notification to a receiver",
 		(*client.Client).TestReceiver)
-	c.Long = "Send a message to a receiver now, and tell whether it was accepted. The site's active controller sends it."
+	c.Long = "Send a test notification to a receiver and report whether it was accepted. The site's active controller " +
+		"sends the notification."
 	return c
 }

@@ -6,7 +6,7 @@ import (
 	"roost/appliance/cli"
 )
 
-// Release returns the verbs for releases.
+// Release returns the roost release command.
 func Release() *cobra.Command {
 	return cli.Noun("release", "Publish, list and delete releases",
 		releaseListCommand(), releasePushCommand(), releaseCopyCommand(), releaseUseCommand(), releasePruneCommand())

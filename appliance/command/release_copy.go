@@ -16,23 +16,23 @@ import (
 
 // releaseCopyCommand copies a release between depots, without a site.
 func releaseCopyCommand() *cobra.Command {
-	var which string
+	var selector string
 	var plain, replace bool
 	c := &cobra.Command{
 		Use:   "copy FROM TO",
 		Short: "Copy a release and its attachments from one depot to another",
-		Long: "Copy a release, with its signatures, SBOM and provenance, from one depot to another. A depot is a layout\n" +
-			"directory (oci:DIR), a single portable file (archive:FILE), or any OCI registry (docker://HOST/REPOSITORY).\n" +
-			"Data that TO already has is not sent again; an interrupted copy resumes where it stopped. Registry credentials\n" +
-			"come from docker login.",
+		Long: "Copy a release, with its signatures, SBOM and provenance, from one depot to another. A depot is an " +
+			"OCI layout directory (oci:DIR), a single portable file (archive:FILE) or an OCI registry " +
+			"(docker://HOST/REPOSITORY). Data that TO already has is skipped, and an interrupted copy resumes " +
+			"where it stopped. Registry credentials come from docker login.",
 		Example: "  roost release copy out/depot archive:edge.roost\n" +
 			"  roost release copy archive:edge.roost docker://registry.example/os/edge",
 		Args: cli.Exact(2),
 	}
-	c.Flags().StringVar(&which, "release", "",
-		"release to copy: digest, version or NAME:VERSION; the newest when empty")
+	c.Flags().StringVar(&selector, "release", "",
+		"release to copy: digest, version or NAME:VERSION (default: the newest)")
 	c.Flags().BoolVar(&replace, "replace", false, "replace a different build of the same version")
-	c.Flags().BoolVar(&plain, "plain-http", false, "use HTTP without TLS for registries on other machines")
+	c.Flags().BoolVar(&plain, "plain-http", false, "use HTTP without TLS for remote registries")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		options := depot.Options{Keychain: authn.DefaultKeychain, PlainHTTP: plain}
 		from, err := depot.Open(c.Context(), args[0], options)
@@ -40,7 +40,7 @@ func releaseCopyCommand() *cobra.Command {
 			return err
 		}
 		defer from.Close()
-		r, err := from.Get(c.Context(), which)
+		r, err := from.Get(c.Context(), selector)
 		if err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func copyTo(c *cobra.Command, r *depot.Release, ref string, o depot.Options, rep
 	if err != nil {
 		return err
 	}
-	if to.Kind == depot.KindArchive { // written in one go, never changed
+	if to.Kind == depot.KindArchive { // archives are written once and never modified
 		return depot.Export(c.Context(), to.Path, progress, r)
 	}
 	o.Create = true
@@ -73,16 +73,16 @@ func copyTo(c *cobra.Command, r *depot.Release, ref string, o depot.Options, rep
 	return err
 }
 
-// copyProgress prints the progress of a copy: on a terminal in one line that is updated, in a log after a second and
-// then every 30 s.
+// copyProgress returns a function that prints the progress of a copy. On a terminal it updates one line; otherwise it
+// prints a line after one second and then every 30 seconds.
 func copyProgress(w io.Writer) func(depot.Progress) {
-	begun := time.Now()
+	start := time.Now()
 	f, terminal := w.(*os.File)
 	if terminal {
 		_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
 		terminal = err == nil
 	}
-	next := begun.Add(time.Second)
+	next := start.Add(time.Second)
 	return func(p depot.Progress) {
 		now := time.Now()
 		if terminal && p.Done == p.Total {
@@ -99,7 +99,7 @@ func copyProgress(w io.Writer) func(depot.Progress) {
 			return
 		}
 		next = now.Add(30 * time.Second)
-		took := int(now.Sub(begun).Seconds())
-		fmt.Fprintf(w, "%4d:%02d  copy      %s\n", took/60, took%60, state)
+		elapsed := int(now.Sub(start).Seconds())
+		fmt.Fprintf(w, "%4d:%02d  copy      %s\n", elapsed/60, elapsed%60, state)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"roost/images/depot"
 )
 
-// TestCopyProgress: a log hears soon of a copy that takes long, then every half minute, and nothing of a short one.
+// TestCopyProgress checks that a long copy is logged after a second and then every 30 seconds.
 func TestCopyProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said strings.Builder

@@ -52,7 +52,7 @@ func releaseListCommand() *cobra.Command {
 	return list
 }
 
-// listDepot lists the releases of any depot that this computer can read, without asking a site.
+// listDepot lists the releases of a depot directly, without a site.
 func listDepot(c *cobra.Command, ref, format string) error {
 	d, err := depot.Open(c.Context(), ref, depot.Options{Keychain: authn.DefaultKeychain})
 	if err != nil {
@@ -70,7 +70,7 @@ func listDepot(c *cobra.Command, ref, format string) error {
 	}
 	for _, e := range entries {
 		if e.Err != nil {
-			fmt.Fprintf(c.ErrOrStderr(), "warning: %s cannot be read: %v\n", e.Tag, e.Err)
+			fmt.Fprintf(c.ErrOrStderr(), "warning: cannot read %s: %v\n", e.Tag, e.Err)
 			continue
 		}
 		t.Rows = append(
@@ -81,7 +81,7 @@ func listDepot(c *cobra.Command, ref, format string) error {
 	return t.Print(c.OutOrStdout(), format)
 }
 
-// addresses shortens URLs of controllers to their hosts.
+// addresses returns the host parts of controller URLs.
 func addresses(urls []string) (out []string) {
 	for _, text := range urls {
 		if u, err := url.Parse(text); err == nil {

@@ -14,9 +14,9 @@ func releasePruneCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "prune",
 		Short: "Delete unused releases from the site's depot",
-		Long: "Delete unused releases from the site's depot. Releases that a host runs, can fall back to or is being\n" +
-			"updated to are kept, as are the newest of each name and all that arrived within the last day. The controller\n" +
-			"also does this daily.",
+		Long: "Delete unused releases from the site's depot. The command keeps releases that a host runs, can fall " +
+			"back to or is being updated to, the newest releases of each name, and all releases that were pushed " +
+			"in the last 24 hours. The controller also prunes the depot daily.",
 		Args: cli.Exact(0),
 	}
 	c.Flags().IntVar(&want.Keep, "keep", 3, "number of newest releases of each name to keep, even if unused")
@@ -24,7 +24,7 @@ func releasePruneCommand() *cobra.Command {
 	format := cli.WideFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if want.Keep < 1 {
-			return &cli.UsageError{Command: c, Err: fmt.Errorf("cannot prune releases: --keep %d, want 1 or more", want.Keep)}
+			return cli.Usage(c, fmt.Errorf("cannot prune releases: --keep %d, want 1 or more", want.Keep))
 		}
 		site, err := connect(c)
 		if err != nil {

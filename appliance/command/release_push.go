@@ -15,18 +15,19 @@ import (
 
 // releasePushCommand copies a release to the site's depot.
 func releasePushCommand() *cobra.Command {
-	var which string
+	var selector string
 	var current, replace bool
 	c := &cobra.Command{
 		Use:   "push DEPOT",
 		Short: "Copy a release to the site's depot",
-		Long: "Copy a release from another depot to the site's depot. Data that the site already has is not sent again;\n" +
-			"an interrupted push resumes where it stopped. A depot is a layout directory (oci:DIR), a single file\n" +
-			"(archive:FILE), or any OCI registry (docker://HOST/REPOSITORY). Registry credentials come from docker login.",
+		Long: "Copy a release from another depot to the site's depot. Data that the site already has is skipped, " +
+			"and an interrupted push resumes where it stopped. A depot is an OCI layout directory (oci:DIR), a " +
+			"single file (archive:FILE) or an OCI registry (docker://HOST/REPOSITORY). Registry credentials come " +
+			"from docker login.",
 		Args: cli.Exact(1),
 	}
-	c.Flags().StringVar(&which, "release", "",
-		"release to copy: digest, version or NAME:VERSION; the newest when empty")
+	c.Flags().StringVar(&selector, "release", "",
+		"release to copy: digest, version or NAME:VERSION (default: the newest)")
 	c.Flags().BoolVar(&replace, "replace", false, "replace a different build of the same version")
 	c.Flags().BoolVar(&current, "current", false, "make it the release that new machines install")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -34,7 +35,7 @@ func releasePushCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		copied, err := pushRelease(c, site, args[0], which, replace)
+		copied, err := pushRelease(c, site, args[0], selector, replace)
 		if err != nil {
 			return err
 		}
@@ -50,11 +51,11 @@ func releasePushCommand() *cobra.Command {
 	return c
 }
 
-// pushRelease copies a release from any depot that this computer can read to the site's depot, where hosts fetch it.
+// pushRelease copies a release from a depot to the site's depot, from which hosts download it.
 func pushRelease(
-	c *cobra.Command, site *client.Client, ref, which string, replace bool,
+	c *cobra.Command, site *client.Client, ref, selector string, replace bool,
 ) (copied *depot.Release, err error) {
-	active, err := site.Active(c.Context()) // its error says what to do if the site is down
+	active, err := site.Active(c.Context()) // if the site is down, this error includes the next step
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +63,7 @@ func pushRelease(
 	if err != nil {
 		return nil, err
 	}
-	err = depotarg.WithRelease(c, ref, which, func(r *depot.Release) error {
+	err = depotarg.WithRelease(c, ref, selector, func(r *depot.Release) error {
 		to, err := depot.Open(c.Context(), "docker://"+u.Host, depot.Options{Transport: site.Transport()})
 		if err != nil {
 			return err

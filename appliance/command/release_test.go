@@ -60,7 +60,7 @@ func TestReleaseCopy(t *testing.T) {
 	c := &cobra.Command{}
 	c.SetContext(t.Context())
 	if err := depotarg.WithRelease(c, layout, "9", nil); err == nil ||
-		!strings.Contains(err.Error(), "; roost release list "+layout+" shows what it holds") {
+		!strings.Contains(err.Error(), "; roost release list "+layout+" lists the releases") {
 		t.Errorf("a release that is not there: %v", err)
 	}
 	for _, args := range [][]string{

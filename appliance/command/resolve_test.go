@@ -7,7 +7,7 @@ import (
 	"roost/images"
 )
 
-// TestFingerprint: what a console shows can be typed as it stands there.
+// TestFingerprint checks that a fingerprint can be typed as a machine's console shows it.
 func TestFingerprint(t *testing.T) {
 	want := images.DigestOf([]byte("key"))
 	for _, text := range []string{trust.Show(want), string(want), want.Hex()} {

@@ -20,7 +20,7 @@ type resourceFlags struct {
 func (r *resourceFlags) define(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&r.platform, platformFlag, "",
-		"CPUs for the system, its services and interrupts, for example 0-1; all others are for workloads")
+		"CPUs to reserve for the system, its services and interrupts, for example 0-1; workloads get all others")
 	f.StringSliceVar(&r.pages, pagesFlag, nil,
 		"huge pages to reserve: SIZE=COUNT, or SIZE=COUNT@NODE on one NUMA node; SIZE is 2Mi or 1Gi")
 }

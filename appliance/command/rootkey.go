@@ -14,10 +14,10 @@ import (
 
 func defineRootKey(c *cobra.Command, file *string) {
 	c.Flags().StringVar(file, "root-key", "",
-		"authenticate with the site's root key in this file instead of as an admin; site.yaml is expected beside it")
+		"authenticate with this root key file instead of as an admin; site.yaml is expected next to it")
 }
 
-// readRootKey reads the file of --root-key, and returns its key and its text.
+// readRootKey reads a root key file and returns the key and the file's contents.
 func readRootKey(path string) (*ecdsa.PrivateKey, []byte, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -30,7 +30,7 @@ func readRootKey(path string) (*ecdsa.PrivateKey, []byte, error) {
 	return key, text, nil
 }
 
-// openRoot returns the root authority of a site, whose key is in a file.
+// openRoot returns the site's root authority, with the key from the file at path.
 func openRoot(own *client.Context, path string) (*trust.Authority, error) {
 	key, _, err := readRootKey(path)
 	if err != nil {
@@ -60,19 +60,19 @@ func connectAsAdmin(c *cobra.Command, rootKey string) (*client.Context, *client.
 	return own, site, err
 }
 
-// rootContext finds the site of a root key: from site.yaml beside the key, else from a context on this computer. If
-// there are both, the context's address wins, because it is newer.
+// rootContext returns a context that authenticates with a root key. It finds the site in the site.yaml next to the
+// key, or in a local context. If both exist, it uses the context's address, which is more recent.
 func rootContext(name, rootKey string) (*client.Context, error) {
 	key, text, err := readRootKey(rootKey)
 	if err != nil {
 		return nil, err
 	}
 	own := &client.Context{}
-	beside := filepath.Join(filepath.Dir(rootKey), "site.yaml")
-	if document, err := os.ReadFile(beside); err == nil {
+	siteFile := filepath.Join(filepath.Dir(rootKey), "site.yaml")
+	if document, err := os.ReadFile(siteFile); err == nil {
 		file, err := trust.ParseSite(document)
 		if err != nil {
-			return nil, fmt.Errorf("cannot use %s: %w", beside, err)
+			return nil, fmt.Errorf("cannot use %s: %w", siteFile, err)
 		}
 		own = &client.Context{Site: file.Name, URL: file.Controller, Root: file.Root}
 		if name == "" {
@@ -82,7 +82,7 @@ func rootContext(name, rootKey string) (*client.Context, error) {
 	if known, _, err := client.Load(name); err == nil && (own.Root == "" || known.Root == own.Root) {
 		own = &client.Context{Site: known.Site, URL: known.URL, Controllers: known.Controllers, Root: known.Root}
 	} else if own.Root == "" {
-		return nil, fmt.Errorf("cannot find the site of %s: %s does not exist, and %w", rootKey, beside, err)
+		return nil, fmt.Errorf("cannot find the site of %s: %s does not exist, and %w", rootKey, siteFile, err)
 	}
 	if _, err := trust.OpenAuthority([]byte(own.Root), key); err != nil {
 		return nil, fmt.Errorf("cannot use %s for site %s: it is another site's root key", rootKey, own.Site)

@@ -6,7 +6,7 @@ import (
 	"roost/appliance/cli"
 )
 
-// Session returns the verbs for browsers that are signed in to the web console.
+// Session returns the roost session command.
 func Session() *cobra.Command {
-	return cli.Noun("session", "Show and sign out browsers of the web console", sessionListCommand(), sessionEndCommand())
+	return cli.Noun("session", "List and end web console sessions", sessionListCommand(), sessionEndCommand())
 }

@@ -11,9 +11,9 @@ import (
 func sessionEndCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "end SESSION",
-		Short: "Sign a browser out of the web console at once",
-		Long: "Sign a browser out of the web console at once, such as that of a lost phone. SESSION is an ID as\n" +
-			"roost session list shows it.",
+		Short: "End a web console session",
+		Long: "End a web console session immediately, for example that of a lost phone. SESSION is an ID from roost " +
+			"session list.",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeSessions),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -26,7 +26,7 @@ func sessionEndCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s of %s at %s is signed out.\n", s.Browser(), s.Operator, s.Source)
+			_, err = fmt.Fprintf(c.OutOrStdout(), "Signed out %s of %s at %s.\n", s.Browser(), s.Operator, s.Source)
 			return err
 		},
 	}

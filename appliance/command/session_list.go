@@ -13,8 +13,8 @@ func sessionListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the browsers that are signed in to the web console",
-		Long:    "List the browsers that are signed in to the web console: your own, and for admins everybody's.",
+		Short:   "List web console sessions",
+		Long:    "List your web console sessions. Admins see the sessions of all operators.",
 		Args:    cli.Exact(0),
 	}
 	format := cli.WideFlag(c)
@@ -36,8 +36,8 @@ func sessionListCommand() *cobra.Command {
 func sessionTable(sessions []api.Session) cli.Table {
 	t := cli.Table{
 		Value: sessions,
-		Head:  []string{"ID", "OPERATOR", "ROLE", "BROWSER", "ADDRESS", "SINCE", "UNTIL", "LAST USED"},
-		Wide:  []string{"ROLE", "SINCE", "LAST USED"},
+		Head:  []string{"ID", "OPERATOR", "ROLE", "BROWSER", "ADDRESS", "STARTED", "EXPIRES", "LAST USED"},
+		Wide:  []string{"ROLE", "STARTED", "LAST USED"},
 	}
 	minute := func(at time.Time) string {
 		if at.IsZero() {

@@ -13,7 +13,7 @@ import (
 	"roost/appliance/trust"
 )
 
-// siteAuthorityCommand returns the verbs for the certificate authorities of controllers.
+// siteAuthorityCommand returns the roost site authority command.
 func siteAuthorityCommand() *cobra.Command {
 	return cli.Noun("authority", "List and renew the certificate authorities of the controllers",
 		authorityListCommand(), authorityRenewCommand())
@@ -22,7 +22,7 @@ func siteAuthorityCommand() *cobra.Command {
 func authorityListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Args: cli.Exact(0),
-		Short: "List the certificate authorities of the controllers, and when they expire",
+		Short: "List the certificate authorities of the controllers and their expiry dates",
 	}
 	format := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -48,16 +48,17 @@ func authorityRenewCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "renew",
 		Short: "Renew the certificate authorities of all controllers with the site's root key",
-		Long: "Renew the certificate authorities of all controllers for ten years. The site's root key signs them on this\n" +
-			"computer. Their keys stay the same, and nothing restarts. The console uses the new certificate at once;\n" +
-			"S3 and OpenStack get it with their next own certificate, before the old authority expires.",
+		Long: "Renew the certificate authorities of all controllers for ten years. The site's root key signs them " +
+			"on this computer. Their keys do not change, and no service restarts. The console uses the new CA " +
+			"certificate immediately. S3 and OpenStack pick it up at their next certificate renewal, before the " +
+			"old one expires.",
 		Example: "  roost site authority renew --root-key mysite/root.key",
 		Args:    cli.Exact(0),
 	}
-	rootKey := c.Flags().String("root-key", "", "the site's root key, which signs the authorities")
+	rootKey := c.Flags().String("root-key", "", "file with the site's root key (required)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if *rootKey == "" {
-			return &cli.UsageError{Command: c, Err: errors.New("want --root-key FILE: the root.key that roost site init made")}
+			return cli.Usage(c, errors.New("want --root-key FILE: the root.key that roost site init created"))
 		}
 		own, site, err := connectWithContext(c)
 		if err != nil {
@@ -80,7 +81,7 @@ func authorityRenewCommand() *cobra.Command {
 func renewAuthority(c *cobra.Command, site *client.Client, root *trust.Authority, a *api.ControllerAuthority) error {
 	if a.Certificate == "" {
 		return fmt.Errorf("cannot renew authority of %s: the active controller has not reached it yet; "+
-			"switch it on, wait a minute, and repeat the command", a.Name)
+			"power it on, wait a minute, and repeat the command", a.Name)
 	}
 	cert, err := root.Resign(a, time.Now())
 	if err != nil {

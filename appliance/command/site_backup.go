@@ -21,12 +21,13 @@ func siteBackupCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Save a backup of the site to a file",
-		Long: "Save a backup of the site to a file: its hosts, configurations, operators, the secrets of its\n" +
-			"components and the objects of Kubernetes, but no releases, volumes or databases. The file is\n" +
-			"encrypted, and the site's root.key decrypts it: keep both, in different places. An existing file is\n" +
-			"replaced when the new one is complete.\n\n" +
-			"The controller also makes a backup every hour and before every update, and keeps those of the last\n" +
-			"24 hours and 7 days. It sends them out of the site if roost site config names a share or a bucket:\n\n" +
+		Long: "Save a backup of the site to a file. It contains hosts, configurations, operators, component secrets " +
+			"and Kubernetes objects, but no releases, volumes or databases. The file is encrypted, and the site's " +
+			"root.key decrypts it: keep both, in different places. An existing file is replaced only when the new " +
+			"one is complete.\n\n" +
+			"The controller also creates a backup every hour and before every update, and keeps backups for the " +
+			"last 24 hours and 7 days. It uploads them off-site if the site configuration (roost site config) " +
+			"specifies an SMB share or an S3 bucket:\n\n" +
 			"  backup:\n" +
 			"    smb: {server: nas.example, share: backups,\n" +
 			"      username: USER, password: SECRET}\n\n" +
@@ -52,7 +53,7 @@ func siteBackupCommand() *cobra.Command {
 	}
 }
 
-// fetchBackup saves a backup under a temporary name until it is checked.
+// fetchBackup downloads a backup to a temporary file, verifies it and renames it to path.
 func fetchBackup(
 	ctx context.Context, own *client.Context, site *client.Client, path string,
 ) (m *backup.Manifest, size int64, err error) {
@@ -60,7 +61,7 @@ func fetchBackup(
 	if err != nil {
 		return nil, 0, fmt.Errorf("cannot save backup: %w", err)
 	}
-	defer os.Remove(file.Name()) // it has its true name when all went well
+	defer os.Remove(file.Name()) // no effect after a successful rename
 	defer file.Close()
 	if err := site.Backup(ctx, file); err != nil {
 		return nil, 0, err
@@ -78,7 +79,7 @@ func fetchBackup(
 func checkBackup(file *os.File, root string) (*backup.Backup, int64, error) {
 	roots, err := certificate.ParseChain([]byte(root))
 	if err != nil || len(roots) != 1 {
-		return nil, 0, errors.New("cannot check backup: the site's root certificate is not known here")
+		return nil, 0, errors.New("cannot verify backup: the context has no valid root certificate")
 	}
 	info, err := file.Stat()
 	if err != nil {

@@ -13,30 +13,31 @@ import (
 	"roost/appliance/client"
 )
 
-// siteCertificateCommand returns the verbs for the certificate of the web console.
+// siteCertificateCommand returns the roost site certificate command.
 func siteCertificateCommand() *cobra.Command {
 	return cli.Noun(
-		"certificate", "Give the web console a certificate that browsers know",
+		"certificate", "Manage a browser-trusted TLS certificate for the web console",
 		certificateInstallCommand(),
 		certificateVerb(
-			"show", "Show the certificate that was installed for the web console", "",
+			"show", "Show the installed console certificate", "",
 			(*client.Client).ConsoleCertificate,
 		),
-		certificateVerb("remove", "Remove the certificate that was installed for the web console",
-			"Remove the certificate that was installed for the web console. Browsers then see that of the site's authority\n"+
-				"again, and warn of it.", (*client.Client).RemoveCertificate),
+		certificateVerb("remove", "Remove the installed console certificate",
+			"Remove the installed console certificate. The console reverts to a certificate from the site's "+
+				"own authority, which causes browser warnings.", (*client.Client).RemoveCertificate),
 	)
 }
 
 func certificateInstallCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "install CERTIFICATE KEY",
-		Short: "Install a certificate for the web console, in place of an earlier one",
-		Long: "Install a certificate for the web console, in place of an earlier one. CERTIFICATE is a PEM file with the\n" +
-			"console's own certificate first and then those of its issuers, and KEY has the private key. Every controller\n" +
-			"shows it to browsers that ask for a DNS name in it, and roost console prints links with that name: let it\n" +
-			"lead to your controllers. Hosts and roost do not depend on it.\n\n" +
-			"The site cannot renew it. An alarm tells you three weeks before its end.",
+		Short: "Install or replace the TLS certificate of the web console",
+		Long: "Install or replace the TLS certificate of the web console. CERTIFICATE is a PEM file with the server " +
+			"certificate first, followed by its chain. KEY is a file with the private key. Every controller " +
+			"presents the certificate to browsers that request one of its DNS names, and roost console prints " +
+			"links with that name, so point the name at your controllers. Hosts and roost do not depend on this " +
+			"certificate.\n\n" +
+			"The site cannot renew the certificate. It raises an alarm three weeks before expiry.",
 		Example: "  roost site certificate install fullchain.pem privkey.pem",
 		Args:    cli.Exact(2),
 	}
@@ -64,7 +65,7 @@ func certificateInstallCommand() *cobra.Command {
 	return c
 }
 
-// certificateVerb returns a verb that does one thing with the certificate and prints it.
+// certificateVerb returns a command that calls do and prints the resulting certificate.
 func certificateVerb(
 	use, short, long string,
 	do func(*client.Client, context.Context) (*api.ConsoleCertificate, error),
@@ -88,9 +89,10 @@ func certificateVerb(
 
 func certificateTable(c *api.ConsoleCertificate) cli.Table {
 	return cli.Table{
-		Value: c, Head: []string{"FOR", "ISSUED BY", "ENDS", "INSTALLED", "BY"},
+		Value: c, Head: []string{"NAMES", "ISSUER", "EXPIRES", "INSTALLED", "BY"},
 		Rows: [][]string{{
-			cli.Printable(strings.Join(c.Names, ", ")), cli.Printable(c.Issuer), day(c.Expires), day(c.Installed), dash(c.By),
+			cli.Printable(strings.Join(c.Names, ", ")), cli.Printable(c.Issuer), day(c.Expires), day(c.Installed),
+			dash(c.By),
 		}},
 	}
 }

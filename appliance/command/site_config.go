@@ -18,13 +18,14 @@ func siteConfigCommand() *cobra.Command {
 	var edit, dry bool
 	c := &cobra.Command{
 		Use:   "config",
-		Short: "Show or replace the configuration that all hosts of the site share",
-		Long: "Show the configuration that all hosts of the site share as YAML, or replace it with --file or --edit,\n" +
-			"after showing what changes on which host. Hosts apply it within seconds, and new hosts start with it. Values\n" +
-			"that roost host config set on a host stay; roost host config HOST --follow returns them to the site's.\n\n" +
-			"A change that one of the hosts cannot apply is refused as a whole. If the file has a revision and the\n" +
-			"configuration has changed since, it is refused; a file without a revision is always accepted. Before the first\n" +
-			"change, this is the configuration of the site's controller.\n\n" +
+		Short: "Show or replace the configuration that all hosts share",
+		Long: "Show the site configuration, which all hosts share, as YAML, or replace it with --file or --edit. " +
+			"The command first shows the changes for each host. Hosts apply a new configuration within seconds, " +
+			"and new hosts start with it. Overrides set with roost host config persist; roost host config HOST " +
+			"--follow resets them.\n\n" +
+			"If any host cannot apply a change, the entire change is rejected. If the file has a revision and the " +
+			"configuration has changed since, the file is rejected. A file without a revision skips this check. " +
+			"Until the first change, the site configuration is that of the site's controller.\n\n" +
 			"Fields: " + strings.Join(fieldsOf[spec.SiteConfig](), ", ") + ".",
 		Example: "  roost site config > site-config.yaml\n" +
 			"  roost site config --file site-config.yaml --dry-run\n" +
@@ -32,14 +33,14 @@ func siteConfigCommand() *cobra.Command {
 		Args: cli.NoArgs,
 	}
 	f := c.Flags()
-	f.StringVar(&file, "file", "", "YAML or JSON with the new configuration; - for standard input")
-	f.BoolVar(&edit, "edit", false, "edit it in the editor set by VISUAL or EDITOR")
-	f.BoolVarP(&dry, "dry-run", "n", false, "only show what would change and restart on which host")
+	f.StringVar(&file, "file", "", "YAML or JSON file with the new configuration; - reads standard input")
+	f.BoolVar(&edit, "edit", false, "edit the configuration in $VISUAL or $EDITOR")
+	f.BoolVarP(&dry, "dry-run", "n", false, "only show the changes and restarts for each host")
 	format := cli.OutputFlag(c)
 	c.MarkFlagsMutuallyExclusive("file", "edit")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if dry && file == "" && !edit {
-			return &cli.UsageError{Command: c, Err: errors.New("--dry-run needs a new configuration: add --file or --edit")}
+			return cli.Usage(c, errors.New("--dry-run needs a new configuration: add --file or --edit"))
 		}
 		site, err := connect(c)
 		if err != nil {
@@ -53,13 +54,13 @@ func siteConfigCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return editConfig(c, have, "all hosts of the site", "roost site config", change.make)
+			return editConfig(c, have, "all hosts of the site", "roost site config", change.apply)
 		case file != "":
 			want := &spec.SiteConfig{}
 			if err := readConfig(file, c.InOrStdin(), want, "roost site config"); err != nil {
 				return err
 			}
-			return change.make(want)
+			return change.apply(want)
 		}
 		return showSiteConfig(c, site, 0, *format)
 	}
@@ -67,7 +68,7 @@ func siteConfigCommand() *cobra.Command {
 	return c
 }
 
-// showSiteConfig prints the site's configuration, and in the table format also which hosts differ from it.
+// showSiteConfig prints the site configuration. In the table format, it appends the host overrides as comments.
 func showSiteConfig(c *cobra.Command, site *client.Client, revision int64, format string) error {
 	config, err := site.SiteConfig(c.Context(), revision)
 	if err != nil {
@@ -97,8 +98,8 @@ type siteChange struct {
 	format  string
 }
 
-// make prints what a new configuration changes, and applies it unless this is a dry run.
-func (s *siteChange) make(want *spec.SiteConfig) error {
+// apply prints the changes of a new configuration, and applies it unless this is a dry run.
+func (s *siteChange) apply(want *spec.SiteConfig) error {
 	ctx := s.command.Context()
 	plan, err := s.site.PlanSite(ctx, want)
 	if err != nil {

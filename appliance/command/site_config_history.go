@@ -13,9 +13,10 @@ import (
 func siteConfigHistoryCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "history [REVISION]",
-		Short: "List the revisions of the site's configuration, or show one",
-		Long: "List the revisions of the site's configuration, the newest first, or show one. A revision is a position in\n" +
-			"the site's store, so revisions rise in irregular steps. ORDER counts those that are kept, the last 50.",
+		Short: "List the revisions of the site configuration, or show one",
+		Long: "List the revisions of the site configuration, newest first, or show one. A revision is a position in " +
+			"the site's store, so revision numbers are not consecutive. The site keeps the last 50 revisions, and " +
+			"ORDER numbers them.",
 		Args: cobra.MaximumNArgs(1),
 
 		ValidArgsFunction: cli.FirstArg(completeRevisions),
@@ -59,7 +60,7 @@ func siteConfigHistoryCommand() *cobra.Command {
 func parseRevision(c *cobra.Command, text string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 1 {
-		return 0, &cli.UsageError{Command: c, Err: fmt.Errorf("%q is not a revision; roost site config history lists them", text)}
+		return 0, cli.Usage(c, fmt.Errorf("%q is not a revision; roost site config history lists them", text))
 	}
 	return n, nil
 }

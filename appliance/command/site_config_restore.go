@@ -10,15 +10,15 @@ func siteConfigRestoreCommand() *cobra.Command {
 	var dry bool
 	c := &cobra.Command{
 		Use:   "restore REVISION",
-		Short: "Restore an earlier configuration of the site, after showing what changes",
-		Long: "Restore an earlier configuration of the site, after showing what changes on which host. It becomes a new\n" +
-			"revision. Hosts keep the values in which they differ from the site. roost site config history lists the\n" +
-			"revisions that can be restored.",
+		Short: "Restore an earlier revision of the site configuration",
+		Long: "Restore an earlier revision of the site configuration as a new revision. The command first shows the " +
+			"changes for each host. Hosts keep their overrides. Use roost site config history to list the " +
+			"available revisions.",
 		Args: cli.Exact(1),
 
 		ValidArgsFunction: cli.FirstArg(completeRevisions),
 	}
-	c.Flags().BoolVarP(&dry, "dry-run", "n", false, "only show what would change and restart on which host")
+	c.Flags().BoolVarP(&dry, "dry-run", "n", false, "only show the changes and restarts for each host")
 	format := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		revision, err := parseRevision(c, args[0])

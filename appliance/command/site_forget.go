@@ -14,9 +14,9 @@ import (
 func siteForgetCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "forget SITE",
-		Short: "Remove a site from this computer's list; the site itself does not change",
-		Long: "Remove a site from this computer's list. The site itself is not contacted and does not change. The\n" +
-			"context is renamed, not deleted, because it may hold the only key to the site.",
+		Short: "Remove a site's context from this computer",
+		Long: "Remove a site's context from this computer. The site itself is not contacted and does not change. " +
+			"The context file is renamed, not deleted, because it may contain the only key to the site.",
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(CompleteSite),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -35,7 +35,7 @@ func siteForgetCommand() *cobra.Command {
 	}
 }
 
-// moveAside renames a file or directory to make room for a new one, and returns its new path.
+// moveAside renames a file or directory with a timestamp suffix, and returns its new path.
 func moveAside(path string, now time.Time) (string, error) {
 	kept := path + ".old-" + now.UTC().Format("20060102-150405.000")
 	return kept, os.Rename(path, kept)

@@ -11,13 +11,13 @@ import (
 
 func siteHandoverCommand() *cobra.Command {
 	var check bool
-	const what = "Make another controller the active one"
+	const summary = "Switch over to another controller"
 	handover := &cobra.Command{
 		Use:   "handover [HOST]",
-		Short: what,
-		Long: what + ": HOST, or one that the site chooses. The active controller makes all\n" +
-			"changes of the site and serves new machines; the others are ready to take over. If it fails, one of them does so\n" +
-			"by itself. Hand over before you switch the active controller off, or remove it from the site.",
+		Short: summary,
+		Long: summary + ": make HOST the active controller, or let the site choose one. The active controller makes all " +
+			"changes to the site and serves new machines. If it fails, a standby controller takes over " +
+			"automatically. Hand over before you power off the active controller or remove it from the site.",
 		Example:           "  roost site handover\n  roost site handover controller-1 --check",
 		Args:              cli.AtMostOne,
 		ValidArgsFunction: cli.FirstArg(completeHosts),

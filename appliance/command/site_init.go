@@ -24,40 +24,40 @@ import (
 func siteInitCommand() *cobra.Command {
 	var file trust.SiteFile
 	var operator, address, gateway string
-	var cluster, cloud, replace bool
-	var shares resourceFlags
+	var withKubernetes, withOpenStack, replace bool
+	var resourceOptions resourceFlags
 	var storage cephFlags
 	create := &cobra.Command{
 		Use:   "init DIR",
-		Short: "Create a site: its certificate authority, first operator, and site.yaml for the seed",
-		Long: "Create a site in DIR. site.yaml holds only public data. root.key is the site's root of trust and stays\n" +
-			"with you: keep it offline once the first controller runs. Your own certificate is saved as a context, so that\n" +
-			"roost finds the site.\n\n" +
-			"--kubernetes, --openstack, --platform-cpus, --huge-pages, --ntp, --dns and --ssh-key apply to every host of\n" +
-			"the site.",
+		Short: "Create a site: its certificate authority, first operator and site file",
+		Long: "Create a site in DIR. The site file, site.yaml, contains only public data. root.key is the site's " +
+			"root of trust: keep it offline once the first controller is running. Your own certificate is saved " +
+			"in a context file, which roost uses to connect to the site.\n\n" +
+			"--kubernetes, --openstack, --platform-cpus, --huge-pages, --ntp, --dns and --ssh-key apply to every " +
+			"host of the site.",
 		Args: cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := fillSite(&file, address, gateway); err != nil {
 				return cli.Usage(c, err)
 			}
-			resources, err := shares.parse()
+			resources, err := resourceOptions.parse()
 			if err != nil {
 				return cli.Usage(c, err)
 			}
 			file.Config.Resources = *resources
-			if cluster {
+			if withKubernetes {
 				file.Config.Kubernetes = &spec.Kubernetes{}
 			}
-			if cloud {
+			if withOpenStack {
 				file.Config.OpenStack = &spec.OpenStack{}
 			}
 			file.Config.Ceph = storage.spec(file.First.Name)
 			secrets, err := trust.NewSite(&file, operator, time.Now())
 			if err != nil {
-				return cli.Usage(c, err) // it validates the flags
+				return cli.Usage(c, err) // NewSite validates the flag values
 			}
 			checked := file.Config
-			if strings.HasPrefix(address, "127.") { // a site for trying the command on this computer has no NIC
+			if strings.HasPrefix(address, "127.") { // a loopback site, used to try out the commands, has no NIC
 				checked.Interfaces = nil
 			}
 			if problems := checked.Problems(); len(problems) > 0 {
@@ -88,32 +88,36 @@ func siteInitCommand() *cobra.Command {
 	f.StringVar(&file.Name, "name", "", "name of the site (required)")
 	f.StringVar(&address, "address", "",
 		"address of the first controller with prefix length, for example 10.77.0.2/24 (required)")
-	f.StringVar(&gateway, "gateway", "", "its default gateway")
+	f.StringVar(&gateway, "gateway", "", "default gateway of the first controller")
 	f.StringVar(&file.First.MAC, "mac", "", "MAC address of the first controller's provisioning interface (required)")
-	f.StringVar(&file.First.Serial, "serial", "", "its serial number, which must match, too")
-	f.StringVar(&file.First.Name, "hostname", "controller-0", "its host name")
+	f.StringVar(&file.First.Serial, "serial", "", "serial number that the first controller must also match")
+	f.StringVar(&file.First.Name, "hostname", "controller-0", "host name of the first controller")
 	f.StringVar(&file.First.Personality, "personality", "",
-		"controller, or all-in-one, which also runs virtual machines; controller when empty")
-	f.StringVar(&file.First.Disk, "disk", "", "its disk; when empty, the smallest that is large enough")
-	f.BoolVar(&file.First.Wipe, "wipe", false, "install even if its disk holds data, which is lost")
+		"personality of the first controller: controller, or all-in-one to also run VMs (default: controller)")
+	f.StringVar(&file.First.Disk, "disk", "",
+		"disk to install the first controller to (default: the smallest disk that is large enough)")
+	f.BoolVar(&file.First.Wipe, "wipe", false, "install even if the disk contains data, and erase that data")
 	f.StringVar(&file.Config.PXE, "pxe", "dhcp",
-		"how the controller serves new machines: dhcp (as DHCP server), proxy (beside a DHCP server) or off")
+		"network boot mode of the controller: dhcp (act as DHCP server), proxy (alongside another DHCP "+
+			"server) or off")
 	f.StringVar(&file.Config.Range, "range", "",
-		"with dhcp, addresses to hand out: FIRST-LAST; the free upper half of its network when empty")
-	f.StringSliceVar(&file.Config.NTP, "ntp", nil, "time servers")
-	f.StringSliceVar(&file.Config.DNS, "dns", nil, "addresses of name servers")
+		"DHCP address range: FIRST-LAST (default: the free part of the upper half of the subnet)")
+	f.StringSliceVar(&file.Config.NTP, "ntp", nil, "NTP servers")
+	f.StringSliceVar(&file.Config.DNS, "dns", nil, "IP addresses of DNS servers")
 	f.StringArrayVar(&file.Config.AuthorizedKeys, "ssh-key", nil,
-		"public SSH key of the user admin on every host: the text, as in id_ed25519.pub")
-	f.BoolVar(&cluster, "kubernetes", false, "run Kubernetes on the hosts of the site; their release must include it")
-	shares.define(create)
+		"public SSH key for the admin user on every host, as text, such as the contents of id_ed25519.pub")
+	f.BoolVar(&withKubernetes, "kubernetes", false,
+		"run Kubernetes on the hosts of the site; their release must include it")
+	resourceOptions.define(create)
 	storage.define(create)
-	f.BoolVar(&cloud, "openstack", false, "run OpenStack on the hosts of the site; their release must include it")
-	f.StringVar(&operator, "operator", "admin", "your name in the audit record")
+	f.BoolVar(&withOpenStack, "openstack", false,
+		"run OpenStack on the hosts of the site; their release must include it")
+	f.StringVar(&operator, "operator", "admin", "your operator name, as shown in the audit log")
 	f.BoolVar(
 		&replace,
 		"replace",
 		false,
-		"replace a site of the same name, which must be offline; its files are kept beside the new ones",
+		"replace a site of the same name, which must be offline; its files are renamed, not deleted",
 	)
 	for _, required := range []string{"name", "address", "mac"} {
 		if err := create.MarkFlagRequired(required); err != nil {
@@ -123,7 +127,7 @@ func siteInitCommand() *cobra.Command {
 	return create
 }
 
-// cephFlags hold the flags that give disks of the first controller to Ceph.
+// cephFlags holds the flags that assign disks of the first controller to Ceph.
 type cephFlags struct {
 	disks          []string
 	copies         int
@@ -137,18 +141,18 @@ func (s *cephFlags) define(c *cobra.Command) {
 		&s.disks,
 		"ceph",
 		nil,
-		"run Ceph on this whole disk of the first controller (/dev/disk/by-id/…); may be repeated",
+		"use this entire disk of the first controller for Ceph (/dev/disk/by-id/…); may be repeated",
 	)
 	f.IntVar(
 		&s.copies,
 		"ceph-copies",
 		0,
-		"copies of all data, each on another disk (default 3); with 2, writes block while a disk is missing",
+		"number of Ceph replicas, each on a different disk (default 3); with 2, writes block while a disk is missing",
 	)
-	f.BoolVar(&s.wipe, "ceph-wipe", false, "use the disks even if they hold data, which is lost")
-	f.BoolVar(&s.encrypt, "ceph-encrypt", false, "encrypt the disks; the site keeps the keys")
-	f.BoolVar(&s.files, "ceph-files", false, "create a CephFS file system, for volumes that pods share")
-	f.BoolVar(&s.objects, "ceph-objects", false, "run an S3 gateway")
+	f.BoolVar(&s.wipe, "ceph-wipe", false, "use the Ceph disks even if they contain data, and erase that data")
+	f.BoolVar(&s.encrypt, "ceph-encrypt", false, "encrypt the Ceph disks; the site stores the keys")
+	f.BoolVar(&s.files, "ceph-files", false, "create a CephFS file system for volumes that pods share")
+	f.BoolVar(&s.objects, "ceph-objects", false, "run a Ceph S3 gateway")
 }
 
 func (s *cephFlags) spec(host string) *spec.Ceph {
@@ -183,17 +187,18 @@ func fillSite(file *trust.SiteFile, address, gateway string) error {
 	if file.Config.PXE == "dhcp" && file.Config.Range == "" {
 		if file.Config.Range = freeRange(prefix, gateway); file.Config.Range == "" {
 			return fmt.Errorf(
-				"cannot hand out addresses of %s: it has no free range; set --range FIRST-LAST, or --pxe proxy or off",
+				"cannot choose a DHCP range in %s: it has no free range; set --range FIRST-LAST, or --pxe "+
+					"proxy or off",
 				prefix.Masked())
 		}
 	}
 	return file.Config.ValidateProvisioning()
 }
 
-// freeRange returns the addresses that a controller hands out by default: the longest part of the upper half of its
-// network without controller and gateway, and at most 4096 addresses. It returns an empty text if there are none.
+// freeRange returns the default DHCP range: the longest run of at most 4096 addresses in the upper half of the subnet
+// that contains neither the controller nor the gateway. It returns "" if there is none.
 func freeRange(network netip.Prefix, gateway string) string {
-	const most = 4096
+	const limit = 4096
 	if !network.Addr().Is4() || network.Bits() < 8 {
 		return ""
 	}
@@ -204,7 +209,7 @@ func freeRange(network netip.Prefix, gateway string) string {
 		return netip.AddrFrom4(four)
 	}
 	var first, run, longest uint32
-	for offset := size / 2; offset+1 < size && longest < most; offset++ { // the last is the broadcast address
+	for offset := size / 2; offset+1 < size && longest < limit; offset++ { // the last is the broadcast address
 		if a := at(offset); offset == 0 || a == network.Addr() || a.String() == gateway {
 			run = 0
 			continue
@@ -263,11 +268,11 @@ func saveSite(dir string, file *trust.SiteFile, secrets *trust.Secrets) (string,
 	return path, context.Save(path)
 }
 
-// probeTimeout is how long to wait for an answer before a site counts as gone.
+// probeTimeout is how long to wait for a response before a site is considered offline.
 const probeTimeout = 2 * time.Second
 
-// moveSiteAside renames the files of an old site to make room for a new one of the same name. It refuses if the old site
-// still answers. Nothing is deleted, least of all a root key.
+// moveSiteAside renames the files of an old site so that a new site of the same name can be created. It fails if the
+// old site is still reachable. It never deletes a file, in particular not a root key.
 func moveSiteAside(c *cobra.Command, dir, name string) error {
 	text, err := os.ReadFile(filepath.Join(dir, "site.yaml"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -275,7 +280,8 @@ func moveSiteAside(c *cobra.Command, dir, name string) error {
 	}
 	if err == nil {
 		if old, err := trust.ParseSite(text); err != nil || old.Name != name {
-			return fmt.Errorf("cannot replace site %s: %s holds a different site; choose another directory", name, dir)
+			return fmt.Errorf("cannot replace site %s: %s contains a different site; choose another directory",
+				name, dir)
 		}
 	}
 	context, err := client.ContextPath(name)
@@ -283,7 +289,7 @@ func moveSiteAside(c *cobra.Command, dir, name string) error {
 		return err
 	}
 	if !missing(context) && isReachable(c.Context(), context) {
-		return fmt.Errorf("cannot replace site %s: its controller still answers; choose another name", name)
+		return fmt.Errorf("cannot replace site %s: its controller is still reachable; choose another name", name)
 	}
 	now := time.Now()
 	in := func(name string) string { return filepath.Join(dir, name) }
@@ -300,7 +306,7 @@ func moveSiteAside(c *cobra.Command, dir, name string) error {
 	return nil
 }
 
-// isReachable reports whether the site of a context answers.
+// isReachable reports whether the site of a context file responds.
 func isReachable(ctx context.Context, path string) bool {
 	site, err := client.Open(path)
 	if err != nil {

@@ -14,15 +14,15 @@ import (
 type knownSite struct {
 	Name       string    `json:"name"`
 	Controller string    `json:"controller"`
-	Expires    time.Time `json:"expires,omitzero"` // of the operator's certificate
-	Context    string    `json:"context"`          // file
+	Expires    time.Time `json:"expires,omitzero"` // expiry of the operator's certificate
+	Context    string    `json:"context"`          // path of the context file
 }
 
 func siteListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the sites that this computer knows",
+		Short:   "List the sites that are configured on this computer",
 		Long: "List the sites for which you have a context in your configuration directory, without connecting to them.\n" +
 			"Other commands select one with --site.",
 		Args: cli.Exact(0),
@@ -30,10 +30,10 @@ func siteListCommand() *cobra.Command {
 	format := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		sites := []knownSite{}
-		t := cli.Table{Head: []string{"NAME", "CONTROLLER", "CERTIFICATE ENDS"}}
+		t := cli.Table{Head: []string{"NAME", "CONTROLLER", "CERTIFICATE EXPIRES"}}
 		for _, name := range client.Known() {
 			own, path, err := client.Load(name)
-			if err != nil { // list the others
+			if err != nil { // still list the other sites
 				fmt.Fprintf(c.ErrOrStderr(), "warning: %v\n", err)
 				continue
 			}

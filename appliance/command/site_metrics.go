@@ -19,17 +19,18 @@ func siteMetricsCommand() *cobra.Command {
 	var dir string
 	c := &cobra.Command{
 		Use:   "metrics",
-		Short: "Print the site's metrics as Prometheus reads them, or write what it needs to read them",
-		Long: "Print the site's metrics as Prometheus reads them, at /metrics of each controller. With --scrape-config, write\n" +
-			"to a directory what a Prometheus server needs for that: prometheus.yml to include or copy, and the\n" +
-			"certificates and the key that it names. Give the server an operator of its own, who may only read. The key is\n" +
-			"readable only for the user who runs this command: run it as the server's user, or give key.pem to that user.",
+		Short: "Print the site's Prometheus metrics, or write a scrape configuration",
+		Long: "Print the site's Prometheus metrics, which each controller serves at /metrics.\n\n" +
+			"With --scrape-config, write a scrape configuration to a directory instead: prometheus.yml, to " +
+			"include or copy, and the certificates and key that it refers to. Create a separate operator with the " +
+			"reader role for Prometheus. Only the user who runs this command can read the key, so run it as the " +
+			"Prometheus user or change the owner of key.pem.",
 		Example: "  roost site metrics\n" +
 			"  roost operator add prometheus --role reader --file prometheus.json\n" +
 			"  roost site metrics --site ./prometheus.json --scrape-config /etc/prometheus/roost",
 		Args: cli.Exact(0),
 	}
-	c.Flags().StringVar(&dir, "scrape-config", "", "directory to write to")
+	c.Flags().StringVar(&dir, "scrape-config", "", "write a Prometheus scrape configuration to this directory")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		own, site, err := connectWithContext(c)
 		if err != nil {
@@ -39,14 +40,14 @@ func siteMetricsCommand() *cobra.Command {
 		if dir == "" {
 			return site.Metrics(c.Context(), c.OutOrStdout())
 		}
-		urls := own.Controllers // and the site's own addresses, at which the active controller would be read twice
+		urls := own.Controllers // fallback; includes the site addresses, so the active controller is scraped twice
 		if record, err := site.Site(c.Context()); err == nil {
 			urls = record.Controllers
 		}
 		if err := writeScrapeConfig(own, urls, dir); err != nil {
-			return fmt.Errorf("cannot write what Prometheus needs: %w", err)
+			return fmt.Errorf("cannot write scrape configuration: %w", err)
 		}
-		_, err = fmt.Fprintf(c.OutOrStdout(), "Prometheus can read site %s by %s.\n",
+		_, err = fmt.Fprintf(c.OutOrStdout(), "Wrote the scrape configuration for site %s to %s.\n",
 			own.Site, filepath.Join(dir, "prometheus.yml"))
 		return err
 	}
@@ -55,8 +56,8 @@ func siteMetricsCommand() *cobra.Command {
 
 func writeScrapeConfig(own *client.Context, urls []string, dir string) error {
 	if own.Key == "" {
-		return errors.New("your own key should not leave this computer; make an operator for Prometheus with " +
-			"roost operator add prometheus --role reader --file prometheus.json, and name that file with --site")
+		return errors.New("your own key should not leave this computer; create an operator for Prometheus with " +
+			"roost operator add prometheus --role reader --file prometheus.json, and select that file with --site")
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -91,7 +92,7 @@ func writeScrapeConfig(own *client.Context, urls []string, dir string) error {
 		{"ca.pem", own.Root, 0o644}, {"certificate.pem", own.Certificate, 0o644}, {"key.pem", own.Key, 0o600},
 		{"prometheus.yml", string(config), 0o644},
 	} {
-		files, err := durable.Open(dir, f.mode) // a file that it replaces may have had another mode
+		files, err := durable.Open(dir, f.mode) // also resets the mode of an existing file
 		if err != nil {
 			return err
 		}

@@ -22,19 +22,21 @@ func siteRestoreCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore the site from a backup; later changes are lost",
-		Long: "Restore the site's configurations, receivers and objects of Kubernetes from a backup. Later changes to them\n" +
-			"are lost; the controller first makes a backup of the present state. Hosts keep running their releases.\n" +
-			"The site accepts no changes for some seconds.\n\n" +
-			"Nobody regains access: removed operators, hosts and SSH keys stay removed. Operators that were added since\n" +
-			"are removed, except you; hosts that were added since ask to be approved again, except controllers. The\n" +
-			"audit log, events and releases remain. --dry-run lists every operator, host and setting that would change.\n\n" +
-			"A controller decrypts the backups that it made itself. For others, name the site's root key, which stays\n" +
-			"on this computer. If all controllers are lost, use roost pxe serve --restore.",
+		Long: "Restore the site's configurations, receivers and Kubernetes objects from a backup. Later changes to " +
+			"them are lost; the controller first backs up the current state. Hosts keep running their releases. " +
+			"The site accepts no changes for a few seconds.\n\n" +
+			"A restore never brings back revoked access: removed operators, hosts and SSH keys stay removed. " +
+			"Operators that were added after the backup are removed, except you. Hosts that were added after the " +
+			"backup must be approved again, except controllers. The audit log, events and releases are kept. " +
+			"--dry-run lists every operator, host and setting that would change.\n\n" +
+			"A controller can decrypt the backups that it created. For other backups, pass --root-key; the key " +
+			"stays on this computer. If all controllers are lost, use roost pxe serve --restore.",
 		Args:    cli.Exact(1),
 		Example: "  roost site restore mysite.backup --dry-run\n  roost site restore mysite.backup",
 	}
-	c.Flags().StringVar(&rootKey, "root-key", "", "the site's root key, which decrypts every backup of the site")
-	c.Flags().BoolVarP(&dry, "dry-run", "n", false, "only check the file, and list what would change")
+	c.Flags().StringVar(&rootKey, "root-key", "",
+		"file with the site's root key, which decrypts any backup of the site")
+	c.Flags().BoolVarP(&dry, "dry-run", "n", false, "only verify the file and list the changes")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		own, site, err := connectWithContext(c)
 		if err != nil {
@@ -79,8 +81,8 @@ func siteRestoreCommand() *cobra.Command {
 	return c
 }
 
-// printRestorePlan lists what a restore would change, and fails if the site refuses the backup. The file has passed its
-// check, which needs no site; so a site that cannot be asked is only a warning.
+// printRestorePlan lists the changes of a restore, and fails if the site rejects the backup. The file was already
+// verified locally, so an unreachable site is only a warning.
 func printRestorePlan(c *cobra.Command, plan *api.Restoration, err error) error {
 	if api.Invalid.In(err) || api.Conflict.In(err) {
 		return err
@@ -93,7 +95,8 @@ func printRestorePlan(c *cobra.Command, plan *api.Restoration, err error) error 
 	if len(plan.Changes) == 0 {
 		fmt.Fprintln(c.OutOrStdout(), "No operator, host or setting would change.")
 	}
-	fmt.Fprintln(c.OutOrStdout(), "Objects of Kubernetes, if any, would return to the backup. Nothing was changed.")
+	fmt.Fprintln(c.OutOrStdout(),
+		"Kubernetes objects, if any, would be restored from the backup. Nothing was changed.")
 	return nil
 }
 
@@ -121,7 +124,7 @@ func unlockBackup(b *backup.Backup, path string) (string, error) {
 // restoreTimeout is how long a controller may take to restart with a restored store.
 const restoreTimeout = 2 * time.Minute
 
-// awaitRestored waits until the controller answers with the restored store.
+// awaitRestored waits until the controller serves the restored store.
 func awaitRestored(ctx context.Context, site *client.Client, want *api.Restoration) error {
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
@@ -133,7 +136,7 @@ func awaitRestored(ctx context.Context, site *client.Client, want *api.Restorati
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("the controller accepted the backup, but has not restarted with it: %w; "+
-				"see journalctl -u roost-control.service there", errors.Join(err, ctx.Err()))
+				"see journalctl -u roost-control.service on the controller", errors.Join(err, ctx.Err()))
 		case <-time.After(200 * time.Millisecond):
 		}
 	}

@@ -23,39 +23,39 @@ func siteShowCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		facts, err := readSite(c.Context(), site)
+		record, err := readSite(c.Context(), site)
 		if err != nil {
 			return err
 		}
-		t := siteTable(facts)
-		t.Value = facts[0]
+		t := siteTable(record)
+		t.Value = record[0]
 		return t.Print(c.OutOrStdout(), *format)
 	}
 	return c
 }
 
-// shownSite is a site with the name and version of its current release.
-type shownSite struct {
+// siteView is a site with the name and version of its current release.
+type siteView struct {
 	*api.Site
 	current string
 }
 
-func readSite(ctx context.Context, site *client.Client) ([]shownSite, error) {
-	facts, err := site.Site(ctx)
+func readSite(ctx context.Context, site *client.Client) ([]siteView, error) {
+	record, err := site.Site(ctx)
 	if err != nil {
 		return nil, err
 	}
-	shown := shownSite{facts, dash(short(facts.Current.Hex()))}
-	releases, _ := site.Releases(ctx) // without them, the digest is shown
+	shown := siteView{record, dash(short(record.Current.Hex()))}
+	releases, _ := site.Releases(ctx) // on error, the digest is shown instead
 	for _, r := range releases {
-		if r.Digest == facts.Current {
+		if r.Digest == record.Current {
 			shown.current = r.Name + " " + string(r.Version)
 		}
 	}
-	return []shownSite{shown}, nil
+	return []siteView{shown}, nil
 }
 
-func siteTable(sites []shownSite) cli.Table {
+func siteTable(sites []siteView) cli.Table {
 	t := cli.Table{Head: []string{"NAME", "ID", "CONTROLLERS", "CURRENT RELEASE"}}
 	for _, s := range sites {
 		t.Rows = append(t.Rows, []string{s.Name, short(s.ID), strings.Join(s.Controllers, " "), s.current})

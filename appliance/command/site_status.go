@@ -17,10 +17,11 @@ import (
 func siteStatusCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show the site's controllers and backups, and what the next failure would stop",
-		Long: "Show the age of the newest backup on the controller, and of the newest outside of it, which alone survives\n" +
-			"the loss of the controller; then whether anybody is told of alarms; then the site's controllers, and what\n" +
-			"stops when the next one fails.",
+		Short: "Show the site's backups, controllers and fault tolerance",
+		Long: "Show the age of the newest local backup and of the newest off-site backup; only the latter survives " +
+			"the loss of the controller. Warn if no alarm receiver or heartbeat monitor is configured. Then list " +
+			"the controllers and the impact of the next failure. LAST SEEN is set only for unreachable " +
+			"controllers.",
 		Args: cli.Exact(0),
 	}
 	format := cli.OutputFlag(c)
@@ -54,11 +55,11 @@ func siteStatusCommand() *cobra.Command {
 }
 
 func statusTable(sites []*api.SiteStatus) cli.Table {
-	t := cli.Table{Head: []string{"NAME", "BACKUPS", "NEWEST", "NEWEST OUTSIDE", "RESTORED TO"}, Value: sites}
+	t := cli.Table{Head: []string{"NAME", "BACKUPS", "NEWEST", "NEWEST OFF-SITE", "RESTORED TO"}, Value: sites}
 	for _, s := range sites {
-		outside, restored := "none; run roost site backup", "-"
+		offSite, restored := "none; run roost site backup", "-"
 		if s.Backup.Outside != nil {
-			outside = ago(s.Backup.Outside.Time)
+			offSite = ago(s.Backup.Outside.Time)
 		}
 		if s.Restored != nil {
 			restored = s.Restored.From.Local().Format(time.DateTime)
@@ -68,47 +69,49 @@ func statusTable(sites []*api.SiteStatus) cli.Table {
 			newest += " (" + s.Backup.Trouble + ")"
 		}
 		if s.Backup.TargetTrouble != "" {
-			outside += " (" + s.Backup.TargetTrouble + ")"
+			offSite += " (" + s.Backup.TargetTrouble + ")"
 		}
-		t.Rows = append(t.Rows, []string{s.Site, fmt.Sprint(s.Backup.Kept), newest, outside, restored})
+		t.Rows = append(t.Rows, []string{s.Site, fmt.Sprint(s.Backup.Kept), newest, offSite, restored})
 	}
 	return t
 }
 
-// printReceivers warns when nobody would learn that something is wrong.
+// printReceivers warns if the site has no alarm receiver or no heartbeat monitor.
 func printReceivers(w io.Writer, status *api.SiteStatus) {
 	r := status.Receivers
-	if r == nil { // of a release before
+	if r == nil { // not reported by earlier releases
 		return
 	}
 	if r.Messages == 0 {
-		fmt.Fprintln(w, "\nNobody is told of alarms: add a receiver with roost receiver add.")
+		fmt.Fprintln(w, "\nNo alarm receivers are configured: add one with roost receiver add.")
 	}
 	if r.Heartbeats == 0 {
-		fmt.Fprintln(w, "\nNobody notices when the whole site is down: add one of type heartbeat with roost receiver add.")
+		fmt.Fprintln(w,
+			"\nNo heartbeat monitor is configured, so a site outage would go unnoticed: add one with roost "+
+				"receiver add.")
 	}
 }
 
-// printControllers shows who controls a site, and what stops when one of them fails.
+// printControllers lists the controllers and the impact of losing one.
 func printControllers(w io.Writer, status *api.SiteStatus) error {
-	if status.Store == nil { // of a release before
+	if status.Store == nil { // not reported by earlier releases
 		return nil
 	}
 	if len(status.Store.Members) > 0 {
-		t := cli.Table{Head: []string{"CONTROLLER", "STATE", "SERVES AT", "SILENT", "REASON"}}
+		t := cli.Table{Head: []string{"CONTROLLER", "STATE", "URL", "LAST SEEN", "REASON"}}
 		for _, m := range status.Store.Members {
-			state := cmp.Or(string(m.State), "waits")
+			state := cmp.Or(string(m.State), "waiting")
 			switch {
 			case m.Host == status.Store.Active:
 				state = "active"
 			case m.Witness && m.State == api.Voter:
 				state = "witness"
 			}
-			silent := "-"
+			lastSeen := "-"
 			if !m.Silent.IsZero() {
-				silent = ago(m.Silent)
+				lastSeen = ago(m.Silent)
 			}
-			t.Rows = append(t.Rows, []string{m.Name, state, cmp.Or(m.URL, "-"), silent, cmp.Or(m.Reason, "-")})
+			t.Rows = append(t.Rows, []string{m.Name, state, cmp.Or(m.URL, "-"), lastSeen, cmp.Or(m.Reason, "-")})
 		}
 		fmt.Fprintln(w)
 		if err := t.Print(w, "table"); err != nil {
@@ -117,15 +120,15 @@ func printControllers(w io.Writer, status *api.SiteStatus) error {
 	}
 	fmt.Fprintln(w)
 	if status.Stale {
-		fmt.Fprintf(w, "The site has no quorum: %s. Switch on a controller that is off, or check its network.\n",
+		fmt.Fprintf(w, "The site has no quorum: %s. Power on any controller that is off, or check its network.\n",
 			cmp.Or(status.Store.Reason, "no controller is active"))
 	} else if status.Store.Fragile {
-		fmt.Fprintf(w, "The next failure of a controller stops changes of the site: %s.\n", status.Store.Reason)
+		fmt.Fprintf(w, "The site cannot tolerate the loss of another controller: %s.\n", status.Store.Reason)
 	} else {
-		fmt.Fprintln(w, "The site goes on without any one of its controllers.")
+		fmt.Fprintln(w, "The site tolerates the loss of any one controller.")
 	}
-	for _, what := range status.Single {
-		fmt.Fprintf(w, "Does not fail over: %s.\n", what)
+	for _, service := range status.Single {
+		fmt.Fprintf(w, "Does not fail over: %s.\n", service)
 	}
 	return nil
 }

@@ -12,17 +12,18 @@ import (
 	"roost/images/durable"
 )
 
-// Support returns the verb that collects what somebody needs who helps with a site.
+// Support returns the roost support command.
 func Support() *cobra.Command {
 	return &cobra.Command{
 		Use:   "support [FILE]",
-		Short: "Save all that somebody needs to help with the site to one archive, without secrets",
-		Long: "Save all that somebody needs to help with the site to one archive: the records of the site, its\n" +
-			"hosts, their hardware and configurations, updates, alarms, events, receivers, the audit record,\n" +
-			"versions, and the journals of the last day. It also works without quorum.\n\n" +
-			"Passwords, tokens and keys are left out, also of journals, where whatever looks random counts as\n" +
-			"one. Names, addresses and serial numbers stay. What does not answer is missing, and listed in errors.txt.\n\n" +
-			"Journals and receivers need the role operator.",
+		Short: "Collect a support bundle",
+		Long: "Collect a support bundle: one archive with the site's status, hosts, hardware inventories, " +
+			"configurations, updates, alarms, events, receivers, audit log and versions, and the journals of the " +
+			"last 24 hours. This command also works without quorum.\n\n" +
+			"Passwords, tokens and keys are redacted. In journals, any string that looks random is redacted too. " +
+			"Names, addresses and serial numbers are kept. Items that could not be collected are listed in " +
+			"errors.txt.\n\n" +
+			"Collecting journals and receivers requires the operator role.",
 		Args:    cobra.MaximumNArgs(1),
 		Example: "  roost support\n  roost support /tmp/mysite.tar.gz",
 		RunE: func(c *cobra.Command, args []string) error {
@@ -40,13 +41,13 @@ func Support() *cobra.Command {
 	}
 }
 
-// saveSupport writes the archive under a temporary name until it is complete.
+// saveSupport writes the bundle to a temporary file and renames it to path when it is complete.
 func saveSupport(c *cobra.Command, collector *support.Collector, path string) error {
 	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.partial")
 	if err != nil {
 		return fmt.Errorf("cannot save archive: %w", err)
 	}
-	defer os.Remove(file.Name()) // it has its true name when all went well
+	defer os.Remove(file.Name()) // no effect after a successful rename
 	defer file.Close()
 	missing, err := collector.Write(c.Context(), file)
 	if err != nil {
@@ -55,9 +56,9 @@ func saveSupport(c *cobra.Command, collector *support.Collector, path string) er
 	if err := durable.Move(file.Name(), path); err != nil {
 		return fmt.Errorf("cannot save archive: %w", err)
 	}
-	for _, what := range missing {
-		fmt.Fprintln(c.ErrOrStderr(), "missing: "+what)
+	for _, item := range missing {
+		fmt.Fprintln(c.ErrOrStderr(), "missing: "+item)
 	}
-	_, err = fmt.Fprintf(c.OutOrStdout(), "Saved %s. Look through it before you pass it on.\n", path)
+	_, err = fmt.Fprintf(c.OutOrStdout(), "Saved %s. Review its contents before you share it.\n", path)
 	return err
 }

@@ -12,7 +12,7 @@ import (
 	"roost/appliance/fault/catalogue"
 )
 
-// Update returns the verbs for updates.
+// Update returns the roost update command.
 func Update() *cobra.Command {
 	return cli.Noun("update", "Roll out releases to the hosts of a site",
 		updateStartCommand(), updateListCommand(), updateStatusCommand(),
@@ -34,9 +34,9 @@ func changeUpdate(
 	return printUpdate(c, u, format)
 }
 
-// despiteFlag adds the flag for alarms that hold back an update no more.
+// despiteFlag defines --despite, the alarm kinds that do not block an update.
 func despiteFlag(c *cobra.Command, kinds *[]string) {
-	c.Flags().StringSliceVar(kinds, "despite", nil, "alarms that do not hold back the update")
+	c.Flags().StringSliceVar(kinds, "despite", nil, "alarm kinds that do not block the update")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		for _, id := range *kinds {
 			if _, known := catalogue.Get(id); !known {
@@ -55,7 +55,7 @@ func despiteFlag(c *cobra.Command, kinds *[]string) {
 	})
 }
 
-// printUpdate prints an update and, beside a table, what it waits for.
+// printUpdate prints an update, and reports on stderr why it is paused or waiting.
 func printUpdate(c *cobra.Command, u *api.Update, format string) error {
 	switch {
 	case u.PausedBy != "":
@@ -81,12 +81,12 @@ func updateTable(u *api.Update) cli.Table {
 		t.Rows = append(t.Rows, []string{u.ID, release, string(u.State), h.Name, h.State, phaseOf(h), failure})
 	}
 	for _, h := range u.LeftOut {
-		t.Rows = append(t.Rows, []string{u.ID, release, string(u.State), h.Name, "left out", "-", "runs " + h.Recipe})
+		t.Rows = append(t.Rows, []string{u.ID, release, string(u.State), h.Name, "excluded", "-", "runs " + h.Recipe})
 	}
 	return t
 }
 
-// phaseOf returns the phase of a host, with the progress of its download.
+// phaseOf returns the update phase of a host, with the downloaded size once it is fetched.
 func phaseOf(h api.HostUpdate) string {
 	if h.Phase == api.UpdateFetched && h.Written > 0 {
 		return fmt.Sprintf("%s (%d MiB)", h.Phase, h.Written>>20)

@@ -9,7 +9,7 @@ import (
 func updateAbortCommand() *cobra.Command {
 	abort := &cobra.Command{
 		Use:   "abort [UPDATE]",
-		Short: "Abort an update, leaving remaining hosts as they are",
+		Short: "Abort an update and leave the remaining hosts unchanged",
 		Args:  cobra.MaximumNArgs(1),
 	}
 	abort.RunE = func(c *cobra.Command, args []string) error {

@@ -15,9 +15,9 @@ func updateResumeCommand() *cobra.Command {
 	var despite []string
 	c := &cobra.Command{
 		Use:   "resume [UPDATE]",
-		Short: "Resume a paused update, or one that an alarm holds back",
-		Long: "Resume a paused update. With --despite, an update that waits for an alarm to end goes on although the alarm\n" +
-			"stands; roost update status names the alarm.",
+		Short: "Resume a paused update, or one that an alarm blocks",
+		Long: "Resume a paused update. With --despite, an update that an alarm blocks continues although the alarm " +
+			"is still active. roost update status shows the blocking alarm.",
 		Example: "  roost update resume\n  roost update resume --despite ceph-copies-missing",
 		Args:    cobra.MaximumNArgs(1),
 	}

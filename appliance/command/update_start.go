@@ -22,13 +22,16 @@ func updateStartCommand() *cobra.Command {
 		Use:   "start NAME:VERSION|DIGEST|DEPOT",
 		Short: "Roll out a release to the site: workers first, the active controller last",
 		Long: "Roll out a release to the site: workers first, the active controller last.\n\n" +
-			"The release is in the site's depot (see roost release list), or in any other depot that this computer can\n" +
-			"read. In that case it is copied to the site's depot first, so that hosts need no access to the other one. If\n" +
-			"that depot holds several releases, the newest is used; append :NAME:VERSION to select another.\n\n" +
-			"A host with an alarm is updated last, and alone. The update waits while another restart could take the last\n" +
-			"copy of some data, and says which alarm it waits for. --dry-run tells so before it starts.\n" +
-			"It also waits for hosts that are offline; --despite host-offline leaves them for a later update.\n\n" +
-			"Hosts that run another recipe are left out. --change-recipe moves them to the recipe of the release instead.",
+			"The release can be in the site's depot (see roost release list) or in any other depot that this " +
+			"computer can read. A release from another depot is first copied to the site's depot, so hosts need " +
+			"no access to the source. If that depot contains several releases, the newest is used; append " +
+			":NAME:VERSION to select another.\n\n" +
+			"Hosts with an alarm are updated last, one at a time. The update waits while another restart could " +
+			"take the last copy of some data offline, and reports the blocking alarm. Use --dry-run to see " +
+			"blockers in advance. The update also waits for offline hosts; --despite host-offline leaves them for " +
+			"a later update.\n\n" +
+			"Hosts that run another recipe are excluded, unless --change-recipe switches them to the recipe of " +
+			"the release.",
 		Args: cli.Exact(1),
 		Example: "  roost update start edge:2.0.0\n  roost update start out/depot --dry-run\n" +
 			"  roost update start kubernetes:1.0.0 --change-recipe --only worker-0\n" +
@@ -39,11 +42,12 @@ func updateStartCommand() *cobra.Command {
 	format := cli.WideFlag(c)
 	f := c.Flags()
 	f.IntVar(&want.Parallelism, "parallelism", 1, "number of workers to update at the same time")
-	f.StringSliceVar(&want.Only, "only", nil, "hosts to update; all installed hosts when empty")
+	f.StringSliceVar(&want.Only, "only", nil, "hosts to update (default: all installed hosts)")
 	cli.Offer(c, "only", completeHosts)
-	f.BoolVar(&want.Force, "force", false, "allow an older version")
-	f.BoolVar(&want.ChangeRecipe, "change-recipe", false, "move hosts that run another recipe to that of the release")
-	f.BoolVarP(&want.DryRun, "dry-run", "n", false, "only show what the update would meet on each host")
+	f.BoolVar(&want.Force, "force", false, "allow a downgrade to an older version")
+	f.BoolVar(&want.ChangeRecipe, "change-recipe", false,
+		"switch hosts that run another recipe to the recipe of the release")
+	f.BoolVarP(&want.DryRun, "dry-run", "n", false, "only show the blockers and warnings for each host")
 	despiteFlag(c, &want.Despite)
 	wait.Define(c, "wait until the update is done or paused, and fail if a host was not updated")
 	c.MarkFlagsMutuallyExclusive("dry-run", "wait")
@@ -55,7 +59,7 @@ func updateStartCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		for _, host := range want.Only { // before a release is copied for nothing
+		for _, host := range want.Only { // check the names before copying a release
 			if _, err := site.Host(c.Context(), host); err != nil {
 				return err
 			}
@@ -71,25 +75,26 @@ func updateStartCommand() *cobra.Command {
 			return blockerTable(u).Print(c.OutOrStdout(), *format)
 		}
 		if len(u.LeftOut) > 0 {
-			fmt.Fprintf(c.ErrOrStderr(), "Left out, because they run another recipe: %s\n", cli.Printable(u.LeftOutNames()))
+			fmt.Fprintf(c.ErrOrStderr(), "Excluded because they run another recipe: %s\n",
+				cli.Printable(u.LeftOutNames()))
 		}
 		return showUpdate(c, &wait, site, u, *format)
 	}
 	return c
 }
 
-// blockerTable lists what an update would meet.
+// blockerTable lists the blockers and warnings that a dry run found for each host.
 func blockerTable(u *api.Update) cli.Table {
-	t := cli.Table{Head: []string{"HOST", "RELEASE", "WHAT IT WOULD MEET"}, Value: u}
+	t := cli.Table{Head: []string{"HOST", "RELEASE", "BLOCKERS"}, Value: u}
 	for _, h := range u.Hosts {
-		what := "nothing"
+		blockers := "none"
 		if h.Note != "" {
-			what = cli.Printable(h.Note)
+			blockers = cli.Printable(h.Note)
 		}
-		t.Rows = append(t.Rows, []string{h.Name, u.Release.Name + " " + string(u.Release.Version), what})
+		t.Rows = append(t.Rows, []string{h.Name, u.Release.Name + " " + string(u.Release.Version), blockers})
 	}
 	for _, h := range u.LeftOut {
-		t.Rows = append(t.Rows, []string{h.Name, "-", "left out: it runs the recipe " + h.Recipe})
+		t.Rows = append(t.Rows, []string{h.Name, "-", "excluded: runs recipe " + h.Recipe})
 	}
 	return t
 }

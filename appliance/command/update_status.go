@@ -14,12 +14,12 @@ import (
 func updateStatusCommand() *cobra.Command {
 	status := &cobra.Command{
 		Use:   "status [UPDATE]",
-		Short: "Show the progress of an update; the newest by default",
+		Short: "Show the progress of an update (default: the newest)",
 		Args:  cobra.MaximumNArgs(1),
 	}
 	format := cli.WideFlag(status)
 	var wait cli.Wait
-	wait.Define(status, "wait until it is done or paused, and fail if a host was not updated")
+	wait.Define(status, "wait until the update is done or paused, and fail if a host was not updated")
 	all := cli.AllSitesFlag(status)
 	status.MarkFlagsMutuallyExclusive("wait", cli.AllSites)
 	status.RunE = func(c *cobra.Command, args []string) error {
@@ -42,7 +42,7 @@ func updateStatusCommand() *cobra.Command {
 	return status
 }
 
-// newestUpdate returns the newest update of a site that had any.
+// newestUpdate returns the site's newest update, or an empty list if it has none.
 func newestUpdate(ctx context.Context, site *client.Client) ([]*api.Update, error) {
 	u, err := site.Update(ctx, "latest")
 	switch {

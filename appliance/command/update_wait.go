@@ -14,8 +14,8 @@ import (
 	"roost/appliance/client"
 )
 
-// showUpdate prints an update. With --wait, it first waits until the update has ended, and returns an error if a host was
-// not updated.
+// showUpdate prints an update. With --wait, it first waits until the update is done or paused, and returns an error if
+// a host was not updated.
 func showUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, u *api.Update, format string) error {
 	if w.On {
 		var err error
@@ -36,11 +36,12 @@ func showUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, u *api.Updat
 func awaitUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) (*api.Update, error) {
 	ctx, cancel := w.WithTimeout(c.Context())
 	defer cancel()
-	settled := errors.New("settled")
+	errStopped := errors.New("update stopped")
 	shown, reason := map[string]string{}, ""
 	var u *api.Update
-	look := func() (err error) {
-		if u, err = retryUntilResponse(ctx, c, func() (*api.Update, error) { return site.Update(ctx, id) }); err != nil {
+	poll := func() (err error) {
+		u, err = retryUntilResponse(ctx, c, func() (*api.Update, error) { return site.Update(ctx, id) })
+		if err != nil {
 			return err
 		}
 		for _, h := range u.Hosts {
@@ -54,7 +55,7 @@ func awaitUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) 
 		}
 		reason = u.Reason
 		if u.State != api.Running {
-			return settled
+			return errStopped
 		}
 		return nil
 	}
@@ -63,13 +64,13 @@ func awaitUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) 
 		return revision, err
 	})
 	if err == nil {
-		err = look()
+		err = poll()
 	}
 	if err == nil {
-		err = site.Watch(ctx, revision, []string{"update"}, func(api.Event) error { return look() })
+		err = site.Watch(ctx, revision, []string{"update"}, func(api.Event) error { return poll() })
 	}
 	switch {
-	case errors.Is(err, settled):
+	case errors.Is(err, errStopped):
 		return u, nil
 	case c.Context().Err() != nil:
 		fmt.Fprintf(c.ErrOrStderr(), "Update %s continues without this command.\n"+
@@ -94,7 +95,7 @@ func updateStep(h api.HostUpdate) string {
 	return h.State + " " + string(h.Phase)
 }
 
-// fetchUpdate fetches an update. With --wait, it retries until the site answers.
+// fetchUpdate fetches an update. With --wait, it retries until the site responds.
 func fetchUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) (*api.Update, error) {
 	if !w.On {
 		return site.Update(c.Context(), id)
@@ -102,22 +103,22 @@ func fetchUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) 
 	return retryUntilResponse(c.Context(), c, func() (*api.Update, error) { return site.Update(c.Context(), id) })
 }
 
-// retryUntilResponse retries a request until the site answers, even with a refusal: an update also restarts controllers, and
-// another one takes over.
-func retryUntilResponse[T any](ctx context.Context, c *cobra.Command, ask func() (T, error)) (T, error) {
-	for told := false; ; told = true {
-		answer, err := ask()
-		var refused *api.Problem
-		passes := api.Busy.In(err) || api.Misdirected.In(err)
-		if err == nil || errors.As(err, &refused) && !passes || ctx.Err() != nil {
-			return answer, err
+// retryUntilResponse retries a request until the site responds, even with an error. An update also restarts
+// controllers, so the site can be unavailable during a failover.
+func retryUntilResponse[T any](ctx context.Context, c *cobra.Command, request func() (T, error)) (T, error) {
+	for warned := false; ; warned = true {
+		response, err := request()
+		var problem *api.Problem
+		transient := api.Busy.In(err) || api.Misdirected.In(err)
+		if err == nil || errors.As(err, &problem) && !transient || ctx.Err() != nil {
+			return response, err
 		}
-		if !told {
-			fmt.Fprintf(c.ErrOrStderr(), "%v\nRetrying until it answers.\n", err)
+		if !warned {
+			fmt.Fprintf(c.ErrOrStderr(), "%v\nRetrying until the site responds.\n", err)
 		}
 		select {
 		case <-ctx.Done():
-			return answer, ctx.Err()
+			return response, ctx.Err()
 		case <-time.After(time.Second):
 		}
 	}
@@ -144,6 +145,6 @@ func unfinishedError(u *api.Update) error {
 	}
 	return fmt.Errorf("update %s is paused: %s\n"+
 		"  roost host show %s       shows the details\n"+
-		"  roost update resume %s   retries, or skips a host that refuses the release\n"+
+		"  roost update resume %s   retries, or skips a host that rejects the release\n"+
 		"  roost update abort %s    aborts; hosts that are done stay updated", u.ID, u.Reason, name, u.ID, u.ID)
 }

@@ -17,8 +17,8 @@ import (
 	"roost/images"
 )
 
-// TestWaitEnds: who stops waiting for an update hears that it goes on, and how to wait again. A site that is silent
-// meanwhile is asked again: it may be its controller that is updated.
+// TestWaitEnds checks the hints after a timeout or an interruption. An unreachable site is retried, because its
+// controller may be restarting.
 func TestWaitEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		off := func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("it is off") }

@@ -19,9 +19,9 @@ import (
 	"roost/images/release"
 )
 
-// cacheBound is how many bytes of images a build leaves in the cache; it deletes the least recently used. Packages are
-// kept, because the mirror may no longer have them.
-const cacheBound = 20e9
+// maxImageCache is the number of bytes of images that a build leaves in the cache; it evicts the least recently used.
+// Packages are never evicted, because the mirror may no longer have them.
+const maxImageCache = 20e9
 
 // Build returns the roost build command.
 func Build() *cobra.Command {
@@ -31,31 +31,34 @@ func Build() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "build RECIPE",
 		Short: "Build a recipe into a signed release and publish it",
-		Long: "Build a signed release from a recipe and its lock, and publish it to a depot: an OCI layout directory, an\n" +
-			"archive (which is overwritten) or a registry (with the credentials of docker login).\n\n" +
-			"RECIPE is a file, or the name of a recipe that comes with roost (see roost recipe list).\n\n" +
-			"Packages come from the cache or the mirror, exactly as locked. Nothing from this computer goes into the image.\n" +
-			"The cache keeps the 20 GB of images that were used last.\n\n" +
-			"Building needs no root: it runs in a user namespace, with the ids from /etc/subuid and /etc/subgid (Debian's\n" +
-			"package uidmap).\n\n" +
-			"With --cache-to, programs that the recipe compiles from published modules, such as Kubernetes, are shared\n" +
-			"through a depot, signed with your release key. With --cache-from, a build takes them from there instead of\n" +
-			"compiling them, if they are signed by your release key or one in --cache-key. If the package roost-programs is\n" +
-			"installed (make deb builds it), it provides the programs of the recipes that come with roost.",
+		Long: "Build a signed release from a recipe and its lock, and publish it to a depot: an OCI layout " +
+			"directory, an archive (which is overwritten) or a registry (with the credentials from docker " +
+			"login).\n\n" +
+			"RECIPE is a file or the name of a built-in recipe (see roost recipe list).\n\n" +
+			"Packages come from the cache or the mirror, exactly as locked. Nothing from this computer goes into " +
+			"the image. The cache keeps the most recently used 20 GB of images.\n\n" +
+			"Building does not require root: it runs in a user namespace, with the IDs from /etc/subuid and " +
+			"/etc/subgid (Debian package uidmap).\n\n" +
+			"With --cache-to, programs that the recipe compiles from published modules, such as Kubernetes, are " +
+			"signed with your release key and uploaded to a depot. With --cache-from, a build downloads them " +
+			"instead of compiling them, if they are signed by your release key or by a key in --cache-key. If the " +
+			"roost-programs package is installed (make deb builds it), it provides the programs of the built-in " +
+			"recipes.",
 		Args:              cli.Exact(1),
-		ValidArgsFunction: shippedRecipes,
+		ValidArgsFunction: completeRecipes,
 	}
 	flags.add(c)
 	format := cli.WideFlag(c)
 	c.Flags().StringVar(&keysDir, "keys", "",
-		"key set to sign with; default $ROOST_KEYS, else ~/.config/roost/keys, where roost keys init creates it")
+		"key set to sign with (default: $ROOST_KEYS, else ~/.config/roost/keys, where roost keys init creates it)")
 	c.Flags().StringVar(&order.Depot, "depot", "out/depot",
 		"depot to publish the release to: a directory, archive:FILE or docker://HOST/REPOSITORY")
-	c.Flags().StringVar((*string)(&order.Version), "version", "", "version of the release; the recipe's when empty")
-	c.Flags().StringVar(&order.Programs.From, "cache-from", "", "depot to take compiled programs from")
-	c.Flags().StringVar(&order.Programs.To, "cache-to", "", "depot to share compiled programs through")
+	c.Flags().StringVar((*string)(&order.Version), "version", "",
+		"version of the release (default: the version in the recipe)")
+	c.Flags().StringVar(&order.Programs.From, "cache-from", "", "depot to download compiled programs from")
+	c.Flags().StringVar(&order.Programs.To, "cache-to", "", "depot to upload compiled programs to")
 	c.Flags().StringVar(&cacheKey, "cache-key", "",
-		"PEM file with other release keys whose compiled programs are accepted")
+		"PEM file with additional release keys to trust for compiled programs")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		set, err := keySet(keysDir)
 		if err != nil {
@@ -72,7 +75,7 @@ func Build() *cobra.Command {
 		if cacheKey != "" {
 			text, err := os.ReadFile(cacheKey)
 			if err != nil {
-				return fmt.Errorf("cannot read the keys of compiled programs: %w", err)
+				return fmt.Errorf("cannot read --cache-key: %w", err)
 			}
 			if order.Programs.Keys, err = release.ParseKeys(text); err != nil {
 				return err
@@ -90,8 +93,8 @@ func Build() *cobra.Command {
 			if built, err = w.Build(c.Context(), order); err != nil {
 				return err
 			}
-			_, err := w.Cache.Prune(archive.Prune{MaxBytes: cacheBound, Section: pack.Section}, time.Now())
-			if errors.Is(err, unix.EWOULDBLOCK) { // another build uses the cache; the next one prunes it
+			_, err := w.Cache.Prune(archive.Prune{MaxBytes: maxImageCache, Section: pack.Section}, time.Now())
+			if errors.Is(err, unix.EWOULDBLOCK) { // another build is using the cache; the next build prunes it
 				return nil
 			}
 			return err

@@ -18,7 +18,7 @@ func Cache() *cobra.Command {
 	list := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "Show what the cache holds",
+		Short:   "Show the size of each cache section",
 		Args:    cli.Exact(0),
 	}
 	format := cli.OutputFlag(list)
@@ -70,12 +70,12 @@ func Cache() *cobra.Command {
 		}
 		defer cache.Close()
 		var damaged []images.Digest
-		err = during(c.ErrOrStderr(), "verify", "all files", func() (err error) {
+		err = withProgress(c.ErrOrStderr(), "verify", "all files", func() (err error) {
 			damaged, err = cache.Verify(c.Context())
 			return err
 		})
 		for _, d := range damaged {
-			fmt.Fprintf(c.OutOrStdout(), "removed %s: its content was damaged\n", d)
+			fmt.Fprintf(c.OutOrStdout(), "removed %s: digest mismatch\n", d)
 		}
 		if err != nil {
 			return err
@@ -99,14 +99,15 @@ func Cache() *cobra.Command {
 	}
 	c := cli.Noun("cache", "Show, prune and verify the build cache", list, prune, verify)
 	c.PersistentFlags().
-		StringVar(&dir, "cache", "", "cache directory; default $ROOST_CACHE, else below your cache directory")
+		StringVar(&dir, "cache", "",
+			"cache directory (default: $ROOST_CACHE, else roost in your user cache directory)")
 	return c
 }
 
 func usageTable(usage []archive.Usage) cli.Table {
 	t := cli.Table{Head: []string{"SECTION", "FILES", "SIZE", "OLDEST USE"}, Value: usage}
 	for _, u := range usage {
-		oldest := "-" // what nothing uses
+		oldest := "-" // the section has no recorded use
 		if !u.Oldest.IsZero() {
 			oldest = u.Oldest.Format(time.DateOnly)
 		}

@@ -23,65 +23,67 @@ import (
 
 // Image returns the roost image command.
 func Image() *cobra.Command {
-	var which, key, cert string
+	var selector, key, cert string
 	var size int64
 	diskVerb := &cobra.Command{
 		Use:   "disk DEPOT FILE",
 		Short: "Create a raw disk image that boots a release from slot A",
 		Args:  cli.Exact(2),
 		RunE: func(c *cobra.Command, args []string) error {
-			return depotarg.WithRelease(c, args[0], which, func(r *depot.Release) error {
-				err := during(c.ErrOrStderr(), "write", args[1], func() error {
+			return depotarg.WithRelease(c, args[0], selector, func(r *depot.Release) error {
+				err := withProgress(c.ErrOrStderr(), "write", args[1], func() error {
 					return builder.WriteDisk(c.Context(), r, args[1], size<<30)
 				})
 				if err != nil {
 					return err
 				}
-				return tellMedium(
+				return printMedium(
 					c.ErrOrStderr(),
 					args[1],
 					r,
-					"A machine that starts from it runs the release, but belongs to no site.\n"+
-						"For that, boot it from the network or from roost image iso, and approve it.",
+					"A machine that boots from it runs the release, but belongs to no site.\n"+
+						"To add a machine to a site, boot it from the network or from roost image iso, and "+
+						"approve it.",
 				)
 			})
 		},
 	}
-	diskVerb.Flags().Int64Var(&size, "size", 0, "size in GiB; when 0, the minimum that the release needs")
+	diskVerb.Flags().Int64Var(&size, "size", 0, "size in GiB (default: the minimum that the release needs)")
 	iso := &cobra.Command{
 		Use:   "iso DEPOT FILE",
 		Short: "Create an ISO image that boots a release from an optical drive or a USB stick",
 		Args:  cli.Exact(2),
 		RunE: func(c *cobra.Command, args []string) error {
-			return depotarg.WithRelease(c, args[0], which, func(r *depot.Release) error {
-				err := during(c.ErrOrStderr(), "write", args[1], func() error {
+			return depotarg.WithRelease(c, args[0], selector, func(r *depot.Release) error {
+				err := withProgress(c.ErrOrStderr(), "write", args[1], func() error {
 					return builder.WriteISO(c.Context(), r, args[1])
 				})
 				if err != nil {
 					return err
 				}
-				return tellMedium(
+				return printMedium(
 					c.ErrOrStderr(),
 					args[1],
 					r,
-					"A machine that starts from it looks for its site in the network. Next there: roost host list",
+					"A machine that boots from it discovers its site on the network. Next: roost host list",
 				)
 			})
 		},
 	}
 	verify := &cobra.Command{
 		Use:   "verify DEPOT",
-		Short: "Check a release: signature, digests, Secure Boot signatures, every block of the root image",
+		Short: "Verify a release: signature, digests, Secure Boot signatures and every block of the root image",
 		Args:  cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return depotarg.WithRelease(c, args[0], which, func(r *depot.Release) error {
+			return depotarg.WithRelease(c, args[0], selector, func(r *depot.Release) error {
 				return verifyRelease(c, r, key, cert)
 			})
 		},
 	}
 	verify.Flags().
-		StringVar(&key, "key", "", "public release key to verify with, PEM; release.pub of your own key set when empty")
-	verify.Flags().StringVar(&cert, "cert", "", "Secure Boot certificate that must have signed UKI and loader, PEM")
+		StringVar(&key, "key", "", "PEM file with the public release key (default: release.pub of your key set)")
+	verify.Flags().StringVar(&cert, "cert", "",
+		"PEM file with the Secure Boot certificate that must have signed the UKI and the boot loader")
 	inspect := &cobra.Command{
 		Use:   "inspect DEPOT",
 		Short: "Show the contents of a release: components, versions, sizes, units, state, ports, setuid programs",
@@ -89,7 +91,7 @@ func Image() *cobra.Command {
 	}
 	format := cli.OutputFlag(inspect)
 	inspect.RunE = func(c *cobra.Command, args []string) error {
-		return depotarg.WithRelease(c, args[0], which, func(r *depot.Release) error {
+		return depotarg.WithRelease(c, args[0], selector, func(r *depot.Release) error {
 			contents, err := builder.ReadContents(c.Context(), r)
 			if err != nil {
 				return err
@@ -110,25 +112,25 @@ func Image() *cobra.Command {
 	}
 	c := cli.Noun("image", "Inspect and verify releases, and create bootable media", inspect, verify, diskVerb, iso)
 	c.PersistentFlags().
-		StringVar(&which, "release", "",
-			"release to serve: digest, version or NAME:VERSION; the newest when empty")
+		StringVar(&selector, "release", "",
+			"release to use: digest, version or NAME:VERSION (default: the newest)")
 	return c
 }
 
-// tellMedium prints the size of a new medium and how to use it.
-func tellMedium(w io.Writer, path string, r *depot.Release, then string) error {
+// printMedium prints the size of a new boot medium and how to use it.
+func printMedium(w io.Writer, path string, r *depot.Release, usage string) error {
 	var stat unix.Stat_t
 	if err := unix.Stat(path, &stat); err != nil {
-		return fmt.Errorf("cannot see what was made: %w", err)
+		return fmt.Errorf("cannot inspect the new image: %w", err)
 	}
 	size := cli.Megabytes(stat.Size)
-	if taken := stat.Blocks * 512; taken < stat.Size {
-		size += ", sparse: it takes " + cli.Megabytes(taken)
+	if allocated := stat.Blocks * 512; allocated < stat.Size {
+		size += ", sparse, allocated " + cli.Megabytes(allocated)
 	}
-	_, err := fmt.Fprintf(w, "%s has %s %s (%s).\n%s\n"+
+	_, err := fmt.Fprintf(w, "%s contains %s %s (%s).\n%s\n"+
 		"To write it to a disk or USB stick, which overwrites all data there:\n\n"+
 		"    sudo dd if=%s of=/dev/DISK bs=4M conv=fsync status=progress\n\n",
-		path, r.Document.Name, r.Document.Version, size, then, path)
+		path, r.Document.Name, r.Document.Version, size, usage, path)
 	return err
 }
 
@@ -142,7 +144,7 @@ func verifyRelease(c *cobra.Command, r *depot.Release, keyFile, certFile string)
 	}
 	text, err := os.ReadFile(keyFile)
 	if err != nil {
-		return fmt.Errorf("cannot read release key: %w; name it with --key", err)
+		return fmt.Errorf("cannot read release key: %w; specify it with --key", err)
 	}
 	trust := release.Policy{}
 	if trust.Keys, err = release.ParseKeys(text); err != nil {
@@ -155,24 +157,24 @@ func verifyRelease(c *cobra.Command, r *depot.Release, keyFile, certFile string)
 		}
 	}
 	var v *release.Verified
-	err = during(c.ErrOrStderr(), "verify", r.Document.Name+" "+string(r.Document.Version), func() (err error) {
+	err = withProgress(c.ErrOrStderr(), "verify", r.Document.Name+" "+string(r.Document.Version), func() (err error) {
 		v, err = builder.Verify(c.Context(), r, trust, cert)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	// check again with an independent implementation of the same specification
-	if where := r.Reference(); where.Kind == depot.KindRegistry {
+	// Verify again with an independent implementation of the same specification.
+	if ref := r.Reference(); ref.Kind == depot.KindRegistry {
 		if err := policy.Check(
-			c.Context(), where.String(), text, v.Release.Name, policy.Options{Keychain: authn.DefaultKeychain},
+			c.Context(), ref.String(), text, v.Release.Name, policy.Options{Keychain: authn.DefaultKeychain},
 		); err != nil {
 			return err
 		}
 	}
 	fmt.Fprintf(
 		c.OutOrStdout(),
-		"%s %s is good: signed, complete, and every block of its root image matches %s\n",
+		"%s %s is valid: signed, complete, and every block of its root image matches %s\n",
 		v.Release.Name,
 		v.Release.Version,
 		v.Release.RootHash,

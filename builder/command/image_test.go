@@ -110,9 +110,9 @@ func smallRelease(t *testing.T) (depotDir, set string) {
 	return depotDir, set
 }
 
-// TestDamagedRelease flips a bit of each file of a depot, cuts it in half, empties it, takes it away, and lets each
-// verb of roost image at what is left. A verb that needs the file says what is wrong and what to do, and makes nothing;
-// a verb that does not need it makes the same as of the sound release.
+// TestDamagedRelease corrupts, truncates, empties and removes each file of a depot, and runs each roost image command
+// on the result. A command that needs the file must fail with a next step and create nothing. Other commands must
+// produce the same output as for the intact release.
 func TestDamagedRelease(t *testing.T) {
 	depotDir, set := smallRelease(t)
 	// what is made is on the disk before it has its name: a hundred times
@@ -184,7 +184,7 @@ func TestDamagedRelease(t *testing.T) {
 					t.Errorf("%s: %s: %s does not notice", file, damage, verb)
 				case status != 0 && known && !strings.Contains(want, verb):
 					t.Errorf("%s: %s: %s does not need it, and says %s", file, damage, verb, result)
-				case status != 0 && known && (!strings.Contains(result, "the depot is damaged; build the release again into an empty one, or take another copy") || strings.Count(result, "\n") != 1):
+				case status != 0 && known && (!strings.Contains(result, "the depot is damaged; rebuild the release into an empty depot, or use another copy") || strings.Count(result, "\n") != 1):
 					t.Errorf("%s: %s: %s says %q", file, damage, verb, result)
 				}
 			}
@@ -195,8 +195,8 @@ func TestDamagedRelease(t *testing.T) {
 	}
 }
 
-// TestMediaTell: who makes a medium is told on standard error what it is, how large, and what to do with it.
-func TestMediaTell(t *testing.T) {
+// TestMediumInstructions checks that the contents, size and use of a new medium are printed to standard error.
+func TestMediumInstructions(t *testing.T) {
 	depotDir, set := smallRelease(t)
 	file := filepath.Join(t.TempDir(), "made")
 	for _, c := range []struct {
@@ -204,14 +204,14 @@ func TestMediaTell(t *testing.T) {
 		want string
 	}{
 		{[]string{"image", "disk", depotDir, file}, "belongs to no site"},
-		{[]string{"image", "iso", depotDir, file}, "looks for its site in the network"},
+		{[]string{"image", "iso", depotDir, file}, "discovers its site on the network"},
 		{[]string{"keys", "enroll", set, depotDir, file}, "Setup Mode"},
 	} {
 		var out, said strings.Builder
 		if status := run(t.Context(), c.args, &out, &said); status != 0 {
 			t.Fatalf("%v: %s", c.args, &said)
 		}
-		for _, want := range []string{file + " has small 1.0 (", " MB", c.want, "dd if=" + file} {
+		for _, want := range []string{file + " contains small 1.0 (", " MB", c.want, "dd if=" + file} {
 			if !strings.Contains(said.String(), want) {
 				t.Errorf("%v says %q, want also %q", c.args, &said, want)
 			}
@@ -222,7 +222,7 @@ func TestMediaTell(t *testing.T) {
 	}
 }
 
-// neededBy lists the files of a depot that holds one release, and says of each blob which verbs cannot do without it.
+// neededBy lists the files of a depot with one release, and the commands that need each blob.
 func neededBy(t *testing.T, depotDir string) (files []string, needed map[string]string) {
 	t.Helper()
 	d, err := depot.Open(t.Context(), depotDir, depot.Options{})

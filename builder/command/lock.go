@@ -17,13 +17,13 @@ func Lock() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "lock RECIPE",
 		Short: "Resolve a recipe to exact packages, write its lock, and print the changes",
-		Long: "Resolve a recipe to exact packages and write its lock beside it. Packages keep their locked versions if\n" +
-			"the recipe and the archive allow it; --update selects the newest version of each. Builds use the lock as it\n" +
-			"is.\n\n" +
-			"RECIPE is a file, or the name of a recipe that comes with roost. The lock of such a recipe is not changed: the\n" +
-			"command only prints what would change.",
+		Long: "Resolve a recipe to exact packages and write the lock file next to it. Packages keep their locked " +
+			"versions if the recipe and the archive allow it; --update selects the newest version of each. Builds " +
+			"never change the lock.\n\n" +
+			"RECIPE is a file or the name of a built-in recipe. For a built-in recipe, the command only prints " +
+			"the changes.",
 		Args:              cli.Exact(1),
-		ValidArgsFunction: shippedRecipes,
+		ValidArgsFunction: completeRecipes,
 		RunE: func(c *cobra.Command, args []string) error {
 			return flags.work(c, func(w *builder.Workshop) error {
 				w.Expired = expired
@@ -38,6 +38,6 @@ func Lock() *cobra.Command {
 	flags.add(c)
 	c.Flags().BoolVar(&update, "update", false, "select the newest version of every package")
 	c.Flags().BoolVar(&expired, "allow-expired", false,
-		"accept expired package indexes, for a mirror that is frozen on purpose")
+		"accept expired package indexes, for a mirror that is intentionally frozen")
 	return c
 }

@@ -15,47 +15,47 @@ import (
 	"roost/builder"
 )
 
-// sayAgain is how often a log hears of work that goes on.
-const sayAgain = 30 * time.Second
+// logInterval is how often a running stage is reported when the output is not a terminal.
+const logInterval = 30 * time.Second
 
-// progress shows how far long work is. Each line begins with the time since the work began. A terminal has one line
-// that moves; a log gets one for each stage that takes more than a moment, one each half minute, and one at the end of
-// each.
+// progress displays the progress of long-running work. Each line starts with the elapsed time. On a terminal it
+// redraws one status line. Otherwise it prints a line when a stage has run for a second, then every 30 seconds, and
+// when the stage ends.
 type progress struct {
 	w       io.Writer
-	columns func() int // of the terminal; nil: it is none
+	columns func() int // returns the terminal width; nil if w is not a terminal
 	done    chan struct{}
 	ended   chan struct{}
 
-	mu      sync.Mutex // guards what is below, and w
+	mu      sync.Mutex // guards the fields below, and w
 	begin   time.Time
-	running []*stage // in the order in which they began
+	running []*stage // in start order
 }
 
-// stage is one that is under way.
+// stage is a running build stage.
 type stage struct {
-	name, about string
-	state       string    // how far it is; empty: nobody knows
-	said        time.Time // when a log heard of it; at first, so that it soon does
+	name, description string
+	state             string    // latest progress text; empty if none was reported
+	logged            time.Time // time of the last log line; initially backdated, so that the first line follows soon
 }
 
-// showProgress begins to show work; it has to be closed. Columns are nil where w is no terminal.
+// showProgress starts a progress display, which the caller must close. columns is nil if w is not a terminal.
 func showProgress(w io.Writer, columns func() int) *progress {
 	p := &progress{w: w, columns: columns, begin: time.Now(), done: make(chan struct{}), ended: make(chan struct{})}
 	go p.tick()
 	return p
 }
 
-// during shows one piece of work while it is done. What came of it is the caller's to say.
-func during(w io.Writer, name, about string, work func() error) error {
-	p := showProgress(w, terminal(w))
+// withProgress displays one stage while work runs. The caller reports the result.
+func withProgress(w io.Writer, name, description string, work func() error) error {
+	p := showProgress(w, terminalColumns(w))
 	defer p.Close()
-	p.watch(builder.Event{Stage: name, Begin: true, Text: about})
+	p.watch(builder.Event{Stage: name, Begin: true, Text: description})
 	return work()
 }
 
-// terminal returns what tells how wide a terminal is; nil where w is none.
-func terminal(w io.Writer) (columns func() int) {
+// terminalColumns returns a function that reports the current terminal width, or nil if w is not a terminal.
+func terminalColumns(w io.Writer) (columns func() int) {
 	f, ok := w.(*os.File)
 	if !ok {
 		return nil
@@ -72,7 +72,7 @@ func terminal(w io.Writer) (columns func() int) {
 	}
 }
 
-// Close clears the moving line.
+// Close stops the display and clears the status line.
 func (p *progress) Close() {
 	close(p.done)
 	<-p.ended
@@ -82,25 +82,25 @@ func (p *progress) Close() {
 	p.draw()
 }
 
-// tick keeps the clock running.
+// tick refreshes the display every second.
 func (p *progress) tick() {
 	defer close(p.ended)
-	each := time.NewTicker(time.Second)
-	defer each.Stop()
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-p.done:
 			return
-		case <-each.C:
+		case <-ticker.C:
 			p.mu.Lock()
-			p.remind()
+			p.logRunning()
 			p.draw()
 			p.mu.Unlock()
 		}
 	}
 }
 
-// watch takes what a workshop tells.
+// watch handles a build event.
 func (p *progress) watch(e builder.Event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -110,12 +110,12 @@ func (p *progress) watch(e builder.Event) {
 		p.print("roost: warning: " + e.Text)
 	case e.Begin:
 		p.running = append(p.running,
-			&stage{name: e.Stage, about: e.Text, said: time.Now().Add(time.Second - sayAgain)})
+			&stage{name: e.Stage, description: e.Text, logged: time.Now().Add(time.Second - logInterval)})
 	case e.Done:
 		if at >= 0 {
 			p.running = slices.Delete(p.running, at, at+1)
 		}
-		p.say(e.Stage, "done: "+e.Text)
+		p.printStage(e.Stage, "done: "+e.Text)
 	case at >= 0 && e.Total > 0:
 		p.running[at].state = fmt.Sprintf("%d of %d MB  %s", e.Bytes/1e6, e.Total/1e6, e.Text)
 	case at >= 0:
@@ -124,24 +124,24 @@ func (p *progress) watch(e builder.Event) {
 	p.draw()
 }
 
-// remind tells a log of the stages that it has not heard of for long.
-func (p *progress) remind() {
+// logRunning prints each stage that was not reported within logInterval. It does nothing on a terminal.
+func (p *progress) logRunning() {
 	if p.columns != nil {
 		return
 	}
 	for _, s := range p.running {
-		if now := time.Now(); now.Sub(s.said) >= sayAgain {
-			s.said = now
-			p.say(s.name, cmp.Or(s.state, s.about))
+		if now := time.Now(); now.Sub(s.logged) >= logInterval {
+			s.logged = now
+			p.printStage(s.name, cmp.Or(s.state, s.description))
 		}
 	}
 }
 
-func (p *progress) say(stage, text string) {
-	p.print(fmt.Sprintf("%s  %-9s %s", p.clock(), stage, text))
+func (p *progress) printStage(stage, text string) {
+	p.print(fmt.Sprintf("%s  %-9s %s", p.elapsed(), stage, text))
 }
 
-// print prints a line that stays.
+// print prints a permanent line.
 func (p *progress) print(line string) {
 	if p.columns != nil {
 		line = "\r\033[K" + line
@@ -149,27 +149,27 @@ func (p *progress) print(line string) {
 	fmt.Fprintln(p.w, line)
 }
 
-// draw draws the moving line anew.
+// draw redraws the status line.
 func (p *progress) draw() {
 	if p.columns == nil {
 		return
 	}
 	var parts []string
 	for _, s := range p.running {
-		parts = append(parts, s.name+" "+cmp.Or(s.state, s.about))
+		parts = append(parts, s.name+" "+cmp.Or(s.state, s.description))
 	}
 	line := ""
 	if len(parts) > 0 {
-		line = p.clock() + "  " + strings.Join(parts, "; ")
+		line = p.elapsed() + "  " + strings.Join(parts, "; ")
 	}
-	if most := p.columns() - 1; len(line) > most {
-		line = strings.ToValidUTF8(line[:most], "")
+	if limit := p.columns() - 1; len(line) > limit {
+		line = strings.ToValidUTF8(line[:limit], "")
 	}
 	fmt.Fprint(p.w, "\r\033[K"+line)
 }
 
-// clock is the time since the work began, in minutes and seconds.
-func (p *progress) clock() string {
+// elapsed formats the time since the start as minutes and seconds.
+func (p *progress) elapsed() string {
 	seconds := int(time.Since(p.begin).Seconds())
 	return fmt.Sprintf("%4d:%02d", seconds/60, seconds%60)
 }

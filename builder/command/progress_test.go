@@ -9,7 +9,7 @@ import (
 	"roost/builder"
 )
 
-// build is what a workshop tells of a build that compiles for 70 seconds.
+// build sends the events of a build that compiles for 70 seconds.
 func build(p *progress) {
 	p.watch(builder.Event{Stage: "fetch", Begin: true, Text: "136 packages"})
 	p.watch(builder.Event{Stage: "compile", Begin: true, Text: "2 programs"})
@@ -24,7 +24,8 @@ func build(p *progress) {
 	p.watch(builder.Event{Stage: "compile", Done: true, Text: "2 programs"})
 }
 
-// TestProgressInLog: a log hears of each stage soon, each half minute and at its end; of a short one only at its end.
+// TestProgressInLog checks that a stage is logged after a second, every 30 seconds and at its end, and a short stage
+// only at its end.
 func TestProgressInLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said strings.Builder
@@ -47,7 +48,8 @@ roost: warning: no mirror answers
 	})
 }
 
-// TestProgressOnTerminal: a line moves each second, fits, and is gone when all that stays is printed.
+// TestProgressOnTerminal checks that the status line updates every second, fits the terminal and is cleared at the
+// end.
 func TestProgressOnTerminal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said strings.Builder

@@ -13,7 +13,7 @@ import (
 	"roost/recipes"
 )
 
-// shippedRecipe is a recipe, or a part of recipes, that comes with roost.
+// shippedRecipe is a built-in recipe or recipe part.
 type shippedRecipe struct {
 	Name        string `json:"name"`
 	Description string `json:"description"`
@@ -23,7 +23,7 @@ type shippedRecipe struct {
 func Recipe() *cobra.Command {
 	return cli.Noun(
 		"recipe",
-		"List, show and copy the recipes that come with roost",
+		"List, show and copy the built-in recipes",
 		recipeList(),
 		recipeShow(),
 		recipeCopy(),
@@ -35,10 +35,11 @@ func recipeList() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the recipes that come with roost",
+		Short:   "List the built-in recipes",
 		Args:    cli.Exact(0),
-		Long: "List the recipes that come with roost. roost build takes them by name.\n\n" +
-			"With --parts, list the parts that recipes are made of. Your own recipe can include a part by that name.",
+		Long: "List the built-in recipes, which roost build accepts by name.\n\n" +
+			"With --parts, list the parts that recipes are composed of. Your own recipes can include a part by " +
+			"its name.",
 	}
 	format := cli.WideFlag(c)
 	c.Flags().BoolVar(&parts, "parts", false, "list the parts that recipes include")
@@ -49,7 +50,7 @@ func recipeList() *cobra.Command {
 		}
 		prefix := recipe.Shipped
 		if parts {
-			names, prefix = partNames, "" // they are called by their full names
+			names, prefix = partNames, "" // part names already include the prefix
 		}
 		list, width := make([]shippedRecipe, 0, len(names)), 0
 		for _, name := range names {
@@ -74,21 +75,21 @@ func recipeList() *cobra.Command {
 	return c
 }
 
-// clip shortens a text to so many characters, at the end of a word.
-func clip(text string, most int) string {
-	if len(text) <= most {
+// clip truncates text to limit characters, at a word boundary.
+func clip(text string, limit int) string {
+	if len(text) <= limit {
 		return text
 	}
-	text = text[:most-1] // of which the mark takes the last; descriptions are ASCII
+	text = text[:limit-1] // leave room for the ellipsis; descriptions are ASCII
 	return strings.TrimRight(text[:strings.LastIndexByte(text, ' ')], " ,;:") + "…"
 }
 
 func recipeShow() *cobra.Command {
 	return &cobra.Command{
 		Use:               "show RECIPE",
-		Short:             "Print a recipe or a part that comes with roost",
+		Short:             "Print a built-in recipe or part",
 		Args:              cli.Exact(1),
-		ValidArgsFunction: shippedRecipes,
+		ValidArgsFunction: completeRecipes,
 		Example:           "  roost recipe show edge\n  roost recipe show roost:parts/network.yaml",
 		RunE: func(c *cobra.Command, args []string) error {
 			text, err := recipe.Loader{Shipped: recipes.FS()}.Text(args[0])
@@ -104,10 +105,10 @@ func recipeShow() *cobra.Command {
 func recipeCopy() *cobra.Command {
 	return &cobra.Command{
 		Use:               "copy RECIPE [FILE]",
-		Short:             "Copy a recipe that comes with roost, to change it",
-		ValidArgsFunction: shippedRecipes,
-		Long: "Copy a recipe that comes with roost, and its lock, so that you can change and build it. The copy includes\n" +
-			"the parts that come with roost. FILE defaults to RECIPE.yaml in the current directory; existing files are not\n" +
+		Short:             "Copy a built-in recipe to customize it",
+		ValidArgsFunction: completeRecipes,
+		Long: "Copy a built-in recipe and its lock, so that you can customize and build it. The copy still includes " +
+			"the built-in parts. FILE defaults to RECIPE.yaml in the current directory. Existing files are not " +
 			"overwritten.",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) < 1 || len(args) > 2 {
@@ -129,11 +130,11 @@ func recipeCopy() *cobra.Command {
 	}
 }
 
-// shippedRecipes completes the recipes that come with roost, and files where none matches.
-func shippedRecipes(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+// completeRecipes completes the built-in recipes, and falls back to files.
+func completeRecipes(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveDefault
 	}
-	names, _, _ := recipe.ShippedNames(recipes.FS()) // there is nobody to tell
+	names, _, _ := recipe.ShippedNames(recipes.FS()) // completion cannot report errors
 	return names, cobra.ShellCompDirectiveDefault
 }

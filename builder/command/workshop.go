@@ -24,7 +24,7 @@ func keySet(dir string) (string, error) {
 	return keys.DefaultDir()
 }
 
-// workshopFlags are the flags that all building verbs share.
+// workshopFlags holds the flags that roost build and roost lock share.
 type workshopFlags struct {
 	mirror, images, cache, module string
 	offline                       bool
@@ -33,13 +33,16 @@ type workshopFlags struct {
 func (f *workshopFlags) add(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringVar(&f.mirror, "mirror", "",
-		"Debian mirrors, separated by spaces; default $ROOST_MIRROR, else the mirror that apt uses on this computer")
+		"Debian mirrors, separated by spaces (default: $ROOST_MIRROR, else the mirror that apt uses on this "+
+			"computer)")
 	flags.StringVar(&f.images, "image-mirror", "",
-		"mirror of all container registries, or REGISTRY=MIRROR for one; separate several by spaces; "+
-			"default $ROOST_IMAGE_MIRROR")
-	flags.StringVar(&f.cache, "cache", "", "cache directory; default $ROOST_CACHE, else below your cache directory")
+		"mirror for all container registries, or REGISTRY=MIRROR for one; separate several with spaces "+
+			"(default: $ROOST_IMAGE_MIRROR)")
+	flags.StringVar(&f.cache, "cache", "",
+		"cache directory (default: $ROOST_CACHE, else roost in your user cache directory)")
 	flags.StringVar(&f.module, "source", "",
-		"Roost's source tree, to build the image's own programs from; default: the checkout around the current directory")
+		"Roost source tree to compile the image's own programs from (default: the checkout that contains the "+
+			"current directory)")
 	flags.BoolVar(&f.offline, "offline", false, "use only the cache, not the network")
 }
 
@@ -73,20 +76,20 @@ func (f *workshopFlags) work(c *cobra.Command, do func(w *builder.Workshop) erro
 	if err != nil && !f.offline {
 		return err
 	}
-	carried, err := program.OpenCarried("/proc/self/exe") // still this program when the file on disk is replaced
+	carried, err := program.OpenCarried("/proc/self/exe") // remains valid if the file on disk is replaced
 	if err != nil {
 		return err
 	}
 	executable, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("cannot find out where roost is installed: %w", err)
+		return fmt.Errorf("cannot locate the roost executable: %w", err)
 	}
 	packaged, err := program.OpenPackaged(filepath.Join(filepath.Dir(executable), program.PackagedDir))
 	if err != nil {
 		return err
 	}
-	shown := showProgress(c.ErrOrStderr(), terminal(c.ErrOrStderr()))
-	defer shown.Close()
+	display := showProgress(c.ErrOrStderr(), terminalColumns(c.ErrOrStderr()))
+	defer display.Close()
 	return do(&builder.Workshop{
 		Cache:        cache,
 		Mirror:       mirror,
@@ -96,6 +99,6 @@ func (f *workshopFlags) work(c *cobra.Command, do func(w *builder.Workshop) erro
 		Carried:      carried,
 		Packaged:     packaged,
 		Offline:      f.offline,
-		Watch:        shown.watch,
+		Watch:        display.watch,
 	})
 }

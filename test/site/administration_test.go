@@ -134,7 +134,7 @@ func TestAdministration(t *testing.T) {
 		t.Errorf("after a restart the locked host is %s, cordoned %v", after.Administrative, pods.cordoned)
 	}
 	s.expects(nil, "host", "unlock", "worker-0", "--wait=10m")
-	s.prints([]string{"none, it is available"}, "host", "health", "worker-0")
+	s.prints([]string{"none; the host is available"}, "host", "health", "worker-0")
 
 	s.journal(controller) // it fails, which the archive records
 	s.journal(worker, "started")

@@ -66,8 +66,8 @@ func TestReceivers(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	l.expects(true, "Nobody is told of alarms", "", command.Site(), "status")
-	l.expects(true, "Nobody is told of alarms", "", command.Receiver(), "list")
+	l.expects(true, "No alarm receivers are configured", "", command.Site(), "status")
+	l.expects(true, "No alarm receivers are configured", "", command.Receiver(), "list")
 	add := func(works bool, want string, args ...string) {
 		t.Helper()
 		l.expects(works, want, "hunter", command.Receiver(),
@@ -83,7 +83,7 @@ func TestReceivers(t *testing.T) {
 	add(true, hook.URL, "on-call", "webhook", hook.URL+"/hunter2", "--heartbeat", "--delay", "major=90s,minor=daily")
 	l.expects(true, "critical=10s,major=1m30s,minor=daily,warning=daily", "", command.Receiver(), "list", "-o", "wide")
 	l.expects(true, "on-call", "hunter", command.Receiver(), "list", "-o", "json")
-	l.expects(true, "", "Nobody", command.Site(), "status")
+	l.expects(true, "", " configured", command.Site(), "status")
 	l.expects(true, "on-call", "", command.Receiver(), "test", "on-call")
 	if n := <-tests; n.Site != "lab" || n.ID == "" {
 		t.Errorf("the test is %+v", n)
@@ -93,7 +93,7 @@ func TestReceivers(t *testing.T) {
 	fails := "cannot deliver a message to receiver on-call at " + hook.URL
 	l.expects(false, fails, "hunter", command.Receiver(), "test", "on-call")
 	l.expects(true, "on-call", "", command.Receiver(), "remove", "on-call")
-	l.expects(true, "Nobody is told of alarms", "on-call", command.Receiver(), "list")
+	l.expects(true, "No alarm receivers are configured", "on-call", command.Receiver(), "list")
 }
 
 // TestScrapeConfig has Debian's promtool judge what Prometheus is to be started with, and reads metrics by it.

@@ -13,15 +13,15 @@ import (
 )
 
 // WithRelease opens one release of a depot and calls do with it. Registry credentials come from docker login.
-func WithRelease(c *cobra.Command, ref, which string, do func(r *depot.Release) error) error {
+func WithRelease(c *cobra.Command, ref, selector string, do func(r *depot.Release) error) error {
 	d, err := depot.Open(c.Context(), ref, depot.Options{Keychain: authn.DefaultKeychain})
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	r, err := d.Get(c.Context(), which)
+	r, err := d.Get(c.Context(), selector)
 	if errors.Is(err, depot.ErrNotFound) && !errors.Is(err, depot.ErrIncomplete) {
-		return fmt.Errorf("%w; roost release list %s shows what it holds", err, d)
+		return fmt.Errorf("%w; roost release list %s lists the releases", err, d)
 	}
 	if err == nil {
 		if err = do(r); err != nil && len(r.Bundle.Signatures) == 0 {
@@ -29,7 +29,7 @@ func WithRelease(c *cobra.Command, ref, which string, do func(r *depot.Release) 
 		}
 	}
 	if errors.Is(err, depot.ErrCorrupt) || errors.Is(err, depot.ErrIncomplete) {
-		return fmt.Errorf("%w: the depot is damaged; build the release again into an empty one, or take another copy", err)
+		return fmt.Errorf("%w: the depot is damaged; rebuild the release into an empty depot, or use another copy", err)
 	}
 	return err
 }

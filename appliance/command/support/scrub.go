@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// leftOut stands where a secret was.
-const leftOut = "(left out)"
+// redacted replaces a secret.
+const redacted = "(redacted)"
 
-// Scrub removes everything from a text, such as a line of a journal, that can be a secret: private keys, the values of
-// passwords and tokens, credentials in URLs, and words that look random. Digests of releases and UUIDs are kept.
+// Scrub redacts possible secrets from a text, such as a journal line: private keys, passwords and tokens, credentials
+// in URLs, and words that look random. Release digests and UUIDs are kept.
 func Scrub(text string) string {
 	return replaceRandom(scrubNamed(text))
 }
@@ -31,13 +31,13 @@ var (
 	uuid    = regexp.MustCompile(`^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 )
 
-// scrubNamed removes what is a secret by its name or its form.
+// scrubNamed redacts secrets that are recognizable by their name or format.
 func scrubNamed(text string) string {
-	text = privateKeys.ReplaceAllString(text, leftOut)
-	text = userInfo.ReplaceAllString(text, "${1}"+leftOut+"@")
-	text = schemes.ReplaceAllString(text, "$1 "+leftOut)
-	text = options.ReplaceAllString(text, "${1}"+leftOut)
-	return named.ReplaceAllString(text, "${1}"+leftOut)
+	text = privateKeys.ReplaceAllString(text, redacted)
+	text = userInfo.ReplaceAllString(text, "${1}"+redacted+"@")
+	text = schemes.ReplaceAllString(text, "$1 "+redacted)
+	text = options.ReplaceAllString(text, "${1}"+redacted)
+	return named.ReplaceAllString(text, "${1}"+redacted)
 }
 
 func replaceRandom(text string) string {
@@ -45,7 +45,7 @@ func replaceRandom(text string) string {
 		if strings.HasPrefix(word, "sha256:") || uuid.MatchString(word) || !isRandom(word) {
 			return word
 		}
-		return leftOut
+		return redacted
 	})
 }
 
@@ -77,14 +77,14 @@ func isRandom(word string) bool {
 
 var secretField = regexp.MustCompile(`(?i)(?:` + secretNames + `)s?$`)
 
-// scrubValue removes secrets from decoded JSON: fields with the name of a secret, and what [Scrub] finds in sentences.
-// Words that stand alone are names and identifiers.
+// scrubValue redacts secrets from decoded JSON: fields named like a secret, and the matches of [Scrub] in free text.
+// Single words are treated as names or identifiers, and are not checked for randomness.
 func scrubValue(value any) any {
 	switch v := value.(type) {
 	case map[string]any:
 		for name, field := range v {
 			if secretField.MatchString(name) && field != nil && field != "" {
-				v[name] = leftOut
+				v[name] = redacted
 				continue
 			}
 			v[name] = scrubValue(field)

@@ -1,11 +1,11 @@
-// Package support collects what somebody needs who helps with a site, in one archive: the records of the site, of its
-// hosts, configurations and updates, alarms, events, receivers, the audit record, and the journals of the last day.
+// Package support collects a support bundle: one archive with the site's status, hosts, configurations, updates,
+// alarms, events, receivers and audit log, and the journals of the last 24 hours.
 //
-// Promises: the archive has no secrets that the site knows, and none that journals show in a known form; it is
-// complete for everything that answers, and its file errors.txt names the rest.
+// Promises: the bundle contains no secret that the site stores, and none that appears in a journal in a recognized
+// format. It includes every item that could be fetched, and errors.txt lists the others.
 //
-// Rejected: a program on each host that collects files, which needs rights that no operator has, and fails when the
-// host does; passing the files on as they are and trusting the reader.
+// Rejected: a file collector on each host, which needs privileges that no operator has and fails when the host does;
+// sharing unredacted files and trusting the recipient.
 package support
 
 import (
@@ -22,24 +22,25 @@ import (
 )
 
 const (
-	callLimit    = 20 * time.Second // for one request
-	journalLimit = time.Minute      // for one journal
-	mostLines    = 5000             // of one priority of one host
-	mostEvents   = 5000
-	day          = 24 * time.Hour
+	requestTimeout = 20 * time.Second // for one request
+	journalTimeout = time.Minute      // for one journal
+	maxLines       = 5000             // per host and priority
+	maxEvents      = 5000
+	day            = 24 * time.Hour
 )
 
-// Collector writes archives. Site and Now are needed.
+// Collector writes support bundles. Site and Now are required.
 type Collector struct {
-	Site *client.Client
-	Now  func() time.Time
-	Tell func(string) // gets the name of each part before it is fetched; nil: nobody wants to know
+	Site     *client.Client
+	Now      func() time.Time
+	Progress func(string) // if set, is called with the name of each item before it is fetched
 }
 
-// Write writes an archive, a compressed tar file. It returns what did not answer, which is no error.
+// Write writes a bundle as a gzip-compressed tar file. It returns the items that could not be fetched, which are not
+// an error.
 func (c *Collector) Write(ctx context.Context, w io.Writer) (missing []string, err error) {
-	packed := gzip.NewWriter(w)
-	a := &archive{Collector: c, tar: tar.NewWriter(packed)}
+	compressed := gzip.NewWriter(w)
+	a := &archive{Collector: c, tar: tar.NewWriter(compressed)}
 	a.json(ctx, "versions.json", func(context.Context) (any, error) { return client.ThisProgram(), nil })
 	a.json(ctx, "site.json", func(ctx context.Context) (any, error) { return c.Site.Site(ctx) })
 	if len(a.missing) == 0 {
@@ -48,7 +49,7 @@ func (c *Collector) Write(ctx context.Context, w io.Writer) (missing []string, e
 	if len(a.missing) > 0 {
 		a.file("errors.txt", []byte(strings.Join(a.missing, "\n")+"\n"))
 	}
-	for _, end := range []func() error{a.tar.Close, packed.Close, ctx.Err} {
+	for _, end := range []func() error{a.tar.Close, compressed.Close, ctx.Err} {
 		if err := end(); a.err == nil {
 			a.err = err
 		}
@@ -59,16 +60,16 @@ func (c *Collector) Write(ctx context.Context, w io.Writer) (missing []string, e
 	return a.missing, nil
 }
 
-// archive is one in the making.
+// archive is a bundle that is being written.
 type archive struct {
 	*Collector
 	tar     *tar.Writer
 	stale   bool // the site has no quorum
 	missing []string
-	err     error // the first one of writing; nothing is written after it
+	err     error // the first write error; nothing is written after it
 }
 
-// site adds what a site that answers has.
+// site adds the records of a reachable site.
 func (a *archive) site(ctx context.Context) {
 	c := a.Collector
 	a.json(ctx, "status.json", func(ctx context.Context) (any, error) {
@@ -77,14 +78,14 @@ func (a *archive) site(ctx context.Context) {
 		return status, err
 	})
 	if a.stale {
-		a.file("stale.txt", []byte("The controller that answered had no quorum. These records may be stale.\n"))
+		a.file("stale.txt", []byte("The responding controller had no quorum. These records may be stale.\n"))
 	}
 	a.json(ctx, "alarms.json", func(ctx context.Context) (any, error) {
 		list, _, err := c.Site.Alarms(ctx, true)
 		return list, err
 	})
 	a.json(ctx, "events.json", func(ctx context.Context) (any, error) {
-		list, _, err := c.Site.Events(ctx, "", time.Time{}, mostEvents)
+		list, _, err := c.Site.Events(ctx, "", time.Time{}, maxEvents)
 		return list, err
 	})
 	a.json(ctx, "receivers.json", func(ctx context.Context) (any, error) { return c.Site.Receivers(ctx) })
@@ -118,60 +119,60 @@ func (a *archive) host(ctx context.Context, h *api.Host) {
 		return
 	}
 	if h.Availability == api.Offline {
-		a.miss(dir+"journal", fmt.Errorf("the host is offline: %s", h.Reason))
+		a.addMissing(dir+"journal", fmt.Errorf("the host is offline: %s", h.Reason))
 		return
 	}
-	for _, priority := range []string{"err", "warning", "info"} { // each has those before it
+	for _, priority := range []string{"err", "warning", "info"} { // each priority includes the more severe ones
 		if !a.journal(ctx, h, dir+"journal-"+priority+".txt", priority) {
 			return
 		}
 	}
 }
 
-// journal adds the last lines of a priority. It reports whether the host answered.
+// journal adds the most recent lines of a priority. It reports whether the host responded.
 func (a *archive) journal(ctx context.Context, h *api.Host, name, priority string) bool {
-	a.tell(name)
-	ctx, cancel := context.WithTimeout(ctx, journalLimit)
+	a.progress(name)
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	var text strings.Builder
-	query := api.JournalQuery{Priority: priority, Since: a.Now().Add(-day), Lines: mostLines}
+	query := api.JournalQuery{Priority: priority, Since: a.Now().Add(-day), Lines: maxLines}
 	err := a.Site.Journal(ctx, h.ID, query, func(line *api.JournalLine) error {
 		fmt.Fprintf(&text, "%s %s %s[%d]: %s\n",
 			line.Time.UTC().Format(time.RFC3339), line.Priority, line.Source, line.PID, line.Message)
 		return nil
 	})
 	if err != nil {
-		a.miss(name, err)
+		a.addMissing(name, err)
 	}
 	a.file(name, []byte(Scrub(text.String())))
 	return err == nil
 }
 
-// json adds what fetch returns.
+// json adds the result of fetch as a JSON file.
 func (a *archive) json(ctx context.Context, name string, fetch func(context.Context) (any, error)) {
-	a.tell(name)
-	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	a.progress(name)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	value, err := fetch(ctx)
 	if err != nil {
-		a.miss(name, err)
+		a.addMissing(name, err)
 		return
 	}
 	text, err := encode(value)
 	if err != nil {
-		a.miss(name, err)
+		a.addMissing(name, err)
 		return
 	}
 	a.file(name, append(text, '\n'))
 }
 
-func (a *archive) tell(name string) {
-	if a.Tell != nil {
-		a.Tell(name)
+func (a *archive) progress(name string) {
+	if a.Progress != nil {
+		a.Progress(name)
 	}
 }
 
-func (a *archive) miss(name string, err error) {
+func (a *archive) addMissing(name string, err error) {
 	a.missing = append(a.missing, name+": "+Scrub(err.Error()))
 }
 
