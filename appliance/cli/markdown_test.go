@@ -12,7 +12,7 @@ func TestMarkdown(t *testing.T) {
 	history := &cobra.Command{Use: "history [N]", Aliases: []string{"ls"}, Short: "List revisions", RunE: run}
 	config := &cobra.Command{
 		Use: "config", Short: "Edit", RunE: run, Example: "  roost site config\n  roost site config -n",
-		Long: "Edit <a|b> with\n--edit in $EDITOR:\n\n  dns:\n    - 10.0.0.1",
+		Long: "Edit <a|b> with\n--edit in $EDITOR; see roost site config history:\n\n  dns:\n    - 10.0.0.1",
 	}
 	config.Flags().BoolP("dry-run", "n", false, "only show")
 	config.AddCommand(history)
@@ -36,7 +36,7 @@ func TestMarkdown(t *testing.T) {
 		"## Global flags\n\n| Flag | Description |\n|---|---|\n| '--site string' | site to use |\n",
 		"## roost site\n\nManage sites.\n\n| Command |",
 		"### roost site config\n\n'''text\nroost site config\n'''\n\n",
-		"Edit \\<a\\|b> with '--edit' in '$EDITOR':\n\n'''text\ndns:\n  - 10.0.0.1\n'''\n",
+		"Edit \\<a\\|b> with '--edit' in '$EDITOR'; see 'roost site config history':\n\n'''text\ndns:\n  - 10.0.0.1\n'''\n",
 		"| '-n, --dry-run' | only show |\n| '--keep int' | number to keep (default: '3') |\n\n",
 		"'''sh\nroost site config\nroost site config -n\n'''\n",
 		"roost site config history [N]\n'''\n\nList revisions.\n\nAlias: 'ls'.\n",

@@ -28,7 +28,8 @@ func (n *notice) defineOwnerFlags(c *cobra.Command) {
 
 func (n *notice) defineTextFlags(c *cobra.Command) {
 	severities := []string{"warning", "minor", "major", "critical"}
-	c.Flags().Var(cli.Choice((*string)(&n.Severity), severities), "severity", "severity: "+cli.Either(severities))
+	c.Flags().Var(cli.Choice((*string)(&n.Severity), severities), "severity",
+		"severity level: "+cli.Either(severities))
 	cli.Offer(c, "severity", cobra.FixedCompletions(severities, cobra.ShellCompDirectiveNoFileComp))
 	c.Flags().StringVar(&n.Title, "title", "", "short title to show in lists")
 }

@@ -58,7 +58,7 @@ func receiverAddCommand() *cobra.Command {
 	f.StringVar(&authority, "authority", "",
 		"PEM file with the CA certificate of the receiver, if its CA is not public")
 	f.StringVar(&severity, "severity", "",
-		"minimum severity to send: warning, minor, major or critical (default warning)")
+		"minimum severity to send: warning, minor, major or critical (default: warning)")
 	f.BoolVar(&r.Heartbeat, "heartbeat", false,
 		"also send periodic heartbeats; for webhook, alertmanager and snmp")
 	f.StringToStringVar(&delays, "delay", nil,

@@ -147,7 +147,7 @@ func (s *cephFlags) define(c *cobra.Command) {
 		&s.copies,
 		"ceph-copies",
 		0,
-		"number of Ceph replicas, each on a different disk (default 3); with 2, writes block while a disk is missing",
+		"number of Ceph replicas, each on a different disk (default: 3); with 2, writes block while a disk is missing",
 	)
 	f.BoolVar(&s.wipe, "ceph-wipe", false, "use the Ceph disks even if they contain data, and erase that data")
 	f.BoolVar(&s.encrypt, "ceph-encrypt", false, "encrypt the Ceph disks; the site stores the keys")
