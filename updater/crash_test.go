@@ -14,8 +14,8 @@ import (
 	"roost/updater/boot/boottest"
 )
 
-// journeys are whole updates, by what the new version does.
-func journeys() map[string]behaviour {
+// scenarios are complete updates, keyed by the behavior of the new version.
+func scenarios() map[string]behaviour {
 	return map[string]behaviour{
 		"good":             {},
 		"gate":             {failing: []string{"daemon"}},
@@ -32,8 +32,8 @@ func journeys() map[string]behaviour {
 	}
 }
 
-// journey runs one update to its end. It stops at a power cut.
-func journey(t *testing.T, m *machine, name string) {
+// runScenario runs one update to its end. It stops at a power cut.
+func runScenario(t *testing.T, m *machine, name string) {
 	ctx := context.Background()
 	reference := "2"
 	switch {
@@ -87,7 +87,7 @@ func cut(err error) bool {
 	return errors.Is(err, durabletest.ErrPowerCut) || errors.Is(err, boottest.ErrPowerCut)
 }
 
-// TestPowerCutAnywhere cuts the power at every durable operation of every journey, and once more at every operation of
+// TestPowerCutAnywhere cuts the power at every durable operation of every scenario, and once more at every operation of
 // the recovery (every 53rd pair; all in the scenario updater-crashes), with what survives picked at worst.
 // The machine must always come up, end on the right version with the right memory, and then take another update.
 func TestPowerCutAnywhere(t *testing.T) {
@@ -95,7 +95,7 @@ func TestPowerCutAnywhere(t *testing.T) {
 	if scenario.Is("updater-crashes") {
 		stride, seeds = 1, 12
 	}
-	for name, b := range journeys() {
+	for name, b := range scenarios() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			total := operations(t, name, b)
@@ -129,7 +129,7 @@ func operations(t *testing.T, name string, b behaviour) int {
 	set(m, name, b)
 	before := m.disk.Operations()
 	m.on(t, 0)
-	journey(t, m, name)
+	runScenario(t, m, name)
 	return m.disk.Operations() - before
 }
 
@@ -146,7 +146,7 @@ func crashed(t *testing.T, name string, b behaviour, first, second int, seed uin
 			t.Fatalf("%s: nothing comes up:\n%s", where, m.describe())
 		}
 		if m.updater != nil && m.disk.Tick() == nil {
-			journey(t, m, name)
+			runScenario(t, m, name)
 		}
 		if at == 0 {
 			break

@@ -1,24 +1,25 @@
-// Package updater replaces a machine's operating system: a release is fetched, written beside the running one, read
-// back, booted on trial, checked, and then committed; or the machine returns to what it ran, by itself, and says why.
+// Package updater updates the operating system of a host. A release is downloaded, written next to the running one,
+// verified, given a trial boot, checked by health gates and committed. If that fails, the host rolls back
+// automatically and reports why.
 //
-// [Step] decides and does nothing: state and event in, state and next action out. [Updater] does: it performs the
-// action through small interfaces and feeds what came of it to Step. The state is written durably before the action it
-// asks for, so after a crash the same action is asked for again; every action may run twice.
+// [Step] is a pure state machine: it maps a state and an event to the next state and action. [Updater] performs the
+// actions through small interfaces and feeds the results back to Step. Each state is persisted before its action
+// runs, so the action is repeated after a crash. Every action is idempotent.
 //
 //	idle → fetched → written → verified → armed → (reboot) → trial → healthy → committed
-//	                                                  └─────→ rolling back → (reboot) → returned → rolled back
+//	                                                           └─────→ rolling back → (reboot) → returned → rolled back
 //
 // Promises:
-//   - One update at a time. What will not fit, is for another machine, is older, is unsigned or has failed before is
-//     refused before the first byte is fetched.
-//   - Gates are differential: only what held before the update must hold after it, so a fault that was there already
-//     neither blocks an update nor condemns it.
-//   - A version that failed, known by the digest of its manifest, is refused until an operator clears it.
-//   - State that a recipe declares to be restored is, when the machine returns; an update whose copy of it would not
-//     fit is refused, see package snapshot.
-//   - A machine that returned tells the cause (gate, panic, hang, refused by the firmware, requested), the gates that
-//     failed, the last lines of that boot's log and what the kernel left in pstore.
+//   - Only one update runs at a time. A release that does not fit, is for another architecture or recipe, is older, is
+//     unsigned or has failed before is refused before its parts are downloaded.
+//   - Gates are differential: only those that passed before the update must pass after it, so an existing fault
+//     neither blocks an update nor fails it.
+//   - A failed release, identified by its manifest digest, is refused until an operator clears it.
+//   - A rollback restores the state directories that the recipe marks for it. An update is refused if their snapshot
+//     would not fit; see package snapshot.
+//   - After a rollback, the host reports the cause (gate, panic, hang, rejected by the firmware, requested), the failed
+//     gates, the last log lines of the failed boot and its pstore records.
 //
-// Rejected: deciding by "did the daemon come up" (marks a version good too early), waiting a fixed time (too late), and
-// leaving the return to user space alone (a panicking kernel runs none; see package boot).
+// Rejected: committing as soon as the daemon starts (too early); waiting a fixed time (too late); relying only on user
+// space for the rollback (it does not run after a kernel panic; see package boot).
 package updater

@@ -6,7 +6,7 @@ import (
 	"roost/images"
 )
 
-// floor returns the rollback floor after a commit: the release's, yet never above the version to fall back to.
+// floor returns the rollback floor after a commit. It is the floor of the release, capped at the fallback version.
 func floor(s State) images.Version {
 	next := s.Target.Update.RollbackFloor
 	if !s.changesRecipe() && s.From.Version != "" && next.Compare(s.From.Version) > 0 {
@@ -15,7 +15,7 @@ func floor(s State) images.Version {
 	return higher(next, s.Floor)
 }
 
-// floorOf returns the rollback floor of a recipe. other means that the machine runs a different one.
+// floorOf returns the rollback floor of a recipe. other means that the host runs a different recipe.
 func (s State) floorOf(recipe string, other bool) images.Version {
 	if other {
 		return s.Floors[recipe]
@@ -23,8 +23,8 @@ func (s State) floorOf(recipe string, other bool) images.Version {
 	return higher(s.Floors[recipe], s.Floor)
 }
 
-// withFloorOf files the floor under the name of the recipe that the machine may leave. Versions of two recipes cannot
-// be compared, and a detour through another recipe must not be a way below the floor.
+// withFloorOf stores the floor under the name of the recipe that the host may leave. Versions of different recipes are
+// not comparable, and switching to another recipe and back must not bypass the floor.
 func (s State) withFloorOf(recipe string) State {
 	if s.Floor == "" {
 		return s
@@ -36,7 +36,7 @@ func (s State) withFloorOf(recipe string) State {
 	return s
 }
 
-// higher returns the higher of two floors; an empty one is none.
+// higher returns the higher of two floors. An empty version means no floor.
 func higher(a, b images.Version) images.Version {
 	if a == "" || b != "" && a.Compare(b) < 0 {
 		return b

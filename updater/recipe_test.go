@@ -69,7 +69,7 @@ func TestFloorBelongsToItsRecipe(t *testing.T) {
 	}
 }
 
-// TestDownloadIsProgress: the status counts the bytes that were read while an update is under way.
+// TestDownloadIsProgress: the status counts the bytes that were read while an update is in progress.
 func TestDownloadIsProgress(t *testing.T) {
 	m := start(t)
 	if err := m.updater.Update(t.Context(), "2", false); err != nil {

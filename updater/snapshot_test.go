@@ -14,10 +14,10 @@ import (
 
 // TestStateComesBack: whatever way the new version is left, the old one finds the format that it knows.
 func TestStateComesBack(t *testing.T) {
-	for name, b := range journeys() {
+	for name, b := range scenarios() {
 		m := start(t)
 		set(m, name, b)
-		journey(t, m, name)
+		runScenario(t, m, name)
 		if want := map[string]string{"2": "2"}[m.version]; m.spoilt != "" ||
 			want != "" && m.tree.Dirs[database] != want {
 			t.Errorf("%s: %s; %s finds %v", name, m.spoilt, m.version, m.tree.Dirs)
@@ -27,10 +27,10 @@ func TestStateComesBack(t *testing.T) {
 
 func TestNoRoomForState(t *testing.T) {
 	m := start(t)
-	m.tree.Room = 0
+	m.tree.Available = 0
 	err := m.updater.Update(context.Background(), "2", false)
-	if !errors.Is(err, snapshot.ErrNoRoom) || !strings.Contains(err.Error(), "cannot update to edge 2: a copy of "+
-		database) {
+	if !errors.Is(err, snapshot.ErrNoRoom) || !strings.Contains(err.Error(),
+		"cannot update to edge 2: the rollback snapshot of "+database) {
 		t.Errorf("got %v", err)
 	}
 	want(t, m, "phase idle")
@@ -46,9 +46,9 @@ func TestRoomGoes(t *testing.T) {
 	if err := m.updater.Update(context.Background(), "2", false); err != nil {
 		t.Fatal(err)
 	}
-	m.tree.Room = 0
+	m.tree.Available = 0
 	m.work(t)
-	want(t, m, "runs 1", "phase failed", "a copy of "+database, "[edge_1.efi]")
+	want(t, m, "runs 1", "phase failed", "the rollback snapshot of "+database, "[edge_1.efi]")
 }
 
 // TestGraceAfterClockFellBack: a commit by a clock that was years ahead does not keep the copy for years.

@@ -9,67 +9,67 @@ import (
 	"roost/updater/slot"
 )
 
-// Phase says how far an update is. The name is the wire and the stored form.
+// Phase is the phase of an update. Its values are stored and are part of the API.
 type Phase string
 
-// The phases. Each says what is wanted now; what was done before is true already.
+// Phases. Each comment names the completed step and the next one.
 const (
 	Idle        Phase = "idle"         // no update yet
-	Fetched     Phase = "fetched"      // the release is known, verified and fits: write it
-	Written     Phase = "written"      // the slot holds the bytes: read it back
-	Verified    Phase = "verified"     // the slot is proven: look which gates hold
-	Armed       Phase = "armed"        // put the UKI on trial, and reboot
+	Fetched     Phase = "fetched"      // the signature is verified and the release fits: write the slot
+	Written     Phase = "written"      // the slot is written: verify it
+	Verified    Phase = "verified"     // the slot is verified: record which gates pass
+	Armed       Phase = "armed"        // arm the UKI for a trial boot, and reboot
 	Trial       Phase = "trial"        // the new version runs: check the gates
-	Healthy     Phase = "healthy"      // the gates hold: commit
+	Healthy     Phase = "healthy"      // the gates pass: commit
 	Committed   Phase = "committed"    // done
 	RollingBack Phase = "rolling-back" // mark the version bad, and reboot
-	Returned    Phase = "returned"     // the old version runs again: gather evidence, tidy
+	Returned    Phase = "returned"     // the old version runs again: collect evidence and clean up
 	RolledBack  Phase = "rolled-back"  // done, with evidence
-	Failed      Phase = "failed"       // given up before the trial, with a reason; what ran still runs
+	Failed      Phase = "failed"       // aborted before the trial; the old version still runs
 )
 
-// Busy reports whether an update is under way.
+// Busy reports whether an update is in progress.
 func (p Phase) Busy() bool {
 	return !slices.Contains([]Phase{Idle, Committed, RolledBack, Failed, ""}, p)
 }
 
-// Cause says why a machine left a version.
+// Cause is the cause of a rollback.
 type Cause string
 
 // The causes.
 const (
-	CauseGate  Cause = "gate"  // a gate that held before did not hold in time
-	CausePanic Cause = "panic" // the tries were used up, and the kernel left a record
-	// the tries were used up, without a record: hung, reset, or panicked too early to keep one
+	CauseGate  Cause = "gate"  // a gate that passed before the update did not pass in time
+	CausePanic Cause = "panic" // all tries were used, and the kernel left a pstore record
+	// all tries were used without a record: a hang, a reset or a very early panic
 	CauseHang      Cause = "hang"
 	CauseFirmware  Cause = "firmware"  // the firmware did not load the UKI
-	CausePassed    Cause = "passed"    // the loader started another version though tries were left
+	CausePassed    Cause = "passed"    // the loader booted another version although tries were left
 	CauseVanished  Cause = "vanished"  // the UKI is gone from the EFI system partition
-	CauseRequested Cause = "requested" // an operator wanted it
+	CauseRequested Cause = "requested" // an operator requested it
 )
 
-// State is the journal of the update machine, as stored and as shown. The zero value is Idle.
+// State is the stored and reported state of the updater. The zero value is Idle.
 type State struct {
 	Phase  Phase           `json:"phase"`
 	Since  time.Time       `json:"since"`            // when the phase was entered
-	Target *Target         `json:"target,omitempty"` // the release that is installed, or that is left
-	From   *slot.Installed `json:"from,omitempty"`   // the release to return to; nil when there is none left
-	Slot   slot.ID         `json:"slot,omitempty"`   // that gets the target; empty when only the UKI changes
+	Target *Target         `json:"target,omitempty"` // the release being installed or rolled back
+	From   *slot.Installed `json:"from,omitempty"`   // the fallback release; nil if there is none
+	Slot   slot.ID         `json:"slot,omitempty"`   // the target's slot; empty if only the UKI changes
 	Boot   string          `json:"boot,omitempty"`   // kernel boot id in which the phase was entered
-	// place of the boot option that had started the machine before the update
+	// index of the boot option that booted the host before the update
 	Option int `json:"option,omitempty"`
 
-	Done bool `json:"done,omitempty"` // Armed: the UKI is in place; RollingBack: the mark is. Only the reboot is left.
+	Done bool `json:"done,omitempty"` // the UKI is armed (Armed) or marked bad (RollingBack); a reboot is next
 
-	Before []Result  `json:"before,omitempty"` // gates before arming
-	Gates  []Result  `json:"gates,omitempty"`  // gates as last checked on trial
-	Streak int       `json:"streak,omitempty"` // rounds in a row that passed
+	Before []Result  `json:"before,omitempty"` // gate results before arming
+	Gates  []Result  `json:"gates,omitempty"`  // latest gate results during the trial
+	Streak int       `json:"streak,omitempty"` // consecutive rounds that passed
 	Starts int       `json:"starts,omitempty"` // boots of the target that reached the daemon
-	Reason string    `json:"reason,omitempty"` // of Failed
-	Left   *Evidence `json:"left,omitempty"`   // why the target was left
+	Reason string    `json:"reason,omitempty"` // reason for Failed
+	Left   *Evidence `json:"left,omitempty"`   // why the target was rolled back
 
 	Refused []Refusal      `json:"refused,omitempty"` // the latest failed versions, until cleared
-	Floor   images.Version `json:"floor,omitempty"`   // versions of the running recipe below this are refused for good
+	Floor   images.Version `json:"floor,omitempty"`   // lower versions of the running recipe are always refused
 	// the floors of recipes that the machine has left or tried to leave
 	Floors map[string]images.Version `json:"floors,omitempty"`
 
@@ -77,37 +77,37 @@ type State struct {
 	Written int64 `json:"-"`
 }
 
-// Target is a release as the journal knows it.
+// Target is the journal's record of the release being installed.
 type Target struct {
 	slot.Installed
-	Reference string        `json:"reference"` // where it is fetched from, as the request said
+	Reference string        `json:"reference"` // depot reference from the request
 	Root      images.Part   `json:"root"`
 	Verity    images.Part   `json:"verity"`
 	Update    images.Update `json:"update"`
 	Gates     []images.Gate `json:"gates,omitempty"`
 }
 
-// ukiOf returns a release's UKI as the partition knows it.
+// ukiOf returns the description of a release's UKI for package boot.
 func ukiOf(i slot.Installed) boot.UKI {
 	return boot.UKI{Base: i.File, Digest: i.UKI.Digest, Size: i.UKI.Size}
 }
 
-// Result is what one gate said.
+// Result is the result of one health gate.
 type Result struct {
 	Name   string `json:"name"`
 	Held   bool   `json:"held"`
-	Output string `json:"output,omitempty"` // last lines, for people
+	Output string `json:"output,omitempty"` // last lines of output, for the operator
 }
 
-// Evidence is why a machine left a version.
+// Evidence documents why a release was rolled back.
 type Evidence struct {
 	Cause  Cause    `json:"cause"`
 	Detail string   `json:"detail"`
-	Gates  []Result `json:"gates,omitempty"`  // that failed
-	Boot   string   `json:"boot,omitempty"`   // kernel boot id of the failed boot; empty when no daemon came up in it
-	Tries  int      `json:"tries"`            // boots spent
+	Gates  []Result `json:"gates,omitempty"`  // failed gates
+	Boot   string   `json:"boot,omitempty"`   // kernel ID of the failed boot; empty if the daemon never started
+	Tries  int      `json:"tries"`            // boot attempts used
 	Log    []string `json:"log,omitempty"`    // last lines of the failed boot
-	Pstore []string `json:"pstore,omitempty"` // what the kernel left behind, a record each
+	Pstore []string `json:"pstore,omitempty"` // pstore records of the kernel
 }
 
 // Refusal is a version that is not installed again until an operator clears it.
@@ -118,30 +118,30 @@ type Refusal struct {
 	At       time.Time      `json:"at"`
 }
 
-// Machine is what the update machine must know of the machine to judge a request.
+// Machine holds the facts about the host that Step needs to validate a request.
 type Machine struct {
 	Boot         string // kernel boot id
-	Option       int    // place of the boot option that started it in the firmware's order; -1 unknown
+	Option       int    // index of the current boot option in BootOrder; -1 if unknown
 	Architecture string
 	Running      slot.Installed  // Manifest is empty when no record of it is left
-	Fallback     *slot.Installed // what a rollback would return to; nil when there is nothing
-	Spare        slot.Slot       // the slot that does not run
-	Room         int64           // bytes that the EFI system partition can give, see boot.ESP.Room
+	Fallback     *slot.Installed // the release that a rollback would boot; nil if there is none
+	Spare        slot.Slot       // the inactive slot
+	Room         int64           // bytes available on the EFI system partition; see boot.ESP.Available
 }
 
-// Action is what has to be done now.
+// Action is the next step that the Updater must perform.
 type Action string
 
-// The actions. Each may be performed any number of times.
+// Actions, with the events that report their results. All are idempotent.
 const (
 	None     Action = ""         // wait for an event
-	Write    Action = "write"    // remove UKIs of the spare slot, write the parts into it → Did
-	Verify   Action = "verify"   // read the slot back and make it findable → Did, Damaged
-	Snapshot Action = "snapshot" // check the gates once → Round
-	Arm      Action = "arm"      // put the UKI on trial → Did
-	Reboot   Action = "reboot"   // → Started, after it
+	Write    Action = "write"    // remove UKIs of the spare slot, write the parts into it → Success
+	Verify   Action = "verify"   // verify and seal the slot → Success, Damaged
+	Snapshot Action = "baseline" // check the gates once → Round
+	Arm      Action = "arm"      // arm the UKI for a trial boot → Success
+	Reboot   Action = "reboot"   // → Started, after the reboot
 	Check    Action = "check"    // check the gates after a pause → Round
-	Commit   Action = "commit"   // make the UKI good → Did
-	MarkBad  Action = "mark-bad" // put the target's UKI behind all others → Did
-	Gather   Action = "gather"   // collect evidence of the failed boot → Found
+	Commit   Action = "commit"   // mark the UKI good → Success
+	MarkBad  Action = "mark-bad" // sort the target's UKI last → Success
+	Gather   Action = "gather"   // collect evidence of the failed boot → BootLogs
 )

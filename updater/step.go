@@ -10,57 +10,57 @@ import (
 	"roost/updater/slot"
 )
 
-// Event is something that happened. Its types are in this file.
+// Event is an input of Step. All event types are declared in this file.
 type Event interface{ event() }
 
-// Request asks for a release, verified already: what is not signed never gets here.
+// Request asks for an update to a release whose signature is already verified.
 type Request struct {
 	Reference string
 	Manifest  images.Digest
 	Release   images.Release
-	Force     bool // accept an older version, or another build of the version that runs
+	Force     bool // accept an older version, or another build of the running version
 	Machine   Machine
 
 	ChangeRecipe bool // accept a release of another recipe, whatever its version
 }
 
-// changesRecipe reports whether the release is of another recipe than the one that runs.
+// changesRecipe reports whether the release belongs to a different recipe than the running one.
 func (r Request) changesRecipe() bool {
 	return r.Machine.Running.Name != "" && r.Release.Name != r.Machine.Running.Name
 }
 
-// changesRecipe reports whether the target is of another recipe than the release to fall back to.
+// changesRecipe reports whether the target belongs to a different recipe than the fallback.
 func (s State) changesRecipe() bool {
 	return s.From != nil && s.From.Name != "" && s.From.Name != s.Target.Name
 }
 
-// Rollback asks to leave the running version, or to give up the update that is under way.
+// Rollback asks to roll back the running version, or to abort the update in progress.
 type Rollback struct{ Machine Machine }
 
 // Clear asks to forget that a release failed.
 type Clear struct{ Manifest images.Digest }
 
-// Started says that the daemon came up, and in which boot of what.
+// Started reports that the daemon has started, and in which boot.
 type Started struct {
 	Boot     string // kernel boot id
-	RootHash string // of the running root
+	RootHash string // root hash of the running release
 	File     string // UKI that was started, without counters; empty when unknown
 	Trial    bool   // the loader counted this start
-	Option   int    // place of the firmware's boot option in its order; -1 is unknown
+	Option   int    // index of the boot option in BootOrder; -1 if unknown
 	// Target is the name of the target's UKI on the EFI system partition; nil when there is none.
 	Target *boot.Name
 }
 
-// Did says that an action succeeded.
+// Success reports that an action succeeded.
 type Did struct{ Action Action }
 
-// Failure says that an action failed for good.
+// Failure reports that an action failed permanently.
 type Failure struct {
 	Action Action
 	Reason string
 }
 
-// Damaged says that a slot thought to hold the target does not.
+// Damaged reports that a slot that should hold the target failed verification.
 type Damaged struct{}
 
 // Round is one check of all gates of the target.
@@ -69,7 +69,7 @@ type Round struct {
 	Uptime  time.Duration // since boot
 }
 
-// Found is what is left of a failed boot.
+// BootLogs holds the logs of a failed boot.
 type Found struct {
 	Log    []string
 	Pstore []string
@@ -85,12 +85,12 @@ func (Damaged) event()  {}
 func (Round) event()    {}
 func (Found) event()    {}
 
-// steady is how many rounds in a row must pass: a gate that flaps is not held.
-const steady = 3
+// requiredStreak is the number of consecutive rounds that must pass, so that a flapping gate does not count as
+// healthy.
+const requiredStreak = 3
 
-// Step decides: from a state and an event the next state, and what has to be done in it. An error is a refusal of a
-// request; the state is then the one given. Step reads no clock and does no I/O; Since of the result is left to the
-// caller.
+// Step returns the next state and its action for a state and an event. An error means that a request was refused, and
+// the state is unchanged. Step reads no clock and does no I/O; the caller sets Since.
 func Step(s State, e Event) (State, Action, error) {
 	if s.Phase == "" {
 		s.Phase = Idle
@@ -106,7 +106,7 @@ func Step(s State, e Event) (State, Action, error) {
 	case Started:
 		s = s.started(e)
 	case Did:
-		s = s.did(e)
+		s = s.success(e)
 	case Failure:
 		s = s.failure(e)
 	case Damaged:
@@ -116,12 +116,12 @@ func Step(s State, e Event) (State, Action, error) {
 	case Round:
 		s = s.round(e)
 	case Found:
-		s = s.found(e)
+		s = s.bootLogs(e)
 	}
 	return s, s.next(), err
 }
 
-// next is what a state asks for. It depends on nothing else, so that a restart finds the same.
+// next returns the action for a state. It depends only on the state, so a restart repeats the same action.
 func (s State) next() Action {
 	switch s.Phase {
 	case Fetched:
@@ -153,13 +153,13 @@ func (s State) next() Action {
 	return None
 }
 
-// enter returns the state at the start of a phase. History and the update's own facts stay.
+// enter returns the state at the start of a phase. It keeps the history and the details of the update.
 func (s State) enter(p Phase) State {
 	s.Phase, s.Done, s.Streak = p, false, 0
 	return s
 }
 
-// history is what outlives an update, for a machine that is about to go from one release to another.
+// history returns the part of the state that outlives an update, for a host that moves between the named recipes.
 func (s State) history(from, to string) State {
 	next := State{Refused: s.Refused, Floor: s.Floor, Floors: s.Floors}
 	if from != to && from != "" {
@@ -171,14 +171,14 @@ func (s State) history(from, to string) State {
 func (s State) request(r Request) (State, error) {
 	switch {
 	case s.Phase.Busy() && s.Target.Manifest == r.Manifest && s.Phase != RollingBack && s.Phase != Returned:
-		return s, nil // under way
+		return s, nil // already in progress
 	case s.Phase.Busy():
 		return s, fmt.Errorf("cannot update to %s %s: %s, to %s: %w", r.Release.Name, r.Release.Version, s.Phase,
 			s.Target.Version, ErrBusy)
 	case r.Machine.Running.Manifest == r.Manifest:
-		return s, nil // there already
+		return s, nil // already running
 	}
-	if err := refuse(s, r); err != nil {
+	if err := precheck(s, r); err != nil {
 		return s, err
 	}
 	next := s.history(r.Machine.Running.Name, r.Release.Name)
@@ -186,7 +186,7 @@ func (s State) request(r Request) (State, error) {
 	running := r.Machine.Running
 	next.From, next.Boot, next.Option = &running, r.Machine.Boot, max(r.Machine.Option, 0)
 	switch r.Release.RootHash {
-	case running.RootHash: // this root runs: it needs neither writing nor proof
+	case running.RootHash: // the root is already running, so skip writing and verifying
 		return next.enter(Verified), nil
 	case r.Machine.Spare.RootHash:
 		next.Slot = r.Machine.Spare.ID
@@ -199,8 +199,8 @@ func (s State) request(r Request) (State, error) {
 func target(r Request) *Target {
 	release := r.Release
 	file := boot.BaseName(release.Name, string(release.Version))
-	if r.Machine.Running.Version == release.Version && !r.changesRecipe() { // forced: another build has the name
-		file += "_r" + r.Manifest.Hex()[:8] // which of the two the loader prefers, and what follows, boot.Plan decides
+	if r.Machine.Running.Version == release.Version && !r.changesRecipe() { // forced: another build has this name
+		file += "_r" + r.Manifest.Hex()[:8] // boot.Plan handles the loader's preference between the two
 	}
 	return &Target{
 		Installed: slot.Installed{Manifest: r.Manifest, Name: release.Name, Version: release.Version,
@@ -215,7 +215,7 @@ func (s State) rollback(m Machine) (State, error) {
 	case RollingBack, Returned:
 		return s, nil
 	case Fetched, Written, Verified:
-		s.Reason = "given up on request"
+		s.Reason = "aborted on request"
 		return s.enter(Failed), nil
 	case Armed:
 		s.Left = &Evidence{Cause: CauseRequested}
@@ -234,9 +234,9 @@ func (s State) rollback(m Machine) (State, error) {
 	return next.enter(RollingBack), nil
 }
 
-func (s State) did(d Did) State {
+func (s State) success(d Did) State {
 	if d.Action != s.next() {
-		return s // an answer that came too late
+		return s // stale result
 	}
 	switch d.Action {
 	case Write:
@@ -250,23 +250,23 @@ func (s State) did(d Did) State {
 		s.Floor = floor(s)
 	case MarkBad:
 		if s.Phase == Returned {
-			return s.settle()
+			return s.finishRollback()
 		}
 		s.Done = true
 	}
 	return s
 }
 
-// mostRefused is how many versions a machine refuses at a time. What failed before so many others is long superseded.
-const mostRefused = 16
+// maxRefused limits the list of refused releases. Older entries have long been superseded.
+const maxRefused = 16
 
-// settle ends an update whose version was left.
-func (s State) settle() State {
+// finishRollback completes a rollback, and refuses the target from now on if it was at fault.
+func (s State) finishRollback() State {
 	cause := s.Left.Cause
-	innocent := cause == CauseVanished || cause == CauseRequested && s.Left.Boot == "" // lost, or never started
+	untested := cause == CauseVanished || cause == CauseRequested && s.Left.Boot == "" // lost, or never booted
 	known := slices.ContainsFunc(s.Refused, func(r Refusal) bool { return r.Manifest == s.Target.Manifest })
-	if !innocent && !known && s.Target.Manifest != "" {
-		latest := s.Refused[max(0, len(s.Refused)-mostRefused+1):]
+	if !untested && !known && s.Target.Manifest != "" {
+		latest := s.Refused[max(0, len(s.Refused)-maxRefused+1):]
 		s.Refused = append(slices.Clone(latest), Refusal{Manifest: s.Target.Manifest, Version: s.Target.Version,
 			Cause: cause})
 	}
@@ -282,18 +282,18 @@ func (s State) failure(f Failure) State {
 		s.Reason = f.Reason
 		return s.enter(Failed)
 	case RollingBack:
-		if s.trialled() {
-			s.Done = true // the mark failed; the counters will do it, boot by boot
+		if s.onTrial() {
+			s.Done = true // marking failed; the boot counters will run out instead
 			return s
 		}
 		s.Left, s.Reason = nil, f.Reason
 		return s.enter(Failed)
 	}
-	return s // committing and returning are tried again
+	return s // commit and cleanup are retried
 }
 
-// trialled reports whether the target came up on trial, rather than being a version that was good once.
-func (s State) trialled() bool { return s.Starts > 0 && s.Target.Update.Tries > 0 }
+// onTrial reports whether the target booted on trial, as opposed to being a previously committed version.
+func (s State) onTrial() bool { return s.Starts > 0 && s.Target.Update.Tries > 0 }
 
 func (s State) round(r Round) State {
 	switch s.Phase {
@@ -307,7 +307,7 @@ func (s State) round(r Round) State {
 	}
 	failing := s.failing(r.Results)
 	if len(failing) == 0 {
-		if s.Streak++; s.Streak >= steady {
+		if s.Streak++; s.Streak >= requiredStreak {
 			return s.enter(Healthy)
 		}
 		return s
@@ -320,18 +320,19 @@ func (s State) round(r Round) State {
 	return s.enter(RollingBack)
 }
 
-// failing returns the gates of the target that must hold and do not: all but those that did not hold before. In a
-// change of recipe that is no excuse for a unit or a program, which the previous recipe may not have had.
+// failing returns the target's required gates that do not pass. A gate that failed before the update is not required.
+// After a change of recipe, unit and program gates are always required, because the previous recipe may not have had
+// them.
 func (s State) failing(results []Result) []Result {
 	var failing []Result
 	for _, gate := range s.Target.Gates {
-		excused := slices.ContainsFunc(s.Before, func(r Result) bool { return r.Name == gate.Name && !r.Held })
+		exempt := slices.ContainsFunc(s.Before, func(r Result) bool { return r.Name == gate.Name && !r.Held })
 		if s.changesRecipe() && (gate.Kind == "unit" || gate.Kind == "program") {
-			excused = false
+			exempt = false
 		}
 		i := slices.IndexFunc(results, func(r Result) bool { return r.Name == gate.Name })
 		switch {
-		case excused || i >= 0 && results[i].Held:
+		case exempt || i >= 0 && results[i].Held:
 		case i < 0:
 			failing = append(failing, Result{Name: gate.Name, Output: "no result"})
 		default:
@@ -341,13 +342,14 @@ func (s State) failing(results []Result) []Result {
 	return failing
 }
 
-func (s State) found(f Found) State {
+func (s State) bootLogs(f Found) State {
 	if s.Phase != Returned || s.Left.Detail != "" {
 		return s
 	}
 	left := *s.Left
 	left.Log, left.Pstore = f.Log, f.Pstore
-	if (left.Cause == CauseHang || left.Cause == CauseFirmware) && len(f.Pstore) > 0 { // a kernel that ran was loaded
+	// a pstore record proves that the kernel ran
+	if (left.Cause == CauseHang || left.Cause == CauseFirmware) && len(f.Pstore) > 0 {
 		left.Cause = CausePanic
 	}
 	left.Detail = detail(left)

@@ -21,29 +21,29 @@ import (
 	"roost/updater/snapshot"
 )
 
-// Source is an open release whose signature was verified against the machine's trust.
+// Source is an open release whose signature was verified against the host's trusted keys.
 type Source struct {
 	Manifest images.Digest
 	Release  images.Release
-	// Open gives the bytes of a part as used, decompressed. Size and digest are checked by the reader of them.
+	// Open returns the decompressed content of a part. The caller verifies its size and digest.
 	Open func(context.Context, images.Kind) (io.ReadCloser, error)
-	// Close, if set, is called once when the source is not needed any more.
+	// Close, if set, is called once when the source is no longer needed.
 	Close func() error
 }
 
 func (s *Source) close() {
 	if s.Close != nil {
-		_ = s.Close() // all that was read from it was checked
+		_ = s.Close() // all data was already verified
 	}
 }
 
 // Fetcher finds releases.
 type Fetcher interface {
-	// Open finds the release and verifies its signature; of what is not signed by a trusted key it gives nothing.
+	// Open finds the release and verifies its signature. It fails unless a trusted key signed the release.
 	Open(ctx context.Context, reference string) (*Source, error)
 }
 
-// Slots is the disk; *slot.Disk is one.
+// Slots is the disk with the slots. *slot.Disk implements it.
 type Slots interface {
 	Slots() ([]slot.Slot, error)
 	Write(context.Context, slot.ID, slot.Content) error
@@ -51,7 +51,7 @@ type Slots interface {
 	Seal(ctx context.Context, id slot.ID, rootHash string) error
 }
 
-// Boot is the EFI system partition; boot.Partition is one.
+// Boot is the EFI system partition. *boot.Partition implements it.
 type Boot interface {
 	// Use mounts the partition, calls f, and unmounts.
 	Use(ctx context.Context, f func(boot.ESP) error) error
@@ -65,21 +65,21 @@ type Gates interface {
 // Host is the running machine.
 type Host interface {
 	Facts(context.Context) (Facts, error)
-	// Evidence returns what is left of a boot, by its kernel boot id; of the boot before this one when that is empty.
+	// Evidence returns the logs of the boot with the given kernel boot ID, or of the previous boot if the ID is empty.
 	Evidence(ctx context.Context, boot string) (Found, error)
-	Reboot(context.Context) error // returns when the reboot is under way
+	Reboot(context.Context) error // returns once the reboot has started
 }
 
-// Facts are what the running system knows of itself.
+// Facts describes the running system.
 type Facts struct {
 	Boot         string // kernel boot id
 	Uptime       time.Duration
 	Architecture string // Debian's name
-	RootHash     string // of the running root
+	RootHash     string // root hash of the running release
 	Started      boot.Started
 }
 
-// Updater performs what Step decides. Its fields are set before the first call and not changed.
+// Updater performs the actions that Step returns. Its fields must be set before the first call and not changed.
 type Updater struct {
 	Journal *durable.Dir // holds update.json and slots.json
 	Fetcher Fetcher
@@ -87,12 +87,13 @@ type Updater struct {
 	Boot    Boot
 	Gates   Gates
 	Host    Host
-	Kept    *snapshot.Store // the state of components from before a trial; nil: none is kept
+	Kept    *snapshot.Store // snapshots of component state; nil disables them
 	Log     *slog.Logger
 	Now     func() time.Time
-	// Expect, if set, is called whenever Run gets on, with the time in which it will again; 0 means that it waits.
+	// Expect, if set, is called whenever Run makes progress, with the deadline for the next call. 0 means that Run is
+	// idle.
 	Expect func(within time.Duration)
-	Pause  time.Duration // between two rounds of gates, and before what failed is tried again; 0 means 2 s
+	Pause  time.Duration // between rounds of gates, and before a retry; 0 means 2 s
 
 	written atomic.Int64 // see State.Written
 
@@ -114,8 +115,8 @@ func (u *Updater) Status() State {
 	return state
 }
 
-// Start reads the journal and tells the machine in which boot it finds itself. It comes before everything else, and is
-// cheap: the daemon calls it before it does anything that depends on the version.
+// Start loads the journal and passes the current boot to the state machine. It is cheap and must be called first: the
+// daemon calls it before anything that depends on the version.
 func (u *Updater) Start(ctx context.Context) error {
 	state, err := u.load()
 	if err != nil {
@@ -128,7 +129,7 @@ func (u *Updater) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return u.tell(started)
+	return u.handle(started)
 }
 
 func (u *Updater) load() (State, error) {
@@ -141,11 +142,11 @@ func (u *Updater) load() (State, error) {
 	}
 	state, err := parseState(data)
 	if err != nil {
-		// A daemon that does not start helps nobody. What was under way is forgotten; an unfinished trial falls back
-		// by its counters.
-		u.Log.Error("the update journal is damaged, beginning anew", "error", err)
+		// The daemon must start regardless. The update in progress is forgotten, and an unfinished trial falls back
+		// through its boot counters.
+		u.Log.Error("the update journal is damaged, resetting it", "error", err)
 		if err := u.Journal.Write(journalFile+".damaged", data); err != nil {
-			return State{}, fmt.Errorf("cannot put the damaged update journal aside: %w", err)
+			return State{}, fmt.Errorf("cannot save the damaged update journal: %w", err)
 		}
 		return State{Phase: Failed, Reason: "the update journal was damaged: " + err.Error()}, nil
 	}
@@ -159,7 +160,7 @@ func parseState(data []byte) (State, error) {
 	}
 	switch {
 	case state.Phase.Busy() && (state.Target == nil || state.From == nil):
-		return State{}, fmt.Errorf("phase %s without what it is about", state.Phase)
+		return State{}, fmt.Errorf("phase %s without a target or fallback", state.Phase)
 	case (state.Phase == Returned || state.Phase == RollingBack) && state.Left == nil:
 		return State{}, fmt.Errorf("phase %s without a cause", state.Phase)
 	}
@@ -174,7 +175,7 @@ func (u *Updater) started(ctx context.Context, state State) (Started, error) {
 	e := Started{Boot: facts.Boot, RootHash: facts.RootHash, File: facts.Started.Entry.Base,
 		Trial: facts.Started.Trial, Option: facts.Started.Option}
 	if state.Target == nil || !slices.Contains([]Phase{Armed, Trial, Healthy, Committed, RollingBack}, state.Phase) {
-		return e, nil // before it is armed, and once it is left, the name of its UKI decides nothing
+		return e, nil // the UKI's name is irrelevant before arming and after a rollback
 	}
 	err = u.Boot.Use(ctx, func(esp boot.ESP) error {
 		name, ok, err := esp.Find(ukiOf(state.Target.Installed))
@@ -184,14 +185,14 @@ func (u *Updater) started(ctx context.Context, state State) (Started, error) {
 		return err
 	})
 	if err != nil && e.RootHash == state.Target.RootHash {
-		u.Log.Error("cannot read the EFI system partition", "error", err) // on trial the gates decide all the same
+		u.Log.Error("cannot read the EFI system partition", "error", err) // during a trial, the gates still decide
 		return e, nil
 	}
 	return e, err
 }
 
-// Update asks for a release. It returns when the request is accepted and journaled, or refused; Run does the work. A
-// release that runs already, or is on its way, is accepted and changes nothing.
+// Update requests an update to a release. It returns once the request is journaled or refused; Run does the work. A
+// request for the running release or the current target succeeds and changes nothing.
 func (u *Updater) Update(ctx context.Context, reference string, force bool) error {
 	return u.request(ctx, Request{Reference: reference, Force: force})
 }
@@ -218,57 +219,57 @@ func (u *Updater) request(ctx context.Context, r Request) error {
 		}
 	}
 	r.Manifest, r.Release, r.Machine = source.Manifest, source.Release, machine
-	return u.tell(r)
+	return u.handle(r)
 }
 
-// Rollback asks to return to the version before the running one, or to give up the update that is under way.
+// Rollback requests a rollback to the previous version, or aborts the update in progress.
 func (u *Updater) Rollback(ctx context.Context) error {
 	machine, err := u.machine(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot roll back: %w", err)
 	}
 	if u.Kept != nil && machine.Fallback != nil && !u.Status().Phase.Busy() {
-		if err := u.Kept.Returnable(root(machine.Running), root(*machine.Fallback)); err != nil {
+		if err := u.Kept.CheckRollback(root(machine.Running), root(*machine.Fallback)); err != nil {
 			return fmt.Errorf("cannot roll back %s %s: %w", machine.Running.Name, machine.Running.Version, err)
 		}
 	}
-	return u.tell(Rollback{Machine: machine})
+	return u.handle(Rollback{Machine: machine})
 }
 
-// root is a release as package snapshot knows it.
+// root converts a slot record to a snapshot.Release.
 func root(i slot.Installed) snapshot.Release {
 	return snapshot.Release{RootHash: i.RootHash, Version: i.Version}
 }
 
 // Clear forgets that a release failed.
-func (u *Updater) Clear(manifest images.Digest) error { return u.tell(Clear{Manifest: manifest}) }
+func (u *Updater) Clear(manifest images.Digest) error { return u.handle(Clear{Manifest: manifest}) }
 
-// tell lets Step decide about an event and writes the outcome down.
-func (u *Updater) tell(e Event) error {
+// handle passes an event to Step and persists the result.
+func (u *Updater) handle(e Event) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.decide(e)
+	return u.handleLocked(e)
 }
 
-// report tells what came of an action. It says nothing where another update has begun meanwhile: each has a target of
-// its own.
+// report handles the result of an action. It drops the result if another update has begun, which it detects by the
+// Target pointer.
 func (u *Updater) report(of State, e Event) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.state.Target != of.Target {
 		return nil
 	}
-	return u.decide(e)
+	return u.handleLocked(e)
 }
 
-// decide is tell for those who hold the lock.
-func (u *Updater) decide(e Event) error {
+// handleLocked is like handle. The caller holds mu.
+func (u *Updater) handleLocked(e Event) error {
 	next, _, err := Step(u.state, e)
 	if err != nil {
 		return err
 	}
 	if reflect.DeepEqual(next, u.state) {
-		u.nudge()
+		u.notify()
 		return nil
 	}
 	next = u.stamp(next)
@@ -286,11 +287,11 @@ func (u *Updater) decide(e Event) error {
 		u.written.Store(0)
 	}
 	u.state = next
-	u.nudge()
+	u.notify()
 	return nil
 }
 
-// stamp puts the time on what Step, which has no clock, left without.
+// stamp sets the timestamps that Step, which has no clock, left unset.
 func (u *Updater) stamp(next State) State {
 	now := u.Now().UTC().Truncate(time.Second)
 	if next.Phase != u.state.Phase {
@@ -315,14 +316,14 @@ func (u *Updater) logPhase(s State) {
 	log.Info("update")
 }
 
-func (u *Updater) nudge() {
+func (u *Updater) notify() {
 	select {
 	case u.wake <- struct{}{}:
 	default:
 	}
 }
 
-// Run performs what is wanted until ctx ends. Start comes first.
+// Run performs actions until ctx is done. Start must be called first.
 func (u *Updater) Run(ctx context.Context) error {
 	u.tidy()
 	for {
@@ -332,35 +333,35 @@ func (u *Updater) Run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
-			u.Log.Error("update step failed, will be tried again", "error", err)
+			u.Log.Error("update step failed, retrying", "error", err)
 			more = true
 			u.pause(ctx)
 		case !more:
 			u.expect(0)
-			if !u.rest(ctx) {
+			if !u.waitIdle(ctx) {
 				return nil
 			}
 		}
 	}
 }
 
-// rest waits until there may be something to do. It reports false when ctx ended. Meanwhile the state of before a
-// committed release is forgotten when its time has come.
-func (u *Updater) rest(ctx context.Context) bool {
-	var late <-chan time.Time
+// waitIdle waits until there may be work, and returns false if ctx is done. While waiting, it deletes the snapshot of
+// a committed update when its grace period ends.
+func (u *Updater) waitIdle(ctx context.Context) bool {
+	var expired <-chan time.Time
 	if s := u.Status(); u.Kept != nil && s.Phase == Committed {
 		// Limited to Grace, because the clock may have been ahead.
 		timer := time.NewTimer(min(s.Since.Add(snapshot.Grace).Sub(u.Now()), snapshot.Grace))
 		defer timer.Stop()
-		late = timer.C
+		expired = timer.C
 	}
 	select {
 	case <-ctx.Done():
 		return false
 	case <-u.wake:
-	case <-late:
+	case <-expired:
 		if err := u.Kept.Forget(); err != nil {
-			u.Log.Error("cannot remove the copy of the state of before the update", "error", err)
+			u.Log.Error("cannot remove the state snapshot", "error", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -371,17 +372,17 @@ func (u *Updater) rest(ctx context.Context) bool {
 	return true
 }
 
-// tidy removes what a return left lying.
+// tidy removes the data that a rollback left behind.
 func (u *Updater) tidy() {
 	if u.Kept == nil {
 		return
 	}
 	if err := u.Kept.Tidy(); err != nil {
-		u.Log.Error("cannot remove leftovers of kept state", "error", err)
+		u.Log.Error("cannot remove leftover snapshot data", "error", err)
 	}
 }
 
-// actionLimit is beyond what any action takes on a slow machine; the writer of a slot may tell its progress meanwhile.
+// actionLimit exceeds the duration of any action on a slow host. Download progress extends it.
 const actionLimit = 30 * time.Minute
 
 func (u *Updater) expect(within time.Duration) {

@@ -79,7 +79,7 @@ func TestEvidence(t *testing.T) {
 		want []string
 	}{
 		"gate": {behaviour{failing: []string{"daemon"}},
-			[]string{"left: gate, held before the update and not after it: daemon, tries 1",
+			[]string{"left: gate, health gates passed before the update and fail after it: daemon, tries 1",
 				"gate daemon: daemon is broken", "last words of boot-2", "refused: 2, gate"}},
 		"panic": {
 			behaviour{outcome: boot.Reset},
@@ -218,7 +218,7 @@ func TestReferenceMoved(t *testing.T) {
 	}
 	m.updater.Fetcher = moved{m}
 	m.work(t)
-	want(t, m, "phase failed", "asked for was "+string(manifest("2")))
+	want(t, m, "phase failed", "instead of "+string(manifest("2")))
 }
 
 type moved struct{ *machine }

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setClockFloor moves the clock forward to the release's own time when the hardware clock is behind it, as on a machine
-// whose clock battery is dead. The kernel has already set the clock from the RTC. systemd-timesyncd later adds the last
-// saved time as another floor, and time servers the time itself.
+// setClockFloor advances the clock to the release's build time if the hardware clock is behind it, for example because
+// the RTC battery is dead. The kernel has already set the clock from the RTC. Later, systemd-timesyncd applies the
+// last saved time as another floor, and NTP sets the correct time.
 func setClockFloor(con *console) {
 	b, err := os.ReadFile("/etc/initrd-release")
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// cmdline is what the initrd takes from the kernel's command line. The UKI's signature covers it.
+// cmdline holds the kernel parameters that the initrd uses. The UKI's signature covers them.
 type cmdline struct {
 	rootHash string // dm-verity root digest, 64 lower-case hexadecimal digits
 }
@@ -20,8 +20,8 @@ func readCmdline() (cmdline, error) {
 	return parseCmdline(string(b))
 }
 
-// parseCmdline demands exactly one well-formed roothash=. With Secure Boot off a boot loader may append to the command
-// line; a second root hash is therefore an attack or an accident, and either way no boot.
+// parseCmdline requires exactly one well-formed roothash=. With Secure Boot off, a boot loader can append to the
+// command line. A second root hash is therefore an attack or an accident, and the boot fails.
 func parseCmdline(s string) (cmdline, error) {
 	var c cmdline
 	for _, word := range strings.Fields(s) {
@@ -30,16 +30,17 @@ func parseCmdline(s string) (cmdline, error) {
 			continue
 		}
 		if c.rootHash != "" {
-			return cmdline{}, fmt.Errorf("cannot accept the command line: it holds two root hashes")
+			return cmdline{}, fmt.Errorf("cannot accept the command line: it contains two root hashes")
 		}
 		raw, err := hex.DecodeString(value)
 		if err != nil || len(raw) != 32 || strings.ToLower(value) != value {
-			return cmdline{}, fmt.Errorf("cannot accept the command line: roothash=%.80s is not 64 lower-case hexadecimal digits", value)
+			return cmdline{}, fmt.Errorf(
+				"cannot accept the command line: roothash=%.80s is not 64 lower-case hexadecimal digits", value)
 		}
 		c.rootHash = value
 	}
 	if c.rootHash == "" {
-		return cmdline{}, fmt.Errorf("cannot accept the command line: it holds no roothash=")
+		return cmdline{}, fmt.Errorf("cannot accept the command line: it contains no roothash=")
 	}
 	return c, nil
 }

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// console prints for a person at the screen or the serial line. Lines go to /dev/kmsg when it exists: the kernel
-// stamps them, copies them to every console, and keeps them for the journal and for pstore.
+// console prints messages for an operator at the screen or serial line. It writes to /dev/kmsg if available, so the
+// kernel timestamps the lines, copies them to every console, and keeps them for the journal and pstore.
 type console struct {
-	kmsg *os.File
-	out  *os.File
-	last time.Time
-	dog  *watchdog // every line is progress
+	kmsg     *os.File
+	out      *os.File
+	last     time.Time
+	watchdog *watchdog // fed by every line
 }
 
 func openConsole() *console { return &console{out: os.Stdout, last: time.Now()} }
@@ -26,7 +26,7 @@ func (c *console) reopen() {
 }
 
 func (c *console) print(priority int, format string, a ...any) {
-	c.dog.feed()
+	c.watchdog.feed()
 	line := fmt.Sprintf(format, a...)
 	if c.kmsg != nil {
 		if _, err := fmt.Fprintf(c.kmsg, "<%d>roost: %s\n", priority, line); err == nil {
@@ -36,13 +36,13 @@ func (c *console) print(priority int, format string, a ...any) {
 	fmt.Fprintf(c.out, "roost: %s\n", line)
 }
 
-// step says what begins. Priority 4 (warning) passes the usual console log level of 7 and of "quiet".
+// step announces a boot step. Priority 4 (warning) is shown at the usual console log level of 7 and with "quiet".
 func (c *console) step(format string, a ...any) { c.print(4, format, a...) }
 
-// warn says what went wrong but does not end the boot.
+// warn reports a non-fatal error.
 func (c *console) warn(format string, a ...any) { c.print(4, "warning: "+format, a...) }
 
-// failure is the last line of a boot that ends here.
+// failure prints the last line of a failed boot.
 func (c *console) failure(line string) { c.print(0, "BOOT FAILED: %s", line) }
 
 // progress prints at most once every two seconds.

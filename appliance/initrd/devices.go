@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// loadDrivers loads what keeps evidence of a crash first, then a driver for every device present, then what opening
-// the root needs. A device driver that fails is reported and passed over: the device may not matter.
+// loadDrivers loads pstore first, so that a crash leaves a record, then a driver for every device, then the modules
+// needed to open the root. A failing device driver only causes a warning, because the device may not be needed.
 func (m *machine) loadDrivers() error {
 	var uts unix.Utsname
 	if err := unix.Uname(&uts); err != nil {
@@ -63,23 +63,23 @@ func (m *machine) loadForDevices() {
 	}
 }
 
-// isNetwork tells whether a module drives a network card. Such a driver is left to the installed system where the
-// network is not asked: some cards take firmware only as their driver starts, and that lies in the root image (Intel's
-// E810 stays in its safe mode without).
+// isNetwork reports whether a module is a NIC driver. Unless the boot needs the network, the installed system loads
+// these drivers: some NICs load firmware only when their driver starts, and that firmware is in the root image
+// (without it, Intel's E810 stays in safe mode).
 func (x *moduleIndex) isNetwork(name string) bool {
 	return strings.HasPrefix(x.files[canonical(name)], "kernel/drivers/net/")
 }
 
-// deviceAliases returns the aliases of the devices on all buses, and that of the mainboard, from their uevent files in
-// sysfs. The file modalias is not enough: some buses have none, that of eMMC and SD cards for one. Drivers bind to
-// devices on buses only, so a walk of /sys/devices would read thousands of directories for nothing.
+// deviceAliases returns the modaliases of all bus devices and of the mainboard, from their uevent files in sysfs. The
+// modalias file is not enough, because some buses, such as that of eMMC and SD cards, do not have it. Drivers bind
+// only to devices on buses, so walking /sys/devices would read thousands of directories needlessly.
 func deviceAliases(sysfs string) []string {
 	devices, _ := filepath.Glob(filepath.Join(sysfs, "bus/*/devices/*")) // the pattern is valid
 	var aliases []string
 	for _, device := range append(devices, filepath.Join(sysfs, "class/dmi/id")) {
 		b, err := os.ReadFile(filepath.Join(device, "uevent"))
 		if err != nil {
-			continue // devices come and go
+			continue // the device may have been removed
 		}
 		for line := range strings.Lines(string(b)) {
 			if alias, ok := strings.CutPrefix(strings.TrimSpace(line), "MODALIAS="); ok {

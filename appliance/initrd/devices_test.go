@@ -65,9 +65,9 @@ func TestNetworkAttemptsFeedWatchdog(t *testing.T) {
 		}
 		b := &timedBowl{last: time.Now()}
 		attempts, failure := 0, errors.New("no answer")
-		err = persist(&console{out: null, dog: &watchdog{f: b}}, func() error {
+		err = retry(&console{out: null, watchdog: &watchdog{f: b}}, func() error {
 			attempts++
-			time.Sleep(carrierWait + askFor)
+			time.Sleep(carrierWait + dhcpTimeout)
 			return failure
 		})
 		if err != failure || attempts != 6 {

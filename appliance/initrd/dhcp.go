@@ -18,25 +18,25 @@ import (
 
 const (
 	vendorClass   = "Roost"
-	collectOffers = 4 * time.Second  // as long as firmware collects; a proxy may answer later than the server
+	collectOffers = 4 * time.Second  // as in firmware; a proxy may reply later than the server
 	carrierWait   = 30 * time.Second // autonegotiation of slow switches
-	othersWait    = 5 * time.Second  // after the first link, for those that take longer
-	askFor        = 60 * time.Second
+	othersWait    = 5 * time.Second  // extra time for slower links after the first is up
+	dhcpTimeout   = 60 * time.Second
 )
 
-// acquireLease asks on every Ethernet interface at once and returns the first lease that comes with a boot server.
+// acquireLease runs DHCP on all Ethernet interfaces concurrently, and returns the first lease that has a boot server.
 func (m *machine) acquireLease() (*lease, error) {
-	links, err := m.raiseLinks()
+	links, err := m.bringUpLinks()
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), askFor)
+	ctx, cancel := context.WithTimeout(context.Background(), dhcpTimeout)
 	defer cancel()
 	results := make(chan *lease, len(links))
 	var wg sync.WaitGroup
 	for _, link := range links {
 		wg.Go(func() {
-			l, err := askOn(ctx, link.Attrs())
+			l, err := leaseOn(ctx, link.Attrs())
 			if err == nil {
 				results <- l
 				cancel()
@@ -50,8 +50,8 @@ func (m *machine) acquireLease() (*lease, error) {
 	case l := <-results:
 		return l, nil
 	default:
-		return nil, fmt.Errorf("cannot find a boot server: no DHCP answer of class %s on %s within %d s",
-			vendorClass, linkNames(links), int(askFor.Seconds()))
+		return nil, fmt.Errorf("cannot find a boot server: no DHCP reply of class %s on %s within %d s",
+			vendorClass, linkNames(links), int(dhcpTimeout.Seconds()))
 	}
 }
 
@@ -63,8 +63,8 @@ func linkNames(links []netlink.Link) string {
 	return strings.Join(names, ", ")
 }
 
-// raiseLinks sets every Ethernet interface up and waits until at least one has a carrier, then a moment for the others.
-func (m *machine) raiseLinks() ([]netlink.Link, error) {
+// bringUpLinks brings up every Ethernet interface. It waits until one has a carrier, and then briefly for the others.
+func (m *machine) bringUpLinks() ([]netlink.Link, error) {
 	updates, done := make(chan netlink.LinkUpdate, 64), make(chan struct{})
 	defer close(done)
 	if err := netlink.LinkSubscribe(updates, done); err != nil {
@@ -73,7 +73,7 @@ func (m *machine) raiseLinks() ([]netlink.Link, error) {
 	return m.awaitLinks(netlink.LinkList, updates)
 }
 
-// awaitLinks looks at the interfaces again after each update.
+// awaitLinks rechecks the interfaces after each update.
 func (m *machine) awaitLinks(
 	list func() ([]netlink.Link, error), updates <-chan netlink.LinkUpdate,
 ) ([]netlink.Link, error) {
@@ -91,7 +91,7 @@ func (m *machine) awaitLinks(
 			}
 			if l.Attrs().Flags&net.FlagUp == 0 {
 				if err := netlink.LinkSetUp(l); err != nil {
-					m.con.warn("cannot raise %s: %v", l.Attrs().Name, err)
+					m.con.warn("cannot bring up %s: %v", l.Attrs().Name, err)
 				}
 			}
 			if l.Attrs().RawFlags&0x10000 != 0 { // IFF_LOWER_UP: carrier
@@ -112,7 +112,7 @@ func (m *machine) awaitLinks(
 			if len(ready) > 0 {
 				return ready, nil
 			}
-			return nil, errors.New("cannot use the network: no interface has a link; check the cable, or this image lacks the interface's driver")
+			return nil, errors.New("cannot use the network: no interface has a link; check the cable, and that this image has a driver for the NIC")
 		}
 	}
 }
@@ -121,8 +121,8 @@ func usable(a *netlink.LinkAttrs) bool {
 	return a.Flags&net.FlagLoopback == 0 && len(a.HardwareAddr) == 6 && !bytes.Equal(a.HardwareAddr, make([]byte, 6))
 }
 
-// askOn runs DISCOVER, OFFER, REQUEST, ACK on one interface.
-func askOn(ctx context.Context, link *netlink.LinkAttrs) (*lease, error) {
+// leaseOn runs DISCOVER, OFFER, REQUEST, ACK on one interface.
+func leaseOn(ctx context.Context, link *netlink.LinkAttrs) (*lease, error) {
 	conn, err := nclient4.NewRawUDPConn(link.Name, 68)
 	if err != nil {
 		return nil, fmt.Errorf("cannot open a raw socket: %v", err)
@@ -137,7 +137,7 @@ func askOn(ctx context.Context, link *netlink.LinkAttrs) (*lease, error) {
 			return nil, err
 		}
 		if offer == nil {
-			continue // nobody offered both an address and a boot server
+			continue // no address or no boot server was offered
 		}
 		ack, err := x.request(offer)
 		if err != nil {
@@ -150,7 +150,7 @@ func askOn(ctx context.Context, link *netlink.LinkAttrs) (*lease, error) {
 	}
 }
 
-// exchange is one client's talk on one interface.
+// exchange is a DHCP client on one interface.
 type exchange struct {
 	conn net.PacketConn
 	link *netlink.LinkAttrs
@@ -167,12 +167,13 @@ func (x *exchange) options() []dhcpv4.Modifier {
 	}
 }
 
-// discover sends one DISCOVER and collects offers. It returns at once when one offer holds an address and a boot
-// server; else, when the wait is over, an address offer and the boot server that a proxy named. nil, "" means none.
+// discover sends one DISCOVER and collects offers. It returns immediately if an offer has both an address and a boot
+// server. Otherwise, after wait, it combines an address offer with the boot server from a proxyDHCP offer. It returns
+// nil and "" if either is missing.
 func (x *exchange) discover(wait time.Duration) (offer *dhcpv4.DHCPv4, boot string, err error) {
 	d, err := dhcpv4.NewDiscovery(x.link.HardwareAddr, x.options()...)
 	if err != nil {
-		return nil, "", fmt.Errorf("cannot make a DHCP request: %v", err)
+		return nil, "", fmt.Errorf("cannot build a DHCP request: %v", err)
 	}
 	if err := x.send(d); err != nil {
 		return nil, "", err
@@ -204,7 +205,7 @@ func (x *exchange) discover(wait time.Duration) (offer *dhcpv4.DHCPv4, boot stri
 	return offer, boot, nil
 }
 
-// bootServer returns the base URL in an answer that echoes our vendor class.
+// bootServer returns the base URL from a reply that echoes the Roost vendor class.
 func bootServer(p *dhcpv4.DHCPv4) string {
 	if p.ClassIdentifier() != vendorClass {
 		return ""
@@ -219,7 +220,7 @@ func bootServer(p *dhcpv4.DHCPv4) string {
 func (x *exchange) request(offer *dhcpv4.DHCPv4) (*dhcpv4.DHCPv4, error) {
 	r, err := dhcpv4.NewRequestFromOffer(offer, x.options()...)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make a DHCP request: %v", err)
+		return nil, fmt.Errorf("cannot build a DHCP request: %v", err)
 	}
 	if err := x.send(r); err != nil {
 		return nil, err
@@ -242,10 +243,10 @@ func (x *exchange) send(p *dhcpv4.DHCPv4) error {
 	return nil
 }
 
-// receive gives every answer to this transaction to accept until accept returns true or the wait is over.
+// receive passes each reply for the transaction to accept, until accept returns true or wait has elapsed.
 func (x *exchange) receive(id dhcpv4.TransactionID, wait time.Duration, accept func(*dhcpv4.DHCPv4) bool) error {
 	if err := x.conn.SetReadDeadline(time.Now().Add(wait)); err != nil {
-		return fmt.Errorf("cannot wait for DHCP answers: %v", err)
+		return fmt.Errorf("cannot wait for DHCP replies: %v", err)
 	}
 	buf := make([]byte, 4096)
 	for {
@@ -254,12 +255,12 @@ func (x *exchange) receive(id dhcpv4.TransactionID, wait time.Duration, accept f
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("cannot receive DHCP answers: %v", err)
+			return fmt.Errorf("cannot receive DHCP replies: %v", err)
 		}
 		p, err := dhcpv4.FromBytes(bytes.Clone(buf[:n]))
 		if err != nil || p.OpCode != dhcpv4.OpcodeBootReply || p.TransactionID != id ||
 			!bytes.Equal(p.ClientHWAddr, x.link.HardwareAddr) {
-			continue // noise on the wire
+			continue // unrelated packet
 		}
 		if accept(p) {
 			return nil
@@ -292,7 +293,7 @@ func (l *lease) configure() error {
 		return nil
 	}
 	if err := netlink.RouteReplace(&netlink.Route{LinkIndex: link.Attrs().Index, Gw: l.gateway}); err != nil {
-		return fmt.Errorf("cannot set the default route over %s: %v", l.gateway, err)
+		return fmt.Errorf("cannot set the default route via %s: %v", l.gateway, err)
 	}
 	return nil
 }

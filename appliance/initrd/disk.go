@@ -31,27 +31,27 @@ func (m *machine) findRootOnDisk(loader string) error {
 	}
 	loaderGUID, err := disk.ParseGUID(loader)
 	if err != nil {
-		return fmt.Errorf("cannot use what the firmware says about the partition of this image: %v", err)
+		return fmt.Errorf("cannot parse the boot partition that the firmware reports: %v", err)
 	}
 	events, err := openUevents()
 	if err != nil {
 		return err
 	}
 	defer events.close()
-	m.loadForDevices() // those that came before anyone listened, such as a USB disk while other drivers were loaded
+	m.loadForDevices() // devices that appeared before the socket was open, such as a slow USB disk
 	deadline := time.Now().Add(diskWait)
 	for {
 		if node, table := diskHolding("/sys/class/block", loaderGUID); node != "" && hasNodes(node, table) {
 			return m.useDisk(node, table, rootGUID, verityGUID)
 		}
 		if !events.wait(time.Until(deadline)) {
-			return fmt.Errorf("cannot find the disk this machine booted from (partition %s) within %d s; this image may lack its driver", loader, int(diskWait.Seconds()))
+			return fmt.Errorf("cannot find the disk this machine booted from (partition %s) within %d s; this image may have no driver for it", loader, int(diskWait.Seconds()))
 		}
 		m.loadForDevices()
 	}
 }
 
-// hasNodes tells whether the kernel has made the nodes of all partitions: a disk can be read a moment before.
+// hasNodes reports whether the kernel has created the nodes of all partitions. The disk is readable slightly earlier.
 func hasNodes(node string, table *disk.Table) bool {
 	for _, p := range table.Partitions {
 		if _, err := os.Stat(partitionNode(node, p.Number)); err != nil {
@@ -79,8 +79,8 @@ func (m *machine) useDisk(node string, table *disk.Table, root, verity disk.GUID
 	return nil
 }
 
-// fillsDisk reports whether the state partition of size bytes ends with the disk, and its file system with the
-// partition or is yet to be made. In doubt it reports false, which leaves the question to roostd grow.
+// fillsDisk reports whether the state partition of size bytes extends to the end of the disk, and its file system
+// fills the partition or does not exist yet. If unsure it returns false, which leaves the decision to roostd grow.
 func fillsDisk(node string, table *disk.Table, state string, size int64) bool {
 	f, err := os.Open(node)
 	if err != nil {
@@ -128,7 +128,7 @@ func diskHolding(class string, guid disk.GUID) (string, *disk.Table) {
 		node := "/dev/" + filepath.Base(dir)
 		table, err := readTable(node)
 		if err != nil {
-			continue // no disk of ours
+			continue // not a GPT disk
 		}
 		if _, ok := table.FindUUID(guid); ok {
 			return node, table
@@ -175,7 +175,7 @@ func openUevents() (*uevents, error) {
 
 func (u *uevents) close() { unix.Close(u.fd) }
 
-// wait returns true after an event, false when the time is over.
+// wait returns true after an event, and false on timeout.
 func (u *uevents) wait(limit time.Duration) bool {
 	if limit <= 0 {
 		return false
@@ -189,7 +189,7 @@ func (u *uevents) wait(limit time.Duration) bool {
 	return err == nil || errors.Is(err, unix.ENOBUFS) || errors.Is(err, unix.EINTR)
 }
 
-// prepareState formats a fresh state partition and checks any other, with the programs of the verified root.
+// prepareState formats a fresh state partition or checks an existing one, using programs from the verified root.
 func (m *machine) prepareState() error {
 	fresh, err := isFresh(sysroot + m.root.state) // /dev is in the root image by now
 	if err != nil {
@@ -198,8 +198,8 @@ func (m *machine) prepareState() error {
 	if fresh {
 		m.con.step("formatting the state partition %s", m.root.state)
 		return format(sysroot+m.root.state, func() error {
-			return m.con.dog.during(func() error {
-				// A card may take minutes to discard the partition, and nothing was on it.
+			return m.con.watchdog.during(func() error {
+				// Discarding can take minutes on an SD card, and the partition is empty.
 				return runInRoot(
 					"/usr/sbin/mkfs.ext4", "-q", "-F", "-E", "nodiscard", "-L", "state",
 					m.root.state, stateBlocks(m.root.state),
@@ -208,18 +208,20 @@ func (m *machine) prepareState() error {
 		})
 	}
 	return checkState(m.con, func(flags ...string) error {
-		return m.con.dog.during(func() error { return runInRoot("/usr/sbin/e2fsck", append(flags, m.root.state)...) })
+		return m.con.watchdog.during(func() error {
+			return runInRoot("/usr/sbin/e2fsck", append(flags, m.root.state)...)
+		})
 	})
 }
 
-// checkState has e2fsck repair the state partition: what is safe to repair, and where that is not enough, all else too.
-// There is nobody to be asked, and a machine that does not start gives nothing back.
+// checkState repairs the state partition with e2fsck: first only safe repairs, then, if errors remain, all of them. No
+// operator is present to confirm, and a host that does not boot cannot recover any data.
 func checkState(con *console, check func(flags ...string) error) error {
-	const repaired, left = 1 | 2, 4 // errors, as e2fsck(8) exits
+	const repaired, left = 1 | 2, 4 // exit status bits of e2fsck(8)
 	var exit *exitError
 	err := check("-p")
 	if errors.As(err, &exit) && exit.code&left != 0 {
-		con.warn("%v; repairing all of it", err)
+		con.warn("%v; running a full repair", err)
 		err = check("-f", "-y")
 	}
 	if errors.As(err, &exit) && exit.code&^repaired == 0 {
@@ -229,8 +231,8 @@ func checkState(con *console, check func(flags ...string) error) error {
 	return err
 }
 
-// format makes the file system of a fresh state partition. mkfs would overwrite the mark that says so first. It moves
-// to the tail, where no file system is, so that a machine whose power goes in between begins again.
+// format creates the file system of a fresh state partition. mkfs would overwrite the fresh marker early, so the
+// marker is first moved to the tail, outside the file system. After a power cut, the next boot then formats again.
 func format(node string, mkfs func() error) error {
 	f, err := os.OpenFile(node, os.O_RDWR, 0)
 	if err != nil {
@@ -257,7 +259,7 @@ func format(node string, mkfs func() error) error {
 
 const markBlock = 4096 // bytes
 
-// writeBlock replaces a block by a text and zeros, for good.
+// writeBlock durably overwrites a block with text, padded with zeros.
 func writeBlock(f *os.File, text string, at int64) error {
 	block := make([]byte, markBlock)
 	copy(block, text)
@@ -267,8 +269,8 @@ func writeBlock(f *os.File, text string, at int64) error {
 	return f.Sync()
 }
 
-// isFresh looks for the mark. One in the tail counts only where no file system begins: it may be left from before an
-// installation.
+// isFresh reports whether the partition has the fresh marker. A marker in the tail counts only if the first block is
+// blank, because it may be left over from before an installation.
 func isFresh(node string) (bool, error) {
 	f, err := os.Open(node)
 	if err != nil {
@@ -291,7 +293,7 @@ func isFresh(node string) (bool, error) {
 	return bytes.HasPrefix(head, mark) || bytes.HasPrefix(tail, mark) && !slices.ContainsFunc(head, written), nil
 }
 
-// stateBlocks is mkfs.ext4's size argument: all but the tail that stays free.
+// stateBlocks returns the size argument for mkfs.ext4: the partition without the reserved tail.
 func stateBlocks(node string) string {
 	b, err := os.ReadFile(filepath.Join(sysroot, "/sys/class/block", filepath.Base(node), "size"))
 	sectors, convErr := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64)

@@ -33,7 +33,7 @@ func TestParseCmdline(t *testing.T) {
 	for _, test := range []struct{ in, want, err string }{
 		{"roothash=" + hash + " quiet\n", hash, ""},
 		{"panic=10 console=ttyS0 roothash=" + hash, hash, ""},
-		{"panic=10", "", "holds no roothash="},
+		{"panic=10", "", "contains no roothash="},
 		{"roothash=" + hash + " roothash=" + hash, "", "two root hashes"},
 		{"roothash=" + strings.ToUpper(hash), "", "64 lower-case"},
 		{"roothash=0a", "", "64 lower-case"},

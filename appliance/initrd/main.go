@@ -16,23 +16,23 @@ func main() {
 	con := openConsole()
 	m := &machine{con: con, start: time.Now()}
 	err := m.boot()
-	// boot returns only on failure: success replaces this process by systemd.
+	// boot returns only on failure. On success, systemd replaces this process.
 	m.fail(err)
 }
 
-// machine is one boot. Each step fills in what the next one needs.
+// machine is the state of one boot. Each step fills in the fields that the next one needs.
 type machine struct {
 	con   *console
 	start time.Time
 
-	args    cmdline
-	from    string // UUID of the partition that the firmware read this image from; empty when it was none
-	trial   bool   // systemd-boot counts this boot
-	modules *moduleIndex
-	matched map[string]bool // device aliases whose drivers are loaded
-	network bool            // the network is asked: its drivers are wanted
-	record  bootRecord
-	root    rootSource
+	args          cmdline
+	bootPartition string // UUID of the partition that this UKI was loaded from; empty if none
+	trial         bool   // systemd-boot counts this boot
+	modules       *moduleIndex
+	matched       map[string]bool // device aliases whose drivers are loaded
+	network       bool            // the boot needs the network, so NIC drivers are loaded
+	record        bootRecord
+	root          rootSource
 
 	stateFull bool // neither the state partition nor its file system can grow
 }
@@ -65,24 +65,24 @@ func (m *machine) boot() error {
 	if err != nil {
 		return err
 	}
-	m.from, m.trial = started.Partition, started.Trial
-	m.con.dog = startWatchdog(m.con)
+	m.bootPartition, m.trial = started.Partition, started.Trial
+	m.con.watchdog = startWatchdog(m.con)
 	if err := m.findRoot(); err != nil {
 		return err
 	}
 	if err := m.openRoot(); err != nil {
 		return err
 	}
-	return m.handOver()
+	return m.switchRoot()
 }
 
-// findRoot fills m.root. A machine that the firmware started from a disk uses that disk and nothing else; any other
-// machine asks the network, for its site alone where a disc holds the image.
+// findRoot fills in m.root. A machine that booted from a disk uses only that disk. Any other machine uses the network:
+// to download the image and find its site or, if an optical disc holds the image, only to find its site.
 func (m *machine) findRoot() error {
-	if m.from != "" {
-		return m.findRootOnDisk(m.from)
+	if m.bootPartition != "" {
+		return m.findRootOnDisk(m.bootPartition)
 	}
-	if err := m.modules.load("loop"); err != nil { // only here: udev would have to process its eight devices
+	if err := m.modules.load("loop"); err != nil { // loaded only here, to spare udev its eight devices
 		return err
 	}
 	found, err := m.findRootOnOptical()
@@ -92,15 +92,15 @@ func (m *machine) findRoot() error {
 	case !found:
 		return m.fetchRoot()
 	}
-	// The image is here already, so a network without a site is no failure.
-	if _, _, err := m.askSite(); err != nil {
-		m.con.warn("cannot learn of a site: %v", err)
+	// The image is already available, so a network without a site is not an error.
+	if _, _, err := m.discoverSite(); err != nil {
+		m.con.warn("cannot discover a site: %v", err)
 	}
 	return nil
 }
 
-// fail ends a boot that cannot go on: one clear line, then a reboot. A counted boot reboots soon, because the boot
-// loader then falls back; any other waits, so that a broken site is not hammered and a person can read the screen.
+// fail prints the error and reboots. A trial boot reboots quickly, so that the boot loader can fall back. Other boots
+// wait, to avoid overloading a broken site and to let an operator read the screen.
 func (m *machine) fail(err error) {
 	wait := 60 * time.Second
 	if m.trial {

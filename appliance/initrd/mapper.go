@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mapper drives the kernel's device mapper through its ioctl interface (Linux, include/uapi/linux/dm-ioctl.h).
-// Only what opening one read-only target needs is here.
+// mapper is a client of the device mapper's ioctl interface (Linux, include/uapi/linux/dm-ioctl.h). It supports only
+// creating a device with one read-only target.
 type mapper struct{ control *os.File }
 
 // dmRequest is one ioctl buffer: header, target, table line.
@@ -46,7 +46,7 @@ func (d *mapper) ioctl(command uintptr, r *dmRequest) error {
 	return nil
 }
 
-// create makes a read-only device of one target and returns its node. sectors are of 512 bytes.
+// create creates a read-only device with one target and returns its node. Sectors are 512 bytes.
 func (d *mapper) create(name, target, table string, sectors uint64) (string, error) {
 	r := newRequest(name)
 	if len(table) >= len(r.table) {
@@ -73,7 +73,7 @@ func (d *mapper) create(name, target, table string, sectors uint64) (string, err
 	return fmt.Sprintf("/dev/dm-%d", minor), nil
 }
 
-// attachLoop makes a read-only loop device over file and returns its node.
+// attachLoop attaches file to a read-only loop device and returns its node.
 func attachLoop(file string) (string, error) {
 	control, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {

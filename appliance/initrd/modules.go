@@ -15,20 +15,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// moduleIndex knows the kernel modules in this initrd: which file a name or a hardware alias needs and what must be
-// loaded before it. It is read from the text files that depmod writes (kmod, depmod.d(5)).
+// moduleIndex maps module names and hardware aliases to the module files in this initrd and their dependencies. It is
+// read from the text files that depmod writes (kmod, depmod.d(5)).
 type moduleIndex struct {
 	dir     string
 	files   map[string]string   // module name to path below dir
 	needs   map[string][]string // module name to names it depends on, nearest first
-	soft    map[string][]string // softdep "pre:" names, of modules or of aliases such as crypto-crc32c
+	soft    map[string][]string // softdep "pre:" entries: modules, or aliases such as crypto-crc32c
 	aliases []moduleAlias
 	loaded  map[string]bool
 }
 
 type moduleAlias struct {
 	pattern, module string
-	prefix          string // of pattern, up to its first special character
+	prefix          string // pattern up to its first special character
 }
 
 // readModuleIndex reads modules.dep, modules.alias and modules.softdep in dir. A missing alias or softdep file means no
@@ -134,17 +134,17 @@ func (x *moduleIndex) match(modalias string) []string {
 
 // matchAlias matches the shell patterns of modules.alias: '*', '?' and '[...]' (fnmatch(3) without special '/').
 func matchAlias(pattern, s string) bool {
-	// path.Match gives '/' a special meaning; aliases hold none that matters, so fold it away on both sides.
+	// path.Match treats '/' specially but aliases do not, so replace it on both sides.
 	fold := func(v string) string { return strings.ReplaceAll(v, "/", "\x01") }
 	ok, err := path.Match(fold(pattern), fold(s))
 	return err == nil && ok
 }
 
-// load loads a module after everything it needs. A module that is not in the index is taken as built in or left out of
-// this image on purpose.
+// load loads a module after its dependencies. A module that is not in the index is assumed to be built in or
+// deliberately omitted from this image.
 func (x *moduleIndex) load(name string) error { return x.loadWith(name, insertModule) }
 
-// loadWith is load with the step that inserts one module file.
+// loadWith is like load, but inserts module files with insert.
 func (x *moduleIndex) loadWith(name string, insert func(file string) error) error {
 	name = canonical(name)
 	file, known := x.files[name]
@@ -154,11 +154,11 @@ func (x *moduleIndex) loadWith(name string, insert func(file string) error) erro
 	x.loaded[name] = true
 	for _, pre := range x.soft[name] {
 		for _, provider := range append([]string{pre}, x.match(pre)...) {
-			// one of several may do, such as crc32c_intel or crc32c_generic: what misses all of them says so
+			// One provider is enough, such as crc32c_intel or crc32c_generic. If all fail, the dependent module fails.
 			_ = x.loadWith(provider, insert)
 		}
 	}
-	// modules.dep lists the nearest dependency first: the last one must go in first.
+	// modules.dep lists the nearest dependency first, so load in reverse order.
 	for i := len(x.needs[name]) - 1; i >= 0; i-- {
 		if err := x.loadWith(x.needs[name][i], insert); err != nil {
 			return err

@@ -26,7 +26,7 @@ func mountEarly() error {
 	}
 	for _, m := range mounts {
 		if err := os.MkdirAll(m.target, 0o755); err != nil {
-			return fmt.Errorf("cannot make mount point: %v", err)
+			return fmt.Errorf("cannot create mount point: %v", err)
 		}
 		err := unix.Mount(m.source, m.target, m.kind, m.flags, m.data)
 		if err != nil && err != unix.EBUSY {
@@ -35,14 +35,14 @@ func mountEarly() error {
 	}
 	for _, dir := range []string{sysroot, "/run/roost"} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("cannot make %s: %v", dir, err)
+			return fmt.Errorf("cannot create %s: %v", dir, err)
 		}
 	}
 	return nil
 }
 
-// mountVariables makes EFI variables readable; their file system is a module in Debian's kernels. Without EFI there are
-// none, and every reader of them treats that as absent.
+// mountVariables mounts efivarfs, which is a module in Debian's kernels. Without EFI there are no variables, and
+// readers treat each one as absent.
 func mountVariables() error {
 	err := unix.Mount("efivarfs", boot.EFIVars, "efivarfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "")
 	if err != nil && !isAbsent(err) {
@@ -59,7 +59,7 @@ func isAbsent(err error) bool {
 func reboot() {
 	syscall.Sync()
 	for {
-		// An error leaves nothing better to do than to try again; panic= on the command line covers a dead init.
+		// On error, exit: the kernel panics when init dies, and panic= on the command line reboots.
 		if err := unix.Reboot(unix.LINUX_REBOOT_CMD_RESTART); err != nil {
 			os.Exit(1)
 		}

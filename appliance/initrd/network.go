@@ -18,7 +18,7 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// lease is what one interface got from a DHCP server that knows Roost.
+// lease is the DHCP lease of one interface, with the Roost boot server.
 type lease struct {
 	nic     string
 	mac     net.HardwareAddr
@@ -27,12 +27,12 @@ type lease struct {
 	base    string // URL of the boot server, without a trailing slash
 }
 
-// fetchRoot takes an address, streams the root image into memory, and fills m.root.
-func (m *machine) fetchRoot() error { return persist(m.con, m.fetchRootOnce) }
+// fetchRoot acquires a lease, downloads the root image into memory, and fills in m.root.
+func (m *machine) fetchRoot() error { return retry(m.con, m.fetchRootOnce) }
 
-// persist makes six attempts, with longer and longer pauses. Each begins with a line, which feeds the watchdog: a
-// pause and an attempt together may take longer than that waits.
-func persist(con *console, attempt func() error) error {
+// retry makes up to six attempts with exponential backoff. Each retry prints a line first to feed the watchdog,
+// because a delay and an attempt together may exceed its timeout.
+func retry(con *console, attempt func() error) error {
 	const attempts = 6
 	var err error
 	for i := range attempts {
@@ -40,7 +40,7 @@ func persist(con *console, attempt func() error) error {
 			wait := time.Duration(5<<i) * time.Second
 			con.warn("%v; trying again in %d s", err, int(wait.Seconds()))
 			time.Sleep(wait)
-			con.step("asking the network again")
+			con.step("retrying the network boot")
 		}
 		if err = attempt(); err == nil {
 			return nil
@@ -50,7 +50,7 @@ func persist(con *console, attempt func() error) error {
 }
 
 func (m *machine) fetchRootOnce() error {
-	l, f, err := m.askSite()
+	l, f, err := m.discoverSite()
 	if err != nil {
 		return err
 	}
@@ -70,8 +70,8 @@ func (m *machine) fetchRootOnce() error {
 	return err
 }
 
-// askSite takes an address from a DHCP server that knows Roost, and asks the boot server that it names for its site.
-func (m *machine) askSite() (*lease, *fetcher, error) {
+// discoverSite acquires a lease with a boot server, and requests the site information from that server.
+func (m *machine) discoverSite() (*lease, *fetcher, error) {
 	m.network = true
 	clear(m.matched) // network drivers were skipped so far
 	m.loadForDevices()
@@ -89,23 +89,23 @@ func (m *machine) askSite() (*lease, *fetcher, error) {
 	return l, f, nil
 }
 
-// renew asks for the address of l again where it came from, for a boot server that has forgotten this machine.
+// renew repeats DHCP on the interface of l, for a boot server that has lost the lease.
 func (m *machine) renew(l *lease) error {
 	link, err := netlink.LinkByName(l.nic)
 	if err != nil {
 		return fmt.Errorf("cannot use %s: %v", l.nic, err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), askFor)
+	ctx, cancel := context.WithTimeout(context.Background(), dhcpTimeout)
 	defer cancel()
-	next, err := askOn(ctx, link.Attrs())
+	next, err := leaseOn(ctx, link.Attrs())
 	switch {
 	case err != nil:
 		return err
 	case next.base != l.base:
-		return fmt.Errorf("another boot server, %s, answers", next.base)
+		return fmt.Errorf("another boot server replied: %s", next.base)
 	case !next.address.IP.Equal(l.address.IP):
 		if err := netlink.AddrDel(link, &netlink.Addr{IPNet: &l.address}); err != nil {
-			m.con.warn("cannot give up address %s: %v", l.address.String(), err)
+			m.con.warn("cannot remove address %s: %v", l.address.String(), err)
 		}
 	}
 	*l = *next
@@ -120,26 +120,26 @@ func newHTTPClient() *http.Client {
 	}
 }
 
-// fetcher reads from the boot server. What it reads is not trusted: dm-verity judges every block of an image later.
+// fetcher downloads from the boot server. The data is untrusted: dm-verity later verifies every block of an image.
 type fetcher struct {
 	client *http.Client
 	con    *console
 	pause  func(time.Duration) // between attempts
-	renew  func() error        // makes the boot server know this machine again
+	renew  func() error        // renews the lease with the boot server
 }
 
-// site asks the boot server which site this is. The answer is passed on as it is, for roostd to judge; a boot server
-// without a site gives none.
+// site requests the site information from the boot server, and returns it unmodified for roostd to validate. It
+// returns nil if the boot server has none.
 func (f *fetcher) site(base string) json.RawMessage {
 	resp, err := f.client.Get(base + "/v1/site")
 	if err != nil {
-		f.con.warn("cannot ask for the site: %v", err)
+		f.con.warn("cannot get site information: %v", err)
 		return nil
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	if err != nil || resp.StatusCode != http.StatusOK || !json.Valid(b) {
-		f.con.warn("cannot ask for the site: %s, %v", resp.Status, err)
+		f.con.warn("cannot get site information: %s, %v", resp.Status, err)
 		return nil
 	}
 	return b
@@ -169,7 +169,7 @@ func (f *fetcher) image(address, path string) (string, error) {
 	return path, out.Close()
 }
 
-// resumingReader reads one URL and goes on from where it was when the connection breaks or stalls.
+// resumingReader reads one URL, and resumes at the current offset when the connection breaks or stalls.
 type resumingReader struct {
 	*fetcher
 	address string
@@ -179,7 +179,7 @@ type resumingReader struct {
 	cancel  context.CancelFunc
 	stall   *time.Timer
 	broken  int  // failures since the last byte
-	renewed bool // since the last byte
+	renewed bool // the lease was renewed since the last byte
 }
 
 const (
@@ -205,7 +205,7 @@ func (r *resumingReader) Read(p []byte) (int, error) {
 		}
 		r.Close()
 		if r.broken++; r.broken > maxBroken {
-			// Not wrapped: a decoder must not take a broken connection for the end of its input.
+			// Not wrapped, so that the decoder does not mistake a broken connection for the end of its input.
 			return 0, fmt.Errorf("the connection broke %d times at byte %d of %d: %v", r.broken, r.offset, r.size, err)
 		}
 		r.con.warn("%v; resuming at byte %d", err, r.offset)
@@ -225,12 +225,12 @@ func (r *resumingReader) readOnce(p []byte) (int, error) {
 		return n, nil
 	}
 	if err == io.EOF || err == nil {
-		err = io.ErrUnexpectedEOF // the declared size has not come yet
+		err = io.ErrUnexpectedEOF // the body is shorter than its declared size
 	}
 	return 0, err
 }
 
-// refusedError is an answer that asking again will not change.
+// refusedError is a permanent error that a retry cannot fix.
 type refusedError struct{ text string }
 
 func (e *refusedError) Error() string { return e.text }
@@ -241,7 +241,7 @@ func (r *resumingReader) open() error {
 	r.stall = time.AfterFunc(stallTimeout, cancel)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.address, nil)
 	if err != nil {
-		return &refusedError{fmt.Sprintf("cannot ask for %s: %v", r.address, err)}
+		return &refusedError{fmt.Sprintf("cannot request %s: %v", r.address, err)}
 	}
 	want := http.StatusOK
 	if r.offset > 0 {
@@ -255,19 +255,19 @@ func (r *resumingReader) open() error {
 	r.body = resp.Body
 	switch {
 	case resp.StatusCode == http.StatusForbidden && !r.renewed:
-		// It serves hosts with a live lease: ours has ended, or the server has lost it. What was loaded stays.
+		// The server requires a valid lease, and this one has expired or was lost. Downloaded data is kept.
 		r.renewed = true
 		if err := r.renew(); err != nil {
 			return &refusedError{fmt.Sprintf("the boot server refuses %s: %s; %v", r.address, resp.Status, err)}
 		}
-		r.client.CloseIdleConnections() // they may be from another address
-		return errors.New("the boot server did not know this machine any more")
+		r.client.CloseIdleConnections() // they may use the old address
+		return errors.New("the boot server had no lease for this machine")
 	case resp.StatusCode >= 400 && resp.StatusCode < 500 && resp.StatusCode != http.StatusTooManyRequests:
 		return &refusedError{fmt.Sprintf("the boot server refuses %s: %s", r.address, resp.Status)}
 	case resp.StatusCode != want:
-		return fmt.Errorf("the boot server answers %s", resp.Status)
+		return fmt.Errorf("the boot server returned %s", resp.Status)
 	case resp.ContentLength <= 0:
-		return &refusedError{fmt.Sprintf("the boot server does not tell the size of %s", r.address)}
+		return &refusedError{fmt.Sprintf("the boot server did not send the size of %s", r.address)}
 	}
 	r.size = r.offset + resp.ContentLength
 	return nil
@@ -288,7 +288,7 @@ func (r *resumingReader) Close() error {
 	return nil
 }
 
-// parseBase checks the base URL a DHCP answer gave: plain HTTP to an address, as the boot server makes it.
+// parseBase validates the base URL from a DHCP reply. The boot server always sends a plain HTTP URL with an address.
 func parseBase(s string) (string, error) {
 	s = strings.TrimRight(s, "\x00/")
 	u, err := url.Parse(s)

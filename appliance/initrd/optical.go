@@ -10,8 +10,8 @@ import (
 
 const opticalMount = "/run/roost/disc"
 
-// findRootOnOptical looks for the root image on a disc in an optical drive, where roost image iso puts it. Firmware
-// does not say which drive it booted from, but dm-verity judges the content, so any disc that has it will do.
+// findRootOnOptical searches optical drives for the root image, at the path that roost image iso uses. Firmware does
+// not report which drive it booted from, but dm-verity verifies the content, so any disc with the image is acceptable.
 func (m *machine) findRootOnOptical() (bool, error) {
 	drives, err := filepath.Glob("/dev/sr*")
 	if err != nil || len(drives) == 0 {
@@ -22,7 +22,7 @@ func (m *machine) findRootOnOptical() (bool, error) {
 		return false, nil
 	}
 	if err := os.MkdirAll(opticalMount, 0o755); err != nil {
-		return false, fmt.Errorf("cannot make %s: %v", opticalMount, err)
+		return false, fmt.Errorf("cannot create %s: %v", opticalMount, err)
 	}
 	for _, drive := range drives {
 		if unix.Mount(
@@ -41,7 +41,7 @@ func (m *machine) findRootOnOptical() (bool, error) {
 			return true, err
 		}
 		if err := unix.Unmount(opticalMount, 0); err != nil {
-			return false, fmt.Errorf("cannot release the disc in %s: %v", drive, err)
+			return false, fmt.Errorf("cannot unmount the disc in %s: %v", drive, err)
 		}
 	}
 	return false, nil

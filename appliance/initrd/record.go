@@ -6,13 +6,12 @@ import (
 	"os"
 )
 
-// bootRecord tells roostd how this boot came about; it is /run/roost/boot.json. Nothing in it is trusted by roostd
-// beyond what it says about this machine itself.
+// bootRecord describes this boot to roostd, in /run/roost/boot.json. roostd trusts only its facts about this machine.
 type bootRecord struct {
 	Origin     string          `json:"origin"` // disk, network or iso
 	RootHash   string          `json:"rootHash"`
 	Trial      bool            `json:"trial"`
-	Began      int64           `json:"began"` // of this program, and its end: milliseconds since the kernel started
+	Began      int64           `json:"began"` // start and end of the initrd, in milliseconds since kernel start
 	Ended      int64           `json:"ended"`
 	Disk       string          `json:"disk,omitempty"`
 	Interface  string          `json:"interface,omitempty"`
@@ -20,7 +19,7 @@ type bootRecord struct {
 	Address    string          `json:"address,omitempty"` // with prefix length
 	Gateway    string          `json:"gateway,omitempty"`
 	BootServer string          `json:"bootServer,omitempty"`
-	Site       json.RawMessage `json:"site,omitempty"` // as the boot server's /v1/site gave it
+	Site       json.RawMessage `json:"site,omitempty"` // response of the boot server's /v1/site
 }
 
 func (r *bootRecord) fromLease(l *lease) {

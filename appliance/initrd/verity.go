@@ -7,9 +7,9 @@ import (
 	"roost/images/rootfs"
 )
 
-// openVerity opens a root image through dm-verity and returns the device that holds its checked content. During a trial
-// a damaged block panics the kernel, which leaves a record and lets the boot loader fall back; on a committed system it
-// fails the read alone, because there a reboot would meet the same block again, for ever.
+// openVerity opens a root image through dm-verity and returns the verified device. During a trial boot, a corrupt
+// block panics the kernel, which leaves a record and lets the boot loader fall back. On a committed system only the
+// read fails, because every reboot would hit the same block again.
 func openVerity(r rootSource, rootHash string, trial bool) (string, error) {
 	f, err := os.Open(r.verity)
 	if err != nil {

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watchdog is the machine's hardware watchdog, armed for the whole boot: what hangs before systemd takes over is reset,
-// and counts as a failed attempt in a trial. It is fed by progress alone (a line on the console, a program that runs),
-// never by a clock; so a slow network does not reset a machine, and a hung one does.
+// watchdog is the hardware watchdog, armed for the entire boot. A hang before systemd takes over resets the machine,
+// and counts as a failed attempt during a trial. Only progress feeds it (a console line or a running program), never a
+// timer alone, so a slow network does not reset the machine but a hang does.
 type watchdog struct {
 	f interface {
 		Write([]byte) (int, error)
@@ -20,10 +20,10 @@ type watchdog struct {
 const (
 	watchdogSeconds = 180
 	programFeeds    = 60 * time.Second
-	programLimit    = time.Hour // a check of a large file system on a slow disk may take so long
+	programLimit    = time.Hour // checking a large file system on a slow disk can take this long
 )
 
-// startWatchdog arms the watchdog where there is one. The inventory tells of a machine without.
+// startWatchdog arms the watchdog if there is one. The inventory reports machines without one.
 func startWatchdog(con *console) *watchdog {
 	f, err := os.OpenFile("/dev/watchdog0", os.O_WRONLY, 0)
 	if err != nil {
@@ -38,18 +38,18 @@ func startWatchdog(con *console) *watchdog {
 // feed gives the boot another watchdogSeconds.
 func (w *watchdog) feed() {
 	if w != nil {
-		_, _ = w.f.Write([]byte{0}) // a watchdog that takes no food resets the machine, which is its answer
+		_, _ = w.f.Write([]byte{0}) // if this fails, the watchdog resets the machine
 	}
 }
 
-// leave hands the running timer over to systemd: closed without the magic character it goes on.
+// leave hands the running watchdog over to systemd. Closing it without the magic character keeps it armed.
 func (w *watchdog) leave() {
 	if w != nil {
 		_ = w.f.Close()
 	}
 }
 
-// during feeds while a program runs, for an hour at most.
+// during feeds the watchdog while run executes, for at most an hour.
 func (w *watchdog) during(run func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- run() }()

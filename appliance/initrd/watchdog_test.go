@@ -25,7 +25,7 @@ func TestWatchdogIsFedByProgress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		con := &console{out: null, dog: &watchdog{f: b}}
+		con := &console{out: null, watchdog: &watchdog{f: b}}
 		time.Sleep(time.Hour)
 		if b.fed != 0 {
 			t.Fatal("time alone feeds it")
@@ -36,7 +36,7 @@ func TestWatchdogIsFedByProgress(t *testing.T) {
 			// the magic character would switch it off (Documentation/watchdog/watchdog-api.rst)
 			t.Errorf("two lines fed it %d times, with %q", b.fed, b.last)
 		}
-		con.dog.leave()
+		con.watchdog.leave()
 		if !b.closed {
 			t.Error("systemd finds it busy")
 		}

@@ -16,24 +16,24 @@ import (
 
 // UKI is one unified kernel image that belongs on the partition.
 type UKI struct {
-	Base   string        `json:"base"`   // see BaseName
-	Digest images.Digest `json:"digest"` // of the file
+	Base   string        `json:"base"`   // file name without counters; see BaseName
+	Digest images.Digest `json:"digest"` // digest of the file
 	Size   int64         `json:"size"`   // bytes
 }
 
-// ESP is the set of UKIs of one machine. One process uses it at a time.
+// ESP manages the UKIs of one host. Only one process may use it at a time.
 type ESP struct {
 	Volume Volume
 }
 
-// ErrNotFound says that the partition holds no intact copy of a UKI.
+// ErrNotFound means that the partition has no intact copy of a UKI.
 var ErrNotFound = errors.New("no intact copy on the EFI system partition")
 
-// temporary is what a UKI is called while it is written; the loader looks at no such name.
+// temporary is the suffix of a UKI while it is being written. The loader ignores such files.
 const temporary = ".new"
 
-// Find returns the name of a UKI as the loader would prefer it: the good name, else the counted name with most tries
-// left.
+// Find returns the name of a UKI that the loader would prefer: the name without counters, or else the one with the
+// most tries left.
 func (e ESP) Find(uki UKI) (Name, bool, error) {
 	names, err := e.named(uki)
 	if err != nil || len(names) == 0 {
@@ -42,9 +42,9 @@ func (e ESP) Find(uki UKI) (Name, bool, error) {
 	return names[0], true, nil
 }
 
-// named returns all names of a UKI, best first: those of its base, and aliases. FAT keeps a long name in entries
-// before the short one; where a cut rename left only the latter, the file goes by an alias such as EDGE_2~1.EFI,
-// without counters.
+// named returns all names of a UKI, best first, including aliases. FAT stores a long name in entries before the short
+// one. If an interrupted rename left only the short entry, the file appears under an alias without counters, such as
+// EDGE_2~1.EFI.
 func (e ESP) named(uki UKI) ([]Name, error) {
 	files, err := e.Volume.Names()
 	if err != nil {
@@ -69,30 +69,30 @@ func (e ESP) named(uki UKI) ([]Name, error) {
 	return names, nil
 }
 
-// Arm puts a UKI on trial: the loader will prefer it for tries attempts. open gives its bytes. The file is written
-// under a name the loader ignores, made to last, read back and compared with its digest, and only then renamed. Armed
-// already, it is left as it is, so that a repeated Arm does not give tries back.
+// Arm prepares a trial boot: the loader will prefer the UKI for tries attempts. open provides its content. The file is
+// written under a name that the loader ignores, synced, read back and verified, and only then renamed. An already
+// armed UKI is left unchanged, so repeating Arm does not restore used tries.
 func (e ESP) Arm(ctx context.Context, uki UKI, tries int, open func(context.Context) (io.ReadCloser, error)) error {
 	if tries < 1 || tries > 9 {
 		return fmt.Errorf("cannot arm %s: %d tries, want 1 to 9", uki.Base, tries)
 	}
 	name := Name{Base: uki.Base, Counted: true, Left: tries}
-	if err := e.place(ctx, uki, name, open); err != nil {
+	if err := e.ensure(ctx, uki, name, open); err != nil {
 		return fmt.Errorf("cannot arm %s: %w", uki.Base, err)
 	}
 	return nil
 }
 
-// place makes sure that an intact copy of the UKI has a name as good as want: exactly want when want is good, any name
-// with tries left when want is on trial. It then removes all other names of the base.
-func (e ESP) place(ctx context.Context, uki UKI, want Name, open func(context.Context) (io.ReadCloser, error)) error {
+// ensure guarantees an intact copy of the UKI under a name equivalent to want: any name with tries left if want is on
+// trial, and otherwise exactly want. It then removes all other names of the UKI.
+func (e ESP) ensure(ctx context.Context, uki UKI, want Name, open func(context.Context) (io.ReadCloser, error)) error {
 	names, err := e.named(uki)
 	if err != nil {
 		return err
 	}
 	var kept *Name
 	for _, name := range names {
-		if !serves(name, want) {
+		if !satisfies(name, want) {
 			continue
 		}
 		if err := e.Verify(name.String(), uki); err == nil {
@@ -109,7 +109,7 @@ func (e ESP) place(ctx context.Context, uki UKI, want Name, open func(context.Co
 	return e.removeOthers(uki, *kept)
 }
 
-func serves(have, want Name) bool {
+func satisfies(have, want Name) bool {
 	if !want.Counted || want.Left == 0 {
 		return have == want
 	}
@@ -127,7 +127,7 @@ func (e ESP) write(ctx context.Context, uki UKI, name Name, open func(context.Co
 	if err := e.Verify(part, uki); err != nil {
 		return fmt.Errorf("cannot read back: %w", err)
 	}
-	if err := e.makeWay(uki, name); err != nil {
+	if err := e.removeConflicts(uki, name); err != nil {
 		return err
 	}
 	if err := e.Volume.Rename(part, name.String()); err != nil {
@@ -142,7 +142,7 @@ func (e ESP) write(ctx context.Context, uki UKI, name Name, open func(context.Co
 func (e ESP) fill(ctx context.Context, part string, uki UKI, open func(context.Context) (io.ReadCloser, error)) error {
 	source, err := open(ctx)
 	if errors.Is(err, ErrNotFound) && e.Verify(part, uki) == nil {
-		return nil // a rename that was cut left the only copy under this name
+		return nil // an interrupted rename left the only copy under this name
 	}
 	if err != nil {
 		return err
@@ -166,7 +166,7 @@ func (e ESP) fill(ctx context.Context, part string, uki UKI, open func(context.C
 	return nil
 }
 
-// Verify compares a file with what it should be, byte for byte by its digest.
+// Verify checks the digest and size of a file against uki.
 func (e ESP) Verify(file string, uki UKI) error {
 	f, err := e.Volume.Open(file)
 	if err != nil {
@@ -185,8 +185,8 @@ func (e ESP) Verify(file string, uki UKI) error {
 	return nil
 }
 
-// Commit makes a UKI good: its name loses the counters. It is copied rather than renamed, so that at no moment the
-// version that runs has no name.
+// Commit marks a UKI as good by removing the counters from its name. It copies instead of renaming, so that the
+// running version always has a file.
 func (e ESP) Commit(ctx context.Context, uki UKI) error {
 	if err := e.relabel(ctx, uki, Name{Base: uki.Base}); err != nil {
 		return fmt.Errorf("cannot commit %s: %w", uki.Base, err)
@@ -194,8 +194,8 @@ func (e ESP) Commit(ctx context.Context, uki UKI) error {
 	return nil
 }
 
-// Demote puts a UKI behind all others without losing it, so that an older version can be put on trial. Commit undoes
-// it.
+// Demote sorts a UKI after all others without removing it, so that an older version can get a trial boot. Commit
+// undoes it.
 func (e ESP) Demote(ctx context.Context, uki UKI) error {
 	if err := e.relabel(ctx, uki, Name{Base: uki.Base, Counted: true}); err != nil {
 		return fmt.Errorf("cannot demote %s: %w", uki.Base, err)
@@ -204,7 +204,7 @@ func (e ESP) Demote(ctx context.Context, uki UKI) error {
 }
 
 func (e ESP) relabel(ctx context.Context, uki UKI, name Name) error {
-	return e.place(ctx, uki, name, func(context.Context) (io.ReadCloser, error) { return e.intact(uki) })
+	return e.ensure(ctx, uki, name, func(context.Context) (io.ReadCloser, error) { return e.intact(uki) })
 }
 
 // intact opens an intact copy of a UKI under any of its names.
@@ -221,7 +221,7 @@ func (e ESP) intact(uki UKI) (io.ReadCloser, error) {
 	return nil, fmt.Errorf("%s: %w", uki.Base, ErrNotFound)
 }
 
-// Intact reports whether the partition holds a UKI byte for byte, under whatever name; ErrNotFound when not.
+// Intact returns nil if the partition has an intact copy of a UKI under any name, and otherwise ErrNotFound.
 func (e ESP) Intact(uki UKI) error {
 	source, err := e.intact(uki)
 	if err != nil {
@@ -230,7 +230,7 @@ func (e ESP) Intact(uki UKI) error {
 	return source.Close()
 }
 
-// Adopt returns what the partition holds of base as the UKI to keep, for a machine that lost its own record of it.
+// Adopt describes the existing file for base as a UKI, for a host that lost its own record of it.
 func (e ESP) Adopt(base string) (UKI, error) {
 	name, ok, err := e.Find(UKI{Base: base})
 	if err != nil {
@@ -252,13 +252,13 @@ func (e ESP) Adopt(base string) (UKI, error) {
 	return UKI{Base: name.Base, Digest: images.Digest("sha256:" + hex.EncodeToString(h.Sum(nil))), Size: size}, nil
 }
 
-// Room returns the bytes that are free once Collect has removed all but keep.
-func (e ESP) Room(keep ...UKI) (int64, error) {
+// Available returns the bytes that would be free after Collect(keep...).
+func (e ESP) Available(keep ...UKI) (int64, error) {
 	_, free, err := e.Volume.Space()
 	if err != nil {
 		return 0, fmt.Errorf("cannot measure the EFI system partition: %w", err)
 	}
-	files, err := e.superfluous(keep)
+	files, err := e.unneeded(keep)
 	if err != nil {
 		return 0, err
 	}
@@ -272,8 +272,8 @@ func (e ESP) Room(keep ...UKI) (int64, error) {
 	return free, nil
 }
 
-// MarkBad puts a UKI behind all others. It is a plain rename: whether the file survives a power cut is of no interest,
-// only that no good name of it does.
+// MarkBad sorts a UKI after all others. A plain rename is enough: the file need not survive a power cut, as long as no
+// good name of it does.
 func (e ESP) MarkBad(uki UKI) error {
 	names, err := e.named(uki)
 	if err != nil {
@@ -306,8 +306,8 @@ func (e ESP) MarkBad(uki UKI) error {
 	return nil
 }
 
-// Collect removes every UKI and leftover that is not in keep. Before the first removal it reads each UKI of keep in
-// full: where one is not intact, nothing is removed, for what looks superfluous may be all that boots.
+// Collect removes all temporary files and all UKIs that are not in keep. It first verifies each UKI in keep. If one is
+// damaged it removes nothing, because a seemingly unneeded file may be the only one that boots.
 func (e ESP) Collect(keep ...UKI) error {
 	for _, uki := range keep {
 		source, err := e.intact(uki)
@@ -316,7 +316,7 @@ func (e ESP) Collect(keep ...UKI) error {
 		}
 		source.Close()
 	}
-	files, err := e.superfluous(keep)
+	files, err := e.unneeded(keep)
 	if err != nil {
 		return err
 	}
@@ -331,8 +331,8 @@ func (e ESP) Collect(keep ...UKI) error {
 	return nil
 }
 
-// superfluous returns the files that Collect would remove: UKIs and leftovers that keep does not name.
-func (e ESP) superfluous(keep []UKI) ([]string, error) {
+// unneeded returns the files that Collect would remove.
+func (e ESP) unneeded(keep []UKI) ([]string, error) {
 	files, err := e.Volume.Names()
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the EFI system partition: %w", err)
@@ -340,7 +340,7 @@ func (e ESP) superfluous(keep []UKI) ([]string, error) {
 	return slices.DeleteFunc(files, func(file string) bool {
 		name, ok := ParseName(file)
 		if !ok {
-			return !strings.HasSuffix(file, temporary) // what is neither is none of ours
+			return !strings.HasSuffix(file, temporary) // keep unrelated files
 		}
 		return slices.ContainsFunc(keep, func(u UKI) bool {
 			return strings.EqualFold(u.Base, name.Base) || strings.Contains(file, "~") && e.Verify(file, u) == nil
@@ -348,10 +348,10 @@ func (e ESP) superfluous(keep []UKI) ([]string, error) {
 	}), nil
 }
 
-// makeWay removes the names of base that the new name must not meet. Besides the name itself those are, before a
-// trial, all counted ones: where the loader finds the name it would count down to, it does not count, and a version
-// that panics would be started for ever.
-func (e ESP) makeWay(uki UKI, name Name) error {
+// removeConflicts removes the names that conflict with the new name: the name itself and, before a trial, all counted
+// names. If the name that the loader would count down to already exists, the loader does not count, and a panicking
+// version would boot forever.
+func (e ESP) removeConflicts(uki UKI, name Name) error {
 	return e.removeNames(uki, func(have Name) bool {
 		return have == name || have.Counted && name.Counted && name.Left > 0
 	})
@@ -362,7 +362,7 @@ func (e ESP) removeOthers(uki UKI, keep Name) error {
 	return e.removeNames(uki, func(have Name) bool { return have != keep })
 }
 
-// removeNames removes the names of a UKI that match, and makes that last.
+// removeNames durably removes the matching names of a UKI.
 func (e ESP) removeNames(uki UKI, match func(Name) bool) error {
 	names, err := e.named(uki)
 	if err != nil {

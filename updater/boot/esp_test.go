@@ -303,7 +303,7 @@ func TestDirectory(t *testing.T) {
 			t.Fatalf("%q, %v; want %q", got, err, step.want)
 		}
 	}
-	room, err := e.Room()
+	room, err := e.Available()
 	_, free, _ := volume.Space()
 	if err != nil || room < free {
 		t.Errorf("room %d, %v; %d are free already", room, err, free)

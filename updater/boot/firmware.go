@@ -13,21 +13,20 @@ import (
 // Option is a boot option of the firmware that loads a file from a GPT partition (UEFI 2.10 §3.1.3 and §10.3.5).
 type Option struct {
 	Description string
-	Number      uint32 // of the partition, 1 is the first
-	Start, Size uint64 // of the partition, in logical blocks
+	Number      uint32 // 1-based partition number
+	Start, Size uint64 // partition extent in logical blocks
 	Partition   string // UUID
 	Path        string // with backslashes from the root of the partition
 }
 
-// LoaderPaths are the two places of the loader on the partition: its own, and the one that firmware tries without
-// being told.
+// LoaderPaths returns the two paths of the loader on the partition: its own, and the firmware's default path.
 func LoaderPaths() []string {
 	return []string{`\EFI\systemd\systemd-bootx64.efi`, `\EFI\BOOT\BOOTX64.EFI`}
 }
 
-// BootOptions returns the options that a disk needs. A UKI that the firmware refuses makes systemd-boot 257 return to
-// the firmware, which goes on with its next option; each pass costs the UKI one try. So that the old version is
-// reached without a reset, there is one option more than the tries of a release by default.
+// BootOptions returns the firmware boot options for a disk. If the firmware rejects a UKI, systemd-boot 257 returns to
+// the firmware, which continues with its next option, and each pass uses one try. There is one more option than a
+// release has tries by default, so the old version is reached without a reset.
 func BootOptions(partition Option) []Option {
 	paths := LoaderPaths()
 	options := []Option{partition, partition, partition}
@@ -37,16 +36,16 @@ func BootOptions(partition Option) []Option {
 	return options
 }
 
-// loaderSettings are what systemd-boot prefers to its configuration and to the order of its entries: a menu that waits
-// for a person, or a default entry, which would keep a trial from ever starting. They are in NVRAM, so those of a
-// former system outlive its disk.
+// loaderSettings returns the variables that override systemd-boot's configuration and entry order. A menu that waits
+// for input, or a default entry, would prevent trial boots. They are stored in NVRAM, so values from a previous system
+// survive a disk wipe.
 func loaderSettings() []string {
 	return []string{"LoaderConfigTimeout", "LoaderConfigTimeoutOneShot", "LoaderEntryDefault", "LoaderEntryOneShot"}
 }
 
-// SetFirst makes options the first of the firmware's boot order, in that order, and has the loader decide by its files
-// alone. Options of the same description are replaced; all others stay behind. The order is written last, so that it
-// never names what is not there.
+// SetFirst puts options, in order, at the front of the firmware's boot order, and clears the loader's override
+// variables. It replaces options with the same description and keeps all others after them. BootOrder is written last,
+// so that it never refers to a missing option.
 func (v Variables) SetFirst(options []Option) error {
 	for _, name := range loaderSettings() {
 		if err := v.remove(name, loaderGUID); err != nil {
@@ -63,7 +62,7 @@ func (v Variables) SetFirst(options []Option) error {
 	}
 	var first []uint16
 	for _, option := range options {
-		number, err := place(option.Description, existing)
+		number, err := optionNumber(option.Description, existing)
 		if err != nil {
 			return err
 		}
@@ -89,8 +88,8 @@ func (v Variables) SetFirst(options []Option) error {
 	return v.write("BootOrder", value)
 }
 
-// place returns the number of the option with that description, else the lowest that is free.
-func place(description string, existing map[uint16]string) (uint16, error) {
+// optionNumber returns the number of the option with that description, or else the lowest free number.
+func optionNumber(description string, existing map[uint16]string) (uint16, error) {
 	free := -1
 	for n := range 1 << 16 {
 		have, taken := existing[uint16(n)]

@@ -13,31 +13,31 @@ type Image struct {
 	File    string        // name in the directory
 	SortKey string        // IMAGE_ID of its os-release, else ID
 	Version string        // IMAGE_VERSION of its os-release
-	Listed  bool          // PE headers and os-release can be read; a truncated or empty file is not even offered
-	Digest  images.Digest // of the file, where known
+	Listed  bool          // PE headers and os-release are readable, so the loader lists the file
+	Digest  images.Digest // digest of the file, if known
 }
 
-// Outcome is what happens when an image is started.
+// Outcome is the result of starting an image.
 type Outcome int
 
-// The three things that can happen.
+// Outcomes.
 const (
 	Up      Outcome = iota // the system comes up
 	Reset                  // it panics or hangs, and panic= or the watchdog resets the machine
-	Refused                // the firmware does not load it (signature, damage), and goes on to its next boot option
+	Refused                // the firmware rejects it (signature, damage) and tries its next boot option
 )
 
-// Model is what firmware and systemd-boot 257 do with a partition. The zero value has one boot option.
+// Model simulates firmware and systemd-boot 257 on a partition. The zero value has one boot option.
 //
-// Source: systemd v257 src/boot/boot.c (order of entries, first entry is the default, counters renamed before the
-// start, a failed start returns to the firmware) and UEFI 2.10 §3.1 (the firmware then takes the next option of
+// Sources: systemd v257 src/boot/boot.c (entry order, the first entry is the default, counters are renamed before the
+// start, a failed start returns to the firmware) and UEFI 2.10 §3.1 (the firmware then takes the next option in
 // BootOrder).
 type Model struct {
-	Images  []Image // in the order of the directory
-	Options int     // boot options that lead to the loader; see BootEntries
+	Images  []Image // in directory order
+	Options int     // boot options that lead to the loader; see BootOptions
 }
 
-// Order returns the images that the loader offers, the one it boots first.
+// Order returns the images that the loader lists, starting with the one that it boots.
 func (m Model) Order() []Image {
 	var offered []Image
 	for _, image := range m.Images {
@@ -49,9 +49,10 @@ func (m Model) Order() []Image {
 	return offered
 }
 
-// compareImages is boot_entry_compare for unified kernels: entries without tries left are last, then sort key
-// ascending, version descending, file name without counters descending, and of two with counters the one with more
-// tries left, then with fewer done. Of a counted and an uncounted name of one UKI the first in the directory wins.
+// compareImages implements boot_entry_compare for UKIs. Entries without tries left sort last. The others sort by sort
+// key ascending, version descending, and file name without counters descending. Of two counted entries, the one with
+// more tries left comes first, then the one with fewer done. Between a counted and an uncounted name of one UKI,
+// directory order decides.
 func compareImages(a, b Image) int {
 	x, _ := ParseName(a.File)
 	y, _ := ParseName(b.File)
@@ -72,9 +73,9 @@ func compareImages(a, b Image) int {
 	return cmp.Or(cmp.Compare(y.Left, x.Left), cmp.Compare(x.Done, y.Done))
 }
 
-// Attempt is one run of the loader: the image it starts, and the partition as it then is. Counters are not brought
-// forward when a file of the next name is there already; the loader ignores that error and starts the image all the
-// same.
+// Attempt simulates one run of the loader, and returns the image that it starts and the resulting partition. The
+// counters do not advance if a file with the next name exists; the loader ignores that error and starts the image
+// anyway.
 func (m Model) Attempt() (chosen Image, after Model, ok bool) {
 	order := m.Order()
 	if len(order) == 0 {
@@ -97,9 +98,9 @@ func (m Model) Attempt() (chosen Image, after Model, ok bool) {
 	return chosen, after, true
 }
 
-// PowerOn runs the machine from power-on until a system is up: through the firmware's boot options when images are
-// refused, through resets when they crash. It reports false when no image comes up within attempts, or when the
-// firmware runs out of options, which leaves a machine waiting for hands.
+// PowerOn simulates the machine from power-on until a system is up. A rejected image advances to the next boot option,
+// and a crash resets the machine. It returns false if no image comes up within attempts, or if the firmware runs out
+// of options, which would need manual intervention.
 func (m Model) PowerOn(attempts int, start func(Image) Outcome) (up Image, after Model, ok bool) {
 	option := 0
 	for range attempts {

@@ -8,11 +8,11 @@ import (
 	"roost/images/disk"
 )
 
-// Name is the file name of a UKI in EFI/Linux, taken apart as systemd-boot does (UAPI.1, boot counting).
+// Name is the file name of a UKI in EFI/Linux, parsed as systemd-boot does (UAPI.1, boot counting).
 type Name struct {
 	Base    string // without counters and ".efi", for example "edge_2026.11.1"
 	Counted bool   // the name carries counters: the version is on trial, or bad
-	Left    int    // attempts left; 0 of a counted name means bad: sorted last, yet bootable
+	Left    int    // attempts left; a counted name with 0 is bad: sorted last, but bootable
 	Done    int    // attempts made
 }
 
@@ -21,9 +21,9 @@ const suffix = ".efi"
 // BaseName returns the name, without counters, of the UKI of one version of a recipe.
 func BaseName(recipe, version string) string { return disk.UKIName(recipe, version) }
 
-// SplitBase returns the recipe and the version that BaseName joined. The version is empty where there is none.
+// SplitBase is the inverse of BaseName. The version is empty if base has none.
 func SplitBase(base string) (recipe, version string) {
-	// neither names nor versions hold one; a rebuilt release has a third part
+	// Names and versions cannot contain '_'. A rebuilt release has a third part.
 	parts := strings.Split(strings.TrimPrefix(base, "_"), "_")
 	if len(parts) > 1 {
 		version = parts[1]
@@ -31,8 +31,8 @@ func SplitBase(base string) (recipe, version string) {
 	return parts[0], version
 }
 
-// ParseName takes a file name apart. It reports false for names that systemd-boot would not look at. As there, what
-// looks like counters but is not, belongs to the base.
+// ParseName parses a file name. It returns false for names that systemd-boot ignores. As in systemd-boot, malformed
+// counters are part of the base.
 func ParseName(file string) (Name, bool) {
 	if len(file) <= len(suffix) || !strings.EqualFold(file[len(file)-len(suffix):], suffix) {
 		return Name{}, false
@@ -57,7 +57,7 @@ func ParseName(file string) (Name, bool) {
 	return name, true
 }
 
-// parseCounter reads digits up to the largest counter that systemd-boot takes, INT_MAX.
+// parseCounter parses a counter of at most INT_MAX, the limit of systemd-boot.
 func parseCounter(s string) (int, bool) {
 	for _, c := range []byte(s) {
 		if c < '0' || c > '9' {
@@ -76,10 +76,10 @@ func (n Name) String() string {
 	return fmt.Sprintf("%s+%d-%d%s", n.Base, n.Left, n.Done, suffix)
 }
 
-// Bad reports whether no attempt is left: the loader takes such a file only when nothing better is there.
+// Bad reports whether no attempt is left. The loader boots such a file only as a last resort.
 func (n Name) Bad() bool { return n.Counted && n.Left == 0 }
 
-// Tried is the name the loader gives the file before it starts it.
+// Tried returns the name to which the loader renames the file before starting it.
 func (n Name) Tried() Name {
 	if n.Counted {
 		n.Left = max(n.Left-1, 0)

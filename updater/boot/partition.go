@@ -13,11 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Partition is the EFI system partition of the running machine. It is mounted only while it is used, and checked before
-// each mount: names that a cut rename left sharing one chain of clusters must be told apart before either is removed.
+// Partition is the EFI system partition of the running host. It is mounted only while in use, and checked before each
+// mount: an interrupted rename can leave two names sharing a cluster chain, which must be repaired before either is
+// removed.
 type Partition struct {
-	Device string // of the partition, for example /dev/vda1
-	Dir    string // where it is mounted meanwhile
+	Device string // partition device, for example /dev/vda1
+	Dir    string // mount point
 	Log    *slog.Logger
 
 	mu sync.Mutex // one use at a time: a mounted file system must not be checked
@@ -57,7 +58,7 @@ func (p *Partition) check(ctx context.Context) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, exec.ErrNotFound):
-		p.Log.Warn("EFI system partition is used unchecked", "error", err)
+		p.Log.Warn("using the EFI system partition without a check", "error", err)
 		return nil
 	case errors.As(err, &exit) && exit.ExitCode() == 1:
 		p.Log.Warn("EFI system partition was repaired", "output", strings.TrimSpace(string(out)))

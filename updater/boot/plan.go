@@ -5,17 +5,17 @@ import (
 	"strings"
 )
 
-// Candidate is a UKI as the loader would sort it, before it is on the partition.
+// Candidate holds the sort keys of a UKI that is not on the partition yet.
 type Candidate struct {
 	Base    string
-	Recipe  string // the sort key is this behind a constant prefix
+	Recipe  string // the sort key is a constant prefix followed by this
 	Version string
 }
 
-// Plan decides how next can be put on trial beside current, which runs. The loader prefers the first recipe by name
-// and its newest version. Any other, which an operator may ask for, is started only when current is demoted meanwhile.
-// Plan fails where the loader would not come back to current by itself should next crash at every try: the names then
-// decide in favour of next.
+// Plan decides how to give next a trial boot while current is running. The loader prefers the first recipe by name,
+// and its newest version. Any other release that an operator requests boots only if current is demoted during the
+// trial. Plan fails if the file names would keep the loader from falling back to current after next has crashed on
+// every try.
 func Plan(current, next Candidate, tries int) (demote bool, err error) {
 	for _, demote := range []bool{false, true} {
 		if strings.EqualFold(current.Base, next.Base) {
@@ -42,6 +42,6 @@ func Plan(current, next Candidate, tries int) (demote bool, err error) {
 			return demote, nil
 		}
 	}
-	return false, fmt.Errorf("cannot put %s on trial beside %s: the loader would not return by itself",
+	return false, fmt.Errorf("cannot put %s on trial beside %s: the loader would not fall back automatically",
 		next.Base, current.Base)
 }

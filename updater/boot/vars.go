@@ -14,13 +14,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Variables is a directory of EFI variables as the kernel's efivarfs shows them: files "NAME-GUID" of four bytes of
-// attributes and the value.
+// Variables is a directory of EFI variables in efivarfs format: files named NAME-GUID that contain four bytes of
+// attributes followed by the value.
 type Variables struct {
 	Dir string // normally EFIVars
 }
 
-// EFIVars is where the kernel shows EFI variables.
+// EFIVars is the mount point of efivarfs.
 const EFIVars = "/sys/firmware/efi/efivars"
 
 const (
@@ -28,19 +28,19 @@ const (
 	globalGUID = "8be4df61-93ca-11d2-aa0d-00e098032b8c" // EFI_GLOBAL_VARIABLE
 )
 
-// Started says how the running system was started.
+// Started describes how the running system was booted.
 type Started struct {
-	Entry     Name   // of the UKI; without a loader's variables it is empty
+	Entry     Name   // name of the UKI; empty without loader variables
 	Trial     bool   // the loader counted this start
-	Partition string // UUID of the partition that the image was read from, lower case; empty when it was none
-	Option    int    // place of the firmware's boot option in its order, 0 first; -1 unknown
+	Partition string // lower-case UUID of the partition that the UKI was loaded from, or empty
+	Option    int    // 0-based index of the boot option in BootOrder; -1 if unknown
 }
 
-// Started reads how the running system was started. Variables that are missing leave their fields empty.
+// Started reads how the running system was booted. Missing variables leave their fields empty.
 //
-// What the loader writes lasts until a reset, also when the loader finds nothing to start or the firmware refuses what
-// it chose, and the firmware goes on to its next boot option. So the loader is believed only about an image from its
-// own partition.
+// The loader's variables persist until a reset, even if the loader finds nothing to start or the firmware rejects its
+// choice and continues with the next boot option. They are therefore used only if the running image came from the
+// loader's own partition.
 func (v Variables) Started() (Started, error) {
 	s := Started{Option: -1}
 	loader, err := v.text("LoaderDevicePartUUID")
@@ -57,7 +57,7 @@ func (v Variables) Started() (Started, error) {
 			return s, err
 		}
 	}
-	// Only evidence depends on the order, so one that cannot be read is no failure.
+	// The order is only used for diagnosis, so ignore read errors.
 	current, _ := v.numbers("BootCurrent")
 	order, _ := v.numbers("BootOrder")
 	if len(current) == 1 {
@@ -69,8 +69,8 @@ func (v Variables) Started() (Started, error) {
 // stubReportsPartition is EFI_STUB_FEATURE_REPORT_STUB_PARTITION of systemd 257's efivars-fundamental.h.
 const stubReportsPartition = 1 << 10
 
-// imagePartition returns the UUID of the partition that the running image was read from; empty when it was none. A
-// stub before systemd 257 does not tell; then it is where the loader came from.
+// imagePartition returns the UUID of the partition that the running image was loaded from, or "". Stubs before systemd
+// 257 do not report it, so the loader's partition is assumed for them.
 func (v Variables) imagePartition(loader string) (string, error) {
 	features, err := v.read("StubFeatures", loaderGUID)
 	if err != nil {
@@ -82,9 +82,9 @@ func (v Variables) imagePartition(loader string) (string, error) {
 	return v.text("StubDevicePartUUID")
 }
 
-// entry returns the name of the image that the loader started, and whether this start was counted. LoaderBootCountPath
-// alone does not say so: it goes on naming a trial that the firmware refused when the loader then starts an image
-// without counters.
+// entry returns the name of the image that the loader started, and whether this boot was counted. LoaderBootCountPath
+// alone is not enough: if the firmware rejected a trial and the loader then started an image without counters, it
+// still refers to the trial.
 func (v Variables) entry() (entry Name, trial bool, err error) {
 	selected, err := v.text("LoaderEntrySelected")
 	if err != nil {
@@ -96,14 +96,14 @@ func (v Variables) entry() (entry Name, trial bool, err error) {
 		return Name{}, false, err
 	}
 	counted, ok := ParseName(path[strings.LastIndexByte(path, '\\')+1:])
-	if ok && strings.EqualFold(counted.Base, entry.Base) { // the loader folds the case of the first
+	if ok && strings.EqualFold(counted.Base, entry.Base) { // the loader folds the case of the selected entry
 		return counted, true, nil
 	}
 	return entry, false, nil
 }
 
-// SetStarted writes what Started reads, as systemd-boot and firmware leave it when the loader started a file of
-// EFI/Linux by the first boot option. It is for machines without firmware.
+// SetStarted writes the variables that Started reads, as systemd-boot and firmware would after booting a file in
+// EFI/Linux through the first boot option. It is for machines without firmware.
 func (v Variables) SetStarted(file string) error {
 	counted := []byte(nil)
 	if name, ok := ParseName(file); ok && name.Counted {
@@ -187,8 +187,8 @@ func appendText(b []byte, text string) []byte {
 // write sets a global variable.
 func (v Variables) write(name string, value []byte) error { return v.set(name, globalGUID, value) }
 
-// set sets a variable that is kept over resets and seen at boot and run time. A variable of that value is left alone:
-// firmware flash wears.
+// set sets a non-volatile variable with boot and runtime access. It skips the write if the value is unchanged, to
+// limit flash wear.
 func (v Variables) set(name, guid string, value []byte) error {
 	if old, err := v.read(name, guid); err == nil && old != nil && slices.Equal(old, value) {
 		return nil
@@ -197,14 +197,14 @@ func (v Variables) set(name, guid string, value []byte) error {
 	v.unlock(path)
 	const nonVolatileBootRuntime = 7
 	data := append(binary.LittleEndian.AppendUint32(nil, nonVolatileBootRuntime), value...)
-	// One write call is one SetVariable; the kernel takes no parts.
+	// Each write is one SetVariable call; the kernel does not accept partial writes.
 	if err := os.WriteFile(path, data, 0o644); err != nil {
 		return fmt.Errorf("cannot write EFI variable %s: %w", name, err)
 	}
 	return nil
 }
 
-// remove deletes a variable; one that is not there is no error.
+// remove deletes a variable. A missing variable is not an error.
 func (v Variables) remove(name, guid string) error {
 	path := v.file(name, guid)
 	v.unlock(path)
@@ -216,8 +216,8 @@ func (v Variables) remove(name, guid string) error {
 
 const immutable = 0x10 // FS_IMMUTABLE_FL of linux/fs.h
 
-// unlock clears the immutable flag that efivarfs puts on variables. Where there is no such flag the write itself will
-// tell.
+// unlock clears the immutable flag that efivarfs sets on variables. It ignores errors, because the following write
+// reports any problem.
 func (v Variables) unlock(path string) {
 	f, err := os.Open(path)
 	if err != nil {

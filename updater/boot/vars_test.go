@@ -152,7 +152,7 @@ func TestSetFirst(t *testing.T) {
 		}
 	}
 	if left, err := filepath.Glob(filepath.Join(dir, "Loader*")); err != nil || len(left) > 0 {
-		t.Errorf("the loader still obeys a former system: %v, %v", left, err)
+		t.Errorf("the loader still uses the settings of a former system: %v, %v", left, err)
 	}
 	second, err := v.read("Boot0002", globalGUID)
 	if err != nil {

@@ -11,25 +11,25 @@ import (
 	"roost/images/durable"
 )
 
-// Volume is the directory EFI/Linux of a FAT file system as the kernel gives it: nothing lasts until it is synced, and
-// a rename is not atomic.
+// Volume is the EFI/Linux directory of a FAT file system. Nothing is durable until it is synced, and renames are not
+// atomic.
 type Volume interface {
 	Names() ([]string, error)
 	Size(name string) (int64, error)            // bytes
-	Open(name string) (io.ReadCloser, error)    // what the device holds, not what a cache remembers
+	Open(name string) (io.ReadCloser, error)    // reads from the device, bypassing the cache
 	Create(name string) (durable.File, error)   // truncated
 	Rename(from, to string) error               // to does not exist
 	Remove(name string) error                   // a missing name is fs.ErrNotExist
-	Sync() error                                // makes names last
+	Sync() error                                // persists names
 	Space() (size int64, free int64, err error) // bytes of the file system
 }
 
-// OpenVolume returns EFI/Linux of the partition mounted at mount, which should be mounted dirsync, and after a check of
-// the FAT (see ESP.Recover).
+// OpenVolume returns EFI/Linux of the partition mounted at mount. The partition should be checked first and mounted
+// with dirsync, as [Partition.Use] does.
 func OpenVolume(mount string) (Volume, error) {
 	dir := filepath.Join(mount, "EFI", "Linux")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("cannot make %s: %w", dir, err)
+		return nil, fmt.Errorf("cannot create %s: %w", dir, err)
 	}
 	return directory(dir), nil
 }
@@ -65,8 +65,8 @@ func (d directory) Open(name string) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Clean pages are dropped, so that the read comes from the device. Advice only: a cache that stays costs proof,
-	// not safety.
+	// Drop clean pages so that the read comes from the device. This is only advisory: a cached read weakens the
+	// verification but is safe.
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 	return f, nil
 }

@@ -1,21 +1,20 @@
-// Package install puts a release on a blank disk: partition table, state partition with the machine's identity, slot A
-// through the updater's own slot writer, EFI system partition, boot options.
+// Package install installs a release on a blank disk. It writes the partition table, the state partition with the
+// host's identity, slot A (with the updater's slot writer), the EFI system partition and the firmware boot options.
 //
-// Promises: a disk that holds anything is refused unless told to wipe it, with a list of what was found, and one that
-// is in use is refused always. Wiping erases the marks of arrays, pools and volume groups before any data. The order
-// of writes makes a disk bootable last: power may go at any moment, and the machine then either boots the complete
-// system or finds nothing to boot and comes back over the network. Boot options of the firmware are a help, no
-// condition. An install that was cut is taken up by the same request (its seed gives the disk its GUID), without
-// wiping being allowed.
+// Promises: a disk with any content is refused, with a list of that content, unless wiping is requested; a disk in use
+// is always refused. Wiping erases the signatures of arrays, pools and volume groups before any data. The disk becomes
+// bootable last, so after a power cut at any point the machine either boots the complete system or finds nothing to
+// boot and returns to network boot. Firmware boot options are helpful but not required. The same request resumes an
+// interrupted installation without permission to wipe, because its seed determines the disk GUID.
 //
-// The state file system is made and filled in one go by mkfs.ext4 of the running (discovery) system, at its offset on
-// the whole disk: no partition node, no mount, no moment in which it exists without the identity. The private key in
-// it touches no other disk. Nothing secret is on the EFI system partition, which anybody can read and change.
+// The running discovery system creates and populates the state file system with one mkfs.ext4 call, at an offset on
+// the disk device. That needs no partition node and no mount, and the file system never exists without the identity.
+// The private key is written to no other disk. The EFI system partition is unprotected and holds no secrets.
 //
-// What is on a disk is asked of wipefs and blkid, which are in every image. The library of siderolabs/go-blockdevice
-// knows 14 kinds of contents and util-linux some hundred, those of RAID controllers among them.
+// Disk content is detected with wipefs and blkid, which are in every image. siderolabs/go-blockdevice recognizes 14
+// kinds of content, while util-linux recognizes over a hundred, including the metadata of RAID controllers.
 //
-// Rejected: a state partition that the first boot formats (where would the identity be meanwhile?), kernel partition
-// nodes (the kernel must be talked into reading the table again), and copying a ready disk image (writes gigabytes of
-// nothing and gives every machine the same GUIDs).
+// Rejected: formatting the state partition at first boot (the identity would have no location until then); kernel
+// partition nodes (the kernel would have to reread the table); copying a prebuilt disk image (it writes gigabytes of
+// zeros and gives every machine the same GUIDs).
 package install

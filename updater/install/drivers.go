@@ -10,13 +10,13 @@ import (
 	"strings"
 )
 
-// ErrNoDriver says that the release would not find its disk when the machine starts.
+// ErrNoDriver means that the release could not find its disk at boot.
 var ErrNoDriver = errors.New("the release could not start from this disk")
 
-// reachable fails when the disk hangs on a driver that the release does not have as it starts. This system may have
-// more drivers than that: it loads them from its whole root image, the initrd has a choice of them. sys is where sysfs
-// is mounted; drivers are those of the release, none when it does not tell. What sysfs does not know, as a file in the
-// place of a disk, passes.
+// reachable returns an error if the disk needs a driver that the release does not have at boot. The running system may
+// have more drivers, because it loads them from its root image, while the initrd has only a subset. sys is the mount
+// point of sysfs. drivers lists the release's drivers, and is empty if the release does not declare them. A disk that
+// is not in sysfs, such as an image file, passes.
 func reachable(sys, disk string, drivers []string) error {
 	if len(drivers) == 0 {
 		return nil
@@ -40,15 +40,12 @@ func reachable(sys, disk string, drivers []string) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return fmt.Errorf(
-		"%w: its initrd has no driver %s; choose another disk, or keep the driver in kernel.initrdModules of the recipe and build the release again",
-		ErrNoDriver,
-		strings.Join(missing, ", "),
-	)
+	return fmt.Errorf("%w: its initrd has no driver %s; choose another disk, or keep the driver in kernel.initrdModules of the recipe and build the release again",
+		ErrNoDriver, strings.Join(missing, ", "))
 }
 
-// controllers returns the controllers of an NVMe disk that may have several: such a disk hangs on none of them, but on
-// a virtual device that has links to them.
+// controllers returns the controllers of a multipath-capable NVMe disk. The parent of such a disk is a virtual
+// subsystem device with links to them.
 func controllers(disk string) (found []string) {
 	links, err := filepath.Glob(filepath.Join(filepath.Dir(disk), "nvme*"))
 	if err != nil || !strings.Contains(disk, "/nvme-subsystem/") {
@@ -62,8 +59,7 @@ func controllers(disk string) (found []string) {
 	return found
 }
 
-// moduleOf returns the name of the module that drives a device; empty when none does or the driver is part of the
-// kernel.
+// moduleOf returns the name of the module that drives a device, or "" if it has no driver or a built-in one.
 func moduleOf(sys, device string) string {
 	driver, err := filepath.EvalSymlinks(filepath.Join(device, "driver"))
 	if err != nil {
@@ -73,13 +69,13 @@ func moduleOf(sys, device string) string {
 	name := filepath.Base(module)
 	if err != nil {
 		if filepath.Base(driver) != "mmcblk" {
-			// of eMMC and SD cards: the one driver of disks that does not name its module
+			// mmcblk (eMMC and SD cards) is the only disk driver that has no module link.
 			return ""
 		}
 		name = "mmc_block"
 	}
 	if _, err := os.Stat(filepath.Join(sys, "module", name, "initstate")); err != nil {
-		return "" // only what was loaded has a state
+		return "" // only loadable modules have an initstate
 	}
 	return name
 }

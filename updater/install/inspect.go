@@ -17,9 +17,9 @@ import (
 	"roost/images/disk"
 )
 
-// Inspect lists what a disk, or an image of one, holds, for people: its partitions, and the signature of every file
-// system, RAID, pool, volume group and encryption that util-linux knows, wherever on the disk it is. An empty list
-// says that there is nothing known, not that the disk is blank.
+// Inspect describes the content of a disk or disk image for an operator: its partitions, and every file system, RAID,
+// pool, volume group and encryption signature that util-linux recognizes, anywhere on the disk. An empty list means
+// that nothing was recognized, not that the disk is blank.
 func Inspect(ctx context.Context, path string) ([]string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -48,11 +48,11 @@ func Inspect(ctx context.Context, path string) ([]string, error) {
 	return describe(found, signatures), nil
 }
 
-// part is a partition as a table has it. Its offset and size are in bytes.
+// part is a partition table entry. Its offset and size are in bytes.
 type part struct {
 	text         string
 	offset, size int64
-	kind         string // of its contents; empty when unknown
+	kind         string // content type; empty if unknown
 }
 
 func partitions(r io.ReaderAt, size int64) (found []part, err error) {
@@ -74,7 +74,7 @@ func partitions(r io.ReaderAt, size int64) (found []part, err error) {
 	return mbr(sector), nil
 }
 
-// mbr lists the entries of an MBR partition table, but for the one that only protects a GPT.
+// mbr lists the entries of an MBR partition table, except for the protective entry of a GPT.
 func mbr(sector []byte) (found []part) {
 	if sector[510] != 0x55 || sector[511] != 0xaa {
 		return nil
@@ -91,7 +91,7 @@ func mbr(sector []byte) (found []part) {
 	return found
 }
 
-// contents names what is in a partition; empty when nobody knows.
+// contents returns the content type of a partition, or "" if it is unknown.
 func contents(ctx context.Context, path string, p part) string {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	out, err := run(ctx, "blkid", "--probe", "--offset", number(p.offset), "--size", number(p.size),
@@ -100,10 +100,10 @@ func contents(ctx context.Context, path string, p part) string {
 	if err != nil { // it found nothing, or more than one thing
 		return ""
 	}
-	return called(strings.TrimSpace(string(out)))
+	return displayName(strings.TrimSpace(string(out)))
 }
 
-// signature is what wipefs says of one.
+// signature is one entry of the output of wipefs.
 type signature struct {
 	Type  string `json:"type"`
 	Label string `json:"label"`
@@ -113,11 +113,11 @@ func parseSignatures(out []byte) ([]signature, error) {
 	var list struct {
 		Signatures []signature `json:"signatures"`
 	}
-	if len(out) == 0 { // as former versions say that there is none
+	if len(out) == 0 { // older versions print nothing if there are no signatures
 		return nil, nil
 	}
 	if err := json.Unmarshal(out, &list); err != nil {
-		return nil, fmt.Errorf("cannot understand wipefs: %w", err)
+		return nil, fmt.Errorf("cannot parse the output of wipefs: %w", err)
 	}
 	return list.Signatures, nil
 }
@@ -136,9 +136,9 @@ func describe(parts []part, signatures []signature) (lines []string) {
 		if table && len(parts) > 0 {
 			continue
 		}
-		line := cmp.Or(called(s.Type), "a signature of an unknown kind")
+		line := cmp.Or(displayName(s.Type), "a signature of an unknown kind")
 		if s.Label != "" {
-			line += fmt.Sprintf(" %q", s.Label) // whoever wrote the disk chose it: nothing in it may steer a terminal
+			line += fmt.Sprintf(" %q", s.Label) // quoted, because a label may contain terminal escapes
 		}
 		if !slices.Contains(lines, line) {
 			lines = append(lines, line)
@@ -147,14 +147,14 @@ func describe(parts []part, signatures []signature) (lines []string) {
 	return lines
 }
 
-// called gives a kind of signature the name that people use, where libblkid has another.
-func called(kind string) string {
+// displayName returns the common name for a libblkid signature type.
+func displayName(kind string) string {
 	names := map[string]string{
 		"linux_raid_member": "Linux RAID", "zfs_member": "ZFS", "LVM2_member": "LVM", "crypto_LUKS": "LUKS",
 		"ceph_bluestore": "Ceph BlueStore",
 		"vfat":           "FAT", "iso9660": "ISO 9660", "ntfs": "NTFS", "xfs": "XFS", "apfs": "APFS",
 		"VMFS_volume_member": "VMFS",
-		"isw_raid_member":    "Intel RAID", "ddf_raid_member": "RAID of a controller (DDF)",
+		"isw_raid_member":    "Intel RAID", "ddf_raid_member": "hardware RAID (DDF)",
 		"gpt": "partition table (GPT) without partitions, or a damaged one", "dos": "boot sector",
 		"PMBR": "boot sector",
 	}
@@ -164,14 +164,14 @@ func called(kind string) string {
 	return kind
 }
 
-// run runs a program and returns what it says.
+// run runs a program and returns its standard output.
 func run(ctx context.Context, name string, args ...string) ([]byte, error) {
-	var said strings.Builder
+	var stderr strings.Builder
 	command := exec.CommandContext(ctx, name, args...)
-	command.Stderr = &said
+	command.Stderr = &stderr
 	out, err := command.Output()
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w: %s", name, err, strings.TrimSpace(said.String()))
+		return nil, fmt.Errorf("%s: %w: %s", name, err, strings.TrimSpace(stderr.String()))
 	}
 	return out, nil
 }

@@ -25,40 +25,40 @@ import (
 	"roost/updater/slot"
 )
 
-// Errors that a caller may act on.
+// Errors that callers may handle.
 var (
 	ErrNotBlank = errors.New("the disk is not blank")
 	ErrTooSmall = errors.New("the disk is too small")
 )
 
-// Request says what to install. Its signature was verified already.
+// Request describes the release to install. The caller has verified its signature.
 type Request struct {
 	Manifest images.Digest
 	Release  images.Release
 	Open     func(context.Context, images.Kind) (io.ReadCloser, error) // parts as used, decompressed
-	// for the state partition, slots.json not among them
+	// files for the state partition, except slots.json
 	Files []File
-	Wipe  bool // install though the disk holds something
-	// Seed identifies this approval: a repeated request with the same seed goes on with what an earlier one began.
-	// Empty means a random one.
+	Wipe  bool // install even if the disk is not blank
+	// Seed identifies the approval. A repeated request with the same seed resumes the earlier one. If it is empty, a
+	// random seed is used.
 	Seed []byte
 }
 
 // Installer installs on one disk.
 type Installer struct {
-	Path      string      // of the whole disk, for the formatter
-	Device    slot.Device // the same, open
+	Path      string      // disk device path, for the formatter
+	Device    slot.Device // the same disk, open
 	Sector    int         // logical sector size of the disk; 0 means 512
 	Formatter Formatter
-	Variables *boot.Variables // nil: there are none, and the firmware's fallback path has to do
+	Variables *boot.Variables // nil if unavailable; the firmware's fallback path is used then
 	Log       *slog.Logger
-	// Progress, if set, is told how far a stage is; a total of 0 is unknown.
+	// Progress, if set, receives the progress of each stage. A total of 0 means unknown.
 	Progress func(stage Stage, done, total int64)
-	// Warn, if set, is told what an operator should know of an installation that succeeds.
+	// Warn, if set, receives warnings for the operator about a successful installation.
 	Warn func(message string)
 }
 
-// Stage is a part of an installation, for progress. The value is the wire form.
+// Stage is a step of an installation, for progress reports. Its values are part of the API.
 type Stage string
 
 // The stages, in order.
@@ -70,7 +70,7 @@ const (
 	StageBoot      Stage = "boot"
 )
 
-// Install makes the disk boot the release. It may be repeated.
+// Install installs the release and makes the disk bootable. It is idempotent.
 func (i *Installer) Install(ctx context.Context, r Request) error {
 	if err := i.install(ctx, r); err != nil {
 		return fmt.Errorf("cannot install %s %s on %s: %w", r.Release.Name, r.Release.Version, i.Path, err)
@@ -102,7 +102,7 @@ func (i *Installer) install(ctx context.Context, r Request) error {
 	return i.makeBootable(ctx, r, table)
 }
 
-// layout lays the disk out as the release needs.
+// layout returns the partition table that the release needs.
 func (i *Installer) layout(r Request) (*disk.Table, error) {
 	size, needs := i.Device.Size(), r.Release.Needs
 	layout := disk.Layout{ESP: needs.ESP, Slot: needs.Slot, Verity: needs.Verity}
@@ -111,7 +111,7 @@ func (i *Installer) layout(r Request) (*disk.Table, error) {
 	}
 	if r.Release.Root.Size > layout.Slot && layout.Slot > 0 ||
 		r.Release.Verity.Size > layout.Verity && layout.Verity > 0 {
-		return nil, fmt.Errorf("the release does not fit the slot it asks for: %w", slot.ErrDoesNotFit)
+		return nil, fmt.Errorf("the release does not fit its declared slot size: %w", slot.ErrDoesNotFit)
 	}
 	return layout.Table(size, i.sector(), r.Seed)
 }
@@ -129,7 +129,7 @@ func (i *Installer) report(stage Stage, done, total int64) {
 	}
 }
 
-// makeState formats the state partition with the identity and the record of what is in slot A.
+// makeState formats the state partition with the identity and the record for slot A.
 func (i *Installer) makeState(ctx context.Context, r Request, table *disk.Table) error {
 	i.report(StageState, 0, 0)
 	state, _ := table.Find(disk.State)
@@ -189,9 +189,9 @@ func (i *Installer) makeBootable(ctx context.Context, r Request, table *disk.Tab
 	return nil
 }
 
-// makeFirst puts the disk first in the firmware's order. The disk is complete and read back by now, with a loader
-// where firmware looks without being told. So a store of variables that is full, locked or broken keeps no machine out
-// of service.
+// makeFirst puts the disk first in the firmware's boot order. A failure is only a warning: the disk is already
+// complete and verified, with a loader at the firmware's default path, so a full, locked or broken variable store must
+// not keep the machine out of service.
 func (i *Installer) makeFirst(a disk.Partition) {
 	if i.Variables == nil {
 		return
@@ -204,15 +204,9 @@ func (i *Installer) makeFirst(a disk.Partition) {
 	if err == nil {
 		return
 	}
-	i.Log.Warn("the firmware takes no boot option", "error", err)
+	i.Log.Warn("cannot set firmware boot options", "error", err)
 	if i.Warn != nil {
-		i.Warn(
-			fmt.Sprintf(
-				"the firmware takes no boot option (%v): if the machine does not start from %s, put the disk first in the firmware's setup",
-				err,
-				i.Path,
-			),
-		)
+		i.Warn(fmt.Sprintf("cannot set firmware boot options (%v): if the machine does not start from %s, put the disk first in the firmware's setup", err, i.Path))
 	}
 }
 
@@ -229,12 +223,12 @@ func (i *Installer) part(ctx context.Context, r Request, kind images.Kind) ([]by
 		return nil, fmt.Errorf("%s: %w", kind, err)
 	}
 	if images.DigestOf(data) != want.Digest {
-		return nil, fmt.Errorf("%s: %d bytes are not what the release names", kind, len(data))
+		return nil, fmt.Errorf("%s: %d bytes do not match the digest in the release", kind, len(data))
 	}
 	return data, nil
 }
 
-// readBack compares loader and UKI on the disk with the release, past every cache.
+// readBack verifies the loader and UKI on the disk against the release, bypassing the page cache.
 func (i *Installer) readBack(a disk.Partition, r Request, name string) error {
 	file, err := os.Open(i.Path)
 	if err != nil {
@@ -269,7 +263,7 @@ func matches(f fs.File, want images.Part) error {
 		return err
 	}
 	h := sha256.New()
-	// The FAT reader may give the rest of the last sector too.
+	// The FAT reader may also return the rest of the last sector.
 	if _, err := io.Copy(h, io.LimitReader(f, want.Size)); err != nil {
 		return err
 	}

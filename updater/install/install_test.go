@@ -411,7 +411,7 @@ func TestNoBootOption(t *testing.T) {
 			if state := judge(t, path, r); err != nil || state != "bootable" {
 				t.Errorf("the disk is %s, the installation ends with %v", state, err)
 			}
-			if !strings.Contains(warning, "the firmware takes no boot option") {
+			if !strings.Contains(warning, "cannot set firmware boot options") {
 				t.Errorf("the warning is %q", warning)
 			}
 		})

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// edge is how much of either end of a disk has to be blank: the places of all known signatures are in it, those of
-	// firmware RAID included, which lie up to 1.5 MiB before the end.
+	// edge is the number of bytes at each end of a disk that must be blank. It covers all known signatures, including
+	// those of firmware RAID, which are up to 1.5 MiB before the end.
 	edge = 4 << 20
-	// rim is how much of each new partition is zeroed at either end, so that nothing old is found in it.
-	rim = 1 << 20
+	// margin is the number of bytes zeroed at each end of a new partition, so that no old signature is found in it.
+	margin = 1 << 20
 )
 
-// prepare makes sure that the disk may be used, takes away what is on it and writes the partition table.
+// prepare checks that the disk may be used, erases its content and writes the partition table.
 func (i *Installer) prepare(ctx context.Context, r Request, table *disk.Table) error {
 	i.report(StagePartition, 0, 0)
 	if !i.begun(table) {
@@ -33,14 +33,14 @@ func (i *Installer) prepare(ctx context.Context, r Request, table *disk.Table) e
 		borders, end = append(borders, p.Offset), p.Offset+p.Size
 	}
 	for _, border := range append(borders, end) {
-		from := max(border-rim, begin)
-		if err := i.zero(from, min(border+rim, end)-from); err != nil {
+		from := max(border-margin, begin)
+		if err := i.zero(from, min(border+margin, end)-from); err != nil {
 			return err
 		}
 		if border > begin {
 			continue
 		}
-		// the firmware loads from the first partition, which an earlier run may have completed
+		// Sync the first partition early: an earlier run may have made it bootable.
 		if err := i.Device.Sync(); err != nil {
 			return err
 		}
@@ -57,7 +57,7 @@ func (i *Installer) begun(table *disk.Table) bool {
 	return err == nil && have.Disk == table.Disk
 }
 
-// takeOver leaves a disk without a trace of its former use, or refuses it.
+// takeOver erases all traces of the disk's previous use, or refuses the disk.
 func (i *Installer) takeOver(ctx context.Context, wipe bool, table *disk.Table) error {
 	found, err := Inspect(ctx, i.Path)
 	if err != nil {
@@ -76,7 +76,7 @@ func (i *Installer) takeOver(ctx context.Context, wipe bool, table *disk.Table) 
 		return fmt.Errorf("%w: it holds %s", ErrNotBlank, strings.Join(found, "; "))
 	}
 	if len(found) > 0 {
-		i.Log.Warn("disk is wiped", "disk", i.Path, "found", found)
+		i.Log.Warn("wiping disk", "disk", i.Path, "found", found)
 	}
 	if err := Strip(ctx, i.Path); err != nil {
 		return err
@@ -84,8 +84,8 @@ func (i *Installer) takeOver(ctx context.Context, wipe bool, table *disk.Table) 
 	return errors.Join(i.zero(0, edge), i.zero(i.Device.Size()-edge, edge), i.Device.Sync())
 }
 
-// blank reports whether both ends of the disk are: whatever kind of data is on a disk, some of it is there. What a run
-// of the same request left when it was cut while it wrote the partition table is nothing.
+// blank reports whether both ends of the disk are blank, where any kind of data leaves traces. It ignores a partial
+// partition table from an interrupted run of the same request.
 func (i *Installer) blank(table *disk.Table) (bool, error) {
 	size := i.Device.Size()
 	ours := &ends{size: size, head: make([]byte, edge), tail: make([]byte, edge)}
@@ -113,13 +113,12 @@ func (i *Installer) blank(table *disk.Table) (bool, error) {
 	return true, nil
 }
 
-// isBlank reports whether b was never written, or erased: all zeros, or all ones, as some flash reads then (NVM
-// Express, DLFEAT).
+// isBlank reports whether b is unwritten or erased: all zeros or, on some flash, all ones (NVM Express, DLFEAT).
 func isBlank(b []byte) bool {
 	return len(b) == 0 || (b[0] == 0 || b[0] == 0xff) && bytes.Count(b, b[:1]) == len(b)
 }
 
-// ends are the first and the last bytes of a disk, in memory. Nothing is written between.
+// ends is an in-memory device that stores only the first and last bytes of a disk. Nothing is written in between.
 type ends struct {
 	size       int64
 	head, tail []byte

@@ -11,26 +11,25 @@ import (
 	"strings"
 )
 
-// File is a file that the installed system finds in its state at the first boot: identity, site, and what was
-// installed.
+// File is a file to create on the state partition, such as the identity, the site information or the slot record.
 type File struct {
 	Path string      // below /var, for example lib/roost/identity/host-id
-	Mode fs.FileMode // 0o600 for secrets; directories on the way are open to all
+	Mode fs.FileMode // 0o600 for secrets; parent directories are world-readable
 	Data []byte
 }
 
-// Formatter makes the state file system.
+// Formatter creates the state file system.
 type Formatter interface {
-	// Format makes a file system of size bytes at offset of the disk, with these files in it, and makes it last.
+	// Format durably creates a file system of size bytes at offset on the device, containing the given files.
 	Format(ctx context.Context, device string, offset, size int64, files []File) error
 }
 
-// Ext4 makes the state file system with the mkfs.ext4 of the running system.
+// Ext4 creates the state file system with mkfs.ext4 of the running system.
 type Ext4 struct {
-	Dir string // for the files meanwhile: a file system in memory, for there are secrets among them; empty means /run
+	Dir string // staging directory; must be in memory, because of secrets; empty means /run
 }
 
-// Format runs mkfs.ext4 at an offset of the whole disk. It never discards blocks: what lies beside is in use.
+// Format runs mkfs.ext4 at an offset on the disk device. It never discards blocks, because adjacent areas are in use.
 func (f Ext4) Format(ctx context.Context, device string, offset, size int64, files []File) (err error) {
 	dir := f.Dir
 	if dir == "" {
@@ -64,7 +63,7 @@ func (f Ext4) Format(ctx context.Context, device string, offset, size int64, fil
 
 func stageFile(stage string, file File) error {
 	if !fs.ValidPath(file.Path) || file.Path == "." {
-		return fmt.Errorf("%q is no path below /var", file.Path)
+		return fmt.Errorf("%q is not a path below /var", file.Path)
 	}
 	path := filepath.Join(stage, file.Path)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {

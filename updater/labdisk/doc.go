@@ -1,10 +1,10 @@
-// Package labdisk is what a container of the lab has in the place of a disk and of firmware: two slots and an EFI
-// system partition as plain files, and a loader that starts from them.
+// Package labdisk emulates the disk and firmware of a lab container: two slots and an EFI system partition as plain
+// files, and a loader that boots from them.
 //
-// The update engine works on a [Disk] as on a real one (package slot) and takes every step: fetch, write, read back
-// through the hash tree, arm, restart, check, commit, or return. The loader follows the model of firmware and
-// systemd-boot (package boot), which real boots have shown to be true. So what a release does to components, to their
-// state and to itself when it fails is seen at the speed of the computer.
+// The updater treats a [Disk] like a real one (package slot) and performs every step: download, write, verify, arm,
+// reboot, check, and commit or roll back. The loader follows the model of firmware and systemd-boot in package boot,
+// which real boots have validated. The effects of a release on components and their state, and its behavior on
+// failure, can therefore be tested at native speed.
 //
-// What is not there is not shown: a partition table, FAT, power cuts, dm-verity, the release's own kernel and initrd.
+// It does not cover the partition table, FAT, power cuts, dm-verity, or the release's own kernel and initrd.
 package labdisk

@@ -21,9 +21,9 @@ type Started struct {
 // maxAttempts is more than the tries of any release.
 const maxAttempts = 20
 
-// Start does what firmware, loader and initrd do from power-on until there is a root: it takes the kernel image that
-// the loader would, counts the attempt, leaves the variables, and finds the slot that the image means. Where there is
-// none the machine would restart, and so the next attempt is made.
+// Start emulates the firmware, loader and initrd from power-on until a root is found. It selects the UKI that the
+// loader would, counts the attempt, sets the EFI variables, and finds the UKI's slot. If that slot is missing, a real
+// machine would reboot, so Start makes the next attempt.
 func (d *Disk) Start() (started Started, err error) {
 	err = d.Use(context.Background(), func(esp boot.ESP) error {
 		for range maxAttempts {
@@ -47,7 +47,7 @@ func (d *Disk) Start() (started Started, err error) {
 				}
 			}
 		}
-		return errors.New("no kernel image finds its slot")
+		return errors.New("no kernel image has a matching slot")
 	})
 	if err != nil {
 		return Started{}, fmt.Errorf("cannot start from %s: %w", d.Dir, err)
@@ -55,7 +55,7 @@ func (d *Disk) Start() (started Started, err error) {
 	return started, nil
 }
 
-// attempt chooses an image and counts.
+// attempt selects an image and updates its boot counter.
 func (d *Disk) attempt(esp boot.ESP) (boot.Image, error) {
 	files, err := esp.Volume.Names()
 	if err != nil {
@@ -64,7 +64,7 @@ func (d *Disk) attempt(esp boot.ESP) (boot.Image, error) {
 	var model boot.Model
 	for _, file := range files {
 		image := boot.Image{File: file}
-		if i, closer, err := openUKI(d.image(file)); err == nil { // the loader passes over what it cannot read
+		if i, closer, err := openUKI(d.image(file)); err == nil { // the loader skips unreadable files
 			image.SortKey, image.Version, err = i.Identity()
 			image.Listed = err == nil
 			closer.Close()
@@ -103,7 +103,7 @@ func openUKI(path string) (*uki.Image, *os.File, error) {
 	return nil, nil, err
 }
 
-// rootHash is that of the root image which a kernel image means.
+// rootHash returns the root hash on the command line of a UKI.
 func (d *Disk) rootHash(file string) (string, error) {
 	image, f, err := openUKI(d.image(file))
 	if err != nil {

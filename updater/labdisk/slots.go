@@ -22,7 +22,7 @@ import (
 	"roost/updater/slot"
 )
 
-// Place is where a running container has its disk.
+// Path is the location of the disk inside a running container.
 const Place = "/run/roost/slots"
 
 // Disk is a directory with a slot in each of a and b, the EFI system partition in esp, and the firmware's variables in
@@ -40,10 +40,10 @@ func Open(root string) *Disk { return &Disk{Dir: filepath.Join("/", root, Place)
 const (
 	rootFile   = "root.erofs"
 	verityFile = "verity"
-	sealFile   = "roothash" // there when the slot is whole
+	sealFile   = "roothash" // exists only if the slot is complete
 )
 
-// Variables are those that firmware and loader leave to the system that they started.
+// Variables returns the EFI variables that the firmware and loader pass to the booted system.
 func (d *Disk) Variables() boot.Variables {
 	return boot.Variables{Dir: filepath.Join(d.Dir, "efivars")}
 }
@@ -52,7 +52,7 @@ func (d *Disk) esp() string { return filepath.Join(d.Dir, "esp") }
 
 func (d *Disk) at(id slot.ID, name string) string { return filepath.Join(d.Dir, string(id), name) }
 
-// Release is one that lies on this computer as files.
+// Release describes a release that exists as local files.
 type Release struct {
 	Name     string `json:"name"`
 	Version  string `json:"version"`
@@ -62,12 +62,12 @@ type Release struct {
 	UKI      string `json:"uki"`    // path of the kernel image
 }
 
-// Create makes a disk that holds a release in slot a, without copying it. One that is there is left as it is.
+// Create creates a disk with a release hard-linked into slot a. It leaves an existing disk unchanged.
 func (d *Disk) Create(r Release) error {
 	if _, err := os.Stat(d.Dir); err == nil {
 		return nil
 	}
-	fail := func(err error) error { return fmt.Errorf("cannot make the disk %s: %w", d.Dir, err) }
+	fail := func(err error) error { return fmt.Errorf("cannot create the disk %s: %w", d.Dir, err) }
 	fresh := &Disk{Dir: d.Dir + ".new"}
 	if err := os.RemoveAll(fresh.Dir); err != nil {
 		return fail(err)
@@ -90,7 +90,7 @@ func (d *Disk) Create(r Release) error {
 	return os.Rename(fresh.Dir, d.Dir)
 }
 
-// mark notes that a slot holds a root image.
+// mark records that a slot holds the root image with this hash.
 func (d *Disk) mark(id slot.ID, hash string) error {
 	dir, err := durable.Open(d.at(id, ""), 0o644)
 	if err != nil {
@@ -99,26 +99,26 @@ func (d *Disk) mark(id slot.ID, hash string) error {
 	return dir.Write(sealFile, []byte(hash+"\n"))
 }
 
-// Slots returns both slots. A slot has room for what the computer has.
+// Slots returns both slots. Their size is the free space of the underlying file system.
 func (d *Disk) Slots() ([]slot.Slot, error) {
 	var space unix.Statfs_t
 	if err := unix.Statfs(d.Dir, &space); err != nil {
 		return nil, fmt.Errorf("cannot measure %s: %w", d.Dir, err)
 	}
-	room := int64(space.Bavail) * space.Bsize
+	free := int64(space.Bavail) * space.Bsize
 	var slots []slot.Slot
 	for _, id := range []slot.ID{slot.A, slot.B} {
 		hash, err := os.ReadFile(d.at(id, sealFile))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("cannot read slot %s: %w", id, err)
 		}
-		slots = append(slots, slot.Slot{ID: id, RootHash: strings.TrimSpace(string(hash)), Root: room, Verity: room})
+		slots = append(slots, slot.Slot{ID: id, RootHash: strings.TrimSpace(string(hash)), Root: free, Verity: free})
 	}
 	return slots, nil
 }
 
-// Write puts content into a slot, which is not to be found until it is sealed. The files are new ones: those that were
-// there may be mounted, or belong to other disks too.
+// Write writes content to a slot, which stays hidden until it is sealed. It creates new files, because the old ones
+// may be mounted or shared with other disks.
 func (d *Disk) Write(ctx context.Context, id slot.ID, c slot.Content) error {
 	err := os.Remove(d.at(id, sealFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -158,8 +158,8 @@ func (d *Disk) fill(ctx context.Context, path string, kind images.Kind, want ima
 	return errors.Join(err, f.Close())
 }
 
-// Replace puts a release in the place of all others, as an installation does. running is the root hash of what runs;
-// open gives the parts as used.
+// Replace replaces all releases with r, like an installation. running is the root hash of the running release, and
+// open provides the decompressed parts.
 func (d *Disk) Replace(
 	ctx context.Context, running string, r *images.Release,
 	open func(context.Context, images.Kind) (io.ReadCloser, error),
@@ -181,8 +181,7 @@ func (d *Disk) Replace(
 	}
 	kernel := boot.UKI{Base: boot.BaseName(r.Name, string(r.Version)), Digest: r.UKI.Digest, Size: r.UKI.Size}
 	return d.Use(ctx, func(esp boot.ESP) error {
-		err := esp.Arm(ctx, kernel, 1, func(ctx context.Context) (io.ReadCloser,
-			error) {
+		err := esp.Arm(ctx, kernel, 1, func(ctx context.Context) (io.ReadCloser, error) {
 			return open(ctx, images.KindUKI)
 		})
 		if err == nil {
@@ -195,7 +194,7 @@ func (d *Disk) Replace(
 	})
 }
 
-// Check reads a slot through its hash tree.
+// Check verifies a slot against the root hash.
 func (d *Disk) Check(ctx context.Context, id slot.ID, hash string) error {
 	data, err := os.Open(d.at(id, rootFile))
 	if err == nil {

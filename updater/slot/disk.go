@@ -15,7 +15,7 @@ import (
 type Device interface {
 	disk.Device
 	Size() int64 // bytes
-	// Fresh opens a view of what the medium holds, past every cache.
+	// Fresh opens a view of the medium that bypasses all caches.
 	Fresh() (View, error)
 }
 
@@ -31,7 +31,7 @@ func OpenDevice(path string) (Device, io.Closer, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot open disk: %w", err)
 	}
-	size, err := f.Seek(0, io.SeekEnd) // of a block device too
+	size, err := f.Seek(0, io.SeekEnd) // also works for block devices
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("cannot measure disk %s: %w", path, err), f.Close())
 	}
@@ -45,7 +45,7 @@ type file struct {
 
 func (f *file) Size() int64 { return f.size }
 
-// Fresh reads by direct I/O. A file system without it (tmpfs) gets the next best: clean pages are dropped.
+// Fresh uses direct I/O. If the file system does not support that (tmpfs), it drops clean pages instead.
 func (f *file) Fresh() (View, error) {
 	direct, err := os.OpenFile(f.Name(), os.O_RDONLY|unix.O_DIRECT, 0)
 	if err == nil {

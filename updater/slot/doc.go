@@ -1,12 +1,13 @@
-// Package slot writes a release's root image into a pair of partitions and proves that it is there.
+// Package slot writes the root image of a release into a pair of partitions and verifies it.
 //
-// A machine has two slots, a and b, each a root and a verity partition (package images/disk). The initrd finds a slot
-// only by partition GUIDs that are the two halves of the root hash. So a slot that is being written is given random
-// GUIDs first, and those of the root hash last, after every block was read back from the medium through the hash tree:
-// what can be found is whole. Power may go at any moment in between; the slot is then merely not there.
+// A host has two slots, a and b, each with a root and a verity partition (package images/disk). The initrd finds a
+// slot only by its partition GUIDs, which are the two halves of the root hash. A slot gets random GUIDs before it is
+// written, and its real GUIDs only after every block was read back from the medium and verified against the hash tree.
+// A slot that can be found is therefore complete, and after a power cut at any earlier point it is simply absent.
 //
-// Blocks that hold the right bytes already are not written: releases share most of them, and flash wears.
+// Blocks that already have the right content are not written, because releases share most blocks and flash wears out.
 //
-// Rejected: trusting the digest of the download (it says nothing of what the disk kept), a "valid" flag beside the data
-// (a second truth that can disagree), and reading back through the page cache (it shows what was meant, not what is).
+// Rejected: trusting the digest of the download (it proves nothing about the disk); a "valid" flag next to the data (a
+// second source of truth that can disagree); reading back through the page cache (it returns the intended data, not
+// the stored data).
 package slot

@@ -11,8 +11,8 @@ import (
 	"roost/images/durable"
 )
 
-// Installed is a release that this machine holds in a slot. The root image cannot say it: the digest of a manifest
-// cannot be inside what the manifest names.
+// Installed records a release in one of the host's slots. The root image cannot contain this record, because the
+// manifest's digest depends on the image.
 type Installed struct {
 	Manifest images.Digest  `json:"manifest"` // identity of the release; empty when the record was lost
 	Name     string         `json:"name"`
@@ -22,8 +22,8 @@ type Installed struct {
 	File     string         `json:"file"` // name of the UKI without counters and ".efi"
 }
 
-// Records is the file slots.json: which releases the slots of this machine hold, newest record first. Releases that
-// differ in the UKI only share a slot.
+// Records is the file slots.json, which lists the releases in the host's slots, newest record first. Releases that
+// differ only in the UKI share a slot.
 type Records struct {
 	Dir *durable.Dir
 }
@@ -46,11 +46,11 @@ func (r Records) List() ([]Installed, error) {
 	return list, nil
 }
 
-// Put records a release and forgets those that keep refuses.
+// Put records a release and drops the records for which keep returns false.
 func (r Records) Put(installed Installed, keep func(Installed) bool) error {
 	list, err := r.List()
 	if err != nil {
-		list = nil // a damaged file would block every update; the partition table tells most of it
+		list = nil // a damaged file must not block updates; the partition table has most of the data
 	}
 	list = slices.DeleteFunc(list, func(i Installed) bool { return i.Manifest == installed.Manifest || !keep(i) })
 	data, err := json.MarshalIndent(append([]Installed{installed}, list...), "", "  ")

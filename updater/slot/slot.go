@@ -28,18 +28,18 @@ const (
 func (id ID) root() string   { return "root-" + string(id) }
 func (id ID) verity() string { return "verity-" + string(id) }
 
-// Slot is what the partition table says of one slot.
+// Slot describes a slot as the partition table defines it.
 type Slot struct {
 	ID       ID
-	RootHash string // that its GUIDs stand for; random digits while it is being written
+	RootHash string // derived from its GUIDs; random while it is being written
 	Root     int64  // bytes of the root partition
 	Verity   int64  // bytes of the verity partition
 }
 
-// ErrDoesNotFit says that an image is larger than the partition for it.
+// ErrDoesNotFit means that an image is larger than its partition.
 var ErrDoesNotFit = errors.New("does not fit")
 
-// Content is what a slot shall hold.
+// Content is the data to write to a slot.
 type Content struct {
 	RootHash string
 	Root     images.Part
@@ -50,7 +50,7 @@ type Content struct {
 // Disk is the disk that holds both slots. One process writes it at a time.
 type Disk struct {
 	Device Device
-	// Progress, if set, is told after each chunk how many of the bytes of both parts are in place.
+	// Progress, if set, is called after each chunk with the bytes done and the total of both parts.
 	Progress func(done, total int64)
 }
 
@@ -87,8 +87,8 @@ func rootHash(root, verity disk.GUID) string {
 	return strings.ReplaceAll(root.String()+verity.String(), "-", "")
 }
 
-// Write puts the content into a slot and makes it last. The slot cannot be found from the first moment on, and stays
-// so: Seal makes it findable. After an error, a full or failing disk included, it is unfindable too.
+// Write durably writes the content to a slot. The slot is hidden before the first write and stays hidden until Seal,
+// even after an error such as a full or failing disk.
 func (d *Disk) Write(ctx context.Context, id ID, c Content) error {
 	table, err := disk.Read(d.Device, d.Device.Size())
 	if err != nil {
@@ -118,7 +118,7 @@ func (d *Disk) Write(ctx context.Context, id ID, c Content) error {
 	return nil
 }
 
-// hide gives a slot GUIDs that stand for no root hash.
+// hide gives a slot random GUIDs, which match no root hash.
 func (d *Disk) hide(id ID) error {
 	var guids [2]disk.GUID
 	for i := range guids {
@@ -127,7 +127,7 @@ func (d *Disk) hide(id ID) error {
 	return disk.SetUUIDs(d.Device, d.Device.Size(), map[string]disk.GUID{id.root(): guids[0], id.verity(): guids[1]})
 }
 
-// Check reads a whole slot back from the medium through the hash tree.
+// Check reads an entire slot from the medium and verifies it against the root hash.
 func (d *Disk) Check(ctx context.Context, id ID, hash string) error {
 	if err := d.check(ctx, id, hash); err != nil {
 		return fmt.Errorf("cannot verify slot %s: %w", id, err)
@@ -153,7 +153,7 @@ func (d *Disk) check(ctx context.Context, id ID, hash string) error {
 		io.NewSectionReader(view, verity.Offset, verity.Size), hash)
 }
 
-// Seal checks a slot as Check does and then makes it findable by its root hash. Sealing twice does no harm.
+// Seal verifies a slot like Check, and then makes it discoverable by its root hash. It is idempotent.
 func (d *Disk) Seal(ctx context.Context, id ID, hash string) error {
 	if err := d.Check(ctx, id, hash); err != nil {
 		return err
@@ -177,7 +177,7 @@ type writer struct {
 
 const chunkSize = 256 << 10
 
-// part copies one part to offset and checks size and digest on the way.
+// part copies one part to offset, and verifies its size and digest.
 func (w *writer) part(ctx context.Context, kind images.Kind, c Content, want images.Part, offset int64) error {
 	source, err := c.Open(ctx, kind)
 	if err != nil {
@@ -215,8 +215,7 @@ func (w *writer) part(ctx context.Context, kind images.Kind, c Content, want ima
 	return nil
 }
 
-// put writes data unless the device holds it already. A sector that cannot be read is written: that is how a drive gets
-// to replace it.
+// put writes data unless the device already holds it. An unreadable sector is written, which lets the drive remap it.
 func (w *writer) put(data, have []byte, offset int64) error {
 	if n, err := w.device.ReadAt(have, offset); n == len(have) && (err == nil || err == io.EOF) &&
 		bytes.Equal(have, data) {

@@ -6,47 +6,47 @@ import (
 	"time"
 )
 
-// Outcome is what a boot found to do.
+// Outcome is the result of [Store.Boot].
 type Outcome struct {
-	Took    time.Duration // how long taking a copy held up the boot
-	Exposed bool          // the copy should have been taken and was not: units of this release must not touch the state
+	Took    time.Duration // time by which the snapshot delayed the boot
+	Exposed bool          // a required snapshot failed, so this release's units must not touch the state
 }
 
-// step is what a boot has to do.
+// step is the action that a boot must perform.
 type step int
 
 const (
-	nothing step = iota
-	take
-	putBack
+	stepNone step = iota
+	stepTake
+	stepRollBack
 )
 
-// Start is a boot of the machine.
+// Start describes the current boot.
 type Start struct {
-	ID       string // the kernel's, of this boot
-	RootHash string // of the release that runs
+	ID       string // kernel boot ID
+	RootHash string // root hash of the running release
 	Trial    bool   // the release is not committed yet
 }
 
-// next decides from a record and what runs.
+// next returns the action for a boot, given the record.
 func (r *Record) next(s Start) step {
 	switch {
 	case r == nil:
-		return nothing
-	case r.Phase == Returning: // whatever runs: it must be whole first
-		return putBack
+		return stepNone
+	case r.Phase == Returning: // finish an interrupted restore, whichever release runs
+		return stepRollBack
 	case r.Phase == Wanted && s.RootHash == r.Target.RootHash:
-		return take
+		return stepTake
 	case r.Phase == Kept && s.RootHash == r.From.RootHash:
-		return putBack
+		return stepRollBack
 	case r.Phase == Kept && s.RootHash == r.Target.RootHash && s.Trial && s.ID != r.Boot:
-		return putBack // the try before was cut short, perhaps as it changed the state: this one begins anew
+		return stepRollBack // the previous attempt may have left the state half migrated
 	}
-	return nothing
+	return stepNone
 }
 
-// Boot takes the copy or puts it back, as the record and the boot want it. It comes before any unit that uses the
-// state. After an error it can be called again, in this boot or another.
+// Boot takes or restores the snapshot, as the record and the boot require. It must run before any unit that uses the
+// state. After an error it can be called again, in this boot or a later one.
 func (s *Store) Boot(start Start) (Outcome, error) {
 	for {
 		r, err := s.Record()
@@ -54,16 +54,16 @@ func (s *Store) Boot(start Start) (Outcome, error) {
 			return Outcome{}, err
 		}
 		switch r.next(start) {
-		case take:
+		case stepTake:
 			took, err := s.take(r, start.ID)
 			if err != nil {
 				return Outcome{Exposed: true},
-					s.trouble(r, fmt.Errorf("cannot keep the state of before %s: %w", r.Target.Version, err))
+					s.recordError(r, fmt.Errorf("cannot snapshot the state for %s: %w", r.Target.Version, err))
 			}
 			return Outcome{Took: took}, nil
-		case putBack:
-			if err := s.putBack(r); err != nil {
-				return Outcome{}, s.trouble(r, fmt.Errorf("cannot put back the state of before %s: %w",
+		case stepRollBack:
+			if err := s.rollBack(r); err != nil {
+				return Outcome{}, s.recordError(r, fmt.Errorf("cannot restore the state from before %s: %w",
 					r.Target.Version, err))
 			}
 		default:
@@ -72,32 +72,32 @@ func (s *Store) Boot(start Start) (Outcome, error) {
 	}
 }
 
-// trouble notes why something failed, for the daemon to tell. When that cannot be written either, the log has it.
-func (s *Store) trouble(r *Record, cause error) error {
+// recordError stores cause in the record for the daemon to report, and returns it. It logs a failure to store it.
+func (s *Store) recordError(r *Record, cause error) error {
 	noted, err := s.Record()
 	if err == nil && noted != nil {
 		noted.Trouble = cause.Error()
 		err = s.write(noted)
 	}
 	if err != nil {
-		s.Log.Error("cannot note why the state is not as it should be", "error", err)
+		s.Log.Error("cannot record the snapshot error", "error", err)
 	}
 	return cause
 }
 
 func (s *Store) take(r *Record, boot string) (time.Duration, error) {
 	begun := s.Now()
-	if err := s.Tree.Remove(s.Area); err != nil { // of an attempt that was cut short
+	if err := s.Tree.Remove(s.Area); err != nil { // left by an interrupted attempt
 		return 0, err
 	}
-	kept := *r
-	kept.declare(s.Declared)
-	if err := s.room(&kept); err != nil {
+	taken := *r
+	taken.declare(s.Declared)
+	if err := s.checkSpace(&taken); err != nil {
 		return 0, err
 	}
-	kept.Bytes = 0
-	for i := range kept.Restore {
-		d := &kept.Restore[i]
+	taken.Bytes = 0
+	for i := range taken.Restore {
+		d := &taken.Restore[i]
 		n, found, err := s.Tree.Size(d.Path)
 		if err != nil {
 			return 0, err
@@ -105,28 +105,29 @@ func (s *Store) take(r *Record, boot string) (time.Duration, error) {
 		if d.Absent = !found; d.Absent {
 			continue
 		}
-		s.Log.Info("keeping the state of before this release", "directory", d.Path, "bytes", n)
+		s.Log.Info("taking a state snapshot", "directory", d.Path, "bytes", n)
 		if err := s.Tree.Copy(d.Path, s.copyOf(i)); err != nil {
 			return 0, err
 		}
-		kept.Bytes += n
+		taken.Bytes += n
 	}
 	if err := s.Tree.Sync(); err != nil {
 		return 0, err
 	}
 	took := s.Now().Sub(begun)
-	kept.Phase, kept.Boot, kept.At, kept.Seconds = Kept, boot, s.Now().UTC().Truncate(time.Second),
+	taken.Phase, taken.Boot, taken.At, taken.Seconds = Kept, boot, s.Now().UTC().Truncate(time.Second),
 		int(took.Seconds()+0.5)
-	kept.Trouble, kept.Returned = "", time.Time{}
-	if err := s.write(&kept); err != nil {
+	taken.Trouble, taken.Returned = "", time.Time{}
+	if err := s.write(&taken); err != nil {
 		return 0, err
 	}
-	s.Log.Info("state kept", "bytes", kept.Bytes, "took", took.Round(time.Millisecond))
+	s.Log.Info("state snapshot complete", "bytes", taken.Bytes, "took", took.Round(time.Millisecond))
 	return took, nil
 }
 
-// putBack restores and drops. A copy that is still in the area was not put back yet, whatever lies in its place.
-func (s *Store) putBack(r *Record) error {
+// rollBack restores and drops the declared directories. A copy that is still in the area has not been restored yet,
+// regardless of the content at its original path.
+func (s *Store) rollBack(r *Record) error {
 	back := *r
 	if back.Phase != Returning {
 		back.Phase = Returning
@@ -140,16 +141,16 @@ func (s *Store) putBack(r *Record) error {
 		}
 	}
 	for i, dir := range back.Drop {
-		if err := s.aside(dir, s.left("dropped-"+strconv.Itoa(i))); err != nil {
+		if err := s.moveAway(dir, s.left("dropped-"+strconv.Itoa(i))); err != nil {
 			return fmt.Errorf("%s: %w", dir, err)
 		}
 	}
-	// Should the release that was left start once more, what it finds is to be kept once more.
+	// If the target release boots again, it needs a new snapshot.
 	back.Phase, back.Returned, back.Trouble = Wanted, s.Now().UTC().Truncate(time.Second), ""
 	if err := s.write(&back); err != nil {
 		return err
 	}
-	s.Log.Info("the state is what it was before the update", "of", back.At, "directories", len(back.Restore),
+	s.Log.Info("state restored from the snapshot", "taken", back.At, "directories", len(back.Restore),
 		"dropped", len(back.Drop))
 	return nil
 }
@@ -160,9 +161,9 @@ func (s *Store) restore(d Restored, from, left string) error {
 		return err
 	}
 	if !found && !d.Absent {
-		return nil // back already
+		return nil // already restored
 	}
-	if err := s.aside(d.Path, left); err != nil || d.Absent {
+	if err := s.moveAway(d.Path, left); err != nil || d.Absent {
 		return err
 	}
 	if err := s.Tree.Rename(from, d.Path); err != nil {
@@ -171,8 +172,8 @@ func (s *Store) restore(d Restored, from, left string) error {
 	return s.Tree.Sync()
 }
 
-// aside moves what a release left out of the way.
-func (s *Store) aside(dir, left string) error {
+// moveAway renames dir to left, for later removal.
+func (s *Store) moveAway(dir, left string) error {
 	_, found, err := s.Tree.Size(dir)
 	if err != nil || !found {
 		return err

@@ -13,12 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Disk is the real file system below a root. Of a directory it takes what lies on the same file system.
+// Disk implements Tree on the real file system below Root. It does not cross mount points.
 type Disk struct{ Root string }
 
 func (d Disk) at(dir string) string { return filepath.Join(d.Root, dir) }
 
-// Size counts the blocks of every file once, however many names it has.
+// Size returns the allocated bytes of a directory, counting hard-linked files once.
 func (d Disk) Size(dir string) (n int64, found bool, err error) {
 	seen := map[uint64]bool{}
 	err = walk(d.at(dir), func(_ string, st *unix.Stat_t) error {
@@ -36,12 +36,12 @@ func (d Disk) Size(dir string) (n int64, found bool, err error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			return 0, false, nil
 		}
-		return n, true, err // a file went while it was counted
+		return n, true, err // a file was removed during the walk
 	}
 	return n, err == nil, err
 }
 
-// Free asks the next directory above that exists.
+// Free returns the free bytes at dir or its nearest existing parent.
 func (d Disk) Free(dir string) (int64, error) {
 	p := d.at(dir)
 	for {
@@ -51,13 +51,13 @@ func (d Disk) Free(dir string) (int64, error) {
 			return int64(st.Bavail) * st.Bsize, nil
 		}
 		if !errors.Is(err, fs.ErrNotExist) || p == filepath.Dir(p) {
-			return 0, fmt.Errorf("cannot tell the room of %s: %w", p, err)
+			return 0, fmt.Errorf("cannot get the free space of %s: %w", p, err)
 		}
 		p = filepath.Dir(p)
 	}
 }
 
-// Rename makes the parents of to.
+// Rename renames a directory, creating the parents of to.
 func (d Disk) Rename(from, to string) error {
 	if err := os.MkdirAll(filepath.Dir(d.at(to)), 0o700); err != nil {
 		return err
@@ -68,10 +68,10 @@ func (d Disk) Rename(from, to string) error {
 	return os.Rename(d.at(from), d.at(to))
 }
 
-// Remove removes a directory with all that is in it.
+// Remove removes a directory recursively.
 func (d Disk) Remove(dir string) error { return os.RemoveAll(d.at(dir)) }
 
-// Sync has the whole file system of the state reach the disk.
+// Sync syncs the entire state file system.
 func (d Disk) Sync() error {
 	f, err := os.Open(d.at("/var"))
 	if err != nil {
@@ -84,16 +84,17 @@ func (d Disk) Sync() error {
 	return nil
 }
 
-// Copy copies content, holes, hard links within the directory, owners, permissions, extended attributes and times.
-// Sockets are of a process that is gone and are left out.
+// Copy copies a directory, preserving holes, internal hard links, owners, permissions, extended attributes and times.
+// It skips sockets, whose processes no longer exist.
 func (d Disk) Copy(from, to string) error {
 	from, to = d.at(from), d.at(to)
 	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return err
 	}
-	c := copying{from: from, to: to, links: map[uint64]string{}}
-	err := walk(from, c.one)
-	for i := len(c.dirs) - 1; err == nil && i >= 0; i-- { // last: what is made in a directory changes its times
+	c := copier{from: from, to: to, links: map[uint64]string{}}
+	err := walk(from, c.copyEntry)
+	// last, because creating entries changes a directory's times
+	for i := len(c.dirs) - 1; err == nil && i >= 0; i-- {
 		err = c.attributes(c.dirs[i].name, c.dirs[i].st)
 	}
 	if err != nil {
@@ -102,7 +103,8 @@ func (d Disk) Copy(from, to string) error {
 	return nil
 }
 
-// walk calls f for a directory and all below it on its file system, parents first, following no link.
+// walk calls f for a directory and everything below it on the same file system, parents first. It does not follow
+// links.
 func walk(root string, f func(name string, st *unix.Stat_t) error) error {
 	var device uint64
 	return filepath.WalkDir(root, func(p string, entry fs.DirEntry, err error) error {
@@ -120,13 +122,13 @@ func walk(root string, f func(name string, st *unix.Stat_t) error) error {
 			return err
 		}
 		if st.Dev != device && entry.IsDir() {
-			return fs.SkipDir // a mount point: it stays, empty
+			return fs.SkipDir // a mount point is copied as an empty directory
 		}
 		return nil
 	})
 }
 
-type copying struct {
+type copier struct {
 	from, to string
 	links    map[uint64]string // inode to its first name in the copy
 	dirs     []copied
@@ -137,7 +139,7 @@ type copied struct {
 	st   unix.Stat_t
 }
 
-func (c *copying) one(name string, st *unix.Stat_t) error {
+func (c *copier) copyEntry(name string, st *unix.Stat_t) error {
 	from, to := c.from+name, c.to+name
 	kind := st.Mode & unix.S_IFMT
 	if kind != unix.S_IFDIR && st.Nlink > 1 {
@@ -170,7 +172,7 @@ func (c *copying) one(name string, st *unix.Stat_t) error {
 }
 
 // attributes gives a copy the owner, permissions, extended attributes and times of the original.
-func (c *copying) attributes(name string, st unix.Stat_t) error {
+func (c *copier) attributes(name string, st unix.Stat_t) error {
 	from, to := c.from+name, c.to+name
 	if err := os.Lchown(to, int(st.Uid), int(st.Gid)); err != nil {
 		return err
@@ -180,7 +182,7 @@ func (c *copying) attributes(name string, st unix.Stat_t) error {
 	}
 	if st.Mode&unix.S_IFMT != unix.S_IFLNK {
 		if err := unix.Fchmodat(unix.AT_FDCWD, to, st.Mode&0o7777, 0); err != nil {
-			// after the owner, which takes set-id bits away
+			// chmod must follow chown, which clears the set-ID bits
 			return &fs.PathError{Op: "chmod", Path: to, Err: err}
 		}
 	}
@@ -216,7 +218,7 @@ func copyExtended(from, to string) error {
 	return nil
 }
 
-// copyFile shares blocks where the file system can; else it copies what is not a hole, inside the kernel.
+// copyFile clones the file if the file system supports reflinks. Otherwise it copies the data extents in the kernel.
 func copyFile(from, to string, size int64) (err error) {
 	in, err := os.OpenFile(from, os.O_RDONLY|unix.O_NOFOLLOW, 0)
 	if err != nil {

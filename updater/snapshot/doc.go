@@ -1,32 +1,31 @@
 // Package snapshot copies the state of components before a new release modifies it, so that a host can roll back.
 //
-// A recipe declares of each directory of state what a return to the release before means for it: it stays (the
-// default), it is restored to what it was, or it is dropped. Here that is done.
+// A recipe declares a rollback policy for each state directory: keep it (the default), restore it, or drop it. This
+// package implements these policies.
 //
 //	wanted ──(first boot of the new release, before its units)──→ kept ──(boot of the old one)──→ returning ──→ wanted
-//	                                                                  └──(next try of the trial)──→ returning ──→ wanted ──→ kept
+//	                                                               └──(next trial boot)──→ returning ──→ wanted ──→ kept
 //
-// The copy is taken by the machine's first boot into the new release, and not before the reboot: then nothing writes,
-// no unit has to be stopped for it, and a power cut between arming and the reboot cannot leave the trial without a
-// copy. The old release says what it needs by a record, written before the new one can start; the new one adds what it
-// declares itself.
+// The snapshot is taken during the first boot of the new release, not before the reboot. At that point nothing writes,
+// no unit has to be stopped, and a power cut between arming and the reboot cannot leave the trial without a snapshot.
+// The old release lists its directories in a record that is written before the new one can boot, and the new release
+// adds its own.
 //
 // Promises:
-//   - Units of the new release start when the copy is complete on the disk, and not before; those of the old one when
-//     everything is back.
-//   - A power cut at any point leaves each directory as the old or as the new release had it, never a mixture, and the
-//     next boot goes on.
-//   - Each try of a trial begins with the state of before: power, panic or hang may have ended the last one in the
-//     middle of a migration.
-//   - One copy at most. It goes when the next update begins, or an hour after the commit ([Grace]): later, coming back
-//     to it would lose more than it saves, so a return on request is refused then.
-//   - What will not fit is refused before anything is fetched.
+//   - Units of the new release start only after the snapshot is durable, and units of the old one only after the
+//     restore is complete.
+//   - A power cut at any point leaves each directory as the old or the new release had it, never a mixture, and the
+//     next boot continues the work.
+//   - Every trial boot starts from the old state, because a power cut, panic or hang may have interrupted a migration.
+//   - There is at most one snapshot. It is deleted when the next update begins, or an hour after the commit ([Grace]).
+//     A later restore would lose more than it saves, so a requested rollback is then refused.
+//   - An update whose snapshot would not fit is refused before anything is downloaded.
 //
-// Putting back is renaming: it takes no time and no room. What the new release made is removed later, while the
-// machine works. The copy itself costs what reading and writing the data costs; on a file system that shares blocks
-// (XFS, Btrfs) nothing.
+// A restore only renames directories, so it needs no time or space. The data of the new release is removed later,
+// while the host is running. A snapshot costs one read and write of the data, or nothing on a file system with
+// reflinks (XFS, Btrfs).
 //
-// Rejected: an overlay over the state during the trial, which costs nothing before and all of it at the commit, when
-// what was written has to be merged under running databases. Hard links: databases write in place. Copying while units
-// run, or stopping them in the running system: the first is torn, the second a longer outage than the boot's own.
+// Rejected: an overlay during the trial (it defers the entire cost to the commit, when the changes must be merged under
+// running databases); hard links (databases write in place); copying while units run (the copy is inconsistent);
+// stopping the units in the running system (a longer outage than the reboot itself).
 package snapshot

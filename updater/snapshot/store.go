@@ -17,77 +17,77 @@ import (
 	"roost/images/durable"
 )
 
-// Grace is how long the copy stays after the new release was committed.
+// Grace is how long the snapshot is kept after the new release is committed.
 const Grace = time.Hour
 
 var (
-	// ErrNoRoom says that the copy would not fit.
+	// ErrNoSpace means that the snapshot would not fit.
 	ErrNoRoom = errors.New("does not fit")
-	// ErrNoCopy says that a return would need a copy that is not there.
-	ErrNoCopy = errors.New("no copy of it is left")
+	// ErrNoCopy means that a rollback needs a snapshot that does not exist.
+	ErrNoCopy = errors.New("its snapshot no longer exists")
 )
 
-// Tree is the file system of the state, directories as wholes. Nothing lasts until Sync.
+// Tree is the state file system, with operations on entire directories. Nothing is durable until Sync.
 type Tree interface {
 	Size(dir string) (n int64, found bool, err error) // bytes on the disk
-	Free(dir string) (int64, error)                   // bytes that can still be written where dir lies, or would
+	Free(dir string) (int64, error)                   // free bytes on the file system of dir, which need not exist
 	Copy(from, to string) error                       // to does not exist
 	Rename(from, to string) error                     // atomic; to does not exist, its parents need not
 	Remove(dir string) error                          // a missing one is no error
 	Sync() error
 }
 
-// Release is what this package knows of a release.
+// Release identifies a release.
 type Release struct {
 	RootHash string         `json:"rootHash"`
 	Version  images.Version `json:"version,omitempty"`
 }
 
-// Phase says how far a record is.
+// Phase is the phase of a snapshot. Its values are stored.
 type Phase string
 
 // The phases.
 const (
-	Wanted    Phase = "wanted"    // the copy is to be taken when the target starts
-	Kept      Phase = "kept"      // it is complete: what the directories hold now may be the target's
-	Returning Phase = "returning" // it is being put back
+	Wanted    Phase = "wanted"    // the snapshot will be taken when the target boots
+	Kept      Phase = "kept"      // the snapshot is complete, and the target may have modified the directories
+	Returning Phase = "returning" // the snapshot is being restored
 )
 
-// Record is what is wanted, as stored and as shown.
+// Record is the stored and reported state of a snapshot.
 type Record struct {
 	Phase   Phase      `json:"phase"`
 	Target  Release    `json:"target"` // the release that may change the state
-	From    Release    `json:"from"`   // the release that must find it as it was
+	From    Release    `json:"from"`   // the release that needs the state restored
 	Restore []Restored `json:"restore,omitempty"`
 	Drop    []string   `json:"drop,omitempty"`
 
-	Bytes    int64     `json:"bytes,omitempty"`   // of the copy
-	Seconds  int       `json:"seconds,omitempty"` // that taking it took
+	Bytes    int64     `json:"bytes,omitempty"`   // size of the snapshot
+	Seconds  int       `json:"seconds,omitempty"` // time that it took
 	At       time.Time `json:"at,omitzero"`       // when it was taken
-	Boot     string    `json:"boot,omitempty"`    // the kernel's id of the boot that took it
-	Returned time.Time `json:"returned,omitzero"` // when it was put back
-	Trouble  string    `json:"trouble,omitempty"` // why the last attempt did not succeed
+	Boot     string    `json:"boot,omitempty"`    // kernel ID of the boot that took it
+	Returned time.Time `json:"returned,omitzero"` // when it was restored
+	Trouble  string    `json:"trouble,omitempty"` // error of the last attempt
 }
 
-// Restored is a directory that a return restores.
+// Restored is a directory that a rollback restores.
 type Restored struct {
 	Path   string `json:"path"`
-	Absent bool   `json:"absent,omitempty"` // it was not there: a return removes it
+	Absent bool   `json:"absent,omitempty"` // it did not exist, so a rollback removes it
 }
 
-// Store keeps the state of one machine.
+// Store manages the snapshot of one host.
 type Store struct {
 	Journal  *durable.Dir // holds kept.json
 	Tree     Tree
-	Area     string            // directory of the copies, on the file system of the state and for nobody else
-	Declared []images.StateDir // of the running release
+	Area     string            // dedicated directory for snapshots, on the state file system
+	Declared []images.StateDir // state directories of the running release
 	Now      func() time.Time
 	Log      *slog.Logger
 }
 
 const recordFile = "kept.json"
 
-// Record returns what is on record; nil: nothing.
+// Record returns the stored record, or nil if there is none.
 func (s *Store) Record() (*Record, error) {
 	data, err := s.Journal.Read(recordFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -105,11 +105,11 @@ func parseRecord(data []byte) (*Record, error) {
 		return nil, fmt.Errorf("cannot read %s: %w", recordFile, err)
 	}
 	if !slices.Contains([]Phase{Wanted, Kept, Returning}, r.Phase) {
-		return nil, fmt.Errorf("cannot read %s: there is no phase %q", recordFile, r.Phase)
+		return nil, fmt.Errorf("cannot read %s: unknown phase %q", recordFile, r.Phase)
 	}
 	for _, dir := range r.paths() {
 		if path.Clean(dir) != dir || !strings.HasPrefix(dir, "/var/") {
-			return nil, fmt.Errorf("cannot read %s: %q is no directory of state", recordFile, dir)
+			return nil, fmt.Errorf("cannot read %s: %q is not a state directory", recordFile, dir)
 		}
 	}
 	return &r, nil
@@ -131,8 +131,8 @@ func (s *Store) write(r *Record) error {
 	return s.Journal.Write(recordFile, append(data, '\n'))
 }
 
-// declare adds what a release declares. A directory inside one that is restored comes back with it; one that holds
-// something to restore is not dropped.
+// declare adds the directories of a release. A directory inside a restored one is restored with it. A directory that
+// contains a restored one is not dropped.
 func (r *Record) declare(dirs []images.StateDir) {
 	restore := map[string]bool{}
 	for _, d := range r.Restore {
@@ -152,7 +152,7 @@ func (r *Record) declare(dirs []images.StateDir) {
 	for p := range restore {
 		paths = append(paths, p)
 	}
-	slices.Sort(paths) // parents come before what they hold
+	slices.Sort(paths) // parents sort before their children
 	for _, p := range paths {
 		if !slices.ContainsFunc(r.Restore, func(d Restored) bool { return below(p, d.Path) }) {
 			r.Restore = append(r.Restore, Restored{Path: p})
@@ -168,16 +168,17 @@ func (r *Record) declare(dirs []images.StateDir) {
 
 func below(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }
 
-// Check tells whether there is room for a copy of what the running release declares.
+// Check returns an error if a snapshot of the running release's directories would not fit.
 func (s *Store) Check() error {
 	r := &Record{}
 	r.declare(s.Declared)
-	return s.room(r)
+	return s.checkSpace(r)
 }
 
-// room compares what the copy takes with what is free, the room of an older copy included: that one goes first.
-func (s *Store) room(r *Record) error {
-	const slack = 64 << 20 // directories, journals, and what else writes meanwhile
+// checkSpace compares the size of the snapshot with the free space. An older snapshot counts as free, because it is
+// deleted first.
+func (s *Store) checkSpace(r *Record) error {
+	const slack = 64 << 20 // directories, journals and concurrent writes
 	var need int64
 	var parts []string
 	for _, d := range r.Restore {
@@ -203,7 +204,7 @@ func (s *Store) room(r *Record) error {
 	}
 	if want := need + need/20 + slack; want > free+old {
 		return fmt.Errorf(
-			"a copy of %s has to be kept for a return: it takes %s of /var with what else needs room, %s are free: %w",
+			"the rollback snapshot of %s needs %s of /var including headroom, %s are free: %w",
 			strings.Join(parts, " and "), size(want), size(free+old), ErrNoRoom)
 	}
 	return nil
@@ -211,19 +212,19 @@ func (s *Store) room(r *Record) error {
 
 func size(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
-// Prepare records that the state of from is to be kept when target starts. It comes before anything can start target,
-// and may be called again.
+// Prepare records that a snapshot of from's state must be taken when target boots. It must be called before target can
+// boot, and is idempotent.
 func (s *Store) Prepare(from, target Release) error {
 	if from.RootHash == target.RootHash {
-		return s.Forget() // the same programs: they understand each other's state
+		return s.Forget() // same programs, so the state is compatible
 	}
 	old, err := s.Record()
 	if err != nil {
 		return err
 	}
 	if old != nil && old.Phase == Returning {
-		return fmt.Errorf("the state of before %s is not back yet: %s", old.Target.Version,
-			cmp.Or(old.Trouble, "it is being put back"))
+		return fmt.Errorf("the state from before %s is not restored yet: %s", old.Target.Version,
+			cmp.Or(old.Trouble, "the restore is in progress"))
 	}
 	r := &Record{Phase: Wanted, Target: target, From: from}
 	r.declare(s.Declared)
@@ -233,11 +234,11 @@ func (s *Store) Prepare(from, target Release) error {
 	if err := s.Tidy(); err != nil {
 		return err
 	}
-	return s.room(r)
+	return s.checkSpace(r)
 }
 
-// Returnable tells whether from can find its state, should the running release be left for it on request.
-func (s *Store) Returnable(running, from Release) error {
+// CheckRollback returns an error if a requested rollback from running to from could not restore the state.
+func (s *Store) CheckRollback(running, from Release) error {
 	r, err := s.Record()
 	if err != nil {
 		return err
@@ -254,22 +255,21 @@ func (s *Store) Returnable(running, from Release) error {
 			return fmt.Errorf("cannot measure %s: %w", d.Path, err)
 		}
 		if found {
-			return fmt.Errorf(
-				"%s has to be what it was before %s, and %w (it goes %s after the commit); to run the older release on the state as it is, update to it by force",
+			return fmt.Errorf("%s must be restored to its state before %s, but %w (it is deleted %s after the commit); to run the older release on the current state, force an update to it",
 				d.Path, running.Version, ErrNoCopy, Grace)
 		}
 	}
 	return nil
 }
 
-// Forget drops record and copy: the state as it is now is the only one.
+// Forget deletes the record and the snapshot.
 func (s *Store) Forget() error {
 	r, err := s.Record()
 	if err != nil {
 		return err
 	}
 	if r != nil && r.Phase == Returning {
-		return nil // not before it is back
+		return nil // the restore must finish first
 	}
 	if r != nil {
 		if err := s.Journal.Remove(recordFile); err != nil {
@@ -279,7 +279,7 @@ func (s *Store) Forget() error {
 	return s.Tidy()
 }
 
-// Tidy removes what lies in the area for nothing.
+// Tidy removes unneeded data from the area.
 func (s *Store) Tidy() error {
 	r, err := s.Record()
 	if err != nil {

@@ -77,18 +77,18 @@ func TestNext(t *testing.T) {
 		trial   string // the boot's id, where it is one
 		want    step
 	}{
-		{nil, "new", "", nothing},
-		{&Record{Phase: Wanted}, "new", "", take},
-		{&Record{Phase: Wanted}, "old", "", nothing},
-		{&Record{Phase: Wanted}, "third", "", nothing},
-		{&Record{Phase: Kept, Boot: "1"}, "new", "", nothing},  // long after
-		{&Record{Phase: Kept, Boot: "1"}, "new", "1", nothing}, // asked again in the same boot
-		{&Record{Phase: Kept, Boot: "1"}, "new", "2", putBack}, // the second try
-		{&Record{Phase: Kept}, "old", "", putBack},
-		{&Record{Phase: Kept}, "third", "", nothing},
-		{&Record{Phase: Returning}, "old", "", putBack},
-		{&Record{Phase: Returning}, "new", "", putBack},
-		{&Record{Phase: Returning}, "third", "", putBack},
+		{nil, "new", "", stepNone},
+		{&Record{Phase: Wanted}, "new", "", stepTake},
+		{&Record{Phase: Wanted}, "old", "", stepNone},
+		{&Record{Phase: Wanted}, "third", "", stepNone},
+		{&Record{Phase: Kept, Boot: "1"}, "new", "", stepNone},      // long after
+		{&Record{Phase: Kept, Boot: "1"}, "new", "1", stepNone},     // asked again in the same boot
+		{&Record{Phase: Kept, Boot: "1"}, "new", "2", stepRollBack}, // the second try
+		{&Record{Phase: Kept}, "old", "", stepRollBack},
+		{&Record{Phase: Kept}, "third", "", stepNone},
+		{&Record{Phase: Returning}, "old", "", stepRollBack},
+		{&Record{Phase: Returning}, "new", "", stepRollBack},
+		{&Record{Phase: Returning}, "third", "", stepRollBack},
 	} {
 		if test.record != nil {
 			test.record.Target, test.record.From = newRelease, oldRelease
@@ -127,7 +127,7 @@ func TestReturn(t *testing.T) {
 	if err != nil || r.Phase != Kept || r.Bytes != 1 || r.Seconds != 3 {
 		t.Errorf("%+v, %v", r, err)
 	}
-	if err := s.Returnable(newRelease, oldRelease); err != nil {
+	if err := s.CheckRollback(newRelease, oldRelease); err != nil {
 		t.Error(err)
 	}
 	for range 2 { // with nothing on record to do, nothing is done
@@ -159,7 +159,7 @@ func TestReturn(t *testing.T) {
 	if err := errors.Join(s.Prepare(oldRelease, newRelease), m.start(newRelease), s.Forget()); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Returnable(newRelease, oldRelease); !errors.Is(err, ErrNoCopy) ||
+	if err := s.CheckRollback(newRelease, oldRelease); !errors.Is(err, ErrNoCopy) ||
 		!strings.Contains(err.Error(), "/var/lib/db") {
 		t.Errorf("return without a copy: %v", err)
 	}
@@ -169,7 +169,7 @@ func TestReturn(t *testing.T) {
 	if _, err := s.Boot(Start{RootHash: "old"}); err != nil || m.tree.Dirs["/var/lib/db"] != "2" {
 		t.Error(err, m.tree.Dirs)
 	}
-	if err := (&Store{Journal: s.Journal, Tree: m.tree}).Returnable(newRelease, oldRelease); err != nil {
+	if err := (&Store{Journal: s.Journal, Tree: m.tree}).CheckRollback(newRelease, oldRelease); err != nil {
 		t.Errorf("return of a release that declares nothing: %v", err)
 	}
 }
@@ -181,7 +181,7 @@ func TestSameRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	kernel := Release{RootHash: "old", Version: "1.1"}
-	if err := errors.Join(s.Prepare(oldRelease, kernel), s.Returnable(kernel, oldRelease)); err != nil {
+	if err := errors.Join(s.Prepare(oldRelease, kernel), s.CheckRollback(kernel, oldRelease)); err != nil {
 		t.Error(err)
 	}
 	if r, err := s.Record(); r != nil || err != nil {
@@ -191,7 +191,7 @@ func TestSameRoot(t *testing.T) {
 
 func TestNoRoom(t *testing.T) {
 	m := newMachine()
-	m.tree.Room = 1 << 20
+	m.tree.Available = 1 << 20
 	s, err := m.store(declared)
 	if err != nil {
 		t.Fatal(err)
@@ -223,33 +223,33 @@ func TestNoRoom(t *testing.T) {
 // TestPowerCut cuts the power at every operation of a whole update and return, and of the recovery. Whatever survives,
 // each release finds each directory whole, and the old one finds its own.
 func TestPowerCut(t *testing.T) {
-	for _, journey := range []string{"return", "forget", "again"} {
+	for _, scenario := range []string{"return", "forget", "again"} {
 		for first := 1; ; first++ {
 			done := false
 			for seed := range uint64(6) {
 				for _, second := range []int{0, 1, 2, 3, 5, 8, 13} {
-					done = cutTwice(t, journey, first, second, seed)
+					done = cutTwice(t, scenario, first, second, seed)
 				}
 			}
 			if t.Failed() {
 				return
 			}
 			if done {
-				t.Logf("%s: %d operations", journey, first-1)
+				t.Logf("%s: %d operations", scenario, first-1)
 				break
 			}
 		}
 	}
 }
 
-func cutTwice(t *testing.T, journey string, first, second int, seed uint64) (done bool) {
+func cutTwice(t *testing.T, scenario string, first, second int, seed uint64) (done bool) {
 	t.Helper()
 	m := newMachine()
 	m.disk.CutAt(first, seed%2 == 0)
-	touched, err := travel(m, journey)
+	touched, err := travel(m, scenario)
 	done = err == nil
 	if !done && !errors.Is(err, durabletest.ErrPowerCut) {
-		t.Fatalf("%s, cut at %d: %v", journey, first, err)
+		t.Fatalf("%s, cut at %d: %v", scenario, first, err)
 	}
 	m = m.restart(seed)
 	if second > 0 {
@@ -258,15 +258,15 @@ func cutTwice(t *testing.T, journey string, first, second int, seed uint64) (don
 		m = m.restart(seed + 1)
 	}
 	if err := m.boot(oldRelease); err != nil {
-		t.Fatalf("%s, cut at %d and %d, seed %d: the old release: %v", journey, first, second, seed, err)
+		t.Fatalf("%s, cut at %d and %d, seed %d: the old release: %v", scenario, first, second, seed, err)
 	}
-	forgotten := journey == "forget" && touched
+	forgotten := scenario == "forget" && touched
 	if got := m.tree.Dirs["/var/lib/db"]; got != "1" && !(forgotten && got == "2") {
-		t.Errorf("%s, cut at %d and %d, seed %d: the old release finds %q in %v", journey, first,
+		t.Errorf("%s, cut at %d and %d, seed %d: the old release finds %q in %v", scenario, first,
 			second, seed, got, m.tree.Dirs)
 	}
 	if got := m.tree.Dirs["/var/lib/fresh"]; got != "" && !forgotten {
-		t.Errorf("%s, cut at %d and %d, seed %d: the old release finds what it never had: %q", journey,
+		t.Errorf("%s, cut at %d and %d, seed %d: the old release finds what it never had: %q", scenario,
 			first, second, seed, got)
 	}
 	return done
@@ -283,7 +283,7 @@ func (m *machine) boot(r Release) error {
 }
 
 // travel reports whether the copy may be gone on purpose.
-func travel(m *machine, journey string) (forgotten bool, err error) {
+func travel(m *machine, scenario string) (forgotten bool, err error) {
 	s, err := m.store(declared)
 	if err != nil {
 		return false, err
@@ -295,7 +295,7 @@ func travel(m *machine, journey string) (forgotten bool, err error) {
 			return false, err
 		}
 	}
-	switch journey {
+	switch scenario {
 	case "forget":
 		return true, s.Forget()
 	case "again": // back, tidied, there once more, and back

@@ -1,7 +1,8 @@
-// Package boottest is an EFI system partition that loses power, and a machine that boots from it, for tests.
+// Package boottest simulates an EFI system partition that loses power, and a machine that boots from it.
 //
-// A [Partition] behaves as FAT under Linux may at worst: content lasts once the file is synced, names last once the
-// directory is synced, and a rename that was cut can leave both names, neither, or the new name without content.
+// A [Partition] has the worst-case semantics of FAT on Linux: content is durable once the file is synced, names are
+// durable once the directory is synced, and an interrupted rename can leave both names, neither, or the new name
+// without content.
 package boottest
 
 import (
@@ -21,24 +22,24 @@ import (
 	"roost/updater/boot"
 )
 
-// ErrPowerCut is what every operation returns once the power is gone.
+// ErrPowerCut is returned by every operation after the power cut.
 var ErrPowerCut = errors.New("power cut")
 
 // Partition implements boot.Volume in memory. Its zero value is empty and has power.
 type Partition struct {
-	// Tick, if set, is asked before each operation that changes or syncs; an error of it is a power cut. It lets
-	// several fakes share one order of events.
+	// Tick, if set, is called before each operation that modifies or syncs, and an error simulates a power cut. It
+	// lets several fakes share one sequence of operations.
 	Tick     func() error
 	Capacity int64 // bytes; 0 means 512 MiB
-	Backward bool  // the loader reads the directory from its end; of equal names it takes the first
+	Backward bool  // the loader reads the directory in reverse, which decides ties
 
 	files   map[string]*content
-	lasting map[string]*content
+	synced  map[string]*content
 	pending []change
 	cut     bool
 }
 
-type content struct{ data, lasting []byte }
+type content struct{ data, synced []byte }
 
 type change struct {
 	from, to string // rename; only to: create; only from: remove
@@ -52,14 +53,14 @@ func (c change) apply(files map[string]*content) {
 	}
 }
 
-// Put places a file as if it had been there for long.
+// Put adds a file that is already durable.
 func (p *Partition) Put(name string, data []byte) {
 	p.init()
-	c := &content{data: bytes.Clone(data), lasting: bytes.Clone(data)}
-	p.files[name], p.lasting[name] = c, c
+	c := &content{data: bytes.Clone(data), synced: bytes.Clone(data)}
+	p.files[name], p.synced[name] = c, c
 }
 
-// spelled returns a name as the directory has it: FAT does not tell cases apart.
+// spelled returns name in the case that the directory stores. FAT is case-insensitive.
 func (p *Partition) spelled(name string) string {
 	p.init()
 	for have := range p.files {
@@ -72,7 +73,7 @@ func (p *Partition) spelled(name string) string {
 
 func (p *Partition) init() {
 	if p.files == nil {
-		p.files, p.lasting = map[string]*content{}, map[string]*content{}
+		p.files, p.synced = map[string]*content{}, map[string]*content{}
 	}
 }
 
@@ -90,12 +91,12 @@ func (p *Partition) tick() error {
 	return nil
 }
 
-// Restart returns the partition as it is found when power comes back. Seed 0 keeps only what was synced, 1 keeps all,
-// any other picks at random, the same each time.
+// Restart returns the state of the partition after power is restored. Seed 0 keeps only synced changes, 1 keeps all,
+// and any other seed selects changes pseudo-randomly.
 func (p *Partition) Restart(seed uint64) *Partition {
 	p.init()
 	r := rand.New(rand.NewPCG(seed, 0x455350))
-	files := maps.Clone(p.lasting)
+	files := maps.Clone(p.synced)
 	for _, c := range p.pending {
 		switch {
 		case seed == 0:
@@ -112,17 +113,17 @@ func (p *Partition) Restart(seed uint64) *Partition {
 		c := files[name]
 		if copies[c] == nil { // two names that share clusters share them still
 			data := survivor(c, seed, r)
-			copies[c] = &content{data: data, lasting: data}
+			copies[c] = &content{data: data, synced: data}
 		}
 		next.files[name] = copies[c]
 	}
-	next.lasting = maps.Clone(next.files)
+	next.synced = maps.Clone(next.files)
 	return next
 }
 
 func tear(c change, files map[string]*content, r *rand.Rand) {
 	switch n := r.IntN(6); {
-	case n == 0: // nothing of it
+	case n == 0: // the change is lost
 	case c.from != "" && c.to != "" && n == 1: // both names, one chain of clusters
 		files[c.to] = c.content
 	case c.from != "" && c.to != "" && n == 2: // neither
@@ -137,16 +138,16 @@ func tear(c change, files map[string]*content, r *rand.Rand) {
 }
 
 func survivor(c *content, seed uint64, r *rand.Rand) []byte {
-	if bytes.Equal(c.data, c.lasting) || seed == 1 {
+	if bytes.Equal(c.data, c.synced) || seed == 1 {
 		return bytes.Clone(c.data)
 	}
 	if seed == 0 {
-		return bytes.Clone(c.lasting)
+		return bytes.Clone(c.synced)
 	}
 	n := r.IntN(len(c.data) + 1)
 	switch r.IntN(4) {
 	case 0:
-		return bytes.Clone(c.lasting)
+		return bytes.Clone(c.synced)
 	case 1:
 		return bytes.Clone(c.data[:n])
 	case 2:
@@ -157,13 +158,13 @@ func survivor(c *content, seed uint64, r *rand.Rand) []byte {
 	return bytes.Clone(c.data)
 }
 
-// Use lets f work on the partition, as boot.Mounted does with a real one.
+// Use calls f with the partition, like boot.Partition.Use.
 func (p *Partition) Use(_ context.Context, f func(boot.ESP) error) error {
 	return f(boot.ESP{Volume: p})
 }
 
-// Check does what fsck.vfat -a does for two names that share clusters: the first keeps them (by name; backwards with
-// reverse), the other becomes empty.
+// Check simulates fsck.vfat -a for two names that share clusters: the first by name (the last if reverse is set) keeps
+// them, and the other becomes empty.
 func (p *Partition) Check(reverse bool) {
 	p.init()
 	names := slices.Sorted(maps.Keys(p.files))
@@ -175,7 +176,7 @@ func (p *Partition) Check(reverse bool) {
 		c := p.files[name]
 		if seen[c] {
 			c = &content{}
-			p.files[name], p.lasting[name] = c, c
+			p.files[name], p.synced[name] = c, c
 		}
 		seen[c] = true
 	}
@@ -248,7 +249,7 @@ func (p *Partition) Rename(from, to string) error {
 		return &fs.PathError{Op: "rename", Path: from, Err: fs.ErrNotExist}
 	}
 	if p.files[p.spelled(to)] != nil {
-		return fmt.Errorf("rename %s: %s exists; the order of effects on FAT would be open", from, to)
+		return fmt.Errorf("rename %s: %s exists; the order of effects on FAT would be undefined", from, to)
 	}
 	p.change(change{from: from, to: to, content: c})
 	return nil
@@ -270,7 +271,7 @@ func (p *Partition) Sync() error {
 	if err := p.tick(); err != nil {
 		return err
 	}
-	p.lasting, p.pending = maps.Clone(p.files), nil
+	p.synced, p.pending = maps.Clone(p.files), nil
 	return nil
 }
 
@@ -309,19 +310,19 @@ func (f *file) Sync() error {
 	if err := f.p.tick(); err != nil {
 		return err
 	}
-	f.c.lasting = bytes.Clone(f.c.data)
+	f.c.synced = bytes.Clone(f.c.data)
 	return nil
 }
 
 func (f *file) Close() error { return nil }
 
-// UKI returns the bytes of a pretended UKI and what the partition should know about it.
+// UKI returns the description and content of a fake UKI.
 func UKI(recipe, version string) (boot.UKI, []byte) {
 	data := bytes.Repeat(fmt.Appendf(nil, "%s\n%s\n", recipe, version), 40)
 	return boot.UKI{Base: boot.BaseName(recipe, version), Digest: images.DigestOf(data), Size: int64(len(data))}, data
 }
 
-// Model returns what the loader sees: a pretended UKI whose first half is there is listed.
+// Model returns the loader's view of the partition. A fake UKI is listed if its first half is intact.
 func (p *Partition) Model(options int) boot.Model {
 	m := boot.Model{Options: options}
 	names := slices.Sorted(maps.Keys(p.Files()))
@@ -332,8 +333,8 @@ func (p *Partition) Model(options int) boot.Model {
 		data := p.files[name].data
 		image := boot.Image{File: name, Digest: images.DigestOf(data)}
 		if lines := bytes.SplitN(data, []byte("\n"), 3); len(lines) == 3 {
-			_, whole := UKI(string(lines[0]), string(lines[1]))
-			image.Listed = len(data) >= len(whole)/2 && bytes.Equal(data[:len(whole)/2], whole[:len(whole)/2])
+			_, full := UKI(string(lines[0]), string(lines[1]))
+			image.Listed = len(data) >= len(full)/2 && bytes.Equal(data[:len(full)/2], full[:len(full)/2])
 			image.SortKey, image.Version = string(lines[0]), string(lines[1])
 		}
 		m.Images = append(m.Images, image)
@@ -341,14 +342,14 @@ func (p *Partition) Model(options int) boot.Model {
 	return m
 }
 
-// PowerOn boots: the loader renames counters on the partition as it goes, and the file and version that came up are
-// returned. start says how a complete image of a version behaves; an incomplete one is refused by the firmware.
+// PowerOn boots the machine, renaming counters as the loader would, and returns the file and version that came up.
+// start defines how a complete image of a version behaves. The firmware rejects an incomplete one.
 func (p *Partition) PowerOn(
 	options, attempts int, start func(version string) boot.Outcome,
 ) (file, version string, ok bool) {
 	before := p.Model(options)
 	up, after, ok := before.PowerOn(attempts, func(i boot.Image) boot.Outcome {
-		if whole, _ := UKI(i.SortKey, i.Version); whole.Digest != i.Digest {
+		if full, _ := UKI(i.SortKey, i.Version); full.Digest != i.Digest {
 			return boot.Refused
 		}
 		return start(i.Version)
@@ -357,6 +358,6 @@ func (p *Partition) PowerOn(
 	for i, image := range after.Images {
 		files[image.File] = p.files[before.Images[i].File]
 	}
-	p.files, p.lasting, p.pending = files, maps.Clone(files), nil
+	p.files, p.synced, p.pending = files, maps.Clone(files), nil
 	return up.File, up.Version, ok
 }

@@ -1,8 +1,8 @@
-// Package snapshottest is a file system of states that loses power, for tests of package snapshot and of what uses it.
+// Package snapshottest simulates a state file system that loses power, for testing package snapshot and its users.
 //
-// A [Tree] holds directories as wholes, each with one text for all its files. Operations take effect one by one on the
-// disk that a durabletest.Disk counts; until Sync a power cut keeps the first few of them, and a copy or a removal
-// that it interrupts is torn.
+// A [Tree] represents the content of each directory as one string. Its operations are counted by a durabletest.Disk. A
+// power cut preserves a prefix of the operations since the last Sync, and an interrupted copy or removal leaves a torn
+// directory.
 package snapshottest
 
 import (
@@ -15,25 +15,25 @@ import (
 	"roost/images/durable/durabletest"
 )
 
-// Torn is the text of a directory that was being copied or removed when the power went.
+// Torn is the content of a directory that was being copied or removed during a power cut.
 const Torn = "torn"
 
 // Tree is a snapshot.Tree in memory.
 type Tree struct {
-	Disk *durabletest.Disk // whose operations are counted
-	Dirs map[string]string // directory to the text of its files
-	Room int64             // bytes free
+	Disk      *durabletest.Disk // counts the operations
+	Dirs      map[string]string // content by directory
+	Available int64             // bytes free
 
-	lasting map[string]string
-	pending []map[string]string // the whole after each operation since the last Sync
+	synced  map[string]string
+	pending []map[string]string // state after each operation since the last Sync
 }
 
-// New returns a tree with what dirs hold, on a disk.
+// New returns a tree on disk with the given directories.
 func New(disk *durabletest.Disk, dirs map[string]string) *Tree {
-	return &Tree{Disk: disk, Dirs: maps.Clone(dirs), lasting: maps.Clone(dirs), Room: 1 << 40}
+	return &Tree{Disk: disk, Dirs: maps.Clone(dirs), synced: maps.Clone(dirs), Available: 1 << 40}
 }
 
-// Restart returns the tree as it is found when the power comes back, by a seed as those of durabletest.
+// Restart returns the state of the tree after power is restored. seed has the same meaning as in durabletest.
 func (t *Tree) Restart(disk *durabletest.Disk, seed uint64) *Tree {
 	n := rand.New(rand.NewPCG(seed, 0x6b657074)).IntN(len(t.pending) + 1)
 	switch seed {
@@ -42,16 +42,16 @@ func (t *Tree) Restart(disk *durabletest.Disk, seed uint64) *Tree {
 	case durabletest.Everything:
 		n = len(t.pending)
 	}
-	survived := t.lasting
+	survived := t.synced
 	if n > 0 {
 		survived = t.pending[n-1]
 	}
 	next := New(disk, survived)
-	next.Room = t.Room
+	next.Available = t.Available
 	return next
 }
 
-// change is one operation: the power may go before it.
+// change performs one operation, unless the power is cut first.
 func (t *Tree) change(f func()) error {
 	if err := t.Disk.Tick(); err != nil {
 		return err
@@ -61,10 +61,10 @@ func (t *Tree) change(f func()) error {
 	return nil
 }
 
-// Write sets the text of a directory, as a component does that works.
+// Write sets the content of a directory, as a running component would.
 func (t *Tree) Write(dir, text string) error { return t.change(func() { t.Dirs[dir] = text }) }
 
-// Size finds a directory, or one that only holds others.
+// Size returns the size of a directory, including its subdirectories.
 func (t *Tree) Size(dir string) (n int64, found bool, err error) {
 	for name, text := range t.Dirs {
 		if name == dir || strings.HasPrefix(name, dir+"/") {
@@ -74,10 +74,10 @@ func (t *Tree) Size(dir string) (n int64, found bool, err error) {
 	return n, found, nil
 }
 
-// Free returns Room.
-func (t *Tree) Free(string) (int64, error) { return t.Room, nil }
+// Free returns Available.
+func (t *Tree) Free(string) (int64, error) { return t.Available, nil }
 
-// Copy is torn half-way.
+// Copy takes two operations, and the destination is torn between them.
 func (t *Tree) Copy(from, to string) error {
 	if _, exists := t.Dirs[to]; exists {
 		return fs.ErrExist
@@ -96,7 +96,7 @@ func (t *Tree) Rename(from, to string) error {
 	})
 }
 
-// Remove is torn half-way.
+// Remove takes two operations, and the directory is torn between them.
 func (t *Tree) Remove(dir string) error {
 	inside := func(f func(name string)) func() {
 		return func() {
@@ -114,11 +114,11 @@ func (t *Tree) Remove(dir string) error {
 		t.change(inside(func(name string) { delete(t.Dirs, name) })))
 }
 
-// Sync makes all before it last.
+// Sync makes all earlier operations durable.
 func (t *Tree) Sync() error {
 	if err := t.Disk.Tick(); err != nil {
 		return err
 	}
-	t.lasting, t.pending = maps.Clone(t.Dirs), nil
+	t.synced, t.pending = maps.Clone(t.Dirs), nil
 	return nil
 }

@@ -12,8 +12,8 @@ func (e Started) runs(i slot.Installed) bool {
 	return e.RootHash == i.RootHash && (e.File == "" || i.File == "" || strings.EqualFold(e.File, i.File))
 }
 
-// runs tells which of the two releases of an update a boot runs. The root hash tells; where both have the same root and
-// differ in the UKI, the name of the UKI does.
+// runs reports which of the update's two releases a boot runs. It compares the root hash or, if both releases have the
+// same root, the name of the UKI.
 func (s State) runs(e Started) (onTarget, onFrom bool) {
 	if s.Target.RootHash == s.From.RootHash {
 		return e.runs(s.Target.Installed), e.runs(*s.From)
@@ -21,7 +21,7 @@ func (s State) runs(e Started) (onTarget, onFrom bool) {
 	return e.RootHash == s.Target.RootHash, e.RootHash == s.From.RootHash
 }
 
-// started decides what a start of the daemon means: a mere restart, the trial, or a return.
+// started handles a start of the daemon, which may be a plain restart, a trial boot or a completed rollback.
 func (s State) started(e Started) State {
 	if s.Target == nil || s.From == nil {
 		return s
@@ -31,7 +31,7 @@ func (s State) started(e Started) State {
 	switch s.Phase {
 	case Fetched, Written, Verified:
 		if !onFrom {
-			return s.astray(e)
+			return s.unexpectedBoot(e)
 		}
 		s.Boot = e.Boot
 		return s
@@ -50,7 +50,7 @@ func (s State) started(e Started) State {
 		}
 	case RollingBack:
 		if onTarget && !restart {
-			return s.stillThere(e)
+			return s.rollbackIncomplete(e)
 		}
 		if onTarget {
 			return s
@@ -64,59 +64,59 @@ func (s State) started(e Started) State {
 			s = s.withFloorOf(s.Target.Name)
 		}
 	case Returned:
-		if onTarget && !onFrom { // given up while armed, and started all the same
-			return s.enter(RollingBack).stillThere(e)
+		if onTarget && !onFrom { // aborted while armed, but booted anyway
+			return s.enter(RollingBack).rollbackIncomplete(e)
 		}
 		return s
 	case RolledBack, Failed:
-		if onTarget && e.Trial && !onFrom { // left, and yet started: it must not stay
+		if onTarget && e.Trial && !onFrom { // booted again after the rollback, so roll back again
 			left := Evidence{Cause: CausePassed}
 			if s.Left != nil {
 				left.Cause = s.Left.Cause
 			}
 			s.Left, s.Starts = &left, 0
-			return s.enter(RollingBack).stillThere(e)
+			return s.enter(RollingBack).rollbackIncomplete(e)
 		}
 		return s
 	default:
 		return s
 	}
 	if !onFrom {
-		return s.astray(e)
+		return s.unexpectedBoot(e)
 	}
 	return s.returned(e)
 }
 
-// stillThere is a boot of the version that the machine wants to leave: the power went before the mark was made, or the
-// loader found nothing else that starts. The mark is made again; but a machine that has nothing else must not go round
-// for ever, so it stays after as many starts as a trial has, and two more.
-func (s State) stillThere(e Started) State {
+// rollbackIncomplete handles a boot of the release that the host is rolling back from. Either power failed before the
+// release was marked bad, or the loader found nothing else to boot. The release is marked again. To avoid an endless
+// reboot loop, the host stays on it after the release's number of tries plus two.
+func (s State) rollbackIncomplete(e Started) State {
 	s.Boot, s.Done = e.Boot, false
 	if s.Starts++; s.Starts > max(s.Target.Update.Tries, 1)+2 {
-		s.Reason = fmt.Sprintf("%s should be left (%s), but nothing else starts", s.Target.Version, s.Left.Cause)
+		s.Reason = fmt.Sprintf("cannot roll back %s (%s): no other version boots", s.Target.Version, s.Left.Cause)
 		s.From = nil
 		return s.enter(Failed)
 	}
 	return s
 }
 
-// firstStart is the first boot after arming began.
+// firstStart handles the first boot after arming began.
 func (s State) firstStart(e Started, onTarget, onFrom bool) State {
 	switch {
 	case onTarget:
 		s.Boot, s.Starts = e.Boot, s.Starts+1
 		return s.enter(Trial)
 	case !onFrom:
-		return s.astray(e)
+		return s.unexpectedBoot(e)
 	case !s.Done && (e.Target == nil || e.Target.Counted && e.Target.Done == 0 && e.Target.Left > 0):
-		s.Boot = e.Boot // the power went before the trial could begin
+		s.Boot = e.Boot // power failed before the trial could begin
 		return s
 	}
 	s.Left = &Evidence{}
 	return s.returned(e)
 }
 
-// returned is a boot of the old version after the new one was, or should have been, started.
+// returned handles a boot of the old version after the new one booted or should have booted.
 func (s State) returned(e Started) State {
 	left := Evidence{}
 	if s.Left != nil {
@@ -131,14 +131,14 @@ func (s State) returned(e Started) State {
 	if left.Cause == "" {
 		left.Cause = cause(s, e)
 	}
-	left.Detail = "" // evidence is to be gathered
+	left.Detail = "" // triggers Gather
 	s.Left, s.Boot = &left, e.Boot
 	return s.enter(Returned)
 }
 
-// cause is why the target was left, as far as the boot that came after it tells. An image that the firmware refuses
-// makes it go on to a later boot option than before. Before it, the disk need not be the first: many servers keep the
-// network there.
+// cause infers the cause of a rollback from the boot that followed it. When the firmware rejects an image, it uses a
+// later boot option than before the update. That earlier option need not be the first, because many servers try the
+// network first.
 func cause(s State, e Started) Cause {
 	switch {
 	case e.Target == nil:
@@ -151,15 +151,15 @@ func cause(s State, e Started) Cause {
 	return CauseHang // Gather may find it was a panic
 }
 
-// astray is a boot of neither version: somebody else decided, and there is nothing to go on with.
-func (s State) astray(e Started) State {
-	s.Reason = fmt.Sprintf("the machine started another version than the update knows (%s, root hash %.12s…)",
+// unexpectedBoot handles a boot of neither version. Something outside the updater selected it, so the update fails.
+func (s State) unexpectedBoot(e Started) State {
+	s.Reason = fmt.Sprintf("the machine booted a version that is not part of the update (%s, root hash %.12s…)",
 		e.File, e.RootHash)
 	s.Boot = e.Boot
 	return s.enter(Failed)
 }
 
-// detail is the one line that tells people why.
+// detail returns a one-line explanation for the operator.
 func detail(e Evidence) string {
 	tries := fmt.Sprintf("%d boot attempts", e.Tries)
 	if e.Tries == 1 {
@@ -171,7 +171,7 @@ func detail(e Evidence) string {
 		for _, gate := range e.Gates {
 			names = append(names, gate.Name)
 		}
-		return fmt.Sprintf("held before the update and not after it: %s", strings.Join(names, ", "))
+		return fmt.Sprintf("health gates passed before the update and fail after it: %s", strings.Join(names, ", "))
 	case CausePanic:
 		return fmt.Sprintf("the kernel panicked; %s used up", tries)
 	case CauseHang:

@@ -14,9 +14,8 @@ import (
 	"roost/updater/slot"
 )
 
-// Advance performs the one action that the state asks for and tells Step what came of it. It reports false when there
-// is nothing to do: no update is under way, or the machine is going down. An error means that the action may be tried
-// again.
+// Advance performs the next action of the current state and passes the result to Step. It returns false if there is
+// nothing to do, because no update is in progress or the host is rebooting. After an error, the action may be retried.
 func (u *Updater) Advance(ctx context.Context) (more bool, err error) {
 	state := u.Status()
 	action := state.next()
@@ -48,9 +47,9 @@ func (u *Updater) Advance(ctx context.Context) (more bool, err error) {
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return false, ctx.Err() // the daemon goes down; the action is asked for again when it comes back
+		return false, ctx.Err() // the daemon is stopping; the action is repeated after its restart
 	case err != nil && (state.Phase == Trial || state.Phase == Healthy || state.Phase == Returned):
-		return true, err // there is no giving up: it is tried until it succeeds
+		return true, err // these phases retry until they succeed
 	case err != nil:
 		u.Log.Warn("update action failed", "action", action, "error", err)
 		e = Failure{Action: action, Reason: err.Error()}
@@ -60,7 +59,7 @@ func (u *Updater) Advance(ctx context.Context) (more bool, err error) {
 	return true, u.report(state, e)
 }
 
-// open opens the release of the update again.
+// open reopens the target release.
 func (u *Updater) open(ctx context.Context, s State) (*Source, error) {
 	source, err := u.Fetcher.Open(ctx, s.Target.Reference)
 	if err != nil {
@@ -68,13 +67,13 @@ func (u *Updater) open(ctx context.Context, s State) (*Source, error) {
 	}
 	if source.Manifest != s.Target.Manifest {
 		source.close()
-		return nil, fmt.Errorf("cannot fetch %s: it is %s now, asked for was %s", s.Target.Reference, source.Manifest,
-			s.Target.Manifest)
+		return nil, fmt.Errorf("cannot fetch %s: it now resolves to %s instead of %s", s.Target.Reference,
+			source.Manifest, s.Target.Manifest)
 	}
 	return u.metered(source), nil
 }
 
-// write removes the UKIs that the slot about to be overwritten could boot, and only then writes it.
+// write removes the UKIs that refer to the spare slot, and then overwrites that slot.
 func (u *Updater) write(ctx context.Context, s State) (Event, error) {
 	source, err := u.open(ctx, s)
 	if err != nil {
@@ -90,7 +89,7 @@ func (u *Updater) write(ctx context.Context, s State) (Event, error) {
 	return nil, u.Slots.Write(ctx, s.Slot, content)
 }
 
-// keep returns the UKIs of the version to return to and of all others on record with the same root.
+// keep returns the UKIs of the fallback release and of all other recorded releases with the same root.
 func (u *Updater) keep(s State) []boot.UKI {
 	list, err := u.records().List()
 	if err != nil {
@@ -105,7 +104,7 @@ func (u *Updater) keep(s State) []boot.UKI {
 	return keep
 }
 
-// collect removes all UKIs but the given ones. Only the first must be there.
+// collect removes all UKIs except the given ones. Only the first is required to exist.
 func collect(esp boot.ESP, ukis ...boot.UKI) error {
 	keep := ukis[:1:1]
 	for _, uki := range ukis[1:] {
@@ -118,11 +117,11 @@ func collect(esp boot.ESP, ukis ...boot.UKI) error {
 	return esp.Collect(keep...)
 }
 
-// makeRoom sees to the room that was promised when the update was accepted: what else the machine could boot goes if
-// it must.
-func makeRoom(esp boot.ESP, s State) error {
+// freeESP frees the space that was counted when the update was accepted. If necessary, it removes all UKIs except
+// those of the target and the fallback.
+func freeESP(esp boot.ESP, s State) error {
 	_, free, err := esp.Volume.Space()
-	if err != nil || free >= roomFor(s.Target.UKI) {
+	if err != nil || free >= spaceFor(s.Target.UKI) {
 		return err
 	}
 	return collect(esp, ukiOf(*s.From), ukiOf(s.Target.Installed))
@@ -133,17 +132,17 @@ func refused(s State, i slot.Installed) bool {
 }
 
 func (u *Updater) verify(ctx context.Context, s State) (Event, error) {
-	held, err := u.Slots.Slots()
+	slots, err := u.Slots.Slots()
 	if err != nil {
 		return nil, err
 	}
-	reused := slices.ContainsFunc(held, func(h slot.Slot) bool {
+	reused := slices.ContainsFunc(slots, func(h slot.Slot) bool {
 		return h.ID == s.Slot &&
 			h.RootHash == s.Target.RootHash
 	})
 	if err := u.Slots.Seal(ctx, s.Slot, s.Target.RootHash); err != nil {
 		if reused && ctx.Err() == nil {
-			u.Log.Warn("slot no longer holds what it held, writing it anew", "slot", s.Slot, "error", err)
+			u.Log.Warn("reused slot is damaged, rewriting it", "slot", s.Slot, "error", err)
 			return Damaged{}, nil
 		}
 		return nil, err
@@ -156,19 +155,20 @@ func (u *Updater) check(ctx context.Context, s State) (Event, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A gate that hangs must not hold up the verdict: it has until the deadline, and a moment beyond it.
-	patience := time.Duration(s.Target.Update.GateSeconds) * time.Second
+	// A hanging gate must not delay the decision, so it times out at the deadline or, once that has passed, after a
+	// second.
+	timeout := time.Duration(s.Target.Update.GateSeconds) * time.Second
 	if s.Phase == Trial {
-		patience = max(patience-facts.Uptime, time.Second)
+		timeout = max(timeout-facts.Uptime, time.Second)
 	}
-	limited, cancel := context.WithTimeout(ctx, patience)
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	results := u.Gates.Check(limited, s.Target.Gates)
 	cancel()
 	if facts, err = u.Host.Facts(ctx); err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, err // gates that were cut short say nothing
+		return nil, err // results of canceled gates are meaningless
 	}
 	return Round{Results: results, Uptime: facts.Uptime}, nil
 }
@@ -190,12 +190,12 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 		}
 	}
 	records := u.records()
-	held := func(i slot.Installed) bool { return i.RootHash == s.From.RootHash || i.RootHash == s.Target.RootHash }
-	if err := errors.Join(records.Put(*s.From, held), records.Put(s.Target.Installed, held)); err != nil {
+	inSlot := func(i slot.Installed) bool { return i.RootHash == s.From.RootHash || i.RootHash == s.Target.RootHash }
+	if err := errors.Join(records.Put(*s.From, inSlot), records.Put(s.Target.Installed, inSlot)); err != nil {
 		return err
 	}
 	return u.Boot.Use(ctx, func(esp boot.ESP) error {
-		err := makeRoom(esp, s)
+		err := freeESP(esp, s)
 		if err == nil {
 			err = esp.Arm(ctx, ukiOf(s.Target.Installed), tries, func(ctx context.Context) (io.ReadCloser, error) {
 				return source.Open(ctx, images.KindUKI)
@@ -205,7 +205,7 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 			err = esp.Demote(ctx, ukiOf(*s.From))
 		}
 		if err != nil && ctx.Err() == nil {
-			// An update that is given up must not start by itself one day.
+			// An abandoned update must not boot later.
 			err = errors.Join(err, esp.MarkBad(ukiOf(s.Target.Installed)), esp.Commit(ctx, ukiOf(*s.From)))
 		}
 		return err
@@ -222,16 +222,16 @@ func (u *Updater) commit(ctx context.Context, s State) error {
 			return err
 		}
 		if err := esp.Collect(ukiOf(s.Target.Installed), ukiOf(*s.From)); err != nil {
-			u.Log.Warn("leftovers stay on the EFI system partition", "error", err)
+			u.Log.Warn("cannot clean up the EFI system partition", "error", err)
 		}
 		return nil
 	})
 }
 
-// markBad puts the target behind all others: before the machine leaves it, and again when it is back, where also the
-// version that runs gets its good name back, should it have been demoted.
+// markBad sorts the target after all other UKIs. It runs before the rollback reboot and again after it. The second run
+// also restores the good name of the running version, in case it was demoted.
 func (u *Updater) markBad(ctx context.Context, s State) error {
-	if s.Phase == RollingBack && !s.trialled() {
+	if s.Phase == RollingBack && !s.onTrial() {
 		if err := u.checkFallback(ctx, s); err != nil {
 			return err
 		}
@@ -244,17 +244,17 @@ func (u *Updater) markBad(ctx context.Context, s State) error {
 	})
 }
 
-// checkFallback proves the version that an operator wants to return to, while the one that works still runs.
+// checkFallback verifies the fallback release of a requested rollback, while the working release is still running.
 func (u *Updater) checkFallback(ctx context.Context, s State) error {
 	err := u.Boot.Use(ctx, func(esp boot.ESP) error { return esp.Intact(ukiOf(*s.From)) })
 	if err != nil || s.From.RootHash == s.Target.RootHash {
 		return err
 	}
-	held, err := u.Slots.Slots()
+	slots, err := u.Slots.Slots()
 	if err != nil {
 		return err
 	}
-	for _, h := range held {
+	for _, h := range slots {
 		if h.RootHash == s.From.RootHash {
 			return u.Slots.Check(ctx, h.ID, h.RootHash)
 		}
@@ -268,20 +268,20 @@ func (u *Updater) gather(ctx context.Context, s State) (Event, error) {
 		if ctx.Err() != nil {
 			return nil, err
 		}
-		found.Log = append(found.Log, "cannot gather more: "+err.Error())
+		found.Log = append(found.Log, "cannot collect all logs: "+err.Error())
 	}
 	return found, nil
 }
 
 func (u *Updater) records() slot.Records { return slot.Records{Dir: u.Journal} }
 
-// machine collects what Step must know to judge a request.
+// machine collects the facts that Step needs to validate a request.
 func (u *Updater) machine(ctx context.Context) (Machine, error) {
 	facts, err := u.Host.Facts(ctx)
 	if err != nil {
 		return Machine{}, err
 	}
-	held, err := u.Slots.Slots()
+	slots, err := u.Slots.Slots()
 	if err != nil {
 		return Machine{}, err
 	}
@@ -291,48 +291,48 @@ func (u *Updater) machine(ctx context.Context) (Machine, error) {
 	}
 	m := Machine{Boot: facts.Boot, Option: facts.Started.Option, Architecture: facts.Architecture}
 	state := u.Status()
-	running := slices.IndexFunc(held, func(h slot.Slot) bool { return h.RootHash == facts.RootHash })
+	running := slices.IndexFunc(slots, func(h slot.Slot) bool { return h.RootHash == facts.RootHash })
 	if running < 0 {
 		return m, fmt.Errorf("no slot holds the running root %.12s…", facts.RootHash)
 	}
-	m.Spare = held[1-running]
+	m.Spare = slots[1-running]
 	err = u.Boot.Use(ctx, func(esp boot.ESP) error {
 		if m.Running, err = identify(esp, facts, list); err != nil {
 			return err
 		}
 		m.Fallback = fallback(esp, state, m, list)
-		m.Room, err = esp.Room(ukiOf(m.Running))
+		m.Room, err = esp.Available(ukiOf(m.Running))
 		return err
 	})
 	return m, err
 }
 
-// identify finds the running release on record. Where the record is lost, what runs is adopted: the loader started it.
+// identify finds the record of the running release. If the record is lost, it adopts the UKI that the loader started.
 func identify(esp boot.ESP, facts Facts, list []slot.Installed) (slot.Installed, error) {
 	started := Started{RootHash: facts.RootHash, File: facts.Started.Entry.Base}
 	if i := slices.IndexFunc(list, started.runs); i >= 0 {
 		return list[i], nil
 	}
-	started.File = "" // an alias, perhaps
+	started.File = "" // the name may be a FAT alias
 	if i := slices.IndexFunc(list, started.runs); i >= 0 && !slices.ContainsFunc(list[i+1:], started.runs) {
 		return list[i], nil
 	}
 	started.File = facts.Started.Entry.Base
 	uki, err := esp.Adopt(started.File)
 	if err != nil {
-		return slot.Installed{}, fmt.Errorf("cannot tell which release runs: %w", err)
+		return slot.Installed{}, fmt.Errorf("cannot identify the running release: %w", err)
 	}
 	name, version := boot.SplitBase(uki.Base)
 	return slot.Installed{Name: name, Version: images.Version(version), RootHash: facts.RootHash, File: uki.Base,
 		UKI: images.Part{Digest: uki.Digest, Size: uki.Size}}, nil
 }
 
-// fallback finds the newest other release that this machine can boot and has no bad memory of.
+// fallback returns the newest other release that this host can boot and that has not failed on it.
 func fallback(esp boot.ESP, s State, m Machine, list []slot.Installed) *slot.Installed {
 	list = slices.DeleteFunc(slices.Clone(list), func(i slot.Installed) bool {
-		held := i.RootHash == m.Running.RootHash || i.RootHash == m.Spare.RootHash
+		inSlot := i.RootHash == m.Running.RootHash || i.RootHash == m.Spare.RootHash
 		_, found, err := esp.Find(ukiOf(i))
-		return !held || !found || err != nil || refused(s, i) || i.File == m.Running.File
+		return !inSlot || !found || err != nil || refused(s, i) || i.File == m.Running.File
 	})
 	if len(list) == 0 {
 		return nil

@@ -49,7 +49,7 @@ func TestRelease(t *testing.T) {
 		runs  []string
 	}{
 		"idle, and may be wiped": {apart: true, runs: []string{"dmsetup remove vg-data", "mdadm --stop /dev/md127"}},
-		"idle":                   {says: "in use: /dev/mapper/vg-data is made of it; name another disk"},
+		"idle":                   {says: "in use: /dev/mapper/vg-data is stacked on it; name another disk"},
 		"a volume is mounted": {more: map[string]string{
 			"proc/self/mountinfo": "36 35 253:0 / /srv rw,noatime shared:1 - ext4 /dev/mapper/vg-data rw\n",
 		},

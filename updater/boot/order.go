@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// Next returns the firmware's next choice among systems on disks: the description of the boot option, and the UUID of
-// its partition in lower case. Both are empty where no option names a partition; the firmware then tries the disks by
-// itself. Options for the network and for drives that can be taken out come and go, and do not count.
+// Next returns the first boot option in the firmware's order that refers to a disk partition: its description and the
+// partition UUID in lower case. Both are empty if there is none, in which case the firmware scans the disks itself.
+// Options for the network and for removable drives are transient and are ignored.
 func (v Variables) Next() (description, partition string, err error) {
 	order, err := v.numbers("BootOrder")
 	if err != nil {
@@ -29,8 +29,7 @@ func (v Variables) Next() (description, partition string, err error) {
 	return "", "", nil
 }
 
-// partitionOf returns the UUID of the GPT partition that an active EFI_LOAD_OPTION names; empty: none (UEFI 2.10
-// §3.1.3, §10.3.5.1).
+// partitionOf returns the UUID of the GPT partition in an active EFI_LOAD_OPTION, or "" (UEFI 2.10 §3.1.3, §10.3.5.1).
 func partitionOf(value []byte) string {
 	const active, headers = 1, 6
 	if len(value) < headers || binary.LittleEndian.Uint32(value)&active == 0 {
@@ -56,7 +55,7 @@ func partitionOf(value []byte) string {
 	return ""
 }
 
-// uuidOf reads what [mixedEndian] writes.
+// uuidOf is the inverse of [mixedEndian].
 func uuidOf(raw []byte) string {
 	raw = slices.Clone(raw)
 	slices.Reverse(raw[0:4])

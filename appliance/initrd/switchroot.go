@@ -30,19 +30,19 @@ func (m *machine) openRoot() error {
 	return mountEtc()
 }
 
-// mountState mounts the state partition on /var, or memory when the machine runs without a disk.
+// mountState mounts the state partition on /var, or a tmpfs if the machine runs without a disk.
 func (m *machine) mountState() error {
 	if m.root.state == "" {
 		err := unix.Mount("tmpfs", sysroot+"/var", "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755,size=25%")
 		if err != nil {
-			return fmt.Errorf("cannot mount memory on /var: %v", err)
+			return fmt.Errorf("cannot mount tmpfs on /var: %v", err)
 		}
 		return nil
 	}
 	if err := m.prepareState(); err != nil {
 		return err
 	}
-	// The kernel records the source as it is given, and resize2fs looks for the mount by the device's later path.
+	// The kernel records the mount source as given, and resize2fs finds the mount by the device's final path.
 	if err := os.Symlink(sysroot+m.root.state, m.root.state); err != nil {
 		return fmt.Errorf("cannot mount the state partition: %v", err)
 	}
@@ -54,23 +54,23 @@ func (m *machine) mountState() error {
 	return nil
 }
 
-// mountEtc lays a volatile upper layer over the image's /etc and puts the machine's identity into it.
+// mountEtc mounts a volatile overlay on the image's /etc and writes the machine's identity into it.
 func mountEtc() error {
 	layers := sysroot + "/run/roost/etc"
 	for _, dir := range []string{layers + "/upper", layers + "/work"} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("cannot lay an overlay over /etc: %v", err)
+			return fmt.Errorf("cannot mount an overlay on /etc: %v", err)
 		}
 	}
 	options := fmt.Sprintf("lowerdir=%s/etc,upperdir=%s/upper,workdir=%s/work", sysroot, layers, layers)
 	if err := unix.Mount("overlay", sysroot+"/etc", "overlay", unix.MS_NOSUID|unix.MS_NODEV, options); err != nil {
-		return fmt.Errorf("cannot lay an overlay over /etc: %v", err)
+		return fmt.Errorf("cannot mount an overlay on /etc: %v", err)
 	}
 	return writeIdentity(sysroot)
 }
 
-// writeIdentity copies the machine id and the host name, which systemd reads before anything else runs, from the state
-// partition into /etc. A machine that is not installed has neither; systemd then makes a transient machine id.
+// writeIdentity copies the machine ID and host name from the state partition to /etc, because systemd reads them
+// before any unit runs. A machine that is not installed has neither, and systemd generates a transient machine ID.
 func writeIdentity(root string) error {
 	for _, name := range []string{"machine-id", "hostname"} {
 		b, err := os.ReadFile(filepath.Join(root, "var/lib/roost/identity", name))
@@ -87,29 +87,29 @@ func writeIdentity(root string) error {
 	return nil
 }
 
-// handOver writes the boot record, makes the root image the root of the machine, and becomes systemd.
-func (m *machine) handOver() error {
+// switchRoot writes the boot record, switches to the root image, and executes systemd.
+func (m *machine) switchRoot() error {
 	if m.record.Origin == "" {
-		return fmt.Errorf("cannot hand over: the boot has no origin")
+		return fmt.Errorf("cannot switch to the root image: the boot has no origin")
 	}
 	m.record.Trial, m.record.Ended = m.trial, uptime()
 	if err := m.record.write(sysroot + "/run/roost/boot.json"); err != nil {
 		return err
 	}
-	if m.stateFull { // a condition of roost-grow.service, which runs for nothing without the file
+	if m.stateFull { // lets roost-grow.service skip its work
 		_ = os.WriteFile(sysroot+"/run/roost/state-fills-disk", nil, 0o644)
 	}
 	if m.trial {
 		if err := limitTrial(sysroot); err != nil {
-			m.con.warn("%v", err) // the machine may hang on trial; it is none the worse otherwise
+			m.con.warn("%v", err) // the only risk is a trial boot that hangs
 		}
 	}
 	m.con.step("starting the system")
 	if err := deleteInitrd("/"); err != nil {
 		m.con.warn("cannot free the initial RAM disk: %v", err)
 	}
-	m.con.dog.leave()
-	m.con.dog = nil
+	m.con.watchdog.leave()
+	m.con.watchdog = nil
 	if err := os.Chdir(sysroot); err != nil {
 		return fmt.Errorf("cannot enter the root image: %v", err)
 	}
@@ -127,8 +127,8 @@ func (m *machine) handOver() error {
 	return fmt.Errorf("cannot start %s: %v", init, err)
 }
 
-// limitTrial has systemd restart the machine when the daemon of a release on trial ends at every start, as the image
-// says. The daemon takes the limit away when the update is committed.
+// limitTrial links the image's drop-in that makes systemd reboot the host if the daemon keeps failing during a trial
+// boot. The daemon removes the drop-in when the update is committed.
 func limitTrial(root string) error {
 	dir := filepath.Join(root, "run/systemd/system/roostd.service.d")
 	err := os.MkdirAll(dir, 0o755)
@@ -141,7 +141,7 @@ func limitTrial(root string) error {
 	return nil
 }
 
-// deleteInitrd frees the memory of the initial RAM disk. It stays on the file system of root.
+// deleteInitrd frees the memory of the initial RAM disk. It does not leave the file system of root.
 func deleteInitrd(root string) error {
 	var first error
 	for _, name := range []string{"lib", "etc", "init"} {
@@ -152,7 +152,7 @@ func deleteInitrd(root string) error {
 	return first
 }
 
-// exitError is a program of the root image that ended with a failure.
+// exitError reports that a program from the root image failed.
 type exitError struct {
 	program string
 	code    int
@@ -163,7 +163,7 @@ func (e *exitError) Error() string {
 	return fmt.Sprintf("%s failed with exit status %d: %s", filepath.Base(e.program), e.code, e.output)
 }
 
-// runInRoot runs a program of the verified root image, in it. Empty arguments are dropped.
+// runInRoot runs a program chrooted into the verified root image. It drops empty arguments.
 func runInRoot(program string, args ...string) error {
 	var kept []string
 	for _, a := range args {
@@ -171,7 +171,7 @@ func runInRoot(program string, args ...string) error {
 			kept = append(kept, a)
 		}
 	}
-	null, err := os.Open(sysroot + "/dev/null") // os/exec would look for it where /dev no longer is
+	null, err := os.Open(sysroot + "/dev/null") // /dev has moved, so os/exec would not find it
 	if err != nil {
 		return fmt.Errorf("cannot run %s: %v", program, err)
 	}

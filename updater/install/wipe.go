@@ -13,13 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Strip makes a disk that is about to be wiped nobody's: it erases every signature, and nothing else. Arrays and
-// volumes that the running system assembled of what it found on the disk are taken apart before; a disk that is
-// mounted, or in use in another way, is refused.
+// Strip erases all signatures from a disk that is about to be wiped, and nothing else. It first stops arrays and
+// volumes that the running system assembled from the disk. It refuses a disk that is mounted or otherwise in use.
 //
-// It comes before the first byte of the old contents goes. A mark at the end of the disk that outlived a power cut
-// would make the disk a member in good standing of its old array, and the array would take the zeros at the beginning
-// for data.
+// Strip must run before any old content is overwritten. A RAID superblock at the end of the disk that survived a power
+// cut would make the disk a valid member of its old array, which would then read the zeroed start as data.
 func Strip(ctx context.Context, path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -29,7 +27,7 @@ func Strip(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	if info.Mode()&os.ModeDevice != 0 { // nothing uses an image in a file
+	if info.Mode()&os.ModeDevice != 0 { // an image file has no users
 		if err := release(ctx, system{root: "/", run: run}, path, len(found) > 0); err != nil {
 			return fmt.Errorf("cannot wipe disk %s: %w", path, err)
 		}
@@ -37,21 +35,22 @@ func Strip(ctx context.Context, path string) error {
 	if len(found) == 0 {
 		return nil
 	}
-	// By force, for else it leaves the partition table of an image in a file; nobody uses the disk.
+	// Without --force, wipefs keeps the partition table of an image file. The disk is known to be unused.
 	if _, err := run(ctx, "wipefs", "--all", "--force", "--quiet", "--", path); err != nil {
 		return fmt.Errorf("cannot wipe disk: %w", err)
 	}
 	return nil
 }
 
-// system is the running system, or a recorded one.
+// system is the running system, or a fake one in tests.
 type system struct {
 	root string
 	run  func(ctx context.Context, name string, args ...string) ([]byte, error)
 }
 
-// release takes apart what the system made of a disk, if it may, and demands that nothing uses the disk then.
-func release(ctx context.Context, s system, path string, apart bool) error {
+// release stops the idle devices that are stacked on a disk, if stopIdle is set, and checks that the disk is then
+// unused.
+func release(ctx context.Context, s system, path string, stopIdle bool) error {
 	real, err := filepath.EvalSymlinks(filepath.Join(s.root, path))
 	if err != nil {
 		return err
@@ -62,14 +61,14 @@ func release(ctx context.Context, s system, path string, apart bool) error {
 		return fmt.Errorf("it is in use: %s; name another disk", strings.Join(u.busy, ", "))
 	}
 	for _, device := range u.idle {
-		if !apart {
-			return fmt.Errorf("it is in use: %s is made of it; name another disk", s.title(device))
+		if !stopIdle {
+			return fmt.Errorf("it is in use: %s is stacked on it; name another disk", s.title(device))
 		}
 		if err := s.stop(ctx, device); err != nil {
-			return fmt.Errorf("it is in use, and %s cannot be taken apart: %w", s.title(device), err)
+			return fmt.Errorf("it is in use, and %s cannot be stopped: %w", s.title(device), err)
 		}
 	}
-	f, err := os.OpenFile(real, os.O_RDONLY|unix.O_EXCL, 0) // no mounted file system, no partition of it (open(2))
+	f, err := os.OpenFile(real, os.O_RDONLY|unix.O_EXCL, 0) // fails if it or a partition is mounted (open(2))
 	if errors.Is(err, unix.EBUSY) {
 		return errors.New("it is in use by the running system; name another disk")
 	}
@@ -79,14 +78,13 @@ func release(ctx context.Context, s system, path string, apart bool) error {
 	return f.Close()
 }
 
-// users is who uses a disk: people's data in use, and devices that are made of it but that nobody uses, the uppermost
-// first.
+// users lists the users of a disk: busy describes mounts and swap, and idle holds the stacked devices, topmost first.
 type users struct {
 	busy []string
 	idle []string
 }
 
-// users looks at a device, its partitions, and all that is made of them.
+// users finds the users of a device, its partitions, and all devices stacked on them.
 func (s system) users(device string) (u users) {
 	for _, mount := range s.mounts(device) {
 		u.busy = append(u.busy, fmt.Sprintf("%s is mounted on %s", s.title(device), mount))
@@ -109,7 +107,7 @@ func (s system) users(device string) (u users) {
 	return u
 }
 
-// with adds others, each once: a volume may lie on several partitions.
+// with merges more into u without duplicates, because a volume may span several partitions.
 func (u users) with(more users) users {
 	add := func(list, more []string) []string {
 		for _, one := range more {
@@ -127,7 +125,7 @@ func (s system) text(name string) string {
 	return strings.TrimSpace(string(b))
 }
 
-// mapped is the device mapper's name of a device; empty for others.
+// mapped returns the device-mapper name of a device, or "" if it has none.
 func (s system) mapped(device string) string { return s.text("sys/class/block/" + device + "/dm/name") }
 
 func (s system) title(device string) string {
@@ -160,7 +158,7 @@ func (s system) swaps(device string) bool {
 	return false
 }
 
-// stop ends a device that the system made of others: a volume, or an array. What is on the disks stays as it is.
+// stop deactivates a stacked volume or array. It does not modify the data on the disks.
 func (s system) stop(ctx context.Context, device string) error {
 	command := []string{"mdadm", "--stop", "/dev/" + device}
 	if name := s.mapped(device); name != "" {

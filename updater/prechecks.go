@@ -9,20 +9,20 @@ import (
 
 // Reasons to refuse a request. A refusal changes nothing.
 var (
-	ErrBusy         = errors.New("an update is under way")
+	ErrBusy         = errors.New("an update is in progress")
 	ErrFailedBefore = errors.New(
-		"this machine failed with this release, or was told to leave it; clear it to try again")
-	ErrOlder        = errors.New("older than what runs; force it to go back")
-	ErrRebuilt      = errors.New("the version that runs, but built anew; force it to replace it")
+		"this release failed or was rolled back on this machine; clear it to try again")
+	ErrOlder        = errors.New("older than the running version; force it to downgrade")
+	ErrRebuilt      = errors.New("another build of the running version; force it to replace that")
 	ErrFloor        = errors.New("below the rollback floor")
 	ErrArchitecture = errors.New("for another architecture")
 	ErrName         = errors.New("another recipe's release")
 	ErrDoesNotFit   = errors.New("does not fit")
-	ErrNoFallback   = errors.New("no other version to return to")
+	ErrNoFallback   = errors.New("no other version to roll back to")
 )
 
-// refuse judges a request against the machine and its history; nil means: go on.
-func refuse(s State, r Request) error {
+// precheck validates a request against the host and its history.
+func precheck(s State, r Request) error {
 	release, m := r.Release, r.Machine
 	other := r.changesRecipe()
 	floor := s.floorOf(release.Name, other)
@@ -63,13 +63,13 @@ func (s State) refuses(r Request) bool {
 	return false
 }
 
-// roomFor is what the EFI system partition must give for a UKI: committing copies it rather than rename it.
-func roomFor(uki images.Part) int64 {
+// spaceFor returns the space that a UKI needs on the EFI system partition. A commit temporarily needs a second copy.
+func spaceFor(uki images.Part) int64 {
 	const slack = 1 << 20 // directory entries and rounding to clusters
 	return 2*uki.Size + slack
 }
 
-// fits checks the room before anything is fetched.
+// fits checks the available space before anything is downloaded.
 func fits(r Request) error {
 	release, m := r.Release, r.Machine
 	switch {
@@ -81,7 +81,7 @@ func fits(r Request) error {
 		return fmt.Errorf("verity data of %d bytes into a partition of %d: %w", release.Verity.Size,
 			m.Spare.Verity, ErrDoesNotFit)
 	}
-	if need := roomFor(release.UKI); need > m.Room {
+	if need := spaceFor(release.UKI); need > m.Room {
 		return fmt.Errorf("UKI of %d bytes needs %d on the EFI system partition, %d can be freed: %w",
 			release.UKI.Size, need, m.Room, ErrDoesNotFit)
 	}
