@@ -61,7 +61,7 @@ func TestDiskOfSomebody(t *testing.T) {
 		t.Fatalf("%v; its console says\n%s", err, b.text())
 	}
 	installed := s.await("worker-1", func(h *api.Host) bool { return h.Phase == api.Installed })
-	if want := "the firmware takes no boot option"; !strings.Contains(installed.Reason, want) {
+	if want := "cannot set firmware boot options"; !strings.Contains(installed.Reason, want) {
 		t.Errorf("the host says %q, want %q in it", installed.Reason, want)
 	}
 }
