@@ -55,7 +55,7 @@ func (m *Manager) unnamed() (*os.File, error) {
 }
 
 // Restore makes a store of a backup beside the site's present one, which the next start of the control plane replaces
-// ([store.Exchange]). With an empty key, this controller decrypts the backup with its own.
+// ([store.SwapRestored]). With an empty key, this controller decrypts the backup with its own.
 func (m *Manager) Restore(
 	ctx context.Context, b *Backup, key string, by store.Actor, reason string,
 ) (*api.Restoration, error) {

@@ -140,7 +140,7 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 			opened.Close()
 		}
 	}(c)
-	if _, err = store.Exchange(config.Dir); err != nil {
+	if _, err = store.SwapRestored(config.Dir); err != nil {
 		return nil, err
 	}
 	if c.store, err = config.openStore(ctx); err != nil {

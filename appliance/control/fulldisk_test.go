@@ -41,7 +41,7 @@ func fillDisk(dir string) {
 	fmt.Println("room:", err)
 	s, err := store.Open(
 		context.Background(),
-		store.Config{Dir: dir, Name: "c", Ends: func(err error) { fmt.Println("told:", err) }},
+		store.Config{Dir: dir, Name: "c", OnFatal: func(err error) { fmt.Println("told:", err) }},
 	)
 	if err != nil {
 		fmt.Println("open:", err)

@@ -47,11 +47,11 @@ func TestNoRepairBesideLearner(t *testing.T) {
 			t.Fatalf("beside a learner: %v", err)
 		}
 	}
-	if err := places[0].Survive(t.Context(), nil); !api.Conflict.In(err) {
+	if err := places[0].ForceNewCluster(t.Context(), nil); !api.Conflict.In(err) {
 		t.Errorf("alone while the learner runs: %v", err)
 	}
 	learner.Close()
-	if err := places[0].Survive(t.Context(), nil); err != nil {
+	if err := places[0].ForceNewCluster(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
 	if c, err = openOrRepair(t.Context(), config); err != nil {

@@ -25,7 +25,7 @@ func (c *Config) member() string {
 func (c *Config) store() store.Config {
 	out := store.Config{
 		Dir: c.Dir, Name: memberName, Host: c.member(), URL: c.Registry, Now: c.Now, Log: c.Log,
-		Existing: c.existing, Trial: c.trial, Ends: c.ends, Unlock: unlock(c.node),
+		Existing: c.existing, Trial: c.trial, OnFatal: c.ends, Unlock: unlock(c.node),
 	}
 	if c.membership != nil {
 		out.Name, out.Peer = c.membership.Member, c.membership.Peer(c.Dir)

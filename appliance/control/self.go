@@ -124,7 +124,7 @@ func (s *self) own(used, slowest float64) (wrong []api.Condition) {
 // known.
 func (s *self) slowest(now time.Time) float64 {
 	if len(s.saves) == 0 || now.Sub(s.saves[len(s.saves)-1].at) >= savesEvery {
-		by, err := s.control.store.Saves()
+		by, err := s.control.store.FsyncHistogram()
 		if err != nil {
 			s.control.config.Log.Warn("cannot tell whether the store is slow", "error", err)
 			return 0

@@ -165,7 +165,7 @@ func TestOwnStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	before, err := s.Saves()
+	before, err := s.FsyncHistogram()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +175,7 @@ func TestOwnStore(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	after, err := s.Saves()
+	after, err := s.FsyncHistogram()
 	if all := math.Inf(1); err != nil || after[all] <= before[all] || len(after) < 10 {
 		t.Errorf("saved %d times before a change and %d after it, by %d limits: %v",
 			before[all], after[all], len(after), err)

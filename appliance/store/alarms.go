@@ -10,14 +10,15 @@ import (
 	"roost/appliance/api"
 )
 
-// Alarms are what is wrong on the site, and what was within the last day. Conditions get there by [Tx.Settle]; the
-// fault manager writes what follows from time, and what people do about an alarm.
+// Alarms holds the site's alarms, including those cleared within the last day. [Tx.Reconcile] creates them from
+// conditions. The fault manager writes timed transitions and operator actions.
 func Alarms() Table[api.Alarm] {
 	return Table[api.Alarm]{kind: "alarm", identify: func(a *api.Alarm) string { return a.ID },
 		stamp: func(a *api.Alarm, r int64) { a.Revision = r }}
 }
 
-// alarmID returns the id of an alarm. It begins alike for all that has one root, so that these are read together.
+// alarmID returns the ID of an alarm. Alarms with the same root entity share an ID prefix, so one range read finds
+// them.
 func alarmID(c api.Condition) string { return c.AlarmID() }
 
 func alarmRange(root string) string {
@@ -25,52 +26,52 @@ func alarmRange(root string) string {
 	return hex.EncodeToString(sum[:2])
 }
 
-// Settle takes all that source finds wrong now on root, such as host/ID, and below it. What is new is raised, what
-// changed is changed, and what source does not say any more is gone. Alarms of other sources and roots stay as they
-// are. It reports whether there is anything to write, and never fails the change that it is part of: what is malformed
-// is corrected, and what is too much is counted.
+// Reconcile takes the complete set of conditions that source reports for root, such as host/ID, and the entities below
+// it. It raises new alarms, updates changed ones, and withdraws those that source no longer reports. Alarms of other
+// sources and roots are not affected. It reports whether there is anything to write, and never fails the enclosing
+// transaction: malformed conditions are corrected, and excess ones are summarized.
 //
-// An alarm that several sources say is that of the first, until it says it no more or is silent. Then the next one has
-// it.
+// If several sources report an alarm, the first one owns it. Ownership passes to the next source when the owner
+// withdraws the condition or goes offline.
 //
-// What one transaction cannot hold is left for the next call, which finds it changed.
-func (tx *Tx) Settle(source, root string, wrong []api.Condition) (changed bool) {
-	known := map[string]*api.Alarm{} // on root, of every source
+// Changes that do not fit into one transaction are left for the next call.
+func (tx *Tx) Settle(source, root string, conditions []api.Condition) (changed bool) {
+	known := map[string]*api.Alarm{} // all alarms on root, from any source
 	for _, a := range Alarms().startingWith(tx, alarmRange(root)) {
 		if a.Root() == root {
 			known[a.ID] = a
 		}
 	}
-	said := make(map[string]api.Condition, len(wrong))
-	for _, c := range wrong {
-		c = correct(c, root)
+	reported := make(map[string]api.Condition, len(conditions))
+	for _, c := range conditions {
+		c = sanitize(c, root)
 		id := alarmID(c)
-		if have, twice := said[id]; !twice || c.Severity.Rank() > have.Severity.Rank() {
-			said[id] = c
+		if have, duplicate := reported[id]; !duplicate || c.Severity.Rank() > have.Severity.Rank() {
+			reported[id] = c
 		}
 	}
-	said = merge(said, known, root, len(Alarms().committed(tx)))
-	ids := slices.Collect(maps.Keys(said))
+	reported = merge(reported, known, root, len(Alarms().committed(tx)))
+	ids := slices.Collect(maps.Keys(reported))
 	for id, a := range known {
-		if _, is := said[id]; !is && says(a, source) {
+		if _, present := reported[id]; !present && reportedBy(a, source) {
 			ids = append(ids, id)
 		}
 	}
 	slices.Sort(ids)
-	silent, used := tx.silence(source), tx.weight()
+	offline, used := tx.offlineSources(source), tx.weight()
 	for _, id := range ids {
 		before := known[id]
-		condition, is := said[id]
+		condition, present := reported[id]
 		after := before
 		switch {
-		case is && (before == nil || before.Source == source || !isThere(before) || silent(before.Source)):
+		case present && (before == nil || before.Source == source || !isPresent(before) || offline(before.Source)):
 			after = raise(before, condition, source, tx.now)
-		case is:
-			after = with(before, source)
-		case before.Source == source || silent(before.Source):
-			after = leave(before, source, silent, tx.now)
+		case present:
+			after = addSource(before, source)
+		case before.Source == source || offline(before.Source):
+			after = withdraw(before, source, offline, tx.now)
 		default:
-			after = without(before, source)
+			after = removeSource(before, source)
 		}
 		switch {
 		case after == before:
@@ -82,28 +83,27 @@ func (tx *Tx) Settle(source, root string, wrong []api.Condition) (changed bool) 
 			Alarms().Put(tx, after)
 		}
 		changed = true
-		if used += leastWeight + len(tx.writes[Alarms().key(id)]); used > mostWeight {
+		if used += operationWeight + len(tx.writes[Alarms().key(id)]); used > maxWeight {
 			break
 		}
 	}
 	return changed
 }
 
-// What the alarms of one transaction weigh at most. The engine refuses 1.5 MiB and 4096 operations; an operation weighs
-// leastWeight more than what it writes.
+// Limits on the size of one transaction's alarm changes. etcd rejects more than 1.5 MiB or 4096 operations. Each
+// operation counts as operationWeight plus the bytes that it writes.
 const (
-	mostWeight  = 1 << 20
-	leastWeight = mostWeight / 4000
+	maxWeight       = 1 << 20
+	operationWeight = maxWeight / 4000
 )
 
 func (tx *Tx) weight() int {
 	operations, bytes := tx.size()
-	return operations*leastWeight + bytes
+	return operations*operationWeight + bytes
 }
 
-// silence returns a function that tells whether another source than the given one says nothing now, because its host is
-// away.
-func (tx *Tx) silence(source string) func(source string) bool {
+// offlineSources returns a function that reports whether a source other than the given one is on an offline host.
+func (tx *Tx) offlineSources(source string) func(source string) bool {
 	hostOf := func(source string) string {
 		host, _ := strings.CutPrefix(source, "host/")
 		host, _, _ = strings.Cut(host, "/")
@@ -115,17 +115,17 @@ func (tx *Tx) silence(source string) func(source string) bool {
 			return false
 		}
 		host := hostOf(source)
-		away, asked := known[host]
-		if !asked {
+		offline, cached := known[host]
+		if !cached {
 			h := Hosts().Get(tx, host)
-			away = h == nil || h.Availability == api.Offline
-			known[host] = away
+			offline = h == nil || h.Availability == api.Offline
+			known[host] = offline
 		}
-		return away
+		return offline
 	}
 }
 
-// startingWith returns the objects whose ids begin with start, in any order. They are shared like those of Scan.
+// startingWith returns the objects whose IDs have the prefix start, in any order. They are shared, as in [Table.Scan].
 func (t Table[T]) startingWith(tx *Tx, start string) (items []*T) {
 	all := t.committed(tx)
 	first, _ := t.search(all, start)

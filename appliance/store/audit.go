@@ -8,26 +8,26 @@ import (
 	"roost/appliance/api"
 )
 
-// Actor is who causes a change: operator/NAME, host/ID, enrolling/FINGERPRINT or manager/NAME, and the address they
-// speak from.
+// Actor identifies the cause of a change. Name is operator/NAME, host/ID, enrolling/FINGERPRINT or manager/NAME, and
+// Source is the client's address.
 type Actor struct{ Name, Source string }
 
-// Audit adds a line to the audit record, in the transaction of the change it tells of.
+// Audit adds an entry to the audit log, in the same transaction as the change that it describes.
 func (tx *Tx) Audit(by Actor, action, subject, detail string) {
 	tx.AuditResult(by, action, subject, "ok", detail)
 }
 
-// AuditResult is Audit for changes that were refused.
+// AuditResult is Audit with an explicit result, for refused changes.
 func (tx *Tx) AuditResult(by Actor, action, subject, result, detail string) {
 	tx.audit(section(by.Name, result), by, action, subject, result, detail)
 }
 
-// AuditEnrolment is Audit for what a machine that nobody knows caused.
+// AuditEnrolment is Audit for actions of machines that are not enrolled yet.
 func (tx *Tx) AuditEnrolment(by Actor, action, subject, detail string) {
-	tx.audit(strangers(), by, action, subject, "ok", detail)
+	tx.audit(enrollingSection(), by, action, subject, "ok", detail)
 }
 
-// AuditAccess is Audit for what everybody whom the site knows may do as often as they like, readers too.
+// AuditAccess is Audit for actions that any authenticated user, even a reader, may repeat without limit.
 func (tx *Tx) AuditAccess(by Actor, action, subject, detail string) {
 	tx.audit(auditSection(auditKind+"-access"), by, action, subject, "ok", detail)
 }
@@ -39,35 +39,34 @@ func (tx *Tx) audit(in Table[api.Record], by Actor, action, subject, result, det
 	})
 }
 
-// auditRecord is who did what on the site. It is one list to readers. In the store it has sections that are cut to
-// length each for itself, so that nobody can push out the lines of operators: not an unknown machine that reports
-// itself again and again, not a host, and not a person who may only read.
-type auditRecord struct{}
+// auditLog appears to readers as one list. It is stored in sections that are trimmed separately, so that unknown
+// machines, hosts and read-only users cannot push out the operators' entries.
+type auditLog struct{}
 
-// Records is the audit record. Ids sort by time.
-func Records() auditRecord { return auditRecord{} }
+// Records returns the audit log. Its IDs sort by time.
+func Records() auditLog { return auditLog{} }
 
-const auditKind = "audit" // of operators and managers; in releases before the sections, of everybody
+const auditKind = "audit" // for operators and managers; releases without sections use it for all actors
 
-func strangers() Table[api.Record] { return auditSection(auditKind + "-enrolling") }
+func enrollingSection() Table[api.Record] { return auditSection(auditKind + "-enrolling") }
 
 func auditSection(kind string) Table[api.Record] {
 	return Table[api.Record]{kind: kind, identify: func(r *api.Record) string { return r.ID }}
 }
 
 func sections() []Table[api.Record] {
-	list := []Table[api.Record]{strangers()}
-	for _, of := range []string{"", "-host", "-refused", "-access"} {
-		list = append(list, auditSection(auditKind+of))
+	list := []Table[api.Record]{enrollingSection()}
+	for _, suffix := range []string{"", "-host", "-refused", "-access"} {
+		list = append(list, auditSection(auditKind+suffix))
 	}
 	return list
 }
 
-// section is where a line of the actor belongs.
+// section returns the section for an actor's entry.
 func section(actor, result string) Table[api.Record] {
 	switch {
 	case strings.HasPrefix(actor, "enrolling/"):
-		return strangers()
+		return enrollingSection()
 	case strings.HasPrefix(actor, "host/"):
 		return auditSection(auditKind + "-host")
 	case result != "ok":
@@ -76,40 +75,40 @@ func section(actor, result string) Table[api.Record] {
 	return auditSection(auditKind)
 }
 
-// List returns all lines in the order of their ids.
-func (a auditRecord) List(tx *Tx) []*api.Record {
-	lines, _ := a.Page(tx, "", 0)
-	return lines
+// List returns all entries, ordered by ID.
+func (a auditLog) List(tx *Tx) []*api.Record {
+	entries, _ := a.Page(tx, "", 0)
+	return entries
 }
 
-// Page is like that of [Table].
-func (auditRecord) Page(tx *Tx, after string, limit int) (lines []*api.Record, next string) {
+// Page is like [Table.Page].
+func (auditLog) Page(tx *Tx, after string, limit int) (entries []*api.Record, next string) {
 	more := false
 	for _, s := range sections() {
 		part, rest := s.Page(tx, after, limit)
-		lines, more = append(lines, part...), more || rest != ""
+		entries, more = append(entries, part...), more || rest != ""
 	}
-	slices.SortFunc(lines, func(a, b *api.Record) int { return strings.Compare(a.ID, b.ID) })
-	if limit > 0 && len(lines) > limit {
-		lines, more = lines[:limit], true
+	slices.SortFunc(entries, func(a, b *api.Record) int { return strings.Compare(a.ID, b.ID) })
+	if limit > 0 && len(entries) > limit {
+		entries, more = entries[:limit], true
 	}
 	if more {
-		next = lines[len(lines)-1].ID
+		next = entries[len(entries)-1].ID
 	}
-	return lines, next
+	return entries, next
 }
 
-// TrimRecords drops the oldest lines of the audit record until no more than operators are left of operators and
-// managers, and no more than others in each other section.
+// TrimRecords deletes the oldest entries of the audit log. It keeps at most operators entries in the section of
+// operators and managers, and at most others in each other section.
 func (s *Store) TrimRecords(ctx context.Context, operators, others int) error {
 	for _, section := range sections() {
-		most := others
+		limit := others
 		if section.kind == auditKind {
-			most = operators
+			limit = operators
 		}
 		var old []string
 		err := s.View(ctx, func(tx *Tx) error {
-			old = excess(tx, section, most)
+			old = excess(tx, section, limit)
 			return nil
 		})
 		if err != nil {
@@ -126,11 +125,11 @@ func (s *Store) TrimRecords(ctx context.Context, operators, others int) error {
 	return nil
 }
 
-// excess returns the lines to drop: the oldest, but first those that a release without sections put among the
-// operators'.
-func excess(tx *Tx, table Table[api.Record], most int) []string {
+// excess returns the IDs of the entries to delete, oldest first. Entries that a release without sections put into the
+// operators' section go before all others.
+func excess(tx *Tx, table Table[api.Record], limit int) []string {
 	ids := table.IDs(tx)
-	surplus := len(ids) - most
+	surplus := len(ids) - limit
 	if surplus <= 0 {
 		return nil
 	}

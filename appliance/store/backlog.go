@@ -14,18 +14,17 @@ import (
 	"roost/appliance/api"
 )
 
-// What a watcher may be behind before its changes are read from the history instead of kept for it.
+// Limits on the changes buffered for one watcher. Beyond them, changes are read from the history again.
 const (
 	backlogEvents = 1000
 	backlogBytes  = 4 << 20
 )
 
-// errBehind ends a subscription whose watcher does not keep up. It goes on from the last change that was kept.
+// errBehind ends the subscription of a slow watcher. The watch resumes after the last buffered change.
 var errBehind = errors.New("the watcher is behind")
 
-// changes calls each for every change of a stored record after the given revision. The engine keeps whatever a watcher
-// has not taken, without a limit; so the watch is ended at a limit of ours, and begun again where it was when the
-// watcher has caught up.
+// changes calls each for every change of a stored record after the given revision. etcd buffers undelivered events
+// without limit, so the watch is canceled at our own limit, and resumed once the watcher has caught up.
 func (s *Store) changes(ctx context.Context, after int64, each func(events []api.Event) error) error {
 	for {
 		b := &backlog{more: make(chan struct{}, 1), decrypt: func(record, value []byte) ([]byte, error) {
@@ -48,45 +47,45 @@ func (s *Store) changes(ctx context.Context, after int64, each func(events []api
 	}
 }
 
-// backlog is what a watcher has not taken yet.
+// backlog buffers the events that a watcher has not consumed yet.
 type backlog struct {
-	more    chan struct{}                              // holds a token when there may be something new
+	more    chan struct{}                              // signals that there may be new events
 	decrypt func(record, value []byte) ([]byte, error) // nil: nothing is encrypted
 
 	mu      sync.Mutex // guards the fields below
 	batches [][]api.Event
 	events  int
 	bytes   int
-	err     error // why nothing more comes
+	err     error // the reason why the stream ended
 }
 
-// fill takes what the engine sends until it ends, or the watcher is too far behind.
+// fill buffers etcd's events until the watch ends or the watcher is too far behind.
 func (b *backlog) fill(changes clientv3.WatchChan, after int64) error {
-	for answer := range changes {
-		if err := answer.Err(); err != nil {
-			if errors.Is(err, rpctypes.ErrCompacted) || answer.CompactRevision > 0 {
+	for response := range changes {
+		if err := response.Err(); err != nil {
+			if errors.Is(err, rpctypes.ErrCompacted) || response.CompactRevision > 0 {
 				return api.Gone.Errorf(
 					"cannot watch from revision %d: the history before %d is compacted",
 					after,
-					answer.CompactRevision,
+					response.CompactRevision,
 				)
 			}
 			return fmt.Errorf("cannot watch store: %w", err)
 		}
-		if len(answer.Events) == 0 {
+		if len(response.Events) == 0 {
 			continue
 		}
-		if room, err := b.keep(answer.Events); err != nil {
+		if hasSpace, err := b.push(response.Events); err != nil {
 			return fmt.Errorf("cannot watch store: %w", err)
-		} else if !room {
+		} else if !hasSpace {
 			return errBehind
 		}
 	}
 	return nil
 }
 
-// keep adds changes and reports whether there is room for more.
-func (b *backlog) keep(changes []*clientv3.Event) (bool, error) {
+// push buffers changes and reports whether there is space for more.
+func (b *backlog) push(changes []*clientv3.Event) (bool, error) {
 	batch, size := make([]api.Event, 0, len(changes)), 0
 	for _, change := range changes {
 		e := event(change)
@@ -103,7 +102,7 @@ func (b *backlog) keep(changes []*clientv3.Event) (bool, error) {
 	defer b.mu.Unlock()
 	b.batches = append(b.batches, batch)
 	b.events, b.bytes = b.events+len(batch), b.bytes+size
-	b.nudge()
+	b.notify()
 	return b.events < backlogEvents && b.bytes < backlogBytes, nil
 }
 
@@ -111,20 +110,20 @@ func (b *backlog) end(err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.err = err; err == nil {
-		b.err = context.Canceled // the engine closes a watch only with its context or itself
+		b.err = context.Canceled // etcd closes a watch only when the context ends or the server stops
 	}
-	b.nudge()
+	b.notify()
 }
 
-func (b *backlog) nudge() {
+func (b *backlog) notify() {
 	select {
 	case b.more <- struct{}{}:
 	default:
 	}
 }
 
-// take returns the oldest batch; when there is none, why nothing comes any more.
-func (b *backlog) take() ([]api.Event, error) {
+// pop returns the oldest batch. If there is none, it returns the reason why the stream ended, if it has.
+func (b *backlog) pop() ([]api.Event, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.batches) == 0 {
@@ -139,10 +138,10 @@ func (b *backlog) take() ([]api.Event, error) {
 	return batch, nil
 }
 
-// drain hands over everything, and returns the last revision handed over and why there is no more.
+// drain delivers all batches. It returns the last delivered revision and the reason why the stream ended.
 func (b *backlog) drain(ctx context.Context, after int64, each func([]api.Event) error) (int64, error) {
 	for {
-		batch, err := b.take()
+		batch, err := b.pop()
 		switch {
 		case ctx.Err() != nil:
 			return after, ctx.Err()

@@ -36,7 +36,7 @@ func TestBacklogIsBounded(t *testing.T) {
 			t.Errorf("%s: %d changes of %d bytes are kept", name, b.events, b.bytes)
 		}
 		for range b.events {
-			if _, err := b.take(); err != nil {
+			if _, err := b.pop(); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -12,24 +12,24 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Parts of the quota, in percent, above which a guest of the store may not put more. The rest is the site's own: a
-// full store takes no write of anybody's. What a guest has it may change for longer, for it takes changes to tidy up:
-// Kubernetes marks an object before it deletes it, and its own parts renew their leases.
+// Percentages of the quota above which a guest may no longer create or update keys. The rest is reserved for the site,
+// because a full store rejects all writes. Updates are allowed for longer, because cleaning up needs them: Kubernetes
+// marks an object before it deletes it, and its components renew their leases.
 const (
 	guestCreates = 60
 	guestChanges = 75
 )
 
-// budget holds the guests of a store to their part of it.
+// budget limits the store's guests to their share of the quota.
 type budget struct {
 	store *Store
 	quota int64
 
-	mu   sync.Mutex // guards tidy
-	tidy time.Time  // when the history was last given up for a guest
+	mu        sync.Mutex // guards compacted
+	compacted time.Time  // when the history was last compacted for a guest
 }
 
-// admit refuses a request that puts more than there is room for. Whatever reads or deletes passes.
+// admit rejects a write that exceeds the guest's share. Reads and deletes always pass.
 func (b *budget) admit(ctx context.Context, request any) error {
 	creates, changes := puts(request)
 	if !creates && !changes {
@@ -43,7 +43,7 @@ func (b *budget) admit(ctx context.Context, request any) error {
 	if used() <= limit {
 		return nil
 	}
-	if err := b.giveUpHistory(ctx); err != nil {
+	if err := b.compact(ctx); err != nil {
 		return err
 	}
 	if used() <= limit {
@@ -52,31 +52,31 @@ func (b *budget) admit(ctx context.Context, request any) error {
 	return rpctypes.ErrGRPCNoSpace
 }
 
-// giveUpHistory makes room, at most once in a while.
-func (b *budget) giveUpHistory(ctx context.Context) error {
+// compact frees space by compacting the history, at most once per compactBackoff.
+func (b *budget) compact(ctx context.Context) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.tidy.IsZero() && time.Since(b.tidy) < fullPause {
+	if !b.compacted.IsZero() && time.Since(b.compacted) < compactBackoff {
 		return nil
 	}
-	b.tidy = time.Now()
+	b.compacted = time.Now()
 	b.store.log.Warn(
-		"a guest of the store has used up its part; the history is given up",
+		"a guest has exhausted its share of the store; compacting the history",
 		"bytes",
 		b.quota*guestCreates/100,
 	)
-	answer, err := b.store.client.Get(ctx, guard)
+	response, err := b.store.client.Get(ctx, guard)
 	if err != nil {
 		return err
 	}
-	_, err = b.store.client.Compact(ctx, answer.Header.Revision, clientv3.WithCompactPhysical())
+	_, err = b.store.client.Compact(ctx, response.Header.Revision, clientv3.WithCompactPhysical())
 	if errors.Is(err, rpctypes.ErrCompacted) {
 		return nil
 	}
 	return err
 }
 
-// puts reports whether a request puts a key that may be new, and whether it changes one that it knows to be there.
+// puts reports whether a request writes a key that may be new, and whether it updates a key that is known to exist.
 func puts(request any) (creates, changes bool) {
 	switch r := request.(type) {
 	case *pb.PutRequest:
@@ -96,7 +96,7 @@ func puts(request any) (creates, changes bool) {
 	return creates, changes
 }
 
-// expects reports whether a transaction compares the revision of a key with one that it has read.
+// expects reports whether a transaction compares a key's revision with one that it read earlier.
 func expects(compare []*pb.Compare, key []byte) bool {
 	for _, c := range compare {
 		if c.Target == pb.Compare_MOD && c.Result == pb.Compare_EQUAL && c.GetModRevision() > 0 &&

@@ -26,8 +26,8 @@ const (
 )
 
 // endorsement is a member's signature that allows a key to act as one member of one cluster. A certificate lists the
-// endorsement of its own key, then that of the endorser's key, and so on: a learner that was off for long may know only
-// an earlier endorser.
+// endorsement of its own key, then that of the endorser's key, and so on: a learner that was off for a long time may
+// only recognize an earlier endorser.
 type endorsement struct {
 	Member    types.ID `json:"member"`
 	By        []byte   `json:"by"` // public key of the endorser, PKIX
@@ -40,12 +40,12 @@ func (e endorsement) digest(cluster types.ID, key []byte) []byte {
 }
 
 func (e endorsement) covers(cluster types.ID, key []byte) bool {
-	by, _ := x509.ParsePKIXPublicKey(e.By) // nil is no ECDSA key
+	by, _ := x509.ParsePKIXPublicKey(e.By) // on error, the type assertion fails
 	public, ok := by.(*ecdsa.PublicKey)
 	return ok && ecdsa.VerifyASN1(public, e.digest(cluster, key), e.Signature)
 }
 
-// endorsementsIn returns the endorsements among the URIs of a certificate, up to the first URI that is none.
+// endorsementsIn returns the endorsements among the URIs of a certificate, up to the first URI that is not one.
 func endorsementsIn(uris []*url.URL) (out []endorsement) {
 	for _, u := range uris[:min(len(uris), maxEndorsements)] {
 		var e endorsement
@@ -61,10 +61,10 @@ func endorsementsIn(uris []*url.URL) (out []endorsement) {
 // Endorse returns the URIs for the certificate of a member's new key. With them the other members accept the key before
 // the member has published it, and until the member is removed. A store without a [Peer] returns none.
 func (s *Store) Endorse(member string, key crypto.PublicKey) ([]*url.URL, error) {
-	if s.company == nil {
+	if s.peers == nil {
 		return nil, nil
 	}
-	uris, err := s.company.peer.endorse(s.etcd.Server.Cluster().ID(), member, key)
+	uris, err := s.peers.peer.endorse(s.etcd.Server.Cluster().ID(), member, key)
 	if err != nil {
 		return nil, fmt.Errorf("cannot endorse the key of member %s: %w", member, err)
 	}
@@ -100,7 +100,7 @@ func (p *Peer) keyPair() (tls.Certificate, error) {
 	return tls.LoadX509KeyPair(filepath.Join(p.Dir, PeerCertificate), filepath.Join(p.Dir, PeerKey))
 }
 
-// fingerprint names a public key in PKIX form.
+// fingerprint returns the SHA-256 fingerprint of a public key in PKIX form.
 func fingerprint(key []byte) string { return images.DigestOf(key).Hex() }
 
 // publishedKey returns the fingerprint of a member's key; empty if the member has not started, or runs a release that

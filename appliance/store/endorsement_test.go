@@ -110,7 +110,7 @@ func TestRemovedMemberIsDisconnected(t *testing.T) {
 		t.Fatalf("a member gets status %d", status)
 	}
 	until(t, func() error { return a.Remove(t.Context(), "b") })
-	a.company.port.disconnectRevoked()
+	a.peers.port.disconnectRevoked()
 	if err := open.SetReadDeadline(time.Now().Add(rafthttp.ConnReadTimeout / 2)); err != nil { // before it idles out
 		t.Fatal(err)
 	}

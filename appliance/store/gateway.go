@@ -19,18 +19,19 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Gateway lets a program of this machine into a part of the store by the engine's own protocol: Kubernetes, whose API
-// server speaks no other.
+// Gateway exposes a part of the store to a local program through etcd's own protocol. Its client is Kubernetes, whose
+// API server supports no other storage.
 //
-// It opens what its fields say and nothing else: keys below Prefix and those of Extra, to read, write and watch, and
-// leases. Everything else is refused, compaction too, because the history is everyone's. So are puts once the store is
-// 60 % full: the rest is the site's own. The engine's own users and roles were rejected: they are switched on for all
-// at once, this process included, and a release from before that, to which a host may have to roll back, could not
-// read its store any more; and they do not keep a user from compacting.
+// It allows reads, writes and watches of the keys below Prefix and in Extra, and leases. It denies everything else,
+// including compaction, because the history is shared. It also denies new keys once the store is 60 % full: the rest
+// is reserved for the site.
+//
+// Rejected: etcd's own users and roles. They are enabled for all clients at once, including this process, so an
+// earlier release could not read its store after a rollback. They also do not prevent a user from compacting.
 type Gateway struct {
 	Prefix string      // ends in a slash
 	Extra  []string    // single keys
-	TLS    *tls.Config // decides who comes in
+	TLS    *tls.Config // authenticates clients
 }
 
 // Serve serves the gateway on listener until ctx ends. It closes the listener.
@@ -92,9 +93,9 @@ func (s *Store) streamWithLeader(
 	}
 	ctx, end := context.WithCancelCause(stream.Context())
 	defer end(nil)
-	go s.listen(ctx, end)
+	go s.cancelWithoutLeader(ctx, end)
 	err := next(server, cancellableStream{stream, ctx})
-	if errors.Is(context.Cause(ctx), errDeaf) {
+	if errors.Is(context.Cause(ctx), errWatchNoLeader) {
 		return rpctypes.ErrGRPCNoLeader
 	}
 	return err
@@ -108,7 +109,7 @@ type cancellableStream struct {
 // Context implements [grpc.ServerStream].
 func (s cancellableStream) Context() context.Context { return s.ctx }
 
-// unary passes requests that stay inside.
+// unary denies requests that the gateway does not allow.
 func (g Gateway) unary(ctx context.Context, request any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	if !g.admits(request) {
 		return nil, rpctypes.ErrGRPCPermissionDenied
@@ -116,7 +117,7 @@ func (g Gateway) unary(ctx context.Context, request any, _ *grpc.UnaryServerInfo
 	return next(ctx, request)
 }
 
-// admits reports whether a request is of the known kinds and stays inside.
+// admits reports whether a request has an allowed type and only touches allowed keys.
 func (g Gateway) admits(request any) bool {
 	switch r := request.(type) {
 	case *pb.RangeRequest:
@@ -131,7 +132,7 @@ func (g Gateway) admits(request any) bool {
 		create := r.GetCreateRequest()
 		return create == nil || g.inside(create.Key, create.RangeEnd)
 	case *pb.LeaseTimeToLiveRequest:
-		return !r.Keys // the keys may be anyone's
+		return !r.Keys // the attached keys may be outside the prefix
 	case *pb.LeaseGrantRequest, *pb.LeaseRevokeRequest, *pb.LeaseKeepAliveRequest, *pb.StatusRequest:
 		return true
 	}
@@ -163,8 +164,8 @@ func (g Gateway) admitsTxn(r *pb.TxnRequest) bool {
 	return true
 }
 
-// inside reports whether a key, or all keys from key up to end, are below the prefix. An end of one zero byte means all
-// keys there are.
+// inside reports whether a key, or the range from key to end, is below the prefix. An end of one zero byte means all
+// keys.
 func (g Gateway) inside(key, end []byte) bool {
 	if len(end) == 0 {
 		for _, extra := range g.Extra {
@@ -174,13 +175,13 @@ func (g Gateway) inside(key, end []byte) bool {
 		}
 		return bytes.HasPrefix(key, []byte(g.Prefix))
 	}
-	// the first key after all that begin with the prefix: it ends in a slash, whose next is a zero
+	// The first key after the prefix range: the trailing slash is incremented.
 	past := []byte(g.Prefix)
 	past[len(past)-1]++
 	return bytes.HasPrefix(key, []byte(g.Prefix)) && !bytes.Equal(end, []byte{0}) && bytes.Compare(end, past) <= 0
 }
 
-// stream looks at every message that comes in.
+// stream checks every incoming message of a stream.
 func (g Gateway) stream(server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	return next(server, &gatewayStream{stream, g})
 }
@@ -190,7 +191,7 @@ type gatewayStream struct {
 	gateway Gateway
 }
 
-// RecvMsg refuses what does not stay inside; the stream ends with it.
+// RecvMsg ends the stream at the first message that the gateway does not allow.
 func (s *gatewayStream) RecvMsg(message any) error {
 	if err := s.ServerStream.RecvMsg(message); err != nil {
 		return err

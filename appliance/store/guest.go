@@ -27,36 +27,36 @@ import (
 // Rejected: Kubernetes' own encryption of all resources. It needs a restart of the API server and a rewrite through
 // its API on another host, and the store could not verify the result before it invites a witness.
 
-// guestKey holds the [guestSeal] once the values of the guest are encrypted. It is not part of [locks], from which an
-// earlier release would drop it.
+// guestKey holds the [guestEncryption] once the guest's values are encrypted. It is not part of [wrappedKeys], from
+// which an earlier release would drop it.
 const guestKey = "/roost/guest"
 
-// guestEncrypted begins an encrypted value of the guest. The format is that of [encrypted], but with one AES key for
-// each key of the engine: Kubernetes writes too often for random nonces under a single one.
+// guestEncrypted is the prefix of an encrypted guest value. The format is that of [encrypted], but each etcd key has
+// its own AES key: Kubernetes writes too often for random nonces under a single key.
 const guestEncrypted = "\x00\x02"
 
-type guestSeal struct {
+type guestEncryption struct {
 	Schema int    `json:"schema"` // 1
 	Prefix string `json:"prefix"`
-	// ids of the members from before the encryption; a witness among them has plain values in its log
+	// IDs of the members that joined before encryption; a witness among them has plaintext in its log
 	Members []string `json:"members"`
 }
 
-func readGuestSeal(ctx context.Context, kv clientv3.KV, how ...clientv3.OpOption) (*guestSeal, error) {
-	answer, err := kv.Get(ctx, guestKey, how...)
-	if err != nil || len(answer.Kvs) == 0 {
+func readGuestEncryption(ctx context.Context, kv clientv3.KV, opts ...clientv3.OpOption) (*guestEncryption, error) {
+	response, err := kv.Get(ctx, guestKey, opts...)
+	if err != nil || len(response.Kvs) == 0 {
 		return nil, err
 	}
-	g := &guestSeal{}
-	if err := json.Unmarshal(answer.Kvs[0].Value, g); err != nil {
+	g := &guestEncryption{}
+	if err := json.Unmarshal(response.Kvs[0].Value, g); err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", guestKey, err)
 	}
 	return g, nil
 }
 
-// GuestEncrypted reports whether the values of the gateway's guest are, so that earlier releases cannot read them.
+// GuestEncrypted reports whether the guest's values are encrypted. Earlier releases cannot read them then.
 func (tx *Tx) GuestEncrypted() bool {
-	g, err := readGuestSeal(tx.ctx, tx.client, clientv3.WithRev(tx.revision), clientv3.WithSerializable())
+	g, err := readGuestEncryption(tx.ctx, tx.client, clientv3.WithRev(tx.revision), clientv3.WithSerializable())
 	if err != nil {
 		tx.fail(err)
 	}
@@ -65,18 +65,18 @@ func (tx *Tx) GuestEncrypted() bool {
 
 // HasKeys reports whether there are keys with a prefix.
 func (tx *Tx) HasKeys(prefix string) bool {
-	answer, err := tx.client.Get(tx.ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly(),
+	response, err := tx.client.Get(tx.ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly(),
 		clientv3.WithRev(tx.revision), clientv3.WithSerializable())
 	if err != nil {
 		tx.fail(err)
 		return false
 	}
-	return answer.Count > 0
+	return response.Count > 0
 }
 
-// SealGuest is [Store.Seal] for the site's records and the values below the prefix of a gateway. It cannot be undone.
-// allowed runs in the transaction that begins the encryption, and can refuse it.
-func (s *Store) SealGuest(ctx context.Context, readers holders, prefix string, allowed func(*Tx) error) error {
+// EnableGuestEncryption is like [Store.EnableEncryption], but also encrypts the values below a gateway's prefix. It
+// cannot be undone. allowed runs in the transaction that starts the encryption, and can veto it.
+func (s *Store) SealGuest(ctx context.Context, readers recipients, prefix string, allowed func(*Tx) error) error {
 	if err := s.share(ctx, readers, true); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (s *Store) SealGuest(ctx context.Context, readers holders, prefix string, a
 		if err != nil {
 			return err
 		}
-		g := guestSeal{Schema: 1, Prefix: prefix}
+		g := guestEncryption{Schema: 1, Prefix: prefix}
 		for _, m := range s.etcd.Server.Cluster().Members() {
 			g.Members = append(g.Members, m.ID.String())
 			tx.writes[cleanKey(m.ID.String())] = nil
@@ -99,8 +99,8 @@ func (s *Store) SealGuest(ctx context.Context, readers holders, prefix string, a
 		if tx.writes[guestKey], err = json.Marshal(g); err != nil {
 			return err
 		}
-		l.Whole, l.Turned = 0, 0 // history, logs and free pages have to be cleared again
-		return tx.lock(l)
+		l.EncryptedAt, l.PurgedIndex = 0, 0 // the history, logs and free pages must be purged again
+		return tx.putKeys(l)
 	})
 	if err != nil {
 		return err
@@ -108,10 +108,10 @@ func (s *Store) SealGuest(ctx context.Context, readers holders, prefix string, a
 	return s.Seal(ctx, readers)
 }
 
-// ExposedWitnesses returns the ids of the witnesses that have received values of the guest without encryption. Such a
-// member has to join again with an empty disk after [Store.SealGuest].
+// ExposedWitnesses returns the IDs of the witnesses that have received guest values in plaintext. Such a member must
+// rejoin with an empty disk after [Store.EnableGuestEncryption].
 func (s *Store) ExposedWitnesses(ctx context.Context) (ids []string, err error) {
-	g, err := readGuestSeal(ctx, s.vault.kv)
+	g, err := readGuestEncryption(ctx, s.vault.kv)
 	if err != nil {
 		return nil, err
 	}
@@ -124,8 +124,8 @@ func (s *Store) ExposedWitnesses(ctx context.Context) (ids []string, err error) 
 	return ids, nil
 }
 
-// discardOldCopies deletes the data that a witness has put away. Nobody restores from a witness, and they may be from
-// before the encryption.
+// discardOldCopies deletes the data that a witness has moved aside. It is never used for a restore, and may predate
+// the encryption.
 func (s *Store) discardOldCopies(dir string) {
 	old, _ := filepath.Glob(filepath.Join(dir, damagedPrefix+"*")) // the pattern is well-formed
 	for _, path := range old {
@@ -135,25 +135,25 @@ func (s *Store) discardOldCopies(dir string) {
 	}
 }
 
-// encryptGuest rewrites the plain values of the guest. The gateway adds none meanwhile.
-func (s *Store) encryptGuest(ctx context.Context, g *guestSeal) error {
+// encryptGuest rewrites the guest's plaintext values. The gateway adds no new ones in the meantime.
+func (s *Store) encryptGuest(ctx context.Context, g *guestEncryption) error {
 	const page = 64 // values of up to 1.5 MB
 	for from := g.Prefix; ; {
-		answer, err := s.vault.kv.Get(ctx, from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(g.Prefix)),
+		response, err := s.vault.kv.Get(ctx, from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(g.Prefix)),
 			clientv3.WithLimit(page))
 		if err != nil {
 			return err
 		}
 		var group errgroup.Group
-		for _, kv := range answer.Kvs {
+		for _, kv := range response.Kvs {
 			if !bytes.HasPrefix(kv.Value, []byte(guestEncrypted)) {
 				group.Go(func() error { return s.encryptValue(ctx, kv) })
 			}
 		}
-		if err := group.Wait(); err != nil || !answer.More {
+		if err := group.Wait(); err != nil || !response.More {
 			return err
 		}
-		from = string(answer.Kvs[len(answer.Kvs)-1].Key) + "\x00"
+		from = string(response.Kvs[len(response.Kvs)-1].Key) + "\x00"
 	}
 }
 
@@ -169,7 +169,7 @@ func (s *Store) encryptValue(ctx context.Context, kv *mvccpb.KeyValue) error {
 	return err
 }
 
-// guestKey derives the key that encrypts the values of one key of the engine.
+// guestKey derives the AES key for the values of one etcd key.
 func (v *vault) guestKey(ctx context.Context, record []byte) (*siteKey, error) {
 	if err := v.load(ctx, clientv3.WithSerializable()); err != nil {
 		return nil, err
@@ -178,27 +178,28 @@ func (v *vault) guestKey(ctx context.Context, record []byte) (*siteKey, error) {
 	if site == nil {
 		return nil, errNoKey
 	}
-	text, err := hkdf.Expand(sha256.New, site.text, "guest "+string(record), 32)
+	text, err := hkdf.Expand(sha256.New, site.secret, "guest "+string(record), 32)
 	if err != nil {
 		return nil, err
 	}
 	return newSiteKey(text)
 }
 
-// guestCipher encrypts what passes a gateway once [Store.SealGuest] has begun. It always decrypts.
+// guestCipher encrypts the values that pass a gateway once [Store.EnableGuestEncryption] has started. It always
+// decrypts.
 type guestCipher struct {
 	vault *vault
-	seal  atomic.Pointer[guestSeal] // nil: not seen yet
+	state atomic.Pointer[guestEncryption] // nil: not seen yet
 }
 
-// current returns the seal as this member knows it, which may lag behind the leader.
-func (c *guestCipher) current(ctx context.Context) (*guestSeal, error) {
-	if g := c.seal.Load(); g != nil {
+// current returns the encryption state from this member's copy, which may lag behind the leader.
+func (c *guestCipher) current(ctx context.Context) (*guestEncryption, error) {
+	if g := c.state.Load(); g != nil {
 		return g, nil
 	}
-	g, err := readGuestSeal(ctx, c.vault.kv, clientv3.WithSerializable())
+	g, err := readGuestEncryption(ctx, c.vault.kv, clientv3.WithSerializable())
 	if g != nil {
-		c.seal.Store(g)
+		c.state.Store(g)
 	}
 	return g, err
 }
@@ -207,11 +208,11 @@ func (c *guestCipher) current(ctx context.Context) (*guestSeal, error) {
 func (c *guestCipher) unary(
 	ctx context.Context, request any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler,
 ) (any, error) {
-	answer, err := c.send(ctx, request, next)
+	response, err := c.send(ctx, request, next)
 	if err != nil {
 		return nil, err
 	}
-	return answer, c.decrypt(ctx, valuesOf(answer))
+	return response, c.decrypt(ctx, valuesOf(response))
 }
 
 func (c *guestCipher) send(ctx context.Context, request any, next grpc.UnaryHandler) (any, error) {
@@ -228,20 +229,20 @@ func (c *guestCipher) send(ctx context.Context, request any, next grpc.UnaryHand
 		if !ok { // Kubernetes writes only in transactions
 			return next(ctx, request)
 		}
-		// A plain value must not commit after the encryption has begun.
-		unsealed := &pb.Compare{Key: []byte(guestKey), Target: pb.Compare_VERSION, Result: pb.Compare_EQUAL,
+		// A plaintext value must not be committed after the encryption has started.
+		notEncrypted := &pb.Compare{Key: []byte(guestKey), Target: pb.Compare_VERSION, Result: pb.Compare_EQUAL,
 			TargetUnion: &pb.Compare_Version{}}
-		answer, err := next(ctx, &pb.TxnRequest{Compare: []*pb.Compare{unsealed},
+		response, err := next(ctx, &pb.TxnRequest{Compare: []*pb.Compare{notEncrypted},
 			Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: txn}}}})
 		if err != nil {
 			return nil, err
 		}
-		if outer := answer.(*pb.TxnResponse); outer.Succeeded {
+		if outer := response.(*pb.TxnResponse); outer.Succeeded {
 			inner := outer.Responses[0].GetResponseTxn()
 			inner.Header = outer.Header
 			return inner, nil
 		}
-		return c.send(ctx, request, next) // this member has applied the seal by now
+		return c.send(ctx, request, next) // this member has applied the encryption state by now
 	}
 	for _, put := range writes {
 		if put.IgnoreValue || !bytes.HasPrefix(put.Key, []byte(g.Prefix)) {
@@ -273,8 +274,8 @@ func (c *guestCipher) decrypt(ctx context.Context, values []*mvccpb.KeyValue) er
 	return nil
 }
 
-// findAll returns the messages of one type in a request or a response, at any depth. It does not depend on a list of
-// the engine's messages, which grows with its versions.
+// findAll returns the messages of one type in a request or a response, at any depth. It uses reflection, because
+// etcd's list of message types grows with its versions.
 func findAll[T proto.Message](message any) (list []T) {
 	if found, ok := message.(T); ok {
 		return []T{found}
@@ -294,7 +295,7 @@ func findAll[T proto.Message](message any) (list []T) {
 	return list
 }
 
-func valuesOf(answer any) []*mvccpb.KeyValue { return findAll[*mvccpb.KeyValue](answer) }
+func valuesOf(response any) []*mvccpb.KeyValue { return findAll[*mvccpb.KeyValue](response) }
 
 func (c *guestCipher) stream(
 	server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler,

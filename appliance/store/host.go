@@ -9,8 +9,8 @@ import (
 	"roost/appliance/api"
 )
 
-// FindHost returns the host that ref names: its name, its id, or one of these that no other host shares: a prefix (of 6
-// or more characters) of its id or of its key's fingerprint, a MAC address, its serial number or an IP address.
+// FindHost returns the host that ref identifies. ref is a name, an ID, or one of the following if it is unique: a
+// prefix of at least 6 characters of the ID or the key fingerprint, a MAC address, a serial number or an IP address.
 func FindHost(tx *Tx, ref string) (*api.Host, error) {
 	if ref == "" || strings.Contains(ref, "/") {
 		return nil, api.Invalid.Errorf("cannot find host %q: not a name or an id", ref)
@@ -30,7 +30,7 @@ func FindHost(tx *Tx, ref string) (*api.Host, error) {
 			byHardware = append(byHardware, h)
 		}
 	}
-	if len(found) == 0 { // machines report their own hardware, so it never outranks what the site assigned
+	if len(found) == 0 { // hardware is self-reported, so identifiers that the site assigned take precedence
 		found = byHardware
 	}
 	switch len(found) {

@@ -25,7 +25,7 @@ func (s *Store) Import(ctx context.Context, from *Tx, kinds ...string) error {
 				clientv3.WithSerializable(), clientv3.WithLimit(importPage))
 			if err == nil && len(page.Kvs) > 0 {
 				start = string(page.Kvs[len(page.Kvs)-1].Key) + "\x00"
-				err = s.importRecords(ctx, page.Kvs, start, from.moment)
+				err = s.importRecords(ctx, page.Kvs, start, from.timestamp)
 			}
 			if err != nil {
 				return fmt.Errorf("cannot import records of kind %s: %w", kind, err)
@@ -37,7 +37,7 @@ func (s *Store) Import(ctx context.Context, from *Tx, kinds ...string) error {
 }
 
 // importRecords writes those of the sorted records that differ from the stored ones. All keys are below end.
-func (s *Store) importRecords(ctx context.Context, records []*mvccpb.KeyValue, end string, moment int64) error {
+func (s *Store) importRecords(ctx context.Context, records []*mvccpb.KeyValue, end string, timestamp int64) error {
 	stored, err := s.client.Get(ctx, string(records[0].Key), clientv3.WithRange(end))
 	if err != nil {
 		return err
@@ -53,7 +53,7 @@ func (s *Store) importRecords(ctx context.Context, records []*mvccpb.KeyValue, e
 		}
 	}
 	return s.Each(ctx, keys, func(tx *Tx, key string) error {
-		tx.writes[key], tx.moment = have[key], max(tx.moment, moment)
+		tx.writes[key], tx.timestamp = have[key], max(tx.timestamp, timestamp)
 		return nil
 	})
 }
@@ -73,7 +73,7 @@ func (s *Store) Replace(ctx context.Context, from *Tx, kinds ...string) error {
 	return s.Import(ctx, from, kinds...)
 }
 
-// Copy makes one object in tx what it is in a transaction of another store: it is deleted if it is absent there.
+// Copy copies one object from a transaction of another store into tx. If it is absent there, it is deleted.
 func (t Table[T]) Copy(tx, from *Tx, id string) {
 	if object := t.Get(from, id); object != nil {
 		t.PutAs(tx, id, object)
@@ -83,15 +83,15 @@ func (t Table[T]) Copy(tx, from *Tx, id string) {
 }
 
 // Kinds returns the kinds of the audit log's sections.
-func (auditRecord) Kinds() (kinds []string) {
+func (auditLog) Kinds() (kinds []string) {
 	for _, s := range sections() {
 		kinds = append(kinds, s.kind)
 	}
 	return kinds
 }
 
-// freezer is the key of the store in the context that [Store.Freeze] returns.
-type freezer struct{}
+// freezeKey is the context key that exempts an update from [Store.Freeze].
+type freezeKey struct{}
 
 // Freeze refuses all updates until thaw is called, except those with the returned context. A restore freezes the store
 // that it replaces: a change that was acknowledged meanwhile, such as a revocation, would be lost.
@@ -102,12 +102,12 @@ func (s *Store) Freeze(ctx context.Context) (exempt context.Context, thaw func()
 		s.frozen += n
 	}
 	add(1)
-	return context.WithValue(ctx, freezer{}, s), func() { add(-1) }
+	return context.WithValue(ctx, freezeKey{}, s), func() { add(-1) }
 }
 
 // writable returns an error if the store is frozen for ctx. The caller holds s.mu.
 func (s *Store) writable(ctx context.Context) error {
-	if s.frozen == 0 || ctx.Value(freezer{}) == s {
+	if s.frozen == 0 || ctx.Value(freezeKey{}) == s {
 		return nil
 	}
 	return &api.Problem{

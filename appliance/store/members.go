@@ -16,19 +16,19 @@ import (
 	"roost/appliance/api"
 )
 
-// Member is one of those that keep the store.
+// Member is a member of the etcd cluster.
 type Member struct {
-	ID      string // one that was removed never comes back under it
-	Name    string // empty until it has started for the first time
-	URL     string // for other members
-	Learner bool   // it follows, and has no vote
+	ID      string // never reused after a removal
+	Name    string // empty until the member has started once
+	URL     string // peer URL
+	Learner bool   // replicates the data but does not vote
 	Leads   bool
 	Self    bool
-	Answers bool // at its URL, to this member, just now
+	Answers bool // responded to this member's probe just now
 }
 
-// Members returns the members that this one knows, in the order of their names. It needs no majority, and up to a
-// second where one does not answer.
+// Members returns this member's view of the cluster, sorted by name. It needs no quorum, and takes up to a second if a
+// member is unreachable.
 func (s *Store) Members(ctx context.Context) []Member {
 	known := s.etcd.Server.Cluster().Members()
 	out := make([]Member, len(known))
@@ -41,26 +41,26 @@ func (s *Store) Members(ctx context.Context) []Member {
 		if len(m.PeerURLs) > 0 {
 			out[i].URL = m.PeerURLs[0]
 		}
-		if out[i].Self || s.company == nil {
+		if out[i].Self || s.peers == nil {
 			out[i].Answers = out[i].Self
 			continue
 		}
-		wait.Go(func() { out[i].Answers = s.answers(ctx, out[i].URL) })
+		wait.Go(func() { out[i].Answers = s.reachable(ctx, out[i].URL) })
 	}
 	wait.Wait()
 	slices.SortFunc(out, func(a, b Member) int { return strings.Compare(a.Name+" "+a.ID, b.Name+" "+b.ID) })
 	return out
 }
 
-// mayChange refuses changes of the members where this one does not lead. The engine would pass them on to the one that
-// does, though they may come from a controller that was the active one and has not noticed yet: it would judge by
-// members that were well then, and could take the majority away.
+// mayChange rejects membership changes unless this member is the leader. etcd would forward them to the leader, but
+// they may come from a deposed controller that has not noticed yet. Its view of the members' health is stale, so the
+// change could break quorum.
 func (s *Store) mayChange(ctx context.Context) error { return s.Refer(ctx) }
 
-// Listens reports whether other members can join this one: it was opened with a [Peer].
-func (s *Store) Listens() bool { return s.company != nil }
+// Listens reports whether the store was opened with a [Peer], so that other members can join.
+func (s *Store) Listens() bool { return s.peers != nil }
 
-// member finds one by its name or id.
+// member finds a member by name or ID.
 func (s *Store) member(ref string) (types.ID, error) {
 	for _, m := range s.etcd.Server.Cluster().Members() {
 		if ref != "" && (m.Name == ref || m.ID.String() == ref) {
@@ -70,14 +70,14 @@ func (s *Store) member(ref string) (types.ID, error) {
 	return 0, api.NotFound.Errorf("the store has no member %q", ref)
 }
 
-// Invite adds a member that follows and does not vote yet, and returns it. One that is there already with this name and
-// address, or has not started yet at this address, is returned as it is. Errors of kind busy pass by themselves: the
-// engine changes its members only when they have been well for some seconds.
+// AddLearner adds a learner and returns it. If a member with this name and peer URL exists, or one at this URL that
+// has not started yet, it is returned unchanged. Errors of kind busy are transient: etcd accepts membership changes
+// only after all members have been healthy for a few seconds.
 func (s *Store) Invite(ctx context.Context, name, peerURL string) (Member, error) {
 	if _, err := parsePeerURL(peerURL); err != nil {
 		return Member{}, api.Invalid.Errorf("%v", err)
 	}
-	if s.company == nil {
+	if s.peers == nil {
 		return Member{}, errors.New("cannot invite a member: this one does not listen for others")
 	}
 	if err := s.mayChange(ctx); err != nil {
@@ -94,15 +94,15 @@ func (s *Store) Invite(ctx context.Context, name, peerURL string) (Member, error
 				name, peerURL, m.ID, m.Name, strings.Join(m.PeerURLs, ", "))
 		}
 	}
-	answer, err := s.client.MemberAddAsLearner(ctx, []string{peerURL})
+	response, err := s.client.MemberAddAsLearner(ctx, []string{peerURL})
 	if err != nil {
 		return Member{}, memberError("invite member "+name, err)
 	}
-	return Member{ID: types.ID(answer.Member.ID).String(), URL: peerURL, Learner: true}, nil
+	return Member{ID: types.ID(response.Member.ID).String(), URL: peerURL, Learner: true}, nil
 }
 
-// Promote gives a member that follows its vote. Errors of kind busy pass by themselves, as those of [Store.Invite] do:
-// it may not have caught up yet.
+// Promote makes a learner a voter. Errors of kind busy are transient, as in [Store.AddLearner]: the learner may not
+// have caught up yet.
 func (s *Store) Promote(ctx context.Context, ref string) error {
 	if err := s.mayChange(ctx); err != nil {
 		return err
@@ -115,10 +115,10 @@ func (s *Store) Promote(ctx context.Context, ref string) error {
 	if errors.Is(err, rpctypes.ErrMemberNotLearner) {
 		return nil
 	}
-	return memberError("give a vote to member "+ref, err)
+	return memberError("promote member "+ref, err)
 }
 
-// Remove removes a member by its name or id. It stops at once, or when it starts the next time, and says [ErrLeft].
+// Remove removes a member by name or ID. That member stops with [ErrNotMember], immediately or at its next start.
 func (s *Store) Remove(ctx context.Context, ref string) error {
 	if err := s.mayChange(ctx); err != nil {
 		return err
@@ -134,23 +134,23 @@ func (s *Store) Remove(ctx context.Context, ref string) error {
 	return memberError("remove member "+ref, err)
 }
 
-// memberError says which errors of a change of members pass by themselves.
-func memberError(what string, err error) error {
+// memberError wraps the error of a membership change, and gives transient errors the kind busy.
+func memberError(action string, err error) error {
 	if err == nil {
 		return nil
 	}
-	passing := []error{
+	transient := []error{
 		rpctypes.ErrUnhealthy, rpctypes.ErrMemberNotEnoughStarted, rpctypes.ErrMemberLearnerNotReady,
 		rpctypes.ErrTooManyLearners,
 	}
-	if unavailable(err) || slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) }) {
-		return api.Busy.Errorf("cannot %s yet: %v", what, err)
+	if unavailable(err) || slices.ContainsFunc(transient, func(e error) bool { return errors.Is(err, e) }) {
+		return api.Busy.Errorf("cannot %s yet: %v", action, err)
 	}
-	return fmt.Errorf("cannot %s: %w", what, err)
+	return fmt.Errorf("cannot %s: %w", action, err)
 }
 
-// Handover has another member lead, by its name or id; without one, whichever follows. It returns when that one leads.
-// While it tries, for up to an election, no update goes through.
+// Handover transfers leadership to the member with the given name or ID, or to any eligible voter if ref is empty. It
+// returns when the switchover is complete. Updates block during the attempt, for up to one election timeout.
 func (s *Store) Handover(ctx context.Context, ref string) error {
 	server := s.etcd.Server
 	if server.Leader() != server.MemberID() {
@@ -168,16 +168,17 @@ func (s *Store) Handover(ctx context.Context, ref string) error {
 		2*time.Duration(server.Cfg.ElectionTicks)*time.Duration(server.Cfg.TickMs)*time.Millisecond)
 	defer cancel()
 	if err := server.MoveLeader(ctx, uint64(server.MemberID()), id); err != nil {
-		return api.Busy.Errorf("cannot hand over to %s: its store does not keep up with this one (%v)", to.Name, err)
+		return api.Busy.Errorf("cannot hand over to %s: its store has not caught up (%v)", to.Name, err)
 	}
 	return nil
 }
 
-// Successor returns the member that ref names, or any, if it can lead.
+// Successor returns the member that ref identifies, or any other member if ref is empty, provided that it can become
+// the leader.
 func (s *Store) Successor(ctx context.Context, ref string) (Member, error) {
-	why := api.Conflict.Errorf("cannot hand over: no other controller can take over now")
+	refusal := api.Conflict.Errorf("cannot hand over: no other controller can take over now")
 	if ref != "" {
-		why = api.NotFound.Errorf("cannot hand over to %s: it keeps no copy of the store", ref)
+		refusal = api.NotFound.Errorf("cannot hand over to %s: it keeps no copy of the store", ref)
 	}
 	witnesses := s.witnesses(ctx)
 	for _, m := range s.Members(ctx) {
@@ -185,15 +186,15 @@ func (s *Store) Successor(ctx context.Context, ref string) (Member, error) {
 		case ref != "" && m.Name != ref && m.ID != ref, ref == "" && m.Self:
 		case witnesses[m.Name]:
 			if ref != "" {
-				why = api.Conflict.Errorf("cannot hand over to a witness: it votes, and controls nothing")
+				refusal = api.Conflict.Errorf("cannot hand over to a witness: it only votes, and runs no control plane")
 			}
 		case m.Learner:
-			why = api.Conflict.Errorf("cannot hand over to %s: its copy of the store has no vote yet", m.Name)
+			refusal = api.Conflict.Errorf("cannot hand over to %s: its copy of the store has no vote yet", m.Name)
 		case !m.Answers:
-			why = api.Conflict.Errorf("cannot hand over to %s: its store does not answer", m.Name)
+			refusal = api.Conflict.Errorf("cannot hand over to %s: its store does not answer", m.Name)
 		default:
 			return m, nil
 		}
 	}
-	return Member{}, why
+	return Member{}, refusal
 }

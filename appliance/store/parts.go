@@ -8,20 +8,21 @@ import (
 	"roost/appliance/api"
 )
 
-// parts keeps what changes often, or is large and hardly changes, apart from an object's own record, under the same
-// id. Readers get the object whole. Of a host these are the time it was last heard of, which is written every half
-// minute, and the journal lines of releases that failed on it, up to 300 kB: with both in one record, an idle site of
-// 200 hosts wrote 469 MB in an hour.
+// parts stores some fields of an object in separate records under the same ID: those that change often, and those that
+// are large and rarely change. Readers get the complete object. A host has two parts: its last-seen time, which is
+// written every half minute, and the journal lines of releases that failed on it, up to 300 kB. With both in one
+// record, an idle site of 200 hosts wrote 469 MB an hour.
 //
-// A release from before the parts were apart finds all fields in the record, but for the journal lines, which each
-// host's next report brings. What it writes is newer than the parts, and counts.
+// A release without parts finds all fields in the main record except the journal lines, which each host's next report
+// supplies. Records that it writes are newer than the parts, and take precedence.
 type parts[T any] struct {
-	kinds []string // of the parts; they go with the object
-	// puts what has a place of its own there, and takes it out of the record
+	kinds []string // kinds of the parts, which are deleted with the object
+	// split writes the parts and removes their fields from the record.
 	split func(tx *Tx, id string, record *T)
-	// adds the parts that are only written together with the record
-	join    func(tx *Tx, object *T)
-	refresh func(tx *Tx, objects []*T, shared bool) []*T // adds the others; copies what is shared before it changes it
+	// join adds the parts that are only written together with the record.
+	join func(tx *Tx, object *T)
+	// adds the other parts; copies shared objects before changing them
+	refresh func(tx *Tx, objects []*T, shared bool) []*T
 }
 
 func hostParts() *parts[api.Host] {
@@ -31,7 +32,7 @@ func hostParts() *parts[api.Host] {
 	}
 }
 
-// Sighting is when a host was last heard of, and what it said of itself that is no reason to write its record.
+// Sighting holds a host's last-seen time, and reported values that do not justify rewriting its record.
 type Sighting struct {
 	Host     string      `json:"host"`
 	LastSeen time.Time   `json:"lastSeen"`
@@ -45,7 +46,7 @@ func sightings() Table[Sighting] {
 		identify: func(s *Sighting) string { return s.Host }, stamp: func(s *Sighting, r int64) { s.revision = r }}
 }
 
-// See notes when a host was last heard of, without a change of its record. Watchers learn of it as of any change.
+// SetLastSeen records when a host was last seen, without rewriting its record. Watchers receive a change of the host.
 func See(tx *Tx, s Sighting) { sightings().Put(tx, &s) }
 
 func joinSightings(tx *Tx, hosts []*api.Host, shared bool) []*api.Host {
@@ -82,8 +83,8 @@ func joinSightings(tx *Tx, hosts []*api.Host, shared bool) []*api.Host {
 	return hosts
 }
 
-// evidences are the journals of failed boots, by host id: the failures of which they are, with what tells one from
-// another.
+// evidences holds the journals of failed boots, by host ID. Each entry is a failure reduced to its log and the fields
+// that identify it.
 func evidences() Table[[]api.Failure] { return PerHost[[]api.Failure]("evidence") }
 
 func sameBoot(a, b *api.Failure) bool { return a.Release == b.Release && a.Time.Equal(b.Time) }

@@ -23,29 +23,29 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 )
 
-// PeerName is the name in the certificates of all members, which say nothing of addresses: those may change.
+// PeerName is the DNS name in all members' certificates. They contain no addresses, because those may change.
 const PeerName = "store.roost.internal"
 
 // The files in Peer.Dir. A member publishes its key when it starts, so it is restarted after they change.
 const (
-	PeerAuthority   = "ca.crt" // signs members' certificates and nothing else
+	PeerAuthority   = "ca.crt" // signs only members' certificates
 	PeerCertificate = "peer.crt"
 	PeerKey         = "peer.key"
 )
 
 const (
-	peerTimeout = time.Second // for the answer of another member to a small request
-	mindEvery   = time.Second // a look at the members that this process knows
-	joinTime    = 30          // of these looks, in which an invited member begins
+	peerTimeout     = time.Second // for a small request to another member
+	monitorInterval = time.Second // between checks of the cluster's members
+	joinChecks      = 30          // number of checks for which the leader helps a new member to start
 )
 
-// Peer says how a member speaks with the others. A store that has or had others needs one; a lone one has no listener
-// without it.
+// Peer configures the communication with other members. It is required for a store that has or had other members.
+// Without it, a single-member store opens no listener.
 type Peer struct {
-	URL string // own, https://ADDRESS:PORT; never an address that moves between hosts
+	URL string // own peer URL, https://ADDRESS:PORT; never a virtual IP
 	Dir string // holds the certificate files
 
-	Join map[string]string // peer URLs, by name, of members whose store a new member joins; ignored when there are data
+	Join map[string]string // peer URLs of the cluster to join, by name; ignored if there is data
 }
 
 func (p *Peer) tls() transport.TLSInfo {
@@ -58,7 +58,7 @@ func (p *Peer) tls() transport.TLSInfo {
 	}
 }
 
-// configure makes the engine a member with peers. The store listens in its place, see [peerPort].
+// configure sets etcd's peer options. The store serves the peer port instead of etcd; see [peerPort].
 func (p *Peer) configure(c *embed.Config) error {
 	own, err := parsePeerURL(p.URL)
 	if err != nil {
@@ -87,9 +87,9 @@ func parsePeerURL(text string) (*url.URL, error) {
 	return own, nil
 }
 
-// listens returns where a member listens: on all addresses of its own one's family, because a host may get its address
-// after the store has started.
-func listens(own *url.URL) url.URL {
+// listenURL returns the URL on which a member listens. It is the wildcard address of the peer URL's family, because a
+// host may get its address after the store has started.
+func listenURL(own *url.URL) url.URL {
 	host := own.Hostname()
 	switch {
 	case strings.HasPrefix(host, "127.") || host == "::1":
@@ -104,9 +104,9 @@ func listens(own *url.URL) url.URL {
 	return url.URL{Scheme: own.Scheme, Host: host + ":" + own.Port()}
 }
 
-// join has a new member join a store whose active controller has invited it. Whatever fails, its place may be out of
-// date, for instance because it was invited long ago: it is to ask for another, which [ErrLeft] says. It returns
-// the present members.
+// join configures etcd to join a cluster to which the active controller has added this member, and returns the current
+// members. Any failure may mean that the membership is out of date, so it returns [ErrNotMember], and the caller
+// requests a new one.
 func (p *Peer) join(c *embed.Config, log *slog.Logger) ([]*membership.Member, error) {
 	round, err := rafthttp.NewRoundTripper(p.tls(), 5*peerTimeout)
 	if err != nil {
@@ -128,9 +128,9 @@ func (p *Peer) join(c *embed.Config, log *slog.Logger) ([]*membership.Member, er
 			}
 			continue
 		}
-		// One that had started may have voted, and has forgotten it with its data.
+		// A member that has started may have voted, and has lost that vote with its data.
 		if !m.IsLearner || m.Name != "" {
-			return nil, fmt.Errorf("%w: it is still listed as member %s, which had data; it must be invited anew",
+			return nil, fmt.Errorf("%w: it is still listed as member %s, which had data; it must be invited again",
 				ErrLeft, m.ID)
 		}
 		invited = true
@@ -142,21 +142,21 @@ func (p *Peer) join(c *embed.Config, log *slog.Logger) ([]*membership.Member, er
 	return existing.Members(), nil
 }
 
-// company is what a member does for its place among others while it runs.
-type company struct {
-	peer   *Peer
-	port   *peerPort
-	round  http.RoundTripper
-	failed chan error // like that of the engine
-	stop   context.CancelFunc
-	done   sync.WaitGroup
-	missed atomic.Int64 // probes in a row that the leader of this learner did not answer
+// peerMonitor holds the peer port and the state of the goroutine that monitors the other members.
+type peerMonitor struct {
+	peer      *Peer
+	port      *peerPort
+	transport http.RoundTripper
+	failed    chan error // like etcd's Err channel
+	stop      context.CancelFunc
+	done      sync.WaitGroup
+	missed    atomic.Int64 // consecutive probes of this learner that its leader did not answer
 
-	superseded atomic.Bool // another member has continued the site without this one
+	superseded atomic.Bool // another member has formed a new cluster without this one
 }
 
-// newCompany binds the peer port.
-func newCompany(peer *Peer) (*company, error) {
+// newPeerMonitor binds the peer port.
+func newPeerMonitor(peer *Peer) (*peerMonitor, error) {
 	round, err := rafthttp.NewRoundTripper(peer.tls(), peerTimeout)
 	if err != nil {
 		return nil, err
@@ -165,18 +165,18 @@ func newCompany(peer *Peer) (*company, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &company{peer: peer, port: port, round: round, failed: make(chan error, 1), stop: func() {}}, nil
+	return &peerMonitor{peer: peer, port: port, transport: round, failed: make(chan error, 1), stop: func() {}}, nil
 }
 
 // fail reports the first failure.
-func (c *company) fail(err error) {
+func (c *peerMonitor) fail(err error) {
 	select {
 	case c.failed <- err:
 	default:
 	}
 }
 
-// ready waits until the engine takes writes.
+// ready waits until etcd accepts writes.
 func (s *Store) ready(ctx context.Context) error {
 	select {
 	case <-s.etcd.Server.ReadyNotify():
@@ -184,96 +184,96 @@ func (s *Store) ready(ctx context.Context) error {
 	case err := <-s.etcd.Err():
 		return err
 	case <-s.etcd.Server.StopNotify():
-		return errRemoved // nothing else stops an engine that has not failed
+		return errRemoved // only a removal stops etcd without an error
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// accompany begins to keep the record of the other voters and the own address, and to look whether the others have
-// removed this member.
-func (s *Store) accompany(found look) error {
-	if s.company == nil {
+// startMonitor starts the goroutine that records the other members, keeps this member's peer URL current, and detects
+// its removal.
+func (s *Store) startMonitor(disk diskState) error {
+	if s.peers == nil {
 		if others := s.others(false); len(others) > 0 {
-			return fmt.Errorf("it has %d other members, and this one is not told how to reach them", len(others))
+			return fmt.Errorf("it has %d other members, but no peer configuration", len(others))
 		}
-		return found.note(nil, nil)
+		return disk.recordPeers(nil, nil)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s.company.stop = stop
-	s.company.port.joining.Store(nil)
-	if err := s.checkPeers(ctx, found, 3*peerTimeout); err != nil { // before the first write
+	s.peers.stop = stop
+	s.peers.port.joining.Store(nil)
+	if err := s.checkPeers(ctx, disk, 3*peerTimeout); err != nil { // before the first write
 		return err
 	}
 	if err := s.advertise(ctx); err != nil {
-		s.log.Warn("cannot tell the other members the address of this one yet", "error", err)
+		s.log.Warn("cannot advertise the peer URL yet", "error", err)
 	}
-	s.company.done.Go(func() { s.mind(ctx, found) })
+	s.peers.done.Go(func() { s.monitorPeers(ctx, disk) })
 	return nil
 }
 
-// leave may be called without any.
-func (c *company) leave() {
+// close stops the monitor. The receiver may be nil.
+func (c *peerMonitor) close() {
 	if c == nil {
 		return
 	}
 	c.stop()
 	c.done.Wait()
-	if t, ok := c.round.(*http.Transport); ok {
+	if t, ok := c.transport.(*http.Transport); ok {
 		t.CloseIdleConnections()
 	}
 }
 
-func (s *Store) mind(ctx context.Context, found look) {
-	tick := time.NewTicker(mindEvery)
+func (s *Store) monitorPeers(ctx context.Context, disk diskState) {
+	tick := time.NewTicker(monitorInterval)
 	defer tick.Stop()
-	members, stirs := "", 0
+	members, wakeups := "", 0
 	for {
 		now := ""
-		for _, m := range s.etcd.Server.Cluster().Members() { // in the order of their ids
+		for _, m := range s.etcd.Server.Cluster().Members() { // sorted by ID
 			now += m.ID.String() + " " + m.Name + "\n"
 		}
 		if now != members {
-			members, stirs = now, joinTime
+			members, wakeups = now, joinChecks
 		}
-		if stirs > 0 && s.leads() {
-			stirs--
-			s.welcome(ctx)
+		if wakeups > 0 && s.isLeader() {
+			wakeups--
+			s.wakeLearners(ctx)
 		}
 		if err := s.advertise(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot tell the other members the address of this one", "error", err)
+			s.log.Warn("cannot advertise the peer URL", "error", err)
 		}
-		s.company.port.disconnectRevoked()
-		if err := found.note(s.others(false), s.others(true)); err != nil {
-			s.log.Warn("cannot note the other members of the store", "error", err)
+		s.peers.port.disconnectRevoked()
+		if err := disk.recordPeers(s.others(false), s.others(true)); err != nil {
+			s.log.Warn("cannot record the other members of the store", "error", err)
 		}
-		if err := s.tidy(); err != nil {
-			s.log.Warn("cannot give back room in the store", "error", err)
+		if err := s.defragIfNeeded(); err != nil {
+			s.log.Warn("cannot defragment the store", "error", err)
 		}
 		if err := s.clean(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot remove records from the store that were not encrypted", "error", err)
+			s.log.Warn("cannot purge plaintext records from the store", "error", err)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case err := <-s.etcd.Err():
-			s.company.fail(err)
+			s.peers.fail(err)
 			return
 		case <-s.etcd.Server.StopNotify():
 			if ctx.Err() == nil { // not by Close
-				s.company.fail(errRemoved)
+				s.peers.fail(errRemoved)
 			}
 			return
 		case <-tick.C:
 		}
-		if err := s.checkPeers(ctx, found, peerTimeout); err != nil {
-			s.company.fail(err)
+		if err := s.checkPeers(ctx, disk, peerTimeout); err != nil {
+			s.peers.fail(err)
 			return
 		}
 		select {
-		case <-s.etcd.Server.StoppingNotify(): // during the probes; its database must not be read any more
+		case <-s.etcd.Server.StoppingNotify(): // etcd stopped during the probes; its database must not be read
 			if ctx.Err() == nil {
-				s.company.fail(errRemoved)
+				s.peers.fail(errRemoved)
 			}
 			return
 		default:
@@ -281,17 +281,17 @@ func (s *Store) mind(ctx context.Context, found look) {
 	}
 }
 
-// welcome lets a new member begin. One that got a copy instead of the whole log takes part only after the next
-// change, and on a quiet site that may be long in coming.
-func (s *Store) welcome(ctx context.Context) {
+// wakeLearners proposes a no-op entry. A new member that received a snapshot instead of the log becomes ready only
+// after the next entry, which may take a long time on an idle site.
+func (s *Store) wakeLearners(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	_ = s.stir(ctx) // without a majority nobody joins
+	_ = s.proposeNoop(ctx) // without quorum, no member can join anyway
 }
 
-// tidy gives back the room of history that was given up, where little else is left of the quota. A store takes no write
-// while any of its members is full, and who leads can do this only for itself.
-func (s *Store) tidy() error {
+// defragIfNeeded defragments the database if it is near the quota and mostly free pages. The cluster rejects writes
+// while any member is full, and the leader can only defragment itself.
+func (s *Store) defragIfNeeded() error {
 	data := s.etcd.Server.Backend()
 	if data.Size() < s.etcd.Server.Cfg.QuotaBackendBytes*3/4 || data.SizeInUse() > data.Size()/2 {
 		return nil
@@ -299,15 +299,15 @@ func (s *Store) tidy() error {
 	return data.Defrag()
 }
 
-// advertise corrects the address at which the others reach this member: a lone one had none, and a host may move.
+// advertise updates this member's peer URL in the cluster. A single-member store had none, and addresses can change.
 func (s *Store) advertise(ctx context.Context) error {
 	own := s.etcd.Server.Cluster().Member(s.etcd.Server.MemberID())
-	if own == nil || slices.Equal(own.PeerURLs, []string{s.company.peer.URL}) {
+	if own == nil || slices.Equal(own.PeerURLs, []string{s.peers.peer.URL}) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*peerTimeout)
 	defer cancel()
-	_, err := s.client.MemberUpdate(ctx, uint64(own.ID), []string{s.company.peer.URL})
+	_, err := s.client.MemberUpdate(ctx, uint64(own.ID), []string{s.peers.peer.URL})
 	return err
 }
 

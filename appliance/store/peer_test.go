@@ -324,7 +324,7 @@ func TestMemberMoves(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatalf("the members are at %v, want %s", urls, moved.Peer.URL)
 		}
-		pause(t.Context(), nil, 50*time.Millisecond)
+		waitOrChange(t.Context(), nil, 50*time.Millisecond)
 	}
 }
 

@@ -24,7 +24,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 )
 
-// Headers of every response of the peer port, refusals included: a superseded member learns from them that it is.
+// Every response of the peer port has these headers, even a refusal. A superseded member detects its state from them.
 const (
 	clusterHeader = "X-Etcd-Cluster-ID"
 	epochHeader   = "Roost-Epoch"
@@ -36,7 +36,7 @@ type peerPort struct {
 	server   http.Server
 	engine   *etcdserver.EtcdServer
 	epoch    atomic.Int64
-	// the members as the others listed them, while this one joins: its own list is incomplete until it has caught up
+	// The member list from the cluster while this member joins. Its own list is incomplete until it has caught up.
 	joining atomic.Pointer[[]*membership.Member]
 
 	mu      sync.Mutex
@@ -50,7 +50,7 @@ func (p *Peer) listen() (*peerPort, error) {
 		return nil, err
 	}
 	info := p.tls()
-	listener, err := rafthttp.NewListener(listens(own), &info)
+	listener, err := rafthttp.NewListener(listenURL(own), &info)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (p *peerPort) guard(next http.Handler) http.Handler {
 }
 
 // refusal returns the status for a key that is not allowed. etcd stops a member that receives 410 or 403, and its data
-// are then discarded, so only a removed member gets those.
+// is then discarded, so only a removed member gets those.
 func (p *peerPort) refusal(r *http.Request) int {
 	from, err := types.IDFromString(r.Header.Get("X-Server-From"))
 	switch {

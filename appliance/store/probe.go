@@ -21,35 +21,35 @@ import (
 )
 
 const (
-	connectTimeout  = 10 * time.Second // after which a member counts as switched off
-	maxMissedProbes = 3                // in a row, after which a learner has no leader
+	connectTimeout  = 10 * time.Second // after which a member counts as powered off
+	maxMissedProbes = 3                // consecutive failures after which a learner has no leader
 )
 
 // peerStatus is the result of a probe of a peer port.
 type peerStatus struct {
 	allowed bool   // the peer accepts this member's key
-	cluster string // id
+	cluster string // cluster ID
 	epoch   int64  // -1: the peer runs a release that does not report it
 	key     string // fingerprint
 
-	members []membership.Member // of its cluster; none unless allowed
+	members []membership.Member // members of its cluster; empty unless allowed
 }
 
 // probe requests the status of a peer port.
-func (c *company) probe(ctx context.Context, peerURL string, timeout time.Duration) (peerStatus, error) {
+func (c *peerMonitor) probe(ctx context.Context, peerURL string, timeout time.Duration) (peerStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, peerURL+"/members", nil)
 	if err != nil {
 		return peerStatus{}, err
 	}
-	response, err := c.round.RoundTrip(request)
+	response, err := c.transport.RoundTrip(request)
 	if err != nil {
 		return peerStatus{}, err
 	}
 	defer response.Body.Close()
 	if response.TLS == nil {
-		return peerStatus{}, fmt.Errorf("%s is no peer URL", peerURL)
+		return peerStatus{}, fmt.Errorf("%s is not a peer URL", peerURL)
 	}
 	out := peerStatus{
 		allowed: response.StatusCode == http.StatusOK, cluster: response.Header.Get(clusterHeader),
@@ -65,16 +65,16 @@ func (c *company) probe(ctx context.Context, peerURL string, timeout time.Durati
 	return out, err
 }
 
-// answers reports whether a member of this cluster responds promptly at a peer URL.
-func (s *Store) answers(ctx context.Context, peerURL string) bool {
-	status, err := s.company.probe(ctx, peerURL, peerTimeout)
+// reachable reports whether a member of this cluster responds promptly at a peer URL.
+func (s *Store) reachable(ctx context.Context, peerURL string) bool {
+	status, err := s.peers.probe(ctx, peerURL, peerTimeout)
 	return err == nil && status.allowed && status.cluster == s.etcd.Server.Cluster().ID().String()
 }
 
-// runs reports whether a member may be running, for decisions that are safe only if it is not. The kernel accepts
-// connections however slow the process is, so a member is absent only if the connection fails, or a stranger has its
-// address. The error says that it runs and did not respond.
-func (c *company) runs(ctx context.Context, peerURL string) (status peerStatus, runs bool, err error) {
+// mayBeRunning reports whether a member may be running, for decisions that are safe only if it is not. The kernel
+// accepts connections however slow the process is, so a member is absent only if the connection fails or a foreign
+// host has its address. An error means that it is running but did not respond.
+func (c *peerMonitor) mayBeRunning(ctx context.Context, peerURL string) (status peerStatus, running bool, err error) {
 	u, err := parsePeerURL(peerURL)
 	if err != nil {
 		return status, false, nil // it never listened
@@ -85,15 +85,16 @@ func (c *company) runs(ctx context.Context, peerURL string) (status peerStatus, 
 	}
 	conn.Close()
 	status, err = c.probe(ctx, peerURL, 3*peerTimeout)
-	if stranger := (*tls.CertificateVerificationError)(nil); errors.As(err, &stranger) {
+	if foreign := (*tls.CertificateVerificationError)(nil); errors.As(err, &foreign) {
 		return status, false, nil
 	}
 	return status, true, err
 }
 
-// supersedes reports whether a member has continued the site in another cluster, as it does after [Config.Survive] or a
-// restore. Both raise the epoch. A release that reports none is believed, unless its cluster has a member called self:
-// then that is an earlier cluster of the site, as on a machine that was put back from an image.
+// supersedes reports whether a member has continued the site in a new cluster, as it does after
+// [Config.ForceNewCluster] or a restore. Both raise the epoch. A release that reports no epoch is assumed to be newer,
+// unless its cluster has a member named self. That is an earlier cluster of the site, as on a machine that was
+// restored from a disk image.
 func (p peerStatus) supersedes(m *membership.Member, self, cluster string, epoch int64) bool {
 	if key := publishedKey(m); p.cluster == "" || p.cluster == cluster || key != "" && key != p.key {
 		return false
@@ -102,11 +103,11 @@ func (p peerStatus) supersedes(m *membership.Member, self, cluster string, epoch
 	return p.epoch > epoch || p.epoch < 0 && !earlier
 }
 
-// checkPeers probes the other members. It returns [ErrLeft], now and at every later start, if one of them has continued
-// the site without this one. A voter with a quorum would otherwise accept writes beside it: etcd ignores other
-// clusters.
-func (s *Store) checkPeers(ctx context.Context, found look, timeout time.Duration) error {
-	server, c := s.etcd.Server, s.company
+// checkPeers probes the other members. It returns [ErrNotMember], now and at every later start, if one of them has
+// formed a new cluster without this one. etcd ignores other clusters, so a voter with quorum would otherwise keep
+// accepting writes: a split brain.
+func (s *Store) checkPeers(ctx context.Context, disk diskState, timeout time.Duration) error {
+	server, c := s.etcd.Server, s.peers
 	if !s.refreshEpoch(ctx) {
 		return nil // the next check may read it
 	}
@@ -142,17 +143,17 @@ func (s *Store) checkPeers(ctx context.Context, found look, timeout time.Duratio
 	}
 	by := <-successors
 	c.superseded.Store(true)
-	return errors.Join(superseded(by), found.amend(func(r *record) { r.Superseded = by }))
+	return errors.Join(superseded(by), disk.update(func(r *diskMetadata) { r.Superseded = by }))
 }
 
-// refreshEpoch reads the epoch for the peer port, and reports whether it could. The engine of a removed member stops by
-// itself, and a read of its closed database would panic; it waits for attached functions first.
+// refreshEpoch reads the epoch for the peer port, and reports whether it succeeded. etcd stops by itself on a removed
+// member, and a read of its closed database would panic. The read is therefore attached, so that etcd waits for it.
 func (s *Store) refreshEpoch(ctx context.Context) bool {
 	read := make(chan bool, 1)
 	s.etcd.Server.GoAttach(func() {
 		active, _, err := s.readActive(ctx, clientv3.WithSerializable())
 		if active != nil {
-			s.company.port.epoch.Store(active.Epoch)
+			s.peers.port.epoch.Store(active.Epoch)
 		}
 		read <- err == nil
 	})
@@ -164,10 +165,10 @@ func (s *Store) refreshEpoch(ctx context.Context) bool {
 	}
 }
 
-// leader returns the id of the leader, or 0. A superseded member has none. In etcd a learner starts no election, and so
-// never notices that its leader is gone; here it does by its probes.
+// leader returns the leader's ID, or 0 if there is none. A superseded member has none. An etcd learner starts no
+// election, and so never notices that its leader is gone; the probes detect that instead.
 func (s *Store) leader() types.ID {
-	if c := s.company; c != nil && (s.standby || c.superseded.Load() || c.missed.Load() >= maxMissedProbes) {
+	if c := s.peers; c != nil && (s.standby || c.superseded.Load() || c.missed.Load() >= maxMissedProbes) {
 		return 0
 	}
 	return s.etcd.Server.Leader()

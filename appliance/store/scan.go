@@ -10,11 +10,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// cache keeps decoded objects by key and revision, for [Table.Scan].
+// cache holds decoded objects and entire tables for [Table.Scan].
 type cache struct {
 	mu     sync.Mutex // guards the fields below
 	kinds  map[string]map[string]decoded
-	last   map[string]string // kind: the greatest id that was seen
+	last   map[string]string // greatest ID seen, by kind
 	whole  map[string]*whole // by kind
 	stills map[string]*still // likewise
 }
@@ -24,11 +24,12 @@ type decoded struct {
 	object   any
 }
 
-// Scan returns all objects in the order of their ids, as List does, without decoding again what has not changed. The
-// objects are shared: they must not be changed, not even in part. What is to be changed is read again with Get. It is
-// for looking through many objects often; a thousand hosts cost a millisecond. The active controller, which makes all
-// changes, keeps tables in memory: there Scan reads nothing until something in the table changes. Of a table without
-// parts whose objects know their ids it returns the same slice until then.
+// Scan returns all objects ordered by ID, like List, but does not decode unchanged objects again. The objects are
+// shared and must not be modified, not even in part; use Get for an object that is to be changed. Scan is for frequent
+// passes over many objects: a thousand hosts cost a millisecond.
+//
+// On the active controller, which makes all changes, Scan is served from the table cache. For a table without parts
+// whose objects contain their IDs, it returns the same slice until the table changes.
 func (t Table[T]) Scan(tx *Tx) []*T {
 	for key := range tx.writes {
 		if strings.HasPrefix(key, t.key("")) {
@@ -38,7 +39,7 @@ func (t Table[T]) Scan(tx *Tx) []*T {
 	return t.committed(tx)
 }
 
-// committed is Scan without what tx writes.
+// committed is like Scan, but ignores the writes of tx.
 func (t Table[T]) committed(tx *Tx) []*T {
 	if items, known := t.recall(tx); known {
 		return items
@@ -46,24 +47,24 @@ func (t Table[T]) committed(tx *Tx) []*T {
 	if _, items, known := t.recallStill(tx); known {
 		return slices.Clone(items)
 	}
-	answer, err := tx.client.Get(tx.ctx, t.key(""), clientv3.WithPrefix(), clientv3.WithRev(tx.revision),
+	response, err := tx.client.Get(tx.ctx, t.key(""), clientv3.WithPrefix(), clientv3.WithRev(tx.revision),
 		clientv3.WithSerializable())
 	if err != nil {
 		tx.fail(fmt.Errorf("cannot list %ss: %w", t.kind, err))
 		return nil
 	}
-	items := t.cached(tx, answer.Kvs)
+	items := t.cached(tx, response.Kvs)
 	if t.parts != nil {
 		items = t.parts.refresh(tx, items, true)
 	}
 	t.remember(tx, items)
-	t.rememberStill(tx, answer.Kvs, items)
+	t.rememberStill(tx, response.Kvs, items)
 	return items
 }
 
-// cached decodes those of the records that are not known yet.
+// cached decodes the records, and reuses objects that are already decoded.
 func (t Table[T]) cached(tx *Tx, records []*mvccpb.KeyValue) []*T {
-	c := tx.decoded
+	c := tx.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.kinds == nil {
@@ -71,7 +72,7 @@ func (t Table[T]) cached(tx *Tx, records []*mvccpb.KeyValue) []*T {
 	}
 	known := c.kinds[t.kind]
 	if known == nil || len(known) > 2*len(records) {
-		known = make(map[string]decoded, len(records)) // forgets what was removed
+		known = make(map[string]decoded, len(records)) // evicts deleted objects
 		c.kinds[t.kind] = known
 	}
 	items := make([]*T, 0, len(records))
@@ -93,20 +94,20 @@ func (t Table[T]) cached(tx *Tx, records []*mvccpb.KeyValue) []*T {
 	return items
 }
 
-// Last returns the object with the greatest id, or nil when there is none. It is shared like those of Scan. It reads
-// no more than that object and those that came since the last call, however many there are before it.
+// Last returns the object with the greatest ID, or nil if there is none. The object is shared, as in Scan. Last reads
+// only that object and those added since the previous call, however large the table is.
 func (t Table[T]) Last(tx *Tx) *T {
 	for key := range tx.writes {
 		if strings.HasPrefix(key, t.key("")) {
 			return last(t.List(tx))
 		}
 	}
-	c := tx.decoded
+	c := tx.cache
 	c.mu.Lock()
 	from := c.last[t.kind]
 	c.mu.Unlock()
 	found := t.from(tx, from)
-	if len(found) == 0 && from != "" { // it was removed, or tx reads an older revision
+	if len(found) == 0 && from != "" { // it was deleted, or tx reads an older revision
 		found = t.from(tx, "")
 	}
 	if len(found) == 0 {
@@ -133,9 +134,9 @@ func last[T any](items []*T) *T {
 	return items[len(items)-1]
 }
 
-// from reads the records whose ids are not before id.
+// from reads the records whose IDs are at least id.
 func (t Table[T]) from(tx *Tx, id string) []*mvccpb.KeyValue {
-	answer, err := tx.client.Get(
+	response, err := tx.client.Get(
 		tx.ctx,
 		t.key(id),
 		clientv3.WithRange(clientv3.GetPrefixRangeEnd(t.key(""))),
@@ -146,5 +147,5 @@ func (t Table[T]) from(tx *Tx, id string) []*mvccpb.KeyValue {
 		tx.fail(fmt.Errorf("cannot list %ss: %w", t.kind, err))
 		return nil
 	}
-	return answer.Kvs
+	return response.Kvs
 }

@@ -21,25 +21,25 @@ import (
 	"roost/images/durable"
 )
 
-// errNewer says that data have a form that only a later release reads.
+// errNewer means that the data is in a format that only a later release can read.
 var errNewer = errors.New("the data are of a later release")
 
-// Snapshot writes a copy of the store, for [Restore]. Everything up to the revision that it returns is in it. engine is
-// the version of the engine whose form it has.
+// Snapshot writes a copy of the store for [Restore]. The copy contains everything up to the returned revision. engine
+// is the etcd version of its storage format.
 func (s *Store) Snapshot(ctx context.Context, w io.Writer) (revision int64, engine string, err error) {
 	if err := s.View(ctx, func(tx *Tx) error { revision = tx.Revision(); return nil }); err != nil {
 		return 0, "", err
 	}
-	// The engine's own call writes the same, the database and its digest, but leaves as much garbage as it sends.
+	// etcd's snapshot call writes the same database and digest, but allocates as much garbage as it sends.
 	data, digest := s.etcd.Server.Backend().Snapshot(), sha256.New()
-	defer data.Close() // it only reads
+	defer data.Close() // read-only
 	if _, err = data.WriteTo(io.MultiWriter(cancellable{ctx}, w, digest)); err == nil {
 		_, err = w.Write(digest.Sum(nil))
 	}
 	if err != nil {
 		return 0, "", fmt.Errorf("cannot copy store: %w", err)
 	}
-	return revision, s.form, nil
+	return revision, s.format, nil
 }
 
 // cancellable is a writer that fails when its context has ended.
@@ -47,20 +47,20 @@ type cancellable struct{ ctx context.Context }
 
 func (c cancellable) Write(b []byte) (int, error) { return len(b), c.ctx.Err() }
 
-// Copy is what a store is restored from.
+// Copy is a snapshot from which a store is restored.
 type Copy struct {
-	File     string // what [Store.Snapshot] wrote
+	File     string // output of [Store.Snapshot]
 	Revision int64
 	Engine   string
 	Reached  int64 // highest revision that the site is known to have reached; 0: unknown
 }
 
-// Restore makes a store of a copy. Dir must hold none.
+// Restore creates a store from a snapshot. Dir must not contain a store.
 //
-// Whoever watched the site's store before, Kubernetes among them, must not take an old revision for the newest: the
-// restored one goes on far above all that came before, and calls them compacted, so that watchers list again. A
-// thousand revisions for each second since 1970 are more than a site makes, so a second restoration is above the first,
-// whichever copy it takes. Where the clock has fallen back, [Copy.Reached] ensures that.
+// Watchers of the old store, such as Kubernetes, must not mistake an old revision for the newest. The restored store
+// therefore continues far above all earlier revisions and marks them as compacted, so that watchers list again. The
+// new revision is a thousand for each second since 1970. That is more than a site writes, so a second restore is above
+// the first, whichever snapshot it uses. If the clock was set back, [Copy.Reached] ensures that.
 func Restore(config Config, from Copy) (err error) {
 	if err := readable(from.Engine); err != nil {
 		return err
@@ -73,13 +73,13 @@ func Restore(config Config, from Copy) (err error) {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
 	defer func() {
-		if trouble := recover(); trouble != nil {
-			err = fmt.Errorf("cannot restore store: the copy is damaged: %v", trouble)
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("cannot restore store: the copy is damaged: %v", cause)
 		}
 	}()
-	end := lastWords{end: func(message string) { panic(message) }}
+	end := fatalHook{end: func(message string) { panic(message) }}
 	log := zap.New(newBridge(config.Log), zap.WithFatalHook(end), zap.WithPanicHook(end))
-	engine := engineConfig(config)
+	engine := etcdConfig(config)
 	err = snapshot.NewV3(log).Restore(snapshot.RestoreConfig{
 		SnapshotPath:        from.File,
 		Name:                engine.Name,
@@ -93,11 +93,13 @@ func Restore(config Config, from Copy) (err error) {
 	if err != nil {
 		return fmt.Errorf("cannot restore store: %w", err)
 	}
-	return found(config.Dir, engine.Name, engine.InitialCluster, engine.InitialClusterToken, from.Engine, now())
+	return writeRestoredMetadata(
+		config.Dir, engine.Name, engine.InitialCluster, engine.InitialClusterToken, from.Engine, now(),
+	)
 }
 
-// found writes the record of a restored store, whose ids follow from its first member.
-func found(dir, name, members, token, engine string, now time.Time) error {
+// writeRestoredMetadata writes the metadata of a restored store, whose IDs are derived from its first member.
+func writeRestoredMetadata(dir, name, members, token, engine string, now time.Time) error {
 	urls, err := types.NewURLsMap(members)
 	if err != nil {
 		return err
@@ -106,54 +108,54 @@ func found(dir, name, members, token, engine string, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	l, err := lookInto(dir)
+	l, err := readDiskState(dir)
 	if err != nil {
 		return err
 	}
-	return l.write(record{
+	return l.write(diskMetadata{
 		Schema: 1, Cluster: cluster.ID().String(), Member: cluster.MemberByName(name).ID.String(),
-		Founded: now.UTC().Truncate(time.Second), Engine: engine,
+		Created: now.UTC().Truncate(time.Second), Engine: engine,
 	})
 }
 
-// readable returns an error when this release cannot read data of an engine.
+// readable returns an error if this release cannot read the storage format of an etcd version.
 func readable(engine string) error {
-	form, err := semver.NewVersion(engine)
+	format, err := semver.NewVersion(engine)
 	if err != nil {
-		return fmt.Errorf("cannot restore store: engine %q is no version", engine)
+		return fmt.Errorf("cannot restore store: invalid etcd version %q", engine)
 	}
-	own := semver.New(ownEngine)
-	form.Patch, own.Patch = 0, 0
-	if own.LessThan(*form) {
+	own := semver.New(builtinVersion)
+	format.Patch, own.Patch = 0, 0
+	if own.LessThan(*format) {
 		return fmt.Errorf(
-			"%w: they have the form of engine %s, and this release has %s; use that release or a later one",
-			errNewer, engine, ownEngine,
+			"%w: the format is that of etcd %s, and this release has %s; use that release or a later one",
+			errNewer, engine, builtinVersion,
 		)
 	}
 	return nil
 }
 
 const (
-	// Restored is the directory, below that of a store, of one that is to take its place.
+	// Restored is the subdirectory in which a restored store waits to replace the current one.
 	Restored = "restored"
-	replaced = "replaced" // the data before, until the next time
+	replaced = "replaced" // the previous data, until the next restore
 	dataDir  = "etcd"
 )
 
-// Exchange puts a restored store in the place of the one in dir, and reports whether there was one. A crash in between
-// is made good by the next call. The data before are kept aside.
-func Exchange(dir string) (bool, error) {
+// SwapRestored replaces the store in dir with a restored one, and reports whether there was one. The next call
+// completes a swap that a crash interrupted. The previous data is kept in another directory.
+func SwapRestored(dir string) (bool, error) {
 	next := filepath.Join(dir, Restored)
 	if _, err := os.Stat(next); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	if err := exchange(dir, next); err != nil {
+	if err := swapRestored(dir, next); err != nil {
 		return false, fmt.Errorf("cannot take over the restored store: %w", err)
 	}
 	return true, nil
 }
 
-// Forsake deletes the data that [Exchange] kept aside before a moment.
+// PruneReplaced deletes the data that [SwapRestored] replaced, if that happened before the given time.
 func Forsake(dir string, before time.Time) error {
 	aside := filepath.Join(dir, replaced)
 	info, err := os.Stat(aside)
@@ -172,27 +174,27 @@ func Forsake(dir string, before time.Time) error {
 	return nil
 }
 
-func exchange(dir, next string) error {
-	here, there := filepath.Join(dir, dataDir), filepath.Join(next, dataDir)
-	if _, err := os.Stat(there); err == nil {
-		if _, err := os.Stat(here); err == nil {
+func swapRestored(dir, next string) error {
+	current, incoming := filepath.Join(dir, dataDir), filepath.Join(next, dataDir)
+	if _, err := os.Stat(incoming); err == nil {
+		if _, err := os.Stat(current); err == nil {
 			aside := filepath.Join(dir, replaced)
 			if err := os.RemoveAll(aside); err != nil {
 				return err
 			}
-			if err := durable.Move(here, aside); err != nil {
+			if err := durable.Move(current, aside); err != nil {
 				return err
 			}
 			now := time.Now()
-			if err := os.Chtimes(aside, now, now); err != nil { // for Forsake
+			if err := os.Chtimes(aside, now, now); err != nil { // for PruneReplaced
 				return err
 			}
 		}
-		if err := durable.Move(there, here); err != nil {
+		if err := durable.Move(incoming, current); err != nil {
 			return err
 		}
 	}
-	err := durable.Move(filepath.Join(next, recordFile), filepath.Join(dir, recordFile))
+	err := durable.Move(filepath.Join(next, metadataFile), filepath.Join(dir, metadataFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

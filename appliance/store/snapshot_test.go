@@ -131,14 +131,14 @@ func TestExchange(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, step := range [][2]string{
-			{dataDir, replaced}, {Restored + "/" + dataDir, dataDir}, {Restored + "/" + recordFile, recordFile},
+			{dataDir, replaced}, {Restored + "/" + dataDir, dataDir}, {Restored + "/" + metadataFile, metadataFile},
 		} {
 			if i < steps {
 				move(dir, step[0], step[1])
 			}
 		}
 		for i, want := range []bool{true, false} {
-			if done, err := Exchange(dir); err != nil || done != want {
+			if done, err := SwapRestored(dir); err != nil || done != want {
 				t.Errorf("after %d steps, call %d: %v, %v", steps, i, done, err)
 			}
 		}

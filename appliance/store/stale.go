@@ -21,7 +21,8 @@ func (s *Store) Stale(ctx context.Context) bool {
 	return allowed && stale.Load()
 }
 
-// View runs f on the newest revision; but see [Store.AllowStale]. Puts and deletes in f are discarded.
+// View runs f on the newest revision, with a linearizable read; but see [Store.AllowStale]. Puts and deletes in f are
+// discarded.
 func (s *Store) View(ctx context.Context, f func(tx *Tx) error) error {
 	if s.Stale(ctx) {
 		return s.Recall(ctx, f)

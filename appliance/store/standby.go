@@ -5,17 +5,17 @@ import (
 	"sync"
 )
 
-// awaitQuorum waits until the engine of a member with data takes writes. While the other voters are missing it runs
-// Standby of the config, which has returned when it does.
-func (s *Store) awaitQuorum(ctx context.Context, found look, config Config) error {
-	if config.Standby == nil || len(s.others(false)) == 0 || s.company == nil {
+// awaitQuorum waits until etcd accepts writes on a member that has data. While the other voters are missing, it runs
+// config.Standby, and waits for it before returning.
+func (s *Store) awaitQuorum(ctx context.Context, disk diskState, config Config) error {
+	if config.Standby == nil || len(s.others(false)) == 0 || s.peers == nil {
 		return s.ready(ctx)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var left error
 	var group sync.WaitGroup
 	group.Go(func() {
-		if left = s.standBy(ctx, found, config); left != nil {
+		if left = s.standBy(ctx, disk, config); left != nil {
 			cancel()
 		}
 	})
@@ -27,31 +27,32 @@ func (s *Store) awaitQuorum(ctx context.Context, found look, config Config) erro
 	return err
 }
 
-// standBy returns nil when ctx ends, or earlier the reason why the data must not be served.
+// standBy returns nil when ctx ends, or an error if the data must not be served.
 //
-// The engine applies its committed log at a restart, and answers serializable reads, without a leader. The store that
-// Standby gets never reports a leader, even when the engine has one: the checks of [Open] are still to come.
-func (s *Store) standBy(ctx context.Context, found look, config Config) error {
+// At a restart, etcd applies its committed log and serves serializable reads without a leader. The store that Standby
+// gets never reports a leader, even if etcd has one, because the checks of [Open] have not run yet.
+func (s *Store) standBy(ctx context.Context, disk diskState, config Config) error {
 	server := s.etcd.Server
-	for pause(ctx, nil, leaderless) && server.Leader() != 0 { // it has quorum, and catches up
+	for waitOrChange(ctx, nil, leaderWait) && server.Leader() != 0 { // it has quorum and is catching up
 	}
 	if ctx.Err() != nil {
 		return nil
 	}
-	if err := found.keep(s.now(), server.Cluster().ID().String(), server.MemberID().String(), s.form); err != nil {
+	cluster, member := server.Cluster().ID().String(), server.MemberID().String()
+	if err := disk.recordIdentity(s.now(), cluster, member, s.format); err != nil {
 		return err
 	}
-	local := &Store{etcd: s.etcd, company: s.company, now: s.now, log: s.log, host: s.host, url: s.url, standby: true}
+	local := &Store{etcd: s.etcd, peers: s.peers, now: s.now, log: s.log, host: s.host, url: s.url, standby: true}
 	local.connect(config.Unlock)
 	defer local.client.Close()
-	err := local.checkPeers(ctx, found, 3*peerTimeout)
+	err := local.checkPeers(ctx, disk, 3*peerTimeout)
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	group.Go(func() { config.Standby(ctx, local) })
-	// The engine of a removed member stops by itself. It closes its database only after attached functions return.
+	// etcd stops by itself on a removed member. It closes its database only after attached functions return.
 	server.GoAttach(func() {
 		select {
 		case <-server.StoppingNotify():
@@ -60,8 +61,8 @@ func (s *Store) standBy(ctx context.Context, found look, config Config) error {
 		}
 		group.Wait()
 	})
-	for err == nil && pause(ctx, nil, mindEvery) {
-		err = local.checkPeers(ctx, found, peerTimeout)
+	for err == nil && waitOrChange(ctx, nil, monitorInterval) {
+		err = local.checkPeers(ctx, disk, peerTimeout)
 	}
 	cancel()
 	group.Wait()

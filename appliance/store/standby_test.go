@@ -43,7 +43,7 @@ func twoVoters(t *testing.T) (a, b Config) {
 	a.Unlock, b.Unlock = unlocks("a"), unlocks("b")
 	first := mustOpen(t, a)
 	defer first.Close()
-	until(t, func() error { return first.Seal(t.Context(), holders{"a": turned, "b": turned}) })
+	until(t, func() error { return first.Seal(t.Context(), recipients{"a": turned, "b": turned}) })
 	keep(t, first, "kept", "hunter")
 	second := join(t, first, b)
 	defer second.Close()
@@ -96,7 +96,7 @@ func TestStandby(t *testing.T) {
 func TestStandbyIsRemoved(t *testing.T) {
 	t.Parallel()
 	a, b := twoVoters(t)
-	if err := b.Survive(t.Context(), func(*Tx) error { return nil }); err != nil {
+	if err := b.ForceNewCluster(t.Context(), func(*Tx) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	o := openAlone(t, a)
@@ -122,7 +122,7 @@ func TestStandbyIsSuperseded(t *testing.T) {
 	third.Close()
 	first.Close()
 	second.Close()
-	if err := learner.Survive(t.Context(), func(*Tx) error { return nil }); err != nil {
+	if err := learner.ForceNewCluster(t.Context(), func(*Tx) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	o := openAlone(t, a)

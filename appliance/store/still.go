@@ -7,7 +7,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// still is a table in memory that [whole] cannot follow, because its objects have parts or do not know their ids. It
+// still is a table in memory that [encryptedAt] cannot follow, because its objects have parts or do not know their
+// ids. It
 // is dropped at the first change, and the next Scan makes another.
 type still struct {
 	guard int64    // revision of the guard for which the following holds
@@ -26,7 +27,7 @@ func (t Table[T]) recallStill(tx *Tx) (ids []string, items []*T, known bool) {
 	if !t.keepsStill(tx) {
 		return nil, nil, false
 	}
-	c := tx.decoded
+	c := tx.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.stills[t.kind]
@@ -48,7 +49,7 @@ func (t Table[T]) rememberStill(tx *Tx, records []*mvccpb.KeyValue, items []*T) 
 	for _, record := range records {
 		made.ids = append(made.ids, strings.TrimPrefix(string(record.Key), t.key("")))
 	}
-	c := tx.decoded
+	c := tx.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stills == nil {

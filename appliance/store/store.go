@@ -1,31 +1,35 @@
-// Package store keeps the objects of the control plane: typed, transactional, watchable, durable.
+// Package store is the control plane's database: typed, transactional, watchable and durable.
 //
-// The engine is etcd, inside this process: the same engine for one, three or five voters, with years of fault testing
-// that no log of our own would have. The process reaches it by function calls. A lone voter opens no socket at all. One
-// of several listens for the others only, and accepts the keys of present members (peerport.go, endorsement.go).
+// It embeds etcd, which serves one, three or five voters alike, and has had years of fault testing that a log of our
+// own would not have. The process calls it directly. A single-member store opens no socket. A member of a cluster
+// listens only for its peers, and accepts only the keys of current members (peerport.go, endorsement.go).
 //
 // Promises:
-//   - [Store.Update] is atomic, durable when it returns, and serialisable with every other update, of other processes
-//     too. One guard key is compared and rewritten by each transaction. Comparing only the keys that were read was
-//     rejected: it misses objects that appear in, or vanish from, a listed range, and our rate (hundreds of writes a
-//     second at most, against thousands the engine does) does not need the concurrency.
+//   - [Store.Update] is atomic, durable when it returns, and serializable with every other update, including those of
+//     other processes. Each transaction compares and rewrites one guard key.
 //   - [Store.View] reads one revision.
-//   - [Store.Watch] delivers every change after a revision, in order, none twice; when the history is no longer there
-//     it fails with kind gone, and the caller lists again.
+//   - [Store.Watch] delivers every change after a revision, in order and exactly once. If the history is compacted, it
+//     fails with kind gone, and the caller lists again.
 //
-// A lone store grows in place: [Store.Invite] adds members that follow, [Store.Promote] lets them vote (members.go).
-// The controller whose member leads is the active one (lead.go).
+// A single-member store grows in place: [Store.AddLearner] adds learners, and [Store.Promote] makes them voters
+// (members.go). The controller whose member is the Raft leader is the active controller, so a failover is a leader
+// election (leader.go).
 //
-// A store that was there once is opened whole or not at all: [Open] makes no new one in its place (founding.go). A
-// member of several that lost its data joins the others anew. While a new release is on trial the data keep the form
-// that the release before can open (version.go). [Store.Snapshot] copies a store for a backup; [Restore] makes a lone
-// store of the copy, and [Exchange] puts that in the place of another.
+// An existing store is opened intact or not at all: [Open] never bootstraps a new one in its place (bootstrap.go). A
+// member that has lost its data rejoins the cluster. While a new release is on trial, the data keeps the format that
+// the previous release can open (version.go). [Store.Snapshot] copies a store for a backup, [Restore] creates a
+// single-member store from the copy, and [SwapRestored] puts that into service. After a permanent loss of quorum,
+// [Config.ForceNewCluster] continues with one member.
 //
-// A witness votes and keeps a copy that it cannot read: before the first one joins, [Store.Seal] encrypts all records,
-// and [Store.SealGuest] the objects of Kubernetes.
+// A witness votes and stores a copy that it cannot read. Before the first one joins, [Store.EnableEncryption] encrypts
+// all records, and [Store.EnableGuestEncryption] the Kubernetes objects.
 //
-// The stored form is the JSON of package api. Memory stays small: five minutes of history and few log entries are
-// kept, and only hosts that control a site open a store.
+// Records are stored as the JSON of package api. Memory use is small: the store keeps five minutes of history and few
+// log entries, and only controllers and witnesses open one.
+//
+// Rejected: comparing only the keys that a transaction read. That misses objects that appear in or vanish from a
+// listed range, and we do not need the concurrency: a site writes hundreds of times a second at most, and etcd handles
+// thousands.
 package store
 
 import (
@@ -51,81 +55,81 @@ import (
 
 const (
 	prefix = "/roost/v1/"
-	guard  = "/roost/guard" // rewritten by every transaction; its value is the transaction's moment
+	guard  = "/roost/guard" // rewritten by every transaction; its value is the transaction's timestamp
 
-	quota     = 512 << 20        // bytes, history included; a site of 200 hosts needs a few MB
-	fullPause = 10 * time.Minute // before a store that stayed full is tidied again
+	quota          = 512 << 20        // bytes, history included; a site of 200 hosts needs a few MB
+	compactBackoff = 10 * time.Minute // before a store that stayed full is compacted again
 
-	// history is how long old revisions are kept at least, as in Kubernetes. They count as memory, because the engine
-	// maps its file: a busy cluster adds 2.5 MB a minute to every controller.
+	// history is the minimum retention of old revisions, as in Kubernetes. They count as memory, because etcd maps its
+	// database: a busy cluster adds 2.5 MB a minute on every controller.
 	history = "5m"
 
-	retries = 16 // attempts of an update against other processes' updates
+	retries = 16 // attempts of an update that conflicts with other processes' updates
 )
 
-// Config says where and how a store is kept.
+// Config configures a store.
 type Config struct {
-	Dir  string           // directory of the data, made if absent; mode 0700
-	Name string           // of this member; stable for the life of Dir
+	Dir  string           // data directory; created with mode 0700 if missing
+	Name string           // member name; must not change for the life of Dir
 	Now  func() time.Time // nil: time.Now
 	Log  *slog.Logger     // nil: silent
 
-	Host string // id of the controller; without one this is the only member, and claims no epoch
-	URL  string // of the controller's API
+	Host string // the controller's host ID; if empty, this is the only member and it claims no epoch
+	URL  string // the controller's API URL
 
-	Peer *Peer // how to speak with the store's other members; nil: this is the only one, and nothing listens
+	Peer *Peer // nil: a single-member store without a listener
 
-	Quota int64 // bytes that the data may take, history included; 512 MiB when zero
+	Quota int64 // maximum database size in bytes, including history; 512 MiB if zero
 
-	Existing bool // Dir must hold a store already; one that was there once is never replaced, whatever this says
-	Trial    bool // the release before this one must be able to open the store again
-	// called when the engine is about to end this process, as it does where it cannot write; may be nil
-	Ends func(error)
+	Existing bool // Dir must contain a store; even if false, a store that once existed is never replaced
+	Trial    bool // the previous release must remain able to open the store
+	// OnFatal is called before etcd exits the process, as it does when it cannot write. It may be nil.
+	OnFatal func(error)
 
-	// Unlock returns the key of encrypted records, from what [Store.Seal] made of it for each reader; nil: this
-	// member has none
+	// Unlock unwraps the site key from the keys that [Store.EnableEncryption] wrapped for the readers. It is nil if
+	// this member has no key.
 	Unlock  func(keys map[string][]byte) ([]byte, error)
-	Witness bool // this member votes, and cannot read the records; see [Store.Yield]
+	Witness bool // this member votes but cannot read the records; see [Store.YieldLeadership]
 
 	// Standby runs while [Open] waits for the other voters, and returns when ctx ends. local is this member's copy: it
-	// behaves as a store without quorum, and is not to be closed. May be nil.
+	// behaves like a store without quorum, and must not be closed. Standby may be nil.
 	Standby func(ctx context.Context, local *Store)
 }
 
 // Store is an open store. It is safe for concurrent use.
 type Store struct {
 	etcd   *embed.Etcd
-	held   bool   // Trial keeps the data in an older form than this engine's own
-	form   string // version of the engine whose form the data have
+	held   bool   // Trial holds the data in an older format than this etcd's own
+	format string // etcd version of the storage format
 	client *clientv3.Client
 	now    func() time.Time
 	log    *slog.Logger
 
 	host, url string
 	claiming  sync.Mutex // one claim at a time
-	claimFull time.Time  // when a claim last made room; guarded by claiming
+	claimFull time.Time  // when a claim last reclaimed space; guarded by claiming
 	claim     atomic.Pointer[claim]
 	confirmed atomic.Pointer[confirmation]
 
-	company *company // nil for one that has no peers
+	peers   *peerMonitor // nil without peers
 	vault   *vault
 	witness bool
-	standby bool // it is what Config.Standby gets, and has no leader whatever the engine says
+	standby bool // this is the store that Config.Standby gets, which never reports a leader
 
 	cleaning sync.Mutex // guards cleanAt
-	cleanAt  int64      // Whole of the locks for which this member was cleaned
+	cleanAt  int64      // wrappedKeys.EncryptedAt for which this member was cleaned
 
-	mu        sync.Mutex // one update at a time within this process, which spares retries; guards the fields below
-	full      time.Time  // when giving up the history last made no room
+	mu        sync.Mutex // serializes this process's updates to avoid retries; guards the fields below
+	full      time.Time  // when a compaction last failed to free enough space
 	committed int64      // revision of this process's last update
 	frozen    int        // calls of Freeze that are not thawed
 
-	faults atomic.Int64 // updates that the engine could not decide about
+	faults atomic.Int64 // number of updates with an unknown outcome
 
-	decoded cache
+	cache cache
 }
 
-// Open starts the engine and returns when it can write, or when ctx ends.
+// Open starts etcd, and returns when the store accepts writes or ctx ends.
 func Open(ctx context.Context, config Config) (*Store, error) {
 	if config.Now == nil {
 		config.Now = time.Now
@@ -146,62 +150,63 @@ func Open(ctx context.Context, config Config) (*Store, error) {
 	return s, nil
 }
 
-// start starts the engine on the store that must be there, or on none where there may be a new one.
+// start starts etcd on the existing store, or bootstraps a new one if that is allowed.
 func (s *Store) start(ctx context.Context, config Config) error {
-	found, err := lookInto(config.Dir)
+	disk, err := readDiskState(config.Dir)
 	if err != nil {
 		return err
 	}
-	joins := found.joins(config.Peer)
+	joins := disk.joins(config.Peer)
 	if !joins {
-		if err := found.judge(!config.Existing); err != nil {
+		if err := disk.check(!config.Existing); err != nil {
 			return err
 		}
 	}
-	claim, err := found.claims(config.Trial)
+	format, err := disk.formatVersion(config.Trial)
 	if err != nil {
 		return err
 	}
-	if s.held = claim != ownEngine; !s.held {
-		err = found.raise() // before the engine does: from then on no older one can open the data
+	if s.held = format != builtinVersion; !s.held {
+		err = disk.recordUpgrade() // before etcd upgrades the format, which older versions cannot open
 	}
 	if err != nil {
 		return err
 	}
-	s.form = claim
-	say(claim)
+	s.format = format
+	setVersion(format)
 	var opened atomic.Bool
-	config.Ends = found.condemned(config.Ends, &opened)
-	engine := engineConfig(config)
+	config.OnFatal = disk.fatalHandler(config.OnFatal, &opened)
+	engine := etcdConfig(config)
 	if config.Peer != nil {
-		err = s.startMember(found, config, engine)
-	} else if s.etcd, err = startEngine(engine); err != nil {
-		err = found.blame(err)
+		err = s.startMember(disk, config, engine)
+	} else if s.etcd, err = startEtcd(engine); err != nil {
+		err = disk.classify(err)
 	}
 	if err != nil {
 		return err
 	}
 	opened.Store(true)
 	if joins {
-		if err = s.arrive(ctx, &found, config.Peer, claim); err == nil {
+		if err = s.awaitFirstCommit(ctx, &disk, config.Peer, format); err == nil {
 			err = s.ready(ctx)
 		}
 	} else {
-		err = s.awaitQuorum(ctx, found, config)
+		err = s.awaitQuorum(ctx, disk, config)
 	}
 	if err == nil {
-		err = found.keep(config.Now(), s.etcd.Server.Cluster().ID().String(), s.etcd.Server.MemberID().String(), claim)
+		server := s.etcd.Server
+		err = disk.recordIdentity(config.Now(), server.Cluster().ID().String(), server.MemberID().String(), format)
 	}
 	if err != nil {
-		s.closeEngine()
+		s.closeEtcd()
 		return err
 	}
 	s.connect(config.Unlock)
-	if s.host == "" && !s.witness { // others do so when they claim an epoch
+	if s.host == "" && !s.witness { // controllers load the key when they claim an epoch
 		err = s.vault.load(ctx)
 	}
 	if err == nil {
-		err = s.accompany(found)
+		err = s.startMonitor(disk)
 	}
 	if err != nil {
 		s.Close()
@@ -209,39 +214,39 @@ func (s *Store) start(ctx context.Context, config Config) error {
 	return err
 }
 
-// startMember starts the engine of a member with peers, and serves its peer port.
-func (s *Store) startMember(found look, config Config, engine *embed.Config) (err error) {
+// startMember starts etcd for a member with peers, and serves its peer port.
+func (s *Store) startMember(disk diskState, config Config, engine *embed.Config) (err error) {
 	if err := config.Peer.configure(engine); err != nil {
 		return err
 	}
 	var listed []*membership.Member
-	if found.joins(config.Peer) {
-		if err := found.clear(config.Dir, config.Now()); err != nil {
+	if disk.joins(config.Peer) {
+		if err := disk.clear(config.Dir, config.Now()); err != nil {
 			return err
 		}
 		if listed, err = config.Peer.join(engine, config.Log); err != nil {
 			return err
 		}
 	}
-	if s.company, err = newCompany(config.Peer); err != nil {
+	if s.peers, err = newPeerMonitor(config.Peer); err != nil {
 		return err
 	}
-	if s.etcd, err = startEngine(engine); err != nil {
-		s.company.port.close()
-		return found.blame(err)
+	if s.etcd, err = startEtcd(engine); err != nil {
+		s.peers.port.close()
+		return disk.classify(err)
 	}
 	if listed != nil {
-		s.company.port.joining.Store(&listed)
+		s.peers.port.joining.Store(&listed)
 	}
-	s.company.port.serve(s.etcd.Server, s.company.fail)
+	s.peers.port.serve(s.etcd.Server, s.peers.fail)
 	return nil
 }
 
-// startEngine starts the engine. It mostly panics where data are damaged: that is an error like any other here.
-func startEngine(config *embed.Config) (engine *embed.Etcd, err error) {
+// startEtcd starts etcd. etcd usually panics on damaged data, which is returned as [ErrDamaged].
+func startEtcd(config *embed.Config) (engine *embed.Etcd, err error) {
 	defer func() {
-		if trouble := recover(); trouble != nil {
-			engine, err = nil, fmt.Errorf("%w: %v", ErrDamaged, trouble)
+		if cause := recover(); cause != nil {
+			engine, err = nil, fmt.Errorf("%w: %v", ErrDamaged, cause)
 		}
 	}()
 	if engine, err = embed.StartEtcd(config); errors.Is(err, wal.ErrCRCMismatch) {
@@ -250,76 +255,76 @@ func startEngine(config *embed.Config) (engine *embed.Etcd, err error) {
 	return engine, err
 }
 
-// Held reports whether the store is kept as the release before has it, for a trial. Once that is over, the store is to
-// be opened again.
+// Held reports whether the store is held in the previous release's format during a trial. It must be reopened after
+// the trial.
 func (s *Store) Held() bool { return s.held }
 
-func engineConfig(config Config) *embed.Config {
+func etcdConfig(config Config) *embed.Config {
 	c := embed.NewConfig()
 	c.Name = config.Name
 	c.Dir = filepath.Join(config.Dir, dataDir)
-	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zapLogger(config.Log, config.Ends))
-	// No listeners. The advertised address is only the member's name toward itself until it has peers.
+	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zapLogger(config.Log, config.OnFatal))
+	// No listeners. The advertised URL only identifies the member to itself until it has peers.
 	c.ListenClientUrls, c.ListenPeerUrls = []url.URL{}, []url.URL{}
 	self := url.URL{Scheme: "http", Host: "127.0.0.1:2380"}
 	c.AdvertisePeerUrls = []url.URL{self}
 	c.AdvertiseClientUrls = []url.URL{{Scheme: "http", Host: "127.0.0.1:2379"}}
 	c.InitialCluster = c.Name + "=" + self.String()
-	c.InitialClusterToken = rand.Text() // only a new store takes it: two stores have two ids
-	c.TickMs, c.ElectionMs = 60, 300    // a lone voter waits one election at every restart
+	c.InitialClusterToken = rand.Text() // used only at bootstrap, so that each store has a unique ID
+	c.TickMs, c.ElectionMs = 60, 300    // a single voter waits for one election at every restart
 	c.QuotaBackendBytes = config.Quota
 	c.AutoCompactionMode, c.AutoCompactionRetention = "periodic", history
 	c.SnapshotCount, c.SnapshotCatchUpEntries = 5000, 500
 	c.MaxSnapFiles, c.MaxWalFiles = 2, 2
-	c.MaxLearners = 2  // two join, then both vote: a store of two votes stops with either
-	c.MaxTxnOps = 4096 // one change may concern every host; what concerns all of many kinds goes through Each
+	c.MaxLearners = 2  // two learners are promoted together: a cluster of two voters tolerates no failure
+	c.MaxTxnOps = 4096 // one update may touch every host; larger changes use Each
 	c.WarningApplyDuration = time.Second
 	c.Metrics = "basic"
 	return c
 }
 
-// Close stops the engine. Watches end first.
+// Close stops etcd. Watches end first.
 func (s *Store) Close() {
-	s.company.leave()
+	s.peers.close()
 	s.client.Close()
-	s.closeEngine()
+	s.closeEtcd()
 }
 
-// closeEngine closes the peer port last: a leader needs it to transfer its leadership.
-func (s *Store) closeEngine() {
+// closeEtcd closes the peer port last, because a leader needs it to transfer leadership.
+func (s *Store) closeEtcd() {
 	s.etcd.Close()
-	if s.company != nil {
-		s.company.port.close()
+	if s.peers != nil {
+		s.peers.port.close()
 	}
 }
 
-// Failed delivers the engine's error if it stops by itself, and [ErrLeft] when the other members have removed this one
-// or continued the site without it.
+// Failed delivers etcd's error if it stops by itself. It delivers [ErrNotMember] if the other members have removed
+// this one, or formed a new cluster without it.
 func (s *Store) Failed() <-chan error {
-	if s.company != nil {
-		return s.company.failed
+	if s.peers != nil {
+		return s.peers.failed
 	}
 	return s.etcd.Err()
 }
 
-// Update runs f in a transaction and commits what it put and deleted. It returns the revision of the commit. When
-// another update came first, f runs again on newer data, so it must have no effect outside tx. A transaction that
-// changes nothing commits nothing and returns the revision it read.
+// Update runs f in a transaction, commits its puts and deletes, and returns the revision of the commit. If another
+// update commits first, f runs again on the newer data, so it must have no effect outside tx. A transaction without
+// changes commits nothing and returns the revision that it read.
 func (s *Store) Update(ctx context.Context, f func(tx *Tx) error) (int64, error) {
 	for range retries {
 		faults := s.faults.Load()
 		var held *claim
 		if s.host != "" {
 			var err error
-			if held, err = s.hold(ctx); err == nil {
-				err = s.former(ctx, held)
+			if held, err = s.ensureClaim(ctx); err == nil {
+				err = s.checkEpoch(ctx, held)
 			}
 			if err != nil {
 				return 0, err
 			}
 		}
-		// It waits when the engine has no quorum. So it is done before the turn: all who wait then do so side by side,
-		// and are told together.
+		// begin blocks while there is no quorum. It runs before the lock is taken, so that waiting updates time out
+		// together, not one after another.
 		tx, err := s.begin(ctx)
 		if err != nil {
 			return 0, err
@@ -332,8 +337,8 @@ func (s *Store) Update(ctx context.Context, f func(tx *Tx) error) (int64, error)
 	return 0, errors.New("cannot commit to store: too many competing updates")
 }
 
-// commit runs f and commits, when it is this update's turn. It is not done when another update came first, or when the
-// engine failed one since this one began.
+// commit takes the lock, runs f and commits. done is false if another update committed first, or if an update had an
+// unknown outcome since this one began.
 func (s *Store) commit(
 	ctx context.Context, tx *Tx, held *claim, faults int64, f func(tx *Tx) error,
 ) (revision int64, done bool, err error) {
@@ -350,7 +355,7 @@ func (s *Store) commit(
 			s.faults.Add(1)
 		}
 	}()
-	if s.committed > tx.guard { // while this one waited for its turn
+	if s.committed > tx.guard { // another update committed while this one waited for the lock
 		if tx, err = s.begin(ctx); err != nil {
 			return 0, false, err
 		}
@@ -365,27 +370,27 @@ func (s *Store) commit(
 	if s.host != "" {
 		unchanged = append(unchanged, clientv3.Compare(clientv3.ModRevision(activeKey), "=", held.revision))
 	}
-	answer, err := s.client.Txn(ctx).
+	response, err := s.client.Txn(ctx).
 		If(unchanged...).
-		Then(append(s.vault.encrypt(tx.operations()), clientv3.OpPut(guard, strconv.FormatInt(tx.moment, 10)))...).
+		Then(append(s.vault.encrypt(tx.operations()), clientv3.OpPut(guard, strconv.FormatInt(tx.timestamp, 10)))...).
 		Else(clientv3.OpGet(activeKey, clientv3.WithKeysOnly())).Commit()
 	if errors.Is(err, rpctypes.ErrNoSpace) {
-		return s.commitFull(ctx, tx, err)
+		return s.commitNoSpace(ctx, tx, err)
 	}
 	if err != nil {
 		return 0, false, fmt.Errorf("cannot commit to store: %w", err)
 	}
 	s.full = time.Time{}
-	if answer.Succeeded {
-		s.committed = answer.Header.Revision
-		s.decoded.follow(tx, s.committed)
+	if response.Succeeded {
+		s.committed = response.Header.Revision
+		s.cache.follow(tx, s.committed)
 	} else {
-		s.compareClaim(held, answer.Responses[0].GetResponseRange().Kvs)
+		s.compareClaim(held, response.Responses[0].GetResponseRange().Kvs)
 	}
-	return answer.Header.Revision, answer.Succeeded, nil
+	return response.Header.Revision, response.Succeeded, nil
 }
 
-// unavailable reports whether the engine could not decide about a request, as it cannot without a quorum.
+// unavailable reports whether the outcome of a request is unknown, as it is without quorum.
 func unavailable(err error) bool {
 	return slices.ContainsFunc([]error{
 		rpctypes.ErrTimeout, rpctypes.ErrTimeoutDueToLeaderFail, rpctypes.ErrTimeoutDueToConnectionLost,
@@ -393,7 +398,7 @@ func unavailable(err error) bool {
 	}, func(target error) bool { return errors.Is(err, target) })
 }
 
-// Recall runs f on what this member has, which may be old. Unlike View it needs no majority.
+// LocalView runs f on this member's copy, which may be stale. Unlike View, it needs no quorum.
 func (s *Store) Recall(ctx context.Context, f func(tx *Tx) error) error {
 	tx, err := s.read(ctx, clientv3.WithSerializable())
 	return view(tx, err, f)
@@ -406,10 +411,10 @@ func view(tx *Tx, err error, f func(tx *Tx) error) error {
 	return tx.run(f)
 }
 
-// begin reads the guard linearizably, which fixes the revision all other reads of the transaction are made at.
+// begin reads the guard linearizably. That fixes the revision for all other reads of the transaction.
 func (s *Store) begin(ctx context.Context) (tx *Tx, err error) {
 	for {
-		if err := s.quorate(ctx); err != nil {
+		if err := s.awaitLeader(ctx); err != nil {
 			return nil, err
 		}
 		if tx, err = s.read(ctx); !errors.Is(err, rpctypes.ErrLeaderChanged) {
@@ -418,27 +423,27 @@ func (s *Store) begin(ctx context.Context) (tx *Tx, err error) {
 	}
 }
 
-func (s *Store) read(ctx context.Context, how ...clientv3.OpOption) (tx *Tx, err error) {
-	answer, err := s.client.Get(ctx, guard, how...)
+func (s *Store) read(ctx context.Context, opts ...clientv3.OpOption) (tx *Tx, err error) {
+	response, err := s.client.Get(ctx, guard, opts...)
 	if unavailable(err) {
-		return nil, fmt.Errorf("%w: %w", errAway, err)
+		return nil, fmt.Errorf("%w: %w", errNoQuorum, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read store: %w", err)
 	}
-	at := head{revision: answer.Header.Revision}
-	if len(answer.Kvs) > 0 {
-		at.guard = answer.Kvs[0].ModRevision
-		at.before, _ = strconv.ParseInt(string(answer.Kvs[0].Value), 10, 64) // empty from a release that did not say
+	at := head{revision: response.Header.Revision}
+	if len(response.Kvs) > 0 {
+		at.guard = response.Kvs[0].ModRevision
+		at.before, _ = strconv.ParseInt(string(response.Kvs[0].Value), 10, 64) // empty if an earlier release wrote it
 	}
 	return s.open(ctx, at), nil
 }
 
-// open begins a transaction that reads one state.
+// open begins a transaction that reads the given state.
 func (s *Store) open(ctx context.Context, at head) *Tx {
 	now := s.now().UTC()
 	return &Tx{
-		ctx: ctx, client: s.client, decoded: &s.decoded, head: at, now: now, moment: max(now.UnixNano(), at.before+1),
+		ctx: ctx, client: s.client, cache: &s.cache, head: at, now: now, timestamp: max(now.UnixNano(), at.before+1),
 		writes: map[string][]byte{}, encrypted: s.vault.key.Load() != nil,
 	}
 }

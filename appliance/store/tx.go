@@ -17,35 +17,36 @@ import (
 	"roost/appliance/spec"
 )
 
-// Tx is one transaction: a fixed revision to read and a set of writes to commit. It sees its own writes. It belongs to
-// the function it was given to and holds that call's context, which is why the accessors of [Table] take none.
+// Tx is a transaction: a fixed revision to read and a set of writes to commit. It sees its own writes. It is valid
+// only within the function that received it, and holds that call's context, so the accessors of [Table] take none.
 type Tx struct {
 	head
 
-	ctx     context.Context
-	client  *clientv3.Client
-	decoded *cache
-	now     time.Time
-	moment  int64             // now in nanoseconds, but after that of every transaction before, whatever the clock says
-	serial  int               // of objects whose id this transaction made
-	writes  map[string][]byte // nil: delete
-	err     error             // first failure of an accessor; fails the transaction
+	ctx    context.Context
+	client *clientv3.Client
+	cache  *cache
+	now    time.Time
+	// now in nanoseconds, but after all earlier transactions, even if the clock was set back
+	timestamp int64
+	serial    int               // number of IDs that this transaction has generated
+	writes    map[string][]byte // nil: delete
+	err       error             // first failure of an accessor; fails the transaction
 
 	encrypted bool
 }
 
-// head names the state of the store that a transaction reads.
+// head identifies the state of the store that a transaction reads.
 type head struct {
 	revision int64
-	guard    int64 // revision of the transaction before
-	before   int64 // moment of that one
+	guard    int64 // revision of the previous transaction
+	before   int64 // timestamp of the previous transaction
 }
 
 // Revision returns the revision the transaction reads.
 func (tx *Tx) Revision() int64 { return tx.revision }
 
-// Encrypted reports whether the site's records are, so that earlier releases cannot read them. The active controller
-// knows.
+// Encrypted reports whether the site's records are encrypted, so that earlier releases cannot read them. The result is
+// reliable only on the active controller.
 func (tx *Tx) Encrypted() bool { return tx.encrypted }
 
 // Changed reports whether the transaction has something to commit.
@@ -54,10 +55,11 @@ func (tx *Tx) Changed() bool { return len(tx.writes) > 0 }
 // Now returns the time of the transaction, the same at every call.
 func (tx *Tx) Now() time.Time { return tx.now }
 
-// NextID returns an id that sorts after those of earlier transactions: their moment and a serial.
+// NextID returns an ID that sorts after those of earlier transactions. It consists of the timestamp and a serial
+// number.
 func (tx *Tx) NextID() string {
 	tx.serial++
-	return fmt.Sprintf("%016x%02x", tx.moment, tx.serial)
+	return fmt.Sprintf("%016x%02x", tx.timestamp, tx.serial)
 }
 
 func (tx *Tx) fail(err error) {
@@ -66,8 +68,8 @@ func (tx *Tx) fail(err error) {
 	}
 }
 
-// run calls f. What it says after an accessor failed does not count: it took a record that cannot be read for a missing
-// one.
+// run calls f. An accessor's failure takes precedence over f's result, because f has mistaken an unreadable record for
+// a missing one.
 func (tx *Tx) run(f func(tx *Tx) error) error {
 	err := f(tx)
 	return cmp.Or(tx.err, err)
@@ -94,17 +96,17 @@ func (tx *Tx) operations() []clientv3.Op {
 type Table[T any] struct {
 	kind     string
 	identify func(*T) string
-	stamp    func(*T, int64) // sets the object's revision; nil when it shows none
-	parts    *parts[T]       // nil: the record is the whole object
+	stamp    func(*T, int64) // sets the object's revision; nil if it has no such field
+	parts    *parts[T]       // nil: the record is the complete object
 }
 
-// Hosts are the machines of the site.
+// Hosts holds the machines of the site.
 func Hosts() Table[api.Host] {
 	return Table[api.Host]{kind: "host", identify: func(h *api.Host) string { return h.ID },
 		stamp: func(h *api.Host, r int64) { h.Revision = r }, parts: hostParts()}
 }
 
-// Updates are the rollouts, running and past. Their ids sort by time.
+// Updates holds the current and past rollouts. Their IDs sort by time.
 func Updates() Table[api.Update] {
 	return Table[api.Update]{kind: "update", identify: func(u *api.Update) string { return u.ID },
 		stamp: func(u *api.Update, r int64) { u.Revision = r }}
@@ -116,14 +118,14 @@ func Sites() Table[api.Site] {
 		stamp: func(s *api.Site, r int64) { s.Revision = r }}
 }
 
-// Operators holds what the site knows of operators beside name and role, by the digits of their fingerprint. Who is
-// one is in the site's record.
+// Operators holds details of operators other than name and role, by the hex digits of their fingerprint. The site
+// record is the authoritative list of operators.
 func Operators() Table[api.Operator] {
 	return Table[api.Operator]{kind: "operator", identify: func(o *api.Operator) string { return o.Fingerprint.Hex() }}
 }
 
-// PerHost is a table of something that every host may have one of, kept beside the host, such as its
-// enrolment. Its objects do not know their host, so they are put with [Table.PutAs].
+// PerHost returns a table with at most one object per host, such as its enrollment. The objects do not contain their
+// host's ID, so they are written with [Table.PutAs].
 func PerHost[T any](kind string) Table[T] {
 	return Table[T]{kind: kind}
 }
@@ -131,23 +133,24 @@ func PerHost[T any](kind string) Table[T] {
 // Inventories holds the hardware of hosts, by host id.
 func Inventories() Table[api.Inventory] { return PerHost[api.Inventory]("inventory") }
 
-// Votes are the places of hosts that keep the store, by host id. A site that always had one controller has none.
+// Votes holds the cluster memberships of controllers and witnesses, by host ID. It is empty if the site has always had
+// one controller.
 func Votes() Table[api.Vote] { return PerHost[api.Vote]("vote") }
 
-// Configs are the wanted configurations of hosts, by host id.
+// Configs holds the desired configurations of hosts, by host ID.
 func Configs() Table[spec.Config] {
 	return Table[spec.Config]{kind: "config", stamp: func(c *spec.Config, r int64) { c.Revision = r }}
 }
 
-// SiteRevisions are the revisions of the site's configuration. Their ids sort by revision; the last one holds. There is
-// none before an operator changes it for the first time.
+// SiteRevisions holds the revisions of the site's configuration. Their IDs sort by revision, and the last one is
+// current. The table is empty until an operator first changes the configuration.
 func SiteRevisions() Table[spec.SiteRevision] {
 	return Table[spec.SiteRevision]{
 		kind: "siteconfig", identify: func(r *spec.SiteRevision) string { return spec.RevisionID(r.Revision) },
 	}
 }
 
-// Differences are what hosts have differently from their site, by host id.
+// Differences holds each host's overrides of the site's configuration, by host ID.
 func Differences() Table[spec.Difference] { return PerHost[spec.Difference]("difference") }
 
 func (t Table[T]) key(id string) string { return prefix + t.kind + "/" + id }
@@ -159,21 +162,21 @@ func (t Table[T]) Get(tx *Tx, id string) *T {
 		if value == nil {
 			return nil
 		}
-		return t.whole(tx, t.decode(tx, id, value, 0))
+		return t.withParts(tx, t.decode(tx, id, value, 0))
 	}
-	answer, err := tx.client.Get(tx.ctx, key, clientv3.WithRev(tx.revision), clientv3.WithSerializable())
+	response, err := tx.client.Get(tx.ctx, key, clientv3.WithRev(tx.revision), clientv3.WithSerializable())
 	if err != nil {
 		tx.fail(fmt.Errorf("cannot read %s %s: %w", t.kind, id, err))
 		return nil
 	}
-	if len(answer.Kvs) == 0 {
+	if len(response.Kvs) == 0 {
 		return nil
 	}
-	return t.whole(tx, t.decode(tx, id, answer.Kvs[0].Value, answer.Kvs[0].ModRevision))
+	return t.withParts(tx, t.decode(tx, id, response.Kvs[0].Value, response.Kvs[0].ModRevision))
 }
 
-// whole adds to an object what is kept apart from its record.
-func (t Table[T]) whole(tx *Tx, object *T) *T {
+// withParts adds an object's separately stored parts.
+func (t Table[T]) withParts(tx *Tx, object *T) *T {
 	if object == nil || t.parts == nil {
 		return object
 	}
@@ -230,7 +233,7 @@ func (t Table[T]) Page(tx *Tx, after string, limit int) (items []*T, next string
 
 // IDs returns the ids of all objects, in order, without reading the objects.
 func (t Table[T]) IDs(tx *Tx) (ids []string) {
-	answer, err := tx.client.Get(
+	response, err := tx.client.Get(
 		tx.ctx,
 		t.key(""),
 		clientv3.WithPrefix(),
@@ -242,7 +245,7 @@ func (t Table[T]) IDs(tx *Tx) (ids []string) {
 		tx.fail(fmt.Errorf("cannot list %ss: %w", t.kind, err))
 		return nil
 	}
-	for _, kv := range answer.Kvs {
+	for _, kv := range response.Kvs {
 		if _, written := tx.writes[string(kv.Key)]; !written {
 			ids = append(ids, strings.TrimPrefix(string(kv.Key), t.key("")))
 		}
@@ -256,7 +259,7 @@ func (t Table[T]) IDs(tx *Tx) (ids []string) {
 	return ids
 }
 
-// stored reads one page and one object more from the engine into found.
+// stored reads one page and one more object from etcd into found.
 func (t Table[T]) stored(tx *Tx, after string, limit int, found map[string]*T) (ids []string) {
 	options := []clientv3.OpOption{
 		clientv3.WithRange(clientv3.GetPrefixRangeEnd(t.key(""))), clientv3.WithRev(tx.revision),
@@ -269,12 +272,12 @@ func (t Table[T]) stored(tx *Tx, after string, limit int, found map[string]*T) (
 	if after != "" {
 		from += "\x00"
 	}
-	answer, err := tx.client.Get(tx.ctx, from, options...)
+	response, err := tx.client.Get(tx.ctx, from, options...)
 	if err != nil {
 		tx.fail(fmt.Errorf("cannot list %ss: %w", t.kind, err))
 		return nil
 	}
-	for _, kv := range answer.Kvs {
+	for _, kv := range response.Kvs {
 		id := strings.TrimPrefix(string(kv.Key), t.key(""))
 		found[id] = t.decode(tx, id, kv.Value, kv.ModRevision)
 		ids = append(ids, id)
@@ -305,14 +308,14 @@ func (t Table[T]) PutAs(tx *Tx, id string, object *T) {
 	}
 	stored := *object
 	if t.stamp != nil {
-		t.stamp(&stored, 0) // the engine knows it
+		t.stamp(&stored, 0) // etcd tracks the revision
 	}
 	if t.parts != nil {
 		t.parts.split(tx, id, &stored)
 	}
 	var value bytes.Buffer
 	encoder := json.NewEncoder(&value)
-	encoder.SetEscapeHTML(false) // a text of angle brackets would take six times its length
+	encoder.SetEscapeHTML(false) // escaping would make angle brackets six times as long
 	if err := encoder.Encode(&stored); err != nil {
 		tx.fail(fmt.Errorf("cannot write %s %s: %w", t.kind, id, err))
 		return

@@ -60,7 +60,7 @@ func TestFullStoreKeepsOtherAlarms(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.disarmFull(t.Context()); err != nil {
+	if err := s.disarmNoSpace(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	alarms, err := s.client.AlarmList(t.Context())

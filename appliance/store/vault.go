@@ -15,42 +15,42 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 )
 
-// sealKey holds the [locks] of a store whose records are encrypted. It lies outside the objects, like activeKey.
-const sealKey = "/roost/seal"
+// wrappedKeysKey holds the [wrappedKeys] of an encrypted store. Like activeKey, it is outside the object prefix.
+const wrappedKeysKey = "/roost/seal"
 
-// encrypted begins a value that is: with a byte that no JSON begins with, and the form of what follows. That is
-// nonce, ciphertext and tag of AES-256-GCM, with the record's key in the engine as additional data. Random nonces
-// are good for 2^32 values, which a site of 200 hosts writes in 20 years.
+// encrypted is the prefix of an encrypted value: a byte that cannot start JSON, and a format version. It is followed
+// by the nonce, ciphertext and tag of AES-256-GCM, with the record's etcd key as additional data. Random nonces are
+// safe for 2^32 values, which a site of 200 hosts writes in 20 years.
 const encrypted = "\x00\x01"
 
-// locks is how controllers get the site key, with which the records are encrypted.
-type locks struct {
-	Schema int               `json:"schema"`          // 1
-	Keys   map[string][]byte `json:"keys"`            // the site key, encrypted for each holder, by the holder's name
-	Whole  int64             `json:"whole,omitempty"` // revision at which no open record was left; 0: some are
-	// index of the engine's log at which no member kept older entries
-	Turned uint64 `json:"turned,omitempty"`
+// wrappedKeys holds the site key, which encrypts the records, and the progress of the encryption.
+type wrappedKeys struct {
+	Schema      int               `json:"schema"`          // 1
+	Keys        map[string][]byte `json:"keys"`            // the site key, wrapped for each recipient, by name
+	EncryptedAt int64             `json:"whole,omitempty"` // frozen: JSON name; first revision without plaintext; 0: none yet
+	// Raft index at which all members had truncated the log entries with plaintext
+	PurgedIndex uint64 `json:"turned,omitempty"`
 }
 
-// errNoKey says that this member cannot read the store that it keeps.
+// errNoKey means that this member cannot decrypt its copy of the store.
 var errNoKey = errors.New("the site's records are encrypted, and this controller does not have their key")
 
-// vault encrypts the values of records on their way into the engine and decrypts them on their way out, where the
-// site has a key. It reads both forms, always.
+// vault encrypts values that are written to etcd and decrypts those that are read, if the site has a key. It always
+// accepts both plaintext and encrypted values.
 type vault struct {
-	kv     clientv3.KV // of the engine
+	kv     clientv3.KV // etcd's raw KV
 	unlock func(keys map[string][]byte) ([]byte, error)
 
-	key atomic.Pointer[siteKey] // nil: not known here, or there is none
+	key atomic.Pointer[siteKey] // nil: not loaded, or the store is not encrypted
 }
 
 type siteKey struct {
-	text []byte
-	aead cipher.AEAD
+	secret []byte
+	aead   cipher.AEAD
 }
 
-func newSiteKey(text []byte) (*siteKey, error) {
-	block, err := aes.NewCipher(text)
+func newSiteKey(secret []byte) (*siteKey, error) {
+	block, err := aes.NewCipher(secret)
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the key of the site's records: %w", err)
 	}
@@ -58,75 +58,75 @@ func newSiteKey(text []byte) (*siteKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the key of the site's records: %w", err)
 	}
-	return &siteKey{text, aead}, nil
+	return &siteKey{secret, aead}, nil
 }
 
-// connect makes the client of the engine, which decrypts what it gets.
+// connect creates the in-process etcd client, which decrypts the values that it reads.
 func (s *Store) connect(unlock func(map[string][]byte) ([]byte, error)) {
 	s.client = v3client.New(s.etcd.Server)
 	s.vault = &vault{kv: s.client.KV, unlock: unlock}
-	s.client.KV = clearKV{s.client.KV, s.vault}
+	s.client.KV = decryptingKV{s.client.KV, s.vault}
 }
 
-// clearKV decrypts what it gets.
-type clearKV struct {
+// decryptingKV decrypts the values that it reads.
+type decryptingKV struct {
 	clientv3.KV
 	vault *vault
 }
 
-func (kv clearKV) Get(ctx context.Context, key string, how ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-	answer, err := kv.KV.Get(ctx, key, how...)
+func (kv decryptingKV) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	response, err := kv.KV.Get(ctx, key, opts...)
 	if err != nil {
 		return nil, err
 	}
-	for _, record := range answer.Kvs {
+	for _, record := range response.Kvs {
 		if record.Value, err = kv.vault.decrypt(ctx, record.Key, record.Value); err != nil {
 			return nil, err
 		}
 	}
-	return answer, nil
+	return response, nil
 }
 
-// read returns what is known of the site key; nil when there is none.
-func (v *vault) read(ctx context.Context, how ...clientv3.OpOption) (*locks, error) {
-	answer, err := v.kv.Get(ctx, sealKey, how...)
+// read returns the wrapped keys, or nil if the store is not encrypted.
+func (v *vault) read(ctx context.Context, opts ...clientv3.OpOption) (*wrappedKeys, error) {
+	response, err := v.kv.Get(ctx, wrappedKeysKey, opts...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the key of the site's records: %w", err)
 	}
-	if len(answer.Kvs) == 0 {
+	if len(response.Kvs) == 0 {
 		return nil, nil
 	}
-	l := &locks{}
-	if err := json.Unmarshal(answer.Kvs[0].Value, l); err != nil {
+	l := &wrappedKeys{}
+	if err := json.Unmarshal(response.Kvs[0].Value, l); err != nil {
 		return nil, fmt.Errorf("cannot read the key of the site's records: %w", err)
 	}
 	return l, nil
 }
 
-// load gets the site key, if there is one. Whoever writes does so first: a record must not be written openly any more.
-func (v *vault) load(ctx context.Context, how ...clientv3.OpOption) error {
+// load unwraps the site key, if there is one. Every writer calls it first, so that no more plaintext is written.
+func (v *vault) load(ctx context.Context, opts ...clientv3.OpOption) error {
 	if v.key.Load() != nil {
 		return nil
 	}
-	l, err := v.read(ctx, how...)
+	l, err := v.read(ctx, opts...)
 	if err != nil || l == nil {
 		return err
 	}
 	if v.unlock == nil {
 		return errNoKey
 	}
-	text, err := v.unlock(l.Keys)
+	secret, err := v.unlock(l.Keys)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNoKey, err)
 	}
-	key, err := newSiteKey(text)
+	key, err := newSiteKey(secret)
 	if err == nil {
 		v.key.Store(key)
 	}
 	return err
 }
 
-// decrypt returns a value as it was written. It changes none: watchers share them.
+// decrypt returns the plaintext of a value. It does not modify value, because watchers share it.
 func (v *vault) decrypt(ctx context.Context, record, value []byte) ([]byte, error) {
 	if !bytes.HasPrefix(value, []byte(encrypted)) {
 		return value, nil

@@ -7,48 +7,49 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 )
 
-// firstEngine is the engine of the releases that kept no record of their store.
-const firstEngine = "3.7.3"
+// firstEtcdVersion is the etcd version of the releases that wrote no metadata file.
+const firstEtcdVersion = "3.7.3"
 
-// ownEngine is the version of the engine in this program, read before anything can change what the engine says.
-var ownEngine = version.Version
+// builtinVersion is the version of the etcd in this program, read before [setVersion] can change it.
+var builtinVersion = version.Version
 
-// claims returns the version that the engine is to say it has. On trial that is the one whose form the data have: a
-// lone voter raises the form within seconds to what its engine says, and an older engine does not open it any more; a
-// machine could not go back to the release before. What runs on trial thus behaves as one of a cluster in the middle
-// of an update, which the engine's developers support from one minor version to the next.
-func (l look) claims(trial bool) (string, error) {
-	if !l.data {
-		return ownEngine, nil
+// formatVersion returns the version that etcd is to advertise. On trial, that is the version of the existing data. A
+// single voter upgrades the storage format to its advertised version within seconds, and an older etcd cannot open it
+// then, so the host could not roll back. A release on trial thus behaves like a member of a cluster during a rolling
+// upgrade, which etcd supports from one minor version to the next.
+func (d diskState) formatVersion(trial bool) (string, error) {
+	if !d.hasData {
+		return builtinVersion, nil
 	}
-	form := firstEngine
-	if l.record != nil && l.record.Engine != "" {
-		form = l.record.Engine
+	format := firstEtcdVersion
+	if d.meta != nil && d.meta.Engine != "" {
+		format = d.meta.Engine
 	}
-	before, err := semver.NewVersion(form)
+	before, err := semver.NewVersion(format)
 	if err != nil {
-		return "", fmt.Errorf("cannot read %s: engine %q is no version", recordFile, form)
+		return "", fmt.Errorf("cannot read %s: invalid etcd version %q", metadataFile, format)
 	}
-	own := semver.New(ownEngine)
-	before.Patch, own.Patch = 0, 0 // the form goes by the minor version
+	own := semver.New(builtinVersion)
+	before.Patch, own.Patch = 0, 0 // the format depends only on the minor version
 	switch {
 	case own.LessThan(*before):
 		return "", fmt.Errorf(
-			"its data have the form of engine %s, which a later release brought and committed; this release has %s and cannot "+
-				"read them: go back to the later release",
-			form,
-			ownEngine,
+			"its data has the format of etcd %s, which a later release committed; this release has %s and cannot "+
+				"read it: go back to the later release",
+			format,
+			builtinVersion,
 		)
 	case trial && before.LessThan(*own):
-		return form, nil
+		return format, nil
 	}
-	return ownEngine, nil
+	return builtinVersion, nil
 }
 
-// say has the engine say that it has a version. The variable is the engine's own, and there is no setting for it. All
-// engines of a process share it, so it is written only where it changes: on a machine, while none runs.
-func say(claim string) {
-	if version.Version != claim {
-		version.Version = claim
+// setVersion sets the version that etcd advertises. There is no option for it, so this writes etcd's package variable.
+// All instances in a process share the variable, so it is written only if it changes; on a real host, no instance is
+// running then.
+func setVersion(advertised string) {
+	if version.Version != advertised {
+		version.Version = advertised
 	}
 }

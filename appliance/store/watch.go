@@ -12,40 +12,40 @@ import (
 	"roost/appliance/api"
 )
 
-// Watch calls each for every change after the given revision, in the order of commits, until each returns an error,
-// which it returns, or ctx ends. Changes of one transaction share a revision and come together. It fails with kind gone
-// when the history since then is compacted. An each that takes its time costs a bounded amount of memory.
+// Watch calls each for every change after the given revision, in commit order, until ctx ends or each returns an
+// error, which Watch returns. The changes of one transaction share a revision and are delivered together. Watch fails
+// with kind gone if the history since that revision is compacted. A slow callback costs a bounded amount of memory.
 func (s *Store) Watch(ctx context.Context, after int64, each func(events []api.Event) error) error {
-	listening, end := context.WithCancelCause(ctx)
+	watchCtx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	go s.listen(listening, end)
-	err := s.changes(listening, after, func(events []api.Event) error {
-		if events = s.present(ctx, events); len(events) == 0 {
+	go s.cancelWithoutLeader(watchCtx, end)
+	err := s.changes(watchCtx, after, func(events []api.Event) error {
+		if events = s.mergeParts(ctx, events); len(events) == 0 {
 			return nil
 		}
 		return each(events)
 	})
-	if errors.Is(err, context.Canceled) && ctx.Err() == nil && context.Cause(listening) != nil {
-		return context.Cause(listening)
+	if errors.Is(err, context.Canceled) && ctx.Err() == nil && context.Cause(watchCtx) != nil {
+		return context.Cause(watchCtx)
 	}
 	return err
 }
 
-// present turns changes of what is kept in parts into changes of the objects that readers know.
-func (s *Store) present(ctx context.Context, events []api.Event) []api.Event {
+// mergeParts converts events of parts into events of the objects that they belong to.
+func (s *Store) mergeParts(ctx context.Context, events []api.Event) []api.Event {
 	out := make([]api.Event, 0, len(events))
 	for _, e := range events {
 		switch {
 		case e.Kind == evidences().kind || e.Kind == sightings().kind && e.Object == nil:
-			continue // the host's own change comes with it
+			continue // the host's own event accompanies it
 		case e.Kind == sightings().kind:
 			e.Kind = Hosts().kind
 			if e.Object = s.hostAt(ctx, e); e.Object == nil {
 				continue
 			}
 		case e.Kind == Hosts().kind && bytes.Contains(e.Object, []byte(`"failures":`)):
-			if whole := s.hostAt(ctx, e); whole != nil {
-				e.Object = whole
+			if complete := s.hostAt(ctx, e); complete != nil {
+				e.Object = complete
 			}
 		case strings.HasPrefix(e.Kind, auditKind):
 			e.Kind = auditKind
@@ -55,14 +55,14 @@ func (s *Store) present(ctx context.Context, events []api.Event) []api.Event {
 	return out
 }
 
-// hostAt returns the host as it was at the event, or nil when that is not known any more.
+// hostAt returns the host at the event's revision, or nil if that is no longer available.
 func (s *Store) hostAt(ctx context.Context, e api.Event) json.RawMessage {
-	tx := &Tx{ctx: ctx, client: s.client, decoded: &s.decoded, head: head{revision: e.Revision}}
+	tx := &Tx{ctx: ctx, client: s.client, cache: &s.cache, head: head{revision: e.Revision}}
 	h := Hosts().Get(tx, e.ID)
 	if h == nil || tx.err != nil {
 		return nil
 	}
-	h.Revision = 0 // the event has it
+	h.Revision = 0 // the event carries the revision
 	object, err := json.Marshal(h)
 	if err != nil {
 		return nil
@@ -70,10 +70,11 @@ func (s *Store) hostAt(ctx context.Context, e api.Event) json.RawMessage {
 	return object
 }
 
-// Follow calls each now, after changes of objects of the given kinds, and at least every so often, until ctx ends.
-// Changes that come while each runs, or within pause of its last call, lead to one call. It is for managers, which
-// compare the wanted state with the facts as a whole; what each fails to do it does at its next call. Without kinds
-// only time counts. That a host was heard of is no change of it.
+// Follow is the reconcile loop of managers. It calls each immediately, after changes to objects of the given kinds,
+// and at least at the interval every, until ctx ends. Changes during a call, or within pause after it, are coalesced
+// into one more call. The callback is level-triggered: it compares the entire spec with the status, so the next call
+// retries anything that failed. Without kinds, only the interval applies. A new last-seen time does not count as a
+// change of a host.
 func (s *Store) Follow(ctx context.Context, kinds []string, pause, every time.Duration, each func(context.Context)) {
 	changed, watching := make(chan struct{}, 1), make(chan struct{})
 	go func() {
@@ -100,9 +101,9 @@ func (s *Store) Follow(ctx context.Context, kinds []string, pause, every time.Du
 	}
 }
 
-// signal puts a token into changed for each change; one that is not taken yet stands for all later ones.
+// signal sends to changed after each change. Signals are coalesced while one is pending.
 func (s *Store) signal(ctx context.Context, kinds []string, changed chan<- struct{}) {
-	nudge := func(events []api.Event) error {
+	notify := func(events []api.Event) error {
 		if slices.ContainsFunc(events, func(e api.Event) bool { return slices.Contains(kinds, e.Kind) }) {
 			select {
 			case changed <- struct{}{}:
@@ -115,8 +116,8 @@ func (s *Store) signal(ctx context.Context, kinds []string, changed chan<- struc
 		var now int64
 		err := s.View(ctx, func(tx *Tx) error { now = tx.Revision(); return nil })
 		if err == nil {
-			nudge([]api.Event{{Kind: kinds[0]}}) // what came before the watch began
-			s.changes(ctx, now, nudge)           // it ends with ctx, or fails and is begun again
+			notify([]api.Event{{Kind: kinds[0]}}) // covers changes before the watch started
+			s.changes(ctx, now, notify)           // returns when ctx ends; restarted after a failure
 		}
 		select {
 		case <-ctx.Done():

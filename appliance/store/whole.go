@@ -26,7 +26,7 @@ func (t Table[T]) recall(tx *Tx) (items []*T, known bool) {
 	if !t.remembers(tx) {
 		return nil, false
 	}
-	c := tx.decoded
+	c := tx.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	w := c.whole[t.kind]
@@ -74,7 +74,7 @@ func (t Table[T]) remember(tx *Tx, items []*T) {
 	if !t.remembers(tx) || tx.err != nil {
 		return
 	}
-	c := tx.decoded
+	c := tx.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.whole == nil {

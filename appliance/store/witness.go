@@ -8,11 +8,11 @@ import (
 	"roost/appliance/api"
 )
 
-// witnesses names the members that vote and cannot read the records.
+// witnesses returns the set of members that are witnesses, by name.
 func (s *Store) witnesses(ctx context.Context) map[string]bool {
 	out := map[string]bool{}
 	if s.witness {
-		return out // the others are controllers: a site has one witness
+		return out // a site has one witness, so the others are controllers
 	}
 	err := s.Recall(ctx, func(tx *Tx) error {
 		for _, v := range Votes().List(tx) {
@@ -21,28 +21,29 @@ func (s *Store) witnesses(ctx context.Context) map[string]bool {
 		return nil
 	})
 	if err != nil {
-		s.log.Warn("cannot tell which members of the store are controllers", "error", err)
+		s.log.Warn("cannot determine which members of the store are controllers", "error", err)
 	}
 	return out
 }
 
-// Yield hands over to a controller whenever this member leads, until ctx ends: the engine may elect any member that
-// votes, and while a witness leads, no controller is active.
+// YieldLeadership transfers leadership to a controller whenever this witness is the leader, until ctx ends. Raft may
+// elect any voter, and no controller is active while a witness is the leader.
 func (s *Store) Yield(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := s.etcd.Server.LeaderChangedNotify()
-		wait := leaderless
-		if s.leads() {
-			wait = glance
+		wait := leaderWait
+		if s.isLeader() {
+			wait = leaderPoll
 			if err := s.yield(ctx); err != nil && ctx.Err() == nil {
-				s.log.Warn("the witness leads the store, and cannot hand over yet", "error", err)
+				s.log.Warn("the witness is the leader and cannot transfer leadership yet", "error", err)
 			}
 		}
-		pause(ctx, changed, wait)
+		waitOrChange(ctx, changed, wait)
 	}
 }
 
-// yield hands over to whoever answers first: one of the others is away, or this member would not lead.
+// yield transfers leadership to the first voter that responds. A witness is usually elected because a controller is
+// down.
 func (s *Store) yield(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
@@ -52,7 +53,7 @@ func (s *Store) yield(ctx context.Context) error {
 	for _, m := range others {
 		if m.ID != server.MemberID() && !m.IsLearner && len(m.PeerURLs) > 0 {
 			go func() {
-				if s.answers(ctx, m.PeerURLs[0]) {
+				if s.reachable(ctx, m.PeerURLs[0]) {
 					found <- uint64(m.ID)
 				}
 			}()
@@ -65,6 +66,6 @@ func (s *Store) yield(ctx context.Context) error {
 		}
 		return nil
 	case <-ctx.Done():
-		return errors.New("no controller answers")
+		return errors.New("no controller is reachable")
 	}
 }

@@ -13,49 +13,51 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// zapLogger passes the engine's warnings and errors on to log; its information is noise to an operator. ends hears of
-// the error with which the engine ends the process.
-func zapLogger(log *slog.Logger, ends func(error)) *zap.Logger {
+// zapLogger forwards etcd's warnings and errors to log. Its informational messages are noise to an operator. onFatal
+// receives the error with which etcd exits the process.
+func zapLogger(log *slog.Logger, onFatal func(error)) *zap.Logger {
 	return zap.New(newBridge(log.With("part", "store engine")),
-		zap.WithFatalHook(lastWords{ends, func(string) { os.Exit(1) }}),
-		zap.WithPanicHook(lastWords{ends, func(message string) { panic(message) }}))
+		zap.WithFatalHook(fatalHook{onFatal, func(string) { os.Exit(1) }}),
+		zap.WithPanicHook(fatalHook{onFatal, func(message string) { panic(message) }}))
 }
 
-// lastWords is what happens after an entry with which the engine gives up.
-type lastWords struct {
-	tell func(error)
-	end  func(message string)
+// fatalHook runs after a fatal or panic log entry of etcd.
+type fatalHook struct {
+	report func(error)
+	end    func(message string)
 }
 
-// OnWrite tells why, and ends what the engine wants ended.
-func (w lastWords) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
+// OnWrite reports the cause, and then exits or panics.
+func (w fatalHook) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 	message := entry.Message
 	for _, field := range fields {
 		if cause, ok := field.Interface.(error); ok {
 			message += ": " + cause.Error()
 		}
 	}
-	if w.tell != nil {
-		w.tell(errors.New("the store's engine ended: " + message))
+	if w.report != nil {
+		w.report(errors.New("etcd exited: " + message))
 	}
 	w.end(message)
 }
 
 // bridge is a zapcore.Core over slog.
 type bridge struct {
-	log  *slog.Logger
-	said *said
+	log     *slog.Logger
+	limiter *warnLimiter
 }
 
-func newBridge(log *slog.Logger) *bridge { return &bridge{log, &said{last: map[string]time.Time{}}} }
+func newBridge(log *slog.Logger) *bridge {
+	return &bridge{log, &warnLimiter{last: map[string]time.Time{}}}
+}
 
-// said keeps the engine from repeating a warning every few seconds, as it does about a member that is away.
-type said struct {
+// warnLimiter suppresses warnings that etcd repeats every few seconds, such as those about an unreachable member.
+type warnLimiter struct {
 	mu   sync.Mutex
-	last map[string]time.Time // by message, of which the engine has a fixed number
+	last map[string]time.Time // by message; etcd has a fixed set of messages
 }
 
-func (s *said) again(message string, now time.Time) bool {
+func (s *warnLimiter) suppress(message string, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if last, ok := s.last[message]; ok && now.Sub(last) < 10*time.Minute {
@@ -68,10 +70,10 @@ func (s *said) again(message string, now time.Time) bool {
 func (b *bridge) Enabled(level zapcore.Level) bool { return level >= zapcore.WarnLevel }
 
 func (b *bridge) With(fields []zapcore.Field) zapcore.Core {
-	return &bridge{log: b.log.With(pairs(fields)...), said: b.said}
+	return &bridge{log: b.log.With(pairs(fields)...), limiter: b.limiter}
 }
 
-// expected are warnings about ports and tokens that this store does not have.
+// expected reports whether a warning is about ports or tokens that this store does not use.
 func expected(message string) bool {
 	return strings.HasPrefix(message, "Running http and grpc server on single port") ||
 		strings.HasPrefix(message, "simple token is not")
@@ -79,7 +81,7 @@ func expected(message string) bool {
 
 func (b *bridge) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if b.Enabled(entry.Level) && !expected(entry.Message) &&
-		(entry.Level > zapcore.WarnLevel || !b.said.again(entry.Message, entry.Time)) {
+		(entry.Level > zapcore.WarnLevel || !b.limiter.suppress(entry.Message, entry.Time)) {
 		return checked.AddCore(entry, b)
 	}
 	return checked

@@ -51,7 +51,7 @@ func (n *Node) ForceNewCluster(
 	config := store.Config{
 		Dir: n.Dir, Name: m.Member, Peer: m.Peer(n.Dir), Trial: n.Trial(), Log: n.Log, Unlock: unlock,
 	}
-	return config.Survive(ctx, func(tx *store.Tx) error {
+	return config.ForceNewCluster(ctx, func(tx *store.Tx) error {
 		tx.RaiseEpoch(host.HighestEpoch(n.identityDir()))
 		quorum.Restored(tx)
 		tx.Audit(store.Actor{Name: "console"}, "make controller the only one", "host/"+n.Identity.Assignment.Host, "")

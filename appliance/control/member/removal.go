@@ -71,7 +71,7 @@ func (n *Node) Rejoin(ctx context.Context, cause error) error {
 		n.Log.Warn("cannot open the store, and no other controller is active", "cause", cause, "error", err)
 		n.Report(cause)
 		linux.Sleep(ctx, 5*joinRetry)
-		return store.TryAgain(n.Dir)
+		return store.ClearDamaged(n.Dir)
 	}
 	n.Log.Warn("rejoining the cluster", "cause", cause)
 	if err := store.PutAway(n.Dir, time.Now()); err != nil {

@@ -45,7 +45,7 @@ func (n *Node) RunWitness(ctx context.Context, check func()) error {
 	}
 	config := store.Config{
 		Dir: n.Dir, Name: m.Member, Peer: m.Peer(n.Dir), Existing: true, Witness: true, Trial: n.Trial(), Log: n.Log,
-		Ends: n.Report,
+		OnFatal: n.Report,
 	}
 	var s *store.Store
 	err = n.OpenStore(ctx, func(ctx context.Context) (err error) {

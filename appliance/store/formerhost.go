@@ -1,6 +1,6 @@
 package store
 
-// formerHost is the name that a forgotten host had. [Forget] writes it for machines that were approved.
+// formerHost records the name of a forgotten host. [Forget] writes it for machines that were approved.
 type formerHost struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`

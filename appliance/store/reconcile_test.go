@@ -79,14 +79,14 @@ func TestSpells(t *testing.T) {
 }
 
 func TestMalformedConditionIsKept(t *testing.T) {
-	got := correct(api.Condition{
+	got := sanitize(api.Condition{
 		Kind: "custom", Entity: "host/b/disk/x", Severity: "terrible",
 		Text: "a\x1b[31m\nb\xff" + strings.Repeat("ä", 400),
 	}, "host/a")
 	if got.Entity != "host/a" || got.Severity != api.Major {
 		t.Errorf("entity %q and severity %q; want those that source may speak of", got.Entity, got.Severity)
 	}
-	if !strings.HasPrefix(got.Text, "a [31m b?ä") || len(got.Text) > longestText || !utf8.ValidString(got.Text) {
+	if !strings.HasPrefix(got.Text, "a [31m b?ä") || len(got.Text) > maxTextBytes || !utf8.ValidString(got.Text) {
 		t.Errorf("text of %d bytes: %q", len(got.Text), got.Text)
 	}
 }
@@ -112,9 +112,9 @@ func TestMerge(t *testing.T) {
 		{"there is room", 1, 200, 100, 99, 0, 200, 100, 99, ""},
 		{"one is too much", 1, 200, 100, 100, 0, 200, 100, 98, "2 more"},
 		{"many critical ones", 600, 1, 1, 0, 0, 0, 0, 0, "2 more"},
-		{"the site has many", 1, 1, 1, 1, mostAlarms / 2, 1, 1, 0, "1 more"},
-		{"the site has more", 1, 1, 1, 1, mostAlarms * 5 / 8, 1, 0, 0, "2 more"},
-		{"the site has room for critical ones", 1, 1, 1, 1, mostAlarms * 3 / 4, 0, 0, 0, "3 more"},
+		{"the site has many", 1, 1, 1, 1, maxAlarms / 2, 1, 1, 0, "1 more"},
+		{"the site has more", 1, 1, 1, 1, maxAlarms * 5 / 8, 1, 0, 0, "2 more"},
+		{"the site has room for critical ones", 1, 1, 1, 1, maxAlarms * 3 / 4, 0, 0, 0, "3 more"},
 	} {
 		said := conditions(test.critical, api.Critical)
 		maps.Copy(said, conditions(test.major, api.Major))
@@ -151,7 +151,7 @@ func TestMergeKeepsWhatStands(t *testing.T) {
 			known[alarmID(c)] = &api.Alarm{}
 		}
 	}
-	kept := merge(said, known, "host/a", mostAlarms)
+	kept := merge(said, known, "host/a", maxAlarms)
 	if len(kept) != 101 {
 		t.Errorf("%d are kept, want the 100 known ones and one about the others", len(kept))
 	}
@@ -168,18 +168,18 @@ func TestSeveralSources(t *testing.T) {
 	c := api.Condition{Kind: "ceph-full", Entity: "ceph", Severity: api.Major, Text: "86 % is used"}
 	nobody, away := func(string) bool { return false }, func(string) bool { return true }
 	first := raise(nil, c, "host/a", now)
-	both := with(first, "host/b")
-	if with(both, "host/b") != both || both.Source != "host/a" {
+	both := addSource(first, "host/b")
+	if addSource(both, "host/b") != both || both.Source != "host/a" {
 		t.Errorf("it changes each time that the second source says it: %+v", both)
 	}
-	passed := leave(both, "host/a", nobody, now)
+	passed := withdraw(both, "host/a", nobody, now)
 	if passed.Source != "host/b" || len(passed.Also) != 0 || passed.Raised != first.Raised || !passed.Quiet.IsZero() {
 		t.Errorf("the first source is silent, and it is %+v; want the same spell of the second", passed)
 	}
-	if left := without(both, "host/b"); left.Source != "host/a" || len(left.Also) != 0 {
+	if left := removeSource(both, "host/b"); left.Source != "host/a" || len(left.Also) != 0 {
 		t.Errorf("the second source is silent, and it is %+v", left)
 	}
-	if gone := leave(both, "host/a", away, now); gone != nil {
+	if gone := withdraw(both, "host/a", away, now); gone != nil {
 		t.Errorf("nobody says it, and it is %+v", gone)
 	}
 }

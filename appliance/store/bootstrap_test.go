@@ -49,7 +49,7 @@ func TestLostStoreIsNotFounded(t *testing.T) {
 		{"nothing yet, new", false, "", ""},
 		{"nothing yet, not new", true, "", "nothing says that a new one is due"},
 		{"all is there", true, "none", ""},
-		{"of a release without a record", true, recordFile, ""},
+		{"of a release without a record", true, metadataFile, ""},
 		{"data gone", false, "etcd", "its data are gone"},
 		{"log gone", false, "etcd/member/wal", "its data are gone"},
 		{"all gone", true, ".", "nothing says that a new one is due"},
@@ -94,9 +94,9 @@ func TestStoreOfAnotherIsLost(t *testing.T) {
 	dir := t.TempDir()
 	for _, begin := range []func(){func() {}, func() {
 		os.RemoveAll(filepath.Join(dir, "etcd"))
-		config := engineConfig(Config{Dir: dir, Name: "controller", Quota: quota, Log: slog.New(slog.DiscardHandler)})
+		config := etcdConfig(Config{Dir: dir, Name: "controller", Quota: quota, Log: slog.New(slog.DiscardHandler)})
 		config.InitialClusterToken = "etcd-cluster" // as the engine has it by itself
-		engine, err := startEngine(config)
+		engine, err := startEtcd(config)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,7 +123,7 @@ func TestStoreOfAnotherIsLost(t *testing.T) {
 func TestDamagedStore(t *testing.T) {
 	dir := os.Getenv("ROOST_CHILD_DAMAGED")
 	if dir != "" {
-		_, err := Open(t.Context(), Config{Dir: dir, Name: "c", Ends: func(err error) { fmt.Println("told:", err) }})
+		_, err := Open(t.Context(), Config{Dir: dir, Name: "c", OnFatal: func(err error) { fmt.Println("told:", err) }})
 		fmt.Println("opened:", err)
 		return
 	}
@@ -149,7 +149,7 @@ func TestDamagedStore(t *testing.T) {
 		out, err := child.CombinedOutput()
 		if err == nil ||
 			!strings.Contains(
-				string(out), "told: the store's engine ended: failed to open database: invalid database",
+				string(out), "told: etcd exited: failed to open database: invalid database",
 			) {
 			t.Errorf("%v: %s", err, out)
 		}
@@ -157,11 +157,11 @@ func TestDamagedStore(t *testing.T) {
 	run()
 	run() // a lone one is tried again: somebody may have repaired it
 
-	found, err := lookInto(dir)
+	found, err := readDiskState(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := found.note(map[string]string{"b": "https://127.0.0.1:7444"}, nil); err != nil {
+	if err := found.recordPeers(map[string]string{"b": "https://127.0.0.1:7444"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	run()
@@ -190,13 +190,13 @@ func (r *round) GetMembersVersions() map[string]*version.Versions {
 // TestTrialKeepsTheFormerEngine runs two versions of the engine: on trial the later one leaves the data as they are,
 // so that the former opens them again; after the commit it does not, and the former says so.
 func TestTrialKeepsTheFormerEngine(t *testing.T) {
-	later, dir := ownEngine, t.TempDir()
+	later, dir := builtinVersion, t.TempDir()
 	const former = "3.6.7"
-	t.Cleanup(func() { ownEngine = later; say(later) })
+	t.Cleanup(func() { builtinVersion = later; setVersion(later) })
 	writes := 0
 	run := func(engine string, trial bool, form string) {
 		t.Helper()
-		ownEngine = engine
+		builtinVersion = engine
 		s, err := Open(t.Context(), Config{Dir: dir, Name: "c", Trial: trial})
 		if err != nil {
 			t.Fatal(err)
@@ -227,7 +227,7 @@ func TestTrialKeepsTheFormerEngine(t *testing.T) {
 	run(former, false, "3.6.0") // rolled back
 	run(later, true, "3.6.0")
 	run(later, false, "3.7.0") // committed
-	ownEngine = former
+	builtinVersion = former
 	if _, err := Open(t.Context(), Config{Dir: dir, Name: "c"}); err == nil ||
 		!strings.Contains(err.Error(), "go back to the later release") {
 		t.Errorf("the former engine after the commit: %v", err)

@@ -6,11 +6,11 @@ import (
 	"roost/images"
 )
 
-// Some records hold fields of several managers: those of hosts, and that of the site. They stay one record each,
-// because the release before this one reads and writes them whole. So each manager has a function here that writes its
-// own fields and leaves the others as they are stored. test/rooms_test.go says which package calls which.
+// The host and site records hold fields of several managers. Each remains one record, because the previous release
+// reads and writes it as a unit. Each manager therefore has a function here that writes its own fields and preserves
+// the others. test/rooms_test.go lists which package may call which function.
 
-// SetTarget writes the target of a host, which must exist, and returns its record.
+// SetTarget writes the update target of a host and returns its record, or nil if the host does not exist.
 func SetTarget(tx *Tx, host string, t api.Target) *api.Host {
 	h := Hosts().Get(tx, host)
 	if h == nil {
@@ -21,7 +21,7 @@ func SetTarget(tx *Tx, host string, t api.Target) *api.Host {
 	return h
 }
 
-// Observe writes the state of a host, and its hardware unless that is nil. The host keeps its approval.
+// Observe writes the status of a host, and its hardware unless that is nil. The stored approval is preserved.
 func Observe(tx *Tx, h *api.Host, hardware *api.Inventory) {
 	if have := Hosts().Get(tx, h.ID); have != nil {
 		h.Approval = have.Approval
@@ -32,7 +32,7 @@ func Observe(tx *Tx, h *api.Host, hardware *api.Inventory) {
 	}
 }
 
-// FirstConfig writes the configuration that a host is admitted with.
+// FirstConfig writes the initial configuration of an approved host.
 func FirstConfig(tx *Tx, host string, c *spec.Config) { Configs().PutAs(tx, host, c) }
 
 // Forget removes a host with its hardware and its configuration.
@@ -45,12 +45,12 @@ func Forget(tx *Tx, host string) {
 	Configs().Delete(tx, host)
 }
 
-// SetCurrent writes the release that new machines get, and returns the site's record; nil when there is none.
+// SetCurrent writes the release for new machines. It returns the site record, or nil if there is none.
 func SetCurrent(tx *Tx, release images.Digest) *api.Site {
 	return changeSite(tx, func(site *api.Site) { site.Current = release })
 }
 
-// SetOperators writes who may use the API.
+// SetOperators writes the operators who may use the API.
 func SetOperators(tx *Tx, operators map[images.Digest]string) {
 	changeSite(tx, func(site *api.Site) { site.Operators = operators })
 }

@@ -56,24 +56,28 @@ func TestRecentNeedsTheOthers(t *testing.T) {
 		if read() != nil {
 			return
 		}
-		if began > trusted {
+		if began > leaderLease {
 			t.Fatalf("it reads %v after the others have left", began)
 		}
 	}
 }
 
 func TestConfirmationHolds(t *testing.T) {
-	then := confirmation{asked: time.Now(), held: &claim{}, index: 7}
+	then := confirmation{requested: time.Now(), held: &claim{}, index: 7}
 	for name, c := range map[string]struct {
 		now  confirmation
 		want bool
 	}{
-		"a moment later":   {confirmation{asked: then.asked.Add(trusted / 2), held: then.held, index: 7}, true},
-		"too late":         {confirmation{asked: then.asked.Add(trusted), held: then.held, index: 7}, false},
-		"after a commit":   {confirmation{asked: then.asked, held: then.held, index: 8}, false},
-		"in another epoch": {confirmation{asked: then.asked, held: &claim{}, index: 7}, false},
+		"a moment later": {
+			confirmation{requested: then.requested.Add(leaderLease / 2), held: then.held, index: 7}, true,
+		},
+		"too late": {
+			confirmation{requested: then.requested.Add(leaderLease), held: then.held, index: 7}, false,
+		},
+		"after a commit":   {confirmation{requested: then.requested, held: then.held, index: 8}, false},
+		"in another epoch": {confirmation{requested: then.requested, held: &claim{}, index: 7}, false},
 	} {
-		if got := then.holds(&c.now); got != c.want {
+		if got := then.validFor(&c.now); got != c.want {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}

@@ -106,7 +106,7 @@ func TestWitness(t *testing.T) {
 		t.Fatal("the search does not find what is open")
 	}
 	b := join(t, a, configs[1])
-	until(t, func() error { return a.Seal(t.Context(), holders{"a": turned, "b": turned}) })
+	until(t, func() error { return a.Seal(t.Context(), recipients{"a": turned, "b": turned}) })
 	w := join(t, a, configs[2])
 	for _, name := range []string{"b", "w"} {
 		until(t, func() error { return a.Promote(t.Context(), name) })
@@ -203,7 +203,7 @@ func TestSealGoesOn(t *testing.T) {
 		s.Close()
 		s = mustOpen(t, config)
 	}
-	if err := s.share(t.Context(), holders{"a": turned}, true); err != nil {
+	if err := s.share(t.Context(), recipients{"a": turned}, true); err != nil {
 		t.Fatal(err)
 	}
 	again()
@@ -216,7 +216,7 @@ func TestSealGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	again()
-	if err := s.Seal(t.Context(), holders{"a": turned, "b": turned}); err != nil {
+	if err := s.Seal(t.Context(), recipients{"a": turned, "b": turned}); err != nil {
 		t.Fatal(err)
 	}
 	again()
@@ -248,11 +248,11 @@ func TestSealAfterUnknownEnd(t *testing.T) {
 	s := mustOpen(t, Config{Dir: t.TempDir(), Name: "controller", Unlock: unlocks("a")})
 	defer s.Close()
 	keep(t, s, "kept", "hunter-1")
-	if err := s.share(t.Context(), holders{"a": turned}, true); err != nil {
+	if err := s.share(t.Context(), recipients{"a": turned}, true); err != nil {
 		t.Fatal(err)
 	}
 	s.vault.key.Store(nil)
-	if err := s.Seal(t.Context(), holders{"a": turned}); err != nil {
+	if err := s.Seal(t.Context(), recipients{"a": turned}); err != nil {
 		t.Fatal(err)
 	}
 	if raw := rawOf(t, s, "secret/kept"); !strings.HasPrefix(raw, encrypted) || kept(t, s, "kept") != "hunter-1" {

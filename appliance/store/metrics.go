@@ -7,18 +7,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Used returns how much of its limit the store has in use, in percent.
+// Used returns the percentage of the quota that is in use.
 func (s *Store) Used() float64 {
 	server := s.etcd.Server
 	return 100 * float64(server.Backend().SizeInUse()) / float64(server.Cfg.QuotaBackendBytes)
 }
 
-// Saves returns how often the engine has saved changes to its disk since this process began, by the seconds that it
-// took at most. Infinity has all.
-func (s *Store) Saves() (map[float64]uint64, error) {
+// FsyncHistogram returns the cumulative histogram of etcd's WAL fsync durations since the process started. The keys
+// are upper bounds in seconds; infinity holds the total count.
+func (s *Store) FsyncHistogram() (map[float64]uint64, error) {
 	families, err := prometheus.DefaultGatherer.Gather()
 	if err != nil {
-		return nil, fmt.Errorf("cannot tell how fast the store saves: %w", err)
+		return nil, fmt.Errorf("cannot read the store's fsync latency: %w", err)
 	}
 	for _, family := range families {
 		if family.GetName() != "etcd_disk_wal_fsync_duration_seconds" {
@@ -31,5 +31,5 @@ func (s *Store) Saves() (map[float64]uint64, error) {
 		}
 		return out, nil
 	}
-	return nil, fmt.Errorf("cannot tell how fast the store saves: its engine does not")
+	return nil, fmt.Errorf("cannot read the store's fsync latency: etcd has no such metric")
 }

@@ -17,18 +17,18 @@ import (
 // refusal returns why a member does not become the only one.
 func refusal(t *testing.T, config Config) error {
 	t.Helper()
-	v, err := config.survivor(t.Context())
+	v, err := config.newRecovery(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return v.refuses()
+	return v.precheck()
 }
 
 // alone makes a member the only one, opens it and checks what must hold then.
 func alone(t *testing.T, config Config, records int, epoch int64) *Store {
 	t.Helper()
 	settled := func(tx *Tx) error { Hosts().Put(tx, &api.Host{Schema: 1, ID: "settled"}); return nil }
-	if err := config.Survive(t.Context(), settled); err != nil {
+	if err := config.ForceNewCluster(t.Context(), settled); err != nil {
 		t.Fatal(err)
 	}
 	config.Existing = true
@@ -37,7 +37,7 @@ func alone(t *testing.T, config Config, records int, epoch int64) *Store {
 		t.Errorf("%d hosts, want %d and the settled one", n, records)
 	}
 	put(t, s, "alone")
-	if now, err := s.Epoch(t.Context()); err != nil || now < epoch+leap {
+	if now, err := s.Epoch(t.Context()); err != nil || now < epoch+epochLeap {
 		t.Errorf("epoch %d after %d, %v", now, epoch, err)
 	}
 	if members := s.Members(t.Context()); len(members) != 1 || members[0].Learner || !members[0].Leads {
@@ -63,11 +63,11 @@ func TestSurvivorGoesOnAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitOthers(t, configs[0].Dir, 2)
-	if err := configs[0].Survive(t.Context(), nil); !api.Busy.In(err) {
+	if err := configs[0].ForceNewCluster(t.Context(), nil); !api.Busy.In(err) {
 		t.Errorf("while it is open: %v", err)
 	}
 	all[0].Close()
-	if err := configs[0].Survive(t.Context(), nil); !api.Conflict.In(err) {
+	if err := configs[0].ForceNewCluster(t.Context(), nil); !api.Conflict.In(err) {
 		t.Errorf("while the others answer: %v", err)
 	}
 	all[1].Close()
@@ -253,7 +253,7 @@ func TestDamagedVoterGivesUpLearner(t *testing.T) {
 	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrLeft) {
 		t.Errorf("beside the learner: %v", err)
 	}
-	if err := voter.Survive(t.Context(), nil); err != nil {
+	if err := voter.ForceNewCluster(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrDamaged) {
@@ -273,7 +273,7 @@ func TestVoterWithLearnerIsNotLost(t *testing.T) {
 	if !errors.Is(err, ErrLeft) || errors.Is(err, ErrLost) || !strings.Contains(err.Error(), learner.Peer.URL) {
 		t.Errorf("without data: %v", err)
 	}
-	if err := voter.Survive(t.Context(), nil); err != nil {
+	if err := voter.ForceNewCluster(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrLost) {
