@@ -128,7 +128,9 @@ func (tx *Tx) offlineSources(source string) func(source string) bool {
 // startingWith returns the objects whose IDs have the prefix start, in any order. They are shared, as in [Table.Scan].
 func (t Table[T]) startingWith(tx *Tx, start string) (items []*T) {
 	all := t.committed(tx)
-	first, _ := t.search(all, start)
+	first, _ := slices.BinarySearchFunc(all, start, func(item *T, id string) int {
+		return strings.Compare(t.identify(item), id)
+	})
 	for _, item := range all[first:] {
 		id := t.identify(item)
 		if !strings.HasPrefix(id, start) {

@@ -14,9 +14,8 @@ import (
 type cache struct {
 	mu     sync.Mutex // guards the fields below
 	kinds  map[string]map[string]decoded
-	last   map[string]string // greatest ID seen, by kind
-	whole  map[string]*whole // by kind
-	stills map[string]*still // likewise
+	last   map[string]string       // greatest ID seen, by kind
+	tables map[string]*cachedTable // by kind
 }
 
 type decoded struct {
@@ -41,12 +40,18 @@ func (t Table[T]) Scan(tx *Tx) []*T {
 
 // committed is like Scan, but ignores the writes of tx.
 func (t Table[T]) committed(tx *Tx) []*T {
-	if items, known := t.recall(tx); known {
-		return items
+	items, ok := t.cachedItems(tx)
+	if !ok {
+		items = t.load(tx)
 	}
-	if _, items, known := t.recallStill(tx); known {
-		return slices.Clone(items)
+	if t.parts != nil || t.identify == nil {
+		return slices.Clone(items) // callers sort and filter these in place
 	}
+	return items
+}
+
+// load reads a table from etcd, and caches it.
+func (t Table[T]) load(tx *Tx) []*T {
 	response, err := tx.client.Get(tx.ctx, t.key(""), clientv3.WithPrefix(), clientv3.WithRev(tx.revision),
 		clientv3.WithSerializable())
 	if err != nil {
@@ -57,8 +62,7 @@ func (t Table[T]) committed(tx *Tx) []*T {
 	if t.parts != nil {
 		items = t.parts.refresh(tx, items, true)
 	}
-	t.remember(tx, items)
-	t.rememberStill(tx, response.Kvs, items)
+	t.fillCache(tx, response.Kvs, items)
 	return items
 }
 

@@ -383,7 +383,7 @@ func (s *Store) commit(
 	s.full = time.Time{}
 	if response.Succeeded {
 		s.committed = response.Header.Revision
-		s.cache.follow(tx, s.committed)
+		s.cache.advance(tx, s.committed)
 	} else {
 		s.compareClaim(held, response.Responses[0].GetResponseRange().Kvs)
 	}

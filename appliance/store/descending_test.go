@@ -1,62 +1,10 @@
 package store
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"reflect"
 	"testing"
 	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"roost/appliance/api"
 )
-
-// TestScanIsExact compares what memory has with what the engine has, while this process and others change it.
-func TestScanIsExact(t *testing.T) {
-	s, err := Open(t.Context(), Config{Dir: t.TempDir(), Name: "c1"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	random := rand.New(rand.NewPCG(1, 2))
-	for step := range 300 {
-		id := fmt.Sprintf("%02d", random.IntN(30))
-		if random.IntN(5) == 0 { // another member
-			text := fmt.Sprintf(`{"id":%q,"text":"%d"}`, id, step)
-			_, err = s.client.Txn(t.Context()).Then(clientv3.OpPut(Alarms().key(id), text), clientv3.OpPut(guard, "1")).
-				Commit()
-		} else {
-			_, err = s.Update(t.Context(), func(tx *Tx) error {
-				if random.IntN(3) == 0 {
-					Alarms().Delete(tx, id)
-				} else {
-					Alarms().Put(tx, &api.Alarm{ID: id, Condition: api.Condition{Text: fmt.Sprint(step)}})
-				}
-				return nil
-			})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if random.IntN(3) == 0 {
-			continue
-		}
-		err = s.View(t.Context(), func(tx *Tx) error {
-			got, again, want := Alarms().Scan(tx), Alarms().Scan(tx), Alarms().List(tx)
-			if !reflect.DeepEqual(got, want) && len(got)+len(want) > 0 {
-				t.Errorf("step %d: %d alarms in memory, %d in the engine, or others", step, len(got), len(want))
-			}
-			if len(got) > 0 && &got[0] != &again[0] {
-				t.Errorf("step %d: it is read twice", step)
-			}
-			return nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-}
 
 // TestBefore reads backwards what was written over a year.
 func TestBefore(t *testing.T) {

@@ -1,0 +1,147 @@
+package store
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// TestScanIsExact compares what memory has with what the engine has, while this process and others change it.
+func TestScanIsExact(t *testing.T) {
+	s, err := Open(t.Context(), Config{Dir: t.TempDir(), Name: "c1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	random := rand.New(rand.NewPCG(1, 2))
+	for step := range 300 {
+		id := fmt.Sprintf("%02d", random.IntN(30))
+		if random.IntN(5) == 0 { // another member
+			text := fmt.Sprintf(`{"id":%q,"text":"%d"}`, id, step)
+			_, err = s.client.Txn(t.Context()).Then(clientv3.OpPut(Alarms().key(id), text), clientv3.OpPut(guard, "1")).
+				Commit()
+		} else {
+			_, err = s.Update(t.Context(), func(tx *Tx) error {
+				if random.IntN(3) == 0 {
+					Alarms().Delete(tx, id)
+				} else {
+					Alarms().Put(tx, &api.Alarm{ID: id, Condition: api.Condition{Text: fmt.Sprint(step)}})
+				}
+				return nil
+			})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if random.IntN(3) == 0 {
+			continue
+		}
+		err = s.View(t.Context(), func(tx *Tx) error {
+			got, again, want := Alarms().Scan(tx), Alarms().Scan(tx), Alarms().List(tx)
+			if !reflect.DeepEqual(got, want) && len(got)+len(want) > 0 {
+				t.Errorf("step %d: %d alarms in memory, %d in the engine, or others", step, len(got), len(want))
+			}
+			if len(got) > 0 && &got[0] != &again[0] {
+				t.Errorf("step %d: it is read twice", step)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestPeekIsExact compares hosts and configurations in memory with those in the engine, while this process and others
+// change them, their parts and other tables.
+func TestPeekIsExact(t *testing.T) {
+	s := led(t, t.TempDir())
+	defer s.Close()
+	random := rand.New(rand.NewPCG(3, 4))
+	for step := range 300 {
+		id, text := fmt.Sprint(random.IntN(8)), fmt.Sprint(step)
+		changes := []func(tx *Tx){
+			func(tx *Tx) { Hosts().Put(tx, &api.Host{ID: id, Name: text}) },
+			func(tx *Tx) { Hosts().Delete(tx, id) },
+			func(tx *Tx) { See(tx, Sighting{Host: id, LastSeen: time.Unix(int64(step), 0).UTC()}) },
+			func(tx *Tx) { Configs().PutAs(tx, id, &spec.Config{Hostname: text}) },
+			func(tx *Tx) { Alarms().Put(tx, &api.Alarm{ID: text}) },
+		}
+		var err error
+		if n := random.IntN(len(changes) + 1); n < len(changes) {
+			_, err = s.Update(t.Context(), func(tx *Tx) error { changes[n](tx); peekAll(t, tx); return nil })
+		} else { // another member
+			host := clientv3.OpPut(Hosts().key(id), fmt.Sprintf(`{"id":%q,"name":%q}`, id, text))
+			_, err = s.client.Txn(t.Context()).Then(host, clientv3.OpPut(guard, "1")).Commit()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = s.Recent(t.Context(), func(tx *Tx) error {
+			peekAll(t, tx)
+			Configs().Scan(tx)
+			hosts := Hosts().Scan(tx)
+			if want := Hosts().List(tx); len(hosts)+len(want) > 0 && !reflect.DeepEqual(hosts, want) {
+				t.Errorf("%d hosts in memory, %d in the engine, or others", len(hosts), len(want))
+			}
+			if len(hosts) > 0 && Hosts().Peek(tx, hosts[0].ID) != hosts[0] {
+				t.Error("a host is read twice")
+			}
+			return nil
+		})
+		if err != nil || t.Failed() {
+			t.Fatalf("step %d: %v", step, err)
+		}
+	}
+}
+
+func peekAll(t *testing.T, tx *Tx) {
+	t.Helper()
+	for i := range 8 {
+		id := fmt.Sprint(i)
+		if got, want := Hosts().Peek(tx, id), Hosts().Get(tx, id); !reflect.DeepEqual(got, want) {
+			t.Errorf("host %s is %+v, want %+v", id, got, want)
+		}
+		if got, want := Configs().Peek(tx, id), Configs().Get(tx, id); !reflect.DeepEqual(got, want) {
+			t.Errorf("configuration %s is %+v, want %+v", id, got, want)
+		}
+	}
+}
+
+// TestUnreadTableIsEvicted writes many objects to a table that was scanned once. The cache must not keep them all.
+func TestUnreadTableIsEvicted(t *testing.T) {
+	s := led(t, t.TempDir())
+	defer s.Close()
+	numbers := PerHost[int]("number")
+	update := func(f func(tx *Tx)) {
+		t.Helper()
+		if _, err := s.Update(t.Context(), func(tx *Tx) error { f(tx); return nil }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	update(func(tx *Tx) { numbers.PutAs(tx, "first", new(int)) })
+	update(func(tx *Tx) { numbers.Scan(tx) })
+	if s.cache.tables[numbers.kind] == nil {
+		t.Fatal("Scan did not cache the table")
+	}
+	update(func(tx *Tx) {
+		for n := range 2 * maxPending {
+			numbers.PutAs(tx, fmt.Sprint(n), &n)
+		}
+	})
+	if s.cache.tables[numbers.kind] != nil {
+		t.Error("the table is still cached")
+	}
+	update(func(tx *Tx) {
+		if n := len(numbers.Scan(tx)); n != 2*maxPending+1 {
+			t.Errorf("Scan returned %d objects", n)
+		}
+	})
+}
