@@ -9,7 +9,7 @@ import (
 	"roost/appliance/trust"
 )
 
-// authorities are what the site knows of each component that this release can run.
+// authorities returns the credential authority of each component that this release supports.
 func authorities(site *trust.Authority) []component.Authority {
 	return []component.Authority{
 		kubernetes.Authority{}, ceph.Authority{Signer: site}, openstack.Authority{Signer: site}, quorum.Authority{},

@@ -14,16 +14,16 @@ import (
 	"roost/appliance/trust"
 )
 
-// ErrRestored ends a control plane whose site was restored. The next one starts with the restored store.
+// ErrRestored stops the control plane after a restore. It restarts with the restored store.
 var ErrRestored = errors.New("the site is restored")
 
-// memberName names the store's member. It must never change.
+// memberName is the etcd member name of a site's only controller. It must never change.
 const memberName = "controller"
 
-// backups returns the manager of backups. Without a store it can only restore.
+// backups returns the backup manager. Without a store, it can only restore.
 func (c *Config) backups(s *store.Store, target func(*store.Tx) *spec.BackupTarget) *backup.Manager {
 	config := backup.Config{
-		Dir: c.Dir, Name: memberName, Authority: c.Authority, Own: c.node, Store: s, Trial: c.trial,
+		Dir: c.Dir, Name: memberName, Authority: c.Authority, Own: c.hostKey, Store: s, Trial: c.trial,
 		Full: c.full, Target: target,
 		Adopt: func(ctx context.Context, restored *store.Store, _ *backup.Manifest) error {
 			return c.adopt(ctx, restored, s)
@@ -40,10 +40,10 @@ func (c *Config) backups(s *store.Store, target func(*store.Tx) *spec.BackupTarg
 	return backup.New(config)
 }
 
-// adopt makes a restored store that of this controller. now is the site's present store, nil if there is none.
-func (c *Config) adopt(ctx context.Context, restored, now *store.Store) error {
+// adopt prepares a restored store for use by this controller. current is the site's current store, or nil.
+func (c *Config) adopt(ctx context.Context, restored, current *store.Store) error {
 	by := store.Actor{Name: "manager/site"}
-	if err := restored.Share(ctx, c.holders()); err != nil {
+	if err := restored.Share(ctx, c.recipients()); err != nil {
 		return err
 	}
 	if err := software.Restored(ctx, restored, by); err != nil {
@@ -57,16 +57,16 @@ func (c *Config) adopt(ctx context.Context, restored, now *store.Store) error {
 		trust.Appoint(tx, c.Self.ID, c.Authority.Fingerprint(), c.retired)
 		return nil
 	})
-	if err != nil || now == nil || c.dissolve == nil {
+	if err != nil || current == nil || c.dissolve == nil {
 		return err
 	}
-	return c.dissolve(ctx) // else the other controllers would go on as the site that it was
+	return c.dissolve(ctx) // otherwise the other controllers would keep running the old site
 }
 
-// restored ends the control plane, so that the next one starts with the restored store.
+// restored stops the control plane, so that it restarts with the restored store.
 func (c *Control) restored() {
 	select {
-	case c.over <- struct{}{}:
-	default: // it ends already
+	case c.restoreDone <- struct{}{}:
+	default: // already stopping
 	}
 }

@@ -16,7 +16,7 @@ func TestTroublesFromTheFutureEnd(t *testing.T) {
 	}
 	s := &status{}
 	s.Hung = []time.Time{ahead, ahead}
-	if wrong := s.hangs("a", "controller-0", now); wrong != nil {
+	if wrong := s.hangConditions("a", "controller-0", now); wrong != nil {
 		t.Errorf("%+v", wrong)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"roost/appliance/fault"
 )
 
-// conditionOf returns the condition for an error on this host; none if err is nil.
+// conditionOf returns the condition for an error on this host, or none if err is nil.
 func conditionOf(self *api.Assignment, kind string, err error) []api.Condition {
 	if err == nil {
 		return nil
@@ -18,26 +18,26 @@ func conditionOf(self *api.Assignment, kind string, err error) []api.Condition {
 	return []api.Condition{fault.NewCondition(kind, "host/"+self.Host, map[string]string{"HOST": self.Name}, text)}
 }
 
-// conditions returns the faults of the parts of this control plane, for the daemon to report. Those of the boot server
-// are among the facts of the active controller.
-func (u *Unit) conditions(control *Control, f *followers, now time.Time) (all []api.Condition) {
+// conditions returns the faults of this control plane's parts, which the daemon reports. Faults of the boot server are
+// reported by [factCollector] instead.
+func (u *Unit) conditions(control *Control, f *services, now time.Time) (all []api.Condition) {
 	self := u.Identity.Assignment
-	all = append(u.status.hangs(self.Host, self.Name, now), u.diskConditions()...)
+	all = append(u.status.hangConditions(self.Host, self.Name, now), u.diskConditions()...)
 	all = append(all, conditionOf(self, "site-address-lost", f.addresses.Trouble())...)
-	all = append(all, conditionOf(self, "site-port-unavailable", f.reach.Trouble())...)
+	all = append(all, conditionOf(self, "site-port-unavailable", f.proxy.Trouble())...)
 	all = append(all, conditionOf(self, "depot-incomplete", control.mirror.Trouble())...)
-	if f.repaired != nil && !f.repaired.Time.After(now) { // else the clock was set back, and the day would last years
+	if f.repaired != nil && !f.repaired.Time.After(now) { // if the clock was set back, the alarm would last for years
 		all = append(all, conditionOf(self, "store-rolled-back", dataLoss(f.repaired, now))...)
 	}
 	return all
 }
 
-// diskConditions maintains the store's reserve of disk space, and returns a condition if space is short.
+// diskConditions maintains the store's disk reserve, and returns a condition if space is low.
 func (u *Unit) diskConditions() []api.Condition {
-	return conditionOf(u.Identity.Assignment, "store-disk-full", u.room.look())
+	return conditionOf(u.Identity.Assignment, "store-disk-full", u.reserve.check())
 }
 
 // UnitConditions returns a condition if the control plane of this machine is not in service.
 func UnitConditions(ctx context.Context, machine units, root string, self *api.Assignment) []api.Condition {
-	return conditionOf(self, "control-plane-down", Trouble(ctx, machine, root))
+	return conditionOf(self, "control-plane-down", Check(ctx, machine, root))
 }

@@ -29,32 +29,32 @@ func TestTroubleBecomesConditions(t *testing.T) {
 	defer c.Close()
 	u := NewUnit(t.TempDir(), log)
 	u.Identity = &trust.Identity{Assignment: &api.Assignment{Host: "a", Name: "controller-0"}}
-	u.room.space = func(string) (int64, error) { return 0, nil }
+	u.reserve.space = func(string) (int64, error) { return 0, nil }
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	f := &followers{
-		addresses: vip.New(log), reach: &reach{Forwarder: proxy.New(log)},
+	f := &services{
+		addresses: vip.New(log), proxy: &componentProxy{Forwarder: proxy.New(log)},
 		repaired: &api.Restoration{Time: time.Now()},
 	}
 	// No interface is in the range for documentation of IPv6, so nothing is sent.
 	f.addresses.Configure(&spec.Config{SiteAddresses: []string{"2001:db8:29::100/64"}})
-	f.reach.Configure([]proxy.Route{{From: netip.MustParseAddrPort(taken.Addr().String()), To: "127.0.0.1:1"}})
+	f.proxy.Configure([]proxy.Route{{From: netip.MustParseAddrPort(taken.Addr().String()), To: "127.0.0.1:1"}})
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
 	running.Go(func() { _ = f.addresses.Run(ctx) })
-	running.Go(func() { _ = f.reach.Run(ctx) })
+	running.Go(func() { _ = f.proxy.Run(ctx) })
 	ended, end := context.WithCancel(ctx)
 	end()
 	if c.mirror.Ensure(ended) == nil {
 		t.Fatal("the mirror works without its store")
 	}
 	until(t, func() error {
-		if f.addresses.Trouble() == nil || f.reach.Trouble() == nil {
+		if f.addresses.Trouble() == nil || f.proxy.Trouble() == nil {
 			return errors.New("the address and the port have not failed")
 		}
 		return nil
@@ -129,12 +129,12 @@ func TestSpareWitnessIsNotDown(t *testing.T) {
 		u := NewUnit(t.TempDir(), slog.New(slog.DiscardHandler))
 		u.Identity = membertest.Site(t, test.answer)
 		u.Identity.Assignment.Personality, u.Identity.Assignment.JoinAuthority = test.personality, "chain"
-		u.status.tell(u.log, errors.New("not asked"))
+		u.status.setError(u.log, errors.New("not asked"))
 		ctx, stop := context.WithCancel(t.Context())
 		var asking sync.WaitGroup
 		asking.Go(func() { _, _ = u.node().Join(ctx) })
 		until(t, func() error {
-			if said := Said(u.root); said == "not asked" {
+			if said := LastError(u.root); said == "not asked" {
 				return errors.New(said)
 			}
 			return nil
@@ -156,20 +156,20 @@ func TestFollowReportsConditions(t *testing.T) {
 	defer c.Close()
 	u := NewUnit(t.TempDir(), log)
 	u.Identity = &trust.Identity{Assignment: &api.Assignment{Host: "a", Name: "controller-0"}}
-	u.room.space = func(string) (int64, error) { return 0, nil }
-	u.status.tell(log, errors.New("it does not serve yet"))
-	if err := c.watchSelf().ensure(t.Context()); err != nil {
+	u.reserve.space = func(string) (int64, error) { return 0, nil }
+	u.status.setError(log, errors.New("it does not serve yet"))
+	if err := c.watchStore().reconcile(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	once, end := context.WithCancel(t.Context())
 	end()
-	f := &followers{addresses: vip.New(log), reach: &reach{Forwarder: proxy.New(log)}}
+	f := &services{addresses: vip.New(log), proxy: &componentProxy{Forwarder: proxy.New(log)}}
 	if err := u.follow(once, c, f); err != nil {
 		t.Fatal(err)
 	}
-	got, err := Wrong(u.root)
+	got, err := Conditions(u.root)
 	full := slices.ContainsFunc(got, func(c api.Condition) bool { return c.Kind == "store-disk-full" })
-	if err != nil || !full || Said(u.root) != "" {
-		t.Errorf("%v: the conditions are %+v, the error is %q", err, got, Said(u.root))
+	if err != nil || !full || LastError(u.root) != "" {
+		t.Errorf("%v: the conditions are %+v, the error is %q", err, got, LastError(u.root))
 	}
 }

@@ -14,29 +14,30 @@ import (
 	"roost/images/release"
 )
 
-// Depot shows the site's depot to managers and boot server. A digest always names the same release, so each is read
-// once.
+// Depot gives the managers and the boot server access to the site's depot. Releases are immutable, so each is read
+// once and cached by digest.
 type Depot struct {
 	depot *depot.Depot
-	dir   string             // of the layout
-	keys  []*ecdsa.PublicKey // that releases must be signed by; nil: hosts verify them
+	dir   string             // OCI layout directory
+	keys  []*ecdsa.PublicKey // trusted release keys; nil: only hosts verify releases
 
 	mu    sync.Mutex // guards known
 	known map[images.Digest]*depot.Release
 }
 
+// NewDepot wraps the depot d, whose OCI layout is in dir.
 func NewDepot(d *depot.Depot, dir string, keys []*ecdsa.PublicKey) *Depot {
 	return &Depot{depot: d, dir: dir, keys: keys, known: map[images.Digest]*depot.Release{}}
 }
 
-// trusted checks the signature that hosts of this site will ask for. Each host verifies it again with the keys of its
-// own image.
+// trusted verifies the signature that the site's hosts require. Each host verifies it again with the keys in its own
+// image.
 func (s *Depot) trusted(b release.Bundle) error {
 	if s.keys == nil {
 		return nil
 	}
 	if _, err := release.Verify(b, release.Policy{Keys: s.keys}); err != nil {
-		return fmt.Errorf("no host of this site would take it: %w", err)
+		return fmt.Errorf("no host of this site would accept it: %w", err)
 	}
 	return nil
 }
@@ -58,7 +59,7 @@ func (s *Depot) get(ctx context.Context, digest images.Digest) (*depot.Release, 
 	if err != nil {
 		return nil, err
 	}
-	if err := s.trusted(r.Bundle); err != nil { // not remembered: it may be signed later
+	if err := s.trusted(r.Bundle); err != nil { // not cached, because it may be signed later
 		return nil, &api.Problem{Kind: api.Invalid, Detail: fmt.Sprintf("cannot use release %s %s: %v",
 			r.Document.Name, r.Document.Version, err),
 			Hint: "build it with the release key of this site's images and push it again"}
@@ -79,7 +80,7 @@ func (s *Depot) Release(ctx context.Context, digest images.Digest) (*api.Release
 	return software.Describe(r), &needs, nil
 }
 
-// Releases lists the depot, without releases that cannot be read or verified. The registry lists those too.
+// Releases lists the depot, omitting releases that cannot be read or verified. The registry still lists those.
 func (s *Depot) Releases(ctx context.Context) ([]api.Release, error) {
 	entries, err := s.depot.List(ctx)
 	if err != nil {

@@ -11,13 +11,13 @@ import (
 	"roost/appliance/store"
 )
 
-// hasKubernetes reports whether the store has objects of Kubernetes, or is about to.
+// hasKubernetes reports whether the store holds Kubernetes objects, or soon will.
 func (c *Control) hasKubernetes(tx *store.Tx) bool {
 	return c.configs.Components(tx).Kubernetes != nil || tx.HasKeys(kubernetes.StorePrefix)
 }
 
-// mayEncryptKubernetes returns nil if encrypting the objects of Kubernetes takes no rollback away from a controller, or
-// the configuration accepts that.
+// mayEncryptKubernetes returns nil if encrypting the Kubernetes objects prevents no controller from rolling back, or
+// if the configuration accepts that.
 func (c *Control) mayEncryptKubernetes(tx *store.Tx) error {
 	if u := store.Updates().Last(tx); u != nil && u.State != api.Done {
 		return api.Busy.Errorf("waiting for update %s to end before Kubernetes is encrypted", u.ID)
@@ -44,12 +44,12 @@ func (c *Control) mayEncryptKubernetes(tx *store.Tx) error {
 	return nil
 }
 
-// sealAll encrypts the site's records, and the objects of Kubernetes if it has any.
-func (c *Control) sealAll(ctx context.Context, readers holders) error {
+// encryptAll encrypts the site's records, and its Kubernetes objects if it has any.
+func (c *Control) encryptAll(ctx context.Context, readers recipients) error {
 	cluster := false
 	err := c.store.View(ctx, func(tx *store.Tx) error {
 		if cluster = c.hasKubernetes(tx); cluster && !tx.GuestEncrypted() {
-			return c.mayEncryptKubernetes(tx) // before the records are encrypted, which ends rollbacks too
+			return c.mayEncryptKubernetes(tx) // check first: encrypting the records also prevents rollbacks
 		}
 		return nil
 	})
@@ -62,9 +62,10 @@ func (c *Control) sealAll(ctx context.Context, readers holders) error {
 	return c.store.SealGuest(ctx, readers, kubernetes.StorePrefix, c.mayEncryptKubernetes)
 }
 
-// ensureEncryption handles a witness that joined before Kubernetes was encrypted: with an earlier release, or before
-// the site had Kubernetes. It encrypts the objects when it may, and then removes the witness's member, because its log
-// keeps plain values. The witness deletes its copy and joins again. There is an alarm until then.
+// ensureEncryption handles a witness that joined before Kubernetes was encrypted, either under an earlier release or
+// before the site had Kubernetes. As soon as that is allowed, it encrypts the objects. It then removes the witness
+// from the cluster, because its log still holds plaintext. The witness deletes its copy and rejoins. An alarm is
+// active until then.
 func (c *Control) ensureEncryption(ctx context.Context) error {
 	exposed, err := c.store.ExposedWitnesses(ctx)
 	if err == nil && len(exposed) > 0 {
@@ -86,24 +87,24 @@ func (c *Control) ensureEncryption(ctx context.Context) error {
 		}
 	}
 	changed := false
-	settle := func(tx *store.Tx) error {
+	reconcile := func(tx *store.Tx) error {
 		changed = tx.Settle("encryption", "kubernetes", faults.Conditions())
 		return nil
 	}
-	if err := c.store.View(ctx, settle); err != nil || !changed {
+	if err := c.store.View(ctx, reconcile); err != nil || !changed {
 		return err
 	}
-	_, err = c.store.Update(ctx, settle)
+	_, err = c.store.Update(ctx, reconcile)
 	return err
 }
 
 func (c *Control) replaceWitness(ctx context.Context, member string) error {
-	if err := c.seal(ctx); err != nil {
+	if err := c.enableEncryption(ctx); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(c.store.Members(ctx), func(m store.Member) bool { return !m.Answers }) {
 		return api.Busy.Errorf("waiting for all controllers and the witness to answer")
 	}
-	c.config.Log.Info("the witness joins again, to replace its copy of Kubernetes with an encrypted one")
+	c.config.Log.Info("the witness rejoins to replace its copy of Kubernetes with an encrypted one")
 	return c.store.Remove(ctx, member)
 }

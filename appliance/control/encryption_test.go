@@ -37,7 +37,8 @@ func witnessed(t *testing.T) (*Control, *store.Store, store.Config) {
 	}
 	c, err := Open(t.Context(), Config{
 		Dir: places[0].Dir, Authority: root, Registry: member.APIURL(place.URL), Site: api.Site{Name: "lab"},
-		Self: &api.Host{Schema: 1, ID: "a", Name: "a", Personality: "controller"}, own: true, node: key, membership: place,
+		Self:      &api.Host{Schema: 1, ID: "a", Name: "a", Personality: "controller"},
+		ownsDepot: true, hostKey: key, membership: place,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +60,7 @@ func witnessed(t *testing.T) (*Control, *store.Store, store.Config) {
 // nothing while that would end a rollback that nobody gave up. Then the witness loses its plain copy.
 func TestEncryptionForExistingWitness(t *testing.T) {
 	c, witness, config := witnessed(t)
-	public, err := x509.MarshalPKIXPublicKey(c.config.node.Public())
+	public, err := x509.MarshalPKIXPublicKey(c.config.hostKey.Public())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +68,7 @@ func TestEncryptionForExistingWitness(t *testing.T) {
 		Schema: 1, ID: "a", Name: "a", Personality: "controller", Phase: api.InService,
 		Software:      api.Software{Fallback: &api.Release{Name: "kubernetes", Version: "1", Digest: "v1"}},
 		HostStatus:    api.HostStatus{PublicKey: public},
-		HostAdmission: api.HostAdmission{Fingerprint: trust.Fingerprint(c.config.node.Public())},
+		HostAdmission: api.HostAdmission{Fingerprint: trust.Fingerprint(c.config.hostKey.Public())},
 	}
 	k := spec.Kubernetes{}
 	reconcile := func() (alarm string, encrypted bool) {

@@ -13,17 +13,18 @@ import (
 	"roost/pxe"
 )
 
-// learner collects for the fault manager what the parts of the active controller know. What costs much is asked rarely.
-type learner struct {
+// factCollector gathers the state of the active controller's parts for the fault manager. Expensive checks are
+// throttled.
+type factCollector struct {
 	control *Control
 
-	mu    sync.Mutex // guards asked
-	asked map[string]time.Time
+	mu      sync.Mutex // guards lastRun
+	lastRun map[string]time.Time
 }
 
 const depotEvery = time.Minute
 
-func (l *learner) learn(ctx context.Context, f *fault.Facts) {
+func (l *factCollector) collect(ctx context.Context, f *fault.Facts) {
 	c := l.control
 	f.Contacts = map[string]fault.Contact{}
 	for id, contact := range c.host.Contacts() {
@@ -38,29 +39,29 @@ func (l *learner) learn(ctx context.Context, f *fault.Facts) {
 	if authorities, err := c.trust.Authorities(ctx); err == nil {
 		f.Authorities = authorities.Items
 	}
-	if c.boots != nil {
-		f.Boots = c.boots.state(c.config.member())
+	if c.provisioner != nil {
+		f.Boots = c.provisioner.state(c.config.hostID())
 	}
-	l.rarely(ctx, "depot", depotEvery, func() (err error) {
+	l.throttle(ctx, "depot", depotEvery, func() (err error) {
 		f.Depot, err = c.releases.state(ctx, c.config.full)
 		return err
 	})
 }
 
-// rarely asks if the last time was long ago.
-func (l *learner) rarely(ctx context.Context, what string, every time.Duration, ask func() error) {
+// throttle runs check unless it already ran within the interval.
+func (l *factCollector) throttle(ctx context.Context, name string, every time.Duration, check func() error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if last, asked := l.asked[what]; asked && time.Since(last) < every {
+	if last, ran := l.lastRun[name]; ran && time.Since(last) < every {
 		return
 	}
-	l.asked[what] = time.Now()
-	if err := ask(); err != nil && ctx.Err() == nil {
-		l.control.config.Log.Warn("cannot tell whether something is wrong", "with", what, "error", err)
+	l.lastRun[name] = time.Now()
+	if err := check(); err != nil && ctx.Err() == nil {
+		l.control.config.Log.Warn("cannot run a check for alarms", "check", name, "error", err)
 	}
 }
 
-// state returns how the depot stands; full says why nothing can be pushed, and may be nil.
+// state returns the depot's state. full returns an error while pushes are refused, and may be nil.
 func (s *Depot) state(ctx context.Context, full func() error) (*fault.Depot, error) {
 	out := &fault.Depot{}
 	entries, err := s.depot.List(ctx)
@@ -94,9 +95,9 @@ func (s *Depot) state(ctx context.Context, full func() error) (*fault.Depot, err
 	return out, nil
 }
 
-// state returns how new machines are served by the controller with the given id.
+// state returns the state of the boot server on the controller with the given host ID.
 func (p *provisioner) state(host string) *fault.BootServer {
-	out := &fault.BootServer{Host: host, Trouble: p.Trouble()}
+	out := &fault.BootServer{Host: host, Trouble: p.lastError()}
 	p.mu.Lock()
 	server, wanted := p.server, p.server != nil || p.err != nil
 	p.mu.Unlock()
@@ -104,11 +105,11 @@ func (p *provisioner) state(host string) *fault.BootServer {
 		out.Free, out.Repeated, out.Rivals = map[string]int{}, map[string]time.Time{}, []fault.Rival{}
 		out.FromDisk = map[string]time.Time{}
 	}
-	serves, is := server.(interface{ State() pxe.State })
-	if !is {
+	stateful, ok := server.(interface{ State() pxe.State })
+	if !ok {
 		return out
 	}
-	now := serves.State()
+	now := stateful.State()
 	out.Free, out.Repeated, out.FromDisk = now.Free, now.Repeated, now.FromDisk
 	if len(now.Foreign) > 0 {
 		out.Rivals = []fault.Rival{}

@@ -38,7 +38,7 @@ func TestFactsArrive(t *testing.T) {
 	defer c.Close()
 	c.releases.keys = []*ecdsa.PublicKey{&releasetest.Key(t).PublicKey}
 	depottest.Publish(t, c.config.Depot, imagestest.Release("edge", "1"), releasetest.Key(t))
-	c.boots = &provisioner{server: crowded{}}
+	c.provisioner = &provisioner{server: crowded{}}
 	c.host.Meet("a", time.Now().Add(-time.Hour), &api.Report{})
 	if _, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
 		h := store.Hosts().Get(tx, "a")
@@ -53,7 +53,7 @@ func TestFactsArrive(t *testing.T) {
 	}
 	found := kinds(t, c)
 	for _, want := range []string{
-		"release-untrusted", "boot-server-down", "boot-rival", "boot-addresses-short", "boot-repeated",
+		"release-untrusted", "boot-server-down", "boot-rival", "boot-addresses-short", "boot-repeated", // frozen: kinds
 		"certificate-expired",
 	} {
 		if !slices.Contains(found, want) {

@@ -12,15 +12,15 @@ import (
 	"roost/appliance/store"
 )
 
-// Actions in the audit record, and so in the event log, for a change of the active controller.
+// Audit actions for a change of the active controller. They also appear in the event log.
 const (
 	failover   = "failover"   // unplanned
 	switchover = "switchover" // planned
 )
 
-// logFailover writes the event for this controller becoming the active one. It retries until ctx ends.
+// logFailover writes the failover or switchover event when this controller becomes active. It retries until ctx ends.
 func (c *Control) logFailover(ctx context.Context) error {
-	gap, lastReport := c.before.take(time.Now())
+	gap, lastReport := c.predecessor.take(time.Now())
 	for {
 		err := writeQuorumLost(ctx, c.store, lastReport)
 		if err == nil {
@@ -69,9 +69,9 @@ func writeFailover(ctx context.Context, s *store.Store, gap leaderGap) error {
 	return err
 }
 
-const handOver = "hand over site" // the request of an operator
+const handOver = "hand over site" // audit action of an operator's switchover request
 
-// lastTakeover returns the newest request for, or event of, a change of the active controller; nil if none is recent.
+// lastTakeover returns the newest switchover request, switchover or failover in the recent audit log, or nil.
 func lastTakeover(tx *store.Tx) *api.Record {
 	for _, r := range store.Records().Before(tx, "", "", 100) {
 		if r.Result == "ok" && slices.Contains([]string{handOver, failover, switchover}, r.Action) {
@@ -81,7 +81,7 @@ func lastTakeover(tx *store.Tx) *api.Record {
 	return nil
 }
 
-// takeover is the evidence for why the previous controller is no longer the active one.
+// takeover holds the evidence for why the previous controller is no longer active.
 type takeover struct {
 	from        *api.Host     // nil: it was forgotten
 	member      *store.Member // nil: it was removed from the store

@@ -15,16 +15,16 @@ import (
 func (c *Control) newFaults() *fault.Manager {
 	config := fault.Config{Store: c.store, Log: c.config.Log,
 		Told: func(tx *store.Tx) string { return c.messages.Told(tx) }}
-	if c.config.own {
+	if c.config.ownsDepot {
 		config.Votes = func(ctx context.Context) (*api.StoreStatus, error) { return c.quorum.Status(ctx) }
 		config.Backups = func(ctx context.Context) (*api.SiteStatus, error) { return c.backups.Status(ctx) }
-		config.Learn = (&learner{control: c, asked: map[string]time.Time{}}).learn
+		config.Learn = (&factCollector{control: c, lastRun: map[string]time.Time{}}).collect
 	}
 	return fault.New(config)
 }
 
-// watchFaults returns the two rounds of the fault manager: one compares the records with the alarms, the other follows
-// from time. Beside them, receivers are told.
+// watchFaults returns the fault manager's two loops: one reconciles alarms with the records, and the other applies
+// timed transitions. It also registers the notification of receivers.
 func (c *Control) watchFaults() []manager {
 	c.Beside(c.messages.Run)
 	if c.config.membership != nil {
@@ -32,18 +32,19 @@ func (c *Control) watchFaults() []manager {
 	}
 	return []manager{
 		{
-			name: "alarms", ensure: c.faults.Ensure, follows: []string{"host", "site", "update", "operator", "config"},
-			pause: 50 * time.Millisecond, every: 10 * time.Second,
+			name: "alarms", reconcile: c.faults.Ensure,
+			watches: []string{"host", "site", "update", "operator", "config"},
+			pause:   50 * time.Millisecond, every: 10 * time.Second,
 		},
 		{
-			name: "delays of alarms", ensure: c.faults.Advance, follows: []string{"alarm"},
+			name: "delays of alarms", reconcile: c.faults.Advance, watches: []string{"alarm"},
 			pause: 20 * time.Millisecond, every: time.Second, takeOver: c.faults.TakeOver,
 		},
 	}
 }
 
-// watchQuorum returns the round in which this controller notifies receivers that it has no quorum. starting says
-// that it has had none yet.
+// watchQuorum returns the loop that notifies receivers while this controller has no quorum. starting means that it has
+// not had quorum since it started.
 func (c *Control) watchQuorum(starting bool) manager {
 	var files message.Files
 	if dir, err := durable.Open(filepath.Join(c.config.Dir, "notifications"), 0o600); err == nil {
@@ -54,11 +55,11 @@ func (c *Control) watchQuorum(starting bool) manager {
 	outage := c.messages.Outage(c.config.Self.Name, files)
 	outage.Starting = starting
 	ensure := func(ctx context.Context) error { return outage.Ensure(ctx, c.faults.Outage(time.Now())) }
-	return manager{name: "quorum notifications", ensure: ensure, every: lookEvery}
+	return manager{name: "quorum notifications", reconcile: ensure, every: checkInterval}
 }
 
-// watchSelf returns the round in which this controller looks at its own store.
-func (c *Control) watchSelf() manager {
-	self := &self{control: c, have: map[string]api.Severity{}}
-	return manager{name: "own store", ensure: self.Ensure, every: lookEvery}
+// watchStore returns the loop that checks the health of this controller's store.
+func (c *Control) watchStore() manager {
+	health := &storeHealth{control: c, severities: map[string]api.Severity{}}
+	return manager{name: "own store", reconcile: health.Ensure, every: checkInterval}
 }

@@ -61,8 +61,8 @@ func beController(dir string) error {
 	url := member.APIURL(place.URL)
 	c, err := Open(context.Background(), Config{
 		Dir: dir, Authority: authority, Registry: url, Site: api.Site{Name: "lab"}, existing: true, Beat: testBeat,
-		Self: &api.Host{Schema: 1, ID: place.Member, Name: place.Member, Personality: "controller"},
-		own:  true, node: key, membership: place, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Self:      &api.Host{Schema: 1, ID: place.Member, Name: place.Member, Personality: "controller"},
+		ownsDepot: true, hostKey: key, membership: place, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func TestHostsFollowTheActiveController(t *testing.T) {
 		processes[urls[i]] = startController(t, place, root)
 	}
 
-	var epochs [hosts]atomic.Int64 // that each host has obeyed last
+	var epochs [hosts]atomic.Int64 // that each host has accepted last
 	ctx, end := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()

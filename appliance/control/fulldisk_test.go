@@ -33,10 +33,10 @@ func TestMain(m *testing.M) {
 // ends it.
 func fillDisk(dir string) {
 	log := slog.New(slog.DiscardHandler)
-	room := newRoom(dir, log)
-	err := room.open()
+	room := newDiskReserve(dir, log)
+	err := room.releaseIfFull()
 	if err == nil {
-		err = room.look()
+		err = room.check()
 	}
 	fmt.Println("room:", err)
 	s, err := store.Open(
@@ -105,7 +105,7 @@ func TestFullDisk(t *testing.T) {
 	if _, rest, ok := strings.Cut(said, "had: "); ok {
 		_, _ = fmt.Sscan(rest, &had) // -1 fails below
 	}
-	if err != nil || had < acknowledged || acknowledged == 0 || !strings.Contains(said, "short of room") {
+	if err != nil || had < acknowledged || acknowledged == 0 || !strings.Contains(said, "low on space") {
 		t.Errorf("second start, after %d updates: %v, %s", acknowledged, err, said)
 	}
 }

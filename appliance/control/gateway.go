@@ -14,30 +14,30 @@ import (
 	"roost/appliance/store"
 )
 
-// kubernetesDoor opens the site's store to the control plane of Kubernetes on this controller, once its configuration
-// wants Kubernetes, for as long as the site's control plane runs.
+// kubernetesGateway exposes the site's store to the Kubernetes API server on this controller. It starts once the
+// configuration enables Kubernetes, and runs as long as the control plane does.
 type kubernetesGateway struct {
 	control *Control
-	wanted  chan struct{} // closed when it is
+	enabled chan struct{} // closed when Kubernetes is enabled
 	once    sync.Once
 	log     *slog.Logger
 }
 
 func newKubernetesGateway(control *Control, log *slog.Logger) *kubernetesGateway {
-	return &kubernetesGateway{control: control, wanted: make(chan struct{}), log: log}
+	return &kubernetesGateway{control: control, enabled: make(chan struct{}), log: log}
 }
 
-// Configure takes the configuration of this host.
+// Configure applies this host's configuration.
 func (k *kubernetesGateway) Configure(c *spec.Config) {
 	if c.Kubernetes != nil {
-		k.once.Do(func() { close(k.wanted) })
+		k.once.Do(func() { close(k.enabled) })
 	}
 }
 
-// run opens the gateway when it is wanted. A failure is logged and tried again: nothing else depends on it.
+// run serves the gateway once it is enabled. Failures are logged and retried, because nothing else depends on it.
 func (k *kubernetesGateway) run(ctx context.Context) error {
 	select {
-	case <-k.wanted:
+	case <-k.enabled:
 	case <-ctx.Done():
 	}
 	for ctx.Err() == nil {
@@ -64,7 +64,7 @@ func (k *kubernetesGateway) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The API server watches where compactions are noted, though it makes none.
+	// The API server watches the compaction key, although it does not compact.
 	return k.control.store.Serve(
 		ctx,
 		listener,

@@ -14,34 +14,34 @@ import (
 	"roost/appliance/control/member"
 )
 
-// errGrows ends a control plane that was the only one: the next start listens for the others.
+// errGrows stops the control plane of a site's only controller. It restarts with a peer port, so that others can join.
 var errGrows = errors.New("another controller joins the site")
 
-// grow gives the only controller of a site a place, so that others can join it.
+// grow gives a site's only controller a membership, so that others can join it.
 func (c *Control) grow(ctx context.Context) error {
 	address, err := c.address(ctx)
 	if err != nil {
-		return fmt.Errorf("cannot give this controller a place among several: %w", err)
+		return fmt.Errorf("cannot prepare this controller for a cluster: %w", err)
 	}
-	key, request, err := certificate.NewRequest()
+	key, csr, err := certificate.NewRequest()
 	if err != nil {
 		return err
 	}
-	// It names itself, so that nothing is taken from it.
-	wish := &api.VoteRequest{Schema: 1, Request: request, Member: c.store.Members(ctx)[0].ID}
-	membership, err := c.quorum.Join(ctx, c.config.Self.ID, wish, address)
+	// The request names the running member, so that it is not replaced.
+	join := &api.VoteRequest{Schema: 1, Request: csr, Member: c.store.Members(ctx)[0].ID}
+	membership, err := c.quorum.Join(ctx, c.config.Self.ID, join, address)
 	if err == nil && membership == nil {
-		err = errors.New("it gets none")
+		err = errors.New("no membership was granted")
 	}
 	if err != nil {
-		return fmt.Errorf("cannot give this controller a place among several: %w", err)
+		return fmt.Errorf("cannot prepare this controller for a cluster: %w", err)
 	}
 	_, err = member.Save(c.config.Dir, key, membership)
 	return err
 }
 
-// address returns the address at which hosts find this controller. Where they look for a name, it is the one of this
-// host's addresses that the name stands for.
+// address returns the address at which hosts reach this controller. If they use a DNS name, it is the address of this
+// host to which the name resolves.
 func (c *Control) address(ctx context.Context) (string, error) {
 	own, err := url.Parse(c.config.Registry)
 	if err != nil {

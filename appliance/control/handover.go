@@ -9,7 +9,7 @@ import (
 	"roost/appliance/store"
 )
 
-// handover makes another controller the active one, or says whether it could.
+// handover performs a switchover to another controller, or only checks whether one is possible.
 func (c *Control) handover(ctx context.Context, by store.Actor, want *api.Handover) (*api.Handover, error) {
 	out := &api.Handover{Check: want.Check}
 	id := ""
@@ -53,7 +53,7 @@ func (c *Control) handover(ctx context.Context, by store.Actor, want *api.Handov
 	return out, c.store.Handover(ctx, next.Name)
 }
 
-// removable returns why the site cannot do without the vote of a host; nil when it can.
+// removable returns an error if removing a host would break quorum.
 func (c *Control) removable(ctx context.Context, host string) error {
 	members := c.store.Members(ctx)
 	return c.store.View(ctx, func(tx *store.Tx) error { return checkRemoval(host, members, store.Hosts().Scan(tx)) })
@@ -65,7 +65,7 @@ func checkRemoval(host string, members []store.Member, hosts []*api.Host) error 
 	if at < 0 {
 		return nil
 	}
-	voters, well, staying := 0, 0, 0
+	voters, reachable, staying := 0, 0, 0
 	for _, m := range members {
 		if m.Learner || m.Name == host {
 			continue
@@ -73,7 +73,7 @@ func checkRemoval(host string, members []store.Member, hosts []*api.Host) error 
 		if voters++; !m.Answers {
 			continue
 		}
-		well++
+		reachable++
 		if !slices.ContainsFunc(hosts, func(h *api.Host) bool {
 			return h.ID == m.Name && (h.Restart != nil || h.Software.Rollback != "" || h.Software.Updating())
 		}) {
@@ -81,14 +81,15 @@ func checkRemoval(host string, members []store.Member, hosts []*api.Host) error 
 		}
 	}
 	switch {
-	case 2*staying > voters || 2*well > voters && !members[at].Answers: // a dead voter helps no quorum
+	// an unreachable voter does not help with quorum anyway
+	case 2*staying > voters || 2*reachable > voters && !members[at].Answers:
 		return nil
-	case 2*well > voters:
+	case 2*reachable > voters:
 		return api.Conflict.Errorf("cannot remove this host while another voter restarts or is updated; try again afterwards")
 	}
 	return &api.Problem{
 		Kind:   api.Conflict,
-		Detail: "cannot remove this host: without its vote most of the others would not answer, and nothing could be changed",
-		Hint:   "bring the silent ones back, or remove those first; roost site status shows them",
+		Detail: "cannot remove this host: the remaining voters would have no quorum, and nothing could be changed",
+		Hint:   "bring the unreachable voters back, or remove them first; roost site status shows them",
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"roost/images"
 )
 
-// Installed returns what the control plane of an installed controller is made of. At its first start the site's record,
-// its operators and the controller's own record come from the assignment that the seed signed.
+// Installed returns the configuration of an installed controller's control plane. At the first start, the site record,
+// the operators and the controller's own record come from the assignment that the seed signed.
 func Installed(id *trust.Identity) (Config, error) {
 	authority, err := id.OpenAuthority()
 	if err != nil {
@@ -38,6 +38,6 @@ func Installed(id *trust.Identity) (Config, error) {
 	}
 	return Config{
 		Authority: authority, Site: site, Self: self, Config: &a.Config, Registry: a.Controllers[0],
-		own: true, retired: a.Retired, node: id.Node,
+		ownsDepot: true, retired: a.Retired, hostKey: id.Node,
 	}, nil
 }

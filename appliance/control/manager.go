@@ -12,35 +12,35 @@ import (
 	"roost/appliance/store"
 )
 
-// manager is one manager of the site as the control plane runs it: a function that compares what is wanted with the
-// facts, in any order, any number of times.
+// manager is a reconcile loop. Its function compares spec and status, and must be idempotent and independent of the
+// order in which managers run.
 type manager struct {
-	name    string
-	ensure  func(context.Context) error
-	follows []string      // kinds of records after whose change ensure is called; none: only time counts
-	pause   time.Duration // between two calls, however much changes
-	every   time.Duration // call it at least this often
+	name      string
+	reconcile func(context.Context) error
+	watches   []string      // kinds of records whose changes trigger a call; none: only the interval
+	pause     time.Duration // minimum time between calls
+	every     time.Duration // maximum time between calls
 
-	takeOver func() // called when this controller becomes the active one; may be nil
+	takeOver func() // called when this controller becomes active; may be nil
 }
 
-// run calls ensure until ctx ends. What it fails to do, it does at its next call.
+// run reconciles until ctx ends. The next call retries anything that failed.
 func (m *manager) run(ctx context.Context, s *store.Store, watchdog *linux.Watchdog, log *slog.Logger) {
 	expect := watchdog.Part(m.name)
 	defer expect(0)
-	s.Follow(ctx, m.follows, m.pause, m.every, func(ctx context.Context) {
-		if err := m.ensure(ctx); err != nil && ctx.Err() == nil {
-			log.Warn("a manager failed and will try again", "manager", m.name, "error", err)
+	s.Follow(ctx, m.watches, m.pause, m.every, func(ctx context.Context) {
+		if err := m.reconcile(ctx); err != nil && ctx.Err() == nil {
+			log.Warn("reconcile failed; retrying", "manager", m.name, "error", err)
 		}
 		expect(m.every + linux.RoundLimit)
 	})
 }
 
-// Ensure runs every manager once.
+// Ensure reconciles once with every manager.
 func (c *Control) Ensure(ctx context.Context) error {
 	var all []error
 	for _, m := range slices.Concat(c.managers, c.local) {
-		if err := m.ensure(ctx); err != nil {
+		if err := m.reconcile(ctx); err != nil {
 			all = append(all, fmt.Errorf("%s: %w", m.name, err))
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"roost/appliance/store"
 )
 
-// leaderGap says for how long no controller was active before this one took over.
+// leaderGap classifies how long the site had no active controller before this one took over.
 type leaderGap int
 
 const (
@@ -21,18 +21,18 @@ const (
 )
 
 const (
-	longestElection = 15 * time.Second
-	longestSilence  = time.Minute // the active controller stores the time of the hosts' reports every 30 s
+	maxElection  = 15 * time.Second
+	maxReportGap = time.Minute // the active controller stores the hosts' last-seen times every 30 s
 )
 
-// predecessor is what this controller knows of when a controller was last active.
+// predecessor tracks when a controller was last active.
 type predecessor struct {
 	mu         sync.Mutex // guards the fields below
 	seen       time.Time  // zero: not since the start
-	lastReport time.Time  // the newest in the store at the start; zero once a controller was active
+	lastReport time.Time  // newest host report in the store at startup; zero once a controller was active
 }
 
-// read notes the newest report in the store. Call it before the API takes new ones.
+// read loads the time of the newest host report. Call it before the API accepts new reports.
 func (p *predecessor) read(ctx context.Context, s *store.Store) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -46,35 +46,36 @@ func (p *predecessor) read(ctx context.Context, s *store.Store) error {
 	})
 }
 
-// follow notes that another controller is active.
+// follow records that another controller is active.
 func (p *predecessor) follow(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.seen, p.lastReport = now, time.Time{}
 }
 
-// take notes that this controller becomes active, and returns what preceded that.
+// take records that this controller becomes active, and returns what preceded that.
 func (p *predecessor) take(now time.Time) (gap leaderGap, lastReport time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
 	case p.seen.IsZero():
 		gap = sinceStart
-	case now.Sub(p.seen) > longestElection:
+	case now.Sub(p.seen) > maxElection:
 		gap = longGap
 	}
 	lastReport, p.seen, p.lastReport = p.lastReport, now, time.Time{}
 	return gap, lastReport
 }
 
-// writeQuorumLost logs, once, an outage that ended when this controller started and became active. It has no alarm of
-// that in memory, and a controller that has cannot write. The evidence is that no report was stored since lastReport.
+// writeQuorumLost logs, once, a loss of quorum that ended when this controller started and became active. This
+// controller has no such alarm in memory, and a controller that had one could not write it. The evidence is that no
+// report was stored since lastReport.
 func writeQuorumLost(ctx context.Context, s *store.Store, lastReport time.Time) error {
 	active, err := s.Active(ctx)
 	if err != nil || active == nil || lastReport.IsZero() {
 		return err
 	}
-	if active.Since.Sub(lastReport) <= longestSilence || len(s.Members(ctx)) < 2 {
+	if active.Since.Sub(lastReport) <= maxReportGap || len(s.Members(ctx)) < 2 {
 		return nil
 	}
 	epoch := fmt.Sprintf(" (epoch %d)", active.Epoch)

@@ -21,35 +21,35 @@ import (
 	"roost/pxe"
 )
 
-// provisioner runs the boot server of a controller as the host's configuration wants it, also after a change. Nothing
-// depends on it: one that cannot serve says so on the host and tries again.
+// provisioner runs a controller's boot server, and restarts it when the host's configuration changes. Nothing depends
+// on it, so a failure is only reported and retried.
 type provisioner struct {
-	open func(*provisioning) (bootServer, error) // nil when none is wanted
+	open func(*provisioning) (bootServer, error) // returns nil if the boot server is disabled
 	log  *slog.Logger
 
 	mu      sync.Mutex // guards the fields below
-	wanted  provisioning
-	changed context.CancelFunc // stops the boot server of the configuration before
-	server  bootServer         // that runs
-	err     error              // why none runs
+	desired provisioning
+	changed context.CancelFunc // stops the boot server of the previous configuration
+	server  bootServer         // nil if none is running
+	err     error              // why none is running
 }
 
-// provisioning is all that a boot server depends on.
+// provisioning holds the boot server's settings.
 type provisioning struct {
-	spec.Config                       // these fields of it
-	fixed       map[string]netip.Addr // addresses that hosts are configured with, by MAC address
+	spec.Config                       // only the fields that Configure copies
+	fixed       map[string]netip.Addr // the hosts' static addresses, by MAC address
 }
 
-// bootServer is a pxe.Server, which needs the network.
+// bootServer abstracts pxe.Server, which needs a real network.
 type bootServer interface {
 	Run(context.Context) error
 	Trouble() error
 }
 
-// ipxePath is what machines with BIOS firmware start first, in the image.
+// ipxePath is the path in the image of the boot loader for machines with BIOS firmware.
 const ipxePath = "usr/lib/ipxe/undionly.kpxe"
 
-const provisionAgain = 10 * time.Second // after a boot server failed
+const provisionRetry = 10 * time.Second // after a failure of the boot server
 
 // newProvisioner prepares the boot server of the controller whose machine is below root.
 func newProvisioner(root string, control *Control, a *api.Assignment, log *slog.Logger) (*provisioner, error) {
@@ -65,11 +65,11 @@ func newProvisioner(root string, control *Control, a *api.Assignment, log *slog.
 	if base.IPXE, err = os.ReadFile(filepath.Join("/", root, ipxePath)); err != nil {
 		log.Warn("machines with BIOS firmware cannot be discovered", "error", err)
 	}
-	open := func(wanted *provisioning) (bootServer, error) {
-		if wanted.Provisioning == "" || wanted.PXE == "" || wanted.PXE == "off" {
+	open := func(desired *provisioning) (bootServer, error) {
+		if desired.Provisioning == "" || desired.PXE == "" || desired.PXE == "off" {
 			return nil, nil
 		}
-		nic, err := bootInterface(wanted)
+		nic, err := bootInterface(desired)
 		if err != nil {
 			return nil, err
 		}
@@ -84,24 +84,24 @@ func newProvisioner(root string, control *Control, a *api.Assignment, log *slog.
 	return &provisioner{open: open, log: log}, nil
 }
 
-// Configure changes how new machines are served.
+// Configure applies new settings, and restarts the boot server if they differ.
 func (p *provisioner) Configure(c *spec.Config, fixed map[string]netip.Addr) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	next := provisioning{
 		spec.Config{Provisioning: c.Provisioning, PXE: c.PXE, Range: c.Range, Interfaces: c.Interfaces}, fixed,
 	}
-	if reflect.DeepEqual(next, p.wanted) {
+	if reflect.DeepEqual(next, p.desired) {
 		return
 	}
-	p.wanted = next
+	p.desired = next
 	if p.changed != nil {
 		p.changed()
 	}
 }
 
-// Trouble returns why new machines are not served although they should be, nil when they are.
-func (p *provisioner) Trouble() error {
+// lastError returns the reason why an enabled boot server is not serving, or nil.
+func (p *provisioner) lastError() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.server == nil {
@@ -115,13 +115,13 @@ func (p *provisioner) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		p.mu.Lock()
 		current, stop := context.WithCancel(ctx)
-		wanted := p.wanted
+		desired := p.desired
 		p.changed = stop
 		p.mu.Unlock()
-		if err := p.serve(current, &wanted); err != nil {
-			p.tell(nil, fmt.Errorf("new machines are not served: %w", err))
+		if err := p.serve(current, &desired); err != nil {
+			p.setState(nil, fmt.Errorf("new machines are not served: %w", err))
 			p.log.Warn("cannot serve new machines for now", "error", err)
-			linux.Sleep(current, provisionAgain)
+			linux.Sleep(current, provisionRetry)
 		}
 		stop()
 	}
@@ -129,12 +129,12 @@ func (p *provisioner) run(ctx context.Context) error {
 }
 
 // serve runs the boot server of one configuration until ctx ends.
-func (p *provisioner) serve(ctx context.Context, wanted *provisioning) error {
-	server, err := p.open(wanted)
+func (p *provisioner) serve(ctx context.Context, desired *provisioning) error {
+	server, err := p.open(desired)
 	if err != nil {
 		return err
 	}
-	p.tell(server, nil)
+	p.setState(server, nil)
 	if server == nil {
 		<-ctx.Done()
 		return nil
@@ -142,13 +142,13 @@ func (p *provisioner) serve(ctx context.Context, wanted *provisioning) error {
 	return server.Run(ctx)
 }
 
-func (p *provisioner) tell(server bootServer, err error) {
+func (p *provisioner) setState(server bootServer, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.server, p.err = server, err
 }
 
-// bootInterface derives how to serve the provisioning interface.
+// bootInterface derives the boot server's settings for the provisioning interface.
 func bootInterface(c *provisioning) (*pxe.Interface, error) {
 	out := &pxe.Interface{MAC: c.Provisioning, Mode: pxe.Proxy}
 	list, err := net.Interfaces()

@@ -63,7 +63,7 @@ func TestProvisionerFollowsConfiguration(t *testing.T) {
 			synctest.Wait()
 			var got string
 			locked(func() { got, said = strings.Join(said, " "), nil })
-			if err := p.Trouble(); got != want || !strings.Contains(fmt.Sprint(err), trouble) {
+			if err := p.lastError(); got != want || !strings.Contains(fmt.Sprint(err), trouble) {
 				t.Errorf("%s: %q, trouble %v; want %q, %s", step, got, err, want, trouble)
 			}
 		}
@@ -78,7 +78,7 @@ func TestProvisionerFollowsConfiguration(t *testing.T) {
 		p.Configure(&spec.Config{PXE: "dhcp", Range: "b"}, nil)
 		expect("another range", "end b", "port taken")
 		locked(func() { broken = nil })
-		time.Sleep(provisionAgain)
+		time.Sleep(provisionRetry)
 		expect("later", "b", "nil")
 		cancel()
 		if err := <-ended; err != nil {

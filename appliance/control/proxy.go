@@ -12,30 +12,30 @@ import (
 	"roost/images"
 )
 
-// reach has the site's components answer at its floating addresses while this controller is the active one.
-type reach struct {
+// componentProxy forwards the components' ports on the virtual IPs while this controller is active.
+type componentProxy struct {
 	*proxy.Forwarder
 	control *Control
-	image   []images.Component // of the running release
+	image   []images.Component // components of the running release
 }
 
-// follow keeps the routes as the site's records want them, until ctx ends.
-func (r *reach) follow(ctx context.Context) error {
+// follow reconciles the routes with the site's records until ctx ends.
+func (r *componentProxy) follow(ctx context.Context) error {
 	r.control.store.Follow(ctx, []string{"siteconfig", "config", "host", "site"}, time.Second, time.Minute,
 		func(ctx context.Context) {
 			err := r.control.store.View(ctx, func(tx *store.Tx) error {
-				r.Configure(r.wanted(tx))
+				r.Configure(r.desiredRoutes(tx))
 				return nil
 			})
 			if err != nil && ctx.Err() == nil {
-				r.control.config.Log.Warn("cannot see where the site's components are", "error", err)
+				r.control.config.Log.Warn("cannot read which controller runs the site's components", "error", err)
 			}
 		})
 	return nil
 }
 
-func (r *reach) wanted(tx *store.Tx) []proxy.Route {
-	self := r.control.config.member()
+func (r *componentProxy) desiredRoutes(tx *store.Tx) []proxy.Route {
+	self := r.control.config.hostID()
 	site, own := store.Sites().Get(tx, "site"), store.Configs().Get(tx, self)
 	if site == nil || len(site.Controllers) == 0 || own == nil || len(own.SiteAddresses) == 0 {
 		return nil
@@ -46,10 +46,10 @@ func (r *reach) wanted(tx *store.Tx) []proxy.Route {
 	if at < 0 || err != nil {
 		return nil
 	}
-	h := proxy.Backend{Config: store.Configs().Get(tx, hosts[at].ID), Address: first.Hostname(),
+	backend := proxy.Backend{Config: store.Configs().Get(tx, hosts[at].ID), Address: first.Hostname(),
 		Local: hosts[at].ID == self}
-	if h.Config == nil {
+	if backend.Config == nil {
 		return nil
 	}
-	return h.Routes(own.SiteAddresses, r.image)
+	return backend.Routes(own.SiteAddresses, r.image)
 }

@@ -15,16 +15,16 @@ import (
 // which it must not touch.
 type ownDepot struct{ *Depot }
 
-// Arrived returns when the release's manifest was written, which is the last part of it to come.
+// Arrived returns the time at which the release's manifest was written. The manifest is pushed last.
 func (s ownDepot) Arrived(_ context.Context, digest images.Digest) (time.Time, error) {
 	info, err := os.Stat(filepath.Join(s.dir, "blobs", "sha256", digest.Hex()))
 	if err != nil {
-		return time.Time{}, fmt.Errorf("cannot tell the age of release %s: %w", digest, err)
+		return time.Time{}, fmt.Errorf("cannot determine the age of release %s: %w", digest, err)
 	}
 	return info.ModTime(), nil
 }
 
-// Remove takes the release, its signatures and papers from the index.
+// Remove removes the release, its signatures and its attached documents from the index.
 func (s ownDepot) Remove(ctx context.Context, digest images.Digest) error {
 	r, err := s.get(ctx, digest)
 	if err != nil {
@@ -39,7 +39,7 @@ func (s ownDepot) Remove(ctx context.Context, digest images.Digest) error {
 	return nil
 }
 
-// Sweep frees what nothing names any more.
+// Sweep deletes unreferenced blobs.
 func (s ownDepot) Sweep(_ context.Context, age time.Duration) (int64, error) {
 	return depot.Prune(s.dir, age)
 }

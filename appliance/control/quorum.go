@@ -17,18 +17,18 @@ func (c *Control) newQuorum() *quorum.Manager {
 		Secrets: func(ctx context.Context) (component.Secrets, error) { return c.components.Secrets(ctx, quorum.Name) },
 		Listen: func() {
 			select {
-			case c.grows <- struct{}{}:
-			default: // it ends already
+			case c.joinRequested <- struct{}{}:
+			default: // already requested
 			}
 		},
-		Seal: c.seal, Share: c.share,
+		Seal: c.enableEncryption, Share: c.share,
 		Now: c.config.Now, Log: c.config.Log,
 	})
 }
 
-// ensureControllers gives controllers their places, and lists in the site's record where each serves.
+// ensureControllers reconciles the cluster's membership, and lists each controller's URL in the site record.
 func (c *Control) ensureControllers(ctx context.Context) error {
-	if err := c.share(ctx, ""); err != nil { // one that joined while it had not reported yet may have no key
+	if err := c.share(ctx, ""); err != nil { // a controller that joined before its first report may have no key
 		return err
 	}
 	if err := c.quorum.Ensure(ctx); err != nil && !api.Busy.In(err) {
@@ -52,7 +52,7 @@ func (c *Control) ensureControllers(ctx context.Context) error {
 	return err
 }
 
-// controllers tells the manager of updates which controllers may be away.
+// controllers returns the voters and their health, from which the update manager decides which may restart.
 func (c *Control) controllers(ctx context.Context) software.Controllers {
 	members := c.store.Members(ctx)
 	if len(members) < 2 {

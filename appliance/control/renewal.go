@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// recordAuthorities stores the certificates of the controllers' authorities, which the alarm and the renewal need.
-// Those of other controllers come from their TLS handshake: they cannot write to the store.
+// recordAuthorities stores the certificates of the controllers' authorities, for the expiry alarm and for renewal.
+// Standby controllers cannot write to the store, so their certificates are read from a TLS handshake.
 func (c *Control) recordAuthorities(ctx context.Context) error {
 	return c.trust.RecordAuthorities(ctx, func(url string) []*x509.Certificate {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)

@@ -22,10 +22,10 @@ func openMember(ctx context.Context, node *member.Node, config Config) (control 
 	return control, err
 }
 
-// openOrRepair opens the control plane, and restores a backup first if [member.Repair] finds that necessary.
+// openOrRepair opens the control plane, and restores a backup first if [hostID.Repair] finds that necessary.
 func openOrRepair(ctx context.Context, config Config) (control *Control, err error) {
 	repair := member.Repair{
-		Store: config.store(), BootID: config.boot,
+		Store: config.store(), BootID: config.bootID,
 		Restore: func(ctx context.Context, reason string) (*api.Restoration, error) {
 			return config.backups(nil, nil).Repair(ctx, reason)
 		},

@@ -22,7 +22,7 @@ func componentRestarts(h *api.Host, before, after *spec.Config) []component.Rest
 	)
 }
 
-// plannedRestarts returns [componentRestarts] as the plan of a configuration lists them.
+// plannedRestarts converts the result of [componentRestarts] for the preview of a configuration change.
 func plannedRestarts(h *api.Host, before, after *spec.Config) (list []api.ConfigRestart) {
 	for _, r := range componentRestarts(h, before, after) {
 		action := "restart"

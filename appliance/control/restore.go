@@ -18,8 +18,8 @@ import (
 	"roost/appliance/trust"
 )
 
-// merge carries from the site's current store into a restored one what a restore must not undo: revocations, history,
-// and facts about the machines. It returns what the restore changes.
+// merge copies from the site's current store into a restored one everything that a restore must not undo: revocations,
+// history, and facts about the machines. It returns the changes that the restore makes.
 func (c *Config) merge(
 	ctx context.Context, restored, current *store.Store, by store.Actor,
 ) (changes []api.RestoreChange, err error) {
@@ -76,8 +76,8 @@ func sortChanges(changes []api.RestoreChange) {
 	})
 }
 
-// reportAccess is for a restore without a current store, which cannot know what was revoked since the backup. It
-// returns who has access again, writes that to the audit log, and raises an alarm.
+// reportAccess is for a restore without a current store, where revocations since the backup are unknown. It returns
+// the operators and hosts that regain access, writes them to the audit log, and raises an alarm.
 func (c *Config) reportAccess(
 	ctx context.Context, restored *store.Store, r *api.Restoration,
 ) (changes []api.RestoreChange, err error) {
@@ -111,7 +111,7 @@ func (c *Config) reportAccess(
 		text := "restored from the backup of " + r.From.Format("2006-01-02 15:04 MST") + "; access again for " +
 			strings.Join(slices.Concat(operators, controllers), ", ") + " and all hosts of that time"
 		for _, a := range store.Alarms().Scan(tx) {
-			if a.Kind == restoredAlarm { // this restore is news, whoever acknowledged the last one
+			if a.Kind == restoredAlarm { // raise it again, even if the last one was acknowledged
 				fault.Discard(tx, a.ID)
 			}
 		}

@@ -13,19 +13,19 @@ import (
 	"roost/appliance/trust"
 )
 
-// member returns the id by which this controller claims to be the active one; empty on a seed, which is alone.
-func (c *Config) member() string {
+// hostID returns the ID under which this controller claims an epoch. It is empty on a seed, which has no peers.
+func (c *Config) hostID() string {
 	if c.Self == nil {
 		return ""
 	}
 	return c.Self.ID
 }
 
-// store says how the store of this controller is opened.
+// store returns the configuration of this controller's store.
 func (c *Config) store() store.Config {
 	out := store.Config{
-		Dir: c.Dir, Name: memberName, Host: c.member(), URL: c.Registry, Now: c.Now, Log: c.Log,
-		Existing: c.existing, Trial: c.trial, OnFatal: c.ends, Unlock: unlock(c.node),
+		Dir: c.Dir, Name: memberName, Host: c.hostID(), URL: c.Registry, Now: c.Now, Log: c.Log,
+		Existing: c.existing, Trial: c.trial, OnFatal: c.onFatal, Unlock: unlock(c.hostKey),
 	}
 	if c.membership != nil {
 		out.Name, out.Peer = c.membership.Member, c.membership.Peer(c.Dir)
@@ -33,9 +33,9 @@ func (c *Config) store() store.Config {
 	return out
 }
 
-// begin records the site, and this controller as a host, unless they are on record. A seed records its site file at
-// every start, since it may have been corrected.
-func (c *Control) begin(ctx context.Context) error {
+// bootstrap writes the site record and this controller's host record, unless they exist. A seed writes its site file
+// at every start, because it may have been corrected.
+func (c *Control) bootstrap(ctx context.Context) error {
 	record := func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
 		first := c.config.Site
@@ -43,14 +43,15 @@ func (c *Control) begin(ctx context.Context) error {
 		if site == nil && c.config.existing {
 			return fmt.Errorf("%w: it holds no site", store.ErrLost)
 		}
-		if site == nil || !c.config.own {
+		if site == nil || !c.config.ownsDepot {
 			store.Sites().Put(tx, &first)
 		}
 		if site == nil {
 			tx.Audit(store.Actor{Name: "manager/site"}, "found site", "site/"+first.Name, "")
 		}
 		self := c.config.Self
-		if self != nil && (site == nil || store.Hosts().Get(tx, self.ID) != nil) { // else it was removed from the site
+		// unless it was removed from the site
+		if self != nil && (site == nil || store.Hosts().Get(tx, self.ID) != nil) {
 			enrol.Found(tx, self, c.config.Config)
 			trust.Appoint(tx, self.ID, c.config.Authority.Fingerprint(), c.config.retired)
 		}
@@ -60,8 +61,8 @@ func (c *Control) begin(ctx context.Context) error {
 	return err
 }
 
-// joined makes sure that the store of a controller that does not lead is the site's.
-func (c *Control) joined(ctx context.Context) error {
+// checkSite verifies that a standby controller's store contains the site.
+func (c *Control) checkSite(ctx context.Context) error {
 	return c.store.View(ctx, func(tx *store.Tx) error {
 		if store.Sites().Get(tx, "site") == nil {
 			return fmt.Errorf("%w: it holds no site", store.ErrLost)
@@ -70,22 +71,24 @@ func (c *Control) joined(ctx context.Context) error {
 	})
 }
 
-// Beside adds what runs only on the active controller, beside the managers.
-func (c *Control) Beside(run ...func(context.Context) error) { c.beside = append(c.beside, run...) }
+// RunWhileActive registers tasks that run only on the active controller, alongside the managers.
+func (c *Control) Beside(run ...func(context.Context) error) {
+	c.whileActive = append(c.whileActive, run...)
+}
 
-// Run serves the API on listener, and runs the managers while this controller is the active one, until ctx ends or a
-// part fails. It closes what Open opened.
+// Run serves the API on listener, and runs the managers while this controller is active. It returns when ctx ends or a
+// part fails, and closes the control plane.
 func (c *Control) Run(ctx context.Context, listener net.Listener) error {
 	defer c.Close()
-	if err := c.before.read(ctx, c.store); err != nil {
-		c.config.Log.Warn("cannot tell when the site last had quorum", "error", err)
+	if err := c.predecessor.read(ctx, c.store); err != nil {
+		c.config.Log.Warn("cannot determine when the site last had quorum", "error", err)
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return c.server.Serve(ctx, listener) })
 	for _, m := range c.local {
 		group.Go(func() error { m.run(ctx, c.store, c.config.watchdog, c.config.Log); return nil })
 	}
-	group.Go(func() error { return c.await(ctx) })
+	group.Go(func() error { return c.awaitStop(ctx) })
 	if c.mirror != nil {
 		group.Go(func() error { return c.mirror.Run(ctx) })
 	}
@@ -93,18 +96,18 @@ func (c *Control) Run(ctx context.Context, listener net.Listener) error {
 	return group.Wait()
 }
 
-// await returns why this control plane has to end; nil when ctx ends first.
-func (c *Control) await(ctx context.Context) error {
+// awaitStop returns the reason why this control plane must stop, or nil when ctx ends.
+func (c *Control) awaitStop(ctx context.Context) error {
 	for {
 		select {
-		case <-c.over:
+		case <-c.restoreDone:
 			return ErrRestored
-		case <-c.grows:
+		case <-c.joinRequested:
 			err := c.grow(ctx)
 			if err == nil {
 				return errGrows
 			}
-			if ctx.Err() == nil { // the other one asks again, and the site goes on meanwhile
+			if ctx.Err() == nil { // the other controller retries, and the site keeps running
 				c.config.Log.Warn("another controller cannot join the site for now", "error", err)
 			}
 		case err := <-c.store.Failed():
@@ -115,21 +118,21 @@ func (c *Control) await(ctx context.Context) error {
 	}
 }
 
-// lead runs, whenever this controller is the active one, what only one may do.
+// lead runs the active controller's tasks whenever this controller is the leader.
 func (c *Control) lead(ctx context.Context) (err error) {
-	ctx, end := context.WithCancel(ctx)
-	defer end()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	c.store.Lead(ctx, func(active context.Context, epoch store.Active) {
 		c.config.Log.Info("this controller is the active one", "epoch", epoch.Epoch)
-		if err = c.act(active); err != nil {
-			end()
+		if err = c.runActive(active); err != nil {
+			cancel()
 		}
 	})
 	return err
 }
 
-// act runs the parts of the active controller until it is that no longer.
-func (c *Control) act(ctx context.Context) error {
+// runActive runs the active controller's tasks until it loses leadership.
+func (c *Control) runActive(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, m := range c.managers {
 		if m.takeOver != nil {
@@ -137,10 +140,10 @@ func (c *Control) act(ctx context.Context) error {
 		}
 		group.Go(func() error { m.run(ctx, c.store, c.config.watchdog, c.config.Log); return nil })
 	}
-	if c.backups != nil { // beside the managers, for nobody knows how long it takes
+	if c.backups != nil { // not a manager, because it has no time limit
 		group.Go(func() error { c.store.Follow(ctx, nil, 0, time.Minute, c.backups.Send); return nil })
 	}
-	for _, run := range c.beside {
+	for _, run := range c.whileActive {
 		group.Go(func() error { return run(ctx) })
 	}
 	return group.Wait()

@@ -10,7 +10,7 @@ import (
 	"roost/appliance/store"
 )
 
-// listen binds the port of the API.
+// listen binds the API port.
 func listen() (net.Listener, error) {
 	listener, err := net.Listen("tcp", ":"+Port)
 	if err != nil {
@@ -19,7 +19,7 @@ func listen() (net.Listener, error) {
 	return listener, nil
 }
 
-// openStore opens the store. A controller that has to wait for quorum stands by meanwhile.
+// openStore opens the store. A controller that has to wait for quorum runs [Config.standBy] in the meantime.
 func (c *Config) openStore(ctx context.Context) (*store.Store, error) {
 	config := c.store()
 	if c.listen != nil {
@@ -42,7 +42,7 @@ func (c *Config) standBy(ctx context.Context, local *store.Store) error {
 	}()
 	stale.Store(true)
 	opening := local.AllowStale(ctx, stale)
-	if err := control.joined(opening); err != nil {
+	if err := control.checkSite(opening); err != nil {
 		return err
 	}
 	if err := control.assemble(opening); err != nil {
@@ -51,7 +51,7 @@ func (c *Config) standBy(ctx context.Context, local *store.Store) error {
 	c.Log.Warn("no quorum yet: serving reads from the local copy of the store")
 	var group sync.WaitGroup
 	defer group.Wait() // receivers are notified even if the API fails
-	for _, m := range []manager{control.watchSelf(), control.watchQuorum(true)} {
+	for _, m := range []manager{control.watchStore(), control.watchQuorum(true)} {
 		group.Go(func() { m.run(ctx, local, c.watchdog, c.Log) })
 	}
 	listener, err := c.listen()

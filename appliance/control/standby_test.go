@@ -56,8 +56,8 @@ func TestStartWithoutQuorum(t *testing.T) {
 	urls, opened := make(chan string, 1), make(chan *Control, 1)
 	go func() {
 		c, err := Open(t.Context(), Config{
-			Dir: places[0].Dir, Authority: root, Registry: "https://127.0.0.1:7443", existing: true, own: true,
-			Self: &api.Host{Schema: 1, ID: "a", Name: "controller-a", Personality: "controller"}, node: key,
+			Dir: places[0].Dir, Authority: root, Registry: "https://127.0.0.1:7443", existing: true, ownsDepot: true,
+			Self: &api.Host{Schema: 1, ID: "a", Name: "controller-a", Personality: "controller"}, hostKey: key,
 			Site: api.Site{Name: "lab"}, Allow: func(netip.Addr) error { return nil },
 			listen: func() (net.Listener, error) {
 				listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -106,7 +106,7 @@ func TestStartWithoutQuorum(t *testing.T) {
 		return
 	}
 	defer c.Close()
-	if err := c.joined(t.Context()); err != nil {
+	if err := c.checkSite(t.Context()); err != nil {
 		t.Errorf("with quorum: %v", err)
 	}
 	if conn, err := net.Dial("tcp", strings.TrimPrefix(url, "https://")); err == nil {

@@ -18,43 +18,44 @@ import (
 )
 
 const (
+	// UnitName is the systemd unit of the control plane.
 	UnitName          = "roost-control.service"
-	controlStatusFile = "run/roost/control/status.json" // its directory outlives the unit, until the machine restarts
+	controlStatusFile = "run/roost/control/status.json" // its directory outlives the unit, until the next boot
 )
 
-// status is what the control plane leaves for the daemon on the same machine.
+// status is the file through which the control plane reports to the daemon on the same host.
 type status struct {
-	Process int    `json:"process"`           // id
-	Trouble string `json:"trouble,omitempty"` // what it cannot do, or why it ended
+	Process int    `json:"process"`           // process ID
+	Error   string `json:"trouble,omitempty"` // frozen: JSON name; why it is out of service, or why it exited
 
-	Wrong []api.Condition `json:"wrong,omitempty"` // on this host, for the daemon to report
-	Hung  []time.Time     `json:"hung,omitempty"`  // when it hung, so that the watchdog ended it
+	Conditions []api.Condition `json:"wrong,omitempty"` // this host's conditions, for the daemon to report
+	Hung       []time.Time     `json:"hung,omitempty"`  // when the watchdog killed it
 
-	root string
-	mu   sync.Mutex // guards the fields above, but root, and told
-	told bool       // the file is there and says this
+	root    string
+	mu      sync.Mutex // guards all other fields except root
+	written bool       // the file is up to date
 }
 
-// tell writes what the trouble is now, nil when there is none.
-func (s *status) tell(log *slog.Logger, trouble error) {
+// setError writes the current error, which is nil if there is none.
+func (s *status) setError(log *slog.Logger, err error) {
 	text := ""
-	if trouble != nil {
-		text = trouble.Error()
+	if err != nil {
+		text = err.Error()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.told || text != s.Trouble {
-		s.Trouble = text
+	if !s.written || text != s.Error {
+		s.Error = text
 		s.write(log)
 	}
 }
 
-// find writes what is wrong on this host.
-func (s *status) find(log *slog.Logger, wrong []api.Condition) {
+// setConditions writes this host's conditions.
+func (s *status) setConditions(log *slog.Logger, conditions []api.Condition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.told || !slices.Equal(wrong, s.Wrong) {
-		s.Wrong = wrong
+	if !s.written || !slices.Equal(conditions, s.Conditions) {
+		s.Conditions = conditions
 		s.write(log)
 	}
 }
@@ -65,12 +66,12 @@ func (s *status) write(log *slog.Logger) {
 	if err == nil {
 		err = linux.Replace(filepath.Join("/", s.root, controlStatusFile), b, 0o644)
 	}
-	if s.told = err == nil; !s.told {
-		log.Warn("cannot tell the state of the control plane", "error", err)
+	if s.written = err == nil; !s.written {
+		log.Warn("cannot write the state of the control plane", "error", err)
 	}
 }
 
-// readStatus returns what the control plane said last; it may have ended since.
+// readStatus returns the last status that the control plane wrote. It may have exited since.
 func readStatus(root string) (s *status, err error) {
 	s = &status{}
 	b, err := os.ReadFile(filepath.Join("/", root, controlStatusFile))
@@ -86,56 +87,56 @@ func readStatus(root string) (s *status, err error) {
 	return s, nil
 }
 
-// units knows the states of systemd units; linux.Machine does.
+// units reads the states of systemd units. linux.Machine implements it.
 type units interface {
 	UnitState(ctx context.Context, unit string) (string, error)
 }
 
-// Trouble returns what is wrong with the control plane of this machine, nil when all is well.
-func Trouble(ctx context.Context, machine units, root string) error {
-	said, err := readStatus(root)
+// Check returns an error if this host's control plane is not in service.
+func Check(ctx context.Context, machine units, root string) error {
+	last, err := readStatus(root)
 	if err != nil {
 		return err
 	}
 	switch state, err := machine.UnitState(ctx, UnitName); {
 	case err != nil:
 		return err
-	case state != "active" && said.Trouble != "":
-		return fmt.Errorf("the control plane does not run: %s", said.Trouble)
+	case state != "active" && last.Error != "":
+		return fmt.Errorf("the control plane does not run: %s", last.Error)
 	case state != "active":
 		return fmt.Errorf(
-			"the control plane does not run: %s is %s; journalctl -u %s says more",
+			"the control plane does not run: %s is %s; see journalctl -u %s",
 			UnitName,
 			state,
 			UnitName,
 		)
-	case said.Trouble != "":
-		return errors.New(said.Trouble)
+	case last.Error != "":
+		return errors.New(last.Error)
 	}
 	return nil
 }
 
-// Said returns what the control plane of this machine last reported as wrong; empty when nothing is.
-func Said(root string) string {
-	said, err := readStatus(root)
+// LastError returns the last error that this host's control plane reported, or "" if there is none.
+func LastError(root string) string {
+	last, err := readStatus(root)
 	if err != nil {
 		return ""
 	}
-	return said.Trouble
+	return last.Error
 }
 
-// Wrong returns what the control plane of this machine finds wrong on it.
-func Wrong(root string) ([]api.Condition, error) {
-	said, err := readStatus(root)
-	return said.Wrong, err
+// Conditions returns the conditions that this host's control plane has reported.
+func Conditions(root string) ([]api.Condition, error) {
+	last, err := readStatus(root)
+	return last.Conditions, err
 }
 
-// Memory returns the resident memory of the control plane in bytes, 0 where none runs.
+// Memory returns the resident memory of the control plane in bytes, or 0 if it is not running.
 func Memory(machine linux.Machine) int64 {
-	said, err := readStatus(machine.Root)
-	if err != nil || said.Process == 0 {
+	last, err := readStatus(machine.Root)
+	if err != nil || last.Process == 0 {
 		return 0
 	}
-	n, _ := machine.ResidentOf(said.Process) // it may have ended
+	n, _ := machine.ResidentOf(last.Process) // it may have exited
 	return n
 }

@@ -29,21 +29,21 @@ import (
 	"roost/appliance/trust"
 )
 
-// Unit is the control plane of a site on this machine, a program of its own beside the daemon: what ends it, a full or
-// damaged disk or a fault of the store's engine, does not end the host. The two speak as any host and its controller
-// do. What else one has to know of the other lies in files that only their owner writes.
+// Unit is the control plane on this host. It runs as a separate process, so that a full or damaged disk or a bug in
+// etcd does not take down the daemon. The daemon uses the API like any other host. Everything else is exchanged
+// through files, each of which has one writer.
 type Unit struct {
 	Identity *trust.Identity
 	Boot     *linux.Boot
 
-	root     string // / on a machine
+	root     string // / on a real host
 	machine  linux.Machine
-	state    linux.ReadOnly // of the daemon
+	state    linux.ReadOnly // the daemon's state directory
 	keys     []*ecdsa.PublicKey
 	watchdog *linux.Watchdog
-	hung     bool // as alive saw it last
+	hung     bool // the last result of alive was false
 	status   *status
-	room     *room
+	reserve  *diskReserve
 	log      *slog.Logger
 }
 
@@ -55,7 +55,7 @@ func NewUnit(root string, log *slog.Logger) *Unit {
 		state:    linux.ReadOnly(filepath.Join(root, linux.StateDir)),
 		watchdog: linux.NewWatchdog(time.Now, log),
 		status:   &status{root: root},
-		room:     newRoom(filepath.Join(root, linux.ControlDir), log),
+		reserve:  newDiskReserve(filepath.Join(root, linux.ControlDir), log),
 		log:      log,
 	}
 }
@@ -63,16 +63,17 @@ func NewUnit(root string, log *slog.Logger) *Unit {
 // node returns this host as a member of the site's cluster.
 func (u *Unit) node() *member.Node {
 	n := member.NewNode(u.root, u.Identity, u.log)
-	n.Trial, n.Report = u.onTrial, func(err error) { u.status.tell(u.log, err) }
+	n.Trial, n.Report = u.onTrial, func(err error) { u.status.setError(u.log, err) }
 	return n
 }
 
-// Run runs the control plane of this machine's site until ctx ends. A machine that controls no site has none.
+// Run runs this host's control plane until ctx ends. It returns immediately on a host that is neither a controller nor
+// a witness.
 func Run(ctx context.Context, log *slog.Logger) error {
 	u := NewUnit("/", log)
 	err := u.run(ctx)
 	if err != nil && ctx.Err() == nil {
-		u.status.tell(log, err)
+		u.status.setError(log, err)
 	}
 	return err
 }
@@ -94,8 +95,8 @@ func (u *Unit) run(ctx context.Context) (err error) {
 	if u.keys, err = linux.ReleaseKeys(u.root); err != nil {
 		return err
 	}
-	if err := u.status.recall(); err != nil {
-		u.log.Warn("cannot tell whether the control plane hung before", "error", err)
+	if err := u.status.loadHangs(); err != nil {
+		u.log.Warn("cannot determine whether the control plane hung before", "error", err)
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	ctx, done := context.WithCancel(ctx)
@@ -107,11 +108,10 @@ func (u *Unit) run(ctx context.Context) (err error) {
 	return group.Wait()
 }
 
-// repeat serves the site until ctx ends, or a control plane ends for another cause than those after which it starts
-// anew.
+// repeat calls serve until ctx ends, or until it fails with an error that is not in restartCauses.
 func repeat(ctx context.Context, serve func(context.Context) error) error {
 	err := member.ErrCommitted
-	for slices.ContainsFunc(again, func(cause error) bool { return errors.Is(err, cause) }) {
+	for slices.ContainsFunc(restartCauses, func(cause error) bool { return errors.Is(err, cause) }) {
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -120,11 +120,11 @@ func repeat(ctx context.Context, serve func(context.Context) error) error {
 	return err
 }
 
-// again are the ends of a control plane after which it starts anew.
-var again = []error{member.ErrCommitted, ErrRestored, errGrows, member.ErrAddressChanged, store.ErrLeft}
+// restartCauses are the errors after which the control plane restarts within the same process.
+var restartCauses = []error{member.ErrCommitted, ErrRestored, errGrows, member.ErrAddressChanged, store.ErrLeft}
 
-// onTrial reports whether the machine may yet return to the release before. A journal that cannot be read does not say
-// that it may not.
+// onTrial reports whether the host may still roll back to the previous release. If the update journal is unreadable,
+// it assumes so.
 func (u *Unit) onTrial() bool {
 	state, err := software.ReadState(u.state.Read)
 	if err != nil {
@@ -133,13 +133,13 @@ func (u *Unit) onTrial() bool {
 	return state.Phase.Busy() && state.Target != nil && state.Target.RootHash == u.Boot.RootHash
 }
 
-// Open opens the control plane, and founds the site where an installer asked for it.
+// Open opens the control plane, and bootstraps the site if the installer requested that.
 func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	config, err := Installed(u.Identity)
 	if err != nil {
 		return nil, err
 	}
-	if err := u.room.open(); err != nil {
+	if err := u.reserve.releaseIfFull(); err != nil {
 		return nil, err
 	}
 	node := u.node()
@@ -149,27 +149,27 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	}
 	if config.membership != nil {
 		config.Registry = config.membership.AdvertisedURL(config.Registry, u.Identity.Assignment.JoinAuthority == "")
-		if err := u.machine.Notify(true, "waits for the site's other controllers"); err != nil {
-			u.log.Warn("cannot tell systemd", "error", err)
+		if err := u.machine.Notify(true, "waiting for the site's other controllers"); err != nil {
+			u.log.Warn("cannot notify systemd", "error", err)
 		}
 	}
-	each, err := host.ConnectEach(u.Identity, linux.ReadOnly(filepath.Join(u.root, linux.IdentityDir)))
+	transport, err := host.ConnectEach(u.Identity, linux.ReadOnly(filepath.Join(u.root, linux.IdentityDir)))
 	if err != nil {
 		return nil, err
 	}
 	config.epoch = host.HighestEpoch(linux.ReadOnly(filepath.Join(u.root, linux.IdentityDir)))
-	config.peers = &software.Peers{Self: config.Registry, Transport: each}
-	due := filepath.Join(config.Dir, linux.FoundFile)
+	config.peers = &software.Peers{Self: config.Registry, Transport: transport}
+	marker := filepath.Join(config.Dir, linux.FoundFile)
 	config.Addresses, config.Keys, config.Log, config.watchdog = ownAddresses(u.machine), u.keys, u.log, u.watchdog
-	config.existing, config.trial, config.full = !linux.Exists(due), u.onTrial(), u.room.short
+	config.existing, config.trial, config.full = !linux.Exists(marker), u.onTrial(), u.reserve.err
 	config.listen = listen
-	config.ends = func(err error) {
-		u.status.tell(u.log, err)
+	config.onFatal = func(err error) {
+		u.status.setError(u.log, err)
 		if strings.Contains(err.Error(), unix.ENOSPC.Error()) {
-			member.ResetFailedStarts(config.Dir) // the data are well
+			member.ResetFailedStarts(config.Dir) // the data is intact
 		}
 	}
-	if config.boot, err = u.machine.BootID(); err != nil {
+	if config.bootID, err = u.machine.BootID(); err != nil {
 		u.log.Warn("starts of the store are counted across boots", "error", err)
 	}
 	control, err := openMember(ctx, node, config)
@@ -177,11 +177,11 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 		return nil, errors.Join(node.Rejoin(ctx, err), err)
 	}
 	if errors.Is(err, store.ErrDamaged) {
-		u.status.find(u.log, damaged(u.Identity.Assignment, err))
+		u.status.setConditions(u.log, damaged(u.Identity.Assignment, err))
 	}
 	if errors.Is(err, store.ErrLost) || errors.Is(err, store.ErrDamaged) {
 		return nil, fmt.Errorf(
-			"cannot control site %s: %w; hosts go on as they are. Put %s back from a copy, or a backup into %s, "+
+			"cannot control site %s: %w; hosts keep running. Put %s back from a copy, or a backup into %s, "+
 				"and run systemctl restart %s. "+
 				"Only if this controller was just installed and never served, run touch %s instead",
 			u.Identity.Assignment.Site,
@@ -189,20 +189,20 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 			config.Dir,
 			filepath.Join(config.Dir, "backup"),
 			UnitName,
-			due,
+			marker,
 		)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Remove(due); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(marker); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		control.Close()
-		return nil, fmt.Errorf("cannot note that site %s is founded: %w", u.Identity.Assignment.Site, err)
+		return nil, fmt.Errorf("cannot record that site %s is bootstrapped: %w", u.Identity.Assignment.Site, err)
 	}
 	return control, nil
 }
 
-// Port is where every controller serves its API.
+// Port is the port on which every controller serves the API.
 const Port = member.APIPort
 
 // serve opens the store and serves the site until ctx ends.
@@ -211,12 +211,12 @@ func (u *Unit) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	boots, err := newProvisioner(u.root, control, u.Identity.Assignment, u.log)
+	provisioner, err := newProvisioner(u.root, control, u.Identity.Assignment, u.log)
 	if err != nil {
 		control.Close()
 		return err
 	}
-	control.boots = boots
+	control.provisioner = provisioner
 	image, err := linux.ImageComponents(u.root)
 	if err != nil {
 		control.Close()
@@ -229,9 +229,9 @@ func (u *Unit) serve(ctx context.Context) error {
 	}
 	gateway := newKubernetesGateway(control, u.log)
 	held, repaired := control.store.Held(), control.Repaired(ctx)
-	addresses := &siteAddresses{vip.New(u.log), control.store, control.config.member(), u.log}
-	components := &reach{Forwarder: proxy.New(u.log), control: control, image: image}
-	control.Beside(boots.run, lingering(ctx, addresses.run), components.Run, components.follow)
+	addresses := &siteAddresses{vip.New(u.log), control.store, control.config.hostID(), u.log}
+	components := &componentProxy{Forwarder: proxy.New(u.log), control: control, image: image}
+	control.Beside(provisioner.run, withGracePeriod(ctx, addresses.run), components.Run, components.follow)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return control.Run(ctx, listener) })
 	group.Go(func() error { return gateway.run(ctx) })
@@ -239,49 +239,49 @@ func (u *Unit) serve(ctx context.Context) error {
 		group.Go(func() error { return u.node().WatchRemoval(ctx, control.store) })
 	}
 	group.Go(func() error {
-		return u.follow(ctx, control, &followers{held, repaired, boots, gateway, addresses.Holder, components})
+		return u.follow(ctx, control, &services{held, repaired, provisioner, gateway, addresses.Holder, components})
 	})
 	if err := u.machine.Notify(true, "controls site "+u.Identity.Assignment.Site); err != nil {
-		u.log.Warn("cannot tell systemd", "error", err)
+		u.log.Warn("cannot notify systemd", "error", err)
 	}
 	return group.Wait()
 }
 
 // witness runs the control plane of a witness, which consists of the store only.
 func (u *Unit) witness(ctx context.Context) error {
-	if err := u.room.open(); err != nil {
+	if err := u.reserve.releaseIfFull(); err != nil {
 		return err
 	}
-	return u.node().RunWitness(ctx, func() { u.status.find(u.log, u.diskConditions()) })
+	return u.node().RunWitness(ctx, func() { u.status.setConditions(u.log, u.diskConditions()) })
 }
 
-// followers are the parts of a control plane that depend on this host's configuration, and what it has to tell.
-type followers struct {
-	held      bool             // the store is kept as the release before has it
-	repaired  *api.Restoration // by the controller itself; nil: it was not
-	boots     *provisioner
-	gateway   *kubernetesGateway
-	addresses *vip.Holder
-	reach     *reach
+// services are the parts of a control plane that depend on this host's configuration or report conditions.
+type services struct {
+	held        bool             // the store is held in the previous release's format
+	repaired    *api.Restoration // the last automatic repair, or nil
+	provisioner *provisioner
+	gateway     *kubernetesGateway
+	addresses   *vip.Holder
+	proxy       *componentProxy
 }
 
-// follow applies each configuration that the daemon commits, and reports to the daemon what is wrong. A
-// store that is held for the release before is followed until the update is committed.
-func (u *Unit) follow(ctx context.Context, control *Control, f *followers) error {
+// follow applies each configuration that the daemon commits, and reports conditions to the daemon. It returns an error
+// when the store must be reopened: after the commit of an update that held its format, or after an address change.
+func (u *Unit) follow(ctx context.Context, control *Control, f *services) error {
 	address := u.node().WatchAddress(control.store, control.config.membership)
-	u.status.tell(u.log, nil)
+	u.status.setError(u.log, nil)
 	for {
-		config, _ := config.Committed(u.state.Read) // the daemon reports why there is none, or not the last
+		config, _ := config.Committed(u.state.Read) // the daemon reports the error
 		if config != nil {
-			f.boots.Configure(config, control.roster.Fixed())
+			f.provisioner.Configure(config, control.roster.Fixed())
 			f.addresses.Configure(config)
 			if u.Identity.Assignment.HoldsComponents() {
 				f.gateway.Configure(config)
 			}
 		}
 		conditions := u.conditions(control, f, time.Now())
-		if found := control.found.Load(); found != nil {
-			u.status.find(u.log, append(conditions, *found...))
+		if health := control.storeConditions.Load(); health != nil {
+			u.status.setConditions(u.log, append(conditions, *health...))
 		}
 		if f.held && !u.onTrial() {
 			return member.ErrCommitted

@@ -55,14 +55,14 @@ func TestControlTrouble(t *testing.T) {
 		want    string
 	}{
 		{"active", nil, ""},
-		{"activating", nil, "the control plane does not run: roost-control.service is activating; journalctl -u roost-control.service says more"},
+		{"activating", nil, "the control plane does not run: roost-control.service is activating; see journalctl -u roost-control.service"},
 		{"activating", errors.New("cannot open store"), "the control plane does not run: cannot open store"},
 		{"active", errors.New("the disk is full"), "the disk is full"},
 	} {
 		machine[UnitName] = test.state
-		said.tell(log, test.trouble)
+		said.setError(log, test.trouble)
 		got := ""
-		if err := Trouble(t.Context(), machine, root); err != nil {
+		if err := Check(t.Context(), machine, root); err != nil {
 			got = err.Error()
 		}
 		if got != test.want {

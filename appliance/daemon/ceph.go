@@ -14,27 +14,28 @@ import (
 	"roost/updater/install"
 )
 
-func makeCeph(p *place) (component.Component, func(context.Context) error, error) {
-	keys, err := p.keys("ceph")
+func newCeph(env *componentEnv) (component.Component, func(context.Context) error, error) {
+	keys, err := env.keys("ceph")
 	if err != nil {
 		return nil, nil, err
 	}
-	a := p.assignment
+	a := env.assignment
 	return &ceph.Host{
-		Root: p.root, Machine: p.machine, Keys: keys, Join: p.join("ceph"), Node: a.Name, Control: a.HoldsComponents(),
-		Controllers: a.Controllers, OpenDisk: p.openDisk, DiskName: p.diskNames(), Now: time.Now,
+		Root: env.root, Machine: env.machine, Keys: keys, Join: env.join("ceph"), Node: a.Name,
+		Control: a.HoldsComponents(), Controllers: a.Controllers,
+		OpenDisk: env.openDisk, DiskName: env.diskNames(), Now: time.Now,
 		Signatures: func(path string) ([]string, error) {
-			ctx, cancel := context.WithTimeout(context.Background(), diskLimit)
+			ctx, cancel := context.WithTimeout(context.Background(), diskTimeout)
 			defer cancel()
-			return install.Inspect(ctx, filepath.Join("/", p.root, path))
+			return install.Inspect(ctx, filepath.Join("/", env.root, path))
 		},
 	}, nil, nil
 }
 
-// diskNames returns a function from the path of a disk to what alarms call it. Of a disk that was there since the
-// daemon started, it stays the same when the disk is missing, so that the one alarm explains the other.
-func (p *place) diskNames() func(path string) string {
-	disks := &probe.Probes{Hardware: p.inventory}
+// diskNames returns a function that maps a disk's path to its name in alarms. The name of a disk that the daemon has
+// seen is kept when the disk disappears, so that the alarms for the disk and for its OSD can be correlated.
+func (env *componentEnv) diskNames() func(path string) string {
+	disks := &probe.Probes{Hardware: env.inventory}
 	var mu sync.Mutex // guards known
 	known := map[string]string{}
 	return func(path string) string {
@@ -45,23 +46,23 @@ func (p *place) diskNames() func(path string) string {
 	}
 }
 
-// diskLimit is for the programs that look at a disk, or strip it. A disk that takes longer is broken.
-const diskLimit = time.Minute
+// diskTimeout limits the programs that inspect or wipe a disk. A disk that takes longer is broken.
+const diskTimeout = time.Minute
 
-// openDisk opens a disk for Ceph, which writes only to one that is blank, or that it may wipe. Such a disk is stripped
-// first, as the installer does it.
-func (p *place) openDisk(path string, write bool) (ceph.Device, error) {
+// openDisk opens a disk for Ceph. Ceph writes only to a disk that is blank or that it may wipe, so the signatures are
+// removed before a write, as in the installer.
+func (env *componentEnv) openDisk(path string, write bool) (ceph.Device, error) {
 	if write {
-		ctx, cancel := context.WithTimeout(context.Background(), diskLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), diskTimeout)
 		defer cancel()
-		if err := install.Strip(ctx, filepath.Join("/", p.root, path)); err != nil {
+		if err := install.Strip(ctx, filepath.Join("/", env.root, path)); err != nil {
 			return nil, err
 		}
 	}
-	return p.machine.OpenDisk(path, write)
+	return env.machine.OpenDisk(path, write)
 }
 
-// storage returns how much of this host's memory Ceph needs.
-func (p *place) storage(c *spec.Config, memory int64) int64 {
-	return ceph.Memory(c, p.assignment.Name, p.assignment.HoldsComponents(), memory)
+// storage returns the amount of this host's memory that Ceph needs.
+func (env *componentEnv) storage(c *spec.Config, memory int64) int64 {
+	return ceph.Memory(c, env.assignment.Name, env.assignment.HoldsComponents(), memory)
 }

@@ -19,36 +19,36 @@ import (
 	"roost/images/durable"
 )
 
-// statusFile tells programs of this machine how far its components are; roostd gate reads it.
+// statusFile publishes the components' states to local programs. roostd gate reads it.
 const statusFile = "run/roost/components.json"
 
-// makers make each component of a host.
-func makers() []maker { return []maker{makeKubernetes, makeCeph, makeOpenStack, makeCompute} }
+// factories returns the constructor of each component.
+func factories() []factory { return []factory{newKubernetes, newCeph, newOpenStack, newCompute} }
 
-// maker makes one component for a host, and what else of it must run as long as the host does, if anything.
-type maker func(*place) (component.Component, func(context.Context) error, error)
+// factory creates one component for a host. It may also return a loop that must run as long as the daemon does.
+type factory func(*componentEnv) (component.Component, func(context.Context) error, error)
 
-// place is where a component is to be brought up.
-type place struct {
+// componentEnv is the host environment in which components are created.
+type componentEnv struct {
 	*daemon
 	assignment *api.Assignment
 	site       *client.Client
-	image      []images.Component // of the running release
+	image      []images.Component // components of the running release
 }
 
-// keys opens the directory of what a component has of its own on this host.
-func (p *place) keys(component string) (*durable.Dir, error) {
-	return durable.Open(filepath.Join(p.root, linux.StateDir, component), 0o600)
+// keys opens a component's private directory on this host.
+func (env *componentEnv) keys(component string) (*durable.Dir, error) {
+	return durable.Open(filepath.Join(env.root, linux.StateDir, component), 0o600)
 }
 
-// join asks the site for what this host needs of a component.
-func (p *place) join(component string) func(context.Context, api.CredentialRequest) (*api.Credentials, error) {
+// join returns a function that requests this host's credentials for a component from the site.
+func (env *componentEnv) join(component string) func(context.Context, api.CredentialRequest) (*api.Credentials, error) {
 	return func(ctx context.Context, join api.CredentialRequest) (*api.Credentials, error) {
-		return p.site.Join(ctx, component, join)
+		return env.site.Join(ctx, component, join)
 	}
 }
 
-// components puts together what brings up the components of this host, and what else of them runs.
+// components returns the agent that manages this host's components, and their background loops.
 func (d *daemon) components(
 	id *trust.Identity, site *client.Client,
 ) (*component.Agent, []func(context.Context) error, error) {
@@ -63,9 +63,9 @@ func (d *daemon) components(
 		agent.Image = append(agent.Image, c.Name)
 	}
 	var loops []func(context.Context) error
-	at := &place{daemon: d, assignment: id.Assignment, site: site, image: image}
-	for _, make := range makers() {
-		component, run, err := make(at)
+	env := &componentEnv{daemon: d, assignment: id.Assignment, site: site, image: image}
+	for _, create := range factories() {
+		component, run, err := create(env)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -74,15 +74,15 @@ func (d *daemon) components(
 			loops = append(loops, run)
 		}
 	}
-	config, _ := config.Committed(d.state.Read) // the node tells why there is none, or not the last
+	config, _ := config.Committed(d.state.Read) // the configuration agent reports the error
 	if config == nil {
-		return agent, loops, nil // nothing is begun, and nothing taken away
+		return agent, loops, nil // nothing is started or removed
 	}
 	agent.Configure(config)
 	return agent, loops, nil
 }
 
-// writeStatus leaves the components' states to programs of this machine.
+// writeStatus writes the components' states to statusFile.
 func writeStatus(root string, list []api.Component) error {
 	b, err := json.Marshal(list)
 	path := filepath.Join("/", root, statusFile)
@@ -90,16 +90,16 @@ func writeStatus(root string, list []api.Component) error {
 		err = linux.Replace(path, b, 0o644)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot tell the state of components: %w", err)
+		return fmt.Errorf("cannot write the state of components: %w", err)
 	}
 	return nil
 }
 
-// readStatus returns how the daemon sees a component: nil when it is ready or not wanted.
+// readStatus returns an error unless the daemon reports a component as ready, or the component is disabled.
 func readStatus(root, name string) error {
 	b, err := os.ReadFile(filepath.Join("/", root, statusFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return errors.New("the daemon has not looked at it yet")
+		return errors.New("the daemon has not checked it yet")
 	}
 	var list []api.Component
 	if err == nil {

@@ -11,7 +11,7 @@ import (
 	"roost/appliance/trust"
 )
 
-// configuration returns the agent that applies the configurations of this host.
+// configuration returns the agent that applies this host's configuration.
 func (d *daemon) configuration(id *trust.Identity, site *client.Client, components *component.Agent) *config.Agent {
 	agent := &config.Agent{
 		State:  d.state,
@@ -22,20 +22,20 @@ func (d *daemon) configuration(id *trust.Identity, site *client.Client, componen
 		},
 		Settle: d.faults.Settle, Host: id.Assignment.Host, Log: d.log,
 	}
-	if d.root == "/" { // the kernel's network is not that of another root
-		agent.Network = &config.Kernel{Site: site, Controller: d.controls, Contained: d.boot.Contained()}
+	if d.root == "/" { // the running kernel's network does not belong to another root
+		agent.Network = &config.Kernel{Site: site, Controller: d.isController, Contained: d.boot.Contained()}
 	}
 	agent.Load()
 	return agent
 }
 
-// apply writes the files of a configuration that was just committed and lets the services read them.
+// apply writes the files of a newly committed configuration, and reloads the services that use them.
 func (d *daemon) apply(ctx context.Context, c *spec.Config) error {
 	units, err := config.Update(d.root, c, siteValues(d.root, d.log), d.log)
 	errs := []error{err}
 	for _, unit := range units {
 		state, err := d.machine.UnitState(ctx, unit)
-		if err == nil && state != "inactive" { // else it reads them when it starts
+		if err == nil && state != "inactive" { // an inactive unit reads them when it starts
 			err = d.machine.Reload(ctx, unit)
 		}
 		errs = append(errs, err)

@@ -41,27 +41,27 @@ import (
 
 // daemon is roostd on this machine.
 type daemon struct {
-	root     string // / on a machine
-	machine  linux.Machine
-	boot     *linux.Boot
-	bootID   string
-	state    *durable.Dir
-	identity *durable.Dir
-	log      *slog.Logger
-	watchdog *linux.Watchdog
-	vitals   *vitals
-	locks    *host.Locks
-	faults   *fault.Agent
-	controls bool        // a site: its control plane runs beside the daemon, in a unit of its own
-	votes    atomic.Bool // as a witness: that unit runs the store only
+	root         string // / on a real host
+	machine      linux.Machine
+	boot         *linux.Boot
+	bootID       string
+	state        *durable.Dir
+	identity     *durable.Dir
+	log          *slog.Logger
+	watchdog     *linux.Watchdog
+	vitals       *vitals
+	locks        *host.Locks
+	faults       *fault.Agent
+	isController bool        // the control plane runs on this host, in its own unit
+	isWitness    atomic.Bool // that unit runs only the store
 
-	mu       sync.Mutex // guards the fields below
-	hardware *api.Inventory
-	read     time.Time
-	said     string // on the console, of the control plane
+	mu         sync.Mutex // guards the fields below
+	hardware   *api.Inventory
+	read       time.Time
+	shownError string // the last control plane error shown on the console
 }
 
-// openDaemon reads what this machine is.
+// openDaemon reads the boot record and opens the state directories.
 func openDaemon(root string, log *slog.Logger) (d *daemon, err error) {
 	machine := linux.Machine{Root: root, Bus: &linux.Bus{}}
 	d = &daemon{root: root, machine: machine, log: log, watchdog: linux.NewWatchdog(time.Now, log)}
@@ -79,7 +79,7 @@ func openDaemon(root string, log *slog.Logger) (d *daemon, err error) {
 	return d, err
 }
 
-// Run is the daemon: it finds out what this machine is and does that until ctx ends.
+// Run runs the daemon until ctx ends, in the role that the machine's boot record and identity determine.
 func Run(ctx context.Context, log *slog.Logger) error {
 	d, err := openDaemon("/", log)
 	if err != nil {
@@ -91,11 +91,11 @@ func Run(ctx context.Context, log *slog.Logger) error {
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return d.machine.Watchdog(ctx, d.watchdog.Alive) })
-	group.Go(func() error { return d.live(ctx, id) })
+	group.Go(func() error { return d.runRole(ctx, id) })
 	return group.Wait()
 }
 
-// reachController asks the site for its facts, as a host.
+// reachController checks that the site's API responds to this host.
 func (d *daemon) reachController(ctx context.Context) error {
 	id, err := trust.LoadIdentity(d.identity)
 	if err != nil {
@@ -104,60 +104,60 @@ func (d *daemon) reachController(ctx context.Context) error {
 	if id == nil {
 		return errors.New("this machine is not part of a site")
 	}
-	d.controls = id.Authority != nil
+	d.isController = id.Authority != nil
 	site, err := host.Connect(id, nil)
 	if err != nil {
 		return err
 	}
 	defer site.Close()
-	return d.ask(ctx, site)
+	return d.checkAPI(ctx, site)
 }
 
-// ask asks the site for its facts, unless it has just answered a report. On a controller the answer comes from this
-// very machine, which knows better why there is none.
-func (d *daemon) ask(ctx context.Context, site *client.Client) error {
-	if !d.controls && site.Reported(10*time.Second) {
+// checkAPI checks that the site's API responds, unless it has just answered a report. On a controller, a failure is
+// replaced by the local control plane's more specific error.
+func (d *daemon) checkAPI(ctx context.Context, site *client.Client) error {
+	if !d.isController && site.Reported(10*time.Second) {
 		return nil
 	}
 	_, err := site.Site(ctx)
-	if err != nil && d.controls {
-		if why := control.Trouble(ctx, d.machine, d.root); why != nil {
-			err = why
+	if err != nil && d.isController {
+		if cause := control.Check(ctx, d.machine, d.root); cause != nil {
+			err = cause
 		}
 	}
-	if err == nil && d.controls && linux.Exists(filepath.Join(d.root, trialLimit)) {
-		return d.controlLasts(ctx)
+	if err == nil && d.isController && linux.Exists(filepath.Join(d.root, trialLimit)) {
+		return d.checkControlUptime(ctx)
 	}
 	return err
 }
 
-// live decides which of the three kinds of machine this is.
-func (d *daemon) live(ctx context.Context, id *trust.Identity) error {
+// runRole runs discovery on an unknown machine, and the agents on an installed host.
+func (d *daemon) runRole(ctx context.Context, id *trust.Identity) error {
 	switch {
 	case id == nil && d.boot.Origin != "disk":
-		d.ready("waits to become part of a site")
+		d.ready("waiting to enroll in a site")
 		return d.discover(ctx)
 	case id == nil:
-		d.machine.Console("roost: this disk holds no identity; boot the machine from the network and approve it to install it anew")
+		d.machine.Console("roost: this disk holds no identity; boot the machine from the network and approve it to reinstall it")
 		return errors.New("cannot run: started from the disk, but it holds no identity")
 	}
 	return d.serve(ctx, id)
 }
 
-// complain shows on the console why the site cannot be controlled: whoever asks the site gets no answer.
-func (d *daemon) complain() {
-	said := control.Said(d.root)
+// showControlError prints the control plane's error on the console, since the API is not available to report it.
+func (d *daemon) showControlError() {
+	text := control.LastError(d.root)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if said != "" && said != d.said {
-		d.said = said
-		d.machine.Console("roost: the control plane does not run: " + d.said)
+	if text != "" && text != d.shownError {
+		d.shownError = text
+		d.machine.Console("roost: the control plane does not run: " + d.shownError)
 	}
 }
 
 func (d *daemon) ready(status string) {
 	if err := d.machine.Notify(true, status); err != nil {
-		d.log.Warn("cannot tell systemd", "error", err)
+		d.log.Warn("cannot notify systemd", "error", err)
 	}
 }
 
@@ -185,10 +185,10 @@ func (d *daemon) inventory() (*api.Inventory, error) {
 	return d.hardware, nil
 }
 
-// serve is the life of an installed host. The update engine starts first: it must know in which boot it finds itself
-// before anything depends on the version.
+// serve runs an installed host. The update engine starts first, because it must identify the current boot before
+// anything depends on the version.
 func (d *daemon) serve(ctx context.Context, id *trust.Identity) error {
-	d.controls = id.Authority != nil
+	d.isController = id.Authority != nil
 	site, err := host.Connect(id, d.identity)
 	if err != nil {
 		return err
@@ -204,9 +204,9 @@ func (d *daemon) serve(ctx context.Context, id *trust.Identity) error {
 	}
 	defer closer.Close()
 	gates := &software.Gates{System: d.machine, Controller: func(ctx context.Context) error {
-		err := d.ask(ctx, site)
-		if err != nil && d.controls {
-			d.complain()
+		err := d.checkAPI(ctx, site)
+		if err != nil && d.isController {
+			d.showControlError()
 		}
 		return err
 	}}
@@ -230,7 +230,7 @@ func (d *daemon) serve(ctx context.Context, id *trust.Identity) error {
 	return d.runHost(ctx, id, &parts{site: site, engine: engine, host: machine, gates: gates, updates: updates})
 }
 
-// parts of a host that know each other only here.
+// parts are the dependencies that runHost connects.
 type parts struct {
 	site    *client.Client
 	engine  *updater.Updater
@@ -257,14 +257,14 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		return err
 	}
 	configuration := d.configuration(id, p.site, components)
-	reading, err := host.Connect(id, d.identity, func(c *client.Config) {
+	journalClient, err := host.Connect(id, d.identity, func(c *client.Config) {
 		c.Silence, c.Sibling = journal.Silence, p.site
 	})
 	if err != nil {
 		return err
 	}
-	defer reading.Close()
-	journals := &journal.Agent{Site: reading, Log: d.log}
+	defer journalClient.Close()
+	journals := &journal.Agent{Site: journalClient, Log: d.log}
 	probes := d.probes(id.Assignment.Host)
 	agent := &host.Agent{
 		Site:     p.site,
@@ -281,9 +281,9 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 				d.checkControl(ctx, d.machine, id.Assignment)
 				return nil
 			}),
-			host.Facts(func(_ context.Context, r *api.Report) error { d.tellComponents(components, r); return nil }),
+			host.Facts(func(_ context.Context, r *api.Report) error { d.reportComponents(components, r); return nil }),
 			host.Facts(func(_ context.Context, r *api.Report) (err error) {
-				if d.controls {
+				if d.isController {
 					r.PublicKey, err = x509.MarshalPKIXPublicKey(id.Node.Public())
 				}
 				return err
@@ -320,7 +320,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	return group.Wait()
 }
 
-// programs takes what programs of this machine report.
+// programs returns the server that accepts alarms and log entries from local programs.
 func (d *daemon) programs(id *trust.Identity, site *client.Client) *local.Server {
 	name, err := os.Hostname()
 	if err != nil {
@@ -332,11 +332,11 @@ func (d *daemon) programs(id *trust.Identity, site *client.Client) *local.Server
 	})
 }
 
-// version names the running image, for the console.
+// version returns the name of the running image, for the console.
 func (d *daemon) version() string {
 	image, err := d.machine.Image()
 	if err != nil {
-		d.log.Warn("cannot tell which release runs", "error", err)
+		d.log.Warn("cannot determine the running release", "error", err)
 		return "an unknown release"
 	}
 	if d.boot.Trial {
@@ -345,7 +345,7 @@ func (d *daemon) version() string {
 	return image.String()
 }
 
-// health reports the machine's boot, its addresses, and whether its health gates hold.
+// health reports the machine's boot, its addresses, and the results of its health gates.
 func (d *daemon) health(ctx context.Context, p *parts, r *api.Report) {
 	r.BootID, r.Origin, r.SecureBoot = d.bootID, d.boot.Origin, d.machine.SecureBoot()
 	r.Addresses, r.Vitals = d.machine.Addresses(), d.vitals.read(ctx)
@@ -358,16 +358,16 @@ func (d *daemon) health(ctx context.Context, p *parts, r *api.Report) {
 	r.Findings = slices.Concat(p.gates.Failed(), probe.Findings(d.faults.Wrong()))
 }
 
-// tellComponents reports how far the components are, to the site and to programs of this machine.
-func (d *daemon) tellComponents(components *component.Agent, r *api.Report) {
+// reportComponents reports the components' states to the site and to local programs.
+func (d *daemon) reportComponents(components *component.Agent, r *api.Report) {
 	r.Components, r.Stop = components.Status(), components.Stop()
 	if err := writeStatus(d.root, r.Components); err != nil {
 		d.log.Warn("cannot write the state of components", "error", err)
 	}
 }
 
-// gatesOf returns the gates of the running release: the update engine knows those of what it installed, and the
-// installer left those of the first.
+// gatesOf returns the health gates of the running release. The update engine has those of a release that it installed,
+// and the installer stored those of the first release.
 func (d *daemon) gatesOf(state updater.State) ([]images.Gate, error) {
 	if state.Target != nil && state.Target.RootHash == d.boot.RootHash {
 		return state.Target.Gates, nil

@@ -15,8 +15,7 @@ import (
 	"roost/updater/slot"
 )
 
-// openDisk opens what the update engine works on: the slots and the EFI system partition of the disk that this machine
-// started from.
+// openDisk opens the slots and the EFI system partition of the boot disk for the update engine.
 func (d *daemon) openDisk() (updater.Slots, updater.Boot, io.Closer, error) {
 	if d.boot.Contained() {
 		slots := labdisk.Open(d.root)
@@ -33,11 +32,11 @@ func (d *daemon) openDisk() (updater.Slots, updater.Boot, io.Closer, error) {
 	return &slot.Disk{Device: device, Progress: func(int64, int64) { updates(linux.UpdateLimit) }}, esp, closer, nil
 }
 
-// openEngine makes the update engine of this machine.
+// openEngine creates this machine's update engine.
 func openEngine(
 	d *daemon, slots updater.Slots, esp updater.Boot, fetcher updater.Fetcher, gates updater.Gates,
 ) (*updater.Updater, *software.Host, error) {
-	store, err := keptState(d.root, d.boot, d.state, d.log)
+	store, err := openSnapshots(d.root, d.boot, d.state, d.log)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -46,7 +45,7 @@ func openEngine(
 		RootHash: d.boot.RootHash,
 		Vars:     variables(d.root, d.boot),
 		State:    d.state,
-		Kept:     keptFor(d.root),
+		Kept:     readSnapshotTime(d.root),
 	}
 	return &updater.Updater{
 		Journal: d.state, Fetcher: fetcher, Slots: slots, Gates: gates, Log: d.log, Now: time.Now,
@@ -55,7 +54,7 @@ func openEngine(
 	}, host, nil
 }
 
-// variables are those of the firmware that started this machine.
+// variables returns the firmware's EFI variables.
 func variables(root string, started *linux.Boot) boot.Variables {
 	if started.Contained() {
 		return labdisk.Open(root).Variables()
@@ -63,8 +62,8 @@ func variables(root string, started *linux.Boot) boot.Variables {
 	return boot.Variables{Dir: filepath.Join("/", root, boot.EFIVars)}
 }
 
-// bootPartition is the EFI system partition that the firmware started us from, or, where it does not say, the first of
-// the disk.
+// bootPartition returns the EFI system partition from which the firmware booted. If the firmware does not report it,
+// it returns the disk's first partition.
 func bootPartition(vars boot.Variables, disk string) string {
 	if started, err := vars.Started(); err == nil && started.Partition != "" {
 		path := "/dev/disk/by-partuuid/" + started.Partition
@@ -75,7 +74,7 @@ func bootPartition(vars boot.Variables, disk string) string {
 	return partition(disk, 1)
 }
 
-// partition names a partition of a disk as the kernel does: a disk whose name ends in a digit gets a p between.
+// partition returns the kernel's name for a partition. If the disk's name ends in a digit, a p precedes the number.
 func partition(disk string, n int) string {
 	if last := disk[len(disk)-1:]; last >= "0" && last <= "9" {
 		disk += "p"

@@ -9,7 +9,8 @@ import (
 	"roost/appliance/software"
 )
 
-// PrintGates runs the gates of the running release once and prints a line for each. It fails when one does not hold.
+// PrintGates runs the health gates of the running release once, and prints a line for each. It returns an error if any
+// fails.
 func PrintGates(ctx context.Context, out io.Writer) error {
 	d, err := openDaemon("/", slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -37,7 +38,7 @@ func PrintGates(ctx context.Context, out io.Writer) error {
 		fmt.Fprintf(out, "%s %s\n", result.Name, word)
 	}
 	if failed > 0 {
-		return fmt.Errorf("%d of %d gates do not hold", failed, len(list))
+		return fmt.Errorf("%d of %d health gates fail", failed, len(list))
 	}
 	return nil
 }

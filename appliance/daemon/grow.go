@@ -12,9 +12,10 @@ import (
 	"roost/updater/slot"
 )
 
-// Grow makes the state partition and its file system as large as the disk allows; a virtual disk may have grown, or an
-// image was copied to a larger one. It does nothing where nothing grew, and goes on where it was cut off: the partition
-// table is written so that one copy is always whole, the kernel is told, and a mounted ext4 grows under its journal.
+// Grow extends the state partition and its file system to the end of the disk. A virtual disk may have grown, or an
+// image may have been copied to a larger disk. Grow is idempotent and resumes after an interruption: one copy of the
+// partition table is always intact, the kernel is notified of the new size, and a mounted ext4 grows under its
+// journal.
 //
 // It runs before the daemon, the only other writer of the partition table.
 func Grow(ctx context.Context, root string, log *slog.Logger) error {
@@ -24,7 +25,7 @@ func Grow(ctx context.Context, root string, log *slog.Logger) error {
 		return err
 	}
 	if boot.Origin != "disk" {
-		return nil // state is in memory
+		return nil // the state is in memory
 	}
 	device, closer, err := slot.OpenDevice(filepath.Join(root, boot.Disk))
 	if err != nil {
@@ -43,7 +44,7 @@ func grow(ctx context.Context, machine linux.Machine, path string, device slot.D
 		if err := table.Write(device, device.Size()); err != nil {
 			return fmt.Errorf("cannot grow the state partition: %w", err)
 		}
-		log.Info("the disk grew; the state partition grows with it", "disk", path)
+		log.Info("the disk grew; extending the state partition", "disk", path)
 	}
 	state, ok := table.Find(disk.State)
 	if !ok {

@@ -38,8 +38,8 @@ func NewInstaller(
 	}
 }
 
-// fetchBackup fetches the backup that a new controller starts with. It belongs where a control plane without a store
-// looks for one.
+// fetchBackup downloads and verifies the backup that a new controller starts with. path is where a control plane
+// without a store looks for it.
 func fetchBackup(ctx context.Context, a *api.Assignment, site *client.Client) (path string, content []byte, err error) {
 	var out bytes.Buffer
 	if err := site.NodeBackup(ctx, &out); err != nil {
@@ -47,7 +47,7 @@ func fetchBackup(ctx context.Context, a *api.Assignment, site *client.Client) (p
 	}
 	roots, err := certificate.ParseChain([]byte(a.Root))
 	if err != nil || len(roots) != 1 {
-		return "", nil, errors.New("cannot check the site's backup: the grant shows no root certificate")
+		return "", nil, errors.New("cannot check the site's backup: the grant has no root certificate")
 	}
 	if _, err := backup.Open(bytes.NewReader(out.Bytes()), int64(out.Len()), roots[0]); err != nil {
 		return "", nil, err

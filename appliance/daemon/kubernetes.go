@@ -12,22 +12,23 @@ import (
 	"roost/appliance/component/kubernetes"
 )
 
-func makeKubernetes(p *place) (component.Component, func(context.Context) error, error) {
-	keys, err := p.keys("kubernetes")
+func newKubernetes(env *componentEnv) (component.Component, func(context.Context) error, error) {
+	keys, err := env.keys("kubernetes")
 	if err != nil {
 		return nil, nil, err
 	}
-	enforcer := &kubernetes.Enforcer{Root: p.root, Firewall: p.machine, Routes: p.machine, Log: p.log}
-	a := p.assignment
+	enforcer := &kubernetes.Enforcer{Root: env.root, Firewall: env.machine, Routes: env.machine, Log: env.log}
+	a := env.assignment
 	host := &kubernetes.Host{
-		Root: p.root, Machine: p.machine, Keys: keys, Enforcer: enforcer, Node: a.Name, Control: a.HoldsComponents(),
-		RunsWorkloads: a.Personality.RunsWorkloads(), Controllers: a.Controllers,
-		Image: p.image, Now: time.Now, Log: p.log, Join: p.join("kubernetes"), Ceph: p.join("ceph"), Storage: p.storage,
+		Root: env.root, Machine: env.machine, Keys: keys, Enforcer: enforcer, Node: a.Name,
+		Control: a.HoldsComponents(), RunsWorkloads: a.Personality.RunsWorkloads(), Controllers: a.Controllers,
+		Image: env.image, Now: time.Now, Log: env.log, Join: env.join("kubernetes"), Ceph: env.join("ceph"),
+		Storage: env.storage,
 	}
 	if !a.HoldsComponents() {
 		return host, enforcer.Run, nil
 	}
-	host.Store, host.Meter = storePort{}, kubernetes.NewMeter(p.log)
+	host.Store, host.Meter = storePort{}, kubernetes.NewMeter(env.log)
 	return host, func(ctx context.Context) error {
 		var group sync.WaitGroup
 		defer group.Wait()
@@ -36,7 +37,7 @@ func makeKubernetes(p *place) (component.Component, func(context.Context) error,
 	}, nil
 }
 
-// storePort is the site's store as Kubernetes on this host sees it: a port that the control plane opens.
+// storePort is the local port on which the control plane exposes the site's store to Kubernetes.
 type storePort struct{}
 
 func (storePort) address() string {
@@ -52,5 +53,5 @@ func (p storePort) Opened() error {
 	return conn.Close()
 }
 
-// Open has nothing to do: the control plane goes by the same configuration as this host.
+// Open does nothing: the control plane reads the same configuration, and opens the port itself.
 func (storePort) Open(context.Context) error { return nil }

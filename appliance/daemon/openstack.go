@@ -10,39 +10,39 @@ import (
 	"roost/appliance/linux"
 )
 
-func makeOpenStack(p *place) (component.Component, func(context.Context) error, error) {
-	keys, err := p.keys(openstack.Name)
+func newOpenStack(env *componentEnv) (component.Component, func(context.Context) error, error) {
+	keys, err := env.keys(openstack.Name)
 	if err != nil {
 		return nil, nil, err
 	}
-	return &openstack.Controller{Host: openstackHost(p, keys), Control: p.assignment.HoldsComponents()}, nil, nil
+	return &openstack.Controller{Host: openstackHost(env, keys), Control: env.assignment.HoldsComponents()}, nil, nil
 }
 
-func makeCompute(p *place) (component.Component, func(context.Context) error, error) {
-	keys, err := p.keys("openstack-compute")
+func newCompute(env *componentEnv) (component.Component, func(context.Context) error, error) {
+	keys, err := env.keys("openstack-compute")
 	if err != nil {
 		return nil, nil, err
 	}
 	return &openstack.Compute{
-		Host:          openstackHost(p, keys),
-		Control:       p.assignment.HoldsComponents(),
-		RunsWorkloads: p.assignment.Personality.RunsWorkloads(),
-		Locked:        p.locks.Locked,
+		Host:          openstackHost(env, keys),
+		Control:       env.assignment.HoldsComponents(),
+		RunsWorkloads: env.assignment.Personality.RunsWorkloads(),
+		Locked:        env.locks.Locked,
 	}, nil, nil
 }
 
-func openstackHost(p *place, keys component.Files) openstack.Host {
-	return openstack.Host{Root: p.root, Machine: p.machine, Keys: keys, Join: p.join(openstack.Name),
-		Ceph: p.join("ceph"), Image: p.image,
-		Node: p.assignment.Name, Controllers: p.assignment.Controllers, Storage: p.storage, Now: time.Now}
+func openstackHost(env *componentEnv, keys component.Files) openstack.Host {
+	return openstack.Host{Root: env.root, Machine: env.machine, Keys: keys, Join: env.join(openstack.Name),
+		Ceph: env.join("ceph"), Image: env.image,
+		Node: env.assignment.Name, Controllers: env.assignment.Controllers, Storage: env.storage, Now: time.Now}
 }
 
-// Front ends TLS for OpenStack until ctx ends; path says what it leads where.
+// Front terminates TLS for OpenStack until ctx ends. path is the file with its routes.
 func Front(ctx context.Context, path string, log *slog.Logger) error {
 	front, err := openstack.OpenFront(path, log)
 	if err != nil {
 		return err
 	}
-	front.Ready = func() error { return linux.Machine{}.Notify(true, "serves OpenStack") }
+	front.Ready = func() error { return linux.Machine{}.Notify(true, "serving OpenStack") }
 	return front.Run(ctx)
 }

@@ -9,7 +9,7 @@ import (
 	"roost/appliance/spec"
 )
 
-// probes look for what is wrong with this host.
+// probes returns this host's health probes.
 func (d *daemon) probes(host string) *probe.Probes {
 	p := &probe.Probes{
 		Root: d.root, ID: host, Disk: d.boot.Disk, Contained: d.boot.Contained(),
@@ -22,7 +22,7 @@ func (d *daemon) probes(host string) *probe.Probes {
 	return p
 }
 
-// nextBoot returns the name of what the firmware would start instead of Roost; empty: it would start Roost.
+// nextBoot returns the name of the boot option that the firmware would start instead of Roost, or "" if there is none.
 func (d *daemon) nextBoot() (string, error) {
 	vars := variables(d.root, d.boot)
 	started, err := vars.Started()

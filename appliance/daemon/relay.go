@@ -9,31 +9,31 @@ import (
 	"roost/appliance/linux"
 )
 
-const relayEvery = 2 * time.Second // a look at one small file
+const relayInterval = 2 * time.Second // each poll reads one small file
 
-// relay reports what the control plane beside this daemon finds wrong on the host, also when it has ended.
+// relay forwards the conditions that the local control plane has reported, even after it has exited.
 func (d *daemon) relay(ctx context.Context) error {
-	for d.controls && linux.Sleep(ctx, relayEvery) {
-		if wrong, err := control.Wrong(d.root); err == nil {
-			d.faults.Settle("control", wrong)
+	for d.isController && linux.Sleep(ctx, relayInterval) {
+		if conditions, err := control.Conditions(d.root); err == nil {
+			d.faults.Settle("control", conditions)
 		}
 	}
 	return nil
 }
 
-// unitStates knows the states of systemd units; linux.Machine does.
+// unitStates reads the states of systemd units. linux.Machine implements it.
 type unitStates interface {
 	UnitState(ctx context.Context, unit string) (string, error)
 }
 
-// checkControl raises an alarm if the control plane or witness beside this daemon is not in service. A worker can
-// become a witness at any time, so this also relays the conditions of one.
+// checkControl raises an alarm if the local control plane or witness is not in service. A worker can become a witness
+// at any time, so this also relays a witness's conditions.
 func (d *daemon) checkControl(ctx context.Context, units unitStates, self *api.Assignment) {
 	var conditions []api.Condition
-	if !d.controls && d.votes.Load() {
-		conditions, _ = control.Wrong(d.root) // UnitConditions reports the error
+	if !d.isController && d.isWitness.Load() {
+		conditions, _ = control.Conditions(d.root) // UnitConditions reports the error
 	}
-	if d.controls || d.votes.Load() {
+	if d.isController || d.isWitness.Load() {
 		conditions = append(conditions, control.UnitConditions(ctx, units, d.root, self)...)
 	}
 	d.faults.Settle("control-unit", conditions)

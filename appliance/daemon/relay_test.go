@@ -35,8 +35,8 @@ func TestCheckControl(t *testing.T) {
 		{"witness", "failed", []string{"control-plane-down", "store-disk-full"}},
 		{"worker", "inactive", nil},
 	} {
-		d.controls = test.role == "controller"
-		d.votes.Store(test.role == "witness")
+		d.isController = test.role == "controller"
+		d.isWitness.Store(test.role == "witness")
 		d.checkControl(t.Context(), test.unit, &api.Assignment{Host: "a", Name: "a"})
 		var got []string
 		for _, c := range d.faults.Wrong() {

@@ -14,9 +14,9 @@ import (
 	"roost/appliance/trust"
 )
 
-// Render writes the generated part of the machine's /etc from the last committed configuration, and has systemd, which
-// read its units before, take in what of it is theirs. A machine that has no configuration which this release can use
-// gets that of a machine in discovery: addresses by DHCP, so that it can be reached and repaired.
+// Render writes the generated part of /etc from the last committed configuration. systemd has read its units by then,
+// so Render reloads it if the configuration affects them. A machine without a configuration that this release can use
+// gets that of discovery, with DHCP, so that it can be reached and repaired.
 func Render(ctx context.Context, log *slog.Logger) error {
 	c, err := render("/", log)
 	if c.Processors.Platform != "" {
@@ -25,24 +25,24 @@ func Render(ctx context.Context, log *slog.Logger) error {
 	return err
 }
 
-// render writes the files below root, and returns the configuration that they are of.
+// render writes the files below root, and returns the configuration that it used.
 func render(root string, log *slog.Logger) (*spec.Config, error) {
 	c, err := config.Committed(linux.ReadOnly(filepath.Join(root, linux.StateDir)).Read)
 	if err != nil {
 		log.Error("the last configuration is not used", "error", err)
 	}
 	if c == nil {
-		log.Info("without a configuration; asking for addresses by DHCP")
+		log.Info("no configuration; using DHCP")
 		c = &spec.Config{}
 	}
 	return c, config.Write(root, c, siteValues(root, log), log)
 }
 
-// siteValues are what files of the image may say of the site and of this host's place in it.
+// siteValues returns the template values that describe the site and this host to the image's files.
 func siteValues(root string, log *slog.Logger) map[string]string {
 	id, err := trust.LoadIdentity(linux.ReadOnly(filepath.Join(root, linux.IdentityDir)))
 	if err != nil {
-		log.Error("files of the image get no values of the site", "error", err)
+		log.Error("cannot read the site's values for the image's templates", "error", err)
 	}
 	if id == nil {
 		return nil

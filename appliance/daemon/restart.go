@@ -10,14 +10,13 @@ import (
 	"roost/updater"
 )
 
-// planned reports whether the restart that an update engine in this state wants is one that can wait. A release that
-// does not hold is left at once.
+// planned reports whether the update engine's restart can be delayed. A rollback after a failed health gate cannot.
 func planned(s updater.State) bool {
 	return s.Phase == updater.Armed ||
 		s.Phase == updater.RollingBack && s.Left != nil && s.Left.Cause == updater.CauseRequested
 }
 
-// restarts makes what restarts this host, and has the update engine wait for it.
+// restarts returns the part that restarts this host, and makes the update engine wait for it.
 func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (*host.Restarts, error) {
 	r := &host.Restarts{
 		Files:    d.state,
@@ -36,7 +35,7 @@ func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (
 		}
 		agent.Holds = func(ctx context.Context) bool {
 			site, err := p.site.Site(ctx)
-			return err != nil || len(site.Controllers) < 2 // else another one takes over
+			return err != nil || len(site.Controllers) < 2 // otherwise another controller takes over
 		}
 	}
 	updates := d.watchdog.Part("updates")

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	keptDir  = "/" + linux.StateDir + "/kept"
-	keptFile = "run/roost/kept" // seconds that this boot took for a copy
+	snapshotDir      = "/" + linux.StateDir + "/kept"
+	snapshotTimeFile = "run/roost/kept" // seconds that this boot spent on the snapshot
 )
 
-// State keeps the state of components when a new release starts for the first time, and puts it back when the release
-// before runs again. It comes before any unit that has state. A trial whose copy cannot be taken ends at once: the
-// machine starts again, and when the tries are used up the release before, whose state is untouched.
+// State takes a snapshot of the components' state when a new release first boots, and restores it when the previous
+// release runs again. It runs before any unit that has state. If the snapshot fails, the trial ends immediately with a
+// reboot. Once the boot attempts are used up, the previous release starts with its state untouched.
 func State(root string, log *slog.Logger) error {
 	machine := linux.Machine{Root: root}
 	started, err := machine.Boot()
@@ -34,7 +34,7 @@ func State(root string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	store, err := keptState(root, started, journal, log)
+	store, err := openSnapshots(root, started, journal, log)
 	if err != nil || store == nil {
 		return err
 	}
@@ -42,26 +42,26 @@ func State(root string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	loaded, unknown := variables(root, started).Started()
+	loaded, varsErr := variables(root, started).Started()
 	outcome, err := store.Boot(snapshot.Start{
-		ID: id, RootHash: started.RootHash, Trial: unknown == nil && loaded.Trial,
+		ID: id, RootHash: started.RootHash, Trial: varsErr == nil && loaded.Trial,
 	})
 	if err == nil {
-		return noteKept(root, outcome.Took)
+		return writeSnapshotTime(root, outcome.Took)
 	}
 	if !outcome.Exposed {
 		return err
 	}
-	if unknown == nil && loaded.Trial {
-		log.Error("this release cannot be tried: going back", "error", err)
+	if varsErr == nil && loaded.Trial {
+		log.Error("cannot start the trial of this release; rolling back", "error", err)
 		return errors.Join(err, machine.RebootEarly())
 	}
-	// Nothing to go back to: the machine works on, and what it finds from now on is no state of before.
-	return errors.Join(err, unknown, store.Forget())
+	// There is nothing to roll back to. The host keeps running and changes its state, so the snapshot is abandoned.
+	return errors.Join(err, varsErr, store.Forget())
 }
 
-// keptState opens the copies of a machine; nil where there is no slot to return to.
-func keptState(root string, started *linux.Boot, journal *durable.Dir, log *slog.Logger) (*snapshot.Store, error) {
+// openSnapshots opens a machine's snapshot store. It returns nil if there is no slot to roll back to.
+func openSnapshots(root string, started *linux.Boot, journal *durable.Dir, log *slog.Logger) (*snapshot.Store, error) {
 	if started.Origin != "disk" && !started.Contained() {
 		return nil, nil
 	}
@@ -69,34 +69,36 @@ func keptState(root string, started *linux.Boot, journal *durable.Dir, log *slog
 	if err != nil {
 		return nil, err
 	}
-	store := &snapshot.Store{Journal: journal, Tree: snapshot.Disk{Root: root}, Area: keptDir, Now: time.Now, Log: log}
+	store := &snapshot.Store{
+		Journal: journal, Tree: snapshot.Disk{Root: root}, Area: snapshotDir, Now: time.Now, Log: log,
+	}
 	for _, c := range image {
 		store.Declared = append(store.Declared, c.State...)
 	}
 	return store, nil
 }
 
-// noteKept and keptFor tell the update engine how much of the time since boot went into a copy.
-func noteKept(root string, took time.Duration) error {
+// writeSnapshotTime and readSnapshotTime pass the duration of the snapshot to the update engine.
+func writeSnapshotTime(root string, took time.Duration) error {
 	if took == 0 {
 		return nil
 	}
 	if err := os.WriteFile(
-		filepath.Join(root, keptFile), fmt.Appendln(nil, int(took.Seconds()+0.5)), 0o600,
+		filepath.Join(root, snapshotTimeFile), fmt.Appendln(nil, int(took.Seconds()+0.5)), 0o600,
 	); err != nil {
-		return fmt.Errorf("cannot note how long the copy took: %w", err)
+		return fmt.Errorf("cannot record the duration of the snapshot: %w", err)
 	}
 	return nil
 }
 
-func keptFor(root string) time.Duration {
-	b, err := os.ReadFile(filepath.Join(root, keptFile))
+func readSnapshotTime(root string) time.Duration {
+	b, err := os.ReadFile(filepath.Join(root, snapshotTimeFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0
 	}
-	n, wrong := strconv.Atoi(strings.TrimSpace(string(b)))
-	if err != nil || wrong != nil || n < 0 {
-		return 0 // the gates have a little less time
+	n, parseErr := strconv.Atoi(strings.TrimSpace(string(b)))
+	if err != nil || parseErr != nil || n < 0 {
+		return 0 // the health gates get slightly less time
 	}
 	return time.Duration(n) * time.Second
 }

@@ -59,7 +59,7 @@ func testState(t *testing.T, installed string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := keptState(root, &linux.Boot{Origin: installed}, journal, slog.New(slog.DiscardHandler))
+	store, err := openSnapshots(root, &linux.Boot{Origin: installed}, journal, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func testState(t *testing.T, installed string) {
 			t.Errorf("the old release finds %s", name)
 		}
 	}
-	if err := store.Tidy(); err != nil || linux.Exists(filepath.Join(root, keptDir)) {
+	if err := store.Tidy(); err != nil || linux.Exists(filepath.Join(root, snapshotDir)) {
 		t.Errorf("copies stay: %v", err)
 	}
 }
@@ -113,13 +113,14 @@ func TestKeptFor(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(root, "run/roost"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if got := keptFor(root); got != 0 {
+	if got := readSnapshotTime(root); got != 0 {
 		t.Error(got)
 	}
-	if err := noteKept(root, 1600*time.Millisecond); err != nil || keptFor(root) != 2*time.Second {
-		t.Error(err, keptFor(root))
+	if err := writeSnapshotTime(root, 1600*time.Millisecond); err != nil || readSnapshotTime(root) != 2*time.Second {
+		t.Error(err, readSnapshotTime(root))
 	}
-	if err := os.WriteFile(filepath.Join(root, keptFile), []byte("-5"), 0o600); err != nil || keptFor(root) != 0 {
-		t.Error(err, keptFor(root))
+	if err := os.WriteFile(filepath.Join(root, snapshotTimeFile), []byte("-5"), 0o600); err != nil ||
+		readSnapshotTime(root) != 0 {
+		t.Error(err, readSnapshotTime(root))
 	}
 }

@@ -16,11 +16,11 @@ import (
 	"roost/updater"
 )
 
-// trialLimit is there while a release is on trial, from before systemd starts: with it systemd restarts a machine
-// whose daemon ends at every start (recipes/parts/roostd.yaml says after how many).
+// trialLimit is a drop-in that exists from before systemd starts until the trial of a release ends. It makes systemd
+// reboot the machine if the daemon keeps crashing; recipes/parts/roostd.yaml sets the number of starts.
 const trialLimit = "run/systemd/system/roostd.service.d/trial.conf"
 
-// liftLimit takes the limit away when the trial is over: a machine that serves is not restarted for a daemon that ends.
+// liftLimit removes the drop-in after the trial, so that a crashing daemon does not reboot a host in service.
 func (d *daemon) liftLimit(ctx context.Context, engine *updater.Updater) error {
 	path := filepath.Join("/", d.root, trialLimit)
 	if !linux.Exists(path) {
@@ -35,7 +35,7 @@ func (d *daemon) liftLimit(ctx context.Context, engine *updater.Updater) error {
 			if err == nil {
 				return nil
 			}
-			d.log.Warn("the limit of the trial stays for now", "error", err)
+			d.log.Warn("cannot remove the trial's start limit yet", "error", err)
 		}
 		if !linux.Sleep(ctx, 5*time.Second) {
 			return nil
@@ -43,22 +43,22 @@ func (d *daemon) liftLimit(ctx context.Context, engine *updater.Updater) error {
 	}
 }
 
-// lasting is how long the control plane must have run, on trial, to count as one that runs: longer than the gates need
-// to hold in a row, so that one that ends again and again does not pass between two ends.
-const lasting = 30 * time.Second
+// minControlUptime is how long the control plane must have been running during a trial to count as healthy. It is
+// longer than the health gates must pass in a row, so that a crash loop cannot pass between two crashes.
+const minControlUptime = 30 * time.Second
 
-func (d *daemon) controlLasts(ctx context.Context) error {
-	must := lasting
-	// a recipe may give its gates little time
+func (d *daemon) checkControlUptime(ctx context.Context) error {
+	required := minControlUptime
+	// A recipe may set a short timeout for its health gates.
 	if state, err := software.ReadState(d.state.Read); err == nil && state.Target != nil {
-		must = min(must, time.Duration(state.Target.Update.GateSeconds)*time.Second/4)
+		required = min(required, time.Duration(state.Target.Update.GateSeconds)*time.Second/4)
 	}
 	since, err := d.machine.UnitStarted(ctx, control.UnitName)
 	if err != nil {
 		return err
 	}
-	if ran := time.Since(since); ran >= 0 && ran < must {
-		return fmt.Errorf(api.ControlPlaneRuns+"%s; on trial it has to for %s", ran.Round(time.Second), must)
+	if ran := time.Since(since); ran >= 0 && ran < required {
+		return fmt.Errorf(api.ControlPlaneRuns+"%s; on trial it has to for %s", ran.Round(time.Second), required)
 	}
 	return nil
 }

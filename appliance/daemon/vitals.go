@@ -9,17 +9,17 @@ import (
 	"roost/appliance/linux"
 )
 
-// vitals reads what this boot costs.
+// vitals measures the memory use and the duration of this boot.
 type vitals struct {
 	machine linux.Machine
 	boot    *linux.Boot
 
 	mu    sync.Mutex // guards the fields below
 	peak  int64
-	times linux.BootTimes // kept once the boot has finished
+	times linux.BootTimes // cached once the boot has finished
 }
 
-// read returns what can be known now. What cannot is left out: nothing depends on it.
+// read returns the current values. It omits those that are unavailable, because nothing depends on them.
 func (v *vitals) read(ctx context.Context) *api.Vitals {
 	v.mu.Lock()
 	defer v.mu.Unlock()

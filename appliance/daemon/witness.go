@@ -11,19 +11,19 @@ import (
 	"roost/appliance/linux"
 )
 
-const witnessEvery = 5 * time.Second // between looks at the configuration
+const witnessInterval = 5 * time.Second // between checks of the configuration
 
-// witness has systemd run the store once this host is to be a witness, and at every start of the machine. The store
-// ends by itself when the site has taken its vote back: until then the others may need it.
+// witness starts the control plane's unit once this host is configured as a witness, and enables it for later boots.
+// The unit exits by itself when the site has removed the witness; until then the cluster may need its vote.
 func (d *daemon) witness(ctx context.Context, personality api.Personality) error {
-	for !d.controls {
-		c, _ := config.Committed(d.state.Read) // its agent reports why there is none
-		if d.votes.Store(personality.Witnesses(c)); d.votes.Load() {
+	for !d.isController {
+		c, _ := config.Committed(d.state.Read) // the configuration agent reports the error
+		if d.isWitness.Store(personality.Witnesses(c)); d.isWitness.Load() {
 			if err := d.startWitness(ctx); err != nil && ctx.Err() == nil {
 				d.log.Warn("cannot start the store of this witness", "error", err)
 			}
 		}
-		if !linux.Sleep(ctx, witnessEvery) {
+		if !linux.Sleep(ctx, witnessInterval) {
 			break
 		}
 	}

@@ -16,29 +16,30 @@ import (
 	"roost/appliance/store"
 )
 
-// Name of the secrets of the votes among those of the site's components.
+// Name is the name under which the peer authority's secrets are stored among those of the site's components.
 const Name = "votes"
 
 const (
 	authorityCertificate = "ca.crt"
 	authorityKey         = "ca.key"
 
-	life = 290 * 365 * 24 * time.Hour // of all certificates; about as much as a time.Duration holds
+	lifetime = 290 * 365 * 24 * time.Hour // lifetime of all certificates; about the maximum of a time.Duration
 )
 
-// Authority signs the certificates of the store's members and nothing else. The site's own authorities, which every
-// host has a certificate of, do not count there. A certificate alone opens no peer port, see [store.Store.Endorse].
+// Authority is the CA that signs the peer certificates of the store's members, and nothing else. The peer port does
+// not trust the site's other authorities, which have issued a certificate to every host. A certificate alone does not
+// grant access either; see [store.Store.Endorse].
 //
-// The certificates are valid from 1970 to 2259, whatever the clock says when they are signed: a site that was off for
-// long, or whose clocks are years apart, must form its majority before anybody could renew them.
+// The certificates are valid from 1970 to 2259, regardless of the clock at signing. A site that was off for a long
+// time, or whose clocks are years apart, must reach quorum before it could renew them.
 type Authority struct{}
 
 var _ component.Authority = Authority{}
 
-// Name returns the name under which the secrets are kept.
+// Name returns the name under which the secrets are stored.
 func (Authority) Name() string { return Name }
 
-// EnsureSecrets makes the authority once.
+// EnsureSecrets creates the authority, unless it exists.
 func (Authority) EnsureSecrets(secrets component.Secrets, site *api.Site, _ time.Time) (bool, error) {
 	if len(secrets[authorityKey]) > 0 {
 		return false, nil
@@ -49,7 +50,7 @@ func (Authority) EnsureSecrets(secrets component.Secrets, site *api.Site, _ time
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return false, fmt.Errorf("cannot make authority of the votes: %w", err)
+		return false, fmt.Errorf("cannot create the peer authority: %w", err)
 	}
 	cert, err := sign(certificate.Issuer{Key: key}, &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "votes of " + site.Name},
@@ -62,32 +63,32 @@ func (Authority) EnsureSecrets(secrets component.Secrets, site *api.Site, _ time
 	return true, nil
 }
 
-// Issue refuses: [Manager.Join] decides who gets a certificate.
+// Issue always fails. Only [Manager.Join] issues peer certificates.
 func (Authority) Issue(
 	component.Secrets, component.Requester, *api.CredentialRequest, time.Time,
 ) (*api.Credentials, error) {
 	return nil, api.Denied.Errorf("cannot issue credentials of the site's store: only controllers get them, when they join")
 }
 
-// member signs the certificate of a member over the key of its request, and returns it with the authority's.
-func member(
+// issuePeerCertificate signs a member's certificate request. It returns the certificate and that of the authority.
+func issuePeerCertificate(
 	secrets component.Secrets, request string, endorse func(crypto.PublicKey) ([]*url.URL, error),
 ) (cert, authority string, err error) {
 	public, err := certificate.RequestedKey(request)
 	if err != nil {
-		return "", "", api.Invalid.Errorf("cannot sign certificate of a vote: %v", err)
+		return "", "", api.Invalid.Errorf("cannot sign a peer certificate: %v", err)
 	}
 	key, err := x509.ParsePKCS8PrivateKey(secrets[authorityKey])
 	if err != nil {
-		return "", "", fmt.Errorf("cannot read authority of the votes: %w", err)
+		return "", "", fmt.Errorf("cannot read the peer authority: %w", err)
 	}
 	signer, ok := key.(*ecdsa.PrivateKey)
 	if !ok {
-		return "", "", errors.New("cannot read authority of the votes: its key is not ECDSA")
+		return "", "", errors.New("cannot read the peer authority: its key is not ECDSA")
 	}
 	root, err := x509.ParseCertificate(secrets[authorityCertificate])
 	if err != nil {
-		return "", "", fmt.Errorf("cannot read authority of the votes: %w", err)
+		return "", "", fmt.Errorf("cannot read the peer authority: %w", err)
 	}
 	endorsements, err := endorse(public)
 	if err != nil {
@@ -104,5 +105,5 @@ func member(
 }
 
 func sign(by certificate.Issuer, template *x509.Certificate, public crypto.PublicKey) (*x509.Certificate, error) {
-	return by.Sign(template, public, time.Unix(0, 0).Add(certificate.Backdate), life)
+	return by.Sign(template, public, time.Unix(0, 0).Add(certificate.Backdate), lifetime)
 }

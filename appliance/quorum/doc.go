@@ -1,19 +1,17 @@
-// Package quorum decides which hosts keep the site's store, and gives them what they need for it.
+// Package quorum decides which hosts are members of the site's etcd cluster, and issues their credentials.
 //
-// A site of one controller has one vote, and nothing here does anything. A second controller follows: it has a copy
-// and no vote, because two votes stop with either of them. When a third follows too, both get their votes, and the
-// site goes on without any one of the three.
+// A site with one controller has one voter, and this package does nothing. A second controller joins as a learner,
+// because a cluster of two voters loses quorum if either fails. When a third controller has joined, both learners are
+// promoted, and the site tolerates the loss of any one controller.
 //
-// Where there are two controllers, a witness can have the third vote: a host of that personality, or one whose
-// configuration says vote. It keeps the store, cannot read it, and controls nothing.
-// The site's records are encrypted before it gets them. When a third
-// controller follows, it takes the witness's vote.
+// With two controllers, a witness can be the third voter: a host with that personality, or one whose configuration
+// sets vote. It stores a copy that it cannot read, and runs no control plane. The site's records are encrypted before
+// it joins. A third controller replaces the witness.
 //
-// [Manager.Join] answers controllers that ask for a place, and signs their certificates ([Authority]).
-// [Manager.Ensure] runs on the active controller and makes one change at a time, which the pure function step
-// chooses from what is there; so an interrupted change is simply chosen again.
+// [Manager.Join] answers join requests and signs the members' certificates ([Authority]). [Manager.Ensure] runs on the
+// active controller and reconciles the membership one change at a time. The pure function step chooses each change
+// from the current state, so an interrupted change is simply chosen again.
 //
-// Promises: whoever has left is removed before anybody is added, because the engine takes nobody in while a voter
-// is dead; no change takes the majority away; a host that lost its data never votes under the identity it had
-// before.
+// Promises: members that have left are removed before any is added, because etcd adds none while a voter is down; no
+// change breaks quorum; a host that has lost its data never votes under its previous identity.
 package quorum

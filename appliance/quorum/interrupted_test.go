@@ -93,10 +93,10 @@ func (r *resident) ask(ctx context.Context, member string) bool {
 		r.town.t.Error(err)
 		return false
 	}
-	wish := &api.VoteRequest{Schema: 1, Request: request, Member: member}
+	join := &api.VoteRequest{Schema: 1, Request: request, Member: member}
 	granted := false
 	r.town.active(func(c *controller) {
-		place, err := c.votes.Join(ctx, r.place.host, wish, r.place.address)
+		place, err := c.votes.Join(ctx, r.place.host, join, r.place.address)
 		if granted = err == nil && place != nil; granted {
 			r.place.keep(r.town.t, key, place)
 		}

@@ -26,38 +26,38 @@ const (
 	peerPort = "7444"
 )
 
-// Config of a manager. Store, Host and Secrets are needed.
+// Config configures a manager. Store, Host and Secrets are required.
 type Config struct {
 	Store *store.Store
-	Host  string // id of this controller
+	Host  string // this controller's host ID
 
-	// Secrets returns the site's secrets called [Name], which [Authority] makes
+	// Secrets returns the site's secrets named [Name], which [Authority] creates.
 	Secrets func(ctx context.Context) (component.Secrets, error)
-	// Seal encrypts the site's records for its controllers, before a witness gets a copy. Errors of kind conflict
-	// say what has to be done first. nil: there can be no witness
+	// Encrypt encrypts the site's records before a witness gets a copy. An error of kind conflict names a blocker. If
+	// it is nil, no witness can join.
 	Seal func(ctx context.Context) error
-	// Share gives the key of encrypted records to a controller that joins; nil: they never are
+	// Share gives the key of encrypted records to a joining controller. It is nil if records are never encrypted.
 	Share func(ctx context.Context, host string) error
-	// Listen is called when another controller wants to join, and this one's store was opened without a [store.Peer].
-	// It returns at once. This controller then asks for its own place by [Manager.Join], and opens the store again with
-	// that.
+	// Listen is called when another controller wants to join and this one's store was opened without a [store.Peer].
+	// It must not block. This controller then requests its own membership with [Manager.Join], and reopens the store
+	// with it.
 	Listen func()
 
-	// Now measures how long a member has been silent, so it must not jump. nil: time.Now, whose differences are
-	// monotonic
+	// Now measures how long a member has been unreachable, so it must not jump. The default is time.Now, whose
+	// differences are monotonic.
 	Now func() time.Time
 	Log *slog.Logger // nil: silent
 }
 
-// Manager gives hosts their places among those that keep the store.
+// Manager reconciles the members of the store's cluster.
 type Manager struct {
-	config Config
-	mu     sync.Mutex           // one change at a time; guards the fields below
-	epoch  int64                // of this controller when it filled silent
-	silent map[string]time.Time // by member id: since when it does not answer
+	config           Config
+	mu               sync.Mutex           // one change at a time; guards the fields below
+	epoch            int64                // the epoch in which unreachableSince was measured
+	unreachableSince map[string]time.Time // by member ID
 }
 
-// New makes a manager.
+// New returns a manager.
 func New(config Config) *Manager {
 	if config.Now == nil {
 		config.Now = time.Now
@@ -68,11 +68,11 @@ func New(config Config) *Manager {
 	return &Manager{config: config}
 }
 
-// Join gives a host that controls the site its place. source is the address it speaks from, at which the others will
-// reach it. The membership is nil while the place is not ready: the host asks again.
+// Join handles the join request of a controller or witness. source is the request's address, at which the other
+// members will reach it. The membership is nil while it is not ready, and the host retries.
 //
-// A host that runs a member names it, and gets a certificate anew. It is refused with kind gone when the others have
-// removed that member: its data are to be put away.
+// A host that already runs a member names it, and gets a new certificate. If that member was removed, the request
+// fails with kind gone, and the host must move its data aside.
 func (m *Manager) Join(
 	ctx context.Context, host string, request *api.VoteRequest, source string,
 ) (*api.Membership, error) {
@@ -87,22 +87,22 @@ func (m *Manager) Join(
 	if schema := map[bool]int{false: 1, true: 2}[witness]; request.Schema != schema {
 		return nil, api.Invalid.Errorf("cannot join the site's store: the request must have schema %d", schema)
 	}
-	if witness && !m.config.Store.Listens() { // there is one controller, which has no use for it
+	if witness && !m.config.Store.Listens() { // a single controller has no use for a witness
 		return nil, nil
 	}
 	members := m.config.Store.Members(ctx)
-	at := slices.IndexFunc(members, func(known store.Member) bool {
-		return known.Name == host || known.Self && host == m.config.Host // a lone one may have another name
+	at := slices.IndexFunc(members, func(member store.Member) bool {
+		return member.Name == host || member.Self && host == m.config.Host // a single-member store has another name
 	})
 	if request.Member != "" && (at < 0 || members[at].ID != request.Member) {
 		return nil, api.Gone.Errorf("member %s is no longer one of the site's store", request.Member)
 	}
-	wish := api.Vote{
+	desired := api.Vote{
 		Schema: 1, Host: host,
 		URL: "https://" + net.JoinHostPort(address, apiPort), Peer: "https://" + net.JoinHostPort(address, peerPort),
 		Anew: request.Member == "" && at >= 0 && host != m.config.Host,
 	}
-	if err := m.ask(ctx, wish); err != nil {
+	if err := m.recordRequest(ctx, desired); err != nil {
 		return nil, err
 	}
 	if host != m.config.Host {
@@ -112,26 +112,27 @@ func (m *Manager) Join(
 			}
 			return nil, nil
 		}
-		if !witness { // before one is invited, more may have to be done than a request can wait for
+		if !witness { // adding a witness may take longer than a request can wait
 			if err := m.admit(ctx, host); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return m.membership(ctx, wish, request)
+	return m.membership(ctx, desired, request)
 }
 
-// isWitness also counts a former witness that asks as one: it has to learn that its member is gone.
+// isWitness reports whether the request is from a witness. That includes a former witness, which must learn that it
+// was removed.
 func (m *Manager) isWitness(ctx context.Context, host string, request *api.VoteRequest) (is bool, err error) {
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		h := store.Hosts().Get(tx, host)
-		is = h != nil && !h.Personality.RunsControlPlane() && (keeps(tx, h) || request.Schema == 2)
+		is = h != nil && !h.Personality.RunsControlPlane() && (isEligible(tx, h) || request.Schema == 2)
 		return nil
 	})
 	return is, err
 }
 
-// admit invites a controller, once it can read the records.
+// admit adds a controller as a learner, once it can read the records.
 func (m *Manager) admit(ctx context.Context, host string) error {
 	if m.config.Share != nil {
 		if err := m.config.Share(ctx, host); err != nil {
@@ -155,26 +156,26 @@ func parseSource(source string) (string, error) {
 	return address.Unmap().WithZone("").String(), nil
 }
 
-// ask records that a host is to have a place.
-func (m *Manager) ask(ctx context.Context, wish api.Vote) error {
+// recordRequest records that a host wants to be a member.
+func (m *Manager) recordRequest(ctx context.Context, desired api.Vote) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		h := store.Hosts().Get(tx, wish.Host)
+		h := store.Hosts().Get(tx, desired.Host)
 		if h == nil {
-			return api.Gone.Errorf("cannot join the site's store: host %s is no longer part of this site", wish.Host)
+			return api.Gone.Errorf("cannot join the site's store: host %s is no longer part of this site", desired.Host)
 		}
-		if !keeps(tx, h) {
-			return api.Denied.Errorf("cannot join the site's store: host %s is no controller", h.Name)
+		if !isEligible(tx, h) {
+			return api.Denied.Errorf("cannot join the site's store: host %s is not a controller", h.Name)
 		}
 		for _, other := range store.Votes().List(tx) {
-			if other.Host != wish.Host && other.Peer == wish.Peer && store.Hosts().Get(tx, other.Host) != nil {
+			if other.Host != desired.Host && other.Peer == desired.Peer && store.Hosts().Get(tx, other.Host) != nil {
 				return api.Conflict.Errorf("cannot join the site's store from %s: host %s joined from there; give each controller an "+
-					"address of its own", strings.TrimSuffix(wish.URL, ":"+apiPort), other.Name)
+					"address of its own", strings.TrimSuffix(desired.URL, ":"+apiPort), other.Name)
 			}
 		}
-		next := wish
-		if have := store.Votes().Get(tx, wish.Host); have != nil {
+		next := desired
+		if have := store.Votes().Get(tx, desired.Host); have != nil {
 			next = *have
-			next.URL, next.Peer, next.Anew = wish.URL, wish.Peer, wish.Anew
+			next.URL, next.Peer, next.Anew = desired.URL, desired.Peer, desired.Anew
 		}
 		next.Name = h.Name
 		if next.Witness = !h.Personality.RunsControlPlane(); next.Witness {
@@ -186,44 +187,44 @@ func (m *Manager) ask(ctx context.Context, wish api.Vote) error {
 	return err
 }
 
-// put writes a record that has changed.
+// put writes a record if it has changed.
 func put(tx *store.Tx, next api.Vote) {
 	if have := store.Votes().Get(tx, next.Host); have == nil || *have != next {
 		store.Votes().PutAs(tx, next.Host, &next)
 	}
 }
 
-// keeps reports whether a host is to keep a copy of the store.
-func keeps(tx *store.Tx, h *api.Host) bool {
+// isEligible reports whether a host should be a member of the cluster.
+func isEligible(tx *store.Tx, h *api.Host) bool {
 	return h.Personality.RunsControlPlane() || h.Personality.Witnesses(store.Configs().Get(tx, h.ID))
 }
 
-// membership returns what a host needs to run its member; nil when it is not invited yet.
-func (m *Manager) membership(ctx context.Context, wish api.Vote, request *api.VoteRequest) (*api.Membership, error) {
-	out := &api.Membership{Schema: 1, Name: wish.Host, URL: wish.Peer, Members: map[string]string{}}
+// membership returns the settings and credentials for a host's member, or nil if it has not been added yet.
+func (m *Manager) membership(ctx context.Context, desired api.Vote, request *api.VoteRequest) (*api.Membership, error) {
+	out := &api.Membership{Schema: 1, Name: desired.Host, URL: desired.Peer, Members: map[string]string{}}
 	id := request.Member
-	for _, known := range m.config.Store.Members(ctx) {
+	for _, member := range m.config.Store.Members(ctx) {
 		switch {
-		case known.Name == wish.Host:
-			if known.Self {
-				id = known.ID
+		case member.Name == desired.Host:
+			if member.Self {
+				id = member.ID
 			}
-		case known.Name == "":
-			if id == "" && known.URL == wish.Peer {
-				id = known.ID
+		case member.Name == "":
+			if id == "" && member.URL == desired.Peer {
+				id = member.ID
 			}
-		case strings.HasPrefix(known.URL, "https://"): // a lone store has none
-			out.Members[known.Name] = known.URL
+		case strings.HasPrefix(member.URL, "https://"): // a single-member store has no real peer URL
+			out.Members[member.Name] = member.URL
 		}
 	}
-	if id == "" && wish.Host != m.config.Host {
+	if id == "" && desired.Host != m.config.Host {
 		return nil, nil
 	}
 	secrets, err := m.config.Secrets(ctx)
 	if err != nil {
 		return nil, err
 	}
-	out.Certificate, out.Authority, err = member(secrets, request.Request,
+	out.Certificate, out.Authority, err = issuePeerCertificate(secrets, request.Request,
 		func(key crypto.PublicKey) ([]*url.URL, error) { return m.config.Store.Endorse(id, key) })
 	if err != nil {
 		return nil, err
@@ -231,8 +232,8 @@ func (m *Manager) membership(ctx context.Context, wish api.Vote, request *api.Vo
 	return out, nil
 }
 
-// Ensure brings the members of the store in line with the hosts that are to keep it. It does nothing on a controller
-// that is not active, or has no others. Errors of kind busy pass by themselves.
+// Ensure reconciles the cluster's members with the hosts that should be members. It does nothing on a standby
+// controller, or on one without peers. Errors of kind busy are transient.
 func (m *Manager) Ensure(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -249,17 +250,17 @@ func (m *Manager) Ensure(ctx context.Context) error {
 			return err
 		}
 		own := slices.ContainsFunc(seats, func(a seat) bool { return a.host == m.config.Host })
-		next := step(state{members: members, seats: seats, leaves: !own})
-		if next.yield != nil {
-			m.config.Log.Info("this controller hands over", "to", next.yield.Name, "why", next.why)
-			return m.config.Store.Handover(ctx, next.yield.ID)
+		next := step(state{members: members, seats: seats, selfRemoved: !own})
+		if next.transferTo != nil {
+			m.config.Log.Info("transferring leadership", "to", next.transferTo.Name, "why", next.reason)
+			return m.config.Store.Handover(ctx, next.transferTo.ID)
 		}
 		if next.remove == nil && next.invite == nil && next.promote == nil {
-			return m.explain(ctx, next.host, next.why)
+			return m.explain(ctx, next.host, next.reason)
 		}
 		if next.invite != nil && next.invite.witness {
-			if wait, err := m.seal(ctx); err != nil || wait != "" {
-				return errors.Join(err, m.explain(ctx, next.host, wait))
+			if blocker, err := m.encrypt(ctx); err != nil || blocker != "" {
+				return errors.Join(err, m.explain(ctx, next.host, blocker))
 			}
 		}
 		if err := m.act(ctx, next); err != nil {
@@ -269,41 +270,41 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// measure notes since when members are silent. The records say that too, by the clocks of other controllers, which
-// may be years off. So each controller that becomes the active one measures it anew.
+// measure tracks since when members are unreachable. The records have that time too, but from the clocks of other
+// controllers, which may be years off. Each controller therefore measures it again when it becomes active.
 func (m *Manager) measure(ctx context.Context, members []store.Member) error {
 	epoch, err := m.config.Store.Epoch(ctx)
 	if err != nil {
 		return err
 	}
 	if epoch != m.epoch {
-		m.epoch, m.silent = epoch, nil
+		m.epoch, m.unreachableSince = epoch, nil
 	}
-	before := m.silent
-	m.silent = map[string]time.Time{}
-	for _, known := range members {
-		if known.Answers {
+	before := m.unreachableSince
+	m.unreachableSince = map[string]time.Time{}
+	for _, member := range members {
+		if member.Answers {
 			continue
 		}
-		m.silent[known.ID] = m.config.Now()
-		if since, ok := before[known.ID]; ok {
-			m.silent[known.ID] = since
+		m.unreachableSince[member.ID] = m.config.Now()
+		if since, ok := before[member.ID]; ok {
+			m.unreachableSince[member.ID] = since
 		}
 	}
 	return nil
 }
 
-// lost reports whether the member of a seat, started or not, has been silent for longer than patience.
+// lost reports whether a seat's member, started or not, has been unreachable for longer than memberTimeout.
 func (m *Manager) lost(a seat, started bool, members []store.Member) bool {
 	at := slices.IndexFunc(members, a.holds)
 	if at < 0 || members[at].Answers || (members[at].Name != "") != started {
 		return false
 	}
-	return m.config.Now().Sub(m.silent[members[at].ID]) > patience
+	return m.config.Now().Sub(m.unreachableSince[members[at].ID]) > memberTimeout
 }
 
-// seal encrypts the records before a witness gets them, and returns what it waits for.
-func (m *Manager) seal(ctx context.Context) (wait string, err error) {
+// encrypt encrypts the records before a witness joins. It returns the blocker, if there is one.
+func (m *Manager) encrypt(ctx context.Context) (blocker string, err error) {
 	if m.config.Seal == nil {
 		return "this controller cannot encrypt the site's records", nil
 	}
@@ -313,7 +314,7 @@ func (m *Manager) seal(ctx context.Context) (wait string, err error) {
 	return "", err
 }
 
-// record writes down how the members are, and returns the seats.
+// record writes the members' observed states, and returns the seats.
 func (m *Manager) record(ctx context.Context, members []store.Member) (seats []seat, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		seats = nil
@@ -326,13 +327,13 @@ func (m *Manager) record(ctx context.Context, members []store.Member) (seats []s
 			return strings.Compare(a.Host, b.Host)
 		})
 		for _, v := range all {
-			if h := store.Hosts().Get(tx, v.Host); h == nil || !keeps(tx, h) {
+			if h := store.Hosts().Get(tx, v.Host); h == nil || !isEligible(tx, h) {
 				store.Votes().Delete(tx, v.Host)
 				continue
 			}
 			put(tx, observe(*v, members, tx.Now()))
-			next := seat{host: v.Host, peer: v.Peer, anew: v.Anew, witness: v.Witness}
-			next.silent, next.late = m.lost(next, true, members), m.lost(next, false, members)
+			next := seat{host: v.Host, peer: v.Peer, dataLost: v.Anew, witness: v.Witness}
+			next.unreachable, next.neverStarted = m.lost(next, true, members), m.lost(next, false, members)
 			seats = append(seats, next)
 		}
 		return nil
@@ -340,9 +341,9 @@ func (m *Manager) record(ctx context.Context, members []store.Member) (seats []s
 	return seats, err
 }
 
-// seatSelf records the place of this controller, which had its copy before there were others.
+// seatSelf records the seat of this controller, which was a member before there were others.
 func (m *Manager) seatSelf(tx *store.Tx, members []store.Member) {
-	at := slices.IndexFunc(members, func(known store.Member) bool { return known.Self })
+	at := slices.IndexFunc(members, func(member store.Member) bool { return member.Self })
 	h := store.Hosts().Get(tx, m.config.Host)
 	if at < 0 || h == nil || store.Votes().Get(tx, m.config.Host) != nil {
 		return
@@ -352,25 +353,25 @@ func (m *Manager) seatSelf(tx *store.Tx, members []store.Member) {
 		api.Vote{Schema: 1, Host: h.ID, Name: h.Name, URL: strings.TrimSuffix(peer, peerPort) + apiPort, Peer: peer})
 }
 
-// observe brings a record in line with the member that it is about.
+// observe updates a record with the state of its member.
 func observe(v api.Vote, members []store.Member, now time.Time) api.Vote {
-	var is api.State
-	silent := false
+	var observed api.State
+	unreachable := false
 	at := slices.IndexFunc(members, seat{host: v.Host, peer: v.Peer}.holds)
 	if at >= 0 {
-		switch known := members[at]; {
-		case known.Name == "":
-			is = api.Invited
-		case known.Learner:
-			is, silent = api.Learner, !known.Answers
+		switch member := members[at]; {
+		case member.Name == "":
+			observed = api.Invited
+		case member.Learner:
+			observed, unreachable = api.Learner, !member.Answers
 		default:
-			is, silent = api.Voter, !known.Answers
+			observed, unreachable = api.Voter, !member.Answers
 		}
 	}
-	if v.State != is || v.Since.IsZero() || v.Since.After(now) { // a clock was wrong then
-		v.State, v.Since = is, now
+	if v.State != observed || v.Since.IsZero() || v.Since.After(now) { // a time in the future came from a wrong clock
+		v.State, v.Since = observed, now
 	}
-	if !silent {
+	if !unreachable {
 		v.Silent = time.Time{}
 	} else if v.Silent.IsZero() || v.Silent.After(now) {
 		v.Silent = now
@@ -381,7 +382,7 @@ func observe(v api.Vote, members []store.Member, now time.Time) api.Vote {
 func (m *Manager) act(ctx context.Context, a action) error {
 	switch {
 	case a.remove != nil:
-		m.config.Log.Info("a member of the store is removed", "member", a.remove.ID, "host", a.host, "why", a.why)
+		m.config.Log.Info("removing a member", "member", a.remove.ID, "host", a.host, "why", a.reason)
 		if err := m.config.Store.Remove(ctx, a.remove.ID); err != nil || a.host == "" {
 			return err
 		}
@@ -389,7 +390,7 @@ func (m *Manager) act(ctx context.Context, a action) error {
 			v := store.Votes().Get(tx, a.host)
 			switch {
 			case v == nil:
-			case a.ask:
+			case a.rejoin:
 				store.Votes().Delete(tx, a.host)
 			default:
 				v.Anew = false
@@ -399,12 +400,12 @@ func (m *Manager) act(ctx context.Context, a action) error {
 		})
 		return err
 	case a.invite != nil:
-		m.config.Log.Info("a host is invited to keep the store", "host", a.host, "address", a.invite.peer)
+		m.config.Log.Info("adding a learner", "host", a.host, "address", a.invite.peer)
 		_, err := m.config.Store.Invite(ctx, a.invite.host, a.invite.peer)
 		return err
 	}
 	for _, learner := range a.promote {
-		m.config.Log.Info("a member of the store gets its vote", "host", learner.Name)
+		m.config.Log.Info("promoting a learner", "host", learner.Name)
 		if err := m.config.Store.Promote(ctx, learner.ID); err != nil {
 			return err
 		}
@@ -412,13 +413,13 @@ func (m *Manager) act(ctx context.Context, a action) error {
 	return nil
 }
 
-// explain records why a host's place is not as it should be; for no host, that all are well.
-func (m *Manager) explain(ctx context.Context, host, why string) error {
+// explain records why a host is not in its desired state, and clears the reasons of all other hosts.
+func (m *Manager) explain(ctx context.Context, host, reason string) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, v := range store.Votes().List(tx) {
 			next := *v
 			if next.Reason = ""; v.Host == host {
-				next.Reason = why
+				next.Reason = reason
 			}
 			put(tx, next)
 		}
@@ -427,28 +428,28 @@ func (m *Manager) explain(ctx context.Context, host, why string) error {
 	return err
 }
 
-// Dissolve removes all members but this one, before the site is restored from a backup: the others must not go on
-// as the site that it was.
+// Dissolve removes all other members before the site is restored from a backup, so that they do not keep running the
+// old site.
 func (m *Manager) Dissolve(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.config.Store.Leads() {
-		return api.Conflict.Errorf("cannot take the votes of the other controllers: this one is not active")
+		return api.Conflict.Errorf("cannot remove the other controllers from the cluster: this one is not active")
 	}
-	rank := func(known store.Member) int { // who is dead leaves first, while the others have a majority without it
+	rank := func(member store.Member) int { // unreachable voters go first, while the rest still have quorum
 		switch {
-		case known.Learner:
+		case member.Learner:
 			return 0
-		case !known.Answers:
+		case !member.Answers:
 			return 1
 		}
 		return 2
 	}
-	others := slices.DeleteFunc(m.config.Store.Members(ctx), func(known store.Member) bool { return known.Self })
+	others := slices.DeleteFunc(m.config.Store.Members(ctx), func(member store.Member) bool { return member.Self })
 	slices.SortStableFunc(others, func(a, b store.Member) int { return rank(a) - rank(b) })
 	for _, other := range others {
 		if err := m.removeSoon(ctx, other.ID); err != nil {
-			return fmt.Errorf("cannot take the vote of controller %s: %w", other.Name, err)
+			return fmt.Errorf("cannot remove controller %s from the cluster: %w", other.Name, err)
 		}
 	}
 	return nil
@@ -465,15 +466,15 @@ func (m *Manager) removeSoon(ctx context.Context, id string) error {
 	}
 }
 
-// Restored forgets the places of a site that was restored from a backup. Its controllers ask for them anew.
+// Restored deletes the membership records of a site that was restored from a backup. Its controllers join again.
 func Restored(tx *store.Tx) {
 	for _, v := range store.Votes().List(tx) {
 		store.Votes().Delete(tx, v.Host)
 	}
 }
 
-// Serving returns the places of the controllers that can read their copy of the store, and so serve the site's API,
-// in the order in which they got it; none on a site of one controller that never had others.
+// Serving returns the records of the controllers that have a readable copy of the store, and so serve the API. They
+// are ordered by the time of their last change of state. A site that has always had one controller has none.
 func Serving(tx *store.Tx) []*api.Vote {
 	all := store.Votes().List(tx)
 	slices.SortStableFunc(all, func(a, b *api.Vote) int { return a.Since.Compare(b.Since) })

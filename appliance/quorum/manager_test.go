@@ -78,15 +78,15 @@ func (c *controller) join(t *testing.T, active *controller) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wish := &api.VoteRequest{Schema: 1, Request: request}
+	join := &api.VoteRequest{Schema: 1, Request: request}
 	if c.config.Witness {
-		wish.Schema = 2
+		join.Schema = 2
 	}
 	if c == active { // it has data, and names its member
-		wish.Member = c.store.Members(t.Context())[0].ID
+		join.Member = c.store.Members(t.Context())[0].ID
 	}
 	await(t, func() error {
-		place, err := active.votes.Join(t.Context(), c.host, wish, c.address+":40000")
+		place, err := active.votes.Join(t.Context(), c.host, join, c.address+":40000")
 		if err != nil {
 			return err
 		}
@@ -183,7 +183,7 @@ func TestSiteGrowsAndShrinks(t *testing.T) {
 	testRefusals(t, a, b)
 	b.join(t, a)
 	status := settle(t, a, "host-a voter, host-b learner")
-	if status.Active != "a" || !status.Fragile || !strings.Contains(status.Reason, "three are needed") {
+	if status.Active != "a" || !status.Fragile || !strings.Contains(status.Reason, "takes three") {
 		t.Errorf("of two: %+v", status)
 	}
 	c.join(t, a)
@@ -344,7 +344,8 @@ func TestCertificatesOutliveClocks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		text, root, err := member(secrets, request, func(crypto.PublicKey) ([]*url.URL, error) { return nil, nil })
+		text, root, err := issuePeerCertificate(secrets, request,
+			func(crypto.PublicKey) ([]*url.URL, error) { return nil, nil })
 		if err != nil {
 			t.Fatal(err)
 		}

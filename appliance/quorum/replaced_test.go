@@ -36,7 +36,7 @@ func TestReplacedControllerReturns(t *testing.T) {
 		t.Errorf("after some seconds, b is member %s, and was %s", is, former)
 	}
 
-	passed.Store(int64(patience + time.Minute))
+	passed.Store(int64(memberTimeout + time.Minute))
 	d.join(t, a)
 	defer func() { d.store.Close() }()
 	settle(t, a, "host-a voter, host-c voter, host-d voter")

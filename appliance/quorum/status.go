@@ -8,23 +8,23 @@ import (
 	"roost/appliance/store"
 )
 
-// Status says who keeps the store, as this controller sees them now. It needs no majority.
+// Status returns this controller's current view of the cluster's members. It needs no quorum.
 func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
 	members := m.config.Store.Members(ctx)
 	out := &api.StoreStatus{Members: []api.Vote{}}
-	for _, known := range members {
-		if known.Leads {
-			out.Active = known.Name
+	for _, member := range members {
+		if member.Leads {
+			out.Active = member.Name
 		}
 	}
 	if len(members) == 1 && !m.config.Store.Listens() {
 		out.Active = m.config.Host
 	}
 	out.Fragile, out.Reason = fragile(members)
-	if out.Active == "" { // the records cannot be read
-		for _, known := range members {
+	if out.Active == "" { // without a leader, the records cannot be read
+		for _, member := range members {
 			out.Members = append(out.Members,
-				observe(api.Vote{Schema: 1, Host: known.Name, Peer: known.URL}, members, m.config.Now().UTC()))
+				observe(api.Vote{Schema: 1, Host: member.Name, Peer: member.URL}, members, m.config.Now().UTC()))
 		}
 		return out, nil
 	}
@@ -37,16 +37,16 @@ func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
 	return out, err
 }
 
-// Missing names the controllers whose votes do not answer this one. It needs no majority.
+// Missing returns the names of the voters that this controller cannot reach. It needs no quorum.
 func (m *Manager) Missing(ctx context.Context) (names []string, err error) {
 	members := m.config.Store.Members(ctx)
 	err = m.config.Store.Recall(ctx, func(tx *store.Tx) error {
-		for _, known := range members {
-			if known.Learner || known.Answers {
+		for _, member := range members {
+			if member.Learner || member.Answers {
 				continue
 			}
-			name := known.URL
-			if h := store.Hosts().Get(tx, known.Name); h != nil {
+			name := member.URL
+			if h := store.Hosts().Get(tx, member.Name); h != nil {
 				name = h.Name
 			}
 			names = append(names, name)
@@ -56,30 +56,31 @@ func (m *Manager) Missing(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
-// fragile reports whether the loss of one more voter stops all changes, and why.
+// fragile reports whether the loss of one more voter would break quorum, and why.
 func fragile(members []store.Member) (bool, string) {
-	voters, answer, follow := 0, 0, 0
-	for _, known := range members {
+	voters, reachable, learners := 0, 0, 0
+	for _, member := range members {
 		switch {
-		case known.Learner:
-			follow++
-		case known.Answers:
-			voters, answer = voters+1, answer+1
+		case member.Learner:
+			learners++
+		case member.Answers:
+			voters, reachable = voters+1, reachable+1
 		default:
 			voters++
 		}
 	}
 	need := voters/2 + 1
 	switch {
-	case answer < need:
-		return true, fmt.Sprintf("only %d of %d votes answer: nothing can be changed until %d do", answer, voters, need)
-	case answer > need:
+	case reachable < need:
+		return true, fmt.Sprintf("only %d of %d voters reachable: no quorum, nothing can be changed until %d are",
+			reachable, voters, need)
+	case reachable > need:
 		return false, ""
-	case voters == 1 && follow > 0:
-		return true, "one controller votes and the other follows: three are needed to go on without any one of them, " +
+	case voters == 1 && learners > 0:
+		return true, "one controller votes and the other is a learner: tolerating the loss of either takes three, " +
 			"or a witness beside these two, such as a worker with vote: true in roost host config"
 	case voters == 1:
 		return true, "the site has one controller"
 	}
-	return true, fmt.Sprintf("%d of %d votes answer, and all of them are needed", answer, voters)
+	return true, fmt.Sprintf("%d of %d voters reachable, and all of them are needed", reachable, voters)
 }

@@ -9,45 +9,48 @@ import (
 )
 
 const (
-	fullVotes   = 3 // more only make writes slower
-	maxLearners = 2 // the engine's limit
+	fullVoters  = 3 // more voters only make writes slower
+	maxLearners = 2 // etcd's limit, as configured in package store
 
-	// after which a vote that does not answer is given to a candidate, and an invitation that nobody took is withdrawn
-	patience = 10 * time.Minute
+	// memberTimeout is the time after which an unreachable voter is replaced by a candidate, and a learner that never
+	// started is removed.
+	memberTimeout = 10 * time.Minute
 )
 
-// seat is a host that is to keep the store.
+// seat is a host that should be a member of the cluster.
 type seat struct {
-	host   string
-	peer   string
-	anew   bool // its former member has lost its data
-	silent bool // it has not answered for longer than patience
-	late   bool // it was invited, and has not started for longer than patience
+	host         string
+	peer         string
+	dataLost     bool // its previous member has lost its data
+	unreachable  bool // unreachable for longer than memberTimeout
+	neverStarted bool // added, but not started within memberTimeout
 
-	witness bool // it controls nothing
+	witness bool // it votes, but runs no control plane
 }
 
-// state is what the active controller knows.
+// state is the active controller's view of the cluster.
 type state struct {
-	members []store.Member
-	seats   []seat // in the order in which they asked
-	leaves  bool   // the host of this controller has no seat
+	members     []store.Member
+	seats       []seat // in the order of their requests
+	selfRemoved bool   // this controller's host has no seat
 }
 
-// action is one change of the members. At most one of its first four fields is set.
+// action is one membership change. At most one of its first four fields is set.
 type action struct {
-	yield   *store.Member // leads from now on
-	remove  *store.Member
-	invite  *seat
-	promote []store.Member
-	host    string // of the seat that it concerns; empty: none
-	ask     bool   // the removed host is to ask for its place again
-	why     string // why it is done, or why nothing can be
+	transferTo *store.Member // the new leader
+	remove     *store.Member
+	invite     *seat
+	promote    []store.Member
+	host       string // the host whose seat is affected, if any
+	rejoin     bool   // the removed host must request to join again
+	reason     string // why the change is made, or why none is possible
 }
 
 // step chooses the next change.
 func step(s state) action {
-	choices := []func() (action, bool){s.resign, s.dismiss, s.replace, s.vacate, s.shrink, s.admit, s.elect, s.spare}
+	choices := []func() (action, bool){
+		s.resign, s.removeObsolete, s.replace, s.evictLearner, s.shrink, s.admit, s.promote, s.spare,
+	}
 	for _, choose := range choices {
 		if a, found := choose(); found {
 			return a
@@ -56,19 +59,19 @@ func step(s state) action {
 	return action{}
 }
 
-// resign hands over where the member that decides has no seat any more: its host was removed from the site just before
-// it became the active controller. Nobody believes it, and it cannot remove itself.
+// resign transfers leadership if the leader has no seat, because its host was removed from the site just before it
+// became active. Hosts no longer trust it, and it cannot remove itself.
 func (s state) resign() (action, bool) {
 	for _, m := range s.members {
-		if held := s.seatOf(m); s.leaves && !m.Self && !m.Learner && m.Answers && held != nil && !held.witness {
-			return action{yield: &m, why: "this host is no controller of the site any more"}, true
+		if held := s.seatOf(m); s.selfRemoved && !m.Self && !m.Learner && m.Answers && held != nil && !held.witness {
+			return action{transferTo: &m, reason: "this host is no longer a controller of the site"}, true
 		}
 	}
 	return action{}, false
 }
 
-// dismiss removes members that have no seat any more. Nobody is added before.
-func (s state) dismiss() (first action, found bool) {
+// removeObsolete removes members that should no longer be in the cluster. It precedes all additions.
+func (s state) removeObsolete() (first action, found bool) {
 	for _, m := range s.members {
 		held := s.seatOf(m)
 		a := action{remove: &m}
@@ -76,62 +79,63 @@ func (s state) dismiss() (first action, found bool) {
 		case m.Self:
 			continue
 		case held == nil:
-			a.why = "its host is no controller of the site any more"
-		case held.anew && m.Name != "":
-			a.host, a.why = held.host, "it has lost its data"
-		case held.late && m.Name == "":
-			a.host, a.ask, a.why = held.host, true, "it was invited, and did not start"
-		case held.witness && s.controllers() < fullVotes-1:
-			a.host, a.ask, a.why = held.host, true, "one controller has no use for a witness"
-		case held.witness && s.working() >= fullVotes:
-			a.host, a.ask, a.why = held.host, true, "there is a third controller"
+			a.reason = "its host is no longer a controller of the site"
+		case held.dataLost && m.Name != "":
+			a.host, a.reason = held.host, "it has lost its data"
+		case held.neverStarted && m.Name == "":
+			a.host, a.rejoin, a.reason = held.host, true, "it was invited, and did not start"
+		case held.witness && s.controllers() < fullVoters-1:
+			a.host, a.rejoin, a.reason = held.host, true, "one controller has no use for a witness"
+		case held.witness && s.working() >= fullVoters:
+			a.host, a.rejoin, a.reason = held.host, true, "there is a third controller"
 		default:
 			continue
 		}
 		if s.safeWithout(m) {
 			return a, true
 		}
-		if !found { // another one may have to leave before, such as one that is dead
-			why := fmt.Sprintf("member %s must leave first, and the others have no majority without it", m.ID)
-			first, found = action{host: a.host, why: why}, true
+		if !found { // another member, such as a dead one, may have to be removed first
+			reason := fmt.Sprintf("member %s must leave first, and the others have no quorum without it", m.ID)
+			first, found = action{host: a.host, reason: reason}, true
 		}
 	}
 	return first, found
 }
 
-// replace takes the vote of a dead member if another host can have it.
+// replace removes a dead voter if another host can take over its vote.
 func (s state) replace() (action, bool) {
-	if s.candidates() == 0 || s.voters() < fullVotes {
+	if s.candidates() == 0 || s.voters() < fullVoters {
 		return action{}, false
 	}
 	for _, m := range s.members {
-		if held := s.seatOf(m); held != nil && held.silent && !m.Learner && !m.Self && s.safeWithout(m) {
+		if held := s.seatOf(m); held != nil && held.unreachable && !m.Learner && !m.Self && s.safeWithout(m) {
 			return action{
-				remove: &m, host: held.host, ask: true,
-				why: "it does not answer, and another controller takes its vote",
+				remove: &m, host: held.host, rejoin: true,
+				reason: "it is unreachable, and another controller takes its vote",
 			}, true
 		}
 	}
 	return action{}, false
 }
 
-// vacate takes the place of a follower that is silent for long, where another host waits for it. Where two vote, they
-// wait for a third, and either one's loss would stop the site until then.
-func (s state) vacate() (action, bool) {
+// evictLearner removes a learner that has been unreachable for too long, if another host is waiting to join. It also
+// does so with two voters: they are waiting for a third, and the loss of either would break quorum until then.
+func (s state) evictLearner() (action, bool) {
 	wanted := len(s.members)-s.voters() >= maxLearners &&
 		slices.ContainsFunc(s.seats, s.waits)
 	if !wanted && s.voters() != 2 {
 		return action{}, false
 	}
 	for _, m := range s.members {
-		if held := s.seatOf(m); held != nil && held.silent && m.Learner {
-			return action{remove: &m, host: held.host, ask: true, why: "it follows and does not answer"}, true
+		if held := s.seatOf(m); held != nil && held.unreachable && m.Learner {
+			return action{remove: &m, host: held.host, rejoin: true, reason: "it is a learner and unreachable"}, true
 		}
 	}
 	return action{}, false
 }
 
-// shrink takes the second of two votes: either one's loss would stop the site, and there is no third. Its host follows.
+// shrink removes the second of two voters if there is no third, because the loss of either would break quorum. Its
+// host rejoins as a learner.
 func (s state) shrink() (action, bool) {
 	if s.voters() != 2 || len(s.members) != 2 || len(s.seats) != 2 {
 		return action{}, false
@@ -139,14 +143,14 @@ func (s state) shrink() (action, bool) {
 	for _, m := range s.members {
 		if !m.Self && m.Answers {
 			return action{
-				remove: &m, host: s.seatOf(m).host, ask: true, why: "of two controllers one votes and one follows",
+				remove: &m, host: s.seatOf(m).host, rejoin: true, reason: "with two controllers, one is a learner",
 			}, true
 		}
 	}
 	return action{}, false
 }
 
-// admit invites the next host that has no member.
+// admit adds the next waiting host as a learner.
 func (s state) admit() (action, bool) {
 	for _, next := range s.seats {
 		if !s.waits(next) {
@@ -154,39 +158,39 @@ func (s state) admit() (action, bool) {
 		}
 		if len(s.members)-s.voters() >= maxLearners {
 			return action{
-				host: next.host, why: fmt.Sprintf("%d others follow already, or are about to", maxLearners),
-			}, !s.electable()
+				host: next.host, reason: fmt.Sprintf("the cluster already has %d learners", maxLearners),
+			}, !s.canPromote()
 		}
-		return action{invite: &next, host: next.host, why: "it asked to join"}, true
+		return action{invite: &next, host: next.host, reason: "it asked to join"}, true
 	}
 	return action{}, false
 }
 
-// elect gives learners their votes, as many as make an odd number.
-func (s state) elect() (action, bool) {
+// promote promotes learners, if that yields the full, odd number of voters.
+func (s state) promote() (action, bool) {
 	ready := s.ready()
-	if !s.electable() {
+	if !s.canPromote() {
 		return action{}, false
 	}
-	return action{promote: ready[:fullVotes-s.voters()], why: "three votes survive the loss of one"}, true
+	return action{promote: ready[:fullVoters-s.voters()], reason: "three voters tolerate the loss of one"}, true
 }
 
-// spare says why a witness has no vote.
+// spare explains why a witness is not a voter.
 func (s state) spare() (action, bool) {
 	for _, a := range s.seats {
 		if a.witness && s.memberOf(a) == nil {
-			return action{host: a.host, why: "a witness votes where there are two controllers"}, true
+			return action{host: a.host, reason: "a witness votes where there are two controllers"}, true
 		}
 	}
 	return action{}, false
 }
 
-func (s state) electable() bool {
-	missing := fullVotes - s.voters()
+func (s state) canPromote() bool {
+	missing := fullVoters - s.voters()
 	return missing > 0 && len(s.ready()) >= missing
 }
 
-// ready are the learners that run.
+// ready returns the learners that are running.
 func (s state) ready() (out []store.Member) {
 	for _, m := range s.members {
 		if m.Learner && m.Name != "" && m.Answers {
@@ -196,7 +200,7 @@ func (s state) ready() (out []store.Member) {
 	return out
 }
 
-// candidates counts the hosts that could take a vote.
+// candidates counts the hosts that could become voters.
 func (s state) candidates() int {
 	n := len(s.ready())
 	for _, next := range s.seats {
@@ -207,10 +211,10 @@ func (s state) candidates() int {
 	return n
 }
 
-// waits reports whether a host has no member and is to get one.
+// waits reports whether a host has no member and should get one.
 func (s state) waits(a seat) bool { return s.memberOf(a) == nil && (!a.witness || s.wantsWitness()) }
 
-// controllers counts the seats of hosts that control the site.
+// controllers counts the seats of controllers.
 func (s state) controllers() (n int) {
 	for _, a := range s.seats {
 		if !a.witness {
@@ -220,7 +224,7 @@ func (s state) controllers() (n int) {
 	return n
 }
 
-// working counts the controllers that answer, and vote or could.
+// working counts the reachable controllers, whether voters or learners.
 func (s state) working() (n int) {
 	for _, m := range s.members {
 		if held := s.seatOf(m); m.Name != "" && m.Answers && held != nil && !held.witness {
@@ -232,7 +236,7 @@ func (s state) working() (n int) {
 
 // wantsWitness reports whether there are two controllers and no witness yet.
 func (s state) wantsWitness() bool {
-	return s.controllers() == fullVotes-1 && !slices.ContainsFunc(s.members, func(m store.Member) bool {
+	return s.controllers() == fullVoters-1 && !slices.ContainsFunc(s.members, func(m store.Member) bool {
 		held := s.seatOf(m)
 		return held != nil && held.witness
 	})
@@ -247,25 +251,25 @@ func (s state) voters() (n int) {
 	return n
 }
 
-// safeWithout reports whether the remaining voters have a majority that answers.
+// safeWithout reports whether the remaining voters would have quorum.
 func (s state) safeWithout(gone store.Member) bool {
 	if gone.Learner {
 		return true
 	}
-	voters, answer := 0, 0
+	voters, reachable := 0, 0
 	for _, m := range s.members {
 		if m.Learner || m.ID == gone.ID {
 			continue
 		}
 		voters++
 		if m.Answers {
-			answer++
+			reachable++
 		}
 	}
-	return answer > voters/2
+	return reachable > voters/2
 }
 
-// holds reports whether a member is that of a seat. One that has not started has no name yet.
+// holds reports whether a member belongs to a seat. A member that has not started has no name yet.
 func (a seat) holds(m store.Member) bool { return m.Name == a.host || m.Name == "" && m.URL == a.peer }
 
 func (s state) seatOf(m store.Member) *seat {

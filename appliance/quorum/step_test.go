@@ -30,20 +30,20 @@ func parse(members, seats string) (s state) {
 	for _, word := range strings.Fields(seats) {
 		host := strings.Trim(word, "+!?")
 		s.seats = append(s.seats, seat{
-			host: host, peer: at(host), anew: strings.Contains(word, "+"),
-			silent: strings.Contains(word, "!"), late: strings.Contains(word, "?"), witness: host == "w",
+			host: host, peer: at(host), dataLost: strings.Contains(word, "+"),
+			unreachable: strings.Contains(word, "!"), neverStarted: strings.Contains(word, "?"), witness: host == "w",
 		})
 	}
 	for _, m := range s.members {
-		s.leaves = s.leaves || m.Self && s.seatOf(m) == nil
+		s.selfRemoved = s.selfRemoved || m.Self && s.seatOf(m) == nil
 	}
 	return s
 }
 
 func (a action) String() string {
 	switch {
-	case a.yield != nil:
-		return "hand over to " + a.yield.Name
+	case a.transferTo != nil:
+		return "hand over to " + a.transferTo.Name
 	case a.remove != nil:
 		return "remove " + strings.TrimPrefix(a.remove.ID, "id-")
 	case a.invite != nil:
@@ -54,7 +54,7 @@ func (a action) String() string {
 			out += " " + m.Name
 		}
 		return out
-	case a.why != "":
+	case a.reason != "":
 		return "wait"
 	}
 	return "nothing"
@@ -194,7 +194,7 @@ func apply(s state, a action) (next state) {
 		})
 	}
 	for _, held := range s.seats {
-		if !a.ask || held.host != a.host {
+		if !a.rejoin || held.host != a.host {
 			next.seats = append(next.seats, held)
 		}
 	}

@@ -1,14 +1,15 @@
-// Command roostd is the appliance daemon. It is in every image; what it does there depends on what the machine is.
+// Command roostd is the appliance daemon. It is in every image, and its role depends on the machine.
 //
-//	roostd run      discover, or serve as a host of a site
-//	roostd control  run the control plane of a site, on its controllers; control alone makes this one the only one left
-//	roostd state    keep components' state of before a new release, or put it back, before any unit uses it
-//	roostd render   write the generated part of /etc, before sysinit.target
-//	roostd grow     make the state partition as large as the disk allows
-//	roostd gate     run the health gates of the running release once and print the results
-//	roostd front    end TLS for OpenStack's services, by the routes in the file named next
+//	roostd run            run discovery, or serve as a host of a site
+//	roostd control        run the site's control plane on a controller, or the store on a witness
+//	roostd control alone  make this controller the only one, after a permanent loss of quorum
+//	roostd state          snapshot the components' state for a new release, or restore it after a rollback
+//	roostd render         write the generated part of /etc, before sysinit.target
+//	roostd grow           extend the state partition to the end of the disk
+//	roostd gate           run the health gates of the running release once and print the results
+//	roostd front FILE     terminate TLS for OpenStack's services, with the routes in FILE
 //
-// Under the name roost it has the verbs by which people and scripts on a host report what is wrong there.
+// When invoked as roost, it provides the verbs with which users and scripts on a host raise alarms and log events.
 package main
 
 import (
@@ -39,7 +40,7 @@ func main() {
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// report is roost on a host.
+// report runs the roost command of a host.
 func report(args []string, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -69,8 +70,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 	var err error
 	switch args[0] {
 	case "run":
-		debug.SetGCPercent(50)          // memory is dearer here than cycles
-		debug.SetMemoryLimit(128 << 20) // soft: beyond it the collector works harder
+		debug.SetGCPercent(50)          // memory is scarcer here than CPU time
+		debug.SetMemoryLimit(128 << 20) // a soft limit, above which the collector runs more often
 		err = daemon.Run(ctx, log)
 	case "control":
 		debug.SetGCPercent(50)
@@ -99,7 +100,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return 2
 	}
 	if err != nil && !errors.Is(err, context.Canceled) {
-		log.Error("roostd stops", "error", err)
+		log.Error("roostd exits", "error", err)
 		return 1
 	}
 	return 0

@@ -47,12 +47,12 @@ func TestLostStoreIsNotFounded(t *testing.T) {
 		want     string // of the error; empty: it opens with what it had
 	}{
 		{"nothing yet, new", false, "", ""},
-		{"nothing yet, not new", true, "", "nothing says that a new one is due"},
+		{"nothing yet, not new", true, "", "no new store was requested"},
 		{"all is there", true, "none", ""},
 		{"of a release without a record", true, metadataFile, ""},
-		{"data gone", false, "etcd", "its data are gone"},
-		{"log gone", false, "etcd/member/wal", "its data are gone"},
-		{"all gone", true, ".", "nothing says that a new one is due"},
+		{"data gone", false, "etcd", "its data is gone"},
+		{"log gone", false, "etcd/member/wal", "its data is gone"},
+		{"all gone", true, ".", "no new store was requested"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "control")

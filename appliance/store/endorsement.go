@@ -106,7 +106,7 @@ func fingerprint(key []byte) string { return images.DigestOf(key).Hex() }
 // publishedKey returns the fingerprint of a member's key; empty if the member has not started, or runs a release that
 // publishes none.
 //
-// It is the fragment of the member's client URL, which nobody dials. etcd replicates that URL at every start, so a
+// It is the fragment of the member's client URL, which is never dialed. etcd replicates that URL at every start, so a
 // witness can read it, it is removed with the member, and a rollback to an earlier release withdraws it.
 func publishedKey(m *membership.Member) string {
 	if len(m.ClientURLs) == 0 {

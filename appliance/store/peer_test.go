@@ -272,7 +272,7 @@ func TestLostMemberJoinsAgain(t *testing.T) {
 		lost.Peer.Join = nil
 	}
 	lost.Peer.Join = map[string]string{"a": configs[0].Peer.URL, "b": configs[1].Peer.URL}
-	if _, err := Open(t.Context(), lost); !errors.Is(err, ErrLeft) || !strings.Contains(err.Error(), "invited anew") {
+	if _, err := Open(t.Context(), lost); !errors.Is(err, ErrLeft) || !strings.Contains(err.Error(), "invited again") {
 		t.Errorf("in its old place: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(lost.Dir, dataDir, "member/wal")); err == nil {

@@ -226,7 +226,7 @@ func TestPeerWithoutEpoch(t *testing.T) {
 }
 
 // TestOnlyVoterGoesOnAlone loses the learner for good, after it has continued the site while the voter was off. Hosts
-// obey the voter only if its epoch is raised.
+// accept the voter only if its epoch is raised.
 func TestOnlyVoterGoesOnAlone(t *testing.T) {
 	t.Parallel()
 	voter, _ := voterAndLearner(t, newVotes(t))

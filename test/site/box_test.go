@@ -334,7 +334,7 @@ func (d *brittle) WriteAt(p []byte, offset int64) (int, error) {
 	return d.Device.WriteAt(p, offset)
 }
 
-// breakDisk makes every write of content fail; nil mends it.
+// breakDisk makes every write of content fail; nil repairs it.
 func (b *box) breakDisk(err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -114,7 +114,7 @@ func (s *refusing) blob(r *depot.Release, kind images.Kind) string {
 }
 
 // damage changes a blob that the registry holds; the result puts it back.
-func (s *refusing) damage(r *depot.Release, kind images.Kind, how func([]byte) []byte) (mend func()) {
+func (s *refusing) damage(r *depot.Release, kind images.Kind, how func([]byte) []byte) (repair func()) {
 	s.t.Helper()
 	path := s.blob(r, kind)
 	whole, err := os.ReadFile(path)
@@ -148,7 +148,7 @@ func TestRefusedAtTheDesk(t *testing.T) {
 	says(t, s.tryPush(b), "cannot copy release edge 2.1", "signed by a key that is not trusted")
 	// The manifest without a name is there, but of no use.
 	says(t, s.begin(a.Manifest.Digest), "cannot use release edge 2.0", "not signed",
-		"no host of this site would take it")
+		"no host of this site would accept it")
 	_, err := s.admin.SetCurrent(s.ctx, b.Manifest.Digest)
 	says(t, err, "cannot use release edge 2.1", "not trusted")
 	// One that was smuggled past the registry is not listed either.
@@ -301,7 +301,7 @@ func TestRefusedByTheHost(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		release *depot.Release
-		spoil   func() (mend func())
+		spoil   func() (repair func())
 		want    []string
 	}{
 		{"disk full while the slot is written", two, func() func() {
@@ -343,14 +343,14 @@ func TestRefusedByTheHost(t *testing.T) {
 	} {
 		t.Log(test.name)
 		s.worker.road.limit(stepLimit, fewRetries)
-		mend := test.spoil()
+		repair := test.spoil()
 		if err := s.begin(test.release.Manifest.Digest); err != nil {
 			t.Fatalf("%s: %v", test.name, err)
 		}
 		says(t, s.begin(test.release.Manifest.Digest), "cannot start update: update", "roost update status",
 			"roost update abort")
 		s.paused(test.want...)
-		mend()
+		repair()
 		if after := s.worker.state(); after != before {
 			t.Fatalf("%s: the worker was %s\nand is %s", test.name, before, after)
 		}
@@ -483,7 +483,7 @@ func (t *torn) Read(p []byte) (int, error) {
 }
 
 // TestInstallFromBadRegistry: a machine that is being installed says what is wrong, keeps trying, and is installed when
-// the registry is mended, without another word from the operator.
+// the registry is repaired, without another word from the operator.
 func TestInstallFromBadRegistry(t *testing.T) {
 	t.Parallel()
 	s := newRefusing(t)
@@ -493,7 +493,7 @@ func TestInstallFromBadRegistry(t *testing.T) {
 	}{{images.KindRoot, flipped}, {images.KindUKI, halved}} {
 		b := s.box(10 + n)
 		name := "worker-" + string(rune('1'+n))
-		mend := s.damage(s.good, test.kind, test.how)
+		repair := s.damage(s.good, test.kind, test.how)
 		gone := make(chan error, 1)
 		go func() { gone <- b.discover(s.ctx, s.address) }()
 		s.await(mac(b.n), func(h *api.Host) bool { return h.Phase == api.Discovered })
@@ -507,7 +507,7 @@ func TestInstallFromBadRegistry(t *testing.T) {
 		if told.Phase != api.Installing {
 			t.Errorf("a machine that cannot be installed is %s", told.Phase)
 		}
-		mend()
+		repair()
 		if err := <-gone; err != nil {
 			t.Fatal(err)
 		}

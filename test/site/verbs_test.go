@@ -135,7 +135,7 @@ func TestRefusedOnTheCommandLine(t *testing.T) {
 		s.expects(step.want, step.args...)
 	}
 
-	// A disk that is full pauses the update; a second one has to wait; mended, the same goes on.
+	// A disk that is full pauses the update; a second one has to wait; repaired, the same goes on.
 	s.worker.breakDisk(syscall.ENOSPC)
 	s.expects([]string{"is paused: host worker-0 cannot install 3.0: cannot write slot b",
 		"no space left on device; it runs 1.1",

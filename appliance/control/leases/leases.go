@@ -1,10 +1,11 @@
-// Package leases keeps the addresses that the boot server gives out in the site's store, so that the next active
-// controller gives none of them to another machine.
+// Package leases stores the boot server's DHCP leases in the site's store, so that after a failover the next active
+// controller does not assign the same address to another machine.
 //
-// There is one record for each address, and a boot server answers a machine after it is committed. Whoever loads the
-// leases takes the turn: from then on nobody can commit who loaded them before, so no answer of theirs goes out.
+// There is one record per address, and the boot server replies to a machine only after the record is committed.
+// Loading the leases writes a new fencing token. A boot server that loaded them earlier can then no longer commit, so
+// it sends no more replies.
 //
-// Rejected: one record for each machine, for then two of them could name one address.
+// Rejected: one record per machine, because two records could then hold the same address.
 package leases
 
 import (
@@ -22,42 +23,42 @@ import (
 	"roost/pxe/lease"
 )
 
-// batch is how many leases are committed at once.
+// batch is the number of leases in one commit.
 const batch = 100
 
 // Records implements [lease.Records] for one boot server.
 type Records struct {
 	store *store.Store
 	log   *slog.Logger
-	turn  string // since Load
+	token string // fencing token from Load
 }
 
 // New returns the leases in a store.
 func New(s *store.Store, log *slog.Logger) *Records { return &Records{store: s, log: log} }
 
-// record is a lease in the store, under its address.
+// record is a stored lease, keyed by its address.
 type record struct {
 	Address netip.Addr  `json:"address"`
-	Machine string      `json:"machine"` // its key in hexadecimal; that of most is their MAC address
+	Machine string      `json:"machine"` // client key in hexadecimal; usually the MAC address
 	State   lease.State `json:"state"`
 	Until   time.Time   `json:"until"`
-	Host    string      `json:"host,omitempty"`   // as the machine calls itself
-	Change  string      `json:"change,omitempty"` // sorts after those of earlier changes
+	Host    string      `json:"host,omitempty"`   // host name that the machine sent
+	Change  string      `json:"change,omitempty"` // orders the changes
 }
 
 func table() store.Table[record] { return store.PerHost[record]("lease") }
 
-// turns holds one object, which says whose turn it is.
-func turns() store.Table[string] { return store.PerHost[string]("bootserver") }
+// tokens holds one object: the fencing token of the current boot server.
+func tokens() store.Table[string] { return store.PerHost[string]("bootserver") }
 
 const current = "current"
 
-// Load takes the turn and returns the leases in the order in which they changed.
+// Load fences earlier boot servers, and returns the leases in the order of their last change.
 func (r *Records) Load(ctx context.Context) ([]lease.Lease, error) {
 	var all []*record
 	_, err := r.store.Update(ctx, func(tx *store.Tx) error {
-		all, r.turn = table().List(tx), tx.NextID()
-		turns().PutAs(tx, current, &r.turn)
+		all, r.token = table().List(tx), tx.NextID()
+		tokens().PutAs(tx, current, &r.token)
 		return nil
 	})
 	if err != nil {
@@ -65,14 +66,15 @@ func (r *Records) Load(ctx context.Context) ([]lease.Lease, error) {
 	}
 	slices.SortFunc(all, func(a, b *record) int { return strings.Compare(a.Change, b.Change) })
 	out := make([]lease.Lease, 0, len(all))
-	for _, kept := range all {
-		machine, err := hex.DecodeString(kept.Machine)
-		if err != nil || !kept.Address.Is4() {
-			r.log.Warn("a damaged lease is left out", "address", kept.Address, "machine", kept.Machine)
+	for _, stored := range all {
+		machine, err := hex.DecodeString(stored.Machine)
+		if err != nil || !stored.Address.Is4() {
+			r.log.Warn("ignoring a damaged lease", "address", stored.Address, "machine", stored.Machine)
 			continue
 		}
 		out = append(out, lease.Lease{
-			Address: kept.Address, Key: lease.Key(machine), State: kept.State, Until: kept.Until, Host: kept.Host,
+			Address: stored.Address, Key: lease.Key(machine), State: stored.State, Until: stored.Until,
+			Host: stored.Host,
 		})
 	}
 	return out, nil
@@ -80,12 +82,12 @@ func (r *Records) Load(ctx context.Context) ([]lease.Lease, error) {
 
 // Save commits leases.
 func (r *Records) Save(ctx context.Context, changed []lease.Lease) error {
-	for piece := range slices.Chunk(changed, batch) {
+	for chunk := range slices.Chunk(changed, batch) {
 		_, err := r.store.Update(ctx, func(tx *store.Tx) error {
-			if turn := turns().Get(tx, current); turn == nil || *turn != r.turn {
+			if token := tokens().Get(tx, current); token == nil || *token != r.token {
 				return errors.New("another boot server has taken over")
 			}
-			for _, l := range piece {
+			for _, l := range chunk {
 				table().PutAs(tx, l.Address.String(), &record{
 					Address: l.Address, Machine: hex.EncodeToString([]byte(l.Key)), State: l.State,
 					Until: l.Until.UTC(), Host: l.Host, Change: tx.NextID(),

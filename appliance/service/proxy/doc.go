@@ -1,19 +1,20 @@
-// Package proxy passes TCP connections from addresses of the site to the machine that serves them.
+// Package proxy forwards TCP connections from the site's virtual IPs to the host that serves them.
 //
-// People and programs reach a site at its floating address, whichever controller is active. Control planes of
-// components run on one controller only. So that they, too, answer at that address, the active controller listens there
-// at their ports and passes on what comes.
+// Clients reach a site at its virtual IP, whichever controller is active. The control planes of components run on only
+// one controller. To make them available at the virtual IP too, the active controller listens on their ports and
+// forwards the connections.
 //
 // Promises:
-//   - A connection lives as long as its two ends do, silent for hours or not. An end that is gone without a word is
-//     noticed within a minute (TCP keepalive).
-//   - The end of one direction is passed on, and the other goes on. A broken connection ends broken at the other side,
-//     not in order, so nobody takes half an answer for a whole one.
-//   - The kernel moves the data (splice); this process holds none.
-//   - A port has at most [most] connections. More are refused, as are all while the target does not answer.
+//   - A connection lasts as long as both ends do, even if it is idle for hours. A dead peer is detected within a
+//     minute (TCP keepalive).
+//   - A half-close is propagated, and the other direction continues. A broken connection is reset on the other side,
+//     so that a truncated response is never mistaken for a complete one.
+//   - The kernel moves the data (splice); this process buffers none.
+//   - A port has at most [maxConnections] connections. Further ones are refused, as are all while the target is
+//     unreachable.
 //
-// The target sees the address of this machine, not that of the client.
+// The target sees the address of this host, not that of the client.
 //
-// Rejected: rules of nftables, which would have to live beside those of kube-proxy, and leave connections half open
-// when the address moves; the PROXY protocol, which the components do not read.
+// Rejected: nftables rules, which would have to coexist with those of kube-proxy, and leave connections half open when
+// the address moves; the PROXY protocol, which the components do not support.
 package proxy

@@ -15,29 +15,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Route is a port at an address that this machine has now or later, and where connections to it lead.
+// Route forwards one port to a target. The host does not need to have the address in From yet.
 type Route struct {
 	From netip.AddrPort
 	To   string // HOST:PORT
 }
 
-// Forwarder serves routes while its Run runs.
+// Forwarder serves routes while Run is running.
 type Forwarder struct {
 	log *slog.Logger
 
-	mu       sync.Mutex // guards the fields below
-	routes   []Route
-	changed  chan struct{}   // closed when routes are others
-	troubles map[Route]error // of those that are not served
+	mu      sync.Mutex // guards the fields below
+	routes  []Route
+	changed chan struct{}   // closed when the routes change
+	errs    map[Route]error // for routes that are not served
 }
 
 // New returns a forwarder that has no routes yet.
 func New(log *slog.Logger) *Forwarder {
-	return &Forwarder{log: log, changed: make(chan struct{}), troubles: map[Route]error{}}
+	return &Forwarder{log: log, changed: make(chan struct{}), errs: map[Route]error{}}
 }
 
-// Configure replaces the routes. Connections of those that stay go on. It may be called at any time, also while Run
-// does not run.
+// Configure replaces the routes. Connections on unchanged routes stay open. It may be called at any time, even while
+// Run is not running.
 func (f *Forwarder) Configure(routes []Route) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -55,31 +55,31 @@ func (f *Forwarder) current() ([]Route, <-chan struct{}) {
 	return f.routes, f.changed
 }
 
-// Trouble returns why a route is not served although it should be; nil when all are, or Run does not run.
+// Err returns the reason why a configured route is not served. It is nil if all are served, or Run is not running.
 func (f *Forwarder) Trouble() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var all []error
 	for _, r := range f.routes {
-		all = append(all, f.troubles[r])
+		all = append(all, f.errs[r])
 	}
 	return errors.Join(all...)
 }
 
-func (f *Forwarder) tell(r Route, err error) {
+func (f *Forwarder) setError(r Route, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err == nil {
-		delete(f.troubles, r)
+		delete(f.errs, r)
 	} else {
-		f.troubles[r] = err
+		f.errs[r] = err
 	}
 }
 
-// Run serves the routes until ctx ends, and has closed all connections when it returns. Nothing that goes wrong ends
-// it: see Trouble.
+// Run serves the routes until ctx ends, and closes all connections before it returns. Failures are retried; see
+// [Forwarder.Err].
 func (f *Forwarder) Run(ctx context.Context) error {
-	served := map[Route]func(){} // each ends its route, and waits for that
+	served := map[Route]func(){} // each function stops its route and waits for it
 	for {
 		routes, changed := f.current()
 		for r, end := range served {
@@ -106,62 +106,63 @@ func (f *Forwarder) Run(ctx context.Context) error {
 func (f *Forwarder) start(ctx context.Context, r Route) (end func()) {
 	ctx, stop := context.WithCancel(ctx)
 	var serving sync.WaitGroup
-	serving.Go(func() { f.insist(ctx, r) })
+	serving.Go(func() { f.serveWithRetry(ctx, r) })
 	return func() {
 		stop()
 		serving.Wait()
 	}
 }
 
-const pause = time.Second // before a port is tried again
+const retryDelay = time.Second // before the next attempt to listen
 
-// insist serves a route until ctx ends, and begins anew when that fails.
-func (f *Forwarder) insist(ctx context.Context, r Route) {
-	defer f.tell(r, nil)
-	said := ""
+// serveWithRetry serves a route until ctx ends, and starts over after a failure.
+func (f *Forwarder) serveWithRetry(ctx context.Context, r Route) {
+	defer f.setError(r, nil)
+	lastLogged := ""
 	for {
 		err := f.serve(ctx, r)
 		if ctx.Err() != nil {
 			return
 		}
 		err = fmt.Errorf("cannot forward port %d of the site's address %s: %w", r.From.Port(), r.From.Addr(), err)
-		f.tell(r, err)
-		if err.Error() != said {
-			said = err.Error()
-			f.log.Warn("a component is not reached at the site's address", "error", err)
+		f.setError(r, err)
+		if err.Error() != lastLogged {
+			lastLogged = err.Error()
+			f.log.Warn("a component is unreachable at the site's address", "error", err)
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-time.After(retryDelay):
 		}
 	}
 }
 
-const most = 512 // connections of one route
+const maxConnections = 512 // per route
 
-// alive finds ends that are gone within a minute.
-var alive = net.KeepAliveConfig{Enable: true, Idle: 30 * time.Second, Interval: 10 * time.Second, Count: 3}
+// keepAlive detects a dead peer within a minute.
+var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 30 * time.Second, Interval: 10 * time.Second, Count: 3}
 
-// serve accepts connections until ctx ends or the listener fails. All are closed when it returns, and the port before
-// them: whoever connects again at once reaches what comes next.
+// serve accepts connections until ctx ends or the listener fails. It closes the listener first and then all
+// connections, so that a client that reconnects immediately reaches the next listener.
 func (f *Forwarder) serve(ctx context.Context, r Route) error {
-	var passing sync.WaitGroup
-	defer passing.Wait()
+	var relaying sync.WaitGroup
+	defer relaying.Wait()
 	open, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	settings := net.ListenConfig{KeepAliveConfig: alive, Control: bindEarly}
+	settings := net.ListenConfig{KeepAliveConfig: keepAlive, Control: freeBind}
 	listener, err := settings.Listen(ctx, "tcp", r.From.String())
 	if err != nil {
 		return err
 	}
 	defer listener.Close()
 	defer context.AfterFunc(ctx, func() { listener.Close() })()
-	f.tell(r, nil)
-	line := &line{
-		route: r, log: f.log, dialer: net.Dialer{Timeout: patience, KeepAliveConfig: alive, Control: f.elsewhere},
+	f.setError(r, nil)
+	relay := &relay{
+		route: r, log: f.log,
+		dialer: net.Dialer{Timeout: dialTimeout, KeepAliveConfig: keepAlive, Control: f.rejectLoop},
 	}
-	places := make(chan struct{}, most)
+	slots := make(chan struct{}, maxConnections)
 	for {
 		c, err := listener.Accept()
 		if err != nil {
@@ -169,19 +170,19 @@ func (f *Forwarder) serve(ctx context.Context, r Route) error {
 		}
 		client := c.(*net.TCPConn)
 		select {
-		case places <- struct{}{}:
-			passing.Go(func() {
-				defer func() { <-places }()
-				line.pass(open, client)
+		case slots <- struct{}{}:
+			relaying.Go(func() {
+				defer func() { <-slots }()
+				relay.pass(open, client)
 			})
 		default:
-			line.refuse(client, fmt.Errorf("%d connections are open", most))
+			relay.refuse(client, fmt.Errorf("%d connections are open", maxConnections))
 		}
 	}
 }
 
-// bindEarly lets a socket have an address before the machine has it.
-func bindEarly(network, _ string, c syscall.RawConn) error {
+// freeBind lets a socket bind to an address that the host does not have yet.
+func freeBind(network, _ string, c syscall.RawConn) error {
 	var err error
 	level, option := unix.IPPROTO_IP, unix.IP_FREEBIND
 	if network == "tcp6" {
@@ -190,8 +191,8 @@ func bindEarly(network, _ string, c syscall.RawConn) error {
 	return errors.Join(c.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), level, option, 1) }), err)
 }
 
-// elsewhere refuses targets that are routes themselves, to which a name may lead: connections would run in circles.
-func (f *Forwarder) elsewhere(_, address string, _ syscall.RawConn) error {
+// rejectLoop refuses a target that is itself a route, to which a DNS name may resolve. Connections would loop forever.
+func (f *Forwarder) rejectLoop(_, address string, _ syscall.RawConn) error {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return err

@@ -215,7 +215,7 @@ func TestMost(t *testing.T) {
 	run(t, r)
 	first := dial(t, r)
 	server := x.accept()
-	for range most - 1 {
+	for range maxConnections - 1 {
 		dial(t, r)
 		x.accept()
 	}

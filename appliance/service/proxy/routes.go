@@ -10,49 +10,49 @@ import (
 	"roost/images"
 )
 
-// A door is a unit by which people and programs reach the control plane of a component. It runs on the controller that
-// holds the components.
-type door struct {
-	unit    string                     // as the release declares it with its ports
-	wanted  func(*spec.Config) bool    // by the configuration of that controller
-	answers func(site netip.Addr) bool // by itself, when that controller has this address of the site
+// An endpoint is a unit through which clients reach a component's control plane. It runs on the controller that hosts
+// the components.
+type endpoint struct {
+	unit      string                     // the release declares its ports under this name
+	enabled   func(*spec.Config) bool    // reports whether that controller's configuration enables it
+	listensOn func(site netip.Addr) bool // reports whether it listens on this virtual IP itself
 }
 
-// doors returns all doors. Ceph's monitors and OSDs are not among them: their clients name the address that they mean
-// to reach, and they refuse any other than their own (messenger v1 and v2).
-func doors() []door {
+// endpoints returns all endpoints. Ceph's monitors and OSDs are not included: their clients send the address that they
+// intend to reach, and the daemons reject any but their own (messenger v1 and v2).
+func endpoints() []endpoint {
 	everywhere := func(netip.Addr) bool { return true }
-	atItsOwn := func(netip.Addr) bool { return false }
+	ownAddressOnly := func(netip.Addr) bool { return false }
 	kubernetes := func(c *spec.Config) bool { return c.Kubernetes != nil }
-	return []door{
+	return []endpoint{
 		{"kube-apiserver.service", kubernetes, everywhere},
 		{"ingress.service", kubernetes, netip.Addr.Is4},
 		{"openstack-front.service", func(c *spec.Config) bool { return c.OpenStack != nil }, everywhere},
-		{"ceph-mgr@.service", func(c *spec.Config) bool { return c.Ceph != nil }, atItsOwn},
-		{"ceph-radosgw@.service", func(c *spec.Config) bool { return c.Ceph != nil && c.Ceph.Objects }, atItsOwn},
+		{"ceph-mgr@.service", func(c *spec.Config) bool { return c.Ceph != nil }, ownAddressOnly},
+		{"ceph-radosgw@.service", func(c *spec.Config) bool { return c.Ceph != nil && c.Ceph.Objects }, ownAddressOnly},
 	}
 }
 
-// Backend is the controller that holds the control planes of the site's components.
+// Backend is the controller that runs the control planes of the site's components.
 type Backend struct {
 	Config  *spec.Config
-	Address string // where it is reached
-	Local   bool   // it is this one
+	Address string // its own address or DNS name
+	Local   bool   // it is this controller
 }
 
-// routes returns how connections to the site's addresses get to the Backend, at the ports that the running release
-// declares. Where a component answers there by itself is no route.
+// Routes returns the routes from the site's virtual IPs to the backend, for the ports that the running release
+// declares. No route is needed where a local component listens on the virtual IP itself.
 func (b *Backend) Routes(siteAddresses []string, image []images.Component) (list []Route) {
 	for _, text := range siteAddresses {
 		prefix, err := netip.ParsePrefix(text)
 		if err != nil {
-			continue // no valid configuration has it
+			continue // impossible in a validated configuration
 		}
-		for _, d := range doors() {
-			if !d.wanted(b.Config) || b.Local && d.answers(prefix.Addr()) {
+		for _, e := range endpoints() {
+			if !e.enabled(b.Config) || b.Local && e.listensOn(prefix.Addr()) {
 				continue
 			}
-			for _, port := range portsOf(d.unit, image) {
+			for _, port := range portsOf(e.unit, image) {
 				r := Route{
 					From: netip.AddrPortFrom(prefix.Addr(), port),
 					To:   net.JoinHostPort(b.Address, strconv.Itoa(int(port))),
@@ -66,7 +66,7 @@ func (b *Backend) Routes(siteAddresses []string, image []images.Component) (list
 	return list
 }
 
-// portsOf returns the TCP ports at which a unit of the release serves others.
+// portsOf returns the TCP ports on which a unit of the release serves other hosts.
 func portsOf(unit string, image []images.Component) (list []uint16) {
 	for _, c := range image {
 		for _, p := range c.Ports {

@@ -1,18 +1,20 @@
-// Package vip holds the addresses of a site: those at which it is reached whichever controller is active.
+// Package vip holds the site's virtual IPs, at which clients reach whichever controller is active. Operators know them
+// as site addresses.
 //
-// The active controller has them beside its own addresses, in the same network, and tells the network so. When another
-// controller becomes active, that one does the same; clients then reach it within milliseconds.
+// The active controller adds them to the interface that has its own address in the same network, and announces them
+// with gratuitous ARP or neighbor advertisements. After a failover the new active controller does the same, and
+// clients reach it within milliseconds.
 //
 // Promises:
-//   - The kernel takes an address away after [lifetime] unless the [Holder] renews it. A process that died or hangs
-//     cannot keep it.
-//   - An address that the site does not own yet is probed first (RFC 5227, RFC 4862), and not taken from a machine that
-//     has it. A takeover of an owned address does not wait for that: only the previous controller can have it. If a
-//     machine still answers for the address later, this one gives it up and [Holder.Trouble] names the other.
-//   - An address that somebody removes returns within a second.
-//   - No connection of this host starts from such an address: it is deprecated from the beginning (RFC 4862 section
-//     5.5.4). By that, too, others tell it from the host's own.
+//   - The kernel removes an address after [lifetime] unless the [Holder] renews it, so a dead or hung process cannot
+//     keep it.
+//   - An address that the site does not own yet is probed first (RFC 5227, RFC 4862), and is not taken from a machine
+//     that has it. A takeover of an owned address skips the probe, because only the previous controller can have it.
+//     If another machine still answers for the address later, this one releases it, and [Holder.Err] names the other.
+//   - An address that another process removes is restored within a second.
+//   - No outgoing connection uses a virtual IP as its source, because it is deprecated from the start (RFC 4862
+//     section 5.5.4). The flag also distinguishes it from the host's own addresses.
 //
-// Rejected: VRRP, which elects a holder of its own, while the store has elected one already; a virtual MAC address,
-// which needs an interface that systemd-networkd would configure, too.
+// Rejected: VRRP, which would hold its own election although the store has already elected a leader; a virtual MAC
+// address, which needs an interface that systemd-networkd would also configure.
 package vip

@@ -13,20 +13,20 @@ import (
 	"roost/appliance/spec"
 )
 
-// Holder holds the addresses of a site while its Run runs.
+// Holder holds the site's virtual IPs while Run is running.
 type Holder struct {
 	log  *slog.Logger
-	ipv4 wish
-	ipv6 wish
+	ipv4 family
+	ipv6 family
 }
 
 // New returns a holder that has no addresses yet.
 func New(log *slog.Logger) *Holder {
-	return &Holder{log: log, ipv4: wish{changed: make(chan struct{})}, ipv6: wish{changed: make(chan struct{})}}
+	return &Holder{log: log, ipv4: family{changed: make(chan struct{})}, ipv6: family{changed: make(chan struct{})}}
 }
 
-// Configure changes which addresses are held. They are those of a controller's valid configuration. It may be called
-// at any time, also while Run does not run.
+// Configure sets the addresses from a controller's validated configuration. It may be called at any time, even while
+// Run is not running.
 func (h *Holder) Configure(c *spec.Config) {
 	var ipv4, ipv6 netip.Prefix
 	for _, text := range c.SiteAddresses {
@@ -40,8 +40,8 @@ func (h *Holder) Configure(c *spec.Config) {
 	h.ipv6.set(ipv6)
 }
 
-// Inherit takes the addresses that the site owned under the previous active controller. The next Run takes these at
-// once, and probes for any other. It is called while Run does not run.
+// Inherit sets the addresses that the site owned under the previous active controller. The next Run takes these over
+// immediately, and probes any others. It must not be called while Run is running.
 func (h *Holder) Inherit(owned []netip.Addr) {
 	h.ipv4.own(netip.Addr{})
 	h.ipv6.own(netip.Addr{})
@@ -54,14 +54,13 @@ func (h *Holder) Inherit(owned []netip.Addr) {
 	}
 }
 
-// Owned returns the addresses that were inherited or taken, and that no other machine has turned out to have since.
+// Owned returns the addresses that were inherited or acquired, and have had no conflict since.
 func (h *Holder) Owned() []netip.Addr {
 	owned := []netip.Addr{h.ipv4.owns(), h.ipv6.owns()}
 	return slices.DeleteFunc(owned, func(a netip.Addr) bool { return !a.IsValid() })
 }
 
-// Run holds the addresses until ctx ends, and has removed them when it returns. Nothing that goes wrong ends it: see
-// Trouble.
+// Run holds the addresses until ctx ends, and removes them before it returns. Failures are retried; see [Holder.Err].
 func (h *Holder) Run(ctx context.Context) error {
 	var both sync.WaitGroup
 	both.Go(func() { h.follow(ctx, &h.ipv4) })
@@ -70,72 +69,72 @@ func (h *Holder) Run(ctx context.Context) error {
 	return nil
 }
 
-// Trouble returns why an address is not held although it should be; nil when all are, or Run does not run.
-func (h *Holder) Trouble() error { return errors.Join(h.ipv4.trouble(), h.ipv6.trouble()) }
+// Err returns the reason why a configured address is not held. It is nil if all are held, or Run is not running.
+func (h *Holder) Trouble() error { return errors.Join(h.ipv4.lastError(), h.ipv6.lastError()) }
 
-// wish is the wanted address of one family.
-type wish struct {
+// family holds the desired address of one IP family, and its status.
+type family struct {
 	mu      sync.Mutex    // guards the fields below
-	known   bool          // it was set once
+	known   bool          // set has been called
 	prefix  netip.Prefix  // zero: none
-	changed chan struct{} // closed when prefix is another
-	owned   netip.Addr    // by the site; zero: none
+	changed chan struct{} // closed when prefix changes
+	owned   netip.Addr    // the address that the site owns; zero: none
 	err     error
 }
 
-func (w *wish) own(address netip.Addr) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.owned = address
+func (f *family) own(address netip.Addr) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.owned = address
 }
 
-func (w *wish) owns() netip.Addr {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.owned
+func (f *family) owns() netip.Addr {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.owned
 }
 
-func (w *wish) set(prefix netip.Prefix) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.known && w.prefix == prefix {
+func (f *family) set(prefix netip.Prefix) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.known && f.prefix == prefix {
 		return
 	}
-	w.known, w.prefix = true, prefix
-	close(w.changed)
-	w.changed = make(chan struct{})
+	f.known, f.prefix = true, prefix
+	close(f.changed)
+	f.changed = make(chan struct{})
 }
 
-func (w *wish) get() (prefix netip.Prefix, known bool, changed <-chan struct{}) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.prefix, w.known, w.changed
+func (f *family) get() (prefix netip.Prefix, known bool, changed <-chan struct{}) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.prefix, f.known, f.changed
 }
 
-func (w *wish) tell(err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.err = err
+func (f *family) setError(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.err = err
 }
 
-func (w *wish) trouble() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.err
+func (f *family) lastError() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.err
 }
 
-// follow holds the address that is wanted of one family until ctx ends.
-func (h *Holder) follow(ctx context.Context, w *wish) {
-	defer w.tell(nil)
+// follow holds the desired address of one family until ctx ends.
+func (h *Holder) follow(ctx context.Context, f *family) {
+	defer f.setError(nil)
 	for ctx.Err() == nil {
-		prefix, known, changed := w.get()
-		if known && prefix.Addr() != w.owns() {
-			w.own(netip.Addr{})
+		prefix, known, changed := f.get()
+		if known && prefix.Addr() != f.owns() {
+			f.own(netip.Addr{})
 		}
 		current, stop := context.WithCancel(ctx)
 		var holding sync.WaitGroup
 		if prefix.IsValid() {
-			holding.Go(func() { h.insist(current, w, prefix) })
+			holding.Go(func() { h.holdWithRetry(current, f, prefix) })
 		}
 		select {
 		case <-ctx.Done():
@@ -143,45 +142,45 @@ func (h *Holder) follow(ctx context.Context, w *wish) {
 		}
 		stop()
 		holding.Wait()
-		w.tell(nil)
+		f.setError(nil)
 	}
 }
 
-// Pauses before an address is tried again.
+// Delays before the next attempt to hold an address.
 const (
-	soon  = time.Second      // for its interface may come
-	later = 10 * time.Second // for another machine has it
+	retryDelay    = time.Second      // the interface may appear soon
+	conflictDelay = 10 * time.Second // another machine has the address
 )
 
-// insist holds one address until ctx ends, and begins anew when that fails.
-func (h *Holder) insist(ctx context.Context, w *wish, prefix netip.Prefix) {
-	questions := 0
-	if !w.owns().IsValid() {
-		questions = thorough
+// holdWithRetry holds one address until ctx ends, and starts over after a failure.
+func (h *Holder) holdWithRetry(ctx context.Context, f *family, prefix netip.Prefix) {
+	probes := 0
+	if !f.owns().IsValid() {
+		probes = fullProbes
 	}
-	said := ""
+	lastLogged := ""
 	for {
-		err := h.hold(ctx, prefix, questions, func() {
-			questions, said = 0, ""
-			w.own(prefix.Addr())
-			w.tell(nil)
+		err := h.hold(ctx, prefix, probes, func() {
+			probes, lastLogged = 0, ""
+			f.own(prefix.Addr())
+			f.setError(nil)
 		})
 		if ctx.Err() != nil {
 			return
 		}
-		pause := soon
+		pause := retryDelay
 		var other *conflictError
 		switch {
-		case errors.Is(err, errLate):
-			questions = brief
+		case errors.Is(err, errExpired):
+			probes = quickProbes
 		case errors.As(err, &other):
-			questions, pause = thorough, later
-			w.own(netip.Addr{})
+			probes, pause = fullProbes, conflictDelay
+			f.own(netip.Addr{})
 		}
 		err = fmt.Errorf("cannot hold the site's address %s: %w", prefix.Addr(), err)
-		w.tell(err)
-		if err.Error() != said {
-			said = err.Error()
+		f.setError(err)
+		if err.Error() != lastLogged {
+			lastLogged = err.Error()
 			h.log.Warn("the site's address is not held", "error", err)
 		}
 		select {
@@ -192,102 +191,103 @@ func (h *Holder) insist(ctx context.Context, w *wish, prefix netip.Prefix) {
 	}
 }
 
-// Times of a held address.
+// Timing of a held address.
 const (
-	lifetime = 4 * time.Second  // after which the kernel removes it, unless it is renewed
-	renewal  = time.Second / 2  // and a look whether somebody removed it
-	grace    = 2 * lifetime     // after a takeover, while the kernel of the controller before may still answer for it
-	review   = time.Minute      // between two questions whether another machine has it
-	insists  = 10 * time.Second // within which a machine must claim it twice (DEFEND_INTERVAL of RFC 5227)
+	lifetime      = 4 * time.Second // after which the kernel removes it, unless it is renewed
+	renewInterval = time.Second / 2 // each renewal also detects a removal
+	// after a takeover, while the previous controller's kernel may still answer for it
+	grace          = 2 * lifetime
+	probeInterval  = time.Minute      // between probes for a conflict
+	defendInterval = 10 * time.Second // two claims within it are a conflict (DEFEND_INTERVAL of RFC 5227)
 )
 
-// announcements are when the network is told who has the address. The later ones are for whoever missed the first,
-// and for those that heard a former holder in between.
+// announcements is the schedule for announcing the address. The repeats are for neighbors that missed the first one,
+// or that saw a packet from the previous holder in between.
 var announcements = []time.Duration{
 	0, 50 * time.Millisecond, 100 * time.Millisecond, time.Second, 5 * time.Second, 30 * time.Second,
 }
 
-// errLate means that another controller may have the address by now.
-var errLate = errors.New("this controller was too busy to renew it in time; it looks who has it now")
+// errExpired means that the address was not renewed in time, so another controller may have it by now.
+var errExpired = errors.New("this controller was too busy to renew it in time; probing before taking it again")
 
-// hold puts an address on its interface, and keeps it there until ctx ends or something is wrong. It calls held when
-// the address is there.
-func (h *Holder) hold(ctx context.Context, prefix netip.Prefix, questions int, held func()) error {
+// hold adds an address to its interface, and keeps it there until ctx ends or an error occurs. It calls held once the
+// address is added.
+func (h *Holder) hold(ctx context.Context, prefix netip.Prefix, probes int, held func()) error {
 	address := prefix.Addr()
 	nic, err := findInterface(prefix)
 	if err != nil {
 		return err
 	}
-	wire, err := listen(nic, address)
+	link, err := listen(nic, address)
 	if err != nil {
 		return err
 	}
-	defer wire.close()
-	if err := wire.probe(ctx, questions); err != nil || ctx.Err() != nil {
+	defer link.close()
+	if err := link.probe(ctx, probes); err != nil || ctx.Err() != nil {
 		return err
 	}
-	s := &stay{address: address, nic: nic, wire: wire, log: h.log}
-	defer s.end()
-	if err := s.begin(); err != nil {
+	b := &binding{address: address, nic: nic, link: link, log: h.log}
+	defer b.end()
+	if err := b.begin(); err != nil {
 		return err
 	}
 	held()
-	return s.last(ctx)
+	return b.maintain(ctx)
 }
 
-// stay is the time in which an address is on an interface.
-type stay struct {
+// binding is an address while it is assigned to an interface.
+type binding struct {
 	address netip.Addr
 	nic     *nic
-	wire    *wire
+	link    *link
 	log     *slog.Logger
 
-	since     time.Time // when it was taken
+	since     time.Time // when it was acquired
 	renewed   time.Time
-	reviewed  time.Time
+	probed    time.Time
 	disputed  time.Time // when another machine last claimed it
 	announced []time.Duration
-	from      time.Time // that announced counts from
+	from      time.Time // start of the schedule in announced
 }
 
-func (s *stay) begin() error {
-	s.since = time.Now()
-	s.reviewed = s.since.Add(grace - review)
-	s.announced, s.from = announcements, s.since
-	if err := s.renew(s.since); err != nil {
+func (b *binding) begin() error {
+	b.since = time.Now()
+	b.probed = b.since.Add(grace - probeInterval)
+	b.announced, b.from = announcements, b.since
+	if err := b.renew(b.since); err != nil {
 		return err
 	}
-	s.log.Info("holds the site's address", "address", s.address, "interface", s.nic.name)
+	b.log.Info("holding the site's address", "address", b.address, "interface", b.nic.name)
 	return nil
 }
 
-func (s *stay) end() {
-	if err := s.nic.remove(s.address); err != nil {
-		s.log.Warn("the site's address stays until its lifetime ends", "address", s.address, "error", err)
+func (b *binding) end() {
+	if err := b.nic.remove(b.address); err != nil {
+		b.log.Warn("the site's address stays until its lifetime ends", "address", b.address, "error", err)
 	}
 }
 
-// last keeps the address until ctx ends.
-func (s *stay) last(ctx context.Context) error {
-	tick := time.NewTicker(renewal)
+// maintain keeps the address until ctx ends.
+func (b *binding) maintain(ctx context.Context) error {
+	tick := time.NewTicker(renewInterval)
 	defer tick.Stop()
 	for {
 		var due <-chan time.Time
-		if len(s.announced) > 0 {
-			due = time.After(time.Until(s.from.Add(s.announced[0])))
+		if len(b.announced) > 0 {
+			due = time.After(time.Until(b.from.Add(b.announced[0])))
 		}
 		var err error
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-due:
-			err = s.announce(time.Now())
+			err = b.announce(time.Now())
 		case <-tick.C:
-			err = s.renew(time.Now())
-		case claim := <-s.wire.claims:
-			err = s.dispute(claim, time.Now())
-		case err = <-s.wire.ended:
-			s.wire.ended <- err
+			err = b.renew(time.Now())
+		case claim := <-b.link.claims:
+			err = b.defend(claim, time.Now())
+		case err = <-b.link.ended:
+			b.link.ended <- err
 		}
 		if err != nil {
 			return err
@@ -295,51 +295,51 @@ func (s *stay) last(ctx context.Context) error {
 	}
 }
 
-// announce makes the next announcement that is due.
-func (s *stay) announce(now time.Time) error {
-	if now.Sub(s.renewed) >= lifetime {
-		return errLate
+// announce sends the next scheduled announcement.
+func (b *binding) announce(now time.Time) error {
+	if now.Sub(b.renewed) >= lifetime {
+		return errExpired
 	}
-	s.announced = s.announced[1:]
-	return s.wire.announce()
+	b.announced = b.announced[1:]
+	return b.link.announce()
 }
 
-// renew gives the address its lifetime again, and announces it anew where it was missing.
-func (s *stay) renew(now time.Time) error {
-	if !s.renewed.IsZero() && now.Sub(s.renewed) >= lifetime {
-		return errLate
+// renew resets the address's lifetime, and announces it again if it was missing.
+func (b *binding) renew(now time.Time) error {
+	if !b.renewed.IsZero() && now.Sub(b.renewed) >= lifetime {
+		return errExpired
 	}
-	there, err := s.nic.has(s.address)
+	present, err := b.nic.has(b.address)
 	if err == nil {
-		err = s.nic.put(s.address)
+		err = b.nic.put(b.address)
 	}
 	if err != nil {
 		return err
 	}
-	if !there && !s.renewed.IsZero() {
-		s.log.Warn("puts the site's address back, which somebody removed", "address", s.address)
-		s.announced, s.from = announcements, now
+	if !present && !b.renewed.IsZero() {
+		b.log.Warn("restoring the site's address, which another process removed", "address", b.address)
+		b.announced, b.from = announcements, now
 	}
-	s.renewed = now
-	if now.Sub(s.reviewed) >= review {
-		s.reviewed = now
-		return s.wire.ask()
+	b.renewed = now
+	if now.Sub(b.probed) >= probeInterval {
+		b.probed = now
+		return b.link.sendProbe()
 	}
 	return nil
 }
 
-// dispute answers a machine that claims the address, too. A stray packet does not cost it; a machine that answers
-// when it is asked does.
-func (s *stay) dispute(c claim, now time.Time) error {
+// defend responds to another machine's claim to the address. One stray packet is tolerated. If the machine also
+// answers a probe, the address is given up.
+func (b *binding) defend(c claim, now time.Time) error {
 	switch {
 	case c.probe: // the kernel answers
 		return nil
-	case now.Sub(s.since) < grace:
-		s.announced, s.from = announcements[1:], now
+	case now.Sub(b.since) < grace:
+		b.announced, b.from = announcements[1:], now
 		return nil
-	case !s.disputed.IsZero() && now.Sub(s.disputed) < insists:
+	case !b.disputed.IsZero() && now.Sub(b.disputed) < defendInterval:
 		return &conflictError{c.by}
 	}
-	s.disputed = now
-	return errors.Join(s.wire.announce(), s.wire.ask())
+	b.disputed = now
+	return errors.Join(b.link.announce(), b.link.sendProbe())
 }

@@ -15,10 +15,10 @@ type nic struct {
 	name  string
 	index int
 	mac   net.HardwareAddr
-	own   []net.HardwareAddr // of all interfaces: on one network, each of them answers for the addresses of all
+	own   []net.HardwareAddr // MACs of all interfaces: on a shared network, each answers for all addresses
 }
 
-// findInterface finds the interface by an address of this host in the same network.
+// findInterface returns the interface that has one of the host's own addresses in the same network.
 func findInterface(site netip.Prefix) (*nic, error) {
 	list, err := addresses(nil)
 	if err != nil {
@@ -50,10 +50,10 @@ func findInterface(site netip.Prefix) (*nic, error) {
 	return out, nil
 }
 
-// addresses lists those of one interface, or of all.
+// addresses lists the addresses of one interface, or of all if link is nil.
 func addresses(link netlink.Link) ([]netlink.Addr, error) {
 	list, err := netlink.AddrList(link, netlink.FAMILY_ALL)
-	if errors.Is(err, netlink.ErrDumpInterrupted) { // some changed meanwhile
+	if errors.Is(err, netlink.ErrDumpInterrupted) { // they changed during the dump
 		list, err = netlink.AddrList(link, netlink.FAMILY_ALL)
 	}
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
@@ -72,8 +72,8 @@ func (n *nic) has(address netip.Addr) (bool, error) {
 	return false, err
 }
 
-// put gives the interface an address for its lifetime, or the address a new lifetime. It brings no network with it,
-// which the host's own address has. The kernel need not look for duplicates: the holder does.
+// put adds an address to the interface, or resets its lifetime. It has a host prefix, because the host's own address
+// already provides the route. The kernel's duplicate address detection is off, because the holder does its own.
 func (n *nic) put(address netip.Addr) error {
 	a := n.address(address)
 	a.ValidLft, a.Flags = int(lifetime.Seconds()), unix.IFA_F_NODAD
@@ -86,7 +86,7 @@ func (n *nic) put(address netip.Addr) error {
 func (n *nic) remove(address netip.Addr) error {
 	err := netlink.AddrDel(nil, n.address(address))
 	if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.ENODEV) {
-		return nil // it is gone
+		return nil // already removed
 	}
 	return err
 }

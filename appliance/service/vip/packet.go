@@ -12,31 +12,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// message is what goes out, without its link header.
+// message is an outgoing packet without its link-layer header.
 type message struct {
 	to      net.HardwareAddr
 	content []byte
 }
 
-// write makes a message about an address from the interface with a MAC address.
-type write func(address netip.Addr, mac net.HardwareAddr) (*message, error)
+// builder builds a message about an address, sent from the interface with the given MAC address.
+type builder func(address netip.Addr, mac net.HardwareAddr) (*message, error)
 
-// packets are those of one family: ARP for IPv4, neighbour discovery for IPv6.
+// packets describes the protocol of one family: ARP for IPv4, neighbor discovery for IPv6.
 type packets struct {
-	protocol     int               // of the link header
-	filter       []bpf.Instruction // of what comes in; none: all of the protocol
-	question     write             // who has the address?
-	announcement write             // it is here
+	protocol     int               // EtherType
+	filter       []bpf.Instruction // for incoming packets; empty: accept all of the protocol
+	probe        builder           // asks whether the address is in use
+	announcement builder           // announces that this host has the address
 	claims       func(b []byte, address netip.Addr) (claims, probes bool)
 }
 
 func packetsOf(address netip.Addr) *packets {
 	if address.Is4() {
-		return &packets{protocol: unix.ETH_P_ARP, question: arpProbe, announcement: arpAnnouncement, claims: arpClaims}
+		return &packets{protocol: unix.ETH_P_ARP, probe: arpProbe, announcement: arpAnnouncement, claims: arpClaims}
 	}
 	return &packets{
-		protocol: unix.ETH_P_IPV6, filter: neighbours,
-		question: solicitation, announcement: advertisement, claims: ndpClaims,
+		protocol: unix.ETH_P_IPV6, filter: ndpFilter,
+		probe: solicitation, announcement: advertisement, claims: ndpClaims,
 	}
 }
 
@@ -74,10 +74,10 @@ func arpClaims(b []byte, address netip.Addr) (claims, probes bool) {
 // ipv6Header is the length of an IPv6 header (RFC 8200 section 3).
 const ipv6Header = 40
 
-const icmpv6, farthest = 58, 255 // protocol; hop limit, which no router lets pass
+const icmpv6, hopLimit = 58, 255 // protocol number; hop limit that proves an on-link sender
 
-// neighbours lets neighbour solicitations and advertisements through.
-var neighbours = []bpf.Instruction{
+// ndpFilter accepts neighbor solicitations and advertisements.
+var ndpFilter = []bpf.Instruction{
 	bpf.LoadAbsolute{Off: 6, Size: 1}, // next header
 	bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: icmpv6, SkipTrue: 4},
 	bpf.LoadAbsolute{Off: ipv6Header, Size: 1}, // type of the message
@@ -87,39 +87,39 @@ var neighbours = []bpf.Instruction{
 	bpf.RetConstant{Val: 0},
 }
 
-// solicitation asks as duplicate address detection does (RFC 4862 section 5.4.2).
+// solicitation is a probe as in duplicate address detection (RFC 4862 section 5.4.2).
 func solicitation(address netip.Addr, _ net.HardwareAddr) (*message, error) {
 	group, err := ndp.SolicitedNodeMulticast(address)
 	if err != nil {
 		return nil, err
 	}
-	return neighbourMessage(&ndp.NeighborSolicitation{TargetAddress: address}, netip.IPv6Unspecified(), group)
+	return ndpMessage(&ndp.NeighborSolicitation{TargetAddress: address}, netip.IPv6Unspecified(), group)
 }
 
-// advertisement is unsolicited, and replaces what others remember (RFC 4861 section 7.2.6).
+// advertisement is unsolicited, and overrides the neighbors' cache entries (RFC 4861 section 7.2.6).
 func advertisement(address netip.Addr, mac net.HardwareAddr) (*message, error) {
-	return neighbourMessage(&ndp.NeighborAdvertisement{
+	return ndpMessage(&ndp.NeighborAdvertisement{
 		Override: true, TargetAddress: address,
 		Options: []ndp.Option{&ndp.LinkLayerAddress{Direction: ndp.Target, Addr: mac}},
 	}, address, netip.IPv6LinkLocalAllNodes())
 }
 
-func neighbourMessage(m ndp.Message, from, to netip.Addr) (*message, error) {
+func ndpMessage(m ndp.Message, from, to netip.Addr) (*message, error) {
 	body, err := ndp.MarshalMessageChecksum(m, from, to)
 	if err != nil {
 		return nil, err
 	}
 	b := make([]byte, 8, ipv6Header+len(body))
-	b[0], b[6], b[7] = 6<<4, icmpv6, farthest
+	b[0], b[6], b[7] = 6<<4, icmpv6, hopLimit
 	binary.BigEndian.PutUint16(b[4:], uint16(len(body)))
 	b = append(append(append(b, from.AsSlice()...), to.AsSlice()...), body...)
 	group := to.As16()
 	return &message{append(net.HardwareAddr{0x33, 0x33}, group[12:]...), b}, nil // RFC 2464 section 7
 }
 
-// ndpClaims is what arpClaims is for IPv4.
+// ndpClaims is the IPv6 equivalent of arpClaims.
 func ndpClaims(b []byte, address netip.Addr) (claims, probes bool) {
-	if len(b) < ipv6Header || b[6] != icmpv6 || b[7] != farthest {
+	if len(b) < ipv6Header || b[6] != icmpv6 || b[7] != hopLimit {
 		return false, false
 	}
 	m, err := ndp.ParseMessage(b[ipv6Header:])

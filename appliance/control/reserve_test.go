@@ -10,8 +10,8 @@ import (
 // TestRoom follows a disk that fills up and is emptied.
 func TestRoom(t *testing.T) {
 	free := int64(0)
-	r := newRoom(t.TempDir(), slog.New(slog.DiscardHandler))
-	r.reserve, r.plenty = 1<<20, 300<<20
+	r := newDiskReserve(t.TempDir(), slog.New(slog.DiscardHandler))
+	r.size, r.headroom = 1<<20, 300<<20
 	r.space = func(string) (int64, error) { return free, nil }
 	for _, test := range []struct {
 		name  string
@@ -29,11 +29,11 @@ func TestRoom(t *testing.T) {
 	} {
 		free = test.free
 		if test.start {
-			if err := r.open(); err != nil {
+			if err := r.releaseIfFull(); err != nil {
 				t.Fatal(err)
 			}
 		}
-		told, refused := r.look(), r.short()
+		told, refused := r.check(), r.err()
 		if linux.Exists(r.path) != test.kept || (told != nil) != test.short || (refused != nil) != test.short {
 			t.Errorf("%s: reserve kept %v, told %v, pushes refused with %v",
 				test.name, linux.Exists(r.path), told, refused)

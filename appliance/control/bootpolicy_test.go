@@ -9,7 +9,7 @@ import (
 )
 
 func TestRosterBars(t *testing.T) {
-	barred := bar([]*api.Host{
+	barred := blocklist([]*api.Host{
 		{
 			Name: "a", Phase: api.InService,
 			HostHardware: api.HostHardware{MACs: []string{"52:54:00:00:00:01", "52:54:00:00:00:02"}},
@@ -24,7 +24,7 @@ func TestRosterBars(t *testing.T) {
 			t.Errorf("machine %d barred %v, want %v", n, got, want)
 		}
 	}
-	unread := &roster{}
+	unread := &bootPolicy{}
 	if v := unread.Assign(t.Context(), pxe.Client{}); v.Refuse == "" {
 		t.Error("a roster that has read nothing lets machines boot")
 	}

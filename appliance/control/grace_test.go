@@ -8,7 +8,7 @@ import (
 )
 
 func TestOnlyAStopLingers(t *testing.T) {
-	for stops, want := range map[bool]time.Duration{true: farewell, false: 0} {
+	for stops, want := range map[bool]time.Duration{true: gracePeriod, false: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			unit, stop := context.WithCancel(t.Context())
 			defer stop()
@@ -17,7 +17,7 @@ func TestOnlyAStopLingers(t *testing.T) {
 				stop()
 			}
 			start := time.Now()
-			err := lingering(unit, func(ctx context.Context) error { <-ctx.Done(); return nil })(active)
+			err := withGracePeriod(unit, func(ctx context.Context) error { <-ctx.Done(); return nil })(active)
 			if took := time.Since(start); err != nil || took != want {
 				t.Errorf("stopped %t: it ends after %s, want %s: %v", stops, took, want, err)
 			}

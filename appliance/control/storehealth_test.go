@@ -26,7 +26,7 @@ func TestSlowest(t *testing.T) {
 		"98 of 100 are fast":     {map[float64]uint64{0.128: 998, 0.256: 1088, 0.512: 1100, all: 1100}, 0.256},
 		"some take many seconds": {map[float64]uint64{0.128: 950, 0.256: 1040, 0.512: 1050, all: 1100}, 0.512},
 	} {
-		if got := slowest(before, test.after); got != test.want {
+		if got := percentile99(before, test.after); got != test.want {
 			t.Errorf("%s: the slowest take %g s, want %g", name, got, test.want)
 		}
 	}
@@ -34,9 +34,9 @@ func TestSlowest(t *testing.T) {
 
 // TestSelf holds what a controller says of its store, also while a value is close to its limit.
 func TestSelf(t *testing.T) {
-	s := &self{
-		control: &Control{config: Config{Self: &api.Host{ID: "a", Name: "controller-0"}}},
-		have:    map[string]api.Severity{},
+	s := &storeHealth{
+		control:    &Control{config: Config{Self: &api.Host{ID: "a", Name: "controller-0"}}},
+		severities: map[string]api.Severity{},
 	}
 	for _, step := range []struct {
 		used, slowest float64
@@ -49,7 +49,7 @@ func TestSelf(t *testing.T) {
 		{69, 0.064, nil},
 	} {
 		var got []string
-		for _, c := range s.own(step.used, step.slowest) {
+		for _, c := range s.hostConditions(step.used, step.slowest) {
 			scenario.SawAlarm(t, c.Kind)
 			if got = append(got, string(c.Severity)+" "+c.Kind); c.Entity != "host/a" || c.Text == "" {
 				t.Errorf("a condition is %+v", c)
@@ -68,9 +68,9 @@ func TestOwnLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	s := &self{
-		control: &Control{config: Config{Self: &api.Host{ID: "a", Name: "controller-0"}}},
-		have:    map[string]api.Severity{},
+	s := &storeHealth{
+		control:    &Control{config: Config{Self: &api.Host{ID: "a", Name: "controller-0"}}},
+		severities: map[string]api.Severity{},
 	}
 	limit := 60.0
 	_, err = db.Update(t.Context(), func(tx *store.Tx) error {
@@ -84,7 +84,7 @@ func TestOwnLimits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := s.own(65, 0); len(got) != 1 || got[0].Severity != api.Minor {
+	if got := s.hostConditions(65, 0); len(got) != 1 || got[0].Severity != api.Minor {
 		t.Errorf("a store of which 65 %% are used, with a limit of 60: %+v", got)
 	}
 }
@@ -106,10 +106,10 @@ func TestTakeovers(t *testing.T) {
 		"four in one hour":   {[]int64{7, 8, 9, 10, 11}, 15 * time.Minute, "", nil},
 		"none can take over": {[]int64{7}, time.Minute, "controller-1 cannot be reached", []string{"quorum-lost"}},
 	} {
-		s, got := &self{}, []string(nil)
+		s, got := &storeHealth{}, []string(nil)
 		for n, epoch := range test.epochs {
 			got = nil
-			for _, c := range s.site(test.leaderless, epoch, now.Add(time.Duration(n)*test.every)) {
+			for _, c := range s.siteConditions(test.leaderless, epoch, now.Add(time.Duration(n)*test.every)) {
 				scenario.SawAlarm(t, c.Kind)
 				got = append(got, c.Kind)
 			}
@@ -124,8 +124,9 @@ func TestTakeovers(t *testing.T) {
 func TestDamaged(t *testing.T) {
 	root := t.TempDir()
 	s := &status{root: root}
-	s.find(slog.New(slog.DiscardHandler), damaged(&api.Assignment{Host: "a", Name: "controller-0"}, store.ErrDamaged))
-	said, err := Wrong(root)
+	s.setConditions(slog.New(slog.DiscardHandler),
+		damaged(&api.Assignment{Host: "a", Name: "controller-0"}, store.ErrDamaged))
+	said, err := Conditions(root)
 	if err != nil || len(said) != 1 || said[0].Kind != "store-damaged" || said[0].Severity != api.Critical ||
 		said[0].Entity != "host/a" {
 		t.Fatalf("the daemon hears %+v, %v", said, err)
@@ -138,22 +139,22 @@ func TestHangs(t *testing.T) {
 	root, log, now := t.TempDir(), slog.New(slog.DiscardHandler), time.Now()
 	for n := range 3 {
 		s := &status{root: root}
-		if err := s.recall(); err != nil {
+		if err := s.loadHangs(); err != nil {
 			t.Fatal(err)
 		}
-		wrong := s.hangs("a", "controller-0", now)
+		wrong := s.hangConditions("a", "controller-0", now)
 		if len(wrong) != n/2 {
 			t.Fatalf("after %d hangs: %+v", n, wrong)
 		}
-		if later := s.hangs("a", "controller-0", now.Add(2*time.Hour)); later != nil {
+		if later := s.hangConditions("a", "controller-0", now.Add(2*time.Hour)); later != nil {
 			t.Errorf("hours after %d hangs: %+v", n, later)
 		}
-		s.find(log, wrong)
-		s.hang(log, now)
-		s.revive(log) // which does not count
-		s.hang(log, now.Add(time.Duration(n)*time.Minute))
+		s.setConditions(log, wrong)
+		s.recordHang(log, now)
+		s.cancelHang(log) // which does not count
+		s.recordHang(log, now.Add(time.Duration(n)*time.Minute))
 	}
-	if said, err := Wrong(root); err != nil || len(said) != 1 || said[0].Kind != "daemon-stuck" {
+	if said, err := Conditions(root); err != nil || len(said) != 1 || said[0].Kind != "daemon-stuck" {
 		t.Errorf("the daemon hears %+v, %v", said, err)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"roost/appliance/store"
 )
 
-// ownership lists the floating addresses that an active controller has held without a conflict. The next one takes
-// only these without probing.
+// ownership lists the virtual IPs that an active controller has held without a conflict. After a failover, only these
+// are taken over without probing.
 type ownership struct {
 	Schema    int          `json:"schema"` // 1
 	Addresses []netip.Addr `json:"addresses"`
@@ -21,15 +21,15 @@ type ownership struct {
 
 func ownerships() store.Table[ownership] { return store.PerHost[ownership]("address-ownership") }
 
-// siteAddresses holds the site's floating addresses while this controller is the active one.
+// siteAddresses holds the site's virtual IPs while this controller is active.
 type siteAddresses struct {
 	*vip.Holder
 	store *store.Store
-	host  string // id of this controller
+	host  string // this controller's host ID
 	log   *slog.Logger
 }
 
-// run holds the addresses until ctx ends, and keeps the record of their ownership.
+// run holds the addresses until ctx ends, and keeps the ownership record up to date.
 func (a *siteAddresses) run(ctx context.Context) error {
 	var owned []netip.Addr
 	if err := a.store.Recall(ctx, func(tx *store.Tx) error { owned = a.inherited(tx); return nil }); err != nil {
@@ -45,8 +45,8 @@ func (a *siteAddresses) run(ctx context.Context) error {
 	return a.Run(ctx)
 }
 
-// inherited returns the addresses that the site owns. Without a record, the previous controller may run an earlier
-// release and still answer for all of them, which a probe would take for a conflict.
+// inherited returns the addresses that the site owns. If there is no record, the previous controller may run an
+// earlier release and still answer for all of them, which a probe would mistake for a conflict.
 func (a *siteAddresses) inherited(tx *store.Tx) (owned []netip.Addr) {
 	if record := ownerships().Get(tx, "site"); record != nil {
 		return record.Addresses
@@ -63,7 +63,7 @@ func (a *siteAddresses) inherited(tx *store.Tx) (owned []netip.Addr) {
 	return owned
 }
 
-// record writes the ownership if it differs from written, and returns what is written then.
+// record writes the ownership if it differs from written. It returns the stored value, or nil after a failure.
 func (a *siteAddresses) record(ctx context.Context, written *ownership) *ownership {
 	next := &ownership{Schema: 1, Addresses: a.Owned()}
 	if written != nil && slices.Equal(written.Addresses, next.Addresses) {

@@ -37,9 +37,9 @@ func (l *lab) startController(m *machine) {
 	l.control, l.stop = c, l.serve(c, l.address)
 }
 
-// TestJourney walks a site through its life: the seed makes the controller, the controller admits a worker, releases
+// TestLifecycle walks a site through its life: the seed makes the controller, the controller admits a worker, releases
 // are rolled out, one fails and is rolled back, the controller restarts and knows all.
-func TestJourney(t *testing.T) {
+func TestLifecycle(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	controller, worker := l.machine(0), l.machine(1)

@@ -334,7 +334,7 @@ func FuzzClaims(f *testing.F) {
 	for _, text := range []string{"10.77.0.100", "fd00:77::100"} {
 		address := netip.MustParseAddr(text)
 		p := packetsOf(address)
-		for _, build := range []func(netip.Addr, net.HardwareAddr) (*message, error){p.question, p.announcement} {
+		for _, build := range []func(netip.Addr, net.HardwareAddr) (*message, error){p.probe, p.announcement} {
 			m := must(build(address, mac))
 			f.Add(m.content)
 			f.Add(m.content[:len(m.content)-3])
@@ -363,7 +363,7 @@ func TestPackets(t *testing.T) {
 		if claims, probes := p.claims(must(p.announcement(address, mac)).content, address); !claims || probes {
 			t.Errorf("announcement of %s: claims %v, probes %v", address, claims, probes)
 		}
-		if claims, probes := p.claims(must(p.question(address, mac)).content, address); claims || !probes {
+		if claims, probes := p.claims(must(p.probe(address, mac)).content, address); claims || !probes {
 			t.Errorf("question for %s: claims %v, probes %v", address, claims, probes)
 		}
 		if claims, probes := p.claims(must(p.announcement(address.Next(), mac)).content, address); claims || probes {

@@ -13,8 +13,8 @@ import (
 	"roost/appliance/trust"
 )
 
-// Alone makes this controller the only one of its site, after most of the site's controllers were lost for good. A
-// person types the site's name first. The control plane is stopped meanwhile.
+// Alone implements roostd control alone. It makes this controller the only one of its site after a permanent loss of
+// quorum. The operator must confirm by typing the site's name. The control plane is stopped during the recovery.
 func Alone(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) error {
 	if os.Geteuid() != 0 {
 		return delegateAlone(ctx, aloneSocket, in, out)

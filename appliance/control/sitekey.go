@@ -13,44 +13,45 @@ import (
 	"roost/images"
 )
 
-// siteKey is the purpose for which the key of the site's records is encrypted for each controller, and for who has
-// the root key. Readers are named by the fingerprints of their keys.
+// siteKey is the purpose label under which the store's encryption key is wrapped for each controller and for the root
+// key. Recipients are named by the fingerprints of their keys.
 const siteKey = "site key"
 
-// unlock returns how a controller gets the key of the site's records with its own; nil without one, as on a seed.
+// unlock returns the function that unwraps the site key with this controller's key. It returns nil if there is no key,
+// as on a seed.
 func unlock(own *ecdsa.PrivateKey) func(map[string][]byte) ([]byte, error) {
 	if own == nil {
 		return nil
 	}
 	return func(keys map[string][]byte) ([]byte, error) {
-		locked := keys[trust.Fingerprint(own.Public()).Hex()]
-		if locked == nil {
-			return nil, errors.New("it was not made for this controller")
+		wrapped := keys[trust.Fingerprint(own.Public()).Hex()]
+		if wrapped == nil {
+			return nil, errors.New("it was not wrapped for this controller")
 		}
-		return trust.Unseal(siteKey, locked, own)
+		return trust.Unseal(siteKey, wrapped, own)
 	}
 }
 
-// holders are who may read the site's records, by name, and how the key is encrypted for them.
-type holders = map[string]func(key []byte) ([]byte, error)
+// recipients maps the name of each party that may read the site's records to a function that wraps the key for it.
+type recipients = map[string]func(key []byte) ([]byte, error)
 
-func addHolder(to holders, public crypto.PublicKey) {
+func addRecipient(to recipients, public crypto.PublicKey) {
 	to[trust.Fingerprint(public).Hex()] = func(key []byte) ([]byte, error) { return trust.Seal(siteKey, key, public) }
 }
 
-// holders are this controller and who has the root key.
-func (c *Config) holders() holders {
-	out := holders{}
-	addHolder(out, c.Authority.Root().PublicKey)
-	if c.node != nil {
-		addHolder(out, c.node.Public())
+// recipients returns this controller and the root key.
+func (c *Config) recipients() recipients {
+	out := recipients{}
+	addRecipient(out, c.Authority.Root().PublicKey)
+	if c.hostKey != nil {
+		addRecipient(out, c.hostKey.Public())
 	}
 	return out
 }
 
-// seal encrypts the site's records, if all its controllers can read them then, and none may yet return to the
-// release before.
-func (c *Control) seal(ctx context.Context) error {
+// enableEncryption encrypts the site's records, provided that all controllers can read them afterwards and none is on
+// trial or rolling back.
+func (c *Control) enableEncryption(ctx context.Context) error {
 	err := c.store.View(ctx, func(tx *store.Tx) error {
 		for _, h := range store.Hosts().Scan(tx) {
 			if h.Personality.RunsControlPlane() && (h.Software.Trial || h.Software.Rollback != "") {
@@ -66,10 +67,10 @@ func (c *Control) seal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.sealAll(ctx, readers)
+	return c.encryptAll(ctx, readers)
 }
 
-// share gives the key of encrypted records to all controllers in service, and to one that joins; host may be empty.
+// share wraps the site key for all controllers in service, and for the joining host unless that is empty.
 func (c *Control) share(ctx context.Context, host string) error {
 	if key, err := c.store.SiteKey(ctx); err != nil || key == nil {
 		return err
@@ -81,10 +82,10 @@ func (c *Control) share(ctx context.Context, host string) error {
 	return c.store.Share(ctx, readers)
 }
 
-// readers returns the site's controllers in service whose release can read encrypted records. Those that are needed
-// must be among them.
-func (c *Control) readers(ctx context.Context, needed func(*api.Host) bool) (holders, error) {
-	out := c.config.holders()
+// readers returns the controllers in service whose release can read encrypted records. It fails if a needed controller
+// is not among them.
+func (c *Control) readers(ctx context.Context, needed func(*api.Host) bool) (recipients, error) {
+	out := c.config.recipients()
 	err := c.store.View(ctx, func(tx *store.Tx) error {
 		for _, h := range store.Hosts().Scan(tx) {
 			if !h.Personality.RunsControlPlane() {
@@ -94,7 +95,7 @@ func (c *Control) readers(ctx context.Context, needed func(*api.Host) bool) (hol
 			reads := err == nil && images.DigestOf(h.PublicKey) == h.Fingerprint
 			switch {
 			case h.Phase == api.InService && reads:
-				addHolder(out, public)
+				addRecipient(out, public)
 			case !needed(h):
 			case h.Phase != api.InService:
 				return api.Busy.Errorf("waiting for the first report of %s", h.Name)

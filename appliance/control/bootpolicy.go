@@ -18,42 +18,44 @@ import (
 	"roost/pxe"
 )
 
-// roster decides from memory which machine may boot what. It follows the store.
-type roster struct {
+// bootPolicy decides which machine may boot which release from the network. It works on a copy of the records in
+// memory.
+type bootPolicy struct {
 	store *store.Store
 	log   *slog.Logger
 
 	mu      sync.Mutex // guards the fields below
-	known   bool
+	loaded  bool
 	current images.Digest
-	barred  map[string]string     // MAC address: why its machine gets nothing
-	fixed   map[string]netip.Addr // MAC address: the address that its host is configured with
+	blocked map[string]string     // reason for refusing a machine, by MAC address
+	fixed   map[string]netip.Addr // the hosts' static addresses, by MAC address
 }
 
-// Assign decides for a machine that boots from the network: the site's current release while it is unknown or on its
-// way to be installed. A host in service gets nothing, so that a lost disk never leads to a silent new installation.
-func (r *roster) Assign(_ context.Context, c pxe.Client) pxe.Verdict {
+// Assign selects the release for a machine that boots from the network. An unknown or not yet installed machine gets
+// the site's current release. A host in service gets nothing, so that a lost disk never causes a silent
+// reinstallation.
+func (r *bootPolicy) Assign(_ context.Context, c pxe.Client) pxe.Verdict {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch why, barred := r.barred[strings.ToLower(c.MAC.String())]; {
-	case !r.known:
+	switch reason, blocked := r.blocked[strings.ToLower(c.MAC.String())]; {
+	case !r.loaded:
 		return pxe.Verdict{Refuse: "the site's records are not read yet"}
-	case barred:
-		return pxe.Verdict{Refuse: why, FromDisk: true}
+	case blocked:
+		return pxe.Verdict{Refuse: reason, FromDisk: true}
 	case r.current == "":
 		return pxe.Verdict{Refuse: "the site has no release for new machines yet"}
 	}
 	return pxe.Verdict{Release: r.current}
 }
 
-// Ensure reads the records anew.
-func (r *roster) Ensure(ctx context.Context) error {
+// Ensure reloads the records.
+func (r *bootPolicy) Ensure(ctx context.Context) error {
 	return r.store.View(ctx, func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
-		barred, fixed := bar(store.Hosts().Scan(tx)), fixedAddresses(store.Configs().List(tx))
+		blocked, fixed := blocklist(store.Hosts().Scan(tx)), fixedAddresses(store.Configs().List(tx))
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.known, r.barred, r.fixed, r.current = true, barred, fixed, ""
+		r.loaded, r.blocked, r.fixed, r.current = true, blocked, fixed, ""
 		if site != nil {
 			r.current = site.Current
 		}
@@ -61,9 +63,9 @@ func (r *roster) Ensure(ctx context.Context) error {
 	})
 }
 
-// Fixed returns the IPv4 addresses that hosts are configured with, by MAC address: they are not handed out to others.
-// The caller does not change it.
-func (r *roster) Fixed() map[string]netip.Addr {
+// Fixed returns the hosts' static IPv4 addresses, by MAC address. They are not leased to other machines. The caller
+// must not modify the map.
+func (r *bootPolicy) Fixed() map[string]netip.Addr {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.fixed
@@ -85,25 +87,25 @@ func fixedAddresses(configs []*spec.Config) map[string]netip.Addr {
 	return out
 }
 
-// bar lists the machines that must not boot from the network.
-func bar(hosts []*api.Host) map[string]string {
+// blocklist returns the machines that must not boot from the network.
+func blocklist(hosts []*api.Host) map[string]string {
 	out := map[string]string{}
 	for _, h := range hosts {
 		if h.Phase != api.InService && h.Phase != api.Installed {
 			continue
 		}
-		why := "host " + h.Name + " is installed and starts from its disk"
+		reason := "host " + h.Name + " is installed and starts from its disk"
 		if h.Phase == api.InService {
-			why = "host " + h.Name + " is in service and starts from its disk; to install it anew, forget it first"
+			reason = "host " + h.Name + " is in service and starts from its disk; to reinstall it, forget it first"
 		}
 		for _, mac := range h.MACs {
-			out[mac] = why
+			out[mac] = reason
 		}
 	}
 	return out
 }
 
-// Offer describes a release as the boot server sends it: straight from the files of the depot.
+// Offer describes a release for the boot server, which serves it directly from the depot's files.
 func (s *Depot) Offer(ctx context.Context, digest images.Digest) (*pxe.Offer, error) {
 	r, err := s.get(ctx, digest)
 	if err != nil {

@@ -39,12 +39,12 @@ func TestLateReader(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	reports("a", c.config.node, "1")
-	if err := c.seal(t.Context()); !api.Busy.In(err) {
+	reports("a", c.config.hostKey, "1")
+	if err := c.enableEncryption(t.Context()); !api.Busy.In(err) {
 		t.Errorf("while a controller rolls back: %v", err)
 	}
-	reports("a", c.config.node, "")
-	until(t, func() error { return c.seal(t.Context()) })
+	reports("a", c.config.hostKey, "")
+	until(t, func() error { return c.enableEncryption(t.Context()) })
 	reports("b", late, "")
 	if _, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
 		store.Hosts().Put(tx, &api.Host{ID: "c", Name: "c", Personality: "controller", Phase: api.InService})
