@@ -23,28 +23,29 @@ import (
 	"roost/images/keys"
 )
 
-// Order says what to build and where to.
+// Request specifies the recipe to build and where to publish the release.
 type Order struct {
 	Recipe  string         // file, or "roost:NAME" for a shipped one
-	Version images.Version // of the release; the recipe's when empty
+	Version images.Version // release version; empty means the recipe's
 	Keys    *keys.Set
-	// where the release is published, see depot.ParseReference; an archive is written anew; "" for nowhere
+	// Depot is where the release is published, see depot.ParseReference. An archive is overwritten. If it is empty,
+	// the release is not published.
 	Depot string
 
-	Programs Programs // where compiled programs are shared
+	Programs RemoteCache // where compiled programs are shared
 }
 
-// Built is a release that was built.
+// Result is a built release.
 type Built struct {
 	Release   *images.Release  `json:"release"`
-	Digest    images.Digest    `json:"digest,omitempty"` // of the manifest; empty when the release was not published
+	Digest    images.Digest    `json:"digest,omitempty"` // manifest digest; empty if the release was not published
 	Depot     string           `json:"depot,omitempty"`
 	Contents  *images.Contents `json:"-"`
 	Artifacts *pack.Artifacts  `json:"-"`
 }
 
-// Build makes a release of a recipe, from its lock, and publishes it. It resolves nothing: a lock that is missing or
-// does not answer the recipe is an error that says what to run.
+// Build builds a release from a recipe and its lock, and publishes it. It resolves nothing: a missing or stale lock is
+// an error that names the command to run.
 func (w *Workshop) Build(ctx context.Context, o Order) (built *Built, err error) {
 	if err := errors.Join(CheckDepot(o.Depot), o.Programs.Check()); err != nil {
 		return nil, err
@@ -64,30 +65,30 @@ func (w *Workshop) Build(ctx context.Context, o Order) (built *Built, err error)
 		w.log().Warn("the image omits recommended packages that are not in its lock: run \"roost lock "+
 			r.Source()+"\" to add them", "packages", strings.Join(names, " "))
 	}
-	b, err := w.begin(r, l, o.Keys)
+	b, err := w.newPipeline(r, l, o.Keys)
 	if err != nil {
 		return nil, err
 	}
-	if b.shared, err = w.share(ctx, o); err != nil {
+	if b.shared, err = w.openProgramCache(ctx, o); err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, b.shared.Close()) }()
 	var image assemble.Result
 	var artifacts *pack.Artifacts
-	stages, within := errgroup.WithContext(ctx)
-	stages.Go(func() error { return b.compileAll(within) })
+	stages, groupCtx := errgroup.WithContext(ctx)
+	stages.Go(func() error { return b.compileAll(groupCtx) })
 	stages.Go(func() (err error) {
-		if err := errors.Join(b.takeFiles(r), b.Fetch(within, l)); err != nil {
+		if err := errors.Join(b.addLocalDebs(r), b.Fetch(groupCtx, l)); err != nil {
 			return err
 		}
-		if image, err = b.assemble(within); err != nil { // takes the compiled programs as they come
+		if image, err = b.assemble(groupCtx); err != nil { // waits for the compiled programs
 			return err
 		}
-		artifacts, err = b.pack(within, image)
+		artifacts, err = b.pack(groupCtx, image)
 		return err
 	})
 	err = stages.Wait()
-	b.initrd.Wait() // pack has told what failed
+	b.initrd.Wait() // pack has already returned any error
 	if err != nil {
 		return nil, err
 	}
@@ -99,8 +100,9 @@ func (w *Workshop) Build(ctx context.Context, o Order) (built *Built, err error)
 	return built, err
 }
 
-// ownFiles are what a release holds besides packages and the recipe's files: whom it trusts, and what it is.
-func ownFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.File, error) {
+// generatedFiles returns the files that the builder adds to an image: the trusted release key and the release's
+// identity.
+func generatedFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.File, error) {
 	public, err := set.ReleasePublicPEM()
 	if err != nil {
 		return nil, err
@@ -126,7 +128,7 @@ func ownFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.File, err
 	return files, nil
 }
 
-// installed joins what dpkg says of the packages with the digests of the lock.
+// installed joins dpkg's package list with the digests in the lock.
 func installed(l *lock.Lock, list []assemble.Installed) []pack.Package {
 	locked, vendors := map[string]lock.Package{}, vendorsOf(l)
 	for p := range l.Packages() {
@@ -154,7 +156,7 @@ func (w *Workshop) publish(ctx context.Context, o Order, built *Built) error {
 		defer func() {
 			if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) || errors.Is(err, depot.ErrNoSpace) {
 				err = fmt.Errorf(
-					"%w; free some space there, or name another place with --depot, and build again: what was made is in the cache", err)
+					"%w; free some space or choose another --depot, then build again; the artifacts are cached", err)
 			}
 			if errors.Is(err, depot.ErrCorrupt) {
 				for _, f := range built.Artifacts.Blobs() {
@@ -179,13 +181,13 @@ func (w *Workshop) publish(ctx context.Context, o Order, built *Built) error {
 		if publication.Papers[images.MediaTypeContents], err = json.Marshal(built.Contents); err != nil {
 			return err
 		}
-		built.Digest, err = shelve(ctx, o.Depot, publication)
+		built.Digest, err = publishTo(ctx, o.Depot, publication)
 		return err
 	})
 }
 
-// CheckDepot refuses, before the work of a build, what no release can be published to. A user namespace overrides the
-// protection of its user's directories, so it has to be asked before that is entered, too.
+// CheckDepot checks before a build that a release can be published to ref. A user namespace bypasses the permissions
+// of its user's directories, so also call it before entering one.
 func CheckDepot(ref string) error {
 	if ref == "" {
 		return nil
@@ -199,12 +201,12 @@ func CheckDepot(ref string) error {
 	}
 	info, err := os.Stat(to.Path)
 	switch archive := to.Kind == depot.KindArchive; {
-	case err != nil: // it is made when there is a release for it
+	case err != nil: // created on publishing
 	case archive && info.IsDir():
-		return fmt.Errorf("cannot publish to %s: it is a directory; name it as oci:%s to add to the depot there",
+		return fmt.Errorf("cannot publish to %s: it is a directory; use oci:%s to add to that depot",
 			ref, to.Path)
 	case !archive && !info.IsDir():
-		return fmt.Errorf("cannot publish to %s: it is a file; name it as archive:%s to have it written anew",
+		return fmt.Errorf("cannot publish to %s: it is a file; use archive:%s to overwrite it",
 			ref, to.Path)
 	}
 	if err := tryWrite(to.Path, to.Kind == depot.KindArchive); err != nil {
@@ -213,8 +215,7 @@ func CheckDepot(ref string) error {
 	return nil
 }
 
-// tryWrite makes a directory, and removes it, where a depot is to be written: in it, or in the nearest directory above
-// that there is.
+// tryWrite creates and removes a temporary directory in the depot's directory, or in its nearest existing parent.
 func tryWrite(path string, file bool) error {
 	if file {
 		path = filepath.Dir(path)
@@ -232,9 +233,9 @@ func tryWrite(path string, file bool) error {
 	return os.Remove(made)
 }
 
-// shelve puts a release into the depot that ref names. An archive cannot be added to: the release is published beside
-// it and exported.
-func shelve(ctx context.Context, ref string, p depot.Publication) (images.Digest, error) {
+// publishTo publishes a release to the depot ref. An archive cannot be appended to, so the release is published to a
+// staging directory next to it and then exported.
+func publishTo(ctx context.Context, ref string, p depot.Publication) (images.Digest, error) {
 	to, err := depot.ParseReference(ref)
 	if err != nil {
 		return "", err
@@ -243,12 +244,12 @@ func shelve(ctx context.Context, ref string, p depot.Publication) (images.Digest
 		if err := os.MkdirAll(filepath.Dir(to.Path), 0o755); err != nil {
 			return "", fmt.Errorf("cannot publish to %s: %w", ref, err)
 		}
-		beside, err := os.MkdirTemp(filepath.Dir(to.Path), ".roost-depot-")
+		staging, err := os.MkdirTemp(filepath.Dir(to.Path), ".roost-depot-")
 		if err != nil {
 			return "", fmt.Errorf("cannot publish to %s: %w", ref, err)
 		}
-		defer os.RemoveAll(beside)
-		ref = string(depot.KindLayout) + ":" + beside
+		defer os.RemoveAll(staging)
+		ref = string(depot.KindLayout) + ":" + staging
 	}
 	d, err := depot.Open(ctx, ref, depot.Options{Create: true, Keychain: authn.DefaultKeychain})
 	if err != nil {

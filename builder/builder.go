@@ -1,9 +1,9 @@
-// Package builder composes a release from a recipe.
+// Package builder builds a release from a recipe.
 //
-// [Workshop.Build] (build.go) shows the whole way: recipe, lock, programs, packages, tree, artifacts, signed release,
-// depot. Every stage is a function of values in a package of its own and is skipped when the cache has its output, so
-// a build with nothing changed takes a moment. Nothing of the host goes into a release and nothing of the host is
-// changed.
+// [Builder.Build] (build.go) shows the entire pipeline: recipe, lock, programs, packages, tree, artifacts, signed
+// release, depot. Every stage is a function of values in its own package and is skipped if its output is cached, so a
+// build without changes is almost instant. Nothing from the build host goes into a release, and the host is not
+// modified.
 package builder
 
 import (
@@ -29,48 +29,49 @@ import (
 	"roost/builder/recipe"
 )
 
-// Workshop is where releases are made: a cache, a mirror, and what comes with the roost command. Cache and Shipped are
-// needed; Mirror is needed for what the cache lacks.
+// Builder builds releases from a cache, a mirror and the files that ship with roost. Cache and Shipped are required.
+// Mirror is needed for anything that is not cached.
 type Workshop struct {
 	Cache        *archive.Cache
 	Mirror       archive.Mirror
-	ImageMirrors container.Mirrors // of the registries that recipes name
-	Shipped      fs.FS             // recipe parts, archive keyring and id table
-	// directory of Roost's own sources; empty: the checkout around the current directory or the recipe
+	ImageMirrors container.Mirrors // mirrors of the registries in recipes
+	Shipped      fs.FS             // recipe parts, archive keyring and ID table
+	// Module is the directory of Roost's own sources. Empty means the checkout that contains the current directory or
+	// the recipe.
 	Module  string
-	Carried *program.Carried // Roost's own programs for where there is no checkout; nil: none
-	// compiled programs of published modules, which were installed with roost; nil: none
+	Carried *program.Embedded // Roost's own programs, used without a checkout; may be nil
+	// Packaged holds the precompiled programs that were installed with roost. It may be nil.
 	Packaged *program.Packaged
-	Expired  bool         // take package indexes whose validity has ended
-	Offline  bool         // use only what the cache has
-	Log      *slog.Logger // nil: none; warnings are events, too
-	Watch    func(Event)  // called as the work goes on, from one goroutine at a time; nil for none
+	Expired  bool         // accept expired package indexes
+	Offline  bool         // use only the cache
+	Log      *slog.Logger // may be nil; warnings are also sent as events
+	Watch    func(Event)  // receives progress, from one goroutine at a time; may be nil
 
-	watching sync.Mutex
-	logOnce  sync.Once
-	logger   *slog.Logger // see log
+	watchMu sync.Mutex
+	logOnce sync.Once
+	logger  *slog.Logger // see log
 }
 
-// Event is a step of the work for a person to see.
+// Event reports build progress for display.
 type Event struct {
-	Stage        string        // "index", "fetch", "compile", "assemble", "pack", "publish"; several may be under way
-	Begin        bool          // the stage begins, and Text is what it deals with
+	Stage        string        // "index", "fetch", "compile", "assemble", "pack" or "publish"; stages may overlap
+	Begin        bool          // the stage starts, and Text is its subject
 	Done         bool          // the stage ended
-	Took         time.Duration // when Done
-	Bytes, Total int64         // of a running transfer
-	Text         string        // else how far the stage is
-	Warning      bool          // of no stage: Text is what a person has to know
+	Took         time.Duration // set if Done
+	Bytes, Total int64         // progress of a running transfer
+	Text         string        // otherwise, the progress of the stage
+	Warning      bool          // Text is a warning for the user; Stage is empty
 }
 
 func (w *Workshop) watch(e Event) {
 	if w.Watch != nil {
-		w.watching.Lock()
-		defer w.watching.Unlock()
+		w.watchMu.Lock()
+		defer w.watchMu.Unlock()
 		w.Watch(e)
 	}
 }
 
-// stage reports the begin and end of one stage.
+// stage runs one stage and reports its start and end.
 func (w *Workshop) stage(name, text string, run func() error) error {
 	begin := time.Now()
 	w.watch(Event{Stage: name, Text: text, Begin: true})
@@ -98,12 +99,12 @@ func (w *Workshop) Load(name string) (*recipe.Recipe, error) {
 	return recipe.Loader{Shipped: w.Shipped}.Load(name)
 }
 
-// LockPath is where the lock of a recipe lies: beside it, with the ending .lock.
+// LockPath returns the path of a recipe's lock: the recipe's path with the extension .lock.
 func LockPath(recipe string) string {
 	return strings.TrimSuffix(recipe, filepath.Ext(recipe)) + ".lock"
 }
 
-// ReadLock reads the lock of a recipe and checks that it answers it.
+// ReadLock reads the lock of a recipe and checks that it is not stale.
 func (w *Workshop) ReadLock(r *recipe.Recipe) (*lock.Lock, error) {
 	path := LockPath(r.Source())
 	data, err := w.readFile(path)
@@ -124,7 +125,7 @@ func (w *Workshop) ReadLock(r *recipe.Recipe) (*lock.Lock, error) {
 	return l, nil
 }
 
-// readFile reads a file of the host, or one that comes with the command.
+// readFile reads a local or shipped file.
 func (w *Workshop) readFile(path string) ([]byte, error) {
 	if name, shipped := strings.CutPrefix(path, recipe.Shipped); shipped {
 		return fs.ReadFile(w.Shipped, name)
@@ -132,8 +133,8 @@ func (w *Workshop) readFile(path string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// Resolve takes the archive's present state and resolves the recipe against it. With keep, packages of that lock stay
-// at their versions where they can.
+// Resolve resolves the recipe against the current state of the archive. If keep is not nil, its packages keep their
+// versions where possible.
 func (w *Workshop) Resolve(ctx context.Context, r *recipe.Recipe, keep *lock.Lock) (*lock.Lock, error) {
 	var index *lock.Index
 	err := w.stage("index", "package indexes", func() (err error) { index, err = w.index(ctx, r, keep); return err })
@@ -169,7 +170,7 @@ func (w *Workshop) index(ctx context.Context, r *recipe.Recipe, keep *lock.Lock)
 		return nil, err
 	}
 	index := &lock.Index{Priorities: map[string]int{}}
-	if index.Singles, err = w.singles(ctx, r, keep); err != nil {
+	if index.Standalone, err = w.standalone(ctx, r, keep); err != nil {
 		return nil, err
 	}
 	for _, s := range snapshot.Suites {
@@ -180,7 +181,7 @@ func (w *Workshop) index(ctx context.Context, r *recipe.Recipe, keep *lock.Lock)
 	return index, nil
 }
 
-// keyring reads the archive keys that come with the command.
+// keyring reads the shipped archive keys.
 func (w *Workshop) keyring() (*deb.Keyring, error) {
 	names, err := fs.Glob(w.Shipped, "keys/*")
 	if err != nil || len(names) == 0 {
@@ -197,7 +198,7 @@ func (w *Workshop) keyring() (*deb.Keyring, error) {
 	return deb.ReadKeyring(all...)
 }
 
-// Fetch brings every package of the lock into the cache, but for those that are files beside the recipe.
+// Fetch downloads every package of the lock into the cache, except local .deb files.
 func (w *Workshop) Fetch(ctx context.Context, l *lock.Lock) error {
 	source := w.source("fetch")
 	if err := source.Mirror.AddVendors(vendorsOf(l)); err != nil {
@@ -213,9 +214,9 @@ func (w *Workshop) Fetch(ctx context.Context, l *lock.Lock) error {
 	return w.stage("fetch", fmt.Sprintf("%d packages", len(items)), func() error { return source.Fetch(ctx, items) })
 }
 
-// Lock resolves the recipe anew, writes its lock beside it, and returns what changed. Without update, packages keep
-// their locked versions where they can. A lock that says the same as before is not written. That of a shipped recipe
-// cannot be: changes come with an error, which says what to do.
+// Lock resolves the recipe, writes its lock next to it, and returns the changes. Without update, packages keep their
+// locked versions where possible. An unchanged lock is not rewritten. The lock of a shipped recipe is read-only: its
+// changes are returned with an error that names the next command.
 func (w *Workshop) Lock(ctx context.Context, name string, update bool) ([]lock.Change, error) {
 	r, err := w.Load(name)
 	if err != nil {
@@ -238,11 +239,11 @@ func (w *Workshop) Lock(ctx context.Context, name string, update bool) ([]lock.C
 		return nil, err
 	}
 	if old != nil {
-		next.Accounts = old.Accounts // also of packages that are gone: their files may be on disks
+		next.Accounts = old.Accounts // including those of removed packages, whose files may remain on disks
 	}
 	changes := lock.Diff(old, next)
 	if old != nil && len(changes) == 0 && old.Wants == next.Wants {
-		// the same packages make the same image, wherever the archive has them now
+		// the same packages produce the same image, whatever the current state of the archive
 		next.Suites, next.Epoch = old.Suites, old.Epoch
 		if bytes.Equal(next.Encode(), old.Encode()) {
 			return nil, nil
@@ -251,7 +252,7 @@ func (w *Workshop) Lock(ctx context.Context, name string, update bool) ([]lock.C
 	if in, shipped := strings.CutPrefix(path, recipe.Shipped); shipped {
 		own := strings.TrimSuffix(in, ".lock")
 		return changes, fmt.Errorf(
-			"cannot write the lock of %s, which comes with roost: make a recipe of your own with \"roost recipe copy %s\", "+
+			"cannot write the lock of the shipped recipe %s: copy it with \"roost recipe copy %s\", "+
 				"then run \"roost lock %s.yaml\"",
 			own,
 			own,
@@ -266,7 +267,7 @@ func (w *Workshop) Lock(ctx context.Context, name string, update bool) ([]lock.C
 	return changes, err
 }
 
-// pin fills in what a lock says besides packages. What keep pins for the same requirement stays.
+// pin adds the program and container pins to next. It reuses the pins in keep whose requirements are unchanged.
 func (w *Workshop) pin(ctx context.Context, r *recipe.Recipe, next, keep *lock.Lock) (err error) {
 	compiler, err := w.compiler("index")
 	if err != nil {
@@ -279,7 +280,7 @@ func (w *Workshop) pin(ctx context.Context, r *recipe.Recipe, next, keep *lock.L
 			continue
 		}
 		if keep != nil {
-			if old, ok := keep.Program(p.Name); ok && old.Wants == p.WantsDigest() {
+			if old, ok := keep.Program(p.Name); ok && old.Wants == p.RequirementsDigest() {
 				next.Programs = append(next.Programs, old)
 				continue
 			}
@@ -315,7 +316,7 @@ func (w *Workshop) pin(ctx context.Context, r *recipe.Recipe, next, keep *lock.L
 	return nil
 }
 
-// oldLock reads the present lock; nil when there is none, or an empty file.
+// oldLock reads the existing lock. It returns nil if the file is missing or empty.
 func (w *Workshop) oldLock(path string) (*lock.Lock, error) {
 	data, err := w.readFile(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 {
@@ -326,7 +327,7 @@ func (w *Workshop) oldLock(path string) (*lock.Lock, error) {
 	}
 	old, err := lock.Decode(data)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; remove it to make a new one", path, err)
+		return nil, fmt.Errorf("%s: %w; remove it to create a new one", path, err)
 	}
 	return old, nil
 }

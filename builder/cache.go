@@ -11,12 +11,12 @@ import (
 	"roost/builder/tree"
 )
 
-// OpenTrees opens the store of trees that a cache holds beside its files.
+// OpenTrees opens the tree store inside a cache directory.
 func OpenTrees(cache *archive.Cache) (*tree.Store, error) {
 	return tree.OpenStore(filepath.Join(cache.Dir(), "trees"))
 }
 
-// CacheUsage says what a cache holds, the trees as its last section.
+// CacheUsage returns the usage of each cache section, with the tree store last.
 func CacheUsage(cache *archive.Cache) ([]archive.Usage, error) {
 	usage, err := cache.Usage()
 	if err != nil {
@@ -38,8 +38,8 @@ func withTrees(usage []archive.Usage, trees tree.Usage) []archive.Usage {
 		Newest: trees.Newest})
 }
 
-// PruneCache removes what limits say from a cache, files and trees alike: what was used longest ago goes first,
-// whichever it is. It returns what it removed.
+// PruneCache removes files and trees from a cache according to limits, least recently used first. It returns the usage
+// of the removed entries.
 func PruneCache(
 	ctx context.Context, cache *archive.Cache, limits archive.Prune, now time.Time,
 ) ([]archive.Usage, error) {
@@ -52,7 +52,7 @@ func PruneCache(
 		before = now.Add(-limits.UnusedFor)
 	}
 	if limits.MaxBytes != 0 {
-		if before, limits.MaxBytes, err = shares(ctx, cache, trees, before, limits.MaxBytes); err != nil {
+		if before, limits.MaxBytes, err = splitLimit(ctx, cache, trees, before, limits.MaxBytes); err != nil {
 			return nil, err
 		}
 	}
@@ -61,17 +61,17 @@ func PruneCache(
 		return removed, err
 	}
 	var gone tree.Usage
-	err = cache.Alone(func() error {
+	err = cache.Exclusive(func() error {
 		gone, err = trees.Prune(ctx, before, limits.DryRun)
 		return err
 	})
 	return withTrees(removed, gone), err
 }
 
-// shares divides a limit of size between trees and files: trees that were last used before the returned time have to
-// go, and files until they are no more than the returned bytes, negative for all. What was used before the given time
-// goes anyway.
-func shares(
+// splitLimit divides a size limit between trees and files. Trees last used before the returned time must be removed,
+// and files must be reduced to the returned number of bytes (negative means all). Entries last used before the given
+// time are removed regardless.
+func splitLimit(
 	ctx context.Context, cache *archive.Cache, trees *tree.Store, before time.Time, limit int64,
 ) (time.Time, int64, error) {
 	type use struct {
@@ -98,7 +98,7 @@ func shares(
 	}
 	slices.SortFunc(uses, func(a, b use) int { return a.at.Compare(b.at) })
 	for _, u := range uses {
-		if total <= max(limit, 0) && !u.at.Before(before) { // what was used at the same time goes together
+		if total <= max(limit, 0) && !u.at.Before(before) { // entries with the same time are removed together
 			break
 		}
 		total -= u.bytes

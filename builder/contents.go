@@ -19,7 +19,7 @@ import (
 	"roost/images/depot"
 )
 
-// declared returns the components that the recipe names, with what it says of them: what the daemon in the image needs.
+// declared returns the components that the recipe declares, with the details that roostd needs.
 func declared(r *recipe.Recipe, l *lock.Lock) []images.Component {
 	var list []images.Component
 	for _, c := range r.Components {
@@ -28,7 +28,7 @@ func declared(r *recipe.Recipe, l *lock.Lock) []images.Component {
 	return list
 }
 
-// describeLayer collects what one file of a recipe declares.
+// describeLayer collects the declarations of one recipe file.
 func describeLayer(r *recipe.Recipe, l *lock.Lock, layer, name, of string) images.Component {
 	c := images.Component{Name: name}
 	for p := range l.Packages() {
@@ -65,7 +65,7 @@ func describeLayer(r *recipe.Recipe, l *lock.Lock, layer, name, of string) image
 	return c
 }
 
-// programVersion is that of the module a program comes from; a program of sources has none.
+// programVersion returns the version of a program's first module. A program built from local sources has none.
 func programVersion(p recipe.Program, l *lock.Lock) string {
 	if len(p.Modules) == 0 {
 		return ""
@@ -73,13 +73,13 @@ func programVersion(p recipe.Program, l *lock.Lock) string {
 	return strings.TrimPrefix(p.Modules[0].Version, "v")
 }
 
-// contentsOf says what the assembled image is made of. Packages belong to the component of the file that asked for them
-// first; base and kernel are components of their own.
+// contentsOf describes the contents of the assembled image. A package belongs to the component of the first file that
+// required it. The base and the kernel are separate components.
 func contentsOf(r *recipe.Recipe, l *lock.Lock, image assemble.Result) *images.Contents {
 	contents := &images.Contents{Schema: 1}
 	for _, u := range image.Units {
 		if e, _ := image.Tree.Lookup("/etc/systemd/system/" + u); e.Target != "/dev/null" {
-			// masked, though something wants it
+			// a masked unit is skipped even if another unit wants it
 			contents.Units = append(contents.Units, u)
 		}
 	}
@@ -119,7 +119,7 @@ func contentsOf(r *recipe.Recipe, l *lock.Lock, image assemble.Result) *images.C
 	return contents
 }
 
-// withoutPackages returns the files of a recipe that bring programs or are components, and name no package.
+// withoutPackages returns the recipe files that declare programs or a component but no packages.
 func withoutPackages(r *recipe.Recipe, l *lock.Lock) (layers []string) {
 	add := func(layer string) {
 		grouped := slices.ContainsFunc(l.Groups, func(g lock.Group) bool { return g.Name == layer })
@@ -136,8 +136,8 @@ func withoutPackages(r *recipe.Recipe, l *lock.Lock) (layers []string) {
 	return layers
 }
 
-// measure adds up a component's files, those of its packages and those that its recipe file adds, and finds its units
-// among them.
+// measure sums the sizes of a component's files, from its packages and its recipe file, and finds its units among
+// them.
 func measure(r *recipe.Recipe, image assemble.Result, layer string, owned []string, c *images.Component) {
 	for _, p := range r.Programs {
 		if r.LayerOf(p.At) == layer && p.Target != "" {
@@ -177,7 +177,7 @@ func measure(r *recipe.Recipe, image assemble.Result, layer string, owned []stri
 	}
 }
 
-// setuid finds the programs that have more rights than who calls them.
+// setuid returns the files that are setuid or setgid, or have capabilities.
 func setuid(t tree.Tree) (list []images.Setuid) {
 	for _, e := range t.Entries() {
 		capable := slices.ContainsFunc(e.Xattrs, func(x tree.Xattr) bool { return x.Name == "security.capability" })
@@ -188,28 +188,28 @@ func setuid(t tree.Tree) (list []images.Setuid) {
 	return list
 }
 
-// componentsFile is what the running machine needs of the contents.
+// componentsFile returns the part of the contents that a running host needs.
 func componentsFile(r *recipe.Recipe, l *lock.Lock) ([]byte, error) {
 	b, err := json.MarshalIndent(declared(r, l), "", "  ")
 	return append(b, '\n'), err
 }
 
-// ReadContents returns the contents attached to a release; empty where there are none.
+// ReadContents returns the contents attached to a release, or an empty value if there are none.
 func ReadContents(ctx context.Context, r *depot.Release) (*images.Contents, error) {
-	papers, err := r.Papers(ctx)
+	attachments, err := r.Papers(ctx)
 	if err != nil {
 		return nil, err
 	}
 	c := &images.Contents{}
-	if text := papers[images.MediaTypeContents]; text != nil {
+	if text := attachments[images.MediaTypeContents]; text != nil {
 		if err := json.Unmarshal(text, c); err != nil {
-			return nil, fmt.Errorf("cannot read what the release is made of: %w", err)
+			return nil, fmt.Errorf("cannot read the contents of the release: %w", err)
 		}
 	}
 	return c, nil
 }
 
-// WriteContents prints contents for people: a table of components, then what each starts, keeps and opens.
+// WriteContents prints tables of the components and their state directories, ports, units and privileged files.
 func WriteContents(w io.Writer, c *images.Contents) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "COMPONENT\tVERSION\tPACKAGES\tSIZE\tPROGRAMS AND CONTAINER IMAGES")
@@ -218,7 +218,7 @@ func WriteContents(w io.Writer, c *images.Contents) error {
 		fmt.Fprintf(t, "%s\t%s\t%d\t%.1f MB\t%s\n", x.Name, cmp.Or(x.Version, "-"), x.Packages,
 			float64(x.Size)/1e6, made)
 	}
-	fmt.Fprintln(t, "\nSTATE\tCOMPONENT\tIN A ROLLBACK")
+	fmt.Fprintln(t, "\nSTATE\tCOMPONENT\tON ROLLBACK")
 	for _, x := range c.Components {
 		for _, s := range x.State {
 			fmt.Fprintf(t, "%s\t%s\t%s\n", s.Path, x.Name, s.Rollback)
@@ -229,7 +229,7 @@ func WriteContents(w io.Writer, c *images.Contents) error {
 		for _, p := range x.Ports {
 			where := ""
 			if p.Local {
-				where = " (this machine only)"
+				where = " (loopback only)"
 			}
 			fmt.Fprintf(t, "%s\t%s\t%s%s\n", p, x.Name, p.Unit, where)
 		}
@@ -244,7 +244,7 @@ func WriteContents(w io.Writer, c *images.Contents) error {
 	for _, u := range c.Units {
 		fmt.Fprintf(t, "%s\t%s\n", u, cmp.Or(owner[u], "-"))
 	}
-	fmt.Fprintln(t, "\nWITH RIGHTS OF ITS OWN\tMODE")
+	fmt.Fprintln(t, "\nPRIVILEGED FILE\tMODE")
 	for _, s := range c.Setuid {
 		mode := s.Mode
 		if s.Cap {

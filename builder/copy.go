@@ -11,16 +11,15 @@ import (
 	"roost/builder/recipe"
 )
 
-// Copy writes a shipped recipe as one of a user's own, and its lock beside it, so that it builds as it is. The copy
-// includes the parts that come with roost. It goes into file, or, without one, gets the recipe's own name in the
-// current directory. No file is replaced.
+// Copy writes a local copy of a shipped recipe and its lock, which builds without changes. The copy includes the
+// shipped parts. If file is empty, the copy gets the recipe's name in the current directory. No file is overwritten.
 func (w *Workshop) Copy(name, file string) (string, error) {
 	loader := recipe.Loader{Shipped: w.Shipped}
 	from, err := loader.Load(name)
 	if err != nil {
 		return "", err
 	}
-	text, err := loader.Own(name)
+	text, err := loader.Export(name)
 	if err != nil {
 		return "", err
 	}
@@ -32,7 +31,8 @@ func (w *Workshop) Copy(name, file string) (string, error) {
 		file = strings.TrimPrefix(from.Source(), recipe.Shipped)
 	}
 	if _, err := os.Lstat(LockPath(file)); !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("cannot copy recipe %s: %s is there already; name another file", name, LockPath(file))
+		return "", fmt.Errorf("cannot copy recipe %s: %s already exists; choose another file name",
+			name, LockPath(file))
 	}
 	if err := writeNew(file, text); err != nil {
 		return "", fmt.Errorf("cannot copy recipe %s: %w", name, err)
@@ -50,11 +50,11 @@ func (w *Workshop) Copy(name, file string) (string, error) {
 	return file, nil
 }
 
-// writeNew writes a file that is not there yet.
+// writeNew writes a file that must not exist yet.
 func writeNew(path string, text []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s is there already; name another file", path)
+		return fmt.Errorf("%s already exists; choose another file name", path)
 	}
 	if err != nil {
 		return err

@@ -46,7 +46,7 @@ func TestHostileMirror(t *testing.T) {
 		{"InRelease of another key", func() {
 			w.suite.Keys = []*debtest.Key{debtest.NewKey(t, "evil", time.Now().AddDate(-1, 0, 0), 0)}
 			w.files = w.suite.Files(t)
-		}, "is not in the keyring; nothing of it is used: try another mirror with --mirror, or a newer roost where the archive's keys have changed"},
+		}, "is not in the keyring; the suite is not used: try another mirror with --mirror, or a newer roost if the archive's keys have changed"},
 		{"archive key expired", func() {
 			w.key = debtest.NewKey(t, "archive", time.Now().AddDate(-1, 0, 0), 30*24*time.Hour)
 			w.suite.Keys, w.suite.Date = []*debtest.Key{w.key}, time.Now().AddDate(-1, 0, 2)

@@ -23,8 +23,8 @@ import (
 	"roost/images/uki/authenticode"
 )
 
-// WriteDisk makes the file a raw disk of size bytes (0: the least the release needs) that boots the release from slot
-// A. The file appears whole or not at all: after an error, what it held before is still there.
+// WriteDisk writes a raw disk image of size bytes (0 means the release's minimum) that boots the release from slot A.
+// The write is atomic: after an error, the previous file is intact.
 func WriteDisk(ctx context.Context, r *depot.Release, path string, size int64) error {
 	needs := r.Document.Needs
 	if size == 0 {
@@ -35,7 +35,7 @@ func WriteDisk(ctx context.Context, r *depot.Release, path string, size int64) e
 	})
 }
 
-// WriteISO makes the file an ISO image that boots the release from an optical drive or a USB stick.
+// WriteISO writes an ISO image that boots the release from an optical drive or a USB stick.
 func WriteISO(ctx context.Context, r *depot.Release, path string) error {
 	return writeMedium(ctx, r, path, media.WriteISO)
 }
@@ -59,8 +59,8 @@ func writeMedium(ctx context.Context, r *depot.Release, path string, write func(
 	return writeFile(path, func(f *os.File) error { return write(f, p) })
 }
 
-// WriteEnrolment makes the file an ISO image that enrols the Secure Boot keys of a set into a machine whose firmware
-// is in Setup Mode. The boot loader on it is the release's.
+// WriteEnrolment writes an ISO image that enrolls the Secure Boot keys of a set on a machine whose firmware is in
+// Setup Mode. It uses the release's boot loader.
 func WriteEnrolment(ctx context.Context, r *depot.Release, set *keys.Set, path string) error {
 	e := media.Enrolment{Name: r.Document.Name + " keys", Created: r.Document.Created, Updates: map[string][]byte{}}
 	var err error
@@ -87,11 +87,11 @@ func loaderOf(ctx context.Context, r *depot.Release) ([]byte, error) {
 	return loader, nil
 }
 
-// writeFile makes the file at path by write, under another name until it is whole and on the disk. That name is always
-// the same, so that what a killed run left is used up by the next.
+// writeFile writes a file atomically, under a temporary name until it is complete and synced. The temporary name is
+// fixed, so the next run reuses the leftovers of a killed one.
 func writeFile(path string, write func(f *os.File) error) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("cannot write %s: it is no regular file; name a new file, and copy that to a device with dd",
+		return fmt.Errorf("cannot write %s: it is not a regular file; write a new file and copy it to the device with dd",
 			path)
 	}
 	partial := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".partial")
@@ -99,8 +99,8 @@ func writeFile(path string, write func(f *os.File) error) error {
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", path, explainFull(err, path))
 	}
-	// The lock is on the file, not on its name: another process may just have finished it and given it its own.
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil || !named(f, partial) {
+	// The lock is on the file, not on its name: another process may have just finished and renamed it.
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil || !hasName(f, partial) {
 		return errors.Join(fmt.Errorf("cannot write %s: another process is writing it", path), f.Close())
 	}
 	if err = write(f); err == nil {
@@ -109,11 +109,11 @@ func writeFile(path string, write func(f *os.File) error) error {
 	if err != nil {
 		err = errors.Join(fmt.Errorf("cannot write %s: %w", path, explainFull(err, path)), os.Remove(partial))
 	}
-	return errors.Join(err, f.Close()) // gives up the lock
+	return errors.Join(err, f.Close()) // releases the lock
 }
 
-// named tells whether the open file is still the one of that name.
-func named(f *os.File, name string) bool {
+// hasName reports whether name still refers to the open file.
+func hasName(f *os.File, name string) bool {
 	opened, err := f.Stat()
 	if err != nil {
 		return false
@@ -122,7 +122,7 @@ func named(f *os.File, name string) bool {
 	return err == nil && os.SameFile(opened, other)
 }
 
-// explainFull adds to a disk-full error what helps.
+// explainFull adds advice to a disk-full error.
 func explainFull(err error, path string) error {
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 		return fmt.Errorf("the disk of %s is full; free some space and run this again: %w", filepath.Dir(path), err)
@@ -130,10 +130,9 @@ func explainFull(err error, path string) error {
 	return err
 }
 
-// Verify checks a release as a machine would before it takes it, and more: the signature against the policy, every part
-// against its digest, the UKI's and the loader's Authenticode signatures against the certificate when one is given,
-// the root hash in the UKI's command line, every block of the root image against that root hash, and that the papers
-// are whole.
+// Verify runs a host's checks on a release, and more: the signature against the policy, every part against its digest,
+// the Authenticode signatures of the UKI and the loader against cert if it is not nil, the root hash in the UKI's
+// command line, every block of the root image against that hash, and the integrity of the attachments.
 func Verify(
 	ctx context.Context, r *depot.Release, policy release.Policy, cert *x509.Certificate,
 ) (*release.Verified, error) {
@@ -165,7 +164,7 @@ func Verify(
 	return v, nil
 }
 
-// unpack writes one part, decompressed and checked against its digest, to a file without a name to keep.
+// unpack decompresses one part into a temporary file and verifies its digest.
 func unpack(ctx context.Context, r *depot.Release, kind images.Kind, dir string) (*os.File, error) {
 	body, _, err := r.Content(ctx, kind)
 	if err != nil {
@@ -179,7 +178,7 @@ func unpack(ctx context.Context, r *depot.Release, kind images.Kind, dir string)
 	if _, err := io.Copy(f, body); err != nil {
 		if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 			err = fmt.Errorf(
-				"%s is full; free some space, or name another directory for temporary files in TMPDIR: %w",
+				"%s is full; free some space, or set TMPDIR to another directory: %w",
 				os.TempDir(), err)
 		}
 		return nil, errors.Join(fmt.Errorf("%s: %w", kind, err), f.Close())
@@ -201,7 +200,7 @@ func verifyBoot(files map[images.Kind]*os.File, doc *images.Release, cert *x509.
 		return err
 	}
 	if hash != doc.RootHash || line != doc.CommandLine {
-		return fmt.Errorf("the UKI's command line is %q, the release document says %q", line, doc.CommandLine)
+		return fmt.Errorf("the UKI's command line is %q, but the release document has %q", line, doc.CommandLine)
 	}
 	if cert == nil {
 		return nil

@@ -54,7 +54,7 @@ func TestWriteFile(t *testing.T) {
 	for _, name := range []string{"/dev/full", dir} {
 		err := writeFile(name, func(*os.File) error { t.Error("it is written to"); return nil })
 		if err == nil || !strings.Contains(err.Error(),
-			"it is no regular file; name a new file, and copy that to a device with dd") {
+			"it is not a regular file; write a new file and copy it to the device with dd") {
 			t.Errorf("%s: %v", name, err)
 		}
 		if _, err := os.Stat(name); err != nil {

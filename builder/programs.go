@@ -16,8 +16,7 @@ import (
 // initProgram is the package of the initrd's init, which every image has.
 const initProgram = "./appliance/initrd"
 
-// OwnPrograms lists the programs that images of shipped recipes take from Roost's own sources, as packages of its
-// module.
+// OwnPrograms lists the packages of Roost's own module that shipped recipes compile into images.
 func OwnPrograms(shipped fs.FS) ([]string, error) {
 	names, _, err := recipe.ShippedNames(shipped)
 	if err != nil {
@@ -38,8 +37,8 @@ func OwnPrograms(shipped fs.FS) ([]string, error) {
 	return own, nil
 }
 
-// PublishedPrograms returns the programs that images of shipped recipes take from published modules, each with its
-// name. What the cache lacks is compiled, which takes long; before that, begin hears of it.
+// PublishedPrograms returns the programs that shipped recipes build from published modules, with their names. Programs
+// that are not cached are compiled, which is slow. begin is called before each program.
 func (w *Workshop) PublishedPrograms(
 	ctx context.Context,
 	begin func(name string),
@@ -67,7 +66,7 @@ func (w *Workshop) PublishedPrograms(
 		for _, p := range r.Programs {
 			pin, ok := l.Program(p.Name)
 			if !ok {
-				continue // of Roost's own sources
+				continue // built from Roost's own sources
 			}
 			if !slices.Contains(begun, p.Name) {
 				begin(p.Name)
@@ -85,11 +84,12 @@ func (w *Workshop) PublishedPrograms(
 	return programs, nil
 }
 
-// compiler makes programs of published modules, in that stage. Its toolchains have to be closed.
+// compiler returns a compiler for published modules that reports progress as stage. The caller must close its
+// toolchains.
 func (w *Workshop) compiler(stage string) (program.Compiler, error) {
 	sums, err := fs.ReadFile(w.Shipped, "toolchains.sum")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return program.Compiler{}, fmt.Errorf("cannot read the sums of Go toolchains: %w", err)
+		return program.Compiler{}, fmt.Errorf("cannot read the checksums of Go toolchains: %w", err)
 	}
 	toolchains := &toolchain.Store{Cache: w.Cache, Sums: sums, Offline: w.Offline, Progress: func(done, total int64) {
 		w.watch(Event{Stage: stage, Text: "Go toolchain", Bytes: done, Total: total})

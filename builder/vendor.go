@@ -17,13 +17,13 @@ import (
 	"roost/images"
 )
 
-// addVendors has a request and its source cover the archives of a recipe that are not Debian's.
+// addVendors adds a recipe's third-party archives to a request and its source.
 func addVendors(r *recipe.Recipe, request *archive.Request, source *archive.Source) error {
 	urls := map[string]string{}
 	for _, a := range r.Archives {
 		keyring, err := deb.ReadKeyring(bytes.NewReader(a.SignedBy))
 		if err != nil {
-			return fmt.Errorf("%s: the key of archive %s cannot be used: %w", a.At, a.Name, err)
+			return fmt.Errorf("%s: cannot use the key of archive %s: %w", a.At, a.Name, err)
 		}
 		request.Suites = append(request.Suites, a.Name)
 		request.Components[a.Name] = a.Components
@@ -33,7 +33,7 @@ func addVendors(r *recipe.Recipe, request *archive.Request, source *archive.Sour
 	return source.Mirror.AddVendors(urls)
 }
 
-// vendorsOf returns where the archives of a lock are that are not Debian's.
+// vendorsOf returns the URLs of a lock's third-party archives by name.
 func vendorsOf(l *lock.Lock) map[string]string {
 	urls := map[string]string{}
 	for _, s := range l.Suites {
@@ -44,7 +44,7 @@ func vendorsOf(l *lock.Lock) map[string]string {
 	return urls
 }
 
-// originOf says where a package of a lock comes from; nil for Debian, whose mirrors are all the same.
+// originOf returns the origin of a locked package. It returns nil for Debian, whose mirrors are interchangeable.
 func originOf(p lock.Package, vendors map[string]string) *pack.Origin {
 	base, vendor := vendors[p.Suite]
 	switch {
@@ -62,9 +62,8 @@ func originOf(p lock.Package, vendors map[string]string) *pack.Origin {
 	return nil
 }
 
-// singles brings the packages of a recipe that are in no archive into the cache, and returns what they say of
-// themselves.
-func (w *Workshop) singles(ctx context.Context, r *recipe.Recipe, keep *lock.Lock) (list []deb.Package, err error) {
+// standalone adds the recipe's standalone .deb files to the cache and returns their metadata.
+func (w *Workshop) standalone(ctx context.Context, r *recipe.Recipe, keep *lock.Lock) (list []deb.Package, err error) {
 	for _, want := range r.Packages {
 		if want.Deb == "" {
 			continue
@@ -73,25 +72,25 @@ func (w *Workshop) singles(ctx context.Context, r *recipe.Recipe, keep *lock.Loc
 		if recipe.IsURL(want.Deb) {
 			digest, err = w.discover(ctx, want, keep)
 		} else {
-			digest, err = want.SHA256, w.takeFile(r, want)
+			digest, err = want.SHA256, w.addLocalDeb(r, want)
 		}
 		var p deb.Package
 		if err == nil {
 			p, err = w.describe(want, digest)
 		}
 		if err == nil && p.Architecture != "all" && p.Architecture != r.Architecture {
-			err = fmt.Errorf("it is for %s, and the recipe for %s", p.Architecture, r.Architecture)
+			err = fmt.Errorf("it is for %s, but the recipe is for %s", p.Architecture, r.Architecture)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: cannot take package %s from %s: %w", want.At, want.Name, want.Deb, err)
+			return nil, fmt.Errorf("%s: cannot use package %s from %s: %w", want.At, want.Name, want.Deb, err)
 		}
 		list = append(list, p)
 	}
 	return list, nil
 }
 
-// discover fetches the .deb of a URL and returns its digest: that of the recipe, else of the lock to keep, else of
-// what the URL has now.
+// discover fetches the .deb at a URL and returns its digest: the one in the recipe, else the one in keep, else that of
+// the file that the URL serves now.
 func (w *Workshop) discover(ctx context.Context, want recipe.Package, keep *lock.Lock) (images.Digest, error) {
 	if keep != nil {
 		for p := range keep.Packages() {
@@ -109,8 +108,8 @@ func (w *Workshop) discover(ctx context.Context, want recipe.Package, keep *lock
 	got, err := w.source("index").Discover(ctx, want.Deb)
 	if err == nil && want.SHA256 != "" && got != want.SHA256 {
 		err = fmt.Errorf(
-			"its digest is %s, and the recipe says %s: the vendor has replaced the file, or somebody on the way has; "+
-				"see what the vendor publishes",
+			"its digest is %s, but the recipe expects %s: the file was replaced by the vendor or in transit; "+
+				"check the vendor's published digest",
 			got.Hex(),
 			want.SHA256.Hex(),
 		)
@@ -147,18 +146,18 @@ func (w *Workshop) describe(want recipe.Package, digest images.Digest) (p deb.Pa
 	return p, nil
 }
 
-// takeFiles brings the packages of a recipe that are files beside the recipe into the cache.
-func (w *Workshop) takeFiles(r *recipe.Recipe) error {
+// addLocalDebs adds the recipe's local .deb files to the cache.
+func (w *Workshop) addLocalDebs(r *recipe.Recipe) error {
 	var errs []error
 	for _, want := range r.Packages {
 		if want.Deb != "" && !recipe.IsURL(want.Deb) {
-			errs = append(errs, w.takeFile(r, want))
+			errs = append(errs, w.addLocalDeb(r, want))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (w *Workshop) takeFile(r *recipe.Recipe, want recipe.Package) error {
+func (w *Workshop) addLocalDeb(r *recipe.Recipe, want recipe.Package) error {
 	if _, err := w.Cache.Blob(want.SHA256); err == nil {
 		return nil
 	}

@@ -198,7 +198,7 @@ func TestVendorChanges(t *testing.T) {
 	if err := os.Remove(builder.LockPath(w.recipe())); err != nil {
 		t.Fatal(err)
 	}
-	expect("locked anew", relock(), "the recipe says "+images.DigestOf(good).Hex())
+	expect("locked anew", relock(), "the recipe expects "+images.DigestOf(good).Hex())
 	v.set("/driver.deb", good)
 
 	if err := os.WriteFile(own, vendorPackage("another", "2", "").Build(t), 0o644); err != nil {
@@ -207,7 +207,7 @@ func TestVendorChanges(t *testing.T) {
 	expect(
 		"another package",
 		relock(),
-		`small.yaml:14:5: cannot take package own from own_1.deb: it is package another: write "name: another"`,
+		`small.yaml:14:5: cannot use package own from own_1.deb: it is package another: write "name: another"`,
 	)
 	if err := os.WriteFile(own, []byte("no package"), 0o644); err != nil {
 		t.Fatal(err)
@@ -252,7 +252,7 @@ func TestVendorURL(t *testing.T) {
 	resolve(first, old, "550")
 	second := w.shop(t, t.TempDir())
 	_, err = second.Resolve(t.Context(), r, old)
-	if err == nil || !strings.Contains(err.Error(), "roost lock --update takes the new one") {
+	if err == nil || !strings.Contains(err.Error(), "roost lock --update to accept the new one") {
 		t.Errorf("where the old one is nowhere: %v", err)
 	}
 	resolve(second, nil, "551")

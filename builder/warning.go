@@ -8,20 +8,19 @@ import (
 	"time"
 )
 
-// log is where the stages write. Warnings also become events, for whoever runs a build has to see them; what is less
-// does not.
+// log returns the logger for the stages. Warnings and errors are also sent as events, because the user must see them.
 func (w *Workshop) log() *slog.Logger {
 	w.logOnce.Do(func() {
-		below := slog.DiscardHandler
+		next := slog.DiscardHandler
 		if w.Log != nil {
-			below = w.Log.Handler()
+			next = w.Log.Handler()
 		}
-		w.logger = slog.New(warnings{below, func(text string) { w.watch(Event{Warning: true, Text: text}) }})
+		w.logger = slog.New(warnings{next, func(text string) { w.watch(Event{Warning: true, Text: text}) }})
 	})
 	return w.logger
 }
 
-// warnings hands each record on, and shows those that warn as text for people.
+// warnings is a handler that forwards every record and also displays warnings as text.
 type warnings struct {
 	slog.Handler
 	show func(text string)
@@ -49,7 +48,7 @@ func (h warnings) WithGroup(name string) slog.Handler {
 	return warnings{h.Handler.WithGroup(name), h.show}
 }
 
-// warningText is a record as a sentence: the message, what it deals with, and the cause.
+// warningText formats a record as a sentence: the message, its attributes, and the cause.
 func warningText(r slog.Record) string {
 	var about []string
 	cause := ""

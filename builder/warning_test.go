@@ -31,7 +31,7 @@ func TestWarnings(t *testing.T) {
 	}
 	w.mirror.Close()
 	got := lock()
-	for _, want := range []string{"mirror cannot be reached, using what the cache has", "suite trixie",
+	for _, want := range []string{"mirror is unreachable, using the cached state", "suite trixie",
 		"date " + w.suite.Date.UTC().Format("2006-01-02 15:04"), w.mirror.URL, "connection refused"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("it warns:\n%s\nwant also %q", got, want)

@@ -1,4 +1,4 @@
-# The whole cloud on one host: storage, virtual machines and containers.
+# The entire cloud on one host: storage, VMs and containers.
 include:
   - edge.yaml
   - parts/ceph.yaml

@@ -1,4 +1,4 @@
-# The small edge node: kernel, systemd, network, ssh and roostd. Also what an unknown machine boots to be discovered.
+# The small edge node: kernel, systemd, network, ssh and roostd. Unknown machines also boot it for discovery.
 include:
   - parts/base.yaml
   - parts/kernel.yaml

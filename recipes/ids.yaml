@@ -1,7 +1,6 @@
-# Numbers of users and groups, the same in every image. State on disks belongs to numbers, so none here may ever change,
-# and a number that was given away is never used again. Debian itself fixes those below 100.
-# 200-699 are ours (no Debian tool picks from there by itself); 700-899 are for locks, which keep the numbers of accounts that
-# are not here; 60000-65533 repeat what Debian assigned globally.
+# User and group IDs that are the same in every image. Files on disks are owned by ID, so an ID here must never change
+# or be reused. Debian fixes those below 100. 200-699 are ours (no Debian tool allocates from there); 700-899 are for
+# locks, which record the IDs of accounts that are not listed here; 60000-65533 repeat Debian's global allocations.
 users:
   # systemd and friends
   - {name: systemd-network, uid: 200, home: /}
@@ -34,7 +33,7 @@ users:
   # Ceph
   - {name: ceph, uid: 64045, home: /var/lib/ceph, shell: /usr/sbin/nologin}
   - {name: cephadm, uid: 401, home: /home/cephadm, shell: /bin/bash}
-  # OpenStack and what it stands on
+  # OpenStack and its dependencies
   - {name: keystone, uid: 500, home: /var/lib/keystone}
   - {name: placement, uid: 501, home: /var/lib/placement}
   - {name: neutron, uid: 502, home: /var/lib/neutron}

@@ -1,7 +1,7 @@
-# The same node with programs to measure its latency and to look at what runs.
+# The real-time Kubernetes node with latency measurement and tracing tools.
 include:
   - kubernetes-realtime.yaml
   - parts/debug.yaml
 name: kubernetes-realtime-debug
 version: 0.1.0
-description: the real-time node of Kubernetes with cyclictest, strace and tcpdump
+description: the real-time Kubernetes node with cyclictest, strace and tcpdump

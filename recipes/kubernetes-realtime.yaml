@@ -1,4 +1,4 @@
-# A node of a Kubernetes cluster for real-time work.
+# A Kubernetes node for real-time workloads.
 include:
   - kubernetes.yaml
   - parts/realtime.yaml

@@ -1,4 +1,4 @@
-# A node of a Kubernetes cluster, of the control plane or not: the edge node with Kubernetes on it.
+# A Kubernetes control plane or worker node: the edge node with Kubernetes.
 include:
   - edge.yaml
   - parts/kubernetes.yaml

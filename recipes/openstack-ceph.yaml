@@ -1,4 +1,4 @@
-# A control node of OpenStack whose images and volumes are in the site's own Ceph.
+# An OpenStack controller that stores images and volumes in the site's Ceph.
 include:
   - edge.yaml
   - parts/ceph.yaml
@@ -6,6 +6,6 @@ include:
   - parts/openstack-rbd.yaml
 name: openstack-ceph
 version: 0.1.0
-description: the edge node with the control plane of OpenStack 2025.1 and Ceph 18.2, which holds its images and volumes
+description: the edge node with the OpenStack 2025.1 control plane, and Ceph 18.2 for images and volumes
 needs: {memory: 8GiB}
 update: {gateSeconds: 600}

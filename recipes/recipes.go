@@ -1,6 +1,6 @@
-// Package recipes holds the recipes that come with the roost command, as data: recipes and their locks, the parts they
-// are layered from, the archive's public keys, the sums of the Go toolchains that the locks name, and the table of
-// user and group ids that every image shares.
+// Package recipes embeds the recipes that ship with the roost command: the recipes and their locks, the parts that
+// they include, the archive's public keys, the checksums of the locked Go toolchains, and the table of user and group
+// IDs that all images share.
 package recipes
 
 import (
@@ -11,5 +11,5 @@ import (
 //go:embed *.yaml *.lock toolchains.sum parts keys
 var files embed.FS
 
-// FS returns the shipped files. Recipes name them with the prefix "roost:".
+// FS returns the shipped files. Recipes refer to them with the prefix "roost:".
 func FS() fs.FS { return files }

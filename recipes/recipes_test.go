@@ -101,7 +101,7 @@ func TestOwn(t *testing.T) {
 	}
 	for _, name := range names {
 		shipped := recipe.Loader{Shipped: recipes.FS()}
-		text, err := shipped.Own(name)
+		text, err := shipped.Export(name)
 		if err != nil {
 			t.Error(err)
 			continue

@@ -18,17 +18,17 @@ import (
 	"roost/builder/deb"
 )
 
-// aptSource is one line of apt's sources: a base and a suite on it.
+// aptSource is one entry of apt's sources: a base URL and a suite.
 type aptSource struct {
 	base, suite string
 	signedBy    string
 }
 
-// aptMirror collects the Debian bases of the host's apt sources (sources.list(5)). It skips what it cannot read: a
-// broken file of some third party must not stop a build.
+// aptMirror collects the Debian base URLs from the host's apt sources (sources.list(5)). It skips unreadable files,
+// because a third party's broken file must not stop a build.
 func aptMirror(root fs.FS) (Mirror, error) { return aptMirrorWith(root, fetchList) }
 
-// aptMirrorWith is aptMirror with a function that reads a list of mirrors from elsewhere.
+// aptMirrorWith is aptMirror with a function that fetches remote mirror lists.
 func aptMirrorWith(root fs.FS, fetch func(aptConfig, *url.URL) ([]byte, error)) (Mirror, error) {
 	config := readAptConfig(root)
 	var sources []aptSource
@@ -76,13 +76,13 @@ func aptMirrorWith(root fs.FS, fetch func(aptConfig, *url.URL) ([]byte, error)) 
 		return m, unread
 	}
 	if len(m.Main) == 0 {
-		return m, errors.New("this host's apt sources name none")
+		return m, errors.New("this host's apt sources list none")
 	}
 	return m.withSecurity(), nil
 }
 
-// isDebian tells Debian's own suites from third parties: by the key that apt checks them with, or by a Debian suite
-// name below a directory that mirrors use. Other distributions have other suite names.
+// isDebian reports whether a source is Debian's own: by its signing key, or by a Debian suite name under one of the
+// usual mirror directories. Other distributions have other suite names.
 func (s aptSource) isDebian(u *url.URL) bool {
 	if strings.Contains(s.signedBy, "debian-archive") {
 		return true
@@ -148,7 +148,7 @@ func parseDeb822Sources(text []byte) []aptSource {
 	return all
 }
 
-// isOff tells whether apt takes a value for "no" (StringToBool in its apt-pkg/contrib/strutl.cc).
+// isOff reports whether apt treats a value as false (StringToBool in apt-pkg/contrib/strutl.cc).
 func isOff(value string) bool {
 	return slices.Contains(
 		[]string{"no", "false", "without", "off", "disable", "0"},
@@ -159,8 +159,8 @@ func isOff(value string) bool {
 // maxList bounds a list of mirrors in bytes.
 const maxList = 1 << 20
 
-// readList reads the list of mirrors that a URI names (apt-transport-mirror(1)): mirror+file:/PATH, mirror+http://…,
-// or mirror://….
+// readList reads the mirror list at a URI (apt-transport-mirror(1)): mirror+file:/PATH, mirror+http://…, or
+// mirror://….
 func readList(
 	root fs.FS, config aptConfig, base string, fetch func(aptConfig, *url.URL) ([]byte, error),
 ) ([]byte, error) {
@@ -170,8 +170,8 @@ func readList(
 	}
 	u, err := url.Parse(address)
 	if err != nil {
-		// the cause would repeat a password
-		return nil, errors.New("apt's sources name a list of mirrors that is no URL")
+		// the cause could expose a password
+		return nil, errors.New("apt's sources have a mirror list with an invalid URL")
 	}
 	var text []byte
 	switch u.Scheme {
@@ -180,16 +180,15 @@ func readList(
 	case "http", "https":
 		text, err = fetch(config, u)
 	default:
-		err = errors.New("it is no http, https or file URL")
+		err = errors.New("it is not an http, https or file URL")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("apt's list of mirrors %s cannot be read: %w", u.Redacted(), err)
+		return nil, fmt.Errorf("cannot read apt's mirror list %s: %w", u.Redacted(), err)
 	}
 	return text, nil
 }
 
-// parseList returns the URIs of a list of mirrors, those of the best priority first. Each line is a URI and metadata
-// behind tabs.
+// parseList returns the URIs of a mirror list in priority order. Each line has a URI and tab-separated metadata.
 func parseList(text string) []string {
 	type entry struct {
 		uri      string
@@ -218,7 +217,7 @@ func parseList(text string) []string {
 	return uris
 }
 
-// expand puts the mirrors of lists in the place of the sources that name them.
+// expand replaces each source that refers to a mirror list with the list's mirrors.
 func expand(sources []aptSource, lists map[string][]string) (all []aptSource) {
 	for _, s := range sources {
 		list, ok := lists[s.base]

@@ -28,9 +28,9 @@ func TestAptMirrorLists(t *testing.T) {
 		"mirror+" + elsewhere.URL + "/mirrors.txt":                            want,
 		"mirror" + strings.TrimPrefix(elsewhere.URL, "http") + "/mirrors.txt": want,
 		"mirror+" + elsewhere.URL +
-			"/none": "/none cannot be read: 404 Not Found; name one with --mirror",
-		"mirror+file:/etc/apt/none": "apt's list of mirrors file:/etc/apt/none cannot be read",
-		"mirror+ftp://a.test/x":     "no http, https or file URL",
+			"/none": "/none: 404 Not Found; set one with --mirror",
+		"mirror+file:/etc/apt/none": "cannot read apt's mirror list file:/etc/apt/none",
+		"mirror+ftp://a.test/x":     "not an http, https or file URL",
 		"mirror+file:/etc/apt/none\n mirror+file:/etc/apt/mirrors/debian.list": want,
 	} {
 		m, err := FindMirror("", noEnvironment, fstest.MapFS{

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// aptConfig is what apt.conf(5) says, by names in lower case with "::" between their parts. A later value replaces an
-// earlier one.
+// aptConfig holds the settings of apt.conf(5) by lowercase name, with "::" between the parts. A later value replaces
+// an earlier one.
 type aptConfig map[string]string
 
 // readAptConfig reads the files that apt reads, in its order.
@@ -30,8 +30,7 @@ func readAptConfig(root fs.FS) aptConfig {
 	return config
 }
 
-// read takes up a text in apt.conf's two forms: A::B "value"; and A { B "value"; };. What it does not understand it
-// skips.
+// read parses both syntaxes of apt.conf: A::B "value"; and A { B "value"; };. It skips anything else.
 func (c aptConfig) read(text string) {
 	var scope, words []string
 	value := func() {
@@ -65,7 +64,7 @@ type aptToken struct {
 	quoted bool
 }
 
-// aptTokens splits a text into words, quoted words and the signs { } ;, without comments.
+// aptTokens splits text into words, quoted words and the punctuation { } ;, and drops comments.
 func aptTokens(text string) (all []aptToken) {
 	for len(text) > 0 {
 		switch {
@@ -92,15 +91,15 @@ func aptTokens(text string) (all []aptToken) {
 	return all
 }
 
-// proxy returns the proxy for a request: that of the environment, which comes first for apt, too, or that of apt's
-// configuration, for the host or for all.
+// proxy returns the proxy for a request. As in apt, the environment takes precedence over apt's per-host and global
+// settings.
 func (c aptConfig) proxy(r *http.Request) (*url.URL, error) {
 	u, err := http.ProxyFromEnvironment(r)
 	if u != nil || err != nil {
 		return u, err
 	}
 	for _, name := range []string{r.URL.Scheme + "_proxy", strings.ToUpper(r.URL.Scheme) + "_PROXY"} {
-		if os.Getenv(name) != "" { // and no_proxy has the host
+		if os.Getenv(name) != "" { // so no_proxy excludes the host
 			return nil, nil
 		}
 	}

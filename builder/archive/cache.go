@@ -19,12 +19,12 @@ import (
 // Sections of the cache that this package fills. Later stages add their own under other names.
 const (
 	SectionBlobs    = "blobs"    // content by SHA-256: packages, indexes, release files
-	SectionReleases = "releases" // the newest verified InRelease of each suite and mirror, for work without network
+	SectionReleases = "releases" // the newest verified InRelease of each suite and mirror, for offline use
 	SectionParsed   = "parsed"   // parsed indexes by the digest of the index
-	SectionPartial  = "partial"  // transfers not finished and files being written
+	SectionPartial  = "partial"  // incomplete downloads and files being written
 )
 
-// touchEvery limits how often a use is recorded: finer is of no use to pruning and would write on every read.
+// touchEvery limits how often a use is recorded. Pruning needs no finer resolution, which would cost a write per read.
 const touchEvery = time.Hour
 
 // Cache is a directory of files by section and key. It is safe for concurrent use, also by several processes.
@@ -39,7 +39,8 @@ func DefaultDir(getenv func(string) string) (string, error) {
 	if dir := getenv("ROOST_CACHE"); dir != "" {
 		return filepath.Abs(dir)
 	}
-	if dir := getenv("XDG_CACHE_HOME"); filepath.IsAbs(dir) { // the XDG specification says to ignore relative ones
+	// the XDG specification requires ignoring relative paths
+	if dir := getenv("XDG_CACHE_HOME"); filepath.IsAbs(dir) {
 		return filepath.Join(dir, "roost"), nil
 	}
 	if home := getenv("HOME"); home != "" {
@@ -48,10 +49,10 @@ func DefaultDir(getenv func(string) string) (string, error) {
 	return "", errors.New("cannot find cache directory: set ROOST_CACHE, XDG_CACHE_HOME or HOME")
 }
 
-// pruneWait is how long OpenCache waits for another process to prune, as every build does at its end.
+// pruneWait is how long OpenCache waits for another process to finish pruning, which every build does at its end.
 const pruneWait = 2 * time.Minute
 
-// OpenCache opens the cache at dir and makes it if missing.
+// OpenCache opens the cache at dir, and creates it if it is missing.
 func OpenCache(dir string) (*Cache, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -77,7 +78,7 @@ func OpenCache(dir string) (*Cache, error) {
 	return &Cache{dir: dir, lock: lock}, nil
 }
 
-// Close lets others prune the cache.
+// Close releases the cache, so that other processes can prune it.
 func (c *Cache) Close() error { return c.lock.Close() }
 
 // Dir returns the absolute path of the cache.
@@ -116,7 +117,7 @@ func (c *Cache) Entry(section, key string) (string, error) {
 		return "", fmt.Errorf("cannot find %s in cache: %w", key, err)
 	}
 	if now := time.Now(); now.Sub(info.ModTime()) > touchEvery {
-		// A cache on a read-only disk is of use too; then there is nothing to prune by.
+		// A cache on a read-only disk is still usable; it just records no uses.
 		_ = os.Chtimes(path, now, now)
 	}
 	return path, nil
@@ -135,8 +136,8 @@ func (c *Cache) keys(section string) ([]string, error) {
 	return keys, nil
 }
 
-// PutEntry stores what write writes under key in section, replacing what was there as a whole. When write fails nothing
-// changes. The key should be the digest of all inputs: entries are never out of date, only unused.
+// PutEntry atomically stores the output of write under key in section, replacing any existing entry. If write fails,
+// nothing changes. The key should be the digest of all inputs, so that entries are never stale, only unused.
 func (c *Cache) PutEntry(section, key string, write func(w io.Writer) error) error {
 	return c.put(section, key, func(f *os.File) error { return write(f) })
 }
@@ -167,7 +168,7 @@ func (c *Cache) put(section, key string, write func(f *os.File) error) error {
 func (c *Cache) makeSections(section string) error {
 	for _, name := range []string{SectionPartial, section} {
 		if err := os.MkdirAll(filepath.Join(c.dir, name), 0o755); err != nil {
-			return fmt.Errorf("cannot make cache section %s: %w", name, err)
+			return fmt.Errorf("cannot create cache section %s: %w", name, err)
 		}
 	}
 	return nil
@@ -181,7 +182,7 @@ func (c *Cache) path(section, key string) (string, error) {
 	return filepath.Join(c.dir, section, key), nil
 }
 
-// isKey accepts what is a plain file name everywhere. It must not start with a dot or a hyphen.
+// isKey reports whether s is a portable file name that does not start with a dot or a hyphen.
 func isKey(s string) bool {
 	if s == "" || len(s) > 200 || s[0] == '.' || s[0] == '-' {
 		return false
@@ -203,14 +204,14 @@ func checkDigest(f *os.File, want images.Digest) error {
 	return nil
 }
 
-// DigestError says that content is not what its digest promised.
+// DigestError reports content that does not match its digest.
 type DigestError struct{ Want, Got images.Digest }
 
 func (e *DigestError) Error() string {
 	return fmt.Sprintf("the content has digest %s, want %s", e.Got, e.Want)
 }
 
-// explainFull adds to a disk-full error what helps.
+// explainFull adds advice to a disk-full error.
 func explainFull(err error, dir string) error {
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 		return fmt.Errorf("the disk of %s is full; free some space or run roost cache prune: %w", dir, err)

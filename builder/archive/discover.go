@@ -16,11 +16,11 @@ import (
 	"roost/images"
 )
 
-// maxDiscovered bounds a file of which nobody knows how large it should be. A .deb cannot say more than ten digits.
+// maxDiscovered limits a file of unknown size. The size field of a .deb member has ten digits.
 const maxDiscovered = 10e9
 
-// Discover brings the file at a URL into the cache, of which nobody knows yet what it should be, and returns its
-// digest. Offline, or where the URL cannot be reached, it is the file that was there the last time.
+// Discover downloads a file of unknown digest into the cache and returns its digest. If s is offline or the URL is
+// unreachable, it returns the file that the URL served last.
 func (s *Source) Discover(ctx context.Context, address string) (images.Digest, error) {
 	run := s.start()
 	defer run.close()
@@ -37,11 +37,11 @@ func (s *Source) Discover(ctx context.Context, address string) (images.Digest, e
 	}
 	digest, err := run.discover(ctx, u)
 	if err != nil {
-		var refused *refusal
+		var refused *permanentError
 		if ctx.Err() != nil || knownErr != nil || errors.As(err, &refused) {
 			return "", err
 		}
-		run.Log.Warn("cannot be reached, using what the cache has", "url", u.Redacted(), "cause", err)
+		run.Log.Warn("URL is unreachable, using the cached file", "url", u.Redacted(), "cause", err)
 		return known, nil
 	}
 	return digest, run.Cache.PutEntry(SectionReleases, key, func(w io.Writer) error {
@@ -50,11 +50,11 @@ func (s *Source) Discover(ctx context.Context, address string) (images.Digest, e
 	})
 }
 
-// known returns the digest that was noted under a key, if the cache has the file.
+// known returns the digest recorded under key, if the file is cached.
 func (s *session) known(key string) (images.Digest, error) {
 	file, err := s.Cache.Entry(SectionReleases, key)
 	if isMissing(err) {
-		return "", errors.New("it is not in the cache, and the work is to be done offline")
+		return "", errors.New("it is not in the cache, and --offline is set")
 	}
 	if err != nil {
 		return "", err
@@ -92,14 +92,13 @@ func (s *session) discover(ctx context.Context, u *url.URL) (images.Digest, erro
 	return digest, s.Cache.AddBlob(digest, io.NewSectionReader(f, 0, d.have))
 }
 
-// discovery is the way of a file whose digest is not known. It is continued only where the server says that it is
-// still the same.
+// discovery is the download of a file of unknown digest. It is resumed only if the server reports the same version.
 type discovery struct {
 	*session
 	file    *os.File
 	name    string
 	have    int64
-	version string // ETag or Last-Modified of the file that the first bytes are of
+	version string // ETag or Last-Modified of the partial download
 }
 
 func (d *discovery) attempt(ctx context.Context, u *url.URL) (progress bool, err error) {
@@ -112,7 +111,7 @@ func (d *discovery) attempt(ctx context.Context, u *url.URL) (progress bool, err
 		if response.StatusCode == http.StatusPartialContent &&
 			(version != d.version || !continuesAt(response.Header.Get("Content-Range"), before)) {
 			d.version = ""
-			return errors.New("the file was replaced meanwhile")
+			return errors.New("the file changed during the download")
 		}
 		if response.StatusCode == http.StatusOK {
 			d.have, d.version = 0, version
@@ -133,7 +132,7 @@ func (d *discovery) receive(body io.Reader) error {
 	for {
 		n, err := body.Read(buffer)
 		if d.have+int64(n) > maxDiscovered {
-			return &refusal{fmt.Errorf("it is larger than %d bytes", int64(maxDiscovered))}
+			return &permanentError{fmt.Errorf("it is larger than %d bytes", int64(maxDiscovered))}
 		}
 		if _, err := d.file.WriteAt(buffer[:n], d.have); err != nil {
 			return &localError{explainFull(err, d.Cache.dir)}

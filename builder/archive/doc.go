@@ -1,20 +1,20 @@
-// Package archive fetches from Debian mirrors and keeps what it fetched, by digest.
+// Package archive downloads from Debian mirrors into a content-addressed cache.
 //
-// It is the only place where the builder meets the network and the only place where it keeps files between runs. A
-// [Source] takes a [Snapshot] of suites (signed release files, their indexes, the packages in them) and fetches
-// packages; a [Cache] holds everything by content, so that a second build needs no network.
+// It is the builder's only access to package archives, and its cache is the only place where the builder keeps files
+// between runs. A [Source] takes a [Snapshot] of suites (signed release files, their indexes, and the packages in
+// them) and fetches packages. A [Cache] stores everything by digest, so that a second build needs no network.
 //
 // Promises:
-//   - Nothing enters the cache under a digest that it does not have; a half-written file never has a final name.
-//   - Bytes are trusted only through a signature of the given keyring, or a digest that such a signature covers, or a
-//     digest that the caller's lock names. The mirror, proxies and the transport are trusted with nothing.
-//   - A transfer that stalls, breaks or is cut short is continued where it stopped; only a transfer that makes no
-//     progress again and again fails, and the error says what each mirror answered.
-//   - Several processes may use one cache; two that want one file transfer it once.
+//   - Nothing enters the cache under a wrong digest, and a partial file never has a final name.
+//   - Data is trusted only through a signature by the given keyring, a digest that such a signature covers, or a
+//     digest in the caller's lock. Mirrors, proxies and the transport are not trusted.
+//   - A stalled, broken or truncated transfer is resumed. A transfer fails only after repeated attempts without
+//     progress, and the error includes each mirror's response.
+//   - Several processes may share a cache. If two need the same file, it is downloaded once.
 //
-// No mirror is named here: it comes from the command line, the environment or the host's own apt configuration. The
-// archives of vendors are named by recipes, and each has its own keys.
+// No mirror is hard-coded: it comes from the command line, the environment or the host's apt configuration. Recipes
+// define third-party archives, each with its own keys.
 //
-// Rejected: apt's own methods and cache (need a Debian host and root); one directory per mirror (a digest is the same
-// file everywhere); a database of last uses (the files' modification times do, and survive any crash).
+// Rejected: apt's own methods and cache (they need a Debian host and root); one directory per mirror (a digest
+// identifies the same file everywhere); a database of last uses (modification times suffice and survive any crash).
 package archive

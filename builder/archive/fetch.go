@@ -21,17 +21,17 @@ import (
 	"roost/images/durable"
 )
 
-// Item names a file on the mirror by where it lies and what it must be.
+// Item identifies a file on the mirror by location, size and digest.
 type Item struct {
-	Suite  string // decides between the main, the security and the vendors' bases
-	Path   string // below the base, as Filename in an index
-	URL    string // of a file that is in no archive, in place of Suite and Path
+	Suite  string // selects the main, security or vendor base URLs
+	Path   string // relative to the base, like Filename in an index
+	URL    string // for a standalone file, instead of Suite and Path
 	Size   int64  // bytes
 	SHA256 images.Digest
 }
 
-// Fetch brings all items into the cache, where Cache.Blob finds them by digest. What is there already costs no request.
-// It stops at the first item that cannot be had.
+// Fetch downloads all items into the cache, where Cache.Blob finds them by digest. Cached items cause no request. It
+// stops at the first item that fails.
 func (s *Source) Fetch(ctx context.Context, items []Item) error {
 	run := s.start()
 	defer run.close()
@@ -48,14 +48,14 @@ func (s *session) fetchAll(ctx context.Context, transfers []*transfer) error {
 	if err != nil {
 		return err
 	}
-	group, within := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(s.Workers)
 	for _, t := range missing {
-		if within.Err() != nil {
+		if groupCtx.Err() != nil {
 			break
 		}
 		group.Go(func() error {
-			if err := t.run(within); err != nil {
+			if err := t.run(groupCtx); err != nil {
 				return fmt.Errorf("cannot fetch %s: %w", t.name, err)
 			}
 			s.meter.done()
@@ -68,7 +68,7 @@ func (s *session) fetchAll(ctx context.Context, transfers []*transfer) error {
 	return context.Cause(ctx)
 }
 
-// missing returns the transfers whose content the cache lacks, once each, and refuses at once when they cannot fit on
+// missing returns the transfers whose content is not cached, without duplicates. It fails early if they do not fit on
 // the disk.
 func (s *session) missing(all []*transfer) ([]*transfer, error) {
 	var missing []*transfer
@@ -104,7 +104,7 @@ func (s *session) missing(all []*transfer) ([]*transfer, error) {
 	return missing, nil
 }
 
-// remaining is how much the transfers will add to the disk: parts of earlier runs are there already.
+// remaining returns the bytes that the transfers will add to the disk, excluding earlier partial downloads.
 func (s *session) remaining(missing []*transfer) int64 {
 	var bytes int64
 	for _, t := range missing {
@@ -116,7 +116,7 @@ func (s *session) remaining(missing []*transfer) int64 {
 	return bytes
 }
 
-// transfer is the way of one file into the cache.
+// transfer is the download of one file into the cache.
 type transfer struct {
 	*session
 	name   string
@@ -124,7 +124,7 @@ type transfer struct {
 	size   int64
 	digest images.Digest
 	part   *os.File
-	advice string // for who gets another file from there than is wanted
+	advice string // added to the error for a wrong size or digest
 }
 
 func (s *session) transfer(item Item) *transfer {
@@ -132,7 +132,7 @@ func (s *session) transfer(item Item) *transfer {
 	t.advice = "another mirror may have the right file (--mirror)"
 	if _, vendor := s.Mirror.Vendors[item.Suite]; vendor || item.URL != "" {
 		t.advice = "its vendor has replaced the file that was locked: " +
-			"where that is right, roost lock --update takes the new one"
+			"if that is expected, run roost lock --update to accept the new one"
 	}
 	if item.URL != "" {
 		t.name = item.URL
@@ -172,9 +172,9 @@ func (t *transfer) cached() (bool, error) {
 func (t *transfer) run(ctx context.Context) error {
 	switch {
 	case t.Offline:
-		return errors.New("it is not in the cache, and the work is to be done offline")
+		return errors.New("it is not in the cache, and --offline is set")
 	case len(t.urls) == 0:
-		return errors.New("it is not in the cache, and no mirror is known")
+		return errors.New("it is not in the cache, and no mirror is configured")
 	}
 	if err := t.openPart(ctx); err != nil {
 		return err
@@ -193,12 +193,12 @@ func (t *transfer) run(ctx context.Context) error {
 	return err
 }
 
-// lockPoll is how often a process looks whether another has finished the same file. The kernel's waiting lock cannot be
-// given up when ctx ends.
+// lockPoll is the interval at which a process checks whether another has finished the same file. A blocking flock
+// could not be canceled with ctx.
 const lockPoll = 50 * time.Millisecond
 
-// openPart opens and locks the part file. After waiting for a lock the file may have become the blob, so the name is
-// checked to still mean the locked file.
+// openPart opens and locks the part file. While it waits for the lock, the file may be renamed to the blob, so it
+// checks that the name still refers to the locked file.
 func (t *transfer) openPart(ctx context.Context) error {
 	for {
 		f, err := os.OpenFile(t.partPath(), os.O_RDWR|os.O_CREATE, 0o644)
@@ -246,7 +246,7 @@ func (t *transfer) restart() error {
 	return nil
 }
 
-// attempt continues the part file from u and, when it is complete, makes it the blob.
+// attempt resumes the part file from u, and commits it once it is complete.
 func (t *transfer) attempt(ctx context.Context, u *url.URL) (progress bool, err error) {
 	before := t.partSize()
 	if before > t.size {
@@ -267,10 +267,10 @@ func (t *transfer) attempt(ctx context.Context, u *url.URL) (progress bool, err 
 	if err != nil {
 		return t.partSize() > before, err
 	}
-	return t.settle(before > 0)
+	return t.commit(before > 0)
 }
 
-// receive appends the body of an answer to the part file.
+// receive appends the body of a response to the part file.
 func (t *transfer) receive(response *http.Response, body io.Reader, offset int64) error {
 	if response.StatusCode == http.StatusOK && offset > 0 { // the mirror ignores ranges
 		if err := t.restart(); err != nil {
@@ -283,13 +283,14 @@ func (t *transfer) receive(response *http.Response, body io.Reader, offset int64
 			response.Header.Get("Content-Range")), t.restart())
 	}
 	if n := response.ContentLength; n >= 0 && offset+n != t.size {
-		return &refusal{fmt.Errorf("the file has %d bytes, want %d: %s", offset+n, t.size, t.advice)}
+		return &permanentError{fmt.Errorf("the file has %d bytes, want %d: %s", offset+n, t.size, t.advice)}
 	}
 	buffer := make([]byte, 128<<10)
 	for {
 		n, err := body.Read(buffer)
 		if offset+int64(n) > t.size {
-			return errors.Join(&refusal{fmt.Errorf("more than the expected %d bytes came", t.size)}, t.restart())
+			return errors.Join(&permanentError{fmt.Errorf("received more than the expected %d bytes", t.size)},
+				t.restart())
 		}
 		if n > 0 {
 			if _, err := t.part.WriteAt(buffer[:n], offset); err != nil {
@@ -317,19 +318,19 @@ func continuesAt(header string, offset int64) bool {
 	return ok && found && err == nil && n == offset
 }
 
-// settle checks the complete part file and gives it its final name. When a continued file is wrong, its old part may
-// be to blame, so it is fetched once more as a whole; when a whole one is wrong, the mirror is.
-func (t *transfer) settle(continued bool) (progress bool, err error) {
+// commit verifies the complete part file and renames it to the blob. If a resumed file is corrupt, its older part may
+// be at fault, so it is fetched again from the start. Otherwise the mirror is at fault.
+func (t *transfer) commit(resumed bool) (progress bool, err error) {
 	err = checkDigest(t.part, t.digest)
 	var other *DigestError
 	if errors.As(err, &other) {
 		if err := t.restart(); err != nil {
 			return false, err
 		}
-		if continued {
-			return true, fmt.Errorf("the continued file is wrong, starting over: %w", other)
+		if resumed {
+			return true, fmt.Errorf("the resumed download is corrupt, starting over: %w", other)
 		}
-		return false, &refusal{fmt.Errorf("refusing what the mirror sent: %w; %s", other, t.advice)}
+		return false, &permanentError{fmt.Errorf("rejected the mirror's file: %w; %s", other, t.advice)}
 	}
 	if err != nil {
 		return false, &localError{err}

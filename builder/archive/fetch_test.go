@@ -109,7 +109,7 @@ func TestFetchFaults(t *testing.T) {
 			requests: []string{"", " from 50000", " from 50000"},
 		},
 		{name: "stalls for ever", faults: []fault{stallAfter(0)}, sticky: true, requests: []string{"", "", ""},
-			want: "no byte came for 100ms (after 3 attempts)", left: "partial"},
+			want: "no data received for 100ms (after 3 attempts)", left: "partial"},
 		{
 			name: "breaks for ever", faults: []fault{cutAfter(0)}, sticky: true, requests: []string{"", "", ""},
 			want: "(after 3 attempts)", left: "partial",
@@ -140,7 +140,7 @@ func TestFetchFaults(t *testing.T) {
 		{name: "forbids", faults: []fault{status(403)}, requests: []string{""}, want: "403 Forbidden", left: "partial"},
 		{
 			name: "has other bytes", faults: []fault{send(other, false)}, requests: []string{""},
-			want: "refusing what the mirror sent: the content has digest sha256:", left: "partial",
+			want: "rejected the mirror's file: the content has digest sha256:", left: "partial",
 		},
 		{
 			name: "has a shorter file", faults: []fault{send(other[:50_000], false)}, requests: []string{""},
@@ -148,7 +148,7 @@ func TestFetchFaults(t *testing.T) {
 		},
 		{
 			name: "has a longer file", faults: []fault{send(append(other, 1), true)}, requests: []string{""},
-			want: "more than the expected 100000 bytes came", left: "partial",
+			want: "more than the expected 100000 bytes", left: "partial",
 		},
 		{name: "earlier part is sound", part: content[:70_000], requests: []string{" from 70000"}},
 		{name: "earlier part is complete", part: content, requests: nil},
@@ -157,7 +157,7 @@ func TestFetchFaults(t *testing.T) {
 		{name: "earlier part is too long", part: append(bytes.Clone(content), 1), requests: []string{""}},
 		{name: "earlier part is damaged and so is the mirror", part: other[:70_000],
 			faults: []fault{send(other, false)}, sticky: true,
-			requests: []string{" from 70000", ""}, want: "refusing what the mirror sent", left: "partial"},
+			requests: []string{" from 70000", ""}, want: "rejected the mirror's file", left: "partial"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newServer(t, map[string][]byte{name: content})
@@ -299,12 +299,12 @@ func TestFetchWithoutMirror(t *testing.T) {
 	source := &Source{Cache: testCache(t)}
 	item := itemOf("pool/a.deb", content)
 	err := source.Fetch(t.Context(), []Item{item})
-	if err == nil || err.Error() != "cannot fetch a.deb: it is not in the cache, and no mirror is known" {
+	if err == nil || err.Error() != "cannot fetch a.deb: it is not in the cache, and no mirror is configured" {
 		t.Errorf("error %v", err)
 	}
 	source.Offline = true
 	err = source.Fetch(t.Context(), []Item{item})
-	if err == nil || err.Error() != "cannot fetch a.deb: it is not in the cache, and the work is to be done offline" {
+	if err == nil || err.Error() != "cannot fetch a.deb: it is not in the cache, and --offline is set" {
 		t.Errorf("error %v", err)
 	}
 	if err := source.Cache.AddBlob(item.SHA256, bytes.NewReader(content)); err != nil {

@@ -8,14 +8,13 @@ import (
 	"strings"
 )
 
-// login is what apt says to an archive that asks who one is (apt_auth.conf(5)).
+// login is a set of credentials for an archive (apt_auth.conf(5)).
 type login struct {
 	machine        string // [SCHEME://]HOST[:PORT][/PATH]
 	user, password string
 }
 
-// readLogins reads apt's auth.conf and the files in auth.conf.d, in apt's order. What the user may not read is left
-// out.
+// readLogins reads apt's auth.conf and the files in auth.conf.d, in apt's order. It skips unreadable files.
 func readLogins(root fs.FS) (all []login) {
 	names := []string{"etc/apt/auth.conf"}
 	more, _ := fs.Glob(root, "etc/apt/auth.conf.d/*.conf")
@@ -27,7 +26,7 @@ func readLogins(root fs.FS) (all []login) {
 	return all
 }
 
-// parseLogins parses words in pairs: machine, login and password with what they are.
+// parseLogins parses pairs of a keyword (machine, login or password) and its value.
 func parseLogins(text string) (all []login) {
 	var words []string
 	for line := range strings.Lines(text) {
@@ -50,8 +49,8 @@ func parseLogins(text string) (all []login) {
 	return all
 }
 
-// findLogin returns the first login for a URL, or nil. One that names no scheme is for https alone: over http
-// everybody on the way could read it.
+// findLogin returns the first login for a URL, or nil. A login without a scheme applies only to https, because http
+// would expose it.
 func findLogin(all []login, u *url.URL) *login {
 	for i, l := range all {
 		scheme, machine, ok := strings.Cut(l.machine, "://")

@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// Mirror is where Debian comes from: base URLs in order of preference. Security suites have bases of their own.
+// Mirror lists the base URLs of Debian's archive in order of preference. Security suites have their own.
 type Mirror struct {
 	Main     []*url.URL
 	Security []*url.URL
-	Vendors  map[string]*url.URL // archives that are not Debian's, by the names that recipes give them
+	Vendors  map[string]*url.URL // third-party archives by their names in the recipe
 
-	apt    aptConfig // of the host whose apt named the mirror: its proxies count
-	logins []login   // that apt on this host has for archives
+	apt    aptConfig // proxy settings, if the mirror came from the host's apt configuration
+	logins []login   // credentials from the host's apt configuration
 }
 
 // Bases returns the base URLs that serve suite.
@@ -30,9 +30,9 @@ func (m Mirror) Bases(suite string) []*url.URL {
 	return m.Main
 }
 
-// AddVendors has the mirror know archives that are not Debian's, by the names that a recipe gives them.
+// AddVendors sets the URLs of third-party archives by their names in the recipe.
 func (m *Mirror) AddVendors(urls map[string]string) error {
-	m.Vendors = map[string]*url.URL{} // others may have a copy of m
+	m.Vendors = map[string]*url.URL{} // a new map, because copies of m may share the old one
 	for name, address := range urls {
 		u, err := parseBase(address)
 		if err != nil {
@@ -43,9 +43,9 @@ func (m *Mirror) AddVendors(urls map[string]string) error {
 	return nil
 }
 
-// ParseMirror parses what --mirror and ROOST_MIRROR hold: base URLs separated by blanks or commas. A base whose last
-// directory is debian-security, or which follows one of another name and was written as security=URL, serves the
-// security suites. Where none is given it is the sibling debian-security of each main base.
+// ParseMirror parses the value of --mirror or ROOST_MIRROR: base URLs separated by spaces or commas. A URL with a
+// directory debian-security, or one written as security=URL, serves the security suites. If there is none, they come
+// from the sibling debian-security of each main URL.
 func ParseMirror(s string) (Mirror, error) {
 	var m Mirror
 	for _, word := range strings.FieldsFunc(s, func(r rune) bool {
@@ -64,7 +64,7 @@ func ParseMirror(s string) (Mirror, error) {
 		}
 	}
 	if len(m.Main) == 0 {
-		return Mirror{}, errors.New("cannot use mirror: it names no base URL such as http://HOST/debian")
+		return Mirror{}, errors.New("cannot use mirror: it has no base URL such as http://HOST/debian")
 	}
 	return m.withSecurity(), nil
 }
@@ -72,10 +72,10 @@ func ParseMirror(s string) (Mirror, error) {
 func parseBase(s string) (*url.URL, error) {
 	u, err := url.Parse(strings.TrimRight(s, "/"))
 	if err != nil {
-		return nil, errors.New("it is not a URL") // the cause would repeat a password
+		return nil, errors.New("it is not a URL") // the cause could expose a password
 	}
 	if (u.Scheme != "http" && u.Scheme != "https" || u.Host == "") && (u.Scheme != "file" || u.Path == "") {
-		return nil, fmt.Errorf("%s is not a http, https or file URL", u.Redacted())
+		return nil, fmt.Errorf("%s is not an http, https or file URL", u.Redacted())
 	}
 	if u.RawQuery != "" || u.Fragment != "" {
 		return nil, fmt.Errorf("%s has a query or a fragment", u.Redacted())
@@ -107,8 +107,8 @@ func hasSegment(u *url.URL, name string) bool {
 	return slices.Contains(strings.Split(u.Path, "/"), name)
 }
 
-// FindMirror returns the mirror to use: flag if not empty, else ROOST_MIRROR, else what the apt configuration below
-// root names (root is os.DirFS("/") outside tests).
+// FindMirror returns the mirror to use: flag if it is not empty, else ROOST_MIRROR, else the mirror in the apt
+// configuration under root (os.DirFS("/") outside tests).
 func FindMirror(flag string, getenv func(string) string, root fs.FS) (Mirror, error) {
 	m, err := findMirror(flag, getenv, root)
 	m.logins = readLogins(root)
@@ -128,7 +128,7 @@ func findMirror(flag string, getenv func(string) string, root fs.FS) (Mirror, er
 	}
 	m, err := aptMirror(root)
 	if err != nil {
-		return m, fmt.Errorf("cannot find a Debian mirror: %w; name one with --mirror or ROOST_MIRROR", err)
+		return m, fmt.Errorf("cannot find a Debian mirror: %w; set one with --mirror or ROOST_MIRROR", err)
 	}
 	return m, nil
 }

@@ -92,9 +92,9 @@ func TestFindMirror(t *testing.T) {
 			"main http://good.test/debian; security http://good.test/debian-security"},
 		{
 			"none", "", "", sources("sources.list.d/e.list", "deb http://archive.test/ubuntu noble main"),
-			"this host's apt sources name none; name one with --mirror or ROOST_MIRROR",
+			"this host's apt sources list none; set one with --mirror or ROOST_MIRROR",
 		},
-		{"no apt", "", "", fstest.MapFS{}, "name one with --mirror"},
+		{"no apt", "", "", fstest.MapFS{}, "set one with --mirror"},
 	} {
 		getenv := func(name string) string {
 			if name == "ROOST_MIRROR" {

@@ -12,16 +12,16 @@ import (
 	"roost/images"
 )
 
-// The parsed form of an index, made to be read fast: all numbers, then all texts in one block that the packages'
-// strings point into. It is a cache of this program's own making, so a checksum against damage is enough; what it was
-// made from had its digest verified.
+// parsedMagic starts a parsed index, a format that is optimized for reading: all numbers, then all text in one block
+// that the packages' strings point into. This program writes it from a verified index, so a checksum against
+// corruption is enough.
 //
 //	magic, count and length of numbers (8 bytes each, little-endian), numbers (varints), texts, CRC-32C of all before
 const parsedMagic = "roost packages 1\n"
 
 var errParsed = errors.New("the parsed index is malformed")
 
-// texts lists the strings of p that are kept. Suite and Origin are the snapshot's.
+// texts lists the stored strings of p. Suite and Origin come from the snapshot.
 func texts(p *deb.Package) [16]*string {
 	return [16]*string{
 		&p.Name, (*string)(&p.Version), &p.Architecture, &p.MultiArch, &p.Priority, &p.Section, &p.Source, &p.Depends,

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Progress says how far a Fetch or a Snapshot is. Totals grow while a snapshot learns what it needs.
+// Progress reports the progress of a Fetch or Snapshot. The totals grow as a snapshot discovers the files that it
+// needs.
 type Progress struct {
 	Files, FilesTotal int
 	Bytes, BytesTotal int64
@@ -27,14 +28,14 @@ func (m *meter) expect(files int, bytes int64) {
 	m.change(func(p *Progress) { p.FilesTotal += files; p.BytesTotal += bytes }, false)
 }
 
-// add counts bytes of name; negative when a transfer starts over.
+// add counts bytes of the file name. The count is negative when a transfer restarts.
 func (m *meter) add(name string, bytes int64) {
 	m.change(func(p *Progress) { p.Bytes += bytes; p.Name = name }, false)
 }
 
 func (m *meter) done() { m.change(func(p *Progress) { p.Files++ }, false) }
 
-// finish reports the end in any case.
+// finish sends the final report, regardless of the rate limit.
 func (m *meter) finish() { m.change(func(p *Progress) { p.Name = "" }, true) }
 
 func (m *meter) change(apply func(*Progress), always bool) {

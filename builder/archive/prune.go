@@ -19,7 +19,7 @@ import (
 	"roost/images"
 )
 
-// Usage says what one section of the cache holds.
+// Usage describes the content of one cache section.
 type Usage struct {
 	Section string    `json:"section"`
 	Files   int       `json:"files"`
@@ -72,7 +72,7 @@ func (c *Cache) Uses(visit func(used time.Time, bytes int64)) error {
 	return err
 }
 
-// files lists all files, by section. What vanishes meanwhile is left out.
+// files lists all files, ordered by section. It skips files that are removed concurrently.
 func (c *Cache) files() ([]cached, error) {
 	sections, err := os.ReadDir(c.dir)
 	if err != nil {
@@ -105,32 +105,34 @@ func (c *Cache) files() ([]cached, error) {
 	return all, nil
 }
 
-// Prune says what to remove. The zero value removes nothing but leftovers of interrupted work older than a day.
+// Prune selects the files to remove. The zero value removes only partial files older than a day.
 type Prune struct {
-	UnusedFor time.Duration // remove what was not used for so long; zero: no limit of age
-	// then remove the least recently used until the rest fits; negative: everything; zero: no limit of size
+	UnusedFor time.Duration // remove files unused for this long; zero means no age limit
+	// MaxBytes then removes the least recently used files until the rest fits. Zero means no size limit, and a
+	// negative value removes everything.
 	MaxBytes int64
-	Section  string // look at this section only; empty: at all
+	Section  string // prune only this section; empty means all
 	DryRun   bool
 }
 
 // leftoverAge is how long an unfinished transfer is kept for another try.
 const leftoverAge = 24 * time.Hour
 
-// Prune removes files and returns what it removed, by section. It fails when another process has the cache open, since
-// that one may be about to read what would be removed.
+// Prune removes files and returns their usage by section. It fails if another process has the cache open, because that
+// process may be about to read them.
 func (c *Cache) Prune(p Prune, now time.Time) (removed []Usage, err error) {
-	err = c.Alone(func() error {
+	err = c.Exclusive(func() error {
 		removed, err = c.prune(p, now)
 		return err
 	})
 	return removed, err
 }
 
-// Alone calls do while no other process has the cache open, for those who prune what they keep beside its sections.
-func (c *Cache) Alone(do func() error) error {
-	// The kernel gives up the shared lock before it tries for the exclusive one, so it has to be taken back in any
-	// case.
+// Exclusive calls do while no other process has the cache open. Use it to prune data that is stored next to the
+// sections.
+func (c *Cache) Exclusive(do func() error) error {
+	// The kernel drops the shared lock before it tries to take the exclusive one, so the shared lock must always be
+	// reacquired.
 	defer unix.Flock(int(c.lock.Fd()), unix.LOCK_SH)
 	if err := unix.Flock(int(c.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		return fmt.Errorf("cannot prune cache %s: another process is using it (%w)", c.dir, err)
@@ -165,7 +167,7 @@ func (c *Cache) prune(p Prune, now time.Time) ([]Usage, error) {
 	return all, nil
 }
 
-// choose picks the files to remove: first what is too old, then the least recently used of the rest.
+// choose selects the files to remove: first the expired ones, then the least recently used of the rest.
 func (p Prune) choose(files []cached, now time.Time) []cached {
 	var chosen, rest []cached
 	var total int64

@@ -22,19 +22,19 @@ import (
 	"roost/images"
 )
 
-// Request says which part of the archive a snapshot covers.
+// Request selects the part of the archive that a snapshot covers.
 type Request struct {
 	Suites       []string            // codenames: trixie, trixie-updates, trixie-security
-	Components   map[string][]string // of each suite: main, contrib, non-free-firmware, …
+	Components   map[string][]string // by suite: main, contrib, non-free-firmware, …
 	Architecture string              // Debian's name; packages for all architectures are included
 	Keyring      *deb.Keyring
-	Vendors      map[string]Vendor // which of the suites are archives of their own; Mirror has their URLs
-	Expired      bool              // take release files whose validity has ended, of mirrors that are frozen on purpose
+	Vendors      map[string]Vendor // the suites that are third-party archives; Mirror has their URLs
+	Expired      bool              // accept expired release files, for deliberately frozen mirrors
 }
 
-// Vendor is an archive that is not Debian's.
+// Vendor is a third-party archive.
 type Vendor struct {
-	Suite   string // its name there; with "/" at its end, the directory of an archive without components
+	Suite   string // the vendor's suite name; with a trailing "/", the directory of a flat archive
 	Keyring *deb.Keyring
 }
 
@@ -47,7 +47,7 @@ func (r *Request) keyring(suite string) *deb.Keyring {
 	return r.Keyring
 }
 
-// directory is where the release file of a suite lies, below the base.
+// directory returns the directory of a suite's release file, relative to the base URL.
 func (r *Request) directory(name string) string {
 	v, vendor := r.Vendors[name]
 	switch {
@@ -64,19 +64,19 @@ type Snapshot struct{ Suites []Suite }
 
 // Suite is one suite of a snapshot.
 type Suite struct {
-	Name      string // as asked for
+	Name      string // as requested
 	Release   *deb.Release
-	InRelease images.Digest // of the signed file, which the cache has as a blob
+	InRelease images.Digest // digest of the signed file, which is cached as a blob
 	Signers   []deb.Signer
-	FromCache bool          // the mirror could not be reached or was behind: this is the newest state seen before
+	FromCache bool          // the mirror was unreachable or outdated, so this is the newest cached state
 	Packages  []deb.Package // of all components, in the order of the indexes
 }
 
-// maxInRelease bounds what is read before its signature can be checked. Debian's largest has 200 kB.
+// maxInRelease limits the data that is read before its signature can be checked. Debian's largest file has 200 kB.
 const maxInRelease = 16 << 20
 
-// Snapshot fetches and verifies the suites. When the mirror cannot be reached, the newest InRelease that the cache
-// holds for it is verified anew and used, and FromCache says so.
+// Snapshot fetches and verifies the suites. If the mirror is unreachable, its newest cached InRelease is verified
+// again and used, and FromCache is set.
 func (s *Source) Snapshot(ctx context.Context, r Request) (*Snapshot, error) {
 	run := s.start()
 	defer run.close()
@@ -99,8 +99,8 @@ func (s *Source) Snapshot(ctx context.Context, r Request) (*Snapshot, error) {
 	return result, group.Wait()
 }
 
-// suite fetches one suite. A mirror that is just being updated can serve an InRelease whose indexes are gone a moment
-// later; then the second InRelease is the one to trust.
+// suite fetches one suite. A mirror that is being updated can serve an InRelease whose indexes are gone a moment
+// later, so it retries once with a new InRelease.
 func (s *session) suite(ctx context.Context, r Request, name string) (Suite, error) {
 	for again := false; ; again = true {
 		suite, err := s.release(ctx, r, name)
@@ -108,15 +108,15 @@ func (s *session) suite(ctx context.Context, r Request, name string) (Suite, err
 			return Suite{}, err
 		}
 		suite.Packages, err = s.packages(ctx, r, &suite)
-		var refused *refusal
+		var refused *permanentError
 		if err == nil || again || suite.FromCache || !errors.As(err, &refused) {
 			return suite, err
 		}
-		s.Log.Warn("indexes do not fit the release file, reading both again", "suite", name, "cause", err)
+		s.Log.Warn("indexes do not match the release file, fetching both again", "suite", name, "cause", err)
 	}
 }
 
-// release fetches and verifies InRelease, or takes the newest one seen before.
+// release fetches and verifies InRelease, or falls back to the newest cached one.
 func (s *session) release(ctx context.Context, r Request, name string) (Suite, error) {
 	if s.Offline {
 		return s.newestRelease(r, name)
@@ -125,27 +125,27 @@ func (s *session) release(ctx context.Context, r Request, name string) (Suite, e
 	old, oldErr := s.cachedRelease(r, name, key)
 	tries := s.Tries
 	if oldErr == nil {
-		tries = min(tries, 2) // there is something to fall back on, so do not keep people without network waiting
+		tries = min(tries, 2) // there is a fallback, so do not keep offline users waiting
 	}
 	text, err := s.fetchRelease(ctx, r, name, tries)
 	if err != nil {
 		if ctx.Err() != nil || isGone(err) || oldErr != nil {
 			return Suite{}, err
 		}
-		s.Log.Warn("mirror cannot be reached, using what the cache has", "suite", name, "date",
+		s.Log.Warn("mirror is unreachable, using the cached state", "suite", name, "date",
 			old.Release.Date, "cause", err)
 		return old, nil
 	}
 	suite, err := s.openRelease(r, name, text)
 	if _, vendor := r.Vendors[name]; err != nil && vendor {
-		return Suite{}, fmt.Errorf("%w; none of it is used: if the vendor has a new key, signedBy has to name it", err)
+		return Suite{}, fmt.Errorf("%w; the archive is not used: if the vendor has a new key, update signedBy", err)
 	}
 	if err != nil {
 		return Suite{},
-			fmt.Errorf("%w; nothing of it is used: try another mirror with --mirror, or a newer roost where the archive's keys have changed", err)
+			fmt.Errorf("%w; the suite is not used: try another mirror with --mirror, or a newer roost if the archive's keys have changed", err)
 	}
 	if oldErr == nil && suite.Release.Date.Before(old.Release.Date) {
-		s.Log.Warn("mirror serves an older state than before, using what the cache has", "suite", name,
+		s.Log.Warn("mirror serves an older state than before, using the cached state", "suite", name,
 			"date", old.Release.Date, "mirror", suite.Release.Date)
 		return old, nil
 	}
@@ -156,27 +156,29 @@ func (s *session) release(ctx context.Context, r Request, name string) (Suite, e
 		func(w io.Writer) error { _, err := w.Write(text); return err })
 }
 
-// fetchRelease reads InRelease, or, of a vendor that has none, Release and Release.gpg.
+// fetchRelease fetches InRelease, or Release and Release.gpg for a vendor that has no InRelease.
 func (s *session) fetchRelease(ctx context.Context, r Request, name string, tries int) ([]byte, error) {
 	in := r.directory(name)
 	text, err := s.fetchSmall(ctx, name, path.Join(in, "InRelease"), tries)
-	var refused *refusal
+	var refused *permanentError
 	if _, vendor := r.Vendors[name]; !vendor || !errors.As(err, &refused) {
 		return text, err
 	}
 	release, plainErr := s.fetchSmall(ctx, name, path.Join(in, "Release"), tries)
 	if plainErr != nil {
-		return nil, fmt.Errorf("%w; is that the archive's url and suite? "+
-			"They are the words behind \"deb\" in the vendor's line for apt", err)
+		return nil, fmt.Errorf("%w; check the archive's url and suite: "+
+			"they follow \"deb\" in the vendor's apt line", err)
 	}
 	signature, err := s.fetchSmall(ctx, name, path.Join(in, "Release.gpg"), tries)
 	if err != nil {
-		return nil, fmt.Errorf("the archive is not signed: %w; take single packages, each with its sha256", err)
+		return nil, fmt.Errorf("the archive is not signed: %w; list its .deb files individually, each with its sha256",
+			err)
 	}
 	return deb.JoinRelease(release, signature)
 }
 
-// releaseKey names a suite on a mirror, so that changing to an older mirror on purpose is possible.
+// releaseKey returns the cache key of a suite on a mirror. It includes the mirror, so that a user can switch to an
+// older one.
 func (s *session) releaseKey(r Request, name string) string {
 	h := sha256.New()
 	for _, base := range s.Mirror.Bases(name) {
@@ -188,8 +190,8 @@ func (s *session) releaseKey(r Request, name string) string {
 	return name + "@" + hex.EncodeToString(h.Sum(nil))[:16]
 }
 
-// newestRelease returns the newest state of a suite that the cache has of any mirror. Recipes may call different
-// archives by one name, so of a vendor's it is the state of that very archive.
+// newestRelease returns the newest cached state of a suite from any mirror. Recipes may use the same name for
+// different vendor archives, so for those it considers only the same URL.
 func (s *session) newestRelease(r Request, name string) (newest Suite, err error) {
 	if _, vendor := r.Vendors[name]; vendor {
 		suite, err := s.cachedRelease(r, name, s.releaseKey(r, name))
@@ -223,7 +225,7 @@ func (s *session) newestRelease(r Request, name string) (newest Suite, err error
 	return Suite{}, errNeverSeen
 }
 
-var errNeverSeen = errors.New("the cache has no state of it to work offline with")
+var errNeverSeen = errors.New("it is not in the cache, and --offline is set")
 
 func (s *session) cachedRelease(r Request, name, key string) (Suite, error) {
 	path, err := s.Cache.Entry(SectionReleases, key)
@@ -239,15 +241,15 @@ func (s *session) cachedRelease(r Request, name, key string) (Suite, error) {
 	return suite, err
 }
 
-// openRelease verifies the signature, and that the file is of the suite asked for: all suites are signed by the same
-// keys.
+// openRelease verifies the signature, and that the file belongs to the requested suite, because all suites are signed
+// by the same keys.
 func (s *session) openRelease(r Request, name string, text []byte) (Suite, error) {
 	release, signers, err := r.keyring(name).OpenFrozen(text, s.Now())
 	if err != nil {
 		return Suite{}, err
 	}
 	if err := release.CheckFresh(s.Now()); err != nil && !r.Expired {
-		return Suite{}, fmt.Errorf("%w; where it is frozen on purpose, --allow-expired takes it", err)
+		return Suite{}, fmt.Errorf("%w; if the mirror is frozen on purpose, use --allow-expired", err)
 	}
 	suite := Suite{Name: name, Release: release, InRelease: images.DigestOf(text), Signers: signers}
 	if vendor, ok := r.Vendors[name]; ok {
@@ -255,7 +257,7 @@ func (s *session) openRelease(r Request, name string, text []byte) (Suite, error
 		return suite, nil
 	}
 	if release.Codename != name && release.Suite != name {
-		return Suite{}, fmt.Errorf("the release file is that of %s (%s)", release.Codename, release.Suite)
+		return Suite{}, fmt.Errorf("the release file belongs to %s (%s)", release.Codename, release.Suite)
 	}
 	if !slices.Contains(release.Architectures, r.Architecture) {
 		return Suite{}, fmt.Errorf("it has no architecture %q, only %s", r.Architecture,
@@ -264,11 +266,11 @@ func (s *session) openRelease(r Request, name string, text []byte) (Suite, error
 	return suite, nil
 }
 
-// checkVendor warns, as apt does, where a vendor's suite calls itself otherwise than the recipe does.
+// checkVendor warns, as apt does, if the suite name in a vendor's release file differs from the recipe's.
 func (s *session) checkVendor(v Vendor, suite Suite) {
 	r := suite.Release
 	if named := []string{r.Codename, r.Suite}; !v.flat() && r.Name() != "" && !slices.Contains(named, v.Suite) {
-		s.Log.Warn("an archive calls its suite otherwise than the recipe does",
+		s.Log.Warn("an archive's suite name differs from the recipe's",
 			"archive", suite.Name, "recipe", v.Suite, "release file", r.Name())
 	}
 }
@@ -280,12 +282,12 @@ func (s *session) fetchSmall(ctx context.Context, suite, name string, tries int)
 		urls = append(urls, base.JoinPath(name))
 	}
 	if len(urls) == 0 {
-		return nil, errors.New("no mirror is known")
+		return nil, errors.New("no mirror is configured")
 	}
 	err = s.retry(ctx, urls, tries, func(u *url.URL) (bool, error) {
 		return false, s.get(ctx, u, 0, func(response *http.Response, body io.Reader) (err error) {
 			if text, err = io.ReadAll(io.LimitReader(body, maxInRelease+1)); err == nil && len(text) > maxInRelease {
-				return &refusal{fmt.Errorf("it is larger than %d bytes", maxInRelease)}
+				return &permanentError{fmt.Errorf("it is larger than %d bytes", maxInRelease)}
 			}
 			return err
 		})
@@ -324,12 +326,12 @@ func (s *session) packages(ctx context.Context, r Request, suite *Suite) ([]deb.
 	return all, nil
 }
 
-// chooseIndexes returns the indexes of a suite that a request asks for.
+// chooseIndexes returns the requested indexes of a suite.
 func chooseIndexes(r Request, suite *Suite) (indexes []deb.IndexFile, err error) {
 	if r.Vendors[suite.Name].flat() {
 		index, ok := findIndex(suite.Release, "Packages")
 		if !ok {
-			return nil, errors.New("its release file names no Packages")
+			return nil, errors.New("its release file lists no Packages")
 		}
 		return []deb.IndexFile{index}, nil
 	}
@@ -343,7 +345,7 @@ func chooseIndexes(r Request, suite *Suite) (indexes []deb.IndexFile, err error)
 		if found {
 			indexes = append(indexes, index)
 		}
-		if suite.Release.AllApart {
+		if suite.Release.SeparateAll {
 			if index, ok := findIndex(suite.Release, path.Join(stem, "binary-all", "Packages")); ok {
 				indexes, found = append(indexes, index), true
 			}
@@ -393,13 +395,13 @@ func (s *session) index(ctx context.Context, r Request, suite *Suite, index deb.
 		return nil, fmt.Errorf("%s: %w", index.Path, err)
 	}
 	if err := s.Cache.storeParsed(index.SHA256, list); err != nil {
-		s.Log.Warn("cannot keep parsed index", "index", index.Path, "cause", err)
+		s.Log.Warn("cannot cache parsed index", "index", index.Path, "cause", err)
 	}
 	return list, nil
 }
 
-// fetchIndex brings the index into the cache, by hash where the archive offers that, since the plain name may meanwhile
-// mean a newer file.
+// fetchIndex downloads an index into the cache, by hash if the archive supports it, because the plain name may already
+// refer to a newer file.
 func (s *session) fetchIndex(ctx context.Context, r Request, suite *Suite, index deb.IndexFile) (string, error) {
 	base := r.directory(suite.Name)
 	item := Item{Suite: suite.Name, Path: path.Join(base, index.Path), Size: index.Size, SHA256: index.SHA256}
@@ -420,7 +422,7 @@ func (s *session) fetchIndex(ctx context.Context, r Request, suite *Suite, index
 	return s.Cache.Blob(index.SHA256)
 }
 
-// parseIndex returns the packages of an index, and what is wrong with those that cannot be used.
+// parseIndex returns the packages of an index, and an error for each unusable entry.
 func parseIndex(blob string) (list []deb.Package, unusable []error, err error) {
 	f, err := os.Open(blob)
 	if err != nil {

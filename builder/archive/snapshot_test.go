@@ -116,7 +116,7 @@ func TestSnapshotExpired(t *testing.T) {
 	s.now = s.now.AddDate(0, 0, 8)
 	for _, s.source.Offline = range []bool{false, true} {
 		s.request.Expired = false
-		if _, err := s.snapshot(t); err == nil || !strings.Contains(err.Error(), "--allow-expired takes it") {
+		if _, err := s.snapshot(t); err == nil || !strings.Contains(err.Error(), "use --allow-expired") {
 			t.Errorf("offline %t: without leave: %v", s.source.Offline, err)
 		}
 		s.request.Expired = true
@@ -146,7 +146,7 @@ func TestSnapshotWithoutNetwork(t *testing.T) {
 	}
 	s.source.Cache = testCache(t)
 	if _, err := s.snapshot(t); err == nil || !strings.Contains(err.Error(),
-		"trixie: the cache has no state of it to work offline with") {
+		"trixie: it is not in the cache, and --offline is set") {
 		t.Errorf("offline with an empty cache: %v", err)
 	}
 	s.source.Offline = false
@@ -196,7 +196,7 @@ func TestSnapshotOfflineIndexGone(t *testing.T) {
 		}
 	}
 	if _, err := s.snapshot(t); err == nil || !strings.Contains(err.Error(),
-		"cannot fetch Packages.xz: it is not in the cache, and the work is to be done offline") {
+		"cannot fetch Packages.xz: it is not in the cache, and --offline is set") {
 		t.Errorf("without any index: %v", err)
 	}
 }
@@ -229,7 +229,7 @@ func TestSnapshotRefuses(t *testing.T) {
 		{"InRelease of another suite", func(t *testing.T, s *site) {
 			s.suite.Codename = "bookworm"
 			s.files[inRelease] = s.suite.Files(t)["dists/bookworm/InRelease"]
-		}, "the release file is that of bookworm"},
+		}, "the release file belongs to bookworm"},
 		{"key expired", func(t *testing.T, s *site) {
 			s.now = s.now.AddDate(3, 0, 0)
 		}, "(archive <archive@example.org>) expired on 2027-09-12 08:00:00 UTC"},

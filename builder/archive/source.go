@@ -15,21 +15,21 @@ import (
 	"time"
 )
 
-// Source fetches from a mirror into a cache. Cache and Mirror are needed; the zero value of the rest is good.
+// Source fetches from a mirror into a cache. Cache and Mirror are required; the other fields have usable zero values.
 type Source struct {
 	Mirror  Mirror
 	Cache   *Cache
-	Offline bool // use only what the cache has
-	Workers int  // transfers at a time; 0 means 8
-	// a transfer that brings no byte for so long is broken off and tried again; 0 means 30 s
+	Offline bool // use only the cache
+	Workers int  // concurrent transfers; 0 means 8
+	// Stall is the time without data after which a transfer is aborted and retried; 0 means 30 s.
 	Stall time.Duration
-	// attempts in a row without a byte of progress before giving up; 0 means 5
+	// Tries is the maximum number of consecutive attempts without progress; 0 means 5.
 	Tries int
-	// wait before an attempt (1, 2, …) that follows one without progress; nil means 0.5 s doubling to 16 s
+	// Pause returns the backoff after attempt (1, 2, …) made no progress; nil means 0.5 s, doubling up to 16 s.
 	Pause     func(attempt int) time.Duration
 	Transport http.RoundTripper // nil means HTTP with the environment's proxies, and file URLs
 	Now       func() time.Time  // nil means time.Now
-	Progress  func(Progress)    // called about ten times a second, never twice at once; nil for none
+	Progress  func(Progress)    // called about ten times a second, never concurrently; may be nil
 	Log       *slog.Logger      // retries and fallbacks; nil for none
 }
 
@@ -73,16 +73,16 @@ func (s *Source) start() *session {
 
 func (s *session) close() { s.client.CloseIdleConnections() }
 
-// checkRedirect keeps a mirror from sending requests to this machine's files or from https to http.
+// checkRedirect rejects redirects to local files and from https to http.
 func checkRedirect(next *http.Request, via []*http.Request) error {
 	from, to := via[len(via)-1].URL, next.URL
 	if len(via) >= 10 || to.Scheme != "https" && (to.Scheme != "http" || from.Scheme != "http") {
-		return &refusal{fmt.Errorf("it redirects to %s, which is not followed", to.Redacted())}
+		return &permanentError{fmt.Errorf("it redirects to %s, which is not followed", to.Redacted())}
 	}
 	return nil
 }
 
-// newTransport asks for bytes as they are: a transparently unpacked body would have another length and digest.
+// newTransport disables transparent decompression, which would change a body's length and digest.
 func newTransport(workers int, proxy func(*http.Request) (*url.URL, error)) *http.Transport {
 	t := &http.Transport{
 		Proxy:               proxy,
@@ -98,37 +98,37 @@ func newTransport(workers int, proxy func(*http.Request) (*url.URL, error)) *htt
 
 func backOff(attempt int) time.Duration {
 	pause := 500 * time.Millisecond << min(attempt-1, 5)
-	return pause/2 + rand.N(pause)/2 // spread, so that eight workers do not come back as one
+	return pause/2 + rand.N(pause)/2 // jitter, so that workers do not retry at the same time
 }
 
-// refusal is an answer that asking the same URL again will not change.
-type refusal struct{ cause error }
+// permanentError is a failure that retrying the same URL cannot fix.
+type permanentError struct{ cause error }
 
-func (e *refusal) Error() string { return e.cause.Error() }
-func (e *refusal) Unwrap() error { return e.cause }
+func (e *permanentError) Error() string { return e.cause.Error() }
+func (e *permanentError) Unwrap() error { return e.cause }
 
-// localError is a failure on this machine: no mirror can help.
+// localError is a failure on this machine, which no other mirror can fix.
 type localError struct{ cause error }
 
 func (e *localError) Error() string { return e.cause.Error() }
 func (e *localError) Unwrap() error { return e.cause }
 
-// statusError is an HTTP answer that is no success.
+// statusError is an unsuccessful HTTP response.
 type statusError struct {
 	code  int
-	after time.Duration // what Retry-After asked for
+	after time.Duration // from Retry-After
 }
 
 func (e *statusError) Error() string { return fmt.Sprintf("%d %s", e.code, http.StatusText(e.code)) }
 
-// isGone reports whether err is the mirror's word that it has no such file.
+// isGone reports whether err means that the mirror does not have the file.
 func isGone(err error) bool {
 	var status *statusError
 	return errors.As(err, &status) && (status.code == http.StatusNotFound || status.code == http.StatusGone)
 }
 
-// retry calls attempt with each URL in turn until one succeeds. attempt says whether it brought the transfer further.
-// A refusal takes its URL out; attempts without progress are bounded by tries for each URL, and spaced.
+// retry calls attempt with each URL in turn until one succeeds. attempt reports whether it made progress. A permanent
+// error removes its URL. Attempts without progress are limited to tries per URL, with backoff.
 func (s *session) retry(
 	ctx context.Context, urls []*url.URL, tries int, attempt func(u *url.URL) (progress bool, err error),
 ) error {
@@ -150,8 +150,8 @@ func (s *session) retry(
 			return err
 		}
 		err = fmt.Errorf("%s: %w", u.Redacted(), err)
-		var refused *refusal
-		if errors.As(err, &refused) {
+		var permanent *permanentError
+		if errors.As(err, &permanent) {
 			urls = slices.Delete(urls, i, i+1)
 			last = append(last, err)
 			continue
@@ -193,18 +193,19 @@ func (s *session) wait(ctx context.Context, idle int, cause error) error {
 	}
 }
 
-// get requests u from offset on and hands the answer to consume. It breaks off when no byte comes for the stall time.
+// get requests u from offset and passes the response to consume. It aborts if no data arrives within the stall
+// timeout.
 func (s *session) get(
 	ctx context.Context, u *url.URL, offset int64, consume func(*http.Response, io.Reader) error,
 ) error {
-	stalled := fmt.Errorf("no byte came for %v", s.Stall)
+	stalled := fmt.Errorf("no data received for %v", s.Stall)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timer := time.AfterFunc(s.Stall, func() { cancel(stalled) })
 	defer timer.Stop()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return &refusal{err}
+		return &permanentError{err}
 	}
 	request.Header.Set("User-Agent", "roost")
 	if l := findLogin(s.Mirror.logins, u); l != nil && u.User == nil {
@@ -221,10 +222,10 @@ func (s *session) get(
 	if code := response.StatusCode; code != http.StatusOK && !(code == http.StatusPartialContent && offset > 0) {
 		return statusOf(response)
 	}
-	return causeOf(ctx, consume(response, watched{response.Body, timer, s.Stall}))
+	return causeOf(ctx, consume(response, stallReader{response.Body, timer, s.Stall}))
 }
 
-// causeOf puts the reason of a broken-off request in place of "context canceled".
+// causeOf replaces "context canceled" with the reason why a request was aborted.
 func causeOf(ctx context.Context, err error) error {
 	var wrapped *url.Error
 	switch {
@@ -232,7 +233,7 @@ func causeOf(ctx context.Context, err error) error {
 		return nil
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case errors.As(err, &wrapped): // it repeats the URL, which the caller names
+	case errors.As(err, &wrapped): // it repeats the URL, which the caller adds
 		return wrapped.Err
 	}
 	return err
@@ -248,17 +249,17 @@ func statusOf(response *http.Response) error {
 		e.code == http.StatusRequestedRangeNotSatisfiable:
 		return e
 	}
-	return &refusal{e}
+	return &permanentError{e}
 }
 
-// watched puts the stall timer off with every byte that comes.
-type watched struct {
+// stallReader resets the stall timer whenever data arrives.
+type stallReader struct {
 	body  io.Reader
 	timer *time.Timer
 	stall time.Duration
 }
 
-func (w watched) Read(p []byte) (int, error) {
+func (w stallReader) Read(p []byte) (int, error) {
 	n, err := w.body.Read(p)
 	if n > 0 {
 		w.timer.Reset(w.stall)

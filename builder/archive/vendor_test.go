@@ -75,7 +75,7 @@ func TestVendorFlat(t *testing.T) {
 	if err := s.source.Mirror.AddVendors(map[string]string{"vendor": s.URL + "/other"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.snapshot(t); err == nil || !strings.Contains(err.Error(), "the cache has no state of it") {
+	if _, err := s.snapshot(t); err == nil || !strings.Contains(err.Error(), "it is not in the cache") {
 		t.Errorf("another archive of that name: %v", err)
 	}
 }
@@ -87,7 +87,7 @@ func TestVendorRefuses(t *testing.T) {
 	}{
 		{func(_ *testing.T, files map[string][]byte, _ *Request) {
 			delete(files, "Release")
-		}, `the words behind "deb" in the vendor's line`},
+		}, `follow "deb" in the vendor's apt line`},
 		{func(_ *testing.T, files map[string][]byte, _ *Request) {
 			delete(files, "Release.gpg")
 		}, "the archive is not signed"},
@@ -103,7 +103,7 @@ func TestVendorRefuses(t *testing.T) {
 				t.Fatal(err)
 			}
 			request.Vendors = map[string]Vendor{"vendor": {"./", keyring}}
-		}, "if the vendor has a new key, signedBy has to name it"},
+		}, "if the vendor has a new key, update signedBy"},
 		{func(_ *testing.T, _ map[string][]byte, request *Request) {
 			request.Vendors = map[string]Vendor{"vendor": {"elsewhere/", request.Vendors["vendor"].Keyring}}
 		}, "404 Not Found"},
@@ -142,7 +142,7 @@ func TestVendorSuite(t *testing.T) {
 	}
 	files["dists/stable/Release"], files["dists/stable/Release.gpg"] = []byte(
 		release,
-	), key.SignApart(
+	), key.SignDetached(
 		t,
 		[]byte(release),
 		s.now,

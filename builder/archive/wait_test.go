@@ -14,7 +14,7 @@ func TestOpenWaitsForPrune(t *testing.T) {
 		}
 		defer first.Close()
 		opened := make(chan error, 1)
-		if err := first.Alone(func() error {
+		if err := first.Exclusive(func() error {
 			if _, err := OpenCache(first.Dir()); err == nil {
 				t.Error("the cache opens during a prune that does not end")
 			}

@@ -25,12 +25,12 @@ func (a *assembly) addAccounts(d *tree.Draft) error {
 		if err != nil {
 			return err
 		}
-		if _, err := a.number(d, "/etc/group", u.Group); err != nil && u.Group == u.Name {
+		if _, err := a.lookupID(d, "/etc/group", u.Group); err != nil && u.Group == u.Name {
 			if err := a.addAccount(d, "/etc/group", u.Name, u.UID, fmt.Sprintf("%s:*:%d:", u.Name, u.UID)); err != nil {
 				return err
 			}
 		}
-		gid, err := a.number(d, "/etc/group", u.Group)
+		gid, err := a.lookupID(d, "/etc/group", u.Group)
 		if err != nil {
 			return fmt.Errorf("cannot add user %s: %w", u.Name, err)
 		}
@@ -50,14 +50,14 @@ func (a *assembly) addAccounts(d *tree.Draft) error {
 	return nil
 }
 
-// fromTable gives a user without a number what the project's table says of it.
+// fromTable completes a user without a UID from the ID table.
 func (a *assembly) fromTable(u recipe.User) (recipe.User, error) {
 	if u.UID != 0 {
 		return u, nil
 	}
 	ids := a.known().only(map[string]bool{u.Name: true})
 	if len(ids.Users) == 0 {
-		return u, fmt.Errorf("cannot add user %s: it has no number; state its uid, or add it to the table of user ids",
+		return u, fmt.Errorf("cannot add user %s: it has no ID; set its uid, or add it to the ID table",
 			u.Name)
 	}
 	entry := ids.Users[0]
@@ -82,7 +82,7 @@ func (a *assembly) addAccount(d *tree.Draft, file, name string, id int, line str
 			return nil
 		}
 		if x.name == name || x.id == uint32(id) {
-			return fmt.Errorf("cannot add %s with number %d: %s has %s with number %d", name, id, file, x.name, x.id)
+			return fmt.Errorf("cannot add %s with ID %d: %s has %s with ID %d", name, id, file, x.name, x.id)
 		}
 	}
 	return a.write(d, file, 0o644, append(text, line+"\n"...))
@@ -117,7 +117,8 @@ func (a *assembly) addMember(d *tree.Draft, group, user string) error {
 	return a.write(d, "/etc/group", 0o644, []byte(b.String()))
 }
 
-// addHome makes a user's home in the tree. One below /var becomes a tmpfiles.d line when the tree is sealed.
+// addHome creates a user's home directory in the tree. One under /var becomes a tmpfiles.d line when the tree is
+// sealed.
 func (a *assembly) addHome(d *tree.Draft, u recipe.User, gid uint32) error {
 	if _, ok := d.Lookup(u.Home); ok || u.Home == "" || u.Home == "/nonexistent" || path.Clean(u.Home) == "/" {
 		return nil
@@ -130,8 +131,8 @@ type sysuser struct {
 	kind, name, id, comment, home, shell string
 }
 
-// parseSysusers reads the lines that make users, groups and memberships; ranges (r) choose numbers, which images never
-// do.
+// parseSysusers parses the lines that create users, groups and memberships. It skips ranges (r), because images never
+// allocate IDs dynamically.
 func parseSysusers(text []byte) ([]sysuser, error) {
 	var all []sysuser
 	for line := range strings.Lines(string(text)) {
@@ -149,7 +150,7 @@ func parseSysusers(text []byte) ([]sysuser, error) {
 				words[i] = ""
 			}
 			if i != 2 && strings.ContainsFunc(w, func(c rune) bool { return c == ':' || c < ' ' }) { // 2 may be UID:GID
-				return nil, fmt.Errorf("%q: no line of /etc/passwd can hold %q", line, w)
+				return nil, fmt.Errorf("%q: %q is not allowed in /etc/passwd", line, w)
 			}
 		}
 		kind := strings.TrimRight(words[0], "!-")
@@ -163,7 +164,7 @@ func parseSysusers(text []byte) ([]sysuser, error) {
 	return all, nil
 }
 
-// splitQuoted splits at blanks outside quotes.
+// splitQuoted splits at whitespace outside quotes.
 func splitQuoted(line string) ([]string, error) {
 	var words []string
 	var word strings.Builder
@@ -194,8 +195,8 @@ func splitQuoted(line string) ([]string, error) {
 	return words, nil
 }
 
-// addSysusers does for the whole tree what systemd-sysusers does at boot of a machine whose /etc can be written, so
-// that accounts of the recipe's own sysusers.d files are in the image. Packages made theirs when they were configured.
+// addSysusers applies the tree's sysusers.d files, as systemd-sysusers does at boot if /etc is writable, so that the
+// accounts of the recipe's own files are in the image. Packages created theirs when they were configured.
 func (a *assembly) addSysusers(d *tree.Draft) error {
 	var all []sysuser
 	for _, p := range d.Paths() {
@@ -220,7 +221,7 @@ func (a *assembly) addSysusers(d *tree.Draft) error {
 				continue
 			}
 			if err := a.addSysuser(d, s); err != nil {
-				return fmt.Errorf("cannot make account %s of sysusers.d: %w", s.name, err)
+				return fmt.Errorf("cannot create account %s from sysusers.d: %w", s.name, err)
 			}
 		}
 	}
@@ -232,7 +233,7 @@ func (a *assembly) addSysuser(d *tree.Draft, s sysuser) error {
 	if s.kind == "m" {
 		return a.addMember(d, s.id, s.name)
 	}
-	if _, err := a.number(d, file, s.name); err == nil {
+	if _, err := a.lookupID(d, file, s.name); err == nil {
 		return nil
 	}
 	uid, group, hasGroup := strings.Cut(s.id, ":")
@@ -248,10 +249,10 @@ func (a *assembly) addSysuser(d *tree.Draft, s sysuser) error {
 	}
 	var gid uint32
 	if hasGroup {
-		if gid, err = a.number(d, "/etc/group", group); err != nil {
+		if gid, err = a.lookupID(d, "/etc/group", group); err != nil {
 			return err
 		}
-	} else if gid, err = a.number(d, "/etc/group", s.name); err != nil {
+	} else if gid, err = a.lookupID(d, "/etc/group", s.name); err != nil {
 		gid = uint32(n)
 		if err := a.addAccount(d, "/etc/group", s.name, int(n), fmt.Sprintf("%s:*:%d:", s.name, n)); err != nil {
 			return err
@@ -262,7 +263,7 @@ func (a *assembly) addSysuser(d *tree.Draft, s sysuser) error {
 	return a.addAccount(d, file, s.name, int(n), line)
 }
 
-// tableID is the number that the project's table gives to an account whose line leaves it open.
+// tableID returns the ID from the ID table for an account whose line has none.
 func (a *assembly) tableID(s sysuser) (uint64, error) {
 	ids := a.known().only(map[string]bool{s.name: true})
 	switch {
@@ -271,5 +272,5 @@ func (a *assembly) tableID(s sysuser) (uint64, error) {
 	case s.kind == "g" && len(ids.Groups) == 1:
 		return uint64(ids.Groups[0].GID), nil
 	}
-	return 0, errors.New("it has no number of its own; state one, or add it to the table of user ids")
+	return 0, errors.New("it has no ID; set one, or add it to the ID table")
 }

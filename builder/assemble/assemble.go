@@ -1,22 +1,23 @@
-// Package assemble turns locked packages and a recipe's edits into the tree of a root image. It is the only place that
-// knows how packages become files.
+// Package assemble turns locked packages and a recipe's edits into the tree of a root image. It is the only package
+// that converts Debian packages to files.
 //
-// Packages are unpacked by us, once each and in parallel, into trees that are cached by the digest of the .deb. Groups
-// of packages, fixed by the lock, go on top of one another; the tree after each is cached by the digests below and its
-// own packages. Inside a group the real maintainer scripts run under the real dpkg, both out of the tree itself, in a
-// namespace that holds nothing of the host ([assembly.run] says how). Then the recipe's edits are made, kernel modules
-// are picked, decompressed and indexed, and the seal takes out identity, secrets, logs, caches and state.
+// Each package is unpacked once, in parallel, into a tree that is cached by the digest of the .deb. The lock's groups
+// of packages are stacked in order; the tree after each group is cached by the digests of the groups below and its own
+// packages. Within a group, the real maintainer scripts run under the real dpkg, both from the tree itself, in a
+// namespace that is isolated from the host (see [assembly.run]). Then the recipe's edits are applied, kernel modules
+// are selected, decompressed and indexed, and sealing removes identity, secrets, logs, caches and state.
 //
-// Promises: one configuration gives one tree, wherever and whenever it is assembled; the host is not touched; an error
-// names the package whose script failed and what it said; a cancelled context leaves no process.
+// Promises: one configuration gives one tree, wherever and whenever it is assembled. The host is not modified. An
+// error names the package whose script failed and includes its output. A canceled context leaves no process behind.
 //
-// It needs root, or a user namespace with a range of ids, which BecomeRoot makes.
+// It needs root, or a user namespace with a range of IDs, which BecomeRoot creates.
 //
-// Rejected: computing what scripts do instead of running them. It was measured: the scripts of a bootable system of 138
-// packages take 6 seconds on two processors, less than unpacking it, and the same code configures Ceph, Kubernetes and
-// OpenStack together (775 packages), which nobody would have computed right. What is computed is what scripts cannot
-// know: modules, units, accounts and the seal. Also rejected: apt in a chroot (no layers, needs the network's view of
-// the world, acts on the host's /dev and /proc) and dpkg --unpack (one process, decompresses again each time).
+// Rejected: emulating the scripts instead of running them. The scripts of a bootable system of 138 packages were
+// measured at 6 seconds on two CPUs, less than unpacking it, and the same code configures Ceph, Kubernetes and
+// OpenStack together (775 packages), which no emulation would get right. Only the parts that scripts cannot determine
+// are computed: modules, units, accounts and sealing. Also rejected: apt in a chroot (it has no layers, depends on the
+// current state of the archive, and acts on the host's /dev and /proc) and dpkg --unpack (it is a single process and
+// decompresses every time).
 package assemble
 
 import (
@@ -43,22 +44,22 @@ import (
 	"roost/images"
 )
 
-// Config says what to assemble. Store, Deb, Lock and Recipe are needed.
+// Config specifies what to assemble. Store, Deb, Lock and Recipe are required.
 type Config struct {
 	Store    *tree.Store
-	Deb      func(images.Digest) (path string, err error) // where the fetched .deb with this digest is
+	Deb      func(images.Digest) (path string, err error) // returns the path of a fetched .deb
 	Lock     *lock.Lock                                   // the packages
 	Recipe   *recipe.Recipe                               // the edits
 	Programs func(context.Context) ([]Program, error)     // waits until they are compiled; may be nil
-	// of the builder, on top of the recipe's: trust keys, the stamp
+	// Files are the builder's own files, such as trusted keys and the release identity. They override the recipe's.
 	Files []recipe.File
 	IDs   IDs
-	Cores *cores.Pool  // nil: one of all processors
-	Log   *slog.Logger // nil: silent
+	Cores *cores.Pool  // nil uses all CPUs
+	Log   *slog.Logger // may be nil
 
-	// Modules is called as soon as the kernel and its modules are likely to be final, with a tree of the modules only,
-	// so that work on them may begin. What they are in the end is in the result. It may be called more than once, and
-	// from another goroutine; it may be nil.
+	// Modules is called with a tree of only the modules as soon as the kernel and its modules are likely to be final,
+	// so that work on them can start. The result has the final ones. It may be called more than once and from another
+	// goroutine, and may be nil.
 	Modules func(tree.Tree, Kernel)
 }
 
@@ -66,9 +67,9 @@ type Config struct {
 type Result struct {
 	Tree     tree.Tree
 	Kernel   Kernel      // zero in an image without one; its content is in the store
-	Packages []Installed // as dpkg's status has them
+	Packages []Installed // from dpkg's status file
 	Units    []string    // enabled units, sorted
-	Warnings []string    // what the recipe's writer should know; they are logged, too
+	Warnings []string    // for the recipe's author; also logged
 }
 
 // Installed is a package in the image.
@@ -81,20 +82,20 @@ type Installed struct {
 	Files        []string `json:"files"`         // in the image, absolute, sorted; directories left out
 }
 
-// assembly is one run of Tree.
+// assembly is the state of one call of Tree.
 type assembly struct {
 	Config
 	programs []Program
-	memory   deb.Memory
-	copies   *copies         // of files that jobs share; nil: none
-	trash    *errgroup.Group // removes directories of jobs; nil: they are removed at once
+	memory   deb.DecoderPool
+	copies   *copies         // shared between jobs; may be nil
+	trash    *errgroup.Group // removes job directories in the background; may be nil
 	plain    sync.Pool       // of *bytes.Buffer, for decompressed modules
 }
 
-// finishVersion is part of the key of every finished tree; it changes when edits or the seal do.
+// finishVersion is part of the key of every finished tree. Change it when editing or sealing changes.
 const finishVersion = "finish 8"
 
-// Tree assembles. When nothing changed since an earlier call, the answer comes from the store.
+// Tree assembles an image. If nothing changed since an earlier call, the result comes from the store.
 func Tree(ctx context.Context, c Config) (Result, error) {
 	a := &assembly{Config: c}
 	if a.Log == nil {
@@ -113,17 +114,17 @@ func Tree(ctx context.Context, c Config) (Result, error) {
 	return result, nil
 }
 
-// errFound ends work that is not needed.
+// errFound cancels the remaining work after a cache hit.
 var errFound = errors.New("the image is in the store")
 
-// tree has the packages configured while the programs are being compiled.
+// tree configures the packages while the programs are being compiled.
 func (a *assembly) tree(ctx context.Context) (Result, error) {
 	dir, err := a.Store.Scratch("copies-")
 	if err != nil {
 		return Result{}, err
 	}
-	a.copies, a.trash = &copies{dir: dir, kept: map[copied]string{}}, new(errgroup.Group)
-	defer a.trash.Wait() // whatever it leaves is cleared when the cache is pruned
+	a.copies, a.trash = &copies{dir: dir, kept: map[copyKey]string{}}, new(errgroup.Group)
+	defer a.trash.Wait() // pruning the cache removes any leftovers
 	defer a.discard(dir)
 	var key images.Digest
 	var result Result
@@ -158,7 +159,7 @@ func (a *assembly) tree(ctx context.Context) (Result, error) {
 	return result, a.saveResult(key, result)
 }
 
-// discard removes a directory, when nothing else is to be done.
+// discard removes a directory, in the background if possible.
 func (a *assembly) discard(dir string) {
 	if a.trash == nil {
 		os.RemoveAll(dir)
@@ -167,9 +168,8 @@ func (a *assembly) discard(dir string) {
 	a.Cores.Go(context.Background(), a.trash, func() error { return os.RemoveAll(dir) })
 }
 
-// configured returns the tree of all packages. The kernel's modules are prepared while later packages are configured,
-// on the assumption that these change nothing about them. Where that is wrong, finish finds nothing in the store and
-// prepares them again.
+// configured returns the tree of all packages. The kernel modules are prepared speculatively while later packages are
+// configured. If those packages change the modules, finish misses the cache and prepares them again.
 func (a *assembly) configured(ctx context.Context) (tree.Tree, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var early errgroup.Group
@@ -188,12 +188,12 @@ func (a *assembly) configured(ctx context.Context) (tree.Tree, error) {
 	if err != nil {
 		cancel()
 	}
-	early.Wait() // what failed fails again in finish, if it matters
+	early.Wait() // a relevant failure recurs in finish
 	cancel()
 	return t, err
 }
 
-// finish makes an image of configured packages.
+// finish turns the tree of configured packages into an image.
 func (a *assembly) finish(ctx context.Context, t tree.Tree) (Result, error) {
 	kernel, ok, err := FindKernel(t)
 	if err != nil {
@@ -229,7 +229,7 @@ func (a *assembly) finish(ctx context.Context, t tree.Tree) (Result, error) {
 	return Result{Tree: t, Kernel: kernel, Packages: packages, Units: EnabledUnits(t), Warnings: warnings}, nil
 }
 
-// finishKey names the finished tree by all that goes into it.
+// finishKey returns the digest of all inputs of the finished tree.
 func (a *assembly) finishKey() (images.Digest, error) {
 	keys := a.groupKeys()
 	parts := []string{finishVersion, string(a.Recipe.Digest())}
@@ -263,7 +263,7 @@ func digestFile(name string) (string, error) {
 	return hex.EncodeToString(h.Sum(nil)), err
 }
 
-// record is what a saved result has besides its tree.
+// record is the metadata of a saved result.
 type record struct {
 	Kernel   Kernel      `json:"kernel"`
 	Packages []Installed `json:"packages"`
@@ -271,7 +271,7 @@ type record struct {
 	Warnings []string    `json:"warnings,omitempty"`
 }
 
-// saveResult keeps a result as two trees: the image, and one with the record and what the image does not hold.
+// saveResult stores a result as two trees: the image, and one with the record and the kernel.
 func (a *assembly) saveResult(key images.Digest, r Result) error {
 	b, err := json.Marshal(record{r.Kernel, r.Packages, r.Units, r.Warnings})
 	if err != nil {
@@ -287,11 +287,11 @@ func (a *assembly) saveResult(key images.Digest, r Result) error {
 			return err
 		}
 	}
-	beside, err := d.Tree()
+	meta, err := d.Tree()
 	if err != nil {
 		return err
 	}
-	return errors.Join(a.Store.SaveTree(keyOf("record", string(key)), beside), a.Store.SaveTree(key, r.Tree))
+	return errors.Join(a.Store.SaveTree(keyOf("record", string(key)), meta), a.Store.SaveTree(key, r.Tree))
 }
 
 func (a *assembly) loadResult(ctx context.Context, key images.Digest) (Result, bool, error) {
@@ -299,14 +299,14 @@ func (a *assembly) loadResult(ctx context.Context, key images.Digest) (Result, b
 	if err != nil || !ok {
 		return Result{}, false, err
 	}
-	beside, ok, err := a.Store.LoadTree(ctx, keyOf("record", string(key)))
+	meta, ok, err := a.Store.LoadTree(ctx, keyOf("record", string(key)))
 	if err != nil || !ok {
 		return Result{}, false, err
 	}
-	e, _ := beside.Lookup("/record")
+	e, _ := meta.Lookup("/record")
 	b, err := a.Store.ReadFile(e.Blob)
 	if err != nil {
-		return Result{}, false, nil // damaged and gone from the store: made again
+		return Result{}, false, nil // damaged and removed from the store, so rebuild it
 	}
 	var r record
 	if err := json.Unmarshal(b, &r); err != nil {
@@ -315,7 +315,7 @@ func (a *assembly) loadResult(ctx context.Context, key images.Digest) (Result, b
 	return Result{Tree: t, Kernel: r.Kernel, Packages: r.Packages, Units: r.Units, Warnings: r.Warnings}, true, nil
 }
 
-// keyOf names a list of strings: a digest that no other list has.
+// keyOf returns a digest that is unique to a list of strings.
 func keyOf(parts ...string) images.Digest {
 	h := sha256.New()
 	for _, p := range parts {

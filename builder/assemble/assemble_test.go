@@ -46,7 +46,7 @@ func TestPlainPackages(t *testing.T) {
 	if !slices.Equal(names, want) {
 		t.Errorf("packages\n%s, want\n%s", strings.Join(names, "\n"), strings.Join(want, "\n"))
 	}
-	status := b.read(r.Tree, databaseHome+"/status")
+	status := b.read(r.Tree, sealedDatabase+"/status")
 	if n := strings.Count(status, "Status: install ok installed\n"); n != 3 {
 		t.Errorf("%d packages are installed in\n%s", n, status)
 	}
@@ -157,7 +157,7 @@ func TestListsWithoutHistory(t *testing.T) {
 	b := newBench(t).group("base", aliases).group("low", low...)
 	b.build()
 	later := b.group("top", top)
-	if got, want := b.read(later.build().Tree, databaseHome+"/info/one.list"),
+	if got, want := b.read(later.build().Tree, sealedDatabase+"/info/one.list"),
 		"/.\n/usr\n/usr/share\n/usr/share/h\n"; got != want {
 		t.Errorf("package one lists\n%s, want\n%s", got, want)
 	}
@@ -278,31 +278,31 @@ func TestBadEdits(t *testing.T) {
 		"file in /var": {func(c *Config) { c.Recipe.Files = []recipe.File{{Path: "/var/lib/x"}} }, "tmpfiles.d"},
 		"number taken": {func(c *Config) {
 			c.Recipe.Groups = []recipe.Group{{Name: "g", GID: 4}}
-		}, "adm with number 4"},
+		}, "adm with ID 4"},
 		"unknown group": {func(c *Config) {
 			c.Recipe.Users = []recipe.User{{Name: "u", UID: 2000, Group: "none"}}
 		}, "no none in /etc/group"},
 		"account without number": {func(c *Config) {
 			c.Recipe.Files = []recipe.File{{Path: "/usr/lib/sysusers.d/x.conf", Content: []byte("u floating -\n")}}
-		}, "floating of sysusers.d: it has no number"},
+		}, "floating from sysusers.d: it has no ID"},
 		"user without number": {func(c *Config) {
 			c.Recipe.Users = []recipe.User{{Name: "floating", Group: "floating"}}
-		}, "floating: it has no number"},
+		}, "floating: it has no ID"},
 		"move of nothing": {func(c *Config) {
 			c.Recipe.Moves = []recipe.Move{{From: "/var/none", To: "/usr/none"}}
-		}, "no package made it"},
+		}, "no package created it"},
 		"move onto another": {func(c *Config) {
 			c.Recipe.Moves = []recipe.Move{{From: "/usr/lib/systemd", To: "/usr/bin"}}
-		}, "has both"},
+		}, "already exists"},
 		"edit of nothing": {func(c *Config) {
 			c.Recipe.Edits = []recipe.Edit{{Path: "/etc/none", Old: "a", New: "b"}}
-		}, "no file of the image"},
+		}, "not a file in the image"},
 		"edit of what is not there": {func(c *Config) {
 			c.Recipe.Edits = []recipe.Edit{{Path: "/usr/lib/systemd/system/static.service", Old: "zz", New: "b"}}
-		}, "is there 0 times"},
+		}, "occurs 0 times"},
 		"edit of what is there twice": {func(c *Config) {
 			c.Recipe.Edits = []recipe.Edit{{Path: "/usr/lib/systemd/system/static.service", Old: "e", New: "b"}}
-		}, "is there 3 times"},
+		}, "occurs 3 times"},
 		"bad sysusers line": {func(c *Config) {
 			c.Recipe.Files = []recipe.File{{Path: "/usr/lib/sysusers.d/x.conf", Content: []byte("u a 1 \"open\n")}}
 		}, "quote is not closed"},
@@ -311,7 +311,7 @@ func TestBadEdits(t *testing.T) {
 		}, "no ghost in /etc/passwd"},
 		"no such seed": {func(c *Config) {
 			c.Recipe.State = []recipe.State{{Path: "/var/lib/x", Seed: "/usr/none"}}
-		}, "no directory of the image"},
+		}, "not a directory in the image"},
 		"missing program": {func(c *Config) {
 			c.Programs = ready(Program{Target: "/usr/bin/x", Path: "/nonexistent/x"})
 		}, "/nonexistent/x"},

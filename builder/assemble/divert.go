@@ -14,14 +14,14 @@ import (
 	"roost/builder/tree"
 )
 
-// diversion moves the files that other packages have at a path to another one (dpkg-divert(1)).
+// diversion redirects other packages' files at one path to another path (dpkg-divert(1)).
 type diversion struct {
 	to string // in the tree
-	by string // the package that may have the path; ":" for none
+	by string // the package that keeps the original path; ":" for none
 }
 
-// readDiversions takes up dpkg's list of diversions, three lines each: from, to, package. Files of lower groups that a
-// new one concerns move in d.
+// readDiversions loads dpkg's list of diversions, three lines each: from, to, package. It moves the files of lower
+// groups in d that a new diversion affects.
 func (o *ownership) readDiversions(d *tree.Draft, text []byte) error {
 	o.diverted = map[string]diversion{}
 	for three := range slices.Chunk(strings.Split(string(text), "\n"), 3) {
@@ -45,7 +45,7 @@ func (o *ownership) readDiversions(d *tree.Draft, text []byte) error {
 		have.file.Path = at[1]
 		o.owner[at[1]] = have
 		_, there := d.Lookup(at[0])
-		_, done := d.Lookup(at[1]) // then what is there now was put in its place
+		_, done := d.Lookup(at[1]) // if so, the file at the original path is the replacement
 		if there && !done {
 			if err := d.Move(at[0], at[1]); err != nil {
 				return err
@@ -55,15 +55,15 @@ func (o *ownership) readDiversions(d *tree.Draft, text []byte) error {
 	return nil
 }
 
-// diverts tells whether a package's script may divert files of others before it is unpacked.
+// diverts reports whether a package's preinst script may divert other packages' files.
 func (l *layer) diverts() bool {
 	script, err := l.member("preinst")
 	return err == nil && bytes.Contains(script, []byte("dpkg-divert"))
 }
 
-// unpackGroup puts layers on the draft of the tree below. Packages divert files before they are unpacked, and ours are
-// unpacked before any script runs. So where two have the same file, the diversions are found in a trial, and the files
-// put in their places.
+// unpackGroup puts layers on a draft of the tree below. Packages expect to divert files before they are unpacked, but
+// here they are unpacked before any script runs. So if two packages have the same file, a dry run finds the
+// diversions, and the files are then merged accordingly.
 func (a *assembly) unpackGroup(
 	ctx context.Context, below tree.Tree, g lock.Group, layers []*layer, own *ownership,
 ) (*tree.Draft, error) {
@@ -95,8 +95,8 @@ func (a *assembly) unpackGroup(
 	return d, a.write(d, database+"/diversions", 0o644, diversions)
 }
 
-// tryDiversions runs the scripts that divert files, and returns dpkg's list of diversions. Nothing else of the trial
-// is kept.
+// tryDiversions runs the scripts that divert files and returns dpkg's list of diversions. All other changes are
+// discarded.
 func (a *assembly) tryDiversions(
 	ctx context.Context, below tree.Tree, g lock.Group, layers []*layer, own *ownership,
 ) ([]byte, error) {

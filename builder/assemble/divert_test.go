@@ -31,7 +31,7 @@ func TestDiversion(t *testing.T) {
 					t.Errorf("%s is %q, want %q", p, got, want)
 				}
 			}
-			if got := b.read(image, databaseHome+
+			if got := b.read(image, sealedDatabase+
 				"/diversions"); got != "/usr/share/tags\n/usr/share/tags.tiny\nfull\n" {
 				t.Errorf("diversions are\n%s", got)
 			}
@@ -51,7 +51,7 @@ func TestSharedFile(t *testing.T) {
 		t,
 	).group("base", aliases, pkg{name: "one", files: []tarFile{text("./srv/f", "1")}},
 		pkg{name: "two", files: []tarFile{text("./srv/f", "2")}})
-	const want = "cannot unpack two: /srv/f is also in one, and neither package replaces or diverts it; leave one of the two out"
+	const want = "cannot unpack two: /srv/f is also in one, and neither package replaces or diverts it; exclude one of them"
 	if _, err := Tree(t.Context(), b.config); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("error %v, want one with %q", err, want)
 	}

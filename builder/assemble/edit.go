@@ -18,12 +18,11 @@ type Program struct {
 	Target string   // path in the image
 	Path   string   // file on the host
 	Mode   uint32   // 0755 when zero
-	Links  []string // further paths of it, as symbolic links
+	Links  []string // symbolic links to it
 }
 
-// edit applies what the recipe says besides packages, in the order in which later parts may refer to earlier ones.
-// What must not be in an image is taken out of the packages' files first: what the recipe puts there is meant to be
-// there.
+// edit applies everything in the recipe except packages, in an order in which later steps can refer to earlier ones.
+// Identity and secrets are removed from the packages' files first, so that files that the recipe adds are kept.
 func (a *assembly) edit(t tree.Tree) (tree.Tree, error) {
 	r := a.Recipe
 	d := t.Remove(func(p string) bool { return !recipe.Decide(r.Remove, p, true) }).Draft()
@@ -35,10 +34,10 @@ func (a *assembly) edit(t tree.Tree) (tree.Tree, error) {
 			return tree.Tree{}, fmt.Errorf("%scannot move %s to %s: %w", where(m.At), m.From, m.To, err)
 		}
 	}
-	if err := cleanse(d, r.Moves); err != nil {
+	if err := scrub(d, r.Moves); err != nil {
 		return tree.Tree{}, err
 	}
-	if err := a.greet(d); err != nil {
+	if err := a.writeIssue(d); err != nil {
 		return tree.Tree{}, err
 	}
 	for _, e := range r.Edits {
@@ -109,27 +108,27 @@ func (a *assembly) addProgram(d *tree.Draft, p Program) error {
 
 func move(d *tree.Draft, m recipe.Move) error {
 	if _, ok := d.Lookup(m.From); !ok {
-		return errors.New("no package made it")
+		return errors.New("no package created it")
 	}
 	if _, ok := d.Lookup(m.To); ok {
-		return errors.New("the image has both")
+		return errors.New("the destination already exists")
 	}
 	return d.Move(m.From, m.To)
 }
 
-// editText changes a text of a package. What Python compiled from it goes: it would not be used, and could not be
-// written.
+// editText edits a package's file. It removes the file's Python bytecode, which would be stale and cannot be
+// rewritten.
 func (a *assembly) editText(d *tree.Draft, change recipe.Edit) error {
 	e, ok := d.Lookup(change.Path)
 	if !ok || e.Type != tree.File {
-		return errors.New("it is no file of the image")
+		return errors.New("it is not a file in the image")
 	}
 	text, err := a.text(d, change.Path)
 	if err != nil {
 		return err
 	}
 	if n := strings.Count(string(text), change.Old); n != 1 {
-		return fmt.Errorf("%q is there %d times, want once; look what the package's version has, and write that",
+		return fmt.Errorf("%q occurs %d times, want once; check the file in this version of the package",
 			change.Old, n)
 	}
 	text = []byte(strings.Replace(string(text), change.Old, change.New, 1))
@@ -147,8 +146,8 @@ func (a *assembly) editText(d *tree.Draft, change recipe.Edit) error {
 	return d.Put(e)
 }
 
-// addState writes the tmpfiles.d(5) lines that make the recipe's directories of state. The name of the file comes
-// before those of packages, so that it is the recipe's word that counts.
+// addState writes the tmpfiles.d(5) lines that create the recipe's state directories. The file name sorts before those
+// of packages, so the recipe takes precedence.
 func (a *assembly) addState(d *tree.Draft) error {
 	if len(a.Recipe.State) == 0 {
 		return nil
@@ -156,17 +155,18 @@ func (a *assembly) addState(d *tree.Draft) error {
 	var b strings.Builder
 	b.WriteString("# Directories in which components keep their state. Made by the image builder.\n")
 	for _, s := range a.Recipe.State {
-		uid, err := a.number(d, "/etc/passwd", s.Owner)
+		uid, err := a.lookupID(d, "/etc/passwd", s.Owner)
 		if err != nil {
 			return fmt.Errorf("cannot declare state %s: %w", s.Path, err)
 		}
-		gid, err := a.number(d, "/etc/group", s.Group)
+		gid, err := a.lookupID(d, "/etc/group", s.Group)
 		if err != nil {
 			return fmt.Errorf("cannot declare state %s: %w", s.Path, err)
 		}
 		if s.Seed != "" {
 			if e, ok := d.Lookup(s.Seed); !ok || e.Type != tree.Directory {
-				return fmt.Errorf("cannot declare state %s: its seed %s is no directory of the image", s.Path, s.Seed)
+				return fmt.Errorf("cannot declare state %s: its seed %s is not a directory in the image",
+					s.Path, s.Seed)
 			}
 			fmt.Fprintf(&b, "C %s - - - - %s\n", tmpfilesPath(s.Path), tmpfilesPath(s.Seed))
 			fmt.Fprintf(&b, "z %s %04o %d %d - -\n", tmpfilesPath(s.Path), s.Mode, uid, gid)
@@ -177,8 +177,8 @@ func (a *assembly) addState(d *tree.Draft) error {
 	return a.write(d, "/usr/lib/tmpfiles.d/00-roost-state.conf", 0o644, []byte(b.String()))
 }
 
-// number returns the id of a user or group by name or number; "" is root.
-func (a *assembly) number(d *tree.Draft, file, name string) (uint32, error) {
+// lookupID returns the ID of a user or group that is given by name or number; "" means root.
+func (a *assembly) lookupID(d *tree.Draft, file, name string) (uint32, error) {
 	if name == "" || name == "root" {
 		return 0, nil
 	}
@@ -231,7 +231,7 @@ func (a *assembly) setSysctl(d *tree.Draft) error {
 	return a.write(d, "/usr/lib/sysctl.d/60-roost.conf", 0o644, []byte(b.String()))
 }
 
-// identify says in os-release(5) which image this is. Values of the distribution below stay where ours say nothing.
+// identify writes the image's identity to os-release(5). It keeps the distribution's values that ours do not replace.
 func (a *assembly) identify(d *tree.Draft) error {
 	r := a.Recipe
 	text, err := a.text(d, "/usr/lib/os-release")
@@ -250,7 +250,7 @@ func (a *assembly) identify(d *tree.Draft) error {
 	}
 	for line := range strings.Lines(string(text)) {
 		key, _, ok := strings.Cut(line, "=")
-		// the release below, without its name
+		// keep the base distribution's version, but not its name
 		known := key == "DEBIAN_VERSION_FULL" || strings.HasSuffix(key, "_URL") || key == "VERSION_CODENAME"
 		if ok && known {
 			b.WriteString(strings.TrimSuffix(line, "\n") + "\n")
@@ -262,8 +262,8 @@ func (a *assembly) identify(d *tree.Draft) error {
 	return putLink(d, "/etc/os-release", "../usr/lib/os-release")
 }
 
-// greet writes what people read before they log in.
-func (a *assembly) greet(d *tree.Draft) error {
+// writeIssue writes the pre-login banners.
+func (a *assembly) writeIssue(d *tree.Draft) error {
 	r := a.Recipe
 	if err := a.write(d, "/etc/issue", 0o644,
 		[]byte(fmt.Sprintf("Roost %s %s \\n \\l\n\n", r.Name, r.Version))); err != nil {
@@ -272,7 +272,7 @@ func (a *assembly) greet(d *tree.Draft) error {
 	return a.write(d, "/etc/issue.net", 0o644, []byte(fmt.Sprintf("Roost %s %s\n", r.Name, r.Version)))
 }
 
-// quote writes an os-release value.
+// quote quotes an os-release value.
 func quote(s string) string {
 	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789.-_") == "" {
 		return s

@@ -11,10 +11,10 @@ import (
 	"roost/images"
 )
 
-// notInImage are directories of the machine, not of the image: what a recipe puts there would never be seen.
+// notInImage are directories that are mounted over at run time, so a recipe's files there would never be visible.
 var notInImage = []string{"/var", "/run", "/tmp", "/dev", "/proc", "/sys", "/boot", "/efi"}
 
-// where is a place in a recipe as it begins a message; nothing for what no recipe wrote.
+// where formats a recipe position as a message prefix. It returns "" for generated entries.
 func where(at recipe.Position) string {
 	if at.File == "" {
 		return ""
@@ -27,7 +27,7 @@ func (a *assembly) addFile(d *tree.Draft, f recipe.File) error {
 	for _, dir := range notInImage {
 		if below(f.Path, []string{dir}) {
 			return fmt.Errorf(
-				"%s belongs to the running machine, not to the image; let a tmpfiles.d file make it at boot", dir)
+				"%s belongs to the running host, not to the image; add a tmpfiles.d file that creates it at boot", dir)
 		}
 	}
 	e, err := a.fileEntry(d, f)
@@ -37,24 +37,24 @@ func (a *assembly) addFile(d *tree.Draft, f recipe.File) error {
 	return d.Put(e)
 }
 
-// fileEntry is what a file of the recipe is in the tree. A directory that is there keeps what the recipe does not
-// state.
+// fileEntry converts a file of the recipe to a tree entry. An existing directory keeps the attributes that the recipe
+// does not set.
 func (a *assembly) fileEntry(d *tree.Draft, f recipe.File) (tree.Entry, error) {
 	e := tree.Entry{Path: f.Path, Mode: f.Mode & 0o7777}
 	if f.Template {
 		e.Path = images.TemplatesPath + f.Path
 	}
 	var err error
-	if e.UID, err = a.number(d, "/etc/passwd", f.Owner); err != nil {
+	if e.UID, err = a.lookupID(d, "/etc/passwd", f.Owner); err != nil {
 		return e, err
 	}
-	if e.GID, err = a.number(d, "/etc/group", f.Group); err != nil {
+	if e.GID, err = a.lookupID(d, "/etc/group", f.Group); err != nil {
 		return e, err
 	}
 	switch {
 	case f.Directory:
 		e.Type = tree.Directory
-		return over(d, f, e)
+		return mergeDirectory(d, f, e)
 	case f.Link != "":
 		e.Type, e.Mode, e.Target = tree.Symlink, 0o777, f.Link
 		return e, nil
@@ -64,8 +64,8 @@ func (a *assembly) fileEntry(d *tree.Draft, f recipe.File) (tree.Entry, error) {
 	return e, err
 }
 
-// over returns directory e as it becomes where the tree has one, perhaps behind a link.
-func over(d *tree.Draft, f recipe.File, e tree.Entry) (tree.Entry, error) {
+// mergeDirectory merges directory e with the tree's existing directory, which may be behind a symlink.
+func mergeDirectory(d *tree.Draft, f recipe.File, e tree.Entry) (tree.Entry, error) {
 	at, exists, err := d.Resolve(e.Path)
 	if err != nil || !exists {
 		return e, err
@@ -83,10 +83,11 @@ func over(d *tree.Draft, f recipe.File, e tree.Entry) (tree.Entry, error) {
 	return old, nil
 }
 
-// overruled warns of files that the finished tree does not have as the recipe says, for the builder writes some itself.
-// That is no fault: an overlay copied from another system often brings one, such as an empty /etc/machine-id. Accounts
-// are made of the recipe's files and its users; units may be masked or disabled by an upper layer of the recipe.
-func (a *assembly) overruled(t tree.Tree) (warnings []string, err error) {
+// overriddenFiles warns about recipe files that the builder has overwritten in the finished tree. That is not an
+// error, because an overlay copied from another system often contains one, such as an empty /etc/machine-id. Account
+// files are exempt because they are merged with the recipe's users, and units because an upper layer may mask or
+// disable them.
+func (a *assembly) overriddenFiles(t tree.Tree) (warnings []string, err error) {
 	d := t.Draft()
 	accounts := []string{"/etc/passwd", "/etc/group", "/etc/shadow", "/etc/gshadow"}
 	for _, f := range a.Recipe.Files {
@@ -106,19 +107,19 @@ func (a *assembly) overruled(t tree.Tree) (warnings []string, err error) {
 		if ok && (got.Equal(want) || got.Type == tree.File && want.Type == tree.File && got.Size+want.Size == 0) {
 			continue
 		}
-		warnings = append(warnings, fmt.Sprintf("%s%s is not in the image as the recipe says: %s; delete the entry",
-			where(f.At), f.Path, writtenBy(f.Path)))
+		warnings = append(warnings, fmt.Sprintf("%s%s is overridden in the image: %s; delete the entry",
+			where(f.At), f.Path, overrideReason(f.Path)))
 	}
 	return warnings, nil
 }
 
-// writtenBy says why the builder has the last word on a file.
-func writtenBy(name string) string {
+// overrideReason returns why the builder overrides a file.
+func overrideReason(name string) string {
 	switch name {
 	case "/etc/machine-id":
-		return "each machine makes its own at its first boot"
+		return "each host generates its own at first boot"
 	case "/usr/lib/os-release", "/etc/os-release":
-		return "it says which image this is, by the recipe's name and version"
+		return "the build writes it, from the recipe's name and version"
 	case "/usr/lib/sysctl.d/60-roost.conf":
 		return `the build writes it, from "sysctl"`
 	case "/usr/lib/tmpfiles.d/00-roost-state.conf":

@@ -45,8 +45,8 @@ func TestFilesStay(t *testing.T) {
 // why.
 func TestFilesOverruled(t *testing.T) {
 	for name, want := range map[string]string{
-		"/etc/machine-id":                         "each machine makes its own",
-		"/usr/lib/os-release":                     "by the recipe's name and version",
+		"/etc/machine-id":                         "each host generates its own",
+		"/usr/lib/os-release":                     "from the recipe's name and version",
 		"/usr/lib/sysctl.d/60-roost.conf":         `from "sysctl"`,
 		"/usr/lib/roost/release.json":             "the build writes it",
 		"/usr/lib/tmpfiles.d/roost-var.conf":      "the build writes it",
@@ -60,7 +60,7 @@ func TestFilesOverruled(t *testing.T) {
 		b.config.Recipe.Files = []recipe.File{{Path: name, Mode: 0o644, Content: []byte("mine"), At: at}}
 		got := b.build().Warnings
 		if len(got) != 1 || !strings.HasPrefix(got[0], "r.yaml:7:3: "+name+
-			" is not in the image as the recipe says") || !strings.Contains(got[0], want) {
+			" is overridden in the image") || !strings.Contains(got[0], want) {
 			t.Errorf("%s: it warns %q, want %q", name, got, want)
 		}
 		b.config.Recipe.Files[0].Content = nil

@@ -13,12 +13,12 @@ import (
 	"roost/images"
 )
 
-// groupVersion is part of the key of every group's layer; it changes when code that makes them changes. The scripts and
-// the surroundings of a job are part of the key themselves.
+// groupVersion is part of the key of every group's tree. Change it when the code that builds them changes. A job's
+// scripts and environment are already part of the key.
 const groupVersion = "group 5"
 
-// groupKey names the tree after a group by everything it is made of: the tree below, the packages in order, and the
-// numbers of users.
+// groupKey returns the digest of all inputs of a group's tree: the tree below, the packages in order, and the account
+// IDs.
 func (a *assembly) groupKey(below images.Digest, g lock.Group) images.Digest {
 	parts := []string{groupVersion, configureScript, enter, hosts, strings.Join(environment(), "\n"),
 		strings.Join(placeholders(), "\n"), string(below), a.Lock.Architecture, fmt.Sprint(a.IDs)}
@@ -31,8 +31,8 @@ func (a *assembly) groupKey(below images.Digest, g lock.Group) images.Digest {
 	return keyOf(parts...)
 }
 
-// groups returns the tree of all groups. It looks for the highest group that is cached and builds only those above. It
-// calls done with the tree after each, from the highest cached one on, on the way.
+// groups returns the tree of all groups. It finds the highest cached group and builds only those above it. It calls
+// done with the tree of that cached group and of each later one.
 func (a *assembly) groups(ctx context.Context, done func(tree.Tree)) (tree.Tree, error) {
 	keys := a.groupKeys()
 	built := tree.Tree{}
@@ -58,7 +58,7 @@ func (a *assembly) groups(ctx context.Context, done func(tree.Tree)) (tree.Tree,
 	defer func() {
 		cancel()
 		for _, u := range unpacked {
-			u.group.Wait() // what failed has been told
+			u.group.Wait() // any error has already been returned
 		}
 	}()
 	own := newOwnership()
@@ -78,7 +78,7 @@ func (a *assembly) groups(ctx context.Context, done func(tree.Tree)) (tree.Tree,
 		switch {
 		case err != nil:
 		case i < next:
-			err = own.note(layers, built.Draft())
+			err = own.record(layers, built.Draft())
 		default:
 			err = a.Cores.Urgent(func() (err error) {
 				if built, err = a.buildGroup(ctx, built, g, layers, own); err == nil {
@@ -131,14 +131,15 @@ func (a *assembly) buildGroup(
 	return unpacked, a.checkIDs(unpacked.Draft(), g.Name)
 }
 
-// configureScript runs what dpkg would have run before unpacking, makes the users, and lets dpkg configure.
+// configureScript runs the preinst scripts, creates the users, and lets dpkg configure the packages.
 //
-// base-passwd makes /etc/passwd in its preinst, so it comes first and our users after it. Dependencies were settled by
-// the lock, which may know of names that the image provides without a package; hence --force-depends.
+// base-passwd creates /etc/passwd in its preinst, so it runs first and our users are added after it. It uses
+// --force-depends because the lock has already resolved the dependencies, some of which the image may provide without
+// a package.
 const configureScript = prepareScript + `dpkg --force-depends --force-confold --force-unsafe-io --abort-after=1 --configure --pending
 `
 
-// prepareScript is the part of it that comes before dpkg.
+// prepareScript is the part of configureScript that runs before dpkg.
 const prepareScript = `
 in=/run/roost
 prepare() {
@@ -161,8 +162,8 @@ while read -r name stem arch; do
 done <$in/preinst
 `
 
-// configure brings the packages of layers from unpacked to installed. Packages without scripts and triggers need no
-// program for that.
+// configure takes the packages of layers from unpacked to installed. It runs no program if they have no scripts or
+// triggers.
 func (a *assembly) configure(ctx context.Context, t tree.Tree, g lock.Group, layers []*layer) (tree.Tree, error) {
 	if isPlain(layers) {
 		return a.markInstalled(ctx, t)
@@ -191,7 +192,7 @@ func (a *assembly) configure(ctx context.Context, t tree.Tree, g lock.Group, lay
 		name:   "configure packages",
 		script: configureScript,
 		input:  input,
-		hide:   isModule, // a kernel's postinst would index thousands of modules that are picked and indexed later
+		hide:   isModule, // a kernel's postinst would index thousands of modules that are selected and indexed later
 	})
 	if err != nil {
 		return tree.Tree{}, err
@@ -199,7 +200,7 @@ func (a *assembly) configure(ctx context.Context, t tree.Tree, g lock.Group, lay
 	return t, a.checkInstalled(t)
 }
 
-// isPlain tells whether nothing has to run for layers: no script at installation, no trigger.
+// isPlain reports whether layers have no installation scripts and no triggers.
 func isPlain(layers []*layer) bool {
 	for _, l := range layers {
 		for _, name := range []string{"preinst", "postinst", "config", "triggers"} {
@@ -211,8 +212,8 @@ func isPlain(layers []*layer) bool {
 	return true
 }
 
-// markInstalled ends the configuration of plain packages. A lower group's trigger may still be due (on a file of
-// theirs); then dpkg runs for it.
+// markInstalled marks plain packages as installed. If their files activated a lower group's trigger, it runs dpkg
+// instead.
 func (a *assembly) markInstalled(ctx context.Context, t tree.Tree) (tree.Tree, error) {
 	d := t.Draft()
 	pending, err := a.text(d, database+"/triggers/Unincorp")
@@ -234,7 +235,7 @@ func (a *assembly) markInstalled(ctx context.Context, t tree.Tree) (tree.Tree, e
 	return d.Tree()
 }
 
-// checkInstalled refuses a tree in which dpkg left a package half done.
+// checkInstalled returns an error if dpkg left a package unconfigured.
 func (a *assembly) checkInstalled(t tree.Tree) error {
 	status, err := a.text(t.Draft(), database+"/status")
 	if err != nil {

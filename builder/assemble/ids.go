@@ -14,14 +14,14 @@ import (
 	"roost/builder/tree"
 )
 
-// IDs is the project-wide table of users and groups: the same name has the same number in every image, for the numbers
-// are on disks that outlive images.
+// IDs is the project-wide table of users and groups. A name has the same ID in every image, because IDs are stored on
+// disks that outlive images.
 type IDs struct {
 	Users  []UserID  `yaml:"users"`
 	Groups []GroupID `yaml:"groups"`
 }
 
-// UserID is one user. It has a group of its own name with number GID.
+// UserID is one user. Unless Group is set, it has a group of the same name with the ID GID.
 type UserID struct {
 	Name  string `yaml:"name"`
 	UID   uint32 `yaml:"uid"`
@@ -29,30 +29,29 @@ type UserID struct {
 	Group string `yaml:"group"` // primary group, if not its own
 	Home  string `yaml:"home"`  // default /nonexistent
 	Shell string `yaml:"shell"` // default /usr/sbin/nologin
-	Mode  uint32 `yaml:"mode"`  // make Home with these permissions; 0 leaves that to packages
+	Mode  uint32 `yaml:"mode"`  // create Home with these permissions; 0 leaves that to packages
 }
 
-// GroupID is one group that is no user's own.
+// GroupID is a group that is not a user's own group.
 type GroupID struct {
 	Name string `yaml:"name"`
 	GID  uint32 `yaml:"gid"`
 }
 
-// ParseIDs reads the table. Names and numbers must be unique, and the numbers outside the ranges that adduser and
-// useradd choose from by themselves in practice (they count up from 100 and down from 999), so that the two never
-// meet.
+// ParseIDs parses the table. Names and IDs must be unique. IDs must be outside the ranges that adduser and useradd
+// allocate in practice (up from 100 and down from 999), so that they never collide.
 func ParseIDs(text []byte) (IDs, error) {
 	var t IDs
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)
 	if err := d.Decode(&t); err != nil {
-		return IDs{}, fmt.Errorf("cannot read the table of user ids: %w", err)
+		return IDs{}, fmt.Errorf("cannot read the ID table: %w", err)
 	}
 	names, uids, gids := map[string]bool{}, map[uint32]string{}, map[uint32]string{}
 	for i := range t.Groups {
 		g := t.Groups[i]
 		if err := claimID(gids, g.GID, g.Name); err != nil || names[g.Name] {
-			return IDs{}, fmt.Errorf("cannot read the table of user ids: group %s: %w", g.Name, cmp.Or(err, errTwice))
+			return IDs{}, fmt.Errorf("cannot read the ID table: group %s: %w", g.Name, cmp.Or(err, errDuplicate))
 		}
 		names[g.Name] = true
 	}
@@ -66,7 +65,7 @@ func ParseIDs(text []byte) (IDs, error) {
 			err = cmp.Or(err, fmt.Errorf("the gid of its group %s is missing", u.Group))
 		}
 		if err != nil || names[u.Name] {
-			return IDs{}, fmt.Errorf("cannot read the table of user ids: user %s: %w", u.Name, cmp.Or(err, errTwice))
+			return IDs{}, fmt.Errorf("cannot read the ID table: user %s: %w", u.Name, cmp.Or(err, errDuplicate))
 		}
 		names[u.Name] = true
 		u.Home, u.Shell = cmp.Or(u.Home, "/nonexistent"), cmp.Or(u.Shell, "/usr/sbin/nologin")
@@ -75,45 +74,45 @@ func ParseIDs(text []byte) (IDs, error) {
 }
 
 var (
-	errTwice = errors.New("it is there twice")
-	idName   = regexp.MustCompile(`\A[A-Za-z_][A-Za-z0-9_-]{0,31}\z`)
+	errDuplicate = errors.New("duplicate name")
+	idName       = regexp.MustCompile(`\A[A-Za-z_][A-Za-z0-9_-]{0,31}\z`)
 )
 
 func claimID(taken map[uint32]string, id uint32, name string) error {
 	switch {
 	case !idName.MatchString(name):
-		return errors.New("it is not a name for a user or group")
+		return errors.New("it is not a valid user or group name")
 	case id < 200 || id >= firstPinned && id < 60000 || id >= 65534:
-		return fmt.Errorf("number %d is outside 200-%d and 60000-65533", id, firstPinned-1)
+		return fmt.Errorf("ID %d is outside 200-%d and 60000-65533", id, firstPinned-1)
 	case taken[id] != "":
-		return fmt.Errorf("number %d is also that of %s", id, taken[id])
+		return fmt.Errorf("ID %d is already used by %s", id, taken[id])
 	}
 	taken[id] = name
 	return nil
 }
 
-// passwdLine and groupLine are lines for /etc/passwd and /etc/group without a usable password.
+// passwdLine and groupLine return lines for /etc/passwd and /etc/group without a usable password.
 func (u UserID) passwdLine() string {
 	return fmt.Sprintf("%s:*:%d:%d::%s:%s\n", u.Name, u.UID, u.GID, u.Home, u.Shell)
 }
 
 func groupLine(name string, gid uint32) string { return fmt.Sprintf("%s:*:%d:\n", name, gid) }
 
-// makesUsers tells whether a maintainer script may make users or groups.
-var makesUsers = regexp.MustCompile(`adduser|addgroup|useradd|groupadd|sysusers`)
+// createsUsers matches maintainer scripts that may create users or groups.
+var createsUsers = regexp.MustCompile(`adduser|addgroup|useradd|groupadd|sysusers`)
 
-// wantedBy returns the part of the table that the packages mention where they make users: in their sysusers.d files
-// and in maintainer scripts that call a program for it.
+// wantedBy returns the entries of the table that the packages mention in their sysusers.d files or in maintainer
+// scripts that create accounts.
 func (t IDs) wantedBy(layers []*layer) (IDs, error) {
-	var said strings.Builder
+	var mentions strings.Builder
 	for _, l := range layers {
 		for _, name := range l.scripts {
 			text, err := l.member(name)
 			if err != nil {
 				return IDs{}, err
 			}
-			if makesUsers.Match(text) {
-				said.Write(text)
+			if createsUsers.Match(text) {
+				mentions.Write(text)
 			}
 		}
 		for _, e := range l.files.Under("/usr/lib/sysusers.d") {
@@ -124,11 +123,11 @@ func (t IDs) wantedBy(layers []*layer) (IDs, error) {
 			if err != nil {
 				return IDs{}, err
 			}
-			said.Write(text)
+			mentions.Write(text)
 		}
 	}
 	words := map[string]bool{}
-	for _, w := range strings.FieldsFunc(said.String(), func(r rune) bool {
+	for _, w := range strings.FieldsFunc(mentions.String(), func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '_' && r != '-'
 	}) {
 		words[w] = true
@@ -154,7 +153,7 @@ func (t IDs) only(names map[string]bool) IDs {
 	return part
 }
 
-// account is a line of /etc/passwd or /etc/group, as far as numbers go.
+// account is a line of /etc/passwd or /etc/group with its name and ID.
 type account struct {
 	name string
 	id   uint32
@@ -170,18 +169,18 @@ func parseAccounts(text []byte) ([]account, error) {
 		}
 		id, err := strconv.ParseUint(fields[2], 10, 32)
 		if err != nil {
-			return nil, fmt.Errorf("account %s has the number %q", fields[0], fields[2])
+			return nil, fmt.Errorf("account %s has the invalid ID %q", fields[0], fields[2])
 		}
 		all = append(all, account{fields[0], uint32(id), strings.TrimSpace(line)})
 	}
 	return all, nil
 }
 
-// firstDynamic is the first number that adduser gives to a user. The group "users" of base-passwd has it, too.
+// firstDynamic is the first ID that adduser allocates. It is also the GID of base-passwd's group "users".
 const firstDynamic = 100
 
-// fixedByDebian tells whether number n is the same in every Debian: base-passwd's, nobody, and those that were
-// assigned to packages for good (policy 9.2.2).
+// fixedByDebian reports whether the ID n is the same on every Debian system: those of base-passwd, 65534, and those
+// that are statically allocated to packages (policy 9.2.2).
 func fixedByDebian(file string, n uint32) bool {
 	return n < firstDynamic || n == firstDynamic && file == "/etc/group" || n == 65534 || n >= 60000 && n <= 64999
 }

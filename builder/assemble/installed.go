@@ -43,15 +43,14 @@ func (a *assembly) installed(t tree.Tree) ([]Installed, error) {
 	return all, nil
 }
 
-// sourceOf returns the source package and its version, which a binary package names only where they differ from its
-// own.
+// sourceOf returns the source package and its version. A binary package lists them only if they differ from its own.
 func sourceOf(p deb.Paragraph) (name, version string) {
 	name, version, _ = strings.Cut(p.Get("Source"), " (")
 	return cmp.Or(name, p.Get("Package")), cmp.Or(strings.TrimSuffix(version, ")"), p.Get("Version"))
 }
 
-// present returns those of a package's files that are in the image, under the names they have there: through merged
-// /usr, and decompressed where they are kernel modules.
+// present returns the package's files that are in the image, by their final paths: resolved through merged /usr, and
+// without the compression suffix of kernel modules.
 func present(t tree.Tree, files []string) []string {
 	var kept []string
 	for _, p := range files {

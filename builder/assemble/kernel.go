@@ -19,8 +19,8 @@ import (
 	"roost/images"
 )
 
-// modulesHome is where kernel modules are, by kernel release.
-const modulesHome = "/usr/lib/modules"
+// modulesDir has one directory of modules per kernel release.
+const modulesDir = "/usr/lib/modules"
 
 // Kernel is the kernel of a tree.
 type Kernel struct {
@@ -29,12 +29,12 @@ type Kernel struct {
 	Size    int64         `json:"size"`
 }
 
-// FindKernel returns the kernel that packages put in /boot or, since Debian 14, beside its modules, and false if there
-// is none. Two kernels are an error: an image boots exactly one. A finished image has no kernel any more, as the UKI
-// carries it; see [Result].
+// FindKernel returns the kernel that packages installed in /boot or, since Debian 14, next to its modules, and false
+// if there is none. Two kernels are an error, because an image boots exactly one. A finished image no longer contains
+// the kernel, which is in the UKI; see [Result].
 func FindKernel(t tree.Tree) (Kernel, bool, error) {
 	var found []Kernel
-	for _, e := range slices.Concat(t.Under("/boot"), t.Under(modulesHome)) {
+	for _, e := range slices.Concat(t.Under("/boot"), t.Under(modulesDir)) {
 		version, ok := strings.CutPrefix(e.Path, "/boot/vmlinuz-")
 		if !ok {
 			version = path.Base(path.Dir(e.Path))
@@ -51,19 +51,19 @@ func FindKernel(t tree.Tree) (Kernel, bool, error) {
 	case 1:
 		return found[0], true, nil
 	}
-	return Kernel{}, false, fmt.Errorf("cannot choose a kernel: the packages bring %s and %s",
+	return Kernel{}, false, fmt.Errorf("cannot choose a kernel: the packages contain %s and %s",
 		found[0].Version, found[1].Version)
 }
 
 // kernelPath is the location of a kernel beside its modules.
-func kernelPath(version string) string { return path.Join(modulesHome, version, "vmlinuz") }
+func kernelPath(version string) string { return path.Join(modulesDir, version, "vmlinuz") }
 
-// isModule tells whether p is a kernel module in the tree, compressed or not.
+// isModule reports whether p is the path of a kernel module, compressed or not.
 func isModule(p string) bool {
-	return strings.HasPrefix(p, modulesHome+"/") && strings.Contains(path.Base(p), ".ko") && plainModule(p) != ""
+	return strings.HasPrefix(p, modulesDir+"/") && strings.Contains(path.Base(p), ".ko") && plainModule(p) != ""
 }
 
-// plainModule is the name of module file p when decompressed, "" if it is none.
+// plainModule returns the path of module file p without its compression suffix, or "" if p is not a module.
 func plainModule(p string) string {
 	for _, suffix := range []string{"", ".xz", ".zst", ".gz"} {
 		if plain, ok := strings.CutSuffix(p, suffix); ok && strings.HasSuffix(plain, ".ko") {
@@ -78,11 +78,11 @@ func moduleName(p string) string {
 	return strings.ReplaceAll(strings.TrimSuffix(path.Base(plainModule(p)), ".ko"), "-", "_")
 }
 
-// modules returns t with the kernel modules that rules keep, and those they depend on, decompressed, and the indexes
-// that modprobe reads made anew by the tree's own depmod. Decompressed modules give small updates between releases.
+// modules returns t with only the kernel modules that the rules keep and their dependencies, decompressed and
+// reindexed by the tree's own depmod. Decompressed modules keep the differences between releases small.
 func (a *assembly) modules(ctx context.Context, t tree.Tree, kernel Kernel) (tree.Tree, error) {
 	version, rules := kernel.Version, a.Recipe.Kernel.Modules
-	home := modulesHome + "/" + version
+	home := modulesDir + "/" + version
 	depmod, ok := t.Lookup("/usr/bin/kmod")
 	if !ok {
 		return tree.Tree{}, fmt.Errorf("cannot index modules of kernel %s: the image has no kmod; add the package",
@@ -122,7 +122,7 @@ func (a *assembly) modules(ctx context.Context, t tree.Tree, kernel Kernel) (tre
 	return d.Tree()
 }
 
-// subtree is t with nothing but dir, what is in it, and the directories that lead there.
+// subtree returns t with only dir, its content and its parents.
 func subtree(t tree.Tree, dir string) tree.Tree {
 	return t.Remove(func(p string) bool { return p != dir && !strings.HasPrefix(p, dir+"/") })
 }
@@ -170,7 +170,7 @@ func (a *assembly) makeModules(ctx context.Context, t tree.Tree, home string, ru
 	return subtree(indexed, home), nil
 }
 
-// keepModules decompresses the wanted modules and, round by round, those they depend on.
+// keepModules decompresses the wanted modules and, iteratively, their dependencies.
 func (a *assembly) keepModules(
 	ctx context.Context, files map[string]tree.Entry, wanted []string,
 ) ([]tree.Entry, error) {
@@ -238,7 +238,7 @@ func (a *assembly) decompressModule(ctx context.Context, e tree.Entry) (tree.Ent
 // maxModule bounds a decompressed module; the largest of Debian 13 (nouveau, amdgpu) have tens of megabytes.
 const maxModule = 512 << 20
 
-// decompress returns the content of b in buffer's memory.
+// decompress decompresses b into buffer and returns its bytes.
 func (a *assembly) decompress(buffer *bytes.Buffer, b []byte) ([]byte, error) {
 	r, err := a.memory.Decompress(bytes.NewReader(b))
 	if err != nil {
@@ -273,7 +273,7 @@ func moduleDepends(module []byte) ([]string, error) {
 	return nil, nil
 }
 
-// removeEmpty removes directories below dir that hold nothing.
+// removeEmpty removes the empty directories under dir.
 func removeEmpty(d *tree.Draft, dir string) {
 	full := map[string]bool{}
 	for _, p := range slices.Backward(d.Under(dir)) {
@@ -285,7 +285,7 @@ func removeEmpty(d *tree.Draft, dir string) {
 	}
 }
 
-// depmodTree is the part of t that depmod and the programs around it need.
+// depmodTree returns the part of t that is needed to run depmod.
 func depmodTree(t tree.Tree, home string) tree.Tree {
 	return t.Remove(func(p string) bool {
 		for _, dir := range []string{home, "/usr/bin", "/usr/sbin", "/usr/lib64", "/usr/lib/depmod.d", "/etc/depmod.d",

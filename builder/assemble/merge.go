@@ -10,17 +10,17 @@ import (
 	"roost/builder/tree"
 )
 
-// ownership records which package each file came from, in the names the package itself used.
+// ownership records which package each file came from, with the paths that the package used.
 type ownership struct {
 	owner    map[string]owned           // by path in the tree, after following merged /usr
-	lost     map[*layer]map[string]bool // files of a package that another one replaced, in its own names
-	diverted map[string]diversion       // by the path in the tree that other packages' file is moved away from
-	// of two packages with one file the first keeps it: for a trial, see [assembly.tryDiversions]
+	lost     map[*layer]map[string]bool // files that another package replaced, by the package's own paths
+	diverted map[string]diversion       // by the original path in the tree
+	// If lenient is set, the first of two packages with the same file keeps it; see [assembly.tryDiversions].
 	lenient bool
 }
 
-// owned is a file as its package has it. What became of it in the tree since then is no matter of ownership: that is
-// not the same when layers are noted as when they were merged.
+// owned is a file as its package ships it. Later changes in the tree do not affect ownership, because they differ
+// between layers that are recorded from the cache and layers that are merged.
 type owned struct {
 	by   *layer
 	file tree.Entry // with its path in the tree
@@ -30,7 +30,7 @@ func newOwnership() *ownership {
 	return &ownership{owner: map[string]owned{}, lost: map[*layer]map[string]bool{}}
 }
 
-// list is dpkg's list file of l: every path, the root as "/.".
+// list returns dpkg's .list file for l: every path, with the root as "/.".
 func (o *ownership) list(l *layer) string {
 	var b strings.Builder
 	for _, e := range l.files.Entries() {
@@ -44,8 +44,8 @@ func (o *ownership) list(l *layer) string {
 	return b.String()
 }
 
-// merge puts the files of layers on d. A path of two packages is a fault unless one of them replaces the other (policy
-// 7.6.1), is a directory in both, or is the same file in both.
+// merge puts the files of layers on d. A path in two packages is an error unless one replaces the other (policy
+// 7.6.1), or it is a directory in both or the same file in both.
 func (o *ownership) merge(d *tree.Draft, layers []*layer) error {
 	for _, l := range aliasesFirst(layers) {
 		kept, moved, err := o.claim(d, l)
@@ -80,17 +80,17 @@ func aliasesFirst(layers []*layer) []*layer {
 	return sorted
 }
 
-// claim notes l as owner of its files and returns those of them that go on the tree, and those that go to another
-// place there, for another package diverts them.
-func (o *ownership) claim(d *tree.Draft, l *layer) (kept tree.Tree, moved []tree.Entry, fault error) {
+// claim records l as the owner of its files. It returns the files to put on the tree, and those that another package
+// diverts to a different path.
+func (o *ownership) claim(d *tree.Draft, l *layer) (kept tree.Tree, moved []tree.Entry, failure error) {
 	kept = l.files.Remove(func(p string) bool {
 		e, _ := l.files.Lookup(p)
-		if e.Type == tree.Directory || fault != nil {
+		if e.Type == tree.Directory || failure != nil {
 			return false
 		}
 		dir, _, err := d.Resolve(path.Dir(p))
 		if err != nil {
-			fault = err
+			failure = err
 			return false
 		}
 		at := path.Join(dir, path.Base(p))
@@ -111,7 +111,7 @@ func (o *ownership) claim(d *tree.Draft, l *layer) (kept tree.Tree, moved []tree
 		case o.lenient:
 			return true
 		default:
-			fault = &sharedError{l.Name, other.Name, p}
+			failure = &sharedError{l.Name, other.Name, p}
 			return false
 		}
 		o.owner[at] = owned{l, e}
@@ -120,11 +120,11 @@ func (o *ownership) claim(d *tree.Draft, l *layer) (kept tree.Tree, moved []tree
 		}
 		return diverted
 	})
-	return kept, moved, fault
+	return kept, moved, failure
 }
 
-// note takes layers into account that are on the tree already.
-func (o *ownership) note(layers []*layer, d *tree.Draft) error {
+// record records the ownership of layers that are already in the tree.
+func (o *ownership) record(layers []*layer, d *tree.Draft) error {
 	for _, l := range aliasesFirst(layers) {
 		if _, _, err := o.claim(d, l); err != nil {
 			return err
@@ -133,12 +133,12 @@ func (o *ownership) note(layers []*layer, d *tree.Draft) error {
 	return nil
 }
 
-// sharedError is a file that two packages have and that neither may take from the other.
+// sharedError reports a file that is in two packages, neither of which replaces the other.
 type sharedError struct{ pkg, other, path string }
 
 func (e *sharedError) Error() string {
 	return fmt.Sprintf(
-		"cannot unpack %s: %s is also in %s, and neither package replaces or diverts it; leave one of the two out",
+		"cannot unpack %s: %s is also in %s, and neither package replaces or diverts it; exclude one of them",
 		e.pkg,
 		e.path,
 		e.other,
@@ -154,10 +154,10 @@ func (o *ownership) lose(l *layer, paths ...string) {
 	}
 }
 
-// replaces tells whether x's Replaces field names y in its version. Virtual packages do not count here, as in dpkg.
+// replaces reports whether x's Replaces field matches y and its version. As in dpkg, virtual packages do not count.
 func replaces(x, y *layer) bool {
 	relations, err := deb.ParseList(x.control.Get("Replaces"))
 	return err == nil && slices.ContainsFunc(relations, func(r deb.Relation) bool {
-		return r.Name == y.Name && r.Holds(y.Version)
+		return r.Name == y.Name && r.Matches(y.Version)
 	})
 }

@@ -21,30 +21,32 @@ import (
 	"roost/builder/tree"
 )
 
-// job is work done by programs of a tree, on that tree.
+// job is a script that runs inside a tree and modifies it.
 type job struct {
 	name   string            // for errors and logs
 	script string            // run by the tree's own /bin/sh
 	input  map[string]string // files in /run/roost by name, for the script
-	hide   func(string) bool // files the programs shall not see, by path; they stay in the tree; may be nil
+	hide   func(string) bool // selects files to hide from the job, which stay in the tree; may be nil
 	report func(line string) // called with each line of output; may be nil
-	quiet  time.Duration     // how long it may say nothing after it spoke; 0 for longestSilence
+	idle   time.Duration     // maximum time between outputs; 0 means idleTimeout
 }
 
-// longestSilence is after how long without output a job counts as stuck: it waits for a service, for example, and none
-// starts here. What takes long and works, such as compiling modules or looking for primes, says something now and then.
-const longestSilence = 30 * time.Minute
+// idleTimeout is the time without output after which a job is considered stuck, for example waiting for a service,
+// which never starts here. Slow but working scripts, such as those that compile modules or generate primes, print
+// something now and then.
+const idleTimeout = 30 * time.Minute
 
-// run lays t out, runs the job in it and returns the tree that comes out.
+// run materializes t, runs the job in it and returns the resulting tree.
 //
-// The programs see nothing of the host: the tree is the lower layer of an overlay whose upper one is a tmpfs, all in a
-// mount namespace of its own; no network but a loopback that is down; own process, IPC and host name spaces; a /dev of
-// five harmless nodes; no privilege to load modules, set clocks or reach hardware. Cancelling ctx kills every process.
+// The job is isolated from the host. The tree is the lower layer of an overlay with a tmpfs upper layer, in a private
+// mount namespace. The job has its own PID, IPC and UTS namespaces, no network except a loopback interface that is
+// down, a /dev with five harmless nodes, and no privilege to load modules, set clocks or access hardware. Canceling
+// ctx kills every process.
 func (a *assembly) run(ctx context.Context, t tree.Tree, j job) (tree.Tree, error) {
 	for _, dir := range []string{"/dev", "/etc", "/proc", "/run", "/tmp", "/usr", path.Dir(policy)} {
 		if e, ok := t.Lookup(dir); ok && e.Type != tree.Directory {
 			return tree.Tree{},
-				fmt.Errorf("cannot %s: %s is a %v, and what is written there could land outside the tree",
+				fmt.Errorf("cannot %s: %s is a %v, so writes to it could escape the tree",
 					j.name, dir, e.Type)
 		}
 	}
@@ -57,7 +59,7 @@ func (a *assembly) run(ctx context.Context, t tree.Tree, j job) (tree.Tree, erro
 	if err := os.Mkdir(lower, 0o755); err != nil {
 		return tree.Tree{}, err
 	}
-	if err := a.materialise(ctx, t, lower, j.hide); err != nil {
+	if err := a.materialize(ctx, t, lower, j.hide); err != nil {
 		return tree.Tree{}, explainFull(err)
 	}
 	var result tree.Tree
@@ -68,8 +70,8 @@ func (a *assembly) run(ctx context.Context, t tree.Tree, j job) (tree.Tree, erro
 	return result, nil
 }
 
-// onOwnThread calls f on a thread that ends with it, and with it the namespaces that f put the thread in. The main
-// thread would never end, so it is kept busy while another one is taken.
+// onOwnThread calls f on a thread that exits afterward, which releases the namespaces that f entered. The main thread
+// never exits, so it is kept locked while another thread is used.
 func onOwnThread(f func()) {
 	done := make(chan struct{})
 	go func() {
@@ -85,7 +87,7 @@ func onOwnThread(f func()) {
 	<-done
 }
 
-// explainFull says it in plain words when the disk or the memory for scratch files is full.
+// explainFull adds advice to an error about a full disk or scratch tmpfs.
 func explainFull(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf(
@@ -101,11 +103,11 @@ func (a *assembly) runInNamespace(ctx context.Context, t tree.Tree, scratch stri
 		if errors.Is(err, unix.EPERM) {
 			return tree.Tree{}, errNoNamespaces
 		}
-		return tree.Tree{}, fmt.Errorf("cannot make namespaces: %w", err)
+		return tree.Tree{}, fmt.Errorf("cannot create namespaces: %w", err)
 	}
-	unix.Umask(0o022) // of this thread only, since it has mounts of its own; the caller's must not show in the tree
+	unix.Umask(0o022) // affects only this thread, which has unshared its mounts; the caller's umask must not leak
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-		return tree.Tree{}, fmt.Errorf("mounts cannot be made private: %w", err)
+		return tree.Tree{}, fmt.Errorf("cannot make mounts private: %w", err)
 	}
 	if err := unix.Sethostname([]byte("roost")); err != nil {
 		return tree.Tree{}, fmt.Errorf("cannot set the host name: %w", err)
@@ -115,7 +117,7 @@ func (a *assembly) runInNamespace(ctx context.Context, t tree.Tree, scratch stri
 	if err != nil {
 		return tree.Tree{}, err
 	}
-	if err := furnish(root, j); err != nil {
+	if err := prepareRoot(root, j); err != nil {
 		return tree.Tree{}, err
 	}
 	if err := execute(ctx, root, j); err != nil {
@@ -135,7 +137,7 @@ func mountOverlay(lower, work string) (string, error) {
 		return "", err
 	}
 	if err := unix.Mount("roost", work, "tmpfs", 0, "mode=0755"); err != nil {
-		return "", fmt.Errorf("cannot mount scratch memory: %w", err)
+		return "", fmt.Errorf("cannot mount the scratch tmpfs: %w", err)
 	}
 	for _, name := range []string{"upper", "work", "root"} {
 		if err := os.Mkdir(filepath.Join(work, name), 0o755); err != nil {
@@ -147,7 +149,7 @@ func mountOverlay(lower, work string) (string, error) {
 		escapeOption(work))
 	err := unix.Mount("overlay", root, "overlay", 0, options+",redirect_dir=off,metacopy=off")
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EINVAL) {
-		// in a user namespace overlay's marks have another name, and both features are off
+		// in a user namespace, overlayfs uses user.* attributes, and both features are off
 		err = unix.Mount("overlay", root, "overlay", 0, options+",userxattr")
 	}
 	if err != nil {
@@ -156,26 +158,26 @@ func mountOverlay(lower, work string) (string, error) {
 	return root, nil
 }
 
-// escapeOption protects the characters that mean something in overlay's options.
+// escapeOption escapes the special characters of overlayfs mount options.
 func escapeOption(s string) string {
 	return strings.NewReplacer(`\`, `\\`, ",", `\,`, ":", `\:`).Replace(s)
 }
 
-// Files that a job finds and that are never taken over into the tree: policy forbids invoke-rc.d to start services, and
-// names lets scripts look up the host's own name, always with the same answer.
+// Files that exist during a job but never enter the tree. policy stops invoke-rc.d from starting services, and
+// hostsFile lets scripts resolve the host name deterministically.
 const (
-	policy = "/usr/sbin/policy-rc.d"
-	names  = "/etc/hosts"
+	policy    = "/usr/sbin/policy-rc.d"
+	hostsFile = "/etc/hosts"
 )
 
-// placeholders are empty files in the place of keys that packages make for each machine, and that the seal would
-// remove. With them there, no script spends time on making any. They are never taken over into the tree either.
+// placeholders returns the paths of per-host keys that packages generate and sealing would remove. Empty files at
+// these paths stop scripts from spending time on generating them. They never enter the tree either.
 func placeholders() []string {
 	return []string{"/etc/ssh/ssh_host_rsa_key", "/etc/ssh/ssh_host_ecdsa_key", "/etc/ssh/ssh_host_ed25519_key"}
 }
 
-// furnish mounts what programs expect to find: /run with the job's input, /tmp and a small /dev.
-func furnish(root string, j job) error {
+// prepareRoot mounts the file systems that programs expect: /run with the job's input, /tmp and a minimal /dev.
+func prepareRoot(root string, j job) error {
 	for name, options := range map[string]string{"run": "mode=0755", "tmp": "mode=1777", "dev": "mode=0755"} {
 		dir := filepath.Join(root, name)
 		if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -207,10 +209,10 @@ func furnish(root string, j job) error {
 		mode          os.FileMode
 	}{
 		{policy, "#!/bin/sh\nexit 101\n", 0o755},
-		{names, hosts + "127.0.1.1 roost\n", 0o644},
+		{hostsFile, hosts + "127.0.1.1 roost\n", 0o644},
 	} {
 		at := filepath.Join(root, f.name)
-		// A link in its place would lead to a file of the host, as nothing is entered yet.
+		// A symlink here would resolve on the host, because there is no chroot yet.
 		if err := os.Remove(at); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -222,7 +224,7 @@ func furnish(root string, j job) error {
 	for _, name := range placeholders() {
 		at := filepath.Join(root, name)
 		if info, err := os.Lstat(filepath.Dir(at)); err != nil || !info.IsDir() {
-			continue // nobody's package is there
+			continue // the package is not installed
 		}
 		f, err := os.OpenFile(at, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err == nil {
@@ -244,10 +246,10 @@ func makeDevices(dev string) error {
 			}
 			continue
 		}
-		// A user namespace may not make device nodes, but may bind the host's harmless ones.
+		// A user namespace cannot create device nodes, but can bind-mount the host's harmless ones.
 		if err := errors.Join(os.WriteFile(at, nil, 0o666), unix.Mount("/dev/"+name, at, "",
 			unix.MS_BIND, "")); err != nil {
-			return fmt.Errorf("cannot make /dev/%s: %w", name, err)
+			return fmt.Errorf("cannot create /dev/%s: %w", name, err)
 		}
 	}
 	for name, target := range map[string]string{"fd": "/proc/self/fd", "stdin": "fd/0", "stdout": "fd/1",
@@ -259,8 +261,7 @@ func makeDevices(dev string) error {
 	return os.Mkdir(filepath.Join(dev, "shm"), 0o1777)
 }
 
-// enter is what the first process does before the job's script: take away what could reach the kernel, and give up
-// privileges that no package needs.
+// enter runs before the job's script. It makes /proc/sys read-only and drops the capabilities that no package needs.
 const enter = `set -e
 umask 022
 if [ -x /usr/bin/mount ]; then
@@ -271,7 +272,7 @@ drop=-sys_module,-sys_time,-sys_boot,-sys_rawio,-sys_pacct,-syslog,-wake_alarm,-
 exec setpriv --bounding-set=$drop --inh-caps=-all -- /bin/sh -e /run/roost/script
 `
 
-// environment is all that programs of a job see: one locale, one time zone, one clock, no terminal.
+// environment returns the entire environment of a job: a fixed locale, time zone and source date, and no terminal.
 func environment() []string {
 	return []string{
 		"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -279,18 +280,18 @@ func environment() []string {
 		fmt.Sprintf("SOURCE_DATE_EPOCH=%d", tree.FileTime),
 		"DEBIAN_FRONTEND=noninteractive", "DEBCONF_NONINTERACTIVE_SEEN=true", "DEBCONF_NOWARNINGS=yes",
 		"SYSTEMD_OFFLINE=1", "PYTHONHASHSEED=0", "PERL_HASH_SEED=0", "INITRD=No",
-		"PYTHONDONTWRITEBYTECODE=1", // what a script leaves in __pycache__ differs from build to build
+		"PYTHONDONTWRITEBYTECODE=1", // __pycache__ files written by scripts differ between builds
 	}
 }
 
 func execute(ctx context.Context, root string, j job) error {
-	quiet := cmp.Or(j.quiet, longestSilence)
-	stuck := fmt.Errorf("it did not end, said nothing for %v, and was stopped", quiet)
+	idle := cmp.Or(j.idle, idleTimeout)
+	stuck := fmt.Errorf("it was stopped after %v without output", idle)
 	running, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	silence := time.AfterFunc(longestSilence, func() { stop(stuck) })
-	defer silence.Stop()
-	out := &lastLines{report: j.report, heard: func() { silence.Reset(quiet) }}
+	idleTimer := time.AfterFunc(idleTimeout, func() { stop(stuck) })
+	defer idleTimer.Stop()
+	out := &lastLines{report: j.report, onOutput: func() { idleTimer.Reset(idle) }}
 	cmd := exec.CommandContext(running, "/usr/bin/unshare", "--fork", "--pid", "--kill-child", "--mount-proc",
 		"--", "/bin/sh", "-c", enter)
 	cmd.Path = "/usr/bin/unshare" // in the tree, not on the host
@@ -298,7 +299,7 @@ func execute(ctx context.Context, root string, j job) error {
 	cmd.Dir = "/"
 	cmd.Env = environment()
 	cmd.Stdout, cmd.Stderr = out, out
-	cmd.WaitDelay = 10 * time.Second // for the kernel to end what a killed job left
+	cmd.WaitDelay = 10 * time.Second // time for the kernel to reap a killed job's processes
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Chroot:    root,
 		Setsid:    true,
@@ -318,7 +319,7 @@ func execute(ctx context.Context, root string, j job) error {
 	return nil
 }
 
-// jobError is a failed job with the last it said.
+// jobError is a failed job with its last output.
 type jobError struct {
 	cause error
 	lines []string
@@ -328,24 +329,24 @@ func (e *jobError) Error() string {
 	if len(e.lines) == 0 {
 		return e.cause.Error()
 	}
-	return fmt.Sprintf("%v; it said last:\n  %s", e.cause, strings.Join(e.lines, "\n  "))
+	return fmt.Sprintf("%v; last output:\n  %s", e.cause, strings.Join(e.lines, "\n  "))
 }
 
 func (e *jobError) Unwrap() error { return e.cause }
 
-// keptLines is how much of a job's output an error repeats.
+// keptLines is the number of output lines that an error includes.
 const keptLines = 25
 
-// lastLines passes lines on and keeps the last ones.
+// lastLines forwards lines and keeps the most recent ones.
 type lastLines struct {
-	report  func(string)
-	heard   func() // called for all output, parts of lines too
-	lines   []string
-	partial []byte
+	report   func(string)
+	onOutput func() // called for all output, including partial lines
+	lines    []string
+	partial  []byte
 }
 
 func (w *lastLines) Write(p []byte) (int, error) {
-	w.heard()
+	w.onOutput()
 	w.partial = append(w.partial, p...)
 	for {
 		line, rest, ok := bytes.Cut(w.partial, []byte("\n"))

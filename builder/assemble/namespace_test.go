@@ -128,7 +128,7 @@ while read -r key value; do [ $key != CapBnd: ] || echo "bounding $value"; done 
 func TestRunFails(t *testing.T) {
 	_, a, before := toolTree(t)
 	_, err := a.run(t.Context(), before, job{name: "break", script: "echo one; echo two >&2; exit 3\n"})
-	if err == nil || err.Error() != "cannot break: exit status 3; it said last:\n  one\n  two" {
+	if err == nil || err.Error() != "cannot break: exit status 3; last output:\n  one\n  two" {
 		t.Errorf("error %v", err)
 	}
 }
@@ -136,9 +136,9 @@ func TestRunFails(t *testing.T) {
 // TestStuckScript: a script that waits for what never comes does not hold a build up for ever.
 func TestStuckScript(t *testing.T) {
 	_, a, before := toolTree(t)
-	stuck := job{quiet: time.Millisecond, script: "printf 'Setting up broken ...\\nwaiting\\n'; sleep 1000\n"}
+	stuck := job{idle: time.Millisecond, script: "printf 'Setting up broken ...\\nwaiting\\n'; sleep 1000\n"}
 	_, err := a.runScripts(t.Context(), before, stuck)
-	const want = "package broken cannot be configured: it did not end, said nothing for 1ms, and was stopped; it said last:\n  waiting\n"
+	const want = "cannot configure package broken: it was stopped after 1ms without output; last output:\n  waiting\n"
 	if err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("error\n%v, want\n%s", err, want)
 	}
@@ -274,12 +274,12 @@ func TestScriptFails(t *testing.T) {
 		member, script, want string
 	}{
 		"says why": {"postinst", "echo I cannot; exit 7",
-			"package broken cannot be configured: post-installation script subprocess returned error exit status 7; it said last:\n" +
+			"cannot configure package broken: post-installation script subprocess returned error exit status 7; last output:\n" +
 				"  I cannot\nScripts run without network, services and devices. If broken cannot be installed like that, pin another version or exclude it."},
-		"says nothing": {"postinst", "exit 7", "exit status 7; it said nothing\nScripts run"},
-		"before dpkg":  {"preinst", "echo I cannot; exit 7", "package broken cannot be configured: exit status 7; it said last:\n  I cannot\nScripts run"},
+		"says nothing": {"postinst", "exit 7", "exit status 7; no output\nScripts run"},
+		"before dpkg":  {"preinst", "echo I cannot; exit 7", "cannot configure package broken: exit status 7; last output:\n  I cannot\nScripts run"},
 		"wants a program": {"postinst", "set -e; groupless --system x",
-			"it said last:\n  /var/lib/dpkg/info/broken.postinst: 2: groupless: not found\n" +
+			"last output:\n  /var/lib/dpkg/info/broken.postinst: 2: groupless: not found\n" +
 				`The image has no program groupless: add the package that has it to the recipe, or write "base: {minimum: required}"`},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -320,7 +320,7 @@ func TestRunWritesThroughNoLink(t *testing.T) {
 	b, a, before := toolTree(t)
 	host := filepath.Join(t.TempDir(), "file")
 	d := before.Draft()
-	for _, name := range []string{policy, names} {
+	for _, name := range []string{policy, hostsFile} {
 		if err := d.Put(tree.Entry{Path: name, Type: tree.Symlink, Mode: 0o777, Target: host}); err != nil {
 			t.Fatal(err)
 		}
@@ -330,7 +330,7 @@ func TestRunWritesThroughNoLink(t *testing.T) {
 		t.Fatal(err)
 	}
 	after, err := a.run(t.Context(), linked, job{name: "enter", script: "! " + policy +
-		"\ngrep -q roost " + names + "\n"})
+		"\ngrep -q roost " + hostsFile + "\n"})
 	if err != nil {
 		t.Error(err)
 	}

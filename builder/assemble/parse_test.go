@@ -22,15 +22,15 @@ func TestParseIDs(t *testing.T) {
 		t.Errorf("accounts\n%s", lines)
 	}
 	for text, want := range map[string]string{
-		"users: [{name: a, uid: 200}, {name: b, uid: 200}]":                     "number 200 is also that of a",
-		"users: [{name: a, uid: 200}, {name: a, uid: 201}]":                     "twice",
+		"users: [{name: a, uid: 200}, {name: b, uid: 200}]":                     "ID 200 is already used by a",
+		"users: [{name: a, uid: 200}, {name: a, uid: 201}]":                     "duplicate name",
 		"users: [{name: a, uid: 999}]":                                          "outside",
 		"users: [{name: a, uid: 700}]":                                          "outside 200-699",
 		"users: [{name: a, uid: 42}]":                                           "outside",
-		"users: [{name: 'a b', uid: 200}]":                                      "not a name",
+		"users: [{name: 'a b', uid: 200}]":                                      "not a valid user or group name",
 		"users: [{name: a, uid: 200, colour: red}]":                             "colour",
 		"users: [{name: a, uid: 200, group: g}]":                                "gid of its group g is missing",
-		"groups: [{name: g, gid: 300}]\nusers: [{name: a, uid: 200, gid: 300}]": "number 300 is also that of g",
+		"groups: [{name: g, gid: 300}]\nusers: [{name: a, uid: 200, gid: 300}]": "ID 300 is already used by g",
 	} {
 		if _, err := ParseIDs([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want one with %q", text, err, want)
@@ -220,7 +220,7 @@ func TestInterests(t *testing.T) {
 
 func TestLastLines(t *testing.T) {
 	heard := 0
-	w := &lastLines{heard: func() { heard++ }}
+	w := &lastLines{onOutput: func() { heard++ }}
 	for range keptLines + 5 {
 		w.Write([]byte("a\nb"))
 	}

@@ -10,36 +10,36 @@ import (
 	"roost/builder/tree"
 )
 
-// Locks give accounts numbers from this range: the table of all images leaves it alone, and no tool of Debian picks
-// from there.
+// Locks allocate account IDs from this range. Neither the ID table nor any Debian tool uses it.
 const firstPinned, lastPinned = 700, 899
 
-// Unpinned is the error of an assembly whose packages made accounts that nothing gives a number. They are to be put
-// into the lock, in place of any of the same name; then the packages make them with these.
+// Unpinned is the error for packages that created accounts without a fixed ID. The caller adds Accounts to the lock,
+// replacing any with the same name, and assembles again with those IDs.
 type Unpinned struct {
 	Accounts []lock.Account
-	found    []string // with the numbers that scripts chose
+	found    []string // descriptions with the IDs that the scripts chose
 }
 
 func (e *Unpinned) Error() string {
-	return "cannot fix user ids: the lock has no numbers for accounts of packages: " + strings.Join(e.found, ", ")
+	return "cannot pin account IDs: the lock has no IDs for accounts that packages create: " +
+		strings.Join(e.found, ", ")
 }
 
-// pinned returns the accounts that the lock pins for a layer, or for all with "", as a table. A number that the recipe
-// states comes before that of the lock.
+// pinned returns the accounts that the lock pins for a layer, or for all layers if it is "". An ID in the recipe
+// overrides the lock's.
 func (a *assembly) pinned(layer string) IDs {
 	var t IDs
 	for _, x := range a.Lock.Accounts {
 		if layer != "" && x.Layer != layer {
 			continue
 		}
-		uid, gid := a.stated(x.Name)
+		uid, gid := a.recipeIDs(x.Name)
 		if x.UID == 0 {
 			t.Groups = append(t.Groups, GroupID{x.Name, cmp.Or(gid, x.GID)})
 			continue
 		}
 		u := UserID{Name: x.Name, UID: cmp.Or(uid, x.UID), GID: x.GID, Group: x.Group, Home: x.Home, Shell: x.Shell}
-		if _, other := a.stated(x.Group); x.Group != "" {
+		if _, other := a.recipeIDs(x.Group); x.Group != "" {
 			u.GID = cmp.Or(other, u.GID)
 		} else {
 			u.GID = cmp.Or(gid, u.GID)
@@ -49,9 +49,9 @@ func (a *assembly) pinned(layer string) IDs {
 	return t
 }
 
-// stated returns the numbers that the recipe gives the user and the group of a name; 0 for none. A user's own group
-// has the user's number where the recipe says nothing else.
-func (a *assembly) stated(name string) (uid, gid uint32) {
+// recipeIDs returns the IDs that the recipe sets for the user and the group of that name, or 0. A user's own group
+// defaults to the user's ID.
+func (a *assembly) recipeIDs(name string) (uid, gid uint32) {
 	for _, u := range a.Recipe.Users {
 		if u.Name == name {
 			uid = uint32(u.UID)
@@ -68,15 +68,15 @@ func (a *assembly) stated(name string) (uid, gid uint32) {
 	return uid, gid
 }
 
-// known is the table of all images with what the lock pins.
+// known returns the ID table plus the accounts in the lock.
 func (a *assembly) known() IDs { return a.IDs.and(a.pinned("")) }
 
 func (t IDs) and(more IDs) IDs {
 	return IDs{Users: slices.Concat(t.Users, more.Users), Groups: slices.Concat(t.Groups, more.Groups)}
 }
 
-// numbers returns the number of each user and of each group.
-func (t IDs) numbers() (uids, gids map[string]uint32) {
+// byName returns the ID of each user and group.
+func (t IDs) byName() (uids, gids map[string]uint32) {
 	uids, gids = map[string]uint32{}, map[string]uint32{}
 	for _, u := range t.Users {
 		uids[u.Name] = u.UID
@@ -90,28 +90,29 @@ func (t IDs) numbers() (uids, gids map[string]uint32) {
 	return uids, gids
 }
 
-// checkIDs looks for accounts whose number a script of a layer's packages chose, and not the table, the lock or
-// Debian. The error is [Unpinned] where the lock can keep them.
+// checkIDs looks for accounts whose ID was chosen by a script of the layer's packages rather than by the table, the
+// lock or Debian. The error is [Unpinned] if the lock can record them.
 func (a *assembly) checkIDs(d *tree.Draft, layer string) error {
 	p := pinning{
 		assembly: a, layer: layer,
 		made: map[string]lock.Account{}, renumbered: map[uint32]string{}, groups: map[string]uint32{},
 	}
-	p.uids, p.gids = a.known().numbers()
-	fixedUsers, fixedGroups := a.IDs.and(a.pinned(layer)).numbers()
-	users, err := a.foreign(d, "/etc/passwd", p.uids, fixedUsers)
+	p.uids, p.gids = a.known().byName()
+	fixedUsers, fixedGroups := a.IDs.and(a.pinned(layer)).byName()
+	users, err := a.unknownAccounts(d, "/etc/passwd", p.uids, fixedUsers)
 	if err != nil {
 		return err
 	}
-	groups, err := a.foreign(d, "/etc/group", p.gids, fixedGroups)
+	groups, err := a.unknownAccounts(d, "/etc/group", p.gids, fixedGroups)
 	if err != nil || len(users)+len(groups) == 0 {
 		return err
 	}
 	return p.pin(d, users, groups)
 }
 
-// foreign returns the accounts of a file that have not their number in known. One that is in fixed was to have it.
-func (a *assembly) foreign(d *tree.Draft, file string, known, fixed map[string]uint32) ([]account, error) {
+// unknownAccounts returns the accounts in a file whose ID differs from the one in known. That is an error for an
+// account in fixed.
+func (a *assembly) unknownAccounts(d *tree.Draft, file string, known, fixed map[string]uint32) ([]account, error) {
 	text, err := a.text(d, file)
 	if err != nil {
 		return nil, err
@@ -127,7 +128,7 @@ func (a *assembly) foreign(d *tree.Draft, file string, known, fixed map[string]u
 		}
 		if want, ok := fixed[x.name]; ok {
 			return nil, fmt.Errorf(
-				"cannot fix user ids: %s has %s with number %d, not %d; a package's script insists on it",
+				"cannot pin account IDs: %s has %s with ID %d, not %d; a maintainer script forces that ID",
 				file,
 				x.name,
 				x.id,
@@ -140,21 +141,21 @@ func (a *assembly) foreign(d *tree.Draft, file string, known, fixed map[string]u
 	return unknown, nil
 }
 
-// pinning gives numbers to accounts that the scripts of a layer made.
+// pinning allocates IDs to the accounts that a layer's scripts created.
 type pinning struct {
 	*assembly
 	layer      string
-	uids, gids map[string]uint32       // known by name
+	uids, gids map[string]uint32       // known IDs by name
 	made       map[string]lock.Account // by name
-	renumbered map[uint32]string       // name of a new group by the number that the script chose
-	groups     map[string]uint32       // number that a new group gets by its name
+	renumbered map[uint32]string       // names of new groups by the ID that the script chose
+	groups     map[string]uint32       // allocated IDs of new groups by name
 }
 
-// pin takes what the recipe states, then what the lock had for another layer, then the next free numbers. The same
-// packages get the same ones wherever they are built first.
+// pin prefers the recipe's ID, then the lock's ID from another layer, then the next free ID. The same packages get the
+// same IDs wherever they are first built.
 func (p *pinning) pin(d *tree.Draft, users, groups []account) error {
 	for _, g := range groups {
-		_, gid := p.stated(g.name)
+		_, gid := p.recipeIDs(g.name)
 		gid = cmp.Or(gid, p.gids[g.name], p.free())
 		p.made[g.name] = lock.Account{Name: g.name, Layer: p.layer, GID: gid}
 		p.renumbered[g.id], p.groups[g.name] = g.name, gid
@@ -162,34 +163,34 @@ func (p *pinning) pin(d *tree.Draft, users, groups []account) error {
 	for _, u := range users {
 		fields := strings.Split(u.line, ":")
 		if len(fields) != 7 || !idName.MatchString(u.name) {
-			return fmt.Errorf("cannot fix user ids: /etc/passwd has the line %q", u.line)
+			return fmt.Errorf("cannot pin account IDs: /etc/passwd has the invalid line %q", u.line)
 		}
 		x := p.made[u.name]
 		x.Name, x.Layer, x.Home, x.Shell = u.name, p.layer, fields[5], fields[6]
-		uid, _ := p.stated(u.name)
+		uid, _ := p.recipeIDs(u.name)
 		if uid = cmp.Or(uid, p.uids[u.name]); uid == 0 && x.GID == 0 && u.id == firstDynamic {
-			uid = u.id // images were built with such users before locks kept numbers
+			uid = u.id // images had such users before locks recorded IDs
 		}
-		x.UID = cmp.Or(uid, x.GID, p.free()) // that of its own group, when that is new as well
+		x.UID = cmp.Or(uid, x.GID, p.free()) // the GID of its own group, if that is new too
 		if err := p.primary(d, &x, fields[3]); err != nil {
 			return err
 		}
-		if gid, ok := p.groups[u.name]; ok && x.Group != "" { // a group of its name is not its primary one
+		if gid, ok := p.groups[u.name]; ok && x.Group != "" { // a group with its name that is not its primary group
 			p.made[u.name+":"] = lock.Account{Name: u.name, Layer: p.layer, GID: gid}
 		}
 		p.made[u.name] = x
 	}
 	found := &Unpinned{}
 	for _, x := range users {
-		found.found = append(found.found, fmt.Sprintf("/etc/passwd has %s with number %d", x.name, x.id))
+		found.found = append(found.found, fmt.Sprintf("/etc/passwd has %s with ID %d", x.name, x.id))
 	}
 	for _, x := range groups {
-		found.found = append(found.found, fmt.Sprintf("/etc/group has %s with number %d", x.name, x.id))
+		found.found = append(found.found, fmt.Sprintf("/etc/group has %s with ID %d", x.name, x.id))
 	}
 	for _, x := range p.made {
 		if x.GID == 0 || x.UID == 0 && x.Shell != "" {
 			return fmt.Errorf(
-				"cannot fix user ids: no number from %d to %d is left for %s; state one in the recipe",
+				"cannot pin account IDs: no ID from %d to %d is left for %s; set one in the recipe",
 				firstPinned,
 				lastPinned,
 				x.Name,
@@ -201,11 +202,11 @@ func (p *pinning) pin(d *tree.Draft, users, groups []account) error {
 	return found
 }
 
-// free returns the next number that nobody has; 0 when there is none.
+// free returns the next unused ID, or 0 if there is none.
 func (p *pinning) free() uint32 {
 	taken := map[uint32]bool{}
-	for _, numbers := range []map[string]uint32{p.uids, p.gids} {
-		for _, n := range numbers {
+	for _, byName := range []map[string]uint32{p.uids, p.gids} {
+		for _, n := range byName {
 			taken[n] = true
 		}
 	}
@@ -226,7 +227,7 @@ func (p *pinning) free() uint32 {
 	return 0
 }
 
-// primary notes the primary group of a user, which had the number gid when the script made it.
+// primary records a user's primary group, which had the ID gid when the script created it.
 func (p *pinning) primary(d *tree.Draft, x *lock.Account, gid string) error {
 	text, err := p.text(d, "/etc/group")
 	if err != nil {
@@ -249,5 +250,5 @@ func (p *pinning) primary(d *tree.Draft, x *lock.Account, gid string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("cannot fix user ids: the primary group of %s, number %s, is not in /etc/group", x.Name, gid)
+	return fmt.Errorf("cannot pin account IDs: the primary group of %s, ID %s, is not in /etc/group", x.Name, gid)
 }

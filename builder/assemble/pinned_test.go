@@ -8,7 +8,7 @@ import (
 	"roost/builder/recipe"
 )
 
-// maker is a package whose script makes a user, its group and a second group where they are missing, with numbers of
+// maker is a package whose script makes a user, its group and a second group where they are missing, with IDs of
 // the moment, as adduser does.
 func maker(name, uid string) pkg {
 	script := "#!/bin/sh\nset -e\nhave() { grep -q \"^$1:\" $2; }\n" +
@@ -112,7 +112,7 @@ func TestInsistingScript(t *testing.T) {
 	}
 	b.config.Lock = b.config.Lock.WithAccounts(unpinned.Accounts)
 	if _, err := Tree(t.Context(), b.config); err == nil || !strings.Contains(err.Error(),
-		"/etc/passwd has rogue with number 999, not 700") {
+		"/etc/passwd has rogue with ID 999, not 700") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"roost/builder/tree"
 )
 
-// databaseHome is where the finished image keeps dpkg's database: it describes the image, so it is not state. A link in
-// /var leads there.
-const databaseHome = "/usr/lib/sysimage/dpkg"
+// sealedDatabase is the location of dpkg's database in the finished image. It describes the image, so it is not state.
+// A symlink in /var points to it.
+const sealedDatabase = "/usr/lib/sysimage/dpkg"
 
-// identity lists what would make two machines of one image the same, or tell secrets of the build: it is removed.
+// identity lists the files to remove because they must be unique to a host or would leak secrets of the build.
 var identity = []string{
 	"/etc/hostname", "/etc/machine-info", "/etc/ssh/ssh_host_*", "/etc/ssl/private/*",
 	"/etc/ssl/certs/ssl-cert-snakeoil.pem",
@@ -25,9 +25,9 @@ var identity = []string{
 	"/vmlinuz", "/vmlinuz.old", "/initrd.img", "/initrd.img.old", "/.dockerenv", "/root/.bash_history", "/root/.rnd",
 }
 
-// points are the directories that every image has, with their permissions. Those marked empty keep nothing from the
-// build.
-var points = []struct {
+// topDirectories are the directories that every image has, with their permissions. Those marked empty keep no files
+// from the build.
+var topDirectories = []struct {
 	path  string
 	mode  uint32
 	empty bool
@@ -43,9 +43,9 @@ func isIdentity(p string) bool {
 	return slices.ContainsFunc(identity, func(pattern string) bool { ok, _ := path.Match(pattern, p); return ok })
 }
 
-// cleanse takes identity and secrets out of a tree that packages made, and what they left in directories that are the
-// machine's. What moves brought stays: the recipe names it.
-func cleanse(d *tree.Draft, moves []recipe.Move) error {
+// scrub removes identity and secrets from the packages' tree, and empties the directories that belong to the running
+// host. It keeps the destinations of the recipe's moves.
+func scrub(d *tree.Draft, moves []recipe.Move) error {
 	named := func(p string) bool {
 		return slices.ContainsFunc(
 			moves,
@@ -53,8 +53,8 @@ func cleanse(d *tree.Draft, moves []recipe.Move) error {
 		)
 	}
 	var emptied []string
-	for _, p := range points {
-		if p.empty && p.path != "/var" { // which is read until it is sealed
+	for _, p := range topDirectories {
+		if p.empty && p.path != "/var" { // /var is still needed until sealing
 			emptied = append(emptied, p.path)
 		}
 	}
@@ -63,20 +63,20 @@ func cleanse(d *tree.Draft, moves []recipe.Move) error {
 			d.Remove(p)
 		}
 	}
-	for _, p := range points {
+	for _, p := range topDirectories {
 		if p.path == "/var" {
 			continue
 		}
 		if err := d.Put(tree.Entry{Path: p.path, Type: tree.Directory, Mode: p.mode}); err != nil {
-			return fmt.Errorf("cannot take out what is the machine's: %w", err)
+			return fmt.Errorf("cannot remove host-specific files: %w", err)
 		}
 	}
 	return nil
 }
 
-// seal makes a tree fit to be an image that many machines share and that nobody writes to: accounts are locked, and
-// all state is gone. What the image must have at run time in /var is written down as tmpfiles.d(5) lines, which make
-// it on every boot. It returns what the recipe's writer should know of that.
+// seal prepares a tree to be a read-only image that many hosts share: it locks accounts and removes all state. The
+// content that /var needs at run time becomes tmpfiles.d(5) lines, which are applied at every boot. It returns
+// warnings for the recipe's author.
 func (a *assembly) seal(t tree.Tree) (sealed tree.Tree, warnings []string, err error) {
 	d := t.Draft()
 	if err := a.sealAccounts(d); err != nil {
@@ -98,17 +98,17 @@ func (a *assembly) seal(t tree.Tree) (sealed tree.Tree, warnings []string, err e
 	if sealed, err = d.Tree(); err != nil {
 		return tree.Tree{}, nil, err
 	}
-	others, err := a.overruled(sealed)
+	others, err := a.overriddenFiles(sealed)
 	return sealed, append(others, warnings...), err
 }
 
 // hosts is for programs that read /etc/hosts and nothing else.
 const hosts = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\nff02::1 ip6-allnodes\nff02::2 ip6-allrouters\n"
 
-// sealFiles writes the files that say what the image is to those who would otherwise change it at boot.
+// sealFiles writes the files that stop systemd from modifying the image at boot.
 func (a *assembly) sealFiles(d *tree.Draft, units []string) error {
-	// An empty machine-id is filled by whoever boots the image. With .updated as old as /usr, systemd leaves caches of
-	// /etc alone, which are complete (ConditionNeedsUpdate= in systemd.unit(5)).
+	// An empty machine-id is filled in at boot. Because .updated is as old as /usr, systemd does not rebuild the
+	// caches in /etc, which are complete (ConditionNeedsUpdate= in systemd.unit(5)).
 	for _, f := range []struct {
 		name string
 		mode uint32
@@ -133,8 +133,8 @@ func (a *assembly) sealFiles(d *tree.Draft, units []string) error {
 	return nil
 }
 
-// sealAccounts makes the four account files agree, locks every account that has no password of its own, and ships our
-// numbers as sysusers.d(5), so that no later tool gives them away.
+// sealAccounts makes the four account files consistent, locks every account without a password, and ships our IDs as
+// sysusers.d(5) so that no later tool reallocates them.
 func (a *assembly) sealAccounts(d *tree.Draft) error {
 	for _, pair := range []struct {
 		file, shadow, form string
@@ -160,7 +160,7 @@ func (a *assembly) sealAccounts(d *tree.Draft) error {
 		for line := range strings.Lines(string(text)) {
 			fields := strings.Split(strings.TrimSuffix(line, "\n"), ":")
 			if len(fields) < 4 {
-				return fmt.Errorf("%s has the line %q", pair.file, line)
+				return fmt.Errorf("%s has the invalid line %q", pair.file, line)
 			}
 			fields[1] = "x"
 			plain.WriteString(strings.Join(fields, ":") + "\n")
@@ -181,7 +181,7 @@ func (a *assembly) sealAccounts(d *tree.Draft) error {
 	return a.writeSysusers(d)
 }
 
-// shadowLine returns the entry that is there, or a locked one. Group members are repeated in gshadow.
+// shadowLine returns the existing entry, or a locked one. Group members are repeated in gshadow.
 func shadowLine(have, form string, fields []string) string {
 	switch {
 	case have != "" && len(fields) != 4:
@@ -192,7 +192,7 @@ func shadowLine(have, form string, fields []string) string {
 	return fmt.Sprintf(form, fields[0], tree.FileTime/86400)
 }
 
-// writeSysusers ships the accounts of our table that the image has.
+// writeSysusers ships the entries of the ID table for the image's accounts.
 func (a *assembly) writeSysusers(d *tree.Draft) error {
 	names := map[string]bool{}
 	for _, file := range []string{"/etc/passwd", "/etc/group"} {
@@ -230,12 +230,12 @@ func below(p string, dirs []string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") })
 }
 
-// tmpfilesPath escapes what tmpfiles.d(5) would read as a specifier or a separator.
+// tmpfilesPath escapes the characters that tmpfiles.d(5) treats as a specifier or separator.
 func tmpfilesPath(p string) string {
 	return strings.NewReplacer("%", "%%", " ", `\x20`).Replace(p)
 }
 
-// tmpfilesPaths returns the paths that packages' own tmpfiles.d files make; ours would only be duplicates.
+// tmpfilesPaths returns the paths that packages' own tmpfiles.d files create, so that we do not duplicate them.
 func (a *assembly) tmpfilesPaths(d *tree.Draft) (map[string]bool, error) {
 	paths := map[string]bool{}
 	for _, p := range d.Paths() {
@@ -260,8 +260,8 @@ func (a *assembly) tmpfilesPaths(d *tree.Draft) (map[string]bool, error) {
 	return paths, nil
 }
 
-// moveDatabase keeps of dpkg's database what tells about the image: status, file lists and checksums, diversions and
-// alternatives. Scripts and templates have no use where nothing is installed or removed.
+// moveDatabase keeps the parts of dpkg's database that describe the image: status, file lists, checksums, diversions
+// and alternatives. Scripts and templates are useless in a read-only image.
 func (a *assembly) moveDatabase(d *tree.Draft) error {
 	if _, ok := d.Lookup(database); !ok {
 		return nil
@@ -280,5 +280,5 @@ func (a *assembly) moveDatabase(d *tree.Draft) error {
 			d.Remove(p)
 		}
 	}
-	return d.Move(database, databaseHome)
+	return d.Move(database, sealedDatabase)
 }

@@ -9,7 +9,7 @@ import (
 	"roost/builder/tree"
 )
 
-// noState lists what of /var is of the build only: no directory of it is made again at run time.
+// noState lists the paths in /var that only the build needs. They are not recreated at run time.
 var noState = []string{
 	database, "/var/lib/apt", "/var/cache/apt", "/var/cache/debconf", "/var/cache/ldconfig",
 	"/var/lib/ucf", "/var/lib/pam",
@@ -18,8 +18,8 @@ var noState = []string{
 	"/var/lib/systemd/catalog", "/var/lib/shells.state", "/var/backups", "/var/local",
 }
 
-// expendable lists files in /var that nobody misses: notes of packages about their installation, what programs make
-// again or also have in /usr, and secrets that each machine makes for itself.
+// expendable lists the files in /var that can be dropped without a warning: packages' installation records, data that
+// programs regenerate or also have in /usr, and secrets that each host generates.
 var expendable = []string{
 	"/var/cache", "/var/tmp", "/var/lib/apache2", "/var/lib/dbus", "/var/lib/dictionaries-common", "/var/lib/doc-base",
 	"/var/lib/emacsen-common",
@@ -28,8 +28,8 @@ var expendable = []string{
 	"/var/lib/smartmontools/drivedb", "/var/lib/systemd", "/var/lib/xml-core",
 }
 
-// sealVar moves dpkg's database out, empties /var and writes the lines that make its directories, links and log files
-// at boot. It warns of data that packages made there and that nothing makes again.
+// sealVar moves dpkg's database out of /var, empties /var, and writes the tmpfiles.d lines that recreate its
+// directories, links and log files at boot. It warns about other data that packages created there, which is lost.
 func (a *assembly) sealVar(d *tree.Draft) (warnings []string, err error) {
 	if err := a.moveDatabase(d); err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func (a *assembly) sealVar(d *tree.Draft) (warnings []string, err error) {
 		if !strings.HasPrefix(p, "/var/") || have[p] || below(p, noState) {
 			continue
 		}
-		// what a component finds in its state is what it put there, not what a script made at build time
+		// a declared state directory starts without the files that scripts created at build time
 		if below(p, declared) {
 			continue
 		}
@@ -60,15 +60,15 @@ func (a *assembly) sealVar(d *tree.Draft) (warnings []string, err error) {
 		case e.Type == tree.Symlink:
 			fmt.Fprintf(&b, "L %s - - - - %s\n", tmpfilesPath(p), e.Target)
 		case below(p, []string{"/var/log"}):
-			if e.UID != 0 || e.GID != 0 { // root makes its own
+			if e.UID != 0 || e.GID != 0 { // root can create its own
 				fmt.Fprintf(&b, "f %s %04o %d %d - -\n", tmpfilesPath(p), e.Mode, e.UID, e.GID)
 			}
 		case !below(p, expendable):
 			lost[owningDirectory(p)]++
 		}
 	}
-	if _, ok := d.Lookup(databaseHome); ok {
-		fmt.Fprintf(&b, "L %s - - - - ../..%s\n", database, databaseHome)
+	if _, ok := d.Lookup(sealedDatabase); ok {
+		fmt.Fprintf(&b, "L %s - - - - ../..%s\n", database, sealedDatabase)
 	}
 	for dir, files := range lost {
 		warnings = append(warnings, a.lostState(d, dir, files))
@@ -88,9 +88,9 @@ func owningDirectory(file string) string {
 	return strings.Join(parts[:min(depth, len(parts)-1)], "/")
 }
 
-// lostState says that data in dir is not in the image, and what to write to have it.
+// lostState returns the warning that data in dir is not in the image, with the recipe entries that would keep it.
 func (a *assembly) lostState(d *tree.Draft, dir string, files int) string {
-	const begin = "packages made files in %s (%d), which are not in the image: /var is each machine's own. To have them at the first boot, "
+	const begin = "packages created files in %s (%d) that are not in the image, because /var is host state. To have them at first boot, "
 	if slices.Contains([]string{"/var", "/var/lib", "/var/spool", "/var/opt"}, dir) {
 		return fmt.Sprintf(
 			begin+"move them to /usr with moves, and add a file in /usr/lib/tmpfiles.d that copies them",
@@ -107,7 +107,7 @@ func (a *assembly) lostState(d *tree.Draft, dir string, files int) string {
 		state += ", owner: " + owner
 	}
 	return fmt.Sprintf(
-		begin+"write moves: [{from: %s, to: %s}] and state: [{%s, seed: %s}]. To begin with an empty directory, write state: [{%s}]",
+		begin+"write moves: [{from: %s, to: %s}] and state: [{%s, seed: %s}]. To start with an empty directory, write state: [{%s}]",
 		dir,
 		files,
 		dir,
@@ -118,7 +118,7 @@ func (a *assembly) lostState(d *tree.Draft, dir string, files int) string {
 	)
 }
 
-// nameOf returns the name of an account, or its number where it has none.
+// nameOf returns the name of an account, or its ID if it has no name.
 func (a *assembly) nameOf(d *tree.Draft, file string, id uint32) string {
 	text, err := a.text(d, file)
 	if err == nil {

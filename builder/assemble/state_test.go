@@ -46,9 +46,9 @@ func TestLostState(t *testing.T) {
 	for range 2 {
 		b.events = nil
 		b.build()
-		const want = "packages made files in /var/lib/shop (2), which are not in the image: /var is each machine's own. To have them at the first boot, write " +
+		const want = "packages created files in /var/lib/shop (2) that are not in the image, because /var is host state. To have them at first boot, write " +
 			`moves: [{from: /var/lib/shop, to: /usr/share/roost/state/shop}] and state: [{path: /var/lib/shop, mode: 0750, owner: "7:adm", seed: /usr/share/roost/state/shop}]. ` +
-			`To begin with an empty directory, write state: [{path: /var/lib/shop, mode: 0750, owner: "7:adm"}]`
+			`To start with an empty directory, write state: [{path: /var/lib/shop, mode: 0750, owner: "7:adm"}]`
 		if got := b.events[len(b.events)-1]; got != want {
 			t.Errorf("it says\n%s, want\n%s", got, want)
 		}

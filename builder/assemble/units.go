@@ -15,7 +15,7 @@ const (
 	localUnits  = "/etc/systemd/system"
 )
 
-// install is what a unit's [Install] section asks for (systemd.unit(5)).
+// install is a unit's [Install] section (systemd.unit(5)).
 type install struct {
 	links           []string // directories below localUnits: "multi-user.target.wants"
 	aliases         []string
@@ -32,7 +32,7 @@ func splitInstance(unit string) (file, instance string) {
 	return unit, ""
 }
 
-// findUnit returns the path of a unit's file. Links are followed, so an alias finds the unit it stands for.
+// findUnit returns the path of a unit's file. It follows symlinks, so an alias resolves to its unit.
 func findUnit(d *tree.Draft, unit string) (string, error) {
 	file, _ := splitInstance(unit)
 	for _, dir := range []string{localUnits, vendorUnits} {
@@ -47,8 +47,7 @@ func findUnit(d *tree.Draft, unit string) (string, error) {
 	return "", fmt.Errorf("cannot find unit %s in the image", unit)
 }
 
-// parseInstall reads the [Install] section of a unit file, with %i, %n and the like left as they are but for the
-// instance.
+// parseInstall parses the [Install] section of a unit file. It expands %i, but no other specifier.
 func parseInstall(text []byte, instance string) install {
 	var in install
 	section := ""
@@ -84,7 +83,7 @@ func parseInstall(text []byte, instance string) install {
 	return in
 }
 
-// isUnitName refuses what could be no file of its own in a directory of units.
+// isUnitName reports whether s is a safe file name in a unit directory.
 func isUnitName(s string) bool {
 	return s != "." && s != ".." && len(s) < 256 && !strings.ContainsAny(s, "/\x00")
 }
@@ -96,7 +95,7 @@ func suffixed(words []string, suffix string) []string {
 	return words
 }
 
-// readInstall finds a unit and reads its [Install] section. The unit's name comes back with its default instance.
+// readInstall finds a unit and parses its [Install] section. The returned name includes the default instance.
 func (a *assembly) readInstall(d *tree.Draft, unit string) (name, file string, in install, err error) {
 	if file, err = findUnit(d, unit); err != nil {
 		return "", "", install{}, err
@@ -114,7 +113,7 @@ func (a *assembly) readInstall(d *tree.Draft, unit string) (name, file string, i
 	return unit, file, in, nil
 }
 
-// enable makes the links that "systemctl enable" would make, for unit and those of its Also=.
+// enable creates the same links as "systemctl enable", for unit and the units in its Also=.
 func (a *assembly) enable(d *tree.Draft, unit string, seen map[string]bool) error {
 	if seen[unit] {
 		return nil
@@ -128,7 +127,7 @@ func (a *assembly) enable(d *tree.Draft, unit string, seen map[string]bool) erro
 		return err
 	}
 	if len(in.links)+len(in.aliases)+len(in.also) == 0 {
-		return fmt.Errorf("cannot enable %s: its file has no [Install] section, so other units or nothing start it",
+		return fmt.Errorf("cannot enable %s: its file has no [Install] section, so only other units can start it",
 			unit)
 	}
 	for _, dir := range in.links {
@@ -154,7 +153,7 @@ func putLink(d *tree.Draft, at, target string) error {
 	return d.Put(tree.Entry{Path: at, Type: tree.Symlink, Mode: 0o777, Target: target})
 }
 
-// disable removes the links that enabling unit, and those of its Also=, made.
+// disable removes the links that enable creates, for unit and the units in its Also=.
 func (a *assembly) disable(d *tree.Draft, unit string, seen map[string]bool) error {
 	if seen[unit] {
 		return nil
@@ -206,8 +205,8 @@ func (a *assembly) disableRecommended(t tree.Tree, packages []Installed) (tree.T
 // mask makes unit unstartable. It need not exist.
 func mask(d *tree.Draft, unit string) error { return putLink(d, localUnits+"/"+unit, "/dev/null") }
 
-// EnabledUnits returns the units that something in the tree's configuration starts, sorted: those linked below a
-// .wants, .requires or .upholds directory of /etc/systemd/system.
+// EnabledUnits returns the sorted units that are linked in a .wants, .requires or .upholds directory under
+// /etc/systemd/system.
 func EnabledUnits(t tree.Tree) []string {
 	var units []string
 	for _, e := range t.Under(localUnits) {
@@ -222,8 +221,8 @@ func EnabledUnits(t tree.Tree) []string {
 	return slices.Compact(units)
 }
 
-// preset is a systemd.preset(5) file that repeats what is enabled and nothing else, so that "systemctl preset-all",
-// which systemd runs by itself on a machine without an identity, changes nothing.
+// preset returns a systemd.preset(5) file that enables exactly these units, so that "systemctl preset-all", which
+// systemd runs at first boot, changes nothing.
 func preset(units []string) string {
 	var b strings.Builder
 	b.WriteString("# What this image enables. Made by the image builder.\n")

@@ -31,17 +31,17 @@ const (
 	dataDir    = "/data"
 )
 
-// layer is one package, unpacked: its files as a tree, and what dpkg knows about it.
+// layer is one unpacked package: its files as a tree, and its control data.
 type layer struct {
 	lock.Package
-	files   tree.Tree                // as the package has them; paths not yet merged into /usr
+	files   tree.Tree                // as shipped; paths are not yet merged into /usr
 	members map[string]images.Digest // control members by name, as blobs
 	control deb.Paragraph
 	scripts []string // names of the maintainer scripts, sorted
 	store   *tree.Store
 }
 
-// unpacking is the packages of one group on their way to layers.
+// unpacking is a group of packages that are being unpacked.
 type unpacking struct {
 	group  errgroup.Group
 	layers []*layer
@@ -49,9 +49,9 @@ type unpacking struct {
 
 func (u *unpacking) wait() ([]*layer, error) { return u.layers, u.group.Wait() }
 
-// unpackAll turns the packages of groups into layers: the largest of all first, for the kernel is as much work as the
-// first two groups; then group by group, as scripts wait for them, and in each group large ones first. Each package is
-// unpacked once ever.
+// unpackAll unpacks the packages of groups into layers. The largest package goes first, because the kernel takes as
+// long as the first two groups. The rest follow group by group, in the order in which scripts need them, and largest
+// first within a group. A package that is already cached is not unpacked again.
 func (a *assembly) unpackAll(ctx context.Context, groups []lock.Group) []*unpacking {
 	all := make([]*unpacking, len(groups))
 	type job struct {
@@ -99,7 +99,7 @@ func (a *assembly) unpack(ctx context.Context, p lock.Package) (*layer, error) {
 	return l, nil
 }
 
-// packageTree returns the cached form of a package, made now if it was never unpacked before.
+// packageTree returns the cached tree of a package, and unpacks the package if there is none.
 func (a *assembly) packageTree(ctx context.Context, p lock.Package) (tree.Tree, error) {
 	key := keyOf(unpackVersion, string(p.SHA256))
 	t, ok, err := a.Store.LoadTree(ctx, key)
@@ -179,7 +179,7 @@ func (a *assembly) unpackNew(ctx context.Context, p lock.Package) (tree.Tree, er
 	if err != nil {
 		return tree.Tree{}, err
 	}
-	archive.Memory = &a.memory
+	archive.Decoders = &a.memory
 	d := tree.NewDraft()
 	for name, content := range archive.Members {
 		blob, err := a.Store.PutBytes(content)
@@ -225,7 +225,7 @@ func (a *assembly) unpackData(ctx context.Context, archive *deb.File, d *tree.Dr
 	}
 }
 
-// entry makes a tree entry of a tar header, and stores the content that follows it.
+// entry converts a tar header to a tree entry and stores its content.
 func (a *assembly) entry(h *tar.Header, content io.Reader, d *tree.Draft) (tree.Entry, error) {
 	e := tree.Entry{Path: path.Join(dataDir, h.Name), Mode: uint32(h.Mode) & 0o7777, UID: uint32(h.Uid),
 		GID: uint32(h.Gid)}
@@ -240,7 +240,7 @@ func (a *assembly) entry(h *tar.Header, content io.Reader, d *tree.Draft) (tree.
 	case tar.TypeLink:
 		target, ok := d.Lookup(path.Join(dataDir, h.Linkname))
 		if !ok || target.Type != tree.File {
-			return e, fmt.Errorf("hard link to %s, which is no file before it", h.Linkname)
+			return e, fmt.Errorf("hard link to %s, which is not an earlier file", h.Linkname)
 		}
 		target.Path = e.Path
 		return target, nil
@@ -284,8 +284,8 @@ func (l *layer) conffiles() (string, error) {
 	return b.String(), nil
 }
 
-// Unpack returns the files of one package, unconfigured, from the cache if it was unpacked before. It is for packages
-// whose files are tools or data for the builder itself and not part of an image.
+// Unpack returns the unconfigured files of one package, from the cache if possible. It is for packages with tools or
+// data for the builder itself, which are not part of an image.
 func Unpack(ctx context.Context, store *tree.Store, file string, digest images.Digest) (tree.Tree, error) {
 	a := &assembly{Config: Config{Store: store, Deb: func(images.Digest) (string, error) { return file, nil }}}
 	t, err := a.packageTree(ctx, lock.Package{SHA256: digest})

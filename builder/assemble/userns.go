@@ -15,13 +15,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// appArmorHelp says how a program gets a profile. The Debian package comes with one for /usr/bin/roost.
-const appArmorHelp = `AppArmor on this computer keeps user namespaces from programs without a profile: install the Debian package ` +
-	`that make deb makes, or run: echo 'abi <abi/4.0>, profile roost-build "%s" flags=(unconfined) { userns, }' | ` +
+// appArmorHelp explains how to install a profile. The Debian package has one for /usr/bin/roost.
+const appArmorHelp = `AppArmor denies user namespaces to programs without a profile: install the Debian package ` +
+	`from make deb, or run: echo 'abi <abi/4.0>, profile roost-build "%s" flags=(unconfined) { userns, }' | ` +
 	`sudo tee /etc/apparmor.d/roost-build && sudo apparmor_parser -r /etc/apparmor.d/roost-build`
 
-// restricted reports whether this process would have no rights in a user namespace that it makes: Ubuntu (since 23.10)
-// keeps them from programs that no AppArmor profile is attached to. proc is /proc.
+// restricted reports whether this process would have no capabilities in a new user namespace. Ubuntu (since 23.10)
+// denies them to programs without an AppArmor profile. proc is /proc.
 func restricted(proc fs.FS) bool {
 	on, err := fs.ReadFile(proc, "sys/kernel/apparmor_restrict_unprivileged_userns")
 	if err != nil || strings.TrimSpace(string(on)) != "1" {
@@ -34,8 +34,8 @@ func restricted(proc fs.FS) bool {
 	return err == nil && strings.TrimSpace(string(bytes.TrimRight(label, "\x00"))) == "unconfined"
 }
 
-// idMap is what a program that may do so (newuidmap(1), newgidmap(1)) maps into a user namespace: the user's own id to
-// 0, the range to the ids from 1.
+// idMap is a mapping that newuidmap(1) or newgidmap(1) installs in a user namespace: the user's own ID to 0, and the
+// subordinate range to the IDs from 1.
 type idMap struct{ program, own, file, first, count string }
 
 // find completes the map with the user's range.
@@ -50,32 +50,32 @@ func (m idMap) find(u *user.User) (idMap, error) {
 	defer f.Close()
 	ok := false
 	if m.first, m.count, ok = findIDs(f, u.Username, u.Uid); !ok {
-		return m, fmt.Errorf("%s gives them no range of %d ids: run usermod %s %s", m.file,
+		return m, fmt.Errorf("%s has no range of %d IDs for this user: run usermod %s %s", m.file,
 			idRange, freeIDs(), u.Username)
 	}
 	return m, nil
 }
 
-// makeNamespace makes a user namespace and returns a descriptor of it that the next program inherits.
+// makeNamespace creates a user namespace and returns a descriptor for it that survives exec.
 func makeNamespace(maps []idMap) (int, error) {
-	holder := exec.Command("cat") // until its input ends
+	holder := exec.Command("cat") // runs until its input is closed
 	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER}
 	hold, err := holder.StdinPipe()
 	if err == nil {
 		err = holder.Start()
 	}
 	if err != nil {
-		return 0, fmt.Errorf("cannot make a user namespace: %w", err)
+		return 0, fmt.Errorf("cannot create a user namespace: %w", err)
 	}
 	defer func() {
 		hold.Close()
-		_ = holder.Wait() // it did its work
+		_ = holder.Wait() // its exit status is irrelevant
 	}()
 	pid := strconv.Itoa(holder.Process.Pid)
 	for _, m := range maps {
 		if out, err := exec.Command(m.program, pid, "0", m.own, "1", "1", m.first,
 			m.count).CombinedOutput(); err != nil {
-			return 0, fmt.Errorf("cannot map ids: %w: %s", err, bytes.TrimSpace(out))
+			return 0, fmt.Errorf("cannot map IDs: %w: %s", err, bytes.TrimSpace(out))
 		}
 	}
 	fd, err := unix.Open("/proc/"+pid+"/ns/user", unix.O_RDONLY, 0)

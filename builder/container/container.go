@@ -1,15 +1,13 @@
-// Package container makes the OCI images that a machine's container runtime has without pulling them.
+// Package container builds the OCI images that are preloaded into a host's container runtime.
 //
-// An image lies in the root image as one OCI archive (a tar of an OCI image layout), which the runtime imports at
-// boot; so a pod needs no registry, and what it runs was signed with the release. [Of] wraps one program of the
-// recipe: one layer that holds it and nothing else. The same program gives the same archive, byte for byte. Layers are
-// not compressed: the root image is, as a whole, when it travels. A [Puller] copies images from registries, layout
-// directories and archives; the lock pins them by digest, and whoever must have signed one in a registry is asked for
-// when it is locked.
+// Each image is stored in the root image as an OCI archive (a tar of an OCI image layout), which the runtime imports
+// at boot. A pod therefore needs no registry, and its image is signed with the release. [Of] wraps one program of the
+// recipe in a single layer that contains nothing else. The same program gives the same archive, byte for byte. Layers
+// are not compressed, because the root image is compressed for transport. A [Puller] copies images from registries,
+// layout directories and archives. The lock pins them by digest, and signatures are verified at lock time.
 //
-// Rejected: unpacked images in the root image, mounted as they are (no runtime of Debian 13 takes them), and the
-// content store of containerd, filled at build time (its database is state, and its format a version's private
-// matter).
+// Rejected: mounting unpacked images from the root image (no runtime in Debian 13 supports it), and filling
+// containerd's content store at build time (its database is state, and its format is private to each version).
 package container
 
 import (
@@ -40,17 +38,17 @@ import (
 // Section is the part of the cache that holds archives.
 const Section = "containers"
 
-// Of returns the archive, in the cache, of an image that holds one program.
+// Of returns the cache path of the archive of an image that contains one program.
 func Of(ctx context.Context, cache *archive.Cache, c recipe.Container, program, architecture string) (string, error) {
 	text, err := os.ReadFile(program)
 	if err != nil {
-		return "", fmt.Errorf("cannot make image %s: %w", c.Name, err)
+		return "", fmt.Errorf("cannot build image %s: %w", c.Name, err)
 	}
-	about, err := json.Marshal([]any{"program 1", c, architecture, images.DigestOf(text)})
+	inputs, err := json.Marshal([]any{"program 1", c, architecture, images.DigestOf(text)})
 	if err != nil {
 		return "", err
 	}
-	key := images.DigestOf(about).Hex()
+	key := images.DigestOf(inputs).Hex()
 	file, err := cache.Entry(Section, key)
 	if err == nil || !errors.Is(err, fs.ErrNotExist) {
 		return file, err
@@ -60,7 +58,7 @@ func Of(ctx context.Context, cache *archive.Cache, c recipe.Container, program, 
 	}
 	if err := cache.PutEntry(Section, key,
 		func(w io.Writer) error { return writeProgram(w, c, text, architecture) }); err != nil {
-		return "", fmt.Errorf("cannot make image %s: %w", c.Name, err)
+		return "", fmt.Errorf("cannot build image %s: %w", c.Name, err)
 	}
 	return cache.Entry(Section, key)
 }
@@ -111,7 +109,7 @@ func textFile(name string, text []byte, mode int64) file {
 	}, mode}
 }
 
-// add stores a blob and describes it.
+// add stores a blob and returns its descriptor.
 func (l *layoutFiles) add(mediaType string, text []byte) v1.Descriptor {
 	d := images.DigestOf(text)
 	l.blobs = append(l.blobs, textFile("blobs/sha256/"+d.Hex(), text, 0o644))
@@ -122,7 +120,7 @@ func (l *layoutFiles) add(mediaType string, text []byte) v1.Descriptor {
 func (l *layoutFiles) write(w io.Writer, manifest v1.Descriptor) error {
 	_, tag, _ := strings.Cut(path.Base(l.name), ":")
 	manifest.Annotations = map[string]string{
-		"io.containerd.image.name": l.name, // what containerd calls it
+		"io.containerd.image.name": l.name, // the image name in containerd
 		v1.AnnotationRefName:       tag,
 	}
 	index, err := json.Marshal(v1.Index{Versioned: specs.Versioned{SchemaVersion: 2},
@@ -135,7 +133,7 @@ func (l *layoutFiles) write(w io.Writer, manifest v1.Descriptor) error {
 	return writeTar(w, append(files, l.blobs...)...)
 }
 
-// writeTar writes files of root without a time. A blob that is not what its name says is an error.
+// writeTar writes files owned by root and without timestamps. It fails if a blob does not match its digest.
 func writeTar(w io.Writer, files ...file) error {
 	t := tar.NewWriter(w)
 	for _, f := range files {

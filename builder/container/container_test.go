@@ -127,7 +127,7 @@ func TestOf(t *testing.T) {
 func TestOfMissing(t *testing.T) {
 	_, err := Of(t.Context(), openCache(t), recipe.Container{Name: "roost.local/x:1", Program: "x"},
 		filepath.Join(t.TempDir(), "none"), "amd64")
-	if err == nil || !strings.HasPrefix(err.Error(), "cannot make image roost.local/x:1: ") {
+	if err == nil || !strings.HasPrefix(err.Error(), "cannot build image roost.local/x:1: ") {
 		t.Errorf("made of nothing: %v", err)
 	}
 }

@@ -43,7 +43,7 @@ func TestMirrors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := mirrors.of(published); err != nil || got.Name() != test.want {
+		if got, err := mirrors.resolve(published); err != nil || got.Name() != test.want {
 			t.Errorf("%q has %s at %s, want %s (%v)", test.mirrors, test.image, got, test.want, err)
 		}
 	}
@@ -92,7 +92,7 @@ func TestMirrorKeepsNames(t *testing.T) {
 			c := recipe.Container{Name: "r.org/app:1", From: "docker://" + test.image + at, SignedBy: public}
 			pin, err := p.Pin(t.Context(), c)
 			if (err == nil) != test.good || !test.good && !strings.Contains(err.Error(),
-				"not signed as the recipe wants") {
+				"not signed as the recipe requires") {
 				t.Errorf("%s: %v", c.From, err)
 			}
 			if err != nil {

@@ -33,12 +33,11 @@ import (
 type Puller struct {
 	Base         string // directory that paths of directories and archives are relative to
 	Architecture string
-	Keychain     authn.Keychain // credentials for registries; nil: none
-	Mirrors      Mirrors        // of registries
+	Keychain     authn.Keychain // credentials for registries; may be nil
+	Mirrors      Mirrors
 }
 
-// Pin finds the image that c names now, checks who signed it where the recipe says who must have, and names it by
-// digest.
+// Pin resolves the image of c to a digest, and verifies its signature if the recipe requires one.
 func (p Puller) Pin(ctx context.Context, c recipe.Container) (lock.Container, error) {
 	image, done, err := p.open(ctx, c, "")
 	if err != nil {
@@ -60,7 +59,7 @@ func (p Puller) Pin(ctx context.Context, c recipe.Container) (lock.Container, er
 	return lock.Container{Name: c.Name, Digest: images.Digest(digest.String()), Size: size}, nil
 }
 
-// Fetch returns the archive, in the cache, of the image that the lock pins.
+// Fetch returns the cache path of the archive of the image that the lock pins.
 func (p Puller) Fetch(
 	ctx context.Context, cache *archive.Cache, c recipe.Container, pin lock.Container, offline bool,
 ) (string, error) {
@@ -70,7 +69,7 @@ func (p Puller) Fetch(
 		return file, err
 	}
 	if offline && strings.HasPrefix(c.From, "docker:") {
-		return "", fmt.Errorf("cannot fetch image %s: the cache lacks it, and the build is offline", c.Name)
+		return "", fmt.Errorf("cannot fetch image %s: it is not cached, and the build is offline", c.Name)
 	}
 	image, done, err := p.open(ctx, c, pin.Digest)
 	if err != nil {
@@ -84,14 +83,14 @@ func (p Puller) Fetch(
 	return cache.Entry(Section, key)
 }
 
-// copyImage writes an image as an archive. Every blob is held against its digest.
+// copyImage writes an image as an archive. Every blob is verified against its digest.
 func copyImage(w io.Writer, name string, image registry.Image, want images.Digest) error {
 	text, err := image.RawManifest()
 	if err != nil {
 		return err
 	}
 	if got := images.DigestOf(text); got != want {
-		return fmt.Errorf("its manifest is %s, and the lock pins %s", got, want)
+		return fmt.Errorf("its manifest is %s, but the lock pins %s", got, want)
 	}
 	var m v1.Manifest
 	if err := json.Unmarshal(text, &m); err != nil {
@@ -102,7 +101,7 @@ func copyImage(w io.Writer, name string, image registry.Image, want images.Diges
 		return err
 	}
 	if got := images.DigestOf(config); string(got) != string(m.Config.Digest) {
-		return fmt.Errorf("its configuration is %s, and its manifest says %s", got, m.Config.Digest)
+		return fmt.Errorf("its configuration is %s, but its manifest lists %s", got, m.Config.Digest)
 	}
 	l := layoutFiles{name: name}
 	manifest := l.add(m.MediaType, text)
@@ -115,7 +114,7 @@ func copyImage(w io.Writer, name string, image registry.Image, want images.Diges
 		return err
 	}
 	if len(layers) != len(m.Layers) {
-		return fmt.Errorf("it has %d layers, and its manifest says %d", len(layers), len(m.Layers))
+		return fmt.Errorf("it has %d layers, but its manifest lists %d", len(layers), len(m.Layers))
 	}
 	for i, d := range m.Layers {
 		l.blobs = append(l.blobs, file{name: "blobs/sha256/" + d.Digest.Encoded(), size: d.Size,
@@ -124,20 +123,20 @@ func copyImage(w io.Writer, name string, image registry.Image, want images.Diges
 	return l.write(w, manifest)
 }
 
-// open finds the image at c's place; with a digest, that very one. done gives back what reading it took.
+// open opens the image at c.From, by digest if one is given. done releases its temporary files.
 func (p Puller) open(
 	ctx context.Context, c recipe.Container, digest images.Digest,
 ) (image registry.Image, done func(), err error) {
-	kind, place, _ := strings.Cut(c.From, ":")
+	kind, location, _ := strings.Cut(c.From, ":")
 	if kind == "docker" {
-		image, err := p.remote(ctx, c, strings.TrimPrefix(place, "//"), digest)
+		image, err := p.remote(ctx, c, strings.TrimPrefix(location, "//"), digest)
 		if err != nil && strings.Contains(err.Error(), "private or link-local address") {
-			// the library has no type for it
+			// the library has no error type for this
 			err = fmt.Errorf("%w; have the registry give its token server a DNS name (GitLab: external_url)", err)
 		}
 		return image, func() {}, err
 	}
-	dir, tag, _ := strings.Cut(place, ":")
+	dir, tag, _ := strings.Cut(location, ":")
 	if !filepath.IsAbs(dir) {
 		dir = filepath.Join(p.Base, dir)
 	}
@@ -161,16 +160,16 @@ func (p Puller) open(
 	return image, done, nil
 }
 
-// remote finds an image in a registry. Who must have signed it has signed what the tag points to, which may be an
-// index of several architectures.
+// remote opens an image in a registry. The signature covers the manifest that the tag points to, which may be a
+// multi-architecture index.
 func (p Puller) remote(
-	ctx context.Context, c recipe.Container, place string, digest images.Digest,
+	ctx context.Context, c recipe.Container, location string, digest images.Digest,
 ) (registry.Image, error) {
-	ref, err := registries.ParseReference(place, registries.StrictValidation)
+	ref, err := registries.ParseReference(location, registries.StrictValidation)
 	if err != nil {
 		return nil, err
 	}
-	at, err := p.Mirrors.of(ref.Context())
+	at, err := p.Mirrors.resolve(ref.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -241,10 +240,10 @@ func (p Puller) fromLayout(dir, tag string) (registry.Image, error) {
 	return nil, fmt.Errorf("%s has no image for linux on %s", dir, p.Architecture)
 }
 
-// layoutName is what a layout's files may be called.
+// layoutName matches the valid file names of a layout.
 var layoutName = regexp.MustCompile(`^(\./)?(oci-layout|index\.json|blobs/sha256/[0-9a-f]{64})$`)
 
-// unpackLayout unpacks the files of a layout out of an archive, and nothing else.
+// unpackLayout extracts only the files of a layout from an archive.
 func unpackLayout(from, dir string) error {
 	f, err := os.Open(from)
 	if err != nil {

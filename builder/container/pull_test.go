@@ -293,7 +293,7 @@ func TestSignature(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const refusal = "not signed as the recipe wants"
+	const refusal = "not signed as the recipe requires"
 	for _, test := range []struct {
 		name string
 		sign func(ref registries.Reference)

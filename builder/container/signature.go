@@ -17,16 +17,15 @@ import (
 	registries "github.com/google/go-containerregistry/pkg/name"
 )
 
-// signer is who must have signed an image: the holder of a key (PEM), as an image of the repository that it is
-// published in.
+// signer is the required signature of an image: a public key (PEM) and the repository that publishes the image.
 type signer struct {
 	key       []byte
 	published string
 }
 
-// check asks containers/image whether the signer signed the manifest with this digest: policy sigstoreSigned, with the
-// signature attached as cosign does. The repository it is read from may be a mirror, whose name no signature has.
-// Nothing of the host's own containers configuration is read.
+// check verifies the signature of the manifest with this digest, using the sigstoreSigned policy of containers/image
+// and cosign's attachment format. repository may be a mirror, whose name is in no signature. The host's own containers
+// configuration is not read.
 func (s signer) check(
 	ctx context.Context, repository registries.Repository, digest string, keychain authn.Keychain,
 ) error {
@@ -46,7 +45,7 @@ func (s signer) check(
 	signed, err := signature.NewPRSigstoreSigned(signature.PRSigstoreSignedWithKeyData(s.key),
 		signature.PRSigstoreSignedWithSignedIdentity(identity))
 	if err != nil {
-		return fmt.Errorf("cannot use the key that must have signed it: %w", err)
+		return fmt.Errorf("cannot use the key in signedBy: %w", err)
 	}
 	policy, err := signature.NewPolicyContext(&signature.Policy{Default: signature.PolicyRequirements{signed}})
 	if err != nil {
@@ -66,17 +65,17 @@ func (s signer) check(
 	if err == nil && !accepted {
 		err = errors.New("no reason given")
 	}
-	if err != nil && strings.Contains(err.Error(), "no signature exists") { // the library has no type for it
+	if err != nil && strings.Contains(err.Error(), "no signature exists") { // the library has no error type for this
 		err = fmt.Errorf(
-			"%w; cosign 3 makes one that counts with --new-bundle-format=false --use-signing-config=false", err)
+			"%w; with cosign 3, sign with --new-bundle-format=false --use-signing-config=false", err)
 	}
 	if err != nil {
-		return fmt.Errorf("it is not signed as the recipe wants: %w", err)
+		return fmt.Errorf("it is not signed as the recipe requires: %w", err)
 	}
 	return nil
 }
 
-// systemContext points the library at files of ours instead of the host's.
+// systemContext points the library at temporary configuration files instead of the host's.
 func systemContext(
 	repository registries.Repository, dir string, keychain authn.Keychain,
 ) (*types.SystemContext, error) {

@@ -1,14 +1,14 @@
-// Package cores shares the processors of the host among the work of one build.
+// Package cores schedules the tasks of one build on the host's CPUs.
 //
-// A build has two kinds of work. Maintainer scripts come one after the other, so the build takes at least as long as
-// all of them; unpacking, decompressing, compressing and compiling can be done at any time before their result is
-// needed. A [Pool] runs the first kind at once and the second in the order in which it was asked for, as many at a
-// time as processors are left. So no processor waits, and none of the first kind waits for the second.
+// A build has two kinds of tasks. Maintainer scripts run sequentially and form the critical path. Unpacking,
+// decompressing, compressing and compiling can run at any time before their result is needed. A [Pool] runs the first
+// kind immediately, and the second kind in FIFO order on the remaining CPUs. No CPU is idle, and the first kind never
+// waits for the second.
 //
-// What comes out of a build never depends on a pool: it decides when something is done, not what.
+// The output of a build never depends on a pool, which affects only timing.
 //
-// Rejected: nice(2) for the second kind (Go moves goroutines between threads, and a thread that waits for the kernel's
-// favour holds up garbage collection) and more goroutines than processors (scripts then get a third of one).
+// Rejected: nice(2) for the second kind (Go moves goroutines between threads, and a starved thread delays garbage
+// collection) and more goroutines than CPUs (scripts then get a third of one).
 package cores
 
 import (
@@ -19,34 +19,34 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Pool is a number of processors.
+// Pool limits concurrent tasks to a number of CPUs.
 type Pool struct {
 	mu    sync.Mutex
-	free  int // less than zero when urgent work has more than there are
+	free  int // negative if urgent tasks oversubscribe the pool
 	queue []chan struct{}
 }
 
-// New returns a pool of n processors.
+// New returns a pool of n CPUs.
 func New(n int) *Pool { return &Pool{free: max(n, 1)} }
 
-// Go runs f in group when its turn comes: after all that was asked for before. When ctx ends first, f is not run.
+// Go runs f in group once a CPU is free and all earlier tasks have started. If ctx ends first, f does not run.
 func (p *Pool) Go(ctx context.Context, group *errgroup.Group, f func() error) {
-	turn := p.enter()
+	turn := p.enqueue()
 	group.Go(func() error { return p.run(ctx, turn, f) })
 }
 
-// Do is Go for one piece of work, and waits for it.
-func (p *Pool) Do(ctx context.Context, f func() error) error { return p.run(ctx, p.enter(), f) }
+// Do is like Go, but waits for f.
+func (p *Pool) Do(ctx context.Context, f func() error) error { return p.run(ctx, p.enqueue(), f) }
 
-// Urgent runs f at once. Until it ends, there is a processor less for others.
+// Urgent runs f immediately. Other tasks have one CPU less until it returns.
 func (p *Pool) Urgent(f func() error) error {
 	p.add(-1)
 	defer p.add(1)
 	return f()
 }
 
-// enter returns a place in the queue.
-func (p *Pool) enter() chan struct{} {
+// enqueue adds a task to the queue and returns a channel that is closed when it may run.
+func (p *Pool) enqueue() chan struct{} {
 	turn := make(chan struct{})
 	p.mu.Lock()
 	p.queue = append(p.queue, turn)
@@ -64,13 +64,13 @@ func (p *Pool) run(ctx context.Context, turn chan struct{}, f func() error) erro
 		}
 		return f()
 	case <-ctx.Done():
-		p.leave(turn)
+		p.cancel(turn)
 		return ctx.Err()
 	}
 }
 
-// leave gives up a place in the queue, or the processor if its turn has come meanwhile.
-func (p *Pool) leave(turn chan struct{}) {
+// cancel removes a task from the queue, or releases its CPU if it already got one.
+func (p *Pool) cancel(turn chan struct{}) {
 	p.mu.Lock()
 	at := slices.Index(p.queue, turn)
 	if at >= 0 {
@@ -82,7 +82,7 @@ func (p *Pool) leave(turn chan struct{}) {
 	}
 }
 
-// add changes the number of free processors and calls those whose turn has come.
+// add changes the number of free CPUs and wakes the next tasks.
 func (p *Pool) add(n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

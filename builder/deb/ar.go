@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// arMember is one member of an ar archive: where its bytes are.
+// arMember is the name and location of one member of an ar archive.
 type arMember struct {
 	name   string
 	offset int64
@@ -33,7 +33,7 @@ func readAr(r io.ReaderAt, size int64) ([]arMember, error) {
 			return nil, fmt.Errorf("more than %d members", maxArMembers)
 		}
 		if _, err := r.ReadAt(head, at); err != nil {
-			return nil, fmt.Errorf("the member header at %d is cut short", at)
+			return nil, fmt.Errorf("the member header at %d is truncated", at)
 		}
 		m, err := parseArHeader(head)
 		if err != nil {
@@ -41,7 +41,7 @@ func readAr(r io.ReaderAt, size int64) ([]arMember, error) {
 		}
 		m.offset = at + arHeaderSize
 		if m.size > size-m.offset {
-			return nil, fmt.Errorf("member %s is cut short: %d of %d bytes", m.name, size-m.offset, m.size)
+			return nil, fmt.Errorf("member %s is truncated: %d of %d bytes", m.name, size-m.offset, m.size)
 		}
 		members = append(members, m)
 		at = m.offset + m.size + m.size&1
@@ -51,7 +51,7 @@ func readAr(r io.ReaderAt, size int64) ([]arMember, error) {
 
 func parseArHeader(head []byte) (arMember, error) {
 	if head[58] != '`' || head[59] != '\n' {
-		return arMember{}, errors.New("it does not end as an ar header does")
+		return arMember{}, errors.New("invalid ar header terminator")
 	}
 	name := strings.TrimSuffix(strings.TrimRight(string(head[:16]), " "), "/")
 	if name == "" || strings.HasPrefix(name, "#1/") || strings.ContainsAny(name, "/\x00") {

@@ -15,27 +15,28 @@ import (
 	"roost/builder/deb/xz"
 )
 
-// Memory that a stream may ask a decoder for. xz -9 needs 64 MiB; Debian builds with -6, which needs 8 MiB.
+// Limits of the memory that a stream may require. xz -9 needs 64 MiB; Debian builds with -6, which needs 8 MiB.
 const (
 	maxXZDictionary = 128 << 20
 	maxZstdWindow   = 128 << 20
 )
 
-// Memory is what decoders leave to those after them. The zero value is empty; several goroutines may use one.
-type Memory struct{ decoders sync.Pool }
+// DecoderPool reuses the buffers of closed decoders. The zero value is ready to use, and it is safe for concurrent
+// use.
+type DecoderPool struct{ decoders sync.Pool }
 
-// decoder is the memory of one.
+// decoder holds the reusable buffers of one decoder.
 type decoder struct {
 	buffer *bufio.Reader
 	xz     *xz.Reader
 }
 
-// Decompress returns the content of r, which may be xz, gzip, zstd, bzip2 or plain. The format is told by its first
-// bytes, not by a file name. Close frees the decoder; it does not close r.
-func Decompress(r io.Reader) (io.ReadCloser, error) { return new(Memory).Decompress(r) }
+// Decompress returns the content of r, which may be xz, gzip, zstd, bzip2 or uncompressed. The format is detected from
+// the first bytes, not from a file name. Close frees the decoder; it does not close r.
+func Decompress(r io.Reader) (io.ReadCloser, error) { return new(DecoderPool).Decompress(r) }
 
-// Decompress is like the function, with memory of earlier decoders that were closed.
-func (m *Memory) Decompress(r io.Reader) (io.ReadCloser, error) {
+// Decompress is like the function Decompress, but reuses the buffers of closed decoders.
+func (m *DecoderPool) Decompress(r io.Reader) (io.ReadCloser, error) {
 	d, ok := m.decoders.Get().(*decoder)
 	if !ok {
 		d = &decoder{buffer: bufio.NewReaderSize(nil, 64<<10)}
@@ -45,7 +46,7 @@ func (m *Memory) Decompress(r io.Reader) (io.ReadCloser, error) {
 	if err != nil && err != io.EOF {
 		return nil, fmt.Errorf("cannot decompress: %w", err)
 	}
-	x := &decompressed{memory: m, decoder: d}
+	x := &decompressed{pool: m, decoder: d}
 	switch {
 	case bytes.HasPrefix(head, []byte("\xfd7zXZ\x00")):
 		if d.xz == nil {
@@ -76,25 +77,25 @@ func (m *Memory) Decompress(r io.Reader) (io.ReadCloser, error) {
 // decompressed is the content of a stream.
 type decompressed struct {
 	io.Reader
-	end     func() // of a decoder that has one; may be nil
-	memory  *Memory
+	end     func() // closes the decoder; may be nil
+	pool    *DecoderPool
 	decoder *decoder
 }
 
-// Close gives the memory back, once.
+// Close returns the buffers to the pool. It is idempotent.
 func (x *decompressed) Close() error {
 	if x.end != nil {
 		x.end()
 	}
 	if x.decoder != nil {
 		x.decoder.buffer.Reset(nil)
-		x.memory.decoders.Put(x.decoder)
+		x.pool.decoders.Put(x.decoder)
 	}
 	x.Reader, x.end, x.decoder = closed{}, nil, nil
 	return nil
 }
 
-// closed is read after Close.
+// closed is the reader of a closed stream.
 type closed struct{}
 
 func (closed) Read([]byte) (int, error) { return 0, fs.ErrClosed }

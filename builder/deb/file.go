@@ -23,7 +23,7 @@ const (
 	maxDataEntries = 4 << 20
 )
 
-// File is an opened .deb (deb(5)): its control part read whole, its data part to be streamed.
+// File is an open .deb (deb(5)). Its control archive is in memory, and its data archive is streamed.
 type File struct {
 	Control Paragraph
 	// Members are all files of the control archive by name, "control" included: md5sums, shlibs, symbols, templates …
@@ -33,13 +33,13 @@ type File struct {
 	Conffiles []Conffile
 	Triggers  []Trigger
 
-	Memory *Memory // for the decoder of the data part; nil: its own
+	Decoders *DecoderPool // for decompressing the data archive; may be nil
 
 	data io.ReaderAt
 	size int64
 }
 
-// Conffile is a configuration file that dpkg would keep a user's changes of.
+// Conffile is a configuration file whose local changes dpkg preserves.
 type Conffile struct {
 	Path            string // absolute
 	RemoveOnUpgrade bool   // listed only to be removed
@@ -167,15 +167,16 @@ func (f *File) interpret() error {
 	return err
 }
 
-// Package returns what an index would say of a .deb of size bytes with that digest, but for its Filename.
+// Package returns the index entry, without Filename, for a .deb with that size and digest.
 func (f *File) Package(size int64, digest images.Digest) (Package, error) {
-	const place = "unknown"
-	entry := f.Control.With("Filename", place).With("Size", strconv.FormatInt(size, 10)).With("SHA256", digest.Hex())
+	const placeholder = "unknown"
+	entry := f.Control.With("Filename", placeholder).With("Size", strconv.FormatInt(size, 10)).
+		With("SHA256", digest.Hex())
 	for p, err := range Packages(strings.NewReader(entry.String())) {
 		p.Filename = ""
 		return p, err
 	}
-	return Package{}, errors.New("the control file says nothing")
+	return Package{}, errors.New("the control file is empty")
 }
 
 func parseConffiles(text []byte) ([]Conffile, error) {
@@ -212,14 +213,14 @@ func parseTriggers(text []byte) ([]Trigger, error) {
 	return all, nil
 }
 
-// DataTar returns the data archive as a plain tar stream, at most 32 GiB. Each call starts anew, so several readers may
-// run at once. Names in it are as the package has them; use [File.Data] to walk them safely.
+// DataTar returns the data archive as an uncompressed tar stream of at most 32 GiB. Each call returns an independent
+// reader. Names are not sanitized; use [File.Data] to walk them safely.
 func (f *File) DataTar() (io.ReadCloser, error) {
-	memory := f.Memory
-	if memory == nil {
-		memory = new(Memory)
+	pool := f.Decoders
+	if pool == nil {
+		pool = new(DecoderPool)
 	}
-	plain, err := memory.Decompress(io.NewSectionReader(f.data, 0, f.size))
+	plain, err := pool.Decompress(io.NewSectionReader(f.data, 0, f.size))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read data of %s: %w", f.Control.Get("Package"), err)
 	}
@@ -235,8 +236,8 @@ func (f *File) Data() (*Data, error) {
 	return &Data{name: f.Control.Get("Package"), plain: plain, tar: tar.NewReader(plain)}, nil
 }
 
-// Data walks a data archive. Names are clean and relative to the root ("usr/bin/ls", "." for the root itself), and
-// never lead out of it; so are targets of hard links. Targets of symbolic links are as written.
+// Data iterates over a data archive. Names and hard link targets are clean, relative to the root ("usr/bin/ls", or "."
+// for the root itself), and never escape it. Symlink targets are unchanged.
 type Data struct {
 	name    string
 	plain   io.ReadCloser
@@ -287,7 +288,7 @@ func (d *Data) Read(p []byte) (int, error) { return d.tar.Read(p) }
 // Close frees the decoder.
 func (d *Data) Close() error { return d.plain.Close() }
 
-// cleanName makes a name of a tar entry relative to the root and refuses one that leads out of it.
+// cleanName makes the name of a tar entry relative to the root, and rejects a name that escapes it.
 func cleanName(name string) (string, error) {
 	if name == "" || path.IsAbs(name) || strings.ContainsRune(name, 0) {
 		return "", fmt.Errorf("name %q is empty, absolute or holds a zero byte", name)
@@ -300,7 +301,7 @@ func cleanName(name string) (string, error) {
 	return path.Clean(name), nil
 }
 
-// boundedReader fails, rather than ends, when more than left bytes come.
+// boundedReader returns an error, rather than EOF, after more than left bytes.
 type boundedReader struct {
 	r     io.Reader
 	left  int64

@@ -152,8 +152,8 @@ func TestOpenErrors(t *testing.T) {
 	}{
 		{"empty", nil, "not an ar archive"},
 		{"other magic", append([]byte("!<Arch>\n"), good[8:]...), "not an ar archive"},
-		{"cut in a header", good[:100], "is cut short"},
-		{"cut in a member", good[:len(good)-100], "member data.tar is cut short"},
+		{"cut in a header", good[:100], "is truncated"},
+		{"cut in a member", good[:len(good)-100], "member data.tar is truncated"},
 		{
 			"no debian-binary", debtest.Ar("control.tar", control, "data.tar", empty),
 			"first member is not debian-binary",

@@ -13,9 +13,9 @@ import (
 	"roost/images"
 )
 
-// Package is one entry of a Packages index: what a resolver and a fetcher need to know about a binary package.
-// Relations are kept as text, because of 69 000 packages a resolver looks at a few hundred; parse them with
-// ParseRelations (Depends, PreDepends, Recommends) and ParseList (the others).
+// Package is one entry of a Packages index, with the fields that resolving and fetching need. Relations are kept as
+// text, because a resolver inspects only a few hundred of 69 000 packages. Parse them with ParseRelations (Depends,
+// PreDepends, Recommends) and ParseList (the others).
 type Package struct {
 	Name          string
 	Version       Version
@@ -41,13 +41,13 @@ type Package struct {
 	Origin string // Origin field of the suite's Release file; set by the caller
 }
 
-// EntryError is an entry of an index that cannot be used, for example because it has no digest. Those after it can.
+// EntryError reports an unusable index entry, for example one without a digest. Parsing continues after it.
 type EntryError struct{ cause error }
 
 func (e *EntryError) Error() string { return e.cause.Error() }
 
-// Packages parses a Packages index, plain text. An error is yielded with an empty Package; only after an [EntryError]
-// more can follow.
+// Packages parses an uncompressed Packages index. An error is yielded with an empty Package, and ends the sequence
+// unless it is an [EntryError].
 func Packages(r io.Reader) iter.Seq2[Package, error] {
 	return func(yield func(Package, error) bool) {
 		s := indexScanner{lines: newLineScanner(r)}
@@ -110,7 +110,7 @@ const (
 	fieldIgnored fieldKey = -1
 )
 
-// indexField tells the fields that Package keeps from those it does not. Archives write the canonical spelling.
+// indexField returns the key of a field that Package keeps, or fieldIgnored. Archives use the canonical spelling.
 func indexField(name []byte) fieldKey {
 	switch string(name) {
 	case "Package":
@@ -215,7 +215,7 @@ func (s *indexScanner) add(line []byte, current fieldKey) (fieldKey, error) {
 	return current, nil
 }
 
-// pack turns the spans into a Package and checks what later stages build paths and requests from.
+// pack converts the spans to a Package and validates the fields that later stages build paths and requests from.
 func (s *indexScanner) pack() (Package, error) {
 	text := string(s.text)
 	get := func(f fieldKey) string { return text[s.spans[f].from:s.spans[f].to] }

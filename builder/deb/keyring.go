@@ -16,10 +16,10 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// minRSABits is the smallest RSA key whose signatures count.
+// minRSABits is the minimum size of an accepted RSA key.
 const minRSABits = 2048
 
-// maxSignatures bounds the work that one release file can ask for. Debian signs with three keys at most.
+// maxSignatures limits the work for one release file. Debian signs with at most three keys.
 const maxSignatures = 32
 
 // Keyring holds the public keys that may sign release files.
@@ -31,8 +31,8 @@ type Signer struct {
 	Name        string // primary user id
 }
 
-// ReadKeyring reads one or more files of public keys, each binary (as *.gpg) or armoured (as *.asc, several blocks
-// allowed).
+// ReadKeyring reads one or more files of public keys, each binary (*.gpg) or armored (*.asc, possibly with several
+// blocks).
 func ReadKeyring(files ...io.Reader) (*Keyring, error) {
 	var k Keyring
 	for _, r := range files {
@@ -58,7 +58,7 @@ func readKeys(text []byte) (openpgp.EntityList, error) {
 		return openpgp.ReadKeyRing(bytes.NewReader(text))
 	}
 	var all openpgp.EntityList
-	for _, block := range bytes.Split(text, []byte(begin))[1:] { // what stands before the first block is for people
+	for _, block := range bytes.Split(text, []byte(begin))[1:] { // text before the first block is a comment
 		keys, err := openpgp.ReadArmoredKeyRing(io.MultiReader(strings.NewReader(begin), bytes.NewReader(block)))
 		if err != nil {
 			return nil, err
@@ -68,11 +68,10 @@ func readKeys(text []byte) (openpgp.EntityList, error) {
 	return all, nil
 }
 
-// OpenInRelease verifies the clear-signed text of an InRelease file and returns its content and the keys that signed
-// it. At least one signature must be good at time now: made by a key of the keyring that may sign and is neither
-// expired nor revoked, with SHA-256 or better. Signatures by unknown keys are ignored, as the archive signs with the
-// keys of several releases; a bad signature by a known key refuses the file. Nothing may stand before or after the
-// signed message.
+// OpenInRelease verifies a clear-signed InRelease file and returns its content and the keys that signed it. At least
+// one signature must be valid at time now: made with SHA-256 or better by a signing key in the keyring that is neither
+// expired nor revoked. Signatures by unknown keys are ignored, because the archive signs with the keys of several
+// releases. A bad signature by a known key rejects the file, and so does any text before or after the signed message.
 func (k *Keyring) OpenInRelease(text []byte, now time.Time) (*Release, []Signer, error) {
 	release, signers, err := k.OpenFrozen(text, now)
 	if err == nil {
@@ -97,11 +96,11 @@ func (k *Keyring) OpenFrozen(text []byte, now time.Time) (*Release, []Signer, er
 	return release, signers, nil
 }
 
-// signatureHead begins what JoinRelease makes.
+// signatureHead starts the output of JoinRelease.
 const signatureHead = "-----BEGIN PGP SIGNATURE-----"
 
-// JoinRelease makes one text of a Release file and its Release.gpg, armoured or binary, for archives that have no
-// InRelease. [Keyring.OpenInRelease] takes it like one.
+// JoinRelease combines a Release file and its Release.gpg, armored or binary, for archives without an InRelease.
+// [Keyring.OpenInRelease] accepts the result.
 func JoinRelease(release, signature []byte) ([]byte, error) {
 	if block, err := armor.Decode(bytes.NewReader(signature)); err == nil {
 		if signature, err = io.ReadAll(block.Body); err != nil {
@@ -119,12 +118,12 @@ func JoinRelease(release, signature []byte) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// verifyJoined is verify for what JoinRelease makes.
+// verifyJoined is verify for the output of JoinRelease.
 func (k *Keyring) verifyJoined(text []byte, now time.Time) ([]byte, []Signer, error) {
 	const end = "-----END PGP SIGNATURE-----\n"
 	at := bytes.Index(text, []byte(end))
 	if at < 0 {
-		return nil, nil, errors.New("the signature is cut short")
+		return nil, nil, errors.New("the signature is truncated")
 	}
 	at += len(end)
 	block, err := armor.Decode(bytes.NewReader(text[:at]))
@@ -144,7 +143,7 @@ func (k *Keyring) verify(text []byte, now time.Time) ([]byte, []Signer, error) {
 	}
 	block, rest := clearsign.Decode(text)
 	if block == nil {
-		return nil, nil, errors.New("the PGP signed message is malformed or cut short")
+		return nil, nil, errors.New("the PGP signed message is malformed or truncated")
 	}
 	if len(bytes.TrimSpace(rest)) > 0 {
 		return nil, nil, errors.New("there is text after the signature")
@@ -179,7 +178,7 @@ func (k *Keyring) verifyAll(r io.Reader, signed []byte, now time.Time) ([]Signer
 	return signers, nil
 }
 
-// forgedError is a signature by a trusted key that does not fit the text.
+// forgedError is a signature by a trusted key that does not match the text.
 type forgedError struct{ cause error }
 
 func (e forgedError) Error() string { return e.cause.Error() }
@@ -211,7 +210,7 @@ func readSignatures(r io.Reader) ([]*packet.Signature, error) {
 // check verifies one signature over signed. Verification itself is the OpenPGP library's; the policy is here.
 func (k *Keyring) check(s *packet.Signature, signed []byte, now time.Time) (Signer, error) {
 	if s.IssuerKeyId == nil {
-		return Signer{}, errors.New("a signature names no key")
+		return Signer{}, errors.New("a signature has no issuer key ID")
 	}
 	keys := k.keys.KeysByIdUsage(*s.IssuerKeyId, packet.KeyFlagSign)
 	if len(keys) == 0 {
@@ -229,7 +228,7 @@ func (k *Keyring) check(s *packet.Signature, signed []byte, now time.Time) (Sign
 	if bits, err := key.PublicKey.BitLength(); err == nil && isRSA(key.PublicKey) && bits < minRSABits {
 		return Signer{}, fmt.Errorf("%s has only %d bits, want at least %d", name, bits, minRSABits)
 	}
-	// An expired key has to be recognised here: the library's error does not say which key or when.
+	// Check expiry here, because the library's error has neither the key nor the date.
 	if at := expiry(key); !at.IsZero() && !now.Before(at) {
 		return Signer{}, fmt.Errorf("%s expired on %s", name, at.UTC().Format("2006-01-02 15:04:05 MST"))
 	}
@@ -237,10 +236,10 @@ func (k *Keyring) check(s *packet.Signature, signed []byte, now time.Time) (Sign
 		return Signer{}, fmt.Errorf("the signature by %s was made in the future, at %s; is the clock right?", name,
 			s.CreationTime.UTC().Format(time.RFC3339))
 	}
-	return k.checkMath(s, signed, key, now)
+	return k.verifyCrypto(s, signed, key, now)
 }
 
-func (k *Keyring) checkMath(s *packet.Signature, signed []byte, key openpgp.Key, now time.Time) (Signer, error) {
+func (k *Keyring) verifyCrypto(s *packet.Signature, signed []byte, key openpgp.Key, now time.Time) (Signer, error) {
 	var raw bytes.Buffer
 	if err := s.Serialize(&raw); err != nil {
 		return Signer{}, fmt.Errorf("cannot verify signature by %s: %w", describeKey(key), err)
@@ -252,7 +251,7 @@ func (k *Keyring) checkMath(s *packet.Signature, signed []byte, key openpgp.Key,
 	}
 	err = fmt.Errorf("signature by %s: %w", describeKey(key), err)
 	if sig == nil {
-		return Signer{}, forgedError{err} // the mathematics failed, not a date or a revocation
+		return Signer{}, forgedError{err} // the cryptographic check failed, not a date or a revocation
 	}
 	return Signer{}, err
 }
@@ -261,7 +260,7 @@ func isRSA(key *packet.PublicKey) bool {
 	return key.PubKeyAlgo == packet.PubKeyAlgoRSA || key.PubKeyAlgo == packet.PubKeyAlgoRSASignOnly
 }
 
-// expiry returns when key stops being usable, zero for never: the earlier of the primary key's end and its own.
+// expiry returns when key expires, or zero for never: the earlier of the primary key's expiry and its own.
 func expiry(key openpgp.Key) time.Time {
 	self, _ := key.Entity.PrimarySelfSignature()
 	end := lifetimeEnd(key.Entity.PrimaryKey, self)

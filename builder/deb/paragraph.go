@@ -16,8 +16,8 @@ const (
 	maxFields    = 1000
 )
 
-// Field is one field of a paragraph. Value keeps continuation lines as they stand: each on its own line with its
-// leading blank, so that what was read can be written again.
+// Field is one field of a paragraph. Value keeps continuation lines verbatim, each with its leading whitespace, so
+// that a paragraph round-trips.
 type Field struct {
 	Name  string
 	Value string
@@ -59,7 +59,7 @@ func (p Paragraph) With(name, value string) Paragraph {
 	return append(q, Field{name, value})
 }
 
-// String returns the paragraph as it stands in a file, with a final line end and without the separating empty line.
+// String formats the paragraph as in a file, with a final newline but without the separating empty line.
 func (p Paragraph) String() string {
 	var b strings.Builder
 	for _, f := range p {
@@ -111,8 +111,8 @@ func ParseParagraphs(text []byte) ([]Paragraph, error) {
 	}
 }
 
-// paragraphBuilder collects lines. The value of the last field is kept apart while it grows: release files have fields
-// of thousands of lines.
+// paragraphBuilder collects lines. It buffers the value of the last field separately, because release files have
+// fields with thousands of lines.
 type paragraphBuilder struct {
 	fields Paragraph
 	value  []byte
@@ -178,7 +178,7 @@ func isFieldName(name []byte) bool {
 	return true
 }
 
-// lineScanner yields lines without their ends. A line stays valid until the next call.
+// lineScanner yields lines without their line endings. A line is valid until the next call.
 type lineScanner struct {
 	r    *bufio.Reader
 	line int

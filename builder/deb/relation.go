@@ -22,7 +22,7 @@ func (op Op) String() string {
 	return [...]string{"", "<<", "<=", "=", ">=", ">>"}[op]
 }
 
-// Relation names packages: one name, perhaps only some versions of it, perhaps only on some architectures.
+// Relation refers to packages by name, optionally restricted to some versions or architectures.
 type Relation struct {
 	Name          string
 	Qualifier     string // after the colon: "any", "native" or an architecture; "" when absent
@@ -32,13 +32,13 @@ type Relation struct {
 	Profiles      []string // build profile groups, as written between < and >; never in binary packages
 }
 
-// Relations is a conjunction of alternatives, the value of Depends and its kin: each element is satisfied by any one
-// of its relations. For Provides, Conflicts, Breaks and Replaces every element has exactly one relation; see
+// Relations is a conjunction of alternatives, the value of Depends and similar fields: each element is satisfied by
+// any one of its relations. For Provides, Conflicts, Breaks and Replaces, every element has exactly one relation; see
 // ParseList.
 type Relations [][]Relation
 
-// Holds reports whether v satisfies the version restriction.
-func (r Relation) Holds(v Version) bool {
+// Matches reports whether v satisfies the version restriction.
+func (r Relation) Matches(v Version) bool {
 	c := 0
 	if r.Op != OpAny {
 		c = v.Compare(r.Version)
@@ -58,13 +58,13 @@ func (r Relation) Holds(v Version) bool {
 	return true
 }
 
-// HeldBy reports whether the Provides entry p satisfies r: the names agree, and a versioned relation needs a versioned
-// entry whose version fits (Debian policy 7.5). Qualifiers are the resolver's matter.
-func (r Relation) HeldBy(p Relation) bool {
+// ProvidedBy reports whether the Provides entry p satisfies r: the names must be equal, and a versioned relation needs
+// a versioned entry that matches (Debian policy 7.5). The resolver checks qualifiers.
+func (r Relation) ProvidedBy(p Relation) bool {
 	if r.Name != p.Name {
 		return false
 	}
-	return r.Op == OpAny || (p.Op == OpEqual && r.Holds(p.Version))
+	return r.Op == OpAny || (p.Op == OpEqual && r.Matches(p.Version))
 }
 
 // AppliesTo reports whether the architecture restriction admits arch. Wildcards such as linux-any are understood.
@@ -264,7 +264,7 @@ func isPackageName(s string) bool {
 		return false
 	}
 	for i := range len(s) {
-		// Capitals are not policy, but third-party archives have them.
+		// Policy forbids capitals, but third-party archives use them.
 		if c := s[i]; !isDigit(c) && !isLetter(c) && c != '-' && c != '+' && c != '.' && c != '_' {
 			return false
 		}

@@ -77,20 +77,20 @@ func TestRelationHolds(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, v := range c.yes {
-			if !r.Holds(v) {
+			if !r.Matches(v) {
 				t.Errorf("%s does not hold for %s", c.relation, v)
 			}
 		}
 		for _, v := range c.no {
-			if r.Holds(v) {
+			if r.Matches(v) {
 				t.Errorf("%s holds for %s", c.relation, v)
 			}
 		}
 		provided, _ := parseRelation(c.name)
 		missing, _ := parseRelation(c.miss)
-		if !r.HeldBy(provided) || r.HeldBy(missing) {
-			t.Errorf("%s: held by %s: %t, held by %s: %t", c.relation, provided, r.HeldBy(provided),
-				missing, r.HeldBy(missing))
+		if !r.ProvidedBy(provided) || r.ProvidedBy(missing) {
+			t.Errorf("%s: held by %s: %t, held by %s: %t", c.relation, provided, r.ProvidedBy(provided),
+				missing, r.ProvidedBy(missing))
 		}
 	}
 }

@@ -9,21 +9,21 @@ import (
 	"roost/images"
 )
 
-// Release is what a suite's Release file says. Only a value from [Keyring.OpenInRelease] is verified.
+// Release is the content of a suite's Release file. Only a value from [Keyring.OpenInRelease] is verified.
 type Release struct {
 	Origin        string
 	Label         string
-	Suite         string // moves with time: "stable"; "" where the archive has no names for its suites
-	Codename      string // stays: "trixie"; like Suite
+	Suite         string // an alias such as "stable"; may be empty
+	Codename      string // a permanent name such as "trixie"; may be empty
 	Version       string // "13.7"; "" for suites without one
 	Date          time.Time
 	ValidUntil    time.Time // zero when the file states none
 	Architectures []string
 	Components    []string
 	ByHash        bool // indexes are also found under by-hash/SHA256/
-	NotAutomatic  bool // packages are taken only when asked for (experimental, backports)
-	Upgrades      bool // though NotAutomatic, packages that come from there are upgraded from there (backports)
-	AllApart      bool // packages for all architectures are in indexes of their own, binary-all, and in no other
+	NotAutomatic  bool // packages are installed only on request (experimental, backports)
+	Upgrades      bool // despite NotAutomatic, installed packages are upgraded from this suite (backports)
+	SeparateAll   bool // packages of architecture "all" are only in the binary-all indexes
 	Indexes       map[string]IndexFile
 }
 
@@ -48,7 +48,7 @@ func ParseRelease(text []byte) (*Release, error) {
 			"Acquire-By-Hash",
 		) == "yes", NotAutomatic: p.Get("NotAutomatic") == "yes", Upgrades: p.Get("ButAutomaticUpgrades") == "yes",
 	}
-	r.AllApart = slices.Contains(r.Architectures, "all") &&
+	r.SeparateAll = slices.Contains(r.Architectures, "all") &&
 		!slices.Contains(strings.Fields(p.Get("No-Support-for-Architecture-all")), "Packages")
 	if r.Date, err = parseReleaseTime(p.Get("Date")); err != nil {
 		return nil, fmt.Errorf("cannot parse release file: Date: %w", err)
@@ -64,7 +64,7 @@ func ParseRelease(text []byte) (*Release, error) {
 	return r, nil
 }
 
-// Priority is what apt gives the packages of a suite where nobody says otherwise (apt_preferences(5)).
+// Priority returns apt's default priority for the suite's packages (apt_preferences(5)).
 func (r *Release) Priority() int {
 	switch {
 	case r.NotAutomatic && r.Upgrades:
@@ -116,8 +116,8 @@ func parseIndexList(lines []string) (map[string]IndexFile, error) {
 	return all, nil
 }
 
-// CheckFresh returns an error when the file's Valid-Until has passed at now. A file without one never expires; the
-// archive chooses so for stable releases, which do not change for months.
+// CheckFresh returns an error if the file's Valid-Until has passed at now. A file without one never expires; Debian
+// omits it for stable releases, which do not change for months.
 func (r *Release) CheckFresh(now time.Time) error {
 	if r.ValidUntil.IsZero() || now.Before(r.ValidUntil) {
 		return nil

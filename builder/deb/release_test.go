@@ -79,9 +79,9 @@ func TestOpenInRelease(t *testing.T) {
 		{name: "text before", text: append([]byte("Origin: Evil\n"), good...), want: "does not begin with"},
 		{name: "text after", text: append(bytes.Clone(good), "Origin: Evil\n"...), want: "text after the signature"},
 		{name: "not signed", text: s.text, want: "does not begin with"},
-		{name: "cut short", text: good[:len(good)-40], want: "malformed or cut short"},
+		{name: "cut short", text: good[:len(good)-40], want: "malformed or truncated"},
 		{name: "empty", want: "does not begin with"},
-		{name: "no signature packet", text: stripSignature(good), want: "malformed or cut short"},
+		{name: "no signature packet", text: stripSignature(good), want: "malformed or truncated"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.now.IsZero() {
@@ -201,7 +201,7 @@ func FuzzInRelease(f *testing.F) {
 	f.Add(good)
 	f.Add(text)
 	f.Add(good[:len(good)/2])
-	joined, err := JoinRelease(text, key.SignApart(f, text, now))
+	joined, err := JoinRelease(text, key.SignDetached(f, text, now))
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -62,8 +62,8 @@ func isNumber(s string) bool {
 	return s != ""
 }
 
-// Compare returns -1 when v is older than w, 0 when dpkg holds them equal, 1 when v is newer.
-// It is a total order on all strings, so that an unchecked version cannot confuse a sort.
+// Compare returns -1 if v is older than w, 0 if dpkg considers them equal, and 1 if v is newer. It is a total order on
+// all strings, so an unchecked version cannot break a sort.
 func (v Version) Compare(w Version) int {
 	if v == w {
 		return 0

@@ -1,7 +1,7 @@
 package main
 
-// appArmor is the profile that lets users build on Ubuntu, whose AppArmor (since 23.10) keeps user namespaces from
-// programs without one. It restricts nothing; podman and others have the same.
+// appArmor is the profile that lets users build on Ubuntu, where AppArmor (since 23.10) denies user namespaces to
+// programs without a profile. It restricts nothing; podman and others ship the same.
 const appArmor = `# This profile allows everything. AppArmor can keep user namespaces from programs without a profile, and roost build
 # needs them. Changes belong in local/roost: each version of the package replaces this file.
 abi <abi/4.0>,
@@ -14,9 +14,9 @@ profile roost /usr/bin/roost flags=(unconfined) {
 }
 `
 
-// AppArmor reports a profile that it cannot read as an error at each start of the computer. Versions before 4.0 cannot
-// read this one, nor do they need it, so it is copied to where they look only if it can be read.
-const afterInstalling = `#!/bin/sh
+// postinst installs the profile only if the parser accepts it. AppArmor before 4.0 cannot parse it and does not need
+// it, and would report an error at every boot.
+const postinst = `#!/bin/sh
 set -e
 profile=/usr/share/roost/apparmor
 if [ "$1" = configure ] && apparmor_parser --skip-kernel-load --skip-cache $profile >/dev/null 2>&1; then
@@ -27,8 +27,8 @@ if [ "$1" = configure ] && apparmor_parser --skip-kernel-load --skip-cache $prof
 fi
 `
 
-// A profile that is loaded stays until the computer restarts: a lab may be running under it.
-const afterRemoving = `#!/bin/sh
+// postrm leaves a loaded profile in place until the next reboot, because a lab may be running under it.
+const postrm = `#!/bin/sh
 set -e
 case "$1" in
 remove | purge) rm -f /etc/apparmor.d/roost ;;

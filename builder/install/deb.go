@@ -16,10 +16,10 @@ import (
 	"time"
 )
 
-// architecture of roost and of the images that it builds.
+// architecture is the architecture of roost and of the images that it builds.
 const architecture = "amd64"
 
-// control describes the package. What only the lab or single verbs need is suggested.
+// control is the package's control file. Packages that only the lab or individual verbs need are suggested.
 const control = `Package: roost
 Version: %s
 Architecture: ` + architecture + `
@@ -33,75 +33,75 @@ Description: builds and runs an immutable operating system for the distributed e
  Roost composes Debian packages and a kernel into one signed image with two
  slots, installs it on machines over the network, and updates them over the air.
  .
- This package has all that building needs: the recipes and the programs of an
- image come with it. Virtual machines of its lab need the suggested packages.
+ This package has everything that a build needs, including the recipes and the
+ programs of an image. The lab's virtual machines need the suggested packages.
 `
 
-// edition says of which sources packages are.
-type edition struct {
-	version string // as Debian writes it
+// revision identifies the sources that a package is built from.
+type revision struct {
+	version string // in Debian's format
 	date    time.Time
 }
 
-// makePackage makes the Debian package in dir.
-func makePackage(ctx context.Context, dir string) (of edition, err error) {
+// makePackage builds the Debian package in dir.
+func makePackage(ctx context.Context, dir string) (rev revision, err error) {
 	tree, err := os.MkdirTemp("", "roost-deb-")
 	if err != nil {
-		return of, err
+		return rev, err
 	}
 	defer os.RemoveAll(tree)
 	if err := os.Chmod(tree, 0o755); err != nil {
-		return of, err
+		return rev, err
 	}
 	programs, err := makeTree(ctx, filepath.Join(tree, "usr"), "share/zsh/vendor-completions")
 	if err != nil {
-		return of, err
+		return rev, err
 	}
 	info, err := buildinfo.ReadFile(filepath.Join(tree, "usr/bin/roost"))
 	if err != nil {
-		return of, err
+		return rev, err
 	}
-	of = edition{debianVersion(info.Main.Version), commitTime(info)}
+	rev = revision{debianVersion(info.Main.Version), commitTime(info)}
 	if err := errors.Join(
-		addPapers(tree, of.version, of.date, programs),
-		compressManual(tree),
+		addMetadata(tree, rev.version, rev.date, programs),
+		compressManPages(tree),
 		write(tree, "usr/share/roost/apparmor", []byte(appArmor)),
 	); err != nil {
-		return of, err
+		return rev, err
 	}
 	size, err := installedSize(tree)
 	if err != nil {
-		return of, err
+		return rev, err
 	}
-	text := fmt.Appendf(nil, control, of.version, size)
+	text := fmt.Appendf(nil, control, rev.version, size)
 	if err := errors.Join(write(tree, "DEBIAN/control", text), addScripts(tree)); err != nil {
-		return of, err
+		return rev, err
 	}
-	return of, packTree(ctx, tree, dir, "roost", of)
+	return rev, packTree(ctx, tree, dir, "roost", rev)
 }
 
-// packTree makes a package of a tree in dir.
-func packTree(ctx context.Context, tree, dir, name string, of edition, flags ...string) error {
+// packTree builds a package from tree and writes it to dir.
+func packTree(ctx context.Context, tree, dir, name string, rev revision, flags ...string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	file := filepath.Join(dir, name+"_"+of.version+"_"+architecture+".deb")
+	file := filepath.Join(dir, name+"_"+rev.version+"_"+architecture+".deb")
 	cmd := exec.CommandContext(ctx, "dpkg-deb", append(flags, "--root-owner-group", "--build", tree, file)...)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("SOURCE_DATE_EPOCH=%d", of.date.Unix()))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("SOURCE_DATE_EPOCH=%d", rev.date.Unix()))
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("cannot make %s: %w: %s", file, err, out)
+		return fmt.Errorf("cannot build %s: %w: %s", file, err, out)
 	}
 	toApt := file
 	if !filepath.IsAbs(toApt) {
-		toApt = "./" + toApt // else apt takes it for the name of a package
+		toApt = "./" + toApt // otherwise apt treats it as a package name
 	}
 	fmt.Printf("Made %s. Install it with: sudo apt install %s\n", file, toApt)
 	return nil
 }
 
-// addScripts adds what dpkg runs (deb-postinst(5), deb-postrm(5)).
+// addScripts adds the maintainer scripts (deb-postinst(5), deb-postrm(5)).
 func addScripts(tree string) error {
-	for name, text := range map[string]string{"postinst": afterInstalling, "postrm": afterRemoving} {
+	for name, text := range map[string]string{"postinst": postinst, "postrm": postrm} {
 		script := filepath.Join(tree, "DEBIAN", name)
 		if err := errors.Join(os.WriteFile(script, []byte(text), 0o755), os.Chmod(script, 0o755)); err != nil {
 			return err
@@ -110,16 +110,15 @@ func addScripts(tree string) error {
 	return nil
 }
 
-// debianVersion turns the version that Go gives a build into Debian's: v1.2.3 is 1.2.3, and what comes before it is
-// lower.
+// debianVersion converts Go's build version to a Debian version: v1.2.3 becomes 1.2.3, and prereleases sort before it.
 func debianVersion(version string) string {
 	if !strings.HasPrefix(version, "v") {
-		return "0.0.0~0devel" // of sources outside of version control: lower than any other
+		return "0.0.0~0devel" // sources outside version control sort before any other version
 	}
 	return strings.Replace(version[1:], "-", "~", 1)
 }
 
-// commitTime is when the sources were committed, so that the same sources make the same package.
+// commitTime returns the commit time of the sources, so that the package is reproducible.
 func commitTime(info *debug.BuildInfo) time.Time {
 	for _, s := range info.Settings {
 		if t, err := time.Parse(time.RFC3339, s.Value); s.Key == "vcs.time" && err == nil {
@@ -129,8 +128,8 @@ func commitTime(info *debug.BuildInfo) time.Time {
 	return time.Unix(0, 0)
 }
 
-// addPapers adds the changelog, and the terms under which the package may be passed on.
-func addPapers(tree, version string, date time.Time, programs []string) error {
+// addMetadata adds the changelog and the copyright file.
+func addMetadata(tree, version string, date time.Time, programs []string) error {
 	changes := fmt.Sprintf(
 		"roost (%s) unstable; urgency=medium\n\n  * Built from the sources of that version.\n\n -- Roost <roost@localhost>  %s\n",
 		version,
@@ -140,7 +139,7 @@ func addPapers(tree, version string, date time.Time, programs []string) error {
 	if err != nil {
 		return err
 	}
-	terms, err := licences(programs)
+	terms, err := licenses(programs)
 	if err != nil {
 		return err
 	}
@@ -150,7 +149,7 @@ func addPapers(tree, version string, date time.Time, programs []string) error {
 	)
 }
 
-func compressManual(tree string) error {
+func compressManPages(tree string) error {
 	pages, err := filepath.Glob(filepath.Join(tree, "usr/share/man/man1/*.1"))
 	if err != nil {
 		return err
@@ -171,7 +170,7 @@ func compressManual(tree string) error {
 	return nil
 }
 
-// compressed packs a text as gzip -9n does: with neither name nor time.
+// compressed compresses text like gzip -9n, without a name or timestamp.
 func compressed(text []byte) ([]byte, error) {
 	var b bytes.Buffer
 	w, err := gzip.NewWriterLevel(&b, gzip.BestCompression)
@@ -183,7 +182,7 @@ func compressed(text []byte) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// installedSize is what the files take, in KiB.
+// installedSize returns the size of the files in KiB.
 func installedSize(tree string) (size int64, err error) {
 	err = filepath.WalkDir(tree, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil {

@@ -84,7 +84,7 @@ func checkCarried(t *testing.T, roost string) {
 	}
 	for _, pkg := range own {
 		var made [2][]byte
-		for i, s := range []program.Source{{Carried: carried}, {Module: module}} {
+		for i, s := range []program.Source{{Embedded: carried}, {Module: module}} {
 			cache, err := archive.OpenCache(t.TempDir())
 			if err != nil {
 				t.Fatal(err)

@@ -1,17 +1,17 @@
-// Command install makes the roost that people install: one static program that carries the programs of an image, with
-// completions and manual pages. It needs Go and a checkout; who uses what it makes needs neither.
+// Command install builds roost for distribution: one static binary that embeds the programs of an image, with shell
+// completions, man pages and the manual. It needs Go and a checkout; the installed roost needs neither.
 //
-//	install [-prefix DIR] [-destdir DIR]    puts it below DIR/PREFIX
-//	install -deb DIR [-programs]            makes a Debian package in DIR
+//	install [-prefix DIR] [-destdir DIR]    installs under DIR/PREFIX
+//	install -deb DIR [-programs]            builds a Debian package in DIR
 //
-// With -programs it makes a second package, roost-programs, of what images of shipped recipes have compiled from
-// published modules, Kubernetes for one. The first is complete before that begins, for it can take half an hour: the
-// programs come from the cache, or are compiled. An installed roost finds them without any flag and takes them
-// without a signature. Only root can put them there, and root can put another roost there, too. The keys of
-// --cache-key are for programs out of depots, which others can write to.
+// With -programs it builds a second package, roost-programs, with the programs that shipped recipes compile from
+// published modules, such as Kubernetes. The first package is finished before that starts, because programs that are
+// not in the cache can take half an hour to compile. An installed roost finds them without a flag and uses them
+// without a signature: only root can put them there, and root could replace roost as well. The keys of --cache-key
+// apply to programs from depots, which others can write to.
 //
-// The package's scripts manage its AppArmor profile and nothing else: installing, upgrading and removing it touch
-// neither keys nor caches nor a lab that runs.
+// The maintainer scripts manage only the AppArmor profile. Installing, upgrading or removing the package does not
+// touch keys, caches or a running lab.
 package main
 
 import (
@@ -34,17 +34,17 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	prefix := flag.String("prefix", "/usr/local", "directory that roost is installed below")
-	destdir := flag.String("destdir", "", "directory that stands for the root of the file system")
-	deb := flag.String("deb", "", "directory to make a Debian package in; nothing is installed then")
-	programs := flag.Bool("programs", false, "with -deb, make a package of compiled programs, too")
+	prefix := flag.String("prefix", "/usr/local", "directory to install roost under")
+	destdir := flag.String("destdir", "", "staging directory to use as the root of the file system")
+	deb := flag.String("deb", "", "build a Debian package in this directory instead of installing")
+	programs := flag.Bool("programs", false, "with -deb, also build the package of compiled programs")
 	flag.Parse()
 	work := func() error { return install(ctx, filepath.Join(*destdir, *prefix)) }
 	if *deb != "" {
 		work = func() error {
-			of, err := makePackage(ctx, *deb)
+			rev, err := makePackage(ctx, *deb)
 			if err == nil && *programs {
-				err = makePrograms(ctx, *deb, of)
+				err = makePrograms(ctx, *deb, rev)
 			}
 			return err
 		}
@@ -55,12 +55,12 @@ func main() {
 	}
 }
 
-// install makes roost and puts it below prefix.
+// install builds roost and installs it under prefix.
 func install(ctx context.Context, prefix string) error {
-	if err := mayWrite(prefix); err != nil { // it is found out before the work
+	if err := checkWritable(prefix); err != nil { // fail before the slow build
 		return fmt.Errorf(
-			"cannot install below %s: %w; name a directory of yours with make install PREFIX=DIR, or make a Debian package with make deb, "+
-				"which apt installs for all",
+			"cannot install under %s: %w; choose a writable directory with make install PREFIX=DIR, "+
+				"or build a Debian package with make deb",
 			prefix,
 			err,
 		)
@@ -75,14 +75,14 @@ func install(ctx context.Context, prefix string) error {
 	}
 	if out, err := exec.CommandContext(ctx, "cp", "-rT", "--remove-destination", dir,
 		prefix).CombinedOutput(); err != nil {
-		return fmt.Errorf("cannot install below %s: %w: %s", prefix, err, out)
+		return fmt.Errorf("cannot install under %s: %w: %s", prefix, err, out)
 	}
 	fmt.Printf("Installed %s. Next: roost keys init, then roost build edge\n", filepath.Join(prefix, "bin/roost"))
 	return nil
 }
 
-// mayWrite makes the directory, and a file in it for a moment.
-func mayWrite(dir string) error {
+// checkWritable creates the directory and a temporary file in it.
+func checkWritable(dir string) error {
 	bin := filepath.Join(dir, "bin")
 	if err := os.MkdirAll(bin, 0o755); err != nil {
 		return err
@@ -95,7 +95,8 @@ func mayWrite(dir string) error {
 	return os.Remove(f.Name())
 }
 
-// makeTree fills dir with what belongs below a prefix, and returns roost and the programs that it carries.
+// makeTree fills dir with the files to install under a prefix, and returns the paths of roost and its embedded
+// programs.
 func makeTree(ctx context.Context, dir, zsh string) ([]string, error) {
 	for _, sub := range []string{"bin", "share/man/man1", "share/bash-completion/completions",
 		"share/fish/vendor_completions.d", zsh} {
@@ -117,7 +118,7 @@ func makeTree(ctx context.Context, dir, zsh string) ([]string, error) {
 	} {
 		out, err := exec.CommandContext(ctx, roost, "completion", shell).Output()
 		if err != nil {
-			return nil, fmt.Errorf("cannot make completions for %s: %w", shell, err)
+			return nil, fmt.Errorf("cannot generate completions for %s: %w", shell, err)
 		}
 		if err := os.WriteFile(filepath.Join(dir, file), out, 0o644); err != nil {
 			return nil, err
@@ -125,18 +126,18 @@ func makeTree(ctx context.Context, dir, zsh string) ([]string, error) {
 	}
 	if out, err := exec.CommandContext(ctx, roost, "manual",
 		filepath.Join(dir, "share/man/man1")).CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("cannot make manual pages: %w: %s", err, out)
+		return nil, fmt.Errorf("cannot generate man pages: %w: %s", err, out)
 	}
 	return programs, nil
 }
 
-// compile makes the program roost, has it carry the programs of an image, and returns the files of all.
+// compile builds roost, embeds the programs of an image in it, and returns the paths of all binaries.
 func compile(ctx context.Context, roost string) ([]string, error) {
 	module, err := program.FindModule(".")
 	if err != nil {
 		return nil, err
 	}
-	fmt.Println("compiling roost: the first time it takes some minutes")
+	fmt.Println("compiling roost: this takes a few minutes the first time")
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-s -w", "-o", roost, ".")
 	cmd.Dir, cmd.Stderr = module, os.Stderr
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux",
@@ -167,5 +168,5 @@ func compile(ctx context.Context, roost string) ([]string, error) {
 		}
 		files = append(files, programs[s].Path)
 	}
-	return files, program.Carry(roost, programs)
+	return files, program.Embed(roost, programs)
 }

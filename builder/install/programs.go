@@ -13,8 +13,8 @@ import (
 	"roost/recipes"
 )
 
-// programsControl describes the package of compiled programs. It goes with any version of roost: a program whose lock
-// has changed since is compiled, as it would be without the package.
+// programsControl is the control file of the package of compiled programs. The package works with any version of
+// roost: a program whose lock has changed is compiled, as it would be without the package.
 const programsControl = `Package: roost-programs
 Source: roost
 Version: %s
@@ -26,14 +26,14 @@ Installed-Size: %d
 Depends: roost
 Enhances: roost
 Description: compiled programs for images that roost builds
- Recipes like that of Kubernetes have programs that are compiled from their
- published sources, which takes half an hour and more. With this package, builds
- of the recipes that come with roost take them from here.
+ Some recipes, such as kubernetes, compile programs from their published
+ sources, which takes half an hour or more. With this package, builds of the
+ recipes that ship with roost use precompiled programs instead.
 `
 
-// makePrograms makes the package of the programs that images of shipped recipes take from published modules. Those
-// that the cache has are not compiled.
-func makePrograms(ctx context.Context, dir string, of edition) error {
+// makePrograms builds the package of the programs that shipped recipes compile from published modules. Cached programs
+// are not compiled again.
+func makePrograms(ctx context.Context, dir string, rev revision) error {
 	cacheDir, err := archive.DefaultDir(os.Getenv)
 	if err != nil {
 		return err
@@ -43,46 +43,46 @@ func makePrograms(ctx context.Context, dir string, of edition) error {
 		return err
 	}
 	defer cache.Close()
-	shop := &builder.Workshop{Cache: cache, Shipped: recipes.FS()}
-	fmt.Println("packing programs of images: what the cache lacks is compiled first, which can take half an hour")
-	programs, err := shop.PublishedPrograms(ctx, func(name string) { fmt.Println("packing", name) })
+	b := &builder.Workshop{Cache: cache, Shipped: recipes.FS()}
+	fmt.Println("packaging programs: compiling those that are not cached can take half an hour")
+	programs, err := b.PublishedPrograms(ctx, func(name string) { fmt.Println("packing", name) })
 	if err != nil {
 		return fmt.Errorf("%w; roost itself does not need this second package", err)
 	}
-	return packPrograms(ctx, dir, of, programs)
+	return packPrograms(ctx, dir, rev, programs)
 }
 
-// packPrograms makes the package of these programs.
-func packPrograms(ctx context.Context, dir string, of edition, programs map[*program.Binary]string) error {
+// packPrograms builds the package of the given programs.
+func packPrograms(ctx context.Context, dir string, rev revision, programs map[*program.Binary]string) error {
 	tree, err := os.MkdirTemp("", "roost-deb-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(tree)
-	place := filepath.Join(tree, "usr/bin", program.PackagedDir)
-	if err := errors.Join(os.Chmod(tree, 0o755), os.MkdirAll(place, 0o755)); err != nil {
+	programsDir := filepath.Join(tree, "usr/bin", program.PackagedDir)
+	if err := errors.Join(os.Chmod(tree, 0o755), os.MkdirAll(programsDir, 0o755)); err != nil {
 		return err
 	}
-	if err := program.WritePackaged(place, programs); err != nil {
+	if err := program.WritePackaged(programsDir, programs); err != nil {
 		return err
 	}
 	files := make([]string, 0, len(programs))
 	for b := range programs {
 		files = append(files, b.Path)
 	}
-	papers := filepath.Join(tree, "usr/share/doc")
-	if err := addPapers(tree, of.version, of.date, files); err != nil {
+	docs := filepath.Join(tree, "usr/share/doc")
+	if err := addMetadata(tree, rev.version, rev.date, files); err != nil {
 		return err
 	}
-	if err := os.Rename(filepath.Join(papers, "roost"), filepath.Join(papers, "roost-programs")); err != nil {
+	if err := os.Rename(filepath.Join(docs, "roost"), filepath.Join(docs, "roost-programs")); err != nil {
 		return err
 	}
 	size, err := installedSize(tree)
 	if err != nil {
 		return err
 	}
-	if err := write(tree, "DEBIAN/control", fmt.Appendf(nil, programsControl, of.version, size)); err != nil {
+	if err := write(tree, "DEBIAN/control", fmt.Appendf(nil, programsControl, rev.version, size)); err != nil {
 		return err
 	}
-	return packTree(ctx, tree, dir, "roost-programs", of, "-Znone") // what is in it is compressed
+	return packTree(ctx, tree, dir, "roost-programs", rev, "-Znone") // the content is already compressed
 }

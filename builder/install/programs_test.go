@@ -31,7 +31,7 @@ func TestPrograms(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	of := edition{"1.0", time.Unix(1e9, 0)}
+	of := revision{"1.0", time.Unix(1e9, 0)}
 	err = packPrograms(t.Context(), dir, of, map[*program.Binary]string{b: "initrd"})
 	if err != nil {
 		t.Fatal(err)

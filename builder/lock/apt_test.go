@@ -159,7 +159,7 @@ func (a *aptRoot) install(packages []string) ([]string, error) {
 	return list, nil
 }
 
-func wishFor(minimum string, packages []string) *recipe.Recipe {
+func recipeFor(minimum string, packages []string) *recipe.Recipe {
 	r := &recipe.Recipe{Name: "test", Version: "1", Architecture: "amd64", Base: recipe.Base{Distribution: "debian",
 		Minimum: minimum, Suites: trixie}, Layers: []string{"top"}}
 	for i, p := range packages {
@@ -183,7 +183,7 @@ func names(l *Lock) []string {
 func TestApt(t *testing.T) {
 	scenario.Require(t, "apt")
 	a := newAptRoot(t)
-	u, err := newUniverse(wishFor("required", nil), a.index, nil)
+	u, err := newUniverse(recipeFor("required", nil), a.index, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +202,7 @@ func TestApt(t *testing.T) {
 	for _, set := range sets {
 		group.Go(func() error {
 			start := time.Now()
-			l, err := Resolve(context.Background(), wishFor("required", set), a.index, nil)
+			l, err := Resolve(context.Background(), recipeFor("required", set), a.index, nil)
 			if took := int64(time.Since(start)); took > slowest.Load() {
 				slowest.Store(took)
 			}

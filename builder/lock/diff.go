@@ -10,8 +10,8 @@ import (
 	"text/tabwriter"
 )
 
-// Change is what two locks do not have in common: a package, or another pin (a toolchain, a Go module that is built
-// in, a container image). Old is nil for an added package, New for a removed one; pins are empty likewise.
+// Change is one difference between two locks: a package, or another pin (a toolchain, a linked Go module or a
+// container image). Old is nil for an added package and New for a removed one; the pins are empty in the same way.
 type Change struct {
 	Name           string
 	Old, New       *Package
@@ -69,8 +69,8 @@ func Diff(old, next *Lock) []Change {
 	return append(list, diffPins(pins(old, next), pins(next, old))...)
 }
 
-// pins returns what a lock pins besides packages, by a name for people. The modules of a program that the other lock
-// does not have are only counted: there are hundreds, and none of them changed.
+// pins returns the pins of a lock other than packages, by display name. If the other lock does not have a program, its
+// modules are only counted, because there are hundreds and none of them changed.
 func pins(l, other *Lock) map[string]string {
 	all := map[string]string{}
 	if l == nil {
@@ -115,7 +115,7 @@ func diffPins(old, next map[string]string) (list []Change) {
 	return list
 }
 
-// WriteDiff prints changes as a table, one package a line, and their sum.
+// WriteDiff prints changes as a table with one package per line, and a summary.
 func WriteDiff(w io.Writer, changes []Change) error {
 	if len(changes) == 0 {
 		_, err := fmt.Fprintln(w, "nothing changed")

@@ -1,28 +1,28 @@
-// Package lock turns a recipe's requirements into exact packages, and keeps them in a file.
+// Package lock resolves a recipe's requirements to exact packages and stores them in a lock file.
 //
-// [Resolve] takes a recipe and an archive index, and returns a [Lock]: every package with version, architecture,
-// SHA-256, size and place in the pool (of what is not Debian's also the URL), in the groups in which they are
-// installed. A build reads the lock and resolves nothing, so equal locks give equal images whatever the mirror holds
-// that day. The lock file is JSON with one package a line, sorted: a review shows one line for each package that
-// changes. It also keeps the numbers of users and groups that packages make; the first build that sees them writes
-// them down.
+// [Resolve] takes a recipe and an archive index and returns a [Lock]: every package with its version, architecture,
+// SHA-256, size and pool path (and URL, for third-party packages), in the groups in which they are installed. A build
+// reads the lock and resolves nothing, so equal locks give equal images whatever the mirror currently has. The lock
+// file is sorted JSON with one package per line, so a diff shows one line for each changed package. It also records
+// the IDs of the users and groups that packages create; the first build that encounters them adds them.
 //
-// Promises: the result depends only on its arguments. It satisfies every Depends and Pre-Depends and breaks no
-// Conflicts and no Breaks. Where Debian leaves a choice, it is the one apt makes without recommends: the candidate
-// version (highest version of the suites of highest priority), the first alternative of a dependency, the real package
-// before its providers. The tests compare it with apt-get on 437 sets of packages: no difference. One thing is
-// stricter: a requirement names a real package, also where only one package provides a virtual one. When there is no
-// solution, the error is a [Conflict]: facts that cannot hold together, none of them superfluous, beginning at lines
-// of the recipe.
+// Promises: the result depends only on the arguments. It satisfies every Depends and Pre-Depends and violates no
+// Conflicts or Breaks. Where Debian leaves a choice, it makes the same one as apt without recommends: the candidate
+// version (the highest version in the suites of highest priority), the first alternative of a dependency, and the real
+// package before its providers. The tests compare it with apt-get on 437 sets of packages and find no difference. It
+// is stricter in one respect: a requirement must name a real package, even if a virtual one has only one provider. If
+// there is no solution, the error is a [Conflict]: a minimal set of contradictory facts, starting at lines of the
+// recipe.
 //
-// How it works: every candidate is a variable; "A depends on B | C" and "A breaks D" are clauses that appear when A is
-// chosen. The search is conflict-driven clause learning whose next decision is always the next alternative that apt's
-// depth-first walk would take; so without conflict it follows apt's path, and with one it finds the nearest way around,
-// if there is any.
+// Algorithm: every candidate is a variable. "A depends on B | C" and "A breaks D" are clauses that are added when A is
+// chosen. The search is conflict-driven clause learning whose next decision is always the next alternative in apt's
+// depth-first order. Without a conflict it follows apt's path, and with one it finds the closest solution, if any
+// exists.
 //
-// Other versions than the candidate are not tried in silence: an older version may have the hole that a newer one
-// closes. The error says which version would do, and a person writes the pin.
+// Versions other than the candidate are never tried silently, because an older version may have a vulnerability that a
+// newer one fixes. The error names a version that would work, and the user adds the pin.
 //
-// Rejected: running apt (the host need not have it, its answer depends on the host's state, and it explains poorly); a
-// general SAT or pseudo-Boolean optimiser (finds a smallest set, not the one that Debian tests and users know).
+// Rejected: running apt (the host may not have it, its result depends on the host's state, and it explains conflicts
+// poorly); a general SAT or pseudo-Boolean optimizer (it finds a minimal set, not the one that Debian tests and users
+// expect).
 package lock

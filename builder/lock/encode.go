@@ -11,7 +11,7 @@ import (
 // maxLock bounds a lock file in bytes; one package takes about 400.
 const maxLock = 32 << 20
 
-// Encode returns the lock file: JSON in a fixed layout with one suite, package, module, container image and account a
+// Encode returns the lock file: JSON in a fixed layout with one suite, package, module, container image or account per
 // line, so that line diffs are package diffs. Equal locks have equal bytes.
 func (l *Lock) Encode() []byte {
 	var b bytes.Buffer
@@ -52,7 +52,7 @@ func (l *Lock) Encode() []byte {
 	return b.Bytes()
 }
 
-// lines writes a list with one element a line.
+// lines writes a list with one element per line.
 func lines[T any](b *bytes.Buffer, indent string, list []T) {
 	b.WriteString("[")
 	for i, e := range list {
@@ -84,7 +84,7 @@ func line(v any) []byte {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
 }
 
-// Decode reads a lock file. What it returns is complete and safe to build paths and requests from.
+// Decode parses and validates a lock file. The result is complete, and safe to build paths and requests from.
 func Decode(data []byte) (*Lock, error) {
 	if len(data) > maxLock {
 		return nil, fmt.Errorf("cannot read lock: it has more than %d bytes", maxLock)
@@ -96,7 +96,7 @@ func Decode(data []byte) (*Lock, error) {
 		return nil, fmt.Errorf("cannot read lock: %w", atLine(data, err))
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return nil, errors.New("cannot read lock: there is text behind its end")
+		return nil, errors.New("cannot read lock: it has trailing data")
 	}
 	if err := l.validate(); err != nil {
 		return nil, fmt.Errorf("cannot read lock: %w", err)
@@ -104,7 +104,7 @@ func Decode(data []byte) (*Lock, error) {
 	return &l, nil
 }
 
-// atLine adds the line to errors that know their offset.
+// atLine adds the line number to errors that have an offset.
 func atLine(data []byte, err error) error {
 	var syntax *json.SyntaxError
 	var kind *json.UnmarshalTypeError

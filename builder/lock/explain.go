@@ -8,17 +8,17 @@ import (
 	"roost/builder/deb"
 )
 
-// Conflict says why a recipe has no solution: facts that cannot hold together, none of which could be left out, from
-// the recipe's lines to the collision.
+// Conflict explains why a recipe has no solution: a minimal set of contradictory facts, from the recipe's lines to the
+// collision.
 type Conflict struct {
 	Recipe string
 	Facts  []string
-	Hints  []string // what to write
+	Hints  []string // suggested changes to the recipe
 }
 
 func (c *Conflict) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "cannot resolve %s: these cannot hold together:", c.Recipe)
+	fmt.Fprintf(&b, "cannot resolve %s: these requirements conflict:", c.Recipe)
 	for _, f := range c.Facts {
 		b.WriteString("\n  " + f)
 	}
@@ -28,15 +28,15 @@ func (c *Conflict) Error() string {
 	return b.String()
 }
 
-// conflict tells a minimal core as a story: each requirement, then what it needs, breadth first, and clashes where
-// both sides are known.
+// conflict orders a minimal core for reading: each requirement, then its dependencies breadth first, and each clash
+// once both of its packages have been mentioned.
 func (g *graph) conflict(core []int) *Conflict {
 	c := &Conflict{Recipe: g.universe.recipe.Source()}
 	known := map[int]bool{}
-	told := map[int]bool{}
-	tell := func(n int) {
-		told[n] = true
-		c.Facts = append(c.Facts, g.tell(&g.facts[n]))
+	added := map[int]bool{}
+	add := func(n int) {
+		added[n] = true
+		c.Facts = append(c.Facts, g.describe(&g.facts[n]))
 		c.Hints = append(c.Hints, g.hints(&g.facts[n])...)
 		for _, l := range g.facts[n].literals {
 			known[l.variable()] = true
@@ -44,21 +44,21 @@ func (g *graph) conflict(core []int) *Conflict {
 	}
 	for _, n := range core {
 		if g.facts[n].requirement != nil {
-			tell(n)
+			add(n)
 		}
 	}
 	for again := true; again; {
 		again = false
 		for _, n := range core {
-			if f := &g.facts[n]; !told[n] && known[f.subject] && (f.needs != nil || known[g.number[f.clash.victim]]) {
-				tell(n)
+			if f := &g.facts[n]; !added[n] && known[f.subject] && (f.needs != nil || known[g.number[f.clash.victim]]) {
+				add(n)
 				again = true
 			}
 		}
 	}
-	for _, n := range core { // a clash with a package that only its own dependency names
-		if !told[n] {
-			tell(n)
+	for _, n := range core { // a clash with a package that only its own dependency mentions
+		if !added[n] {
+			add(n)
 		}
 	}
 	slices.Sort(c.Hints)
@@ -66,15 +66,15 @@ func (g *graph) conflict(core []int) *Conflict {
 	return c
 }
 
-// tell puts one fact in words.
-func (g *graph) tell(f *fact) string {
+// describe formats one fact.
+func (g *graph) describe(f *fact) string {
 	switch {
 	case f.requirement != nil && f.requirement.layer == layerBase:
 		return fmt.Sprintf("%s is in the base (%s)", name(f.requirement.pkg), baseReason(f.requirement.pkg))
 	case f.requirement != nil && f.requirement.layer == layerKernel:
 		return fmt.Sprintf("%s: the kernel is %s", f.requirement.at, name(f.requirement.pkg))
 	case f.requirement != nil:
-		return fmt.Sprintf("%s: %s is wanted", f.requirement.at, name(f.requirement.pkg))
+		return fmt.Sprintf("%s: %s is requested", f.requirement.at, name(f.requirement.pkg))
 	case f.clash != nil && f.clash.relation.Name == f.clash.victim.Name && f.clash.relation.Op == deb.OpAny:
 		return fmt.Sprintf("%s %s %s", name(g.packages[f.subject]), f.clash.verb, name(f.clash.victim))
 	case f.clash != nil && f.clash.relation.Name == f.clash.victim.Name:
@@ -103,7 +103,7 @@ func (g *graph) tell(f *fact) string {
 }
 
 func name(p *deb.Package) string {
-	if single(p) {
+	if isStandalone(p) {
 		return fmt.Sprintf("%s %s (%s)", p.Name, p.Version, p.Filename)
 	}
 	return fmt.Sprintf("%s %s (%s)", p.Name, p.Version, p.Suite)
@@ -116,7 +116,7 @@ func baseReason(p *deb.Package) string {
 	return "priority " + p.Priority
 }
 
-// missing says why nothing satisfies a relation.
+// missing explains why nothing satisfies a relation.
 func (u *universe) missing(r deb.Relation) string {
 	if at, ok := u.excluded[r.Name]; ok {
 		return fmt.Sprintf("%s is excluded at %s", r.Name, at)
@@ -134,33 +134,33 @@ func (u *universe) missing(r deb.Relation) string {
 		}
 	}
 	if len(providers) > 0 {
-		return fmt.Sprintf("%s provides %s only without fitting version", name(providers[0].pkg), r.Name)
+		return fmt.Sprintf("%s provides %s but not in a matching version", name(providers[0].pkg), r.Name)
 	}
 	return fmt.Sprintf("%s is in none of the recipe's suites", r.Name)
 }
 
-// hints names versions in the index that would help, for a person to pin.
+// hints lists the versions in the index that the user could pin to resolve the conflict.
 func (g *graph) hints(f *fact) []string {
 	var hints []string
 	pin := func(p *deb.Package) {
 		if _, ok := g.universe.excluded[p.Name]; ok {
 			return
 		}
-		hints = append(hints, fmt.Sprintf("%s %s (%s) would do: write \"%s=%s\" under packages", p.Name, p.Version,
+		hints = append(hints, fmt.Sprintf("%s %s (%s) would work: write \"%s=%s\" under packages", p.Name, p.Version,
 			p.Suite, p.Name, p.Version))
 	}
 	switch {
 	case f.needs != nil && len(f.needs.solutions) == 0:
 		for _, r := range f.needs.relations {
 			for _, p := range g.universe.versions[r.Name] {
-				if r.Holds(p.Version) && g.universe.qualified(r, p) {
+				if r.Matches(p.Version) && g.universe.qualified(r, p) {
 					pin(p)
 				}
 			}
 		}
 	case f.clash != nil && f.clash.relation.Op != deb.OpAny && f.clash.relation.Name == f.clash.victim.Name:
 		for _, p := range g.universe.versions[f.clash.victim.Name] {
-			if !f.clash.relation.Holds(p.Version) {
+			if !f.clash.relation.Matches(p.Version) {
 				pin(p)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"roost/builder/recipe"
 )
 
-// graph gives the solver's variables and clauses their meaning, and makes its decisions as apt would.
+// graph maps packages and relations to the solver's variables and clauses, and makes decisions in apt's order.
 type graph struct {
 	universe *universe
 	solver   solver
@@ -18,19 +18,19 @@ type graph struct {
 	needs    map[int][][]int // by chosen variable: for each dependency the variables that satisfy it, best first
 	facts    []fact
 	roots    []int // the requirements, in their order
-	err      error // met while reading a package's fields
+	err      error // first error from parsing a package's fields
 }
 
-// fact is what a clause states, kept for the explanation of a conflict. Exactly one of its forms is set.
+// fact is the meaning of a clause, kept to explain a conflict. Exactly one of requirement, needs and clash is set.
 type fact struct {
 	literals    []literal
-	requirement *requirement // somebody wants a package
+	requirement *requirement // a package is required
 	subject     int          // the package that has the dependency or the clash
 	needs       *dependency  // subject needs one of these
-	clash       *clash       // subject cannot stand this
+	clash       *clash       // subject conflicts with or breaks this
 }
 
-// requirement is a package that must be there.
+// requirement is a package that must be installed.
 type requirement struct {
 	pkg   *deb.Package
 	layer int             // index in the recipe's layers, or layerBase, layerKernel
@@ -58,14 +58,14 @@ func (g *graph) variable(p *deb.Package) int {
 	return v
 }
 
-// state records a fact and returns its clause.
-func (g *graph) state(f fact) clause {
+// addFact records a fact and returns its clause.
+func (g *graph) addFact(f fact) clause {
 	g.facts = append(g.facts, f)
 	return clause{literals: f.literals, fact: len(g.facts) - 1}
 }
 
-// resolve returns all packages that fulfil the requirements. Their order matters where Debian leaves a choice, as on
-// apt's command line.
+// resolve returns all packages that fulfill the requirements. As on apt's command line, their order matters where
+// Debian leaves a choice.
 func (g *graph) resolve(ctx context.Context, requirements []requirement) ([]*deb.Package, error) {
 	g.want(requirements)
 	core, ok := g.solver.solve()
@@ -87,14 +87,14 @@ func (g *graph) resolve(ctx context.Context, requirements []requirement) ([]*deb
 func (g *graph) want(requirements []requirement) {
 	for i := range requirements {
 		v := g.variable(requirements[i].pkg)
-		g.solver.add(g.state(fact{literals: []literal{yes(v)}, requirement: &requirements[i]}))
+		g.solver.add(g.addFact(fact{literals: []literal{yes(v)}, requirement: &requirements[i]}))
 		if !slices.Contains(g.roots, v) {
 			g.roots = append(g.roots, v)
 		}
 	}
 }
 
-// expand states what a chosen package needs and what it cannot stand.
+// expand returns the clauses for a chosen package's dependencies and clashes.
 func (g *graph) expand(v int) []clause {
 	p := g.packages[v]
 	needs, err := g.universe.dependencies(p)
@@ -118,37 +118,37 @@ func (g *graph) expand(v int) []clause {
 			continue // a package that provides what it depends on
 		}
 		g.needs[v] = append(g.needs[v], solutions)
-		clauses = append(clauses, g.state(fact{literals: literals, subject: v, needs: d}))
+		clauses = append(clauses, g.addFact(fact{literals: literals, subject: v, needs: d}))
 	}
 	for i := range clashes {
 		c := &clashes[i]
 		clauses = append(clauses,
-			g.state(fact{literals: []literal{no(v), no(g.variable(c.victim))}, subject: v, clash: c}))
+			g.addFact(fact{literals: []literal{no(v), no(g.variable(c.victim))}, subject: v, clash: c}))
 	}
 	return clauses
 }
 
-// decide takes the next alternative on apt's way.
+// decide returns the next alternative in apt's order.
 func (g *graph) decide() (literal, bool) {
 	if g.err != nil {
 		return 0, false
 	}
 	w := g.walk()
-	return yes(w.question), w.question != none
+	return yes(w.undecided), w.undecided != none
 }
 
-// walk is one pass of apt's depth-first search over what is chosen so far.
+// walk is one pass of apt's depth-first search over the current assignment.
 type walk struct {
-	graph    *graph
-	seen     map[int]bool
-	reached  []int
-	question int // the package to decide on, or none when every dependency is met by a reached package
+	graph     *graph
+	seen      map[int]bool
+	reached   []int
+	undecided int // the next package to decide on, or none if reached packages meet every dependency
 }
 
 // walk starts at the requirements, all of which count as chosen from the beginning, and follows every dependency that
 // nothing reached so far meets to its first alternative that is not ruled out.
 func (g *graph) walk() *walk {
-	w := &walk{graph: g, seen: make(map[int]bool, len(g.packages)), question: none}
+	w := &walk{graph: g, seen: make(map[int]bool, len(g.packages)), undecided: none}
 	for _, v := range g.roots {
 		w.seen[v] = true
 	}
@@ -168,11 +168,11 @@ func (w *walk) visit(v int) bool {
 		}
 		for _, s := range solutions {
 			value := w.graph.solver.values[s]
-			if value == fails {
+			if value == isFalse {
 				continue
 			}
-			if value == open {
-				w.question = s
+			if value == unassigned {
+				w.undecided = s
 				return false
 			}
 			w.seen[s] = true
@@ -185,7 +185,7 @@ func (w *walk) visit(v int) bool {
 	return true
 }
 
-// minimal drops facts from a core as long as the rest still cannot hold together.
+// minimal drops facts from a core as long as the rest remains unsatisfiable.
 func minimal(facts []fact, core []int) []int {
 	slices.Sort(core)
 	for i := len(core) - 1; i >= 0; i-- {
@@ -196,7 +196,7 @@ func minimal(facts []fact, core []int) []int {
 	return core
 }
 
-// satisfiable reports whether some facts can hold together, whatever apt would prefer.
+// satisfiable reports whether a subset of the facts is satisfiable, regardless of apt's preferences.
 func satisfiable(facts []fact, some []int) bool {
 	s := &solver{expand: func(int) []clause { return nil }}
 	var variables []int
@@ -208,7 +208,7 @@ func satisfiable(facts []fact, some []int) bool {
 	}
 	s.decide = func() (literal, bool) {
 		for _, v := range variables {
-			if s.values[v] == open {
+			if s.values[v] == unassigned {
 				return no(v), true
 			}
 		}

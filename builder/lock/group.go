@@ -7,9 +7,9 @@ import (
 	"roost/builder/deb"
 )
 
-// groups splits the chosen packages into those that are installed together. A group holds what its requirements need
-// and no lower group has; so every dependency lies in the same group or below, and a change in one group leaves those
-// below as they are.
+// groups splits the chosen packages into installation groups. A group holds the packages that its requirements need
+// and that no lower group has. Every dependency is thus in the same or a lower group, and a change in one group does
+// not affect those below.
 func (g *graph) groups(requirements []requirement, chosen []*deb.Package) []Group {
 	in := make(map[int]bool, len(chosen))
 	for _, p := range chosen {
@@ -29,7 +29,7 @@ func (g *graph) groups(requirements []requirement, chosen []*deb.Package) []Grou
 		var members []int
 		for i := range requirements {
 			if requirements[i].layer == l.number {
-				members = g.gather(g.number[requirements[i].pkg], in, placed, members)
+				members = g.collect(g.number[requirements[i].pkg], in, placed, members)
 			}
 		}
 		if len(members) == 0 {
@@ -45,8 +45,8 @@ func (g *graph) groups(requirements []requirement, chosen []*deb.Package) []Grou
 	return groups
 }
 
-// gather adds v and all it needs to members, unless placed already.
-func (g *graph) gather(v int, in, placed map[int]bool, members []int) []int {
+// collect adds v and its dependencies to members, unless they are already in a group.
+func (g *graph) collect(v int, in, placed map[int]bool, members []int) []int {
 	if placed[v] {
 		return members
 	}
@@ -57,7 +57,7 @@ func (g *graph) gather(v int, in, placed map[int]bool, members []int) []int {
 			continue
 		}
 		if i := slices.IndexFunc(solutions, func(s int) bool { return in[s] }); i >= 0 {
-			members = g.gather(solutions[i], in, placed, members)
+			members = g.collect(solutions[i], in, placed, members)
 		}
 	}
 	return members
@@ -68,7 +68,7 @@ func lockPackage(p *deb.Package) Package {
 		Name: p.Name, Version: p.Version, Architecture: p.Architecture, Suite: p.Suite,
 		File: p.Filename, Size: p.Size, Installed: p.InstalledSize << 10, SHA256: p.SHA256,
 	}
-	if single(p) {
+	if isStandalone(p) {
 		out.File, out.Deb = "", p.Filename
 	}
 	return out

@@ -10,19 +10,21 @@ import (
 	"roost/images"
 )
 
-// Index is the state of the archives: their verified suites in the recipe's order, those of Debian first.
+// Index is the state of the archives: their verified suites in the recipe's order, Debian's first.
 type Index struct {
 	Suites []IndexSuite
-	// packages of the recipe that are in no archive: Suite is empty, Filename a URL, or a file relative to the recipe
-	Singles []deb.Package
-	// that apt gives the packages of a suite, by its name; for what is missing, that of Debian's suites
+	// Standalone are the recipe's packages that are in no archive. Suite is empty, and Filename is a URL or a path
+	// relative to the recipe.
+	Standalone []deb.Package
+	// Priorities has apt's priority for each suite. A missing suite gets the usual priority of Debian's suite of that
+	// name.
 	Priorities map[string]int
 }
 
-// priority is that of a suite or archive of r.
+// priority returns the effective priority of a suite or archive of r.
 func (x *Index) priority(r *recipe.Recipe, name string, stated int) int {
 	const usual = 500
-	if r.Prioritises(name) || stated != usual {
+	if r.SetsPriority(name) || stated != usual {
 		return stated
 	}
 	if n, ok := x.Priorities[name]; ok {
@@ -40,8 +42,8 @@ func (x *Index) priority(r *recipe.Recipe, name string, stated int) int {
 // IndexSuite is one suite of an index.
 type IndexSuite struct {
 	Name      string
-	Date      time.Time     // of the release file
-	InRelease images.Digest // of the signed release file
+	Date      time.Time     // date of the release file
+	InRelease images.Digest // digest of the signed release file
 	Packages  []deb.Package // in the archive's order
 }
 
@@ -50,9 +52,9 @@ type universe struct {
 	recipe     *recipe.Recipe
 	keep       map[string]deb.Version // versions to prefer while they exist
 	keepKernel string                 // kernel package to prefer while it exists
-	rank       map[string]suiteRank   // of suites and archives
+	rank       map[string]suiteRank   // by suite or archive name
 	vendors    map[string]recipe.Archive
-	order      map[string]int // when a name is first mentioned in the index
+	order      map[string]int // order of each name's first mention in the index
 	versions   map[string][]*deb.Package
 	providers  map[string][]provider
 	candidates map[string]*deb.Package
@@ -61,7 +63,7 @@ type universe struct {
 	wanted     map[string]recipe.Package
 }
 
-type suiteRank struct{ priority, place int }
+type suiteRank struct{ priority, position int }
 
 // provider is a package version with one entry of its Provides.
 type provider struct {
@@ -110,7 +112,7 @@ func newUniverse(r *recipe.Recipe, index *Index, keep *Lock) (*universe, error) 
 			return nil, err
 		}
 	}
-	return u, u.add(index.Singles)
+	return u, u.add(index.Standalone)
 }
 
 func (u *universe) add(packages []deb.Package) error {
@@ -135,8 +137,8 @@ func (u *universe) add(packages []deb.Package) error {
 	return nil
 }
 
-// mention numbers p and all names in its relations, if they are new. apt numbers packages in this order while it reads
-// an index, and where it has no other reason to prefer one package, that number decides; so it does here.
+// mention numbers p and all new names in its relations. apt numbers packages in this order while it reads an index,
+// and uses the number as its final tiebreaker; so does this resolver.
 func (u *universe) mention(p *deb.Package) {
 	u.mentionName(p.Name)
 	for _, field := range []string{p.PreDepends, p.Depends, p.Conflicts, p.Breaks, p.Recommends,
@@ -182,8 +184,8 @@ func (u *universe) candidate(name string) *deb.Package {
 	return best
 }
 
-// better reports whether a goes before b, both of one name: a kept version, then the suite's priority, then the
-// version, then the suite said first.
+// better reports whether a is preferred to b, which has the same name: by kept version, then suite priority, then
+// version, then suite order.
 func (u *universe) better(a, b *deb.Package) bool {
 	if keep, ok := u.keep[a.Name]; ok && (a.Version == keep) != (b.Version == keep) {
 		return a.Version == keep
@@ -195,7 +197,7 @@ func (u *universe) better(a, b *deb.Package) bool {
 	if c := a.Version.Compare(b.Version); c != 0 {
 		return c > 0
 	}
-	return ra.place < rb.place
+	return ra.position < rb.position
 }
 
 // allowed reports whether the recipe admits this version of this package.
@@ -204,8 +206,8 @@ func (u *universe) allowed(p *deb.Package) bool {
 		return false
 	}
 	w, wanted := u.wanted[p.Name]
-	if single(p) || wanted && w.Deb != "" {
-		return single(p) && w.Deb == p.Filename
+	if isStandalone(p) || wanted && w.Deb != "" {
+		return isStandalone(p) && w.Deb == p.Filename
 	}
 	if a, ok := u.vendors[p.Suite]; ok && len(a.Packages) > 0 &&
 		!slices.ContainsFunc(a.Packages, func(pattern string) bool { return recipe.Match(pattern, p.Name) }) {
@@ -223,8 +225,8 @@ func (u *universe) allowed(p *deb.Package) bool {
 	return true
 }
 
-// single tells a package that is in no archive.
-func single(p *deb.Package) bool { return p.Suite == "" }
+// isStandalone reports whether a package is in no archive.
+func isStandalone(p *deb.Package) bool { return p.Suite == "" }
 
 func pinHolds(pin recipe.Pin, p *deb.Package) bool {
 	return (pin.Suite == "" || pin.Suite == p.Suite) &&

@@ -16,7 +16,7 @@ func sample(t testing.TB, text string) *Lock {
 	t.Helper()
 	index := &Index{Suites: []IndexSuite{{"trixie", time.Unix(1_700_000_000, 0), images.DigestOf(nil),
 		shortIndex(t, "trixie", []byte(text))}}}
-	r := wishFor("none", []string{"app"})
+	r := recipeFor("none", []string{"app"})
 	r.Base.Suites = r.Base.Suites[:1]
 	l, err := Resolve(context.Background(), r, index, nil)
 	if err != nil {
@@ -84,7 +84,7 @@ func TestDecodeWrong(t *testing.T) {
 	good := string(withVendor(sample(t, sampleIndex)).Encode())
 	for _, c := range []struct{ name, old, new, want string }{
 		{"cut", "\"programs\"", "", "line 23"},
-		{"trailing", "\n}\n", "\n}\n{}", "behind its end"},
+		{"trailing", "\n}\n", "\n}\n{}", "trailing data"},
 		{"unknown field", `"schema"`, `"shema"`, "unknown field"},
 		{"schema", `"schema": 1`, `"schema": 2`, "schema is 2"},
 		{"type", `"epoch": 1700000000`, `"epoch": "x"`, "line 6"},
@@ -93,16 +93,16 @@ func TestDecodeWrong(t *testing.T) {
 		{"digest", `"sha256":"sha256:`, `"sha256":"sha256:0`, "digest"},
 		{"version", `"1:2+x~y"`, `"1:2_x"`, "version"},
 		{"suite", `"suite":"trixie"`, `"suite":"sid"`, "not in the lock"},
-		{"path upwards", "pool/main/x/lib.deb", "pool/../../etc/lib.deb", "no path in the pool"},
-		{"absolute path", "pool/main/x/lib.deb", "/etc/lib.deb", "no path in the pool"},
-		{"not a package", "pool/main/x/lib.deb", "pool/main/x/lib", "no path in the pool"},
-		{"name with slash", `"name":"lib"`, `"name":"l/ib"`, "name is wrong"},
+		{"path upwards", "pool/main/x/lib.deb", "pool/../../etc/lib.deb", "not a path in the pool"},
+		{"absolute path", "pool/main/x/lib.deb", "/etc/lib.deb", "not a path in the pool"},
+		{"not a package", "pool/main/x/lib.deb", "pool/main/x/lib", "not a path in the pool"},
+		{"name with slash", `"name":"lib"`, `"name":"l/ib"`, "name is invalid"},
 		{"order", `"name":"lib"`, `"name":"zlib"`, "not sorted"},
-		{"twice", `"name":"lib"`, `"name":"app"`, "there twice"},
+		{"twice", `"name":"lib"`, `"name":"app"`, "listed twice"},
 		{"foreign", `"architecture":"all"`, `"architecture":"arm64"`, "for \"arm64\""},
 		{"account order", `"name":"ops"`, `"name":"zops"`, "account \"queue\""},
 		{"account without number", `"gid":701`, `"gid":0`, "account \"ops\""},
-		{"size", `"size":2500000`, `"size":-1`, "size is wrong"},
+		{"size", `"size":2500000`, `"size":-1`, "size is invalid"},
 		{"kernel", `"suites"`, `"kernel": "linux", "suites"`, "not among the packages"},
 		{"program", `"name": "kube"`, `"name": ""`, "program"},
 		{"order of programs", `"name": "kube"`, `"name": "zube"`, "program"},
@@ -115,10 +115,10 @@ func TestDecodeWrong(t *testing.T) {
 		{"module order", `"a.org/b"`, `"a.org/A"`, "not sorted"},
 		{"module use", `"require":"direct"`, `"require":"maybe"`, "module"},
 		{"vendor", `"url":"https://v.org/debian"`, `"url":"https://bob:secret@v.org"`, "password"},
-		{"vendor's path", `"file":"agent.deb"`, `"file":"agent.deb?x.deb"`, "no path in the pool"},
-		{"vendor's path upwards", `"file":"agent.deb"`, `"file":"../agent.deb"`, "no path in the pool"},
-		{"single", `"deb":"https:`, `"deb":"ftp:`, "no http, https or file URL"},
-		{"single in an archive", `"deb":"https:`, `"suite":"trixie","deb":"https:`, "in an archive and in none"},
+		{"vendor's path", `"file":"agent.deb"`, `"file":"agent.deb?x.deb"`, "not a path in the pool"},
+		{"vendor's path upwards", `"file":"agent.deb"`, `"file":"../agent.deb"`, "not a path in the pool"},
+		{"single", `"deb":"https:`, `"deb":"ftp:`, "not an http, https or file URL"},
+		{"single in an archive", `"deb":"https:`, `"suite":"trixie","deb":"https:`, "both an archive location and a deb"},
 		{"container", `"size":7`, `"size":0`, "container"},
 	} {
 		text := strings.Replace(good, c.old, c.new, 1)
@@ -202,7 +202,7 @@ removed  r.org/x:1         ` + string(images.DigestOf([]byte("manifest"))) + `
 
 func TestStale(t *testing.T) {
 	l := sample(t, sampleIndex)
-	r := wishFor("none", []string{"app"})
+	r := recipeFor("none", []string{"app"})
 	r.Base.Suites = r.Base.Suites[:1]
 	if err := Stale(r, l); err != nil {
 		t.Errorf("fresh lock: %v", err)

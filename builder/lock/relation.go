@@ -15,14 +15,14 @@ type dependency struct {
 	solutions []*deb.Package
 }
 
-// clash is a package that another cannot stand.
+// clash is a package that another one conflicts with or breaks.
 type clash struct {
 	verb     string // "conflicts with", "breaks"
 	relation deb.Relation
 	victim   *deb.Package
 }
 
-// dependencies returns what p needs, in apt's order. Clauses that the image itself provides for are left out.
+// dependencies returns p's dependencies in apt's order, except those that the image itself provides.
 func (u *universe) dependencies(p *deb.Package) ([]dependency, error) {
 	var list []dependency
 	for _, field := range []struct{ name, verb, text string }{
@@ -53,8 +53,8 @@ func (u *universe) dependencies(p *deb.Package) ([]dependency, error) {
 	return list, nil
 }
 
-// clashes returns the candidates that cannot be installed beside p. A package does not clash with itself: that is how
-// one says "only one provider at a time".
+// clashes returns the candidates that cannot be installed with p. A package does not clash with itself; Debian uses
+// that to allow only one provider at a time.
 func (u *universe) clashes(p *deb.Package) ([]clash, error) {
 	var list []clash
 	for _, field := range []struct{ name, verb, text string }{
@@ -76,19 +76,19 @@ func (u *universe) clashes(p *deb.Package) ([]clash, error) {
 	return list, nil
 }
 
-// satisfiers returns the candidates that a relation means: the package of that name first, then its providers as apt
-// ranks them.
+// satisfiers returns the candidates that match a relation: the package of that name first, then its providers in apt's
+// order.
 func (u *universe) satisfiers(r deb.Relation) []*deb.Package {
 	if !r.AppliesTo(u.recipe.Architecture) {
 		return nil
 	}
 	var list []*deb.Package
-	if p := u.candidate(r.Name); p != nil && r.Holds(p.Version) && u.qualified(r, p) {
+	if p := u.candidate(r.Name); p != nil && r.Matches(p.Version) && u.qualified(r, p) {
 		list = append(list, p)
 	}
 	real := len(list)
 	for _, v := range u.providers[r.Name] {
-		if u.candidate(v.pkg.Name) == v.pkg && r.HeldBy(v.relation) && u.qualified(r, v.pkg) &&
+		if u.candidate(v.pkg.Name) == v.pkg && r.ProvidedBy(v.relation) && u.qualified(r, v.pkg) &&
 			!slices.Contains(list, v.pkg) {
 			list = append(list, v.pkg)
 		}
@@ -105,8 +105,8 @@ func (u *universe) satisfiers(r deb.Relation) []*deb.Package {
 	return list
 }
 
-// qualified checks the architecture qualifier of a relation (Debian policy has no word on it; the multi-arch
-// specification and dpkg do): ":any" wants a package that allows it.
+// qualified checks the architecture qualifier of a relation, which the multi-arch specification and dpkg define but
+// Debian policy does not: ":any" requires a package that allows it.
 func (u *universe) qualified(r deb.Relation, p *deb.Package) bool {
 	switch r.Qualifier {
 	case "", "native", u.recipe.Architecture:
@@ -122,7 +122,7 @@ func (u *universe) providedByImage(r deb.Relation) bool {
 	if !ok {
 		return false
 	}
-	return r.Op == deb.OpAny || p.Version != "" && r.Holds(deb.Version(p.Version))
+	return r.Op == deb.OpAny || p.Version != "" && r.Matches(deb.Version(p.Version))
 }
 
 // priorityOf orders Debian's priorities, the most important first.

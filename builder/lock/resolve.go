@@ -13,10 +13,9 @@ import (
 	"roost/builder/recipe"
 )
 
-// Resolve chooses the packages that fulfil the recipe's requirements from the index. With keep, versions of that lock
-// stay where index and recipe still allow them, so that a changed recipe does not upgrade what nobody asked to; where
-// they no longer fit together, it resolves without keep. The error is a [*Conflict] when the requirements have no
-// solution.
+// Resolve selects the packages from the index that fulfill the recipe's requirements. If keep is not nil, its versions
+// are kept where the index and the recipe still allow them, so that editing a recipe causes no unrequested upgrades.
+// If they conflict, it resolves again without keep. The error is a [*Conflict] if the requirements have no solution.
 func Resolve(ctx context.Context, r *recipe.Recipe, index *Index, keep *Lock) (*Lock, error) {
 	l, err := resolve(ctx, r, index, keep)
 	var conflict *Conflict
@@ -44,7 +43,7 @@ func resolve(ctx context.Context, r *recipe.Recipe, index *Index, keep *Lock) (*
 		return nil, err
 	}
 	l := &Lock{
-		Schema: schema, Recipe: r.Name, Wants: r.WantsDigest(), Architecture: r.Architecture, Kernel: kernel,
+		Schema: schema, Recipe: r.Name, Wants: r.RequirementsDigest(), Architecture: r.Architecture, Kernel: kernel,
 		Groups: g.groups(requirements, chosen), Programs: []Program{},
 	}
 	if keep != nil {
@@ -67,13 +66,13 @@ func resolve(ctx context.Context, r *recipe.Recipe, index *Index, keep *Lock) (*
 func (u *universe) checkSuites(index *Index) error {
 	for _, want := range slices.Sorted(maps.Keys(u.rank)) {
 		if !slices.ContainsFunc(index.Suites, func(s IndexSuite) bool { return s.Name == want }) {
-			return fmt.Errorf("cannot resolve %s: the index lacks suite %s", u.recipe.Source(), want)
+			return fmt.Errorf("cannot resolve %s: the index has no suite %s", u.recipe.Source(), want)
 		}
 	}
 	return nil
 }
 
-// requirements collects what must be there: base, kernel, packages. All that cannot be found is reported at once.
+// requirements collects the required packages: base, kernel and recipe packages. It reports all missing ones at once.
 func (u *universe) requirements() (list []requirement, kernel string, err error) {
 	for name := range u.versions {
 		p := u.candidate(name)
@@ -108,13 +107,13 @@ func (u *universe) requirements() (list []requirement, kernel string, err error)
 	return list, kernel, nil
 }
 
-// inBase tells whether Debian has a package in every system. What vendors say of theirs does not count, or they could
-// put into an image what nobody asked for.
+// inBase reports whether a package is in Debian's base system. A vendor's Essential and Priority fields are ignored,
+// or a vendor could add unrequested packages to an image.
 func (u *universe) inBase(p *deb.Package) bool {
-	if _, vendor := u.vendors[p.Suite]; vendor || single(p) {
+	if _, vendor := u.vendors[p.Suite]; vendor || isStandalone(p) {
 		return slices.ContainsFunc(u.versions[p.Name], func(v *deb.Package) bool {
 			_, vendor := u.vendors[v.Suite]
-			return !vendor && !single(v) && u.inBase(v)
+			return !vendor && !isStandalone(v) && u.inBase(v)
 		})
 	}
 	switch u.recipe.Base.Minimum {
@@ -126,7 +125,7 @@ func (u *universe) inBase(p *deb.Package) bool {
 	return false
 }
 
-// unknown says what is wrong with a requirement that has no candidate, and what to write.
+// unknown explains why a requirement has no candidate, and suggests a fix.
 func (u *universe) unknown(w recipe.Package) string {
 	var providers, versions []string
 	for _, v := range u.providers[w.Name] {
@@ -156,12 +155,12 @@ func (u *universe) unknown(w recipe.Package) string {
 		w.At, w.Name)
 }
 
-// near returns the package name that differs from a misspelt one in one place only: a letter too many, too few,
-// another, or two swapped.
-func (u *universe) near(misspelt string) string {
+// near returns a package name that differs from a misspelled one by a single insertion, deletion, substitution or
+// transposition.
+func (u *universe) near(misspelled string) string {
 	best := ""
 	for name := range u.versions {
-		if oneOff(misspelt, name) && (best == "" || name < best) {
+		if oneOff(misspelled, name) && (best == "" || name < best) {
 			best = name
 		}
 	}
@@ -189,8 +188,8 @@ func oneOff(a, b string) bool {
 	return swapped || a[i+1:] == b[i+1:]
 }
 
-// kernel returns the kernel package of a flavour: what Debian's meta package of that flavour depends on, or the build
-// of the version asked for. The meta package itself is no part of the image.
+// kernel returns the kernel package of a flavor: the dependency of Debian's metapackage for that flavor, or the build
+// with the requested version. The metapackage itself is not installed.
 func (u *universe) kernel(k recipe.Kernel) (*deb.Package, string) {
 	infix := map[string]string{"standard": "", "cloud": "cloud-", "realtime": "rt-"}[k.Flavour]
 	suffix := infix + u.recipe.Architecture
@@ -225,7 +224,7 @@ func (u *universe) kernel(k recipe.Kernel) (*deb.Package, string) {
 		strings.Join(versions, ", "))
 }
 
-// kernels returns the signed kernel builds of a flavour, oldest first.
+// kernels returns the signed kernel builds of a flavor, oldest first.
 func (u *universe) kernels(suffix, infix string) []*deb.Package {
 	var list []*deb.Package
 	for name := range u.versions {

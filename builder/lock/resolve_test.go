@@ -48,7 +48,7 @@ func TestResolve(t *testing.T) {
 					index.Suites = append(index.Suites, IndexSuite{suite, time.Unix(1e9+int64(i), 0),
 						images.DigestOf(f.Data), shortIndex(t, suite, f.Data)})
 				case f.Name == "singles":
-					index.Singles = shortIndex(t, "", f.Data)
+					index.Standalone = shortIndex(t, "", f.Data)
 				case f.Name == "result":
 					result = f
 				default:
@@ -213,7 +213,7 @@ func TestRandom(t *testing.T) {
 		}
 		index := &Index{Suites: []IndexSuite{{"trixie", time.Unix(1, 0), images.DigestOf(nil),
 			shortIndex(t, "trixie", text.Bytes())}}}
-		r := wishFor("none", []string{"p0", "p1"})
+		r := recipeFor("none", []string{"p0", "p1"})
 		r.Base.Suites = r.Base.Suites[:1]
 		l, err := Resolve(context.Background(), r, index, nil)
 		var conflict *Conflict
@@ -321,7 +321,7 @@ func TestMinimalConflict(t *testing.T) {
 		"Package: ok50\n\nPackage: other\n\nPackage: aa\nDepends: lib (>= 2)\n\nPackage: lib\nVersion: 2\n\nPackage: zz\nBreaks: lib (>= 2)\n")
 	index := &Index{Suites: []IndexSuite{{"trixie", time.Unix(1, 0), images.DigestOf(nil),
 		shortIndex(t, "trixie", []byte(text.String()))}}}
-	r := wishFor("none", []string{"ok0", "zz", "aa"})
+	r := recipeFor("none", []string{"ok0", "zz", "aa"})
 	r.Base.Suites = r.Base.Suites[:1]
 	_, err := Resolve(context.Background(), r, index, nil)
 	var conflict *Conflict
@@ -329,8 +329,8 @@ func TestMinimalConflict(t *testing.T) {
 		t.Fatalf("not a conflict: %v", err)
 	}
 	want := []string{
-		"top:2:3: zz 1 (trixie) is wanted",
-		"top:3:3: aa 1 (trixie) is wanted",
+		"top:2:3: zz 1 (trixie) is requested",
+		"top:3:3: aa 1 (trixie) is requested",
 		"aa 1 (trixie) depends on lib (>= 2), which only lib 2 (trixie) satisfies",
 		"zz 1 (trixie) breaks lib (>= 2), which lib 2 (trixie) is",
 	}
@@ -350,7 +350,7 @@ func TestKeep(t *testing.T) {
 		images.DigestOf(nil), nil}}}
 	resolve := func(index *Index, keep *Lock, packages ...string) *Lock {
 		t.Helper()
-		r := wishFor("none", packages)
+		r := recipeFor("none", packages)
 		r.Base.Suites = r.Base.Suites[:2]
 		l, err := Resolve(context.Background(), r, index, keep)
 		if err != nil {
@@ -379,7 +379,7 @@ func TestKeep(t *testing.T) {
 	for locked, want := range map[string]string{"": "linux-image-6.2-amd64",
 		"linux-image-6.1-amd64": "linux-image-6.1-amd64", "linux-image-6.0-amd64": "linux-image-6.2-amd64",
 		"linux-image-6.1-rt-amd64": "linux-image-6.2-amd64"} {
-		r := wishFor("none", nil)
+		r := recipeFor("none", nil)
 		r.Base.Suites, r.Kernel.Flavour = r.Base.Suites[:1], "standard"
 		if l, err := Resolve(context.Background(), r, kernels, &Lock{Kernel: locked}); err != nil || l.Kernel != want {
 			t.Errorf("keeping kernel %q: %+v, %v, want %s", locked, l, err, want)
@@ -417,7 +417,7 @@ func FuzzResolve(f *testing.F) {
 			return
 		}
 		index := &Index{Suites: []IndexSuite{suite}}
-		r := wishFor("required", []string{suite.Packages[0].Name, suite.Packages[len(suite.Packages)/2].Name})
+		r := recipeFor("required", []string{suite.Packages[0].Name, suite.Packages[len(suite.Packages)/2].Name})
 		r.Base.Suites = r.Base.Suites[:1]
 		l, err := Resolve(context.Background(), r, index, nil)
 		if err != nil {

@@ -13,18 +13,18 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Sizes of what goes into one zstd frame. Frames are made side by side, one for each processor; the result does not
-// depend on how many there are. Where one ends is a matter of content, so what moved within an image from one release
-// to the next is in the same frames, which need not be compressed again.
+// Limits of the content of one zstd frame. Frames are compressed in parallel, one per CPU; the result does not depend
+// on the number of CPUs. Frame boundaries are content-defined, so data that moves within the image between releases
+// falls into the same frames, which need not be compressed again.
 const (
 	minFrame  = 4 << 20
 	maxFrame  = 8 << 20
-	cutBlock  = 4096 // contents move by whole blocks of the file system
-	cutChance = 512  // one block of so many ends a frame
+	cutBlock  = 4096 // content moves by entire file system blocks
+	cutChance = 512  // on average, one block in this many ends a frame
 )
 
-// compress returns the transport copy of a file: zstd frames one behind the other, which every zstd reader takes as
-// one.
+// compress returns the transport copy of a file: concatenated zstd frames, which every zstd reader accepts as one
+// stream.
 func compress(ctx context.Context, s stages, f File) (File, error) {
 	return s.one(ctx, "transport copy", keyOf("zstd 3", string(f.Digest)), func(w io.Writer) error {
 		in, err := os.Open(f.Path)
@@ -40,33 +40,33 @@ func compress(ctx context.Context, s stages, f File) (File, error) {
 	})
 }
 
-// frameWriter compresses what is written to it. Close must be called, after which all has been written to w.
+// frameWriter compresses its input into frames. The output is complete only after Close.
 type frameWriter struct {
 	encoder *zstd.Encoder
-	shelf   *shelf      // of frames made earlier; may be nil
+	cache   *frameCache // frames of an earlier build; may be nil
 	pending []byte      // at most one frame
-	checked int         // bytes of it in which no frame ends
-	frames  chan *frame // in order; bounds what is in memory
+	checked int         // bytes of pending that contain no frame boundary
+	frames  chan *frame // in order; bounds memory use
 	free    sync.Pool
-	written chan error // of all frames
-	made    []shelved  // what was written; whole after Close
+	written chan error  // result of writing all frames
+	made    []frameInfo // the written frames; complete after Close
 }
 
-// frame is a piece on its way.
+// frame is a frame that is being compressed.
 type frame struct {
 	plain  [sha256.Size]byte
 	packed []byte
 	done   chan struct{}
 }
 
-func newFrameWriter(w io.Writer, known *shelf) (*frameWriter, error) {
+func newFrameWriter(w io.Writer, known *frameCache) (*frameWriter, error) {
 	// The next level halves the speed for 2 % of the size.
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedDefault),
 		zstd.WithEncoderConcurrency(runtime.GOMAXPROCS(0)))
 	if err != nil {
 		return nil, err
 	}
-	f := &frameWriter{encoder: encoder, shelf: known, frames: make(chan *frame, runtime.GOMAXPROCS(0)),
+	f := &frameWriter{encoder: encoder, cache: known, frames: make(chan *frame, runtime.GOMAXPROCS(0)),
 		written: make(chan error, 1)}
 	go func() {
 		var err error
@@ -74,7 +74,7 @@ func newFrameWriter(w io.Writer, known *shelf) (*frameWriter, error) {
 			<-x.done
 			if err == nil {
 				_, err = w.Write(x.packed)
-				f.made = append(f.made, shelved{Plain: x.plain[:], Packed: sum(x.packed), Size: int64(len(x.packed))})
+				f.made = append(f.made, frameInfo{Plain: x.plain[:], Packed: sum(x.packed), Size: int64(len(x.packed))})
 			}
 		}
 		f.written <- err
@@ -82,7 +82,7 @@ func newFrameWriter(w io.Writer, known *shelf) (*frameWriter, error) {
 	return f, nil
 }
 
-// Write never fails; an error of w is Close's.
+// Write never fails. Close returns any error from w.
 func (f *frameWriter) Write(p []byte) (int, error) {
 	n := len(p)
 	for len(p) > 0 {
@@ -99,7 +99,7 @@ func (f *frameWriter) Write(p []byte) (int, error) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// cut dispatches the pending frame up to where one ends, if that is known already.
+// cut dispatches the pending data up to each frame boundary in it.
 func (f *frameWriter) cut() {
 	for f.checked+cutBlock <= len(f.pending) {
 		block := f.pending[f.checked : f.checked+cutBlock]
@@ -121,14 +121,14 @@ func (f *frameWriter) buffer() []byte {
 	return make([]byte, 0, maxFrame)
 }
 
-// dispatch hands the pending frame to a processor.
+// dispatch compresses the pending frame in a new goroutine.
 func (f *frameWriter) dispatch() {
 	plain, x := f.pending, &frame{done: make(chan struct{})}
 	f.pending = nil
 	f.frames <- x
 	go func() {
 		x.plain = sha256.Sum256(plain)
-		if x.packed = f.shelf.take(x.plain); x.packed == nil {
+		if x.packed = f.cache.get(x.plain); x.packed == nil {
 			x.packed = f.encoder.EncodeAll(plain, make([]byte, 0, len(plain)/2))
 		}
 		f.free.Put(&plain)
@@ -136,7 +136,7 @@ func (f *frameWriter) dispatch() {
 	}()
 }
 
-// Close waits until all is written.
+// Close waits until all frames are written.
 func (f *frameWriter) Close() error {
 	if len(f.pending) > 0 {
 		f.dispatch()

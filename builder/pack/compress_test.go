@@ -22,7 +22,7 @@ func content(seed uint64, size int) []byte {
 }
 
 // packed returns the transport copy of b and its frames. It is written in pieces of a size that fits nothing.
-func packed(t *testing.T, b []byte, known *shelf) ([]byte, []shelved) {
+func packed(t *testing.T, b []byte, known *frameCache) ([]byte, []frameInfo) {
 	t.Helper()
 	var out bytes.Buffer
 	w, err := newFrameWriter(&out, known)
@@ -41,7 +41,7 @@ func packed(t *testing.T, b []byte, known *shelf) ([]byte, []shelved) {
 }
 
 // stored puts a transport copy on a shelf.
-func stored(t *testing.T, b []byte, frames []shelved) *shelf {
+func stored(t *testing.T, b []byte, frames []frameInfo) *frameCache {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "zst")
 	if err := os.WriteFile(path, b, 0o644); err != nil {
@@ -51,7 +51,7 @@ func stored(t *testing.T, b []byte, frames []shelved) *shelf {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newShelf(file, frames)
+	s := newFrameCache(file, frames)
 	t.Cleanup(func() { s.Close() })
 	return s
 }
@@ -68,7 +68,7 @@ func TestFramesMove(t *testing.T) {
 	shelf := stored(t, oldPacked, oldFrames)
 	found := 0
 	for _, f := range frames {
-		if shelf.take([32]byte(f.Plain)) != nil {
+		if shelf.get([32]byte(f.Plain)) != nil {
 			found++
 		}
 	}

@@ -10,11 +10,11 @@ import (
 	"roost/builder/tree"
 )
 
-// initrdProgram stands for the program that is the initrd: no file of the root image.
+// initrdProgram is the key of the initrd's program, which is not a file in the root image.
 const initrdProgram = "initrd"
 
-// goPrograms returns what Go's linker wrote into the programs of an image, by digest, and of those in container
-// images, by the path of the archive. Programs of other languages, and files that are none, have no such record.
+// goPrograms returns the build information of the image's Go programs by digest, and that of the programs in container
+// images by archive path. Other files have no build information.
 func goPrograms(in Input) (map[string]*debug.BuildInfo, error) {
 	programs := map[string]*debug.BuildInfo{}
 	for archive, path := range in.Contained {
@@ -39,8 +39,8 @@ func goPrograms(in Input) (map[string]*debug.BuildInfo, error) {
 	return programs, nil
 }
 
-// goProgram returns nil for what is no Go program. The content is judged by the digest elsewhere; one that only looks
-// like a program is none.
+// goProgram returns the build information of a file, or nil if it is not a Go program. Integrity is verified
+// elsewhere, so a malformed file is not an error.
 func goProgram(path string) (*debug.BuildInfo, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -53,13 +53,13 @@ func goProgram(path string) (*debug.BuildInfo, error) {
 	}
 	info, err := buildinfo.Read(f)
 	if err != nil {
-		return nil, nil // not Go's, or stripped of the record
+		return nil, nil // not a Go binary, or its build information was stripped
 	}
 	return info, nil
 }
 
-// modules adds the Go modules that are linked into a program: the program contains each, and its main module depends on
-// the others and on the standard library. A module that several programs have is one package.
+// modules adds the Go modules that are linked into a program. The program contains each of them, and its main module
+// depends on the others and on the standard library. A module that several programs use is listed once.
 func (doc *spdx) modules(program string, info *debug.BuildInfo, known map[string]string) {
 	module := func(m debug.Module) string {
 		if m.Replace != nil {
@@ -104,13 +104,13 @@ func (doc *spdx) modules(program string, info *debug.BuildInfo, known map[string
 	}
 }
 
-// goVersion drops what is said behind the version: experiments of the toolchain.
+// goVersion strips the toolchain experiments that follow the version.
 func goVersion(s string) string {
 	v, _, _ := strings.Cut(s, " ")
 	return v
 }
 
-// goPURL names a Go module (package-url's golang type): in lower case, with the version as go.mod has it.
+// goPURL returns the package URL of a Go module (type golang): in lower case, with the version as in go.mod.
 func goPURL(m debug.Module) string {
 	parts := strings.Split(strings.ToLower(m.Path), "/")
 	for i := range parts {

@@ -14,8 +14,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Prepare packs those parts of the initrd that in tells enough for: the modules when it has Tree and Kernel, which
-// need not hold anything else; /init when it has Init. Image then finds them in the cache.
+// Prepare packs the parts of the initrd whose inputs are set: the modules if in has Kernel and Tree (which only needs
+// the modules), and /init if it has Init. Image then finds them in the cache.
 func Prepare(ctx context.Context, in Input) error {
 	if in.Log == nil {
 		in.Log = slog.New(slog.DiscardHandler)
@@ -36,9 +36,9 @@ func Prepare(ctx context.Context, in Input) error {
 	return in.Cores.Do(ctx, make)
 }
 
-// makeInitrd packs the initrd: three archives, one behind the other, as the kernel takes them. The first, plain one
-// holds what differs between releases; the second /init; the third the chosen kernel modules and their
-// indexes under /lib/modules/RELEASE. So a change costs the compression of what changed.
+// makeInitrd packs the initrd as three concatenated archives. The first is uncompressed and holds the data that
+// differs between releases. The second holds /init, and the third the selected kernel modules and their indexes under
+// /lib/modules/RELEASE. Only a changed archive is compressed again.
 func makeInitrd(ctx context.Context, s stages, in Input) (File, error) {
 	if in.Prepared != nil {
 		if err := in.Prepared(); err != nil {
@@ -57,7 +57,7 @@ func makeInitrd(ctx context.Context, s stages, in Input) (File, error) {
 	if err != nil {
 		return File{}, fmt.Errorf("initrd: %w", err)
 	}
-	// os-release(5) names this file; ROOST_CREATED is where a clock that lost its battery starts from.
+	// os-release(5) defines this file. ROOST_CREATED initializes a clock that has lost its battery.
 	text := strings.TrimRight(osRelease, "\n") + fmt.Sprintf("\nROOST_CREATED=%d\n", in.Created.Unix())
 	return s.one(ctx, "initrd", keyOf("initrd 4", string(program.Digest), string(modules.Digest), text),
 		func(w io.Writer) error {
@@ -83,7 +83,7 @@ func appendFile(w io.Writer, path string) error {
 	return errors.Join(err, f.Close())
 }
 
-// packInit packs /init, and what the kernel must find before anything is mounted.
+// packInit packs /init and the files that the kernel needs before anything is mounted.
 func packInit(ctx context.Context, s stages, in Input) (File, error) {
 	digest, err := digestFile(in.Init)
 	if err != nil {
@@ -131,12 +131,12 @@ func packModules(ctx context.Context, s stages, in Input) (File, error) {
 	})
 }
 
-// largeDriver is the size in bytes from which a driver is compressed by itself. Those of virtio are smaller:
-// test/guest loads them as they are.
+// largeDriver is the size in bytes from which a driver is compressed individually. The virtio drivers are smaller, so
+// test/guest can load them as they are.
 const largeDriver = 512 << 10
 
-// addModules adds the files of the modules. Large drivers are most of the initrd and a machine needs few of them, so
-// each is compressed by itself, as NAME.ko.zst: /init decompresses only those that it loads.
+// addModules adds the module files. Large drivers make up most of the initrd and a machine needs few of them, so each
+// is compressed individually as NAME.ko.zst, and /init decompresses only those that it loads.
 func addModules(a *cpio, in Input, modules *moduleSet) error {
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 	if err != nil {
@@ -149,7 +149,7 @@ func addModules(a *cpio, in Input, modules *moduleSet) error {
 			return err
 		}
 		name := strings.TrimPrefix(e.Path, "/usr/")
-		if len(content) >= largeDriver && strings.HasPrefix(e.Path, path.Join(modules.home, driversHome)) {
+		if len(content) >= largeDriver && strings.HasPrefix(e.Path, path.Join(modules.home, driversDir)) {
 			name, content = name+".zst", encoder.EncodeAll(content, nil)
 		}
 		if err := a.file(name, 0o644, content); err != nil {
@@ -159,10 +159,11 @@ func addModules(a *cpio, in Input, modules *moduleSet) error {
 	return nil
 }
 
-// packArchive packs one archive into one zstd frame, since the kernel takes each frame for an archive of its own.
+// packArchive compresses one archive into a single zstd frame, because the kernel treats each frame as a separate
+// archive.
 func packArchive(ctx context.Context, s stages, name, key string, write func(a *cpio) error) (File, error) {
 	return s.one(ctx, name, key, func(w io.Writer) error {
-		// The best level takes ten times as long for a tenth of the size.
+		// The best level takes ten times as long and saves a tenth of the size.
 		encoder, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedDefault), zstd.WithWindowSize(8<<20),
 			zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(true))
 		if err != nil {
@@ -177,8 +178,8 @@ func packArchive(ctx context.Context, s stages, name, key string, write func(a *
 	})
 }
 
-// cpio writes a newc archive (Linux Documentation/driver-api/early-userspace/buffer-format.rst) in which everything is
-// of 1970: nobody looks.
+// cpio writes a newc archive (Linux Documentation/driver-api/early-userspace/buffer-format.rst). All timestamps are
+// zero, because nothing reads them.
 type cpio struct {
 	w     io.Writer
 	inode int
@@ -191,7 +192,7 @@ type cpioHeader struct {
 	major, minor uint32
 }
 
-// directory adds a directory and those above it, once.
+// directory adds a directory and its parents, once.
 func (a *cpio) directory(name string) error {
 	if name == "." || a.dirs[name] {
 		return nil

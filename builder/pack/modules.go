@@ -12,11 +12,11 @@ import (
 	"roost/builder/tree"
 )
 
-// modulesHome is where kernel modules lie, in the tree and in the initrd.
-const modulesHome = "/usr/lib/modules"
+// modulesDir is the directory of kernel modules, in the tree and in the initrd.
+const modulesDir = "/usr/lib/modules"
 
-// DefaultInitrdModules are the modules that find, open and mount a root image on common machines: disks, network cards,
-// file systems, dm-verity, watchdogs and what keeps the last words of a kernel.
+// DefaultInitrdModules returns the modules that find, open and mount a root image on common machines: disks, NICs,
+// file systems, dm-verity, watchdogs and pstore.
 func DefaultInitrdModules() []recipe.Rule {
 	names := strings.Fields(`
 		virtio_pci virtio_mmio virtio_net virtio_blk virtio_scsi virtio_rng virtio_console
@@ -34,28 +34,29 @@ func DefaultInitrdModules() []recipe.Rule {
 	return rules
 }
 
-// requiredModules are what /init itself asks for by name, whatever a recipe says: without one of them no machine boots.
+// requiredModules returns the modules that /init loads by name. No machine boots without them, so a recipe cannot drop
+// them.
 func requiredModules() []string {
 	return []string{"efivarfs", "efi_pstore", "loop", "dm_mod", "dm_verity", "erofs", "overlay", "ext4", "isofs"}
 }
 
-// moduleSet is the modules of one kernel, chosen for an initrd, with what is needed of depmod's indexes.
+// moduleSet is the modules selected for an initrd, with the matching lines of depmod's indexes.
 type moduleSet struct {
 	home    string       // directory of the kernel release in the tree
 	files   []tree.Entry // chosen modules, sorted by path
-	dep     []byte       // modules.dep, modules.alias and modules.softdep of the chosen
+	dep     []byte       // modules.dep, modules.alias and modules.softdep for these modules
 	alias   []byte
 	softdep []byte
-	drivers []string // names of the drivers among them and of those in the kernel itself, sorted
+	drivers []string // names of the selected and built-in drivers, sorted
 }
 
-// chooseModules applies rules to the modules of the tree and adds all that the chosen depend on, softly too.
+// chooseModules applies the rules to the tree's modules and adds their dependencies, including soft ones.
 func chooseModules(in Input) (*moduleSet, error) {
 	rules := in.InitrdModules
 	if len(rules) == 0 {
 		rules = DefaultInitrdModules()
 	}
-	x := moduleIndex{home: path.Join(modulesHome, in.Kernel.Version), files: map[string]string{},
+	x := moduleIndex{home: path.Join(modulesDir, in.Kernel.Version), files: map[string]string{},
 		needs: map[string][]string{}, aliases: map[string][]string{}}
 	lines := map[string][]string{}
 	for _, name := range []string{"modules.dep", "modules.alias", "modules.softdep"} {
@@ -92,15 +93,15 @@ func chooseModules(in Input) (*moduleSet, error) {
 		}
 		e, ok := in.Tree.Lookup(path.Join(x.home, file))
 		if !ok {
-			return nil, fmt.Errorf("modules.dep names %s, which is not in the tree", file)
+			return nil, fmt.Errorf("modules.dep lists %s, which is not in the tree", file)
 		}
 		if !strings.HasSuffix(e.Path, ".ko") {
-			return nil, fmt.Errorf("kernel module %s is compressed; the tree must hold modules as they are loaded",
+			return nil, fmt.Errorf("kernel module %s is compressed; the tree must contain uncompressed modules",
 				e.Path)
 		}
 		m.files = append(m.files, e)
-		// What does not come with the kernel lies in extra, updates or the like, and may drive a disk, too.
-		if strings.HasPrefix(file, driversHome) || !strings.HasPrefix(file, "kernel/") {
+		// Out-of-tree modules are in directories such as extra and updates, and may be disk drivers too.
+		if strings.HasPrefix(file, driversDir) || !strings.HasPrefix(file, "kernel/") {
 			m.drivers = append(m.drivers, moduleName(file))
 		}
 		m.dep = append(append(m.dep, line...), '\n')
@@ -115,10 +116,10 @@ func chooseModules(in Input) (*moduleSet, error) {
 	return m, nil
 }
 
-// driversHome is where drivers lie below the directory of a kernel release.
-const driversHome = "kernel/drivers/"
+// driversDir is the directory of drivers, relative to that of a kernel release.
+const driversDir = "kernel/drivers/"
 
-// builtinDrivers returns the names of the drivers that are no modules in this kernel, though they could be.
+// builtinDrivers returns the names of the drivers that are built into the kernel.
 func builtinDrivers(in Input, home string) ([]string, error) {
 	e, ok := in.Tree.Lookup(path.Join(home, "modules.builtin"))
 	if !ok {
@@ -130,18 +131,18 @@ func builtinDrivers(in Input, home string) ([]string, error) {
 	}
 	var names []string
 	for _, file := range contentLines(text) {
-		if strings.HasPrefix(file, driversHome) {
+		if strings.HasPrefix(file, driversDir) {
 			names = append(names, moduleName(file))
 		}
 	}
 	return names, nil
 }
 
-// moduleIndex is what depmod knows.
+// moduleIndex is the parsed content of depmod's indexes.
 type moduleIndex struct {
 	home    string
 	files   map[string]string   // name to path below home
-	needs   map[string][]string // name to names: modules that it uses, and that it says to load around it
+	needs   map[string][]string // hard and soft dependencies by module name
 	aliases map[string][]string // plain alias, such as crc32c, to the modules that provide it
 }
 
@@ -169,8 +170,7 @@ func (x *moduleIndex) read(lines map[string][]string) {
 	}
 }
 
-// choose adds a module, or all that provide an alias, and what they need. What is built into the kernel is not known
-// here.
+// choose adds a module, or all providers of an alias, and their dependencies. Built-in modules are not in the index.
 func (x *moduleIndex) choose(name string, chosen map[string]bool) {
 	if _, ok := x.files[name]; !ok {
 		for _, provider := range x.aliases[name] {
@@ -195,7 +195,7 @@ func moduleName(file string) string {
 	return canonical(name)
 }
 
-// canonical folds '-' to '_', which are one in module names.
+// canonical folds '-' to '_', which are equivalent in module names.
 func canonical(name string) string { return strings.ReplaceAll(name, "-", "_") }
 
 func contentLines(text []byte) []string {

@@ -20,42 +20,42 @@ import (
 	"roost/images/disk"
 )
 
-// Input is what a release is packed from.
+// Input holds the inputs of a release.
 type Input struct {
-	Name         string         // of the recipe
-	Version      images.Version // of the release
+	Name         string         // recipe name
+	Version      images.Version // release version
 	Architecture string         // Debian's name
 	Created      time.Time      // SOURCE_DATE_EPOCH: the time of every file
 	Lock         images.Digest
 
-	Tree     tree.Tree // as it will be mounted, kernel modules and their indexes included
+	Tree     tree.Tree // the root file system, including kernel modules and their indexes
 	Store    *tree.Store
 	Packages []Package
 
 	Kernel        Kernel
-	Arguments     []string      // of the kernel, after roothash= and the defaults
-	InitrdModules []recipe.Rule // which modules go into the initrd; none: DefaultInitrdModules
+	Arguments     []string      // kernel arguments, after roothash= and the defaults
+	InitrdModules []recipe.Rule // selects the initrd's modules; empty means DefaultInitrdModules
 	Init          string        // file on the host: the static program that becomes /init
-	// archives of container images, by their paths in the image: the one program in each, on the host
+	// Contained maps the image path of a container archive to the host path of its single program.
 	Contained map[string]string
 	Stub      string // file on the host: systemd's linuxx64.efi.stub
 	Loader    string // file on the host: systemd-boot, unsigned
 
-	Slot, Verity, State int64 // bytes of the partitions; zero means disk's defaults, State is the least
+	Slot, Verity, State int64 // partition sizes in bytes; zero means the default; State is a minimum
 	Memory              int64 // bytes of RAM a discovery boot needs
 	Update              images.Update
 	Gates               []images.Gate
 	Units               []string
 
-	Materials []Material // what else went in, for the provenance
+	Materials []Material // other inputs, for the provenance
 	Signer    crypto.Signer
-	Cert      *x509.Certificate // of Signer, as enrolled in db
+	Cert      *x509.Certificate // certificate of Signer, as enrolled in db
 
 	Cache *archive.Cache
 	Log   *slog.Logger
 
-	Cores    *cores.Pool  // that Prepare waits for; nil: it does not
-	Prepared func() error // waits for what Prepare still makes; may be nil
+	Cores    *cores.Pool  // schedules Prepare; nil starts it immediately
+	Prepared func() error // waits for running calls of Prepare; may be nil
 }
 
 // Kernel is the kernel image.
@@ -68,26 +68,27 @@ type Kernel struct {
 type Package struct {
 	Name, Version, Architecture string
 	Source, SourceVersion       string
-	Digest                      images.Digest // of the .deb
+	Digest                      images.Digest // digest of the .deb
 	Files                       []string      // in the tree, absolute
 	Origin                      *Origin       `json:",omitempty"` // nil: Debian
 }
 
-// Origin is where a package comes from that is not Debian's.
+// Origin is the source of a third-party package.
 type Origin struct {
-	Vendor     string // name of the vendor's archive, and its URL; empty for a package that is in none
+	Vendor string // name of the vendor's archive; empty for a standalone .deb
+	// URL of that archive
 	Repository string
-	URL        string // of the .deb; empty for a file that lay beside the recipe
-	File       string // which that was
+	URL        string // URL of the .deb; empty for a local file
+	File       string // path of the local file
 }
 
-// Material is something that took part in the build: a tool, a program's sources, a package of the tool tree.
+// Material is an input of the build: a tool, a program's sources, or a package of the tool tree.
 type Material struct {
 	URI    string
 	Digest images.Digest
 }
 
-// File is an artefact in the cache. It must not be changed.
+// File is an artifact in the cache. It must not be modified.
 type File struct {
 	Path   string
 	Digest images.Digest
@@ -99,24 +100,24 @@ type Artifacts struct {
 	Release  *images.Release
 	Document []byte // the release document, encoded
 
-	UKI, Loader  File // signed, as they boot
-	Root, Verity File // as they lie in a slot
+	UKI, Loader  File // signed
+	Root, Verity File // as written to a slot
 	RootZstd     File // transport copies
 	VerityZstd   File
 	SBOM         File // SPDX 2.3 JSON
 	Provenance   File // in-toto statement with SLSA v1 provenance
 
 	Initrd      File // as in the UKI
-	UnsignedUKI File // what a second build is compared with
+	UnsignedUKI File // for comparing two builds
 }
 
-// Blobs returns the parts as they travel, for a manifest.
+// Blobs returns the parts in their transport form, for a manifest.
 func (a *Artifacts) Blobs() map[images.Kind]File {
 	return map[images.Kind]File{images.KindUKI: a.UKI, images.KindRoot: a.RootZstd, images.KindVerity: a.VerityZstd,
 		images.KindLoader: a.Loader}
 }
 
-// Limits of an image that must be fetched by TFTP and kept three times on an ESP.
+// maxUKI limits the size of a UKI, which is fetched by TFTP and stored three times on an ESP.
 const maxUKI = 40 << 20
 
 // Image packs a release.
@@ -146,11 +147,11 @@ func (in *Input) check() error {
 	case in.Kernel.Version == "" || in.Kernel.Image == "":
 		return errors.New("the tree has no kernel; add one to the recipe")
 	case in.Signer == nil || in.Cert == nil:
-		return errors.New("no Secure Boot key to sign with; make one with roost keys init")
+		return errors.New("no Secure Boot key to sign with; create one with roost keys init")
 	case in.Cache == nil || in.Store == nil:
 		return errors.New("no cache or store")
 	case in.Created.Unix() <= 0:
-		return errors.New("no time of creation")
+		return errors.New("no creation time")
 	}
 	return nil
 }
@@ -203,17 +204,17 @@ func image(ctx context.Context, in Input) (*Artifacts, error) {
 	return a, err
 }
 
-// commandLine is what the UKI signs. panic=10: a panic must end in a reboot for a trial to be counted; gpt_auto:
-// nobody but the updater, which checks it first, mounts the EFI system partition; consoles: both that a machine may
-// have.
+// commandLine returns the kernel command line of the UKI. panic=10 reboots after a panic, so that a trial boot is
+// counted. gpt_auto=no leaves mounting the EFI system partition to the updater, which checks it first. Both consoles
+// are listed because a machine may have either.
 func commandLine(in Input, rootHash string) string {
-	words := append(
+	args := append(
 		[]string{"roothash=" + rootHash, "panic=10", "systemd.gpt_auto=no", "console=tty0", "console=ttyS0,115200"},
 		in.Arguments...)
-	return strings.Join(words, " ")
+	return strings.Join(args, " ")
 }
 
-// describe writes the release document.
+// describe returns the release document.
 func describe(in Input, a *Artifacts, rootHash string) *images.Release {
 	part := func(f File) images.Part { return images.Part{Digest: f.Digest, Size: f.Size} }
 	layout := disk.Layout{Slot: in.Slot, Verity: in.Verity}

@@ -43,8 +43,8 @@ func resourceOf(name, uri string, d images.Digest) resource {
 	return resource{Name: name, URI: uri, Digest: map[string]string{"sha256": d.Hex()}}
 }
 
-// makeProvenance states what the parts were made of. It has no times and names no machine: the same inputs give the
-// same statement, which is what makes it checkable by building again.
+// makeProvenance writes the provenance statement. It has no timestamps and no host name, so the same inputs give the
+// same statement and a rebuild can verify it.
 func makeProvenance(ctx context.Context, s stages, in Input, a *Artifacts) (File, error) {
 	st := statement{Type: "https://in-toto.io/Statement/v1", PredicateType: "https://slsa.dev/provenance/v1"}
 	for _, kind := range images.Kinds() {

@@ -12,14 +12,14 @@ import (
 	"roost/images/rootfs"
 )
 
-// makeRoot writes the root image; its hash tree and its transport copy while it is being written.
+// makeRoot writes the root image, and computes its hash tree and transport copy in the same pass.
 func makeRoot(ctx context.Context, s stages, in Input) (rootImage, error) {
 	seed := keyOf("root image 1", in.Name, string(in.Tree.Digest()), fmt.Sprint(in.Created.Unix()))
 	key, last := keyOf("root image and transport copy 3", seed), keyOf("last root image 1", in.Name, in.Architecture)
 	files, hash, err := s.run(ctx, "root image", key, func(put put) (string, error) {
-		known := s.openShelf(last)
+		known := s.openFrameCache(last)
 		defer known.Close()
-		var made []shelved
+		var made []frameInfo
 		hasher := rootfs.NewHasher(derive(seed, "salt"), uuid(seed, "verity"))
 		entries := entriesOf(in)
 		write := func(w io.Writer) error {
@@ -34,7 +34,7 @@ func makeRoot(ctx context.Context, s stages, in Input) (rootImage, error) {
 					return err
 				}
 				err = write(io.MultiWriter(plain, hasher, frames, contextWriter{ctx}))
-				if closed := frames.Close(); err == nil { // a full disk is named once
+				if closed := frames.Close(); err == nil { // report a full disk only once
 					err = closed
 				}
 				made = frames.made
@@ -48,7 +48,7 @@ func makeRoot(ctx context.Context, s stages, in Input) (rootImage, error) {
 		}
 		t, err := hasher.Tree()
 		if err == nil {
-			err = s.shelve(last, key)
+			err = s.saveFrameCache(last, key)
 		}
 		if err != nil {
 			return "", err
@@ -58,7 +58,7 @@ func makeRoot(ctx context.Context, s stages, in Input) (rootImage, error) {
 	return rootImage{data: files["erofs"], packed: files["zst"], verity: files["verity"], hash: hash}, err
 }
 
-// entriesOf converts the tree to what the image writer takes.
+// entriesOf converts the tree to the input of the image writer.
 func entriesOf(in Input) []rootfs.Entry {
 	types := map[tree.Type]uint32{
 		tree.File: rootfs.TypeRegular, tree.Directory: rootfs.TypeDirectory, tree.Symlink: rootfs.TypeSymlink,
@@ -88,7 +88,7 @@ func entriesOf(in Input) []rootfs.Entry {
 	return entries
 }
 
-// rootLabel is the label of the file system: the name of the release, as far as it fits.
+// rootLabel returns the file system label: the release name, truncated to fit.
 func rootLabel(name string) string { return name[:min(len(name), rootfs.MaxLabel)] }
 
 // derive returns 32 bytes that depend on the seed and purpose only.
@@ -104,7 +104,7 @@ func uuid(seed, purpose string) [16]byte {
 	return b
 }
 
-// contextWriter makes a long write end when it is not wanted any more.
+// contextWriter fails once its context is canceled, which aborts a long write.
 type contextWriter struct{ ctx context.Context }
 
 func (w contextWriter) Write(p []byte) (int, error) { return len(p), w.ctx.Err() }

@@ -85,7 +85,7 @@ const (
 	contains   = "CONTAINS"
 )
 
-// makeSBOM writes which packages, files and Go modules an image holds. Every file belongs to a package, or to the
+// makeSBOM writes the list of an image's packages, files and Go modules. Every file belongs to a package or to the
 // recipe.
 func makeSBOM(ctx context.Context, s stages, in Input) (File, error) {
 	packages, err := json.Marshal(in.Packages)
@@ -114,7 +114,7 @@ func makeSBOM(ctx context.Context, s stages, in Input) (File, error) {
 	})
 }
 
-// fileSums returns the SHA-1 of every content, which SPDX demands beside the digest that we have.
+// fileSums returns the SHA-1 of every blob, which SPDX requires in addition to SHA-256.
 func fileSums(ctx context.Context, in Input) (map[string]string, error) {
 	var digests []string
 	entries := map[string]tree.Entry{}
@@ -161,8 +161,8 @@ func fileSums(ctx context.Context, in Input) (map[string]string, error) {
 	return byDigest, nil
 }
 
-// sbomOf writes the document; sums is the SHA-1 of each content by its digest, programs what Go programs say of
-// themselves.
+// sbomOf builds the document. sums has the SHA-1 of each blob by digest, and programs the build information of Go
+// programs.
 func sbomOf(in Input, key string, sums map[string]string, programs map[string]*debug.BuildInfo) *spdx {
 	doc := &spdx{
 		Version: "SPDX-2.3", License: "CC0-1.0", ID: documentID, Name: fmt.Sprintf("%s-%s", in.Name, in.Version),
@@ -251,8 +251,8 @@ func (doc *spdx) relate(from, kind, to string) {
 	doc.Relationships = append(doc.Relationships, spdxRelationship{from, kind, to})
 }
 
-// purl names a Debian package (package-url's type deb). One that is in no archive has the type generic: nobody knows
-// whose versions and advisories are meant.
+// purl returns the package URL of a Debian package (type deb). A standalone package has the type generic, because no
+// distributor's versions and advisories apply to it.
 func purl(p Package) string {
 	query, distributor := url.Values{"arch": {p.Architecture}}, "debian"
 	switch o := p.Origin; {
@@ -276,7 +276,7 @@ func purl(p Package) string {
 	return "pkg:deb/" + name + "?" + query.Encode()
 }
 
-// purlEscape escapes as package URLs ask: '+' too, ':' not.
+// purlEscape escapes s for a package URL: '+' is escaped, ':' is not.
 func purlEscape(s string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(url.PathEscape(s), "+", "%2B"), "%3A", ":")
 }

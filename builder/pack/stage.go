@@ -20,16 +20,16 @@ import (
 	"roost/images"
 )
 
-// Section of the cache that holds what packing made.
+// Section is the part of the cache that holds packed artifacts.
 const Section = "artifacts"
 
-// stages runs the steps of packing, or finds their results.
+// stages runs the packing steps and caches their results.
 type stages struct {
 	cache *archive.Cache
 	log   *slog.Logger
 }
 
-// record is what a step leaves: its files, and a word about them.
+// record is the cached result of a step: its files and a note.
 type record struct {
 	Files map[string]images.Part `json:"files"`
 	Note  string                 `json:"note,omitempty"`
@@ -38,7 +38,7 @@ type record struct {
 // put writes one output of a step into the cache.
 type put func(output string, write func(w io.Writer) error) error
 
-// run returns the outputs of a step whose inputs have this key: from the cache, or made by make.
+// run returns the outputs of the step whose inputs have this key, from the cache or by calling make.
 func (s stages) run(
 	ctx context.Context, name, key string, make func(put put) (note string, err error),
 ) (map[string]File, string, error) {
@@ -80,7 +80,7 @@ func (s stages) run(
 	return s.find(key)
 }
 
-// find looks a step's outputs up. All must be there, as long as they were made; else it is fs.ErrNotExist.
+// find looks up a step's outputs. It returns fs.ErrNotExist unless all of them exist with the recorded size.
 func (s stages) find(key string) (map[string]File, string, error) {
 	at, err := s.cache.Entry(Section, key+".json")
 	if err != nil {
@@ -92,7 +92,7 @@ func (s stages) find(key string) (map[string]File, string, error) {
 	}
 	var r record
 	if err := json.Unmarshal(text, &r); err != nil {
-		return nil, "", fs.ErrNotExist // damaged: make it again
+		return nil, "", fs.ErrNotExist // damaged, so rebuild it
 	}
 	files := map[string]File{}
 	for output, part := range r.Files {
@@ -115,7 +115,8 @@ func (s stages) one(ctx context.Context, name, key string, write func(w io.Write
 	return files[output], err
 }
 
-// keyOf names a step by its inputs. The first names the step and its version: it changes with what the step does.
+// keyOf returns the cache key of a step. The first input is the step's name and version, which must change with its
+// behavior.
 func keyOf(inputs ...string) string {
 	h := sha256.New()
 	for _, in := range inputs {
@@ -125,7 +126,7 @@ func keyOf(inputs ...string) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// counter takes the digest and size of what passes.
+// counter computes the digest and size of the data written to it.
 type counter struct {
 	hash.Hash
 	n int64
@@ -142,13 +143,13 @@ func (c *counter) part() images.Part {
 	return images.Part{Digest: images.Digest("sha256:" + hex.EncodeToString(c.Sum(nil))), Size: c.n}
 }
 
-// Check reads a file again. A damaged one leaves the cache, so that the next build makes it anew.
+// Check verifies the digest of a file. A damaged file is removed from the cache, so that the next build recreates it.
 func (f File) Check() error {
 	d, err := digestFile(f.Path)
 	if err != nil || d == f.Digest {
 		return err
 	}
-	return errors.Join(fmt.Errorf("the cache held a damaged file, which is removed: build again (%s)", f.Path),
+	return errors.Join(fmt.Errorf("removed a damaged file from the cache: build again (%s)", f.Path),
 		os.Remove(f.Path))
 }
 

@@ -91,7 +91,7 @@ func osReleaseOf(in Input) (string, error) {
 	lines := strings.Split(string(text), "\n")
 	for _, want := range []string{"IMAGE_ID=roost-" + in.Name, "IMAGE_VERSION=" + string(in.Version)} {
 		if !slices.Contains(lines, want) {
-			return "", fmt.Errorf("%s has no line %s: the tree is of another release", path, want)
+			return "", fmt.Errorf("%s has no line %s: the tree belongs to another release", path, want)
 		}
 	}
 	return string(text), nil

@@ -14,9 +14,9 @@ import (
 	"roost/builder/recipe"
 )
 
-// writeSources writes the main package: the recipe's text, or one that calls the commands that the recipe names, which
-// are copied beside it as packages with a function Main.
-func (b *bench) writeSources(p recipe.Program) error {
+// writeSources writes the main package: the recipe's source text, or a dispatcher for the recipe's commands, which are
+// copied next to it as packages with a function Main.
+func (b *workspace) writeSources(p recipe.Program) error {
 	if p.Main != "" {
 		return b.write("main.go", p.Main)
 	}
@@ -31,8 +31,8 @@ func (b *bench) writeSources(p recipe.Program) error {
 	return b.write("main.go", dispatcher(p.Commands))
 }
 
-// dispatcher is the text of a main package that becomes the command by whose name it is called, or that its first
-// argument names.
+// dispatcher returns the source of a main package that runs the command named by argv[0] or by its first argument. The
+// text is compiled into programs but is not part of their cache key, so it must not change.
 func dispatcher(commands []string) string {
 	names := make([]string, 0, len(commands))
 	for _, c := range commands {
@@ -69,8 +69,8 @@ func main() {
 	return s.String()
 }
 
-// copyCommand copies a main package out of its module and makes it importable.
-func (b *bench) copyCommand(pkg string) error {
+// copyCommand copies a main package from its module and makes it importable.
+func (b *workspace) copyCommand(pkg string) error {
 	module := ""
 	for path := range b.dirs {
 		if inModule(pkg, path) && len(path) > len(module) {
@@ -78,7 +78,7 @@ func (b *bench) copyCommand(pkg string) error {
 		}
 	}
 	if module == "" {
-		return errors.New("none of the program's modules has it")
+		return errors.New("none of the program's modules contains it")
 	}
 	dir := filepath.Join(b.dirs[module], filepath.FromSlash(strings.TrimPrefix(pkg, module)))
 	entries, err := os.ReadDir(dir)
@@ -107,18 +107,18 @@ func (b *bench) copyCommand(pkg string) error {
 		}
 	}
 	if !found {
-		return errors.New("it is no command: it has no function main")
+		return errors.New("it is not a command: it has no function main")
 	}
 	return nil
 }
 
-// asPackage turns a file of package main into one of package command, with main as Main. Files of other packages, which
-// a build leaves out, give nil.
+// asPackage converts a file of package main to package command, and renames main to Main. It returns nil for a file of
+// another package, which a build excludes.
 func asPackage(text []byte) (changed []byte, hasMain bool, err error) {
 	set := token.NewFileSet()
 	f, err := parser.ParseFile(set, "", text, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
-		return nil, false, fmt.Errorf("cannot read it as Go: %w", err)
+		return nil, false, fmt.Errorf("cannot parse it: %w", err)
 	}
 	if f.Name.Name != "main" {
 		return nil, false, nil
@@ -127,7 +127,7 @@ func asPackage(text []byte) (changed []byte, hasMain bool, err error) {
 		for _, c := range group.List {
 			if strings.HasPrefix(c.Text, "//go:embed ") {
 				return nil, false,
-					errors.New("it embeds files, which cannot be copied; build it as a program of its own, with package")
+					errors.New("it embeds files, which cannot be copied; build it as a separate program, with package")
 			}
 		}
 	}

@@ -8,42 +8,42 @@ import (
 	"sync"
 )
 
-// Meter counts the packages that the programs of a build are compiled from, as the compilers come to them. Those that
-// Go has compiled before are not among them.
+// Meter tracks compilation progress across the programs of a build, in packages. Packages in Go's build cache are not
+// counted.
 type Meter struct {
-	Report func(done, total int) // called when either grows, by one goroutine at a time
+	Report func(done, total int) // called when either number grows, never concurrently
 
 	mu       sync.Mutex
 	compiled map[string]bool // by import path; several programs may need the same
 	done     int
 }
 
-// stale has go list name the packages that a build will compile.
+// stale is the go list template that prints the packages that a build will compile.
 const stale = `{{if .Stale}}{{if ne .StaleReason "not installed but available in build cache"}}{{.ImportPath}}{{end}}{{end}}`
 
-// build compiles pkg into the file out, and returns what the go command says besides the packages. Run runs that
+// build compiles pkg into the file out, and returns the go command's output without the package names. run runs the go
 // command.
 func (m *Meter) build(run func(w io.Writer, args ...string) error, flags []string, out, pkg string) (string, error) {
 	build := slices.Concat([]string{"build", "-o", out}, flags, []string{pkg})
 	if m == nil {
-		var words bytes.Buffer
-		err := run(&words, build...)
-		return words.String(), err
+		var output bytes.Buffer
+		err := run(&output, build...)
+		return output.String(), err
 	}
 	var list bytes.Buffer
 	if run(&list, slices.Concat([]string{"list", "-deps", "-f", stale}, flags, []string{pkg})...) != nil {
-		list.Reset() // the build fails, too, and says why
+		list.Reset() // the build fails too, and reports the cause
 	}
 	names := slices.DeleteFunc(strings.Split(list.String(), "\n"), func(line string) bool {
-		return line == "" || strings.Contains(line, " ") // what the command says of itself
+		return line == "" || strings.Contains(line, " ") // a diagnostic, not an import path
 	})
 	m.expect(names)
 	c := &counter{meter: m}
 	err := run(c, slices.Insert(build, 1, "-v")...)
 	if err == nil {
-		m.finish(names) // others may have compiled some
+		m.finish(names) // a concurrent build may have compiled some
 	}
-	return c.words.String() + string(c.line), err
+	return c.output.String() + string(c.line), err
 }
 
 func (m *Meter) expect(names []string) {
@@ -63,7 +63,7 @@ func (m *Meter) expect(names []string) {
 	}
 }
 
-// finish counts packages that are compiled, and tells whether all of them were expected.
+// finish marks packages as compiled, and reports whether all of them were expected.
 func (m *Meter) finish(names []string) (known bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -82,23 +82,23 @@ func (m *Meter) finish(names []string) (known bool) {
 	return known
 }
 
-// counter takes the lines of go build -v: a package as its compiler begins, or words about what is wrong.
+// counter parses the output of go build -v: the name of each package as its compilation starts, or diagnostics.
 type counter struct {
-	meter *Meter
-	line  []byte // the begin of one
-	words strings.Builder
+	meter  *Meter
+	line   []byte // incomplete last line
+	output strings.Builder
 }
 
 func (c *counter) Write(b []byte) (int, error) {
 	c.line = append(c.line, b...)
 	for {
-		line, rest, whole := bytes.Cut(c.line, []byte("\n"))
-		if !whole {
+		line, rest, complete := bytes.Cut(c.line, []byte("\n"))
+		if !complete {
 			return len(b), nil
 		}
 		if !c.meter.finish([]string{string(line)}) {
-			c.words.Write(line)
-			c.words.WriteByte('\n')
+			c.output.Write(line)
+			c.output.WriteByte('\n')
 		}
 		c.line = rest
 	}

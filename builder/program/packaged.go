@@ -17,32 +17,32 @@ import (
 	"roost/images"
 )
 
-// PackagedDir is where a package puts compiled programs, as seen from the directory of the executable.
+// PackagedDir is where the package roost-programs installs programs, relative to the directory of the executable.
 const PackagedDir = "../lib/roost/programs"
 
-// Packaged are compiled programs of published modules in a directory beside the installed roost. The zero value and
-// nil are none.
+// Packaged is the set of precompiled programs of published modules that are installed with roost. The zero value and
+// nil are empty.
 type Packaged struct {
 	dir   string
 	index []packagedProgram
 }
 
-// packagedProgram is what the index says of a program.
+// packagedProgram is an entry of the index.
 type packagedProgram struct {
-	Name   string        `json:"name"` // for people
-	Key    string        `json:"key"`  // in the cache
+	Name   string        `json:"name"` // for messages
+	Key    string        `json:"key"`  // cache key
 	SHA256 images.Digest `json:"sha256"`
-	Size   int64         `json:"size"` // bytes of the program; the file is smaller, compressed with zstd
+	Size   int64         `json:"size"` // uncompressed bytes; the file is compressed with zstd
 }
 
 func (p packagedProgram) file() string { return p.Key + ".zst" }
 
 const maxPackaged = 1 << 30 // bytes of a program
 
-// OpenPackaged reads which programs a directory has; one that is not there has none.
+// OpenPackaged reads the index of a directory. A missing directory is empty.
 func OpenPackaged(dir string) (*Packaged, error) {
 	p := &Packaged{dir: dir}
-	text, err := os.ReadFile(filepath.Join(dir, carriedIndex))
+	text, err := os.ReadFile(filepath.Join(dir, indexFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	}
@@ -50,13 +50,12 @@ func OpenPackaged(dir string) (*Packaged, error) {
 		err = json.Unmarshal(text, &p.index)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the compiled programs in %s: %w; install roost-programs again", dir, err)
+		return nil, fmt.Errorf("cannot read the compiled programs in %s: %w; reinstall roost-programs", dir, err)
 	}
 	return p, nil
 }
 
-// Read returns the program with that key once all of it is known to be what was packed; fs.ErrNotExist when there is
-// none.
+// Read returns the program with that key after verifying its digest. It returns fs.ErrNotExist if there is none.
 func (p *Packaged) Read(key string) ([]byte, error) {
 	if p == nil {
 		return nil, fs.ErrNotExist
@@ -68,14 +67,14 @@ func (p *Packaged) Read(key string) ([]byte, error) {
 	want := p.index[i]
 	text, err := p.read(want)
 	if err != nil {
-		return nil, fmt.Errorf("cannot take %s from %s: %v; install roost-programs again", want.Name, p.dir, err)
+		return nil, fmt.Errorf("cannot read %s from %s: %v; reinstall roost-programs", want.Name, p.dir, err)
 	}
 	return text, nil
 }
 
 func (p *Packaged) read(want packagedProgram) ([]byte, error) {
 	if want.Size < 0 || want.Size > maxPackaged || filepath.Base(want.file()) != want.file() {
-		return nil, errors.New("the index is wrong")
+		return nil, errors.New("the index is invalid")
 	}
 	f, err := os.Open(filepath.Join(p.dir, want.file()))
 	if err != nil {
@@ -97,7 +96,7 @@ func (p *Packaged) read(want packagedProgram) ([]byte, error) {
 	return text.Bytes(), nil
 }
 
-// WritePackaged fills a directory with programs of published modules, each given with its name.
+// WritePackaged writes programs of published modules to a directory. The map values are their names.
 func WritePackaged(dir string, programs map[*Binary]string) error {
 	index := make([]packagedProgram, 0, len(programs))
 	for b, name := range programs {
@@ -118,10 +117,10 @@ func WritePackaged(dir string, programs map[*Binary]string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, carriedIndex), append(text, '\n'), 0o644)
+	return os.WriteFile(filepath.Join(dir, indexFile), append(text, '\n'), 0o644)
 }
 
-// writePacked compresses a text into a file; the same text gives the same bytes.
+// writePacked compresses text into a file, deterministically.
 func writePacked(file string, text []byte) error {
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {

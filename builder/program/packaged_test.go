@@ -68,10 +68,10 @@ func TestPackaged(t *testing.T) {
 			t.Errorf("another %s: %v", name, err)
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, carriedIndex), []byte("damaged"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, indexFile), []byte("damaged"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := OpenPackaged(dir); err == nil || !strings.Contains(err.Error(), "install roost-programs again") {
+	if _, err := OpenPackaged(dir); err == nil || !strings.Contains(err.Error(), "reinstall roost-programs") {
 		t.Errorf("a damaged index: %v", err)
 	}
 }
@@ -96,7 +96,7 @@ func readAll(t *testing.T, dir string) (all []byte) {
 // FuzzPackaged: whatever an index says, a program that is read has the digest that it names.
 func FuzzPackaged(f *testing.F) {
 	dir, _ := packaged(f)
-	index, err := os.ReadFile(filepath.Join(dir, carriedIndex))
+	index, err := os.ReadFile(filepath.Join(dir, indexFile))
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -1,33 +1,32 @@
-// Package program compiles the Go programs that go into an image: Roost's own and those that a recipe names.
+// Package program compiles the Go programs that go into an image: Roost's own and those that a recipe lists.
 //
-// It promises the same bytes for the same sources and toolchain, in whatever directory they lie: paths are trimmed, no
-// C code is linked, and neither version control nor a build id leaves a trace. A program is compiled once: the result
-// is kept in the cache under the digest of everything it is made of, so an unchanged tree costs a walk over its files.
+// Promises: the same sources and toolchain give the same bytes, in any directory. Paths are trimmed, no C code is
+// linked, and neither version control information nor a build ID is included. A program is compiled once: the result
+// is cached under the digest of all its inputs, so an unchanged tree costs one walk over its files.
 //
-// The toolchain belongs to the sources: it is the one that the line toolchain of their go.mod names, and no newer.
-// Where the go command is of another version it fetches that one, as it does by itself for a module that needs a newer
-// one; where it cannot, the build ends and says so.
+// The sources select the toolchain: exactly the version in the toolchain line of their go.mod. A go command of another
+// version downloads that one, as it does for a module that needs a newer Go. If it cannot, the build fails.
 //
-// Programs of published modules are built in a module of their own, whose go.mod and go.sum are written from the lock:
-// every module that the build looks at has its sum there, and the toolchain its version. Several commands of such
-// modules can become one program, which is smaller than their sum where they share code (Kubernetes: 173 MB for 613).
-// A command's main package is copied and its function main renamed, nothing else is changed; so it must not embed
-// files nor import what is internal to its module. They are built on computers without Go, too: see package toolchain.
+// Programs of published modules are built in a temporary main module, whose go.mod and go.sum are generated from the
+// lock. The lock has the checksum of every module that the build reads, and the toolchain version. Several commands
+// can be linked into one binary, which is smaller than their sum if they share code (Kubernetes: 173 MB instead of
+// 613). A command's main package is copied and only its function main is renamed, so it must not embed files or import
+// internal packages of its module. These programs also build on computers without Go; see package toolchain.
 //
-// Roost's own programs are compiled in a checkout. The installed roost carries them ([Carry]), with the digest of
-// their sources, and a build that finds no sources takes them from there, so it needs neither a checkout nor Go. They
-// are the bytes that a build from those sources gives; a version is in none of them, or each commit would change each
-// image.
+// Roost's own programs are compiled in a checkout. The installed roost embeds them ([Embed]) with the digest of their
+// sources, and a build that finds no sources uses those, so it needs neither a checkout nor Go. They are identical to
+// a build from those sources. They contain no version, or every commit would change every image.
 //
-// Programs of published modules can be installed beside it ([Packaged]), for Kubernetes takes half an hour to compile.
-// They are larger than roost, and not everybody builds Kubernetes, so they are a package of their own.
+// Programs of published modules can be installed precompiled ([Packaged]), because Kubernetes takes half an hour to
+// compile. They are a separate package, because they are larger than roost and not every user builds Kubernetes.
 //
-// Rejected: keeping prebuilt binaries beside the sources (nobody can check them, and they would be older than these);
-// programs behind the end of the executable (what strips or signs the file drops or hides them); embedding them by
-// Go's means (roost would have to be compiled after them, and its sources would hold what is made of them); modules
-// with their go.mod beside the recipe (a second lock in another language, and Go does not embed them); asking the go
-// command before each build what a program depends on (a second per program, where hashing the whole module takes
-// milliseconds).
+// Rejected:
+//   - Prebuilt binaries in the repository: they cannot be reviewed and would lag behind the sources.
+//   - Appending programs to the executable: stripping or signing drops or hides them.
+//   - go:embed: roost would have to be compiled after them, and its sources would contain their own output.
+//   - A go.mod next to the recipe: it is a second lock in another format, and Go does not embed nested modules.
+//   - Asking the go command for a program's dependencies before each build: that takes a second per program, while
+//     hashing the entire module takes milliseconds.
 package program
 
 import (
@@ -54,29 +53,29 @@ import (
 // Section is the part of the cache that holds compiled programs.
 const Section = "programs"
 
-// Source names a program: a main package of a Go module on this computer.
+// Source identifies a program: a main package of a local Go module.
 type Source struct {
-	Module       string // directory of the module; empty for a program that is carried
+	Module       string // directory of the module; empty for an embedded program
 	Package      string // "./appliance/roostd"
-	Architecture string // Debian's name, which is also Go's for those we support: amd64, arm64
+	Architecture string // amd64 or arm64, the same names in Debian and Go
 
-	Cores   *cores.Pool // to compile on when the program's turn comes; nil: at once
-	Carried *Carried    // taken where Module is empty, and instead of compiling the same sources; nil: none
-	Meter   *Meter      // follows the compiler; nil: nobody does
+	Cores    *cores.Pool // schedules the compilation; nil starts it immediately
+	Embedded *Embedded   // used if Module is empty or has the same sources; may be nil
+	Meter    *Meter      // tracks progress; may be nil
 }
 
 // Binary is a compiled program.
 type Binary struct {
-	Path      string        // in the cache; must not be changed
-	Source    images.Digest // of the module's files
+	Path      string        // in the cache; must not be modified
+	Source    images.Digest // digest of the module's files
 	Toolchain string        // for example go1.26.8
 }
 
-// Compile returns the program, from the cache when nothing it is made of has changed. The error of a failed compilation
-// holds the compiler's words.
+// Compile returns the program, from the cache if its inputs are unchanged. The error of a failed compilation includes
+// the compiler's output.
 func Compile(ctx context.Context, cache *archive.Cache, s Source) (*Binary, error) {
 	if s.Module == "" {
-		return s.Carried.take(cache, s)
+		return s.Embedded.lookup(cache, s)
 	}
 	version, err := pinned(s.Module)
 	if err != nil {
@@ -89,7 +88,7 @@ func Compile(ctx context.Context, cache *archive.Cache, s Source) (*Binary, erro
 	key := cacheKey(version, source, s.Package, s.Architecture)
 	b := &Binary{Source: source, Toolchain: version}
 	if b.Path, err = cache.Entry(Section, key); errors.Is(err, fs.ErrNotExist) {
-		b.Path, err = s.Carried.unpack(cache, key)
+		b.Path, err = s.Embedded.unpack(cache, key)
 	}
 	if err == nil || !errors.Is(err, fs.ErrNotExist) {
 		return b, err
@@ -106,14 +105,14 @@ func Compile(ctx context.Context, cache *archive.Cache, s Source) (*Binary, erro
 	} else {
 		err = s.Cores.Do(ctx, work)
 	}
-	if errors.Is(err, errNoGo) && !s.Carried.Empty() {
-		err = fmt.Errorf("%w; outside of a checkout roost takes the programs that it carries, and needs none", err)
+	if errors.Is(err, errNoGo) && !s.Embedded.Empty() {
+		err = fmt.Errorf("%w; outside a checkout, roost uses its embedded programs and does not need Go", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot compile %s: %w", s.Package, err)
 	}
 	if now, err := sourceDigest(s); err != nil || now != source {
-		return Compile(ctx, cache, s) // somebody edits the sources: nobody knows which of them the compiler has read
+		return Compile(ctx, cache, s) // the sources changed while they were being compiled
 	}
 	if err := cache.PutEntry(Section, key, func(w io.Writer) error { return copyFile(w, out) }); err != nil {
 		return nil, fmt.Errorf("cannot compile %s: %w", s.Package, err)
@@ -122,29 +121,29 @@ func Compile(ctx context.Context, cache *archive.Cache, s Source) (*Binary, erro
 	return b, err
 }
 
-// cacheKey names a program by all that it is made of. It must not change: programs that took long to compile lie under
-// such keys.
+// cacheKey returns the digest of all inputs of a program. It must not change, because existing caches hold programs
+// that took long to compile.
 func cacheKey(toolchain string, source images.Digest, pkg, architecture string) string {
 	return images.DigestOf([]byte(strings.Join([]string{"1", toolchain, string(source), pkg, architecture},
 		"\n"))).Hex()
 }
 
-// pinned returns the toolchain that a module's go.mod names.
+// pinned returns the toolchain in a module's go.mod.
 func pinned(module string) (string, error) {
 	text, err := os.ReadFile(filepath.Join(module, "go.mod"))
 	if err != nil {
 		return "", fmt.Errorf("cannot read which toolchain compiles Roost's programs: %v", err)
 	}
 	for line := range strings.Lines(string(text)) {
-		if words := strings.Fields(line); len(words) > 1 && words[0] == "toolchain" {
-			return words[1], nil
+		if fields := strings.Fields(line); len(fields) > 1 && fields[0] == "toolchain" {
+			return fields[1], nil
 		}
 	}
-	return "", fmt.Errorf("cannot compile Roost's programs: %s/go.mod does not say with which toolchain; add one with go get toolchain@VERSION", module)
+	return "", fmt.Errorf("cannot compile Roost's programs: %s/go.mod has no toolchain line; add one with go get toolchain@VERSION", module)
 }
 
 var errNoGo = errors.New(
-	"the Go toolchain is not installed, or not on PATH; Go 1.21 or later will do, it fetches the version that is needed",
+	"the Go toolchain is not installed, or not on PATH; install Go 1.21 or later, which downloads the required version",
 )
 
 // installed returns the version of the installed toolchain.
@@ -156,13 +155,12 @@ func installed(ctx context.Context, dir string) (string, error) {
 		return "", errNoGo
 	}
 	if err != nil {
-		return "", fmt.Errorf("cannot ask the Go toolchain for its version: %v", err)
+		return "", fmt.Errorf("cannot get the version of the Go toolchain: %v", err)
 	}
 	return strings.TrimSpace(string(out)), nil
 }
 
-// environment is what the go command makes programs in. Where a value is empty, what the user has set (go env -w)
-// counts.
+// environment returns the environment of the go command. For an empty value, the user's setting (go env -w) applies.
 func environment(toolchain string) []string {
 	return append(os.Environ(), "CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=", "GOFIPS140=off",
 		"GOFLAGS=-trimpath", "GOWORK=off", "GOTOOLCHAIN="+toolchain)
@@ -176,28 +174,28 @@ func compile(ctx context.Context, s Source, toolchain, out string) error {
 		return cmd.Run()
 	}
 	flags := []string{"-mod=readonly", "-trimpath", "-buildvcs=false", "-ldflags=-s -w -buildid="}
-	words, err := s.Meter.build(run, flags, out, s.Package)
+	output, err := s.Meter.build(run, flags, out, s.Package)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if err != nil {
-		return explain(err, words)
+		return explain(err, output)
 	}
 	return nil
 }
 
-// explain makes an error of what the go command said. A full disk has it say much else: that packages of its own are
-// missing.
-func explain(err error, words string) error {
+// explain builds an error from the go command's output. It detects a full disk, which also causes misleading messages
+// about missing standard packages.
+func explain(err error, output string) error {
 	const full = "the disk of temporary files (TMPDIR) or of Go's build cache (GOCACHE) is full; free some space and run this again"
-	for line := range strings.Lines(words) {
+	for line := range strings.Lines(output) {
 		line = strings.TrimSpace(line)
 		if strings.Contains(line, unix.ENOSPC.Error()) {
 			return fmt.Errorf("%s: %s", full, line)
 		}
 		if strings.HasPrefix(line, "go: download go1") {
 			return fmt.Errorf(
-				"it takes exactly that toolchain, which the go command cannot fetch; let it (GOPROXY), or install that version: %s", line)
+				"the go command cannot download the required toolchain; check GOPROXY, or install that version: %s", line)
 		}
 	}
 	if errors.Is(err, exec.ErrNotFound) {
@@ -209,7 +207,7 @@ func explain(err error, words string) error {
 			return errors.New(full)
 		}
 	}
-	return fmt.Errorf("%w\n%s", err, lastLines(words))
+	return fmt.Errorf("%w\n%s", err, lastLines(output))
 }
 
 func copyFile(w io.Writer, path string) error {
@@ -222,9 +220,9 @@ func copyFile(w io.Writer, path string) error {
 	return err
 }
 
-// sourceDigest names everything below a module that can take part in a program: all files but tests, their data,
-// documents, hidden files and build output. Of the top directory it takes the Go files alone: people keep logs there.
-// Roost's directories test and appliance/lab are ignored for the programs below appliance, which never import them.
+// sourceDigest hashes every file of a module that can affect a program: all except tests, test data, Markdown, hidden
+// files and build output. In the top directory it hashes only Go files, because users keep logs there. Roost's
+// directories test and appliance/lab are skipped for programs under appliance, which never import them.
 func sourceDigest(s Source) (images.Digest, error) {
 	module, h := s.Module, sha256.New()
 	ignored := []string{filepath.Join(module, "out")}
@@ -260,7 +258,7 @@ func sourceDigest(s Source) (images.Digest, error) {
 	return images.ParseDigest("sha256:" + hex.EncodeToString(h.Sum(nil)))
 }
 
-// hashFile adds one file, its name and size first, so that no two trees give the same stream.
+// hashFile hashes one file, prefixed with its name and size so that different trees give different streams.
 func hashFile(h io.Writer, module, path string) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -275,8 +273,8 @@ func hashFile(h io.Writer, module, path string) error {
 	return err
 }
 
-// FindModule returns the directory of Roost's own sources: the closest parent of a start directory whose go.mod names
-// the module roost.
+// FindModule returns the directory of Roost's own sources: the closest parent of a start directory whose go.mod
+// declares the module roost.
 func FindModule(starts ...string) (string, error) {
 	for _, start := range starts {
 		dir, err := filepath.Abs(start)
@@ -293,7 +291,7 @@ func FindModule(starts ...string) (string, error) {
 		}
 	}
 	return "", errors.New("cannot find Roost's sources, which hold the programs of an image: " +
-		"run in a checkout, name one with --source, or install roost with make install, which brings them along")
+		"run in a checkout, pass one with --source, or install roost with make install, which embeds the programs")
 }
 
 func isRoost(module string) bool {

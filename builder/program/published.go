@@ -23,27 +23,27 @@ import (
 	"roost/images"
 )
 
-// Compiler makes programs of published modules. An installed Go is used where it is, or fetches, the version that is
-// needed; else one of Toolchains.
+// Compiler builds programs from published modules. It uses the installed Go if that is, or can download, the required
+// version, and otherwise one from Toolchains.
 type Compiler struct {
 	Cache      *archive.Cache
-	Toolchains *toolchain.Store // nil: there must be an installed Go
-	Shared     Shared           // nil: programs are those of this computer alone
-	Offline    bool             // take modules from the module cache only
-	Meter      *Meter           // follows the compiler; nil: nobody does
+	Toolchains *toolchain.Store // nil requires an installed Go
+	Remote     RemoteCache      // may be nil
+	Offline    bool             // use only the module cache
+	Meter      *Meter           // tracks progress; may be nil
 }
 
-// Shared is where computers have compiled programs in common, each under its key in the cache.
-type Shared interface {
-	// Take writes the program with that key. Its error is fs.ErrNotExist when there is none that may be used.
-	Take(ctx context.Context, key string, w io.Writer) error
-	// Give adds the program in a file, unless it is there.
-	Give(ctx context.Context, key, file string) error
+// RemoteCache shares compiled programs between computers, by cache key.
+type RemoteCache interface {
+	// Get writes the program with that key to w. It returns fs.ErrNotExist if there is no usable one.
+	Get(ctx context.Context, key string, w io.Writer) error
+	// Put adds the program in file, unless it already exists.
+	Put(ctx context.Context, key, file string) error
 }
 
-// Pin chooses the modules that p is built from, by Go's own rules, and the toolchain: that of this computer, or the
-// newest that roost knows where there is none or an older one. It asks the network, as the Go toolchain is set up to,
-// and the sums it returns were checked against the checksum database where that is set up.
+// Pin selects the modules that p is built from, by Go's own rules, and the toolchain: the installed one, or the newest
+// with a shipped checksum if the installed one is missing or older. It uses the network as the go command is
+// configured to, including verification against the checksum database.
 func (c Compiler) Pin(ctx context.Context, p recipe.Program) (lock.Program, error) {
 	pin, err := c.resolve(ctx, p)
 	if err != nil {
@@ -69,12 +69,12 @@ func (c Compiler) resolve(ctx context.Context, p recipe.Program) (lock.Program, 
 	if err != nil {
 		return lock.Program{}, err
 	}
-	b, err := c.newBench(ctx, version)
+	b, err := c.newWorkspace(ctx, version)
 	if err != nil {
 		return lock.Program{}, err
 	}
 	defer os.RemoveAll(b.dir)
-	pin := lock.Program{Name: p.Name, Wants: p.WantsDigest(), Toolchain: version, Go: languageOf(version),
+	pin := lock.Program{Name: p.Name, Wants: p.RequirementsDigest(), Toolchain: version, Go: languageOf(version),
 		Modules: []lock.Module{}}
 	for _, m := range p.Modules {
 		pin.Modules = append(pin.Modules, lock.Module{Path: m.Path, Version: m.Version, Require: lock.Direct})
@@ -102,9 +102,8 @@ func (c Compiler) resolve(ctx context.Context, p recipe.Program) (lock.Program, 
 	return pin, b.readModule(ctx, &pin)
 }
 
-// Compile returns a program whose modules and toolchain are pinned, from the cache or from what is shared, when it is
-// there. Else it is compiled: modules come from where the Go toolchain is set up to take them, or, offline, from its
-// module cache.
+// Compile returns a program with pinned modules and toolchain from the local or remote cache, or else compiles it.
+// Modules come from the go command's configured sources, or only from its module cache if c is offline.
 func (c Compiler) Compile(
 	ctx context.Context,
 	p recipe.Program,
@@ -119,22 +118,22 @@ func (c Compiler) Compile(
 	bin := &Binary{Source: key, Toolchain: pin.Toolchain}
 	bin.Path, err = c.Cache.Entry(Section, key.Hex())
 	if errors.Is(err, fs.ErrNotExist) {
-		err = c.make(ctx, key.Hex(), func(w io.Writer) error { return c.compile(ctx, p, pin, architecture, w) })
+		err = c.fill(ctx, key.Hex(), func(w io.Writer) error { return c.compile(ctx, p, pin, architecture, w) })
 		if err != nil {
 			return nil, fmt.Errorf("cannot compile %s: %w", p.Name, err)
 		}
 		bin.Path, err = c.Cache.Entry(Section, key.Hex())
 	}
-	if err == nil && c.Shared != nil {
-		err = c.Shared.Give(ctx, key.Hex(), bin.Path)
+	if err == nil && c.Remote != nil {
+		err = c.Remote.Put(ctx, key.Hex(), bin.Path)
 	}
 	return bin, err
 }
 
-// make puts a program into the cache: the shared one, or what compile writes.
-func (c Compiler) make(ctx context.Context, key string, compile func(w io.Writer) error) error {
-	if c.Shared != nil {
-		err := c.Cache.PutEntry(Section, key, func(w io.Writer) error { return c.Shared.Take(ctx, key, w) })
+// fill puts a program into the cache, from the remote cache if possible and otherwise from compile.
+func (c Compiler) fill(ctx context.Context, key string, compile func(w io.Writer) error) error {
+	if c.Remote != nil {
+		err := c.Cache.PutEntry(Section, key, func(w io.Writer) error { return c.Remote.Get(ctx, key, w) })
 		if !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -149,7 +148,7 @@ func (c Compiler) compile(
 	architecture string,
 	w io.Writer,
 ) error {
-	b, err := c.newBench(ctx, pin.Toolchain)
+	b, err := c.newWorkspace(ctx, pin.Toolchain)
 	if err != nil {
 		return err
 	}
@@ -170,44 +169,44 @@ func (c Compiler) compile(
 		flags = append(flags, "-X", s.Key+"="+s.Value)
 	}
 	out := filepath.Join(b.dir, "out")
-	what := "."
+	pkg := "."
 	if len(p.Modules) > 0 && p.Package != "" {
-		what = p.Package
+		pkg = p.Package
 	}
 	b.env = append(b.env, "GOOS=linux", "GOARCH="+architecture)
-	words, err := c.Meter.build(
+	output, err := c.Meter.build(
 		func(w io.Writer, args ...string) error { return b.start(ctx, w, w, args...) },
 		[]string{"-mod=readonly", "-trimpath", "-buildvcs=false", "-ldflags=" + strings.Join(flags, " ")},
 		out,
-		what,
+		pkg,
 	)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if err != nil {
-		return fmt.Errorf("go build: %w", explain(err, words))
+		return fmt.Errorf("go build: %w", explain(err, output))
 	}
 	return copyFile(w, out)
 }
 
-// bench is the directory of the main module that a program is built in.
-type bench struct {
+// workspace is the temporary main module that a program is built in.
+type workspace struct {
 	dir     string
-	command string // go, or where it is
+	command string // "go", or the path of the go command
 	env     []string
-	dirs    map[string]string // module path to its files in the module cache, for modules that have commands
+	dirs    map[string]string // module cache directories by module path, for modules with commands
 }
 
-func (c Compiler) newBench(ctx context.Context, version string) (*bench, error) {
+func (c Compiler) newWorkspace(ctx context.Context, version string) (*workspace, error) {
 	dir, err := os.MkdirTemp("", "roost-program-")
 	if err != nil {
 		return nil, err
 	}
-	b := &bench{dir: dir, command: "go", env: environment(version), dirs: map[string]string{}}
+	b := &workspace{dir: dir, command: "go", env: environment(version), dirs: map[string]string{}}
 	if c.Offline {
 		b.env = append(b.env, "GOPROXY=off")
 	}
-	if c.Toolchains == nil || b.is(ctx, version) {
+	if c.Toolchains == nil || b.hasVersion(ctx, version) {
 		return b, nil
 	}
 	command, env, err := c.Toolchains.Open(ctx, version)
@@ -218,46 +217,46 @@ func (c Compiler) newBench(ctx context.Context, version string) (*bench, error) 
 	return b, nil
 }
 
-// is tells whether the installed Go is a version, or has made itself that version.
-func (b *bench) is(ctx context.Context, version string) bool {
+// hasVersion reports whether the installed Go is that version or has switched to it.
+func (b *workspace) hasVersion(ctx context.Context, version string) bool {
 	out, err := b.run(ctx, "env", "GOVERSION")
 	return err == nil && strings.TrimSpace(string(out)) == version
 }
 
-// niceness of compilers: a large program takes many minutes, and the computer has other work.
+// niceness lowers the priority of compilers, because a large program takes many minutes.
 const niceness = 10
 
-// run calls the go command in the module and returns what it prints. The error holds the command's own words.
-func (b *bench) run(ctx context.Context, args ...string) ([]byte, error) {
-	var out, words bytes.Buffer
-	err := b.start(ctx, &out, &words, args...)
+// run runs the go command in the module and returns its standard output. The error includes its diagnostics.
+func (b *workspace) run(ctx context.Context, args ...string) ([]byte, error) {
+	var out, stderr bytes.Buffer
+	err := b.start(ctx, &out, &stderr, args...)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("go %s: %w", args[0], explain(err, words.String()+out.String()))
+		return nil, fmt.Errorf("go %s: %w", args[0], explain(err, stderr.String()+out.String()))
 	}
 	return out.Bytes(), nil
 }
 
 // start runs the go command in the module.
-func (b *bench) start(ctx context.Context, stdout, stderr io.Writer, args ...string) error {
+func (b *workspace) start(ctx context.Context, stdout, stderr io.Writer, args ...string) error {
 	cmd := exec.CommandContext(ctx, b.command, args...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = b.dir, b.env, stdout, stderr
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	_ = syscall.Setpriority(syscall.PRIO_PROCESS, cmd.Process.Pid, niceness) // only for the comfort of others
+	_ = syscall.Setpriority(syscall.PRIO_PROCESS, cmd.Process.Pid, niceness) // best effort
 	return cmd.Wait()
 }
 
-// lastLines keeps an error readable: the reason is at the end.
+// lastLines returns the end of a command's output, which has the cause of a failure.
 func lastLines(s string) string {
 	lines := strings.Split(strings.TrimSpace(s), "\n")
 	return strings.Join(lines[max(0, len(lines)-15):], "\n")
 }
 
-func (b *bench) write(name, text string) error {
+func (b *workspace) write(name, text string) error {
 	file := filepath.Join(b.dir, filepath.FromSlash(name))
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err
@@ -265,11 +264,11 @@ func (b *bench) write(name, text string) error {
 	return os.WriteFile(file, []byte(text), 0o644)
 }
 
-// moduleName is the path of the main module; it begins the names of the packages that are copied into it.
+// moduleName is the path of the main module, and the import prefix of the packages that are copied into it.
 const moduleName = "roost.local/program"
 
 // writeModule writes go.mod and go.sum from the pins.
-func (b *bench) writeModule(pin lock.Program) error {
+func (b *workspace) writeModule(pin lock.Program) error {
 	var mod, sum strings.Builder
 	fmt.Fprintf(&mod, "module %s\n\ngo %s\n\n", moduleName, pin.Go)
 	for _, m := range pin.Modules {
@@ -293,9 +292,9 @@ func (b *bench) writeModule(pin lock.Program) error {
 	return errors.Join(b.write("go.mod", mod.String()), b.write("go.sum", sum.String()))
 }
 
-// open fetches the modules that the recipe names, takes the language version from them, and replaces their nested
+// open downloads the recipe's modules, derives the language version from them, and adds replacements for their nested
 // modules.
-func (b *bench) open(ctx context.Context, p recipe.Program, pin *lock.Program) error {
+func (b *workspace) open(ctx context.Context, p recipe.Program, pin *lock.Program) error {
 	pin.Go = ""
 	for _, m := range p.Modules {
 		if err := b.download(ctx, m.Path, m.Version); err != nil {
@@ -310,7 +309,7 @@ func (b *bench) open(ctx context.Context, p recipe.Program, pin *lock.Program) e
 		}
 		for _, r := range file.Replace {
 			if m.Nested == "" || r.New.Version != "" {
-				continue // replacements count in main modules only
+				continue // replace directives apply only in the main module
 			}
 			pin.Modules = append(pin.Modules, lock.Module{Path: r.Old.Path, Version: m.Nested, Replaces: true})
 		}
@@ -321,8 +320,8 @@ func (b *bench) open(ctx context.Context, p recipe.Program, pin *lock.Program) e
 	return nil
 }
 
-// find locates the modules that have a program's commands; the pins say in which version.
-func (b *bench) find(ctx context.Context, p recipe.Program) error {
+// find downloads the pinned modules that contain a program's commands.
+func (b *workspace) find(ctx context.Context, p recipe.Program) error {
 	for _, m := range p.Modules {
 		if slices.ContainsFunc(p.Commands, func(c string) bool { return inModule(c, m.Path) }) {
 			if err := b.download(ctx, m.Path, m.Version); err != nil {
@@ -335,20 +334,20 @@ func (b *bench) find(ctx context.Context, p recipe.Program) error {
 
 func inModule(pkg, module string) bool { return pkg == module || strings.HasPrefix(pkg, module+"/") }
 
-func (b *bench) download(ctx context.Context, module, version string) error {
+func (b *workspace) download(ctx context.Context, module, version string) error {
 	out, err := b.run(ctx, "mod", "download", "-json", module+"@"+version)
 	if err != nil {
 		return fmt.Errorf("module %s: %w", module, err)
 	}
 	var got struct{ Dir string }
 	if err := json.Unmarshal(out, &got); err != nil || got.Dir == "" {
-		return fmt.Errorf("module %s: the go command names no directory: %v", module, err)
+		return fmt.Errorf("module %s: the go command returned no directory: %v", module, err)
 	}
 	b.dirs[module] = got.Dir
 	return nil
 }
 
-// goMod is what "go mod edit -json" prints, as far as we read it.
+// goMod is the subset of the output of "go mod edit -json" that we use.
 type goMod struct {
 	Go      string
 	Require []struct {
@@ -360,7 +359,7 @@ type goMod struct {
 	}
 }
 
-func (b *bench) goMod(ctx context.Context, file string) (*goMod, error) {
+func (b *workspace) goMod(ctx context.Context, file string) (*goMod, error) {
 	out, err := b.run(ctx, "mod", "edit", "-json", file)
 	if err != nil {
 		return nil, err
@@ -370,7 +369,7 @@ func (b *bench) goMod(ctx context.Context, file string) (*goMod, error) {
 }
 
 // tool makes the module depend on a command that it does not import.
-func (b *bench) tool(ctx context.Context, p recipe.Program) error {
+func (b *workspace) tool(ctx context.Context, p recipe.Program) error {
 	if len(p.Modules) == 0 || p.Package == "" {
 		return nil
 	}
@@ -378,8 +377,8 @@ func (b *bench) tool(ctx context.Context, p recipe.Program) error {
 	return err
 }
 
-// readModule turns go.mod and go.sum, as the go command left them, into pins.
-func (b *bench) readModule(ctx context.Context, pin *lock.Program) error {
+// readModule converts the go.mod and go.sum that the go command wrote into pins.
+func (b *workspace) readModule(ctx context.Context, pin *lock.Program) error {
 	file, err := b.goMod(ctx, filepath.Join(b.dir, "go.mod"))
 	if err != nil {
 		return err
@@ -413,14 +412,14 @@ func (b *bench) readModule(ctx context.Context, pin *lock.Program) error {
 		return err
 	}
 	for line := range strings.Lines(string(sums)) {
-		words := strings.Fields(line)
-		if len(words) != 3 {
-			return fmt.Errorf("go.sum has the line %q", line)
+		fields := strings.Fields(line)
+		if len(fields) != 3 {
+			return fmt.Errorf("go.sum has the invalid line %q", line)
 		}
-		if version, ok := strings.CutSuffix(words[1], "/go.mod"); ok {
-			at(words[0], version).GoMod = words[2]
+		if version, ok := strings.CutSuffix(fields[1], "/go.mod"); ok {
+			at(fields[0], version).GoMod = fields[2]
 		} else {
-			at(words[0], version).Sum = words[2]
+			at(fields[0], version).Sum = fields[2]
 		}
 	}
 	pin.Modules = make([]lock.Module, 0, len(pins))
@@ -431,7 +430,7 @@ func (b *bench) readModule(ctx context.Context, pin *lock.Program) error {
 	return nil
 }
 
-// languageOf is the language version of a toolchain: "1.26" of "go1.26.8".
+// languageOf returns the language version of a toolchain: "1.26" for "go1.26.8".
 func languageOf(toolchain string) string {
 	parts := strings.SplitN(strings.TrimPrefix(toolchain, "go"), ".", 3)
 	if len(parts) < 2 {
@@ -446,7 +445,7 @@ func newerGo(a, b string) bool {
 	number := func(s string) (n int) {
 		for i, part := range strings.SplitN(s+".0.0", ".", 4)[:3] {
 			v := 0
-			_, _ = fmt.Sscanf(part, "%d", &v) // a part that is no number counts as 0
+			_, _ = fmt.Sscanf(part, "%d", &v) // a non-numeric part counts as 0
 			n += v << (20 - 10*i)
 		}
 		return n
@@ -454,5 +453,5 @@ func newerGo(a, b string) bool {
 	return number(a) > number(b)
 }
 
-// commandName is what a command is called by: the last element of its import path.
+// commandName returns the name of a command: the last element of its import path.
 func commandName(pkg string) string { return path.Base(pkg) }

@@ -9,44 +9,45 @@ import (
 	"roost/images"
 )
 
-// Component is a part of the image that people, and the daemon, know by name: everything that its recipe file says.
+// Component is a named part of the image, as users and roostd refer to it. It consists of everything in its recipe
+// file.
 type Component struct {
 	Name  string   `json:"name"`
-	Of    string   `json:"of,omitempty"` // the package or program of its file whose version is the component's
-	Layer string   `json:"layer"`        // its file, as in Recipe.Layers
+	Of    string   `json:"of,omitempty"` // the package or program whose version is the component's
+	Layer string   `json:"layer"`        // its recipe file, as in Recipe.Layers
 	At    Position `json:"-"`
 }
 
-// Program is a Go program built for the image: from Roost's own sources, from a directory, from published modules, or
-// from a text in the recipe. Exactly one of Package, Commands and Main says what is built.
+// Program is a Go program built for the image from Roost's own sources, a directory, published modules, or source text
+// in the recipe. Exactly one of Package, Commands and Main is set.
 type Program struct {
 	Name string `json:"name"`
-	// of the Go module, relative to the recipe file; "" is Roost's own module
+	// Directory holds the Go module, relative to the recipe file. Empty means Roost's own module.
 	Directory string   `json:"directory,omitempty"`
-	Modules   []Module `json:"modules,omitempty"` // published modules that it is built from; Directory is empty then
-	Package   string   `json:"package"`           // "./appliance/roostd"; an import path where there are Modules
-	// import paths of several commands that become one program; links beside Target have their names
+	Modules   []Module `json:"modules,omitempty"` // published modules to build from; excludes Directory
+	Package   string   `json:"package"`           // "./appliance/roostd", or an import path with Modules
+	// Commands are the import paths of commands to link into one binary. Each gets a symlink next to Target.
 	Commands []string  `json:"commands,omitempty"`
-	Main     string    `json:"main,omitempty"`   // Go text of the main package
+	Main     string    `json:"main,omitempty"`   // source text of the main package
 	Stamps   []Setting `json:"stamps,omitempty"` // string variables set by the linker: "import/path.name"
-	Target   string    `json:"target"`           // path in the image; "" for a program that only containers hold
+	Target   string    `json:"target"`           // path in the image; empty if only container images hold it
 	At       Position  `json:"-"`
 }
 
-// Locked returns what of p its pins in a lock answer, and whether it has pins: a program of Roost's own sources, or of
-// a directory, has none.
-func (p *Program) Locked() (wants Program, pinned bool) {
+// Locked returns the fields of p that its pins in a lock depend on, and whether it has pins. A program built from
+// Roost's own sources or from a directory has none.
+func (p *Program) Locked() (requirements Program, pinned bool) {
 	return Program{Name: p.Name, Modules: p.Modules, Package: p.Package, Commands: p.Commands, Main: p.Main},
 		len(p.Modules) > 0 || p.Main != ""
 }
 
-// WantsDigest names what its pins answer.
-func (p *Program) WantsDigest() images.Digest {
-	wants, _ := p.Locked()
-	return digest(wants)
+// RequirementsDigest returns the digest of the fields that the program's pins depend on.
+func (p *Program) RequirementsDigest() images.Digest {
+	requirements, _ := p.Locked()
+	return digest(requirements)
 }
 
-// Links returns the paths by which the commands of a program are called.
+// Links returns the paths of the symlinks for the program's commands.
 func (p *Program) Links() (list []string) {
 	if p.Target == "" {
 		return nil
@@ -57,43 +58,43 @@ func (p *Program) Links() (list []string) {
 	return list
 }
 
-// Module is a published Go module that a program is built from. Modules that it needs itself are chosen by Go's rules
-// and kept in the lock.
+// Module is a published Go module that a program is built from. Its dependencies are selected by Go's rules and pinned
+// in the lock.
 type Module struct {
 	Path    string `json:"path"`
 	Version string `json:"version"`
-	// version of the modules that its go.mod replaces by directories of its own
+	// Nested is the version to use for the modules that this module's go.mod replaces with local directories.
 	Nested string   `json:"nested,omitempty"`
 	At     Position `json:"-"`
 }
 
-// Container is an OCI image that the machine's container runtime has without pulling it: made of a program of the
-// recipe, or copied from elsewhere.
+// Container is an OCI image that is preloaded into the host's container runtime. It is either built from a program of
+// the recipe or copied from elsewhere.
 type Container struct {
-	// the name the runtime knows it by, for example roost.local/pause:1.0
+	// Name is the image name in the runtime, for example roost.local/pause:1.0.
 	Name      string   `json:"name"`
-	Program   string   `json:"program,omitempty"`   // the program that is all there is in it
-	Arguments []string `json:"arguments,omitempty"` // of the program, where a pod says nothing else
+	Program   string   `json:"program,omitempty"`   // the program that is the image's only file
+	Arguments []string `json:"arguments,omitempty"` // default arguments of the program
 	User      string   `json:"user,omitempty"`      // "uid:gid"; root when empty
 	// "docker://HOST/NAME:TAG", "oci:DIRECTORY:TAG" or "oci-archive:FILE:TAG"
 	From     string   `json:"from,omitempty"`
-	SignedBy []byte   `json:"signedBy,omitempty"` // public key (PEM) that must have signed what a registry gives
+	SignedBy []byte   `json:"signedBy,omitempty"` // public key (PEM) that must have signed a registry's image
 	At       Position `json:"-"`
 
-	key      string // file of SignedBy, until it is read
-	unsigned bool   // the recipe says that nobody signs it
+	key      string // path of the SignedBy file, until it is read
+	unsigned bool   // the recipe accepts an unsigned image
 }
 
-// File is the path of the image's archive.
+// File returns the path of the image's archive in the root image.
 func (c *Container) File() string {
 	return images.ContainersPath + "/" + strings.NewReplacer("/", "_", ":", "_").Replace(c.Name) + ".tar"
 }
 
-// containersUnit is the name of the unit that gives container images to the runtime.
+// containersUnit is the unit that imports container images into the runtime.
 const containersUnit = "roost-containers.service"
 
-// importContainers adds the unit that gives the recipe's container images to the runtime, unless the recipe has one of
-// its own. What the runtime has already it does not take again.
+// importContainers adds the unit that imports the recipe's container images, unless the recipe defines it. The runtime
+// skips content that it already has.
 func (r *Recipe) importContainers() {
 	if len(r.Containers) == 0 || slices.ContainsFunc(r.Units.Define,
 		func(u UnitFile) bool { return u.Name == containersUnit }) {
@@ -111,28 +112,28 @@ func (r *Recipe) importContainers() {
 	r.Units.Enable = append(r.Units.Enable, containersUnit)
 }
 
-// State is a directory in /var that a component keeps state in. It is made at every boot if it is missing.
+// State is a directory under /var that holds a component's state. It is created at boot if it is missing.
 type State struct {
 	Path     string   `json:"path"`
 	Mode     uint32   `json:"mode"`
 	Owner    string   `json:"owner"`
 	Group    string   `json:"group"`
-	Seed     string   `json:"seed,omitempty"` // directory of the image that is copied to Path while Path is not there
+	Seed     string   `json:"seed,omitempty"` // directory in the image that is copied to Path if Path is missing
 	Rollback string   `json:"rollback"`       // RollbackKeep, RollbackRestore or RollbackDrop
 	At       Position `json:"-"`
 }
 
-// What becomes of a component's state when a trial of a newer release is rolled back.
+// Policies for a component's state when a trial boot is rolled back.
 const (
-	RollbackKeep    = "keep"    // old and new understand each other's: it stays
-	RollbackRestore = "restore" // a copy is taken before the trial and comes back
-	RollbackDrop    = "drop"    // a cache: it is emptied
+	RollbackKeep    = "keep"    // both releases can read the state, so it is kept
+	RollbackRestore = "restore" // a snapshot is taken before the trial boot and restored
+	RollbackDrop    = "drop"    // the state is a cache and is emptied
 )
 
-// Port is where a component listens.
+// Port is a port or port range that a component listens on.
 type Port struct {
 	Number   int      `json:"port"`
-	Last     int      `json:"last,omitempty"` // of a range that begins with Number; 0: it is one port
+	Last     int      `json:"last,omitempty"` // end of a range that starts at Number; 0 for a single port
 	Protocol string   `json:"protocol"`       // "tcp" or "udp"
 	Unit     string   `json:"unit,omitempty"`
 	Local    bool     `json:"local,omitempty"` // only on the loopback interface

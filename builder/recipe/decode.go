@@ -11,14 +11,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// decoder reads YAML nodes of one file and collects faults. Every reading method returns ok false after a fault, and
-// the reader goes on with the next field, so that one run shows all faults.
+// decoder decodes the YAML nodes of one file and collects errors. After an error, a method returns ok false and its
+// caller continues with the next field, so that one run reports all errors.
 type decoder struct {
-	file   string // name shown in positions
-	faults *Faults
+	file string // name shown in positions
+	errs *ErrorList
 }
 
-// field is one key that a mapping may hold.
+// field is one allowed key of a mapping.
 type field struct {
 	name string
 	read func(n *yaml.Node)
@@ -28,20 +28,20 @@ func (d *decoder) at(n *yaml.Node) Position {
 	return Position{File: d.file, Line: max(n.Line, 1), Column: max(n.Column, 1)}
 }
 
-func (d *decoder) fault(n *yaml.Node, problem, fix string) {
-	d.faultAt(d.at(n), problem, fix)
+func (d *decoder) report(n *yaml.Node, problem, fix string) {
+	d.reportAt(d.at(n), problem, fix)
 }
 
-func (d *decoder) faultAt(at Position, problem, fix string) {
-	if len(*d.faults) < MaxFaults {
-		*d.faults = append(*d.faults, Fault{At: at, Problem: problem, Fix: fix})
+func (d *decoder) reportAt(at Position, problem, fix string) {
+	if len(*d.errs) < maxErrors {
+		*d.errs = append(*d.errs, Error{At: at, Problem: problem, Fix: fix})
 	}
 }
 
-// mapping reads the keys of n through fields and returns the nodes of the keys it saw.
+// mapping decodes the keys of n with fields and returns the nodes of the keys that are present.
 func (d *decoder) mapping(n *yaml.Node, what string, fields ...field) map[string]*yaml.Node {
 	if n.Kind != yaml.MappingNode {
-		d.fault(n, fmt.Sprintf("%s is %s", what, describe(n)), "write fields, like \""+fields[0].name+": …\"")
+		d.report(n, fmt.Sprintf("%s is %s", what, describe(n)), "write fields, like \""+fields[0].name+": …\"")
 		return nil
 	}
 	names := make([]string, len(fields))
@@ -53,12 +53,12 @@ func (d *decoder) mapping(n *yaml.Node, what string, fields ...field) map[string
 	d.pairs(n, what, func(key string, k, v *yaml.Node) {
 		f, known := byName[key]
 		if !known {
-			d.fault(k, fmt.Sprintf("unknown field %q in %s", key, what), didYouMean(key, names))
+			d.report(k, fmt.Sprintf("unknown field %q in %s", key, what), didYouMean(key, names))
 			return
 		}
 		seen[key] = k
 		if isNull(v) {
-			d.fault(k, fmt.Sprintf("field %q is empty", key), "give it a value or delete the line")
+			d.report(k, fmt.Sprintf("field %q is empty", key), "give it a value or delete the line")
 			return
 		}
 		f.read(v)
@@ -72,11 +72,11 @@ func (d *decoder) pairs(n *yaml.Node, what string, visit func(key string, k, v *
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		k, v := n.Content[i], n.Content[i+1]
 		if k.Kind != yaml.ScalarNode || k.Tag == "!!merge" {
-			d.fault(k, "a key of "+what+" must be a plain word", "reuse parts with include")
+			d.report(k, "a key of "+what+" must be a plain string", "use include to reuse parts")
 			continue
 		}
 		if line, twice := lines[k.Value]; twice {
-			d.fault(k, fmt.Sprintf("%q appears twice in %s, first in line %d", k.Value, what, line), "merge the two")
+			d.report(k, fmt.Sprintf("%q appears twice in %s, first on line %d", k.Value, what, line), "merge the two")
 			continue
 		}
 		lines[k.Value] = k.Line
@@ -91,38 +91,38 @@ func (d *decoder) list(n *yaml.Node, what string, visit func(n *yaml.Node)) {
 		if n.Kind == yaml.ScalarNode && !isNull(n) {
 			fix = fmt.Sprintf("write \"[%s]\"", n.Value)
 		}
-		d.fault(n, fmt.Sprintf("%s is %s", what, describe(n)), fix)
+		d.report(n, fmt.Sprintf("%s is %s", what, describe(n)), fix)
 		return
 	}
 	for _, entry := range n.Content {
 		if isNull(entry) {
-			d.fault(entry, "empty entry in "+what, "delete the line")
+			d.report(entry, "empty entry in "+what, "delete the line")
 			continue
 		}
 		visit(entry)
 	}
 }
 
-// text reads any scalar as written, so that 13.10 stays 13.10.
+// text decodes any scalar as written, so that 13.10 stays 13.10.
 func (d *decoder) text(n *yaml.Node, what string) (string, bool) {
 	if n.Kind != yaml.ScalarNode || isNull(n) {
-		d.fault(n, fmt.Sprintf("%s is %s", what, describe(n)), "write a text")
+		d.report(n, fmt.Sprintf("%s is %s", what, describe(n)), "write a string")
 		return "", false
 	}
 	return n.Value, true
 }
 
-// word reads a scalar that matches pattern; form says in words what the pattern wants.
-func (d *decoder) word(n *yaml.Node, what string, pattern *regexp.Regexp, form string) (string, bool) {
+// matching decodes a scalar that matches pattern. form describes the pattern for the error message.
+func (d *decoder) matching(n *yaml.Node, what string, pattern *regexp.Regexp, form string) (string, bool) {
 	s, ok := d.text(n, what)
 	if ok && !pattern.MatchString(s) {
-		d.fault(n, fmt.Sprintf("%q is no valid %s", s, what), "write "+form)
+		d.report(n, fmt.Sprintf("%q is not a valid %s", s, what), "write "+form)
 		return "", false
 	}
 	return s, ok
 }
 
-// choice reads one of the known words.
+// choice decodes one of the known values.
 func (d *decoder) choice(n *yaml.Node, what string, known ...string) (string, bool) {
 	s, ok := d.text(n, what)
 	if !ok {
@@ -133,11 +133,11 @@ func (d *decoder) choice(n *yaml.Node, what string, known ...string) (string, bo
 			return s, true
 		}
 	}
-	d.fault(n, fmt.Sprintf("%q is no %s", s, what), didYouMean(s, known))
+	d.report(n, fmt.Sprintf("%q is not a valid %s", s, what), didYouMean(s, known))
 	return "", false
 }
 
-// number reads a whole decimal number between low and high.
+// number decodes a decimal integer from low to high.
 func (d *decoder) number(n *yaml.Node, what string, low, high int) (int, bool) {
 	s, ok := d.text(n, what)
 	if !ok {
@@ -145,20 +145,20 @@ func (d *decoder) number(n *yaml.Node, what string, low, high int) (int, bool) {
 	}
 	v, err := strconv.Atoi(s)
 	if err != nil || v < low || v > high || strings.HasPrefix(s, "+") {
-		d.fault(n, fmt.Sprintf("%q is no valid %s", s, what),
-			fmt.Sprintf("write a whole number from %d to %d", low, high))
+		d.report(n, fmt.Sprintf("%q is not a valid %s", s, what),
+			fmt.Sprintf("write an integer from %d to %d", low, high))
 		return 0, false
 	}
 	return v, true
 }
 
-// truth reads true or false.
-func (d *decoder) truth(n *yaml.Node, what string) bool {
+// boolean decodes true or false.
+func (d *decoder) boolean(n *yaml.Node, what string) bool {
 	s, ok := d.text(n, what)
 	if !ok || s == "true" || s == "false" {
 		return s == "true"
 	}
-	d.fault(n, fmt.Sprintf("%s is %q", what, s), "write true or false")
+	d.report(n, fmt.Sprintf("%s is %q", what, s), "write true or false")
 	return false
 }
 
@@ -168,30 +168,30 @@ func (d *decoder) size(n *yaml.Node, what string, low, high Size) (Size, bool) {
 	if !ok {
 		return 0, false
 	}
-	v, err := ParseSize(s)
+	v, err := parseSize(s)
 	switch {
 	case err != nil:
-		d.fault(n, fmt.Sprintf("%q is no size for %s", s, what), err.Error())
+		d.report(n, fmt.Sprintf("%q is not a valid size for %s", s, what), err.Error())
 		return 0, false
 	case v < low || v > high:
-		d.fault(n, fmt.Sprintf("%s of %s is out of range", what, v),
+		d.report(n, fmt.Sprintf("%s of %s is out of range", what, v),
 			fmt.Sprintf("write a size from %s to %s", low, high))
 		return 0, false
 	case v%MiB != 0:
-		d.fault(n, fmt.Sprintf("%s of %s is no multiple of 1MiB", what, v), "partitions are aligned to 1MiB")
+		d.report(n, fmt.Sprintf("%s of %s is not a multiple of 1MiB", what, v), "partitions are aligned to 1MiB")
 		return 0, false
 	}
 	return v, true
 }
 
-// need reports a field that the mapping at n lacks.
-func (d *decoder) need(n *yaml.Node, seen map[string]*yaml.Node, what string, names ...string) bool {
+// require reports the first of names that is missing from the mapping at n.
+func (d *decoder) require(n *yaml.Node, seen map[string]*yaml.Node, what string, names ...string) bool {
 	if seen == nil {
 		return false
 	}
 	for _, name := range names {
 		if seen[name] == nil {
-			d.fault(n, fmt.Sprintf("%s lacks field %q", what, name), fmt.Sprintf("add \"%s: …\"", name))
+			d.report(n, fmt.Sprintf("%s is missing field %q", what, name), fmt.Sprintf("add \"%s: …\"", name))
 			return false
 		}
 	}
@@ -200,23 +200,23 @@ func (d *decoder) need(n *yaml.Node, seen map[string]*yaml.Node, what string, na
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.Tag == "!!null" }
 
-// describe says what a node is, for "X is a list".
+// describe returns the kind of a node, for messages such as "X is a list".
 func describe(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
-		return "a set of fields"
+		return "a mapping"
 	case yaml.SequenceNode:
 		return "a list"
 	case yaml.ScalarNode:
 		if isNull(n) {
 			return "empty"
 		}
-		return "the text " + strconv.Quote(shorten(n.Value))
+		return "the string " + strconv.Quote(shorten(n.Value))
 	}
 	return "not plain YAML"
 }
 
-// shorten keeps a message readable whatever was quoted.
+// shorten truncates a quoted value to keep a message readable.
 func shorten(s string) string {
 	if len(s) <= 60 {
 		return s
@@ -229,14 +229,14 @@ var yamlLine = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
 // document parses the text of one recipe file to its top mapping node.
 func (d *decoder) document(data []byte) *yaml.Node {
 	top := &yaml.Node{Line: 1, Column: 1}
-	if len(data) > MaxFile {
-		d.fault(top, fmt.Sprintf("the file has %d bytes", len(data)),
-			fmt.Sprintf("a recipe has at most %d; bring content by source", MaxFile))
+	if len(data) > maxFile {
+		d.report(top, fmt.Sprintf("the file has %d bytes", len(data)),
+			fmt.Sprintf("the limit is %d; use source for large content", maxFile))
 		return nil
 	}
-	if at := badText(data); at >= 0 {
+	if at := invalidUTF8(data); at >= 0 {
 		line := 1 + bytes.Count(data[:at], []byte("\n"))
-		d.faultAt(
+		d.reportAt(
 			Position{d.file, line, at - bytes.LastIndexByte(data[:at], '\n')},
 			"this is not UTF-8",
 			"save the file as UTF-8",
@@ -254,23 +254,23 @@ func (d *decoder) document(data []byte) *yaml.Node {
 			}
 		}
 		if text == "EOF" {
-			d.fault(top, "the file is empty", "write fields, like \"name: …\"")
+			d.report(top, "the file is empty", "write fields, like \"name: …\"")
 			return nil
 		}
 		if strings.HasPrefix(text, "did not find expected") {
 			line++ // the library counts the lines of its parser's errors from 0, of its scanner's from 1
 		}
-		d.faultAt(Position{d.file, line, 1}, "cannot parse YAML: "+text,
+		d.reportAt(Position{d.file, line, 1}, "cannot parse YAML: "+text,
 			"look for an open bracket or quote, a tab, or wrong indentation")
 		return nil
 	}
 	var more yaml.Node
 	if err := decode.Decode(&more); err == nil {
-		d.fault(&more, "a second YAML document", "a recipe file is one document; include the other")
+		d.report(&more, "a second YAML document", "a recipe file is one document; include the other")
 		return nil
 	}
 	if doc.Kind != yaml.DocumentNode || len(doc.Content) != 1 || isNull(doc.Content[0]) {
-		d.fault(top, "the file is empty", "write fields, like \"name: …\"")
+		d.report(top, "the file is empty", "write fields, like \"name: …\"")
 		return nil
 	}
 	if !d.plain(doc.Content[0]) {
@@ -279,8 +279,9 @@ func (d *decoder) document(data []byte) *yaml.Node {
 	return doc.Content[0]
 }
 
-// badText returns where data stops to be UTF-8, or -1. UTF-16 with its mark is YAML as well.
-func badText(data []byte) int {
+// invalidUTF8 returns the offset of the first invalid UTF-8 byte, or -1. UTF-16 with a byte order mark is valid YAML
+// too.
+func invalidUTF8(data []byte) int {
 	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) || utf8.Valid(data) {
 		return -1
 	}
@@ -294,14 +295,14 @@ func badText(data []byte) int {
 	}
 }
 
-// plain refuses the YAML that makes a text mean something else further down: anchors, aliases and own tags.
+// plain rejects anchors, aliases and custom tags, which change the meaning of other nodes.
 func (d *decoder) plain(n *yaml.Node) bool {
 	switch {
 	case n.Kind == yaml.AliasNode || n.Anchor != "":
-		d.fault(n, "YAML anchors and aliases are not part of the recipe language", "reuse parts with include")
+		d.report(n, "YAML anchors and aliases are not part of the recipe language", "use include to reuse parts")
 		return false
 	case n.Style&yaml.TaggedStyle != 0:
-		d.fault(n, fmt.Sprintf("YAML tag %q is not part of the recipe language", n.Tag), "write the plain value")
+		d.report(n, fmt.Sprintf("YAML tag %q is not part of the recipe language", n.Tag), "write the plain value")
 		return false
 	}
 	for _, c := range n.Content {

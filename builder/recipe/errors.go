@@ -8,7 +8,7 @@ import (
 	"roost/images/spelling"
 )
 
-// Position is a place in a recipe file. Line and Column count from 1.
+// Position is a location in a recipe file. Line and Column count from 1.
 type Position struct {
 	File   string
 	Line   int
@@ -17,27 +17,27 @@ type Position struct {
 
 func (p Position) String() string { return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column) }
 
-// Fault is one thing wrong in a recipe.
-type Fault struct {
+// Error is one error in a recipe.
+type Error struct {
 	At      Position
-	Problem string // what is wrong
-	Fix     string // what to write instead
+	Problem string // description of the error
+	Fix     string // suggested correction
 }
 
-func (f Fault) Error() string {
+func (f Error) Error() string {
 	if f.Fix == "" {
 		return fmt.Sprintf("%s: %s", f.At, f.Problem)
 	}
 	return fmt.Sprintf("%s: %s: %s", f.At, f.Problem, f.Fix)
 }
 
-// Faults are all things wrong in a recipe, in reading order, at most [MaxFaults].
-type Faults []Fault
+// ErrorList holds the errors of a recipe in reading order, at most maxErrors.
+type ErrorList []Error
 
-// MaxFaults bounds a report; who has more faults than this has one fault.
-const MaxFaults = 20
+// maxErrors limits a report. More errors than this usually have a single cause.
+const maxErrors = 20
 
-func (fs Faults) Error() string {
+func (fs ErrorList) Error() string {
 	lines := make([]string, len(fs))
 	for i, f := range fs {
 		lines[i] = f.Error()
@@ -45,20 +45,20 @@ func (fs Faults) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// didYouMean is the fix for a word that is not among the known ones.
+// didYouMean returns the fix for an unknown word.
 func didYouMean(word string, known []string) string {
 	if s := spelling.Nearest(word, known); s != "" {
 		return fmt.Sprintf("did you mean %q?", s)
 	}
-	if s := otherName(word); slices.Contains(known, s) {
+	if s := synonym(word); slices.Contains(known, s) {
 		return fmt.Sprintf("did you mean %q?", s)
 	}
 	sorted := slices.Sorted(slices.Values(known))
-	return "known are " + strings.Join(sorted, ", ")
+	return "use one of: " + strings.Join(sorted, ", ")
 }
 
-// otherName is the recipe's word for what has another name elsewhere.
-func otherName(word string) string {
+// synonym returns the recipe's term for a word that other tools use.
+func synonym(word string) string {
 	switch strings.ToLower(word) {
 	case "rt", "preempt-rt", "lowlatency":
 		return "realtime"

@@ -14,26 +14,26 @@ import (
 	"roost/images/spelling"
 )
 
-// Shipped is the prefix of names that are looked up among the recipes that come with the roost command.
+// Shipped is the prefix of the names of recipes that ship with the roost command.
 const Shipped = "roost:"
 
-// Limits of one recipe. They stop a mistake, not a user.
+// Limits of one recipe. They catch mistakes and are far above normal use.
 const (
 	maxDepth       = 32
 	maxFiles       = 256
-	maxSource      = 64 << 20 // bytes of one file brought by source
+	maxSource      = 64 << 20 // bytes of one source file
 	maxSourceTotal = 256 << 20
 	maxSourceCount = 20000
 )
 
 // Loader reads recipes.
 type Loader struct {
-	FS      fs.FS // what recipe names refer to; nil is the host's file system
-	Shipped fs.FS // what names after "roost:" refer to; may be nil
+	FS      fs.FS // resolves recipe names; nil means the host's file system
+	Shipped fs.FS // resolves names with the prefix "roost:"; may be nil
 }
 
-// Load reads the recipe in the file name and all it includes. What is wrong in them is returned as [Faults]. A shipped
-// recipe is also found by its name alone ("edge" for "roost:edge.yaml") where no file is called so.
+// Load reads the recipe in the file name and everything it includes. Errors in them are returned as an [ErrorList]. A
+// shipped recipe is also found by its bare name ("edge" for "roost:edge.yaml") if no file has that name.
 func (l Loader) Load(name string) (*Recipe, error) {
 	if !strings.HasPrefix(name, Shipped) {
 		name = path.Clean(filepath.ToSlash(name))
@@ -42,17 +42,17 @@ func (l Loader) Load(name string) (*Recipe, error) {
 	if _, err := l.Text(name); err != nil {
 		return nil, err
 	}
-	var faults Faults
-	w := &walk{loader: l, top: name, faults: &faults, seen: map[string]int{}}
+	var errs ErrorList
+	w := &walk{loader: l, top: name, errs: &errs, seen: map[string]int{}}
 	w.recipe.source = name
 	w.file(name, Position{}, nil)
-	if len(faults) == 0 {
+	if len(errs) == 0 {
 		w.recipe.finish()
-		w.recipe.validate(&decoder{file: name, faults: &faults}, Position{name, 1, 1}, w.updateAt)
+		w.recipe.validate(&decoder{file: name, errs: &errs}, Position{name, 1, 1}, w.updateAt)
 	}
-	if len(faults) > 0 {
-		w.sort(faults)
-		return nil, faults
+	if len(errs) > 0 {
+		w.sort(errs)
+		return nil, errs
 	}
 	return &w.recipe, nil
 }
@@ -61,19 +61,20 @@ func (l Loader) Load(name string) (*Recipe, error) {
 type walk struct {
 	loader   Loader
 	top      string
-	faults   *Faults
-	seen     map[string]int // file name to order of first reading
+	errs     *ErrorList
+	seen     map[string]int // read order by file name
 	updateAt Position
 	recipe   Recipe
-	bytes    int64 // brought by source
+	bytes    int64 // total size of source files
 	count    int
 }
 
-// file merges the files that name includes, then name itself. from is the include entry, chain the files above it.
+// file merges the files that name includes, then name itself. from is the include entry, and chain lists the including
+// files.
 func (w *walk) file(name string, from Position, chain []string) {
-	d := &decoder{file: name, faults: w.faults}
+	d := &decoder{file: name, errs: w.errs}
 	if i := slices.Index(chain, name); i >= 0 {
-		d.faultAt(from, "include cycle: "+strings.Join(append(slices.Clone(chain[i:]), name), " → "),
+		d.reportAt(from, "include cycle: "+strings.Join(append(slices.Clone(chain[i:]), name), " → "),
 			"delete one of these includes")
 		return
 	}
@@ -81,8 +82,8 @@ func (w *walk) file(name string, from Position, chain []string) {
 		return
 	}
 	if len(chain) >= maxDepth || len(w.seen) >= maxFiles {
-		d.faultAt(from, fmt.Sprintf("more than %d recipe files, or %d inside each other", maxFiles, maxDepth),
-			"include fewer")
+		d.reportAt(from, fmt.Sprintf("more than %d recipe files, or more than %d nested includes", maxFiles, maxDepth),
+			"include fewer files")
 		return
 	}
 	w.seen[name] = len(w.seen)
@@ -98,7 +99,7 @@ func (w *walk) file(name string, from Position, chain []string) {
 	var p part
 	d.read(top, &p)
 	for _, inc := range p.includes {
-		w.file(beside(name, inc.name), inc.at, append(slices.Clip(chain), name))
+		w.file(resolvePath(name, inc.name), inc.at, append(slices.Clip(chain), name))
 	}
 	for _, s := range p.sources {
 		p.Files = append(p.Files, w.source(d, name, s)...)
@@ -121,13 +122,13 @@ func (w *walk) file(name string, from Position, chain []string) {
 	w.recipe.merge(&p, w.relative(name))
 }
 
-// missing reports an include that cannot be read, and what stands beside it under a similar name.
+// missing reports an include that cannot be read, and suggests a file with a similar name.
 func (w *walk) missing(d *decoder, name string, from Position, err error) {
 	if err == nil {
-		d.faultAt(from, fmt.Sprintf("cannot include %s: it is a directory", name), "name a file in it")
+		d.reportAt(from, fmt.Sprintf("cannot include %s: it is a directory", name), "name a file in it")
 		return
 	}
-	fix := "paths are relative to the file that includes"
+	fix := "paths are relative to the including file"
 	if fsys, file, e := w.loader.locate(name); e == nil {
 		entries, _ := fs.ReadDir(fsys, path.Dir(file)) // only for a better message
 		var names []string
@@ -139,9 +140,9 @@ func (w *walk) missing(d *decoder, name string, from Position, err error) {
 		}
 	}
 	if part := path.Join(path.Base(path.Dir(name)), path.Base(name)); w.loader.ships(part) {
-		fix = fmt.Sprintf("the one that comes with roost is %q", Shipped+part)
+		fix = fmt.Sprintf("the shipped part is %q", Shipped+part)
 	}
-	d.faultAt(from, fmt.Sprintf("cannot include %s: %v", name, plainCause(err)), fix)
+	d.reportAt(from, fmt.Sprintf("cannot include %s: %v", name, plainCause(err)), fix)
 }
 
 // program makes the directory of p relative to the top recipe.
@@ -149,22 +150,22 @@ func (w *walk) program(d *decoder, name string, p *Program) {
 	switch {
 	case p.Directory == "":
 	case strings.HasPrefix(name, Shipped):
-		d.faultAt(p.At, "a shipped recipe cannot take a program from a directory", "delete directory")
+		d.reportAt(p.At, "a shipped recipe cannot take a program from a directory", "delete directory")
 	case !path.IsAbs(p.Directory):
-		p.Directory = w.relative(beside(name, p.Directory))
+		p.Directory = w.relative(resolvePath(name, p.Directory))
 	}
 }
 
-// container makes the place of c relative to the top recipe, and reads the key that must have signed it.
+// container makes the location of c relative to the top recipe, and reads its signing key.
 func (w *walk) container(d *decoder, name string, c *Container) {
-	if kind, place, ok := strings.Cut(c.From, ":"); ok && kind != "docker" {
-		dir, tag, tagged := strings.Cut(place, ":")
+	if kind, location, ok := strings.Cut(c.From, ":"); ok && kind != "docker" {
+		dir, tag, tagged := strings.Cut(location, ":")
 		if strings.HasPrefix(name, Shipped) {
-			d.faultAt(c.At, "a shipped recipe cannot take an image from a directory", "write docker://HOST/NAME:TAG")
+			d.reportAt(c.At, "a shipped recipe cannot take an image from a directory", "write docker://HOST/NAME:TAG")
 			return
 		}
 		if !path.IsAbs(dir) {
-			dir = w.relative(beside(name, dir))
+			dir = w.relative(resolvePath(name, dir))
 		}
 		c.From = kind + ":" + dir
 		if tagged {
@@ -174,19 +175,19 @@ func (w *walk) container(d *decoder, name string, c *Container) {
 	if c.key == "" {
 		return
 	}
-	key, err := w.loader.read(beside(name, c.key))
+	key, err := w.loader.read(resolvePath(name, c.key))
 	if err == nil && key == nil {
 		err = errors.New("it is a directory")
 	}
 	if err != nil {
-		d.faultAt(c.At, fmt.Sprintf("cannot read key %s: %v", c.key, plainCause(err)),
-			"paths are relative to the file that names them")
+		d.reportAt(c.At, fmt.Sprintf("cannot read key %s: %v", c.key, plainCause(err)),
+			"paths are relative to the recipe file")
 		return
 	}
 	c.SignedBy = key
 }
 
-// relative names a file as seen from the top recipe's directory.
+// relative returns a file name relative to the top recipe's directory.
 func (w *walk) relative(name string) string { return relativeTo(w.top, name) }
 
 func relativeTo(top, name string) string {
@@ -204,8 +205,8 @@ func relativeTo(top, name string) string {
 	return name
 }
 
-// beside resolves a path written in the file name.
-func beside(name, written string) string {
+// resolvePath resolves a path that is written in the recipe file name.
+func resolvePath(name, written string) string {
 	if strings.HasPrefix(written, Shipped) {
 		return Shipped + path.Clean(written[len(Shipped):])
 	}
@@ -218,9 +219,9 @@ func beside(name, written string) string {
 	return path.Join(path.Dir(name), written)
 }
 
-// sort puts faults in reading order: by file as first read, then by place.
-func (w *walk) sort(faults Faults) {
-	slices.SortStableFunc(faults, func(a, b Fault) int {
+// sort puts errors in reading order: by file, then by position.
+func (w *walk) sort(errs ErrorList) {
+	slices.SortStableFunc(errs, func(a, b Error) int {
 		return cmp.Or(cmp.Compare(w.seen[a.At.File], w.seen[b.At.File]), cmp.Compare(a.At.Line, b.At.Line),
 			cmp.Compare(a.At.Column, b.At.Column))
 	})
@@ -259,8 +260,8 @@ func (l Loader) read(name string) ([]byte, error) {
 		return nil, err
 	case info.IsDir():
 		return nil, nil
-	case info.Size() > MaxFile:
-		return make([]byte, MaxFile+1), nil // the decoder reports the size
+	case info.Size() > maxFile:
+		return make([]byte, maxFile+1), nil // the decoder reports the size
 	}
 	data, err := fs.ReadFile(fsys, file)
 	if data == nil {
@@ -269,7 +270,7 @@ func (l Loader) read(name string) ([]byte, error) {
 	return data, err
 }
 
-// plainCause drops the path from a path error: the message around it says it in the user's words.
+// plainCause strips the path from a path error, because the enclosing message has the path as the user wrote it.
 func plainCause(err error) error {
 	var pathErr *fs.PathError
 	if errors.As(err, &pathErr) {

@@ -10,10 +10,10 @@ import (
 	"roost/images"
 )
 
-// MaxFile is the size limit of one recipe file in bytes.
-const MaxFile = 1 << 20
+// maxFile is the size limit of one recipe file in bytes.
+const maxFile = 1 << 20
 
-// These patterns state the forms of words; the phrases beside them in the readers say the same to the writer.
+// These patterns define valid values. The decoding methods describe the same formats in their error messages.
 var (
 	namePattern     = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
 	packagePattern  = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]+$`) // Debian policy 5.6.1
@@ -48,10 +48,10 @@ type include struct {
 type fileSource struct {
 	File
 	source      string
-	mode, owner bool // whether the entry states them
+	mode, owner bool // whether the entry sets them
 }
 
-// part is what one file says, before merging. Zero values mean "not said": no field has a legal zero.
+// part is the content of one file before merging. A zero value means "not set": no field has a valid zero.
 type part struct {
 	Recipe
 	includes []include
@@ -64,15 +64,15 @@ func (d *decoder) read(n *yaml.Node, p *part) {
 	d.mapping(n, "recipe",
 		field{"include", func(n *yaml.Node) { p.includes = d.includes(n) }},
 		field{"name", func(n *yaml.Node) {
-			p.Name, _ = d.word(n, "recipe name", namePattern, "at most 32 of a-z 0-9 -, like \"edge\"")
+			p.Name, _ = d.matching(n, "recipe name", namePattern, "at most 32 of a-z 0-9 -, like \"edge\"")
 		}},
 		field{"version", func(n *yaml.Node) { p.Version = d.releaseVersion(n, "version") }},
 		field{"description", func(n *yaml.Node) { p.Description, _ = d.text(n, "description") }},
 		field{"architecture", func(n *yaml.Node) { p.Architecture, _ = d.choice(n, "architecture", "amd64", "arm64") }},
 		field{"base", func(n *yaml.Node) { d.base(n, p) }},
 		field{"archives", func(n *yaml.Node) {
-			list, prioritised := d.archives(n)
-			p.Archives, p.prioritised = list, append(p.prioritised, prioritised...)
+			list, prioritized := d.archives(n)
+			p.Archives, p.prioritized = list, append(p.prioritized, prioritized...)
 		}},
 		field{"packages", func(n *yaml.Node) { p.Packages = d.packages(n) }},
 		field{"recommends", func(n *yaml.Node) { p.Recommends = d.recommends(n) }},
@@ -110,7 +110,7 @@ func (d *decoder) releaseVersion(n *yaml.Node, what string) images.Version {
 	}
 	v, err := images.ParseVersion(s)
 	if err != nil {
-		d.fault(n, fmt.Sprintf("%q is no release version", s),
+		d.report(n, fmt.Sprintf("%q is not a valid release version", s),
 			"write at most 64 of a-z A-Z 0-9 . - ~ ^, like \"13.7.1\"")
 	}
 	return v
@@ -134,20 +134,20 @@ func (d *decoder) base(n *yaml.Node, p *part) {
 		field{"distribution", func(n *yaml.Node) { b.Distribution, _ = d.choice(n, "distribution", "debian") }},
 		field{"minimum", func(n *yaml.Node) { b.Minimum, _ = d.choice(n, "minimum", "essential", "required", "none") }},
 		field{"suites", func(n *yaml.Node) {
-			list, prioritised := d.suites(n)
-			b.Suites, p.prioritised = list, append(p.prioritised, prioritised...)
+			list, prioritized := d.suites(n)
+			b.Suites, p.prioritized = list, append(p.prioritized, prioritized...)
 		}},
 	)
 }
 
-// suites reads suites, and which of them state a priority.
-func (d *decoder) suites(n *yaml.Node) (list []Suite, prioritised []string) {
+// suites decodes the suites, and returns the names of those that set a priority.
+func (d *decoder) suites(n *yaml.Node) (list []Suite, prioritized []string) {
 	once := d.once("suite")
 	d.list(n, "suites", func(n *yaml.Node) {
 		s := Suite{Priority: 500}
 		seen := d.mapping(n, "suite",
 			field{"name", func(n *yaml.Node) {
-				s.Name, _ = d.word(n, "suite name", suitePattern, "a code name, like \"trixie-updates\"")
+				s.Name, _ = d.matching(n, "suite name", suitePattern, "a codename, like \"trixie-updates\"")
 			}},
 			field{"components", func(n *yaml.Node) {
 				d.list(n, "components", func(n *yaml.Node) {
@@ -159,7 +159,7 @@ func (d *decoder) suites(n *yaml.Node) (list []Suite, prioritised []string) {
 			field{"archive", func(n *yaml.Node) { s.Archive, _ = d.choice(n, "archive", "debian", "debian-security") }},
 			field{"priority", func(n *yaml.Node) { s.Priority, _ = d.number(n, "priority", 1, 999) }},
 		)
-		if !d.need(n, seen, "suite", "name", "components") || !once(n, s.Name) {
+		if !d.require(n, seen, "suite", "name", "components") || !once(n, s.Name) {
 			return
 		}
 		if s.Archive == "" {
@@ -169,14 +169,14 @@ func (d *decoder) suites(n *yaml.Node) (list []Suite, prioritised []string) {
 			}
 		}
 		if seen["priority"] != nil {
-			prioritised = append(prioritised, s.Name)
+			prioritized = append(prioritized, s.Name)
 		}
 		list = append(list, s)
 	})
-	return list, prioritised
+	return list, prioritized
 }
 
-// once returns a check that a key was not seen before in this file.
+// once returns a function that reports a duplicate key in this file.
 func (d *decoder) once(what string) func(n *yaml.Node, key string) bool {
 	lines := map[string]int{}
 	return func(n *yaml.Node, key string) bool {
@@ -184,7 +184,7 @@ func (d *decoder) once(what string) func(n *yaml.Node, key string) bool {
 			return false // already reported
 		}
 		if line := lines[key]; line > 0 {
-			d.fault(n, fmt.Sprintf("%s %q appears twice, first in line %d", what, key, line), "delete one")
+			d.report(n, fmt.Sprintf("%s %q appears twice, first on line %d", what, key, line), "delete one")
 			return false
 		}
 		lines[key] = n.Line
@@ -196,7 +196,7 @@ func (d *decoder) packages(n *yaml.Node) (list []Package) {
 	once := d.once("package")
 	d.list(n, "packages", func(n *yaml.Node) {
 		if n.Kind == yaml.MappingNode {
-			if p, ok := d.single(n); ok && once(n, p.Name) {
+			if p, ok := d.standalone(n); ok && once(n, p.Name) {
 				list = append(list, p)
 			}
 			return
@@ -208,27 +208,28 @@ func (d *decoder) packages(n *yaml.Node) (list []Package) {
 		p := Package{At: d.at(n)}
 		rest := s
 		if fix, ok := misplacedDeb(s); ok {
-			d.fault(n, fmt.Sprintf("%q is a file, not the name of a package", shorten(s)), fix)
+			d.report(n, fmt.Sprintf("%q is a file, not a package name", shorten(s)), fix)
 			return
 		}
 		if strings.ContainsAny(s, " ,|(") {
-			d.fault(n, fmt.Sprintf("%q is no valid package", s), "write one package a line; versions as name=version")
+			d.report(n, fmt.Sprintf("%q is not a valid package", s),
+				"write one package per entry, and a version as name=version")
 			return
 		}
 		if rest, p.Version, ok = strings.Cut(rest, "="); ok && !versionPattern.MatchString(p.Version) {
-			d.fault(n, fmt.Sprintf("%q is no valid version of %s", p.Version, rest), "write "+versionForm)
+			d.report(n, fmt.Sprintf("%q is not a valid version of %s", p.Version, rest), "write "+versionForm)
 			return
 		}
 		if rest, p.Suite, ok = strings.Cut(rest, "/"); ok && (!suitePattern.MatchString(p.Suite) || p.Version != "") {
-			d.fault(n, fmt.Sprintf("%q is no valid package", s), "write name=version or name/suite")
+			d.report(n, fmt.Sprintf("%q is not a valid package", s), "write name=version or name/suite")
 			return
 		}
 		if p.Name, p.architecture, ok = strings.Cut(rest, ":"); ok && p.architecture == "" {
-			d.fault(n, fmt.Sprintf("%q is no valid package", s), "write name or name:amd64")
+			d.report(n, fmt.Sprintf("%q is not a valid package", s), "write name or name:amd64")
 			return
 		}
 		if !packagePattern.MatchString(p.Name) {
-			d.fault(n, fmt.Sprintf("%q is no valid package", s), "write "+packageForm)
+			d.report(n, fmt.Sprintf("%q is not a valid package", s), "write "+packageForm)
 			return
 		}
 		if once(n, p.Name) {
@@ -243,19 +244,19 @@ func (d *decoder) pins(n *yaml.Node) (list []Pin) {
 		p := Pin{At: d.at(n)}
 		seen := d.mapping(n, "pin",
 			field{"package", func(n *yaml.Node) {
-				p.Package, _ = d.word(n, "package pattern", globPattern,
+				p.Package, _ = d.matching(n, "package pattern", globPattern,
 					packageForm+" * ?")
 			}},
 			field{"version", func(n *yaml.Node) {
-				p.Version, _ = d.word(n, "version pattern", versionGlob, "a version, with * and ?")
+				p.Version, _ = d.matching(n, "version pattern", versionGlob, "a version, with * and ?")
 			}},
-			field{"suite", func(n *yaml.Node) { p.Suite, _ = d.word(n, "suite name", suitePattern, "a code name") }},
+			field{"suite", func(n *yaml.Node) { p.Suite, _ = d.matching(n, "suite name", suitePattern, "a codename") }},
 		)
-		if !d.need(n, seen, "pin", "package") || p.Package == "" {
+		if !d.require(n, seen, "pin", "package") || p.Package == "" {
 			return
 		}
 		if seen["version"] == nil && seen["suite"] == nil {
-			d.fault(n, "the pin narrows nothing", "add \"version: …\" or \"suite: …\"")
+			d.report(n, "the pin has neither a version nor a suite", "add \"version: …\" or \"suite: …\"")
 			return
 		}
 		list = append(list, p)
@@ -266,7 +267,7 @@ func (d *decoder) pins(n *yaml.Node) (list []Pin) {
 func (d *decoder) recommends(n *yaml.Node) (list []Package) {
 	once := d.once("package")
 	d.list(n, "recommends", func(n *yaml.Node) {
-		if s, ok := d.word(n, "package", packagePattern, packageForm); ok && once(n, s) {
+		if s, ok := d.matching(n, "package", packagePattern, packageForm); ok && once(n, s) {
 			list = append(list, Package{Name: s, At: d.at(n)})
 		}
 	})
@@ -276,7 +277,7 @@ func (d *decoder) recommends(n *yaml.Node) (list []Package) {
 func (d *decoder) exclude(n *yaml.Node) (list []Exclusion) {
 	once := d.once("package")
 	d.list(n, "exclude", func(n *yaml.Node) {
-		if s, ok := d.word(n, "package", packagePattern, packageForm); ok && once(n, s) {
+		if s, ok := d.matching(n, "package", packagePattern, packageForm); ok && once(n, s) {
 			list = append(list, Exclusion{s, d.at(n)})
 		}
 	})
@@ -288,13 +289,13 @@ var provisionPattern = regexp.MustCompile(`^([a-z0-9][a-z0-9+.-]+)(?: \(= ([^ )]
 func (d *decoder) provided(n *yaml.Node) (list []Provision) {
 	once := d.once("package")
 	d.list(n, "provided", func(n *yaml.Node) {
-		s, ok := d.word(n, "provided package", provisionPattern, "a package name, or \"name (= version)\"")
+		s, ok := d.matching(n, "provided package", provisionPattern, "a package name, or \"name (= version)\"")
 		if !ok {
 			return
 		}
 		m := provisionPattern.FindStringSubmatch(s)
 		if m[2] != "" && !versionPattern.MatchString(m[2]) {
-			d.fault(n, fmt.Sprintf("%q is no valid version", m[2]), "write "+versionForm)
+			d.report(n, fmt.Sprintf("%q is not a valid version", m[2]), "write "+versionForm)
 			return
 		}
 		if once(n, m[1]) {
@@ -309,7 +310,7 @@ func (d *decoder) kernel(n *yaml.Node, k *Kernel) {
 	d.mapping(n, "kernel",
 		field{"flavour", func(n *yaml.Node) { k.Flavour, _ = d.choice(n, "flavour", "standard", "cloud", "realtime") }},
 		field{"version", func(n *yaml.Node) {
-			k.Version, _ = d.word(n, "kernel version", versionPattern,
+			k.Version, _ = d.matching(n, "kernel version", versionPattern,
 				"the Debian version of the kernel, like \"6.12.117-1\"")
 		}},
 		field{"arguments", func(n *yaml.Node) { k.Arguments = d.arguments(n) }},
@@ -320,13 +321,13 @@ func (d *decoder) kernel(n *yaml.Node, k *Kernel) {
 
 func (d *decoder) arguments(n *yaml.Node) (list []string) {
 	d.list(n, "arguments", func(n *yaml.Node) {
-		s, ok := d.word(n, "kernel argument", argumentPattern,
+		s, ok := d.matching(n, "kernel argument", argumentPattern,
 			"one argument without spaces, like \"quiet\" or \"console=ttyS0\"")
 		if !ok {
 			return
 		}
 		if name, _, _ := strings.Cut(s, "="); name == "roothash" || name == "initrd" {
-			d.fault(n, fmt.Sprintf("%q is set by the build", name), "delete the line")
+			d.report(n, fmt.Sprintf("%q is set by the build", name), "delete the line")
 			return
 		}
 		list = append(list, s)
@@ -334,7 +335,7 @@ func (d *decoder) arguments(n *yaml.Node) (list []string) {
 	return list
 }
 
-// rules reads keep and drop rules. In a list of paths a bare text is dropped.
+// rules decodes keep and drop rules. In a list of paths, a plain string is a drop rule.
 func (d *decoder) rules(n *yaml.Node, what string, paths bool) (list []Rule) {
 	add := func(n *yaml.Node, keep bool) {
 		s, ok := d.text(n, "pattern")
@@ -342,13 +343,13 @@ func (d *decoder) rules(n *yaml.Node, what string, paths bool) (list []Rule) {
 		case !ok:
 		case s == "" || strings.ContainsAny(s, "\n\x00") || strings.Contains("/"+s+"/", "/../") ||
 			strings.Contains(s, "//"):
-			d.fault(n, fmt.Sprintf("%q is no valid pattern", shorten(s)),
-				"write a path; * and ? match in an element, ** any elements")
+			d.report(n, fmt.Sprintf("%q is not a valid pattern", shorten(s)),
+				"write a path; * and ? match within an element, ** matches any number of elements")
 		case paths && !strings.HasPrefix(s, "/"):
-			d.fault(n, fmt.Sprintf("pattern %q is relative", s), fmt.Sprintf("write %q", "/"+s))
+			d.report(n, fmt.Sprintf("pattern %q is relative", s), fmt.Sprintf("write %q", "/"+s))
 		case !paths && strings.HasPrefix(s, "/"):
-			d.fault(n, fmt.Sprintf("pattern %q is absolute", s),
-				"write the path below /usr/lib/modules/RELEASE, like \"kernel/sound/**\"")
+			d.report(n, fmt.Sprintf("pattern %q is absolute", s),
+				"write the path under /usr/lib/modules/RELEASE, like \"kernel/sound/**\"")
 		default:
 			list = append(list, Rule{Keep: keep, Pattern: strings.TrimSuffix(s, "/")})
 		}
@@ -363,7 +364,7 @@ func (d *decoder) rules(n *yaml.Node, what string, paths bool) (list []Rule) {
 			field{"drop", func(n *yaml.Node) { add(n, false) }},
 		)
 		if len(seen) > 1 {
-			d.fault(n, "one rule both keeps and drops", "write two rules; the last that matches decides")
+			d.report(n, "one rule both keeps and drops", "write two rules; the last matching rule wins")
 		}
 	})
 	return list

@@ -24,12 +24,12 @@ func (d *decoder) files(n *yaml.Node) (list []fileSource) {
 			field{"source", func(n *yaml.Node) { f.source, _ = d.text(n, "source") }},
 			field{"link", func(n *yaml.Node) { f.Link = d.link(n) }},
 			field{"directory", func(n *yaml.Node) {
-				if f.Directory = d.truth(n, "directory"); !f.Directory {
-					d.fault(n, "directory is false", "delete the line")
+				if f.Directory = d.boolean(n, "directory"); !f.Directory {
+					d.report(n, "directory is false", "delete the line")
 				}
 			}},
 		)
-		if !d.need(n, seen, "file", "path") || !once(n, f.Path) {
+		if !d.require(n, seen, "file", "path") || !once(n, f.Path) {
 			return
 		}
 		var kinds []string
@@ -39,25 +39,25 @@ func (d *decoder) files(n *yaml.Node) (list []fileSource) {
 			}
 		}
 		if len(kinds) != 1 {
-			d.fault(n, fmt.Sprintf("file %s has %d of content, template, source, link, directory", f.Path, len(kinds)),
+			d.report(n, fmt.Sprintf("file %s has %d of content, template, source, link, directory", f.Path, len(kinds)),
 				"give exactly one")
 			return
 		}
 		if f.Path == "/" && seen["source"] == nil {
-			d.fault(
+			d.report(
 				n,
-				"the root of the image is there already",
-				`write a path below it, or "source: …" with a directory for all of it`,
+				"the root of the image already exists",
+				`write a path under it, or use "source: …" with a directory to overlay the image`,
 			)
 			return
 		}
 		if f.Template && !strings.HasPrefix(f.Path, "/etc/") {
-			d.fault(n, fmt.Sprintf("template %s is outside /etc, which alone can be written", f.Path),
+			d.report(n, fmt.Sprintf("template %s is outside /etc, the only writable directory", f.Path),
 				"write a path in /etc")
 			return
 		}
 		if seen["link"] != nil && seen["mode"] != nil {
-			d.fault(seen["mode"], "a symbolic link has no mode", "delete the line")
+			d.report(seen["mode"], "a symbolic link has no mode", "delete the line")
 			return
 		}
 		if !f.mode && f.Link == "" {
@@ -70,14 +70,14 @@ func (d *decoder) files(n *yaml.Node) (list []fileSource) {
 	return list
 }
 
-// template reads a text with site values in it.
+// template decodes a template with site variables.
 func (d *decoder) template(n *yaml.Node) []byte {
 	s, ok := d.text(n, "template")
 	if !ok {
 		return nil
 	}
 	if _, err := images.ParseTemplate(s); err != nil {
-		d.fault(n, err.Error(), "write {{name}} with one of "+strings.Join(images.TemplateNames(), ", "))
+		d.report(n, err.Error(), "write {{name}} with one of "+strings.Join(images.TemplateNames(), ", "))
 	}
 	return []byte(s)
 }
@@ -97,14 +97,14 @@ func (d *decoder) moves(n *yaml.Node) (list []Move) {
 			field{"from", func(n *yaml.Node) {
 				var ok bool
 				if m.From, ok = d.text(n, "from"); ok && (path.Clean("/"+m.From) != m.From || m.From == "/") {
-					d.fault(n, fmt.Sprintf("%q is no clean absolute path", shorten(m.From)),
-						"write the path that a package makes, like \"/var/lib/x/static\"")
+					d.report(n, fmt.Sprintf("%q is not a clean absolute path", shorten(m.From)),
+						"write the path that a package creates, like \"/var/lib/x/static\"")
 					m.From = ""
 				}
 			}},
 			field{"to", func(n *yaml.Node) { m.To = d.imagePath(n, "to") }},
 		)
-		if d.need(n, seen, "move", "from", "to") && once(n, m.From) {
+		if d.require(n, seen, "move", "from", "to") && once(n, m.From) {
 			list = append(list, m)
 		}
 	})
@@ -119,12 +119,12 @@ func (d *decoder) edits(n *yaml.Node) (list []Edit) {
 			field{"old", func(n *yaml.Node) { e.Old, _ = d.text(n, "old") }},
 			field{"new", func(n *yaml.Node) { e.New, _ = d.text(n, "new") }},
 		)
-		if !d.need(n, seen, "edit", "path", "old", "new") {
+		if !d.require(n, seen, "edit", "path", "old", "new") {
 			return
 		}
 		if e.Old == "" || e.Old == e.New {
-			d.fault(n, "the edit of "+e.Path+" changes nothing",
-				"write the text that is there as old, and what it becomes as new")
+			d.report(n, "the edit of "+e.Path+" changes nothing",
+				"write the existing text as old and its replacement as new")
 			return
 		}
 		list = append(list, e)
@@ -133,7 +133,7 @@ func (d *decoder) edits(n *yaml.Node) (list []Edit) {
 }
 
 func (d *decoder) mode(n *yaml.Node) (uint32, bool) {
-	s, ok := d.word(n, "mode", modePattern, "octal digits, like 0644")
+	s, ok := d.matching(n, "mode", modePattern, "octal digits, like 0644")
 	if !ok {
 		return 0, false
 	}
@@ -142,7 +142,7 @@ func (d *decoder) mode(n *yaml.Node) (uint32, bool) {
 }
 
 func (d *decoder) owner(n *yaml.Node) (owner, group string) {
-	s, ok := d.word(n, "owner", ownerPattern, "user or user:group, by name or number")
+	s, ok := d.matching(n, "owner", ownerPattern, "user or user:group, by name or number")
 	if !ok {
 		return "root", "root"
 	}
@@ -156,7 +156,7 @@ func (d *decoder) owner(n *yaml.Node) (owner, group string) {
 func (d *decoder) link(n *yaml.Node) string {
 	s, ok := d.text(n, "link")
 	if ok && (s == "" || strings.ContainsAny(s, "\n\x00") || len(s) > 4095) {
-		d.fault(n, fmt.Sprintf("%q is no link target", shorten(s)), "write a path")
+		d.report(n, fmt.Sprintf("%q is not a valid link target", shorten(s)), "write a path")
 	}
 	return s
 }
@@ -166,7 +166,7 @@ func (d *decoder) units(n *yaml.Node, u *Units) {
 	names := func(what string) func(n *yaml.Node) []string {
 		return func(n *yaml.Node) (list []string) {
 			d.list(n, what, func(n *yaml.Node) {
-				s, ok := d.word(n, "unit", unitPattern, "a full unit name, like \"ssh.service\"")
+				s, ok := d.matching(n, "unit", unitPattern, "a full unit name, like \"ssh.service\"")
 				if ok && once(n, s) {
 					list = append(list, s)
 				}
@@ -184,18 +184,18 @@ func (d *decoder) units(n *yaml.Node, u *Units) {
 
 func (d *decoder) define(n *yaml.Node) (list []UnitFile) {
 	if n.Kind != yaml.MappingNode {
-		d.fault(n, "define is "+describe(n), "write \"name.service: |\" and the unit's text below")
+		d.report(n, "define is "+describe(n), "write \"name.service: |\" and the unit's content below it")
 		return nil
 	}
 	d.pairs(n, "define", func(key string, k, v *yaml.Node) {
 		if !unitPattern.MatchString(key) && !dropInPattern.MatchString(key) {
-			d.fault(k, fmt.Sprintf("%q is no unit file name", key),
+			d.report(k, fmt.Sprintf("%q is not a valid unit file name", key),
 				"write \"name.service\" or \"name.service.d/50-why.conf\"")
 			return
 		}
 		s, ok := d.text(v, "unit "+key)
 		if ok && !strings.Contains(s, "[") {
-			d.fault(v, fmt.Sprintf("unit %s has no section", key), "write a unit file, like \"[Service]\"")
+			d.report(v, fmt.Sprintf("unit %s has no section", key), "write a unit file, like \"[Service]\"")
 			return
 		}
 		if ok {
@@ -206,7 +206,7 @@ func (d *decoder) define(n *yaml.Node) (list []UnitFile) {
 }
 
 const (
-	accountName = `[A-Za-z_][A-Za-z0-9_-]{0,30}` // packages of Debian have users like Debian-exim
+	accountName = `[A-Za-z_][A-Za-z0-9_-]{0,30}` // Debian packages have users such as Debian-exim
 	accountForm = "at most 31 of A-Z a-z 0-9 _ -, beginning with a letter"
 )
 
@@ -215,10 +215,10 @@ func (d *decoder) groups(n *yaml.Node) (list []Group) {
 	d.list(n, "groups", func(n *yaml.Node) {
 		g := Group{At: d.at(n)}
 		seen := d.mapping(n, "group",
-			field{"name", func(n *yaml.Node) { g.Name, _ = d.word(n, "group name", accountPattern, accountForm) }},
+			field{"name", func(n *yaml.Node) { g.Name, _ = d.matching(n, "group name", accountPattern, accountForm) }},
 			field{"gid", func(n *yaml.Node) { g.GID, _ = d.number(n, "gid", 1, 60000) }},
 		)
-		if d.need(n, seen, "group", "name", "gid") && once(n, g.Name) {
+		if d.require(n, seen, "group", "name", "gid") && once(n, g.Name) {
 			list = append(list, g)
 		}
 	})
@@ -230,12 +230,14 @@ func (d *decoder) users(n *yaml.Node) (list []User) {
 	d.list(n, "users", func(n *yaml.Node) {
 		u := User{Home: "/nonexistent", Shell: "/usr/sbin/nologin", At: d.at(n)}
 		seen := d.mapping(n, "user",
-			field{"name", func(n *yaml.Node) { u.Name, _ = d.word(n, "user name", accountPattern, accountForm) }},
+			field{"name", func(n *yaml.Node) { u.Name, _ = d.matching(n, "user name", accountPattern, accountForm) }},
 			field{"uid", func(n *yaml.Node) { u.UID, _ = d.number(n, "uid", 1, 60000) }},
-			field{"group", func(n *yaml.Node) { u.Group, _ = d.word(n, "group name", accountPattern, accountForm) }},
+			field{"group", func(n *yaml.Node) {
+				u.Group, _ = d.matching(n, "group name", accountPattern, accountForm)
+			}},
 			field{"groups", func(n *yaml.Node) {
 				d.list(n, "groups", func(n *yaml.Node) {
-					if g, ok := d.word(n, "group name", accountPattern, accountForm); ok {
+					if g, ok := d.matching(n, "group name", accountPattern, accountForm); ok {
 						u.Groups = append(u.Groups, g)
 					}
 				})
@@ -244,7 +246,7 @@ func (d *decoder) users(n *yaml.Node) (list []User) {
 			field{"shell", func(n *yaml.Node) { u.Shell = d.account(n, "shell") }},
 			field{"comment", func(n *yaml.Node) { u.Comment = d.account(n, "comment") }},
 		)
-		if !d.need(n, seen, "user", "name") || !once(n, u.Name) {
+		if !d.require(n, seen, "user", "name") || !once(n, u.Name) {
 			return
 		}
 		if u.Group == "" {
@@ -255,11 +257,11 @@ func (d *decoder) users(n *yaml.Node) (list []User) {
 	return list
 }
 
-// account reads one field of passwd(5): no colon, no new line; paths absolute.
+// account decodes one field of passwd(5). It must not contain a colon or newline, and a path must be absolute.
 func (d *decoder) account(n *yaml.Node, what string) string {
 	s, ok := d.text(n, what)
 	if ok && (strings.ContainsAny(s, ":\n\x00") || what != "comment" && path.Clean("/"+s) != s) {
-		d.fault(n, fmt.Sprintf("%q is no valid %s", shorten(s), what), "write an absolute path without colon")
+		d.report(n, fmt.Sprintf("%q is not a valid %s", shorten(s), what), "write an absolute path without colon")
 		return ""
 	}
 	return s
@@ -267,17 +269,18 @@ func (d *decoder) account(n *yaml.Node, what string) string {
 
 func (d *decoder) sysctl(n *yaml.Node) (list []Setting) {
 	if n.Kind != yaml.MappingNode {
-		d.fault(n, "sysctl is "+describe(n), "write \"net.ipv4.ip_forward: 1\"")
+		d.report(n, "sysctl is "+describe(n), "write \"net.ipv4.ip_forward: 1\"")
 		return nil
 	}
 	d.pairs(n, "sysctl", func(key string, k, v *yaml.Node) {
 		if !sysctlPattern.MatchString(key) {
-			d.fault(k, fmt.Sprintf("%q is no sysctl", key), "write its dotted name, like \"net.ipv4.ip_forward\"")
+			d.report(k, fmt.Sprintf("%q is not a sysctl name", key),
+				"write its dotted name, like \"net.ipv4.ip_forward\"")
 			return
 		}
 		s, ok := d.text(v, key)
 		if ok && (s == "" || strings.Contains(s, "\n")) {
-			d.fault(v, fmt.Sprintf("%q is no value of %s", s, key), "write one line")
+			d.report(v, fmt.Sprintf("%q is not a valid value for %s", s, key), "write one line")
 			return
 		}
 		if ok {
@@ -293,14 +296,14 @@ func (d *decoder) gates(n *yaml.Node) (list []images.Gate) {
 		var g images.Gate
 		seen := d.mapping(n, "gate",
 			field{"name", func(n *yaml.Node) {
-				g.Name, _ = d.word(n, "gate name", namePattern,
+				g.Name, _ = d.matching(n, "gate name", namePattern,
 					"at most 32 of a-z 0-9 -")
 			}},
 			field{"kind", func(n *yaml.Node) {
 				g.Kind, _ = d.choice(n, "kind", "unit", "units", "controller", "component", "program")
 			}},
 			field{"unit", func(n *yaml.Node) {
-				g.Unit, _ = d.word(n, "unit", unitPattern, "a full unit name, like \"ssh.service\"")
+				g.Unit, _ = d.matching(n, "unit", unitPattern, "a full unit name, like \"ssh.service\"")
 			}},
 			field{"exec", func(n *yaml.Node) {
 				d.list(n, "exec", func(n *yaml.Node) {
@@ -310,21 +313,21 @@ func (d *decoder) gates(n *yaml.Node) (list []images.Gate) {
 				})
 			}},
 		)
-		if !d.need(n, seen, "gate", "name", "kind") || g.Kind == "" || !once(n, g.Name) {
+		if !d.require(n, seen, "gate", "name", "kind") || g.Kind == "" || !once(n, g.Name) {
 			return
 		}
 		for _, only := range []struct{ field, kind string }{{"unit", "unit"}, {"exec", "program"}} {
-			if g.Kind == only.kind && !d.need(n, seen, "gate of kind "+g.Kind, only.field) {
+			if g.Kind == only.kind && !d.require(n, seen, "gate of kind "+g.Kind, only.field) {
 				return
 			}
 			if g.Kind != only.kind && seen[only.field] != nil {
-				d.fault(seen[only.field], fmt.Sprintf("a gate of kind %s has no %s", g.Kind, only.field),
+				d.report(seen[only.field], fmt.Sprintf("a gate of kind %s has no %s", g.Kind, only.field),
 					"delete it, or write kind "+only.kind)
 				return
 			}
 		}
 		if g.Kind == "program" && (len(g.Exec) == 0 || !strings.HasPrefix(g.Exec[0], "/")) {
-			d.fault(n, "the program of gate "+g.Name+" has no absolute path", "write exec: [/usr/bin/…]")
+			d.report(n, "the program of gate "+g.Name+" has no absolute path", "write exec: [/usr/bin/…]")
 			return
 		}
 		list = append(list, g)

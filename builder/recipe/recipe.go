@@ -7,7 +7,7 @@ import (
 	"roost/images"
 )
 
-// Recipe is a merged recipe: a plain value that needs no file any more. Load returns only valid ones.
+// Recipe is a merged recipe: a plain value that no longer depends on any file. Load returns only valid recipes.
 type Recipe struct {
 	Name         string         `json:"name"`
 	Version      images.Version `json:"version"`
@@ -16,7 +16,7 @@ type Recipe struct {
 
 	Base     Base        `json:"base"`
 	Archives []Archive   `json:"archives,omitempty"`
-	Layers   []string    `json:"layers"`   // files that name packages, lowest first, relative to the top recipe
+	Layers   []string    `json:"layers"`   // files that list packages, lowest first, relative to the top recipe
 	Packages []Package   `json:"packages"` // in layer order, each name once
 	Pins     []Pin       `json:"pins,omitempty"`
 	Exclude  []Exclusion `json:"exclude,omitempty"`
@@ -45,20 +45,20 @@ type Recipe struct {
 	Update     Update        `json:"update"`
 
 	source      string   // the top file as the user named it
-	prioritised []string // suites and archives whose priority the recipe states
+	prioritized []string // suites and archives whose priority the recipe sets
 }
 
-// Source is the file the recipe was loaded from, as the user named it; errors and advice repeat it.
+// Source returns the file that the recipe was loaded from, as the user named it, for use in messages.
 func (r *Recipe) Source() string { return r.source }
 
-// Prioritises tells whether the recipe states the priority of a suite or archive. Otherwise the release file may have
-// another one for it.
-func (r *Recipe) Prioritises(suite string) bool { return slices.Contains(r.prioritised, suite) }
+// SetsPriority reports whether the recipe sets the priority of a suite or archive. If not, the release file may set
+// it.
+func (r *Recipe) SetsPriority(suite string) bool { return slices.Contains(r.prioritized, suite) }
 
-// LayerOf names the file that said something, as Layers has it.
+// LayerOf returns the file of a position in the form used by Layers.
 func (r *Recipe) LayerOf(at Position) string { return relativeTo(r.source, at.File) }
 
-// Base is the distribution below the recipe.
+// Base is the distribution that the image is built from.
 type Base struct {
 	Distribution string  `json:"distribution"` // "debian"
 	Minimum      string  `json:"minimum"`      // "essential", "required" (and essential) or "none"
@@ -68,26 +68,26 @@ type Base struct {
 // Suite is one suite of an archive. The candidate of a package is the highest version among its suites of highest
 // priority.
 type Suite struct {
-	Name       string   `json:"name"`       // code name, for example trixie-updates
-	Archive    string   `json:"archive"`    // "debian" or "debian-security": which tree of the mirror; never a host
+	Name       string   `json:"name"`       // codename, for example trixie-updates
+	Archive    string   `json:"archive"`    // "debian" or "debian-security": a tree on the mirror, never a host
 	Components []string `json:"components"` // for example main
 	Priority   int      `json:"priority"`   // 1 to 999
 }
 
-// Package is a requirement of a Debian package.
+// Package is a required Debian package.
 type Package struct {
 	Name    string        `json:"name"`
 	Version string        `json:"version,omitempty"` // exactly this version
-	Suite   string        `json:"suite,omitempty"`   // the version of this suite or archive
+	Suite   string        `json:"suite,omitempty"`   // the version in this suite or archive
 	Deb     string        `json:"deb,omitempty"`     // this .deb: a URL, or a file relative to the recipe
-	SHA256  images.Digest `json:"sha256,omitempty"`  // of Deb; of a URL only where the recipe states it
+	SHA256  images.Digest `json:"sha256,omitempty"`  // digest of Deb; for a URL only if the recipe sets it
 	Layer   int           `json:"layer"`             // index in Recipe.Layers
 	At      Position      `json:"-"`
 
 	architecture string // as written in name:arch; validate compares it with the recipe's
 }
 
-// Pin narrows the candidates of all packages whose name matches: only versions that match Version and Suite count.
+// Pin restricts the candidates of all packages whose name matches to the versions that match Version and Suite.
 type Pin struct {
 	Package string   `json:"package"`           // pattern
 	Version string   `json:"version,omitempty"` // pattern
@@ -101,10 +101,10 @@ type Exclusion struct {
 	At   Position `json:"-"`
 }
 
-// Provision is a package name that the image provides by other means; dependencies on it hold without a package.
+// Provision is a package name that the image provides by other means. It satisfies dependencies without a package.
 type Provision struct {
 	Name    string   `json:"name"`
-	Version string   `json:"version,omitempty"` // satisfies versioned dependencies as this version; without it, none
+	Version string   `json:"version,omitempty"` // required to satisfy versioned dependencies
 	At      Position `json:"-"`
 }
 
@@ -127,32 +127,32 @@ type File struct {
 	Content   []byte `json:"content,omitempty"`
 	Link      string `json:"link,omitempty"` // target of a symbolic link
 	Directory bool   `json:"directory,omitempty"`
-	// Content has site values in it (images.Template); the machine writes Path
+	// Template means that Content is an images.Template, which the host renders to Path.
 	Template bool     `json:"template,omitempty"`
 	At       Position `json:"-"`
 
-	// Of a Directory: one that is there already keeps its permissions, or its owner, for the recipe states none.
+	// KeepMode and KeepOwner apply to a Directory whose mode or owner the recipe does not set: an existing directory
+	// keeps its own.
 	KeepMode  bool `json:"keepMode,omitempty"`
 	KeepOwner bool `json:"keepOwner,omitempty"`
 }
 
-// Move puts what a package made elsewhere: data of the image that lies in /var, which is state.
+// Move relocates a path that a package created, typically static data under /var, which is host state.
 type Move struct {
 	From string   `json:"from"`
 	To   string   `json:"to"`
 	At   Position `json:"-"`
 }
 
-// Edit changes a text that a package brings. It fails the build where the package has another text, which a new
-// version may.
+// Edit replaces text in a package's file. The build fails if the text is missing, as it may be in a new version.
 type Edit struct {
 	Path string   `json:"path"`
-	Old  string   `json:"old"` // is there exactly once
+	Old  string   `json:"old"` // must occur exactly once
 	New  string   `json:"new"`
 	At   Position `json:"-"`
 }
 
-// Units states what systemd starts. A unit is in one of the three lists at most.
+// Units configures systemd units. A unit is in at most one of the three lists.
 type Units struct {
 	Enable  []string   `json:"enable,omitempty"`
 	Disable []string   `json:"disable,omitempty"`
@@ -167,20 +167,20 @@ type UnitFile struct {
 	At      Position `json:"-"`
 }
 
-// Group is a group with a fixed number.
+// Group is a group with a fixed ID.
 type Group struct {
 	Name string   `json:"name"`
 	GID  int      `json:"gid"`
 	At   Position `json:"-"`
 }
 
-// User is a user with a fixed number and no password.
+// User is a user with a fixed ID and no password.
 type User struct {
 	Name string `json:"name"`
-	// that of the table of all images (ids.yaml) when 0, and then all of the table's entry
+	// If UID is 0, the user's entire entry comes from the shared ID table (ids.yaml).
 	UID     int      `json:"uid,omitempty"`
 	Group   string   `json:"group"`            // primary group; its own name by default
-	Groups  []string `json:"groups,omitempty"` // further groups
+	Groups  []string `json:"groups,omitempty"` // supplementary groups
 	Home    string   `json:"home"`
 	Shell   string   `json:"shell"`
 	Comment string   `json:"comment,omitempty"`
@@ -198,26 +198,27 @@ type Setting struct {
 type Slot struct {
 	Root   Size `json:"root"`
 	Verity Size `json:"verity"`
-	State  Size `json:"state"` // at least
+	State  Size `json:"state"` // minimum
 }
 
-// Needs states what a machine must have besides disk space.
+// Needs lists hardware requirements other than disk space.
 type Needs struct {
-	Memory Size `json:"memory"` // for a boot from the network
+	Memory Size `json:"memory"` // for a network boot
 }
 
-// Update steers how machines take a release of this recipe.
+// Update configures updates to a release of this recipe.
 type Update struct {
 	Tries         int            `json:"tries"`
 	GateSeconds   int            `json:"gateSeconds"`
 	RollbackFloor images.Version `json:"rollbackFloor,omitempty"`
 }
 
-// Digest names the whole recipe by its meaning: equal digests give equal images from equal locks.
+// Digest returns the digest of the entire recipe. Equal digests and equal locks produce equal images.
 func (r *Recipe) Digest() images.Digest { return digest(r) }
 
-// WantsDigest names what the recipe asks of the resolver, and nothing else. A lock is stale when this changes.
-func (r *Recipe) WantsDigest() images.Digest {
+// RequirementsDigest returns the digest of the resolver's input. A lock is stale when it changes, so the names and
+// order of the fields below must not change.
+func (r *Recipe) RequirementsDigest() images.Digest {
 	return digest(struct {
 		Name         string
 		Architecture string
@@ -238,17 +239,17 @@ func (r *Recipe) WantsDigest() images.Digest {
 	})
 }
 
-// published returns what of programs decides which modules they need.
+// published returns the fields of programs that determine which modules they need.
 func (r *Recipe) published() (list []Program) {
 	for _, p := range r.Programs {
-		if wants, pinned := p.Locked(); pinned {
-			list = append(list, wants)
+		if requirements, pinned := p.Locked(); pinned {
+			list = append(list, requirements)
 		}
 	}
 	return list
 }
 
-// pulled returns what of containers decides what is fetched.
+// pulled returns the fields of containers that determine which images are fetched.
 func (r *Recipe) pulled() (list []Container) {
 	for _, c := range r.Containers {
 		if c.From != "" {

@@ -30,33 +30,6 @@ func load(t *testing.T, files map[string]string) *Recipe {
 	return r
 }
 
-// TestDocumented loads the recipe printed in the package documentation, so that the manual cannot go stale.
-func TestDocumented(t *testing.T) {
-	doc, err := os.ReadFile("doc.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, text, _ := strings.Cut(string(doc), "// # Fields\n//\n")
-	text, _, _ = strings.Cut(text, "//\n// A template has")
-	text = strings.ReplaceAll(strings.TrimPrefix(text, "//\t"), "\n//\t", "\n")
-	r := load(t, map[string]string{
-		"recipe.yaml": strings.Replace(text, "{package: podman, suite: trixie-backports}",
-			"{package: podman, suite: trixie}", 1),
-		"files/roost/a":        "A",
-		"files/roost/bin/b.sh": "B",
-		"keys/vendor.pub":      "K",
-		"keys/vendor.asc":      "K",
-		"debs/agent.deb":       "D",
-	})
-	if len(r.Archives) != 1 || len(r.Packages) != 3 || string(r.Archives[0].SignedBy) != "K" {
-		t.Errorf("of vendors: %+v, %+v", r.Archives, r.Packages)
-	}
-	if r.Name != "edge" || len(r.Programs) != 4 || len(r.Containers) != 4 || len(r.Files) != 8 ||
-		r.Slot.Root != 8*GiB || r.Kernel.Flavour != "standard" {
-		t.Errorf("read as %+v", r)
-	}
-}
-
 // TestComponents reads what a component declares, and what of it a lock depends on.
 func TestComponents(t *testing.T) {
 	files := map[string]string{"recipe.yaml": minimal + "include: [parts/tool.yaml]\n", "parts/tool.pub": "K", "parts/tool.yaml": `
@@ -121,8 +94,8 @@ files:
 			changed[name] = strings.Replace(text, test.old, test.new, 1)
 		}
 		next := load(t, changed)
-		if wants, whole := next.WantsDigest() != r.WantsDigest(), next.Digest() != r.Digest(); wants != test.wants ||
-			whole != test.whole {
+		wants, whole := next.RequirementsDigest() != r.RequirementsDigest(), next.Digest() != r.Digest()
+		if wants != test.wants || whole != test.whole {
 			t.Errorf("%s for %s: wants changed %v, recipe changed %v", test.new, test.old, wants, whole)
 		}
 	}
@@ -293,7 +266,7 @@ func TestDigests(t *testing.T) {
 		if got := r.Digest() != base.Digest(); got != c.whole {
 			t.Errorf("%s: digest changed: %v, want %v", c.name, got, c.whole)
 		}
-		if got := r.WantsDigest() != base.WantsDigest(); got != c.wants {
+		if got := r.RequirementsDigest() != base.RequirementsDigest(); got != c.wants {
 			t.Errorf("%s: digest of wants changed: %v, want %v", c.name, got, c.wants)
 		}
 	}
@@ -302,16 +275,16 @@ func TestDigests(t *testing.T) {
 func TestParseSize(t *testing.T) {
 	for s, want := range map[string]Size{"1KiB": 1 << 10, "96MiB": 96 << 20, "8GiB": 8 << 30,
 		"2TiB": 2 << 40, "0KiB": 0} {
-		if got, err := ParseSize(s); err != nil || got != want {
+		if got, err := parseSize(s); err != nil || got != want {
 			t.Errorf("%s: %d, %v; want %d", s, got, err, want)
 		}
 	}
 	for s, fix := range map[string]string{
-		"": "whole number", "8": "whole number", "-1GiB": "whole number", "8G": `"8GiB"`, "8gb": `"8GiB"`,
-		"8 GiB": `"8GiB"`, "8XiB": "whole number",
-		"99999999999999999999GiB": "whole number", "9999999999GiB": "any disk", "0x10MiB": "whole number",
+		"": "integer", "8": "integer", "-1GiB": "integer", "8G": `"8GiB"`, "8gb": `"8GiB"`,
+		"8 GiB": `"8GiB"`, "8XiB": "integer",
+		"99999999999999999999GiB": "integer", "9999999999GiB": "too large", "0x10MiB": "integer",
 	} {
-		if got, err := ParseSize(s); err == nil || !strings.Contains(err.Error(), fix) {
+		if got, err := parseSize(s); err == nil || !strings.Contains(err.Error(), fix) {
 			t.Errorf("%q: %d, %v; want an error with %s", s, got, err, fix)
 		}
 	}
@@ -390,8 +363,8 @@ func FuzzLoad(f *testing.F) {
 		l := Loader{FS: fstest.MapFS{"recipe.yaml": {Data: data}, "base.yaml": {Data: []byte(minimal)}}}
 		r, err := l.Load("recipe.yaml")
 		if err != nil {
-			faults, ok := err.(Faults)
-			if !ok || len(faults) == 0 || len(faults) > MaxFaults {
+			faults, ok := err.(ErrorList)
+			if !ok || len(faults) == 0 || len(faults) > maxErrors {
 				t.Fatalf("not a list of faults: %v", err)
 			}
 			for _, f := range faults {

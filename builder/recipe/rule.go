@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// Rule keeps or drops what its pattern matches. In a list of rules the last one that matches decides.
+// Rule keeps or drops the paths that match its pattern. In a list of rules, the last match wins.
 type Rule struct {
 	Keep    bool   `json:"keep"`
 	Pattern string `json:"pattern"`
 }
 
-// Decide applies rules to a path of the image ("/usr/share/doc/bash/README") and reports whether it stays.
-// Without a matching rule the answer is otherwise.
+// Decide applies rules to a path in the image ("/usr/share/doc/bash/README") and reports whether it is kept. If no
+// rule matches, it returns otherwise.
 func Decide(rules []Rule, file string, otherwise bool) bool {
 	for i := len(rules) - 1; i >= 0; i-- {
 		if Match(rules[i].Pattern, file) {
@@ -22,9 +22,9 @@ func Decide(rules []Rule, file string, otherwise bool) bool {
 	return otherwise
 }
 
-// DecideModule applies rules to a kernel module by its path below /usr/lib/modules/RELEASE, for example
-// "kernel/drivers/net/virtio_net.ko.xz", of which the ending after .ko does not count. A pattern without a slash is
-// compared with the module's name, where - and _ are one.
+// DecideModule applies rules to a kernel module by its path under /usr/lib/modules/RELEASE, for example
+// "kernel/drivers/net/virtio_net.ko.xz". A suffix after .ko is ignored. A pattern without a slash matches the module
+// name, in which - and _ are equivalent.
 func DecideModule(rules []Rule, file string, otherwise bool) bool {
 	name := moduleName(file)
 	if i := strings.LastIndex(file, ".ko."); i >= 0 {
@@ -45,33 +45,32 @@ func DecideModule(rules []Rule, file string, otherwise bool) bool {
 	return otherwise
 }
 
-// moduleName is the name the kernel knows the module in file by.
+// moduleName returns the kernel's name for the module in file.
 func moduleName(file string) string {
 	name, _, _ := strings.Cut(path.Base(file), ".ko")
 	return strings.ReplaceAll(name, "-", "_")
 }
 
-// Match reports whether pattern matches file or a directory above it. * stands for any run of characters but /, ? for
-// one of them, ** (a whole element) for any number of elements, none included.
+// Match reports whether pattern matches file or one of its parent directories. * matches any run of characters except
+// /, ? matches one of them, and ** (an entire element) matches zero or more elements.
 func Match(pattern, file string) bool {
 	plain := strings.IndexAny(pattern, "*?")
 	if plain < 0 {
 		plain = len(pattern)
 	}
-	if !strings.HasPrefix(file, pattern[:plain]) { // most files by most patterns
+	if !strings.HasPrefix(file, pattern[:plain]) { // fast path for most files and patterns
 		return false
 	}
 	return matchElements(strings.Split(pattern, "/"), strings.Split(file, "/"))
 }
 
-// matchElements walks the pattern with one point of return, the last ** seen, so it takes at most
-// len(pattern)·len(file) steps.
+// matchElements backtracks only to the last **, so it takes at most len(pattern)·len(file) steps.
 func matchElements(pattern, file []string) bool {
 	p, f := 0, 0
 	star, resume := -1, 0
 	for {
 		switch {
-		case p == len(pattern): // what is left of file is below a match
+		case p == len(pattern): // the rest of file is under a matching directory
 			return true
 		case pattern[p] == "**":
 			if p == len(pattern)-1 {

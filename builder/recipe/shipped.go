@@ -16,9 +16,9 @@ import (
 
 const extension = ".yaml"
 
-// ShippedNames lists the shipped recipes by the names that [Loader.Load] takes, and the parts that others include.
+// ShippedNames lists the shipped recipes by the names that [Loader.Load] accepts, and the parts that recipes include.
 func ShippedNames(shipped fs.FS) (recipes, parts []string, err error) {
-	locks, err := fs.Glob(shipped, "*.lock") // what has none is no recipe
+	locks, err := fs.Glob(shipped, "*.lock") // every recipe has a lock
 	if err != nil {
 		return nil, nil, err
 	}
@@ -33,8 +33,8 @@ func ShippedNames(shipped fs.FS) (recipes, parts []string, err error) {
 	return recipes, parts, err
 }
 
-// find returns the full name of what a person calls by name: a file, or else a shipped recipe. A shipped one may be
-// called without its extension, and, where no file has its name, without its prefix.
+// find expands a name as a user types it to a file or a shipped recipe. A shipped recipe may omit its extension, and
+// also its prefix if no file has that name.
 func (l Loader) find(name string) string {
 	in, prefixed := strings.CutPrefix(name, Shipped)
 	if !l.ships(in+extension) || !prefixed && strings.ContainsAny(name, `/\`) {
@@ -48,7 +48,7 @@ func (l Loader) find(name string) string {
 	return Shipped + in + extension
 }
 
-// ships tells whether a file of this name comes with roost.
+// ships reports whether a file of this name ships with roost.
 func (l Loader) ships(name string) bool {
 	if l.Shipped == nil {
 		return false
@@ -57,8 +57,8 @@ func (l Loader) ships(name string) bool {
 	return err == nil && !info.IsDir()
 }
 
-// advise says which shipped recipe a person may have meant with a name that no file has.
-func (l Loader) advise(name string) string {
+// suggest returns a hint about the shipped recipe that the user may have meant by a name that matches no file.
+func (l Loader) suggest(name string) string {
 	if l.Shipped == nil {
 		return ""
 	}
@@ -66,42 +66,43 @@ func (l Loader) advise(name string) string {
 	word := strings.TrimSuffix(path.Base(strings.TrimPrefix(name, Shipped)), extension)
 	switch meant := spelling.Nearest(word, known); {
 	case meant == word:
-		return fmt.Sprintf("; the one that comes with roost is called %s", meant)
+		return fmt.Sprintf("; the shipped recipe is called %s", meant)
 	case meant != "":
-		return fmt.Sprintf("; did you mean %s, which comes with roost?", meant)
+		return fmt.Sprintf("; did you mean the shipped recipe %s?", meant)
 	}
-	return "; roost recipe list names those that come with roost"
+	return "; run roost recipe list to see the shipped recipes"
 }
 
-// Own returns the text of a shipped recipe or part as a file of a user's own, which includes the shipped parts.
-func (l Loader) Own(name string) ([]byte, error) {
+// Export returns the text of a shipped recipe or part for use as a local file. Its includes refer to the shipped
+// parts.
+func (l Loader) Export(name string) ([]byte, error) {
 	name = l.find(name)
 	if !strings.HasPrefix(name, Shipped) {
-		return nil, fmt.Errorf("cannot copy recipe %s: it does not come with roost%s", name, l.advise(name))
+		return nil, fmt.Errorf("cannot copy recipe %s: it is not a shipped recipe%s", name, l.suggest(name))
 	}
 	text, err := l.Text(name)
 	if err != nil {
 		return nil, err
 	}
-	var faults Faults
-	d := &decoder{file: name, faults: &faults}
+	var errs ErrorList
+	d := &decoder{file: name, errs: &errs}
 	var p part
 	if top := d.document(text); top != nil {
 		d.read(top, &p)
 	}
-	if len(faults) > 0 {
-		return nil, faults
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	if slices.ContainsFunc(p.sources, func(s fileSource) bool { return s.source != "" }) {
-		return nil, fmt.Errorf("cannot copy recipe %s: it brings files of its own; include it instead", name)
+		return nil, fmt.Errorf("cannot copy recipe %s: it has source files; include it instead", name)
 	}
 	lines := bytes.SplitAfter(text, []byte("\n"))
-	for _, inc := range slices.Backward(p.includes) { // the last of a line first: what stands before it keeps its place
+	for _, inc := range slices.Backward(p.includes) { // backward, so that earlier columns stay valid
 		line, column := lines[inc.at.Line-1], inc.at.Column-1
 		if line[column] == '"' || line[column] == '\'' {
 			column++
 		}
-		if full := beside(name, inc.name); bytes.HasPrefix(line[column:], []byte(inc.name)) {
+		if full := resolvePath(name, inc.name); bytes.HasPrefix(line[column:], []byte(inc.name)) {
 			lines[inc.at.Line-1] = slices.Concat(line[:column], []byte(full), line[column+len(inc.name):])
 		}
 	}
@@ -113,7 +114,7 @@ func (l Loader) Text(name string) ([]byte, error) {
 	name = l.find(name)
 	switch data, err := l.read(name); {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("cannot read recipe %s: %w%s", name, plainCause(err), l.advise(name))
+		return nil, fmt.Errorf("cannot read recipe %s: %w%s", name, plainCause(err), l.suggest(name))
 	case err != nil:
 		return nil, fmt.Errorf("cannot read recipe %s: %w", name, plainCause(err))
 	case data == nil:
@@ -123,8 +124,7 @@ func (l Loader) Text(name string) ([]byte, error) {
 	}
 }
 
-// Summary returns what a recipe file says of itself: its description, or the first sentence of the comment that it
-// begins with.
+// Summary returns the description of a recipe file, or else the first sentence of its leading comment.
 func Summary(text []byte) string {
 	var top struct{ Description string }
 	if err := yaml.Unmarshal(text, &top); err == nil && top.Description != "" {

@@ -19,11 +19,11 @@ const (
 	TiB Size = 1 << 40
 )
 
-var errSize = errors.New(`write a whole number with KiB, MiB, GiB or TiB, like "512MiB" or "8GiB"`)
+var errSize = errors.New(`write an integer with KiB, MiB, GiB or TiB, like "512MiB" or "8GiB"`)
 
-// ParseSize reads the written form. Decimal units and bare numbers are refused, because "8G" is 8 GB to one reader and
-// 8 GiB to the next.
-func ParseSize(s string) (Size, error) {
+// parseSize parses a size with a binary unit. Decimal units and bare numbers are rejected, because "8G" could mean 8
+// GB or 8 GiB.
+func parseSize(s string) (Size, error) {
 	digits := len(s) - len(strings.TrimLeft(s, "0123456789"))
 	if digits == 0 {
 		return 0, errSize
@@ -42,7 +42,7 @@ func ParseSize(s string) (Size, error) {
 		return 0, errSize
 	}
 	if n > math.MaxInt64/int64(factor) {
-		return 0, errors.New("this is more than any disk holds")
+		return 0, errors.New("the size is too large")
 	}
 	return Size(n) * factor, nil
 }

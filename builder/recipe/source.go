@@ -8,37 +8,37 @@ import (
 	"strings"
 )
 
-// source reads what a files entry brings from beside the recipe: one file, or every file below a directory. The execute
-// bit is taken over, other permissions are not: they are accidents of a checkout.
+// source reads the source of a files entry: one file, or every file under a directory. It keeps the execute bit but no
+// other permissions, which depend on the checkout.
 func (w *walk) source(d *decoder, name string, s fileSource) []File {
 	if s.source == "" {
 		return []File{s.File}
 	}
-	refuse := func(err error) []File {
-		d.faultAt(s.At, fmt.Sprintf("cannot read source %q: %v", s.source, plainCause(err)),
-			"paths are relative to the file that names them")
+	fail := func(err error) []File {
+		d.reportAt(s.At, fmt.Sprintf("cannot read source %q: %v", s.source, plainCause(err)),
+			"paths are relative to the recipe file")
 		return nil
 	}
-	fsys, root, err := w.loader.locate(beside(name, s.source))
+	fsys, root, err := w.loader.locate(resolvePath(name, s.source))
 	if err != nil {
-		return refuse(err)
+		return fail(err)
 	}
 	info, err := fs.Stat(fsys, root)
 	if err != nil {
-		return refuse(err)
+		return fail(err)
 	}
 	if !info.IsDir() && s.Path == "/" {
-		return refuse(errors.New("it is no directory, and is to be all of the image"))
+		return fail(errors.New("the source for / must be a directory"))
 	}
 	if !info.IsDir() {
 		f, err := w.sourceFile(fsys, root, info, s.Path, s)
 		if err != nil {
-			return refuse(err)
+			return fail(err)
 		}
 		return []File{f}
 	}
 	var list []File
-	wrong := map[string]bool{} // where a fault was reported
+	reported := map[string]bool{} // by problem
 	err = fs.WalkDir(fsys, root, func(file string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -51,12 +51,12 @@ func (w *walk) source(d *decoder, name string, s fileSource) []File {
 		if target == "/" {
 			return nil
 		}
-		if problem, fix := misplaced(target); problem != "" {
-			if !wrong[problem] {
-				wrong[problem] = true
-				d.faultAt(
+		if problem, fix := checkImagePath(target); problem != "" {
+			if !reported[problem] {
+				reported[problem] = true
+				d.reportAt(
 					s.At,
-					fmt.Sprintf("source %q brings %s, but %s", s.source, target, problem),
+					fmt.Sprintf("source %q contains %s, but %s", s.source, target, problem),
 					strings.Replace(fix, "write", "move it to", 1),
 				)
 			}
@@ -70,7 +70,7 @@ func (w *walk) source(d *decoder, name string, s fileSource) []File {
 		return nil
 	})
 	if err != nil {
-		return refuse(err)
+		return fail(err)
 	}
 	return list
 }
@@ -80,7 +80,7 @@ func (w *walk) sourceFile(fsys fs.FS, file string, info fs.FileInfo, target stri
 	f := s.File
 	f.Path, f.Content = target, nil
 	if w.count++; w.count > maxSourceCount {
-		return f, fmt.Errorf("more than %d files come by source", maxSourceCount)
+		return f, fmt.Errorf("the recipe has more than %d source files", maxSourceCount)
 	}
 	switch kind := info.Mode().Type(); kind {
 	case fs.ModeDir:
@@ -92,11 +92,11 @@ func (w *walk) sourceFile(fsys fs.FS, file string, info fs.FileInfo, target stri
 		return f, err
 	case 0:
 	default:
-		return f, fmt.Errorf("it is neither file, directory nor symbolic link")
+		return f, fmt.Errorf("it is not a file, directory or symbolic link")
 	}
 	w.bytes += info.Size()
 	if info.Size() > maxSource || w.bytes > maxSourceTotal {
-		return f, fmt.Errorf("it is too large: at most %s a file and %s in all come by source", Size(maxSource),
+		return f, fmt.Errorf("it is too large: sources are limited to %s per file and %s in total", Size(maxSource),
 			Size(maxSourceTotal))
 	}
 	if !s.mode {

@@ -20,7 +20,7 @@ import (
 	"roost/images/stall"
 )
 
-// origin is the proxy that the module's import path names, which the word direct in GOPROXY stands for.
+// origin is the proxy that the module's import path points to. It is used for "direct" in GOPROXY.
 const origin = "https://go.dev/dl/mod"
 
 // setting returns a setting of the go command: from the environment, or from the file that go env -w writes.
@@ -32,13 +32,13 @@ func setting(name string) string {
 	if file == "" {
 		dir, err := os.UserConfigDir()
 		if err != nil {
-			return "" // a user without a home has set nothing there
+			return "" // no home directory, so no settings file
 		}
 		file = filepath.Join(dir, "go", "env")
 	}
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return "" // as for the go command, a file that is not there, or off
+		return "" // like the go command, ignore a missing file and GOENV=off
 	}
 	for line := range strings.Lines(string(text)) {
 		if value, ok := strings.CutPrefix(strings.TrimSpace(line), name+"="); ok {
@@ -48,9 +48,8 @@ func setting(name string) string {
 	return ""
 }
 
-// tryProxies calls try with the address of one proxy after the other, as the go command does: the next has its turn
-// when one answers that it does not have something, and, behind a "|", whatever went wrong. Where nobody has named one,
-// toolchains come from their origin.
+// tryProxies calls try with each proxy in turn, like the go command: it falls back to the next after "not found", or
+// after any error if the separator is "|". If no proxy is configured, toolchains come from their origin.
 func tryProxies(try func(base *url.URL) error) error {
 	list := cmp.Or(setting("GOPROXY"), "direct")
 	if module.MatchPrefixPatterns(cmp.Or(setting("GONOPROXY"), setting("GOPRIVATE")), modulePath) {
@@ -68,7 +67,7 @@ func tryProxies(try func(base *url.URL) error) error {
 		case "":
 			continue
 		case "off":
-			return errors.Join(failed, errors.New("GOPROXY=off forbids to fetch it"))
+			return errors.Join(failed, errors.New("download disabled by GOPROXY=off"))
 		case "direct":
 			name, list = origin, ""
 		}
@@ -84,16 +83,16 @@ func tryProxies(try func(base *url.URL) error) error {
 			return failed
 		}
 	}
-	return cmp.Or(failed, errors.New("GOPROXY names no proxy"))
+	return cmp.Or(failed, errors.New("GOPROXY lists no proxy"))
 }
 
-// fetch puts a toolchain into the cache, if it has the right sum.
+// fetch downloads a toolchain into the cache and verifies its checksum.
 func (s *Store) fetch(ctx context.Context, m module.Version) (string, error) {
 	want, err := s.sum(ctx, m)
 	if err != nil {
 		return "", err
 	}
-	// What a killed build leaves there is removed by roost cache prune.
+	// roost cache prune removes the leftovers of a killed build.
 	partial := filepath.Join(s.Cache.Dir(), archive.SectionPartial)
 	if err := os.MkdirAll(partial, 0o755); err != nil {
 		return "", err
@@ -112,10 +111,10 @@ func (s *Store) fetch(ctx context.Context, m module.Version) (string, error) {
 	}
 	got, err := dirhash.HashZip(f.Name(), dirhash.Hash1)
 	if err != nil {
-		return "", fmt.Errorf("what came is no module: %w", err)
+		return "", fmt.Errorf("the download is not a module: %w", err)
 	}
 	if got != want {
-		return "", fmt.Errorf("what came has the sum %s, not %s: do not trust where it came from (GOPROXY)", got, want)
+		return "", fmt.Errorf("the download has checksum %s, want %s: do not trust its source (GOPROXY)", got, want)
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return "", err
@@ -130,10 +129,10 @@ func (s *Store) fetch(ctx context.Context, m module.Version) (string, error) {
 	return s.Cache.Entry(Section, m.Version)
 }
 
-// attempts is how many connections in a row may bring nothing.
+// attempts is the maximum number of consecutive attempts without progress.
 const attempts = 3
 
-// download writes what is at u into f, and goes on where a connection broke.
+// download writes the content of u to f, and resumes after a broken connection.
 func (s *Store) download(ctx context.Context, u *url.URL, f *os.File) error {
 	var have int64
 	for failures := 0; ; {
@@ -151,7 +150,7 @@ func (s *Store) download(ctx context.Context, u *url.URL, f *os.File) error {
 	}
 }
 
-// attempt asks for what f lacks behind its first bytes, and returns how many it has then.
+// attempt downloads the bytes after the first have into f, and returns the new size of f.
 func (s *Store) attempt(ctx context.Context, u *url.URL, f *os.File, have int64) (int64, error) {
 	body, from, total, err := open(ctx, u, have)
 	if err != nil {
@@ -189,8 +188,8 @@ func (c *counter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// open opens what is at u behind its first bytes, or, where the server cannot do that, from its start. It says where
-// that is, and how many bytes there are in all; -1 when the server does not say.
+// open opens u at offset, or at 0 if the server does not support ranges. It returns the actual offset and the total
+// size, which is -1 if unknown.
 func open(ctx context.Context, u *url.URL, offset int64) (body io.ReadCloser, from, total int64, err error) {
 	if u.Scheme == "file" {
 		f, err := os.Open(filepath.FromSlash(u.Path))
@@ -216,7 +215,7 @@ func open(ctx context.Context, u *url.URL, offset int64) (body io.ReadCloser, fr
 	case http.StatusNotFound, http.StatusGone:
 		err = fs.ErrNotExist
 	default:
-		err = errors.New("the server refuses")
+		err = errors.New("the server rejected the request")
 	}
 	return nil, 0, 0, errors.Join(fmt.Errorf("%s: %s: %w", u.Redacted(), response.Status, err), response.Body.Close())
 }

@@ -1,18 +1,17 @@
-// Package toolchain brings a Go toolchain to computers that have none, for the time of a build.
+// Package toolchain provides a Go toolchain for the duration of a build on computers that have none.
 //
-// It comes as the go command gets one: as a version of the module golang.org/toolchain, from the module proxies that
-// GOPROXY names in the environment or in the file of go env -w. It is used only if it has the right sum. Roost
-// carries the sums of the toolchains that its own locks name; of any other version, Go's checksum database states the
-// sum (GOSUMDB), as it does for the go command, which asks it about toolchains whatever GONOSUMDB says.
+// It is downloaded the way the go command does it: as a version of the module golang.org/toolchain, from the proxies
+// in GOPROXY (from the environment or go env -w). It is used only if its checksum matches. Roost ships the checksums
+// of the toolchains in its own locks. For any other version it queries Go's checksum database (GOSUMDB), regardless of
+// GONOSUMDB, as the go command does for toolchains.
 //
-// The sums lie beside the locks, in a file of the format of go.sum. In an entry of a lock they would change the key
-// under which its program lies in the cache, and elsewhere in a lock they would change every image, which names its
-// lock by digest; either way older releases of roost, which refuse fields that they do not know, could not read it.
-// Nothing is lost by that: a version of a toolchain has one sum for everybody, and for ever.
+// The checksums are stored next to the locks, in go.sum format. In a lock's program entry they would change the
+// program's cache key, and elsewhere in a lock they would change every image, which records its lock's digest. In both
+// cases older releases of roost, which reject unknown fields, could not read the lock. Nothing is lost by this,
+// because the checksum of a toolchain version never changes.
 //
-// The cache keeps a toolchain as it came. It is unpacked when it is needed, with directories of its own for modules
-// and compiled packages, and all of that is removed at the end: on a computer without Go nobody would ever clean it
-// up.
+// The cache stores a toolchain as downloaded. It is unpacked on demand, with its own module and build caches, and all
+// of that is removed at the end, because nothing else would clean it up on a computer without Go.
 package toolchain
 
 import (
@@ -39,21 +38,21 @@ const Section = "toolchains"
 
 const (
 	modulePath    = "golang.org/toolchain"
-	versionPrefix = "v0.0.1-" // before the toolchain's own version in that of the module
+	versionPrefix = "v0.0.1-" // precedes the toolchain version in the module version
 )
 
 // Store fetches toolchains and holds them unpacked until it is closed. It is safe for concurrent use.
 type Store struct {
 	Cache    *archive.Cache
-	Sums     []byte                  // of known toolchains, as go.sum has them
-	Offline  bool                    // take only what the cache has
-	Progress func(done, total int64) // of a transfer, in bytes; nil: nobody watches
+	Sums     []byte                  // checksums of known toolchains, in go.sum format
+	Offline  bool                    // use only the cache
+	Progress func(done, total int64) // download progress in bytes; may be nil
 
 	mutex sync.Mutex
 	dir   string // where toolchains are unpacked; empty until one is
 }
 
-// Newest returns the newest of the toolchains whose sums are known, such as go1.26.8; empty when there is none.
+// Newest returns the newest toolchain with a known checksum, such as go1.26.8, or "" if there is none.
 func (s *Store) Newest() string {
 	newest := ""
 	for version := range s.known() {
@@ -65,7 +64,7 @@ func (s *Store) Newest() string {
 	return newest
 }
 
-// known yields the toolchains for this computer whose sums are known, and these.
+// known returns the known checksums for this platform by toolchain version.
 func (s *Store) known() map[string]string {
 	known := map[string]string{}
 	for line := range strings.Lines(string(s.Sums)) {
@@ -82,7 +81,7 @@ func (s *Store) known() map[string]string {
 
 func platform() string { return "." + runtime.GOOS + "-" + runtime.GOARCH }
 
-// Open returns the go command of a toolchain and what has to be in its environment. Both are good until Close.
+// Open returns the go command of a toolchain and the environment variables that it needs. Both are valid until Close.
 func (s *Store) Open(ctx context.Context, version string) (command string, environment []string, err error) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
@@ -99,7 +98,7 @@ func (s *Store) Open(ctx context.Context, version string) (command string, envir
 	return filepath.Join(root, "bin", "go"), environment, nil
 }
 
-// Close removes what was unpacked.
+// Close removes the unpacked toolchains.
 func (s *Store) Close() error {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
@@ -111,7 +110,7 @@ func (s *Store) Close() error {
 	return remove(dir)
 }
 
-// remove deletes a directory in which the go command has protected modules against changes.
+// remove deletes a directory that contains the go command's read-only module cache.
 func remove(dir string) error {
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() {
@@ -122,7 +121,7 @@ func remove(dir string) error {
 	return errors.Join(err, os.RemoveAll(dir))
 }
 
-// abandoned is the age at which an unpacked toolchain belongs to no build that still runs.
+// abandoned is the age after which an unpacked toolchain cannot belong to a running build.
 const abandoned = 48 * time.Hour
 
 // unpack returns the directory of an unpacked toolchain.
@@ -134,7 +133,7 @@ func (s *Store) unpack(ctx context.Context, version string) (string, error) {
 	file, err := s.Cache.Entry(Section, m.Version)
 	if errors.Is(err, fs.ErrNotExist) {
 		if s.Offline {
-			return "", errors.New("the cache does not have it; build once without --offline")
+			return "", errors.New("it is not cached; build once without --offline")
 		}
 		file, err = s.fetch(ctx, m)
 	}
@@ -158,8 +157,8 @@ func (s *Store) unpack(ctx context.Context, version string) (string, error) {
 	return root, os.Rename(part, root)
 }
 
-// makeDir makes the directory for what is unpacked: in the cache, for temporary files are often kept in memory. It
-// removes those of builds that were killed.
+// makeDir creates the directory for unpacked toolchains and removes those of killed builds. It is in the cache because
+// the temporary directory is often a tmpfs.
 func (s *Store) makeDir() (err error) {
 	parent := filepath.Join(s.Cache.Dir(), Section)
 	old, err := filepath.Glob(filepath.Join(parent, "unpacked-*"))
@@ -182,8 +181,7 @@ func isDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// finish undoes what the form of a module demands: its files are not executable, and none is called go.mod but its
-// own.
+// finish undoes the restrictions of the module zip format, which has no executable files and no nested go.mod.
 func finish(root string) error {
 	return filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

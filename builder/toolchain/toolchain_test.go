@@ -173,13 +173,13 @@ func TestRefused(t *testing.T) {
 		offline       bool
 		want          string
 	}{
-		"other sum":    {"file://" + dir, sum, false, "do not trust where it came from"},
+		"other sum":    {"file://" + dir, sum, false, "do not trust its source"},
 		"unknown sum":  {"file://" + dir, "", false, "GOSUMDB=off"},
 		"not there":    {"file://" + t.TempDir(), sum, false, "no such file"},
 		"no proxy":     {"off", sum, false, "GOPROXY=off"},
-		"empty proxy":  {",", sum, false, "names no proxy"},
+		"empty proxy":  {",", sum, false, "lists no proxy"},
 		"no network":   {"file://" + dir, sum, true, "without --offline"},
-		"not a module": {"file://" + dir, strings.Replace(sum, "h1:", "h2:", 1), false, "not h2:"},
+		"not a module": {"file://" + dir, strings.Replace(sum, "h1:", "h2:", 1), false, "want h2:"},
 	} {
 		settings(t, test.proxies)
 		s := &Store{Cache: openCache(t, t.TempDir()), Sums: []byte(test.sums), Offline: test.offline}
@@ -276,7 +276,7 @@ func TestDatabase(t *testing.T) {
 	for name, test := range map[string]struct{ proxy, database, want string }{
 		"directly":        {right, key + " " + right, ""},
 		"through a proxy": {right, key, ""},
-		"another sum":     {wrong, key, "do not trust where it came from"},
+		"another sum":     {wrong, key, "do not trust its source"},
 		"another key":     {right, stranger, "checksum database"},
 	} {
 		settings(t, test.proxy)

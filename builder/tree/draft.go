@@ -15,7 +15,7 @@ type Draft struct {
 	entries map[string]Entry
 }
 
-// NewDraft starts from nothing but a root directory.
+// NewDraft returns a draft with only a root directory.
 func NewDraft() *Draft {
 	return &Draft{entries: map[string]Entry{"/": {Path: "/", Type: Directory, Mode: 0o755}}}
 }
@@ -47,9 +47,9 @@ func (d *Draft) Lookup(p string) (Entry, bool) {
 // Resolve follows symlinks as [Tree.Resolve] does.
 func (d *Draft) Resolve(p string) (string, bool, error) { return resolve(d.Lookup, p) }
 
-// Put sets the entry at e.Path after following symlinks of its parent directories (so a file of /lib lands in /usr/lib
-// where /lib is a link), and makes missing parents as root's 0755 directories. An entry already there is replaced; a
-// directory with content is replaced by a directory only.
+// Put sets the entry at e.Path after following symlinks in its parent directories, so a file in /lib lands in /usr/lib
+// if /lib is a link. It creates missing parents with owner root and mode 0755. An existing entry is replaced, but only
+// a directory can replace a non-empty directory.
 func (d *Draft) Put(e Entry) error {
 	if err := checkPath(e.Path); err != nil {
 		return fmt.Errorf("cannot put %q: %w", e.Path, err)
@@ -99,7 +99,7 @@ func (d *Draft) hasChildren(dir string) bool {
 	return false
 }
 
-// Remove deletes the entry at p with everything below. It reports whether there was one.
+// Remove deletes the entry at p and everything under it. It reports whether the entry existed.
 func (d *Draft) Remove(p string) bool {
 	e, ok := d.entries[p]
 	if !ok || p == "/" {
@@ -122,13 +122,13 @@ func (d *Draft) Empty(dir string) {
 	}
 }
 
-// Move gives the entry at from, with everything below, the path to. What is at to is removed first.
+// Move renames the entry at from, with everything under it. An existing entry at to is removed first.
 func (d *Draft) Move(from, to string) error {
 	if _, ok := d.entries[from]; !ok {
 		return fmt.Errorf("cannot move %q: no such entry", from)
 	}
 	if from == to || strings.HasPrefix(to, from+"/") || strings.HasPrefix(from, to+"/") {
-		return fmt.Errorf("cannot move %q to %q: one holds the other", from, to)
+		return fmt.Errorf("cannot move %q to %q: one contains the other", from, to)
 	}
 	d.Remove(to)
 	if err := d.makeParents(path.Dir(to)); err != nil {

@@ -11,7 +11,7 @@ import (
 	"roost/images"
 )
 
-// magic opens every encoding; the digit is the version.
+// magic starts every encoding; the digit is the version.
 const magic = "roost tree 1\n"
 
 // maxField bounds one string of an encoding: paths, targets and attribute values are far smaller in Linux (64 KiB).
@@ -52,7 +52,7 @@ func (t Tree) Encode() []byte {
 	return b
 }
 
-// Digest names the tree: the digest of its encoding.
+// Digest returns the digest of the tree's encoding.
 func (t Tree) Digest() images.Digest { return images.DigestOf(t.Encode()) }
 
 func appendString(b []byte, s string) []byte {
@@ -69,12 +69,12 @@ func sharedPrefix(a, b string) int {
 	return n
 }
 
-// Decode reads what [Tree.Encode] wrote. It trusts nothing: any other form, and any tree that [New] would refuse, is an
-// error.
+// Decode parses the output of [Tree.Encode]. The input is untrusted: a non-canonical form, or a tree that [New] would
+// reject, is an error.
 func Decode(b []byte) (Tree, error) {
 	d := decoder{rest: b}
 	if string(d.take(len(magic))) != magic {
-		return Tree{}, errors.New("cannot decode tree: it does not begin with a tree's first line")
+		return Tree{}, errors.New("cannot decode tree: invalid magic")
 	}
 	count := d.number()
 	if d.err != nil {
@@ -103,7 +103,7 @@ func Decode(b []byte) (Tree, error) {
 	return t, nil
 }
 
-// decoder takes values off rest until the first error, which it keeps.
+// decoder consumes values from rest until the first error, which is sticky.
 type decoder struct {
 	rest []byte
 	err  error
@@ -160,7 +160,7 @@ func (d *decoder) take(n int) []byte {
 
 func (d *decoder) number() uint64 {
 	v, n := binary.Uvarint(d.rest)
-	if n <= 0 || n > 1 && d.rest[n-1] == 0 { // a last byte of zero is a longer form of a shorter number
+	if n <= 0 || n > 1 && d.rest[n-1] == 0 { // a trailing zero byte is a non-canonical encoding
 		d.fail(errors.New("bad number"))
 		return 0
 	}

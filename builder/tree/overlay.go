@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Conflict is a path that two trees hold differently where [Tree.Overlay] had to choose.
+// Conflict is a path whose entries differ in the two trees of a [Tree.Overlay].
 type Conflict struct {
 	Path         string
 	Lower, Upper Entry
@@ -19,10 +19,10 @@ func (c Conflict) String() string {
 	return fmt.Sprintf("%s differs between two %v entries", c.Path, c.Lower.Type)
 }
 
-// Overlay returns t with the entries of upper on top, and where upper replaced something unlike it. Two directories are
-// no conflict: the lower one's owner and mode stay, as dpkg does it, for packages list shared directories carelessly. A
-// directory of upper over a symlink to a directory goes through the symlink (merged /usr). A path that upper has as a
-// file and t as a directory with content is an error.
+// Overlay returns t with the entries of upper on top, and the paths where upper replaced a different entry. Two
+// directories do not conflict: as in dpkg, the lower one keeps its owner and mode, because packages list shared
+// directories inconsistently. A directory in upper follows a symlink to a directory in t (merged /usr). A file in
+// upper over a non-empty directory in t is an error.
 func (t Tree) Overlay(upper Tree) (Tree, []Conflict, error) {
 	d := t.Draft()
 	conflicts, err := d.Overlay(upper)
@@ -45,7 +45,7 @@ func (d *Draft) Overlay(upper Tree) ([]Conflict, error) {
 		if ok && e.Type == Directory && d.isDirectory(at) {
 			continue
 		}
-		if ok && !lower.equalBut(e) {
+		if ok && !lower.equalExceptPath(e) {
 			conflicts = append(conflicts, Conflict{Path: at, Lower: lower, Upper: e})
 		}
 		if err := d.Put(e); err != nil {
@@ -55,7 +55,7 @@ func (d *Draft) Overlay(upper Tree) ([]Conflict, error) {
 	return conflicts, nil
 }
 
-// locate follows symlinks of the directories that lead to p, not one at p itself.
+// locate resolves symlinks in the parent directories of p, but not a symlink at p itself.
 func (d *Draft) locate(p string) (string, error) {
 	if p == "/" {
 		return p, nil
@@ -64,17 +64,17 @@ func (d *Draft) locate(p string) (string, error) {
 	return path.Join(dir, path.Base(p)), err
 }
 
-// isDirectory tells whether p is a directory or a symlink that leads to one.
+// isDirectory reports whether p is a directory or a symlink to one.
 func (d *Draft) isDirectory(p string) bool {
 	at, exists, err := d.Resolve(p)
 	e, _ := d.Lookup(at)
 	return err == nil && exists && e.Type == Directory
 }
 
-// Changes compares t with its successor: what was added or changed, and the paths that are gone, sorted.
+// Changes compares t with next and returns the added or changed entries and the removed paths, sorted.
 func (t Tree) Changes(next Tree) (changed []Entry, removed []string) {
 	for _, e := range next.entries {
-		if old, ok := t.Lookup(e.Path); !ok || !old.equalBut(e) {
+		if old, ok := t.Lookup(e.Path); !ok || !old.equalExceptPath(e) {
 			changed = append(changed, e)
 		}
 	}
@@ -87,8 +87,8 @@ func (t Tree) Changes(next Tree) (changed []Entry, removed []string) {
 	return changed, removed
 }
 
-// Remove returns t without the entries that drop picks by path. Directories on the way to an entry that stays also
-// stay, and so does the root. The language of such rules is builder/recipe's.
+// Remove returns t without the entries for which drop returns true. The root and the parents of remaining entries are
+// kept. Package recipe defines the rules that drop usually applies.
 func (t Tree) Remove(drop func(path string) bool) Tree {
 	kept := make([]Entry, 0, len(t.entries))
 	needed := map[string]bool{}

@@ -36,7 +36,7 @@ func (u *Usage) addTree(info fs.FileInfo) {
 	}
 }
 
-// Usage says what the store holds.
+// Usage returns the number and size of the store's files.
 func (s *Store) Usage() (Usage, error) {
 	var u Usage
 	err := s.walk("trees", func(_ string, info fs.FileInfo) error {
@@ -52,8 +52,8 @@ func (s *Store) Usage() (Usage, error) {
 	return u, err
 }
 
-// Uses calls visit with the times at which trees were last used, and the bytes that [Store.Prune] frees when it
-// removes what was used then and what was used before. What no tree names comes with the zero time.
+// Uses calls visit with each last-use time and the bytes that [Store.Prune] frees when it removes the trees used at or
+// before that time. Unreferenced files have the zero time.
 func (s *Store) Uses(ctx context.Context, visit func(used time.Time, bytes int64)) error {
 	type record struct {
 		name string
@@ -66,9 +66,9 @@ func (s *Store) Uses(ctx context.Context, visit func(used time.Time, bytes int64
 		return ctx.Err()
 	})
 	slices.SortFunc(records, func(a, b record) int { return b.used.Compare(a.used) })
-	last := map[string]time.Time{} // use of the contents that trees name
+	last := map[string]time.Time{} // last use of each referenced blob
 	for _, r := range records {
-		t, _ := s.peek(r.name) // a damaged one names nothing
+		t, _ := s.peek(r.name) // a damaged record references nothing
 		for _, e := range t.entries {
 			if e.Type != File {
 				continue
@@ -85,22 +85,22 @@ func (s *Store) Uses(ctx context.Context, visit func(used time.Time, bytes int64
 		}))
 	}
 	if err != nil {
-		return fmt.Errorf("cannot look through the tree store: %w", err)
+		return fmt.Errorf("cannot scan the tree store: %w", err)
 	}
 	return nil
 }
 
-// Prune removes trees that nobody loaded or saved since before, then every content that no remaining tree names, and
-// work that was left behind. It returns what it removed. Nobody may use the store meanwhile.
+// Prune removes the trees that were last loaded or saved earlier than before, then all unreferenced blobs and leftover
+// temporary files. It returns their usage. The store must not be in use meanwhile.
 //
-// A dry run removes nothing and tells what it would remove.
+// A dry run only reports what would be removed.
 func (s *Store) Prune(ctx context.Context, before time.Time, dryRun bool) (Usage, error) {
 	var removed Usage
 	remove := os.Remove
 	if dryRun {
 		remove = func(string) error { return nil }
 	}
-	named := map[string]bool{}
+	referenced := map[string]bool{}
 	err := s.walk("trees", func(name string, info fs.FileInfo) error {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -109,7 +109,7 @@ func (s *Store) Prune(ctx context.Context, before time.Time, dryRun bool) (Usage
 		if t, ok := s.peek(name); ok && !info.ModTime().Before(before) {
 			for _, e := range t.entries {
 				if e.Type == File {
-					named[s.Path(e.Blob)] = true
+					referenced[s.Path(e.Blob)] = true
 				}
 			}
 			return nil
@@ -122,7 +122,7 @@ func (s *Store) Prune(ctx context.Context, before time.Time, dryRun bool) (Usage
 	})
 	if err == nil {
 		err = s.walk("blobs", func(name string, info fs.FileInfo) error {
-			if named[name] {
+			if referenced[name] {
 				return ctx.Err()
 			}
 			removed.add(info)
@@ -138,7 +138,7 @@ func (s *Store) Prune(ctx context.Context, before time.Time, dryRun bool) (Usage
 	return removed, nil
 }
 
-// clearWork removes what builds that were killed left in tmp.
+// clearWork removes the temporary files of killed builds.
 func (s *Store) clearWork(removed *Usage, dryRun bool) error {
 	dir := filepath.Join(s.dir, "tmp")
 	if err := s.walk("tmp", func(_ string, info fs.FileInfo) error {

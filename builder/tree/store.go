@@ -18,15 +18,15 @@ import (
 	"roost/images"
 )
 
-// Store is a directory of file contents by digest and of trees by key: the cache behind every stage that makes trees.
-// Any number of processes may use one at a time; whatever is half written when power fails is found out and made
-// again.
+// Store is a directory of blobs by digest and trees by key. It is the cache behind every stage that produces trees.
+// Any number of processes may use it concurrently. Files that a power failure leaves incomplete are detected and
+// rebuilt.
 type Store struct {
 	dir   string
 	heads sync.Pool // of *[smallBlob]byte
 }
 
-// OpenStore makes the directory if it is not there.
+// OpenStore opens the store in dir, and creates the directory if necessary.
 func OpenStore(dir string) (*Store, error) {
 	for _, section := range []string{"blobs", "trees", "tmp"} {
 		if err := os.MkdirAll(filepath.Join(dir, section), 0o755); err != nil {
@@ -36,20 +36,21 @@ func OpenStore(dir string) (*Store, error) {
 	return &Store{dir: dir}, nil
 }
 
-// FileTime is the modification time of every file of the store in Unix seconds, 1 January 2025: a file that is linked
-// or copied from it cannot tell when a cache was filled.
+// FileTime is the modification time of every blob in Unix seconds, 1 January 2025, so that a file linked or copied
+// from the store does not reveal when the cache was filled.
 const FileTime = 1735689600
 
-// Path returns where the content d is, or would be, as a plain file. Nobody may write to it.
+// Path returns the path of the blob d, which may not exist. The file must not be modified.
 func (s *Store) Path(d images.Digest) string {
 	digits := d.Hex()
 	return filepath.Join(s.dir, "blobs", digits[:2], digits[2:])
 }
 
-// smallBlob is what is digested in memory before the store looks whether it has it.
+// smallBlob is the size up to which content is hashed in memory, so that it is not written if the store already has
+// it.
 const smallBlob = 1 << 20
 
-// Put stores what r gives and returns its digest and size in bytes. Large contents are streamed.
+// Put stores the content of r and returns its digest and size in bytes. Large content is streamed.
 func (s *Store) Put(r io.Reader) (images.Digest, int64, error) {
 	buffer, ok := s.heads.Get().(*[smallBlob]byte)
 	if !ok {
@@ -134,14 +135,14 @@ func (s *Store) moveIn(from, to string) error {
 	return nil
 }
 
-// Has tells whether the content d of size bytes is there.
+// Has reports whether the store has the blob d with size bytes.
 func (s *Store) Has(d images.Digest, size int64) bool {
 	info, err := os.Stat(s.Path(d))
 	return err == nil && info.Size() == size
 }
 
-// Open returns a reader of the content d. It checks what it reads: a content that is not what d says ends in an error
-// and leaves the store, so that the next build makes it again.
+// Open returns a verifying reader of the blob d. If the content does not match d, the reader returns an error and
+// removes the blob, so that the next build recreates it.
 func (s *Store) Open(d images.Digest) (io.ReadCloser, error) {
 	f, err := os.Open(s.Path(d))
 	if err != nil {
@@ -150,7 +151,7 @@ func (s *Store) Open(d images.Digest) (io.ReadCloser, error) {
 	return &checkedReader{store: s, file: f, want: d, sum: sha256.New()}, nil
 }
 
-// ReadFile returns the content d whole, checked; for small files.
+// ReadFile returns the entire blob d after verifying it. Use it for small files.
 func (s *Store) ReadFile(d images.Digest) ([]byte, error) {
 	b, err := os.ReadFile(s.Path(d))
 	if err != nil {
@@ -162,13 +163,13 @@ func (s *Store) ReadFile(d images.Digest) ([]byte, error) {
 	return b, nil
 }
 
-// drop removes a content that is not what its name says.
+// drop removes a blob that does not match its digest.
 func (s *Store) drop(d images.Digest) error {
 	os.Remove(s.Path(d))
 	return fmt.Errorf("cannot read content %s: it was damaged and is removed from the cache; build again", d)
 }
 
-// checkedReader digests what it passes on and judges at the end.
+// checkedReader verifies the digest of a blob at EOF.
 type checkedReader struct {
 	store *Store
 	file  *os.File
@@ -187,7 +188,7 @@ func (r *checkedReader) Read(p []byte) (int, error) {
 
 func (r *checkedReader) Close() error { return r.file.Close() }
 
-// SaveTree keeps t under key, which names what t was made of.
+// SaveTree stores t under key, the digest of its inputs.
 func (s *Store) SaveTree(key images.Digest, t Tree) error {
 	b := t.Encode()
 	if err := s.publish(s.treePath(key), func(f *os.File) error {
@@ -204,8 +205,8 @@ func (s *Store) SaveTree(key images.Digest, t Tree) error {
 	return os.Chtimes(s.treePath(key), now, now)
 }
 
-// LoadTree returns the tree kept under key. It is found only if every content it names is there too; a damaged record
-// counts as not found.
+// LoadTree returns the tree stored under key. It reports not found if the record is damaged or any of its blobs is
+// missing.
 func (s *Store) LoadTree(ctx context.Context, key images.Digest) (Tree, bool, error) {
 	t, ok := s.peek(s.treePath(key))
 	if !ok {
@@ -222,7 +223,7 @@ func (s *Store) LoadTree(ctx context.Context, key images.Digest) (Tree, bool, er
 	return t, true, ctx.Err()
 }
 
-// peek reads a tree's record; one that is missing, damaged or of an older form is not there.
+// peek reads a tree's record. It returns false if the record is missing, damaged or in an older format.
 func (s *Store) peek(name string) (Tree, bool) {
 	b, err := os.ReadFile(name)
 	if err != nil || len(b) < sha256.Size || sha256.Sum256(b[sha256.Size:]) != [sha256.Size]byte(b[:sha256.Size]) {
@@ -237,11 +238,11 @@ func (s *Store) treePath(key images.Digest) string {
 	return filepath.Join(s.dir, "trees", digits[:2], digits[2:])
 }
 
-// Scratch makes an empty directory in the store's file system, for work that ends with removing it.
+// Scratch creates an empty directory on the store's file system. The caller must remove it.
 func (s *Store) Scratch(prefix string) (string, error) {
 	dir, err := os.MkdirTemp(filepath.Join(s.dir, "tmp"), prefix)
 	if err != nil {
-		return "", fmt.Errorf("cannot make a working directory: %w", err)
+		return "", fmt.Errorf("cannot create a working directory: %w", err)
 	}
 	return dir, nil
 }

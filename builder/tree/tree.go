@@ -1,16 +1,17 @@
-// Package tree is a root file system as a value.
+// Package tree represents a root file system as a value.
 //
-// A [Tree] is a sorted list of entries; file contents are named by digest and live in a [Store]. Trees are merged,
-// pruned by rules, compared and cached like any other value, and nothing needs root or a mount until an image is
-// written. A [Draft] is the editable form.
+// A [Tree] is a sorted list of entries. File contents are referenced by digest and stored in a [Store]. Trees are
+// merged, pruned by rules, compared and cached like any other value, and nothing needs root or a mount until an image
+// is written. A [Draft] is the editable form.
 //
-// A tree promises: one canonical encoding, so [Tree.Digest] names a tree; every parent of an entry is present and a
-// directory; and no times. An image has one time for all its files (SOURCE_DATE_EPOCH), which is given to whoever
-// writes it, so a time can never be the reason why two trees differ. Hard links are not kept either: linked files are
-// entries with one digest, and a writer may store them once.
+// Promises: a tree has one canonical encoding, so [Tree.Digest] identifies it. Every parent of an entry exists and is
+// a directory. There are no timestamps: the image writer gives all files the same time (SOURCE_DATE_EPOCH), so two
+// trees never differ because of one. Hard links are not kept either: linked files are entries with the same digest,
+// and a writer may store them once.
 //
-// Rejected: a directory on disk as the working form (needs root for owners and capabilities, leaks host state, cannot
-// be compared without reading everything) and tar streams (order and duplicates carry meaning, so no canonical form).
+// Rejected: a directory on disk as the working form (it needs root for owners and capabilities, leaks host state, and
+// cannot be compared without reading everything) and tar streams (order and duplicates are significant, so there is no
+// canonical form).
 package tree
 
 import (
@@ -24,7 +25,7 @@ import (
 	"roost/images"
 )
 
-// Type is what kind of file an entry is. The values are part of the encoding.
+// Type is the file type of an entry. The values are part of the encoding.
 type Type uint8
 
 // The types of files a tree can hold. Sockets cannot be stored in one.
@@ -54,9 +55,9 @@ type Entry struct {
 	Mode   uint32        // permission bits with setuid, setgid and sticky: 07777; always 0777 for symlinks
 	UID    uint32        //
 	GID    uint32        //
-	Target string        // of a symlink, as stored
-	Major  uint32        // of a device
-	Minor  uint32        // of a device
+	Target string        // symlink target, as stored
+	Major  uint32        // device number
+	Minor  uint32        // device number
 	Xattrs []Xattr       // sorted by name, security.capability among them
 	Blob   images.Digest // content of a file
 	Size   int64         // bytes of a file
@@ -69,10 +70,10 @@ type Xattr struct {
 }
 
 // Equal reports whether e and f are the same file at the same path.
-func (e Entry) Equal(f Entry) bool { return e.Path == f.Path && e.equalBut(f) }
+func (e Entry) Equal(f Entry) bool { return e.Path == f.Path && e.equalExceptPath(f) }
 
-// equalBut compares everything but the path.
-func (e Entry) equalBut(f Entry) bool {
+// equalExceptPath compares everything but the path.
+func (e Entry) equalExceptPath(f Entry) bool {
 	return e.Type == f.Type && e.Mode == f.Mode && e.UID == f.UID && e.GID == f.GID && e.Target == f.Target &&
 		e.Major == f.Major && e.Minor == f.Minor && e.Blob == f.Blob && e.Size == f.Size &&
 		slices.EqualFunc(e.Xattrs, f.Xattrs, func(x, y Xattr) bool {
@@ -81,7 +82,7 @@ func (e Entry) equalBut(f Entry) bool {
 		})
 }
 
-// check tells what is wrong with e by itself.
+// check validates the fields of e.
 func (e Entry) check() error {
 	if err := checkPath(e.Path); err != nil {
 		return err
@@ -137,8 +138,8 @@ type Tree struct {
 	entries []Entry
 }
 
-// New makes a tree of entries in any order. It refuses two entries with one path, an entry whose parent is missing or
-// no directory, and fields that do not fit an entry's type.
+// New returns a tree of entries, which may be in any order. It rejects duplicate paths, an entry whose parent is
+// missing or not a directory, and fields that do not fit an entry's type.
 func New(entries []Entry) (Tree, error) {
 	sorted := slices.Clone(entries)
 	slices.SortFunc(sorted, func(a, b Entry) int { return cmp.Compare(a.Path, b.Path) })
@@ -152,7 +153,7 @@ func fromSorted(entries []Entry) (Tree, error) {
 			return Tree{}, fmt.Errorf("cannot make a tree with %q: %w", e.Path, err)
 		}
 		if i > 0 && entries[i-1].Path >= e.Path {
-			return Tree{}, fmt.Errorf("cannot make a tree with %q: it comes twice or out of order", e.Path)
+			return Tree{}, fmt.Errorf("cannot make a tree with %q: it is a duplicate or out of order", e.Path)
 		}
 		if e.Path != "/" && !directories[path.Dir(e.Path)] {
 			return Tree{}, fmt.Errorf("cannot make a tree with %q: its parent is not a directory of the tree", e.Path)
@@ -167,7 +168,7 @@ func fromSorted(entries []Entry) (Tree, error) {
 	return Tree{entries: entries}, nil
 }
 
-// Entries returns the entries sorted by path. The slice is the tree's own: read it only.
+// Entries returns the entries sorted by path. The caller must not modify the slice.
 func (t Tree) Entries() []Entry { return t.entries }
 
 // Len returns the number of entries.
@@ -207,8 +208,8 @@ func (t Tree) Under(dir string) []Entry {
 // maxLinks is how many symlinks a path may cross, as in Linux (path_resolution(7)).
 const maxLinks = 40
 
-// Resolve follows symlinks and returns the path that p means inside the tree. The last element need not exist. The
-// second result tells whether it does.
+// Resolve follows symlinks inside the tree and returns the resulting path, and whether it exists. The last element may
+// be missing.
 func (t Tree) Resolve(p string) (string, bool, error) { return resolve(t.Lookup, p) }
 
 func resolve(lookup func(string) (Entry, bool), p string) (string, bool, error) {

@@ -57,7 +57,7 @@ func TestNewRefuses(t *testing.T) {
 		entries []tree.Entry
 		want    string
 	}{
-		"twice":            {[]tree.Entry{dir("/"), file("/a", "x"), file("/a", "y")}, "twice"},
+		"twice":            {[]tree.Entry{dir("/"), file("/a", "x"), file("/a", "y")}, "duplicate"},
 		"no parent":        {[]tree.Entry{dir("/"), file("/a/b", "x")}, "parent"},
 		"parent is a file": {[]tree.Entry{dir("/"), file("/a", ""), file("/a/b", "x")}, "parent"},
 		"no root":          {[]tree.Entry{file("/a", "x")}, "parent"},

@@ -1,4 +1,4 @@
-# Debian 13 and what every image needs of it to boot, to keep its state, and to be looked at.
+# Debian 13 with the packages that every image needs for booting, state and diagnostics.
 base:
   distribution: debian
   minimum: essential
@@ -19,8 +19,8 @@ packages:
   - login
   - passwd
   - procps
-  - e2fsprogs           # the state partition is made, checked and grown by the image's own programs
-  - dosfstools          # the EFI system partition is checked before each use: a cut rename leaves two names for one file
+  - e2fsprogs           # the image's own tools create, check and grow the state partition
+  - dosfstools          # the ESP is checked before each use: an interrupted rename leaves two names for one file
   - ca-certificates
   - netbase
 units:
@@ -28,23 +28,23 @@ units:
     - systemd-timesyncd.service
     - systemd-pstore.service
   mask:
-    # Nobody logs in at a screen: there is no password. The console shows what roostd says.
+    # There are no passwords, so there is no console login. The console shows roostd's status.
     - getty@tty1.service
     - serial-getty@ttyS0.service
     - systemd-firstboot.service
-    - systemd-remount-fs.service    # the root image is read-only for good
+    - systemd-remount-fs.service    # the root image is always read-only
     - systemd-machine-id-commit.service
     - systemd-hibernate-clear.service
-    - systemd-network-generator.service    # nothing on the kernel's command line says how the network is
+    - systemd-network-generator.service    # the kernel command line has no network settings
     - systemd-ask-password-console.path
     - systemd-ask-password-wall.path
-    - modprobe@drm.service          # logind would wait for a screen
+    - modprobe@drm.service          # logind would wait for a display
     - dpkg-db-backup.timer          # dpkg's database is in the root image
     - e2scrub_all.timer             # for file systems on LVM only
     - e2scrub_reap.service
-    # Each of these would delay every boot, or the first one of every release.
+    # Each of these would delay every boot, or the first boot of every release.
     - modprobe@efi_pstore.service              # the initrd has loaded it
-    - systemd-tmpfiles-setup-dev.service       # repeats its -early twin for users that are made at boot; none is
+    - systemd-tmpfiles-setup-dev.service       # repeats its -early twin for users created at boot; there are none
     - systemd-udev-load-credentials.service    # udev's rules come from the image
     - systemd-journal-catalog-update.service   # the explanations of journalctl -x
 remove:
@@ -52,29 +52,29 @@ remove:
   - /usr/lib/systemd/system-generators/systemd-hibernate-resume-generator
   - /usr/lib/systemd/system-generators/systemd-system-update-generator
 files:
-  # Coldplug leaves out buses and drivers, for which there are no rules. Drivers of network interfaces are loaded before
-  # the 63 virtual terminals and the events of loaded modules are processed.
+  # Coldplug skips buses and drivers, which have no rules. NIC drivers are loaded before the 63 virtual terminals and
+  # the events of loaded modules are processed.
   - path: /usr/lib/systemd/system/systemd-udev-trigger.service.d/50-roost.conf
     content: |
       [Service]
       ExecStart=
       ExecStart=-udevadm trigger --type=devices --action=add --prioritized-subsystem=block,tpmrm,net,pci,virtio
       ExecStart=-udevadm trigger --type=subsystems --action=add --subsystem-match=module
-  # systemd keeps the hardware watchdog that the initrd armed; a system that hangs is reset.
+  # systemd takes over the hardware watchdog that the initrd armed, so a hung system is reset.
   - path: /usr/lib/systemd/system.conf.d/50-roost.conf
     content: |
       [Manager]
       RuntimeWatchdogSec=60
       RebootWatchdogSec=5min
       DefaultTimeoutStopSec=45s
-  # A restart that a unit holds up goes on by force.
+  # Force a reboot that a unit is blocking.
   - path: /usr/lib/systemd/system/reboot.target.d/50-roost.conf
     content: |
       [Unit]
       JobTimeoutSec=2min
       JobTimeoutAction=reboot-force
-  # The initrd mounts /var, so there is no unit file for it, and without one systemd does not end what needs the mount before
-  # it unmounts. The journal has to leave /var then, or /var stays busy and the journal open.
+  # The initrd mounts /var, so it has no unit file, and without one systemd does not stop the mount's users before it
+  # unmounts. The journal must release /var then, or /var stays busy and the journal stays open.
   - path: /usr/lib/systemd/system/systemd-journal-flush.service.d/50-roost.conf
     content: |
       [Unit]

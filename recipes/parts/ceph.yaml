@@ -1,5 +1,5 @@
-# Ceph: monitor, manager, object storage, file system and S3 daemons, and ceph-volume to make disks theirs. The machine's
-# daemon writes /etc/ceph and starts the instances that the machine shall run.
+# Ceph: monitor, manager, OSD, file system and S3 daemons, and ceph-volume to prepare disks. roostd writes /etc/ceph
+# and starts the instances that the host should run.
 component: {name: ceph, of: ceph-mon}
 packages:
   - ceph-common
@@ -9,8 +9,8 @@ packages:
   - ceph-osd
   - radosgw
 edits:
-  # The manager runs each module in an interpreter of its own, which bcrypt refuses to be loaded into. It is used only for
-  # passwords of the dashboard.
+  # The manager runs each module in a subinterpreter, which bcrypt does not support. bcrypt is used only for dashboard
+  # passwords.
   - path: /usr/share/ceph/mgr/mgr_util.py
     old: "import bcrypt\n"
     new: "try:\n    import bcrypt\nexcept ImportError:\n    bcrypt = None\n"
@@ -39,7 +39,8 @@ state:
   - {path: /var/lib/ceph/crash/posted, owner: ceph, mode: 0750, rollback: drop}
   - {path: /var/lib/ceph/mds, owner: ceph, mode: 0750}
   - {path: /var/lib/ceph/mgr, owner: ceph, mode: 0750}
-  # Never an older copy: the disks' daemons know newer maps by then. Releases of one Ceph version read each other's.
+  # Never restore an older copy, because the OSDs have newer maps by then. Releases with the same Ceph version can read
+  # each other's data.
   - {path: /var/lib/ceph/mon, owner: ceph, mode: 0750}
   - {path: /var/lib/ceph/osd, owner: ceph, mode: 0750}
   - {path: /var/lib/ceph/radosgw, owner: ceph, mode: 0750}
@@ -48,24 +49,25 @@ state:
 ports:
   - {port: 3300, unit: "ceph-mon@.service"}
   - {port: 6789, unit: "ceph-mon@.service"}
-  - {port: 6800-7568, unit: "ceph-osd@.service"}    # the first free ones, eight for each disk; of the manager and the file system's servers too
+  # the first free ports, eight per OSD; also for the manager and metadata servers
+  - {port: 6800-7568, unit: "ceph-osd@.service"}
   - {port: 7480, unit: "ceph-radosgw@.service"}
   - {port: 9283, unit: "ceph-mgr@.service"}
 sysctl:
   fs.aio-max-nr: 1048576
   kernel.pid_max: 4194304
 files:
-  # As the host goes down, OSDs tell the monitor that they do, so it ends after them.
+  # OSDs notify the monitor when the host shuts down, so it must stop after them.
   - path: /usr/lib/systemd/system/ceph-osd@.service.d/50-order.conf
     content: |
       [Unit]
       After=ceph-mon@%H.service
-  # Whoever writes to a disk and closes it has udev set its group anew: the disks of OSDs stay Ceph's.
+  # udev resets a disk's group whenever a writer closes it. Keep OSD disks owned by Ceph.
   - path: /usr/lib/udev/rules.d/61-roost-ceph.rules
     content: |
       SUBSYSTEM=="block", ENV{ID_FS_TYPE}=="ceph_bluestore", GROUP="ceph", MODE="0660"
 units:
-  # The daemon writes units of its own, for the instances that the machine shall run.
+  # roostd writes its own units for the instances that the host should run.
   disable:
     - ceph-crash.service
     - ceph-mds.target
@@ -78,8 +80,8 @@ units:
     - nvmefc-boot-connections.service
     - nvmf-autoconnect.service
     - smartmontools.service
-  # No volume manager: disks are used as they are (ceph-volume raw). The monitor's name is never the host's. The gateway's old
-  # script finds none to start, at every boot.
+  # No volume manager: disks are used directly (ceph-volume raw). The monitor is never named after the host. The
+  # gateway's legacy init script finds nothing to start at every boot.
   mask: [blk-availability.service, ceph-mon.service, lvm2-lvmpolld.socket, lvm2-monitor.service, radosgw.service]
 gates:
   - {name: ceph, kind: component}

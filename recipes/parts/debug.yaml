@@ -1,6 +1,6 @@
-# Programs to look closely at a machine with: cyclictest measures how late a real-time task wakes, hwlatdetect what the firmware
-# takes from the kernel; strace shows what a program asks of the kernel, tcpdump what is on a wire. 31 MB, of them 24 Python,
-# in which hwlatdetect is written. For the laboratory: a site runs the recipe without them.
+# Diagnostic tools: cyclictest, hwlatdetect, strace and tcpdump. cyclictest measures the wakeup latency of a real-time
+# task, and hwlatdetect the latency that firmware causes. They take 31 MB, of which 24 are Python for hwlatdetect. They
+# are for labs; a production site runs the recipe without them.
 packages:
   - rt-tests
   - strace

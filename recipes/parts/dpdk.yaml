@@ -1,6 +1,7 @@
-# DPDK 24.11 for packet processing on processors of its own: the libraries, the drivers of the network cards that the initrd
-# knows and of virtual machines', and vfio, which hands a card to a program. 16 MB; every driver (librte-meta-all) would be 58,
-# with the tools' Python. Huge pages are the host's configuration; a card is given to vfio-pci through its driver_override.
+# DPDK 24.11 for packet processing on dedicated CPUs. It has the libraries, drivers for VMs and for the NICs that the
+# initrd supports, and vfio, which passes a NIC to a program. It takes 16 MB; all drivers (librte-meta-all) with the
+# tools' Python would take 58. Huge pages are set in the host's configuration. A NIC is bound to vfio-pci through its
+# driver_override.
 packages:
   - librte-bus-pci25
   - librte-bus-vdev25
@@ -23,8 +24,8 @@ packages:
   - librte-net-mlx5-25
 kernel:
   arguments:
-    - intel_iommu=on    # Debian leaves it off; AMD's is on
-    - iommu=pt          # devices of the kernel's own drivers are not slowed down
+    - intel_iommu=on    # off by default in Debian; AMD's is on
+    - iommu=pt          # no overhead for devices with kernel drivers
   modules:
     - keep: vfio_pci
     - keep: vfio_iommu_type1

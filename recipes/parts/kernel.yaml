@@ -1,14 +1,13 @@
-# Debian's standard kernel, the modules that a server or a virtual machine at the edge can need, and what of them goes
-# into the initrd.
+# Debian's standard kernel, with the modules for edge servers and VMs, and the initrd's modules.
 kernel:
   flavour: standard
   arguments:
     - loglevel=5
     - systemd.show_status=auto
-    - systemd.ssh_auto=no            # ssh listens where the image says, nowhere else
+    - systemd.ssh_auto=no            # ssh listens only where the image configures it
     - cryptomgr.notests              # no self-tests of algorithms, as upstream's default; fips=1 overrides it
   modules:
-    # The last rule that matches a module decides; what a kept module needs comes along.
+    # The last matching rule wins. The dependencies of a kept module are kept too.
     - drop: kernel/sound/**
     - drop: kernel/drivers/media/**
     - drop: kernel/drivers/staging/**
@@ -31,7 +30,7 @@ kernel:
     - drop: kernel/drivers/accessibility/**
     - drop: kernel/drivers/android/**
     - drop: kernel/drivers/xen/**
-    # Pictures: what a server's management controller or a virtual machine shows.
+    # Graphics: only for BMCs and VMs.
     - drop: kernel/drivers/gpu/**
     - drop: kernel/drivers/video/**
     - keep: ast
@@ -40,7 +39,7 @@ kernel:
     - keep: bochs
     - keep: qxl
     - keep: hyperv_drm
-    # Keyboards, and nothing to play with.
+    # Input: keyboards, but no game controllers.
     - drop: kernel/drivers/hid/**
     - keep: hid
     - keep: hid_generic
@@ -50,7 +49,7 @@ kernel:
     - keep: evdev
     - keep: kernel/drivers/input/serio/**
     - keep: kernel/drivers/input/misc/uinput.ko
-    # Networks: wires only.
+    # Networking: wired only.
     - drop: kernel/drivers/net/wireless/**
     - drop: kernel/drivers/net/wwan/**
     - drop: kernel/drivers/net/can/**
@@ -79,7 +78,7 @@ kernel:
     - drop: kernel/net/rxrpc/**
     - drop: kernel/net/batman-adv/**
     - drop: kernel/net/qrtr/**
-    # Storage: no parallel SCSI of the last century, no cards of cameras.
+    # Storage: no legacy parallel SCSI, no camera memory cards.
     - drop: kernel/drivers/scsi/aic7xxx/**
     - drop: kernel/drivers/scsi/aic94xx/**
     - drop: kernel/drivers/scsi/sym53c8xx_2/**
@@ -91,7 +90,7 @@ kernel:
     - drop: kernel/drivers/infiniband/hw/ocrdma/**
     - drop: kernel/drivers/ata/pata_*
     - keep: ata_piix
-    # File systems of the data centre.
+    # Data center file systems.
     - drop: kernel/fs/**
     - keep: kernel/fs/autofs/**
     - keep: kernel/fs/btrfs/**
@@ -136,31 +135,31 @@ kernel:
     - keep: pl2303
     - keep: cp210x
   initrdModules:
-    # What opens the root image.
+    # Modules that open the root image.
     - keep: dm_mod
     - keep: dm_verity
-    - keep: sha256_ssse3             # SHA-NI or AVX2; dm-verity keeps the implementation that it finds at its start
+    - keep: sha256_ssse3             # SHA-NI or AVX2; dm-verity keeps the implementation that it starts with
     - keep: erofs
     - keep: overlay
     - keep: loop
     - keep: ext4
     - keep: isofs
-    # What keeps evidence of a panic, and resets a machine that hangs.
+    # Modules that preserve panic logs and reset a hung machine.
     - keep: efi_pstore
     - keep: kernel/drivers/watchdog/iTCO_wdt.ko
     - keep: kernel/drivers/watchdog/i6300esb.ko
     - keep: kernel/drivers/watchdog/sp5100_tco.ko
     - keep: kernel/drivers/watchdog/wdat_wdt.ko
     - keep: kernel/drivers/watchdog/hpwdt.ko
-    - keep: lpc_ich                  # the device that iTCO_wdt drives is made by this one
-    - keep: i2c_i801                 # or, of newer chipsets, by this one
-    # Disks. What the installed system sees and this list has no driver for, is refused by the installer.
+    - keep: lpc_ich                  # creates the device that iTCO_wdt drives
+    - keep: i2c_i801                 # does the same on newer chipsets
+    # Disks. The installer rejects a disk that has no driver in this list.
     - keep: virtio_blk
     - keep: virtio_scsi
     - keep: virtio_mmio
     - keep: nvme
     - keep: vmd
-    - keep: pci_hyperv               # brings the NVMe disks of Azure's newer machines
+    - keep: pci_hyperv               # for the NVMe disks of newer Azure VMs
     - keep: kernel/drivers/ata/**
     - keep: sd_mod
     - keep: sr_mod
@@ -173,7 +172,7 @@ kernel:
     - keep: ohci_pci
     - keep: mmc_block
     - keep: sdhci_pci
-    - keep: sdhci_acpi               # Bay Trail and other Atoms have their eMMC here
+    - keep: sdhci_acpi               # eMMC on Bay Trail and other Atoms
     - keep: megaraid_sas
     - keep: mpt3sas
     - keep: mpi3mr
@@ -188,8 +187,8 @@ kernel:
     - keep: pm80xx
     - keep: vmw_pvscsi
     - keep: hv_storvsc
-    - keep: xen_blkfront             # on Xen the kernel has the emulated disk taken away
-    # Network cards.
+    - keep: xen_blkfront             # on Xen, the kernel unplugs the emulated disk
+    # NICs.
     - keep: virtio_net
     - keep: kernel/drivers/net/ethernet/intel/e1000/**
     - keep: kernel/drivers/net/ethernet/intel/e1000e/**
@@ -203,10 +202,10 @@ kernel:
     - keep: mlx4_en
     - keep: mlx5_core
     - keep: r8169
-    - keep: r8152                    # on USB, the only one that some small machines have
+    - keep: r8152                    # USB; the only NIC of some small machines
     - keep: ax88179_178a
-    - keep: dwmac_intel              # inside of Intel's processors for the edge (Elkhart Lake)
-    - keep: kernel/drivers/net/phy/marvell.ko   # the transceiver beside them
+    - keep: dwmac_intel              # built into Intel's edge CPUs (Elkhart Lake)
+    - keep: kernel/drivers/net/phy/marvell.ko   # their PHY
     - keep: lan743x
     - keep: be2net
     - keep: enic

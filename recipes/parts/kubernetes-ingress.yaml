@@ -1,5 +1,5 @@
-# Ingress for Kubernetes: HAProxy at the ports 80 and 443 of the site's controllers. The machine's daemon writes its
-# configuration from the Ingress objects of the cluster. Not for releases with OpenStack's dashboard, which has these ports.
+# Ingress for Kubernetes: HAProxy on ports 80 and 443 of the site's controllers. roostd generates its configuration
+# from the cluster's Ingress objects. It conflicts with OpenStack's dashboard, which uses the same ports.
 component: {name: kubernetes-ingress, of: haproxy}
 packages:
   - haproxy

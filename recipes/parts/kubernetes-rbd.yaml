@@ -1,5 +1,5 @@
-# Volumes for pods on Ceph, where a release has both: our driver for its block devices and its file system, and the stock
-# programs that make and grow volumes as Kubernetes asks. The machine's daemon starts them where the site's configuration wants both.
+# Ceph volumes for pods: our CSI driver for RBD and CephFS, and the standard sidecars that provision and resize
+# volumes. roostd starts them if the site configuration enables both Kubernetes and Ceph.
 component: {name: kubernetes-rbd, of: csi}
 packages:
   - ceph-common
@@ -17,8 +17,8 @@ programs:
     target: /usr/bin/csi
 units:
   define:
-    # Started, it does nothing. As the machine goes down it gives volumes back while Ceph is still there: kubelet and driver end
-    # before it, Ceph after it.
+    # This unit does nothing at start. At shutdown it releases volumes while Ceph is still running: the kubelet and the
+    # driver stop before it, and Ceph after it.
     volumes.service: |
       [Unit]
       Description=Volumes of pods

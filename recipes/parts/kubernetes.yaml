@@ -1,6 +1,6 @@
-# Kubernetes: control plane and node programs, built as one from the published Go modules; containerd, runc and the CNI
-# plugins; CoreDNS and the pause image. Nothing is pulled from anywhere. The machine's daemon writes units, settings and
-# certificates and starts what the site's configuration wants here.
+# Kubernetes with containerd, runc, the CNI plugins, CoreDNS and the pause image. The control plane and node programs
+# are one binary, built from the published Go modules. No image is pulled at run time. roostd writes units, settings
+# and certificates, and starts the services that the site configuration assigns to the host.
 component: {name: kubernetes, of: kube}
 packages:
   - containerd
@@ -129,12 +129,12 @@ ports:
   - {port: 10256, unit: kube-proxy.service, local: true}
   - {port: 10257, unit: kube-controller-manager.service, local: true}
   - {port: 10259, unit: kube-scheduler.service, local: true}
-  - {port: 32768-60999, unit: containerd.service, local: true}    # one that the kernel chooses, for kubectl exec
+  - {port: 32768-60999, unit: containerd.service, local: true}    # an ephemeral port, for kubectl exec
 sysctl:
   net.ipv4.ip_forward: 1
   fs.inotify.max_user_instances: 8192
   fs.inotify.max_user_watches: 524288
-  # What the kubelet wants (protectKernelDefaults).
+  # Values that the kubelet requires (protectKernelDefaults).
   vm.overcommit_memory: 1
   vm.panic_on_oom: 0
   kernel.panic: 10
@@ -148,7 +148,7 @@ files:
       overlay
       nf_conntrack
       loop
-  # The kubelet ends pods before the machine goes down, and logind waits for it: as long as the kubelet takes at most, and a moment.
+  # The kubelet stops pods before shutdown. logind waits for the kubelet's maximum grace period plus a margin.
   - path: /usr/lib/systemd/logind.conf.d/50-kubernetes.conf
     content: |
       [Login]

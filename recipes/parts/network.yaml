@@ -1,4 +1,4 @@
-# Network by systemd-networkd, names by systemd-resolved, remote access by ssh.
+# Networking with systemd-networkd, DNS with systemd-resolved, and remote access with ssh.
 packages:
   - systemd-resolved
   - iproute2
@@ -13,8 +13,8 @@ units:
     - ssh.service
   mask: [systemd-networkd-wait-online.service]
 files:
-  # Where roostd has not written anything else, every wired interface asks for an address. The client id is the MAC
-  # address, as the initrd's is, so that both get the same lease.
+  # Unless roostd configures otherwise, every wired interface uses DHCP. The client ID is the MAC address, as in the
+  # initrd, so that both get the same lease.
   - path: /usr/lib/systemd/network/90-roost-default.network
     content: |
       [Match]
@@ -25,7 +25,7 @@ files:
       LLDP=yes
       [DHCPv4]
       ClientIdentifier=mac
-  # Names come from name servers: nobody on the network is asked for them, or told.
+  # Resolve names only through name servers: no multicast queries or announcements.
   - path: /usr/lib/systemd/resolved.conf.d/50-roost.conf
     content: |
       [Resolve]
@@ -37,7 +37,7 @@ files:
     content: |
       d /var/home 0755 root root -
       d /var/home/admin 0700 admin admin -
-  # A machine in discovery has no host key yet, and nobody who could log in.
+  # A machine in discovery has no host key yet, and no user who could log in.
   - path: /usr/lib/systemd/system/ssh.service.d/50-roost.conf
     content: |
       [Unit]
@@ -53,7 +53,7 @@ ports:
   - {port: 22, unit: ssh.service}
   - {port: 53, unit: systemd-resolved.service, local: true}
   - {port: 53, protocol: udp, unit: systemd-resolved.service, local: true}
-  - {port: 68, protocol: udp, unit: systemd-networkd.service}     # answers of DHCP servers
+  - {port: 68, protocol: udp, unit: systemd-networkd.service}     # DHCP replies
   - {port: 546, protocol: udp, unit: systemd-networkd.service}    # the same for IPv6
 gates:
   - {name: ssh, kind: unit, unit: ssh.service}

@@ -1,17 +1,16 @@
-# What runs virtual machines of OpenStack 2025.1: nova-compute, libvirt, QEMU, and the part of OVN that every such node has.
-# libvirt keeps run-time state below /etc; links lead it to /var. Open vSwitch's database goes with the boot: all that is in it
-# is written anew.
+# The OpenStack 2025.1 compute services: nova-compute, libvirt, QEMU, and OVN's host agent. libvirt keeps run-time
+# state under /etc, which symlinks redirect to /var. Open vSwitch's database is recreated at every boot.
 include: [openstack.yaml]
 component: {name: openstack-compute, of: nova-compute-kvm}
 packages:
-  - haproxy             # between a virtual machine and the metadata service, one for each network
+  - haproxy             # proxies VMs to the metadata service, one per network
   - neutron-ovn-metadata-agent
   - nova-compute-kvm
   - ovmf
   - ovn-host
   - qemu-block-extra    # disks on Ceph
 remove:
-  # The daemon writes short ones.
+  # roostd writes minimal ones.
   - /etc/libvirt/qemu.conf
   - /etc/neutron/dhcp_agent.ini
   - /etc/neutron/l3_agent.ini
@@ -20,10 +19,11 @@ remove:
   - /etc/neutron/plugins/ml2/*.ini
   - /etc/nova/nova-compute.conf
   - /etc/nova/nova.conf
-  # A link to /var; with it goes libvirt's own network, which would be the build's, and a bridge that nobody asked for.
+  # This becomes a link to /var. That also removes libvirt's default network, which would be the build's and would
+  # create an unwanted bridge.
   - /etc/libvirt/qemu
   - /etc/openvswitch
-  # Machines of other processors, and a firmware that trusts a key which everybody has.
+  # Emulators for other CPU architectures, and firmware that trusts a publicly known key.
   - /usr/bin/qemu-system-i386
   - /usr/bin/qemu-system-x86_64-microvm
   - /usr/share/OVMF/*snakeoil*
@@ -49,7 +49,7 @@ state:
   - {path: /var/lib/libvirt/boot, mode: 0711}
   - {path: /var/lib/libvirt/images, mode: 0711}
   - {path: /var/lib/libvirt/qemu, owner: "libvirt-qemu:libvirt-qemu", mode: 0750}
-  # What /etc/libvirt has links to.
+  # Targets of the links in /etc/libvirt.
   - {path: /var/lib/libvirt/etc, mode: 0700}
   - {path: /var/lib/libvirt/etc/qemu, mode: 0700}
   - {path: /var/lib/libvirt/etc/secrets, mode: 0700}
@@ -60,18 +60,18 @@ state:
 users:
   - {name: openvswitch}
 ports:
-  - {port: 5900-6078, unit: openstack-libvirt.service, local: true}    # the screen of each virtual machine
+  - {port: 5900-6078, unit: openstack-libvirt.service, local: true}    # the console of each VM
   - {port: 6079, unit: openstack-nova-novncproxy.service, local: true}
   - {port: 6081, protocol: udp, unit: openstack-ovs-switch.service}
 sysctl:
   fs.aio-max-nr: 1048576
 files:
-  # Virtual machines have a minute to shut down, and databases end after them.
+  # VMs get a minute to shut down, and databases stop after them.
   - path: /usr/lib/systemd/system/reboot.target.d/60-openstack.conf
     content: |
       [Unit]
       JobTimeoutSec=5min
-  # Open vSwitch's switch in the kernel, its tunnels, and what machines' network cards are.
+  # Open vSwitch's kernel datapath, its tunnels, and the devices behind VMs' NICs.
   - path: /usr/lib/modules-load.d/openstack.conf
     content: |
       openvswitch
@@ -81,13 +81,13 @@ files:
   - {path: /etc/libvirt/qemu, link: ../../var/lib/libvirt/etc/qemu}
   - {path: /etc/libvirt/secrets, link: ../../var/lib/libvirt/etc/secrets}
   - {path: /etc/libvirt/storage, link: ../../var/lib/libvirt/etc/storage}
-  # Known to storage of others, so it has to stay: the host's own number.
+  # External storage identifies the host by this, so it must be stable: the host's ID.
   - path: /etc/iscsi/initiatorname.iscsi
     mode: 0600
     template: |
       InitiatorName=iqn.1993-08.org.debian:01:{{id}}
 units:
-  # The machine's daemon starts what runs here, in its order, once it has a configuration.
+  # roostd starts the services in order once the host has a configuration.
   disable:
     - haproxy.service
     - libvirt-guests.service

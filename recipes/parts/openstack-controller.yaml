@@ -1,4 +1,4 @@
-# The control plane of OpenStack 2025.1 with its database and message queue.
+# The OpenStack 2025.1 control plane with its database and message queue.
 include: [openstack.yaml]
 component: {name: openstack-controller, of: nova-api}
 packages:
@@ -21,7 +21,7 @@ packages:
   - python3-openstackclient
   - rabbitmq-server
 remove:
-  # The build's address is in one of them.
+  # One of them contains the build host's address.
   - /etc/cinder/cinder.conf
   - /etc/glance/glance-api.conf
   - /etc/keystone/keystone.conf
@@ -43,13 +43,13 @@ state:
   - {path: /var/lib/neutron, owner: neutron, mode: 0750}
   - {path: /var/lib/nova, owner: nova, mode: 0750}
   - {path: /var/lib/openstack-dashboard, owner: horizon, mode: 0750}
-  # Neutron's wishes as OVN sees them: of one piece with Neutron's tables.
+  # Neutron's desired state in OVN, which must stay consistent with Neutron's tables.
   - {path: /var/lib/ovn, rollback: restore}
   - {path: /var/lib/placement, owner: placement, mode: 0750}
-  - {path: /var/lib/rabbitmq, owner: rabbitmq, mode: 0750}    # its home; what it holds goes with the boot
+  - {path: /var/lib/rabbitmq, owner: rabbitmq, mode: 0750}    # its home; its data does not survive a reboot
 users:
   - {name: horizon}
-# All but the front listen on sockets or on the loopback interface.
+# All services except the front end listen on sockets or on the loopback interface.
 ports:
   - {port: 443, unit: openstack-front.service}
   - {port: 4369, unit: openstack-queue.service, local: true}
@@ -64,7 +64,7 @@ ports:
   - {port: 9696, unit: openstack-front.service}
   - {port: 25672, unit: openstack-queue.service, local: true}
 files:
-  # Workers with less memory than their own programs take: one process each, where those start two or are two.
+  # Workers that use less memory than the stock programs: one process each instead of two.
   - path: /usr/lib/roost/openstack/nova-workers
     mode: 0755
     content: |
@@ -110,7 +110,7 @@ files:
       service.ProcessLauncher = Launcher
       sys.exit(main_ovn_maintenance_eventlet())
 units:
-  # The machine's daemon starts what runs here, in its order, once it has a configuration.
+  # roostd starts the services in order once the host has a configuration.
   disable:
     - cinder-api.service
     - cinder-scheduler.service
@@ -132,6 +132,7 @@ units:
     - ovn-central.service
     - rabbitmq-server.service
     - rtslib-fb-targetctl.service
-  mask: [blk-availability.service, epmd.service, epmd.socket, lvm2-lvmpolld.socket, lvm2-monitor.service]    # RabbitMQ starts an epmd of its own, on the loopback interface
+  # RabbitMQ starts its own epmd on the loopback interface
+  mask: [blk-availability.service, epmd.service, epmd.socket, lvm2-lvmpolld.socket, lvm2-monitor.service]
 gates:
   - {name: openstack-controller, kind: component}

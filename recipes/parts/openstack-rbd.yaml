@@ -1,14 +1,14 @@
-# Images and volumes of OpenStack in Ceph's block devices, where a release has both. The machine's daemon has the services use them
-# where the site's configuration wants both.
+# OpenStack images and volumes on Ceph RBD. roostd configures the services for it if the site configuration enables
+# both OpenStack and Ceph.
 component: {name: openstack-rbd, of: python3-rbd}
 packages:
   - ceph-common    # cinder runs rbd
   - cinder-volume
   - python3-rados
   - python3-rbd
-  - qemu-utils     # images of other formats become volumes
+  - qemu-utils     # converts images in other formats to volumes
 edits:
-  # Cinder keeps a volume that was cloned until its clones are gone, and then forgets to delete it: its data would stay for good.
+  # Cinder keeps a cloned volume until its clones are gone, and then never deletes it, which would leak its data.
   - path: /usr/lib/python3/dist-packages/cinder/volume/drivers/rbd.py
     old: |2
                   return  # the fast path was successful
@@ -30,7 +30,7 @@ edits:
               if not removed:
                   self._move_volume_to_trash(client.ioctx, volume.name, delay)
 files:
-  # As the host goes down, virtual machines end before what their disks are in.
+  # At shutdown, VMs stop before the storage that holds their disks.
   - path: /usr/lib/systemd/system/ceph-mon@.service.d/50-openstack.conf
     content: |
       [Unit]
@@ -39,5 +39,5 @@ files:
     content: |
       [Unit]
       Before=openstack-guests.service
-  # Cinder has root look at images, with sudo, though they are its own: this one runs its arguments, as who it is.
+  # Cinder inspects images with sudo although it owns them. This wrapper runs its arguments as the calling user.
   - {path: /usr/lib/roost/cinder/sudo, link: ../../../bin/env}

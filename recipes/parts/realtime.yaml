@@ -1,12 +1,12 @@
-# Debian's PREEMPT_RT kernel. Which processors are isolated, and huge pages, are the machine's own configuration and set
-# while it runs; only what must be said at boot, and suits every machine, is here.
+# Debian's PREEMPT_RT kernel. CPU isolation and huge pages are set at run time from the host's configuration. This file
+# has only the boot parameters that suit every host.
 kernel:
   flavour: realtime
   arguments:
-    - skew_tick=1        # timers of different processors do not meet at one lock
-    # The firmware's services, which a real-time kernel leaves off because a call may hold a processor up: without them nothing
-    # can be installed or updated. They are called at the start and for an update only.
+    - skew_tick=1        # timers of different CPUs do not contend for one lock
+    # A real-time kernel disables EFI runtime services because a call may stall a CPU, but installation and updates
+    # need them. They are called only at boot and during an update.
     - efi=runtime
-    - rcu_nocbs=all      # callbacks run in threads, which can be kept off isolated processors
+    - rcu_nocbs=all      # callbacks run in threads, which can be kept off isolated CPUs
 sysctl:
   vm.stat_interval: 120

@@ -1,7 +1,7 @@
 # The appliance daemon, and the step that writes /etc from the host's committed configuration.
 programs:
   - {name: roostd, package: ./appliance/roostd, target: /usr/bin/roostd}
-# A controller lets machines with BIOS firmware be discovered: their network boot starts this one file of iPXE.
+# A controller serves this iPXE binary so that machines with BIOS firmware can be discovered.
 packages: [ipxe]
 # The daemon reads the health of disks with smartctl. smartd does not run.
 recommends: [smartmontools]
@@ -16,11 +16,11 @@ files:
   - path: /usr/lib/udev/rules.d/70-roost-megaraid.rules
     content: |
       ACTION=="add", SUBSYSTEM=="scsi_host", ATTR{proc_name}=="megaraid_sas", TEST=="/usr/sbin/smartctl", RUN+="/usr/sbin/smartctl --scan"
-  # roost alarm, for people and scripts on a host
+  # roost alarm, for operators and scripts on a host
   - {path: /usr/bin/roost, link: roostd}
-  # In force while a new release is on trial: a daemon that ends at every start cannot end the trial itself. The machine restarts
-  # until its tries are used up, and the release before runs again. Once the update is committed nothing restarts a machine for it.
-  # The interval holds as many starts that hang until TimeoutStartSec.
+  # Applies during a trial boot, because a daemon that crashes at every start cannot end the trial itself. The host
+  # reboots until its tries are used up and the previous release runs again. After the commit, a crash no longer
+  # reboots the host. The interval is long enough for that many starts that hang until TimeoutStartSec.
   - path: /usr/lib/roost/trial.conf
     content: |
       [Unit]
@@ -52,11 +52,12 @@ units:
       TimeoutStartSec=5min
       OOMScoreAdjust=-900
       MemoryMax=1G
-      # The daemon writes disks, mounts the EFI system partition, sets firmware variables and restarts the machine; whoever
-      # took it over could do that. All else is closed: nothing of the system is writable but its own state and what it renders,
-      # no module, name space, set-id file or kernel setting can be made. It reads and removes copies of components' state,
-      # whose files are their users'. It reads the kernel's log, and runs smartctl, which needs CAP_SYS_RAWIO for SATA, SCSI
-      # and RAID controllers, as does the health of eMMC; memory and ports stay closed.
+      # The daemon writes disks, mounts the EFI system partition, sets firmware variables and reboots the host, so a
+      # compromised daemon could too. Everything else is denied: it can write only its own state and the files that it
+      # renders, and cannot create modules, namespaces or set-id files or change kernel settings. It reads and removes
+      # snapshots of components' state, whose files belong to their users. It reads the kernel log and runs smartctl,
+      # which needs CAP_SYS_RAWIO for SATA, SCSI and RAID controllers, as does reading eMMC health. Raw memory and I/O
+      # ports stay inaccessible.
       StateDirectory=roost
       ProtectSystem=strict
       ReadWritePaths=/etc /run -/sys/firmware/efi/efivars
@@ -81,7 +82,7 @@ units:
       SystemCallArchitectures=native
       [Install]
       WantedBy=multi-user.target
-    # What programs report while the daemon restarts waits here. Machines that are not part of a site take no reports.
+    # Queues the reports that programs send while the daemon restarts. Machines outside a site accept no reports.
     roostd.socket: |
       [Unit]
       Description=Alarms and messages of programs
@@ -90,8 +91,8 @@ units:
       ListenStream=/run/roost/alarm
       [Install]
       WantedBy=sockets.target
-    # The control plane of the site, on controllers, which alone hold an authority; on a witness only its store. What
-    # ends it does not end the host.
+    # The site's control plane runs on controllers, which alone hold a CA key; a witness runs only the store. Its
+    # failure does not affect the host.
     roost-control.service: |
       [Unit]
       Description=Roost control plane
@@ -111,7 +112,7 @@ units:
       TimeoutStartSec=5min
       OOMScoreAdjust=-800
       MemoryMax=1G
-      # It writes its own directory alone, and serves DHCP, TFTP and the API.
+      # It writes only its own directory, and serves DHCP, TFTP and the API.
       StateDirectory=roost/control
       StateDirectoryMode=0700
       RuntimeDirectory=roost/control
@@ -140,7 +141,8 @@ units:
       SystemCallArchitectures=native
       [Install]
       WantedBy=multi-user.target
-    # roostd control alone for the user admin, who cannot become root. All that admin gives it is the site's name.
+    # Runs roostd control alone for the user admin, who cannot become root. The only input from admin is the site's
+    # name.
     roost-alone.socket: |
       [Unit]
       Description=Requests to make this controller the only one
@@ -172,8 +174,8 @@ units:
       SystemCallFilter=@system-service
       SystemCallErrorNumber=EPERM
       SystemCallArchitectures=native
-    # Before a new release's first start, the state that it may change is copied; when the release before runs again, the
-    # copy takes its place. Nothing may use it earlier, and however long it takes, nothing goes on without it.
+    # Snapshots the state that a new release may change before its first start, and restores the snapshot after a
+    # rollback. Nothing may use the state earlier, so boot waits for this unit however long it takes.
     roost-state.service: |
       [Unit]
       Description=Keep or put back the state of before an update
@@ -223,10 +225,10 @@ units:
       [Install]
       WantedBy=multi-user.target
 ports:
-  # On controllers; all but the API only where one serves new machines.
+  # On controllers. All but the API are open only on a controller that serves new machines.
   - {port: 67, protocol: udp, unit: roost-control.service}      # DHCP
   - {port: 69, protocol: udp, unit: roost-control.service}      # TFTP
-  - {port: 4011, protocol: udp, unit: roost-control.service}    # DHCP beside another server
+  - {port: 4011, protocol: udp, unit: roost-control.service}    # proxyDHCP
   - {port: 7443, unit: roost-control.service}
   - {port: 7444, unit: roost-control.service}                   # the store, among controllers and witnesses
   - {port: 8069, unit: roost-control.service}                   # HTTP boot

@@ -1,4 +1,4 @@
-# Weight that no machine at the edge needs.
+# Removes files that edge hosts do not need.
 remove:
   - /usr/share/doc/**
   - keep: /usr/share/doc/*/copyright

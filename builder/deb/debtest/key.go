@@ -17,7 +17,7 @@ import (
 // Key is an archive's signing key.
 type Key struct{ entity *openpgp.Entity }
 
-// NewKey makes an Ed25519 key that is valid from created on for lifetime; zero means for ever.
+// NewKey generates an Ed25519 key that is valid from created for lifetime; zero means forever.
 func NewKey(t testing.TB, name string, created time.Time, lifetime time.Duration) *Key {
 	t.Helper()
 	config := &packet.Config{
@@ -31,7 +31,7 @@ func NewKey(t testing.TB, name string, created time.Time, lifetime time.Duration
 	return &Key{entity}
 }
 
-// Public returns the key as a keyring file holds it.
+// Public returns the public key in keyring format.
 func (k *Key) Public(t testing.TB) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -50,8 +50,8 @@ func (k *Key) Revoke(t testing.TB, at time.Time) {
 	}
 }
 
-// SignApart returns a binary signature of text, made at time at.
-func (k *Key) SignApart(t testing.TB, text []byte, at time.Time) []byte {
+// SignDetached returns a binary detached signature of text, made at time at.
+func (k *Key) SignDetached(t testing.TB, text []byte, at time.Time) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	config := &packet.Config{DefaultHash: crypto.SHA256, Time: func() time.Time { return at }}

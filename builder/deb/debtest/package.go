@@ -17,7 +17,7 @@ import (
 	"github.com/ulikunitz/xz"
 )
 
-// Package is a binary package to be made.
+// Package describes a binary package to build.
 type Package struct {
 	Control     string            // fields of the control file; Maintainer and Description are added when missing
 	Members     map[string]string // other files of the control archive, such as postinst
@@ -31,10 +31,10 @@ type File struct {
 	Body     string
 	Mode     int64  // 0 means 0644 for files, 0755 for directories
 	Type     byte   // a type of archive/tar; 0 is a regular file, or a directory when Name ends in a slash
-	Linkname string // of links
+	Linkname string // target of a link
 }
 
-// stamp is the time of all files, so that the same package is the same bytes.
+// stamp returns the timestamp of all files, which makes packages reproducible.
 func stamp() time.Time { return time.Unix(1_700_000_000, 0) }
 
 // Build returns the .deb.
@@ -77,7 +77,7 @@ func (p Package) Field(name string) string {
 	return ""
 }
 
-// withParents adds the directories above files that the list lacks, the root first, as dpkg-deb writes them.
+// withParents adds the missing parent directories of files, root first, as dpkg-deb does.
 func withParents(files []File) []File {
 	have := map[string]bool{".": true}
 	all := []File{{Name: "./"}}

@@ -16,8 +16,8 @@ import (
 // Suite is one suite of an archive for amd64.
 type Suite struct {
 	Codename   string
-	Packages   []Package // of the component main
-	Contrib    []Package // of the component contrib, which is there when it has any
+	Packages   []Package // in the component main
+	Contrib    []Package // in the component contrib, which exists only if this is not empty
 	Date       time.Time
 	ValidUntil time.Time // zero for none
 	Keys       []*Key
@@ -80,8 +80,8 @@ func (s Suite) Release(indexes map[string][]byte) []byte {
 	return b.Bytes()
 }
 
-// Flat returns an archive that is one directory without components, as vendors make them: it has no InRelease but a
-// signature apart, its index has one form, and its suite has no name.
+// Flat returns a flat archive as vendors publish them: one directory without components, a detached signature instead
+// of InRelease, one index format, and no suite name.
 func Flat(t testing.TB, packages []Package, date time.Time, key *Key) map[string][]byte {
 	t.Helper()
 	var index bytes.Buffer
@@ -95,7 +95,7 @@ func Flat(t testing.TB, packages []Package, date time.Time, key *Key) map[string
 	files["Packages.gz"] = Compress(t, "gz", index.Bytes())
 	files["Release"] = fmt.Appendf(nil, "Origin: Vendor\nDate: %s\nSHA256:\n %x %d ./Packages.gz\n",
 		date.UTC().Format(time.RFC1123Z), sha256.Sum256(files["Packages.gz"]), len(files["Packages.gz"]))
-	files["Release.gpg"] = key.SignApart(t, files["Release"], date)
+	files["Release.gpg"] = key.SignDetached(t, files["Release"], date)
 	return files
 }
 

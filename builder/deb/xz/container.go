@@ -60,7 +60,7 @@ func (x *Reader) streamHeader() error {
 		return err
 	}
 	if string(head[:6]) != headerMagic {
-		return errors.New("it does not begin as xz does")
+		return errors.New("it is not an xz stream")
 	}
 	if sum32(head[6:8]) != binary.LittleEndian.Uint32(head[8:]) {
 		return errCorrupt
@@ -68,7 +68,7 @@ func (x *Reader) streamHeader() error {
 	x.checkType = head[7]
 	switch {
 	case head[6] != 0 || x.checkType > 15:
-		return errors.New("its stream flags are of a later version of the format")
+		return errors.New("its stream flags belong to a later version of the format")
 	case x.checkType != checkNone && x.checkType != checkCRC32 && x.checkType != checkCRC64 &&
 		x.checkType != checkSHA256:
 		return fmt.Errorf("check type %d is not supported", x.checkType)
@@ -128,7 +128,8 @@ func (x *Reader) startBlock(dict byte) error {
 	return nil
 }
 
-// indexAndFooter reads what follows the last block of a stream, after the zero byte that tells it from a block.
+// indexAndFooter reads the index and footer of a stream, after the zero byte that distinguishes the index from a
+// block.
 func (x *Reader) indexAndFooter() error {
 	sum := crc32.NewIEEE()
 	sum.Write([]byte{0})
@@ -166,7 +167,7 @@ func (x *Reader) indexAndFooter() error {
 	return nil
 }
 
-// nextStream passes padding and reads the header of a further stream. At the end it returns io.EOF.
+// nextStream skips padding and reads the header of the next stream. At the end it returns io.EOF.
 func (x *Reader) nextStream() error {
 	for {
 		head, err := x.src.Peek(4)
@@ -174,7 +175,7 @@ func (x *Reader) nextStream() error {
 			return io.EOF
 		}
 		if err != nil {
-			return cutShort(err)
+			return noEOF(err)
 		}
 		if !bytes.Equal(head, []byte{0, 0, 0, 0}) {
 			return x.streamHeader()
@@ -196,7 +197,7 @@ type summedReader struct {
 func (r *summedReader) byte() byte {
 	b, err := r.x.src.ReadByte()
 	if err != nil && r.err == nil {
-		r.err = cutShort(err)
+		r.err = noEOF(err)
 	}
 	r.sum.Write([]byte{b})
 	r.size++
@@ -223,8 +224,8 @@ func (r *summedReader) number() int64 {
 	return 0
 }
 
-// takeNumber takes a multibyte integer off b. It must be in its shortest form. When ok is false already nothing is
-// done.
+// takeNumber consumes a multibyte integer from b, which must be in its shortest form. It does nothing if ok is already
+// false.
 func takeNumber(b []byte, ok bool) (int64, []byte, bool) {
 	n := int64(0)
 	for i := 0; ok && i < len(b) && i < 9; i++ {

@@ -5,9 +5,9 @@ import (
 	"errors"
 )
 
-// Numbers of the LZMA format (the LZMA specification in the LZMA SDK, by the format's author).
+// Constants of the LZMA format (see the specification in the LZMA SDK).
 const (
-	states        = 16 // only 12 are used; a power of two spares the check of bounds
+	states        = 16 // only 12 are used; a power of two avoids a bounds check
 	literalStates = 7  // states below follow a literal
 	posStates     = 16
 	lenStates     = 4 // distance slots depend on the length up to here
@@ -24,10 +24,10 @@ type lengthProbs struct {
 	high            [256]prob
 }
 
-// lzma is what one LZMA chunk leaves to the next.
+// lzma is the decoder state that persists between LZMA chunks.
 type lzma struct {
 	state                uint32
-	rep                  [4]uint32 // latest distances less one, the latest first
+	rep                  [4]uint32 // most recent distances minus one, newest first
 	dict                 int       // size of the dictionary
 	lc                   uint32
 	literalMask, posMask uint32
@@ -44,7 +44,7 @@ type lzma struct {
 	literals            [16][0x300]prob // lc+lp is at most 4 in LZMA2
 }
 
-// setProperties takes the byte that codes lc, lp and pb.
+// setProperties decodes the byte that encodes lc, lp and pb.
 func (l *lzma) setProperties(b byte) bool {
 	if b >= 9*5*5 {
 		return false
@@ -57,7 +57,7 @@ func (l *lzma) setProperties(b byte) bool {
 	return true
 }
 
-// reset forgets what was learnt.
+// reset resets the state and all probabilities.
 func (l *lzma) reset() {
 	l.state, l.rep = 0, [4]uint32{}
 	for i := range l.isMatch {
@@ -147,7 +147,7 @@ func copyMatch(window []byte, at, distance, length int) int {
 		}
 		return end
 	}
-	for at < end { // doubles what there is to copy from each time
+	for at < end { // the copyable range doubles each time
 		at += copy(window[at:end], window[end-length-distance:at])
 	}
 	return end

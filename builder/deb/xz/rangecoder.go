@@ -2,14 +2,14 @@ package xz
 
 import "encoding/binary"
 
-// The range decoder of LZMA. Its three numbers live in registers: functions take the coder by value and return it. The
-// step of one bit is written out in four loops, since the compiler does not inline it and calls would cost more than
-// it.
+// The range decoder of LZMA. Functions take the coder by value and return it, so that its three fields stay in
+// registers. The step for one bit is repeated in four loops, because the compiler does not inline it and a call would
+// cost more than the step.
 
 const (
 	probBits  = 11
 	probInit  = 1 << probBits / 2
-	probShift = 5 // how fast a probability follows what it saw
+	probShift = 5 // adaptation rate of probabilities
 	topValue  = 1 << 24
 )
 
@@ -17,16 +17,16 @@ const (
 type prob = uint16
 
 // inputSize is a power of two above the largest compressed chunk, so that a masked position needs no bounds check. A
-// corrupt chunk can read beyond its end and around, which is found afterwards: the position must then be exactly the
-// end.
+// corrupt chunk can read past its end and wrap around. That is detected afterward, because the final position must be
+// exactly the end.
 const inputSize = 1 << 17
 
 type input = [inputSize]byte
 
 // coder is the state of the range decoder.
 type coder struct {
-	width uint32 // of the current interval
-	code  uint32 // the input's place in it
+	width uint32 // size of the current interval
+	code  uint32 // position of the input in the interval
 	at    uint32 // next byte of the input
 }
 
@@ -117,9 +117,9 @@ func (c coder) direct(in *input, n int) (coder, uint32) {
 	return c, number
 }
 
-// literal decodes a byte. Its bits are so close to random that a branch on each would be predicted wrongly every third
-// time; so the two outcomes are selected by a mask. Each bit waits for the one before, so what it needs of memory is
-// loaded before it is known: the probabilities of both the bits that may follow.
+// literal decodes a byte. Its bits are so close to random that a branch would be mispredicted every third time, so a
+// mask selects between the two outcomes. Each bit depends on the previous one, so the probabilities of both possible
+// successors are loaded in advance.
 func (c coder) literal(in *input, probs *[0x300]prob) (coder, byte) {
 	symbol := uint32(1)
 	width, code, at := c.width, c.code, c.at

@@ -26,7 +26,7 @@ type Reader struct {
 	read      int64 // bytes of the current block's compressed data
 	check     hash.Hash
 
-	// Output is unpacked into window[start:end]; window[given:end] has not been handed out. What lies before is kept as
+	// Output is decoded into window[start:end]. window[given:end] has not been returned yet, and the data before it is
 	// the dictionary.
 	window            []byte
 	start, given, end int
@@ -43,8 +43,8 @@ type block struct {
 	size     int64 // uncompressed
 
 	header     int64
-	compressed int64 // as the header says, -1 when it does not
-	expected   int64 // uncompressed size as the header says, -1 when it does not
+	compressed int64 // from the header, or -1
+	expected   int64 // uncompressed size from the header, or -1
 }
 
 // maxBlocks bounds the memory for the index. xz -T makes a block for every 24 MiB.
@@ -59,7 +59,7 @@ func NewReader(r io.Reader, maxDict int64) (*Reader, error) {
 	return x, nil
 }
 
-// Reset begins anew with another source, as NewReader does, and keeps the memory: megabytes for each dictionary.
+// Reset switches to a new source like NewReader, but reuses the buffers, which take megabytes for a dictionary.
 func (x *Reader) Reset(r io.Reader, maxDict int64) error {
 	src, ok := r.(*bufio.Reader)
 	if !ok {
@@ -105,7 +105,7 @@ func (x *Reader) WriteTo(w io.Writer) (written int64, err error) {
 	}
 }
 
-// more unpacks the next chunk, or passes what stands between chunks.
+// more decodes the next chunk, or skips the metadata between chunks.
 func (x *Reader) more() error {
 	if x.err == nil {
 		if x.err = x.advance(); x.err != nil && x.err != io.EOF {
@@ -121,7 +121,7 @@ func (x *Reader) advance() error {
 	}
 	first, err := x.src.ReadByte()
 	if err != nil {
-		return cutShort(err)
+		return noEOF(err)
 	}
 	if first != 0 {
 		return x.blockHeader(first)
@@ -132,7 +132,7 @@ func (x *Reader) advance() error {
 	return x.nextStream()
 }
 
-func cutShort(err error) error {
+func noEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}
@@ -142,7 +142,7 @@ func cutShort(err error) error {
 // fill reads all of p from the source.
 func (x *Reader) fill(p []byte) error {
 	_, err := io.ReadFull(x.src, p)
-	return cutShort(err)
+	return noEOF(err)
 }
 
 // chunk unpacks one LZMA2 chunk.
@@ -195,7 +195,7 @@ func (x *Reader) chunk() error {
 }
 
 func (x *Reader) storedChunk(size int) error {
-	x.makeRoom(size)
+	x.reserve(size)
 	if err := x.fill(x.window[x.end : x.end+size]); err != nil {
 		return err
 	}
@@ -209,14 +209,14 @@ func (x *Reader) lzmaChunk(size, compressed int) error {
 	if err := x.fill(x.in[:compressed]); err != nil {
 		return err
 	}
-	x.makeRoom(size)
+	x.reserve(size)
 	if err := x.lzma.decode(x.in, compressed, x.window, x.start, x.end, x.end+size, x.total); err != nil {
 		return err
 	}
 	return x.unpacked(size, compressed)
 }
 
-// unpacked accounts for a chunk that stands at the end of the window.
+// unpacked accounts for the chunk at the end of the window.
 func (x *Reader) unpacked(size, compressed int) error {
 	x.read += int64(compressed)
 	x.total += uint64(size)
@@ -231,9 +231,9 @@ func (x *Reader) unpacked(size, compressed int) error {
 	return nil
 }
 
-// makeRoom makes room for size bytes at the end of the window: by a larger one as long as that is reasonable, else by
-// dropping what is older than the dictionary. All output has been handed out when it is called.
-func (x *Reader) makeRoom(size int) {
+// reserve makes space for size bytes at the end of the window. It grows the window up to a limit, and then drops the
+// data that is older than the dictionary. All output must have been returned before it is called.
+func (x *Reader) reserve(size int) {
 	need := x.end + size + slack
 	if need <= len(x.window) {
 		return
@@ -251,7 +251,7 @@ func (x *Reader) makeRoom(size int) {
 	}
 	grown := max(need, 2*len(x.window), 64<<10)
 	if x.block.expected >= 0 && x.block.expected < int64(grown) {
-		grown = max(need, int(x.block.expected)+slack) // the whole block, and no more
+		grown = max(need, int(x.block.expected)+slack) // the entire block, and no more
 	}
 	window := make([]byte, min(grown, largest))
 	copy(window, x.window[:x.end])
@@ -276,7 +276,7 @@ func (x *Reader) blockEnd() error {
 		}
 	}
 	if x.check != nil && !checkEqual(x.check, stored) {
-		return errors.New("the check value does not fit the content")
+		return errors.New("the check value does not match the content")
 	}
 	b.unpadded = b.header + x.read + int64(len(stored))
 	if len(x.blocks) == maxBlocks {

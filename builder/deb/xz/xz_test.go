@@ -199,7 +199,7 @@ func TestReaderRefuses(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 	if _, err := NewReader(strings.NewReader("not xz at all"), testDict); err == nil ||
-		err.Error() != "cannot read xz: it does not begin as xz does" {
+		err.Error() != "cannot read xz: it is not an xz stream" {
 		t.Errorf("error %v", err)
 	}
 	if _, err := NewReader(strings.NewReader(headerMagic), testDict); !errors.Is(err, io.ErrUnexpectedEOF) {

@@ -15,12 +15,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// idRange is how many user and group ids a tree may use: those of Debian and of recipes are all below.
+// idRange is the number of user and group IDs that a tree may use. All IDs of Debian and of recipes are below it.
 const idRange = 1 << 16
 
-// BecomeRoot lets a user build: it starts this program anew as root of a user namespace with the range of ids that
-// subuid(5) and subgid(5) give the user. It returns only when there is nothing to do or when it cannot be done. The
-// new program has the same process id, arguments, environment and files.
+// BecomeRoot enables rootless builds. It re-executes this program as root of a user namespace, with the user's ID
+// range from subuid(5) and subgid(5). It returns only if the process is already root, or on failure. The new program
+// has the same process ID, arguments, environment and open files.
 func BecomeRoot() error {
 	if os.Geteuid() == 0 {
 		ids, err := os.ReadFile("/proc/self/uid_map")
@@ -30,7 +30,7 @@ func BecomeRoot() error {
 		if err := checkIDs(string(ids)); err != nil {
 			return err
 		}
-		// The namespace that this program came through is not for those that it starts.
+		// Do not leak the namespace's descriptor to child processes.
 		if err := unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC); err != nil &&
 			!errors.Is(err, unix.ENOSYS) {
 			return fmt.Errorf("cannot build: %w", err)
@@ -44,8 +44,9 @@ func BecomeRoot() error {
 	return fmt.Errorf("cannot build as user %s: %w; or build as root", u.Username, becomeRoot(u))
 }
 
-// becomeRoot returns why it cannot be done. The namespace is made here and entered by nsenter(1), for only a program of
-// one thread may enter one. unshare(1) would do both, but Ubuntu's AppArmor takes the rights from what it starts.
+// becomeRoot returns only on failure. It creates the namespace and enters it with nsenter(1), because only a
+// single-threaded program can enter one. unshare(1) could do both, but Ubuntu's AppArmor drops the capabilities of its
+// children.
 func becomeRoot(u *user.User) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -76,7 +77,7 @@ func becomeRoot(u *user.User) error {
 	return fmt.Errorf("cannot run %s: %w", nsenter, unix.Exec(nsenter, argv, os.Environ()))
 }
 
-// checkIDs finds a user namespace that is too small, from its map (user_namespaces(7)).
+// checkIDs returns an error if the user namespace's ID map (user_namespaces(7)) is too small.
 func checkIDs(uidMap string) error {
 	total := 0
 	for line := range strings.Lines(uidMap) {
@@ -90,25 +91,25 @@ func checkIDs(uidMap string) error {
 	}
 	if total < idRange {
 		return fmt.Errorf(
-			"cannot build in this user namespace: it has %d user ids of the %d that a tree may use (unshare --map-root-user --map-auto makes one that has)", total, idRange)
+			"cannot build in this user namespace: it has %d user IDs, and %d are needed; create one with unshare --map-root-user --map-auto", total, idRange)
 	}
 	return nil
 }
 
-// canUnshare finds out whether root may make namespaces, which containers often take away.
+// canUnshare checks that root may create namespaces, which containers often forbid.
 func canUnshare() (err error) {
 	onOwnThread(func() { err = unix.Unshare(unix.CLONE_NEWNS) })
 	if errors.Is(err, unix.EPERM) {
 		return errNoNamespaces
 	}
-	return nil // what else is wrong shows where they are made
+	return nil // other errors surface when the namespaces are created
 }
 
 var errNoNamespaces = errors.New(
-	"cannot build here: root may make no namespaces (CAP_SYS_ADMIN is missing); run the container with --privileged, or with --cap-add SYS_ADMIN and --security-opt seccomp=unconfined",
+	"cannot build here: root may not create namespaces (CAP_SYS_ADMIN is missing); run the container with --privileged, or with --cap-add SYS_ADMIN and --security-opt seccomp=unconfined",
 )
 
-// freeIDs returns the options of usermod(8) that give a user a range which nobody has in /etc/subuid or /etc/subgid.
+// freeIDs returns the usermod(8) options that assign a range that is unused in /etc/subuid and /etc/subgid.
 func freeIDs() string {
 	first := 100000
 	for _, name := range []string{"/etc/subuid", "/etc/subgid"} {
@@ -119,7 +120,7 @@ func freeIDs() string {
 	return fmt.Sprintf("--add-subuids %[1]d-%[2]d --add-subgids %[1]d-%[2]d", first, first+idRange-1)
 }
 
-// afterIDs returns the first number behind all ranges of a subuid(5) file.
+// afterIDs returns the first ID after all ranges in a subuid(5) file.
 func afterIDs(text string) int {
 	after := 0
 	for line := range strings.Lines(text) {
@@ -136,7 +137,7 @@ func afterIDs(text string) int {
 	return after
 }
 
-// findIDs looks for a range that is large enough, given by name or number (subuid(5)).
+// findIDs looks for a large enough range that is assigned to the user by name or ID (subuid(5)).
 func findIDs(r io.Reader, name, id string) (first, count string, ok bool) {
 	s := bufio.NewScanner(r)
 	for s.Scan() {

@@ -17,37 +17,37 @@ import (
 	"roost/images"
 )
 
-// carriedSection is the section of an ELF file that holds the programs it carries: a ZIP file with one entry a
-// program, named by the program's key in the cache, and an index. A section of its own stays when symbols are stripped
-// or a signature is added, and changes nothing for who runs the file, or reads its symbols or its build information.
-const carriedSection = ".roost.programs"
+// embeddedSection is the ELF section that holds embedded programs: a ZIP file with an index and one entry per program,
+// named by its cache key. A separate section survives stripping and signing, and does not affect running the file or
+// reading its symbols or build information.
+const embeddedSection = ".roost.programs"
 
-const carriedIndex = "index.json"
+const indexFile = "index.json"
 
-// Carried are compiled programs inside an executable. The zero value and nil carry none.
-type Carried struct {
+// Embedded is the set of compiled programs inside an executable. The zero value and nil are empty.
+type Embedded struct {
 	path  string
-	index []carriedProgram
+	index []embeddedProgram
 }
 
-// carriedProgram is what the index says of a program.
-type carriedProgram struct {
+// embeddedProgram is an entry of the index.
+type embeddedProgram struct {
 	Package      string        `json:"package"` // "./appliance/roostd"
 	Architecture string        `json:"architecture"`
 	Toolchain    string        `json:"toolchain"`
-	Source       images.Digest `json:"source"` // of the module's files
-	SHA256       images.Digest `json:"sha256"` // of the program
+	Source       images.Digest `json:"source"` // digest of the module's files
+	SHA256       images.Digest `json:"sha256"` // digest of the binary
 }
 
-func (p carriedProgram) key() string {
+func (p embeddedProgram) key() string {
 	return cacheKey(p.Toolchain, p.Source, p.Package, p.Architecture)
 }
 
-// OpenCarried reads which programs an executable carries.
-func OpenCarried(path string) (*Carried, error) {
-	c := &Carried{path: path}
+// OpenEmbedded reads the index of the programs embedded in an executable.
+func OpenCarried(path string) (*Embedded, error) {
+	c := &Embedded{path: path}
 	err := c.open(func(z *zip.Reader) error {
-		f, err := z.Open(carriedIndex)
+		f, err := z.Open(indexFile)
 		if err != nil {
 			return err
 		}
@@ -55,19 +55,19 @@ func OpenCarried(path string) (*Carried, error) {
 		return json.NewDecoder(f).Decode(&c.index)
 	})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("cannot read the programs that %s carries: %w", path, err)
+		return nil, fmt.Errorf("cannot read the programs embedded in %s: %w", path, err)
 	}
 	return c, nil
 }
 
-// open has use read the programs; fs.ErrNotExist when there are none.
-func (c *Carried) open(use func(z *zip.Reader) error) error {
+// open calls use with the ZIP file. It returns fs.ErrNotExist if there is none.
+func (c *Embedded) open(use func(z *zip.Reader) error) error {
 	f, err := elf.Open(c.path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	section := f.Section(carriedSection)
+	section := f.Section(embeddedSection)
 	if section == nil {
 		return fs.ErrNotExist
 	}
@@ -78,11 +78,11 @@ func (c *Carried) open(use func(z *zip.Reader) error) error {
 	return use(z)
 }
 
-// Empty tells that no program is carried.
-func (c *Carried) Empty() bool { return c == nil || len(c.index) == 0 }
+// Empty reports whether no program is embedded.
+func (c *Embedded) Empty() bool { return c == nil || len(c.index) == 0 }
 
-// take returns a carried program of whatever sources it was made.
-func (c *Carried) take(cache *archive.Cache, s Source) (*Binary, error) {
+// lookup returns the embedded program for s, whichever sources it was built from.
+func (c *Embedded) lookup(cache *archive.Cache, s Source) (*Binary, error) {
 	if !c.Empty() {
 		for _, p := range c.index {
 			if p.Package != s.Package || p.Architecture != s.Architecture {
@@ -96,18 +96,18 @@ func (c *Carried) take(cache *archive.Cache, s Source) (*Binary, error) {
 		}
 	}
 	return nil, fmt.Errorf(
-		"cannot find program %s for %s: this roost does not carry it; run in a checkout of Roost, or name one with --source",
+		"cannot find program %s for %s: it is not embedded in this roost; run in a checkout of Roost, or pass one with --source",
 		s.Package,
 		s.Architecture,
 	)
 }
 
-// unpack puts the carried program of that key into the cache; fs.ErrNotExist when it is not carried.
-func (c *Carried) unpack(cache *archive.Cache, key string) (string, error) {
+// unpack copies the embedded program with that key into the cache. It returns fs.ErrNotExist if there is none.
+func (c *Embedded) unpack(cache *archive.Cache, key string) (string, error) {
 	if c.Empty() {
 		return "", fs.ErrNotExist
 	}
-	i := slices.IndexFunc(c.index, func(p carriedProgram) bool { return p.key() == key })
+	i := slices.IndexFunc(c.index, func(p embeddedProgram) bool { return p.key() == key })
 	if i < 0 {
 		return "", fs.ErrNotExist
 	}
@@ -122,7 +122,7 @@ func (c *Carried) unpack(cache *archive.Cache, key string) (string, error) {
 			return err
 		}
 		if got := images.DigestOf(text); got != c.index[i].SHA256 {
-			return fmt.Errorf("its digest is %s, not %s: install roost again", got, c.index[i].SHA256)
+			return fmt.Errorf("its digest is %s, not %s: reinstall roost", got, c.index[i].SHA256)
 		}
 		return cache.PutEntry(Section, key, func(w io.Writer) error {
 			_, err := w.Write(text)
@@ -130,13 +130,13 @@ func (c *Carried) unpack(cache *archive.Cache, key string) (string, error) {
 		})
 	})
 	if err != nil {
-		return "", fmt.Errorf("cannot take program %s out of %s: %w", c.index[i].Package, c.path, err)
+		return "", fmt.Errorf("cannot extract program %s from %s: %w", c.index[i].Package, c.path, err)
 	}
 	return cache.Entry(Section, key)
 }
 
-// Carry adds programs to an ELF executable that carries none. Each is given by what it was compiled from.
-func Carry(executable string, programs map[Source]*Binary) (err error) {
+// Embed adds programs, keyed by their source, to an ELF executable that has none.
+func Embed(executable string, programs map[Source]*Binary) (err error) {
 	f, err := os.OpenFile(executable, os.O_RDWR, 0)
 	if err != nil {
 		return fmt.Errorf("cannot add programs: %w", err)
@@ -146,19 +146,19 @@ func Carry(executable string, programs map[Source]*Binary) (err error) {
 			err = fmt.Errorf("cannot add programs to %s: %w", executable, err)
 		}
 	}()
-	return addSection(f, carriedSection, func(w io.Writer) error { return writeCarried(w, programs) })
+	return addSection(f, embeddedSection, func(w io.Writer) error { return writeEmbedded(w, programs) })
 }
 
-func writeCarried(w io.Writer, programs map[Source]*Binary) error {
+func writeEmbedded(w io.Writer, programs map[Source]*Binary) error {
 	z := zip.NewWriter(w)
-	index := make([]carriedProgram, 0, len(programs))
+	index := make([]embeddedProgram, 0, len(programs))
 	paths := map[string]string{}
 	for s, b := range programs {
 		text, err := os.ReadFile(b.Path)
 		if err != nil {
 			return err
 		}
-		p := carriedProgram{
+		p := embeddedProgram{
 			Package:      s.Package,
 			Architecture: s.Architecture,
 			Toolchain:    b.Toolchain,
@@ -167,7 +167,7 @@ func writeCarried(w io.Writer, programs map[Source]*Binary) error {
 		}
 		index, paths[p.key()] = append(index, p), b.Path
 	}
-	slices.SortFunc(index, func(a, b carriedProgram) int {
+	slices.SortFunc(index, func(a, b embeddedProgram) int {
 		return cmp.Or(cmp.Compare(a.Package, b.Package), cmp.Compare(a.Architecture, b.Architecture))
 	})
 	for _, p := range index {
@@ -179,22 +179,22 @@ func writeCarried(w io.Writer, programs map[Source]*Binary) error {
 			return err
 		}
 	}
-	entry, err := z.Create(carriedIndex)
+	entry, err := z.Create(indexFile)
 	if err != nil {
 		return err
 	}
 	return errors.Join(json.NewEncoder(entry).Encode(index), z.Close())
 }
 
-// addSection appends a section to a 64-bit little-endian ELF file: its content, the names of all sections and their
-// table. The file's header, which is written last, then points to the new table; nothing else moves.
+// addSection adds a section to a 64-bit little-endian ELF file. It appends the content, a new section name table and a
+// new section header table, and then updates the file header to point to them. Nothing else moves.
 func addSection(f *os.File, name string, write func(w io.Writer) error) error {
 	old, err := elf.NewFile(f)
 	if err != nil {
 		return err
 	}
 	if old.Class != elf.ELFCLASS64 || old.Data != elf.ELFDATA2LSB || old.Section(name) != nil {
-		return fmt.Errorf("it is no 64-bit little-endian file, or has a section %s already", name)
+		return fmt.Errorf("it is not a 64-bit little-endian file, or already has a section %s", name)
 	}
 	var header elf.Header64
 	if err := binary.Read(io.NewSectionReader(f, 0, 64), binary.LittleEndian, &header); err != nil {

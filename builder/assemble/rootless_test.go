@@ -56,9 +56,9 @@ func TestCheckIDs(t *testing.T) {
 		"         0          0 4294967295\n": "",
 		"0 1000 1\n1 100000 65536\n":         "",
 		"0 1000 1\n1 100000 65535\n":         "",
-		"0 1000 1\n":                         "it has 1 user ids of the 65536",
+		"0 1000 1\n":                         "it has 1 user IDs, and 65536 are needed",
 		"0 1000 x\n":                         "cannot read the map",
-		"":                                   "it has 0 user ids",
+		"":                                   "it has 0 user IDs",
 		"0 1000 1\n1 100000 1000\n1001 200000 64535\n": "",
 	} {
 		err := checkIDs(uidMap)

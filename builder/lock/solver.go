@@ -1,11 +1,11 @@
 package lock
 
-// The solver is conflict-driven clause learning (Marques-Silva and Sakallah, GRASP, 1996; first unique implication
-// point). It knows variables and clauses only; what they mean lies in the graph. Occurrence lists are scanned whole
-// instead of watching two literals: a resolution has some thousand short clauses, and plain lists let clauses appear
-// during the search.
+// The solver uses conflict-driven clause learning (Marques-Silva and Sakallah, GRASP, 1996; first unique implication
+// point). It handles only variables and clauses; the graph defines their meaning. It scans entire occurrence lists
+// instead of watching two literals, because a resolution has only a few thousand short clauses, and plain lists allow
+// adding clauses during the search.
 
-// literal is a variable (a candidate) that is chosen, or, with not, that is not.
+// literal is a variable (a candidate package) or its negation.
 type literal int32
 
 func yes(v int) literal           { return literal(v << 1) }
@@ -17,39 +17,39 @@ func (l literal) negate() literal { return l ^ 1 }
 type value int8
 
 const (
-	open value = iota
-	holds
-	fails
+	unassigned value = iota
+	isTrue
+	isFalse
 )
 
-// clause is satisfied when one of its literals holds.
+// clause is satisfied if one of its literals is true.
 type clause struct {
 	literals []literal
-	fact     int   // number of the fact it states; none for a learned clause
-	parents  []int // of a learned clause: the clauses it follows from
+	fact     int   // index of its fact; none for a learned clause
+	parents  []int // for a learned clause, the clauses it is derived from
 }
 
 const none = -1
 
 type solver struct {
-	expand func(v int) []clause   // clauses that matter once v is chosen; called once per variable
-	decide func() (literal, bool) // next decision under the present values; false when all is decided
+	expand func(v int) []clause   // returns the clauses that apply once v is chosen; called once per variable
+	decide func() (literal, bool) // returns the next decision, or false if all are made
 
 	clauses  []clause
-	occurs   [][]int // by literal, the clauses it stands in
+	occurs   [][]int // by literal, the clauses that contain it
 	values   []value // by variable
 	levels   []int
 	reasons  []int // clause that forced the variable, or none
 	expanded []bool
 	trail    []literal
 	limits   []int // length of the trail at each decision
-	head     int   // of the trail, what is propagated
+	head     int   // index of the first unpropagated literal in the trail
 }
 
 // grow makes room for n variables.
 func (s *solver) grow(n int) {
 	for len(s.values) < n {
-		s.values = append(s.values, open)
+		s.values = append(s.values, unassigned)
 		s.levels = append(s.levels, 0)
 		s.reasons = append(s.reasons, none)
 		s.expanded = append(s.expanded, false)
@@ -59,13 +59,13 @@ func (s *solver) grow(n int) {
 
 func (s *solver) value(l literal) value {
 	v := s.values[l.variable()]
-	if v == open || l&1 == 0 {
+	if v == unassigned || l&1 == 0 {
 		return v
 	}
-	return holds + fails - v
+	return isTrue + isFalse - v
 }
 
-// add takes a clause and returns its number.
+// add adds a clause and returns its index.
 func (s *solver) add(c clause) int {
 	n := len(s.clauses)
 	s.clauses = append(s.clauses, c)
@@ -76,7 +76,7 @@ func (s *solver) add(c clause) int {
 	return n
 }
 
-// solve chooses values until decide has no question left. On failure it returns the facts that cannot hold together.
+// solve assigns values until decide has no decision left. On failure it returns an unsatisfiable core of facts.
 func (s *solver) solve() (core []int, ok bool) {
 	for n := range s.clauses { // clauses given beforehand
 		if conflict := s.check(n); conflict != none {
@@ -104,15 +104,15 @@ func (s *solver) solve() (core []int, ok bool) {
 func (s *solver) assign(l literal, reason int) {
 	v := l.variable()
 	s.grow(v + 1)
-	s.values[v] = holds
+	s.values[v] = isTrue
 	if l&1 == 1 {
-		s.values[v] = fails
+		s.values[v] = isFalse
 	}
 	s.levels[v], s.reasons[v] = len(s.limits), reason
 	s.trail = append(s.trail, l)
 }
 
-// propagate draws all consequences and returns a violated clause or none.
+// propagate performs unit propagation and returns a violated clause, or none.
 func (s *solver) propagate() int {
 	for s.head < len(s.trail) {
 		l := s.trail[s.head]
@@ -138,14 +138,14 @@ func (s *solver) propagate() int {
 	return none
 }
 
-// check looks at one clause: it returns it when violated, and assigns its last open literal when there is only one.
+// check returns clause n if it is violated. If it has exactly one unassigned literal, check assigns it.
 func (s *solver) check(n int) int {
 	last, count := literal(0), 0
 	for _, l := range s.clauses[n].literals {
 		switch s.value(l) {
-		case holds:
+		case isTrue:
 			return none
-		case open:
+		case unassigned:
 			last, count = l, count+1
 		}
 	}
@@ -158,8 +158,7 @@ func (s *solver) check(n int) int {
 	return none
 }
 
-// learn derives a clause from a conflict, goes back to where it would have forced a value, and lets it force that
-// value.
+// learn derives a clause from a conflict, backjumps to the level at which it becomes unit, and asserts its literal.
 func (s *solver) learn(conflict int) {
 	level := len(s.limits)
 	seen := map[int]bool{}
@@ -171,7 +170,7 @@ func (s *solver) learn(conflict int) {
 	for {
 		for _, l := range s.clauses[reason].literals {
 			v := l.variable()
-			if seen[v] || s.value(l) == holds {
+			if seen[v] || s.value(l) == isTrue {
 				continue
 			}
 			seen[v] = true
@@ -199,11 +198,11 @@ func (s *solver) learn(conflict int) {
 	s.assign(uip.negate(), n)
 }
 
-// backTo forgets everything decided after a level.
+// backTo undoes all assignments after a decision level.
 func (s *solver) backTo(level int) {
 	for len(s.trail) > s.limits[level] {
 		last := len(s.trail) - 1
-		s.values[s.trail[last].variable()] = open
+		s.values[s.trail[last].variable()] = unassigned
 		s.trail = s.trail[:last]
 	}
 	s.limits = s.limits[:level]
@@ -227,7 +226,7 @@ func (s *solver) core(conflict int) []int {
 		}
 		queue = append(queue, s.clauses[n].parents...)
 		for _, l := range s.clauses[n].literals {
-			if v := l.variable(); s.values[v] != open && s.levels[v] == 0 {
+			if v := l.variable(); s.values[v] != unassigned && s.levels[v] == 0 {
 				queue = append(queue, s.reasons[v])
 			}
 		}

@@ -25,16 +25,16 @@ func TestProgramsCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {
-		programs builder.Programs
+		programs builder.RemoteCache
 		want     string
 	}{
-		{builder.Programs{}, ""},
-		{builder.Programs{From: filepath.Join(dir, "later"), To: filepath.Join(dir, "later")}, ""},
-		{builder.Programs{From: "registry.test/team/programs", To: dir}, ""},
-		{builder.Programs{From: "a:b"}, "cannot parse depot reference"},
-		{builder.Programs{To: "a:b"}, "cannot parse depot reference"},
-		{builder.Programs{To: file}, "name a directory or a registry"},
-		{builder.Programs{To: "archive:" + filepath.Join(dir, "new")}, "name a directory or a registry"},
+		{builder.RemoteCache{}, ""},
+		{builder.RemoteCache{From: filepath.Join(dir, "later"), To: filepath.Join(dir, "later")}, ""},
+		{builder.RemoteCache{From: "registry.test/team/programs", To: dir}, ""},
+		{builder.RemoteCache{From: "a:b"}, "cannot parse depot reference"},
+		{builder.RemoteCache{To: "a:b"}, "cannot parse depot reference"},
+		{builder.RemoteCache{To: file}, "name a directory or a registry"},
+		{builder.RemoteCache{To: "archive:" + filepath.Join(dir, "new")}, "name a directory or a registry"},
 	} {
 		err := test.programs.Check()
 		if test.want == "" && err != nil || test.want != "" && (err == nil ||
@@ -133,7 +133,7 @@ func TestPackagedPrograms(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "cannot compile alone") {
 		t.Errorf("with a damaged program: %v", err)
 	}
-	if !strings.Contains(warned, "install roost-programs again") {
+	if !strings.Contains(warned, "reinstall roost-programs") {
 		t.Errorf("the warning is %q", warned)
 	}
 }
@@ -165,7 +165,7 @@ func TestSharedPrograms(t *testing.T) {
 	}
 	shared := "docker://" + depottest.Locked(t) + "/team/programs"
 	order := w.order(filepath.Join(t.TempDir(), "depot"))
-	order.Programs = builder.Programs{From: shared, To: shared}
+	order.Programs = builder.RemoteCache{From: shared, To: shared}
 	want, err := first.Build(t.Context(), order)
 	if err != nil {
 		t.Fatal(err)

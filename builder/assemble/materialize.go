@@ -23,12 +23,12 @@ import (
 	"roost/images"
 )
 
-// materialise writes t as real files below directory dir, which exists. Contents are linked from the store where owner
-// and mode allow, which is safe because whoever works on the files does so through an overlay. Each content is linked
-// once, for programs take two names of one inode for one file and refuse to copy between them.
+// materialize writes t as real files under the existing directory dir. Blobs are hard-linked from the store if owner
+// and mode allow it, which is safe because jobs access them through an overlay. Each blob is linked only once, because
+// programs treat two names of one inode as the same file and refuse to copy between them.
 //
-// Files that hide picks are left out.
-func (a *assembly) materialise(ctx context.Context, t tree.Tree, dir string, hide func(path string) bool) error {
+// Files for which hide returns true are omitted.
+func (a *assembly) materialize(ctx context.Context, t tree.Tree, dir string, hide func(path string) bool) error {
 	var files []tree.Entry
 	for _, e := range t.Entries() {
 		if e.Type == tree.File && hide != nil && hide(e.Path) {
@@ -39,7 +39,7 @@ func (a *assembly) materialise(ctx context.Context, t tree.Tree, dir string, hid
 			continue
 		}
 		if err := makeSpecial(dir, e); err != nil {
-			return fmt.Errorf("cannot lay out %s: %w", e.Path, err)
+			return fmt.Errorf("cannot create %s: %w", e.Path, err)
 		}
 	}
 	linked := onceSet{seen: map[images.Digest]bool{}}
@@ -48,7 +48,7 @@ func (a *assembly) materialise(ctx context.Context, t tree.Tree, dir string, hid
 		g.Go(func() error {
 			for _, e := range part {
 				if err := errors.Join(ctx.Err(), a.makeFile(dir, e, &linked)); err != nil {
-					return fmt.Errorf("cannot lay out %s: %w", e.Path, err)
+					return fmt.Errorf("cannot create %s: %w", e.Path, err)
 				}
 			}
 			return nil
@@ -67,10 +67,10 @@ func (a *assembly) materialise(ctx context.Context, t tree.Tree, dir string, hid
 	return nil
 }
 
-// fileTime is when all files were made, as far as programs can see.
+// fileTime returns the modification time that jobs see on all files.
 func fileTime() time.Time { return time.Unix(tree.FileTime, 0) }
 
-// onceSet says true the first time it is asked about a digest.
+// onceSet detects the first use of each digest.
 type onceSet struct {
 	mu   sync.Mutex
 	seen map[images.Digest]bool
@@ -104,7 +104,7 @@ func makeSpecial(dir string, e tree.Entry) error {
 	if err != nil {
 		return err
 	}
-	return dress(name, e)
+	return setMetadata(name, e)
 }
 
 func (a *assembly) makeFile(dir string, e tree.Entry, linked *onceSet) error {
@@ -129,7 +129,7 @@ func (a *assembly) makeFile(dir string, e tree.Entry, linked *onceSet) error {
 	if err := errors.Join(err, to.Close()); err != nil {
 		return err
 	}
-	if err := dress(name, e); err != nil {
+	if err := setMetadata(name, e); err != nil {
 		return err
 	}
 	if err := os.Chtimes(name, fileTime(), fileTime()); err != nil || !once {
@@ -138,40 +138,40 @@ func (a *assembly) makeFile(dir string, e tree.Entry, linked *onceSet) error {
 	return a.copies.keep(e, name)
 }
 
-// copies are files that cannot be linked from the store, for their owner or mode, with second names in a directory:
-// the next job links them from there. A nil one keeps nothing.
+// copies caches, as hard links in a directory, the files that cannot be linked from the store because of their owner
+// or mode. Later jobs link them from there. A nil copies caches nothing.
 type copies struct {
 	dir string
 
 	mu   sync.Mutex
-	kept map[copied]string
+	kept map[copyKey]string
 }
 
-// copied is what a file must have in common with a copy to be the same.
-type copied struct {
+// copyKey identifies a copy by content, mode and owner.
+type copyKey struct {
 	blob           images.Digest
 	mode, uid, gid uint32
 }
 
-// link gives the copy of e the name, and tells whether there was one.
+// link hard-links the cached copy of e to name, and reports whether there was one.
 func (c *copies) link(e tree.Entry, name string) bool {
 	if c == nil {
 		return false
 	}
 	c.mu.Lock()
-	from, ok := c.kept[copied{e.Blob, e.Mode, e.UID, e.GID}]
+	from, ok := c.kept[copyKey{e.Blob, e.Mode, e.UID, e.GID}]
 	c.mu.Unlock()
 	return ok && os.Link(from, name) == nil
 }
 
-// keep takes the file name, which is e, as a copy.
+// keep caches the file name as the copy of e.
 func (c *copies) keep(e tree.Entry, name string) error {
 	if c == nil {
 		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	key := copied{e.Blob, e.Mode, e.UID, e.GID}
+	key := copyKey{e.Blob, e.Mode, e.UID, e.GID}
 	if c.kept[key] != "" {
 		return nil
 	}
@@ -183,8 +183,9 @@ func (c *copies) keep(e tree.Entry, name string) error {
 	return nil
 }
 
-// dress gives a new file its owner, mode and attributes, in the order in which the kernel does not undo them.
-func dress(name string, e tree.Entry) error {
+// setMetadata sets a new file's owner, mode and extended attributes. The order matters, because chown clears setuid
+// bits and capabilities.
+func setMetadata(name string, e tree.Entry) error {
 	if e.UID != 0 || e.GID != 0 {
 		if err := os.Lchown(name, int(e.UID), int(e.GID)); err != nil {
 			return err
@@ -203,7 +204,7 @@ func dress(name string, e tree.Entry) error {
 	return nil
 }
 
-// absorb applies to t what an overlay's upper directory holds: new and changed files, whiteouts and opaque directories
+// absorb applies an overlay's upper directory to t: new and changed files, whiteouts and opaque directories
 // (Documentation/filesystems/overlayfs.rst).
 func (a *assembly) absorb(t tree.Tree, upper string) (tree.Tree, error) {
 	d := t.Draft()
@@ -224,16 +225,16 @@ func (a *assembly) absorb(t tree.Tree, upper string) (tree.Tree, error) {
 		return a.absorbFile(d, name, at)
 	})
 	if err != nil {
-		return tree.Tree{}, fmt.Errorf("cannot take over changed files: %w", err)
+		return tree.Tree{}, fmt.Errorf("cannot collect changed files: %w", err)
 	}
 	return d.Tree()
 }
 
-// isVolatile picks what a run leaves behind that is of no use to any later one.
+// isVolatile reports whether a path is a leftover of a job that no later job needs.
 func isVolatile(at string) bool {
 	switch at {
 	case "/dev", "/proc", "/sys", "/run", "/tmp", "/var/cache/ldconfig", "/etc/.pwd.lock",
-		policy, names, database + "/lock", database + "/lock-frontend", database + "/triggers/Lock", database +
+		policy, hostsFile, database + "/lock", database + "/lock-frontend", database + "/triggers/Lock", database +
 			"/updates", database + "/tmp.ci":
 		return true
 	}
@@ -242,8 +243,8 @@ func isVolatile(at string) bool {
 		strings.HasPrefix(at, "/var/cache/debconf/") && strings.HasSuffix(at, "-old")
 }
 
-// absorbLog takes over that a log file is there and whose it is, where a package's script gave it to somebody: who may
-// not write to the directory needs it. What the build logged is not for the image.
+// absorbLog records a log file as an empty file if a maintainer script changed its owner, who may be unable to create
+// it in the directory. The build's log output does not belong in the image.
 func (a *assembly) absorbLog(d *tree.Draft, name, at string) error {
 	var st unix.Stat_t
 	if err := unix.Lstat(name, &st); err != nil {
@@ -315,8 +316,8 @@ func (a *assembly) putFile(name string) (images.Digest, int64, error) {
 	return a.Store.Put(f)
 }
 
-// readXattrs returns the attributes that belong in an image (capabilities and the user's own), and whether the overlay
-// marked the directory as opaque.
+// readXattrs returns the attributes that belong in an image (capabilities and user.*), and whether the overlay marked
+// the directory as opaque.
 func readXattrs(name string) (xattrs []tree.Xattr, opaque bool, err error) {
 	list := make([]byte, 4096)
 	n, err := unix.Llistxattr(name, list)

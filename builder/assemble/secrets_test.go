@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
-	"fmt"
 	"math/big"
 	"slices"
 	"strings"
@@ -65,12 +64,12 @@ func TestMadeKeys(t *testing.T) {
 		}
 	}
 	for _, want := range []string{
-		"the secret /etc/chat/bytes", "the private key /etc/chat/chat.key", "the secret /etc/chat/password",
+		"secret /etc/chat/bytes ", "private key /etc/chat/chat.key ", "secret /etc/chat/password ",
 		"a password in /etc/roundcube/config.inc.php",
 	} {
-		told := func(w string) bool { return strings.HasPrefix(w, fmt.Sprintf("packages made %s,", want)) }
-		if !slices.ContainsFunc(r.Warnings, told) || len(r.Warnings) != 4 {
-			t.Errorf("the writer does not hear of %s, but %q", want, r.Warnings)
+		mentions := func(w string) bool { return strings.Contains(w, "generated "+want) }
+		if !slices.ContainsFunc(r.Warnings, mentions) || len(r.Warnings) != 4 {
+			t.Errorf("no warning about %s in %q", want, r.Warnings)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func TestWrong(t *testing.T) {
 			if err == nil {
 				t.Fatal("the recipe was accepted")
 			}
-			var faults Faults
+			var faults ErrorList
 			if !errors.As(err, &faults) {
 				t.Fatalf("not faults: %v", err)
 			}

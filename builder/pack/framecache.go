@@ -8,31 +8,31 @@ import (
 	"os"
 )
 
-// shelved is a frame of a transport copy.
-type shelved struct {
+// frameInfo describes one frame of a transport copy.
+type frameInfo struct {
 	Plain  []byte `json:"plain"`  // SHA-256 of its content
 	Packed []byte `json:"packed"` // SHA-256 of the frame
 	Size   int64  `json:"size"`   // bytes of the frame
 }
 
-// shelf is the last transport copy of an image with this name, whose frames the next one takes over where the content
-// is the same. That saves most of the work when little changed, and changes no byte: a frame depends on its content
-// only. Its methods may be called on nil, which is an empty shelf.
-type shelf struct {
+// frameCache is the previous transport copy of an image with the same name. The next build reuses its frames where the
+// content is unchanged. That saves most of the work after a small change and does not affect the output, because a
+// frame depends only on its content. A nil frameCache is empty.
+type frameCache struct {
 	file *os.File
-	at   map[[sha256.Size]byte]place
+	at   map[[sha256.Size]byte]frameLocation
 }
 
-type place struct {
+type frameLocation struct {
 	offset int64
-	frame  shelved
+	frame  frameInfo
 }
 
 // framesOutput is the output of the root image's step that lists the frames of its transport copy.
 const framesOutput = "frames"
 
-// openShelf returns what lies under a name, nil when there is nothing of use.
-func (s stages) openShelf(name string) *shelf {
+// openFrameCache returns the frame cache with that name, or nil if there is no usable one.
+func (s stages) openFrameCache(name string) *frameCache {
 	at, err := s.cache.Entry(Section, name)
 	if err != nil {
 		return nil
@@ -49,7 +49,7 @@ func (s stages) openShelf(name string) *shelf {
 	if err != nil {
 		return nil
 	}
-	var frames []shelved
+	var frames []frameInfo
 	if json.Unmarshal(text, &frames) != nil {
 		return nil
 	}
@@ -57,29 +57,29 @@ func (s stages) openShelf(name string) *shelf {
 	if err != nil {
 		return nil
 	}
-	return newShelf(file, frames)
+	return newFrameCache(file, frames)
 }
 
-// newShelf returns a shelf of the frames that a file holds, one behind the other.
-func newShelf(file *os.File, frames []shelved) *shelf {
-	out := &shelf{file: file, at: make(map[[sha256.Size]byte]place, len(frames))}
+// newFrameCache indexes the concatenated frames in file.
+func newFrameCache(file *os.File, frames []frameInfo) *frameCache {
+	out := &frameCache{file: file, at: make(map[[sha256.Size]byte]frameLocation, len(frames))}
 	offset := int64(0)
 	for _, f := range frames {
 		if len(f.Plain) == sha256.Size && f.Size > 0 && f.Size <= 2*maxFrame {
-			out.at[[sha256.Size]byte(f.Plain)] = place{offset, f}
+			out.at[[sha256.Size]byte(f.Plain)] = frameLocation{offset, f}
 		}
 		offset += f.Size
 	}
 	return out
 }
 
-// shelve makes the outputs of a step what openShelf finds under a name.
-func (s stages) shelve(name, key string) error {
+// saveFrameCache records the outputs of the step key as the frame cache with that name.
+func (s stages) saveFrameCache(name, key string) error {
 	return s.cache.PutEntry(Section, name, func(w io.Writer) error { _, err := io.WriteString(w, key); return err })
 }
 
-// take returns the frame of a content, nil if it is not there or damaged.
-func (s *shelf) take(plain [sha256.Size]byte) []byte {
+// get returns the frame for a content hash, or nil if it is missing or damaged.
+func (s *frameCache) get(plain [sha256.Size]byte) []byte {
 	if s == nil {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (s *shelf) take(plain [sha256.Size]byte) []byte {
 	return packed
 }
 
-func (s *shelf) Close() error {
+func (s *frameCache) Close() error {
 	if s == nil {
 		return nil
 	}

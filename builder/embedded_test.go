@@ -33,7 +33,7 @@ func TestCarriedPrograms(t *testing.T) {
 	if err := os.WriteFile(executable, text, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := program.Carry(executable, map[program.Source]*program.Binary{s: b}); err != nil {
+	if err := program.Embed(executable, map[program.Source]*program.Binary{s: b}); err != nil {
 		t.Fatal(err)
 	}
 

@@ -14,8 +14,8 @@ import (
 	"roost/builder/program"
 )
 
-// licences returns the terms of everything that these programs are made of: of Roost, of Go, and of each module.
-func licences(programs []string) ([]byte, error) {
+// licenses returns the license texts of everything linked into the programs: Roost, Go and each module.
+func licenses(programs []string) ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteString("Roost\n\n")
 	module, err := program.FindModule(".")
@@ -25,14 +25,14 @@ func licences(programs []string) ([]byte, error) {
 	if own, err := os.ReadFile(filepath.Join(module, "LICENSE")); err == nil {
 		b.Write(own)
 	} else {
-		b.WriteString("Its sources name no licence. Ask its authors before you pass it on.\n")
+		b.WriteString("The sources have no license. Ask the authors before you redistribute it.\n")
 	}
-	users := map[string][]string{} // text to the modules that have it
+	users := map[string][]string{} // modules by license text
 	goroot, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
-		return nil, fmt.Errorf("cannot find Go's licence: %w", err)
+		return nil, fmt.Errorf("cannot find Go's license: %w", err)
 	}
-	if err := addTerms(users, "Go", strings.TrimSpace(string(goroot))); err != nil {
+	if err := addLicense(users, "Go", strings.TrimSpace(string(goroot))); err != nil {
 		return nil, err
 	}
 	args := []string{"mod", "download", "-json"}
@@ -45,7 +45,7 @@ func licences(programs []string) ([]byte, error) {
 			if m.Replace != nil {
 				m = m.Replace
 			}
-			// what has no real version lies in Roost's own sources
+			// a module without a real version is part of Roost's own sources
 			if name := m.Path + "@" + m.Version; strings.HasPrefix(m.Version, "v") && !slices.Contains(args, name) {
 				args = append(args, name)
 			}
@@ -60,7 +60,7 @@ func licences(programs []string) ([]byte, error) {
 		if err := found.Decode(&m); err != nil {
 			return nil, fmt.Errorf("cannot find the modules of roost: %w", err)
 		}
-		if err := addTerms(users, m.Path+" "+m.Version, m.Dir); err != nil {
+		if err := addLicense(users, m.Path+" "+m.Version, m.Dir); err != nil {
 			return nil, err
 		}
 	}
@@ -76,11 +76,11 @@ func licences(programs []string) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// addTerms reads the licence and notice files of a directory.
-func addTerms(users map[string][]string, name, dir string) error {
+// addLicense reads the license and notice files in a directory.
+func addLicense(users map[string][]string, name, dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return fmt.Errorf("cannot read the licence of %s: %w", name, err)
+		return fmt.Errorf("cannot read the license of %s: %w", name, err)
 	}
 	found := false
 	for _, e := range entries {
@@ -97,7 +97,7 @@ func addTerms(users map[string][]string, name, dir string) error {
 		found = true
 	}
 	if !found {
-		return fmt.Errorf("cannot find the licence of %s in %s", name, dir)
+		return fmt.Errorf("cannot find the license of %s in %s", name, dir)
 	}
 	return nil
 }

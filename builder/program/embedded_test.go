@@ -34,7 +34,7 @@ func TestCarried(t *testing.T) {
 	if c, err := OpenCarried(executable); err != nil || !c.Empty() {
 		t.Fatalf("before it carries any: %+v, %v", c, err)
 	}
-	if err := Carry(executable, programs); err != nil {
+	if err := Embed(executable, programs); err != nil {
 		t.Fatal(err)
 	}
 	if said, ok := call(t, executable, "carrier"); !ok || said != "hello" {
@@ -43,7 +43,7 @@ func TestCarried(t *testing.T) {
 	if info, err := buildinfo.ReadFile(executable); err != nil || info.Main.Path != "roost" {
 		t.Errorf("build information %+v, %v", info, err)
 	}
-	if err := Carry(executable, programs); err == nil {
+	if err := Embed(executable, programs); err == nil {
 		t.Error("it carries programs twice")
 	}
 
@@ -68,19 +68,19 @@ func TestCarried(t *testing.T) {
 		}
 	}
 	for name := range texts {
-		same(Source{Package: name, Architecture: "amd64", Carried: carried})
+		same(Source{Package: name, Architecture: "amd64", Embedded: carried})
 		// the same sources need no compiler
-		same(Source{Module: dir, Package: name, Architecture: "amd64", Carried: carried})
+		same(Source{Module: dir, Package: name, Architecture: "amd64", Embedded: carried})
 	}
 	write(t, filepath.Join(dir, "cmd/hello/more.go"), "package main\n")
 	if _, err := Compile(t.Context(), openCache(t), Source{Module: dir, Package: "./cmd/hello", Architecture: "amd64",
-		Carried: carried}); !errors.Is(err, errNoGo) {
+		Embedded: carried}); !errors.Is(err, errNoGo) {
 		t.Errorf("changed sources without Go: %v", err)
 	}
-	for _, none := range []Source{{Package: "./cmd/none", Architecture: "amd64", Carried: carried},
-		{Package: "./cmd/hello", Architecture: "arm64", Carried: carried}, {Package: "./cmd/hello"}} {
+	for _, none := range []Source{{Package: "./cmd/none", Architecture: "amd64", Embedded: carried},
+		{Package: "./cmd/hello", Architecture: "arm64", Embedded: carried}, {Package: "./cmd/hello"}} {
 		if _, err := Compile(t.Context(), openCache(t), none); err == nil ||
-			!strings.Contains(err.Error(), "does not carry it") {
+			!strings.Contains(err.Error(), "not embedded in this roost") {
 			t.Errorf("%+v: %v", none, err)
 		}
 	}
@@ -102,7 +102,7 @@ func TestCarriedDamaged(t *testing.T) {
 	if err := os.WriteFile(executable, plain, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := Carry(executable, map[Source]*Binary{s: b}); err != nil {
+	if err := Embed(executable, map[Source]*Binary{s: b}); err != nil {
 		t.Fatal(err)
 	}
 	whole, err := os.ReadFile(executable)
@@ -122,7 +122,7 @@ func TestCarriedDamaged(t *testing.T) {
 		got, err := Compile(
 			t.Context(),
 			openCache(t),
-			Source{Package: s.Package, Architecture: s.Architecture, Carried: carried},
+			Source{Package: s.Package, Architecture: s.Architecture, Embedded: carried},
 		)
 		if err != nil {
 			continue

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/mod/sumdb/note"
 )
 
-// databaseKey is the key of sum.golang.org, as the go command has it.
+// databaseKey is the key of sum.golang.org, as built into the go command.
 const databaseKey = "sum.golang.org+033de0ae+Ac4zctda0e5eza+HJyk9SxEdh+s3Ux18htTTAD8OuAn8"
 
-// sum returns the sum that a toolchain has to have.
+// sum returns the expected checksum of a toolchain.
 func (s *Store) sum(ctx context.Context, m module.Version) (string, error) {
 	version := strings.TrimSuffix(strings.TrimPrefix(m.Version, versionPrefix), platform())
 	if sum, ok := s.known()[version]; ok {
@@ -26,25 +26,25 @@ func (s *Store) sum(ctx context.Context, m module.Version) (string, error) {
 	}
 	lines, err := lookUp(ctx, m)
 	if err != nil {
-		return "", fmt.Errorf("cannot learn its sum, which roost does not carry, from the checksum database: %w", err)
+		return "", fmt.Errorf("cannot look up its checksum in the checksum database: %w", err)
 	}
 	for _, line := range lines {
 		if words := strings.Fields(line); len(words) == 3 && words[0] == m.Path && words[1] == m.Version {
 			return words[2], nil
 		}
 	}
-	return "", errors.New("the checksum database has no sum of it")
+	return "", errors.New("the checksum database has no entry for it")
 }
 
-// lookUp asks the checksum database that GOSUMDB names for a module's lines of go.sum.
+// lookUp fetches a module's go.sum lines from the checksum database that GOSUMDB selects.
 func lookUp(ctx context.Context, m module.Version) ([]string, error) {
 	words := strings.Fields(cmp.Or(setting("GOSUMDB"), "sum.golang.org"))
 	switch {
 	case len(words) == 0 || words[0] == "off":
-		return nil, errors.New("GOSUMDB=off forbids to ask it")
+		return nil, errors.New("lookup disabled by GOSUMDB=off")
 	case words[0] == "sum.golang.org":
 		words[0] = databaseKey
-	case words[0] == "sum.golang.google.cn": // another address of the same
+	case words[0] == "sum.golang.google.cn": // a mirror of sum.golang.org
 		words = []string{databaseKey, "https://sum.golang.google.cn"}
 	}
 	verifier, err := note.NewVerifier(words[0])
@@ -64,8 +64,7 @@ func lookUp(ctx context.Context, m module.Version) ([]string, error) {
 	return sumdb.NewClient(d).Lookup(m.Path, m.Version)
 }
 
-// findDatabase returns the address of a checksum database: that of the first proxy that passes questions on, else its
-// own.
+// findDatabase returns the URL of a checksum database: through the first proxy that supports it, or else directly.
 func findDatabase(ctx context.Context, name string) (*url.URL, error) {
 	var found *url.URL
 	err := tryProxies(func(base *url.URL) error {
@@ -94,8 +93,8 @@ func readSmall(ctx context.Context, u *url.URL) ([]byte, error) {
 	return text, errors.Join(err, body.Close())
 }
 
-// database is what [sumdb.Client] needs for one question. It remembers nothing: the answer is kept as the toolchain
-// itself.
+// database implements the operations of a [sumdb.Client] for one lookup. It caches nothing, because the verified
+// toolchain itself is cached.
 type database struct {
 	key  string
 	base *url.URL
@@ -108,7 +107,7 @@ func (d *database) ReadConfig(file string) ([]byte, error) {
 	if file == "key" {
 		return []byte(d.key), nil
 	}
-	return nil, nil // no state of the database is known yet
+	return nil, nil // no previous tree state
 }
 
 func (d *database) WriteConfig(string, []byte, []byte) error { return nil }

@@ -11,7 +11,7 @@ import (
 	"roost/builder/tree"
 )
 
-// dpkg's database in the tree while packages are configured; the seal moves it (see databaseHome).
+// database is dpkg's database directory while packages are configured. Sealing moves it to sealedDatabase.
 const database = "/var/lib/dpkg"
 
 // text reads a file of d; a missing one is empty.
@@ -26,7 +26,7 @@ func (a *assembly) text(d *tree.Draft, name string) ([]byte, error) {
 	return a.Store.ReadFile(e.Blob)
 }
 
-// write puts a file of root's with mode into d.
+// write puts a file owned by root into d.
 func (a *assembly) write(d *tree.Draft, name string, mode uint32, content []byte) error {
 	blob, err := a.Store.PutBytes(content)
 	if err != nil {
@@ -35,7 +35,7 @@ func (a *assembly) write(d *tree.Draft, name string, mode uint32, content []byte
 	return d.Put(tree.Entry{Path: name, Type: tree.File, Mode: mode, Blob: blob, Size: int64(len(content))})
 }
 
-// register writes what dpkg --unpack would have written about layers: status, info files and triggers. dpkg then
+// register writes the status, info files and triggers that dpkg --unpack would have written for layers. dpkg then
 // configures them as if it had unpacked them itself.
 func (a *assembly) register(d *tree.Draft, layers []*layer, own *ownership) error {
 	status, err := a.text(d, database+"/status")
@@ -53,7 +53,7 @@ func (a *assembly) register(d *tree.Draft, layers []*layer, own *ownership) erro
 			return err
 		}
 	}
-	for l := range own.lost { // of lower groups, too
+	for l := range own.lost { // including those of lower groups
 		if _, ok := d.Lookup(database + "/info/" + l.infoName() + ".list"); !ok {
 			continue
 		}
@@ -102,8 +102,8 @@ func statusParagraph(l *layer, conffiles string) string {
 	return p.String() + "\n"
 }
 
-// infoName is the stem of the package's files in info/: multi-arch packages that may be installed twice carry their
-// architecture.
+// infoName returns the stem of the package's files in info/. It includes the architecture for co-installable
+// multi-arch packages.
 func (l *layer) infoName() string {
 	if l.control.Get("Multi-Arch") == "same" {
 		return l.Name + ":" + l.control.Get("Architecture")
@@ -133,9 +133,8 @@ func (a *assembly) registerInfo(d *tree.Draft, l *layer, own *ownership) error {
 	return a.write(d, stem+"list", 0o644, []byte(own.list(l)))
 }
 
-// registerTriggers adds the triggers that layers are interested in to dpkg's records, and marks as activated each file
-// trigger whose directory a layer writes to (deb-triggers(5)). Packages that are not configured yet ignore it, as they
-// do in dpkg.
+// registerTriggers records the trigger interests of layers, and activates each file trigger whose directory a layer
+// writes to (deb-triggers(5)). As in dpkg, packages that are not configured yet ignore the activation.
 func (a *assembly) registerTriggers(d *tree.Draft, layers []*layer) error {
 	files, err := a.text(d, database+"/triggers/File")
 	if err != nil {
@@ -171,7 +170,7 @@ func (a *assembly) registerTriggers(d *tree.Draft, layers []*layer) error {
 	return a.activate(d, lines, layers)
 }
 
-// interest is one interest directive: trigger name, and what dpkg appends to the package's name in its records.
+// interest is one interest directive: the trigger name, and the suffix that dpkg appends to the package name.
 type interest struct{ name, suffix string }
 
 func interests(text []byte) []interest {
@@ -191,7 +190,7 @@ func interests(text []byte) []interest {
 	return all
 }
 
-// activate writes the list of activated file triggers that dpkg takes up at its next run.
+// activate writes the list of activated file triggers that dpkg processes on its next run.
 func (a *assembly) activate(d *tree.Draft, fileTriggers []string, layers []*layer) error {
 	wanted := map[string]bool{}
 	for _, line := range fileTriggers {

@@ -27,33 +27,32 @@ import (
 	"roost/images/keys"
 )
 
-// batch is a release in the making. Its parts are made at the same time as far as they do not need each other:
-// programs are compiled while packages are fetched and configured, and the initrd is packed while the tree is still
-// being assembled.
-type batch struct {
+// pipeline is one build in progress. Independent stages run concurrently: programs are compiled while packages are
+// fetched and configured, and the initrd is packed while the tree is still being assembled.
+type pipeline struct {
 	*Workshop
 	recipe *recipe.Recipe
 	lock   *lock.Lock
-	// the lock with the numbers of all accounts that packages make; of assemble and what comes after it
+	// pinned is the lock plus the IDs of all accounts that packages create. It is valid from assemble on.
 	pinned *lock.Lock
 	keys   *keys.Set
-	module string // directory of Roost's own sources; empty where the carried programs are taken
+	module string // directory of Roost's own sources; empty if the embedded programs are used
 	store  *tree.Store
 	cores  *cores.Pool
 
-	shared   *shared          // compiled programs
-	compiler program.Compiler // of published modules
-	meter    *program.Meter   // of all compilers
+	shared   *programCache    // remote cache of compiled programs
+	compiler program.Compiler // for published modules
+	meter    *program.Meter   // progress of all compilers
 
-	compiled   chan struct{}     // closed when the programs are there, which are:
-	init       *program.Binary   // of the initrd
-	programs   []*program.Binary // as Recipe.Programs
-	containers []string          // archives, as Recipe.Containers
+	compiled   chan struct{}     // closed once the following fields are set
+	init       *program.Binary   // the initrd's init
+	programs   []*program.Binary // parallel to Recipe.Programs
+	containers []string          // archives, parallel to Recipe.Containers
 
 	initrd errgroup.Group // packs parts of the initrd
 }
 
-func (w *Workshop) begin(r *recipe.Recipe, l *lock.Lock, set *keys.Set) (*batch, error) {
+func (w *Workshop) newPipeline(r *recipe.Recipe, l *lock.Lock, set *keys.Set) (*pipeline, error) {
 	store, err := OpenTrees(w.Cache)
 	if err != nil {
 		return nil, err
@@ -64,7 +63,7 @@ func (w *Workshop) begin(r *recipe.Recipe, l *lock.Lock, set *keys.Set) (*batch,
 			return nil, err
 		}
 	}
-	return &batch{
+	return &pipeline{
 		Workshop: w, recipe: r, lock: l, keys: set, module: module, store: store,
 		cores:    cores.New(runtime.GOMAXPROCS(0)),
 		compiled: make(chan struct{}), programs: make([]*program.Binary, len(r.Programs)),
@@ -78,12 +77,12 @@ func (w *Workshop) begin(r *recipe.Recipe, l *lock.Lock, set *keys.Set) (*batch,
 	}, nil
 }
 
-// compileAll compiles the programs, and begins the initrd with the one that is its init.
-func (b *batch) compileAll(ctx context.Context) (err error) {
+// compileAll compiles the programs, and starts packing the initrd's init.
+func (b *pipeline) compileAll(ctx context.Context) (err error) {
 	if b.compiler, err = b.Workshop.compiler("compile"); err != nil {
 		return err
 	}
-	b.compiler.Shared, b.compiler.Meter = b.shared, b.meter
+	b.compiler.Remote, b.compiler.Meter = b.shared, b.meter
 	defer func() { err = errors.Join(err, b.compiler.Toolchains.Close()) }()
 	return b.stage("compile", fmt.Sprintf("%d programs", len(b.programs)+1), func() error {
 		group, compiling := errgroup.WithContext(ctx)
@@ -93,7 +92,7 @@ func (b *batch) compileAll(ctx context.Context) (err error) {
 				Package:      initProgram,
 				Architecture: b.recipe.Architecture,
 				Cores:        b.cores,
-				Carried:      b.Carried,
+				Embedded:     b.Carried,
 				Meter:        b.meter,
 			}
 			b.init, err = program.Compile(compiling, b.Cache, own)
@@ -125,11 +124,11 @@ func (b *batch) compileAll(ctx context.Context) (err error) {
 	})
 }
 
-// compile makes one program of the recipe.
-func (b *batch) compile(ctx context.Context, want recipe.Program) (*program.Binary, error) {
+// compile builds one program of the recipe.
+func (b *pipeline) compile(ctx context.Context, want recipe.Program) (*program.Binary, error) {
 	if _, pinned := want.Locked(); pinned {
 		pin, ok := b.lock.Program(want.Name)
-		if !ok || pin.Wants != want.WantsDigest() {
+		if !ok || pin.Wants != want.RequirementsDigest() {
 			return nil, fmt.Errorf("cannot compile %s: the lock does not pin it: run \"roost lock %s\"",
 				want.Name, b.recipe.Source())
 		}
@@ -140,7 +139,7 @@ func (b *batch) compile(ctx context.Context, want recipe.Program) (*program.Bina
 		Package:      want.Package,
 		Architecture: b.recipe.Architecture,
 		Cores:        b.cores,
-		Carried:      b.Carried,
+		Embedded:     b.Carried,
 		Meter:        b.meter,
 	}
 	if want.Directory != "" {
@@ -149,8 +148,8 @@ func (b *batch) compile(ctx context.Context, want recipe.Program) (*program.Bina
 	return program.Compile(ctx, b.Cache, s)
 }
 
-// container makes the archive of one of the recipe's container images.
-func (b *batch) container(ctx context.Context, c recipe.Container) (string, error) {
+// container builds the archive of one of the recipe's container images.
+func (b *pipeline) container(ctx context.Context, c recipe.Container) (string, error) {
 	r := b.recipe
 	if i := slices.IndexFunc(r.Programs, func(have recipe.Program) bool { return have.Name == c.Program }); i >= 0 {
 		return container.Of(ctx, b.Cache, c, b.programs[i].Path, r.Architecture)
@@ -168,12 +167,12 @@ func (w *Workshop) puller(r *recipe.Recipe) container.Puller {
 		Keychain: authn.DefaultKeychain, Mirrors: w.ImageMirrors}
 }
 
-// assemble makes the tree of the root image.
-func (b *batch) assemble(ctx context.Context) (image assemble.Result, err error) {
+// assemble builds the tree of the root image.
+func (b *pipeline) assemble(ctx context.Context) (image assemble.Result, err error) {
 	r := b.recipe
 	table, err := b.readFile(recipe.Shipped + "ids.yaml")
 	if err != nil {
-		return image, fmt.Errorf("cannot read the table of user ids: %w", err)
+		return image, fmt.Errorf("cannot read the ID table: %w", err)
 	}
 	ids, err := assemble.ParseIDs(table)
 	if err != nil {
@@ -181,12 +180,12 @@ func (b *batch) assemble(ctx context.Context) (image assemble.Result, err error)
 	}
 	config := assemble.Config{
 		Store: b.store, Deb: b.Cache.Blob, Recipe: r, IDs: ids, Log: b.log(), Cores: b.cores,
-		Programs: b.ready, Modules: b.packModules(ctx),
+		Programs: b.awaitPrograms, Modules: b.packModules(ctx),
 	}
 	b.pinned = b.lock
 	err = b.stage("assemble", r.Name+" "+string(r.Version), func() error {
-		for range len(b.lock.Groups) + 1 { // each of them may make accounts
-			if config.Files, err = ownFiles(r, b.pinned, b.keys); err != nil {
+		for range len(b.lock.Groups) + 1 { // each group may create accounts
+			if config.Files, err = generatedFiles(r, b.pinned, b.keys); err != nil {
 				return err
 			}
 			config.Lock = b.pinned
@@ -200,19 +199,19 @@ func (b *batch) assemble(ctx context.Context) (image assemble.Result, err error)
 		return err
 	})
 	if err == nil && b.pinned != b.lock {
-		b.keepAccounts()
+		b.saveAccounts()
 	}
 	return image, err
 }
 
-// keepAccounts writes the lock with the numbers of accounts that this build was the first to see.
-func (b *batch) keepAccounts() {
+// saveAccounts writes the lock with the IDs of the accounts that this build discovered.
+func (b *pipeline) saveAccounts() {
 	path, text := LockPath(b.recipe.Source()), b.pinned.Encode()
 	var names []string
 	for _, x := range b.pinned.Accounts {
 		names = append(names, fmt.Sprintf("%s %d", x.Name, cmp.Or(x.UID, x.GID)))
 	}
-	err := errors.New("it comes with the command")
+	err := errors.New("it ships with roost")
 	if !strings.HasPrefix(path, recipe.Shipped) {
 		err = writeFile(path, func(f *os.File) error {
 			_, err := f.Write(text)
@@ -221,16 +220,16 @@ func (b *batch) keepAccounts() {
 	}
 	if err != nil {
 		b.log().
-			Warn("cannot keep the numbers of accounts that packages make in the lock; state them in the recipe, or they may change with its packages",
+			Warn("cannot record account IDs in the lock; set them in the recipe, or they may change with its packages",
 				"accounts", strings.Join(names, ", "), "cause", err)
 		return
 	}
-	b.watch(Event{Stage: "lock", Text: path + " keeps the numbers of accounts: " + strings.Join(names, ", "),
+	b.watch(Event{Stage: "lock", Text: path + " records account IDs: " + strings.Join(names, ", "),
 		Done: true})
 }
 
-// ready waits for the programs and says where they belong.
-func (b *batch) ready(ctx context.Context) ([]assemble.Program, error) {
+// awaitPrograms waits for the programs and returns them with their target paths.
+func (b *pipeline) awaitPrograms(ctx context.Context) ([]assemble.Program, error) {
 	b.watch(Event{Stage: "assemble", Text: "waiting for programs"})
 	select {
 	case <-b.compiled:
@@ -250,8 +249,8 @@ func (b *batch) ready(ctx context.Context) ([]assemble.Program, error) {
 	return all, nil
 }
 
-// packModules returns a function that begins to pack kernel modules into the initrd, once.
-func (b *batch) packModules(ctx context.Context) func(tree.Tree, assemble.Kernel) {
+// packModules returns a function that starts packing the initrd's kernel modules on its first call.
+func (b *pipeline) packModules(ctx context.Context) func(tree.Tree, assemble.Kernel) {
 	var once sync.Once
 	return func(modules tree.Tree, kernel assemble.Kernel) {
 		once.Do(func() {
@@ -266,13 +265,13 @@ func (b *batch) packModules(ctx context.Context) func(tree.Tree, assemble.Kernel
 	}
 }
 
-// Places of the boot loader and the UKI stub in Debian's systemd-boot-efi.
+// Paths of the boot loader and the UKI stub in Debian's systemd-boot-efi.
 const (
 	stubPath   = "/usr/lib/systemd/boot/efi/linuxx64.efi.stub"
 	loaderPath = "/usr/lib/systemd/boot/efi/systemd-bootx64.efi"
 )
 
-func (b *batch) pack(ctx context.Context, image assemble.Result) (a *pack.Artifacts, err error) {
+func (b *pipeline) pack(ctx context.Context, image assemble.Result) (a *pack.Artifacts, err error) {
 	r, l := b.recipe, b.pinned
 	signer, cert := b.keys.SecureBootDB()
 	in := pack.Input{
@@ -289,7 +288,7 @@ func (b *batch) pack(ctx context.Context, image assemble.Result) (a *pack.Artifa
 	for path, to := range map[string]*string{stubPath: &in.Stub, loaderPath: &in.Loader} {
 		e, ok := image.Tree.Lookup(path)
 		if !ok {
-			return nil, fmt.Errorf("cannot make a boot image of %s: it has no %s; add the package systemd-boot-efi",
+			return nil, fmt.Errorf("cannot build a boot image for %s: it has no %s; add the package systemd-boot-efi",
 				r.Name, path)
 		}
 		*to = b.store.Path(e.Blob)

@@ -138,7 +138,7 @@ func fullDepot(t *testing.T, w *world, shop *builder.Workshop, want *builder.Bui
 	depotDir := filepath.Join(dir, "depot")
 	var got *builder.Built
 	disk := fullDisk{dir: dir, resize: resize, first: 16 << 10, step: 192 << 10,
-		remedy: []string{"free some space there, or name another place with --depot, and build again"}}
+		remedy: []string{"free some space or choose another --depot, then build again"}}
 	disk.work = func(ctx context.Context) (err error) {
 		got, err = shop.Build(ctx, w.order(depotDir))
 		return err
@@ -208,7 +208,7 @@ func fullTemporary(t *testing.T, w *world, r *depot.Release) {
 	dir, resize := smallDisk(t, 16<<10)
 	t.Setenv("TMPDIR", dir)
 	disk := fullDisk{dir: dir, resize: resize, first: 16 << 10, step: 1 << 20,
-		remedy: []string{dir + " is full; free some space, or name another directory for temporary files in TMPDIR"}}
+		remedy: []string{dir + " is full; free some space, or set TMPDIR to another directory"}}
 	disk.work = func(ctx context.Context) error {
 		_, err := builder.Verify(ctx, r, trust, nil)
 		return err

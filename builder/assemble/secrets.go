@@ -15,11 +15,11 @@ import (
 	"roost/builder/tree"
 )
 
-// maxKey is the size in bytes up to which a file of /etc may be a private key.
+// maxKey is the size in bytes up to which a file in /etc is checked for private keys.
 const maxKey = 32 << 10
 
-// Files with secrets that packages make and that do not show by their form: those that are nothing else, and those
-// that hold settings, too.
+// Files with generated secrets that cannot be recognized by their content. secretFiles contain only a secret, and
+// secretSetting files also contain settings.
 var (
 	secretFiles   = []string{"/etc/xrdp/rsakeys.ini"}
 	secretSetting = []string{
@@ -27,9 +27,9 @@ var (
 	}
 )
 
-// removeKeys takes out private keys, with their certificates, and other secrets that scripts of packages made: every
-// machine that runs the image would have the same, and so would everybody who has the image. What the recipe moves
-// stays. It returns what the recipe's writer should know of that.
+// removeKeys removes the private keys, their certificates, and other secrets that maintainer scripts generated. They
+// would be the same on every host, and readable by anyone who has the image. Files that the recipe moves are kept. It
+// returns warnings for the recipe's author.
 func (a *assembly) removeKeys(t tree.Tree, packages []Installed) (clean tree.Tree, warnings []string, err error) {
 	shipped := map[string]bool{}
 	for _, x := range packages {
@@ -37,7 +37,7 @@ func (a *assembly) removeKeys(t tree.Tree, packages []Installed) (clean tree.Tre
 			shipped[p] = true
 		}
 	}
-	gone := map[string]bool{}           // by public key
+	removed := map[string]bool{}        // by public key
 	certificates := map[string]string{} // their public keys by path
 	d := t.Draft()
 	for _, p := range d.Paths() {
@@ -49,32 +49,32 @@ func (a *assembly) removeKeys(t tree.Tree, packages []Installed) (clean tree.Tre
 		}
 		text, err := a.Store.ReadFile(e.Blob)
 		if err != nil {
-			return tree.Tree{}, nil, fmt.Errorf("cannot look for private keys: %w", err)
+			return tree.Tree{}, nil, fmt.Errorf("cannot scan for private keys: %w", err)
 		}
 		kind := ""
 		switch {
 		case bytes.Contains(text, []byte("PRIVATE KEY-----\n")):
 			kind = "private key"
-			gone[publicKey(text)] = true
+			removed[publicKey(text)] = true
 		case bytes.Contains(text, []byte("BEGIN CERTIFICATE-----\n")) && !shipped[p]:
 			certificates[p] = publicKey(text)
 		case slices.Contains(secretFiles, p) || !shipped[p] && e.Mode&0o007 == 0 && isRandom(text):
 			kind = "secret"
-		case slices.Contains(secretSetting, p) && !a.brings(p):
-			warnings = append(warnings, fmt.Sprintf("packages made a password in %s, which is in the image: all "+
-				"machines have the same, and who has the image knows it. Bring a file of your own with files", p))
+		case slices.Contains(secretSetting, p) && !a.recipeHasFile(p):
+			warnings = append(warnings, fmt.Sprintf("a package generated a password in %s, which is in the image: all "+
+				"hosts share it, and anyone with the image can read it. Supply your own file with files", p))
 		}
 		if kind == "" {
 			continue
 		}
 		d.Remove(p)
-		if !isIdentity(p) && !a.brings(p) { // those that are known are made on each machine
-			warnings = append(warnings, fmt.Sprintf("packages made the %s %s, which is not in the image: all machines "+
-				"would have the same. Make one on each machine at its first start, or bring one with files", kind, p))
+		if !isIdentity(p) && !a.recipeHasFile(p) { // hosts generate the known ones themselves
+			warnings = append(warnings, fmt.Sprintf("the generated %s %s is not in the image, because all hosts "+
+				"would share it. Generate one on each host at first boot, or supply one with files", kind, p))
 		}
 	}
 	for p, public := range certificates {
-		if public != "" && gone[public] {
+		if public != "" && removed[public] {
 			d.Remove(p)
 		}
 	}
@@ -82,12 +82,12 @@ func (a *assembly) removeKeys(t tree.Tree, packages []Installed) (clean tree.Tre
 	return clean, warnings, err
 }
 
-// brings tells whether the recipe puts a file of its own at p.
-func (a *assembly) brings(p string) bool {
+// recipeHasFile reports whether the recipe has its own file at p.
+func (a *assembly) recipeHasFile(p string) bool {
 	return slices.ContainsFunc(a.Recipe.Files, func(f recipe.File) bool { return f.Path == p })
 }
 
-// publicKey returns the public key of the first private key or certificate in text, and "" where none can be read.
+// publicKey returns the public key of the first private key or certificate in text, or "" if there is none.
 func publicKey(text []byte) string {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		var public any
@@ -109,10 +109,10 @@ func publicKey(text []byte) string {
 	return ""
 }
 
-// randomWord is a secret as scripts write it: in hexadecimal digits or base64.
+// randomWord matches a hexadecimal or base64 secret.
 var randomWord = regexp.MustCompile(`\A[A-Za-z0-9+/_-]{24,}={0,2}\n?\z`)
 
-// isRandom tells whether text is nothing but a word or bytes that look drawn by lot.
+// isRandom reports whether text is a single token or binary data that looks random.
 func isRandom(text []byte) bool {
 	return randomWord.Match(text) || len(text) >= 16 && !utf8.Valid(text) && !bytes.Contains(text, make([]byte, 4))
 }
