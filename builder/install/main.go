@@ -128,7 +128,11 @@ func makeTree(ctx context.Context, dir, zsh string) ([]string, error) {
 		filepath.Join(dir, "share/man/man1")).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("cannot generate man pages: %w: %s", err, out)
 	}
-	return programs, nil
+	module, err := program.FindModule(".")
+	if err != nil {
+		return nil, err
+	}
+	return programs, copyManual(os.DirFS(module), filepath.Join(dir, docDir))
 }
 
 // compile builds roost, embeds the programs of an image in it, and returns the paths of all binaries.
