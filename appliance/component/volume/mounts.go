@@ -7,9 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
@@ -22,54 +22,24 @@ type mount struct {
 	source string
 }
 
-// mounts lists what is mounted, oldest first.
+// mounts lists the mounts of this process's mount namespace, oldest first.
 func mounts() ([]mount, error) {
-	b, err := os.ReadFile("/proc/self/mountinfo")
+	infos, err := mountinfo.GetMounts(nil)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list mounts: %w", err)
 	}
-	return parseMounts(string(b)), nil
+	list := make([]mount, len(infos))
+	for i, info := range infos {
+		list[i] = newMount(info)
+	}
+	return list, nil
 }
 
-// parseMounts reads mountinfo and skips malformed lines.
-func parseMounts(text string) (list []mount) {
-	for line := range strings.Lines(text) {
-		fields := strings.Fields(line)
-		dash := 6 // the first place after the optional fields
-		for dash < len(fields) && fields[dash] != "-" {
-			dash++
-		}
-		if dash+2 >= len(fields) {
-			continue
-		}
-		major, minor, _ := strings.Cut(fields[2], ":")
-		a, err1 := strconv.ParseUint(major, 10, 32)
-		b, err2 := strconv.ParseUint(minor, 10, 32)
-		if err1 != nil || err2 != nil {
-			continue
-		}
-		list = append(list, mount{
-			device: unix.Mkdev(uint32(a), uint32(b)), root: unescape(fields[3]), point: unescape(fields[4]),
-			kind: fields[dash+1], source: unescape(fields[dash+2]),
-		})
+func newMount(info *mountinfo.Info) mount {
+	return mount{
+		device: unix.Mkdev(uint32(info.Major), uint32(info.Minor)),
+		root:   info.Root, point: info.Mountpoint, kind: info.FSType, source: info.Source,
 	}
-	return list
-}
-
-// unescape undoes the octal escapes of mountinfo.
-func unescape(s string) string {
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		if s[i] == '\\' && i+3 < len(s) {
-			if n, err := strconv.ParseUint(s[i+1:i+4], 8, 8); err == nil {
-				b.WriteByte(byte(n))
-				i += 3
-				continue
-			}
-		}
-		b.WriteByte(s[i])
-	}
-	return b.String()
 }
 
 // mountedAt returns the uppermost mount at a path. It does not access the path, which would hang on a dead file

@@ -11,22 +11,27 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/mem"
 )
 
-const mountinfo = `36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue
+const mountTable = `36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue
 40 25 252:16 / /var/lib/kubelet/plugins/a\040b/globalmount rw,relatime shared:9 unbindable - ext4 /dev/rbd0 rw
 41 25 0:5 /rbd1 /var/lib/kubelet/pods/x rw,nosuid shared:2 - devtmpfs udev rw
-broken
-42 25 0:x / /y rw - tmpfs tmpfs rw
-43 25 0:6 / /z rw - tmpfs
 `
 
-func TestParseMounts(t *testing.T) {
-	got := parseMounts(mountinfo)
+func TestMountsMatchTheirDevices(t *testing.T) {
+	infos, err := mountinfo.GetMountsFromReader(strings.NewReader(mountTable), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []mount
+	for _, info := range infos {
+		got = append(got, newMount(info))
+	}
 	want := []mount{
 		{unix.Mkdev(98, 0), "/mnt1", "/mnt2", "ext3", "/dev/root"},
 		{unix.Mkdev(252, 16), "/", "/var/lib/kubelet/plugins/a b/globalmount", "ext4", "/dev/rbd0"},
@@ -39,18 +44,6 @@ func TestParseMounts(t *testing.T) {
 		got[2].holds("/dev/rbd0", unix.Mkdev(252, 16)) {
 		t.Error("a mount shows the wrong device")
 	}
-}
-
-func FuzzMounts(f *testing.F) {
-	f.Add(mountinfo)
-	f.Add(`1 1 0:0 / /a\ / - a b`)
-	f.Fuzz(func(t *testing.T, text string) {
-		for _, m := range parseMounts(text) {
-			if m.kind == "" || m.point == "" && !strings.Contains(text, "\\") {
-				t.Errorf("%+v lacks what every mount has", m)
-			}
-		}
-	})
 }
 
 func TestParseDevices(t *testing.T) {
