@@ -13,8 +13,8 @@ import (
 	"roost/appliance/store"
 )
 
-// Addresses returns the addresses for which a host may have certificates: those of its configuration, and those that
-// it reports and nobody else has. With a certificate for an address a host can impersonate whoever is reached at it.
+// Addresses returns the addresses that a host's certificates may contain: its configured addresses, and reported ones
+// that no other host has. A certificate for an address lets a host impersonate the server at that address.
 func (a Requester) Addresses() (list []net.IP) {
 	own := configured(a.Config)
 	for _, text := range a.Host.Addresses {
@@ -31,9 +31,9 @@ func (a Requester) Addresses() (list []net.IP) {
 	return list
 }
 
-// Served returns the addresses at which the control planes of components on a host are reached: the host's own, and
-// those of the site, from where the active controller forwards to them. Only the host that holds them gets certificates
-// for the latter.
+// Served returns the addresses at which the component control planes of a host are reachable: the host's own, and the
+// site's virtual IPs, which the active controller proxies. Only the host that runs the control planes gets
+// certificates for the virtual IPs.
 func (a Requester) Served() []net.IP {
 	list := a.Addresses()
 	if !a.Host.HoldsComponents() {
@@ -45,7 +45,7 @@ func (a Requester) Served() []net.IP {
 	return list
 }
 
-// SiteAddresses returns the addresses of the site in a controller's configuration, without prefix lengths.
+// SiteAddresses returns the site's virtual IPs from a controller's configuration, without prefix lengths.
 func SiteAddresses(c *spec.Config) (list []string) {
 	for _, text := range c.SiteAddresses {
 		if prefix, err := netip.ParsePrefix(text); err == nil {
@@ -67,7 +67,8 @@ func configured(c *spec.Config) (list []netip.Addr) {
 	return list
 }
 
-// inCluster reports whether an address belongs to pods or services. Hosts have some of these, and all hosts the same.
+// inCluster reports whether an address is in the pod or service network. Hosts have some of these addresses, and the
+// same ones on every host.
 func inCluster(c *spec.Config, address netip.Addr) bool {
 	if c.Kubernetes == nil {
 		return false
@@ -79,10 +80,11 @@ func inCluster(c *spec.Config, address netip.Addr) bool {
 	})
 }
 
-// foreign returns the addresses for which a host must not have certificates: those configured for other hosts, those
-// of the site's controllers, and those that other hosts report. An address from which the host connects right now is
-// excepted from the latter, because a DHCP lease may have moved to it. Nobody's are those of the site itself.
-func foreign(tx *store.Tx, h *api.Host, source string) map[netip.Addr]bool {
+// foreignAddresses returns the addresses that a host's certificates must not contain: those configured for other
+// hosts, the
+// controllers' addresses, the site's virtual IPs, and those that other hosts report. The source address of the current
+// request is exempt from the last group, because a DHCP lease may have moved to this host.
+func foreignAddresses(tx *store.Tx, h *api.Host, source string) map[netip.Addr]bool {
 	taken := map[netip.Addr]bool{}
 	take := func(texts []string) {
 		for _, text := range texts {
@@ -126,8 +128,8 @@ func foreign(tx *store.Tx, h *api.Host, source string) map[netip.Addr]bool {
 	return taken
 }
 
-// Addresses lists the addresses of a host: those of its configuration, then those that the machine has beside them. A
-// site's are IPv4.
+// Addresses lists the configured addresses of a host, followed by any other IPv4 addresses that the machine has. Sites
+// use IPv4.
 func Addresses(c *spec.Config, m Machine) []netip.Addr { return withReported(c, m.Addresses()) }
 
 func withReported(c *spec.Config, reported []string) []netip.Addr {
@@ -140,15 +142,14 @@ func withReported(c *spec.Config, reported []string) []netip.Addr {
 	return list
 }
 
-// ErrNoAddress is the error of a host that has no address, such as before its first DHCP lease.
+// ErrNoAddress means that the host has no address, for example before its first DHCP lease.
 var ErrNoAddress = errors.New("this host has no address yet; check its interfaces with 'roost host config'")
 
-// Address returns the address at which others reach a host: the first of those preferred that the host has, otherwise
-// the first of its [Addresses].
+// Address returns the address that a host advertises: the first preferred address that the host has, otherwise the
+// first of its [Addresses].
 //
-// What serves the whole site prefers the addresses of its controllers, because that is where clients look for it.
-// Nodes of Kubernetes prefer none: services of type LoadBalancer are reached at the nodes' addresses, which therefore
-// must not change with the release.
+// Site-wide services prefer the controllers' addresses, because clients connect to those. Kubernetes nodes have no
+// preference: LoadBalancer services use the node addresses, which therefore must not change between releases.
 func Address(c *spec.Config, m Machine, preferred ...netip.Addr) (netip.Addr, error) {
 	have := Addresses(c, m)
 	for _, address := range preferred {

@@ -15,31 +15,31 @@ import (
 	"roost/appliance/spec"
 )
 
-// Agent brings up the components of this host and keeps them running. Each has its own loop, so a failed one does not
-// block others. A component that depends on another waits for it in a step.
+// Agent starts the components of this host and keeps them running. Each has its own reconcile loop, so a failed
+// component does not block the others. A component that depends on another waits for it in a step.
 type Agent struct {
 	Components []Component
 	Image      []string                   // names of the components in the running release
-	Look       time.Duration              // between checks of a component that is ready; 10 s when zero
-	Pause      time.Duration              // before a failed step is retried, doubled up to Look; 1 s when zero
-	Host       api.Stop                   // effects of a restart besides those on components
-	Holds      func(context.Context) bool // whether that is so now; nil: always
+	Interval   time.Duration              // resync interval of a ready component; 10 s when zero
+	Backoff    time.Duration              // first retry delay, doubled up to Interval; 1 s when zero
+	Host       api.Stop                   // effects of a restart other than those on components
+	Holds      func(context.Context) bool // reports whether Host currently applies; nil: always
 	Now        func() time.Time
 	Log        *slog.Logger
 
-	// Settle takes everything that is wrong in one field now, by its source; nil: components are not checked.
-	Settle func(source string, wrong []api.Condition)
-	// Expect names a source that will say something once its component is up; nil: nobody wants to know.
+	// Reconcile receives the complete set of current conditions of one source. If nil, health checks do not run.
+	Settle func(source string, conditions []api.Condition)
+	// Expect registers a source that will report once its component is up. It may be nil.
 	Expect func(source string)
 
-	ID, Node string // id and name of this host, for Settle
+	ID, Node string // ID and name of this host, for alarms
 
 	mu     sync.Mutex // guards the fields below
 	config *spec.Config
 	wake   chan struct{} // closed and replaced with each new configuration
 	state  map[string]api.Component
 	starts map[string]start // the last planned start of each component
-	stop   *api.Stop        // last answer about a restart
+	stop   *api.Stop        // cached effects of a restart
 }
 
 // Configure replaces the configuration. Steps in progress for the previous one are canceled.
@@ -88,20 +88,20 @@ func (a *Agent) Ready(name string) error {
 	return nil
 }
 
-// Serves reports whether the named component works although it is not ready.
+// Serves reports whether the named component is serving although it is not ready.
 func (a *Agent) Serves(name string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.state[name].Serves
 }
 
-// Run works until ctx ends.
+// Run reconciles the components and runs their health checks until ctx is canceled.
 func (a *Agent) Run(ctx context.Context) error {
-	if a.Look == 0 {
-		a.Look = 10 * time.Second
+	if a.Interval == 0 {
+		a.Interval = 10 * time.Second
 	}
-	if a.Pause == 0 {
-		a.Pause = time.Second
+	if a.Backoff == 0 {
+		a.Backoff = time.Second
 	}
 	if a.Now == nil {
 		a.Now = time.Now
@@ -111,11 +111,11 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	for _, c := range a.Components {
-		group.Go(func() error { a.keep(ctx, c); return nil })
+		group.Go(func() error { a.reconcileLoop(ctx, c); return nil })
 		if checked, ok := c.(Checked); ok && a.Settle != nil {
 			for _, check := range checked.Checks() {
 				a.expect(check)
-				group.Go(func() error { a.watch(ctx, c, check); return nil })
+				group.Go(func() error { a.runCheck(ctx, c, check); return nil })
 			}
 		}
 	}
@@ -123,9 +123,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// keep checks one component periodically.
-func (a *Agent) keep(ctx context.Context, c Component) {
-	pause := a.Pause
+// reconcileLoop reconciles one component periodically, and with backoff after an error.
+func (a *Agent) reconcileLoop(ctx context.Context, c Component) {
+	backoff := a.Backoff
 	for ctx.Err() == nil {
 		config, changed := a.current()
 		within, cancel := context.WithCancel(ctx)
@@ -136,11 +136,11 @@ func (a *Agent) keep(ctx context.Context, c Component) {
 			case <-within.Done():
 			}
 		}()
-		wait := a.Look
+		wait := a.Interval
 		if err := a.Ensure(within, c, config); err != nil {
-			wait, pause = pause, min(2*pause, a.Look)
+			wait, backoff = backoff, min(2*backoff, a.Interval)
 		} else {
-			pause = a.Pause
+			backoff = a.Backoff
 		}
 		linux.Sleep(within, wait)
 		cancel()
@@ -168,20 +168,20 @@ func (a *Agent) Ensure(ctx context.Context, c Component, config *spec.Config) er
 		steps = []Step{Impossible("image",
 			fmt.Errorf("the running release has no component %s; update to one that does, or remove it from the configuration", c.Name()))}
 	}
-	tell := func(n int, why error, failed bool) {
+	report := func(n int, cause error, failed bool) {
 		serves := n < len(steps) && steps[n].Serves != nil && steps[n].Serves(ctx)
-		a.tell(c, config, place{steps, n, why, failed, serves})
+		a.updateStatus(c, config, position{steps, n, cause, failed, serves})
 	}
-	n, err := walk(ctx, steps, func(n int, why error) { tell(n, why, false) })
+	n, err := runSteps(ctx, steps, func(n int, cause error) { report(n, cause, false) })
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	tell(n, err, err != nil)
+	report(n, err, err != nil)
 	return err
 }
 
-// tell records the state of a component and logs changes.
-func (a *Agent) tell(c Component, config *spec.Config, at place) {
+// updateStatus records the state of a component and logs changes.
+func (a *Agent) updateStatus(c Component, config *spec.Config, at position) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.state == nil {
@@ -192,11 +192,11 @@ func (a *Agent) tell(c Component, config *spec.Config, at place) {
 		delete(a.starts, c.Name())
 		if at.failed {
 			a.Log.Warn("cannot uninstall component", "component", c.Name(), "step", at.steps[at.n].Name,
-				"error", at.why)
+				"error", at.cause)
 		}
 		return
 	}
-	old, known := a.state[c.Name()]
+	old, existed := a.state[c.Name()]
 	old.Name = c.Name()
 	a.starts[c.Name()], at.failed = a.starts[c.Name()].advance(config, at, a.Now())
 	next := progress(old, at, a.Now())
@@ -205,8 +205,8 @@ func (a *Agent) tell(c Component, config *spec.Config, at place) {
 	case next.State == api.Ready && old.State != api.Ready:
 		a.Log.Info("component is ready", "component", next.Name)
 	case at.failed && (old.State != api.Failed || old.Step != next.Step || old.Reason != next.Reason):
-		a.Log.Warn("component failed to start", "component", next.Name, "step", next.Step, "error", at.why)
-	case !known || old.Step != next.Step:
-		a.Log.Info("component starts", "component", next.Name, "step", next.Step)
+		a.Log.Warn("component failed to start", "component", next.Name, "step", next.Step, "error", at.cause)
+	case !existed || old.Step != next.Step:
+		a.Log.Info("starting component", "component", next.Name, "step", next.Step)
 	}
 }

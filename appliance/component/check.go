@@ -12,46 +12,46 @@ import (
 	"roost/appliance/spec"
 )
 
-// Checked is a component that finds faults of its own while it runs: steps show only whether it came up.
+// Checked is a component with health checks. Steps show only whether it started; checks detect faults while it runs.
 type Checked interface {
 	// Checks returns the same checks on every call.
 	Checks() []Check
 }
 
-// Check finds all faults in one field of a component, such as its pods.
+// Check detects all faults in one area of a component, such as its pods.
 type Check struct {
-	Source string        // of the alarms; no other check has it
+	Source string        // alarm source; unique among checks
 	Every  time.Duration // 15 s when zero
 
-	// Find adds everything that is wrong now. After an error nothing is known, and what was wrong before stands.
+	// Find adds all current conditions. After an error the state is unknown, and the previous conditions stay active.
 	Find func(context.Context, *spec.Config, *Faults) error
-	// Silent is the kind of alarm that tells of this error; empty: another check does.
-	Silent string
+	// ErrorKind is the alarm kind that reports an error of Find. It is empty if another check covers that error.
+	ErrorKind string
 }
 
 const (
-	checkEvery = 15 * time.Second
-	checkLimit = 30 * time.Second
+	checkInterval = 15 * time.Second
+	checkTimeout  = 30 * time.Second
 
-	answers = "-answers" // ends the source that tells of silence
+	errorSourceSuffix = "-answers" // suffix of the source that reports an error of Find
 )
 
-// Faults collects what is wrong. The catalogue has severities, limits and commands.
+// Faults collects conditions. The alarm catalog provides their severities, thresholds and commands.
 type Faults struct {
 	Host string // entity of this host: host/ID
 	Node string // name of this host
 	Now  time.Time
 
-	Alarms spec.Alarms // how the host judges kinds
+	Alarms spec.Alarms // the host's threshold overrides
 
-	before []api.Condition // of the check before: a value close to a limit changes nothing
-	list   []api.Condition
+	previous []api.Condition // result of the previous run, for hysteresis
+	list     []api.Condition
 }
 
-// Names are what the words in capitals in the commands of the catalogue stand for. HOST is this host by itself.
+// Names has the values of the uppercase placeholders in the catalog's commands. HOST defaults to this host.
 type Names map[string]string
 
-// Add adds a condition with the severity and the first command of its kind, and returns it for corrections.
+// Add adds a condition with the default severity and first command of its kind. The caller may modify the result.
 func (f *Faults) Add(kind, entity string, names Names, text string) *api.Condition {
 	k, _ := catalogue.Of(f.Alarms, kind)
 	c := api.Condition{Kind: kind, Entity: entity, Severity: api.Severity(k.Severity), Text: text}
@@ -69,10 +69,10 @@ func (f *Faults) Add(kind, entity string, names Names, text string) *api.Conditi
 	return &f.list[len(f.list)-1]
 }
 
-// Measure adds a condition if a value is beyond the limit of its kind.
+// Measure adds a condition if a value exceeds the threshold of its kind.
 func (f *Faults) Measure(kind, entity string, names Names, value float64, text string) {
 	have := catalogue.Severity("")
-	for _, c := range f.before {
+	for _, c := range f.previous {
 		if c.Kind == kind && c.Entity == entity {
 			have = catalogue.Severity(c.Severity)
 		}
@@ -83,11 +83,11 @@ func (f *Faults) Measure(kind, entity string, names Names, value float64, text s
 	}
 }
 
-// Conditions returns what was added.
+// Conditions returns the conditions that were added.
 func (f *Faults) Conditions() []api.Condition { return f.list }
 
-// silent tells that a component does not answer.
-func (f *Faults) silent(kind string, err error) {
+// addError adds the condition for an unresponsive component.
+func (f *Faults) addError(kind string, err error) {
 	k, _ := catalogue.Get(kind)
 	entity := k.Entity
 	if entity == "host" {
@@ -96,25 +96,25 @@ func (f *Faults) silent(kind string, err error) {
 	f.Add(kind, entity, nil, err.Error())
 }
 
-// watch runs a check of a component periodically until ctx ends.
-func (a *Agent) watch(ctx context.Context, c Component, check Check) {
-	var known []api.Condition
-	answered := true
-	for wait := checkEvery; linux.Sleep(ctx, wait); {
+// runCheck runs a health check periodically until ctx is canceled.
+func (a *Agent) runCheck(ctx context.Context, c Component, check Check) {
+	var previous []api.Condition
+	succeeded := true
+	for wait := checkInterval; linux.Sleep(ctx, wait); {
 		config, _ := a.current()
 		switch {
 		case config == nil:
 			continue
 		case !c.Wanted(config):
-			known = nil
-			a.settle(check, nil, nil)
+			previous = nil
+			a.publish(check, nil, nil)
 			continue
 		case a.starting(c.Name(), config):
-			continue // a start that fails has an alarm of its own
+			continue // a failed start raises its own alarm
 		}
-		wait = cmp.Or(check.Every, checkEvery)
-		faults := &Faults{Host: "host/" + a.ID, Node: a.Node, Now: a.Now(), Alarms: config.Alarms, before: known}
-		within, cancel := context.WithTimeout(ctx, checkLimit)
+		wait = cmp.Or(check.Every, checkInterval)
+		faults := &Faults{Host: "host/" + a.ID, Node: a.Node, Now: a.Now(), Alarms: config.Alarms, previous: previous}
+		within, cancel := context.WithTimeout(ctx, checkTimeout)
 		err := check.Find(within, config, faults)
 		cancel()
 		if ctx.Err() != nil {
@@ -124,49 +124,49 @@ func (a *Agent) watch(ctx context.Context, c Component, check Check) {
 			continue // a restart began during the check
 		}
 		if err == nil {
-			known = faults.list
+			previous = faults.list
 		}
-		if answered != (err == nil) {
-			answered = err == nil
-			a.Log.Info("check of component", "component", c.Name(), "check", check.Source, "error", err)
+		if succeeded != (err == nil) {
+			succeeded = err == nil
+			a.Log.Info("component health check changed", "component", c.Name(), "check", check.Source, "error", err)
 		}
-		a.settle(check, faults, err)
+		a.publish(check, faults, err)
 	}
 }
 
-// expect names the sources of a check, which say nothing before the component is up.
+// expect registers the sources of a check, which report nothing until the component is up.
 func (a *Agent) expect(check Check) {
 	if a.Expect == nil {
 		return
 	}
 	a.Expect(check.Source)
-	if check.Silent != "" {
-		a.Expect(check.Source + answers)
+	if check.ErrorKind != "" {
+		a.Expect(check.Source + errorSourceSuffix)
 	}
 }
 
-// settle passes on what a check found; faults is nil for a component that is not wanted.
-func (a *Agent) settle(check Check, faults *Faults, err error) {
-	var silent []api.Condition
+// publish reports the result of a check. faults is nil for a component that is not configured.
+func (a *Agent) publish(check Check, faults *Faults, err error) {
+	var conditions []api.Condition
 	switch {
 	case faults == nil:
 		a.Settle(check.Source, nil)
 	case err == nil:
 		a.Settle(check.Source, slices.Clone(faults.list))
-	case check.Silent != "":
-		told := &Faults{Host: faults.Host, Node: faults.Node, Alarms: faults.Alarms}
-		told.silent(check.Silent, err)
-		silent = told.list
+	case check.ErrorKind != "":
+		failure := &Faults{Host: faults.Host, Node: faults.Node, Alarms: faults.Alarms}
+		failure.addError(check.ErrorKind, err)
+		conditions = failure.list
 	}
-	if check.Silent != "" {
-		a.Settle(check.Source+answers, silent)
+	if check.ErrorKind != "" {
+		a.Settle(check.Source+errorSourceSuffix, conditions)
 	}
 }
 
-// starting reports whether a planned start of a component with this configuration is due or in progress.
+// starting reports whether a planned start of a component with this configuration is pending or in progress.
 func (a *Agent) starting(name string, config *spec.Config) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.starts[name]
-	return s.config != config || !s.over
+	return s.config != config || !s.done
 }

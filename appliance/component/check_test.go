@@ -32,7 +32,7 @@ func (c *checked) set(used float64, err error) {
 }
 
 func (c *checked) Checks() []Check {
-	return []Check{{Source: "store", Silent: "ceph-silent", Find: func(
+	return []Check{{Source: "store", ErrorKind: "ceph-silent", Find: func(
 		_ context.Context, _ *spec.Config, f *Faults,
 	) error {
 		c.mu.Lock()
@@ -97,22 +97,22 @@ func TestChecks(t *testing.T) {
 		full := []string{"major ceph-full ceph: 90 % full"}
 		got.is(t, "ready", map[string][]string{"store": full, "store-answers": {}})
 		c.set(0, errors.New("connection refused"))
-		time.Sleep(checkEvery)
+		time.Sleep(checkInterval)
 		got.is(t, "silent", map[string][]string{
 			"store": full, "store-answers": {"critical ceph-silent ceph: connection refused"},
 		})
 		c.set(82, nil)
-		time.Sleep(checkEvery)
+		time.Sleep(checkInterval)
 		got.is(t, "a little under the limit", map[string][]string{
 			"store": {"major ceph-full ceph: 82 % full"}, "store-answers": {},
 		})
 		c.set(79, nil)
-		time.Sleep(checkEvery)
+		time.Sleep(checkInterval)
 		got.is(t, "well under the limit", map[string][]string{"store": {}})
 		c.set(90, nil)
-		time.Sleep(checkEvery)
+		time.Sleep(checkInterval)
 		a.Configure(&spec.Config{})
-		time.Sleep(checkEvery)
+		time.Sleep(checkInterval)
 		got.is(t, "no longer wanted", map[string][]string{"store": {}, "store-answers": {}})
 		cancel()
 		if err := <-ended; err != nil {
@@ -142,9 +142,9 @@ func TestCertificates(t *testing.T) {
 		want string
 	}{
 		{[]time.Duration{day, 69 * day}, "[]"},
-		{[]time.Duration{day, 75 * day}, "[minor worker-0: certificate 1 of ceph ends on 2027-01-04]"},
-		{[]time.Duration{84 * day, 75 * day}, "[major worker-0: certificate 0 of ceph ends on 2026-12-26]"},
-		{[]time.Duration{100 * day}, "[major worker-0: certificate 0 of ceph ends on 2026-12-10]"},
+		{[]time.Duration{day, 75 * day}, "[minor worker-0: certificate 1 of ceph expires on 2027-01-04]"},
+		{[]time.Duration{84 * day, 75 * day}, "[major worker-0: certificate 0 of ceph expires on 2026-12-26]"},
+		{[]time.Duration{100 * day}, "[major worker-0: certificate 0 of ceph expires on 2026-12-10]"},
 	} {
 		f, chains := &Faults{Host: "host/1", Node: "worker-0", Now: now}, map[string][]byte{"none": nil}
 		for i, age := range test.ages {

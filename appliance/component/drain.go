@@ -9,18 +9,18 @@ import (
 	"roost/appliance/spec"
 )
 
-// Drainable is a component with loads that can be kept away from this host.
+// Drainable is a component whose workloads can be drained from this host.
 type Drainable interface {
-	// Drain keeps new loads away, and asks those on this host to leave; if forced, it ends them. It returns those that
-	// are still there, each with the reason. It is called every few seconds while the host is locked.
+	// Drain cordons this host and evicts its workloads; with force it terminates them. It returns the remaining
+	// workloads, each with the reason. It is called every few seconds while the host is locked.
 	Drain(ctx context.Context, config *spec.Config, force bool) (left []string, err error)
-	// Uncordon lets loads run on this host again, if it was Drain that kept them away.
+	// Uncordon allows workloads on this host again, if Drain cordoned it.
 	Uncordon(ctx context.Context, config *spec.Config) error
 }
 
-const drainLimit = time.Minute // for one round
+const drainTimeout = time.Minute // for one round
 
-// Drain asks all configured components in parallel to drain this host. One that does not answer may still have loads.
+// Drain drains all configured components in parallel. An unresponsive component counts as still having workloads.
 func (a *Agent) Drain(ctx context.Context, force bool) []string {
 	config, _ := a.current()
 	if config == nil {
@@ -42,7 +42,7 @@ func (a *Agent) Drain(ctx context.Context, force bool) []string {
 	return all
 }
 
-// Uncordon lets loads run on this host again.
+// Uncordon allows workloads on this host again.
 func (a *Agent) Uncordon(ctx context.Context) error {
 	config, _ := a.current()
 	if config == nil {
@@ -56,7 +56,7 @@ func (a *Agent) Uncordon(ctx context.Context) error {
 func (a *Agent) eachDrainable(
 	ctx context.Context, config *spec.Config, do func(context.Context, int, Drainable) error,
 ) error {
-	ctx, cancel := context.WithTimeout(ctx, drainLimit)
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	errs := make([]error, len(a.Components))
 	var group sync.WaitGroup

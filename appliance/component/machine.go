@@ -13,31 +13,31 @@ import (
 	"roost/appliance/linux"
 )
 
-// Machine is what all components need from the host; linux.Machine implements it. Components extend it for their own
-// needs.
+// Machine is the host interface that all components need; linux.Machine implements it. Components extend it.
 type Machine interface {
 	UnitState(ctx context.Context, unit string) (string, error)
 	UnitStarted(ctx context.Context, unit string) (time.Time, error)
-	StartUnit(ctx context.Context, unit string) error // restarts a running one, with its newest settings; does not wait
+	// restarts a running unit with its current settings; does not wait
+	StartUnit(ctx context.Context, unit string) error
 	StopUnit(ctx context.Context, unit string) error
 	Addresses() []string
 }
 
-// Files keeps small files durably; *durable.Dir implements it.
+// Files stores small files durably; *durable.Dir implements it.
 type Files interface {
 	Read(name string) ([]byte, error)
 	Write(name string, b []byte) error
 }
 
-// ErrOutdated is wrapped by the error of a unit that runs, but started before one of its inputs was written. The
-// restart that follows is planned: it is no failure of the component.
+// ErrOutdated is wrapped by the error for a unit that is running, but started before one of its inputs was written.
+// The restart that follows is planned and does not count as a failure of the component.
 var ErrOutdated = errors.New("runs with an older")
 
-// Runs returns nil if a unit is in one of some states of systemd, and started after its inputs were written.
+// Runs returns nil if a unit is in one of the given systemd states and started after its inputs were written.
 func Runs(ctx context.Context, m Machine, root string, u Unit, states ...string) error {
 	inputs := u.Inputs()
 	for _, input := range inputs {
-		notOfTomorrow(filepath.Join("/", root, input))
+		clampModTime(filepath.Join("/", root, input))
 	}
 	state, err := m.UnitState(ctx, u.Name)
 	if err != nil {
@@ -62,18 +62,18 @@ func Runs(ctx context.Context, m Machine, root string, u Unit, states ...string)
 	return nil
 }
 
-// notOfTomorrow resets the time of a file that was written before the clock was set back. Otherwise every start would
-// seem older than the file until the clock has caught up. At worst the unit is restarted once more than necessary.
-func notOfTomorrow(path string) {
+// clampModTime resets a modification time that is in the future because the clock was set back. Otherwise the unit
+// would count as outdated until the clock catches up. At worst the unit is restarted once more than necessary.
+func clampModTime(path string) {
 	now := time.Now()
 	if info, err := os.Stat(path); err == nil && info.ModTime().After(now) {
 		_ = os.Chtimes(path, time.Time{}, now) // on failure the unit counts as outdated, which is safe
 	}
 }
 
-// File is a file of a plan: settings or a unit. It is written again after each boot, so it is not durable.
+// File is a rendered configuration or unit file. It is rewritten after each boot, so writes need not be durable.
 type File struct {
-	Path string // below the root
+	Path string // relative to the root
 	Mode fs.FileMode
 	Text string
 }
@@ -94,7 +94,7 @@ func Settings(root string, files func() ([]File, error)) Step {
 	return Step{Name: "settings", Check: each(File.Written), Apply: each(File.Write)}
 }
 
-// Written returns nil if the file below root has its text and its mode.
+// Written returns nil if the file under root has the desired content and mode.
 func (f File) Written(root string) error {
 	path := filepath.Join("/", root, f.Path)
 	have, err := os.ReadFile(path)
@@ -106,7 +106,7 @@ func (f File) Written(root string) error {
 	return fmt.Errorf("%s is missing or outdated", path)
 }
 
-// Write writes the file below root unless it is there with this text and mode.
+// Write writes the file under root unless it already has the desired content and mode.
 func (f File) Write(root string) error {
 	if f.Written(root) == nil {
 		return nil

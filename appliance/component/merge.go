@@ -6,8 +6,8 @@ import (
 	"roost/appliance/store"
 )
 
-// Merge copies secrets from the site's current store into a restored one: those of components that the backup does not
-// have, and those of the named ones. Hosts still hold data and certificates that depend on them.
+// Merge copies secrets from the site's current store into a restored one, for components that are missing from the
+// backup and for the named ones. Hosts still hold data and certificates that depend on these secrets.
 func Merge(tx, current *store.Tx, keep ...string) {
 	for _, name := range secrets().IDs(current) {
 		if secrets().Get(tx, name) == nil || slices.Contains(keep, name) {

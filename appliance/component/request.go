@@ -9,9 +9,9 @@ import (
 	"roost/appliance/store"
 )
 
-const maxRequests = 32 // certificates in one request; a controller of Kubernetes asks for ten
+const maxRequests = 32 // certificates per request; a Kubernetes control plane needs about ten
 
-// Join issues credentials of a component to the host that by names.
+// Join issues credentials of a component to the requesting host.
 func (m *Manager) Join(
 	ctx context.Context, by store.Actor, component string, request *api.CredentialRequest,
 ) (*api.Credentials, error) {
@@ -22,7 +22,7 @@ func (m *Manager) Join(
 			return Requester{}, api.Gone.Errorf("cannot join %s: host %s is no longer part of this site",
 				component, host)
 		}
-		return Requester{Host: h, Config: config, Foreign: foreign(tx, h, by.Source)}, nil
+		return Requester{Host: h, Config: config, Foreign: foreignAddresses(tx, h, by.Source)}, nil
 	})
 }
 
@@ -37,7 +37,7 @@ func (m *Manager) Access(
 
 func (m *Manager) issue(
 	ctx context.Context, component string, request *api.CredentialRequest, by store.Actor,
-	ask func(*store.Tx) (Requester, error),
+	identify func(*store.Tx) (Requester, error),
 ) (*api.Credentials, error) {
 	if request.Schema != 1 || len(request.Requests) > maxRequests {
 		return nil, api.Invalid.Errorf("cannot issue credentials of %s: the request must have schema 1 and at most %d certificates", component, maxRequests)
@@ -48,7 +48,7 @@ func (m *Manager) issue(
 		if err != nil {
 			return err
 		}
-		requester, err := ask(tx)
+		requester, err := identify(tx)
 		if err != nil {
 			return err
 		}

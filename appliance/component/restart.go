@@ -8,20 +8,20 @@ import (
 	"roost/appliance/spec"
 )
 
-// Restart is a running service that a change of configuration restarts or stops. The package of each component has a
-// function Restarts that lists them for a host's old and new configuration.
+// Restart is a running service that a configuration change restarts or stops. Each component's package has a function
+// Restarts that lists them for a host's old and new configuration.
 type Restart struct {
 	Component  string // kubernetes, ceph or openstack
-	Unit       string // ceph-osd@*.service stands for all OSDs of the host
+	Unit       string // ceph-osd@*.service means all OSDs of the host
 	Stops      bool   // the service is not started again
-	Interrupts string // what users notice, such as "the Kubernetes API; pods keep running"
+	Interrupts string // the user-visible impact, such as "the Kubernetes API; pods keep running"
 }
 
 // Deployment is the units and files of a component on one host, for one configuration. The zero value is a component
 // that the host does not run.
 type Deployment struct {
 	Units []Unit
-	Files []File // the inputs of the units that depend on the configuration
+	Files []File // unit inputs that depend on the configuration
 }
 
 // Restarts applies the rule of [Start] to two deployments: a unit restarts if one of its inputs differs.
@@ -48,7 +48,7 @@ func (d Deployment) text(path string) string {
 // ExpectedAddresses predicts [Addresses] from the record of a host.
 func ExpectedAddresses(h *api.Host, c *spec.Config) []netip.Addr { return withReported(c, h.Addresses) }
 
-// AddsSiteAddress reports whether a change renews the certificates of servers; see [Naming].
+// AddsSiteAddress reports whether a change adds a virtual IP, which renews server certificates; see [SANRenewal].
 func AddsSiteAddress(before, after *spec.Config) bool {
 	known := SiteAddresses(before)
 	return slices.ContainsFunc(SiteAddresses(after), func(a string) bool { return !slices.Contains(known, a) })

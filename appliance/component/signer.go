@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Signer is the site's own authority.
+// Signer is the site's certificate authority.
 type Signer interface {
-	// Service signs a request, PEM, of a service that a host offers under its own name and addresses.
+	// Service signs a PEM certificate request for a service that a host offers under its own name and addresses.
 	Service(request, host string, addresses []net.IP, now time.Time) (chain string, err error)
 	RootPEM() string
 }

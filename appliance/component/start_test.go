@@ -42,7 +42,7 @@ func (s *server) Steps(*spec.Config) []Step {
 func TestPlannedStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, got := &server{}, &settled{said: map[string][]string{}}
-		a := &Agent{Components: []Component{s}, Image: []string{"fake"}, Settle: got.settle, Look: time.Second}
+		a := &Agent{Components: []Component{s}, Image: []string{"fake"}, Settle: got.settle, Interval: time.Second}
 		configure := func() {
 			a.Configure(&spec.Config{
 				Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}},
@@ -70,7 +70,7 @@ func TestPlannedStart(t *testing.T) {
 		defer cancel()
 		go a.Run(ctx)
 		after(time.Minute, "first start", api.Starting, false)
-		after(startLimit, "first start beyond its limit", api.Failed, true)
+		after(startGracePeriod, "first start beyond its limit", api.Failed, true)
 		repair()
 
 		s.become(down, nil)

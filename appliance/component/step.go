@@ -15,36 +15,35 @@ import (
 	"roost/appliance/spec"
 )
 
-// Step is one condition of a component's work on a host, and the way to establish it.
+// Step is one condition that a component needs on a host, and the action that establishes it.
 type Step struct {
-	Name string // one or two words, for people
+	Name string // one or two words, shown to operators
 
 	// Check returns nil if the condition holds, otherwise the reason. It inspects the machine on every call.
 	Check func(context.Context) error
-	// Apply establishes the condition. It may run again at any time, also after a crash halfway. Nil if the condition
-	// comes about by itself.
+	// Apply establishes the condition. It must be idempotent, also after a crash halfway. It is nil if the step only
+	// waits.
 	Apply func(context.Context) error
-	// Limit is the time that the condition may take after Apply; 30 s when zero.
+	// Limit is the timeout for the condition to hold after Apply; 30 s when zero.
 	Limit time.Duration
 
-	// Permanent says that a failure needs a person. It counts at once, also while the component starts.
+	// Permanent means that a failure needs operator action. It is reported at once, even during startup.
 	Permanent bool
 
-	// Parallel replaces Check and Apply: sequences of steps that run side by side. The condition is that all of them
-	// hold.
+	// Parallel replaces Check and Apply with sequences of steps that run concurrently. All of them must succeed.
 	Parallel [][]Step
 
-	// Serves reports whether the component works although the condition does not hold; nil: it does not.
+	// Serves reports whether the component is serving although the condition does not hold; nil means it is not.
 	Serves func(context.Context) bool
 }
 
-// Always is the Serves of a step that the component works without.
+// Always is the Serves function of a step that the component can serve without.
 func Always(context.Context) bool { return true }
 
-// Impossible is a step that always fails, because of why.
-func Impossible(name string, why error) Step {
-	fail := func(context.Context) error { return why }
-	return Step{Name: name, Check: fail, Apply: fail, Permanent: !errors.Is(why, ErrNoAddress)}
+// Impossible returns a step that always fails with cause.
+func Impossible(name string, cause error) Step {
+	fail := func(context.Context) error { return cause }
+	return Step{Name: name, Check: fail, Apply: fail, Permanent: !errors.Is(cause, ErrNoAddress)}
 }
 
 // Component is one component on this host.
@@ -58,18 +57,18 @@ type Component interface {
 }
 
 const (
-	stepLimit = 30 * time.Second
-	firstLook = 50 * time.Millisecond // after Make; doubled from look to look
-	lastLook  = time.Second
+	stepTimeout     = 30 * time.Second
+	minPollInterval = 50 * time.Millisecond // after Apply; doubles with each poll
+	maxPollInterval = time.Second
 )
 
 var errTimeout = errors.New("timed out")
 
-// walk runs the steps in order and stops at the first that fails. It tells about each step that it has to apply.
-func walk(ctx context.Context, steps []Step, tell func(n int, why error)) (n int, err error) {
+// runSteps runs the steps in order and stops at the first failure. It reports each step that it has to apply.
+func runSteps(ctx context.Context, steps []Step, report func(n int, cause error)) (n int, err error) {
 	for n, step := range steps {
 		if step.Parallel != nil {
-			if err := together(ctx, step.Parallel, func(why error) { tell(n, why) }); err != nil {
+			if err := runParallel(ctx, step.Parallel, func(cause error) { report(n, cause) }); err != nil {
 				return n, err
 			}
 			continue
@@ -81,31 +80,31 @@ func walk(ctx context.Context, steps []Step, tell func(n int, why error)) (n int
 		if ctx.Err() != nil {
 			return n, ctx.Err()
 		}
-		tell(n, err)
+		report(n, err)
 		if step.Apply != nil {
 			if err := step.Apply(ctx); err != nil {
 				return n, err
 			}
 		}
-		if err := await(ctx, step, func(why error) { tell(n, why) }); err != nil {
+		if err := await(ctx, step, func(cause error) { report(n, cause) }); err != nil {
 			return n, err
 		}
 	}
 	return len(steps), nil
 }
 
-// together walks sequences of steps in parallel and tells about the one that moved last. It returns when all have
-// ended, with the error of the first in the list that failed.
-func together(ctx context.Context, lanes [][]Step, tell func(error)) error {
-	var mu sync.Mutex // one tells at a time
+// runParallel runs sequences of steps concurrently and reports the one that progressed last. It waits for all of them
+// and returns the first error in list order.
+func runParallel(ctx context.Context, lanes [][]Step, report func(error)) error {
+	var mu sync.Mutex // serializes calls of report
 	var group errgroup.Group
 	errs := make([]error, len(lanes))
 	for i, lane := range lanes {
 		group.Go(func() error {
-			n, err := walk(ctx, lane, func(n int, why error) {
+			n, err := runSteps(ctx, lane, func(n int, cause error) {
 				mu.Lock()
 				defer mu.Unlock()
-				tell(fmt.Errorf("%s: %w", lane[n].Name, why))
+				report(fmt.Errorf("%s: %w", lane[n].Name, cause))
 			})
 			if err != nil && ctx.Err() == nil {
 				errs[i] = fmt.Errorf("%s: %w", lane[n].Name, err)
@@ -120,25 +119,25 @@ func together(ctx context.Context, lanes [][]Step, tell func(error)) error {
 	return cmp.Or(errs...)
 }
 
-// await checks a step, with increasing pauses, until it holds or its time is up.
-func await(ctx context.Context, step Step, tell func(error)) error {
+// await polls a step with exponential backoff until its condition holds or it times out.
+func await(ctx context.Context, step Step, report func(error)) error {
 	limit := step.Limit
 	if limit == 0 {
-		limit = stepLimit
+		limit = stepTimeout
 	}
 	within, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	last := ""
-	for pause := firstLook; ; pause = min(2*pause, lastLook) {
+	for interval := minPollInterval; ; interval = min(2*interval, maxPollInterval) {
 		err := step.Check(within)
 		if err == nil {
 			return nil
 		}
 		if within.Err() == nil || last == "" {
 			last = err.Error()
-			tell(err)
+			report(err)
 		}
-		if !linux.Sleep(within, pause) {
+		if !linux.Sleep(within, interval) {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
@@ -147,26 +146,26 @@ func await(ctx context.Context, step Step, tell func(error)) error {
 	}
 }
 
-// place is the position of a walk.
-type place struct {
+// position is the progress of a run through a component's steps.
+type position struct {
 	steps  []Step
 	n      int   // index of the current step
-	why    error // the step does not hold
+	cause  error // why the step's condition does not hold
 	failed bool  // the step failed
-	serves bool  // the component works nevertheless
+	serves bool  // the component is serving nevertheless
 }
 
-// progress returns the state of a component at a place. A failed component stays failed until all steps hold: a retry
-// is not an improvement yet.
-func progress(old api.Component, at place, now time.Time) api.Component {
+// progress returns the status of a component at a position. A failed component stays failed until all steps succeed: a
+// retry is not yet a recovery.
+func progress(old api.Component, at position, now time.Time) api.Component {
 	next := api.Component{Name: old.Name, State: api.Ready, Done: at.n, Steps: len(at.steps), Since: old.Since}
 	if at.n < len(at.steps) {
 		next.State, next.Step, next.Serves = api.Starting, at.steps[at.n].Name, at.serves
 		if at.failed || old.State == api.Failed {
 			next.State = api.Failed
 		}
-		if at.why != nil {
-			next.Reason = at.why.Error()
+		if at.cause != nil {
+			next.Reason = at.cause.Error()
 		}
 	}
 	if next.State != old.State {

@@ -240,7 +240,7 @@ func TestLanes(t *testing.T) {
 		last := step("c", 0)
 		lanes := Step{Name: "all", Parallel: [][]Step{{step("a", 5*time.Second)}, {step("b", 4*time.Second), last},
 			{failing}}}
-		n, err := walk(t.Context(), []Step{lanes, step("after", 0)},
+		n, err := runSteps(t.Context(), []Step{lanes, step("after", 0)},
 			func(n int, why error) { told = append(told, why.Error()) })
 		if n != 0 || err == nil || err.Error() != "bad: no room" {
 			t.Errorf("at %d: %v", n, err)
@@ -255,7 +255,7 @@ func TestLanes(t *testing.T) {
 			t.Errorf("told %q", told)
 		}
 		lanes.Parallel = lanes.Parallel[:2]
-		if n, err := walk(t.Context(), []Step{lanes, step("after", 0)}, func(int, error) {}); n != 2 || err != nil {
+		if n, err := runSteps(t.Context(), []Step{lanes, step("after", 0)}, func(int, error) {}); n != 2 || err != nil {
 			t.Errorf("at %d: %v", n, err)
 		}
 	})

@@ -10,17 +10,17 @@ import (
 	"roost/appliance/spec"
 )
 
-// Stoppable is a component that can describe the effects of a restart of this host. Others have no objection to one.
+// Stoppable is a component that can describe the effects of a restart of this host. Other components never delay one.
 //
-// Stop is called twice a minute and before every planned restart, and its answer is stored when it changes. It must
-// therefore be cheap, and return the same text while nothing changes. Reasons to wait must pass by themselves.
+// Stop is called twice a minute and before every planned restart, and its result is stored when it changes. It must
+// therefore be cheap, and return the same text while nothing changes. Reasons to wait must be transient.
 type Stoppable interface {
 	Stop(ctx context.Context, config *spec.Config) (api.Stop, error)
 }
 
 const (
-	stopLook  = 30 * time.Second // between two rounds of calls
-	stopLimit = 10 * time.Second // for one call
+	stopInterval = 30 * time.Second // between two rounds of calls
+	stopTimeout  = 10 * time.Second // for one call
 )
 
 // Stop returns the effects of a restart of this host, at most half a minute old. Before the first round they do not
@@ -34,13 +34,13 @@ func (a *Agent) Stop() *api.Stop {
 	return a.stop
 }
 
-// AskStop asks all configured components in parallel for the effects of a restart now. A component that does not
-// answer has no objection: it may be the reason for the restart.
+// AskStop queries all configured components in parallel for the current effects of a restart. An unresponsive
+// component does not delay the restart: it may be the reason for it.
 func (a *Agent) AskStop(ctx context.Context) api.Stop {
-	ctx, cancel := context.WithTimeout(ctx, stopLimit)
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	config, _ := a.current()
-	answers := make([]api.Stop, len(a.Components))
+	results := make([]api.Stop, len(a.Components))
 	var group sync.WaitGroup
 	for i, c := range a.Components {
 		s, ok := c.(Stoppable)
@@ -48,12 +48,12 @@ func (a *Agent) AskStop(ctx context.Context) api.Stop {
 			continue
 		}
 		group.Go(func() {
-			answer, err := s.Stop(ctx, config)
+			result, err := s.Stop(ctx, config)
 			if err != nil {
 				a.Log.Debug("cannot determine effects of a restart", "component", c.Name(), "error", err)
-				answer = api.Stop{Stops: []string{c.Name() + " (it does not answer, so what runs in it is unknown)"}}
+				result = api.Stop{Stops: []string{c.Name() + " (not responding, so its workloads are unknown)"}}
 			}
-			answers[i] = answer
+			results[i] = result
 		})
 	}
 	group.Wait()
@@ -61,23 +61,23 @@ func (a *Agent) AskStop(ctx context.Context) api.Stop {
 	if a.Holds == nil || a.Holds(ctx) {
 		all = a.Host
 	}
-	for _, answer := range answers {
-		all = all.Add(answer)
+	for _, result := range results {
+		all = all.Add(result)
 	}
 	return all
 }
 
-// watchStop updates the answer of [Agent.Stop] until ctx ends.
+// watchStop refreshes the result of [Agent.Stop] until ctx is canceled.
 func (a *Agent) watchStop(ctx context.Context) {
 	for {
-		answer := a.AskStop(ctx)
+		result := a.AskStop(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		a.mu.Lock()
-		a.stop = &answer
+		a.stop = &result
 		a.mu.Unlock()
-		if !linux.Sleep(ctx, stopLook) {
+		if !linux.Sleep(ctx, stopInterval) {
 			return
 		}
 	}

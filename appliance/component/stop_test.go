@@ -44,9 +44,9 @@ func TestAskStop(t *testing.T) {
 		a.Configure(&spec.Config{Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}})
 		start := time.Now()
 		want := api.Stop{Wait: []string{"a copy"}, Stops: []string{"the API", "pods",
-			"two (it does not answer, so what runs in it is unknown)",
-			"three (it does not answer, so what runs in it is unknown)"}}
-		if got := a.AskStop(t.Context()); !reflect.DeepEqual(got, want) || time.Since(start) != stopLimit {
+			"two (not responding, so its workloads are unknown)",
+			"three (not responding, so its workloads are unknown)"}}
+		if got := a.AskStop(t.Context()); !reflect.DeepEqual(got, want) || time.Since(start) != stopTimeout {
 			t.Errorf("after %s: %+v", time.Since(start), got)
 		}
 		if got := a.Stop(); !reflect.DeepEqual(*got, a.Host) {

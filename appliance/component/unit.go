@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// UnitDir is where components put their units, below the machine's root. It goes with the boot.
+// UnitDir is the directory of the components' units, relative to the root. It is volatile.
 const UnitDir = "run/systemd/system"
 
 // Unit is a systemd service of a component (systemd.service(5)).
@@ -16,13 +16,13 @@ type Unit struct {
 	Name        string // kubelet.service
 	Description string
 	Head        []string    // lines of [Unit]
-	Program     []string    // and its arguments; empty where Lines have the commands
-	Credentials [][2]string // files that systemd hands to the service: name, path below the root
+	Program     []string    // program and arguments; empty if Lines has the commands
+	Credentials [][2]string // LoadCredential entries: name, path relative to the root
 	Lines       []string    // lines of [Service]
-	Reads       []string    // files that the service opens itself, below the root
+	Reads       []string    // files that the service opens itself, relative to the root
 }
 
-// InImage reports whether the unit's file comes with the release: a component only starts and stops it.
+// InImage reports whether the release ships the unit file, so that a component only starts and stops the unit.
 func (u Unit) InImage() bool { return len(u.Program) == 0 && len(u.Lines) == 0 }
 
 // File returns the unit's file.
@@ -41,7 +41,7 @@ func (u Unit) File() File {
 	return File{Path: UnitDir + "/" + u.Name, Mode: 0o644, Text: strings.Join(append(lines, u.Lines...), "\n") + "\n"}
 }
 
-// Inputs lists the files, below the root, that take effect when the service starts.
+// Inputs lists the files, relative to the root, that the service reads when it starts.
 func (u Unit) Inputs() []string {
 	if u.InImage() {
 		return u.Reads
@@ -53,8 +53,8 @@ func (u Unit) Inputs() []string {
 	return list
 }
 
-// Start returns the step that starts a unit, and restarts it after a change of its inputs. It holds in the given
-// states of systemd. A start that is under way with the newest inputs is not interrupted.
+// Start returns the step that starts a unit, and restarts it after its inputs change. The step succeeds in the given
+// systemd states. It does not interrupt a start that is in progress with the current inputs.
 func Start(m Machine, root string, u Unit, states ...string) Step {
 	return Step{
 		Name:  "start " + strings.TrimSuffix(u.Name, ".service"),
@@ -107,8 +107,8 @@ func CrashLoop(ctx context.Context, m Machine, unit string) error {
 	return fmt.Errorf("%s keeps failing and restarting; see 'roost host logs HOST --unit %[1]s'", unit)
 }
 
-// Confinement returns the lines of [Service] that deny a service what no component needs. More lines add to them or
-// replace those of the same setting. Their order is fixed, so that units do not differ between releases.
+// Confinement returns the [Service] sandboxing options that apply to all components. Lines in more add options or
+// override those of the same name. The order is fixed, so that units do not differ between releases.
 func Confinement(more ...string) (lines []string) {
 	for _, setting := range []string{
 		"DynamicUser", "User", "Group", "NoNewPrivileges=yes", "ProtectSystem=strict", "ReadWritePaths",

@@ -1,6 +1,6 @@
-// Command volumed gives pods of this host volumes on Ceph. roostd writes the units that start it.
+// Command volumed is the CSI driver for Ceph volumes on this host. roostd writes the units that start it.
 //
-//	volumed serve      serve Kubernetes until terminated
+//	volumed serve      serve the CSI API until terminated
 //	volumed release    unmount and detach all volumes at shutdown
 package main
 
@@ -33,26 +33,27 @@ func run(args []string, stderr io.Writer) int {
 	}
 	cluster := &volume.Cluster{}
 	driver := &volume.Driver{Cluster: cluster, Log: log}
-	released := volume.Released{Cluster: cluster, Log: log}
+	releaser := volume.Releaser{Cluster: cluster, Log: log}
 	flags := flag.NewFlagSet("volumed", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	flags.StringVar(&cluster.Program, "rbd", "rbd", "path of the rbd program")
 	flags.StringVar(&cluster.Config, "conf", "", "path of ceph.conf")
 	flags.StringVar(&cluster.User, "id", "", "Ceph user, without client.")
 	flags.StringVar(&cluster.Keyring, "keyring", "", "file with the user's key")
-	flags.StringVar(&driver.Pool, "pool", "kubernetes", "pool for volumes whose storage class names none")
+	flags.StringVar(&driver.Pool, "pool", "kubernetes", "default pool, for storage classes without one")
 	flags.StringVar(&driver.Node, "node", "", "name of this host in Kubernetes")
 	socket := flags.String("socket", "", "socket to serve on")
-	registry := flags.String("registry", "", "directory where the kubelet finds plugins")
-	flags.StringVar(&released.Pods, "pods", "", "cgroup of all pods, which are terminated, then killed")
-	flags.DurationVar(&released.Patience, "patience", 25*time.Second, "time for pods to end after SIGTERM")
+	registry := flags.String("registry", "", "plugin registration directory of the kubelet")
+	flags.StringVar(&releaser.Pods, "pods", "", "cgroup of all pods, which are terminated, then killed")
+	flags.DurationVar(&releaser.GracePeriod, "patience", 25*time.Second, // frozen: name of a flag
+		"grace period of pods after SIGTERM")
 	if err := flags.Parse(args[1:]); err != nil {
 		return 2
 	}
 	var err error
 	switch {
 	case args[0] == "release":
-		err = released.Release(ctx)
+		err = releaser.Release(ctx)
 	case driver.Node == "" || *socket == "":
 		fmt.Fprintln(stderr, "volumed: serve needs -node and -socket")
 		return 2

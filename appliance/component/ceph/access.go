@@ -9,14 +9,14 @@ import (
 	"roost/appliance/api"
 )
 
-// Access is what the stock clients need to use the Ceph of a site.
+// Access has the files that standard clients need to use a site's Ceph.
 type Access struct {
 	Users []string // client.admin, client.volumes, client.files or client.reader
-	// text by name: ceph.conf, and of each user ceph.USER.keyring; with a gateway, s3.env and ca.crt
+	// content by file name: ceph.conf and one ceph.USER.keyring per user; with a gateway also s3.env and ca.crt
 	Files map[string]string
 }
 
-// NewAccess makes the files, which are to be in a directory, from the site's answer to an operator.
+// NewAccess renders the files for the directory dir from the credentials that the site issued to an operator.
 func NewAccess(material *api.Credentials, dir string) (*Access, error) {
 	config := fmt.Sprintf("[global]\nfsid = %s\nmon_host = %s\n", material.Secrets[secretFSID], material.Address)
 	out := &Access{Files: map[string]string{"ceph.conf": config}}
@@ -27,7 +27,7 @@ func NewAccess(material *api.Credentials, dir string) (*Access, error) {
 		}
 	}
 	if len(out.Users) == 0 || material.Address == "" || material.Secrets[secretFSID] == nil {
-		return nil, errors.New("cannot use Ceph: the site's answer has no address, cluster id or key")
+		return nil, errors.New("cannot use Ceph: the site's response has no address, cluster ID or key")
 	}
 	if endpoint := material.Secrets[secretEndpoint]; endpoint != nil {
 		out.Files["ca.crt"] = material.Authorities["site"]
@@ -36,7 +36,7 @@ func NewAccess(material *api.Credentials, dir string) (*Access, error) {
 	return out, nil
 }
 
-// environment is the gateway's first user as variables for a shell to read, by the names that clients of S3 know.
+// environment returns the credentials of the gateway's first user as the shell variables that S3 clients read.
 func environment(endpoint string, material *api.Credentials, ca string) (text string) {
 	for _, pair := range [][2]string{{"ENDPOINT_URL", endpoint}, {"REGION", "default"},
 		{"ACCESS_KEY_ID", string(material.Secrets[secretAccess])},

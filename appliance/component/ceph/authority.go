@@ -15,41 +15,42 @@ import (
 	"roost/appliance/component"
 )
 
-// What a site has of Ceph.
+// The site's Ceph secrets.
 const (
-	secretFSID = "fsid" // id of the cluster; no secret
-	secretSeed = "seed" // 32 bytes, from which all keys are made
+	secretFSID = "fsid" // cluster ID; not confidential
+	secretSeed = "seed" // 32 bytes from which all keys are derived
 )
 
-// What hosts and operators get of the gateway.
+// Object gateway credentials that are issued to hosts and operators.
 const (
-	secretEndpoint = "objects.endpoint" // its URL; no secret
-	secretAccess   = "objects.access"   // name of the first user's key
-	secretSecret   = "objects.secret"   // the key
+	secretEndpoint = "objects.endpoint" // URL; not confidential
+	secretAccess   = "objects.access"   // access key of the first user
+	secretSecret   = "objects.secret"   // secret key of the first user
 )
 
-// Users of Ceph; those of hosts and OSDs are made as they come.
+// Ceph users. Those of daemons and OSDs are created on demand.
 const (
 	userMonitor   = "mon."
 	userAdmin     = "client.admin"
-	userVolumes   = "client.volumes" // may use the pools of block devices
-	userReader    = "client.reader"  // may look
+	userVolumes   = "client.volumes" // may use the RBD pools
+	userReader    = "client.reader"  // read-only
 	userBootstrap = "client.bootstrap-osd"
-	// Each of these may use the one pool that is made for it: the volumes of pods, those of OpenStack, its images.
-	// Volumes of OpenStack are clones of images, so cinder may read those. It is also who the hypervisors are.
+	// Each of these users may use only its own pool: pod volumes, Cinder volumes, Glance images. Cinder volumes are
+	// clones of images, so cinder may also read those. Hypervisors authenticate as cinder too.
 	userKubernetes = "client.kubernetes"
 	userCinder     = "client.cinder"
 	userGlance     = "client.glance"
-	// userFiles may use the file system.
+	// userFiles may use CephFS.
 	userFiles = "client.files"
 
 	poolKubernetes = "kubernetes"
 	poolCinder     = "cinder"
 	poolGlance     = "glance"
 
-	// Not users, but keys from which others are made.
-	diskKey = "disks" // those of a host's encrypted disks: no other host gets it
-	// those of OSDs, for all hosts that have some: each may make OSDs, which are all equal, and a disk may move
+	// These are not users, but master keys from which other keys are derived.
+	diskKey = "disks" // for a host's encrypted disks; issued to that host only
+	// for OSD keys; shared by all OSD hosts, because each may create OSDs, all OSDs have equal caps, and disks may
+	// move
 	osdKeys = "osds"
 )
 
@@ -57,8 +58,8 @@ func manager(node string) string  { return "mgr." + node }
 func metadata(node string) string { return "mds." + node }
 func gateway(node string) string  { return "client.rgw." + node }
 
-// rights are what a user may do, by the kind of daemon (capabilities; ceph-authtool(8)).
-func rights(user string, pools []string) [][2]string {
+// capsOf returns the capabilities of a user by daemon type (ceph-authtool(8)).
+func capsOf(user string, pools []string) [][2]string {
 	switch {
 	case user == userMonitor:
 		return [][2]string{{"mon", "allow *"}}
@@ -69,16 +70,16 @@ func rights(user string, pools []string) [][2]string {
 	case user == userBootstrap:
 		return [][2]string{{"mgr", "allow r, allow command 'osd purge'"}, {"mon", "profile bootstrap-osd"}}
 	case user == userKubernetes:
-		shares := [2]string{"mds", "allow rw fsname=" + fileSystem + " path=" + sharedPlace}
-		return append(mayShare(mayUse(poolKubernetes)), shares)
+		shares := [2]string{"mds", "allow rw fsname=" + fileSystem + " path=" + sharedPath}
+		return append(withSubvolumeCaps(rbdCaps(poolKubernetes)), shares)
 	case user == userGlance:
-		return mayUse(poolGlance)
+		return rbdCaps(poolGlance)
 	case user == userCinder:
-		list := mayUse(poolCinder)
+		list := rbdCaps(poolCinder)
 		list[2][1] += ", profile rbd-read-only pool=" + poolGlance
 		return list
 	case user == userVolumes:
-		return mayUse(pools...)
+		return rbdCaps(pools...)
 	case user == userFiles:
 		return [][2]string{{"mds", "allow rw fsname=" + fileSystem}, {"mon", "allow r fsname=" + fileSystem},
 			{"osd", "allow rw tag cephfs data=" + fileSystem}}
@@ -93,8 +94,8 @@ func rights(user string, pools []string) [][2]string {
 	return nil
 }
 
-// mayUse are the rights to use pools for block devices.
-func mayUse(pools ...string) [][2]string {
+// rbdCaps returns the capabilities to use pools for block devices.
+func rbdCaps(pools ...string) [][2]string {
 	var each []string
 	for _, pool := range pools {
 		each = append(each, "profile rbd pool="+pool)
@@ -116,7 +117,7 @@ type Authority struct {
 // Name returns the name of the component.
 func (Authority) Name() string { return name }
 
-// EnsureSecrets makes the cluster's id and the secret from which its keys are derived.
+// EnsureSecrets generates the cluster ID and the seed from which its keys are derived.
 func (Authority) EnsureSecrets(have component.Secrets, _ *api.Site, _ time.Time) (added bool, err error) {
 	if have[secretFSID] == nil {
 		added = true
@@ -130,8 +131,8 @@ func (Authority) EnsureSecrets(have component.Secrets, _ *api.Site, _ time.Time)
 	return added, nil
 }
 
-// Issue returns to hosts with Ceph and to operators the keys of their Ceph users, and to the controller the
-// certificate of the object gateway.
+// Issue returns the keys of their Ceph users to Ceph hosts and operators, and the object gateway's certificate to the
+// controller.
 func (a Authority) Issue(
 	have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (*api.Credentials, error) {
@@ -148,7 +149,7 @@ func (a Authority) Issue(
 	for _, user := range users {
 		out.Secrets[user] = []byte(keyOf(have[secretSeed], user))
 	}
-	if by.Host != nil && keeps(by) {
+	if by.Host != nil && runsDaemons(by) {
 		out.Secrets[diskKey] = derive(have[secretSeed], diskKey+" of "+by.Host.Name)
 		out.Secrets[osdKeys] = []byte(keyOf(have[secretSeed], osdKeys))
 	}
@@ -167,14 +168,14 @@ func (a Authority) Issue(
 	return out, nil
 }
 
-// certify signs the only certificate there is: that of the object gateway, for the controller.
+// certify signs the object gateway's certificate for the controller. Ceph has no other certificate.
 func (a Authority) certify(
 	out *api.Credentials, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (err error) {
 	out.Certificates = map[string]string{}
 	for name, request := range join.Requests {
 		if name != certGateway || by.Host == nil || !by.Host.HoldsComponents() || !by.Config.Ceph.Objects {
-			return api.Denied.Errorf("cannot issue certificate %q of Ceph: the requester has no right to it", name)
+			return api.Denied.Errorf("cannot issue certificate %q of Ceph: the requester is not authorized", name)
 		}
 		if out.Certificates[name], err = a.Signer.Service(request, by.Host.Name, by.Served(), now); err != nil {
 			return err
@@ -183,9 +184,9 @@ func (a Authority) certify(
 	return nil
 }
 
-// keeps reports whether the requesting host runs a part of Ceph. Hosts that only use Ceph must not get the keys of
-// OSDs.
-func keeps(by component.Requester) bool {
+// runsDaemons reports whether the requesting host runs Ceph daemons. Hosts that are only clients must not get OSD
+// keys.
+func runsDaemons(by component.Requester) bool {
 	return by.Host.HoldsComponents() || len(by.Config.Ceph.On(by.Host.Name)) > 0
 }
 
@@ -200,7 +201,7 @@ func usersOf(by component.Requester) ([]string, error) {
 			gateway(node)), nil
 	case by.Host != nil:
 		var list []string
-		if keeps(by) {
+		if runsDaemons(by) {
 			list = append(list, userBootstrap)
 		}
 		if by.Config.Kubernetes != nil {
@@ -227,8 +228,8 @@ func derive(secret []byte, purpose string) []byte {
 	return mac.Sum(nil)
 }
 
-// keyOf is the key of a user as Ceph writes it: in base64, kind (1: AES), time of making, length, 16 bytes (CryptoKey
-// in src/auth/Crypto.cc).
+// keyOf returns the key of a user in Ceph's encoding: base64 of type (1: AES), creation time, length and 16 bytes
+// (CryptoKey in src/auth/Crypto.cc).
 func keyOf(seed []byte, user string) string {
 	b := binary.LittleEndian.AppendUint16(nil, 1)
 	b = binary.LittleEndian.AppendUint64(b, 0)
@@ -237,15 +238,15 @@ func keyOf(seed []byte, user string) string {
 }
 
 // keyring returns an entry of a keyring file, with which a program authenticates or a monitor imports a user.
-func keyring(user, key string, rights [][2]string) string {
+func keyring(user, key string, caps [][2]string) string {
 	text := fmt.Sprintf("[%s]\n\tkey = %s\n", user, key)
-	for _, right := range rights {
-		text += fmt.Sprintf("\tcaps %s = %q\n", right[0], right[1])
+	for _, capability := range caps {
+		text += fmt.Sprintf("\tcaps %s = %q\n", capability[0], capability[1])
 	}
 	return text
 }
 
-// newUUID makes a random UUID (RFC 9562, version 4).
+// newUUID returns a random UUID (RFC 9562, version 4).
 func newUUID() string {
 	b := make([]byte, 16)
 	rand.Read(b) // never fails

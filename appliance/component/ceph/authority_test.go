@@ -214,7 +214,7 @@ func TestRights(t *testing.T) {
 		userGlance:     "profile rbd pool=glance",
 		userCinder:     "profile rbd pool=cinder, profile rbd-read-only pool=glance",
 	} {
-		if got := rights(user, pools); !strings.HasPrefix(got[1][1], "profile rbd") ||
+		if got := capsOf(user, pools); !strings.HasPrefix(got[1][1], "profile rbd") ||
 			got[2] != [2]string{"osd", want} {
 			t.Errorf("%s may %q, want %s", user, got, want)
 		}

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// cluster is what the cluster says of itself: ceph status and ceph osd dump.
+// cluster is the output of ceph status and ceph osd dump.
 type cluster struct {
 	Quorum []string `json:"quorum_names"`
 	Health struct {
@@ -32,8 +32,8 @@ type cluster struct {
 		Services  map[string]string `json:"services"`
 	} `json:"mgrmap"`
 
-	Files struct { // systems
-		ID      int `json:"id"` // of one; 0: there is none
+	Files struct { // CephFS
+		ID      int `json:"id"` // 0 if no file system exists
 		Servers []struct {
 			Status string `json:"status"`
 		} `json:"by_rank"`
@@ -47,16 +47,16 @@ type cluster struct {
 	Pools []pool   `json:"-"`
 }
 
-// healthCheck is something that the cluster warns of.
+// healthCheck is a failing health check of the cluster.
 type healthCheck struct {
 	Severity string `json:"severity"` // HEALTH_WARN or HEALTH_ERR
 	Summary  struct {
 		Message string `json:"message"`
 	} `json:"summary"`
-	Muted bool `json:"muted"` // somebody does not want to hear of it
+	Muted bool `json:"muted"` // by ceph health mute
 }
 
-// member is an OSD as the cluster sees it.
+// member is an entry of the OSD map.
 type member struct {
 	ID   int    `json:"osd"`
 	UUID string `json:"uuid"`
@@ -67,7 +67,7 @@ type member struct {
 	State  []string `json:"state"`
 }
 
-// pool is a pool as it is.
+// pool is the observed state of a pool.
 type pool struct {
 	Name         string                    `json:"pool_name"`
 	Type         int                       `json:"type"`
@@ -76,22 +76,22 @@ type pool struct {
 	Applications map[string]map[string]any `json:"application_metadata"`
 }
 
-// erasure is the type of a pool with an erasure code (pg_pool_t in src/osd/osd_types.h).
+// erasure is the type of an erasure-coded pool (pg_pool_t in src/osd/osd_types.h).
 const erasure = 3
 
-// poolSpec is a pool as it is to be made.
+// poolSpec is the desired state of a pool.
 type poolSpec struct {
 	name        string
 	application string // rbd, cephfs or rgw
-	groups      int    // placement groups that it has at the least; Ceph's own number when 0
+	groups      int    // minimum number of placement groups; Ceph's default when 0
 }
 
-// For how long an answer of the cluster is taken for granted: asking costs two processes of Python. A healthy cluster
-// is asked rarely; one that is about to be is asked often, and ever less so the longer it takes.
+// The cluster status is cached, because a query costs two Python processes. A healthy cluster is polled rarely. One
+// that is converging is polled often at first, then with backoff.
 const (
-	restHealthy = 30 * time.Second
-	restLeast   = time.Second
-	restMost    = 15 * time.Second
+	ttlHealthy = 30 * time.Second
+	ttlMin     = time.Second
+	ttlMax     = 15 * time.Second
 )
 
 // ceph runs the ceph program as the administrator of the cluster.
@@ -110,36 +110,36 @@ func (h *Host) query(ctx context.Context, into any, args ...string) error {
 		return err
 	}
 	if err := json.Unmarshal(out, into); err != nil {
-		return fmt.Errorf("cannot read Ceph's answer to %s: %w", strings.Join(args, " "), err)
+		return fmt.Errorf("cannot read the output of ceph %s: %w", strings.Join(args, " "), err)
 	}
 	return nil
 }
 
-// status is the last answer of the cluster.
+// status is the cached cluster status.
 type status struct {
 	cluster *cluster
 	at      time.Time
-	healthy bool      // the bring-up came to its end with it; a cluster without disks is healthy, too
-	since   time.Time // when it was not healthy, or something was done about it
+	healthy bool      // all steps succeeded with it; a cluster without disks is healthy too
+	since   time.Time // when the cluster became unhealthy or was last changed
 }
 
-// dataAccess is the last answer to a host that has disks and no monitor.
+// dataAccess is the cached data availability on a host with OSDs but no monitor.
 type dataAccess struct {
-	at    time.Time
-	works bool // all data can be read and written
+	at        time.Time
+	available bool // all data can be read and written
 }
 
-// fresh reports whether the answer is recent enough.
+// fresh reports whether the cached status is still valid.
 func (s *status) fresh(now time.Time) bool {
-	rest := restHealthy
+	ttl := ttlHealthy
 	if !s.healthy {
-		rest = min(max(now.Sub(s.since)/16, restLeast), restMost)
+		ttl = min(max(now.Sub(s.since)/16, ttlMin), ttlMax)
 	}
-	return s.cluster != nil && now.Sub(s.at) < rest
+	return s.cluster != nil && now.Sub(s.at) < ttl
 }
 
-// see returns the recent state of the cluster.
-func (h *Host) see(ctx context.Context) (*cluster, error) {
+// clusterStatus returns the cluster status, from the cache if it is fresh.
+func (h *Host) clusterStatus(ctx context.Context) (*cluster, error) {
 	h.mu.Lock()
 	last, fresh := h.last.cluster, h.last.fresh(h.Now())
 	h.mu.Unlock()
@@ -164,8 +164,8 @@ func (h *Host) see(ctx context.Context) (*cluster, error) {
 	return c, nil
 }
 
-// settle records at the end of the steps whether the cluster is healthy.
-func (h *Host) settle(healthy bool) {
+// recordHealth records the result of the last step.
+func (h *Host) recordHealth(healthy bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.last.healthy && !healthy {
@@ -174,8 +174,8 @@ func (h *Host) settle(healthy bool) {
 	h.last.healthy = healthy
 }
 
-// changed discards the last answer before an action that changes the cluster.
-func (h *Host) changed() {
+// invalidate discards the cached status before an action that changes the cluster.
+func (h *Host) invalidate() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.last = status{since: h.Now()}
@@ -189,8 +189,8 @@ func (c *cluster) inQuorum(node string) error {
 	return nil
 }
 
-// managed returns nil if a manager is active and serves metrics (Prometheus) at an address.
-func (c *cluster) managed(address netip.Addr) error {
+// checkManager returns nil if a manager is active and serves Prometheus metrics at address.
+func (c *cluster) checkManager(address netip.Addr) error {
 	if !c.Manager.Available {
 		return errors.New("no Ceph manager is available")
 	}
@@ -204,14 +204,13 @@ func (c *cluster) managed(address netip.Addr) error {
 	return nil
 }
 
-// copied returns the replicated pools. People may have created erasure-coded ones beside them.
-func (c *cluster) copied() []pool {
+// replicatedPools returns the replicated pools. Users may also have created erasure-coded ones.
+func (c *cluster) replicatedPools() []pool {
 	return slices.DeleteFunc(slices.Clone(c.Pools), func(p pool) bool { return p.Type == erasure })
 }
 
-// pooled returns nil if the pools exist, each with its application, and replicated pools have the configured number of
-// copies.
-func (c *cluster) pooled(specs []poolSpec, copies int) error {
+// checkPools returns nil if the pools exist with their applications, and replicated pools have the configured size.
+func (c *cluster) checkPools(specs []poolSpec, copies int) error {
 	for _, w := range specs {
 		i := slices.IndexFunc(c.Pools, func(p pool) bool { return p.Name == w.name })
 		if i < 0 {
@@ -221,8 +220,8 @@ func (c *cluster) pooled(specs []poolSpec, copies int) error {
 			return fmt.Errorf("application %[2]s is not enabled on pool %[1]s yet", w.name, w.application)
 		}
 	}
-	for _, p := range c.copied() {
-		if needed := c.leastOf(p, copies); p.Size != copies || p.MinSize != needed {
+	for _, p := range c.replicatedPools() {
+		if needed := c.desiredMinSize(p, copies); p.Size != copies || p.MinSize != needed {
 			return fmt.Errorf(
 				"pool %s has size %d and min_size %d instead of %d and %d",
 				p.Name,
@@ -236,19 +235,19 @@ func (c *cluster) pooled(specs []poolSpec, copies int) error {
 	return nil
 }
 
-// leastOf returns the min_size that a pool should have. A lower one is not raised until all data has all of its
-// copies: otherwise the change would block writes on a site with a missing disk.
-func (c *cluster) leastOf(p pool, copies int) int {
+// desiredMinSize returns the min_size that a pool should have. A lower value is not raised until all placement groups
+// are clean: otherwise the change would block writes on a site with a missing disk.
+func (c *cluster) desiredMinSize(p pool, copies int) int {
 	for _, g := range c.Placement.Groups {
-		if p.MinSize < least(copies) && !slices.Contains(strings.Split(g.State, "+"), "clean") {
+		if p.MinSize < minSize(copies) && !slices.Contains(strings.Split(g.State, "+"), "clean") {
 			return p.MinSize
 		}
 	}
-	return least(copies)
+	return minSize(copies)
 }
 
-// serves returns nil if an OSD is up and in.
-func (c *cluster) serves(o *osd) error {
+// checkOSD returns nil if an OSD is up and in.
+func (c *cluster) checkOSD(o *osd) error {
 	i := slices.IndexFunc(c.OSDs, func(m member) bool { return m.ID == o.ID })
 	switch {
 	case i < 0 || c.OSDs[i].UUID != o.UUID:
@@ -261,9 +260,9 @@ func (c *cluster) serves(o *osd) error {
 	return nil
 }
 
-// harmless are warnings that do not affect service. Slow heartbeats between OSDs are a sign of a busy host or network,
-// and are reported for up to 15 minutes. Overdue scrubs are normal after a week or two without power; Ceph catches up
-// by itself.
+// harmless lists health checks that do not affect service. Slow OSD heartbeats indicate a busy host or network, and
+// are reported for up to 15 minutes. Overdue scrubs are normal after a week or two without power; Ceph catches up on
+// its own.
 var harmless = []string{
 	"OSD_SLOW_PING_TIME_BACK",
 	"OSD_SLOW_PING_TIME_FRONT",
@@ -271,17 +270,17 @@ var harmless = []string{
 	"PG_NOT_SCRUBBED",
 }
 
-// healthy returns nil if the cluster has no warnings but harmless ones, and all data is reachable.
+// healthy returns nil if the cluster has only harmless warnings and all data is available.
 func (c *cluster) healthy() error {
-	var why []string
+	var reasons []string
 	for _, name := range sorted(c.Health.Checks) {
 		if !slices.Contains(harmless, name) {
-			why = append(why, fmt.Sprintf("%s (%s)", c.Health.Checks[name].Summary.Message, name))
+			reasons = append(reasons, fmt.Sprintf("%s (%s)", c.Health.Checks[name].Summary.Message, name))
 		}
 	}
-	if c.Health.Status != "HEALTH_OK" && (len(why) > 0 || len(c.Health.Checks) == 0) {
+	if c.Health.Status != "HEALTH_OK" && (len(reasons) > 0 || len(c.Health.Checks) == 0) {
 		return fmt.Errorf("health of Ceph is %s: %s; see 'ceph health detail'", c.Health.Status,
-			strings.Join(why, "; "))
+			strings.Join(reasons, "; "))
 	}
 	return c.reachable()
 }
@@ -296,5 +295,5 @@ func (c *cluster) reachable() error {
 	return nil
 }
 
-// works reports whether the cluster serves all data, possibly with warnings.
-func (c *cluster) works() bool { return c.Health.Status != "HEALTH_ERR" && c.reachable() == nil }
+// available reports whether the cluster serves all data, possibly with warnings.
+func (c *cluster) available() bool { return c.Health.Status != "HEALTH_ERR" && c.reachable() == nil }

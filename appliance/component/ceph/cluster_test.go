@@ -13,8 +13,8 @@ func TestWorks(t *testing.T) {
 		`{"health":{"status":"HEALTH_ERR"},"pgmap":{"pgs_by_state":[{"state_name":"active+clean","count":9}]}}`:                false,
 	} {
 		c := &cluster{}
-		if err := json.Unmarshal([]byte(status), c); err != nil || c.works() != want {
-			t.Errorf("%s: works %v, %v", status, c.works(), err)
+		if err := json.Unmarshal([]byte(status), c); err != nil || c.available() != want {
+			t.Errorf("%s: works %v, %v", status, c.available(), err)
 		}
 	}
 }

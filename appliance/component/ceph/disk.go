@@ -12,26 +12,26 @@ import (
 
 // osd is the record of an OSD, written before the OSD is created.
 type osd struct {
-	Path      string `json:"path"` // of the disk, as last configured; the OSD is identified by its label, not by this
+	Path      string `json:"path"` // last configured disk path; the label identifies the OSD, not the path
 	UUID      string `json:"uuid"`
 	ID        int    `json:"id"` // assigned by the cluster; -1 before that
 	Encrypted bool   `json:"encrypted,omitempty"`
-	Made      bool   `json:"made,omitempty"` // creation is complete; before that, the disk has no data worth keeping
+	Created   bool   `json:"made,omitempty"` // creation is complete; until then the disk has no user data
 }
 
-// notesFile has the records of all OSDs of this host.
-const notesFile = "osds.json"
+// recordsFile stores the records of all OSDs of this host.
+const recordsFile = "osds.json"
 
-// notes returns the records by the OSD's UUID.
-func (h *Host) notes() (map[string]osd, error) {
+// records returns the OSD records by UUID.
+func (h *Host) records() (map[string]osd, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.readNotes()
+	return h.readRecords()
 }
 
-func (h *Host) readNotes() (map[string]osd, error) {
+func (h *Host) readRecords() (map[string]osd, error) {
 	list := map[string]osd{}
-	b, err := h.Keys.Read(notesFile)
+	b, err := h.Keys.Read(recordsFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return list, nil
 	}
@@ -44,25 +44,25 @@ func (h *Host) readNotes() (map[string]osd, error) {
 	return list, nil
 }
 
-func (h *Host) note(o *osd) error {
-	return h.changeNotes(o, func(list map[string]osd) { list[o.UUID] = *o })
+func (h *Host) saveRecord(o *osd) error {
+	return h.updateRecords(o, func(list map[string]osd) { list[o.UUID] = *o })
 }
 
-func (h *Host) forget(o *osd) error {
-	return h.changeNotes(o, func(list map[string]osd) { delete(list, o.UUID) })
+func (h *Host) deleteRecord(o *osd) error {
+	return h.updateRecords(o, func(list map[string]osd) { delete(list, o.UUID) })
 }
 
-func (h *Host) changeNotes(o *osd, change func(map[string]osd)) error {
+func (h *Host) updateRecords(o *osd, change func(map[string]osd)) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	list, err := h.readNotes()
+	list, err := h.readRecords()
 	if err != nil {
 		return err
 	}
 	change(list)
 	b, err := json.MarshalIndent(list, "", "  ")
 	if err == nil {
-		err = h.Keys.Write(notesFile, append(b, '\n'))
+		err = h.Keys.Write(recordsFile, append(b, '\n'))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot record the OSD of disk %s: %w", o.Path, err)
@@ -70,48 +70,48 @@ func (h *Host) changeNotes(o *osd, change func(map[string]osd)) error {
 	return nil
 }
 
-// action is what is to be done with a disk.
+// action is the next action for a disk.
 type action string
 
 const (
-	nothing action = "nothing" // the disk is gone and has no OSD any more
-	refuse  action = "refuse"
-	create  action = "create" // create an OSD, or resume its creation
-	adopt   action = "adopt"  // an OSD of this cluster that this host has no record of
-	serve   action = "serve"  // its OSD exists
-	purge   action = "purge"  // remove its OSD from the cluster
+	skip   action = "nothing" // the disk is gone and its OSD was purged
+	refuse action = "refuse"
+	create action = "create" // create an OSD, or resume its creation
+	adopt  action = "adopt"  // an OSD of this cluster for which this host has no record
+	serve  action = "serve"  // its OSD exists
+	purge  action = "purge"  // remove its OSD from the cluster
 )
 
-// remedy is for a disk that died or was taken out.
+// remedy is the advice for a disk that failed or was removed.
 const remedy = "to replace it, set gone: true until its OSD is purged, then list the new disk; the path may be the same"
 
-// decide returns the action for a disk, and the reason if a person has to act. noted is the record of its OSD, or nil.
-// found is nil for a disk that cannot be read because of trouble. A disk gets an OSD only if it is blank, if its entry
-// sets wipe, or if it has the mark of the recorded OSD, whose creation was interrupted. The path proves nothing:
-// another disk may have it now.
-func decide(disk spec.CephDisk, noted *osd, found *contents, trouble error, fsid string) (action, error) {
+// decide returns the action for a disk, and an error if an operator must act. record is the record of its OSD, or nil.
+// found is nil if reading the disk failed with readErr. A disk gets an OSD only if it is blank, if its entry sets
+// wipe, or if it has the mark of the recorded OSD, whose creation was interrupted. The path proves nothing: it may now
+// belong to another disk.
+func decide(disk spec.CephDisk, record *osd, found *contents, readErr error, fsid string) (action, error) {
 	switch {
-	case disk.Gone && noted == nil:
-		return nothing, nil
-	case disk.Gone && noted.Made && found.is(noted):
+	case disk.Gone && record == nil:
+		return skip, nil
+	case disk.Gone && record.Created && found.is(record):
 		return serve,
-			fmt.Errorf("disk %s is marked as gone, but is connected and has OSD %d; remove gone: true from its entry, or disconnect the disk", disk.Path, noted.ID)
+			fmt.Errorf("disk %s is marked as gone, but is connected and has OSD %d; remove gone: true from its entry, or disconnect the disk", disk.Path, record.ID)
 	case disk.Gone:
 		return purge, nil
-	case found == nil && noted != nil && noted.Made:
-		return refuse, fmt.Errorf("disk %s of OSD %d cannot be read: %w; %s", disk.Path, noted.ID, trouble, remedy)
+	case found == nil && record != nil && record.Created:
+		return refuse, fmt.Errorf("disk %s of OSD %d cannot be read: %w; %s", disk.Path, record.ID, readErr, remedy)
 	case found == nil:
-		return refuse, fmt.Errorf("cannot use disk %s: %w", disk.Path, trouble)
-	case found.is(noted) && !noted.Made:
+		return refuse, fmt.Errorf("cannot use disk %s: %w", disk.Path, readErr)
+	case found.is(record) && !record.Created:
 		return create, nil
-	case found.is(noted) && disk.Encrypt && !noted.Encrypted:
+	case found.is(record) && disk.Encrypt && !record.Encrypted:
 		return serve,
-			fmt.Errorf("disk %s is not encrypted, and cannot be encrypted while it has OSD %d; set encrypt: false, or replace the disk", disk.Path, noted.ID)
-	case found.is(noted):
+			fmt.Errorf("disk %s is not encrypted, and cannot be encrypted while it has OSD %d; set encrypt: false, or replace the disk", disk.Path, record.ID)
+	case found.is(record):
 		return serve, nil
-	case noted != nil && noted.Made:
+	case record != nil && record.Created:
 		return refuse, fmt.Errorf("disk %s is not the disk of OSD %d: it contains %s; %s", disk.Path,
-			noted.ID, found, remedy)
+			record.ID, found, remedy)
 	case found.osd != nil && found.osd.finished() && found.osd.meta["ceph_fsid"] == fsid:
 		return adopt, nil
 	case found.blank() || disk.Wipe:
@@ -128,12 +128,12 @@ func (c *contents) is(o *osd) bool {
 	case c.osd != nil:
 		return c.osd.uuid == o.UUID
 	}
-	return !o.Made && c.mark == o.UUID
+	return !o.Created && c.mark == o.UUID
 }
 
 func (c *contents) blank() bool { return c.osd == nil && c.others == "" }
 
-// String describes the contents for people.
+// String describes the contents for operators.
 func (c *contents) String() string {
 	switch {
 	case c.osd != nil && c.osd.finished():
@@ -146,55 +146,55 @@ func (c *contents) String() string {
 	return "no data"
 }
 
-// disk is a disk of this host and what is known about it.
+// disk is the configuration and observed state of a disk of this host.
 type disk struct {
 	spec.CephDisk
-	noted   *osd
+	record  *osd
 	found   *contents
-	trouble error // why found is nil
+	readErr error // why found is nil
 	action  action
 	refused error
 }
 
 // disks inspects the disks that are configured for this host, and others that have an OSD.
-func (b *bringUp) disks() ([]disk, error) {
-	notes, err := b.notes()
+func (b *reconciler) disks() ([]disk, error) {
+	records, err := b.records()
 	if err != nil {
 		return nil, err
 	}
 	var list []disk
 	for _, desired := range b.spec.On(b.node) {
-		found, trouble := b.lookAt(desired.Path)
-		list = append(list, disk{CephDisk: desired, found: found, trouble: trouble})
+		found, readErr := b.inspectDisk(desired.Path)
+		list = append(list, disk{CephDisk: desired, found: found, readErr: readErr})
 	}
-	match(list, notes)
+	match(list, records)
 	for i := range list {
 		d := &list[i]
-		d.action, d.refused = decide(d.CephDisk, d.noted, d.found, d.trouble, b.fsid())
-		twin := slices.IndexFunc(list, func(other disk) bool { return d.found.is(other.noted) })
-		if twin >= 0 && twin != i && !d.Gone {
+		d.action, d.refused = decide(d.CephDisk, d.record, d.found, d.readErr, b.fsid())
+		duplicate := slices.IndexFunc(list, func(other disk) bool { return d.found.is(other.record) })
+		if duplicate >= 0 && duplicate != i && !d.Gone {
 			d.action, d.refused = refuse,
 				fmt.Errorf("disk %s is the same as disk %s, or a copy of it; list only one of them",
-					d.Path, list[twin].Path)
+					d.Path, list[duplicate].Path)
 		}
 	}
-	for _, uuid := range sorted(notes) {
-		o := notes[uuid]
-		if !o.Made {
+	for _, uuid := range sorted(records) {
+		o := records[uuid]
+		if !o.Created {
 			continue // its creation was interrupted, so it has no data
 		}
 		path := o.Path
 		if i := slices.IndexFunc(list, func(d disk) bool { return d.found.is(&o) }); i >= 0 {
 			path = list[i].Path // the recorded path was that of another disk, now gone
 		}
-		list = append(list, b.unnamed(&o, path))
+		list = append(list, b.unconfigured(&o, path))
 	}
 	return list, nil
 }
 
-// match assigns recorded OSDs to disks: by the label on the disk, whatever its former path, otherwise by path if no
-// disk has the label. Unassigned ones stay in notes.
-func match(list []disk, notes map[string]osd) {
+// match assigns recorded OSDs to disks: by the on-disk label regardless of the former path, or by path if no disk has
+// the label. Unassigned OSDs remain in records.
+func match(list []disk, records map[string]osd) {
 	lost := func(o *osd) bool {
 		return !slices.ContainsFunc(list, func(d disk) bool { return d.found.is(o) })
 	}
@@ -204,27 +204,27 @@ func match(list []disk, notes map[string]osd) {
 		// another disk may have its path by now
 		func(d *disk, o *osd) bool { return d.Gone && d.Path == o.Path && lost(o) },
 		func(d *disk, o *osd) bool { return d.found.is(o) },
-		func(d *disk, o *osd) bool { return d.Path == o.Path && o.Made && lost(o) },
+		func(d *disk, o *osd) bool { return d.Path == o.Path && o.Created && lost(o) },
 		// creation was interrupted before the disk was marked; see create
 		func(d *disk, o *osd) bool { return d.Path == o.Path && o.ID < 0 },
 	} {
 		for i := range list {
-			for _, uuid := range sorted(notes) {
-				if o := notes[uuid]; list[i].noted == nil && fits(&list[i], &o) {
-					list[i].noted = &o
-					delete(notes, uuid)
+			for _, uuid := range sorted(records) {
+				if o := records[uuid]; list[i].record == nil && fits(&list[i], &o) {
+					list[i].record = &o
+					delete(records, uuid)
 				}
 			}
 		}
 	}
 }
 
-// unnamed returns a disk that has an OSD but is not configured. Its OSD keeps running: removing an entry must not lose
-// data.
-func (b *bringUp) unnamed(o *osd, path string) disk {
-	d := disk{CephDisk: spec.CephDisk{Path: path}, noted: o}
-	d.found, d.trouble = b.lookAt(path)
-	if d.action, d.refused = decide(d.CephDisk, o, d.found, d.trouble, b.fsid()); d.action == serve {
+// unconfigured returns a disk that has an OSD but is not configured. Its OSD keeps running: removing an entry must not
+// lose data.
+func (b *reconciler) unconfigured(o *osd, path string) disk {
+	d := disk{CephDisk: spec.CephDisk{Path: path}, record: o}
+	d.found, d.readErr = b.inspectDisk(path)
+	if d.action, d.refused = decide(d.CephDisk, o, d.found, d.readErr, b.fsid()); d.action == serve {
 		d.refused = fmt.Errorf(
 			"disk %s has OSD %d but is not in the configuration; add it, or add it with gone: true and disconnect it",
 			path, o.ID)
@@ -232,21 +232,21 @@ func (b *bringUp) unnamed(o *osd, path string) disk {
 	return d
 }
 
-func (h *Host) lookAt(path string) (*contents, error) {
+func (h *Host) inspectDisk(path string) (*contents, error) {
 	device, err := h.OpenDisk(path, false)
 	if err != nil {
 		return nil, err
 	}
 	defer device.Close()
-	found, err := look(device, device.Size(), func() ([]string, error) { return h.Signatures(path) })
+	found, err := inspect(device, device.Size(), func() ([]string, error) { return h.Signatures(path) })
 	if err != nil {
 		return nil, err
 	}
 	return &found, nil
 }
 
-// clear erases both ends of a disk, where all known signatures are, and then marks the disk.
-func (h *Host) clear(o *osd) error {
+// wipe erases both ends of a disk, which hold all known signatures, and then marks the disk.
+func (h *Host) wipe(o *osd) error {
 	device, err := h.OpenDisk(o.Path, true)
 	if err != nil {
 		return err
@@ -256,7 +256,7 @@ func (h *Host) clear(o *osd) error {
 	tail := append(make([]byte, len(head)-markSize), newMark(o.UUID)...)
 	_, err = device.WriteAt(head, 0)
 	if err == nil {
-		err = device.Sync() // a marked disk must have nothing else
+		err = device.Sync() // the wipe must be durable before the mark
 	}
 	if err == nil {
 		_, err = device.WriteAt(tail, device.Size()-int64(len(tail)))

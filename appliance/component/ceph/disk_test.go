@@ -24,7 +24,7 @@ func TestJudge(t *testing.T) {
 		}
 		return &contents{osd: l}
 	}
-	made, begun := &osd{UUID: mine, ID: 2, Made: true}, &osd{UUID: mine, ID: 2}
+	made, begun := &osd{UUID: mine, ID: 2, Created: true}, &osd{UUID: mine, ID: 2}
 	blank, files, trouble := &contents{}, &contents{others: "ext4"}, errors.New("there is no such device")
 	for name, test := range map[string]struct {
 		disk  spec.CephDisk
@@ -85,14 +85,14 @@ func TestJudge(t *testing.T) {
 			disk: spec.CephDisk{Gone: true}, noted: made, found: osdOf(mine, fsid, true), want: serve,
 			says: "disconnect the disk",
 		},
-		"gone for long":         {disk: spec.CephDisk{Gone: true}, want: nothing},
+		"gone for long":         {disk: spec.CephDisk{Gone: true}, want: skip},
 		"encrypted by somebody": {found: &contents{others: "LUKS"}, want: refuse, says: "contains LUKS"},
 		"to be encrypted, but too late": {
 			disk: spec.CephDisk{Encrypt: true}, noted: made, found: osdOf(mine, fsid, true), want: serve,
 			says: "/dev/a is not encrypted, and cannot be encrypted while it has OSD 2",
 		},
 		"encrypted": {
-			disk: spec.CephDisk{Encrypt: true}, noted: &osd{UUID: mine, Encrypted: true, Made: true},
+			disk: spec.CephDisk{Encrypt: true}, noted: &osd{UUID: mine, Encrypted: true, Created: true},
 			found: osdOf(mine, fsid, true), want: serve,
 		},
 	} {
@@ -281,7 +281,7 @@ func TestReinstall(t *testing.T) {
 					t.Fatal(err)
 				}
 				before, same := slices.Clone(w.osds), func(a, b member) bool { return a.UUID == b.UUID && a.Up == b.Up }
-				for _, file := range []string{notesFile, keysFile} {
+				for _, file := range []string{recordsFile, keysFile} {
 					if err := os.Remove(filepath.Join(w.root, keyDir, file)); err != nil {
 						t.Fatal(err)
 					}
@@ -329,7 +329,7 @@ func TestStranger(t *testing.T) {
 		copy(w.disks["/dev/a"], label)
 		c := three()
 		c.Ceph.Disks[0].Wipe = true
-		if err := w.ensure(w.host(), c); err == nil || !strings.Contains(err.Error(), "does not know that OSD") ||
+		if err := w.ensure(w.host(), c); err == nil || !strings.Contains(err.Error(), "is not in the cluster") ||
 			!bytes.HasPrefix(w.disks["/dev/a"], label) {
 			t.Errorf("got %v", err)
 		}
@@ -346,7 +346,7 @@ func TestShiftedNames(t *testing.T) {
 			if err := w.ensure(w.host(), three()); err != nil {
 				t.Fatal(err)
 			}
-			dead, err := w.host().lookAt("/dev/b")
+			dead, err := w.host().inspectDisk("/dev/b")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -13,41 +13,41 @@ import (
 	"roost/appliance/spec"
 )
 
-// Checks returns what finds faults of the cluster on its controller, and faults of its own disks on every host.
+// Checks returns the health checks: of the cluster on the monitor's host, and of the local OSDs on every host.
 func (h *Host) Checks() []component.Check {
 	return []component.Check{
-		{Source: "ceph", Find: h.findHealth, Silent: "ceph-silent"},
+		{Source: "ceph", Find: h.findHealth, ErrorKind: "ceph-silent"},
 		{Source: "ceph-disks", Find: h.findDisks},
-		{Source: "ceph-objects", Find: h.findObjects, Silent: "ceph-objects-down"},
+		{Source: "ceph-objects", Find: h.findObjects, ErrorKind: "ceph-objects-down"},
 		{Source: "ceph-certificates", Find: h.findCertificates, Every: 10 * time.Minute},
 	}
 }
 
-// controls returns what the host can ask, and whether it is the one with the monitor.
-func (h *Host) controls(c *spec.Config) (b *bringUp, control bool, err error) {
+// checkContext returns the reconciler for a health check, and whether this host runs the monitor.
+func (h *Host) checkContext(c *spec.Config) (b *reconciler, control bool, err error) {
 	p, err := h.plan(c)
 	if !h.Control {
-		err = nil // its steps tell
+		err = nil // the steps report it
 	}
-	return &bringUp{Host: h, plan: p}, p.control, err
+	return &reconciler{Host: h, plan: p}, p.control, err
 }
 
-// findHealth goes by the answers that the steps get anyway, because each costs two processes.
+// findHealth uses the status that the steps cache, because each query costs two processes.
 func (h *Host) findHealth(ctx context.Context, config *spec.Config, f *component.Faults) error {
-	b, control, err := h.controls(config)
+	b, control, err := h.checkContext(config)
 	if err != nil || !control {
 		return err
 	}
-	c, err := b.see(ctx)
+	c, err := b.clusterStatus(ctx)
 	if err != nil {
-		return fmt.Errorf("the monitor does not answer: %w", err)
+		return fmt.Errorf("the monitor is not responding: %w", err)
 	}
 	c.faults(f, b.spec.Files)
 	return nil
 }
 
-// kindOf returns the alarm that a health check of Ceph 18 is (Ceph's documentation, "Health checks" and "CephFS health
-// messages"). It is empty for what is no fault, and for what another alarm tells.
+// kindOf returns the alarm kind for a health check of Ceph 18 (Ceph's documentation, "Health checks" and "CephFS
+// health messages"). It is empty for checks that indicate no fault or that another alarm covers.
 func kindOf(code string) string {
 	switch code {
 	case "PG_AVAILABILITY":
@@ -65,16 +65,16 @@ func kindOf(code string) string {
 		return "ceph-files-down"
 
 	case "OSD_CHASSIS_DOWN", "OSD_DOWN", "OSD_HOST_DOWN", "OSD_RACK_DOWN", "OSD_ROOT_DOWN":
-		return "" // the host of each disk tells: ceph-disk-down
+		return "" // the disk's host raises ceph-disk-down
 	case "MON_DISK_CRIT", "MON_DISK_LOW":
-		return "" // so does filesystem-full
+		return "" // filesystem-full covers these
 	case "MDS_INSUFFICIENT_STANDBY", "POOL_NO_REDUNDANCY", "TOO_FEW_OSDS":
 		return "" // the site was built with one host, one disk or one copy
 	case "MANY_OBJECTS_PER_PG", "POOL_PG_NUM_NOT_POWER_OF_TWO", "POOL_TOO_FEW_PGS", "POOL_TOO_MANY_PGS",
 		"SMALLER_PGP_NUM", "TOO_FEW_PGS":
 		return "" // Ceph chooses these numbers, and corrects them
 	case "OBJECT_MISPLACED", "AUTH_INSECURE_GLOBAL_ID_RECLAIM_ALLOWED", "TELEMETRY_CHANGED":
-		return "" // data moves to its place; settings
+		return "" // rebalancing, or settings
 	}
 	if slices.Contains(harmless, code) {
 		return ""
@@ -82,19 +82,19 @@ func kindOf(code string) string {
 	return "ceph-other"
 }
 
-// isCritical reports whether users are without data because of what a check found.
+// isCritical reports whether a health check means that users cannot access data.
 func (c healthCheck) isCritical(code, kind string) bool {
 	return code == "OSD_FULL" || code == "OBJECT_UNFOUND" || kind == "ceph-other" && c.Severity == "HEALTH_ERR"
 }
 
-// faults adds what the cluster says of its health: one alarm of each kind, which quotes all warnings that belong to
-// it. hasFiles is whether the site has the file system.
+// faults adds one condition per alarm kind, which quotes all of its health checks. hasFiles is whether the site has
+// CephFS.
 func (c *cluster) faults(f *component.Faults, hasFiles bool) {
 	texts, critical := map[string][]string{}, map[string]bool{}
 	for _, code := range sorted(c.Health.Checks) {
 		check, kind := c.Health.Checks[code], kindOf(code)
 		if code == "OSDMAP_FLAGS" && strings.Contains(check.Summary.Message, "pause") {
-			kind = "ceph-stopped" // somebody paused all reading or writing
+			kind = "ceph-stopped" // an operator paused all reads or writes
 		}
 		if kind == "" || check.Muted || kind == "ceph-files-down" && !hasFiles {
 			continue
@@ -111,70 +111,71 @@ func (c *cluster) faults(f *component.Faults, hasFiles bool) {
 		if kind == "ceph-full" && c.Placement.Total > 0 {
 			text += fmt.Sprintf("; %.0f %% of all space is used", 100*c.Placement.Used/c.Placement.Total)
 		}
-		if told := f.Add(kind, "ceph", nil, text); critical[kind] {
-			told.Severity = api.Critical
+		if condition := f.Add(kind, "ceph", nil, text); critical[kind] {
+			condition.Severity = api.Critical
 		}
 	}
 }
 
-// findDisks finds OSDs of this host that do not run. The controller also asks the cluster whether it hears them.
+// findDisks detects OSDs of this host that are not running. The controller also checks that they are up and in.
 func (h *Host) findDisks(ctx context.Context, config *spec.Config, f *component.Faults) error {
-	b, _, err := h.controls(config)
+	b, _, err := h.checkContext(config)
 	if err != nil {
 		return err
 	}
-	notes, err := h.notes()
+	notes, err := h.records()
 	if err != nil {
 		return err
 	}
-	seen := h.seen()
+	cached := h.cachedStatus()
 	for _, uuid := range sorted(notes) {
 		o := notes[uuid]
 		entity := f.Host + "/disk/" + h.diskName(o.Path)
 		isGone := func(d spec.CephDisk) bool { return d.Path == o.Path && d.Gone }
-		if slices.ContainsFunc(b.spec.On(b.node), isGone) || !o.Made {
-			continue // somebody knows, or it is being made
+		if slices.ContainsFunc(b.spec.On(b.node), isGone) || !o.Created {
+			continue // acknowledged as gone, or still being created
 		}
-		state, err := h.Machine.UnitState(ctx, o.runOSD().Name)
+		state, err := h.Machine.UnitState(ctx, o.unit().Name)
 		if err != nil {
 			return err
 		}
 		if state != "active" && o.Encrypted && !h.hasDiskKey() {
-			f.Add("disk-locked", entity, nil, b.node+": the site has not given the key of disk "+o.Path)
+			f.Add("disk-locked", entity, nil, b.node+": the site has not issued the key of disk "+o.Path)
 		}
-		why := ""
+		reason := ""
 		if state != "active" {
-			why = fmt.Sprintf("the service of disk %s (OSD %d) is %s", o.Path, o.ID, state)
-		} else if seen != nil {
-			if err := seen.serves(&o); err != nil {
-				why = err.Error()
+			reason = fmt.Sprintf("the service of disk %s (OSD %d) is %s", o.Path, o.ID, state)
+		} else if cached != nil {
+			if err := cached.checkOSD(&o); err != nil {
+				reason = err.Error()
 			}
 		}
-		if why != "" {
-			f.Add("ceph-disk-down", entity, nil, b.node+": "+why)
+		if reason != "" {
+			f.Add("ceph-disk-down", entity, nil, b.node+": "+reason)
 		}
 	}
 	return nil
 }
 
-// hasDiskKey reports whether the site gave the key of this host's encrypted disks since the daemon started.
+// hasDiskKey reports whether the site has issued this host's disk encryption key since the daemon started.
 func (h *Host) hasDiskKey() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.diskKey != nil
 }
 
-// seen returns what the cluster said a moment ago, if anything.
-func (h *Host) seen() *cluster {
+// cachedStatus returns the cached cluster status, or nil if it is stale.
+func (h *Host) cachedStatus() *cluster {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.Now().Sub(h.last.at) > 2*restHealthy {
+	if h.Now().Sub(h.last.at) > 2*ttlHealthy {
 		return nil
 	}
 	return h.last.cluster
 }
 
-// diskName returns what alarms call a disk. It is asked while the disk is there, too, and so can be remembered.
+// diskName returns the name of a disk in alarms. It is also called while the disk is present, so DiskName can cache
+// it.
 func (h *Host) diskName(path string) string {
 	if h.DiskName != nil {
 		return h.DiskName(path)
@@ -182,18 +183,18 @@ func (h *Host) diskName(path string) string {
 	return filepath.Base(path)
 }
 
-// findObjects returns an error if the S3 gateway does not answer.
+// findObjects returns an error if the S3 gateway does not respond.
 func (h *Host) findObjects(ctx context.Context, config *spec.Config, _ *component.Faults) error {
-	b, control, err := h.controls(config)
+	b, control, err := h.checkContext(config)
 	if err == nil && control && b.spec.Objects {
-		_, err = b.ask(ctx, false)
+		_, err = b.probeGateway(ctx, false)
 	}
 	return err
 }
 
-// findCertificates finds a certificate of the gateway that is not renewed.
+// findCertificates detects an overdue renewal of the gateway's certificate.
 func (h *Host) findCertificates(_ context.Context, config *spec.Config, f *component.Faults) error {
-	b, control, err := h.controls(config)
+	b, control, err := h.checkContext(config)
 	if err == nil && control && b.spec.Objects {
 		f.Certificates(name, map[string][]byte{certGateway: b.read(gatewayCert)})
 	}

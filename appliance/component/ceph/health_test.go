@@ -125,7 +125,7 @@ func TestChecks(t *testing.T) {
 		}
 		h.DiskName = func(path string) string { return "S6XNNS0T" + path[len(path)-1:] }
 		w.units["ceph-osd@0.service"] = "activating"
-		notes, err := h.notes()
+		notes, err := h.records()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -136,11 +136,11 @@ func TestChecks(t *testing.T) {
 		}
 		o, key := notes[w.osds[0].UUID], h.diskKey
 		o.Encrypted, h.diskKey = true, nil
-		if err := h.note(&o); err != nil {
+		if err := h.saveRecord(&o); err != nil {
 			t.Fatal(err)
 		}
 		locked := "critical disk-locked host/1/disk/" + h.DiskName(path) +
-			": one: the site has not given the key of disk " + path + "\n"
+			": one: the site has not issued the key of disk " + path + "\n"
 		if got := run(config); !strings.HasPrefix(got, locked) {
 			t.Errorf("without the key of disk %s there is %s", path, got)
 		}
@@ -148,7 +148,7 @@ func TestChecks(t *testing.T) {
 			t.Error("the site has given the key, and the disk counts as locked")
 		}
 		o.Encrypted, h.diskKey = false, key
-		if err := h.note(&o); err != nil {
+		if err := h.saveRecord(&o); err != nil {
 			t.Fatal(err)
 		}
 		w.units["ceph-osd@0.service"], w.osds[0].Up = "active", 0

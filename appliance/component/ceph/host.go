@@ -19,11 +19,11 @@ import (
 	"roost/appliance/spec"
 )
 
-// Machine is what a bring-up asks of the host; linux.Machine is one.
+// Machine is the host interface that Ceph needs; linux.Machine implements it.
 type Machine interface {
 	component.Machine
 	Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error)
-	Memory() (int64, error) // of the machine, bytes
+	Memory() (int64, error) // total, in bytes
 }
 
 // Device is an open disk.
@@ -35,36 +35,36 @@ type Device interface {
 	Size() int64
 }
 
-// Host is Ceph on this host.
+// Host runs Ceph on this host.
 type Host struct {
-	Root    string // of the machine; / on one
+	Root    string // root directory; / outside of tests
 	Machine Machine
-	Keys    component.Files // of the directory var/lib/roost/ceph
+	Keys    component.Files // the directory var/lib/roost/ceph
 	Join    func(context.Context, api.CredentialRequest) (*api.Credentials, error)
-	// to write: only a disk that nobody uses, stripped of its signatures
+	// OpenDisk opens a disk. With write, it requires an unused disk and erases its signatures.
 	OpenDisk    func(path string, write bool) (Device, error)
 	Signatures  func(path string) ([]string, error) // known formats on a disk
 	Node        string                              // name of this host
-	Control     bool                                // a controller
-	DiskName    func(path string) string            // by which alarms know a disk; nil: the last element of its path
+	Control     bool                                // this host is a controller
+	DiskName    func(path string) string            // name of a disk in alarms; nil: its base name
 	Controllers []string
 	Now         func() time.Time
-	// how the gateway is reached; nil outside of tests
+	// Dial connects to the gateway; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-	mu       sync.Mutex // guards the fields below, and the notes
+	mu       sync.Mutex // guards the fields below, and the OSD records
 	last     status
 	data     dataAccess
-	diskKey  []byte            // of this host's encrypted disks; kept nowhere else on it
-	verified map[string]string // options that the cluster was seen to have
+	diskKey  []byte            // disk encryption key of this host; held in memory only
+	verified map[string]string // options that were confirmed in the cluster
 
-	naming component.Naming
+	sanRenewal component.SANRenewal
 }
 
-// Name is that of the component.
+// Name returns the name of the component.
 func (h *Host) Name() string { return name }
 
-// Wanted reports whether this host runs a part of Ceph: controllers do, and hosts with a disk for it.
+// Wanted reports whether this host runs Ceph daemons: controllers and hosts with a configured disk do.
 func (h *Host) Wanted(c *spec.Config) bool {
 	return c.Ceph != nil && (h.Control || len(c.Ceph.On(h.Node)) > 0)
 }
@@ -72,50 +72,50 @@ func (h *Host) Wanted(c *spec.Config) bool {
 // Steps returns the steps that install Ceph on this host, or remove it.
 func (h *Host) Steps(c *spec.Config) []component.Step {
 	if !h.Wanted(c) {
-		return []component.Step{{Name: "uninstall", Check: h.gone, Apply: h.leave, Limit: 5 * time.Minute}}
+		return []component.Step{{Name: "uninstall", Check: h.isUninstalled, Apply: h.uninstall, Limit: 5 * time.Minute}}
 	}
 	p, err := h.plan(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	b := &bringUp{Host: h, plan: p, named: h.naming.Steps(c, certGateway, h.Keys, h.Now, h.Join)}
+	b := &reconciler{Host: h, plan: p, sanSteps: h.sanRenewal.Steps(c, certGateway, h.Keys, h.Now, h.Join)}
 	steps := []component.Step{
 		{Name: "keys", Check: b.hasKeys, Apply: b.fetchKeys},
 		component.Settings(h.Root, b.planned),
-		{Name: "remove unused services", Check: b.hasNoMore, Apply: b.dropMore},
+		{Name: "remove unused services", Check: b.hasNoUnusedServices, Apply: b.removeUnusedServices},
 	}
 	if p.control {
 		steps = append(steps,
-			b.start(b.runMonitor(), "monitor", 2*time.Minute),
+			b.start(b.monitorUnit(), "monitor", 2*time.Minute),
 			b.await("quorum", func(c *cluster) error { return c.inQuorum(p.node) }),
 			component.Step{Name: "options", Check: b.hasOptions, Apply: b.setOptions},
 			b.startManager())
 	}
-	osds := component.Step{Name: "OSDs", Check: b.hasOSDs, Apply: b.makeOSDs, Limit: 5 * time.Minute}
-	if !p.control { // others serve the data while a disk does not
-		osds.Serves = b.works
+	osds := component.Step{Name: "OSDs", Check: b.hasOSDs, Apply: b.ensureOSDs, Limit: 5 * time.Minute}
+	if !p.control { // other hosts serve the data while a disk is down
+		osds.Serves = b.available
 	}
 	steps = append(steps, osds,
-		component.Step{Name: "restart OSDs", Check: b.hasCurrentOSDs, Apply: b.restartOSDs, Limit: bootLimit})
-	// Steps that may wait for a person, or for recovery of data, come last, so that they block no other.
-	people := []component.Step{{Name: "purge removed OSDs", Check: b.hasPurged, Apply: b.purge},
-		b.demand("disks", b.accepted)}
-	for i := range people {
-		people[i].Serves = b.works
+		component.Step{Name: "restart OSDs", Check: b.hasCurrentOSDs, Apply: b.restartOSDs, Limit: bootTimeout})
+	// Steps that may wait for an operator or for data recovery come last, so that they block no others.
+	manual := []component.Step{{Name: "purge removed OSDs", Check: b.hasPurged, Apply: b.purge},
+		b.manualStep("disks", b.checkDisks)}
+	for i := range manual {
+		manual[i].Serves = b.available
 	}
 	stable := component.Stable(h.Machine, h.units)
 	if !p.control {
-		return append(append(steps, people...), stable)
+		return append(append(steps, manual...), stable)
 	}
 	steps = append(steps,
-		b.await("metrics", func(c *cluster) error { return c.managed(p.monitor) }),
-		b.await("OSDs in the cluster", b.serving),
-		component.Step{Name: "pools", Check: b.hasPools, Apply: b.makePools, Limit: time.Minute})
+		b.await("metrics", func(c *cluster) error { return c.checkManager(p.monitor) }),
+		b.await("OSDs in the cluster", b.checkOSDs),
+		component.Step{Name: "pools", Check: b.hasPools, Apply: b.ensurePools, Limit: time.Minute})
 	if lanes := b.services(); len(lanes) > 0 {
 		steps = append(steps, component.Step{Name: "services", Parallel: lanes})
 	}
-	return append(append(steps, people...), stable,
-		component.Step{Name: "health", Check: b.isHealthy, Limit: 5 * time.Minute, Serves: b.works})
+	return append(append(steps, manual...), stable,
+		component.Step{Name: "health", Check: b.isHealthy, Limit: 5 * time.Minute, Serves: b.available})
 }
 
 // plan derives the plan of this host from its configuration.
@@ -140,14 +140,14 @@ func (p *plan) bind(have []netip.Addr) (err error) {
 	case len(have) == 0:
 		return component.ErrNoAddress
 	case p.spec.Network != "":
-		p.address, err = within(have, p.spec.Network)
-	case slices.Contains(have, p.monitor): // where others look for the monitor
+		p.address, err = addressIn(have, p.spec.Network)
+	case slices.Contains(have, p.monitor): // clients expect the monitor at this address
 		p.address = p.monitor
 	default:
 		p.address = have[0]
 	}
-	if p.inner = p.address; err == nil && p.spec.Cluster != "" {
-		p.inner, err = within(have, p.spec.Cluster)
+	if p.clusterAddr = p.address; err == nil && p.spec.Cluster != "" {
+		p.clusterAddr, err = addressIn(have, p.spec.Cluster)
 	}
 	return err
 }
@@ -170,8 +170,8 @@ func poolsOf(c *spec.Config) []string {
 	return list
 }
 
-// within returns the first address in a network.
-func within(have []netip.Addr, network string) (netip.Addr, error) {
+// addressIn returns the first address in a network.
+func addressIn(have []netip.Addr, network string) (netip.Addr, error) {
 	prefix, err := netip.ParsePrefix(network)
 	if err != nil {
 		return netip.Addr{}, err
@@ -184,52 +184,52 @@ func within(have []netip.Addr, network string) (netip.Addr, error) {
 	return netip.Addr{}, fmt.Errorf("this host has no address in %s", network)
 }
 
-// bringUp has the checks and actions of one plan.
-type bringUp struct {
+// reconciler implements the steps for one plan.
+type reconciler struct {
 	*Host
 	plan
-	named []component.Step // keep the gateway's certificate right for the site's addresses
+	sanSteps []component.Step // keep the site's virtual IPs in the gateway's certificate
 }
 
-func (b *bringUp) path(name string) string { return filepath.Join("/", b.Root, name) }
+func (b *reconciler) path(name string) string { return filepath.Join("/", b.Root, name) }
 
-// keysFile has the keys that the site issued to this host.
+// keysFile stores the keys that the site issued to this host.
 const keysFile = "keys.json"
 
 // await returns a step that waits for a state of the cluster.
-func (b *bringUp) await(name string, fact func(*cluster) error) component.Step {
+func (b *reconciler) await(name string, check func(*cluster) error) component.Step {
 	return component.Step{Name: name, Limit: 2 * time.Minute, Check: func(ctx context.Context) error {
-		c, err := b.see(ctx)
+		c, err := b.clusterStatus(ctx)
 		if err != nil {
 			return err
 		}
-		return fact(c)
+		return check(c)
 	}}
 }
 
-// demand returns a step that needs a person.
-func (b *bringUp) demand(name string, fact func(context.Context) error) component.Step {
-	return component.Step{Name: name, Check: fact, Apply: fact, Permanent: true}
+// manualStep returns a step that only an operator can fix.
+func (b *reconciler) manualStep(name string, check func(context.Context) error) component.Step {
+	return component.Step{Name: name, Check: check, Apply: check, Permanent: true}
 }
 
-// start is the step that starts a unit.
-func (b *bringUp) start(u component.Unit, name string, limit time.Duration) component.Step {
+// start returns the step that starts a unit.
+func (b *reconciler) start(u component.Unit, name string, limit time.Duration) component.Step {
 	step := component.Start(b.Machine, b.Root, u, "active", "reloading")
 	apply := step.Apply
 	step.Name, step.Limit = name, limit
 	step.Apply = func(ctx context.Context) error {
-		b.changed()
+		b.invalidate()
 		return apply(ctx)
 	}
 	return step
 }
 
-func (b *bringUp) runs(ctx context.Context, u component.Unit) error {
+func (b *reconciler) runs(ctx context.Context, u component.Unit) error {
 	return component.Runs(ctx, b.Machine, b.Root, u, "active", "reloading")
 }
 
 // planned returns the files of the plan, with the keys that the site issued.
-func (b *bringUp) planned() ([]component.File, error) {
+func (b *reconciler) planned() ([]component.File, error) {
 	keys, err := b.keys()
 	if err != nil {
 		return nil, err
@@ -237,14 +237,14 @@ func (b *bringUp) planned() ([]component.File, error) {
 	return b.files(keys), nil
 }
 
-func (b *bringUp) serving(c *cluster) error {
+func (b *reconciler) checkOSDs(c *cluster) error {
 	list, err := b.disks()
 	if err != nil {
 		return err
 	}
 	for _, d := range list {
 		if d.action == serve {
-			if err := c.serves(d.noted); err != nil {
+			if err := c.checkOSD(d.record); err != nil {
 				return err
 			}
 		}
@@ -252,18 +252,18 @@ func (b *bringUp) serving(c *cluster) error {
 	return nil
 }
 
-func (b *bringUp) hasPools(ctx context.Context) error {
-	c, err := b.see(ctx)
+func (b *reconciler) hasPools(ctx context.Context) error {
+	c, err := b.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
-	return c.pooled(b.pools(), b.spec.Copies)
+	return c.checkPools(b.pools(), b.spec.Copies)
 }
 
-// makePools creates missing pools and sets the number of copies of every pool.
-func (b *bringUp) makePools(ctx context.Context) error {
-	b.changed()
-	c, err := b.see(ctx)
+// ensurePools creates missing pools and sets the size of every replicated pool.
+func (b *reconciler) ensurePools(ctx context.Context) error {
+	b.invalidate()
+	c, err := b.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
@@ -278,7 +278,7 @@ func (b *bringUp) makePools(ctx context.Context) error {
 	for _, w := range b.pools() {
 		i := slices.IndexFunc(c.Pools, func(p pool) bool { return p.Name == w.name })
 		if i < 0 {
-			if err := b.makePool(ctx, w); err != nil {
+			if err := b.createPool(ctx, w); err != nil {
 				return err
 			}
 		}
@@ -289,12 +289,12 @@ func (b *bringUp) makePools(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, p := range c.copied() {
+	for _, p := range c.replicatedPools() {
 		// Set size first, because min_size cannot exceed it. Ceph lowers min_size by itself.
 		for _, s := range []struct {
 			name       string
 			have, want int
-		}{{"size", p.Size, b.spec.Copies}, {"min_size", p.MinSize, c.leastOf(p, b.spec.Copies)}} {
+		}{{"size", p.Size, b.spec.Copies}, {"min_size", p.MinSize, c.desiredMinSize(p, b.spec.Copies)}} {
 			if s.have == s.want {
 				continue
 			}
@@ -310,38 +310,38 @@ func (b *bringUp) makePools(ctx context.Context) error {
 	return nil
 }
 
-func (b *bringUp) isHealthy(ctx context.Context) error {
-	c, err := b.see(ctx)
+func (b *reconciler) isHealthy(ctx context.Context) error {
+	c, err := b.clusterStatus(ctx)
 	if err == nil {
 		err = c.healthy()
 	}
-	b.settle(err == nil)
+	b.recordHealth(err == nil)
 	return err
 }
 
-// works reports whether all data can be read and written, even if the cluster is not healthy.
-func (b *bringUp) works(ctx context.Context) bool {
+// available reports whether all data can be read and written, even if the cluster is not healthy.
+func (b *reconciler) available(ctx context.Context) bool {
 	if b.control {
-		c, err := b.see(ctx)
-		return err == nil && c.works()
+		c, err := b.clusterStatus(ctx)
+		return err == nil && c.available()
 	}
 	b.mu.Lock()
 	last := b.data
 	b.mu.Unlock()
-	if b.Now().Sub(last.at) < restMost {
-		return last.works
+	if b.Now().Sub(last.at) < ttlMax {
+		return last.available
 	}
-	var groups groupSummary // the only state that a host without monitor may query
-	err := b.query(ctx, &groups, b.keeper("pg", "stat")...)
-	last = dataAccess{at: b.Now(), works: err == nil && groups.active()}
+	var groups groupSummary // the only state that a host without a monitor may query
+	err := b.query(ctx, &groups, b.asBootstrap("pg", "stat")...)
+	last = dataAccess{at: b.Now(), available: err == nil && groups.active()}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.data = last
-	return last.works
+	return last.available
 }
 
-// makePool makes a pool.
-func (b *bringUp) makePool(ctx context.Context, w poolSpec) error {
+// createPool creates a pool.
+func (b *reconciler) createPool(ctx context.Context, w poolSpec) error {
 	args := []string{"osd", "pool", "create", w.name}
 	if w.groups > 0 {
 		args = append(args, strconv.Itoa(w.groups), "--pg-num-min", strconv.Itoa(w.groups))
@@ -368,8 +368,8 @@ func (h *Host) units() (list []string) {
 	return list
 }
 
-// gone returns nil if Ceph is not installed on the running machine.
-func (h *Host) gone(context.Context) error {
+// isUninstalled returns nil if Ceph is not installed on the running machine.
+func (h *Host) isUninstalled(context.Context) error {
 	if list := h.units(); len(list) > 0 {
 		return fmt.Errorf("not removed yet: %s", strings.Join(list, ", "))
 	}
@@ -379,18 +379,19 @@ func (h *Host) gone(context.Context) error {
 	return nil
 }
 
-func (h *Host) drop(ctx context.Context, unit string) error {
+func (h *Host) removeUnit(ctx context.Context, unit string) error {
 	if err := h.Machine.StopUnit(ctx, unit); err != nil {
 		return err
 	}
 	return os.Remove(filepath.Join("/", h.Root, unitDir, unit))
 }
 
-// leave stops Ceph and removes its settings. Disks, keys and state are kept, in case the host runs Ceph again.
-func (h *Host) leave(ctx context.Context) error {
-	h.changed()
+// uninstall stops Ceph and removes its configuration. It keeps disks, keys and state, in case the host runs Ceph
+// again.
+func (h *Host) uninstall(ctx context.Context) error {
+	h.invalidate()
 	for _, unit := range h.units() {
-		if err := h.drop(ctx, unit); err != nil {
+		if err := h.removeUnit(ctx, unit); err != nil {
 			return err
 		}
 	}

@@ -51,8 +51,8 @@ func someKeys() map[string]string {
 // TestFiles holds every setting and unit of a controller and of a host with disks only.
 func TestFiles(t *testing.T) {
 	p := plan{spec: spec.Ceph{}.Defaults(), node: "one", monitor: netip.MustParseAddr("10.77.0.2"),
-		address: netip.MustParseAddr("10.77.0.2"),
-		inner:   netip.MustParseAddr("10.78.0.2"), control: true, memory: 32 << 30}
+		address:     netip.MustParseAddr("10.77.0.2"),
+		clusterAddr: netip.MustParseAddr("10.78.0.2"), control: true, memory: 32 << 30}
 	plain := osd{Path: "/dev/disk/by-id/a", UUID: "01234567-89ab-cdef-0123-456789abcdef", ID: 3}
 	secret := plain
 	secret.Encrypted, secret.ID = true, 4
@@ -63,7 +63,7 @@ func TestFiles(t *testing.T) {
 		"one-copy": func(p *plan) {
 			p.spec.Copies, p.spec.Pools, p.memory = 1, []string{"a", "b"}, 8<<30
 			p.address = netip.MustParseAddr("fd00::2")
-			p.monitor, p.inner = p.address, p.address
+			p.monitor, p.clusterAddr = p.address, p.address
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -72,7 +72,7 @@ func TestFiles(t *testing.T) {
 			files := p.files(someKeys())
 			if name == "worker" {
 				for _, o := range []osd{plain, secret} {
-					files = append(files, o.makeOSD(fsid).File(), o.runOSD().File())
+					files = append(files, o.mkfsUnit(fsid).File(), o.unit().File())
 				}
 			}
 			var got strings.Builder
@@ -104,7 +104,7 @@ type world struct {
 	units   map[string]string // to state
 	started map[string]time.Time
 	osds    []member
-	downs   []descent
+	downs   []downStamp
 	logins  map[string]string // keys of OSDs, by UUID
 	locks   map[string]string // keys of encrypted disks, likewise
 	pools   []pool
@@ -201,7 +201,7 @@ func (w *world) runOSD(text string) string {
 		w.locks[begin[2]] = handed["disk"]
 		return "active"
 	}
-	found, err := look(bytes.NewReader(content), int64(len(content)), nil)
+	found, err := inspect(bytes.NewReader(content), int64(len(content)), nil)
 	if err != nil || found.osd == nil || found.osd.meta["whoami"] != run[1] ||
 		w.locks[found.osd.uuid] != handed["disk"] ||
 		!strings.Contains(handed["keyring"], "key = "+w.logins[found.osd.uuid]+"\n") {
@@ -293,7 +293,7 @@ func (w *world) Run(_ context.Context, input []byte, program string, args ...str
 	case "pool create":
 		size, _ := strconv.Atoi(w.options["osd_pool_default_size"]["value"]) // 0 fails the step
 		w.pools = append(w.pools,
-			pool{Name: fields[3], Size: size, MinSize: least(size), Applications: map[string]map[string]any{}})
+			pool{Name: fields[3], Size: size, MinSize: minSize(size), Applications: map[string]map[string]any{}})
 	case "pool application":
 		i := slices.IndexFunc(w.pools, func(p pool) bool { return p.Name == fields[4] })
 		if fields[3] == "set" {

@@ -15,7 +15,7 @@ const labelSize = 4096
 // label identifies an OSD: BlueStore's label at the start of a disk (bluestore_bdev_label_t in
 // src/os/bluestore/bluestore_types.cc), or the header of an encrypted disk.
 type label struct {
-	uuid      string // of the OSD
+	uuid      string // OSD UUID
 	size      uint64 // bytes
 	meta      map[string]string
 	encrypted bool
@@ -44,7 +44,7 @@ func parseLabel(b []byte) (*label, error) {
 	if size := r.bytes(8); len(size) == 8 {
 		out.size = binary.LittleEndian.Uint64(size)
 	}
-	r.bytes(8) // time of making
+	r.bytes(8) // creation time
 	r.text()   // description
 	if len(version) == 1 && version[0] >= 2 {
 		for n := r.number(); n > 0 && !r.failed; n-- {
@@ -97,7 +97,7 @@ const (
 const luksLabel = "ceph-osd"
 
 // parseLUKS identifies the OSD of an encrypted disk by its LUKS header (version 2 of the on-disk format, section 2.1):
-// the UUID is the OSD's, the subsystem is the cluster's id. It returns nil for disks that others encrypted.
+// the UUID is the OSD's, and the subsystem is the cluster ID. It returns nil for disks that Roost did not encrypt.
 func parseLUKS(b []byte) *label {
 	if len(b) < 256 || !bytes.HasPrefix(b, []byte(luksMagic)) {
 		return nil
@@ -111,16 +111,16 @@ func parseLUKS(b []byte) *label {
 		return nil
 	}
 	out := &label{uuid: text(168, 208), encrypted: true, meta: map[string]string{"ceph_fsid": text(208, 256)}}
-	if id, made := strings.CutPrefix(rest, "."); made {
+	if id, created := strings.CutPrefix(rest, "."); created {
 		out.meta["whoami"], out.meta["mkfs_done"], out.meta["ready"] = id, "yes", "ready"
 	}
 	return out
 }
 
-// The mark is in the last sector of a disk from its erasure until the OSD overwrites it. While cryptsetup encrypts the
-// disk, the mark alone identifies it: the area for keys is filled with random bytes before the header is written.
+// The mark occupies the last sector of a disk from the wipe until the OSD overwrites it. While cryptsetup formats the
+// disk, only the mark identifies it: the keyslot area is filled with random bytes before the header is written.
 const (
-	markSize = 512 // one sector, which is written as a whole
+	markSize = 512 // one sector, which is written atomically
 	markText = "roost: to be Ceph OSD "
 )
 
@@ -141,16 +141,16 @@ func parseMark(b []byte) string {
 
 // contents describes the data on a disk.
 type contents struct {
-	osd    *label // of an OSD
+	osd    *label // nil if the disk has no OSD
 	mark   string // UUID of the OSD whose creation began
 	others string // any other data; empty for a blank disk
 }
 
-// edge is how many bytes at both ends of a blank disk are blank. All known signatures are within them.
+// edge is how many bytes at each end of a disk must be blank. This range covers all known signatures.
 const edge = 4 << 20
 
-// look inspects a disk of size bytes; signatures returns the known formats on it.
-func look(r io.ReaderAt, size int64, signatures func() ([]string, error)) (contents, error) {
+// inspect reads the contents of a disk of size bytes; signatures returns the known formats on it.
+func inspect(r io.ReaderAt, size int64, signatures func() ([]string, error)) (contents, error) {
 	read := func(offset, length int64) ([]byte, error) {
 		b := make([]byte, length)
 		if _, err := r.ReadAt(b, offset); err != nil && !errors.Is(err, io.EOF) {
@@ -158,7 +158,7 @@ func look(r io.ReaderAt, size int64, signatures func() ([]string, error)) (conte
 		}
 		return b, nil
 	}
-	start, err := read(0, min(labelSize, size)) // disks with an OSD are inspected often, and need no more
+	start, err := read(0, min(labelSize, size)) // enough for OSD disks, which are inspected often
 	if err != nil {
 		return contents{}, err
 	}
@@ -186,8 +186,9 @@ func look(r io.ReaderAt, size int64, signatures func() ([]string, error)) (conte
 	if err != nil {
 		return contents{}, err
 	}
-	begun := mark != "" && blank(start) && bytes.HasPrefix(head[min(secondHeader, len(head)):], []byte(secondMagic))
-	if len(names) > 0 && !begun {
+	interrupted := mark != "" && blank(start) &&
+		bytes.HasPrefix(head[min(secondHeader, len(head)):], []byte(secondMagic))
+	if len(names) > 0 && !interrupted {
 		return contents{others: strings.Join(names, "; ")}, nil
 	}
 	if !blank(start) {
@@ -204,7 +205,7 @@ func look(r io.ReaderAt, size int64, signatures func() ([]string, error)) (conte
 
 const unknown = "unknown data"
 
-// blank reports whether b was never written, or erased: all zeros, or all ones, as some flash reads then (NVM Express,
+// blank reports whether b is unwritten or erased: all zeros, or all ones, which some flash returns (NVM Express,
 // DLFEAT).
 func blank(b []byte) bool {
 	return len(b) == 0 || (b[0] == 0 || b[0] == 0xff) && bytes.Count(b, b[:1]) == len(b)

@@ -142,7 +142,7 @@ func TestLook(t *testing.T) {
 		content := make([]byte, test.size)
 		copy(content, test.head)
 		copy(content[test.size-len(test.tail):], test.tail)
-		got, err := look(bytes.NewReader(content), int64(test.size),
+		got, err := inspect(bytes.NewReader(content), int64(test.size),
 			func() ([]string, error) { return test.names, test.err })
 		if !errors.Is(err, test.err) || err == nil && got.String() != test.want {
 			t.Errorf("%s: got %s, %v", name, &got, err)
@@ -150,7 +150,7 @@ func TestLook(t *testing.T) {
 		if name == "the same, and marked" && !got.is(&osd{UUID: uuid}) {
 			t.Errorf("encrypting it was cut, and it is no more known: %+v", got)
 		}
-		if name == "encrypted" && !got.is(&osd{UUID: uuid, Made: true}) {
+		if name == "encrypted" && !got.is(&osd{UUID: uuid, Created: true}) {
 			t.Errorf("got %+v", got.osd)
 		}
 	}

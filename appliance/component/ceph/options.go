@@ -7,21 +7,21 @@ import (
 	"strconv"
 )
 
-// options returns the settings that depend on the number of copies. They are kept in the monitor's configuration
-// database, from which running daemons take them; a change of ceph.conf would restart every daemon. The ceph.conf of
-// an earlier release has them too, and takes precedence after a rollback.
+// options returns the options that depend on the replica count. They are stored in the monitor's configuration
+// database, which running daemons follow; a change of ceph.conf would restart every daemon. An earlier release sets
+// them in ceph.conf, which takes precedence after a rollback.
 func (p plan) options() map[string]string {
 	return map[string]string{
 		"osd_pool_default_size":          strconv.Itoa(p.spec.Copies),
-		"osd_pool_default_min_size":      strconv.Itoa(least(p.spec.Copies)),
+		"osd_pool_default_min_size":      strconv.Itoa(minSize(p.spec.Copies)),
 		"mon_allow_pool_size_one":        strconv.FormatBool(p.spec.Copies == 1),
 		"mon_warn_on_pool_no_redundancy": strconv.FormatBool(p.spec.Copies > 1),
 	}
 }
 
 // outdatedOptions returns the options that have another value in the cluster. Each query starts a Python process, so
-// the cluster is not asked again once all were correct.
-func (b *bringUp) outdatedOptions(ctx context.Context) (map[string]string, error) {
+// the cluster is not queried again once all were correct.
+func (b *reconciler) outdatedOptions(ctx context.Context) (map[string]string, error) {
 	outdated := b.options()
 	b.mu.Lock()
 	verified := maps.Equal(b.verified, outdated)
@@ -46,7 +46,7 @@ func (b *bringUp) outdatedOptions(ctx context.Context) (map[string]string, error
 	return outdated, nil
 }
 
-func (b *bringUp) hasOptions(ctx context.Context) error {
+func (b *reconciler) hasOptions(ctx context.Context) error {
 	outdated, err := b.outdatedOptions(ctx)
 	if len(outdated) > 0 {
 		return fmt.Errorf("option %s is not set yet", sorted(outdated)[0])
@@ -54,7 +54,7 @@ func (b *bringUp) hasOptions(ctx context.Context) error {
 	return err
 }
 
-func (b *bringUp) setOptions(ctx context.Context) error {
+func (b *reconciler) setOptions(ctx context.Context) error {
 	outdated, err := b.outdatedOptions(ctx)
 	if err != nil {
 		return err

@@ -18,8 +18,8 @@ import (
 	"roost/appliance/spec"
 )
 
-// keys returns what the site issued to this host: the keys of Ceph users by name, and the cluster's id.
-func (b *bringUp) keys() (map[string]string, error) {
+// keys returns the credentials that the site issued to this host: the keys of Ceph users by name, and the cluster ID.
+func (b *reconciler) keys() (map[string]string, error) {
 	keys := map[string]string{}
 	text, err := b.Keys.Read(keysFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -34,7 +34,7 @@ func (b *bringUp) keys() (map[string]string, error) {
 	return keys, nil
 }
 
-func (b *bringUp) fsid() string {
+func (b *reconciler) fsid() string {
 	keys, err := b.keys()
 	if err != nil {
 		return "" // an earlier step fetches them
@@ -43,7 +43,7 @@ func (b *bringUp) fsid() string {
 }
 
 // hasKeys returns nil if this host has all keys that it needs from the site.
-func (b *bringUp) hasKeys(context.Context) error {
+func (b *reconciler) hasKeys(context.Context) error {
 	keys, err := b.keys()
 	if err != nil {
 		return err
@@ -61,13 +61,13 @@ func (b *bringUp) hasKeys(context.Context) error {
 			return fmt.Errorf("the site has not issued the key of %s yet", name)
 		}
 	}
-	notes, err := b.notes()
+	records, err := b.records()
 	if err != nil {
 		return err
 	}
 	encrypted := slices.ContainsFunc(b.spec.On(b.node), func(d spec.CephDisk) bool { return d.Encrypt })
-	for _, o := range notes {
-		encrypted = encrypted || o.Encrypted // even if the configuration no longer says so
+	for _, o := range records {
+		encrypted = encrypted || o.Encrypted // even if the configuration no longer sets encrypt
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -77,9 +77,9 @@ func (b *bringUp) hasKeys(context.Context) error {
 	return nil
 }
 
-// fetchKeys requests them from the site. The key of encrypted disks is kept in memory only, so that neither these
-// disks nor the host's own reveal anything when they are sold.
-func (b *bringUp) fetchKeys(ctx context.Context) error {
+// fetchKeys requests the keys from the site. The disk encryption key is held in memory only, so that neither the OSD
+// disks nor the system disk reveal data after disposal.
+func (b *reconciler) fetchKeys(ctx context.Context) error {
 	material, err := b.Join(ctx, api.CredentialRequest{Schema: 1})
 	if err != nil {
 		return err
@@ -103,14 +103,14 @@ func (b *bringUp) fetchKeys(ctx context.Context) error {
 	return b.Keys.Write(keysFile, append(text, '\n'))
 }
 
-// keeper returns arguments that run ceph as the user of hosts with disks.
-func (b *bringUp) keeper(args ...string) []string {
+// asBootstrap returns arguments that run ceph as client.bootstrap-osd, the user of OSD hosts.
+func (b *reconciler) asBootstrap(args ...string) []string {
 	return append([]string{"--name", userBootstrap, "--keyring",
 		b.path(confDir + "/ceph." + userBootstrap + ".keyring")}, args...)
 }
 
-// accepted returns nil if no disk needs attention of a person.
-func (b *bringUp) accepted(context.Context) error {
+// checkDisks returns nil if no disk needs operator action.
+func (b *reconciler) checkDisks(context.Context) error {
 	list, err := b.disks()
 	if err != nil {
 		return err
@@ -125,7 +125,7 @@ func (b *bringUp) accepted(context.Context) error {
 }
 
 // hasOSDs returns nil if every usable disk has a running OSD.
-func (b *bringUp) hasOSDs(ctx context.Context) error {
+func (b *reconciler) hasOSDs(ctx context.Context) error {
 	list, err := b.disks()
 	if err != nil {
 		return err
@@ -135,10 +135,10 @@ func (b *bringUp) hasOSDs(ctx context.Context) error {
 		case create, adopt:
 			return fmt.Errorf("disk %s has no OSD yet", d.Path)
 		case serve:
-			if d.noted.Path != d.Path {
-				return fmt.Errorf("disk %s was %s before", d.Path, d.noted.Path)
+			if d.record.Path != d.Path {
+				return fmt.Errorf("disk %s was %s before", d.Path, d.record.Path)
 			}
-			if err := b.runs(ctx, d.noted.runOSD()); err != nil && !errors.Is(err, component.ErrOutdated) {
+			if err := b.runs(ctx, d.record.unit()); err != nil && !errors.Is(err, component.ErrOutdated) {
 				return fmt.Errorf("disk %s: %w", d.Path, err)
 			}
 		}
@@ -146,10 +146,10 @@ func (b *bringUp) hasOSDs(ctx context.Context) error {
 	return nil
 }
 
-// makeOSDs creates missing OSDs and starts those that do not run, in parallel, because most of the time is spent
-// waiting for disks. It leaves restarts to [bringUp.restartOSDs].
-func (b *bringUp) makeOSDs(ctx context.Context) error {
-	b.changed()
+// ensureOSDs creates missing OSDs and starts stopped ones. It works in parallel, because most of the time is spent
+// waiting for disks. It leaves restarts to [reconciler.restartOSDs].
+func (b *reconciler) ensureOSDs(ctx context.Context) error {
+	b.invalidate()
 	list, err := b.disks()
 	if err != nil {
 		return err
@@ -157,41 +157,41 @@ func (b *bringUp) makeOSDs(ctx context.Context) error {
 	failed := make([]error, len(list))
 	var group sync.WaitGroup
 	for i, d := range list {
-		group.Go(func() { failed[i] = b.makeOSD(ctx, d) })
+		group.Go(func() { failed[i] = b.ensureOSD(ctx, d) })
 	}
 	group.Wait()
 	return oneLine(failed)
 }
 
-func (b *bringUp) makeOSD(ctx context.Context, d disk) (err error) {
-	o := d.noted
+func (b *reconciler) ensureOSD(ctx context.Context, d disk) (err error) {
+	o := d.record
 	switch d.action {
 	case adopt:
 		o, err = b.adopt(ctx, d)
 	case create:
 		if o, err = b.create(ctx, d); err == nil {
-			_, err = b.awaitOSDs(ctx, bootLimit, mayBootNew)
+			_, err = b.awaitOSDs(ctx, bootTimeout, mayBootNew)
 		}
 	case serve:
-		if o.Path != d.Path { // the OSD goes on as it is
+		if o.Path != d.Path { // the OSD keeps running
 			o.Path = d.Path
-			err = b.note(o)
+			err = b.saveRecord(o)
 		}
-		err = errors.Join(err, b.hand(o))
+		err = errors.Join(err, b.writeCredentials(o))
 	default:
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if err := b.runs(ctx, o.runOSD()); err == nil || d.action == serve && errors.Is(err, component.ErrOutdated) {
+	if err := b.runs(ctx, o.unit()); err == nil || d.action == serve && errors.Is(err, component.ErrOutdated) {
 		return nil
 	}
 	return b.startOSD(ctx, o)
 }
 
-func (b *bringUp) startOSD(ctx context.Context, o *osd) error {
-	u := o.runOSD()
+func (b *reconciler) startOSD(ctx context.Context, o *osd) error {
+	u := o.unit()
 	if err := u.File().Write(b.Root); err != nil {
 		return err
 	}
@@ -199,36 +199,36 @@ func (b *bringUp) startOSD(ctx context.Context, o *osd) error {
 }
 
 // adopt records an existing OSD of this cluster, such as after a reinstallation of the host.
-func (b *bringUp) adopt(ctx context.Context, d disk) (*osd, error) {
+func (b *reconciler) adopt(ctx context.Context, d disk) (*osd, error) {
 	id, err := strconv.Atoi(d.found.osd.meta["whoami"])
 	if err != nil {
 		return nil, fmt.Errorf("cannot use disk %s: its label has no OSD number", d.Path)
 	}
-	o := &osd{Path: d.Path, UUID: d.found.osd.uuid, ID: id, Encrypted: d.found.osd.encrypted, Made: true}
+	o := &osd{Path: d.Path, UUID: d.found.osd.uuid, ID: id, Encrypted: d.found.osd.encrypted, Created: true}
 	var dump struct {
 		OSDs []member `json:"osds"`
 	}
-	if err := b.query(ctx, &dump, b.keeper("osd", "dump")...); err != nil {
+	if err := b.query(ctx, &dump, b.asBootstrap("osd", "dump")...); err != nil {
 		return nil, err
 	}
 	if !slices.ContainsFunc(dump.OSDs, func(m member) bool { return m.ID == o.ID && m.UUID == o.UUID }) {
 		return nil, fmt.Errorf(
-			"cannot use disk %s: it contains %s, but the cluster does not know that OSD. The disk may have the only copy of some data: "+
+			"cannot use disk %s: it contains %s, but that OSD is not in the cluster. The disk may have the only copy of some data: "+
 				"keep it while data is missing in the cluster. To erase and reuse it, run 'wipefs --all %[1]s' on its host",
 			d.Path,
 			d.found,
 		)
 	}
-	if err := b.note(o); err != nil {
+	if err := b.saveRecord(o); err != nil {
 		return nil, err
 	}
-	return o, b.hand(o)
+	return o, b.writeCredentials(o)
 }
 
-// create creates an OSD on a disk. It resumes from what the records, the cluster and the disk show; each part can run
-// twice.
-func (b *bringUp) create(ctx context.Context, d disk) (*osd, error) {
-	o := d.noted
+// create creates an OSD on a disk. It resumes from the state of the records, the cluster and the disk; each part is
+// idempotent.
+func (b *reconciler) create(ctx context.Context, d disk) (*osd, error) {
+	o := d.record
 	if o == nil {
 		o = &osd{UUID: newUUID(), ID: -1}
 	}
@@ -236,20 +236,20 @@ func (b *bringUp) create(ctx context.Context, d disk) (*osd, error) {
 	if !d.found.is(o) {
 		o.Encrypted = d.Encrypt
 	}
-	if err := b.note(o); err != nil {
+	if err := b.saveRecord(o); err != nil {
 		return nil, err
 	}
-	if d.found.is(o) && d.found.osd != nil && d.found.osd.finished() { // and then the power went
-		o.Made = true
-		return o, errors.Join(b.note(o), b.hand(o))
+	if d.found.is(o) && d.found.osd != nil && d.found.osd.finished() { // interrupted after mkfs
+		o.Created = true
+		return o, errors.Join(b.saveRecord(o), b.writeCredentials(o))
 	}
 	if !d.found.is(o) {
-		if err := b.clear(o); err != nil {
+		if err := b.wipe(o); err != nil {
 			return nil, err
 		}
 	}
 	if o.ID < 0 {
-		// after marking the disk, so that an OSD that the cluster knows is always found again, whatever its path
+		// Register after marking the disk, so that a registered OSD is always found again, regardless of its path.
 		keys, err := b.keys()
 		if err != nil {
 			return nil, err
@@ -258,37 +258,36 @@ func (b *bringUp) create(ctx context.Context, d disk) (*osd, error) {
 		if err != nil {
 			return nil, err
 		}
-		out, err := b.ceph(ctx, secret, b.keeper("osd", "new", o.UUID, "--in-file", "-")...)
+		out, err := b.ceph(ctx, secret, b.asBootstrap("osd", "new", o.UUID, "--in-file", "-")...)
 		if err != nil {
 			return nil, err
 		}
 		if o.ID, err = strconv.Atoi(strings.TrimSpace(string(out))); err != nil {
-			return nil, fmt.Errorf("cannot create an OSD on disk %s: Ceph answered %q instead of its number",
+			return nil, fmt.Errorf("cannot create an OSD on disk %s: Ceph returned %q instead of its number",
 				d.Path, out)
 		}
-		if err := b.note(o); err != nil {
+		if err := b.saveRecord(o); err != nil {
 			return nil, err
 		}
 	}
 	if err := b.format(ctx, o); err != nil {
 		return nil, err
 	}
-	found, err := b.lookAt(d.Path)
+	found, err := b.inspectDisk(d.Path)
 	if err != nil {
 		return nil, err
 	}
-	if o.Made = true; !found.is(o) {
+	if o.Created = true; !found.is(o) {
 		return nil, fmt.Errorf("cannot create an OSD on disk %s: afterwards the disk contains %s", d.Path, found)
 	}
-	return o, b.note(o)
+	return o, b.saveRecord(o)
 }
 
-// key returns the key with which the OSD authenticates. It is derived from a secret of the site, so a reinstalled host
-// has it again.
+// key returns the OSD's cephx key. It is derived from a site secret, so a reinstalled host can derive it again.
 func (o *osd) key(keys map[string]string) string { return keyOf([]byte(keys[osdKeys]), o.UUID) }
 
-// hand writes the credentials of an OSD's services.
-func (b *bringUp) hand(o *osd) error {
+// writeCredentials writes the credentials of an OSD's services.
+func (b *reconciler) writeCredentials(o *osd) error {
 	keys, err := b.keys()
 	if err != nil {
 		return err
@@ -296,13 +295,13 @@ func (b *bringUp) hand(o *osd) error {
 	if o.Encrypted {
 		b.mu.Lock()
 		key := derive(b.diskKey, o.UUID)
-		known := b.diskKey != nil
+		hasKey := b.diskKey != nil
 		b.mu.Unlock()
-		if !known {
+		if !hasKey {
 			return fmt.Errorf("cannot open disk %s: no key of the encrypted disks yet", o.Path)
 		}
-		opens := component.File{Path: o.diskKeyFile(), Mode: 0o600, Text: hex.EncodeToString(key)}
-		if err := opens.Write(b.Root); err != nil {
+		keyFile := component.File{Path: o.diskKeyFile(), Mode: 0o600, Text: hex.EncodeToString(key)}
+		if err := keyFile.Write(b.Root); err != nil {
 			return err
 		}
 	}
@@ -310,22 +309,22 @@ func (b *bringUp) hand(o *osd) error {
 		o.key(keys), nil)}.Write(b.Root)
 }
 
-const formatLimit = 5 * time.Minute // of one OSD on a slow disk
+const formatTimeout = 5 * time.Minute // for one OSD on a slow disk
 
-// format runs the service that creates the OSD and waits for it. It overwrites what an interrupted run left.
-func (b *bringUp) format(ctx context.Context, o *osd) error {
-	u := o.makeOSD(b.fsid())
-	if err := errors.Join(b.hand(o), u.File().Write(b.Root)); err != nil {
+// format runs the service that creates the OSD and waits for it. It overwrites the remains of an interrupted run.
+func (b *reconciler) format(ctx context.Context, o *osd) error {
+	u := o.mkfsUnit(b.fsid())
+	if err := errors.Join(b.writeCredentials(o), u.File().Write(b.Root)); err != nil {
 		return err
 	}
 	if err := b.Machine.StopUnit(ctx, u.Name); err != nil {
-		// left by a daemon that was killed, or by an OSD of the same number
+		// The unit may be left over from a killed daemon, or from an OSD with the same ID.
 		return err
 	}
 	if err := b.Machine.StartUnit(ctx, u.Name); err != nil {
 		return err
 	}
-	within, cancel := context.WithTimeout(ctx, formatLimit)
+	within, cancel := context.WithTimeout(ctx, formatTimeout)
 	defer cancel()
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
@@ -348,7 +347,7 @@ func (b *bringUp) format(ctx context.Context, o *osd) error {
 	}
 }
 
-// oneLine joins errors into one of a single line.
+// oneLine joins errors into a single-line error.
 func oneLine(list []error) error {
 	var texts []string
 	for _, err := range list {

@@ -9,31 +9,30 @@ import (
 	"roost/appliance/spec"
 )
 
-// Places on the machine, below its root.
+// Paths on the machine, relative to its root.
 const (
-	runDir  = "run/roost/ceph" // credentials of services; volatile
+	runDir  = "run/roost/ceph" // service credentials; volatile
 	unitDir = component.UnitDir
-	confDir = "etc/ceph" // likewise: /etc is volatile
+	confDir = "etc/ceph" // volatile, like all of /etc
 
 	settingsFile = confDir + "/ceph.conf"
 
 	keyDir  = "var/lib/roost/ceph" // keys and records of this host
-	dataDir = "/var/lib/ceph"      // Ceph's own
+	dataDir = "/var/lib/ceph"      // Ceph's data directory
 )
 
-// plan has everything from which this host's files are generated.
+// plan has all inputs for rendering this host's files.
 type plan struct {
-	spec    spec.Ceph // with defaults
-	node    string
-	monitor netip.Addr // of the site
-	address netip.Addr // of this host, for clients
-	inner   netip.Addr // of this host, for other OSDs
-	control bool       // runs the monitor and the manager
-	memory  int64      // of this host, bytes
+	spec        spec.Ceph // with defaults
+	node        string
+	monitor     netip.Addr // the site's monitor
+	address     netip.Addr // this host on the public network
+	clusterAddr netip.Addr // this host on the cluster network
+	control     bool       // runs the monitor and the manager
+	memory      int64      // total of this host, in bytes
 }
 
-// files returns the settings and units of this host, less those of its OSDs. keys are the site's answer: users to
-// keys.
+// files returns the configuration and units of this host, except those of its OSDs. keys maps users to their keys.
 func (p plan) files(keys map[string]string) []component.File {
 	files := []component.File{
 		{Path: settingsFile, Mode: 0o644, Text: p.settings(keys[secretFSID])},
@@ -55,20 +54,20 @@ func (p plan) files(keys map[string]string) []component.File {
 		files = append(files, component.File{Path: runDir + "/gateway.keyring", Mode: 0o600,
 			Text: keyring(gateway(p.node), keys[gateway(p.node)], nil)})
 	}
-	for _, u := range append([]component.Unit{p.makeMonitor(keys[secretFSID])}, p.daemons()...) {
+	for _, u := range append([]component.Unit{p.monitorMkfsUnit(keys[secretFSID])}, p.daemons()...) {
 		files = append(files, u.File())
 	}
 	return files
 }
 
-// daemons returns the services of the host with the monitor, other than its OSDs.
+// daemons returns the services of the monitor's host, other than its OSDs.
 func (p plan) daemons() []component.Unit {
-	units := []component.Unit{p.runMonitor(), p.runManager()}
+	units := []component.Unit{p.monitorUnit(), p.managerUnit()}
 	if p.spec.Files {
-		units = append(units, p.runMetadata())
+		units = append(units, p.mdsUnit())
 	}
 	if p.spec.Objects {
-		units = append(units, p.runGateway())
+		units = append(units, p.gatewayUnit())
 	}
 	return units
 }
@@ -80,7 +79,7 @@ func keyFile(dir, user string, keys map[string]string) component.File {
 // users returns the keyring with which the monitor is created.
 func (p plan) users(keys map[string]string) (text string) {
 	for _, user := range []string{userMonitor, userAdmin, userBootstrap, userReader, manager(p.node)} {
-		text += keyring(user, keys[user], rights(user, nil))
+		text += keyring(user, keys[user], capsOf(user, nil))
 	}
 	return text + p.clients(keys)
 }
@@ -88,24 +87,24 @@ func (p plan) users(keys map[string]string) (text string) {
 // clients returns the keyring of the users of pools.
 func (p plan) clients(keys map[string]string) (text string) {
 	for _, user := range poolUsers() {
-		text += keyring(user, keys[user], rights(user, p.spec.Pools))
+		text += keyring(user, keys[user], capsOf(user, p.spec.Pools))
 	}
 	return text
 }
 
-// settings returns ceph.conf. A change restarts all daemons, so what Ceph takes at run time is in [plan.options].
+// settings returns ceph.conf. A change restarts all daemons, so runtime options are in [plan.options].
 func (p plan) settings(fsid string) string {
 	return strings.Join([]string{
 		"[global]",
 		"fsid = " + fsid,
 		"mon_host = " + monitor(p.monitor),
 		"public_addr = " + p.address.String(),
-		"cluster_addr = " + p.inner.String(),
+		"cluster_addr = " + p.clusterAddr.String(),
 		fmt.Sprintf("ms_bind_ipv4 = %v", p.address.Is4()),
 		fmt.Sprintf("ms_bind_ipv6 = %v", p.address.Is6()),
 		"auth_allow_insecure_global_id_reclaim = false",
-		// A site of three disks with all uses of Ceph has a dozen pools, and a disk takes 250 placement groups
-		// (mon_max_pg_per_osd). The manager gives a pool more as it fills.
+		// A three-disk site with all Ceph clients has a dozen pools, and an OSD accepts 250 placement groups
+		// (mon_max_pg_per_osd). The autoscaler adds more as a pool fills.
 		"osd_pool_default_pg_num = 8",
 		"# Copies are on different disks; a site of one host has no more to offer.",
 		"osd_crush_chooseleaf_type = 0",
@@ -129,7 +128,7 @@ func (p plan) settings(fsid string) string {
 	}, "\n") + "\n"
 }
 
-// pools are those that the cluster is to have.
+// pools returns the desired pools.
 func (p plan) pools() (list []poolSpec) {
 	for _, name := range p.spec.Pools {
 		list = append(list, poolSpec{name: name, application: "rbd"})
@@ -143,13 +142,13 @@ func (p plan) pools() (list []poolSpec) {
 	return list
 }
 
-// least returns how many copies a write needs before it is acknowledged: half of them, rounded up, but never one alone
-// where there are to be more. With one, what was written while the other disk was away is lost with the next disk that
-// dies; so writes wait instead (Ceph's documentation, "Set the Number of Object Replicas").
-func least(copies int) int { return max(copies-copies/2, min(copies, 2)) }
+// minSize returns how many replicas a write needs before it is acknowledged: half of them, rounded up, but at least
+// two if the pool has more than one. With one, data written while the other disk was down is lost if the remaining
+// disk fails, so writes block instead (Ceph's documentation, "Set the Number of Object Replicas").
+func minSize(copies int) int { return max(copies-copies/2, min(copies, 2)) }
 
-// osdMemory is what an OSD may use of a host's memory, for the most part as a cache: less than Ceph's own 4 GiB, which
-// is for hosts that do nothing else.
+// osdMemory returns osd_memory_target, which is mostly cache. It is below Ceph's default of 4 GiB, which is meant for
+// dedicated hosts.
 func osdMemory(total int64) int64 {
 	const gib = 1 << 30
 	switch {
@@ -161,8 +160,8 @@ func osdMemory(total int64) int64 {
 	return gib
 }
 
-// Memory returns how many bytes of a host's memory Ceph needs there: pods and virtual machines are not offered them.
-// control says whether the host is a controller.
+// Memory returns the bytes of a host's memory that are reserved for Ceph, and so not offered to pods and VMs. control
+// is whether the host is a controller.
 func Memory(c *spec.Config, node string, control bool, total int64) int64 {
 	if c.Ceph == nil {
 		return 0
@@ -180,73 +179,74 @@ func Memory(c *spec.Config, node string, control bool, total int64) int64 {
 	return need
 }
 
-// outlives has the kernel end pods and virtual machines first where memory is short: those of whole processors have
-// -997.
-const outlives = "OOMScoreAdjust=-999"
+// oomProtection makes the OOM killer choose pods and VMs first. Pods of the Guaranteed QoS class have -997.
+const oomProtection = "OOMScoreAdjust=-999"
 
-// confined denies to services what is beyond Ceph's own directories.
+// confined restricts a service to Ceph's own directories.
 func confined() []string {
 	return component.Confinement("User=ceph", "Group=ceph", "ReadWritePaths=/var/lib/ceph /run/ceph",
 		"ProtectHostname=yes", "RestrictNamespaces=yes")
 }
 
-func once() []string { return append([]string{"Type=oneshot", "TimeoutStartSec=5min"}, confined()...) }
+func oneshotLines() []string {
+	return append([]string{"Type=oneshot", "TimeoutStartSec=5min"}, confined()...)
+}
 
-func always() []string {
+func daemonLines() []string {
 	return append([]string{"Type=exec", "Restart=always", "RestartSec=2", "LimitNOFILE=1048576", "TasksMax=infinity"},
 		confined()...)
 }
 
-func (p plan) makeMonitor(fsid string) component.Unit {
+func (p plan) monitorMkfsUnit(fsid string) component.Unit {
 	const scratch = dataDir + "/mon/new"
 	final := dataDir + "/mon/ceph-" + p.node
 	return component.Unit{
 		Reads: []string{settingsFile},
 		Name:  "ceph-mon-make.service", Description: "Make the Ceph monitor",
-		// Each restart of the monitor starts it, so a limit would end the restarts of a monitor that aborts.
+		// Each restart of the monitor starts this unit, so a start limit would end the restarts of a crashing monitor.
 		Head:        []string{"ConditionPathExists=!" + final, "StartLimitIntervalSec=0"},
 		Credentials: [][2]string{{"users", runDir + "/monitor.keyring"}},
-		Lines: append(once(),
+		Lines: append(oneshotLines(),
 			"ExecStart=/usr/bin/rm -rf "+scratch,
 			"ExecStart=/usr/bin/mkdir -m 0700 "+scratch,
 			"ExecStart=/usr/bin/monmaptool --create --clobber --fsid "+fsid+" --addv "+p.node+" "+
 				monitor(p.monitor)+" /tmp/monmap",
 			"ExecStart=/usr/bin/ceph-mon --mkfs --id "+p.node+" --mon-data "+scratch+
 				" --monmap /tmp/monmap --keyring %d/users",
-			"# Whole or not at all.",
+			"# Whole or not at all.", // frozen: text of a unit
 			"ExecStart=/usr/bin/sync --file-system "+scratch,
 			"ExecStart=/usr/bin/mv --no-target-directory "+scratch+" "+final,
 		),
 	}
 }
 
-func (p plan) runMonitor() component.Unit {
+func (p plan) monitorUnit() component.Unit {
 	return component.Unit{
 		Reads: []string{settingsFile},
 		Name:  "ceph-mon@" + p.node + ".service", Description: "Ceph monitor " + p.node,
 		Head: []string{"Requires=ceph-mon-make.service", "After=ceph-mon-make.service network.target",
 			"StartLimitIntervalSec=0"},
-		Lines: append(always(), "PrivateDevices=yes", outlives, "ExecStart=/usr/bin/ceph-mon --foreground --id "+
-			p.node),
+		Lines: append(daemonLines(), "PrivateDevices=yes", oomProtection,
+			"ExecStart=/usr/bin/ceph-mon --foreground --id "+p.node),
 	}
 }
 
-func (p plan) runManager() component.Unit {
+func (p plan) managerUnit() component.Unit {
 	return component.Unit{
 		Reads: []string{settingsFile},
 		Name:  "ceph-mgr@" + p.node + ".service", Description: "Ceph manager " + p.node,
 		Head:        []string{"After=network.target", "StartLimitIntervalSec=0"},
 		Credentials: [][2]string{{"keyring", runDir + "/manager.keyring"}},
-		Lines: append(always(), "PrivateDevices=yes",
+		Lines: append(daemonLines(), "PrivateDevices=yes",
 			"ExecStartPre=/usr/bin/mkdir -p "+dataDir+"/mgr/ceph-"+p.node,
 			"ExecStart=/usr/bin/ceph-mgr --foreground --id "+p.node+" --keyring %d/keyring"),
 	}
 }
 
-// place is an OSD's directory, which holds nothing but what the disk's label says.
-func (o *osd) place() string { return fmt.Sprintf("%s/osd/ceph-%d", dataDir, o.ID) }
+// dir returns an OSD's directory, which holds only data derived from the disk's label.
+func (o *osd) dir() string { return fmt.Sprintf("%s/osd/ceph-%d", dataDir, o.ID) }
 
-// block is the device that holds the OSD: the disk, or what it holds when opened.
+// block returns the OSD's block device: the disk, or its dm-crypt mapping.
 func (o *osd) block() string {
 	if o.Encrypted {
 		return "/dev/mapper/" + o.mapping()
@@ -267,7 +267,8 @@ func (o *osd) keys() [][2]string {
 	return keys
 }
 
-// open lists what makes the device usable to Ceph's user. root keeps it, so the daemon can still look at it.
+// open returns the commands that give the ceph user access to the device. root remains the owner, so that the daemon
+// can still inspect it.
 func (o *osd) open(run string) (lines []string) {
 	if o.Encrypted {
 		lines = append(lines, run+"=+-/usr/sbin/cryptsetup open --type luks2 --key-file %d/disk "+
@@ -278,9 +279,9 @@ func (o *osd) open(run string) (lines []string) {
 		run+"=+/usr/bin/chmod 0660 "+o.block())
 }
 
-// makeOSD makes the disk an OSD. The disk holds nothing of worth, or the OSD half-made.
-func (o *osd) makeOSD(fsid string) component.Unit {
-	lines := append(once(), "RemainAfterExit=yes")
+// mkfsUnit returns the unit that creates the OSD. The disk must hold no data, or only this unfinished OSD.
+func (o *osd) mkfsUnit(fsid string) component.Unit {
+	lines := append(oneshotLines(), "RemainAfterExit=yes")
 	if o.Encrypted {
 		lines = append(lines,
 			"ExecStart=+-/usr/sbin/cryptsetup close "+o.mapping(),
@@ -290,9 +291,9 @@ func (o *osd) makeOSD(fsid string) component.Unit {
 				" --key-file %d/disk "+o.Path)
 	}
 	lines = append(append(lines, o.open("ExecStart")...),
-		"ExecStart=/usr/bin/rm -rf "+o.place(),
-		"ExecStart=/usr/bin/mkdir -m 0700 "+o.place(),
-		"ExecStart=/usr/bin/ln -s "+o.block()+" "+o.place()+"/block",
+		"ExecStart=/usr/bin/rm -rf "+o.dir(),
+		"ExecStart=/usr/bin/mkdir -m 0700 "+o.dir(),
+		"ExecStart=/usr/bin/ln -s "+o.block()+" "+o.dir()+"/block",
 		fmt.Sprintf(
 			"ExecStart=/usr/bin/ceph-osd --mkfs --id %d --osd-uuid %s --osd-objectstore bluestore --keyring %%d/keyring", o.ID, o.UUID))
 	if o.Encrypted {
@@ -303,12 +304,12 @@ func (o *osd) makeOSD(fsid string) component.Unit {
 		Description: fmt.Sprintf("Make Ceph OSD %d", o.ID), Credentials: o.keys(), Lines: lines}
 }
 
-func (o *osd) runOSD() component.Unit {
-	lines := append(always(), outlives)
+func (o *osd) unit() component.Unit {
+	lines := append(daemonLines(), oomProtection)
 	lines = append(append(lines, o.open("ExecStartPre")...),
-		"ExecStartPre=/usr/bin/mkdir -p -m 0700 "+o.place(),
-		"ExecStartPre=/usr/bin/ceph-bluestore-tool prime-osd-dir --no-mon-config --dev "+o.block()+" --path "+o.place(),
-		"ExecStartPre=/usr/bin/ln -sfn "+o.block()+" "+o.place()+"/block",
+		"ExecStartPre=/usr/bin/mkdir -p -m 0700 "+o.dir(),
+		"ExecStartPre=/usr/bin/ceph-bluestore-tool prime-osd-dir --no-mon-config --dev "+o.block()+" --path "+o.dir(),
+		"ExecStartPre=/usr/bin/ln -sfn "+o.block()+" "+o.dir()+"/block",
 		fmt.Sprintf("ExecStart=/usr/bin/ceph-osd --foreground --id %d --keyring %%d/keyring", o.ID))
 	if o.Encrypted {
 		lines = append(lines, "ExecStopPost=+-/usr/sbin/cryptsetup close "+o.mapping())

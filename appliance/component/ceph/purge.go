@@ -15,22 +15,23 @@ import (
 )
 
 // hasPurged returns nil if the cluster has no OSD of a disk that is marked as gone.
-func (b *bringUp) hasPurged(context.Context) error {
+func (b *reconciler) hasPurged(context.Context) error {
 	list, err := b.disks()
 	if err != nil {
 		return err
 	}
 	for _, d := range list {
 		if d.action == purge {
-			return fmt.Errorf("OSD %d of disk %s, which is marked as gone, is still in the cluster", d.noted.ID, d.Path)
+			return fmt.Errorf("OSD %d of disk %s, which is marked as gone, is still in the cluster",
+				d.record.ID, d.Path)
 		}
 	}
 	return nil
 }
 
-// purge removes the OSDs of disks that are marked as gone. Ceph restores their data from other copies.
-func (b *bringUp) purge(ctx context.Context) error {
-	b.changed()
+// purge removes the OSDs of disks that are marked as gone. Ceph recovers their data from other replicas.
+func (b *reconciler) purge(ctx context.Context) error {
+	b.invalidate()
 	list, err := b.disks()
 	if err != nil {
 		return err
@@ -39,23 +40,23 @@ func (b *bringUp) purge(ctx context.Context) error {
 		if d.action != purge {
 			continue
 		}
-		if d.noted.ID >= 0 {
+		if d.record.ID >= 0 {
 			if err := b.removeOSD(ctx, d); err != nil {
 				return err
 			}
 		}
-		if err := b.forget(d.noted); err != nil {
+		if err := b.deleteRecord(d.record); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// removeOSD stops an OSD's units and purges it from the cluster. The manager's own safety check never passes on a site
-// with as many disks as copies, so the purge is forced, after a check here that no data has its only copy on the disk.
-// If the cluster does not know the OSD, somebody has purged it already.
-func (b *bringUp) removeOSD(ctx context.Context, d disk) error {
-	for _, u := range []component.Unit{d.noted.runOSD(), d.noted.makeOSD(b.fsid())} {
+// removeOSD stops an OSD's units and purges it from the cluster. The manager's safe-to-destroy check never passes on a
+// site with as many disks as replicas, so the purge is forced, after a check here that the disk holds no last replica.
+// An OSD that is not in the OSD map was already purged.
+func (b *reconciler) removeOSD(ctx context.Context, d disk) error {
+	for _, u := range []component.Unit{d.record.unit(), d.record.mkfsUnit(b.fsid())} {
 		if err := b.Machine.StopUnit(ctx, u.Name); err != nil {
 			return err
 		}
@@ -64,57 +65,57 @@ func (b *bringUp) removeOSD(ctx context.Context, d disk) error {
 		}
 	}
 	var dump struct {
-		OSDs  []member  `json:"osds"`
-		Downs []descent `json:"osd_xinfo"`
+		OSDs  []member    `json:"osds"`
+		Downs []downStamp `json:"osd_xinfo"`
 	}
-	if err := b.query(ctx, &dump, b.keeper("osd", "dump")...); err != nil {
+	if err := b.query(ctx, &dump, b.asBootstrap("osd", "dump")...); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(dump.OSDs, func(m member) bool { return m.ID == d.noted.ID && m.UUID == d.noted.UUID }) {
+	if !slices.ContainsFunc(dump.OSDs, func(m member) bool { return m.ID == d.record.ID && m.UUID == d.record.UUID }) {
 		return nil
 	}
 	for _, down := range dump.Downs {
-		if down.ID == d.noted.ID && down.justNow(b.Now()) {
+		if down.ID == d.record.ID && down.isRecent(b.Now()) {
 			return fmt.Errorf(
-				"OSD %d has just stopped; in 30 seconds the cluster knows whether other disks have all of its data",
-				d.noted.ID,
+				"OSD %d has just stopped; waiting 30 seconds to verify that other disks have all of its data",
+				d.record.ID,
 			)
 		}
 	}
 	var groups groupSummary
-	if err := b.query(ctx, &groups, b.keeper("pg", "stat")...); err != nil {
+	if err := b.query(ctx, &groups, b.asBootstrap("pg", "stat")...); err != nil {
 		return err
 	}
 	if missing := groups.missing(); missing != "" {
 		return fmt.Errorf(
 			"cannot purge OSD %d: disk %s may have the only copy of some data, because %s. Reconnect the disk and remove gone: true "+
 				"from its entry. If the disk is lost, accept the loss of that data with 'ceph osd purge %[1]d --yes-i-really-mean-it'",
-			d.noted.ID,
+			d.record.ID,
 			d.Path,
 			missing,
 		)
 	}
-	_, err := b.ceph(ctx, nil, b.keeper("osd", "purge", strconv.Itoa(d.noted.ID), "--yes-i-really-mean-it")...)
+	_, err := b.ceph(ctx, nil, b.asBootstrap("osd", "purge", strconv.Itoa(d.record.ID), "--yes-i-really-mean-it")...)
 	return err
 }
 
-// descent is when an OSD last went down, by the monitor's clock.
-type descent struct {
+// downStamp is the time when an OSD last went down, by the monitor's clock.
+type downStamp struct {
 	ID    int    `json:"osd"`
 	Stamp string `json:"down_stamp"` // 0.000000: never
 }
 
-// justNow reports whether the state of placement groups may be older than the OSD's end: the manager summarizes
-// reports of OSDs every 5 s, and sends that to the monitor as often. The clocks may differ a little.
-func (d descent) justNow(now time.Time) bool {
+// isRecent reports whether the placement group states may predate the OSD going down: the manager summarizes OSD
+// reports every 5 s, and sends the summary to the monitor as often. The clocks may differ slightly.
+func (d downStamp) isRecent(now time.Time) bool {
 	at, err := time.Parse("2006-01-02T15:04:05.999999-0700", d.Stamp)
 	age := now.Sub(at)
 	return err == nil && age < 30*time.Second && age > -time.Hour
 }
 
-// groupSummary is the answer to ceph pg stat (PGMapDigest::print_oneline_summary in src/mon/PGMap.cc).
+// groupSummary is the output of ceph pg stat (PGMapDigest::print_oneline_summary in src/mon/PGMap.cc).
 type groupSummary struct {
-	Ready   bool `json:"pg_ready"` // the manager, which forgets all when it starts, has heard of every group
+	Ready   bool `json:"pg_ready"` // every PG has reported since the manager started
 	Summary struct {
 		States []struct {
 			Name  string `json:"name"`
@@ -124,10 +125,10 @@ type groupSummary struct {
 	} `json:"pg_summary"`
 }
 
-// missing describes data that may have no complete copy on the remaining disks; empty if there is none. Groups whose
-// state is not known yet count as missing.
+// missing describes data that may have no complete replica on the remaining disks; empty if there is none. Placement
+// groups in an unknown state count as missing.
 func (g *groupSummary) missing() string {
-	unsure := []string{
+	unsafeStates := []string{
 		"down",
 		"incomplete",
 		"stale",
@@ -137,20 +138,20 @@ func (g *groupSummary) missing() string {
 		"recovery_unfound",
 		"backfill_unfound",
 	}
-	var why []string
+	var reasons []string
 	if !g.Ready {
-		why = append(why, "the Ceph manager does not know the state of all placement groups yet")
+		reasons = append(reasons, "not all placement groups have reported to the Ceph manager yet")
 	}
 	for _, s := range g.Summary.States {
 		if slices.ContainsFunc(strings.Split(s.Name, "+"),
-			func(state string) bool { return slices.Contains(unsure, state) }) {
-			why = append(why, fmt.Sprintf("%d placement groups are %s", s.Count, s.Name))
+			func(state string) bool { return slices.Contains(unsafeStates, state) }) {
+			reasons = append(reasons, fmt.Sprintf("%d placement groups are %s", s.Count, s.Name))
 		}
 	}
 	if g.Summary.Unfound > 0 {
-		why = append(why, fmt.Sprintf("%d objects are unfound", g.Summary.Unfound))
+		reasons = append(reasons, fmt.Sprintf("%d objects are unfound", g.Summary.Unfound))
 	}
-	return strings.Join(why, " and ")
+	return strings.Join(reasons, " and ")
 }
 
 // active reports whether all data can be read and written.

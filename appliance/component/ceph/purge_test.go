@@ -55,7 +55,7 @@ func TestStoppedJustNow(t *testing.T) {
 		if err := w.ensure(w.host(), three()); err != nil {
 			t.Fatal(err)
 		}
-		notes, err := (&bringUp{Host: w.host()}).notes()
+		notes, err := (&reconciler{Host: w.host()}).records()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +65,7 @@ func TestStoppedJustNow(t *testing.T) {
 				// that clock is ahead
 				stamp = time.Now().UTC().Add(time.Hour / 2).Format("2006-01-02T15:04:05.000000-0700")
 			}
-			w.downs = append(w.downs, descent{m.ID, stamp})
+			w.downs = append(w.downs, downStamp{m.ID, stamp})
 		}
 		delete(w.disks, "/dev/c")
 		gone := three()
@@ -88,7 +88,7 @@ func TestMissing(t *testing.T) {
 		`{"pg_ready":true,"pg_summary":{"num_pg_by_state":[{"name":"active+clean","num":1}],"num_pgs":1,"num_bytes":0}}`:      "",
 		`{"pg_ready":true,"pg_summary":{"num_pg_by_state":[{"name":"undersized+peered","num":1}],"num_pgs":1,"num_bytes":0}}`: "",
 		`{"pg_ready":true,"pg_summary":{"num_pg_by_state":[{"name":"stale+undersized+peered","num":1}],"num_pgs":1}}`:         "1 placement groups are stale+undersized+peered",
-		`{"pg_ready":false,"pg_summary":{"num_pg_by_state":[],"num_pgs":0}}`:                                                  "the Ceph manager does not know the state of all placement groups yet",
+		`{"pg_ready":false,"pg_summary":{"num_pg_by_state":[],"num_pgs":0}}`:                                                  "not all placement groups have reported to the Ceph manager yet",
 	} {
 		var g groupSummary
 		if err := json.Unmarshal([]byte(text), &g); err != nil {
@@ -114,7 +114,7 @@ func TestGivenUp(t *testing.T) {
 			gone.Ceph.Disks[2].Gone, w.groups = true, state
 			if state == "down" {
 				h := w.host()
-				notes, err := (&bringUp{Host: h}).notes()
+				notes, err := (&reconciler{Host: h}).records()
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -124,7 +124,7 @@ func TestGivenUp(t *testing.T) {
 			if len(w.osds) != 2 {
 				t.Errorf("%s: OSDs %v", state, w.osds)
 			}
-			notes, err := (&bringUp{Host: w.host()}).notes()
+			notes, err := (&reconciler{Host: w.host()}).records()
 			if err != nil || len(notes) != 2 {
 				t.Errorf("%s: this host still has %v, %v", state, notes, err)
 			}
@@ -136,7 +136,7 @@ func TestGivenUp(t *testing.T) {
 // all data has its copies, not while a disk is away: that would stop the site.
 func TestTwoCopies(t *testing.T) {
 	for copies, want := range map[int]int{1: 1, 2: 2, 3: 2, 4: 2, 5: 3} {
-		if got := least(copies); got != want {
+		if got := minSize(copies); got != want {
 			t.Errorf("%d copies: a write needs %d, want %d", copies, got, want)
 		}
 	}

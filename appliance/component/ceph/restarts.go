@@ -31,7 +31,7 @@ func Restarts(h *api.Host, before, after *spec.Config) []component.Restart {
 	})
 }
 
-// predict returns what a host would deploy, as far as that depends on its configuration.
+// predict returns the parts of a host's deployment that depend on its configuration.
 func predict(h *api.Host, c *spec.Config, monitor netip.Addr) (out component.Deployment) {
 	if !(&Host{Node: h.Name, Control: h.HoldsComponents()}).Wanted(c) {
 		return out

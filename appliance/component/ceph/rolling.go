@@ -13,8 +13,8 @@ import (
 // not as in (OSDMap::check_health). Hosts therefore do not restart an OSD while any host creates one, and delay the
 // first boot of an OSD while too few others are up. Each side is visible in the OSD map before it checks for the other.
 
-// bootLimit is how long the boot of an OSD is waited for.
-const bootLimit = 2 * time.Minute
+// bootTimeout is how long to wait for an OSD to boot.
+const bootTimeout = 2 * time.Minute
 
 // isNew reports whether the OSD has never booted.
 func (m member) isNew() bool { return slices.Contains(m.State, "new") }
@@ -37,13 +37,13 @@ func mayBootNew(osds []member) bool {
 
 // awaitOSDs polls the OSD map until it meets a condition, and returns it. It gives up without an error after limit, so
 // that a dead OSD of another host does not block this one.
-func (b *bringUp) awaitOSDs(ctx context.Context, limit time.Duration, met func([]member) bool) ([]member, error) {
+func (b *reconciler) awaitOSDs(ctx context.Context, limit time.Duration, met func([]member) bool) ([]member, error) {
 	timeout := time.After(limit)
 	for {
 		var dump struct {
 			OSDs []member `json:"osds"`
 		}
-		if err := b.query(ctx, &dump, b.keeper("osd", "dump")...); err != nil || met(dump.OSDs) {
+		if err := b.query(ctx, &dump, b.asBootstrap("osd", "dump")...); err != nil || met(dump.OSDs) {
 			return dump.OSDs, err
 		}
 		select {
@@ -56,8 +56,8 @@ func (b *bringUp) awaitOSDs(ctx context.Context, limit time.Duration, met func([
 	}
 }
 
-// outdatedOSDs returns the OSDs that run with older settings, and the reason of the last one.
-func (b *bringUp) outdatedOSDs(ctx context.Context) (outdated []*osd, why error) {
+// outdatedOSDs returns the OSDs that run with an outdated configuration, and the reason for the last one.
+func (b *reconciler) outdatedOSDs(ctx context.Context) (outdated []*osd, reason error) {
 	list, err := b.disks()
 	if err != nil {
 		return nil, err
@@ -66,29 +66,29 @@ func (b *bringUp) outdatedOSDs(ctx context.Context) (outdated []*osd, why error)
 		if d.action != serve {
 			continue
 		}
-		if err := b.runs(ctx, d.noted.runOSD()); errors.Is(err, component.ErrOutdated) {
-			outdated, why = append(outdated, d.noted), err
+		if err := b.runs(ctx, d.record.unit()); errors.Is(err, component.ErrOutdated) {
+			outdated, reason = append(outdated, d.record), err
 		}
 	}
-	return outdated, why
+	return outdated, reason
 }
 
-func (b *bringUp) hasCurrentOSDs(ctx context.Context) error {
-	_, why := b.outdatedOSDs(ctx)
-	return why
+func (b *reconciler) hasCurrentOSDs(ctx context.Context) error {
+	_, reason := b.outdatedOSDs(ctx)
+	return reason
 }
 
 // restartOSDs restarts the outdated OSDs one at a time, so that the other disks keep serving the data.
-func (b *bringUp) restartOSDs(ctx context.Context) error {
+func (b *reconciler) restartOSDs(ctx context.Context) error {
 	outdated, _ := b.outdatedOSDs(ctx) // the check reports errors
 	noneNew := func(osds []member) bool { return !slices.ContainsFunc(osds, member.isNew) }
-	created := b.Now().Add(formatLimit + bootLimit) // by then a creation has succeeded or failed
+	created := b.Now().Add(formatTimeout + bootTimeout) // by then a creation has succeeded or failed
 	for _, o := range outdated {
 		before, err := b.awaitOSDs(ctx, created.Sub(b.Now()), noneNew)
 		if err != nil {
 			return err
 		}
-		b.changed()
+		b.invalidate()
 		if err := b.startOSD(ctx, o); err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (b *bringUp) restartOSDs(ctx context.Context) error {
 			m := memberOf(osds, o)
 			return m.Up == 1 && m.UpFrom > memberOf(before, o).UpFrom
 		}
-		if _, err := b.awaitOSDs(ctx, bootLimit, booted); err != nil {
+		if _, err := b.awaitOSDs(ctx, bootTimeout, booted); err != nil {
 			return err
 		}
 	}

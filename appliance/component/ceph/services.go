@@ -12,7 +12,7 @@ import (
 
 // startAs returns the step that starts a service with a Ceph user of its own. It imports that user first, because the
 // monitor may have been created before the user existed.
-func (b *bringUp) startAs(u component.Unit, name string, limit time.Duration, user string) component.Step {
+func (b *reconciler) startAs(u component.Unit, name string, limit time.Duration, user string) component.Step {
 	step := b.start(u, name, limit)
 	start := step.Apply
 	step.Apply = func(ctx context.Context) error {
@@ -20,7 +20,7 @@ func (b *bringUp) startAs(u component.Unit, name string, limit time.Duration, us
 		if err != nil {
 			return err
 		}
-		text := keyring(user, keys[user], rights(user, nil))
+		text := keyring(user, keys[user], capsOf(user, nil))
 		if _, err := b.ceph(ctx, []byte(text), "auth", "import", "--in-file", "-"); err != nil {
 			return err
 		}
@@ -29,10 +29,10 @@ func (b *bringUp) startAs(u component.Unit, name string, limit time.Duration, us
 	return step
 }
 
-// startManager returns the step that starts the manager, with its metrics on the site's address only. The manager
-// knows its modules only after its first start, so the monitor has to accept their setting unchecked (--force).
-func (b *bringUp) startManager() component.Step {
-	step := b.start(b.runManager(), "manager", time.Minute)
+// startManager returns the step that starts the manager, with metrics on the monitor's address only. Module options
+// are known only after the manager's first start, so the monitor must accept this one unchecked (--force).
+func (b *reconciler) startManager() component.Step {
+	step := b.start(b.managerUnit(), "manager", time.Minute)
 	start := step.Apply
 	step.Apply = func(ctx context.Context) error {
 		if _, err := b.ceph(ctx, nil, "config", "set", "mgr", "mgr/prometheus/server_addr", b.monitor.String(),
@@ -45,38 +45,38 @@ func (b *bringUp) startManager() component.Step {
 }
 
 // services returns the steps for the configured services besides block devices, one sequence for each.
-func (b *bringUp) services() (lanes [][]component.Step) {
+func (b *reconciler) services() (lanes [][]component.Step) {
 	if b.spec.Files {
-		lanes = append(lanes, b.bringFiles())
+		lanes = append(lanes, b.cephFSSteps())
 	}
 	if b.spec.Objects {
-		lanes = append(lanes, b.bringObjects())
+		lanes = append(lanes, b.gatewaySteps())
 	}
 	return lanes
 }
 
-// more lists the units of services that are no longer configured.
-func (b *bringUp) more() []string {
+// unusedServices lists the units of services that are no longer configured.
+func (b *reconciler) unusedServices() []string {
 	return slices.DeleteFunc(b.units(), func(name string) bool {
-		return b.control && (b.spec.Files && name == b.runMetadata().Name ||
-			b.spec.Objects && name == b.runGateway().Name) ||
+		return b.control && (b.spec.Files && name == b.mdsUnit().Name ||
+			b.spec.Objects && name == b.gatewayUnit().Name) ||
 			!strings.HasPrefix(name, "ceph-mds@") && !strings.HasPrefix(name, "ceph-radosgw@")
 	})
 }
 
-func (b *bringUp) hasNoMore(context.Context) error {
-	if list := b.more(); len(list) > 0 {
+func (b *reconciler) hasNoUnusedServices(context.Context) error {
+	if list := b.unusedServices(); len(list) > 0 {
 		return fmt.Errorf("not removed yet: %s", strings.Join(list, ", "))
 	}
 	return nil
 }
 
-// dropMore removes these units. Their data stays in the cluster. Ceph reports a file system without a server as an
-// error until somebody removes the file system.
-func (b *bringUp) dropMore(ctx context.Context) error {
-	b.changed()
-	for _, name := range b.more() {
-		if err := b.drop(ctx, name); err != nil {
+// removeUnusedServices removes these units. Their data stays in the cluster. Ceph reports a file system without a
+// metadata server as an error until an operator removes the file system.
+func (b *reconciler) removeUnusedServices(ctx context.Context) error {
+	b.invalidate()
+	for _, name := range b.unusedServices() {
+		if err := b.removeUnit(ctx, name); err != nil {
 			return err
 		}
 	}

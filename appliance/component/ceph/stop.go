@@ -10,55 +10,55 @@ import (
 	"roost/appliance/spec"
 )
 
-// Stop reports what a restart of this host means for Ceph.
+// Stop reports the effects of a restart of this host on Ceph.
 func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.Stop, error) {
 	p, err := h.plan(c)
 	if err != nil {
 		return api.Stop{}, err
 	}
-	b := &bringUp{Host: h, plan: p}
-	facts := departure{monitor: p.control}
-	made, err := filepath.Glob(b.path(unitDir + "/ceph-osd-make@*.service"))
+	b := &reconciler{Host: h, plan: p}
+	facts := restartState{monitor: p.control}
+	mkfsUnits, err := filepath.Glob(b.path(unitDir + "/ceph-osd-make@*.service"))
 	if err != nil {
 		return api.Stop{}, err
 	}
-	for _, path := range made {
+	for _, path := range mkfsUnits {
 		if state, err := h.Machine.UnitState(ctx, filepath.Base(path)); err == nil && state == "activating" {
-			facts.making = append(
-				facts.making,
+			facts.creating = append(
+				facts.creating,
 				strings.TrimSuffix(strings.TrimPrefix(filepath.Base(path), "ceph-osd-make@"), ".service"),
 			)
 		}
 	}
-	notes, err := b.notes()
+	records, err := b.records()
 	if err != nil {
 		return api.Stop{}, err
 	}
-	facts.own = len(notes)
+	facts.own = len(records)
 	if p.control {
-		facts.cluster, err = b.see(ctx)
+		facts.cluster, err = b.clusterStatus(ctx)
 	} else if facts.own > 0 {
 		facts.cluster = &cluster{}
-		err = b.query(ctx, facts.cluster, b.keeper("status")...)
+		err = b.query(ctx, facts.cluster, b.asBootstrap("status")...)
 	}
 	if err != nil {
-		facts.cluster = nil // a cluster that does not answer may be the reason for the restart
+		facts.cluster = nil // an unresponsive cluster may be the reason for the restart
 	}
-	return facts.means(), nil
+	return facts.effects(), nil
 }
 
-// departure is what decides whether a host with Ceph may restart.
-type departure struct {
-	monitor bool     // this host has the only monitor
-	own     int      // OSDs of this host
-	making  []string // numbers of OSDs that are being created
-	cluster *cluster // nil if it does not answer
+// restartState has the inputs that determine whether a Ceph host may restart.
+type restartState struct {
+	monitor  bool     // this host has the only monitor
+	own      int      // number of OSDs on this host
+	creating []string // IDs of OSDs that are being created
+	cluster  *cluster // nil if it does not respond
 }
 
-// means decides. Data on the disks of this host is safe; the question is whether other hosts have copies of it
-// meanwhile.
-func (d departure) means() (out api.Stop) {
-	for _, id := range d.making {
+// effects returns the effects of a restart. Data on this host's disks is safe, but it stays available only if other
+// hosts have replicas.
+func (d restartState) effects() (out api.Stop) {
+	for _, id := range d.creating {
 		out.Wait = append(out.Wait, fmt.Sprintf("Ceph OSD %s is being created on a disk", id))
 	}
 	if d.monitor {
@@ -72,21 +72,21 @@ func (d departure) means() (out api.Stop) {
 	if d.cluster == nil || d.cluster.Members.Count <= d.own { // no other host has copies
 		return out
 	}
-	lacking, moving := d.cluster.copies()
+	degraded, recovering := d.cluster.copies()
 	switch {
-	case moving:
+	case recovering:
 		out.Wait = append(out.Wait,
 			"Ceph is restoring missing copies, and this host may have the only copy of some data")
-	case lacking:
+	case degraded:
 		out.Unreachable = append(out.Unreachable, "data in Ceph that has no complete copies on other hosts")
 		out.Stops = append(out.Stops, "data in Ceph that has no complete copies on other hosts")
 	}
 	return out
 }
 
-// copies reports whether data has missing copies, and whether they are being restored (placement group states in
-// Ceph's documentation).
-func (c *cluster) copies() (lacking, moving bool) {
+// copies reports whether replicas are missing, and whether they are being recovered (Ceph's documentation, "Placement
+// Group States").
+func (c *cluster) copies() (degraded, recovering bool) {
 	for _, g := range c.Placement.Groups {
 		has := func(states ...string) bool {
 			for _, s := range strings.Split(g.State, "+") {
@@ -101,8 +101,9 @@ func (c *cluster) copies() (lacking, moving bool) {
 		if !has("degraded", "undersized", "down", "incomplete", "stale") {
 			continue
 		}
-		lacking = true
-		moving = moving || has("recovering", "recovery_wait", "backfilling", "backfill_wait", "peering", "activating")
+		degraded = true
+		recovering = recovering ||
+			has("recovering", "recovery_wait", "backfilling", "backfill_wait", "peering", "activating")
 	}
-	return lacking, moving
+	return degraded, recovering
 }

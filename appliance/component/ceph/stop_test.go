@@ -30,46 +30,46 @@ func TestWhenAHostOfCephMayGo(t *testing.T) {
 		return c
 	}
 	for name, test := range map[string]struct {
-		facts departure
+		facts restartState
 		want  api.Stop
 	}{
 		"one host, all well": {
-			departure{monitor: true, own: 3, cluster: status(3, "active+clean")},
+			restartState{monitor: true, own: 3, cluster: status(3, "active+clean")},
 			api.Stop{Stops: []string{all}, Unreachable: []string{data}, Stays: []string{data}},
 		},
 		"one host, copies are made": {
-			departure{monitor: true, own: 3, cluster: status(3, "active+undersized+degraded+remapped+backfilling")},
+			restartState{monitor: true, own: 3, cluster: status(3, "active+undersized+degraded+remapped+backfilling")},
 			api.Stop{Stops: []string{all}, Unreachable: []string{data}, Stays: []string{data}},
 		},
 		"one host, a disk becomes an OSD": {
-			departure{monitor: true, own: 3, making: []string{"2"}},
+			restartState{monitor: true, own: 3, creating: []string{"2"}},
 			api.Stop{
 				Wait: []string{"Ceph OSD 2 is being created on a disk"}, Stops: []string{all},
 				Unreachable: []string{data}, Stays: []string{data},
 			},
 		},
 		"one of several, all well": {
-			departure{own: 3, cluster: status(9, "active+clean", "active+clean+scrubbing")},
+			restartState{own: 3, cluster: status(9, "active+clean", "active+clean+scrubbing")},
 			api.Stop{Stays: []string{data}},
 		},
 		"one of several, copies are made": {
-			departure{own: 3, cluster: status(9, "active+clean", "active+recovery_wait+degraded")},
+			restartState{own: 3, cluster: status(9, "active+clean", "active+recovery_wait+degraded")},
 			api.Stop{Wait: []string{rebuild}, Stays: []string{data}},
 		},
 		"one of several, data moves": {
-			departure{own: 3, cluster: status(9, "active+remapped+backfilling")}, api.Stop{Stays: []string{data}},
+			restartState{own: 3, cluster: status(9, "active+remapped+backfilling")}, api.Stop{Stays: []string{data}},
 		},
 		"one of several, a disk is missing": {
-			departure{own: 3, cluster: status(9, "active+undersized+degraded")},
+			restartState{own: 3, cluster: status(9, "active+undersized+degraded")},
 			api.Stop{Stops: []string{missing}, Unreachable: []string{missing}, Stays: []string{data}},
 		},
-		"the cluster does not answer": {departure{own: 3}, api.Stop{Stays: []string{data}}},
+		"the cluster does not answer": {restartState{own: 3}, api.Stop{Stays: []string{data}}},
 		"a monitor without disks": {
-			departure{monitor: true, cluster: status(9, "active+recovering+degraded")},
+			restartState{monitor: true, cluster: status(9, "active+recovering+degraded")},
 			api.Stop{Stops: []string{all}, Unreachable: []string{data}},
 		},
 	} {
-		if got := test.facts.means(); !reflect.DeepEqual(got, test.want) {
+		if got := test.facts.effects(); !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s:\ngot  %+v\nwant %+v", name, got, test.want)
 		}
 	}

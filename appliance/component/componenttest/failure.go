@@ -10,8 +10,8 @@ import (
 	"roost/appliance/spec"
 )
 
-// Failure returns, as [Lines] does, what an agent raises when check fails with cause. It must be called in a synctest
-// bubble, because the agent waits before its first check.
+// Failure returns the conditions that an agent raises when check fails with cause, formatted by [Lines]. It must be
+// called in a synctest bubble, because the agent waits before its first check.
 func Failure(t testing.TB, check component.Check, cause error) string {
 	t.Helper()
 	check.Find = func(context.Context, *spec.Config, *component.Faults) error { return cause }
@@ -21,7 +21,7 @@ func Failure(t testing.TB, check component.Check, cause error) string {
 	var raised []api.Condition
 	agent := &component.Agent{
 		Components: []component.Component{c}, Image: []string{c.Name()}, ID: "1",
-		Settle: func(_ string, wrong []api.Condition) { raised = wrong },
+		Settle: func(_ string, conditions []api.Condition) { raised = conditions },
 	}
 	agent.Configure(&spec.Config{})
 	if err := agent.Run(ctx); err != nil {

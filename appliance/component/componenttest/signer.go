@@ -1,4 +1,4 @@
-// Package componenttest has what tests of components share: a site's authority, and conditions as text.
+// Package componenttest provides helpers for component tests: a site CA, and conditions as text.
 package componenttest
 
 import (
@@ -12,10 +12,10 @@ import (
 	"roost/appliance/certificate"
 )
 
-// Signer is an authority.
+// Signer is a certificate authority for tests.
 type Signer struct{ issuer certificate.Issuer }
 
-// NewSigner makes one.
+// NewSigner returns a signer with a new self-signed root.
 func NewSigner(t *testing.T) *Signer {
 	t.Helper()
 	key, err := certificate.NewKey()
@@ -31,7 +31,7 @@ func NewSigner(t *testing.T) *Signer {
 	return &Signer{certificate.Issuer{Certificate: cert, Key: key}}
 }
 
-// RootPEM is its certificate.
+// RootPEM returns the root certificate.
 func (s *Signer) RootPEM() string { return certificate.Encode(s.issuer.Certificate) }
 
 // Service signs a request.

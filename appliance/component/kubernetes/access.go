@@ -8,7 +8,7 @@ import (
 	"roost/appliance/api"
 )
 
-// NewAccess makes a key for an operator and the request that has the site certify it.
+// NewAccess generates a key for an operator, and the request for its certificate.
 func NewAccess() (key []byte, join api.CredentialRequest, err error) {
 	if key, err = newKey(); err != nil {
 		return nil, join, err
@@ -17,12 +17,12 @@ func NewAccess() (key []byte, join api.CredentialRequest, err error) {
 	return key, api.CredentialRequest{Schema: 1, Requests: map[string]string{certOperator: request}}, err
 }
 
-// Kubeconfig is what kubectl and its like need to reach the cluster of a site: address, authority, certificate and key
-// in one file (kubectl config).
+// Kubeconfig returns a self-contained kubeconfig for a site's cluster, with the server address, CA, client certificate
+// and key.
 func Kubeconfig(site string, material *api.Credentials, key []byte) ([]byte, error) {
 	authority, cert := material.Authorities[clusterCA], material.Certificates[certOperator]
 	if material.Address == "" || authority == "" || cert == "" {
-		return nil, errors.New("cannot make kubeconfig: the site's answer has no address, authority or certificate")
+		return nil, errors.New("cannot create kubeconfig: the site's response has no address, CA or certificate")
 	}
 	b, err := json.MarshalIndent(object{
 		"apiVersion": "v1", "kind": "Config", "current-context": site,
@@ -33,7 +33,7 @@ func Kubeconfig(site string, material *api.Credentials, key []byte) ([]byte, err
 		"contexts": []any{object{"name": site, "context": object{"cluster": site, "user": site}}},
 	}, "", "  ")
 	if err != nil {
-		return nil, fmt.Errorf("cannot make kubeconfig: %w", err)
+		return nil, fmt.Errorf("cannot create kubeconfig: %w", err)
 	}
 	return append(b, '\n'), nil
 }

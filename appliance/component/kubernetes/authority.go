@@ -20,21 +20,21 @@ import (
 	"roost/appliance/spec"
 )
 
-// The authorities of a cluster. They are separate so that each certificate has one use only: clients of the API
-// server, for example, do not trust the certificate of a kubelet's server.
+// The CAs of a cluster. They are separate so that each certificate has only one use: clients of the API server, for
+// example, do not trust a kubelet's serving certificate.
 const (
 	clusterCA = "cluster-ca" // clients of the API server, and the API server
-	proxyCA   = "proxy-ca"   // the API server and its extensions
-	nodeCA    = "node-ca"    // the kubelets' servers
+	proxyCA   = "proxy-ca"   // the API server and aggregated API servers
+	nodeCA    = "node-ca"    // kubelet serving certificates
 	storeCA   = "store-ca"   // the site's store and its clients in the control plane
 )
 
 // Secrets that all controllers share.
 const (
-	accountKey    = "accounts.key"   // signs the tokens of service accounts
-	encryptionKey = "encryption.key" // 32 bytes; of Kubernetes' secrets in the store
+	accountKey    = "accounts.key"   // signs service account tokens
+	encryptionKey = "encryption.key" // 32 bytes; encrypts Secrets at rest
 
-	encryptionFile = "encryption.json" // the key as the API server reads it
+	encryptionFile = "encryption.json" // EncryptionConfiguration with that key
 )
 
 // Authority issues the certificates and keys of the site's cluster.
@@ -43,7 +43,7 @@ type Authority struct{}
 // Name returns the name of the component.
 func (Authority) Name() string { return name }
 
-// EnsureSecrets makes the authorities and the shared secrets of the cluster.
+// EnsureSecrets generates the CAs and the shared secrets of the cluster.
 func (Authority) EnsureSecrets(have component.Secrets, site *api.Site, now time.Time) (added bool, err error) {
 	if have[clusterCA+".key"] == nil { // a new cluster
 		have[defaultSecurity] = []byte(spec.Baseline)
@@ -82,7 +82,7 @@ func client(name, group string) func(component.Requester) (subject, error) {
 	return func(component.Requester) (subject, error) { return subject{name: name, group: group}, nil }
 }
 
-// The names of certificates, which are those of their files too.
+// Certificate names, which are also their file names.
 const (
 	certServer     = "apiserver"
 	certKubelet    = "kubelet"
@@ -97,8 +97,8 @@ const (
 	certOperator   = "operator"
 	certPolicy     = "policy"
 	certVolumes    = "volumes"
-	certMeter      = "metrics"
-	certAsked      = "asked" // of whoever a request to the cluster names, which was approved there
+	certMetrics    = "metrics"
+	certCSR        = "asked" // for an approved CertificateSigningRequest
 )
 
 // hostCertificates returns the certificates that hosts may request, by name.
@@ -109,7 +109,7 @@ func hostCertificates() map[string]profile {
 		certScheduler:  {clusterCA, true, client("system:kube-scheduler", "")},
 		certToKubelet:  {clusterCA, true, client(userServer, "")},
 		certVolumes:    {clusterCA, true, client(userVolumes, "")},
-		certMeter:      {proxyCA, true, meterSubject},
+		certMetrics:    {proxyCA, true, metricsSubject},
 		certRoost:      {clusterCA, true, client("roost:controller", "system:masters")},
 		certFront:      {proxyCA, true, client(frontName, "")},
 		certToStore:    {storeCA, true, client(name, "")},
@@ -122,7 +122,7 @@ func hostCertificates() map[string]profile {
 	}
 }
 
-// Issue answers hosts whose configuration wants Kubernetes, and operators.
+// Issue returns credentials to hosts that are configured for Kubernetes, and to operators.
 func (Authority) Issue(
 	have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (*api.Credentials, error) {
@@ -132,36 +132,36 @@ func (Authority) Issue(
 	}
 	out := &api.Credentials{Schema: 1, Address: server, Certificates: map[string]string{},
 		Authorities: map[string]string{clusterCA: string(have[clusterCA+".crt"])}}
-	known := map[string]profile{certOperator: {clusterCA, false, operatorSubject}}
+	profiles := map[string]profile{certOperator: {clusterCA, false, operatorSubject}}
 	control := false
 	if by.Host != nil {
 		if by.Config.Kubernetes == nil {
 			return nil, api.Denied.Errorf("cannot issue certificates of Kubernetes: it is not configured for host %s",
 				by.Host.Name)
 		}
-		known, control = hostCertificates(), by.Host.HoldsComponents()
+		profiles, control = hostCertificates(), by.Host.HoldsComponents()
 	} else if by.Config != nil {
 		out.Address = cmp.Or(siteServer(by.Config), server)
 	}
 	for name, request := range join.Requests {
-		if name == certAsked && control {
-			life := time.Duration(min(join.Seconds, int64(lifeAsked/time.Second))) * time.Second
-			if out.Certificates[name], err = certify(request, life, have[clusterCA+".crt"], have[clusterCA+".key"],
+		if name == certCSR && control {
+			life := time.Duration(min(join.Seconds, int64(lifeCSR/time.Second))) * time.Second
+			if out.Certificates[name], err = signCSR(request, life, have[clusterCA+".crt"], have[clusterCA+".key"],
 				now); err != nil {
 				return nil, api.Invalid.Errorf("cannot sign certificate request: %v", err)
 			}
 			continue
 		}
-		kind, ok := known[name]
+		kind, ok := profiles[name]
 		if !ok || kind.control && !control {
-			return nil, api.Denied.Errorf("cannot issue certificate %q of Kubernetes: the requester has no right to it",
+			return nil, api.Denied.Errorf("cannot issue certificate %q of Kubernetes: the requester is not authorized",
 				name)
 		}
 		subject, err := kind.subject(by)
 		if err != nil {
 			return nil, err
 		}
-		if out.Certificates[name], err = answer(request, subject, have[kind.ca+".crt"], have[kind.ca+".key"],
+		if out.Certificates[name], err = signAs(request, subject, have[kind.ca+".crt"], have[kind.ca+".key"],
 			now); err != nil {
 			return nil, api.Invalid.Errorf("cannot issue certificate %q of Kubernetes: %v", name, err)
 		}
@@ -176,7 +176,7 @@ func (Authority) Issue(
 	return out, nil
 }
 
-// siteServer returns the URL of the API server at the site's address, which the active controller forwards; empty if
+// siteServer returns the URL of the API server at the site's virtual IP, which the active controller proxies; empty if
 // the site has none. IPv4 is preferred, because every controller has it.
 func siteServer(c *spec.Config) (server string) {
 	for _, address := range component.SiteAddresses(c) {
@@ -187,12 +187,12 @@ func siteServer(c *spec.Config) (server string) {
 	return server
 }
 
-// operatorSubject gives an operator the rights of their role, for a day.
+// operatorSubject returns an operator's subject, with the group of their role and a lifetime of one day.
 func operatorSubject(by component.Requester) (subject, error) {
 	return subject{name: by.Operator, group: groupOf(by.Role), life: lifeOperator}, nil
 }
 
-// serverSubject is the API server on a controller, under all names that clients call it by.
+// serverSubject returns the API server's subject, with all names and addresses that clients use.
 func serverSubject(by component.Requester) (subject, error) {
 	desired := by.Config.Kubernetes.Defaults()
 	first, err := nth(desired.Services, 1)
@@ -223,13 +223,14 @@ func nodeSubject(by component.Requester) (subject, error) {
 		names: []string{by.Host.Name}, addresses: by.Addresses()}, nil
 }
 
-// meterSubject is the server of the metrics API, by the name at which the API server asks it.
-func meterSubject(component.Requester) (subject, error) {
-	return subject{name: meterName, server: true, names: []string{meterName + ".kube-system.svc"}}, nil
+// metricsSubject returns the metrics server's subject, with the service name that the API server verifies.
+func metricsSubject(component.Requester) (subject, error) {
+	names := []string{metricsServiceName + ".kube-system.svc"}
+	return subject{name: metricsServiceName, server: true, names: names}, nil
 }
 
-// StoreTLS returns the TLS settings with which the site's store serves the control plane on this controller: to
-// holders of a certificate of the cluster's authority for the store, and nobody else.
+// StoreTLS returns the TLS configuration of the store's etcd endpoint on this controller. It accepts only client
+// certificates from the cluster's store CA.
 func StoreTLS(have component.Secrets, now time.Time) (*tls.Config, error) {
 	key, err := newKey()
 	if err != nil {
@@ -241,7 +242,7 @@ func StoreTLS(have component.Secrets, now time.Time) (*tls.Config, error) {
 	}
 	self := subject{name: "store", server: true, names: []string{"localhost"},
 		addresses: []net.IP{net.IPv4(127, 0, 0, 1)}, life: certificate.LifeRoot}
-	cert, err := answer(request, self, have[storeCA+".crt"], have[storeCA+".key"], now)
+	cert, err := signAs(request, self, have[storeCA+".crt"], have[storeCA+".key"], now)
 	if err != nil {
 		return nil, fmt.Errorf("cannot serve the store to Kubernetes: %w", err)
 	}

@@ -16,60 +16,60 @@ import (
 	"time"
 )
 
-// remote is the API of the cluster, as much of it as a bring-up needs. client-go would be 30 MB of every roostd.
-type remote struct {
+// apiClient is a minimal Kubernetes API client. client-go would add 30 MB to every roostd.
+type apiClient struct {
 	base string
 	http *http.Client
 }
 
-// errAbsent says that an object is not there.
-var errAbsent = errors.New("not found")
+// errNotFound means that an object does not exist.
+var errNotFound = errors.New("not found")
 
-// dial makes a client that shows the certificate and believes the authority, all PEM.
-func dial(
-	base string, authority, cert, key []byte, reach func(ctx context.Context, network,
+// newAPIClient returns a client with a CA, a client certificate and its key, all in PEM.
+func newAPIClient(
+	base string, authority, cert, key []byte, dial func(ctx context.Context, network,
 		address string) (net.Conn, error),
-) (*remote, error) {
+) (*apiClient, error) {
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach Kubernetes: %w", err)
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(authority) {
-		return nil, errors.New("cannot reach Kubernetes: the certificate of its authority is missing")
+		return nil, errors.New("cannot reach Kubernetes: its CA certificate is missing")
 	}
 	transport := &http.Transport{
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots,
 			Certificates: []tls.Certificate{pair}},
-		DialContext: reach, ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute,
+		DialContext: dial, ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute,
 		TLSHandshakeTimeout: 10 * time.Second,
 	}
-	return &remote{base: base, http: &http.Client{Transport: transport}}, nil
+	return &apiClient{base: base, http: &http.Client{Transport: transport}}, nil
 }
 
-func (r *remote) close() { r.http.CloseIdleConnections() }
+func (r *apiClient) close() { r.http.CloseIdleConnections() }
 
-// ask makes one request and decodes the answer into out, unless that is nil.
-func (r *remote) ask(ctx context.Context, method, path, kind string, body []byte, out any) error {
+// do sends one request and decodes the response into out, unless that is nil.
+func (r *apiClient) do(ctx context.Context, method, path, kind string, body []byte, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	answer, err := r.begin(ctx, method, path, kind, body)
+	response, err := r.send(ctx, method, path, kind, body)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 	if out == nil {
-		_, err = io.Copy(io.Discard, answer.Body)
+		_, err = io.Copy(io.Discard, response.Body)
 	} else {
-		err = json.NewDecoder(answer.Body).Decode(out)
+		err = json.NewDecoder(response.Body).Decode(out)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot read the answer of Kubernetes to %s %s: %w", method, path, err)
+		return fmt.Errorf("cannot read the response of Kubernetes to %s %s: %w", method, path, err)
 	}
 	return nil
 }
 
-func (r *remote) begin(ctx context.Context, method, path, kind string, body []byte) (*http.Response, error) {
+func (r *apiClient) send(ctx context.Context, method, path, kind string, body []byte) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, r.base+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, fmt.Errorf("cannot query Kubernetes: %w", err)
@@ -77,28 +77,28 @@ func (r *remote) begin(ctx context.Context, method, path, kind string, body []by
 	if kind != "" {
 		request.Header.Set("Content-Type", kind)
 	}
-	answer, err := r.http.Do(request)
+	response, err := r.http.Do(request)
 	if err != nil {
 		return nil, fmt.Errorf("cannot query Kubernetes: %w", err)
 	}
-	if answer.StatusCode < 300 {
-		return answer, nil
+	if response.StatusCode < 300 {
+		return response, nil
 	}
-	defer answer.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(answer.Body, 4096))
+	defer response.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 4096))
 	status := struct{ Message string }{}
 	if json.Unmarshal(text, &status) != nil || status.Message == "" {
-		status.Message = worst(string(text))
+		status.Message = summarize(string(text))
 	}
-	if answer.StatusCode == http.StatusNotFound {
-		return nil, fmt.Errorf("cannot find %s in Kubernetes: %w", path, errAbsent)
+	if response.StatusCode == http.StatusNotFound {
+		return nil, fmt.Errorf("cannot find %s in Kubernetes: %w", path, errNotFound)
 	}
-	return nil, fmt.Errorf("cannot %s %s in Kubernetes: %d %s", method, path, answer.StatusCode, status.Message)
+	return nil, fmt.Errorf("cannot %s %s in Kubernetes: %d %s", method, path, response.StatusCode, status.Message)
 }
 
-// worst shortens a plain-text answer to one line. From a list of checks, such as that of /readyz, it keeps the failed
-// ones.
-func worst(text string) string {
+// summarize shortens a plain-text response to one line. From a list of checks, such as that of /readyz, it keeps the
+// failed ones.
+func summarize(text string) string {
 	var failing, all []string
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
@@ -114,21 +114,23 @@ func worst(text string) string {
 }
 
 // ready returns nil if the API server is ready.
-func (r *remote) ready(ctx context.Context) error {
-	return r.ask(ctx, http.MethodGet, "/readyz", "", nil, nil)
+func (r *apiClient) ready(ctx context.Context) error {
+	return r.do(ctx, http.MethodGet, "/readyz", "", nil, nil)
 }
 
-func (r *remote) get(ctx context.Context, path string, out any) error {
-	return r.ask(ctx, http.MethodGet, path, "", nil, out)
+func (r *apiClient) get(ctx context.Context, path string, out any) error {
+	return r.do(ctx, http.MethodGet, path, "", nil, out)
 }
 
-// apply creates or changes an object by server-side apply, which keeps the fields that others set.
-func (r *remote) apply(ctx context.Context, o object) error { return r.patch(ctx, o, "") }
+// apply creates or updates an object with server-side apply, which preserves the fields of other managers.
+func (r *apiClient) apply(ctx context.Context, o object) error { return r.patch(ctx, o, "") }
 
-// applyStatus is apply for the status of an object, which only its controllers write.
-func (r *remote) applyStatus(ctx context.Context, o object) error { return r.patch(ctx, o, "/status") }
+// applyStatus is like apply, for the status subresource.
+func (r *apiClient) applyStatus(ctx context.Context, o object) error {
+	return r.patch(ctx, o, "/status")
+}
 
-func (r *remote) patch(ctx context.Context, o object, part string) error {
+func (r *apiClient) patch(ctx context.Context, o object, subresource string) error {
 	path, err := pathOf(o)
 	if err != nil {
 		return err
@@ -137,11 +139,11 @@ func (r *remote) patch(ctx context.Context, o object, part string) error {
 	if err != nil {
 		return fmt.Errorf("cannot apply %s: %w", path, err)
 	}
-	return r.ask(ctx, http.MethodPatch, path+part+"?fieldManager=roost&force=true", "application/apply-patch+yaml",
-		body, nil)
+	return r.do(ctx, http.MethodPatch, path+subresource+"?fieldManager=roost&force=true",
+		"application/apply-patch+yaml", body, nil)
 }
 
-// pathOf is where an object lies in the API.
+// pathOf returns the API path of an object.
 func pathOf(o object) (string, error) {
 	version, _ := o["apiVersion"].(string)
 	kind, _ := o["kind"].(string)
@@ -161,7 +163,7 @@ func pathOf(o object) (string, error) {
 	return base + "/" + plural(kind) + "/" + url.PathEscape(name), nil
 }
 
-// plural is the name of a kind's collection, for the kinds of our manifests.
+// plural returns the resource name of a kind. It handles only the kinds in our manifests.
 func plural(kind string) string {
 	lower := strings.ToLower(kind)
 	if strings.HasSuffix(lower, "ss") {

@@ -9,7 +9,7 @@ func TestWorst(t *testing.T) {
 		"not now\n": "not now",
 		"":          "",
 	} {
-		if got := worst(text); got != want {
+		if got := summarize(text); got != want {
 			t.Errorf("%q becomes %q, want %q", text, got, want)
 		}
 	}

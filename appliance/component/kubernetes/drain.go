@@ -13,22 +13,22 @@ import (
 	"roost/appliance/spec"
 )
 
-// cordonMark is the annotation of a node that was cordoned because its host was locked. Others are not uncordoned.
-const cordonMark = "roost/locked"
+// cordonAnnotation marks a node that was cordoned because its host was locked. Only such nodes are uncordoned.
+const cordonAnnotation = "roost/locked"
 
-// Drain cordons the node and evicts its pods, as kubectl drain does: disruption budgets hold, and pods that nothing
-// would start again stay. If forced, it deletes them all. The kubelet's certificate suffices for its own node.
+// Drain cordons the node and evicts its pods, like kubectl drain: it respects disruption budgets, and leaves pods
+// without a controller. With force, it deletes them all. The kubelet's certificate is sufficient for its own node.
 func (h *Host) Drain(ctx context.Context, c *spec.Config, force bool) (left []string, err error) {
-	err = h.asNode(c, func(r *remote) (err error) {
+	err = h.asNode(c, func(r *apiClient) (err error) {
 		left, err = drain(ctx, r, h.Node, force)
 		return err
 	})
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.refused = refusals{at: h.Now()}
+	h.blocked = blockedEvictions{at: h.Now()}
 	for _, pod := range left {
-		if !strings.HasSuffix(pod, ending) {
-			h.refused.pods = append(h.refused.pods, pod)
+		if !strings.HasSuffix(pod, terminatingSuffix) {
+			h.blocked.pods = append(h.blocked.pods, pod)
 		}
 	}
 	return left, err
@@ -36,17 +36,17 @@ func (h *Host) Drain(ctx context.Context, c *spec.Config, force bool) (left []st
 
 // Uncordon lets pods run on the node again if Drain cordoned it.
 func (h *Host) Uncordon(ctx context.Context, c *spec.Config) error {
-	return h.asNode(c, func(r *remote) error { return uncordon(ctx, r, h.Node) })
+	return h.asNode(c, func(r *apiClient) error { return uncordon(ctx, r, h.Node) })
 }
 
-func drain(ctx context.Context, r *remote, name string, force bool) (left []string, err error) {
+func drain(ctx context.Context, r *apiClient, name string, force bool) (left []string, err error) {
 	node, err := cordonOf(ctx, r, name)
-	if errors.Is(err, errAbsent) {
+	if errors.Is(err, errNotFound) {
 		return nil, nil // it has not joined the cluster, so it has no pods
 	}
 	if err == nil && !node.Spec.Unschedulable {
 		err = mergePatch(ctx, r, nodePath(name), object{
-			"metadata": object{"annotations": object{cordonMark: "true"}},
+			"metadata": object{"annotations": object{cordonAnnotation: "true"}},
 			"spec":     object{"unschedulable": true},
 		})
 	}
@@ -55,39 +55,39 @@ func drain(ctx context.Context, r *remote, name string, force bool) (left []stri
 	}
 	pods, err := podsOf(ctx, r, name)
 	for _, p := range pods {
-		if !p.stays() {
-			left = append(left, p.leave(ctx, r, force))
+		if !p.skipsDrain() {
+			left = append(left, p.evict(ctx, r, force))
 		}
 	}
 	slices.Sort(left)
 	return left, err
 }
 
-func uncordon(ctx context.Context, r *remote, name string) error {
+func uncordon(ctx context.Context, r *apiClient, name string) error {
 	node, err := cordonOf(ctx, r, name)
-	if errors.Is(err, errAbsent) || err == nil && node.Metadata.Annotations[cordonMark] == "" {
+	if errors.Is(err, errNotFound) || err == nil && node.Metadata.Annotations[cordonAnnotation] == "" {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 	return mergePatch(ctx, r, nodePath(name), object{
-		"metadata": object{"annotations": object{cordonMark: nil}},
+		"metadata": object{"annotations": object{cordonAnnotation: nil}},
 		"spec":     object{"unschedulable": nil},
 	})
 }
 
 func nodePath(name string) string { return "/api/v1/nodes/" + url.PathEscape(name) }
 
-func (h *Host) asNode(c *spec.Config, f func(*remote) error) error {
+func (h *Host) asNode(c *spec.Config, f func(*apiClient) error) error {
 	p, err := h.plan(c)
 	if err != nil {
 		return err
 	}
-	return (&bringUp{Host: h, plan: p}).ask(certKubelet, f)
+	return (&reconciler{Host: h, plan: p}).withClient(certKubelet, f)
 }
 
-// cordon is what a Node object tells about who may place pods there.
+// cordon is the subset of a Node that shows whether it is cordoned.
 type cordon struct {
 	Metadata struct {
 		Annotations map[string]string `json:"annotations"`
@@ -97,49 +97,49 @@ type cordon struct {
 	} `json:"spec"`
 }
 
-func cordonOf(ctx context.Context, r *remote, node string) (*cordon, error) {
+func cordonOf(ctx context.Context, r *apiClient, node string) (*cordon, error) {
 	c := &cordon{}
 	return c, r.get(ctx, nodePath(node), c)
 }
 
-func mergePatch(ctx context.Context, r *remote, path string, change object) error {
+func mergePatch(ctx context.Context, r *apiClient, path string, change object) error {
 	body, err := json.Marshal(change)
 	if err != nil {
 		return err
 	}
-	return r.ask(ctx, http.MethodPatch, path, "application/merge-patch+json", body, nil)
+	return r.do(ctx, http.MethodPatch, path, "application/merge-patch+json", body, nil)
 }
 
-func podsOf(ctx context.Context, r *remote, node string) ([]guest, error) {
+func podsOf(ctx context.Context, r *apiClient, node string) ([]nodePod, error) {
 	list := struct {
-		Items []guest `json:"items"`
+		Items []nodePod `json:"items"`
 	}{}
 	err := r.get(ctx, "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+node), &list)
 	return list.Items, err
 }
 
-// stays reports whether a pod belongs to the node or to the cluster itself, or has ended.
-func (g guest) stays() bool {
+// skipsDrain reports whether a pod belongs to the node or to the cluster itself, or has finished.
+func (g nodePod) skipsDrain() bool {
 	for _, owner := range g.Metadata.OwnerReferences {
 		if owner.Kind == "DaemonSet" || owner.Kind == "Node" { // the latter are static pods
 			return true
 		}
 	}
-	return g.ended() || strings.HasPrefix(g.Spec.Priority, "system-")
+	return g.finished() || strings.HasPrefix(g.Spec.Priority, "system-")
 }
 
-func (g guest) ended() bool { return g.Status.Phase == "Succeeded" || g.Status.Phase == "Failed" }
+func (g nodePod) finished() bool { return g.Status.Phase == "Succeeded" || g.Status.Phase == "Failed" }
 
-const ending = " is ending" // what leave returns for a pod that obeys
+const terminatingSuffix = " is terminating" // suffix of evict's result for a pod that accepted the eviction
 
-// leave asks a pod to leave the node, and returns why it is still there.
-func (g guest) leave(ctx context.Context, r *remote, force bool) string {
+// evict evicts or deletes a pod, and returns why it is still on the node.
+func (g nodePod) evict(ctx context.Context, r *apiClient, force bool) string {
 	path := "/api/v1/namespaces/" + url.PathEscape(g.Metadata.Namespace) + "/pods/" + url.PathEscape(g.Metadata.Name)
 	var err error
 	switch {
 	case g.Metadata.Deleted != "":
 	case force:
-		err = r.ask(ctx, http.MethodDelete, path, "", nil, nil)
+		err = r.do(ctx, http.MethodDelete, path, "", nil, nil)
 	case len(g.Metadata.OwnerReferences) == 0:
 		return fmt.Sprintf("pod %s has no controller such as a Deployment, so nothing would start it again: "+
 			"delete it, or lock with --force", g)
@@ -150,15 +150,15 @@ func (g guest) leave(ctx context.Context, r *remote, force bool) string {
 			"metadata": object{"name": g.Metadata.Name, "namespace": g.Metadata.Namespace},
 		})
 		if err == nil {
-			err = r.ask(ctx, http.MethodPost, path+"/eviction", "application/json", body, nil)
+			err = r.do(ctx, http.MethodPost, path+"/eviction", "application/json", body, nil)
 		}
 	}
-	if err != nil && !errors.Is(err, errAbsent) {
-		_, why, found := strings.Cut(err.Error(), " in Kubernetes: ")
+	if err != nil && !errors.Is(err, errNotFound) {
+		_, reason, found := strings.Cut(err.Error(), " in Kubernetes: ")
 		if !found {
-			why = err.Error()
+			reason = err.Error()
 		}
-		return fmt.Sprintf("pod %s cannot leave: %s", g, why)
+		return fmt.Sprintf("pod %s cannot be evicted: %s", g, reason)
 	}
-	return "pod " + g.String() + ending
+	return "pod " + g.String() + terminatingSuffix
 }

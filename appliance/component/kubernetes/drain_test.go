@@ -49,13 +49,13 @@ func TestDrain(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	r := &remote{base: server.URL, http: server.Client()}
+	r := &apiClient{base: server.URL, http: server.Client()}
 
 	left, err := drain(t.Context(), r, "one", false)
 	want := []string{
 		"pod a/alone has no controller such as a Deployment, so nothing would start it again: delete it, or lock with --force",
-		"pod a/db cannot leave: 429 it would violate the pod's disruption budget", "pod a/old is ending",
-		"pod a/web is ending",
+		"pod a/db cannot be evicted: 429 it would violate the pod's disruption budget",
+		"pod a/old is terminating", "pod a/web is terminating",
 	}
 	if err != nil || !reflect.DeepEqual(left, want) {
 		t.Errorf("left: %q, %v", left, err)

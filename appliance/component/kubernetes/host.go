@@ -25,15 +25,15 @@ import (
 	"roost/images"
 )
 
-// Machine is what Kubernetes needs from the host; linux.Machine implements it.
+// Machine is the host interface that Kubernetes needs; linux.Machine implements it.
 type Machine interface {
 	component.Machine
 	Firewall
-	Reload(ctx context.Context, unit string) error // one that runs
+	Reload(ctx context.Context, unit string) error // the unit must be running
 	Containers(ctx context.Context) ([]string, error)
 	ImportContainers(ctx context.Context, archives, names []string) error
 	Memory() (int64, error) // bytes
-	Space() (int64, error)  // of the state partition, bytes
+	Space() (int64, error)  // size of the state partition, bytes
 }
 
 // Store is the site's store on a controller, which serves Kubernetes through a gateway.
@@ -42,34 +42,35 @@ type Store interface {
 	Open(context.Context) error
 }
 
-// Host is Kubernetes on this host.
+// Host runs Kubernetes on this host.
 type Host struct {
-	Root          string // of the machine; / on one
-	Machine       Machine
-	Keys          component.Files // of the directory var/lib/roost/kubernetes
-	Join          func(context.Context, api.CredentialRequest) (*api.Credentials, error)
-	Ceph          func(context.Context, api.CredentialRequest) (*api.Credentials, error) // as Join, of the site's Ceph
+	Root    string // root directory; / outside of tests
+	Machine Machine
+	Keys    component.Files // the directory var/lib/roost/kubernetes
+	Join    func(context.Context, api.CredentialRequest) (*api.Credentials, error)
+	// like Join, for the site's Ceph
+	Ceph          func(context.Context, api.CredentialRequest) (*api.Credentials, error)
 	Enforcer      *Enforcer
-	Meter         *Meter                                   // on a controller
+	Meter         *MetricsServer                           // on a controller
 	Store         Store                                    // on a controller; nil elsewhere
 	Node          string                                   // name of this host
 	Control       bool                                     // it runs the control plane
-	RunsWorkloads bool                                     // it runs virtual machines, if the site has OpenStack
+	RunsWorkloads bool                                     // it runs VMs, if the site has OpenStack
 	Storage       func(c *spec.Config, memory int64) int64 // bytes of memory that Ceph needs on this host; nil: none
 	Controllers   []string
 	Image         []images.Component // components of the running release
 	Now           func() time.Time
 	Log           *slog.Logger
-	// how the API server is reached; nil outside of tests
+	// Dial connects to the API server; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-	naming component.Naming
+	sanRenewal component.SANRenewal
 
 	mu      sync.Mutex // guards the field below
-	refused refusals
+	blocked blockedEvictions
 }
 
-// Name is that of the component.
+// Name returns the name of the component.
 func (h *Host) Name() string { return name }
 
 // Wanted reports whether Kubernetes is configured for this host.
@@ -78,39 +79,41 @@ func (h *Host) Wanted(c *spec.Config) bool { return c.Kubernetes != nil }
 // Steps returns the steps that install Kubernetes on this host, or remove it.
 func (h *Host) Steps(c *spec.Config) []component.Step {
 	if c.Kubernetes == nil {
-		return []component.Step{{Name: "uninstall", Check: h.gone, Apply: h.leave, Limit: 2 * time.Minute}}
+		return []component.Step{{Name: "uninstall", Check: h.isUninstalled, Apply: h.uninstall, Limit: 2 * time.Minute}}
 	}
 	p, err := h.plan(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	b := &bringUp{Host: h, plan: p, dnsServers: c.DNS}
+	b := &reconciler{Host: h, plan: p, dnsServers: c.DNS}
 	steps := []component.Step{
-		{Name: "keys", Check: b.hasKeys, Apply: b.makeKeys},
+		{Name: "keys", Check: b.hasKeys, Apply: b.requestKeys},
 	}
 	if p.control {
-		steps = append(steps, h.naming.Steps(c, certServer, h.Keys, h.Now, h.Join)...)
+		steps = append(steps, h.sanRenewal.Steps(c, certServer, h.Keys, h.Now, h.Join)...)
 	}
 	steps = append(steps,
 		component.Settings(h.Root, func() ([]component.File, error) { return b.files(), nil }),
-		component.Step{Name: "registries", Check: b.onlyWanted, Apply: b.forget},
+		component.Step{Name: "registries", Check: b.hasNoOldRegistries, Apply: b.removeOldRegistries},
 		b.start("containerd.service"))
 	if p.control {
 		store := component.Step{Name: "store", Check: func(context.Context) error { return h.Store.Opened() },
 			Apply: h.Store.Open}
-		steps = append(steps, b.follows(), store, b.start("kube-apiserver.service"))
+		steps = append(steps, b.versionSkewStep(), store, b.start("kube-apiserver.service"))
 	}
 	steps = append(steps,
 		component.Step{Name: "images", Check: b.hasImages, Apply: b.importImages, Limit: time.Minute},
-		component.Step{Name: "API", Check: b.answers, Limit: 3 * time.Minute, Serves: b.outlivesAPI})
+		component.Step{Name: "API", Check: b.apiReady, Limit: 3 * time.Minute, Serves: b.servesWithoutAPI})
 	if p.control {
-		steps = append(steps, b.noted(), b.start("kube-controller-manager.service"), b.start("kube-scheduler.service"),
-			component.Step{Name: "metrics", Check: b.measure},
+		steps = append(steps, b.recordVersionStep(),
+			b.start("kube-controller-manager.service"), b.start("kube-scheduler.service"),
+			component.Step{Name: "metrics", Check: b.configureMetrics},
 			component.Step{Name: "RBAC and DNS", Check: b.hasAddons, Apply: b.applyAddons})
 	}
 	steps = append(steps,
-		component.Step{Name: "policies", Check: b.policed, Apply: b.police, Limit: time.Minute}, // before any pod runs
-		component.Step{Name: "CPU assignment", Check: b.divided, Apply: b.divide, Limit: time.Minute},
+		// before any pod runs
+		component.Step{Name: "policies", Check: b.hasPolicies, Apply: b.enforcePolicies, Limit: time.Minute},
+		component.Step{Name: "CPU assignment", Check: b.hasCPULayout, Apply: b.recordCPULayout, Limit: time.Minute},
 		b.start("kubelet.service"), b.start("kube-proxy.service"))
 	if p.control {
 		steps = append(steps, component.Step{Name: "operator access", Check: b.bindOperators, Serves: component.Always})
@@ -118,31 +121,32 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 	// Pods without volumes can start, and be reached from outside, as soon as the network works.
 	steps = append(steps, component.Step{Name: "network", Check: b.hasNetwork, Limit: 2 * time.Minute})
 	if p.control {
-		steps = append(steps, component.Step{Name: "node role", Check: b.hasRole, Apply: b.giveRole})
+		steps = append(steps, component.Step{Name: "node role", Check: b.hasRole, Apply: b.setRole})
 	}
 	if p.ingress {
-		steps = append(steps, component.Step{Name: "ingress", Check: b.routeRequests}, b.start(ingressUnit))
+		steps = append(steps, component.Step{Name: "ingress", Check: b.syncIngresses}, b.start(ingressUnit))
 	}
 	steps = append(steps, b.volumeSteps()...)
 	steps = append(steps,
-		component.Step{Name: "node", Check: b.nodeReady, Limit: 3 * time.Minute, Serves: b.outlivesKubelet})
+		component.Step{Name: "node", Check: b.nodeReady, Limit: 3 * time.Minute, Serves: b.servesWithoutKubelet})
 	if p.control {
 		steps = append(steps,
-			component.Step{Name: "cluster DNS", Check: b.namesAnswer, Limit: 3 * time.Minute},
+			component.Step{Name: "cluster DNS", Check: b.dnsReady, Limit: 3 * time.Minute},
 			component.Step{Name: "certificate requests", Check: b.signRequests, Serves: component.Always},
 			component.Step{Name: "load balancers", Check: b.balanceServices, Serves: component.Always})
 	}
 	return append(steps, component.Stable(h.Machine, p.unitNames))
 }
 
-// outlivesAPI reports whether the host does its work without the API server, which another host runs: its pods do.
-func (b *bringUp) outlivesAPI(ctx context.Context) bool {
+// servesWithoutAPI reports whether the host keeps running its pods while the API server on another host is down.
+func (b *reconciler) servesWithoutAPI(ctx context.Context) bool {
 	state, _ := b.Machine.UnitState(ctx, "kubelet.service") // unknown is not active
 	return !b.control && state == "active"
 }
 
-// outlivesKubelet reports whether the node is not ready because its kubelet keeps failing. Its containers still run.
-func (b *bringUp) outlivesKubelet(ctx context.Context) bool {
+// servesWithoutKubelet reports whether the node is not ready because its kubelet is in a crash loop. Its containers
+// keep running.
+func (b *reconciler) servesWithoutKubelet(ctx context.Context) bool {
 	return component.CrashLoop(ctx, b.Machine, "kubelet.service") != nil
 }
 
@@ -153,7 +157,7 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 		return plan{}, err
 	}
 	p := h.configured(c, memory)
-	p.control, p.alone = h.Control && h.Store != nil, len(h.Controllers) == 1
+	p.control, p.singleController = h.Control && h.Store != nil, len(h.Controllers) == 1
 	p.security = h.securityLevel(c.Kubernetes)
 	if len(h.Controllers) == 0 {
 		return p, errors.New("the site has no controller yet")
@@ -172,9 +176,9 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 	if p.runtime, err = h.runtimeSettings(p.spec); err != nil {
 		return p, err
 	}
-	p.ingress = p.control && h.hasRouter()
-	_, err = h.Keys.Read(divisionFile)
-	p.divided = p.system != "" || err == nil
+	p.ingress = p.control && h.hasHAProxy()
+	_, err = h.Keys.Read(cpuLayoutFile)
+	p.cpuManaged = p.reservedCPUs != "" || err == nil
 	dns, err := nth(p.spec.Services, 10)
 	if err != nil {
 		return p, err
@@ -183,12 +187,12 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 	return p, nil
 }
 
-// configured returns the part of the plan that needs nothing from the machine but its memory in bytes.
+// configured returns the part of the plan that depends only on the configuration and the host's memory in bytes.
 func (h *Host) configured(c *spec.Config, memory int64) plan {
 	p := plan{spec: c.Kubernetes.Defaults(), node: h.Node, reserved: h.reserve(c, memory),
-		system: string(c.Processors.Platform), volumes: h.hasVolumes(c), shared: h.hasVolumes(c) && c.Ceph.Files}
+		reservedCPUs: string(c.Processors.Platform), volumes: h.hasVolumes(c), shared: h.hasVolumes(c) && c.Ceph.Files}
 	if machines := string(c.Processors.Machines); c.OpenStack != nil && h.RunsWorkloads && machines != "" {
-		p.system, p.apart = p.system+","+machines, true
+		p.reservedCPUs, p.strictCPUs = p.reservedCPUs+","+machines, true
 	}
 	return p
 }
@@ -196,8 +200,8 @@ func (h *Host) configured(c *spec.Config, memory int64) plan {
 // platformMemory is the memory of the control plane and the system's services without Ceph, in MiB.
 const platformMemory = 1024
 
-// reserve returns the memory in MiB that is not available to pods. Without virtual machines it is at most half of the
-// total, so that small hosts can run pods, too.
+// reserve returns the memory in MiB that is not available to pods. Without VMs it is at most half of the total, so
+// that small hosts can run pods too.
 func (h *Host) reserve(c *spec.Config, total int64) int {
 	storage := 0
 	if h.Storage != nil {
@@ -215,29 +219,29 @@ func (h *Host) reserve(c *spec.Config, total int64) int {
 }
 
 // container returns an image of the release, given the last element of its name.
-func (h *Host) container(word string) (string, error) {
+func (h *Host) container(name string) (string, error) {
 	for _, c := range h.Image {
 		for _, image := range c.Containers {
 			base, _, _ := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":")
-			if base == word {
+			if base == name {
 				return image, nil
 			}
 		}
 	}
-	return "", fmt.Errorf("the running release has no container image %s", word)
+	return "", fmt.Errorf("the running release has no container image %s", name)
 }
 
-// bringUp has the checks and actions of one plan.
-type bringUp struct {
+// reconciler implements the steps for one plan.
+type reconciler struct {
 	*Host
 	plan
 	dnsServers []string
 }
 
-func (b *bringUp) path(name string) string { return filepath.Join("/", b.Root, name) }
+func (b *reconciler) path(name string) string { return filepath.Join("/", b.Root, name) }
 
-// certificates returns the names of the certificates of this host, with the authority of each.
-func (b *bringUp) certificates() map[string]string {
+// certificates maps the names of this host's certificates to their CAs.
+func (b *reconciler) certificates() map[string]string {
 	list := map[string]string{}
 	for name, c := range hostCertificates() {
 		if !c.control || b.control {
@@ -247,16 +251,16 @@ func (b *bringUp) certificates() map[string]string {
 	return list
 }
 
-func (b *bringUp) read(name string) []byte {
+func (b *reconciler) read(name string) []byte {
 	content, err := b.Keys.Read(name)
 	if err != nil {
-		return nil // like a file that does not exist
+		return nil // treated as missing
 	}
 	return content
 }
 
 // hasKeys returns nil if this host has all keys and certificates.
-func (b *bringUp) hasKeys(context.Context) error {
+func (b *reconciler) hasKeys(context.Context) error {
 	certs := b.certificates()
 	for _, name := range sortedKeys(certs) {
 		key, cert, authority := b.read(name+".key"), b.read(name+".crt"), b.read(certs[name]+".crt")
@@ -277,8 +281,8 @@ func (b *bringUp) hasKeys(context.Context) error {
 	return nil
 }
 
-// makeKeys makes missing keys and requests new certificates for all.
-func (b *bringUp) makeKeys(ctx context.Context) error {
+// requestKeys generates missing keys and requests new certificates for all of them.
+func (b *reconciler) requestKeys(ctx context.Context) error {
 	join := api.CredentialRequest{Schema: 1, Requests: map[string]string{}}
 	for name := range b.certificates() {
 		key := b.read(name + ".key")
@@ -330,59 +334,59 @@ func (b *bringUp) makeKeys(ctx context.Context) error {
 	return nil
 }
 
-// start is the step that starts one of the units. A service that starts counts: steps after it wait for its answers.
-func (b *bringUp) start(name string) component.Step {
+// start returns the step that starts a unit. An activating unit is sufficient: later steps wait until it responds.
+func (b *reconciler) start(name string) component.Step {
 	i := slices.IndexFunc(b.units(), func(u component.Unit) bool { return u.Name == name })
 	step := component.Start(b.Machine, b.Root, b.units()[i], "active", "activating", "reloading")
 	step.Limit = 2 * time.Minute // systemd gives the old process 90 s to stop
 	return step
 }
 
-// The kubelet keeps the assignment of processors to pods in a state file, and does not start if the policy, the
-// platform's processors or the machine have changed. divisionFile records what the state file belongs to.
+// The kubelet stores the CPU assignments of pods in a state file, and does not start if the policy, the reserved CPUs
+// or the machine have changed. cpuLayoutFile records the layout to which that state belongs.
 const (
-	cpuState     = "var/lib/kubelet/cpu_manager_state"
-	divisionFile = "processors"
+	cpuState      = "var/lib/kubelet/cpu_manager_state"
+	cpuLayoutFile = "processors" // frozen: name of a stored file
 )
 
-// division returns what the kubelet's state depends on; empty without a policy.
-func (b *bringUp) division() (string, error) {
-	if b.system == "" {
+// cpuLayout returns the inputs of the CPU manager's state; empty without the static policy.
+func (b *reconciler) cpuLayout() (string, error) {
+	if b.reservedCPUs == "" {
 		return "", nil
 	}
 	online, err := os.ReadFile(b.path("sys/devices/system/cpu/online"))
 	if err != nil {
-		return "", fmt.Errorf("cannot list processors: %w", err)
+		return "", fmt.Errorf("cannot list CPUs: %w", err)
 	}
-	return b.system + " of " + strings.TrimSpace(string(online)), nil
+	return b.reservedCPUs + " of " + strings.TrimSpace(string(online)), nil
 }
 
-func (b *bringUp) divided(context.Context) error {
-	want, err := b.division()
+func (b *reconciler) hasCPULayout(context.Context) error {
+	want, err := b.cpuLayout()
 	if err != nil {
 		return err
 	}
-	if have := string(b.read(divisionFile)); have != want {
-		return fmt.Errorf("the kubelet's state is for processors %q instead of %q", have, want)
+	if have := string(b.read(cpuLayoutFile)); have != want {
+		return fmt.Errorf("the kubelet's state is for CPUs %q instead of %q", have, want)
 	}
 	return nil
 }
 
-// divide records a new division while the kubelet is stopped. The daemon may not delete the kubelet's state, so the
-// kubelet's unit does if the state is older than this record. The kubelet then assigns processors anew.
-func (b *bringUp) divide(ctx context.Context) error {
-	want, err := b.division()
+// recordCPULayout stops the kubelet and records the new layout. The daemon may not delete the kubelet's state, so the
+// kubelet's unit does if the state is older than this record. The kubelet then reassigns the CPUs.
+func (b *reconciler) recordCPULayout(ctx context.Context) error {
+	want, err := b.cpuLayout()
 	if err != nil {
 		return err
 	}
 	if err := b.Machine.StopUnit(ctx, "kubelet.service"); err != nil {
 		return err
 	}
-	return b.Keys.Write(divisionFile, []byte(want))
+	return b.Keys.Write(cpuLayoutFile, []byte(want))
 }
 
 // hasImages returns nil if the container runtime has all images of the release.
-func (b *bringUp) hasImages(ctx context.Context) error {
+func (b *reconciler) hasImages(ctx context.Context) error {
 	have, err := b.Machine.Containers(ctx)
 	if err != nil {
 		return err
@@ -397,7 +401,7 @@ func (b *bringUp) hasImages(ctx context.Context) error {
 	return nil
 }
 
-func (b *bringUp) importImages(ctx context.Context) error {
+func (b *reconciler) importImages(ctx context.Context) error {
 	archives, err := filepath.Glob(b.path(images.ContainersPath + "/*"))
 	if err != nil {
 		return err
@@ -410,11 +414,11 @@ func (b *bringUp) importImages(ctx context.Context) error {
 }
 
 // api connects to the API server with one of the host's certificates.
-func (b *bringUp) api(cert string) (*remote, error) {
-	return dial(b.server, b.read(clusterCA+".crt"), b.read(cert+".crt"), b.read(cert+".key"), b.Dial)
+func (b *reconciler) api(cert string) (*apiClient, error) {
+	return newAPIClient(b.server, b.read(clusterCA+".crt"), b.read(cert+".crt"), b.read(cert+".key"), b.Dial)
 }
 
-func (b *bringUp) ask(cert string, f func(*remote) error) error {
+func (b *reconciler) withClient(cert string, f func(*apiClient) error) error {
 	r, err := b.api(cert)
 	if err != nil {
 		return err
@@ -423,20 +427,20 @@ func (b *bringUp) ask(cert string, f func(*remote) error) error {
 	return f(r)
 }
 
-func (b *bringUp) answers(ctx context.Context) error {
-	return b.ask(certKubelet, func(r *remote) error { return r.ready(ctx) })
+func (b *reconciler) apiReady(ctx context.Context) error {
+	return b.withClient(certKubelet, func(r *apiClient) error { return r.ready(ctx) })
 }
 
-// mark is the annotation with the digest of the manifest that was applied last.
-const mark = "roost/applied"
+// digestAnnotation holds the digest of the last applied manifest.
+const digestAnnotation = "roost/applied"
 
 // objects returns the manifests of this cluster, each annotated with its digest.
-func (b *bringUp) objects() ([]object, error) {
+func (b *reconciler) objects() ([]object, error) {
 	image, err := b.container("coredns")
 	if err != nil {
 		return nil, err
 	}
-	a := additions{
+	a := addonValues{
 		dns: b.dns, domain: b.spec.Domain, coredns: image, upstream: b.upstream(),
 		volumes: b.volumes, shared: b.shared, ingress: b.ingress, confined: b.confines(),
 		metrics: b.read(proxyCA + ".crt"),
@@ -452,25 +456,24 @@ func (b *bringUp) objects() ([]object, error) {
 		}
 		sum := sha256.Sum256(text)
 		meta := o["metadata"].(object)
-		notes, _ := meta["annotations"].(object)
-		if notes == nil {
-			notes = object{}
-			meta["annotations"] = notes
+		annotations, _ := meta["annotations"].(object)
+		if annotations == nil {
+			annotations = object{}
+			meta["annotations"] = annotations
 		}
-		notes[mark] = hex.EncodeToString(sum[:8])
+		annotations[digestAnnotation] = hex.EncodeToString(sum[:8])
 	}
 	return list, nil
 }
 
-// upstream returns the name servers for names outside of the cluster: the configured ones, otherwise those of the
-// machine.
-func (b *bringUp) upstream() []string {
+// upstream returns the DNS servers for names outside of the cluster: the configured ones, otherwise the machine's.
+func (b *reconciler) upstream() []string {
 	if len(b.dnsServers) > 0 {
 		return b.dnsServers
 	}
 	text, err := os.ReadFile(b.path(resolved))
 	if err != nil {
-		return nil // the site has no name servers
+		return nil // the site has no DNS servers
 	}
 	return nameServers(string(text))
 }
@@ -489,18 +492,18 @@ func nameServers(text string) (list []string) {
 	return list
 }
 
-func (b *bringUp) hasAddons(ctx context.Context) error {
+func (b *reconciler) hasAddons(ctx context.Context) error {
 	list, err := b.objects()
 	if err != nil {
 		return err
 	}
-	return b.ask(certRoost, func(r *remote) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
 		for _, o := range list {
-			have, err := markOf(ctx, r, o)
+			have, err := appliedDigest(ctx, r, o)
 			if err != nil {
 				return err
 			}
-			if have != o["metadata"].(object)["annotations"].(object)[mark] && !foreign(o, have) {
+			if have != o["metadata"].(object)["annotations"].(object)[digestAnnotation] && !foreign(o, have) {
 				return fmt.Errorf("%s %s is outdated", o["kind"], o["metadata"].(object)["name"])
 			}
 		}
@@ -508,8 +511,8 @@ func (b *bringUp) hasAddons(ctx context.Context) error {
 	})
 }
 
-// markOf returns the annotation of an object in the cluster; empty if it has none.
-func markOf(ctx context.Context, r *remote, o object) (string, error) {
+// appliedDigest returns the digest annotation of an object in the cluster; empty if it has none.
+func appliedDigest(ctx context.Context, r *apiClient, o object) (string, error) {
 	path, err := pathOf(o)
 	if err != nil {
 		return "", err
@@ -520,21 +523,21 @@ func markOf(ctx context.Context, r *remote, o object) (string, error) {
 		} `json:"metadata"`
 	}{}
 	err = r.get(ctx, path, &have)
-	return have.Metadata.Annotations[mark], err
+	return have.Metadata.Annotations[digestAnnotation], err
 }
 
-// foreign reports whether an API is served by something that somebody else installed, such as metrics-server. It is
-// kept.
-func foreign(o object, mark string) bool { return o["kind"] == "APIService" && mark == "" }
+// foreign reports whether an APIService belongs to software that a user installed, such as metrics-server. Such an
+// object is left alone.
+func foreign(o object, digest string) bool { return o["kind"] == "APIService" && digest == "" }
 
-func (b *bringUp) applyAddons(ctx context.Context) error {
+func (b *reconciler) applyAddons(ctx context.Context) error {
 	list, err := b.objects()
 	if err != nil {
 		return err
 	}
-	return b.ask(certRoost, func(r *remote) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
 		for _, o := range list {
-			if have, err := markOf(ctx, r, o); err == nil && foreign(o, have) {
+			if have, err := appliedDigest(ctx, r, o); err == nil && foreign(o, have) {
 				continue
 			}
 			if err := r.apply(ctx, o); err != nil {
@@ -545,8 +548,8 @@ func (b *bringUp) applyAddons(ctx context.Context) error {
 	})
 }
 
-// self is the Node object of this host.
-type self struct {
+// localNode is the Node object of this host.
+type localNode struct {
 	Metadata meta `json:"metadata"`
 	Spec     struct {
 		PodCIDR string `json:"podCIDR"`
@@ -560,16 +563,16 @@ type self struct {
 	} `json:"status"`
 }
 
-func (b *bringUp) self(ctx context.Context) (*self, error) {
-	out := &self{}
-	err := b.ask(certKubelet, func(r *remote) error { return r.get(ctx, "/api/v1/nodes/"+b.node, out) })
+func (b *reconciler) getNode(ctx context.Context) (*localNode, error) {
+	out := &localNode{}
+	err := b.withClient(certKubelet, func(r *apiClient) error { return r.get(ctx, "/api/v1/nodes/"+b.node, out) })
 	return out, err
 }
 
-// hasNetwork returns nil once the cluster has assigned this node a range of pod addresses, for which it writes the
-// network's configuration.
-func (b *bringUp) hasNetwork(ctx context.Context) error {
-	node, err := b.self(ctx)
+// hasNetwork returns nil once the cluster has assigned a pod CIDR to this node, and writes the CNI configuration for
+// it.
+func (b *reconciler) hasNetwork(ctx context.Context) error {
+	node, err := b.getNode(ctx)
 	if err != nil {
 		return err
 	}
@@ -585,8 +588,8 @@ func (b *bringUp) hasNetwork(ctx context.Context) error {
 // controlRole is the label of nodes with a control plane. The kubelet may not set it itself.
 const controlRole = "node-role.kubernetes.io/control-plane"
 
-func (b *bringUp) hasRole(ctx context.Context) error {
-	node, err := b.self(ctx)
+func (b *reconciler) hasRole(ctx context.Context) error {
+	node, err := b.getNode(ctx)
 	if err != nil {
 		return err
 	}
@@ -596,8 +599,8 @@ func (b *bringUp) hasRole(ctx context.Context) error {
 	return nil
 }
 
-func (b *bringUp) giveRole(ctx context.Context) error {
-	return b.ask(certRoost, func(r *remote) error {
+func (b *reconciler) setRole(ctx context.Context) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
 		return r.apply(ctx, object{
 			"apiVersion": "v1", "kind": "Node",
 			"metadata": object{"name": b.node, "labels": object{controlRole: ""}},
@@ -605,35 +608,36 @@ func (b *bringUp) giveRole(ctx context.Context) error {
 	})
 }
 
-// policed returns nil if network policies are enforced.
-func (b *bringUp) policed(ctx context.Context) error {
-	return b.Enforcer.holds(ctx, b.policyKey())
+// hasPolicies returns nil if network policies are enforced.
+func (b *reconciler) hasPolicies(ctx context.Context) error {
+	return b.Enforcer.check(ctx, b.policyKey())
 }
 
-func (b *bringUp) policyKey() string {
+func (b *reconciler) policyKey() string {
 	sum := sha256.Sum256(slices.Concat(b.read(certPolicy+".crt"), b.read(certProxy+".crt")))
 	return strings.Join([]string{b.server, b.node, b.spec.Pods, hex.EncodeToString(sum[:])}, " ")
 }
 
-func (b *bringUp) police(context.Context) error {
+func (b *reconciler) enforcePolicies(context.Context) error {
 	r, err := b.api(certPolicy)
 	if err != nil {
 		return err
 	}
-	// kube-proxy may watch nodes in every cluster. A new right would come only with the controller's update, the last.
+	// kube-proxy may watch nodes in every cluster. A new permission would arrive only with the controller's update,
+	// which comes last.
 	nodes, err := b.api(certProxy)
 	if err != nil {
 		return err
 	}
-	b.Enforcer.follow(&target{api: r, nodes: nodes, node: b.node, network: b.spec.Pods, key: b.policyKey()})
+	b.Enforcer.setTarget(&target{api: r, nodes: nodes, node: b.node, network: b.spec.Pods, key: b.policyKey()})
 	return nil
 }
 
-func (b *bringUp) nodeReady(ctx context.Context) error {
+func (b *reconciler) nodeReady(ctx context.Context) error {
 	if err := component.CrashLoop(ctx, b.Machine, "kubelet.service"); err != nil {
 		return err
 	}
-	node, err := b.self(ctx)
+	node, err := b.getNode(ctx)
 	if err != nil {
 		return err
 	}
@@ -648,13 +652,13 @@ func (b *bringUp) nodeReady(ctx context.Context) error {
 	return fmt.Errorf("node %s has not reported its state yet", b.node)
 }
 
-func (b *bringUp) namesAnswer(ctx context.Context) error {
+func (b *reconciler) dnsReady(ctx context.Context) error {
 	deployment := struct {
 		Status struct {
 			AvailableReplicas int `json:"availableReplicas"`
 		} `json:"status"`
 	}{}
-	err := b.ask(certRoost, func(r *remote) error {
+	err := b.withClient(certRoost, func(r *apiClient) error {
 		return r.get(ctx, "/apis/apps/v1/namespaces/kube-system/deployments/coredns", &deployment)
 	})
 	if err != nil || deployment.Status.AvailableReplicas > 0 {
@@ -663,8 +667,8 @@ func (b *bringUp) namesAnswer(ctx context.Context) error {
 	return errors.New("no replica of the cluster's DNS server is available yet")
 }
 
-// gone returns nil if Kubernetes is not installed on the running machine.
-func (h *Host) gone(context.Context) error {
+// isUninstalled returns nil if Kubernetes is not installed on the running machine.
+func (h *Host) isUninstalled(context.Context) error {
 	for _, dir := range []string{runDir, unitDir + "/kubelet.service", netFile} {
 		if _, err := os.Stat(filepath.Join("/", h.Root, dir)); err == nil {
 			return fmt.Errorf("not removed yet: /%s", dir)
@@ -673,11 +677,12 @@ func (h *Host) gone(context.Context) error {
 	return nil
 }
 
-// leave stops Kubernetes and removes its settings. Keys and state are kept, in case the host runs Kubernetes again.
-func (h *Host) leave(ctx context.Context) error {
-	h.Enforcer.follow(nil)
+// uninstall stops Kubernetes and removes its configuration. It keeps keys and state, in case the host runs Kubernetes
+// again.
+func (h *Host) uninstall(ctx context.Context) error {
+	h.Enforcer.setTarget(nil)
 	if h.Meter != nil {
-		h.Meter.follow(nil)
+		h.Meter.setTarget(nil)
 	}
 	for _, u := range slices.Backward(plan{control: true, volumes: true, ingress: true}.units()) {
 		if err := h.Machine.StopUnit(ctx, u.Name); err != nil {

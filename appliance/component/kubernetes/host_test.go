@@ -34,12 +34,12 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 // TestFiles holds every setting and unit of a host that runs all of Kubernetes, and of one that runs pods only.
 func TestFiles(t *testing.T) {
 	p := plan{spec: spec.Kubernetes{}.Defaults(), node: "one", address: "10.77.0.2", server: "https://10.77.0.2:6443",
-		control: true, alone: true,
+		control: true, singleController: true,
 		dns: "10.96.0.10", security: spec.Baseline}
 	for name, change := range map[string]func(*plan){
 		"controller": func(*plan) {}, "worker": func(p *plan) { p.control = false },
-		"divided": func(p *plan) { p.control, p.system, p.divided = false, "0-1,8", true },
-		"volumes": func(p *plan) { p.volumes, p.alone = true, false },
+		"divided": func(p *plan) { p.control, p.reservedCPUs, p.cpuManaged = false, "0-1,8", true },
+		"volumes": func(p *plan) { p.volumes, p.singleController = true, false },
 		"ingress": func(p *plan) { p.ingress = true },
 		"settings": func(p *plan) {
 			p.spec.Kubelet = &spec.Kubelet{
@@ -76,7 +76,7 @@ func TestFiles(t *testing.T) {
 // TestAddons reads the manifests: each object has its place in the API, and every value is filled in.
 func TestAddons(t *testing.T) {
 	for _, upstream := range [][]string{nil, {"10.0.0.53", "10.0.0.54"}} {
-		list, err := addons(additions{
+		list, err := addons(addonValues{
 			dns: "10.96.0.10", domain: "cluster.local", coredns: "roost.local/coredns:1", upstream: upstream,
 			volumes: true, shared: true, ingress: true,
 			metrics: []byte("PEM"),
@@ -204,17 +204,17 @@ func (m *fakeMachine) Space() (int64, error)  { return 200 << 30, nil }
 
 func (m *fakeMachine) Addresses() []string { return []string{"fe80::1", "10.77.0.2"} }
 
-// door is the store's; it is open once asked.
-type door struct{ open bool }
+// fakeStore is open after the first call of Open.
+type fakeStore struct{ open bool }
 
-func (d *door) Opened() error {
+func (d *fakeStore) Opened() error {
 	if !d.open {
 		return errors.New("closed")
 	}
 	return nil
 }
 
-func (d *door) Open(context.Context) error { d.open = true; return nil }
+func (d *fakeStore) Open(context.Context) error { d.open = true; return nil }
 
 // cluster is an API server with as much behind it as a bring-up asks for. It judges clients by their certificates.
 type cluster struct {
@@ -343,7 +343,7 @@ func newHostOf(t *testing.T) (*Host, *fakeMachine, *cluster) {
 	}
 	h := &Host{
 		Root: m.root, Machine: m, Keys: keys, Enforcer: &Enforcer{Firewall: m}, Meter: NewMeter(discard()),
-		Store: &door{}, Node: "one", Control: true,
+		Store: &fakeStore{}, Node: "one", Control: true,
 		Controllers: testSite().Controllers, Now: time.Now, Log: discard(),
 		Image: []images.Component{{Name: "kubernetes", Version: "1.37.1", Containers: []string{"roost.local/pause:1.0",
 			"roost.local/coredns:1.14.6"}}},
@@ -413,7 +413,7 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// TestBringUp brings all of it up from nothing, leaves it alone while nothing changes, mends what breaks, and takes it
+// TestBringUp brings all of it up from nothing, leaves it alone while nothing changes, fixes what breaks, and takes it
 // away.
 func TestBringUp(t *testing.T) {
 	h, m := newHost(t)
@@ -459,7 +459,7 @@ func TestBringUp(t *testing.T) {
 	if err := ensure(t, h, &spec.Config{}); err != nil {
 		t.Fatal(err)
 	}
-	if len(m.started) > 0 || h.gone(t.Context()) != nil {
+	if len(m.started) > 0 || h.isUninstalled(t.Context()) != nil {
 		t.Errorf("left %v", m.started)
 	}
 	for _, name := range []string{table, "ip kube-proxy", "ip6 kube-proxy"} {

@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// What Ingress objects ask for is the configuration of HAProxy, made from them by a pure function. It speaks to the
-// addresses of services, behind which kube-proxy finds the pods; so pods come and go without it.
+// A pure function renders Ingress objects to an HAProxy configuration. Backends are cluster IPs, which kube-proxy maps
+// to pods, so pod changes need no reload.
 
-// ingress is one of networking.k8s.io/v1, as much of it as decides.
+// ingress is the subset of a networking.k8s.io/v1 Ingress that routing needs.
 type ingress struct {
 	Metadata struct {
 		meta
@@ -59,8 +59,8 @@ type backend struct {
 	} `json:"service"`
 }
 
-// routed is a service that an ingress may name (core/v1).
-type routed struct {
+// backendService is the subset of a core/v1 Service that an Ingress backend needs.
+type backendService struct {
 	Metadata meta `json:"metadata"`
 	Spec     struct {
 		ClusterIP string `json:"clusterIP"`
@@ -81,30 +81,30 @@ type keyPair struct {
 	} `json:"data"`
 }
 
-// route leads requests for a host and a path to a service.
+// route maps requests for a host and a path to a service.
 type route struct {
-	host    string // *.example.org: one label more than that; empty: every host
-	path    string // without the slash at its end; empty: every path
+	host    string // *.example.org matches exactly one more label; empty: every host
+	path    string // without a trailing slash; empty: every path
 	exact   bool
 	backend string
 }
 
-// routing is all that HAProxy is told.
+// routing is the complete input of HAProxy.
 type routing struct {
 	config  string
-	list    string            // which certificate is for which host (crt-list)
-	certs   map[string]string // name of the file: certificates and key, PEM
-	refused map[string]string // namespace/name of an ingress: why a part of it is not served
+	list    string            // crt-list, which maps certificates to hosts
+	certs   map[string]string // PEM chain and key, by file name
+	refused map[string]string // why a part of an Ingress is not served, by namespace/name
 }
 
 var (
 	hostText = regexp.MustCompile(`^(\*\.)?[a-z0-9]([a-z0-9.-]*[a-z0-9])?$`)
-	pathText = regexp.MustCompile(`^/[A-Za-z0-9._~!$&()*+,;=:@%/-]*$`) // RFC 3986 but quotes
+	pathText = regexp.MustCompile(`^/[A-Za-z0-9._~!$&()*+,;=:@%/-]*$`) // RFC 3986 without quotes
 )
 
-// routes makes the configuration of all that is asked for. Whatever people write in the objects is checked before it
-// comes into the text; what cannot be had is left out, and told. The older of two that want the same has it.
-func routes(list []ingress, services []routed, pairs []keyPair, dir string) routing {
+// routes renders the configuration for all Ingress objects. User input is validated before it is rendered; invalid
+// parts are skipped and reported. If two objects conflict, the older one wins.
+func routes(list []ingress, services []backendService, pairs []keyPair, dir string) routing {
 	list = slices.Clone(list)
 	slices.SortFunc(list, func(a, b ingress) int {
 		return cmp.Or(a.Metadata.Created.Compare(b.Metadata.Created), cmp.Compare(a.key(), b.key()))
@@ -123,15 +123,15 @@ func routes(list []ingress, services []routed, pairs []keyPair, dir string) rout
 
 func (i *ingress) key() string { return i.Metadata.Namespace + "/" + i.Metadata.Name }
 
-// router collects what goes into the configuration.
+// router builds the configuration.
 type router struct {
 	*routing
-	services []routed
+	services []backendService
 	pairs    []keyPair
 	dir      string
-	backends map[string]string // name: server line
+	backends map[string]string // server line by backend name
 	routes   []route
-	other    string          // backend of requests that no route takes
+	fallback string          // default backend
 	secure   map[string]bool // hosts with a certificate
 }
 
@@ -141,12 +141,12 @@ func (r *router) add(i ingress) {
 			r.refused[i.key()] = fmt.Sprintf(format, args...)
 		}
 	}
-	if i.Spec.Default != nil && r.other == "" {
+	if i.Spec.Default != nil && r.fallback == "" {
 		name, err := r.backend(i.Metadata.Namespace, *i.Spec.Default)
 		if err != nil {
 			refuse("%v", err)
 		}
-		r.other = name
+		r.fallback = name
 	}
 	for _, rule := range i.Spec.Rules {
 		if rule.Host != "" && !hostText.MatchString(rule.Host) {
@@ -156,7 +156,7 @@ func (r *router) add(i ingress) {
 		for _, p := range rule.HTTP.Paths {
 			path := cmp.Or(p.Path, "/")
 			if !pathText.MatchString(path) {
-				refuse("path %q has characters that are not for URLs", p.Path)
+				refuse("path %q has characters that are not allowed in URLs", p.Path)
 				continue
 			}
 			name, err := r.backend(i.Metadata.Namespace, p.Backend)
@@ -172,13 +172,13 @@ func (r *router) add(i ingress) {
 		}
 	}
 	for _, t := range i.Spec.TLS {
-		if err := r.certify(i.Metadata.Namespace, t.Secret, t.Hosts); err != nil {
+		if err := r.addCertificate(i.Metadata.Namespace, t.Secret, t.Hosts); err != nil {
 			refuse("%v", err)
 		}
 	}
 }
 
-// backend finds the service, and returns the name of the part of the configuration that leads there.
+// backend resolves a service and returns the name of its HAProxy backend.
 func (r *router) backend(namespace string, b backend) (string, error) {
 	want := b.Service
 	for _, s := range r.services {
@@ -192,11 +192,11 @@ func (r *router) backend(namespace string, b backend) (string, error) {
 			if s.Spec.ClusterIP == "" || s.Spec.ClusterIP == "None" {
 				return "", fmt.Errorf("service %s has no cluster IP", want.Name)
 			}
-			how := map[string]string{
+			options := map[string]string{
 				"https": " ssl verify none", "HTTPS": " ssl verify none", "kubernetes.io/h2c": " proto h2",
 			}[p.Protocol]
 			name := fmt.Sprintf("%s:%s:%d", namespace, want.Name, p.Port)
-			r.backends[name] = fmt.Sprintf("%s:%d%s", s.Spec.ClusterIP, p.Port, how)
+			r.backends[name] = fmt.Sprintf("%s:%d%s", s.Spec.ClusterIP, p.Port, options)
 			return name, nil
 		}
 		return "", fmt.Errorf("service %s has no port %s", want.Name,
@@ -205,8 +205,8 @@ func (r *router) backend(namespace string, b backend) (string, error) {
 	return "", fmt.Errorf("service %s does not exist", cmp.Or(want.Name, "named"))
 }
 
-// certify has hosts served with the certificate of a secret.
-func (r *router) certify(namespace, secret string, hosts []string) error {
+// addCertificate serves hosts with the certificate of a secret.
+func (r *router) addCertificate(namespace, secret string, hosts []string) error {
 	i := slices.IndexFunc(r.pairs, func(p keyPair) bool {
 		return p.Metadata.Namespace == namespace && p.Metadata.Name == secret
 	})
@@ -216,7 +216,7 @@ func (r *router) certify(namespace, secret string, hosts []string) error {
 	pair := r.pairs[i].Data
 	chain, err := tls.X509KeyPair(pair.Cert, pair.Key)
 	if err == nil {
-		err = strong(chain)
+		err = checkStrength(chain)
 	}
 	if err != nil {
 		return fmt.Errorf("the certificate in secret %s cannot be used: %w", secret, err)
@@ -236,16 +236,16 @@ func (r *router) certify(namespace, secret string, hosts []string) error {
 		line += " " + host
 	}
 	if taken > 0 && taken == len(hosts) {
-		return nil // another ingress has brought the certificate
+		return nil // another Ingress already provides the certificate
 	}
 	r.certs[file] = strings.TrimSpace(string(pair.Cert)) + "\n" + strings.TrimSpace(string(pair.Key)) + "\n"
 	r.list += line + "\n"
 	return nil
 }
 
-// strong refuses what OpenSSL does, with Debian's settings (SSL_CTX_set_security_level(3), level 2): for one such
-// certificate HAProxy would not start at all.
-func strong(chain tls.Certificate) error {
+// checkStrength rejects certificates that OpenSSL rejects with Debian's settings (SSL_CTX_set_security_level(3), level
+// 2). A single such certificate would keep HAProxy from starting.
+func checkStrength(chain tls.Certificate) error {
 	for _, der := range chain.Certificate {
 		cert, err := x509.ParseCertificate(der)
 		if err != nil {
@@ -262,9 +262,9 @@ func strong(chain tls.Certificate) error {
 	return nil
 }
 
-// before orders routes as Kubernetes wants requests to be judged: a whole host before a wildcard and that before none,
-// the longer path before the shorter, an exact one before a prefix.
-func (a route) before(b route) int {
+// compare orders routes by the precedence that Kubernetes specifies: exact host, wildcard, then no host; longer paths
+// first; exact paths before prefixes.
+func (a route) compare(b route) int {
 	rank := func(r route) int {
 		switch {
 		case r.host == "":
@@ -286,7 +286,7 @@ func (a route) before(b route) int {
 	)
 }
 
-// conditions are what a request must meet for the route; one of them is enough.
+// conditions returns the HAProxy condition that matches requests for the route.
 func (a route) conditions() string {
 	host := ""
 	if parent, wild := strings.CutPrefix(a.host, "*."); wild {
@@ -305,9 +305,9 @@ func (a route) conditions() string {
 	return "TRUE"
 }
 
-// heading is what does not depend on the cluster. A service's address is asked for every request, so that requests
-// spread over its pods. Clients cannot say who they are by headers.
-const heading = `global
+// configHeader is the static part of the configuration. Each request opens a new backend connection, so that requests
+// spread over the service's pods. X-Forwarded headers from clients are overwritten.
+const configHeader = `global
 	log stdout format raw daemon notice
 	maxconn 4000
 	user haproxy
@@ -335,20 +335,20 @@ frontend http
 	http-request set-header X-Forwarded-Proto https if { ssl_fc }
 `
 
-// text is the configuration of HAProxy 3. Hosts with a certificate are served by TLS only, but for the questions of
-// authorities that certify them (ACME).
+// text returns the configuration for HAProxy 3. Hosts with a certificate are redirected to HTTPS, except for ACME
+// challenges.
 func (r *router) text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, heading, r.dir)
+	fmt.Fprintf(&b, configHeader, r.dir)
 	for _, host := range sortedKeys(r.secure) {
 		b.WriteString("\thttp-request redirect scheme https code 308 if !{ ssl_fc } ")
 		fmt.Fprintf(&b, "!{ path -m beg /.well-known/acme-challenge/ } %s\n", route{host: host}.conditions())
 	}
-	slices.SortStableFunc(r.routes, route.before)
-	for _, way := range r.routes {
-		fmt.Fprintf(&b, "\tuse_backend %s if %s\n", way.backend, way.conditions())
+	slices.SortStableFunc(r.routes, route.compare)
+	for _, rt := range r.routes {
+		fmt.Fprintf(&b, "\tuse_backend %s if %s\n", rt.backend, rt.conditions())
 	}
-	fmt.Fprintf(&b, "\tdefault_backend %s\n", cmp.Or(r.other, "none"))
+	fmt.Fprintf(&b, "\tdefault_backend %s\n", cmp.Or(r.fallback, "none"))
 	b.WriteString("backend none\n\thttp-request return status 404 ")
 	b.WriteString("content-type text/plain string \"no Ingress is for this address\\n\"\n")
 	for _, name := range sortedKeys(r.backends) {

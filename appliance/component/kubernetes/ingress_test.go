@@ -70,7 +70,7 @@ func TestRoutes(t *testing.T) {
 		}, ",") + `]}},{"metadata":{"namespace":"b","name":"late","creationTimestamp":"2026-01-01T00:00:00Z"},"spec":{"rules":[` +
 		hostRule("a.site", pathRule("/", "Prefix", "web", `"number":80`)) + `]}}]`
 	dir := t.TempDir()
-	got := routes(parse[ingress](t, asked), parse[routed](t, sampleServices), parse[keyPair](t, string(secret)),
+	got := routes(parse[ingress](t, asked), parse[backendService](t, sampleServices), parse[keyPair](t, string(secret)),
 		strings.TrimPrefix(dir, "/"))
 	if len(got.refused) > 0 || len(got.certs) != 1 {
 		t.Errorf("refused %v, %d certificates", got.refused, len(got.certs))
@@ -105,7 +105,7 @@ func TestRoutes(t *testing.T) {
 func TestRefusedRoutes(t *testing.T) {
 	for spec, want := range map[string]string{
 		`{"rules":[` + hostRule("a.site", pathRule("/'\\nbackend x", "Prefix", "web", `"number":80`)) +
-			`]}`: "not for URLs",
+			`]}`: "not allowed in URLs",
 		`{"rules":[` + hostRule("a.site }\\nx", pathRule("/", "Prefix", "web", `"number":80`)) +
 			`]}`: "is not a host name",
 		`{"rules":[` + hostRule("a.site", pathRule("/", "Prefix", "gone", `"number":80`)) +
@@ -117,7 +117,7 @@ func TestRefusedRoutes(t *testing.T) {
 		`{"tls":[{"hosts":["a.site"],"secretName":"gone"}]}`: "secret gone of type",
 	} {
 		i := parse[ingress](t, `[{"metadata":{"namespace":"a","name":"one"},"spec":`+spec+`}]`)
-		got := routes(i, parse[routed](t, sampleServices), nil, ingressDir)
+		got := routes(i, parse[backendService](t, sampleServices), nil, ingressDir)
 		if !strings.Contains(got.refused["a/one"], want) || strings.Contains(got.config, "use_backend") ||
 			got.list != "" {
 			t.Errorf("%s: refused for %q, want %q\n%s", spec, got.refused["a/one"], want, got.config)
@@ -137,7 +137,7 @@ func TestWeakCertificate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = strong(tls.Certificate{Certificate: [][]byte{der}})
+		err = checkStrength(tls.Certificate{Certificate: [][]byte{der}})
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%d bits: %v", bits, err)
 		}
@@ -148,7 +148,7 @@ func TestWeakCertificate(t *testing.T) {
 func FuzzRoutes(f *testing.F) {
 	f.Add("a.site", "/x", "Prefix", "web")
 	f.Add("*.site", "/x'\n\tbackend y", "Exact", "web\nbackend z")
-	services := []routed{}
+	services := []backendService{}
 	if err := json.Unmarshal([]byte(sampleServices), &services); err != nil {
 		f.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 //go:embed manifests/*.yaml
 var manifests embed.FS
 
-// Users and groups of ours in the cluster; manifests/access.yaml says what they may do.
+// Roost's users in the cluster. The manifests define their permissions.
 const (
 	userServer  = "roost:apiserver"
 	userPolicy  = "roost:policy"
@@ -26,22 +26,22 @@ const (
 
 func groupOf(role string) string { return "roost:" + role }
 
-// additions are what the objects of a cluster depend on.
-type additions struct {
-	dns      string   // address of the name server
-	domain   string   // of the cluster
-	coredns  string   // image of the name server
-	upstream []string // name servers for other names
+// addonValues are the inputs of the add-on manifests.
+type addonValues struct {
+	dns      string   // cluster IP of the DNS service
+	domain   string   // cluster domain
+	coredns  string   // CoreDNS image
+	upstream []string // DNS servers for other names
 	volumes  bool     // pods have volumes on Ceph
-	shared   bool     // and shared ones in its file system
-	ingress  bool     // there is HAProxy
+	shared   bool     // pods have shared volumes on CephFS
+	ingress  bool     // the release has HAProxy
 	confined bool     // Pod Security is enforced, and operators are bound for each namespace
-	metrics  []byte   // authority of the server of the metrics API, PEM
+	metrics  []byte   // CA of the metrics server, PEM
 }
 
-// addons returns the objects that every cluster of ours has: rights of our users, and the name server; and, where they
-// are, the classes of volumes on Ceph and of ingresses.
-func addons(a additions) ([]object, error) {
+// addons returns the objects that Roost maintains in every cluster: RBAC for its users, the cluster DNS and, if
+// applicable, the storage classes for Ceph and the ingress class.
+func addons(a addonValues) ([]object, error) {
 	forward := ""
 	if len(a.upstream) > 0 {
 		forward = "forward . " + strings.Join(a.upstream, " ")
@@ -54,8 +54,8 @@ func addons(a additions) ([]object, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The values are addresses, a checked domain, the name of an image of ours and base64: none can be anything else
-	// in YAML.
+	// The values are addresses, a validated domain, the name of one of our images, and base64, so none can inject
+	// YAML.
 	values := strings.NewReplacer(
 		"{{dns}}", a.dns, "{{domain}}", a.domain, "{{coredns}}", a.coredns, "{{forward}}", forward,
 		"{{pool}}", volumesPool, "{{editors}}", editors,

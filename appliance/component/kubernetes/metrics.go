@@ -18,41 +18,43 @@ import (
 )
 
 const (
-	meterName   = "roost-metrics" // of the service that stands for the meter in the cluster
-	metricsPort = 10251           // on the loopback interface
-	metricsAPI  = "/apis/metrics.k8s.io/v1beta1"
+	metricsServiceName = "roost-metrics" // name of the Service for the metrics API
+	metricsPort        = 10251           // on the loopback interface
+	metricsAPI         = "/apis/metrics.k8s.io/v1beta1"
 
-	meterFresh = 10 * time.Second // the kubelet itself looks no more often
-	meterAgain = 5 * time.Second
-	frontName  = "front-proxy-client" // the API server, toward its extensions
+	metricsResolution = 10 * time.Second // the kubelet's own sampling interval
+	metricsRetryDelay = 5 * time.Second
+	frontName         = "front-proxy-client" // the API server's identity toward aggregated APIs
 )
 
-// Meter serves the metrics API on a controller: what nodes and pods use, as kubectl top shows it and autoscalers go by
-// it. The kubelets know it. They are asked when somebody wants to know.
+// MetricsServer serves the resource metrics API on a controller, for kubectl top and autoscalers. It queries the
+// kubelets on demand.
 //
-// Its only client is the API server beside it, which has judged who may see what before it asks.
-type Meter struct {
+// Its only client is the local API server, which has already authorized each request.
+type MetricsServer struct {
 	log    *slog.Logger
 	once   sync.Once
-	wanted chan struct{} // closed when there is a cluster
+	wanted chan struct{} // closed once a cluster is set
 
-	mu      sync.Mutex // guards the fields below
-	cluster *metered   // nil: none
-	known   map[string]summary
+	mu      sync.Mutex     // guards the fields below
+	cluster *metricsTarget // nil: none
+	cache   map[string]summary
 }
 
-// metered is a cluster that is measured.
-type metered struct {
-	api *remote
+// metricsTarget is the cluster whose metrics are served.
+type metricsTarget struct {
+	api *apiClient
 	tls *tls.Config
-	key [sha256.Size]byte // tells clusters and certificates apart
+	key [sha256.Size]byte // identifies the cluster and its certificates
 }
 
-// NewMeter makes one, which has no cluster yet.
-func NewMeter(log *slog.Logger) *Meter { return &Meter{log: log, wanted: make(chan struct{})} }
+// NewMetricsServer returns a server that has no cluster yet.
+func NewMeter(log *slog.Logger) *MetricsServer {
+	return &MetricsServer{log: log, wanted: make(chan struct{})}
+}
 
-// Run serves from when there is a cluster until ctx ends.
-func (m *Meter) Run(ctx context.Context) error {
+// Run waits until a cluster is set, then serves until ctx is canceled.
+func (m *MetricsServer) Run(ctx context.Context) error {
 	select {
 	case <-m.wanted:
 	case <-ctx.Done():
@@ -63,9 +65,9 @@ func (m *Meter) Run(ctx context.Context) error {
 			err = m.serve(ctx, listener)
 		}
 		if ctx.Err() == nil {
-			m.log.Warn("cannot serve the metrics API for now", "error", err)
+			m.log.Warn("cannot serve the metrics API; retrying", "error", err)
 			select {
-			case <-time.After(meterAgain):
+			case <-time.After(metricsRetryDelay):
 			case <-ctx.Done():
 			}
 		}
@@ -73,45 +75,45 @@ func (m *Meter) Run(ctx context.Context) error {
 	return nil
 }
 
-func (m *Meter) serve(ctx context.Context, listener net.Listener) error {
+func (m *MetricsServer) serve(ctx context.Context, listener net.Listener) error {
 	server := &http.Server{
 		Handler: m, ReadTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
 		ErrorLog: slog.NewLogLogger(m.log.Handler(), slog.LevelDebug),
 		TLSConfig: &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			if c := m.now(); c != nil {
+			if c := m.currentTarget(); c != nil {
 				return c.tls, nil
 			}
-			return nil, errors.New("no cluster is followed yet")
+			return nil, errors.New("no cluster is configured yet")
 		}},
 	}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	return server.ServeTLS(listener, "", "")
 }
 
-func (m *Meter) now() *metered {
+func (m *MetricsServer) currentTarget() *metricsTarget {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.cluster
 }
 
-// follow gives the meter the cluster to measure; nil: none.
-func (m *Meter) follow(c *metered) {
+// setTarget sets the cluster whose metrics are served; nil removes it.
+func (m *MetricsServer) setTarget(c *metricsTarget) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.cluster != nil {
 		m.cluster.api.close()
 	}
-	m.cluster, m.known = c, map[string]summary{}
+	m.cluster, m.cache = c, map[string]summary{}
 	if c != nil {
 		m.once.Do(func() { close(m.wanted) })
 	}
 }
 
-// measure has the meter show the certificates of this host.
-func (b *bringUp) measure(context.Context) error {
-	authority, cert, key := b.read(proxyCA+".crt"), b.read(certMeter+".crt"), b.read(certMeter+".key")
+// configureMetrics gives the metrics server the current certificates of this host.
+func (b *reconciler) configureMetrics(context.Context) error {
+	authority, cert, key := b.read(proxyCA+".crt"), b.read(certMetrics+".crt"), b.read(certMetrics+".key")
 	sum := sha256.Sum256(fmt.Append(nil, b.server, string(authority), string(cert), string(b.read(certRoost+".crt"))))
-	if have := b.Meter.now(); have != nil && have.key == sum {
+	if have := b.Meter.currentTarget(); have != nil && have.key == sum {
 		return nil
 	}
 	pair, err := tls.X509KeyPair(cert, key)
@@ -124,7 +126,7 @@ func (b *bringUp) measure(context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.Meter.follow(&metered{api: api, key: sum, tls: &tls.Config{
+	b.Meter.setTarget(&metricsTarget{api: api, key: sum, tls: &tls.Config{
 		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2", "http/1.1"},
 		ClientCAs: clients, ClientAuth: tls.RequireAndVerifyClientCert,
 		VerifyConnection: func(s tls.ConnectionState) error {
@@ -137,7 +139,7 @@ func (b *bringUp) measure(context.Context) error {
 	return nil
 }
 
-// summary is what a kubelet says of its node and its pods (stats/v1alpha1).
+// summary is a kubelet's statistics for its node and pods (stats/v1alpha1).
 type summary struct {
 	read time.Time
 	Node struct {
@@ -157,60 +159,60 @@ type summary struct {
 
 type usage struct {
 	Time  time.Time `json:"time"`
-	Cores *uint64   `json:"usageNanoCores"`  // at the moment; nil: not known yet
+	Cores *uint64   `json:"usageNanoCores"`  // nil if not yet available
 	Bytes *uint64   `json:"workingSetBytes"` // likewise
 }
 
-// ask returns what a node's kubelet says, or said a moment ago; nothing when it does not answer.
-func (m *Meter) ask(ctx context.Context, c *metered, node string) summary {
+// summaryOf returns a node's statistics, possibly cached. They are empty if the kubelet does not respond.
+func (m *MetricsServer) summaryOf(ctx context.Context, c *metricsTarget, node string) summary {
 	m.mu.Lock()
-	s, ok := m.known[node]
+	s, ok := m.cache[node]
 	m.mu.Unlock()
-	if ok && time.Since(s.read) < meterFresh {
+	if ok && time.Since(s.read) < metricsResolution {
 		return s
 	}
 	s = summary{}
 	path := "/api/v1/nodes/" + url.PathEscape(node) + "/proxy/stats/summary?only_cpu_and_memory=true"
 	if err := c.api.get(ctx, path, &s); err != nil {
-		m.log.Debug("cannot measure a node", "node", node, "error", err)
+		m.log.Debug("cannot read node statistics", "node", node, "error", err)
 		s = summary{}
 	}
 	s.read = time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.cluster == c {
-		m.known[node] = s
+		m.cache[node] = s
 	}
 	return s
 }
 
-// figures are one measurement as the API has it; nil where it is not whole yet.
-func figures(cpu, memory usage) object {
+// resourceList returns one measurement in the API's format, or nil if it is incomplete.
+func resourceList(cpu, memory usage) object {
 	if cpu.Cores == nil || memory.Bytes == nil {
 		return nil
 	}
 	return object{"cpu": fmt.Sprintf("%dn", *cpu.Cores), "memory": fmt.Sprintf("%dKi", *memory.Bytes>>10)}
 }
 
-// measurement is the frame of figures: of what, when, and over which time.
+// measurement returns a metrics object with its metadata, timestamp and window, but no usage.
 func measurement(kind string, of meta, at time.Time) object {
-	who := object{"name": of.Name, "creationTimestamp": at.UTC().Format(time.RFC3339)}
+	metadata := object{"name": of.Name, "creationTimestamp": at.UTC().Format(time.RFC3339)}
 	if of.Namespace != "" {
-		who["namespace"] = of.Namespace
+		metadata["namespace"] = of.Namespace
 	}
 	if len(of.Labels) > 0 {
-		who["labels"] = of.Labels
+		metadata["labels"] = of.Labels
 	}
 	return object{
-		"apiVersion": "metrics.k8s.io/v1beta1", "kind": kind, "metadata": who,
-		"timestamp": at.UTC().Format(time.RFC3339), "window": meterFresh.String(),
+		"apiVersion": "metrics.k8s.io/v1beta1", "kind": kind, "metadata": metadata,
+		"timestamp": at.UTC().Format(time.RFC3339), "window": metricsResolution.String(),
 	}
 }
 
-func (m *Meter) ofNodes(ctx context.Context, c *metered, nodes []pod) (items []any) {
+func (m *MetricsServer) ofNodes(ctx context.Context, c *metricsTarget, nodes []pod) (items []any) {
 	for _, n := range nodes {
-		s := m.ask(ctx, c, n.Metadata.Name)
-		if used := figures(s.Node.CPU, s.Node.Memory); used != nil {
+		s := m.summaryOf(ctx, c, n.Metadata.Name)
+		if used := resourceList(s.Node.CPU, s.Node.Memory); used != nil {
 			item := measurement("NodeMetrics", n.Metadata, s.Node.CPU.Time)
 			item["usage"] = used
 			items = append(items, item)
@@ -219,20 +221,21 @@ func (m *Meter) ofNodes(ctx context.Context, c *metered, nodes []pod) (items []a
 	return items
 }
 
-func (m *Meter) ofPods(ctx context.Context, c *metered, pods []pod) (items []any) {
+func (m *MetricsServer) ofPods(ctx context.Context, c *metricsTarget, pods []pod) (items []any) {
 	for _, p := range pods {
 		if p.Status.Phase != "Running" || p.Spec.NodeName == "" {
 			continue
 		}
-		s := m.ask(ctx, c, p.Spec.NodeName)
+		s := m.summaryOf(ctx, c, p.Spec.NodeName)
 		for _, measured := range s.Pods {
 			if measured.Ref.Name != p.Metadata.Name || measured.Ref.Namespace != p.Metadata.Namespace {
 				continue
 			}
 			containers, at := []any{}, s.read
 			for _, one := range measured.Containers {
-				young := one.CPU.Time.Sub(one.Start) < 2*meterFresh // its use is 0 until the kubelet has looked twice
-				if used := figures(one.CPU, one.Memory); used != nil && !young {
+				// usage is 0 until the kubelet has two samples
+				young := one.CPU.Time.Sub(one.Start) < 2*metricsResolution
+				if used := resourceList(one.CPU, one.Memory); used != nil && !young {
 					containers, at = append(containers, object{"name": one.Name, "usage": used}), one.CPU.Time
 				}
 			}
@@ -246,21 +249,21 @@ func (m *Meter) ofPods(ctx context.Context, c *metered, pods []pod) (items []any
 	return items
 }
 
-// ServeHTTP answers the API server.
-func (m *Meter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	c := m.now()
+// ServeHTTP handles requests from the API server.
+func (m *MetricsServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	c := m.currentTarget()
 	path, ours := strings.CutPrefix(r.URL.Path, metricsAPI)
 	switch {
 	case c == nil:
-		reply(w, failure(http.StatusServiceUnavailable, "no cluster is followed yet"))
+		reply(w, failure(http.StatusServiceUnavailable, "no cluster is configured yet"))
 	case r.Method != http.MethodGet:
 		reply(w, failure(http.StatusMethodNotAllowed, "metrics can only be read"))
-	case r.URL.Path == "/openapi/v2": // the API server wants schemas, of nothing if need be
+	case r.URL.Path == "/openapi/v2": // the API server requires a schema, even an empty one
 		reply(w, object{"swagger": "2.0", "info": object{"title": "metrics", "version": "v1beta1"}, "paths": object{}})
 	case r.URL.Path == "/openapi/v3":
 		reply(w, object{"paths": object{}})
 	case !ours:
-		reply(w, failure(http.StatusNotFound, "this server has nothing but "+metricsAPI))
+		reply(w, failure(http.StatusNotFound, "this server serves only "+metricsAPI))
 	case strings.Trim(path, "/") == "":
 		reply(w, resources())
 	default:
@@ -268,29 +271,29 @@ func (m *Meter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// find answers for a path below the API: nodes, pods or namespaces/X/pods, or one of them by its name. What is there,
-// and what selectors mean, the cluster knows.
-func (m *Meter) find(ctx context.Context, c *metered, path string, query url.Values) object {
-	words := strings.Split(path, "/")
+// find handles a path of the metrics API: nodes, pods or namespaces/X/pods, or one of them by name. The API server
+// resolves the objects and selectors.
+func (m *MetricsServer) find(ctx context.Context, c *metricsTarget, path string, query url.Values) object {
+	segments := strings.Split(path, "/")
 	kind, of := "PodMetrics", m.ofPods
-	if words[0] == "namespaces" && len(words) > 2 {
-		words = words[2:]
-	} else if words[0] == "nodes" {
+	if segments[0] == "namespaces" && len(segments) > 2 {
+		segments = segments[2:]
+	} else if segments[0] == "nodes" {
 		kind, of = "NodeMetrics", m.ofNodes
 	}
-	if words[0] != "pods" && words[0] != "nodes" || len(words) > 2 {
+	if segments[0] != "pods" && segments[0] != "nodes" || len(segments) > 2 {
 		return failure(http.StatusNotFound, "there are metrics of nodes and pods only")
 	}
-	if len(words) == 2 {
+	if len(segments) == 2 {
 		one := pod{}
 		err := c.api.get(ctx, "/api/v1/"+path, &one)
 		if err == nil {
 			if items := of(ctx, c, []pod{one}); len(items) == 1 {
 				return items[0].(object)
 			}
-			err = fmt.Errorf("%s has no metrics yet: %w", path, errAbsent)
+			err = fmt.Errorf("%s has no metrics yet: %w", path, errNotFound)
 		}
-		return refusal(err)
+		return failureFor(err)
 	}
 	selected := url.Values{}
 	for _, name := range []string{"labelSelector", "fieldSelector"} {
@@ -300,7 +303,7 @@ func (m *Meter) find(ctx context.Context, c *metered, path string, query url.Val
 	}
 	all := list[pod]{}
 	if err := c.api.get(ctx, "/api/v1/"+path+"?"+selected.Encode(), &all); err != nil {
-		return refusal(err)
+		return failureFor(err)
 	}
 	items := of(ctx, c, all.Items)
 	if items == nil {
@@ -309,7 +312,7 @@ func (m *Meter) find(ctx context.Context, c *metered, path string, query url.Val
 	return object{"apiVersion": "metrics.k8s.io/v1beta1", "kind": kind + "List", "metadata": object{}, "items": items}
 }
 
-// resources is what the API has, for discovery (meta/v1).
+// resources returns the discovery document of the API (meta/v1).
 func resources() object {
 	verbs := []string{"get", "list"}
 	return object{
@@ -321,14 +324,14 @@ func resources() object {
 	}
 }
 
-func refusal(err error) object {
-	if errors.Is(err, errAbsent) {
+func failureFor(err error) object {
+	if errors.Is(err, errNotFound) {
 		return failure(http.StatusNotFound, err.Error())
 	}
 	return failure(http.StatusServiceUnavailable, err.Error())
 }
 
-// failure is an answer without metrics (meta/v1, Status).
+// failure returns an error response (meta/v1 Status).
 func failure(code int, message string) object {
 	reason := map[int]string{http.StatusNotFound: "NotFound", http.StatusMethodNotAllowed: "MethodNotAllowed"}[code]
 	return object{

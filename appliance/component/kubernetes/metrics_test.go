@@ -61,7 +61,7 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("%s: %v, got %s", path, err, text)
 		}
 	}
-	for _, other := range []string{certRoost, certMeter} {
+	for _, other := range []string{certRoost, certMetrics} {
 		if answer, err := meterClient(t, h, c, other).Get(at + metricsAPI); err == nil {
 			answer.Body.Close()
 			t.Errorf("who shows the certificate %s gets an answer", other)
@@ -83,7 +83,7 @@ func TestOtherMetrics(t *testing.T) {
 	c.mu.Lock()
 	delete(c.objects, at)
 	c.mu.Unlock()
-	if err := ensure(t, h, wanted()); err != nil || !strings.Contains(c.get(at), meterName) {
+	if err := ensure(t, h, wanted()); err != nil || !strings.Contains(c.get(at), metricsServiceName) {
 		t.Errorf("%v, registered after it is gone: %s", err, c.get(at))
 	}
 }
@@ -117,13 +117,13 @@ func meterClient(t *testing.T, h *Host, c *cluster, cert string) *http.Client {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(registered.Spec.Authority)
-	b := &bringUp{Host: h}
+	b := &reconciler{Host: h}
 	pair, err := tls.X509KeyPair(b.read(cert+".crt"), b.read(cert+".key"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	transport := &http.Transport{TLSClientConfig: &tls.Config{
-		RootCAs: roots, ServerName: meterName + ".kube-system.svc",
+		RootCAs: roots, ServerName: metricsServiceName + ".kube-system.svc",
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil },
 	}}
 	t.Cleanup(transport.CloseIdleConnections)

@@ -11,9 +11,9 @@ import (
 	"roost/appliance/spec"
 )
 
-// The role edit may act as every service account of a namespace, and run commands in its pods. Granted for the entire
-// cluster, it equals cluster-admin. Where Pod Security is enforced, operators therefore have it through one
-// RoleBinding for each namespace that offers no way to a host or to wider rights. RBAC cannot exclude namespaces.
+// The edit role can impersonate every service account of a namespace and exec into its pods. Granted cluster-wide, it
+// equals cluster-admin. If Pod Security is enforced, operators therefore get it through one RoleBinding in each
+// namespace that allows no escalation to a host or to wider permissions. RBAC cannot exclude namespaces.
 
 const (
 	rbacGroup       = "rbac.authorization.k8s.io"
@@ -60,8 +60,8 @@ func matches(list []string, words ...string) bool {
 	return slices.ContainsFunc(list, func(s string) bool { return s == "*" || slices.Contains(words, s) })
 }
 
-// escalates reports whether a rule gives more than an operator may have. local says that it applies only to the
-// namespace of the service account, where all is allowed but to change that namespace's labels.
+// escalates reports whether a rule grants more than an operator may have. local means that it applies only to the
+// service account's namespace, where everything is allowed except changing that namespace's labels.
 func (p permission) escalates(local bool) bool {
 	writes := slices.ContainsFunc(p.Verbs, func(v string) bool { return v != "get" && v != "list" && v != "watch" })
 	if local {
@@ -76,8 +76,8 @@ func (p permission) escalates(local bool) bool {
 	})
 }
 
-// reachesHost reports whether commands in a pod have access to its host. Pod Security does not end pods that were
-// admitted before it was enforced.
+// reachesHost reports whether commands in a pod have access to its host. Pod Security does not terminate pods that
+// were admitted before it was enforced.
 func (p *pod) reachesHost() bool {
 	if p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed" {
 		return false
@@ -128,17 +128,17 @@ func editable(
 	return out, nil
 }
 
-// bindOperators creates and deletes the RoleBindings of operators. It does so while it checks, because a new namespace
-// does not make Kubernetes any less ready.
-func (b *bringUp) bindOperators(ctx context.Context) error {
+// bindOperators creates and deletes the RoleBindings of operators. It acts in the step's check, because a new
+// namespace must not make the component unready.
+func (b *reconciler) bindOperators(ctx context.Context) error {
 	if !b.confines() {
 		return nil
 	}
-	pods, ok := b.Enforcer.known()
+	pods, ok := b.Enforcer.cachedPods()
 	if !ok {
 		return errors.New("the pods of the cluster have not been read yet")
 	}
-	return b.ask(certRoost, func(r *remote) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
 		namespaces, local, global := list[namespace]{}, list[binding]{}, list[binding]{}
 		err := errors.Join(r.get(ctx, "/api/v1/namespaces", &namespaces),
 			r.get(ctx, rbacPath+"/rolebindings", &local), r.get(ctx, rbacPath+"/clusterrolebindings", &global))
@@ -148,7 +148,7 @@ func (b *bringUp) bindOperators(ctx context.Context) error {
 		want, err := editable(namespaces.Items, pods, slices.Concat(local.Items, global.Items),
 			func(b *binding) ([]permission, error) {
 				var role struct{ Rules []permission }
-				if err := r.get(ctx, b.rolePath(), &role); err != nil && !errors.Is(err, errAbsent) {
+				if err := r.get(ctx, b.rolePath(), &role); err != nil && !errors.Is(err, errNotFound) {
 					return nil, err
 				}
 				return role.Rules, nil
@@ -162,13 +162,15 @@ func (b *bringUp) bindOperators(ctx context.Context) error {
 
 // reconcileBindings fails only if a binding cannot be deleted. A namespace can refuse new objects, for example by a
 // webhook, and must not block the others.
-func (b *bringUp) reconcileBindings(ctx context.Context, r *remote, want map[string]bool, have []binding) (err error) {
+func (b *reconciler) reconcileBindings(
+	ctx context.Context, r *apiClient, want map[string]bool, have []binding,
+) (err error) {
 	for _, bound := range have {
 		if name := bound.Metadata.Namespace; bound.Metadata.Name == operatorBinding {
 			if !want[name] {
 				b.Log.Info("operators may no longer edit a namespace", "namespace", name)
 				path := rbacPath + "/namespaces/" + name + "/rolebindings/" + operatorBinding
-				err = errors.Join(err, r.ask(ctx, http.MethodDelete, path, "", nil, nil))
+				err = errors.Join(err, r.do(ctx, http.MethodDelete, path, "", nil, nil))
 			}
 			delete(want, name)
 		}

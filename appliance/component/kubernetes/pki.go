@@ -15,13 +15,13 @@ import (
 	"roost/appliance/certificate"
 )
 
-// Lifetimes of certificates that differ from others of a site.
+// Certificate lifetimes that differ from the site's default.
 const (
 	lifeOperator = 24 * time.Hour
-	lifeAsked    = 365 * 24 * time.Hour // at most, as the controller manager has it
+	lifeCSR      = 365 * 24 * time.Hour // maximum; the controller manager's default
 )
 
-// subject is what a certificate says of its holder, and for which uses.
+// subject is the identity and usage of a certificate.
 type subject struct {
 	name, group string
 	server      bool // else client
@@ -30,7 +30,7 @@ type subject struct {
 	life        time.Duration
 }
 
-// newKey makes a private key, PEM (RFC 5915), in the form that stored clusters have.
+// newKey generates a private key in PEM (RFC 5915), the format of existing clusters.
 func newKey() ([]byte, error) {
 	key, err := certificate.NewKey()
 	if err != nil {
@@ -38,7 +38,7 @@ func newKey() ([]byte, error) {
 	}
 	der, err := x509.MarshalECPrivateKey(key)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make key: %w", err)
+		return nil, fmt.Errorf("cannot generate key: %w", err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), nil
 }
@@ -55,7 +55,7 @@ func parseKey(text []byte) (*ecdsa.PrivateKey, error) {
 	return key, nil
 }
 
-// openAuthority reads an authority of the cluster, PEM.
+// openAuthority parses a CA of the cluster from PEM.
 func openAuthority(cert, key []byte) (certificate.Issuer, error) {
 	chain, err := certificate.ParseChain(cert)
 	if err != nil || len(chain) != 1 {
@@ -66,7 +66,7 @@ func openAuthority(cert, key []byte) (certificate.Issuer, error) {
 	return certificate.Issuer{Certificate: chain[0], Key: signer}, err
 }
 
-// newAuthority makes a self-signed authority, and its key.
+// newAuthority generates a self-signed CA and its key.
 func newAuthority(name, site string, now time.Time) (cert, key []byte, err error) {
 	if key, err = newKey(); err != nil {
 		return nil, nil, err
@@ -85,7 +85,7 @@ func newAuthority(name, site string, now time.Time) (cert, key []byte, err error
 	return []byte(certificate.Encode(self)), key, nil
 }
 
-// newRequest makes a request for a certificate over key, PEM.
+// newRequest returns a PEM certificate request for key.
 func newRequest(key []byte) (string, error) {
 	signer, err := parseKey(key)
 	if err != nil {
@@ -94,17 +94,17 @@ func newRequest(key []byte) (string, error) {
 	return certificate.Request(signer)
 }
 
-// certify signs a request for the user and the groups that it names. Certificates cannot be revoked, so none is issued
-// for the group whose rights no rule of the cluster limits.
-func certify(request string, life time.Duration, authority, authorityKey []byte, now time.Time) (string, error) {
-	asked, err := certificate.ParseRequest(request)
+// signCSR signs a request for the user and groups in its subject. Certificates cannot be revoked, so none is issued
+// for system:masters, which bypasses authorization.
+func signCSR(request string, life time.Duration, authority, authorityKey []byte, now time.Time) (string, error) {
+	csr, err := certificate.ParseRequest(request)
 	if err != nil {
 		return "", err
 	}
-	if asked.Subject.CommonName == "" {
+	if csr.Subject.CommonName == "" {
 		return "", errors.New("it has no user name (CN)")
 	}
-	if slices.Contains(asked.Subject.Organization, "system:masters") {
+	if slices.Contains(csr.Subject.Organization, "system:masters") {
 		return "", errors.New("the group system:masters cannot be requested")
 	}
 	issuer, err := openAuthority(authority, authorityKey)
@@ -112,21 +112,21 @@ func certify(request string, life time.Duration, authority, authorityKey []byte,
 		return "", err
 	}
 	if life <= 0 {
-		life = lifeAsked
+		life = lifeCSR
 	}
 	cert, err := issuer.Sign(&x509.Certificate{
-		Subject:     pkix.Name{CommonName: asked.Subject.CommonName, Organization: asked.Subject.Organization},
+		Subject:     pkix.Name{CommonName: csr.Subject.CommonName, Organization: csr.Subject.Organization},
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}, asked.PublicKey, now, max(life, 10*time.Minute))
+	}, csr.PublicKey, now, max(life, 10*time.Minute))
 	if err != nil {
 		return "", err
 	}
 	return certificate.Encode(cert), nil
 }
 
-// answer signs a request of a host or an operator. The site, not the request, says who its sender is.
-func answer(request string, s subject, authority, authorityKey []byte, now time.Time) (string, error) {
+// signAs signs a request of a host or an operator. The site determines the subject, not the request.
+func signAs(request string, s subject, authority, authorityKey []byte, now time.Time) (string, error) {
 	public, err := certificate.RequestedKey(request)
 	if err != nil {
 		return "", err

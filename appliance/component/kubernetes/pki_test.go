@@ -110,7 +110,7 @@ func TestIssue(t *testing.T) {
 		certToKubelet: "CN=roost:apiserver", certToStore: "CN=kubernetes", certFront: "CN=front-proxy-client",
 		certRoost: "CN=roost:controller,O=system:masters", certPolicy: "CN=roost:policy",
 		certVolumes: "CN=roost:volumes",
-		certMeter:   "CN=roost-metrics",
+		certMetrics: "CN=roost-metrics",
 	}
 	for _, name := range slices.Sorted(maps.Keys(keys)) {
 		t.Run(name, func(t *testing.T) {
@@ -126,7 +126,7 @@ func judge(t *testing.T, name string, out *api.Credentials, key []byte, subject 
 	}
 	kind := hostCertificates()[name]
 	usage, purpose := x509.ExtKeyUsageClientAuth, "sslclient"
-	if name == certServer || name == certNode || name == certMeter {
+	if name == certServer || name == certNode || name == certMetrics {
 		usage, purpose = x509.ExtKeyUsageServerAuth, "sslserver"
 	}
 	if name == certServer || name == certNode {
@@ -297,7 +297,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Add(good)
 	f.Add("-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		cert, err := answer(text, subject{name: "x"}, have[clusterCA+".crt"], have[clusterCA+".key"], noon())
+		cert, err := signAs(text, subject{name: "x"}, have[clusterCA+".crt"], have[clusterCA+".key"], noon())
 		if err != nil {
 			return
 		}

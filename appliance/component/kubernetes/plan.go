@@ -10,75 +10,75 @@ import (
 	"roost/appliance/spec"
 )
 
-// plan is all that this host's files are made of.
+// plan has all inputs for rendering this host's files.
 type plan struct {
-	spec     spec.Kubernetes // with defaults
-	node     string          // name of this host
-	address  string          // of this host, where others reach it
-	server   string          // URL of the API server that this host uses
-	control  bool            // runs the control plane
-	alone    bool            // no other controller does
-	dns      string          // address of the cluster's name server
-	security string          // level of Pod Security; empty: an old cluster for which none was chosen
-	// processors that are no pod's alone: the platform's; empty: pods have no processors of their own
-	system  string
-	apart   bool // virtual machines' are among them, and no pod runs there
-	divided bool // there are such processors, or were
-	volumes bool // pods have volumes on Ceph
-	shared  bool // and shared ones in its file system
-	ingress bool // this host routes what comes to its ports 80 and 443
+	spec             spec.Kubernetes // with defaults
+	node             string          // name of this host
+	address          string          // advertised address of this host
+	server           string          // URL of the API server that this host uses
+	control          bool            // runs the control plane
+	singleController bool            // the site has only one controller
+	dns              string          // cluster IP of the DNS service
+	security         string          // Pod Security level; empty for an old cluster without one
+	// reserved CPUs, which no pod gets exclusively; empty: pods have no exclusive CPUs
+	reservedCPUs string
+	strictCPUs   bool // they include the CPUs of VMs, so no pod runs on them
+	cpuManaged   bool // CPUs are reserved, or once were
+	volumes      bool // pods have volumes on Ceph
+	shared       bool // pods have shared volumes on CephFS
+	ingress      bool // this host serves Ingress on ports 80 and 443
 
-	// MiB of memory that are virtual machines', Ceph's and the platform's; 0: pods may use all that they find free
+	// MiB of memory reserved for VMs, Ceph and the platform; 0: pods may use all free memory
 	reserved int
-	space    int64 // of the state partition, bytes
+	space    int64 // size of the state partition, bytes
 
-	runtime string // the image's settings of containerd where passwords of registries are added to them; else empty
+	runtime string // the image's containerd configuration if registry passwords must be added; else empty
 }
 
-// Places on the machine, below its root.
+// Paths on the machine, relative to its root.
 const (
-	runDir    = "run/roost/kubernetes" // settings; gone with the boot
+	runDir    = "run/roost/kubernetes" // configuration; volatile
 	unitDir   = component.UnitDir
 	keyDir    = "var/lib/roost/kubernetes" // keys and certificates of this host
-	netDir    = "etc/cni/net.d"            // where runtime and tools look for the pods' network
+	netDir    = "etc/cni/net.d"            // CNI configuration directory
 	netFile   = netDir + "/10-roost.conflist"
-	resolved  = "run/systemd/resolve/resolv.conf" // the machine's own name servers
+	resolved  = "run/systemd/resolve/resolv.conf" // the machine's own DNS servers
 	runtimeAt = "unix:///run/containerd/containerd.sock"
 )
 
-// networkName is that of the pods' network for its plugins.
+// networkName is the CNI name of the pod network.
 const networkName = "roost"
 
-// settings returns an object as a program reads it; JSON is YAML.
+// settings renders an object as a configuration file. JSON is valid YAML.
 func settings(path string, object map[string]any) component.File {
 	b, err := json.MarshalIndent(object, "", "  ")
 	if err != nil {
-		panic(err) // made of strings, numbers, lists and maps here
+		panic(err) // only strings, numbers, lists and maps
 	}
 	return component.File{Path: runDir + "/" + path, Mode: 0o644, Text: string(b) + "\n"}
 }
 
 type object = map[string]any
 
-// files returns the settings and units of this host. Secrets are not among them: settings name files.
+// files returns the configuration and units of this host. They refer to keys by path and contain none.
 func (p plan) files() []component.File {
 	files := []component.File{
 		settings("kubelet.yaml", p.kubelet()),
-		settings("kubelet.conf", p.access(keyAt(clusterCA+".crt"), keyAt(certKubelet))),
+		settings("kubelet.conf", p.kubeconfig(keyAt(clusterCA+".crt"), keyAt(certKubelet))),
 		settings("kube-proxy.yaml", p.proxy()),
-		settings("kube-proxy.conf", p.access(keyAt(clusterCA+".crt"), keyAt(certProxy))),
+		settings("kube-proxy.conf", p.kubeconfig(keyAt(clusterCA+".crt"), keyAt(certProxy))),
 	}
 	if p.control {
 		files = append(files,
-			settings("controller-manager.conf", p.access(clusterCA+".crt", certController)),
-			settings("scheduler.conf", p.access(clusterCA+".crt", certScheduler)),
+			settings("controller-manager.conf", p.kubeconfig(clusterCA+".crt", certController)),
+			settings("scheduler.conf", p.kubeconfig(clusterCA+".crt", certScheduler)),
 			settings(auditFile, p.audit()), settings(admissionFile, p.admission()))
 	}
 	if p.control && p.spec.OIDC != nil {
-		files = append(files, settings(signInFile, signIn(*p.spec.OIDC)))
+		files = append(files, settings(authenticationFile, authentication(*p.spec.OIDC)))
 	}
 	if p.control && p.volumes {
-		files = append(files, settings("volumes.conf", p.access(clusterCA+".crt", certVolumes)))
+		files = append(files, settings("volumes.conf", p.kubeconfig(clusterCA+".crt", certVolumes)))
 	}
 	files = append(files, p.registryFiles()...)
 	for _, u := range p.units() {
@@ -91,9 +91,8 @@ func (p plan) files() []component.File {
 
 func keyAt(name string) string { return "/" + keyDir + "/" + name }
 
-// access is a kubeconfig: the authority of the server, and the files of the certificate and key to show, named
-// cert.crt and cert.key.
-func (p plan) access(authority, cert string) object {
+// kubeconfig returns a kubeconfig with the CA file authority and the client files cert.crt and cert.key.
+func (p plan) kubeconfig(authority, cert string) object {
 	return object{
 		"apiVersion": "v1", "kind": "Config", "current-context": "roost",
 		"clusters": []any{object{"name": "roost", "cluster": object{"server": p.server,
@@ -104,7 +103,7 @@ func (p plan) access(authority, cert string) object {
 	}
 }
 
-// kubelet is its configuration (kubelet.config.k8s.io/v1beta1).
+// kubelet returns the KubeletConfiguration (kubelet.config.k8s.io/v1beta1).
 func (p plan) kubelet() object {
 	settings := object{
 		"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
@@ -114,13 +113,13 @@ func (p plan) kubelet() object {
 		"tlsCertFile":   keyAt(certNode + ".crt"), "tlsPrivateKeyFile": keyAt(certNode + ".key"),
 		"containerRuntimeEndpoint": runtimeAt, "cgroupDriver": "systemd",
 		"clusterDNS": []string{p.dns}, "clusterDomain": p.spec.Domain, "resolvConf": "/" + resolved,
-		"volumePluginDir":    "/var/lib/kubelet/volume-plugins", // its own default is in the image
+		"volumePluginDir":    "/var/lib/kubelet/volume-plugins", // the default is in the read-only image
 		"healthzBindAddress": "127.0.0.1",
-		// Who lives tells a lease; the whole record is written when it changes.
+		// A lease signals liveness; the full status is written when it changes.
 		"nodeStatusUpdateFrequency": "5s", "nodeStatusReportFrequency": "5m",
-		// Pods share the state partition with all that the site runs on. Images that nobody uses go first, then pods
-		// that fill it, and both long before Ceph's monitor and the databases stop (see mon_data_avail_crit of package
-		// ceph). The release's own are pinned.
+		// Pods share the state partition with the platform. Unused images are collected first, then pods that fill it
+		// are evicted, both long before the Ceph monitor and the databases stop (see mon_data_avail_crit in package
+		// ceph). The release's own images are pinned.
 		"imageGCHighThresholdPercent": 80, "imageGCLowThresholdPercent": 75,
 		"evictionHard": object{
 			"memory.available":  "100Mi",
@@ -129,28 +128,28 @@ func (p plan) kubelet() object {
 			"nodefs.inodesFree": "5%",
 		},
 	}
-	for name, period := range stopping(p.spec.Kubelet.Grace()) {
+	for name, period := range gracefulShutdown(p.spec.Kubelet.Grace()) {
 		settings[name] = period
 	}
-	adjust(settings, p.spec.Kubelet)
+	overrideKubelet(settings, p.spec.Kubelet)
 	if p.reserved > 0 {
 		settings["systemReserved"] = object{"memory": fmt.Sprintf("%dMi", p.reserved)}
 	}
-	if p.system != "" {
-		// A pod of whole processors (QoS class Guaranteed) has them for itself; all others share the rest.
-		settings["cpuManagerPolicy"], settings["reservedSystemCPUs"] = "static", p.system
-		if p.apart {
+	if p.reservedCPUs != "" {
+		// Guaranteed pods with integer CPU requests get exclusive CPUs; all others share the rest.
+		settings["cpuManagerPolicy"], settings["reservedSystemCPUs"] = "static", p.reservedCPUs
+		if p.strictCPUs {
 			settings["cpuManagerPolicyOptions"] = object{"strict-cpu-reservation": "true"}
 		}
 	}
 	return settings
 }
 
-// spare is how much of the state partition pods leave free: 6 %, and 1 GiB at the least.
+// spare returns the eviction threshold of the state partition: 6 %, and at least 1 GiB.
 func (p plan) spare() string { return fmt.Sprintf("%dMi", max(p.space/100*6, 1<<30)>>20) }
 
-// proxy is the configuration of kube-proxy (kubeproxy.config.k8s.io/v1alpha1). The kernel sizes its connection table
-// by memory; the proxy's own sizing by processors is switched off.
+// proxy returns the KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1). The kernel sizes the conntrack table by
+// memory, so kube-proxy's sizing by CPU count is disabled.
 func (p plan) proxy() object {
 	return object{
 		"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
@@ -161,7 +160,7 @@ func (p plan) proxy() object {
 	}
 }
 
-// encryption is how the API server stores Kubernetes' secrets (apiserver.config.k8s.io/v1). It holds the key.
+// encryption returns the EncryptionConfiguration for Secrets (apiserver.config.k8s.io/v1). It contains the key.
 func encryption(key []byte) ([]byte, error) {
 	return json.Marshal(object{
 		"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
@@ -176,7 +175,7 @@ func encryption(key []byte) ([]byte, error) {
 	})
 }
 
-// network is the pods' network on this node: routed, with addresses of the node's own range (CNI 1.0.0: ptp,
+// network returns the CNI configuration of this node: routed, with addresses from the node's pod CIDR (CNI 1.0.0: ptp,
 // host-local, portmap).
 func (p plan) network(pods string) string {
 	f := settings("", object{
@@ -190,7 +189,7 @@ func (p plan) network(pods string) string {
 	return f.Text
 }
 
-// credentials are files that systemd hands to a service, each under its own name.
+// credentials returns systemd credentials that are named like their files.
 func credentials(names ...string) (list [][2]string) {
 	for _, name := range names {
 		dir := keyDir
@@ -202,27 +201,29 @@ func credentials(names ...string) (list [][2]string) {
 	return list
 }
 
-// confinement denies everything to a service that needs no rights.
+// confinement returns the sandbox of an unprivileged service.
 func confinement() []string {
 	return component.Confinement("DynamicUser=yes", "PrivateDevices=yes", "MemoryDenyWriteExecute=yes",
 		"RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK", "CapabilityBoundingSet=")
 }
 
-func always() []string { return []string{"Restart=always", "RestartSec=1", "LimitNOFILE=1048576"} }
+func restartLines() []string {
+	return []string{"Restart=always", "RestartSec=1", "LimitNOFILE=1048576"}
+}
 
-// units returns the services of this host; stopped from the last to the first, each still has what it needs.
+// units returns the services of this host in dependency order; they are stopped in reverse.
 func (p plan) units() []component.Unit {
-	agent := append(always(), "KillMode=process", "OOMScoreAdjust=-999")
-	if p.divided {
-		agent = append(agent, "ExecStartPre=-/usr/bin/find /"+cpuState+" ! -newer "+keyAt(divisionFile)+" -delete")
+	agent := append(restartLines(), "KillMode=process", "OOMScoreAdjust=-999")
+	if p.cpuManaged {
+		agent = append(agent, "ExecStartPre=-/usr/bin/find /"+cpuState+" ! -newer "+keyAt(cpuLayoutFile)+" -delete")
 	}
-	runtime := component.Unit{Name: "containerd.service"} // of the image, with its configuration
+	runtime := component.Unit{Name: "containerd.service"} // unit and configuration are in the image
 	if p.runtime != "" {
 		runtime.Reads = []string{passwordsConf, passwordsUnit}
 	}
 	first := []component.Unit{runtime}
 	if p.control {
-		first = append(first, p.apiserver(), p.controllers(), p.scheduler())
+		first = append(first, p.apiserver(), p.controllerManager(), p.scheduler())
 	}
 	list := append(append(first, p.volumeUnits()...), []component.Unit{
 		{Name: "kubelet.service", Description: "Kubernetes node agent",
@@ -236,12 +237,12 @@ func (p plan) units() []component.Unit {
 		{Name: "kube-proxy.service", Description: "Kubernetes service addresses",
 			Head:    []string{"StartLimitIntervalSec=0"},
 			Program: []string{"/usr/bin/kube-proxy", "--config=/" + runDir + "/kube-proxy.yaml"},
-			Lines:   append(always(), p.serviceRoute()...),
+			Lines:   append(restartLines(), p.serviceRoute()...),
 			Reads: []string{runDir + "/kube-proxy.yaml", runDir + "/kube-proxy.conf",
 				keyDir + "/" + certProxy + ".crt"}},
 	}...)
 	if p.ingress {
-		list = append(list, p.router())
+		list = append(list, p.haproxy())
 	}
 	return list
 }
@@ -253,9 +254,9 @@ func (p plan) unitNames() (names []string) {
 	return names
 }
 
-// serviceRoute lets the host itself reach services, which the API server does for webhooks. The kernel asks for a
-// route before kube-proxy's rules replace a service's address, and a site without a gateway has none. What they do not
-// replace goes nowhere.
+// serviceRoute lets the host itself reach services, as the API server does for webhooks. The kernel looks up a route
+// before kube-proxy's rules translate a cluster IP, and a site without a gateway has none. Untranslated packets are
+// dropped.
 func (p plan) serviceRoute() []string {
 	route := p.spec.Services + " dev lo"
 	return []string{
@@ -266,7 +267,8 @@ func (p plan) serviceRoute() []string {
 
 func pair(name string) []string { return []string{name + ".crt", name + ".key"} }
 
-// apiserver has its store in the control plane's unit. It cannot end in order once that is gone, so it stops first.
+// apiserver returns the API server's unit. Its store runs in roost-control.service, and it cannot shut down cleanly
+// without it, so it stops first.
 func (p plan) apiserver() component.Unit {
 	keys := append([]string{clusterCA + ".crt", proxyCA + ".crt", nodeCA + ".crt", storeCA + ".crt", accountKey,
 		encryptionFile}, pair(certServer)...)
@@ -275,7 +277,7 @@ func (p plan) apiserver() component.Unit {
 	more := []string{"--audit-policy-file=%d/" + auditFile, "--audit-log-path=-",
 		"--admission-control-config-file=%d/" + admissionFile}
 	if p.spec.OIDC != nil {
-		keys, more = append(keys, signInFile), append(more, "--authentication-config=%d/"+signInFile)
+		keys, more = append(keys, authenticationFile), append(more, "--authentication-config=%d/"+authenticationFile)
 	}
 	return component.Unit{
 		Name: "kube-apiserver.service", Description: "Kubernetes API server", Credentials: credentials(keys...),
@@ -291,7 +293,7 @@ func (p plan) apiserver() component.Unit {
 				strings.TrimSuffix(StorePrefix, "/"),
 			"--etcd-cafile=%d/" + storeCA + ".crt", "--etcd-certfile=%d/" + certToStore + ".crt",
 			"--etcd-keyfile=%d/" + certToStore + ".key",
-			"--etcd-compaction-interval=0", // the site's store keeps its own history short
+			"--etcd-compaction-interval=0", // the site's store compacts itself
 			"--encryption-provider-config=%d/" + encryptionFile,
 			"--kubelet-certificate-authority=%d/" + nodeCA + ".crt", "--kubelet-client-certificate=%d/" +
 				certToKubelet + ".crt",
@@ -304,11 +306,11 @@ func (p plan) apiserver() component.Unit {
 			"--service-account-key-file=%d/" + accountKey, "--service-account-signing-key-file=%d/" + accountKey,
 			"--service-cluster-ip-range=" + p.spec.Services,
 		}, more...),
-		Lines: append(append([]string{"Type=notify", "TimeoutStartSec=10min"}, always()...), confinement()...),
+		Lines: append(append([]string{"Type=notify", "TimeoutStartSec=10min"}, restartLines()...), confinement()...),
 	}
 }
 
-func (p plan) controllers() component.Unit {
+func (p plan) controllerManager() component.Unit {
 	return component.Unit{
 		Name: "kube-controller-manager.service", Description: "Kubernetes controllers",
 		Head: []string{"StartLimitIntervalSec=0"},
@@ -322,9 +324,9 @@ func (p plan) controllers() component.Unit {
 			"--root-ca-file=%d/" + clusterCA + ".crt", "--service-account-private-key-file=%d/" + accountKey,
 			"--allocate-node-cidrs=true", "--cluster-cidr=" + p.spec.Pods, "--node-cidr-mask-size=24",
 			"--service-cluster-ip-range=" + p.spec.Services,
-			fmt.Sprintf("--leader-elect=%v", !p.alone),
+			fmt.Sprintf("--leader-elect=%v", !p.singleController),
 		},
-		Lines: append(always(), confinement()...),
+		Lines: append(restartLines(), confinement()...),
 	}
 }
 
@@ -336,8 +338,8 @@ func (p plan) scheduler() component.Unit {
 			"/usr/bin/kube-scheduler", "--kubeconfig=%d/scheduler.conf",
 			"--authentication-kubeconfig=%d/scheduler.conf",
 			"--authorization-kubeconfig=%d/scheduler.conf", "--bind-address=127.0.0.1", "--profiling=false",
-			fmt.Sprintf("--leader-elect=%v", !p.alone),
+			fmt.Sprintf("--leader-elect=%v", !p.singleController),
 		},
-		Lines: append(always(), confinement()...),
+		Lines: append(restartLines(), confinement()...),
 	}
 }

@@ -10,14 +10,14 @@ import (
 
 // Routes is the machine's routing table.
 type Routes interface {
-	// SetPodRoutes replaces the routes of earlier calls: networks, each with its gateway.
+	// SetPodRoutes replaces the routes of earlier calls with the given networks and their gateways.
 	SetPodRoutes(map[netip.Prefix]netip.Addr) error
 }
 
-// routeEvery is how soon routes come back that were lost with an address or a link, or that networkd removed.
-const routeEvery = 5 * time.Second
+// routeInterval is how often routes are restored that were lost with an address or a link, or that networkd removed.
+const routeInterval = 5 * time.Second
 
-// peerNode is a node, as far as routes to its pods depend on it.
+// peerNode is the subset of a Node that pod routes need.
 type peerNode struct {
 	Metadata meta `json:"metadata"`
 	Spec     struct {
@@ -33,30 +33,30 @@ type nodeAddress struct {
 	Address string `json:"address"`
 }
 
-// route keeps a route to the pods of each other node until ctx ends. Nodes behind a router get none. That is logged,
-// but is no failure of this host: the routers of such a site may know the way.
+// route maintains a route to the pods of each other node until ctx is canceled. Nodes behind a router get none. That
+// is logged, but is not a failure of this host: the site's routers may have the routes.
 func (e *Enforcer) route(ctx context.Context, t *target) {
-	nudge := make(chan struct{}, 1)
-	nodes := &collection[peerNode]{
-		path: "/api/v1/nodes", name: func(n *peerNode) meta { return n.Metadata }, nudge: nudge,
+	notify := make(chan struct{}, 1)
+	nodes := &informer[peerNode]{
+		path: "/api/v1/nodes", name: func(n *peerNode) meta { return n.Metadata }, notify: notify,
 	}
 	var group sync.WaitGroup
 	defer group.Wait()
 	group.Go(func() {
-		nodes.follow(ctx, t.nodes, func(err error) { e.Log.Debug("cannot follow nodes", "error", err) })
+		nodes.run(ctx, t.nodes, func(err error) { e.Log.Debug("cannot watch nodes", "error", err) })
 	})
-	tick := time.NewTicker(routeEvery)
+	tick := time.NewTicker(routeInterval)
 	defer tick.Stop()
 	for logged := ""; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-nudge:
+		case <-notify:
 		case <-tick.C:
 		}
-		all, known := nodes.all()
-		if !known {
-			continue // the routes of the daemon before stay
+		all, synced := nodes.all()
+		if !synced {
+			continue // keep the routes of the previous daemon
 		}
 		switch err := e.Routes.SetPodRoutes(podRoutes(all, t.node, t.network)); {
 		case err == nil:
@@ -68,8 +68,8 @@ func (e *Enforcer) route(ctx context.Context, t *target) {
 	}
 }
 
-// podRoutes returns the gateway for the pods of each node but this one. A node can register with any range, so it gets
-// no route outside the cluster's network, and none that overlaps the range of this node or of an older one.
+// podRoutes returns the gateway for the pods of each other node. A node can register with any pod CIDR, so it gets no
+// route outside the cluster CIDR, and none that overlaps the CIDR of this node or of an older one.
 func podRoutes(nodes map[string]peerNode, self, network string) map[netip.Prefix]netip.Addr {
 	cluster, _ := netip.ParsePrefix(network) // the zero prefix contains nothing
 	var taken []netip.Prefix

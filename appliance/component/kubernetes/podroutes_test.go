@@ -90,9 +90,9 @@ func TestRoutesFollowNodes(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	routes, api := make(routeLog, 100), &remote{base: server.URL, http: server.Client()}
+	routes, api := make(routeLog, 100), &apiClient{base: server.URL, http: server.Client()}
 	e := &Enforcer{Routes: routes, Log: discard()}
-	e.follow(&target{api: api, nodes: api, node: "one", network: "10.244.0.0/16", key: "k"})
+	e.setTarget(&target{api: api, nodes: api, node: "one", network: "10.244.0.0/16", key: "k"})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- e.Run(ctx) }()
@@ -102,6 +102,6 @@ func TestRoutesFollowNodes(t *testing.T) {
 	events <- `{"type":"MODIFIED","object":` + nodeText("two", 2026, "10.244.1.0/24", "10.77.0.9") + "}"
 	events <- `{"type":"DELETED","object":` + nodeText("three", 2026, "10.244.2.0/24", "10.77.0.4") + "}"
 	routes.await(t, "map[10.244.1.0/24:10.77.0.9]")
-	e.follow(nil)
+	e.setTarget(nil)
 	routes.await(t, "map[]")
 }

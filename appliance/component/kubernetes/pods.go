@@ -22,7 +22,7 @@ type podCondition struct {
 	Since   time.Time `json:"lastTransitionTime"`
 }
 
-// containerState is what the kubelet says of a container (core/v1, ContainerStatus).
+// containerState is the subset of a core/v1 ContainerStatus that alarms need.
 type containerState struct {
 	Name     string `json:"name"`
 	Image    string `json:"image"`
@@ -43,17 +43,17 @@ type containerState struct {
 }
 
 const (
-	// A container that crashes again and again runs between two crashes, and counts as failing for a moment after each.
+	// A container in a crash loop runs between crashes, so it counts as failing for a while after each.
 	crashCount  = 3
 	crashRecent = 2 * time.Minute
 
-	startPatience = 15 * time.Minute // for images and volumes before the first container starts
-	readyPatience = 15 * time.Minute // for a readiness check
-	endPatience   = 10 * time.Minute // after the time that a pod has to end
+	startTimeout     = 15 * time.Minute // for images and volumes before the first container starts
+	readyTimeout     = 15 * time.Minute // for a readiness probe
+	terminateTimeout = 10 * time.Minute // after the pod's grace period
 )
 
-// homeless returns the condition of a pod that no node can run; nil for others.
-func (p *pod) homeless() *podCondition {
+// unschedulable returns the PodScheduled condition of an unschedulable pod; nil for other pods.
+func (p *pod) unschedulable() *podCondition {
 	for i, c := range p.Status.Conditions {
 		if c.Type == "PodScheduled" && c.Status == "False" && c.Reason == "Unschedulable" {
 			return &p.Status.Conditions[i]
@@ -62,19 +62,19 @@ func (p *pod) homeless() *podCondition {
 	return nil
 }
 
-// ailment returns why a pod does not do its work, and since when, if that is known. It returns nothing for a pod that
-// works, has ended, or may still start.
-func (p *pod) ailment(now time.Time) (why string, since time.Time) {
+// failure returns why a pod is failing and, if known, since when. The reason is empty for a pod that is healthy, has
+// finished, or may still start.
+func (p *pod) failure(now time.Time) (cause string, since time.Time) {
 	m := p.Metadata
 	switch {
 	case p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed":
 		return "", since
-	case !m.Deleted.IsZero() && now.Sub(m.Deleted) > endPatience:
-		return "should have ended, but has not", m.Deleted
+	case !m.Deleted.IsZero() && now.Sub(m.Deleted) > terminateTimeout:
+		return "is stuck terminating", m.Deleted
 	case !m.Deleted.IsZero():
 		return "", since
 	}
-	if c := p.homeless(); c != nil {
+	if c := p.unschedulable(); c != nil {
 		message, _, _ := strings.Cut(c.Message, " preemption:")
 		return "no node can run it: " + strings.TrimSuffix(message, "."), c.Since
 	}
@@ -85,22 +85,22 @@ func (p *pod) ailment(now time.Time) (why string, since time.Time) {
 		}
 	}
 	for _, c := range slices.Concat(p.Status.InitContainers, p.Status.Containers) {
-		if why := c.ailment(now); why != "" {
-			return why, since
+		if cause := c.failure(now); cause != "" {
+			return cause, since
 		}
 	}
 	started := slices.ContainsFunc(p.Status.Containers, func(c containerState) bool { return c.State.Waiting == nil })
 	switch {
-	case p.Status.Phase == "Pending" && !started && p.Spec.NodeName != "" && now.Sub(m.Created) > startPatience:
+	case p.Status.Phase == "Pending" && !started && p.Spec.NodeName != "" && now.Sub(m.Created) > startTimeout:
 		return "still waits for an image, a volume or an init container", m.Created
-	case p.Status.Phase == "Running" && ready.Status == "False" && now.Sub(ready.Since) > readyPatience:
-		return "runs, but its readiness check fails", ready.Since
+	case p.Status.Phase == "Running" && ready.Status == "False" && now.Sub(ready.Since) > readyTimeout:
+		return "is running, but its readiness probe fails", ready.Since
 	}
 	return "", since
 }
 
-// ailment returns why a container does not run. The text stays the same from one try to the next.
-func (c *containerState) ailment(now time.Time) string {
+// failure returns why a container is not running. The text is stable across retries.
+func (c *containerState) failure(now time.Time) string {
 	reason, message := "", ""
 	if c.State.Waiting != nil {
 		reason, message = c.State.Waiting.Reason, c.State.Waiting.Message
@@ -111,7 +111,7 @@ func (c *containerState) ailment(now time.Time) string {
 	switch reason {
 	case "ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "RegistryUnavailable",
 		"ImageInspectError", "SignatureValidationFailed":
-		return "image " + c.Image + " cannot be fetched"
+		return "image " + c.Image + " cannot be pulled"
 	case "CreateContainerConfigError", "CreateContainerError", "RunContainerError", "PreStartHookError",
 		"PostStartHookError":
 		return fmt.Sprintf("container %s cannot start: %s", c.Name, cmp.Or(message, reason))
@@ -122,17 +122,17 @@ func (c *containerState) ailment(now time.Time) string {
 	case !crashing:
 		return ""
 	case last == nil:
-		return fmt.Sprintf("container %s ends again and again", c.Name)
+		return fmt.Sprintf("container %s keeps crashing", c.Name)
 	case last.Reason == "OOMKilled":
-		return fmt.Sprintf("container %s ends again and again, because it needs more memory than its limit", c.Name)
+		return fmt.Sprintf("container %s keeps crashing because it exceeds its memory limit", c.Name)
 	}
-	return fmt.Sprintf("container %s ends again and again, last with exit code %d", c.Name, last.Code)
+	return fmt.Sprintf("container %s keeps crashing, last with exit code %d", c.Name, last.Code)
 }
 
-// numbered is the name of a job that a CronJob made: it ends with the time in minutes.
-var numbered = regexp.MustCompile(`^(.+)-[0-9]{8,}$`)
+// cronJobName matches the name of a Job that a CronJob created, which ends with the time in minutes.
+var cronJobName = regexp.MustCompile(`^(.+)-[0-9]{8,}$`)
 
-// workload returns what a pod is a copy of, such as a Deployment. It is the pod itself if nothing made it.
+// workload returns the workload that owns a pod, such as a Deployment, or the pod itself if it has no owner.
 func (p *pod) workload() (kind, name string) {
 	m := p.Metadata
 	if len(m.Owners) == 0 || m.Owners[0].Kind == "Node" {
@@ -142,24 +142,24 @@ func (p *pod) workload() (kind, name string) {
 	if hash := m.Labels["pod-template-hash"]; kind == "ReplicaSet" && hash != "" && strings.HasSuffix(name, "-"+hash) {
 		return "Deployment", strings.TrimSuffix(name, "-"+hash)
 	}
-	if found := numbered.FindStringSubmatch(name); kind == "Job" && found != nil {
+	if found := cronJobName.FindStringSubmatch(name); kind == "Job" && found != nil {
 		return "CronJob", found[1]
 	}
 	return kind, name
 }
 
-// failing are the pods of one workload that do not work.
+// failing summarizes the failing pods of one workload.
 type failing struct {
 	namespace, kind, name string
 
 	pods, all int
-	first     string // of the pods, by name
-	why       string // of the first one
+	first     string // first failing pod by name
+	cause     string // why the first pod fails
 	since     time.Time
 }
 
-// ailing returns the workloads with pods that do not work. People want to hear of a Deployment once, not of 500 pods.
-func ailing(pods map[string]pod, now time.Time) []*failing {
+// failingWorkloads returns the workloads with failing pods, so that a Deployment raises one alarm instead of 500.
+func failingWorkloads(pods map[string]pod, now time.Time) []*failing {
 	found := map[string]*failing{}
 	for _, key := range slices.Sorted(maps.Keys(pods)) {
 		p := pods[key]
@@ -174,12 +174,12 @@ func ailing(pods map[string]pod, now time.Time) []*failing {
 			found[id] = w
 		}
 		w.all++
-		why, since := p.ailment(now)
-		if why == "" {
+		cause, since := p.failure(now)
+		if cause == "" {
 			continue
 		}
 		if w.pods++; w.first == "" {
-			w.first, w.why = p.Metadata.Name, why
+			w.first, w.cause = p.Metadata.Name, cause
 		}
 		if !since.IsZero() && (w.since.IsZero() || since.Before(w.since)) {
 			w.since = since
@@ -191,13 +191,13 @@ func ailing(pods map[string]pod, now time.Time) []*failing {
 	})
 }
 
-func (w *failing) tell(f *component.Faults) {
-	who := fmt.Sprintf("pod %s in %s", w.name, w.namespace)
+func (w *failing) report(f *component.Faults) {
+	subject := fmt.Sprintf("pod %s in %s", w.name, w.namespace)
 	if w.kind != "pod" {
-		who = fmt.Sprintf("%d of %d pods of %s %s in %s", w.pods, w.all, w.kind, w.name, w.namespace)
+		subject = fmt.Sprintf("%d of %d pods of %s %s in %s", w.pods, w.all, w.kind, w.name, w.namespace)
 	}
 	c := f.Add("kubernetes-pod-failing", "kubernetes/pod/"+w.namespace+"/"+w.name,
-		component.Names{"POD": w.first, "NAMESPACE": w.namespace}, who+": "+w.why)
+		component.Names{"POD": w.first, "NAMESPACE": w.namespace}, subject+": "+w.cause)
 	c.Since = w.since
 	if w.namespace == "kube-system" {
 		c.Severity = api.Major

@@ -11,13 +11,13 @@ import (
 const (
 	admissionFile = "admission.conf"
 
-	// defaultSecurity has the Pod Security level that applies if the configuration names none. It is created with the
-	// cluster's authority and kept with its secrets, so clusters of earlier releases do not have it. A default in the
+	// defaultSecurity stores the Pod Security level that applies if the configuration sets none. It is created with
+	// the cluster's CA and stored with its secrets, so clusters from earlier releases do not have it. A default in the
 	// configuration would be lost whenever an earlier release or an incomplete file replaces the configuration.
 	defaultSecurity = "pod-security"
 )
 
-// securityLevel returns the Pod Security level of the cluster; empty for an old cluster for which nobody chose one.
+// securityLevel returns the Pod Security level of the cluster; empty for an old cluster without one.
 func (h *Host) securityLevel(k *spec.Kubernetes) string {
 	level, _ := h.Keys.Read(defaultSecurity) // the step "keys" fails if the directory is unreadable
 	return cmp.Or(k.PodSecurity, string(level))

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The objects that policies and alarms speak of, as much of them as decides (core/v1, networking.k8s.io/v1).
+// These types are the subsets of core/v1 and networking.k8s.io/v1 objects that policies and alarms need.
 
 type meta struct {
 	Namespace string            `json:"namespace"`
@@ -16,7 +16,7 @@ type meta struct {
 	Labels    map[string]string `json:"labels"`
 
 	Created time.Time `json:"creationTimestamp,omitzero"`
-	Deleted time.Time `json:"deletionTimestamp,omitzero"` // when it should have ended
+	Deleted time.Time `json:"deletionTimestamp,omitzero"` // end of the grace period
 	Owners  []struct {
 		Kind string `json:"kind"`
 		Name string `json:"name"`
@@ -50,7 +50,7 @@ type pod struct {
 }
 
 type container struct {
-	// of an init container: Always makes it a sidecar, which runs as long as the pod
+	// Always makes an init container a sidecar, which runs as long as the pod
 	RestartPolicy string `json:"restartPolicy"`
 	Ports         []struct {
 		Name          string `json:"name"`
@@ -65,7 +65,7 @@ type container struct {
 	} `json:"securityContext"`
 }
 
-// serving are the containers whose ports are the pod's.
+// serving returns the containers whose ports belong to the pod: sidecars and regular containers.
 func (p *pod) serving() []container {
 	sidecars := slices.DeleteFunc(
 		slices.Clone(p.Spec.InitContainers),
@@ -88,7 +88,7 @@ type policy struct {
 	} `json:"spec"`
 }
 
-// rule is one of ingress (From) or egress (To).
+// rule is an ingress (From) or egress (To) rule.
 type rule struct {
 	From  []peer       `json:"from"`
 	To    []peer       `json:"to"`
@@ -119,7 +119,7 @@ type selector struct {
 	} `json:"matchExpressions"`
 }
 
-// matches reports whether labels are selected. An operator that is not known selects nothing.
+// matches reports whether the selector matches labels. An unknown operator matches nothing.
 func (s *selector) matches(labels map[string]string) bool {
 	for key, value := range s.MatchLabels {
 		if have, ok := labels[key]; !ok || have != value {
@@ -146,21 +146,21 @@ func (s *selector) matches(labels map[string]string) bool {
 	return true
 }
 
-// world is all that the rules of one node are made of.
-type world struct {
+// snapshot has all inputs for the rules of one node.
+type snapshot struct {
 	node       string
 	pods       map[string]pod       // by namespace/name
 	namespaces map[string]namespace // by name
 	policies   map[string]policy    // by namespace/name
-	network    string               // of all pods of the cluster
+	network    string               // cluster CIDR
 }
 
-// table is the name of ours in nftables.
+// table is the name of our nftables table.
 const table = "inet roost-kubernetes"
 
 // direction is ingress or egress, seen from the pod that policies isolate.
 type direction struct {
-	name  string // of the policy type
+	name  string // policy type
 	chain string // prefix of the pods' chains
 	peer  string // match of the other side's address
 	own   string // match of the pod's address
@@ -174,17 +174,17 @@ func directions() []direction {
 	}
 }
 
-// ruleset returns the table of this node as a whole, for nft -f (nft(8)). It replaces the table in one transaction.
-// The same world gives the same text.
+// ruleset returns the complete table of this node for nft -f (nft(8)). It replaces the table in one transaction. The
+// output is deterministic.
 //
-// Only pods that a policy isolates have a chain: it returns what a policy allows and drops the rest; a packet passes
-// when neither the sender's chain nor the receiver's drops it. What belongs to a connection that was allowed passes.
-// Packets from and to the node itself do not come here, as the API wants it.
+// Only pods that a policy isolates have a chain, which returns for allowed traffic and drops the rest. A packet passes
+// if neither the sender's nor the receiver's chain drops it. Packets of established connections pass. Traffic from and
+// to the node itself bypasses these chains, as the API specifies.
 //
-// A pod has its address before the API knows of it. So where any policy isolates in a direction, a pod of this node
-// that is not judged yet neither sends nor receives: it is opened in the transaction that brings its chains (Network
-// Policies, "Pod lifecycle").
-func (w world) ruleset() string {
+// A pod gets its address before the API has it. So if any policy isolates in a direction, a local pod that has not
+// been evaluated yet can neither send nor receive. The transaction that adds its chains unblocks it (Network Policies,
+// "Pod lifecycle").
+func (w snapshot) ruleset() string {
 	var chains, jumps strings.Builder
 	pods := w.live()
 	local := slices.DeleteFunc(slices.Clone(pods), func(p pod) bool { return p.Spec.NodeName != w.node })
@@ -222,7 +222,7 @@ func (w world) ruleset() string {
 }
 
 // live returns the pods that have an address of their own, by address.
-func (w world) live() (list []pod) {
+func (w snapshot) live() (list []pod) {
 	for _, p := range w.pods {
 		address, err := netip.ParseAddr(p.Status.PodIP)
 		if err == nil && address.Is4() && !p.Spec.HostNetwork && p.Status.Phase != "Succeeded" &&
@@ -235,7 +235,7 @@ func (w world) live() (list []pod) {
 }
 
 // allowed returns the matches that policies allow to, or from, one pod, and whether any policy isolates it.
-func (w world) allowed(d direction, p pod, pods []pod) (lines []string, isolated bool) {
+func (w snapshot) allowed(d direction, p pod, pods []pod) (lines []string, isolated bool) {
 	for _, name := range sortedKeys(w.policies) {
 		policy := w.policies[name]
 		if policy.Metadata.Namespace != p.Metadata.Namespace || !policy.Spec.PodSelector.matches(p.Metadata.Labels) ||
@@ -255,8 +255,8 @@ func (w world) allowed(d direction, p pod, pods []pod) (lines []string, isolated
 	return slices.Compact(lines), isolated
 }
 
-// isolates reports whether any policy of the cluster is of the type.
-func (w world) isolates(kind string) bool {
+// isolates reports whether any policy of the cluster has the policy type.
+func (w snapshot) isolates(kind string) bool {
 	for _, p := range w.policies {
 		if p.isolates(kind) {
 			return true
@@ -265,8 +265,8 @@ func (w world) isolates(kind string) bool {
 	return false
 }
 
-// isolates reports whether the policy is of the type. Without types it is of ingress, and of egress where it has such
-// rules.
+// isolates reports whether the policy has the policy type. Without explicit types it has Ingress, and also Egress if
+// it has egress rules.
 func (p policy) isolates(kind string) bool {
 	if len(p.Spec.PolicyTypes) > 0 {
 		return slices.Contains(p.Spec.PolicyTypes, kind)
@@ -275,7 +275,7 @@ func (p policy) isolates(kind string) bool {
 }
 
 // expand returns a rule's matches: every kind of peer with every port.
-func (w world) expand(d direction, p pod, space string, r rule, pods []pod) (lines []string) {
+func (w snapshot) expand(d direction, p pod, ns string, r rule, pods []pod) (lines []string) {
 	peers := r.From
 	if d.name == "Egress" {
 		peers = r.To
@@ -290,7 +290,7 @@ func (w world) expand(d direction, p pod, space string, r rule, pods []pod) (lin
 			continue
 		}
 		for _, other := range pods {
-			if w.selects(peer, space, other) {
+			if w.selects(peer, ns, other) {
 				selected = append(selected, other)
 			}
 		}
@@ -304,7 +304,7 @@ func (w world) expand(d direction, p pod, space string, r rule, pods []pod) (lin
 	}
 	for _, port := range ports {
 		matched := port.match(p)
-		if _, named := port.Port.(string); named && d.name == "Egress" { // the name is of the other pod's ports
+		if _, named := port.Port.(string); named && d.name == "Egress" { // the name refers to a port of the peer
 			others := selected
 			if len(peers) == 0 {
 				others = pods
@@ -328,7 +328,7 @@ func (w world) expand(d direction, p pod, space string, r rule, pods []pod) (lin
 	return lines
 }
 
-// join is a line of matches; one that matches everything is said in full.
+// join combines matches into one rule. A rule that matches everything gets an explicit match.
 func join(matches ...string) string {
 	line := strings.Join(slices.DeleteFunc(matches, func(s string) bool { return s == "" }), " ")
 	if line == "" {
@@ -345,9 +345,9 @@ func addresses(pods []pod) (list []string) {
 	return slices.Compact(list)
 }
 
-// selects reports whether a peer of a policy in space means the pod.
-func (w world) selects(peer peer, space string, p pod) bool {
-	if peer.NamespaceSelector == nil && p.Metadata.Namespace != space {
+// selects reports whether a peer of a policy in the namespace ns selects the pod.
+func (w snapshot) selects(peer peer, ns string, p pod) bool {
+	if peer.NamespaceSelector == nil && p.Metadata.Namespace != ns {
 		return false
 	}
 	if peer.NamespaceSelector != nil &&
@@ -357,7 +357,7 @@ func (w world) selects(peer peer, space string, p pod) bool {
 	return peer.PodSelector == nil || peer.PodSelector.matches(p.Metadata.Labels)
 }
 
-// block matches an address range without its exceptions; ranges of IPv6 match nothing.
+// block matches a CIDR without its exceptions. IPv6 CIDRs match nothing.
 func block(d direction, cidr string, except []string) string {
 	prefix, err := netip.ParsePrefix(cidr)
 	if err != nil || !prefix.Addr().Is4() {
@@ -371,13 +371,13 @@ func block(d direction, cidr string, except []string) string {
 	}
 	match := d.peer + " " + prefix.Masked().String()
 	slices.Sort(holes)
-	for _, hole := range slices.Compact(holes) { // not one set of them: those of a set must not overlap
+	for _, hole := range slices.Compact(holes) { // not a set, whose elements must not overlap
 		match += " " + d.peer + " != " + hole
 	}
 	return match
 }
 
-// match returns the matches of a port on the pod whose port it is; none when the pod has no port of that name.
+// match returns the matches for a port of a pod; none if the pod has no port with that name.
 func (p policyPort) match(of pod) (list []string) {
 	protocol := strings.ToLower(p.Protocol)
 	switch protocol {

@@ -16,8 +16,8 @@ import (
 )
 
 // parseWorld reads Kubernetes objects in YAML.
-func parseWorld(text string) (world, error) {
-	w := world{node: "one", network: "10.244.0.0/16", pods: map[string]pod{}, namespaces: map[string]namespace{},
+func parseWorld(text string) (snapshot, error) {
+	w := snapshot{node: "one", network: "10.244.0.0/16", pods: map[string]pod{}, namespaces: map[string]namespace{},
 		policies: map[string]policy{}}
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	for {

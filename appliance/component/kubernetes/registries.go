@@ -15,9 +15,9 @@ import (
 	"roost/appliance/spec"
 )
 
-// containerd looks in two directories for how to reach a registry, at every pull (config_path in the image's
-// settings): in /etc/containerd/certs.d, which is left to others, and then in ours. It takes passwords only from its
-// own settings, which are then the image's with the passwords added, in a file that only root may read.
+// At every pull, containerd reads registry hosts from two directories (config_path in the image's configuration):
+// first /etc/containerd/certs.d, which is left to users, then ours. It reads passwords only from its main
+// configuration, so that is replaced by a root-only copy with the passwords added.
 const (
 	registriesDir = runDir + "/certs.d"
 	runtimeConf   = "etc/containerd/config.toml"
@@ -26,7 +26,7 @@ const (
 	passwordsUnit = runtimeExtra + "/passwords.conf"
 )
 
-// registryFiles are the settings of the registries (hosts.toml of containerd 1.7 and 2).
+// registryFiles returns the registry host configuration (hosts.toml of containerd 1.7 and 2).
 func (p plan) registryFiles() []component.File {
 	var files []component.File
 	for _, r := range p.spec.Registries {
@@ -60,7 +60,7 @@ func (p plan) registryFiles() []component.File {
 	return files
 }
 
-// mirror is a registry that is asked in place of another. What else it needs is in its own entry.
+// mirror returns the host entry of a mirror. Its scheme and CA come from the mirror's own registry entry.
 func (p plan) mirror(mirror string) string {
 	host, path, _ := strings.Cut(mirror, "/")
 	scheme, rest := "https", ""
@@ -73,13 +73,13 @@ func (p plan) mirror(mirror string) string {
 		}
 	}
 	url := scheme + "://" + host
-	if path != "" { // as proxies of several registries have it
+	if path != "" { // used by proxies of several registries
 		url, rest = url+"/v2/"+path, rest+"  override_path = true\n"
 	}
 	return "[host." + quoted(url) + "]\n  capabilities = [\"pull\", \"resolve\"]\n" + rest
 }
 
-// passwords are those of the registries as containerd's settings have them.
+// passwords returns the registry credentials as containerd configuration.
 func (p plan) passwords() string {
 	var text strings.Builder
 	for _, r := range p.spec.Registries {
@@ -88,7 +88,7 @@ func (p plan) passwords() string {
 		}
 		host := r.Name
 		if host == "docker.io" {
-			host = "registry-1.docker.io" // where containerd finds it
+			host = "registry-1.docker.io" // the host that containerd contacts
 		}
 		fmt.Fprintf(
 			&text,
@@ -101,7 +101,7 @@ func (p plan) passwords() string {
 	return text.String()
 }
 
-// quoted is a string of TOML: without control characters, one of JSON is that too.
+// quoted returns a TOML string. Without control characters, a JSON string is one.
 func quoted(text string) string {
 	b, err := json.Marshal(text)
 	if err != nil {
@@ -110,7 +110,7 @@ func quoted(text string) string {
 	return string(b)
 }
 
-// runtimeSettings returns the image's settings of containerd where they are to have passwords, else nothing.
+// runtimeSettings returns the image's containerd configuration if passwords must be added; otherwise it is empty.
 func (h *Host) runtimeSettings(k spec.Kubernetes) (string, error) {
 	if !slices.ContainsFunc(k.Registries, func(r spec.Registry) bool { return r.Password != "" }) {
 		return "", nil
@@ -122,8 +122,8 @@ func (h *Host) runtimeSettings(k spec.Kubernetes) (string, error) {
 	return strings.TrimRight(string(text), "\n") + "\n", nil
 }
 
-// oldRegistries are the files of registries that the configuration no longer names.
-func (b *bringUp) oldRegistries() (old []string, err error) {
+// oldRegistries lists the files of registries that are no longer configured.
+func (b *reconciler) oldRegistries() (old []string, err error) {
 	wanted := b.registryFiles()
 	for _, root := range []string{registriesDir, passwordsConf, runtimeExtra} {
 		err := filepath.WalkDir(b.path(root), func(path string, entry fs.DirEntry, err error) error {
@@ -145,7 +145,7 @@ func (b *bringUp) oldRegistries() (old []string, err error) {
 	return old, nil
 }
 
-func (b *bringUp) onlyWanted(context.Context) error {
+func (b *reconciler) hasNoOldRegistries(context.Context) error {
 	old, err := b.oldRegistries()
 	if err == nil && len(old) > 0 {
 		err = fmt.Errorf("%s belongs to a registry that is no longer configured", old[0])
@@ -153,8 +153,8 @@ func (b *bringUp) onlyWanted(context.Context) error {
 	return err
 }
 
-// forget removes outdated settings. containerd is restarted without the passwords; containers keep running.
-func (b *bringUp) forget(ctx context.Context) error {
+// removeOldRegistries removes outdated files. containerd restarts without the passwords; containers keep running.
+func (b *reconciler) removeOldRegistries(ctx context.Context) error {
 	old, err := b.oldRegistries()
 	if err != nil {
 		return err
@@ -165,8 +165,8 @@ func (b *bringUp) forget(ctx context.Context) error {
 		}
 	}
 	for _, path := range old {
-		// An empty directory would still keep the registry from having the mirrors of all others.
-		if dir := filepath.Dir(path); filepath.Dir(dir) == b.path(registriesDir) && b.emptied(dir) {
+		// An empty directory would still override the default mirrors for this registry.
+		if dir := filepath.Dir(path); filepath.Dir(dir) == b.path(registriesDir) && b.isUnusedDir(dir) {
 			path = dir
 		}
 		if err := os.RemoveAll(path); err != nil {
@@ -176,8 +176,8 @@ func (b *bringUp) forget(ctx context.Context) error {
 	return nil
 }
 
-// emptied reports whether no registry that is wanted has its settings in a directory.
-func (b *bringUp) emptied(dir string) bool {
+// isUnusedDir reports whether no configured registry has files in a directory.
+func (b *reconciler) isUnusedDir(dir string) bool {
 	return !slices.ContainsFunc(b.registryFiles(), func(f component.File) bool {
 		return filepath.Dir(b.path(f.Path)) == dir
 	})

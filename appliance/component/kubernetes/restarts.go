@@ -29,7 +29,7 @@ func Restarts(h *api.Host, before, after *spec.Config, storage func(*spec.Config
 	})
 }
 
-// predict returns what a host would deploy, as far as that depends on its configuration.
+// predict returns the parts of a host's deployment that depend on its configuration.
 func predict(h *api.Host, c *spec.Config, storage func(*spec.Config, int64) int64) component.Deployment {
 	if c.Kubernetes == nil {
 		return component.Deployment{}

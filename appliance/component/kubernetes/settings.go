@@ -2,16 +2,15 @@ package kubernetes
 
 import "roost/appliance/spec"
 
-// What people may have otherwise: the kubelet's limits, who signs in by OpenID Connect, and what the API server notes
-// of its requests.
+// This file renders the user's settings: kubelet limits, OpenID Connect authentication, and the audit policy.
 
 const (
-	signInFile = "authentication.conf"
-	auditFile  = "audit.conf"
+	authenticationFile = "authentication.conf"
+	auditFile          = "audit.conf"
 )
 
-// adjust changes the kubelet's settings to what the configuration says.
-func adjust(settings object, k *spec.Kubelet) {
+// overrideKubelet applies the configured overrides to the kubelet's configuration.
+func overrideKubelet(settings object, k *spec.Kubelet) {
 	if k == nil {
 		return
 	}
@@ -29,9 +28,9 @@ func adjust(settings object, k *spec.Kubelet) {
 	}
 }
 
-// signIn is whose tokens the API server takes (apiserver.config.k8s.io/v1). Users and groups have a prefix: an issuer
-// that names one system:masters gives nobody the cluster.
-func signIn(o spec.OIDC) object {
+// authentication returns the AuthenticationConfiguration (apiserver.config.k8s.io/v1). Users and groups get a prefix,
+// so that an issuer cannot grant system:masters.
+func authentication(o spec.OIDC) object {
 	o = o.Defaults()
 	issuer := object{"url": o.Issuer, "audiences": []string{o.Client}}
 	if o.Authority != "" {
@@ -49,22 +48,22 @@ func signIn(o spec.OIDC) object {
 	}
 }
 
-// audit is what the API server notes in the journal (audit.k8s.io/v1).
+// audit returns the audit policy (audit.k8s.io/v1).
 func (p plan) audit() object {
 	var rules []spec.AuditRule
 	if p.spec.Audit != nil {
 		rules = p.spec.Audit.Rules
 	}
 	if len(rules) == 0 {
-		rules = changes()
+		rules = defaultAuditRules()
 	}
 	return object{"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "omitStages": []string{"RequestReceived"},
 		"rules": rules}
 }
 
-// changes are the rules that tell who changed what. Most writes are the cluster's own upkeep: leases, events, the
-// states of nodes and pods, what follows from a deployment. They would leave the journal no room for the others.
-func changes() []spec.AuditRule {
+// defaultAuditRules log changes and their authors. They omit the cluster's own writes (leases, events, node and pod
+// status, objects that controllers derive), which are the majority and would flood the journal.
+func defaultAuditRules() []spec.AuditRule {
 	return []spec.AuditRule{
 		{Level: "None", Verbs: []string{"get", "list", "watch"}},
 		{Level: "None", UserGroups: []string{"system:nodes"}},

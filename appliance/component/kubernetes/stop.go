@@ -12,29 +12,29 @@ import (
 	"roost/appliance/spec"
 )
 
-// forCritical is the part of the time for pods to end that critical ones have, which others may need: they end after
-// all others. Each pod has what it asks for (terminationGracePeriodSeconds), but no more than its part. logind waits
-// for the whole, and for a moment more (InhibitDelayMaxSec in the image).
-func forCritical(grace time.Duration) time.Duration {
+// criticalGrace returns the part of the shutdown grace period for critical pods, which terminate last because others
+// may need them. Each pod gets its terminationGracePeriodSeconds, capped by its part. logind waits slightly longer
+// than the total (InhibitDelayMaxSec in the image).
+func criticalGrace(grace time.Duration) time.Duration {
 	return min(30*time.Second, grace/3).Truncate(time.Second)
 }
 
-// stopping has the kubelet end pods before the machine goes down, in order: it delays logind until preStop hooks have
-// run, containers have answered SIGTERM or had their time, and volumes are unmounted (Kubernetes' documentation, "Node
+// gracefulShutdown returns the kubelet settings for graceful node shutdown. The kubelet inhibits logind until preStop
+// hooks have run, containers have exited or timed out, and volumes are unmounted (Kubernetes documentation, "Node
 // shutdowns").
-func stopping(grace time.Duration) object {
+func gracefulShutdown(grace time.Duration) object {
 	return object{
 		"shutdownGracePeriod":             grace.String(),
-		"shutdownGracePeriodCriticalPods": forCritical(grace).String(),
+		"shutdownGracePeriodCriticalPods": criticalGrace(grace).String(),
 	}
 }
 
-// guest is a pod on this host, as far as its end goes.
-type guest struct {
+// nodePod is the subset of a pod on this host that drain and shutdown need.
+type nodePod struct {
 	Metadata struct {
 		Name            string `json:"name"`
 		Namespace       string `json:"namespace"`
-		Deleted         string `json:"deletionTimestamp"` // since when it is ending
+		Deleted         string `json:"deletionTimestamp"` // set while it is terminating
 		OwnerReferences []struct {
 			Kind string `json:"kind"`
 		} `json:"ownerReferences"`
@@ -43,7 +43,7 @@ type guest struct {
 		Grace    int64  `json:"terminationGracePeriodSeconds"`
 		Priority string `json:"priorityClassName"`
 		Volumes  []struct {
-			Scratch *struct {
+			EmptyDir *struct {
 				Medium string `json:"medium"`
 			} `json:"emptyDir"`
 		} `json:"volumes"`
@@ -53,17 +53,17 @@ type guest struct {
 	} `json:"status"`
 }
 
-func (g guest) String() string { return g.Metadata.Namespace + "/" + g.Metadata.Name }
+func (g nodePod) String() string { return g.Metadata.Namespace + "/" + g.Metadata.Name }
 
-// Stop reports what a restart of this host means for its pods.
+// Stop reports the effects of a restart of this host on its pods.
 func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.Stop, error) {
 	p, err := h.plan(c)
 	if err != nil {
 		return api.Stop{}, err
 	}
-	b := &bringUp{Host: h, plan: p}
-	var pods []guest
-	err = b.ask(certKubelet, func(r *remote) (err error) {
+	b := &reconciler{Host: h, plan: p}
+	var pods []nodePod
+	err = b.withClient(certKubelet, func(r *apiClient) (err error) {
 		pods, err = podsOf(ctx, r, h.Node)
 		return err
 	})
@@ -71,59 +71,59 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.Stop, error) {
 		return api.Stop{}, errors.Join(errors.New("cannot list the pods of this host"), err)
 	}
 	grace := p.spec.Kubelet.Grace()
-	return stops(pods, p.control && p.alone, grace-forCritical(grace)), nil
+	return stops(pods, p.control && p.singleController, grace-criticalGrace(grace)), nil
 }
 
-// stops returns the effects of a restart on pods. master is whether the cluster has no other control plane, patience
-// the longest time that a pod gets to end.
-func stops(pods []guest, master bool, patience time.Duration) (out api.Stop) {
-	if master {
+// stops returns the effects of a restart on pods. onlyControlPlane is whether the cluster has no other control plane;
+// maxGrace is the longest grace period that a pod gets.
+func stops(pods []nodePod, onlyControlPlane bool, maxGrace time.Duration) (out api.Stop) {
+	if onlyControlPlane {
 		out.Stops = append(out.Stops, "the Kubernetes API")
 	}
-	var alone, scratch, impatient []string
-	running, loads := 0, 0
+	var unmanaged, scratch, cutShort []string
+	running, workloads := 0, 0
 	for _, p := range pods {
-		if p.ended() {
+		if p.finished() {
 			continue
 		}
 		running++
-		if !p.stays() {
-			loads++
+		if !p.skipsDrain() {
+			workloads++
 		}
 		if len(p.Metadata.OwnerReferences) == 0 {
-			alone = append(alone, p.String())
+			unmanaged = append(unmanaged, p.String())
 		}
 		for _, v := range p.Spec.Volumes {
-			if v.Scratch != nil && v.Scratch.Medium == "" && !slices.Contains(scratch, p.Metadata.Namespace) {
+			if v.EmptyDir != nil && v.EmptyDir.Medium == "" && !slices.Contains(scratch, p.Metadata.Namespace) {
 				scratch = append(scratch, p.Metadata.Namespace)
 			}
 		}
-		if time.Duration(p.Spec.Grace)*time.Second > patience {
-			impatient = append(impatient, p.String())
+		if time.Duration(p.Spec.Grace)*time.Second > maxGrace {
+			cutShort = append(cutShort, p.String())
 		}
 	}
 	if running == 0 {
 		return out
 	}
-	if loads > 0 {
-		out.Loads = append(out.Loads, fmt.Sprintf("%d pods", loads))
+	if workloads > 0 {
+		out.Loads = append(out.Loads, fmt.Sprintf("%d pods", workloads))
 	}
 	out.Stops = append(
 		out.Stops,
 		"all pods on this host, after their preStop hooks, SIGTERM and grace periods",
 	)
 	out.Stays = append(out.Stays, "persistent volumes of pods")
-	if len(impatient) > 0 {
+	if len(cutShort) > 0 {
 		out.Lost = append(
 			out.Lost,
 			fmt.Sprintf("work of pods whose grace period is longer than the %s that they get: %s",
-				patience, names(impatient)),
+				maxGrace, names(cutShort)),
 		)
 	}
-	if len(alone) > 0 {
+	if len(unmanaged) > 0 {
 		out.Lost = append(
 			out.Lost,
-			"pods without a controller such as a Deployment, which are not started again: "+names(alone),
+			"pods without a controller such as a Deployment, which are not started again: "+names(unmanaged),
 		)
 	}
 	if len(scratch) > 0 {
@@ -132,12 +132,12 @@ func stops(pods []guest, master bool, patience time.Duration) (out api.Stop) {
 	return out
 }
 
-// names lists names in their order, a few of them.
+// names returns a sorted, truncated list of names.
 func names(list []string) string {
-	const most = 10
+	const limit = 10
 	slices.Sort(list)
-	if len(list) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(list[:most], ", "), len(list)-most)
+	if len(list) > limit {
+		return fmt.Sprintf("%s and %d more", strings.Join(list[:limit], ", "), len(list)-limit)
 	}
 	return strings.Join(list, ", ")
 }

@@ -41,7 +41,7 @@ func TestWhatStopsWithPods(t *testing.T) {
 				}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var pods []guest
+			var pods []nodePod
 			if err := json.Unmarshal([]byte(test.pods), &pods); err != nil {
 				t.Fatal(err)
 			}

@@ -11,10 +11,10 @@ import (
 	"roost/appliance/component"
 )
 
-// versionFile says with which version the control plane of this host worked last.
+// versionFile records the last version with which this host's control plane ran.
 const versionFile = "version"
 
-// version is that of Kubernetes in the running release; empty where the release does not say it.
+// version returns the Kubernetes version of the running release; empty if the release does not declare it.
 func (h *Host) version() string {
 	for _, c := range h.Image {
 		if c.Name == name {
@@ -24,10 +24,10 @@ func (h *Host) version() string {
 	return ""
 }
 
-// follows is the step that this control plane may take over what the one before left. It comes before the API server
-// starts: on trial, the machine then returns to the release before with the store untouched.
-func (b *bringUp) follows() component.Step {
-	fact := func(context.Context) error {
+// versionSkewStep checks that this control plane can use the data of the previous one. It precedes the API server, so
+// that a failed trial boot rolls back with the store untouched.
+func (b *reconciler) versionSkewStep() component.Step {
+	check := func(context.Context) error {
 		last, err := b.Keys.Read(versionFile)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -35,13 +35,13 @@ func (b *bringUp) follows() component.Step {
 		if err != nil {
 			return err
 		}
-		return mayFollow(string(last), b.version())
+		return checkVersionSkew(string(last), b.version())
 	}
-	return component.Step{Name: "version", Check: fact, Apply: fact, Permanent: true}
+	return component.Step{Name: "version", Check: check, Apply: check, Permanent: true}
 }
 
-// noted is the step that the version which works is on record.
-func (b *bringUp) noted() component.Step {
+// recordVersionStep records the running version.
+func (b *reconciler) recordVersionStep() component.Step {
 	return component.Step{
 		Name: "version record",
 		Check: func(context.Context) error {
@@ -54,13 +54,13 @@ func (b *bringUp) noted() component.Step {
 	}
 }
 
-// mayFollow refuses a version that is more than one minor away from the last: API servers must not skip one, not even
-// a single one (Kubernetes' version skew policy), because what is stored is only promised to be understood from one
-// minor to the next. One minor back is how a release is left. What has no version is not judged.
-func mayFollow(last, next string) error {
+// checkVersionSkew rejects a version that is more than one minor version from the last. API servers must not skip one,
+// even in a single-instance cluster (Kubernetes version skew policy), because stored data is compatible only between
+// adjacent minor versions. One minor version back is allowed, for rollbacks. Unknown versions are not checked.
+func checkVersionSkew(last, next string) error {
 	from, err := minor(last)
-	to, wrong := minor(next)
-	if err != nil || wrong != nil || from-to <= 1 && to-from <= 1 {
+	to, nextErr := minor(next)
+	if err != nil || nextErr != nil || from-to <= 1 && to-from <= 1 {
 		return nil
 	}
 	between := from + 1
@@ -70,7 +70,7 @@ func mayFollow(last, next string) error {
 	return fmt.Errorf("cannot change Kubernetes from %s to %s: first install a release with 1.%d", last, next, between)
 }
 
-// minor reads 37 from 1.37.1.
+// minor returns the minor version, such as 37 for 1.37.1.
 func minor(version string) (int, error) {
 	rest, found := strings.CutPrefix(version, "1.")
 	if !found {

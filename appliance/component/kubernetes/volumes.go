@@ -15,15 +15,15 @@ import (
 	"roost/images"
 )
 
-// Pods have volumes on the site's Ceph where the site runs one and the release has the driver (component
-// kubernetes-rbd). The driver runs beside the kubelet on every host, what makes and grows volumes on controllers. Here
-// Ceph is no more than an address and a key: whether it is well, its own component says.
+// Pods have volumes on Ceph if the site runs Ceph and the release has the driver (component kubernetes-rbd). The
+// driver runs on every host, the provisioner and resizer on the controller. This package needs only Ceph's address and
+// a key; the ceph component reports its health.
 
 const (
 	volumesPart = "kubernetes-rbd"  // component of the release
-	volumesPool = "kubernetes"      // of Ceph
-	volumesUser = "kubernetes"      // of Ceph; its key is the secret client.kubernetes of that component
-	driverName  = "rbd.roost.local" // of the driver, in the cluster
+	volumesPool = "kubernetes"      // Ceph pool
+	volumesUser = "kubernetes"      // Ceph user; its key is the ceph component's secret client.kubernetes
+	driverName  = "rbd.roost.local" // CSI driver name
 
 	volumesConf = "ceph.conf"
 	volumesKey  = "ceph.keyring"
@@ -38,8 +38,8 @@ func (h *Host) hasVolumes(c *spec.Config) bool {
 		slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == volumesPart })
 }
 
-// volumeSteps bring volumes up.
-func (b *bringUp) volumeSteps() []component.Step {
+// volumeSteps returns the steps that start the volume driver.
+func (b *reconciler) volumeSteps() []component.Step {
 	if !b.volumes {
 		return nil
 	}
@@ -50,15 +50,15 @@ func (b *bringUp) volumeSteps() []component.Step {
 	return append(steps, component.Step{Name: "volumes", Check: b.volumesServed, Limit: 2 * time.Minute})
 }
 
-func (b *bringUp) hasVolumeAccess(context.Context) error {
+func (b *reconciler) hasVolumeAccess(context.Context) error {
 	if b.read(volumesConf) == nil || b.read(volumesKey) == nil {
 		return errors.New("the site has not issued access to Ceph yet")
 	}
 	return nil
 }
 
-// fetchVolumeAccess asks the site for what Kubernetes needs of its Ceph.
-func (b *bringUp) fetchVolumeAccess(ctx context.Context) error {
+// fetchVolumeAccess requests the Ceph credentials for Kubernetes from the site.
+func (b *reconciler) fetchVolumeAccess(ctx context.Context) error {
 	material, err := b.Ceph(ctx, api.CredentialRequest{Schema: 1})
 	if err != nil {
 		return err
@@ -78,18 +78,19 @@ func (b *bringUp) fetchVolumeAccess(ctx context.Context) error {
 	return nil
 }
 
-// volumeAccess makes the files for rbd from what the site says of its Ceph: address, id and key.
+// volumeAccess renders ceph.conf and the keyring for rbd from the monitor address, cluster ID and key.
 func volumeAccess(material *api.Credentials) (conf, keyring []byte, err error) {
 	id, key := material.Secrets["fsid"], material.Secrets["client."+volumesUser]
 	if material.Address == "" || id == nil || key == nil {
-		return nil, nil, errors.New("cannot use Ceph for volumes: the site's answer has no address, cluster id or key")
+		return nil, nil, errors.New(
+			"cannot use Ceph for volumes: the site's response has no address, cluster ID or key")
 	}
 	conf = fmt.Appendf(nil, "[global]\nfsid = %s\nmon_host = %s\n", id, material.Address)
 	return conf, fmt.Appendf(nil, "[client.%s]\n\tkey = %s\n", volumesUser, key), nil
 }
 
 // volumesServed returns nil if the driver is registered with the kubelet of this host.
-func (b *bringUp) volumesServed(ctx context.Context) error {
+func (b *reconciler) volumesServed(ctx context.Context) error {
 	node := struct {
 		Spec struct {
 			Drivers []struct {
@@ -97,8 +98,8 @@ func (b *bringUp) volumesServed(ctx context.Context) error {
 			} `json:"drivers"`
 		} `json:"spec"`
 	}{}
-	err := b.ask(certKubelet,
-		func(r *remote) error { return r.get(ctx, "/apis/storage.k8s.io/v1/csinodes/"+b.node, &node) })
+	err := b.withClient(certKubelet,
+		func(r *apiClient) error { return r.get(ctx, "/apis/storage.k8s.io/v1/csinodes/"+b.node, &node) })
 	if err != nil {
 		return err
 	}
@@ -110,21 +111,21 @@ func (b *bringUp) volumesServed(ctx context.Context) error {
 	return fmt.Errorf("the driver %[2]s is not registered on node %[1]s yet", b.node, driverName)
 }
 
-// volumeUnits are the services of volumes, in the order in which they are started.
+// volumeUnits returns the volume services in start order.
 func (p plan) volumeUnits() []component.Unit {
 	if !p.volumes {
 		return nil
 	}
 	units := []component.Unit{
-		{Name: "volumes.service"}, // of the image: what it does, it does when it is stopped
+		{Name: "volumes.service"}, // in the image; releases the volumes when it stops
 		{Name: "volumed.service", Description: "Volumes of pods on Ceph",
 			Head: []string{"Requires=volumes.service", "After=volumes.service network.target",
 				"StartLimitIntervalSec=0"},
 			Program: []string{"/usr/bin/volumed", "serve", "-node=" + p.node, "-pool=" + volumesPool, "-socket=" +
 				driverSocket, "-registry=" + kubeletDir + "/plugins_registry",
 				"-conf=" + keyAt(volumesConf), "-id=" + volumesUser, "-keyring=" + keyAt(volumesKey)},
-			// It mounts for the whole host, so it has no mounts of its own.
-			Lines: append(always(), "OOMScoreAdjust=-900", "NoNewPrivileges=yes", "RestrictSUIDSGID=yes",
+			// It mounts for the entire host, so it has no private mount namespace.
+			Lines: append(restartLines(), "OOMScoreAdjust=-900", "NoNewPrivileges=yes", "RestrictSUIDSGID=yes",
 				"RestrictRealtime=yes", "LockPersonality=yes",
 				"MemoryDenyWriteExecute=yes", "SystemCallArchitectures=native"),
 			Reads: []string{keyDir + "/" + volumesConf, keyDir + "/" + volumesKey}},
@@ -136,8 +137,8 @@ func (p plan) volumeUnits() []component.Unit {
 	return units
 }
 
-// sidecar is one of the stock programs between the cluster and the driver. It has to be root to reach the driver, and
-// has none of root's rights.
+// sidecar returns the unit of an upstream CSI sidecar. It runs as root to reach the driver's socket, but has no
+// capabilities.
 func (p plan) sidecar(program, description string, args ...string) component.Unit {
 	confined := slices.DeleteFunc(confinement(),
 		func(line string) bool { return strings.HasPrefix(line, "DynamicUser=") })
@@ -147,7 +148,8 @@ func (p plan) sidecar(program, description string, args ...string) component.Uni
 		Credentials: credentials(append([]string{clusterCA + ".crt", "volumes.conf"}, pair(certVolumes)...)...),
 		Program: append([]string{"/usr/bin/" + program, "--csi-address=" + driverSocket,
 			"--kubeconfig=%d/volumes.conf", "--retry-interval-max=30s",
-			fmt.Sprintf("--leader-election=%v", !p.alone), "--leader-election-namespace=kube-system"}, args...),
-		Lines: append(always(), confined...),
+			fmt.Sprintf("--leader-election=%v", !p.singleController),
+			"--leader-election-namespace=kube-system"}, args...),
+		Lines: append(restartLines(), confined...),
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"roost/appliance/api"
 )
 
-// Credentials are how an operator reaches the site's OpenStack, in the forms that its clients read.
+// Credentials are an operator's credentials for the site's OpenStack, in the formats that its clients read.
 type Credentials struct {
 	site, user, password, keystone, root string
 }
 
-// NewCredentials reads the site's answer to a request for access.
+// NewCredentials parses the site's response to an access request.
 func NewCredentials(site string, material *api.Credentials) (*Credentials, error) {
 	c := &Credentials{site: site, root: material.Authorities["site"]}
 	for name, secret := range material.Secrets {
@@ -23,16 +23,16 @@ func NewCredentials(site string, material *api.Credentials) (*Credentials, error
 		}
 	}
 	if material.Address == "" || c.root == "" || c.password == "" {
-		return nil, errors.New("cannot make credentials: the site's answer has no address, authority or password")
+		return nil, errors.New("cannot create credentials: the site's response has no address, CA or password")
 	}
 	c.keystone = plan{address: material.Address}.keystone()
 	return c, nil
 }
 
-// Root is the certificate, PEM, by which the site's OpenStack is known.
+// Root returns the CA certificate, in PEM, that verifies the site's OpenStack.
 func (c *Credentials) Root() []byte { return []byte(c.root) }
 
-// Clouds is clouds.yaml of the stock clients, with the root certificate in the file ca. JSON is YAML.
+// Clouds returns clouds.yaml, which refers to the CA certificate in the file ca. JSON is valid YAML.
 func (c *Credentials) Clouds(ca string) ([]byte, error) {
 	b, err := json.MarshalIndent(map[string]any{"clouds": map[string]any{c.site: map[string]any{
 		"auth": map[string]any{"auth_url": c.keystone, "username": c.user, "password": c.password,
@@ -41,12 +41,12 @@ func (c *Credentials) Clouds(ca string) ([]byte, error) {
 		"cacert": ca, "identity_api_version": 3,
 	}}}, "", "  ")
 	if err != nil {
-		return nil, fmt.Errorf("cannot make credentials: %w", err)
+		return nil, fmt.Errorf("cannot create credentials: %w", err)
 	}
 	return append(b, '\n'), nil
 }
 
-// Shell is the same as variables for a shell to read.
+// Shell returns the same credentials as an openrc file.
 func (c *Credentials) Shell(ca string) []byte {
 	var b strings.Builder
 	for _, pair := range [][2]string{{"AUTH_URL", c.keystone}, {"USERNAME", c.user}, {"PASSWORD", c.password},

@@ -14,52 +14,52 @@ import (
 	"roost/appliance/component"
 )
 
-// Name is that of the component for the site as a whole; its parts on hosts are components of their own.
+// Name is the name of the site-wide component. Its controller and compute parts on hosts are separate components.
 const Name = "openstack"
 
 // The secrets of a site.
 const (
 	secretQueue    = "queue"    // password of the services in RabbitMQ
-	secretCookie   = "cookie"   // of Erlang's nodes
+	secretCookie   = "cookie"   // Erlang cookie
 	secretMetadata = "metadata" // between neutron's and nova's metadata services
 	secretSession  = "session"  // signs horizon's cookies
 	secretCache    = "cache"    // encrypts tokens in memcached
 )
 
-// userSecret is the name of the secret that is the password of a user of keystone.
+// userSecret returns the name of the secret with a keystone user's password.
 func userSecret(user string) string { return "user." + user }
 
-// The users of people, one for each role of operators, each with the role of the same rights in keystone.
-func people() map[string]string {
+// operatorUsers maps the keystone user of each operator role to its equivalent keystone role.
+func operatorUsers() map[string]string {
 	return map[string]string{"admin": "admin", "operator": "member", "reader": "reader"}
 }
 
-// machineUsers are the users that services are in keystone.
-func machineUsers() []string { return []string{"cinder", "glance", "neutron", "nova", "placement"} }
+// serviceUsers returns the keystone users of the services.
+func serviceUsers() []string { return []string{"cinder", "glance", "neutron", "nova", "placement"} }
 
-// passwords are the names of all secrets that are random words.
+// passwords returns the names of all secrets that are random strings.
 func passwords() []string {
 	list := []string{secretQueue, secretCookie, secretMetadata, secretSession, secretCache}
-	for user := range people() {
+	for user := range operatorUsers() {
 		list = append(list, userSecret(user))
 	}
-	for _, user := range machineUsers() {
+	for _, user := range serviceUsers() {
 		list = append(list, userSecret(user))
 	}
 	return list
 }
 
-// Authority is what a site has once of OpenStack.
+// Authority issues the secrets and the certificate of the site's OpenStack.
 type Authority struct {
 	Signer component.Signer
 }
 
-// Name is that of the component.
+// Name returns the name of the component.
 func (Authority) Name() string { return Name }
 
-// EnsureSecrets makes the passwords and keys of a site, and a new key for tokens when it is time.
+// EnsureSecrets generates the passwords and keys of a site, and rotates the token keys when due.
 func (Authority) EnsureSecrets(have component.Secrets, _ *api.Site, now time.Time) (added bool, err error) {
-	make32 := func(name string, encode func([]byte) string) {
+	generate := func(name string, encode func([]byte) string) {
 		if len(have[name]) > 0 {
 			return
 		}
@@ -68,22 +68,22 @@ func (Authority) EnsureSecrets(have component.Secrets, _ *api.Site, now time.Tim
 		have[name], added = []byte(encode(b)), true
 	}
 	for _, name := range passwords() {
-		make32(name, hex.EncodeToString)
+		generate(name, hex.EncodeToString)
 	}
-	// as keystone-manage writes them (Fernet specification)
-	key := func(name string) { make32(name, base64.URLEncoding.EncodeToString) }
+	// the format of keystone-manage (Fernet specification)
+	key := func(name string) { generate(name, base64.URLEncoding.EncodeToString) }
 	for _, name := range credentialKeys() {
 		key(name)
 	}
-	changeTokenKeys(have, now, key)
+	rotateTokenKeys(have, now, key)
 	return added, nil
 }
 
 // certServer is the certificate of the APIs.
 const certServer = "server"
 
-// Issue answers controllers whose configuration wants OpenStack with all secrets and a certificate, and operators with
-// the password of their role.
+// Issue returns all secrets and a certificate to the controller that runs OpenStack, and the password of their role to
+// operators.
 func (a Authority) Issue(
 	have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (*api.Credentials, error) {
@@ -95,9 +95,9 @@ func (a Authority) Issue(
 		Secrets: map[string][]byte{}}
 	if by.Host == nil {
 		if len(join.Requests) > 0 {
-			return nil, api.Denied.Errorf("cannot issue certificates for OpenStack: people log in with passwords")
+			return nil, api.Denied.Errorf("cannot issue certificates for OpenStack: operators log in with passwords")
 		}
-		if people()[by.Role] == "" {
+		if operatorUsers()[by.Role] == "" {
 			return nil, api.Denied.Errorf("cannot issue credentials of OpenStack: role %q has no access", by.Role)
 		}
 		name := userSecret(by.Role)
@@ -125,7 +125,7 @@ func (a Authority) Issue(
 	return out, nil
 }
 
-// addressOf is where the site's OpenStack is reached: on the first controller.
+// addressOf returns the address of the site's OpenStack, which is that of the first controller.
 func addressOf(site *api.Site) (string, error) {
 	if len(site.Controllers) == 0 {
 		return "", errors.New("cannot reach OpenStack: the site has no controller")

@@ -20,36 +20,36 @@ import (
 	"roost/images"
 )
 
-// Images and volumes are in the site's Ceph where the site runs one and the release has what the services need for it
-// (component openstack-rbd). Here Ceph is no more than an address and keys, which its component gives to controllers.
-// Without it images are files of the controller, and cinder has nowhere to make volumes: each becomes an error that
-// says so (openstack volume message list).
+// Images and volumes are stored in Ceph if the site runs Ceph and the release has the clients (component
+// openstack-rbd). This package needs only Ceph's address and keys, which the ceph component issues to controllers.
+// Without Ceph, images are files on the controller and cinder has no backend: each new volume fails with a message
+// that explains this (openstack volume message list).
 //
-// A hypervisor gets cinder's key from Ceph's component, too; libvirt is to know it as the secret whose UUID is the
-// cluster's id.
+// A hypervisor also gets cinder's key from the ceph component. libvirt stores it as the secret whose UUID is the
+// cluster ID.
 const (
 	cephPart    = "openstack-rbd" // component of the release
-	cephFile    = "ceph.json"     // what this host keeps of Ceph
+	cephFile    = "ceph.json"     // this host's Ceph credentials
 	cephConf    = runDir + "/ceph.conf"
-	cephBackend = "ceph"       // name of glance's store, and of cinder's backend and its type of volumes
-	volumeHost  = "site"       // whose volumes they are: no controller's
-	probe       = "roost-open" // object in each pool that tells that it can be written
-	ownSudo     = "/usr/lib/roost/cinder"
+	cephBackend = "ceph"       // name of glance's store, cinder's backend and its volume type
+	volumeHost  = "site"       // backend_host, so that volumes belong to no controller
+	probeObject = "roost-open" // object that is written to test a pool
+	stubSudoDir = "/usr/lib/roost/cinder"
 )
 
-// storage is the site's Ceph.
-type storage struct {
-	Address string            `json:"address"` // of its monitors
+// cephAccess is the site's Ceph.
+type cephAccess struct {
+	Address string            `json:"address"` // monitor addresses
 	FSID    string            `json:"fsid"`
 	Keys    map[string]string `json:"keys"` // by user
 }
 
-// poolUsers are the services that have a pool of their name, and a user.
+// poolUsers returns the services that have a Ceph pool and user with their name.
 func poolUsers() []string { return []string{"cinder", "glance"} }
 
 func cephKeyring(user string) string { return runDir + "/" + user + ".keyring" }
 
-// poolUnit is the unit in which a service uses its pool.
+// poolUnit returns the unit in which a service uses its pool.
 func poolUnit(user string) string {
 	if user == "cinder" {
 		return unitVolume
@@ -57,14 +57,14 @@ func poolUnit(user string) string {
 	return unitOf(user)
 }
 
-// hasCeph reports whether images and volumes are to be in Ceph.
+// hasCeph reports whether images and volumes are stored in Ceph.
 func (h *Host) hasCeph(c *spec.Config) bool {
 	return c.Ceph != nil &&
 		slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == cephPart })
 }
 
-// complete returns an error that names what is missing.
-func (s *storage) complete() error {
+// complete returns an error if a field or key is missing.
+func (s *cephAccess) complete() error {
 	if s.Address == "" || s.FSID == "" {
 		return errors.New("the site has not issued access to Ceph yet")
 	}
@@ -76,23 +76,23 @@ func (s *storage) complete() error {
 	return nil
 }
 
-// knowsCeph reads what this host keeps of the site's Ceph into the plan.
-func (b *part) knowsCeph(context.Context) error {
-	kept := storage{}
-	if err := json.Unmarshal(b.read(cephFile), &kept); err != nil {
+// loadCephAccess loads this host's stored Ceph credentials into the plan.
+func (b *reconciler) loadCephAccess(context.Context) error {
+	stored := cephAccess{}
+	if err := json.Unmarshal(b.read(cephFile), &stored); err != nil {
 		return errors.New("the site has not issued access to Ceph yet")
 	}
-	*b.ceph = kept
-	return kept.complete()
+	*b.ceph = stored
+	return stored.complete()
 }
 
-// meetCeph asks the site for what OpenStack needs of its Ceph.
-func (b *part) meetCeph(ctx context.Context) error {
+// fetchCephAccess requests the Ceph credentials for OpenStack from the site.
+func (b *reconciler) fetchCephAccess(ctx context.Context) error {
 	material, err := b.Ceph(ctx, api.CredentialRequest{Schema: 1})
 	if err != nil {
 		return err
 	}
-	s := storage{Address: material.Address, FSID: string(material.Secrets["fsid"]), Keys: map[string]string{}}
+	s := cephAccess{Address: material.Address, FSID: string(material.Secrets["fsid"]), Keys: map[string]string{}}
 	for _, user := range poolUsers() {
 		s.Keys[user] = string(material.Secrets["client."+user])
 	}
@@ -106,7 +106,7 @@ func (b *part) meetCeph(ctx context.Context) error {
 	return b.Keys.Write(cephFile, text)
 }
 
-// cephFiles are the settings with which services are users of Ceph.
+// cephFiles returns the Ceph client configuration of the services.
 func (p plan) cephFiles() []component.File {
 	if p.ceph == nil {
 		return nil
@@ -120,11 +120,11 @@ func (p plan) cephFiles() []component.File {
 	return append(
 		list,
 		component.File{Path: cephConf, Mode: 0o644, Text: text},
-		component.File{Path: forgottenAt, Mode: 0o644, Text: forgotten},
+		component.File{Path: orphanScriptPath, Mode: 0o644, Text: orphanScript},
 	)
 }
 
-// useCeph gives a unit what it needs to be a user of Ceph.
+// useCeph adds the Ceph configuration and keyring to a unit.
 func (p plan) useCeph(u service, user string) service {
 	if p.ceph != nil {
 		u.keys, u.uses = append(slices.Clone(u.keys), cephKeyring(user)), append(slices.Clone(u.uses), cephConf)
@@ -132,26 +132,26 @@ func (p plan) useCeph(u service, user string) service {
 	return u
 }
 
-// imageStores is where glance keeps images. Those in files stay there when Ceph comes to the site; new ones go to
-// Ceph. Cinder clones an image whose place it is told (show_image_direct_url).
+// imageStores returns glance's stores. Images in the file store stay there when Ceph is added; new ones go to Ceph.
+// Cinder can clone an image only if glance exposes its location (show_image_direct_url).
 func (p plan) imageStores() []section {
 	backends, first := "local:file", "local"
 	list := []section{{"local", []string{"filesystem_store_datadir", "/var/lib/glance/images"}}}
-	shown := "false"
+	directURL := "false"
 	if p.ceph != nil {
-		backends, first, shown = backends+","+cephBackend+":rbd", cephBackend, "true"
+		backends, first, directURL = backends+","+cephBackend+":rbd", cephBackend, "true"
 		list = append(list, section{cephBackend, []string{"rbd_store_pool", "glance", "rbd_store_user", "glance",
 			"rbd_store_ceph_conf", "/" + cephConf,
 			"rbd_thin_provisioning", "true"}})
 	}
-	return append(list, section{"DEFAULT", []string{"enabled_backends", backends, "show_image_direct_url", shown,
+	return append(list, section{"DEFAULT", []string{"enabled_backends", backends, "show_image_direct_url", directURL,
 		"bind_host", "127.0.0.1"}},
 		section{"glance_store", []string{"default_backend", first}})
 }
 
-// volumeBackend is where cinder makes volumes.
+// volumeBackend returns cinder's backend configuration.
 func (p plan) volumeBackend() []section {
-	if p.ceph == nil { // and the scheduler waits for none before it says so
+	if p.ceph == nil { // make the scheduler fail at once instead of waiting for a backend
 		return []section{{"DEFAULT", []string{"scheduler_driver_init_wait_time", "1"}}}
 	}
 	return []section{
@@ -160,25 +160,25 @@ func (p plan) volumeBackend() []section {
 			cephBackend, "backend_host", volumeHost,
 			"rbd_pool", "cinder", "rbd_user", "cinder", "rbd_ceph_conf", "/" + cephConf, "rbd_secret_uuid",
 			p.ceph.FSID, "report_discard_supported", "true"}},
-		// of its helper for root's work, which has none (see volumeUnit)
+		// the privsep helper has no capabilities (see volumeUnit)
 		{"cinder_sys_admin", []string{"capabilities", ""}},
 	}
 }
 
-// volumeUnit makes volumes. What cinder has root do to images it can do itself: they are files of its own. So it finds
-// a sudo that runs its arguments and no more, and has no way to become root.
+// volumeUnit returns the cinder-volume service. Cinder runs image operations through sudo, but owns those files. It
+// therefore gets a stub sudo that only executes its arguments, and cannot become root.
 func (p plan) volumeUnit() service {
 	u := p.useCeph(worker(unitVolume, "cinder", "/usr/bin/cinder-volume"), "cinder")
-	u.lines = append(u.lines, "Environment=PATH="+ownSudo+":/usr/sbin:/usr/bin")
+	u.lines = append(u.lines, "Environment=PATH="+stubSudoDir+":/usr/sbin:/usr/bin")
 	return u
 }
 
-// volumeLane brings up what makes volumes, or takes it away.
-func (b *bringUp) volumeLane() []component.Step {
+// volumeLane returns the steps that start cinder-volume, or remove it.
+func (b *controlReconciler) volumeLane() []component.Step {
 	if b.ceph != nil {
 		return []component.Step{b.pool("cinder"), b.start(unitVolume)}
 	}
-	list := append(everything().cephFiles(), component.File{Path: unitDir + "/" + unitVolume})
+	list := append(fullPlan().cephFiles(), component.File{Path: unitDir + "/" + unitVolume})
 	return []component.Step{{
 		Name: "stop cinder-volume",
 		Check: func(context.Context) error {
@@ -199,14 +199,14 @@ func (b *bringUp) volumeLane() []component.Step {
 	}}
 }
 
-// pool is the step that a service's pool takes what is written to it, by the service's own key. It comes by itself.
-func (b *part) pool(user string) component.Step {
+// pool returns the step that waits until a service can write to its pool with its own key.
+func (b *reconciler) pool(user string) component.Step {
 	return b.throttled(component.Step{Name: "pool " + user, Limit: 10 * time.Minute,
 		Check: func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 			defer cancel()
 			_, err := b.Machine.Run(ctx, nil, "rados", "--conf", b.at(cephConf), "--id", user, "--keyring",
-				b.at(cephKeyring(user)), "--pool", user, "touch", probe)
+				b.at(cephKeyring(user)), "--pool", user, "touch", probeObject)
 			if err != nil {
 				return fmt.Errorf("cannot write to Ceph pool %s: %w", user, err)
 			}
@@ -214,47 +214,48 @@ func (b *part) pool(user string) component.Step {
 		}})
 }
 
-// storageSteps are those that the services use Ceph, as they say themselves.
-func (b *bringUp) storageSteps() []component.Step {
+// storageSteps returns the steps that verify through their APIs that the services use Ceph.
+func (b *controlReconciler) storageSteps() []component.Step {
 	if b.ceph == nil {
 		return nil
 	}
 	return []component.Step{
 		b.throttled(component.Step{Name: "images in Ceph", Check: b.storesImages, Limit: time.Minute,
-			// It gives up a store that it did not reach when it started.
+			// Glance disables a store that was unreachable when it started.
 			Apply: func(ctx context.Context) error { return b.Machine.StartUnit(ctx, unitOf("glance")) }}),
-		b.throttled(component.Step{Name: "volumes", Check: b.hasVolumes, Apply: b.makeVolumes, Limit: 3 * time.Minute}),
+		b.throttled(component.Step{Name: "volumes", Check: b.hasVolumes, Apply: b.ensureVolumeType,
+			Limit: 3 * time.Minute}),
 	}
 }
 
-// storesImages asks glance for its stores.
-func (b *bringUp) storesImages(ctx context.Context) error {
-	c, err := b.reach(ctx, false)
+// storesImages returns nil if Ceph is glance's default store.
+func (b *controlReconciler) storesImages(ctx context.Context) error {
+	c, err := b.connect(ctx, false)
 	if err != nil {
 		return err
 	}
-	var answer struct {
+	var response struct {
 		Stores []struct {
 			ID      string `json:"id"`
 			Default any    `json:"default"`
 		} `json:"stores"`
 	}
 	client := c.service("image")
-	_, err = client.Get(ctx, client.ServiceURL("info", "stores", "detail"), &answer,
+	_, err = client.Get(ctx, client.ServiceURL("info", "stores", "detail"), &response,
 		&gophercloud.RequestOpts{OkCodes: []int{http.StatusOK}})
 	if err != nil {
 		return fmt.Errorf("cannot list stores of glance: %w", err)
 	}
-	for _, s := range answer.Stores {
+	for _, s := range response.Stores {
 		if s.ID == cephBackend && s.Default != nil {
 			return nil
 		}
 	}
-	return fmt.Errorf("glance does not use Ceph yet; its stores are %v", answer.Stores)
+	return fmt.Errorf("glance does not use Ceph yet; its stores are %v", response.Stores)
 }
 
-func (b *bringUp) hasVolumes(ctx context.Context) error {
-	c, err := b.reach(ctx, false)
+func (b *controlReconciler) hasVolumes(ctx context.Context) error {
+	c, err := b.connect(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -268,15 +269,15 @@ func (b *bringUp) hasVolumes(ctx context.Context) error {
 	return c.volumesUp(ctx, started)
 }
 
-func (b *bringUp) makeVolumes(ctx context.Context) error {
-	c, err := b.reach(ctx, true)
+func (b *controlReconciler) ensureVolumeType(ctx context.Context) error {
+	c, err := b.connect(ctx, true)
 	if err != nil {
 		return err
 	}
 	return c.volumeType(ctx)
 }
 
-// volumesUp asks cinder whether its backend has spoken up since a time.
+// volumesUp returns nil if cinder's backend is up and has reported since the given time.
 func (c *cloud) volumesUp(ctx context.Context, since time.Time) error {
 	page, err := volumeservices.List(c.service("volumev3"), volumeservices.ListOpts{Binary: "cinder-volume"}).AllPages(
 		ctx)
@@ -295,7 +296,7 @@ func (c *cloud) volumesUp(ctx context.Context, since time.Time) error {
 	return nil
 }
 
-// volumeType sees to the type of volumes that cinder takes when nobody says another.
+// volumeType ensures the default volume type.
 func (c *cloud) volumeType(ctx context.Context) error {
 	client := c.service("volumev3")
 	page, err := volumetypes.List(client, nil).AllPages(ctx)
@@ -309,7 +310,7 @@ func (c *cloud) volumeType(ctx context.Context) error {
 	if slices.ContainsFunc(list, func(t volumetypes.VolumeType) bool { return t.Name == cephBackend }) {
 		return nil
 	}
-	return c.ensure("type of volumes "+cephBackend, func() error {
+	return c.ensure("volume type "+cephBackend, func() error {
 		return volumetypes.Create(ctx, client, volumetypes.CreateOpts{Name: cephBackend,
 			Description: "on the site's Ceph",
 			ExtraSpecs:  map[string]string{"volume_backend_name": cephBackend}}).Err

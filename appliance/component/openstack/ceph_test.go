@@ -38,8 +38,8 @@ func names(steps []component.Step) (list []string) {
 	return list
 }
 
-// TestCephWish has images and volumes in Ceph where the site has it and the release can, and nowhere else.
-func TestCephWish(t *testing.T) {
+// TestUsesCeph checks that images and volumes are in Ceph only if the site runs it and the release has the clients.
+func TestUsesCeph(t *testing.T) {
 	h, config, _ := withCeph(t, keep{})
 	for name, test := range map[string]struct {
 		change func()
@@ -108,7 +108,7 @@ func TestCephAccess(t *testing.T) {
 	}
 	// And Ceph goes from the site.
 	config.Ceph = nil
-	b := &bringUp{part: part{Host: &h.Host}, controller: h}
+	b := &controlReconciler{reconciler: reconciler{Host: &h.Host}, controller: h}
 	stop := b.volumeLane()[0]
 	if stop.Check(t.Context()) == nil {
 		t.Error("cinder-volume is not there")
@@ -127,7 +127,7 @@ func TestDear(t *testing.T) {
 		h, _, m := withCeph(t, keep{})
 		look := func(p plan) {
 			t.Helper()
-			b := &bringUp{part: part{Host: &h.Host, plan: p}, controller: h}
+			b := &controlReconciler{reconciler: reconciler{Host: &h.Host, plan: p}, controller: h}
 			for _, user := range poolUsers() {
 				if err := b.pool(user).Check(t.Context()); err != nil {
 					t.Error(err)
@@ -148,7 +148,8 @@ func TestDear(t *testing.T) {
 		}
 		m.broken = "rados"
 		time.Sleep(time.Minute)
-		if err := (&bringUp{part: part{Host: &h.Host}, controller: h}).pool("glance").Check(t.Context()); err == nil ||
+		r := &controlReconciler{reconciler: reconciler{Host: &h.Host}, controller: h}
+		if err := r.pool("glance").Check(t.Context()); err == nil ||
 			!strings.Contains(err.Error(), "cannot write to Ceph pool glance") {
 			t.Errorf("got %v", err)
 		}

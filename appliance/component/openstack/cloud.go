@@ -15,34 +15,34 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/users"
 )
 
-// cloud is the site's OpenStack as one of its users sees it.
+// cloud is an authenticated client of the site's OpenStack.
 type cloud struct {
 	plan     plan
-	key      string // what it was opened with
+	key      string // identifies the endpoint and CA of the session
 	provider *gophercloud.ProviderClient
 	act      bool // create and change resources; otherwise report the first difference
 }
 
-// reach returns the APIs with a token, the same as long as nothing changed.
-func (b *part) reach(ctx context.Context, act bool) (*cloud, error) {
+// connect returns an authenticated client. It reuses the session while the endpoint and CA are unchanged.
+func (b *reconciler) connect(ctx context.Context, act bool) (*cloud, error) {
 	key := b.keystone() + string(b.read("ca.crt"))
 	b.mu.Lock()
-	known := b.cloud
+	cached := b.cloud
 	b.mu.Unlock()
-	if known == nil || known.key != key {
+	if cached == nil || cached.key != key {
 		provider, err := b.logIn(ctx)
 		if err != nil {
 			return nil, err
 		}
-		known = &cloud{key: key, provider: provider}
+		cached = &cloud{key: key, provider: provider}
 		b.mu.Lock()
-		b.cloud = known
+		b.cloud = cached
 		b.mu.Unlock()
 	}
-	return &cloud{plan: b.plan, provider: known.provider, act: act}, nil
+	return &cloud{plan: b.plan, provider: cached.provider, act: act}, nil
 }
 
-func (b *part) logIn(ctx context.Context) (*gophercloud.ProviderClient, error) {
+func (b *reconciler) logIn(ctx context.Context) (*gophercloud.ProviderClient, error) {
 	transport, err := b.transport()
 	if err != nil {
 		return nil, err
@@ -64,9 +64,9 @@ func (b *part) logIn(ctx context.Context) (*gophercloud.ProviderClient, error) {
 	return provider, nil
 }
 
-// service is the client of one project's API, where the plan has it: the catalogue may not say so yet.
+// service returns the client of one API. It takes the endpoint from the plan, because the catalog may not have it yet.
 func (c *cloud) service(kind string) *gophercloud.ServiceClient {
-	for _, x := range projectsByKind() {
+	for _, x := range catalogProjects() {
 		if x.kind == kind {
 			path := x.path
 			switch kind {
@@ -81,11 +81,11 @@ func (c *cloud) service(kind string) *gophercloud.ServiceClient {
 				Endpoint: c.plan.url(x.port, path) + "/"}
 		}
 	}
-	panic("no project of kind " + kind) // it is named here
+	panic("no project of kind " + kind) // callers pass constants
 }
 
-// projectsByKind are those that are in the catalogue.
-func projectsByKind() (list []project) {
+// catalogProjects returns the projects that have an entry in the service catalog.
+func catalogProjects() (list []project) {
 	for _, x := range allProjects() {
 		if x.kind != "" {
 			list = append(list, x)
@@ -94,42 +94,42 @@ func projectsByKind() (list []project) {
 	return list
 }
 
-// ensure reports a difference from the configuration, or removes it by calling make if the cloud was opened to act.
-func (c *cloud) ensure(what string, make func() error) error {
+// ensure reports a difference from the configuration or, if c.act is set, fixes it by calling apply.
+func (c *cloud) ensure(resource string, apply func() error) error {
 	if !c.act {
-		return fmt.Errorf("%s is missing or differs from the configuration", what)
+		return fmt.Errorf("%s is missing or differs from the configuration", resource)
 	}
-	if err := make(); err != nil {
-		return fmt.Errorf("cannot create or change %s: %w", what, err)
+	if err := apply(); err != nil {
+		return fmt.Errorf("cannot create or change %s: %w", resource, err)
 	}
 	return nil
 }
 
-func (b *bringUp) hasCatalogue(ctx context.Context) error {
-	c, err := b.reach(ctx, false)
+func (b *controlReconciler) hasCatalog(ctx context.Context) error {
+	c, err := b.connect(ctx, false)
 	if err != nil {
 		return err
 	}
-	return c.catalogue(ctx)
+	return c.catalog(ctx)
 }
 
-// makeCatalogue writes the catalogue. An administrator whose password is not the site's gets that first.
-func (b *bringUp) makeCatalogue(ctx context.Context) error {
-	c, err := b.reach(ctx, true)
+// ensureCatalog updates the catalog. If the admin password differs from the site's, it resets that first.
+func (b *controlReconciler) ensureCatalog(ctx context.Context) error {
+	c, err := b.connect(ctx, true)
 	if gophercloud.ResponseCodeIs(err, http.StatusUnauthorized) {
 		if err := b.Machine.RunUnit(ctx, unitBootstrap); err != nil {
 			return err
 		}
-		c, err = b.reach(ctx, true)
+		c, err = b.connect(ctx, true)
 	}
 	if err != nil {
 		return err
 	}
-	return c.catalogue(ctx)
+	return c.catalog(ctx)
 }
 
-// catalogue walks what every site has in keystone: services, endpoints, users and their roles.
-func (c *cloud) catalogue(ctx context.Context) error {
+// catalog reconciles the keystone resources of every site: services, endpoints, users and their roles.
+func (c *cloud) catalog(ctx context.Context) error {
 	identity := c.service("identity")
 	if err := c.endpoints(ctx, identity); err != nil {
 		return err
@@ -142,12 +142,12 @@ func (c *cloud) catalogue(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range machineUsers() {
+	for _, name := range serviceUsers() {
 		if err := c.user(ctx, identity, name, service, "admin", "service"); err != nil {
 			return err
 		}
 	}
-	for name, role := range people() {
+	for name, role := range operatorUsers() {
 		if err := c.user(ctx, identity, name, admin, role); err != nil {
 			return err
 		}
@@ -158,32 +158,32 @@ func (c *cloud) catalogue(ctx context.Context) error {
 func (c *cloud) endpoints(ctx context.Context, identity *gophercloud.ServiceClient) error {
 	page, err := services.List(identity, nil).AllPages(ctx)
 	if err != nil {
-		return fmt.Errorf("cannot read catalogue: %w", err)
+		return fmt.Errorf("cannot read catalog: %w", err)
 	}
-	known, err := services.ExtractServices(page)
+	existing, err := services.ExtractServices(page)
 	if err != nil {
-		return fmt.Errorf("cannot read catalogue: %w", err)
+		return fmt.Errorf("cannot read catalog: %w", err)
 	}
 	if page, err = endpoints.List(identity, nil).AllPages(ctx); err != nil {
-		return fmt.Errorf("cannot read catalogue: %w", err)
+		return fmt.Errorf("cannot read catalog: %w", err)
 	}
-	there, err := endpoints.ExtractEndpoints(page)
+	registered, err := endpoints.ExtractEndpoints(page)
 	if err != nil {
-		return fmt.Errorf("cannot read catalogue: %w", err)
+		return fmt.Errorf("cannot read catalog: %w", err)
 	}
-	for _, x := range projectsByKind() {
+	for _, x := range catalogProjects() {
 		id := ""
-		for _, s := range known {
+		for _, s := range existing {
 			if s.Type == x.kind {
 				id = s.ID
 			}
 		}
 		if id == "" {
 			err := c.ensure("service "+x.title, func() error {
-				made, err := services.Create(ctx, identity, services.CreateOpts{Type: x.kind,
+				created, err := services.Create(ctx, identity, services.CreateOpts{Type: x.kind,
 					Extra: map[string]any{"name": x.title}}).Extract()
 				if err == nil {
-					id = made.ID
+					id = created.ID
 				}
 				return err
 			})
@@ -193,7 +193,7 @@ func (c *cloud) endpoints(ctx context.Context, identity *gophercloud.ServiceClie
 		}
 		for _, kind := range []gophercloud.Availability{gophercloud.AvailabilityPublic,
 			gophercloud.AvailabilityInternal} {
-			if err := c.endpoint(ctx, identity, there, id, kind, c.plan.url(x.port, x.path)); err != nil {
+			if err := c.endpoint(ctx, identity, registered, id, kind, c.plan.url(x.port, x.path)); err != nil {
 				return fmt.Errorf("%s: %w", x.title, err)
 			}
 		}
@@ -202,11 +202,11 @@ func (c *cloud) endpoints(ctx context.Context, identity *gophercloud.ServiceClie
 }
 
 func (c *cloud) endpoint(
-	ctx context.Context, identity *gophercloud.ServiceClient, there []endpoints.Endpoint, service string,
+	ctx context.Context, identity *gophercloud.ServiceClient, registered []endpoints.Endpoint, service string,
 	kind gophercloud.Availability, url string,
 ) error {
 	region := c.plan.spec.Region
-	for _, e := range there {
+	for _, e := range registered {
 		if e.ServiceID != service || e.Availability != kind || e.Region != region {
 			continue
 		}
@@ -222,7 +222,7 @@ func (c *cloud) endpoint(
 	})
 }
 
-// project returns the id of a project of the default domain.
+// project returns the ID of a project in the default domain.
 func (c *cloud) project(ctx context.Context, identity *gophercloud.ServiceClient, name string) (id string, err error) {
 	page, err := projects.List(identity, projects.ListOpts{Name: name, DomainID: "default"}).AllPages(ctx)
 	if err != nil {
@@ -236,16 +236,16 @@ func (c *cloud) project(ctx context.Context, identity *gophercloud.ServiceClient
 		return list[0].ID, nil
 	}
 	err = c.ensure("project "+name, func() error {
-		made, err := projects.Create(ctx, identity, projects.CreateOpts{Name: name, DomainID: "default"}).Extract()
+		created, err := projects.Create(ctx, identity, projects.CreateOpts{Name: name, DomainID: "default"}).Extract()
 		if err == nil {
-			id = made.ID
+			id = created.ID
 		}
 		return err
 	})
 	return id, err
 }
 
-// user sees to a user with roles on a project.
+// user ensures a user with roles on a project.
 func (c *cloud) user(
 	ctx context.Context, identity *gophercloud.ServiceClient, name, project string, wanted ...string,
 ) error {
@@ -261,13 +261,13 @@ func (c *cloud) user(
 	if len(list) > 0 {
 		id = list[0].ID
 	} else if err := c.ensure("user "+name, func() error {
-		made, err := users.Create(ctx, identity, users.CreateOpts{Name: name, DomainID: "default",
+		created, err := users.Create(ctx, identity, users.CreateOpts{Name: name, DomainID: "default",
 			DefaultProjectID: project,
 			Password:         c.plan.secrets[userSecret(name)],
 			Options: map[users.Option]any{users.IgnorePasswordExpiry: true,
 				users.IgnoreLockoutFailureAttempts: true}}).Extract()
 		if err == nil {
-			id = made.ID
+			id = created.ID
 		}
 		return err
 	}); err != nil {
@@ -303,14 +303,14 @@ func (c *cloud) grant(
 			if err != nil {
 				return err
 			}
-			known, err := roles.ExtractRoles(page)
+			existing, err := roles.ExtractRoles(page)
 			if err != nil {
 				return err
 			}
-			if len(known) == 0 {
+			if len(existing) == 0 {
 				return errors.New("keystone has no such role")
 			}
-			return roles.Assign(ctx, identity, known[0].ID, roles.AssignOpts{UserID: user,
+			return roles.Assign(ctx, identity, existing[0].ID, roles.AssignOpts{UserID: user,
 				ProjectID: project}).ExtractErr()
 		})
 		if err != nil {

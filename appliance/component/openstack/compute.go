@@ -16,69 +16,69 @@ import (
 	"roost/appliance/spec"
 )
 
-// Compute is what runs virtual machines on this host: nova-compute, libvirt and QEMU, and of their network what every
-// such host has.
+// Compute runs VMs on this host: nova-compute, libvirt, QEMU, and the host's part of their network.
 type Compute struct {
 	Host
 	Control       bool        // the control plane is on this host
-	RunsWorkloads bool        // the host is there for loads
-	Locked        func() bool // no loads may run here now; nil: they may
+	RunsWorkloads bool        // the host's personality runs workloads
+	Locked        func() bool // reports whether the host is locked; nil: never
 }
 
-// Name is that of the component in the image.
+// Name returns the name of the component in the image.
 func (*Compute) Name() string { return "openstack-compute" }
 
-// Wanted reports whether this host is to run virtual machines.
+// Wanted reports whether this host should run VMs.
 func (h *Compute) Wanted(c *spec.Config) bool { return c.OpenStack != nil && h.RunsWorkloads }
 
-// Steps makes this host one that runs virtual machines, or takes that away.
+// Steps returns the steps that install the compute services on this host, or remove them.
 func (h *Compute) Steps(c *spec.Config) []component.Step {
 	if !h.Wanted(c) {
-		return h.leaves(hypervisor{plan: &plan{}})
+		return h.uninstallSteps(hypervisor{plan: &plan{}})
 	}
 	if !h.Control {
 		return []component.Step{component.Impossible("control plane",
 			errors.New("virtual machines can run only on the site's controller, with personality all-in-one: the message queue and OVN's southbound database are not reachable from other hosts"))}
 	}
 	if h.Locked != nil && h.Locked() {
-		return []component.Step{h.vacant()}
+		return []component.Step{h.lockStep()}
 	}
-	b, err := h.begin(c)
+	b, err := h.newReconciler(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	reserved, cpus, err := b.divide(c)
+	reserved, cpus, err := b.allocate(c)
 	if err != nil {
-		return []component.Step{component.Impossible("division of the host", err)}
+		return []component.Step{component.Impossible("CPU and memory allocation", err)}
 	}
 	space, err := b.Machine.Space()
 	if err != nil {
-		return []component.Step{component.Impossible("division of the disk", err)}
+		return []component.Step{component.Impossible("disk allocation", err)}
 	}
-	b.has = hypervisor{
-		plan:      &b.plan,
-		reserved:  reserved,
-		space:     keptSpace(int(space>>20), c.Kubernetes != nil),
-		cpus:      cpus,
-		kvm:       b.found("dev/kvm"),
-		switching: b.switching(),
+	b.deployment = hypervisor{
+		plan:           &b.plan,
+		reserved:       reserved,
+		space:          reservedDisk(int(space>>20), c.Kubernetes != nil),
+		cpus:           cpus,
+		kvm:            b.exists("dev/kvm"),
+		kernelDatapath: b.hasKernelDatapath(),
 	}
-	steps := []component.Step{b.remains(), {Name: "keys", Check: b.hasKeys, Apply: b.makeKeys}}
-	machines, awaited := []component.Step{b.start(unitGuestLog), b.start(unitLibvirt), b.start(unitGuests)}, b.awaited()
+	steps := []component.Step{b.shutdownStep(), {Name: "keys", Check: b.hasKeys, Apply: b.requestKeys}}
+	libvirt := []component.Step{b.start(unitGuestLog), b.start(unitLibvirt), b.start(unitGuests)}
+	awaited := b.controlPlaneSteps()
 	if h.hasCeph(c) {
-		b.ceph = &storage{}
-		steps = append(steps, component.Step{Name: "Ceph access", Check: b.knowsCeph, Apply: b.meetCeph})
-		machines = append(machines, component.Step{Name: "volume key", Check: b.hasVolumeKey, Apply: b.makeVolumeKey})
-		awaited = append(awaited, b.pool("cinder")) // which the machines need that nova-compute starts
+		b.ceph = &cephAccess{}
+		steps = append(steps, component.Step{Name: "Ceph access", Check: b.loadCephAccess, Apply: b.fetchCephAccess})
+		libvirt = append(libvirt, component.Step{Name: "volume key", Check: b.hasVolumeKey, Apply: b.setVolumeKey})
+		awaited = append(awaited, b.pool("cinder")) // needed by the VMs that nova-compute resumes
 	}
 	return append(steps, []component.Step{
 		component.Settings(b.Root, b.all),
 		{Name: "services", Parallel: [][]component.Step{
 			{b.start(unitSwitchDatabase), b.start(unitSwitch), b.start(unitChassis)},
-			machines,
+			libvirt,
 			awaited,
 		}},
-		// Python that loads modules; before, it would hold up the APIs.
+		// These load many Python modules, and would slow the APIs down if they started earlier.
 		{Name: "workers", Parallel: [][]component.Step{
 			{
 				b.start(unitCompute),
@@ -89,37 +89,36 @@ func (h *Compute) Steps(c *spec.Config) []component.Step {
 				b.start(unitMetadata),
 				b.throttled(component.Step{Name: stepNetwork, Check: b.hasNetwork, Limit: 3 * time.Minute}),
 			},
-			{b.throttled(component.Step{Name: "physical networks", Check: b.hasUplinks, Apply: b.makeUplinks})},
+			{b.throttled(component.Step{Name: "physical networks", Check: b.hasUplinks, Apply: b.ensureUplinks})},
 		}},
 	}...)
 }
 
-// Steps whose answer is also an alarm's.
+// Health checks share the results of these steps.
 const (
 	stepHypervisor = "hypervisor"
 	stepNetwork    = "network"
 )
 
-// begin returns the plan of this host without secrets, which the first steps add before any other step needs them.
-func (h *Compute) begin(c *spec.Config) (*hosting, error) {
-	address, err := h.reached(c)
-	return &hosting{part{Host: &h.Host, plan: plan{spec: c.OpenStack.Defaults(), node: h.Node, address: address},
-		user: "nova", project: "service"}}, err
+// newReconciler returns a reconciler whose plan has no secrets yet. The first steps add them.
+func (h *Compute) newReconciler(c *spec.Config) (*computeReconciler, error) {
+	address, err := h.advertisedAddress(c)
+	p := plan{spec: c.OpenStack.Defaults(), node: h.Node, address: address}
+	return &computeReconciler{reconciler{Host: &h.Host, plan: p, user: "nova", project: "service"}}, err
 }
 
-// hosting are the facts and acts of a host that runs virtual machines.
-type hosting struct{ part }
+// computeReconciler implements the steps of a compute host.
+type computeReconciler struct{ reconciler }
 
-// found reports whether the running machine has a file.
-func (b *hosting) found(name string) bool {
+// exists reports whether a file exists on the running machine.
+func (b *computeReconciler) exists(name string) bool {
 	_, err := os.Stat(b.at(name))
 	return err == nil
 }
 
-// divide returns the memory that is not for machines, in MiB, and the processors that are. Where pods are on the host
-// too, they have their share of the memory. Processors beside the platform's are for both, unless machines have their
-// own.
-func (b *hosting) divide(c *spec.Config) (reserved int, cpus string, err error) {
+// allocate returns the MiB of memory that are not available to VMs, and the CPUs that are. If the host also runs pods,
+// they get their share of the memory. Both share the non-platform CPUs, unless VMs have dedicated ones.
+func (b *computeReconciler) allocate(c *spec.Config) (reserved int, cpus string, err error) {
 	total, err := b.Machine.Memory()
 	if err != nil {
 		return 0, "", err
@@ -134,7 +133,7 @@ func (b *hosting) divide(c *spec.Config) (reserved int, cpus string, err error) 
 	}
 	online, err := os.ReadFile(b.at("sys/devices/system/cpu/online"))
 	if err != nil {
-		return 0, "", fmt.Errorf("cannot read processors: %w", err)
+		return 0, "", fmt.Errorf("cannot list CPUs: %w", err)
 	}
 	all, err := spec.CPUs(strings.TrimSpace(string(online))).Numbers()
 	if err != nil {
@@ -153,7 +152,7 @@ func (b *hosting) divide(c *spec.Config) (reserved int, cpus string, err error) 
 	return reserved, strings.Join(free, ","), nil
 }
 
-// reservedMemory returns the MiB that are not for virtual machines, given the bytes of the host and those of Ceph.
+// reservedMemory returns the MiB that are not available to VMs, given the host's and Ceph's memory in bytes.
 func reservedMemory(c *spec.Config, total, storage int64) int {
 	machines, pods := c.Memory.Shares(int(total>>20), int(storage>>20))
 	if c.Kubernetes == nil {
@@ -162,10 +161,10 @@ func reservedMemory(c *spec.Config, total, storage int64) int {
 	return int(total>>20) - machines
 }
 
-// keptSpace returns how much of a state partition of total MiB is not for disks of machines. The platform has a fifth,
-// and 8 GiB at the least: databases, the site's store and releases, images, logs. Where pods are on the host too, they
-// have half of the rest. Disks of machines grow as they are written to, so what is offered must be there.
-func keptSpace(total int, pods bool) int {
+// reservedDisk returns how much of a state partition of total MiB is not available for VM disks. The platform gets a
+// fifth, and at least 8 GiB, for databases, the site's store and releases, images and logs. If the host also runs
+// pods, they get half of the rest. VM disks are sparse, so all space that is offered must really be free.
+func reservedDisk(total int, pods bool) int {
 	platform := min(max(total/5, 8<<10), total)
 	if pods {
 		return platform + (total-platform)/2
@@ -173,35 +172,35 @@ func keptSpace(total int, pods bool) int {
 	return platform
 }
 
-// switching reports whether the kernel switches packets for Open vSwitch.
-func (b *hosting) switching() bool { return b.found("sys/module/openvswitch") }
+// hasKernelDatapath reports whether Open vSwitch can use the kernel datapath.
+func (b *computeReconciler) hasKernelDatapath() bool { return b.exists("sys/module/openvswitch") }
 
-// hostSecrets are those that such a host has.
+// hostSecrets returns the names of the secrets that a compute host needs.
 func hostSecrets() []string { return []string{secretQueue, secretMetadata, userSecret("nova")} }
 
-func (b *hosting) hasKeys(context.Context) error {
+func (b *computeReconciler) hasKeys(context.Context) error {
 	if len(b.read("ca.crt")) == 0 {
 		return errors.New("the site has not issued its root certificate to this host yet")
 	}
 	return b.readSecrets(hostSecrets())
 }
 
-// makeKeys asks the site for the secrets, and keeps no more than it needs.
-func (b *hosting) makeKeys(ctx context.Context) error {
+// requestKeys requests the secrets from the site, and stores only those that this host needs.
+func (b *computeReconciler) requestKeys(ctx context.Context) error {
 	material, err := b.Join(ctx, api.CredentialRequest{Schema: 1})
 	if err != nil {
 		return err
 	}
 	maps.DeleteFunc(material.Secrets, func(name string, _ []byte) bool { return !slices.Contains(hostSecrets(), name) })
-	return b.keep(material)
+	return b.storeCredentials(material)
 }
 
-// awaited are the steps until the control plane can be spoken to. What nova-compute does not find when it starts, it
-// looks for again only after a minute.
-func (b *hosting) awaited() (steps []component.Step) {
+// controlPlaneSteps returns the steps that wait for the control plane. If a service is unavailable when nova-compute
+// starts, it retries only after a minute.
+func (b *computeReconciler) controlPlaneSteps() (steps []component.Step) {
 	for _, x := range allProjects() {
 		if slices.Contains([]string{"keystone", "placement", "glance", "neutron", "nova"}, x.name) {
-			steps = append(steps, b.throttled(component.Step{Name: "await " + x.name, Check: b.answers(x),
+			steps = append(steps, b.throttled(component.Step{Name: "await " + x.name, Check: b.probeAPI(x),
 				Limit: 10 * time.Minute}))
 		}
 	}
@@ -209,18 +208,18 @@ func (b *hosting) awaited() (steps []component.Step) {
 		Limit: 10 * time.Minute}))
 }
 
-// hasConductor asks nova whether it hears of what nova-compute keeps its records with.
-func (b *hosting) hasConductor(ctx context.Context) error {
-	c, err := b.reach(ctx, false)
+// hasConductor returns nil if nova-conductor, through which nova-compute accesses the database, is up.
+func (b *computeReconciler) hasConductor(ctx context.Context) error {
+	c, err := b.connect(ctx, false)
 	if err != nil {
 		return err
 	}
-	return c.hears(ctx, "nova-conductor")
+	return c.novaServicesUp(ctx, "nova-conductor")
 }
 
-// hasNetwork asks neutron whether OVN knows this host, and whether both of its agents are alive.
-func (b *hosting) hasNetwork(ctx context.Context) error {
-	c, err := b.reach(ctx, false)
+// hasNetwork returns nil if neutron reports both OVN agents of this host as alive.
+func (b *computeReconciler) hasNetwork(ctx context.Context) error {
+	c, err := b.connect(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -240,15 +239,15 @@ func (b *hosting) hasNetwork(ctx context.Context) error {
 	}
 	for _, binary := range []string{"ovn-controller", "neutron-ovn-metadata-agent"} {
 		if !alive[binary] {
-			return unheard(binary + " has not reported to neutron yet")
+			return notRegistered(binary + " has not reported to neutron yet")
 		}
 	}
 	return nil
 }
 
-// hasHypervisor asks nova whether it may place machines here: it hears of the host, and has it in a cell.
-func (b *hosting) hasHypervisor(ctx context.Context) error {
-	c, err := b.reach(ctx, false)
+// hasHypervisor returns nil if nova can schedule VMs here: the hypervisor is up and mapped to a cell.
+func (b *computeReconciler) hasHypervisor(ctx context.Context) error {
+	c, err := b.connect(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -267,19 +266,19 @@ func (b *hosting) hasHypervisor(ctx context.Context) error {
 			return nil
 		}
 	}
-	return unheard("this host has not registered as a hypervisor with nova yet")
+	return notRegistered("this host has not registered as a hypervisor with nova yet")
 }
 
-// virsh speaks to libvirt.
-func (b *hosting) virsh(ctx context.Context, input string, args ...string) (string, error) {
+// virsh runs a libvirt command.
+func (b *computeReconciler) virsh(ctx context.Context, input string, args ...string) (string, error) {
 	out, err := b.Machine.Run(ctx, []byte(input), "virsh", append([]string{"--connect", "qemu:///system", "--quiet"},
 		args...)...)
 	return strings.TrimSpace(string(out)), err
 }
 
-// hasVolumeKey asks libvirt for the key with which machines use their volumes in Ceph. It keeps it in memory, by the
-// name that cinder says.
-func (b *hosting) hasVolumeKey(ctx context.Context) error {
+// hasVolumeKey returns nil if libvirt has the key with which VMs access their Ceph volumes. libvirt holds it in
+// memory, under the UUID that cinder references.
+func (b *computeReconciler) hasVolumeKey(ctx context.Context) error {
 	key, err := b.virsh(ctx, "", "secret-get-value", b.ceph.FSID)
 	if err == nil && key != b.ceph.Keys["cinder"] {
 		err = errors.New("libvirt has an outdated key for volumes")
@@ -287,7 +286,7 @@ func (b *hosting) hasVolumeKey(ctx context.Context) error {
 	return err
 }
 
-func (b *hosting) makeVolumeKey(ctx context.Context) error {
+func (b *computeReconciler) setVolumeKey(ctx context.Context) error {
 	secret := fmt.Sprintf(
 		"<secret ephemeral='yes' private='no'><uuid>%s</uuid><usage type='ceph'><name>volumes</name></usage></secret>",
 		b.ceph.FSID)

@@ -74,7 +74,7 @@ func TestFacts(t *testing.T) {
 		return out
 	}
 	poor, rich := someHypervisor(), someHypervisor()
-	rich.kvm, rich.switching = true, true
+	rich.kvm, rich.kernelDatapath = true, true
 	for _, test := range []struct {
 		plan hypervisor
 		has  []string
@@ -98,7 +98,7 @@ func TestShares(t *testing.T) {
 		os.WriteFile(online, []byte("0-3\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	b := &hosting{part{Host: &Host{Root: root, Machine: &machine{}}}}
+	b := &computeReconciler{reconciler{Host: &Host{Root: root, Machine: &machine{}}}}
 	for _, test := range []struct {
 		kubernetes *spec.Kubernetes
 		machines   int
@@ -117,7 +117,7 @@ func TestShares(t *testing.T) {
 		c := controller().Config
 		c.Kubernetes, c.Memory.Machines, c.Processors = test.kubernetes, test.machines,
 			spec.Processors{Platform: test.platform, Machines: test.own}
-		if reserved, cpus, err := b.divide(c); reserved != test.reserved || cpus != test.cpus || err != nil {
+		if reserved, cpus, err := b.allocate(c); reserved != test.reserved || cpus != test.cpus || err != nil {
 			t.Errorf("%+v: got %d, %q, %v", test, reserved, cpus, err)
 		}
 	}
@@ -130,7 +130,7 @@ func TestSpace(t *testing.T) {
 		pods  bool
 		want  int
 	}{{200, false, 40}, {200, true, 120}, {20, false, 8}, {20, true, 14}, {4, true, 4}} {
-		if got := keptSpace(test.total<<10, test.pods); got != test.want<<10 {
+		if got := reservedDisk(test.total<<10, test.pods); got != test.want<<10 {
 			t.Errorf("%+v: %d MiB are kept", test, got)
 		}
 	}
@@ -139,11 +139,11 @@ func TestSpace(t *testing.T) {
 	if text := p.compute().Text; !strings.Contains(text, "reserved_host_disk_mb = 40960\n") {
 		t.Errorf("nova is not told: %s", text)
 	}
-	b := &hosting{
-		part{Host: &Host{Root: t.TempDir(), Machine: &machine{},
+	b := &computeReconciler{
+		reconciler{Host: &Host{Root: t.TempDir(), Machine: &machine{},
 			Storage: func(*spec.Config, int64) int64 { return 4 << 30 }}},
 	}
-	if reserved, _, err := b.divide(controller().Config); err != nil || reserved != 3072+3072 {
+	if reserved, _, err := b.allocate(controller().Config); err != nil || reserved != 3072+3072 {
 		t.Errorf("%d MiB of memory are kept, %v", reserved, err)
 	}
 }
@@ -222,7 +222,7 @@ func TestRegistered(t *testing.T) {
 	}
 	s := componenttest.NewSigner(t)
 	address := serveAPIs(t, s, answers)
-	b := &hosting{part{Host: &Host{Keys: keep{"ca.crt": []byte(s.RootPEM())}, Now: time.Now,
+	b := &computeReconciler{reconciler{Host: &Host{Keys: keep{"ca.crt": []byte(s.RootPEM())}, Now: time.Now,
 		Dial: func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", address) }},
 		plan: plan{node: "controller-0", address: "10.0.0.2", secrets: map[string]string{userSecret("nova"): "word"}},
 		user: "nova", project: "service"}}

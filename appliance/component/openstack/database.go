@@ -9,14 +9,14 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// Database is the control plane's database as its administrator sees it.
+// Database is an administrative connection to the control plane's database.
 type Database interface {
 	Query(ctx context.Context, query string) ([]string, error) // the first column
 	Exec(ctx context.Context, query string) error
 	Close() error
 }
 
-// openDatabase reaches the database over its socket, where it knows root by the user id.
+// openDatabase connects to the database's socket, which authenticates root by its user ID.
 func openDatabase(socket string) (Database, error) {
 	config := mysql.NewConfig()
 	config.User, config.Net, config.Addr = "root", "unix", socket
@@ -26,22 +26,22 @@ func openDatabase(socket string) (Database, error) {
 	}
 	db := sql.OpenDB(connector)
 	db.SetMaxIdleConns(1)
-	return (*served)(db), nil
+	return (*sqlDatabase)(db), nil
 }
 
-// served is a database that a server serves.
-type served sql.DB
+// sqlDatabase implements Database with database/sql.
+type sqlDatabase sql.DB
 
-func (s *served) Close() error { return (*sql.DB)(s).Close() }
+func (s *sqlDatabase) Close() error { return (*sql.DB)(s).Close() }
 
-func (s *served) Exec(ctx context.Context, query string) error {
+func (s *sqlDatabase) Exec(ctx context.Context, query string) error {
 	if _, err := (*sql.DB)(s).ExecContext(ctx, query); err != nil {
 		return fmt.Errorf("cannot change the database: %w", err)
 	}
 	return nil
 }
 
-func (s *served) Query(ctx context.Context, query string) (list []string, err error) {
+func (s *sqlDatabase) Query(ctx context.Context, query string) (list []string, err error) {
 	rows, err := (*sql.DB)(s).QueryContext(ctx, query)
 	if err != nil {
 		return nil, fmt.Errorf("cannot query the database: %w", err)
@@ -60,9 +60,9 @@ func (s *served) Query(ctx context.Context, query string) (list []string, err er
 	return list, nil
 }
 
-// unfinished returns the schemas whose tables were never whole. No service ever saw them, so what is in them can go.
-// What says so is a table of ours in the same database: it goes and comes back with what it speaks of. A schema that
-// was whole once is not named there again.
+// unfinished returns the schemas whose first migration never completed. No service has used them, so they can be
+// dropped. The list is a table in the same database, so that it is restored together with the schemas. A schema that
+// was once complete is never listed again.
 func unfinished(ctx context.Context, db Database) ([]string, error) {
 	return db.Query(ctx, "SELECT name FROM roost.unfinished")
 }
@@ -76,13 +76,13 @@ func hasDatabases(ctx context.Context, db Database) error {
 	if err != nil {
 		return err
 	}
-	there, err := db.Query(ctx, "SELECT schema_name FROM information_schema.schemata")
+	schemas, err := db.Query(ctx, "SELECT schema_name FROM information_schema.schemata")
 	if err != nil {
 		return err
 	}
 	for _, x := range allProjects() {
 		for _, s := range x.schemas {
-			if !slices.Contains(there, s.name) {
+			if !slices.Contains(schemas, s.name) {
 				return fmt.Errorf("database %s does not exist yet", s.name)
 			}
 			if !slices.Contains(have, s.name+" "+x.user) {
@@ -93,8 +93,8 @@ func hasDatabases(ctx context.Context, db Database) error {
 	return nil
 }
 
-// makeDatabases makes every schema for its user, who is known by the user id of the process that calls.
-func makeDatabases(ctx context.Context, db Database) error {
+// createDatabases creates every schema and its user, which authenticates by the caller's user ID (unix_socket).
+func createDatabases(ctx context.Context, db Database) error {
 	statements := []string{"CREATE DATABASE IF NOT EXISTS roost",
 		"CREATE TABLE IF NOT EXISTS roost.unfinished (name VARCHAR(64) PRIMARY KEY) ENGINE=InnoDB"}
 	for _, x := range allProjects() {
@@ -119,7 +119,7 @@ func execAll(ctx context.Context, db Database, statements ...string) error {
 	return nil
 }
 
-// hasRevision compares the revisions of a schema's tables with those that the image has migrations to.
+// hasRevision compares the Alembic revisions of a schema with the heads of the image's migrations.
 func hasRevision(ctx context.Context, db Database, name string, want []string) error {
 	have, err := db.Query(ctx, fmt.Sprintf("SELECT version_num FROM `%s`.alembic_version", name))
 	if err != nil {

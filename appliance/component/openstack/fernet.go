@@ -9,26 +9,26 @@ import (
 	"time"
 )
 
-// Keystone's keys of tokens change, as keystone-manage fernet_rotate would have it, but for the whole site at once:
-// its store has the three newest, each named by the day on which it was made. The newest makes no tokens yet: by the
-// time it does, every controller has it. The one before it does, and the third did before: its tokens end long before
-// it goes. Keys of credentials stay: with them goes what they encrypt.
+// Keystone's Fernet keys are rotated as by keystone-manage fernet_rotate, but for the entire site at once. The store
+// has the three newest keys, each named by its creation date. The newest is the staged key, which every controller has
+// before it is promoted. The second is the primary key. The third is the secondary key, whose tokens expire long
+// before it is removed. Credential keys are not rotated: the data that they encrypt would be lost.
 const (
 	tokenKeys   = "fernet-keys/"
 	tokenDay    = time.DateOnly
-	tokenPeriod = 30 * 24 * time.Hour // between changes; a token lives for two days, in the hands of services
-	tokenSkew   = 24 * time.Hour      // for which a host waits longer: its clock is not the site's
+	tokenPeriod = 30 * 24 * time.Hour // between rotations; services accept a token for two days
+	tokenSkew   = 24 * time.Hour      // hosts wait this much longer, because their clocks may differ from the site's
 )
 
-// credentialKeys are the names of the keys for credentials in keystone's database.
+// credentialKeys returns the names of the keys that encrypt credentials in keystone's database.
 func credentialKeys() []string { return []string{"credential-keys/0", "credential-keys/1"} }
 
-// fernetFiles are where keystone finds its keys: of those for tokens 0 is next, and the highest makes tokens.
+// fernetFiles returns the files of keystone's key repositories. Token key 0 is staged, and the highest is primary.
 func fernetFiles() []string {
 	return append(credentialKeys(), tokenKeys+"0", tokenKeys+"1", tokenKeys+"2")
 }
 
-// tokenNames are the names of the keys for tokens among secrets, from the oldest on.
+// tokenNames returns the names of the token keys among secrets, oldest first.
 func tokenNames[V any](secrets map[string]V) (list []string) {
 	for _, name := range slices.Sorted(maps.Keys(secrets)) {
 		if strings.HasPrefix(name, tokenKeys) {
@@ -38,8 +38,8 @@ func tokenNames[V any](secrets map[string]V) (list []string) {
 	return list
 }
 
-// madeOn is the day of which a key is; long ago where its name tells none.
-func madeOn(name string) time.Time {
+// keyDate returns the creation date of a key, or the zero time if its name has none.
+func keyDate(name string) time.Time {
 	day, err := time.Parse(tokenDay, path.Base(name))
 	if err != nil {
 		return time.Time{}
@@ -47,13 +47,13 @@ func madeOn(name string) time.Time {
 	return day
 }
 
-// changeTokenKeys gives secrets a new key with add where it is time, and drops those that made no token for long.
-func changeTokenKeys(secrets map[string][]byte, now time.Time, add func(name string)) {
+// rotateTokenKeys calls add for a new key if a rotation is due, and removes all but the three newest keys.
+func rotateTokenKeys(secrets map[string][]byte, now time.Time, add func(name string)) {
 	names := tokenNames(secrets)
 	days := []time.Duration{0}
 	if len(names) == 0 {
-		days = []time.Duration{2, 1, 0} // as if it had been so before
-	} else if now.Before(madeOn(names[len(names)-1]).Add(tokenPeriod)) {
+		days = []time.Duration{2, 1, 0} // as if two rotations had happened
+	} else if now.Before(keyDate(names[len(names)-1]).Add(tokenPeriod)) {
 		return
 	}
 	for _, periods := range days {
@@ -65,19 +65,19 @@ func changeTokenKeys(secrets map[string][]byte, now time.Time, add func(name str
 	}
 }
 
-// dated returns nil if the newest token key is recent.
-func (p plan) dated(now time.Time) error {
+// checkTokenKeys returns nil if the newest token key is recent.
+func (p plan) checkTokenKeys(now time.Time) error {
 	names := tokenNames(p.secrets)
 	if len(names) < 3 {
 		return fmt.Errorf("this host has only %d token keys", len(names))
 	}
-	if made := madeOn(names[len(names)-1]); now.After(made.Add(tokenPeriod + tokenSkew)) {
-		return fmt.Errorf("the newest token key is from %s and has to be rotated", made.Format(tokenDay))
+	if created := keyDate(names[len(names)-1]); now.After(created.Add(tokenPeriod + tokenSkew)) {
+		return fmt.Errorf("the newest token key is from %s and has to be rotated", created.Format(tokenDay))
 	}
 	return nil
 }
 
-// fernetKey is the key of one of keystone's files.
+// fernetKey returns the content of one of keystone's key files.
 func (p plan) fernetKey(file string) string {
 	names := tokenNames(p.secrets)
 	if !strings.HasPrefix(file, tokenKeys) || len(names) < 3 {

@@ -19,8 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Route leads a port to a service of this host: to a socket, or where it can have none, to a port of the loopback
-// interface.
+// Route maps a public port to a local service: a Unix socket, or a loopback port for services that cannot use one.
 type Route struct {
 	Port   int    `json:"port"`
 	Socket string `json:"socket,omitempty"`
@@ -35,16 +34,16 @@ func (r Route) dial(ctx context.Context) (net.Conn, error) {
 	return dialer.DialContext(ctx, "unix", r.Socket)
 }
 
-// Front ends TLS and hands requests to services of this host, which listen on Unix sockets. It says by headers who
-// called, and believes nobody else's.
+// Front is a reverse proxy that terminates TLS for the services of this host. It sets the X-Forwarded headers and
+// discards those that clients send.
 type Front struct {
 	Routes      []Route
 	Certificate tls.Certificate
-	Ready       func() error // called once all ports listen; nil: nobody asks
+	Ready       func() error // called once all ports listen; may be nil
 	Log         *slog.Logger
 }
 
-// OpenFront reads its routes from path, its certificate from where systemd puts credentials.
+// OpenFront reads the routes from path, and the certificate from the systemd credentials directory.
 func OpenFront(path string, log *slog.Logger) (*Front, error) {
 	b, err := os.ReadFile(path)
 	f := &Front{Log: log}
@@ -62,7 +61,7 @@ func OpenFront(path string, log *slog.Logger) (*Front, error) {
 	return f, nil
 }
 
-// Run serves until ctx ends; then it lets requests that are under way end, for ten seconds.
+// Run serves until ctx is canceled, then waits up to ten seconds for requests in progress.
 func (f *Front) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	settings := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{f.Certificate},
@@ -73,8 +72,8 @@ func (f *Front) Run(ctx context.Context) error {
 			return fmt.Errorf("cannot serve port %d: %w", r.Port, err)
 		}
 		server := &http.Server{
-			Handler: f.lead(r), TLSConfig: settings, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
-			ErrorLog: slog.NewLogLogger(f.Log.Handler(), slog.LevelDebug), // of clients that do not speak TLS
+			Handler: f.proxy(r), TLSConfig: settings, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
+			ErrorLog: slog.NewLogLogger(f.Log.Handler(), slog.LevelDebug), // TLS handshake errors of clients
 		}
 		group.Go(func() error {
 			if err := server.ServeTLS(listener, "", ""); !errors.Is(err, http.ErrServerClosed) {
@@ -97,8 +96,8 @@ func (f *Front) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// lead hands requests to the service at the end of a route.
-func (f *Front) lead(route Route) http.Handler {
+// proxy returns the handler that forwards requests to a route's service.
+func (f *Front) proxy(route Route) http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "http", Host: "localhost"})
@@ -109,16 +108,16 @@ func (f *Front) lead(route Route) http.Handler {
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 				return route.dial(ctx)
 			},
-			DisableKeepAlives:  true, // uwsgi ends a connection after its answer
+			DisableKeepAlives:  true, // uwsgi closes the connection after each response
 			DisableCompression: true,
 		},
 		FlushInterval: -1, // consoles and downloads
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 			if r.Context().Err() == nil {
-				f.Log.Warn("a service does not answer", "port", route.Port, "error", err)
+				f.Log.Warn("upstream service is not responding", "port", route.Port, "error", err)
 			}
 			w.Header().Set("Retry-After", "1")
-			http.Error(w, "the service does not answer", http.StatusServiceUnavailable)
+			http.Error(w, "the service is not responding", http.StatusServiceUnavailable)
 		},
 		ErrorLog: slog.NewLogLogger(f.Log.Handler(), slog.LevelDebug),
 	}

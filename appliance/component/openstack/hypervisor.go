@@ -8,17 +8,17 @@ import (
 	"roost/appliance/component"
 )
 
-// hypervisor is all that the files of a host that runs virtual machines are made of.
+// hypervisor has all inputs for rendering the files of a compute host.
 type hypervisor struct {
 	*plan
-	reserved  int    // MiB of memory that are not for machines
-	space     int    // MiB of the state partition that are not for their disks
-	cpus      string // processors of machines; empty: all
-	kvm       bool   // the processor runs machines by itself
-	switching bool   // the kernel switches packets for Open vSwitch; else its daemon does
+	reserved       int    // MiB of memory that are not available to VMs
+	space          int    // MiB of the state partition that are not available for VM disks
+	cpus           string // CPUs of VMs; empty: all
+	kvm            bool   // KVM is available
+	kernelDatapath bool   // Open vSwitch uses the kernel datapath, not the userspace one
 }
 
-// Units of a host that runs virtual machines.
+// Units of a compute host.
 const (
 	unitSwitchDatabase = "openstack-ovs-database.service"
 	unitSwitch         = "openstack-ovs-switch.service"
@@ -32,18 +32,18 @@ const (
 )
 
 const (
-	switchDir    = "run/openvswitch" // where every program looks for Open vSwitch
+	switchDir    = "run/openvswitch" // default run directory of Open vSwitch
 	switchSocket = switchDir + "/db.sock"
-	libvirtSet   = runDir + "/libvirtd.conf"
-	emulatorSet  = "etc/libvirt/qemu.conf"
-	guestsSet    = "etc/default/libvirt-guests"
+	libvirtConf  = runDir + "/libvirtd.conf"
+	qemuConf     = "etc/libvirt/qemu.conf"
+	guestsConf   = "etc/default/libvirt-guests"
 	instancesDir = "/var/lib/nova/instances"
 )
 
-// switchUser is whose Open vSwitch is; its group may use it.
+// switchUser runs Open vSwitch. Members of its group may use the switch.
 const switchUser = "openvswitch"
 
-// units returns the services of such a host.
+// units returns the services of a compute host.
 func (p hypervisor) units() []service {
 	compute := service{
 		name: unitCompute, description: "OpenStack nova-compute", user: "nova",
@@ -51,35 +51,36 @@ func (p hypervisor) units() []service {
 		exec: []string{"/usr/bin/nova-compute", "--config-file=%d/nova-compute.conf"},
 		keys: []string{runDir + "/nova-compute.conf"}, uses: []string{caFile},
 		writes: []string{"/var/lib/nova"},
-		// QEMU's user comes to the disks through directories that it makes. Its rights it hands to helpers of its own,
-		// in the place of sudo.
-		lines: append([]string{"Type=exec", "UMask=0022", "WorkingDirectory=/var/lib/nova", "LimitNOFILE=65536", lean},
-			rights(true, "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_DAC_READ_SEARCH", "CAP_FOWNER", "CAP_NET_ADMIN",
+		// QEMU's user must traverse the directories that nova creates. The privsep helpers inherit the capabilities,
+		// instead of using sudo.
+		lines: append([]string{"Type=exec", "UMask=0022", "WorkingDirectory=/var/lib/nova", "LimitNOFILE=65536",
+			lowMemoryEnv},
+			capabilities(true, "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_DAC_READ_SEARCH", "CAP_FOWNER", "CAP_NET_ADMIN",
 				"CAP_SYS_ADMIN")...),
 	}
-	// The proxy of screens is a part of the control plane which a site without virtual machines can do without.
-	compute = follows(compute, unitDatabase, unitQueue)
-	return append(append(p.network(), p.machines()...), compute,
+	// The console proxy belongs to the control plane, but only sites with VMs need it.
+	compute = orderAfter(compute, unitDatabase, unitQueue)
+	return append(append(p.network(), p.libvirtUnits()...), compute,
 		worker(unitConsole, "nova", "/usr/bin/nova-novncproxy"))
 }
 
-// rights are the lines that leave a service some capabilities; a user who is not root has them only when they are
-// handed on.
-func rights(hand bool, names ...string) []string {
+// capabilities returns the unit lines that limit a service to the named capabilities. A user other than root has them
+// only if they are ambient.
+func capabilities(ambient bool, names ...string) []string {
 	list := []string{"CapabilityBoundingSet=" + strings.Join(names, " ")}
-	if hand {
+	if ambient {
 		list = append(list, "AmbientCapabilities="+strings.Join(names, " "))
 	}
 	return list
 }
 
-// network is Open vSwitch with OVN's part of a host. The switch's database holds nothing that is not written anew at
-// each start of the host, so it goes with the boot.
+// network returns the units of Open vSwitch and OVN on this host. The switch's database is repopulated at each boot,
+// so it is volatile.
 func (p hypervisor) network() []service {
 	const file = "/" + switchDir + "/conf.db"
 	home := []string{"Type=exec", "UMask=0007", "RuntimeDirectory=openvswitch", "RuntimeDirectoryPreserve=yes",
 		"Environment=OVS_RUNDIR=/" + switchDir}
-	agent := []string{"Type=exec", "WorkingDirectory=/var/lib/neutron", "Group=neutron", "UMask=0007", lean}
+	agent := []string{"Type=exec", "WorkingDirectory=/var/lib/neutron", "Group=neutron", "UMask=0007", lowMemoryEnv}
 	return []service{
 		{name: unitSwitchDatabase, description: "Open vSwitch, database", user: switchUser,
 			before: [][]string{{"-/usr/bin/ovsdb-tool", "create", file, "/usr/share/openvswitch/vswitch.ovsschema"}},
@@ -90,7 +91,7 @@ func (p hypervisor) network() []service {
 					strings.Join(p.switchSettings(), " "))},
 		{name: unitSwitch, description: "Open vSwitch", user: switchUser, wants: []string{unitSwitchDatabase},
 			exec: []string{"/usr/sbin/ovs-vswitchd", "unix:/" + switchSocket, "--pidfile", "-vsyslog:off"},
-			lines: append(append(home, rights(true, "CAP_NET_ADMIN", "CAP_NET_RAW", "CAP_NET_BROADCAST",
+			lines: append(append(home, capabilities(true, "CAP_NET_ADMIN", "CAP_NET_RAW", "CAP_NET_BROADCAST",
 				"CAP_SYS_NICE", "CAP_IPC_LOCK")...), "MemoryDenyWriteExecute=yes",
 				"PrivateDevices=no", "DeviceAllow=/dev/net/tun rw", "RestrictAddressFamilies=AF_PACKET")},
 		{name: unitChassis, description: "OVN, flows of this host", user: switchUser, groups: []string{"neutron"},
@@ -99,18 +100,18 @@ func (p hypervisor) network() []service {
 				"--unixctl=/run/openstack-ovn-controller/ctl", "-vsyslog:off"},
 			lines: []string{"Type=exec", "RuntimeDirectory=openstack-ovn-controller", "Environment=OVS_RUNDIR=/" +
 				switchDir, "MemoryDenyWriteExecute=yes"}},
-		// What it starts for each network, and machines speak to, gives up all rights.
-		{name: unitMetadata, description: "OVN, metadata of machines", user: "root", open: true,
+		// The per-network proxies that it starts, to which VMs connect, drop all privileges.
+		{name: unitMetadata, description: "OVN, metadata of machines", user: "root", unconfined: true,
 			wants: []string{unitSwitchDatabase}, keys: []string{runDir + "/neutron-metadata.conf"},
 			uses: []string{caFile},
 			exec: []string{"/usr/bin/neutron-ovn-metadata-agent", "--config-file=%d/neutron-metadata.conf"},
-			lines: append(agent, rights(false, "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_DAC_READ_SEARCH", "CAP_FOWNER",
-				"CAP_KILL", "CAP_NET_ADMIN", "CAP_NET_BIND_SERVICE",
+			lines: append(agent, capabilities(false, "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_DAC_READ_SEARCH",
+				"CAP_FOWNER", "CAP_KILL", "CAP_NET_ADMIN", "CAP_NET_BIND_SERVICE",
 				"CAP_NET_RAW", "CAP_SETGID", "CAP_SETUID", "CAP_SYS_ADMIN", "CAP_SYS_PTRACE")...)},
 	}
 }
 
-// datapath is who switches packets, in Open vSwitch's words.
+// datapath returns the Open vSwitch datapath type.
 func datapath(kernel bool) string {
 	if kernel {
 		return "system"
@@ -118,12 +119,12 @@ func datapath(kernel bool) string {
 	return "netdev"
 }
 
-// switchSettings are what OVN reads in the switch's database.
+// switchSettings returns the external IDs that OVN reads from the switch's database.
 func (p hypervisor) switchSettings() (list []string) {
 	for _, pair := range [][2]string{
 		{"system-id", p.node}, {"hostname", p.node}, {"ovn-remote", "unix:/" + ovnSocket("sb")},
 		{"ovn-encap-type", "geneve"}, {"ovn-encap-ip", p.address},
-		{"ovn-bridge", "br-int"}, {"ovn-bridge-datapath-type", datapath(p.switching)},
+		{"ovn-bridge", "br-int"}, {"ovn-bridge-datapath-type", datapath(p.kernelDatapath)},
 		{"ovn-cms-options", "enable-chassis-as-gw"},
 	} {
 		list = append(list, `external_ids:`+pair[0]+`=\"`+pair[1]+`\"`)
@@ -131,52 +132,52 @@ func (p hypervisor) switchSettings() (list []string) {
 	return list
 }
 
-// machines is libvirt with what keeps the logs of machines short, and asks machines to stop when the host does: after
-// nova-compute stopped, which would otherwise record that their owners stopped them.
-func (p hypervisor) machines() []service {
+// libvirtUnits returns libvirtd, virtlogd, which rotates VM logs, and libvirt-guests, which shuts VMs down with the
+// host. That happens after nova-compute has stopped, which would otherwise record that their owners stopped them.
+func (p hypervisor) libvirtUnits() []service {
 	home := []string{"RuntimeDirectory=libvirt", "RuntimeDirectoryPreserve=yes"}
 	return []service{
 		{name: unitGuestLog, description: "Logs of virtual machines", user: "root",
 			exec: []string{"/usr/sbin/virtlogd"}, writes: []string{instancesDir},
 			lines: append(home, "Type=notify", "UMask=0077", "LimitNOFILE=65536", "LogsDirectory=libvirt",
 				"PrivateNetwork=yes", "MemoryDenyWriteExecute=yes", "CapabilityBoundingSet=CAP_DAC_OVERRIDE")},
-		{name: unitLibvirt, description: "Virtual machines", user: "root", open: true,
+		{name: unitLibvirt, description: "Virtual machines", user: "root", unconfined: true,
 			wants:      []string{unitGuestLog, unitSwitch},
-			conditions: []string{"After=dbus.service"}, // it ends with the bus, and nobody could ask machines to stop
-			exec:       []string{"/usr/sbin/libvirtd", "--config", "/" + libvirtSet},
-			uses:       []string{libvirtSet, emulatorSet},
-			// Machines outlive it.
+			conditions: []string{"After=dbus.service"}, // it exits with D-Bus, and could then not shut VMs down
+			exec:       []string{"/usr/sbin/libvirtd", "--config", "/" + libvirtConf},
+			uses:       []string{libvirtConf, qemuConf},
+			// VMs outlive libvirtd.
 			lines: append(append(home, "Type=notify", "UMask=0022", "KillMode=process", "Delegate=yes",
 				"TasksMax=32768", "LimitNOFILE=65536", "LimitMEMLOCK=64M"),
-				rights(false, "CAP_AUDIT_WRITE", "CAP_BPF", "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_DAC_READ_SEARCH",
-					"CAP_FOWNER", "CAP_FSETID", "CAP_IPC_LOCK", "CAP_KILL", "CAP_MKNOD",
+				capabilities(false, "CAP_AUDIT_WRITE", "CAP_BPF", "CAP_CHOWN", "CAP_DAC_OVERRIDE",
+					"CAP_DAC_READ_SEARCH", "CAP_FOWNER", "CAP_FSETID", "CAP_IPC_LOCK", "CAP_KILL", "CAP_MKNOD",
 					"CAP_NET_ADMIN", "CAP_NET_BIND_SERVICE", "CAP_NET_RAW", "CAP_PERFMON", "CAP_SETGID", "CAP_SETPCAP",
 					"CAP_SETUID", "CAP_SYS_ADMIN", "CAP_SYS_CHROOT", "CAP_SYS_NICE",
 					"CAP_SYS_PTRACE", "CAP_SYS_RESOURCE")...)},
-		{name: unitGuests, description: "Virtual machines stop before the host does", user: "root", open: true,
-			once: true, wants: []string{unitLibvirt, "virt-guest-shutdown.target"},
-			conditions: []string{"After=" + strings.Join(append(underMachines(), unitChassis), " ")},
+		{name: unitGuests, description: "Virtual machines stop before the host does", user: "root", unconfined: true,
+			oneshot: true, wants: []string{unitLibvirt, "virt-guest-shutdown.target"},
+			conditions: []string{"After=" + strings.Join(append(vmDependencies(), unitChassis), " ")},
 			exec:       []string{"/usr/lib/libvirt/libvirt-guests.sh", "start"},
 			lines: []string{"RemainAfterExit=yes", "ExecStop=/usr/lib/libvirt/libvirt-guests.sh stop",
 				"TimeoutStopSec=100s", "CapabilityBoundingSet=CAP_DAC_OVERRIDE"}},
 	}
 }
 
-// files returns the settings and units of such a host, but for the root certificate.
+// files returns the configuration and units of a compute host, except the CA certificate.
 func (p hypervisor) files() []component.File {
 	list := []component.File{
 		p.compute(), p.metadata(),
-		{Path: libvirtSet, Mode: 0o644, Text: lines(`unix_sock_group = "libvirt"`, `unix_sock_ro_perms = "0770"`,
+		{Path: libvirtConf, Mode: 0o644, Text: lines(`unix_sock_group = "libvirt"`, `unix_sock_ro_perms = "0770"`,
 			`unix_sock_rw_perms = "0770"`, `auth_unix_ro = "none"`,
 			`auth_unix_rw = "none"`)},
-		// Machines are confined by their user, by seccomp and by devices of their own.
+		// VMs are confined by their user, seccomp and a private /dev.
 		{
-			Path: emulatorSet, Mode: 0o644,
+			Path: qemuConf, Mode: 0o644,
 			Text: lines(`user = "libvirt-qemu"`, `group = "kvm"`, `security_driver = "none"`,
 				`vnc_listen = "127.0.0.1"`, `max_core = 0`),
 		},
 		{
-			Path: guestsSet, Mode: 0o644,
+			Path: guestsConf, Mode: 0o644,
 			Text: lines("ON_BOOT=ignore", "ON_SHUTDOWN=shutdown", "PARALLEL_SHUTDOWN=8", "SHUTDOWN_TIMEOUT=60"),
 		},
 	}
@@ -188,7 +189,7 @@ func (p hypervisor) files() []component.File {
 
 func lines(list ...string) string { return strings.Join(list, "\n") + "\n" }
 
-// compute is nova-compute's settings.
+// compute returns nova-compute's configuration.
 func (p hypervisor) compute() component.File {
 	kind, shared := "qemu", []string{}
 	if p.kvm {
@@ -229,7 +230,7 @@ func (p hypervisor) compute() component.File {
 		},
 		section{"compute", shared},
 		section{"libvirt", []string{"virt_type", kind}},
-		// Debian's QEMU has no spice, and screens are seen through the site's console proxy only.
+		// Debian's QEMU has no SPICE, and consoles are reachable only through the site's console proxy.
 		section{"vnc", []string{"enabled", "true", "server_listen", "127.0.0.1", "server_proxyclient_address",
 			"127.0.0.1", "novncproxy_base_url", p.url(portConsole, "/vnc_lite.html")}},
 		section{"spice", []string{"enabled", "false"}},
@@ -244,7 +245,7 @@ func (p hypervisor) compute() component.File {
 		section{"oslo_messaging_notifications", []string{"driver", "noop"}})
 }
 
-// metadata is the settings of the agent that hands machines' questions about themselves to nova.
+// metadata returns the configuration of the agent that proxies the metadata requests of VMs to nova.
 func (p hypervisor) metadata() component.File {
 	return settings("neutron-metadata.conf",
 		section{"DEFAULT", []string{"state_path", "/var/lib/neutron", "host", p.node, "nova_metadata_protocol",
@@ -252,7 +253,8 @@ func (p hypervisor) metadata() component.File {
 			"nova_metadata_port", fmt.Sprint(8775), "auth_ca_cert", "/" + caFile, "metadata_proxy_shared_secret",
 			p.secrets[secretMetadata],
 			"metadata_proxy_user", "neutron", "metadata_proxy_group", "neutron"}},
-		section{"agent", []string{"root_helper", "/usr/bin/env"}}, // it is root, and has the rights that it needs
+		// it already runs as root with the capabilities that it needs
+		section{"agent", []string{"root_helper", "/usr/bin/env"}},
 		section{"ovn", []string{"ovn_sb_connection", "unix:/" + ovnSocket("sb")}},
 		section{"ovs", []string{"ovsdb_connection", "unix:/" + switchSocket}},
 		section{"oslo_concurrency", []string{"lock_path", "/var/lib/neutron/tmp"}})

@@ -10,51 +10,51 @@ import (
 	"roost/appliance/spec"
 )
 
-// plan is all that this host's files are made of.
+// plan has all inputs for rendering this host's files.
 type plan struct {
 	spec    spec.OpenStack // with defaults
 	node    string         // name of this host
-	address string         // of this host, where others reach it
+	address string         // advertised address of this host
 	secrets map[string]string
-	ceph    *storage // of the site; nil: images are files, and there are no volumes
+	ceph    *cephAccess // nil: images are files, and there are no volumes
 }
 
-// Places on the machine, below its root.
+// Paths on the machine, relative to its root.
 const (
-	unitDir    = component.UnitDir
-	runDir     = "run/roost/openstack"     // settings; gone with the boot
-	keyDir     = "var/lib/roost/openstack" // secrets, key and certificates of this host
-	neutronIni = runDir + "/neutron-uwsgi.ini"
-	caFile     = runDir + "/ca.crt" // the site's root certificate
-	frontAt    = runDir + "/front.json"
-	bootEnv    = runDir + "/bootstrap.env"
-	database   = "run/mysqld/mysqld.sock"
-	cacheAt    = "run/memcached/memcached.sock"
-	modules    = "usr/lib/python3/dist-packages"
+	unitDir     = component.UnitDir
+	runDir      = "run/roost/openstack"     // configuration; volatile
+	keyDir      = "var/lib/roost/openstack" // secrets, key and certificates of this host
+	neutronIni  = runDir + "/neutron-uwsgi.ini"
+	caFile      = runDir + "/ca.crt" // the site's root certificate
+	frontConf   = runDir + "/front.json"
+	bootEnv     = runDir + "/bootstrap.env"
+	database    = "run/mysqld/mysqld.sock"
+	cacheSocket = "run/memcached/memcached.sock"
+	modules     = "usr/lib/python3/dist-packages"
 )
 
-// schema is a database and where the revisions of its tables are.
+// schema is a database and the location of its migrations.
 type schema struct {
 	name       string
-	migrations string // directory of the image with alembic's revisions; empty: another schema's sync makes it
+	migrations string // directory of Alembic revisions in the image; empty: another schema's sync migrates it
 }
 
-// project is one project of OpenStack that has an API.
+// project is an OpenStack project that has an API.
 type project struct {
 	name    string
-	kind    string // in the catalogue; empty: it is not there
-	title   string // likewise
-	user    string // the service runs as, and is in the database
-	port    int    // where the front listens for it
-	path    string // of its endpoint
-	script  string // WSGI program, below /usr/bin unless it is absolute
+	kind    string // service type in the catalog; empty: not listed
+	title   string // service name in the catalog
+	user    string // Unix and database user
+	port    int    // public port of the TLS proxy
+	path    string // endpoint path
+	script  string // WSGI script, relative to /usr/bin unless absolute
 	args    []string
-	env     string // tells it where its settings are, NAME=VALUE
-	health  string // path that answers without a token
+	env     string // NAME=VALUE that locates its configuration
+	health  string // path that responds without a token
 	schemas []schema
 }
 
-// The projects, in the order in which they are most missed.
+// allProjects returns the projects, the most important first.
 func allProjects() []project {
 	return []project{
 		{name: "keystone", env: "OS_KEYSTONE_CONFIG_FILES=%d/keystone.conf", kind: "identity", title: "keystone",
@@ -87,10 +87,10 @@ func allProjects() []project {
 	}
 }
 
-// socketOf is where a project's API listens.
+// socketOf returns the socket of a project's API.
 func socketOf(name string) string { return "run/openstack-" + name + "/api.sock" }
 
-// unitOf is the name of a project's unit.
+// unitOf returns the name of a project's unit.
 func unitOf(name string) string { return "openstack-" + name + ".service" }
 
 func (p plan) url(port int, path string) string {
@@ -103,42 +103,42 @@ func (p plan) url(port int, path string) string {
 
 func (p plan) keystone() string { return p.url(5000, "/v3") }
 
-// service is what the services of OpenStack differ in; [service.unit] adds what they have in common.
+// service has the settings in which OpenStack's services differ; [service.unit] adds the common ones.
 type service struct {
 	name, description string
 	user              string // and group
-	once              bool   // runs to its end
-	open              bool   // it shares the host's mounts and devices; what it may do, its capabilities say
+	oneshot           bool   // oneshot
+	unconfined        bool   // shares the host's mounts and devices; only capabilities limit it
 	groups            []string
-	wants             []string   // units that are to be started before it
+	wants             []string   // units that start before it
 	conditions        []string   // lines of [Unit]
 	before            [][]string // commands before the program
 	exec              []string   // program and arguments
-	lines             []string   // of [Service]
-	writes            []string   // directories it may write to
-	keys              []string   // files that systemd hands to it, which nobody else may read
+	lines             []string   // lines of [Service]
+	writes            []string   // writable directories
+	keys              []string   // secret files, passed as systemd credentials
 	uses              []string   // files it reads itself
 }
 
-// confinement denies everything to a service that needs no rights. Python's interface to C wants pages that are both
-// written and run.
+// confinement returns the sandbox of an unprivileged service. It omits MemoryDenyWriteExecute, because Python's C
+// interface needs pages that are both writable and executable.
 func confinement() []string {
 	return component.Confinement("PrivateDevices=yes", "ProtectKernelLogs=yes", "ProtectClock=yes",
 		"ProtectHostname=yes", "RestrictNamespaces=yes",
 		"RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK", "UMask=0027")
 }
 
-// unit returns the service as systemd knows it.
+// unit returns the systemd unit of the service.
 func (u service) unit() component.Unit {
 	head := append([]string{"StartLimitIntervalSec=0"}, u.conditions...)
 	for _, w := range u.wants {
 		head = append(head, "Wants="+w, "After="+w)
 	}
 	var lines []string
-	if u.user != "root" { // whom systemd would leave fewer capabilities than the unit names
+	if u.user != "root" { // with User=root, systemd would grant fewer capabilities than the unit lists
 		lines = append(lines, "User="+u.user, "Group="+u.user)
 	}
-	if u.once {
+	if u.oneshot {
 		lines = append(lines, "Type=oneshot", "TimeoutStartSec=10min")
 	} else {
 		lines = append(lines, "Restart=always", "RestartSec=1")
@@ -151,13 +151,13 @@ func (u service) unit() component.Unit {
 	}
 	for _, c := range u.before {
 		start := "ExecStartPre="
-		if u.once {
+		if u.oneshot {
 			start = "ExecStart="
 		}
 		lines = append(lines, start+strings.Join(c, " \\\n  "))
 	}
 	lines = append(lines, "ExecStart="+strings.Join(u.exec, " \\\n  "))
-	if u.open {
+	if u.unconfined {
 		lines = append(lines, "NoNewPrivileges=yes", "LockPersonality=yes", "SystemCallArchitectures=native",
 			"UMask=0027")
 	} else {

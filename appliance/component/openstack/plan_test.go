@@ -106,7 +106,7 @@ func TestSecrets(t *testing.T) {
 		"2026-10-01", tokenKeys+"2026-10-31") {
 		p.secrets[name] = fmt.Sprintf("secret-%d-of-the-site", i)
 	}
-	p.ceph = &storage{Address: "10.0.0.2", FSID: "f", Keys: map[string]string{}}
+	p.ceph = &cephAccess{Address: "10.0.0.2", FSID: "f", Keys: map[string]string{}}
 	secrets := maps.Clone(p.secrets)
 	for _, user := range poolUsers() {
 		p.ceph.Keys[user] = "key of " + user
@@ -154,7 +154,7 @@ func TestUnits(t *testing.T) {
 	p := plan{spec: spec.OpenStack{}.Defaults(), node: "controller-0", address: "10.0.0.2",
 		secrets: map[string]string{}}
 	checkUnits(t, p)
-	p.ceph = &storage{}
+	p.ceph = &cephAccess{}
 	checkUnits(t, p)
 }
 
@@ -324,7 +324,7 @@ func TestCredentials(t *testing.T) {
 func TestStart(t *testing.T) {
 	p := someHypervisor()
 	m := &machine{running: map[string]time.Time{}, slow: true}
-	b := &part{Host: &Host{Root: t.TempDir(), Machine: m, Keys: keep{}}, has: p}
+	b := &reconciler{Host: &Host{Root: t.TempDir(), Machine: m, Keys: keep{}}, deployment: p}
 	if err := component.Settings(b.Root, b.all).Apply(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -341,7 +341,7 @@ func TestStart(t *testing.T) {
 	if err := step.Apply(t.Context()); err != nil || m.running[unitLibvirt] != first {
 		t.Errorf("it was broken off: %v", err)
 	}
-	if err := os.Chtimes(filepath.Join(b.Root, libvirtSet), time.Time{}, first.Add(time.Second)); err != nil {
+	if err := os.Chtimes(filepath.Join(b.Root, libvirtConf), time.Time{}, first.Add(time.Second)); err != nil {
 		t.Fatal(err)
 	}
 	if err := step.Apply(t.Context()); err != nil || m.running[unitLibvirt] == first {

@@ -18,15 +18,15 @@ import (
 type backlog struct {
 	queue     string
 	missing   bool
-	messages  int // that nobody has taken yet
+	messages  int // ready, not yet delivered
 	consumers int
 }
 
-// listeners are the queues that must always have a reader.
-func listeners() []string { return []string{"conductor", "scheduler", "cinder-scheduler"} }
+// requiredQueues returns the queues that must always have a consumer.
+func requiredQueues() []string { return []string{"conductor", "scheduler", "cinder-scheduler"} }
 
 func (h *Controller) findQueue(ctx context.Context, c *spec.Config, f *component.Faults) error {
-	b, err := h.begin(c)
+	b, err := h.newReconciler(c)
 	if err != nil {
 		return err
 	}
@@ -34,30 +34,30 @@ func (h *Controller) findQueue(ctx context.Context, c *spec.Config, f *component
 		return err
 	}
 	queues, err := b.backlogs(ctx)
-	tellQueues(f, queues, err)
+	reportQueues(f, queues, err)
 	return nil
 }
 
-func tellQueues(f *component.Faults, queues []backlog, err error) {
+func reportQueues(f *component.Faults, queues []backlog, err error) {
 	var stuck []string
 	for _, q := range queues {
 		switch {
 		case q.missing || q.consumers == 0:
-			stuck = append(stuck, "nobody reads queue "+q.queue)
+			stuck = append(stuck, "queue "+q.queue+" has no consumer")
 		case q.messages > 0:
 			stuck = append(stuck, fmt.Sprintf("%d messages wait in queue %s", q.messages, q.queue))
 		}
 	}
 	if err != nil {
-		stuck = []string{"the message queue does not answer: " + err.Error()}
+		stuck = []string{"the message queue is not responding: " + err.Error()}
 	}
 	if len(stuck) > 0 {
 		f.Add("openstack-queue-stuck", "openstack", nil, strings.Join(stuck, "; "))
 	}
 }
 
-// backlogs asks the broker for its queues, over a connection that ends with ctx.
-func (b *bringUp) backlogs(ctx context.Context) (list []backlog, err error) {
+// backlogs queries the broker for its queues, over a connection that closes with ctx.
+func (b *controlReconciler) backlogs(ctx context.Context) (list []backlog, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	dial := b.Dial
@@ -70,7 +70,7 @@ func (b *bringUp) backlogs(ctx context.Context) (list []backlog, err error) {
 		Dial: func(network, address string) (net.Conn, error) {
 			conn, err := dial(ctx, network, address)
 			if err == nil {
-				context.AfterFunc(ctx, func() { _ = conn.Close() }) // the library has no deadline for answers
+				context.AfterFunc(ctx, func() { _ = conn.Close() }) // the library has no response timeout
 			}
 			return conn, err
 		},
@@ -79,8 +79,8 @@ func (b *bringUp) backlogs(ctx context.Context) (list []backlog, err error) {
 		return nil, err
 	}
 	defer connection.Close()
-	for _, name := range listeners() {
-		channel, err := connection.Channel() // the answer that a queue is missing ends a channel
+	for _, name := range requiredQueues() {
+		channel, err := connection.Channel() // a missing queue closes the channel
 		if err != nil {
 			return nil, err
 		}

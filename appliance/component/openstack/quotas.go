@@ -13,17 +13,17 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 )
 
-// limits are the quotas that one service keeps of a project.
-type limits struct {
-	kind   string // of the service
-	path   string // of a project's quotas, less its id
-	object string // that they are in
+// quotaSet describes the project quotas of one service.
+type quotaSet struct {
+	kind   string // service type
+	path   string // path of a project's quotas, without the project ID
+	object string // JSON key that contains them
 	names  map[string]string
 }
 
-// quotas are those of all services: names of the openstack command to those of the API.
-func quotas() []limits {
-	return []limits{
+// quotas returns the quota sets of all services. They map the names of the openstack command to those of the API.
+func quotas() []quotaSet {
+	return []quotaSet{
 		{"compute", "os-quota-sets/", "quota_set", map[string]string{
 			"cores": "cores", "instances": "instances", "key-pairs": "key_pairs", "properties": "metadata_items",
 			"ram":           "ram",
@@ -43,28 +43,28 @@ func quotas() []limits {
 	}
 }
 
-// tenant sees to a project with the people's roles and its quotas.
+// tenant ensures a project with the operators' roles and its quotas.
 func (c *cloud) tenant(ctx context.Context, name string, desired map[string]int) error {
 	identity := c.service("identity")
 	id, err := c.project(ctx, identity, name)
 	if err != nil {
 		return err
 	}
-	for user, role := range people() {
+	for user, role := range operatorUsers() {
 		if err := c.user(ctx, identity, user, id, role); err != nil {
 			return err
 		}
 	}
 	left := maps.Clone(desired)
 	for _, l := range quotas() {
-		mine := map[string]int{}
+		serviceQuotas := map[string]int{}
 		for quota, api := range l.names {
 			if n, ok := left[quota]; ok {
-				mine[api] = n
+				serviceQuotas[api] = n
 				delete(left, quota)
 			}
 		}
-		if err := c.quota(ctx, l, id, mine); err != nil {
+		if err := c.quota(ctx, l, id, serviceQuotas); err != nil {
 			return fmt.Errorf("quotas of project %s: %w", name, err)
 		}
 	}
@@ -75,8 +75,8 @@ func (c *cloud) tenant(ctx context.Context, name string, desired map[string]int)
 	return nil
 }
 
-// quota sees to the quotas of a project that one service keeps, by their names in its API.
-func (c *cloud) quota(ctx context.Context, l limits, project string, desired map[string]int) error {
+// quota ensures the quotas of a project in one service. desired uses the names of its API.
+func (c *cloud) quota(ctx context.Context, l quotaSet, project string, desired map[string]int) error {
 	if len(desired) == 0 {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (c *cloud) quota(ctx context.Context, l limits, project string, desired map
 	}
 	for name, want := range desired {
 		if is, ok := have[l.object][name].(json.Number); ok && is.String() == strconv.Itoa(want) {
-			// as gophercloud decodes them
+			// gophercloud decodes numbers as json.Number.
 			delete(desired, name)
 		}
 	}

@@ -29,13 +29,13 @@ import (
 	"roost/images/stall"
 )
 
-func (b *bringUp) hasResources(ctx context.Context) error { return b.resources(ctx, false) }
+func (b *controlReconciler) hasResources(ctx context.Context) error { return b.resources(ctx, false) }
 
-func (b *bringUp) makeResources(ctx context.Context) error { return b.resources(ctx, true) }
+func (b *controlReconciler) ensureResources(ctx context.Context) error { return b.resources(ctx, true) }
 
 // resources checks the resources that the configuration declares, and creates or changes them if act is set.
-func (b *bringUp) resources(ctx context.Context, act bool) error {
-	c, err := b.reach(ctx, act)
+func (b *controlReconciler) resources(ctx context.Context, act bool) error {
+	c, err := b.connect(ctx, act)
 	if err != nil {
 		return err
 	}
@@ -47,27 +47,27 @@ func (b *bringUp) resources(ctx context.Context, act bool) error {
 	if err := c.flavors(ctx); err != nil {
 		return err
 	}
-	places, err := c.networks(ctx)
+	ids, err := c.networks(ctx)
 	if err != nil {
 		return err
 	}
-	if err := c.routers(ctx, places); err != nil {
+	if err := c.routers(ctx, ids); err != nil {
 		return err
 	}
 	return c.images(ctx)
 }
 
-// novaWorks returns nil if nova's services report.
-func (b *bringUp) novaWorks(ctx context.Context) error {
-	c, err := b.reach(ctx, false)
+// novaIsUp returns nil if nova's conductor and scheduler are up.
+func (b *controlReconciler) novaIsUp(ctx context.Context) error {
+	c, err := b.connect(ctx, false)
 	if err != nil {
 		return err
 	}
-	return c.hears(ctx, "nova-conductor", "nova-scheduler")
+	return c.novaServicesUp(ctx, "nova-conductor", "nova-scheduler")
 }
 
-// hears returns nil if the named services of nova report.
-func (c *cloud) hears(ctx context.Context, names ...string) error {
+// novaServicesUp returns nil if the named nova services are up.
+func (c *cloud) novaServicesUp(ctx context.Context, names ...string) error {
 	page, err := services.List(c.service("compute"), nil).AllPages(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot list services of nova: %w", err)
@@ -84,8 +84,8 @@ func (c *cloud) hears(ctx context.Context, names ...string) error {
 	return nil
 }
 
-// flavors ensures the declared flavors. Flavors cannot be changed, so one with another size is replaced. Existing
-// machines are not affected.
+// flavors ensures the declared flavors. Flavors are immutable, so one with another size is replaced. Existing VMs are
+// not affected.
 func (c *cloud) flavors(ctx context.Context) error {
 	compute := c.service("compute")
 	page, err := flavors.ListDetail(compute, flavors.ListOpts{AccessType: flavors.AllAccess}).AllPages(ctx)
@@ -118,11 +118,11 @@ func (c *cloud) flavors(ctx context.Context) error {
 	return nil
 }
 
-// place identifies a declared network in neutron.
-type place struct{ network, subnet string }
+// networkIDs identifies a declared network in neutron.
+type networkIDs struct{ network, subnet string }
 
 // networks ensures the declared networks and their subnets, one for each.
-func (c *cloud) networks(ctx context.Context) (map[string]place, error) {
+func (c *cloud) networks(ctx context.Context) (map[string]networkIDs, error) {
 	client := c.service("network")
 	page, err := networks.List(client, networks.ListOpts{}).AllPages(ctx)
 	if err != nil {
@@ -136,14 +136,14 @@ func (c *cloud) networks(ctx context.Context) (map[string]place, error) {
 	if err := networks.ExtractNetworksInto(page, &list); err != nil {
 		return nil, fmt.Errorf("cannot read networks: %w", err)
 	}
-	places := map[string]place{}
+	ids := map[string]networkIDs{}
 	for _, name := range slices.Sorted(maps.Keys(c.plan.spec.Networks)) {
 		desired, id := c.plan.spec.Networks[name], ""
 		for _, n := range list {
 			if n.Name != name || !n.Shared {
 				continue
 			}
-			if err := elsewhere(name, desired, n.NetworkProviderExt); err != nil {
+			if err := checkSegment(name, desired, n.NetworkProviderExt); err != nil {
 				return nil, err
 			}
 			id = n.ID
@@ -160,9 +160,9 @@ func (c *cloud) networks(ctx context.Context) (map[string]place, error) {
 		}
 		if id == "" {
 			err := c.ensure("network "+name, func() error {
-				made, err := networks.Create(ctx, client, networkOpts(name, desired)).Extract()
+				created, err := networks.Create(ctx, client, networkOpts(name, desired)).Extract()
 				if err == nil {
-					id = made.ID
+					id = created.ID
 				}
 				return err
 			})
@@ -174,16 +174,17 @@ func (c *cloud) networks(ctx context.Context) (map[string]place, error) {
 		if err != nil {
 			return nil, err
 		}
-		places[name] = place{id, subnet}
+		ids[name] = networkIDs{id, subnet}
 	}
-	return places, nil
+	return ids, nil
 }
 
-// elsewhere returns an error if a network is on another physical network than declared, which neutron cannot change.
-func elsewhere(name string, desired spec.CloudNetwork, have provider.NetworkProviderExt) error {
+// checkSegment returns an error if a network's physical network or VLAN differs from the declared one. Neutron cannot
+// change these.
+func checkSegment(name string, desired spec.CloudNetwork, have provider.NetworkProviderExt) error {
 	vlan := 0
 	if have.NetworkType == "vlan" {
-		vlan, _ = strconv.Atoi(have.SegmentationID) // neutron's number
+		vlan, _ = strconv.Atoi(have.SegmentationID) // neutron validates it
 	}
 	if have.PhysicalNetwork == desired.Physical && vlan == desired.VLAN {
 		return nil
@@ -224,7 +225,7 @@ func (c *cloud) subnet(
 	if desired.Gateway != "" {
 		gateway = &desired.Gateway
 	}
-	var pools []subnets.AllocationPool // nil: as it is
+	var pools []subnets.AllocationPool // nil: unchanged
 	if first, last, err := desired.Pool(); err == nil {
 		pools = []subnets.AllocationPool{{Start: first.String(), End: last.String()}}
 	}
@@ -232,14 +233,14 @@ func (c *cloud) subnet(
 	if len(list) == 0 {
 		err = c.ensure("subnet of network "+name, func() error {
 			version := gophercloud.IPv6
-			if netip.MustParsePrefix(desired.Subnet).Addr().Is4() { // the configuration was checked
+			if netip.MustParsePrefix(desired.Subnet).Addr().Is4() { // the configuration was validated
 				version = gophercloud.IPv4
 			}
-			made, err := subnets.Create(ctx, client, subnets.CreateOpts{NetworkID: network, Name: name,
+			created, err := subnets.Create(ctx, client, subnets.CreateOpts{NetworkID: network, Name: name,
 				CIDR: desired.Subnet, IPVersion: version, GatewayIP: gateway,
 				AllocationPools: pools, DNSNameservers: names}).Extract()
 			if err == nil {
-				id = made.ID
+				id = created.ID
 			}
 			return err
 		})
@@ -260,7 +261,7 @@ func (c *cloud) subnet(
 const sumProperty = "roost_sha256"
 
 // images ensures the declared images. If the file of one changes, the new image is created before the old one is
-// deleted. Existing machines keep their disks.
+// deleted. Existing VMs keep their disks.
 func (c *cloud) images(ctx context.Context) error {
 	client := c.service("image")
 	for _, name := range slices.Sorted(maps.Keys(c.plan.spec.Images)) {
@@ -278,18 +279,18 @@ func (c *cloud) images(ctx context.Context) error {
 			sum, _ := i.Properties[sumProperty].(string)
 			return i.Status == images.ImageStatusActive && strings.EqualFold(sum, desired.SHA256)
 		}
-		there := slices.IndexFunc(list, have)
+		current := slices.IndexFunc(list, have)
 		old := slices.Clone(list)
-		if there >= 0 {
-			old = slices.Delete(old, there, there+1)
+		if current >= 0 {
+			old = slices.Delete(old, current, current+1)
 		}
-		// made by people
+		// Keep images that users created.
 		old = slices.DeleteFunc(old, func(i images.Image) bool { return i.Properties[sumProperty] == nil })
-		if there >= 0 && len(old) == 0 {
+		if current >= 0 && len(old) == 0 {
 			continue
 		}
 		err = c.ensure("image "+name, func() error {
-			if there < 0 {
+			if current < 0 {
 				if err := c.upload(ctx, client, name, desired.URL, desired.SHA256, desired.Format); err != nil {
 					return err
 				}
@@ -321,7 +322,7 @@ func clearHidden(ctx context.Context, client *gophercloud.ServiceClient, name st
 	}
 	for _, i := range list {
 		if i.Properties[sumProperty] == nil || !i.Hidden {
-			continue // made by people
+			continue // created by a user
 		}
 		if err := images.Delete(ctx, client, i.ID).ExtractErr(); err != nil &&
 			!gophercloud.ResponseCodeIs(err, http.StatusConflict) {
@@ -354,22 +355,22 @@ func (c *cloud) upload(
 		format = "qcow2"
 	}
 	public := images.ImageVisibilityPublic
-	made, err := images.Create(ctx, client, images.CreateOpts{Name: name, DiskFormat: format, ContainerFormat: "bare",
-		Visibility: &public,
+	created, err := images.Create(ctx, client, images.CreateOpts{Name: name, DiskFormat: format,
+		ContainerFormat: "bare", Visibility: &public,
 		Properties: map[string]string{sumProperty: wanted}}).Extract()
 	if err != nil {
 		return err
 	}
 	sum := sha256.New()
-	err = imagedata.Upload(ctx, client, made.ID, io.TeeReader(from, sum)).ExtractErr()
+	err = imagedata.Upload(ctx, client, created.ID, io.TeeReader(from, sum)).ExtractErr()
 	if got := hex.EncodeToString(sum.Sum(nil)); err == nil && !strings.EqualFold(got, wanted) {
 		err = fmt.Errorf("%s has SHA-256 %s instead of %s", source, got, wanted)
 	}
 	if err == nil {
 		return nil
 	}
-	if gone := images.Delete(context.WithoutCancel(ctx), client, made.ID).ExtractErr(); gone != nil {
-		err = fmt.Errorf("%w; cannot remove the partial image either: %w", err, gone)
+	if deleteErr := images.Delete(context.WithoutCancel(ctx), client, created.ID).ExtractErr(); deleteErr != nil {
+		err = fmt.Errorf("%w; cannot remove the partial image either: %w", err, deleteErr)
 	}
 	return err
 }
@@ -388,13 +389,13 @@ func openImage(ctx context.Context, from string) (io.ReadCloser, error) {
 		return nil, fmt.Errorf("cannot fetch %s: %w", from, err)
 	}
 	client := http.Client{Transport: stall.Transport(nil, stall.DefaultTimeout)}
-	answer, err := client.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
 		return nil, fmt.Errorf("cannot fetch image: %w", err)
 	}
-	if answer.StatusCode != http.StatusOK {
-		answer.Body.Close()
-		return nil, fmt.Errorf("cannot fetch %s: %s", from, answer.Status)
+	if response.StatusCode != http.StatusOK {
+		response.Body.Close()
+		return nil, fmt.Errorf("cannot fetch %s: %s", from, response.Status)
 	}
-	return answer.Body, nil
+	return response.Body, nil
 }

@@ -32,28 +32,28 @@ func Restarts(h *api.Host, before, after *spec.Config, storage func(*spec.Config
 	})
 }
 
-// predict returns what a host would deploy, as far as that depends on its configuration. The address is not part of
-// that: OpenStack runs on the first controller, which keeps its address.
+// predict returns the parts of a host's deployment that depend on its configuration. It ignores the address: OpenStack
+// runs on the first controller, whose address never changes.
 func predict(h *api.Host, c *spec.Config, cephMemory func(*spec.Config, int64) int64) (out component.Deployment) {
 	if c.OpenStack == nil || !h.HoldsComponents() {
 		return out
 	}
 	p := plan{spec: c.OpenStack.Defaults(), node: h.Name}
 	if c.Ceph != nil {
-		p.ceph = &storage{}
+		p.ceph = &cephAccess{}
 	}
 	parts := []layout{p}
 	if h.Personality.RunsWorkloads() {
 		parts = append(parts, hypervisor{
 			plan: &p, reserved: reservedMemory(c, h.Memory, cephMemory(c, h.Memory)),
 			cpus: string(c.Processors.Machines) + " " + string(c.Processors.Platform) + " " +
-				strconv.FormatBool(c.Kubernetes != nil), // stands for what the host derives from these
+				strconv.FormatBool(c.Kubernetes != nil), // placeholder for the values that the host derives
 		})
 	}
 	for _, part := range parts {
 		out.Files = append(out.Files, part.files()...)
 		for _, u := range part.units() {
-			if !u.once {
+			if !u.oneshot {
 				out.Units = append(out.Units, u.unit())
 			}
 		}

@@ -11,26 +11,26 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/ports"
 )
 
-// routerMark is the description of the routers that are the document's, not people's.
+// routerMark is the description that distinguishes declared routers from those that users create.
 const routerMark = "of the site's configuration"
 
-// routers sees to routers between networks of the document.
-func (c *cloud) routers(ctx context.Context, places map[string]place) error {
+// routers ensures the declared routers.
+func (c *cloud) routers(ctx context.Context, ids map[string]networkIDs) error {
 	client := c.service("network")
 	for _, name := range slices.Sorted(maps.Keys(c.plan.spec.Routers)) {
 		desired := c.plan.spec.Routers[name]
-		id, err := c.router(ctx, client, name, places[desired.External].network)
+		id, err := c.router(ctx, client, name, ids[desired.External].network)
 		if err != nil {
 			return err
 		}
-		if err := c.attach(ctx, client, id, name, desired.Networks, places); err != nil {
+		if err := c.attach(ctx, client, id, name, desired.Networks, ids); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// router sees to one router that leads to an external network, or to none.
+// router ensures one router, with a gateway on an external network or without one.
 func (c *cloud) router(
 	ctx context.Context, client *gophercloud.ServiceClient, name, external string,
 ) (id string, err error) {
@@ -48,9 +48,9 @@ func (c *cloud) router(
 			if external != "" {
 				opts.GatewayInfo = &routers.GatewayInfo{NetworkID: external}
 			}
-			made, err := routers.Create(ctx, client, opts).Extract()
+			created, err := routers.Create(ctx, client, opts).Extract()
 			if err == nil {
-				id = made.ID
+				id = created.ID
 			}
 			return err
 		})
@@ -65,10 +65,10 @@ func (c *cloud) router(
 	})
 }
 
-// attach has a router serve those networks of the document that it is to. Those of people are theirs to add and to
-// take away.
+// attach reconciles a router's interfaces on the declared networks. It leaves interfaces on other networks to their
+// users.
 func (c *cloud) attach(
-	ctx context.Context, client *gophercloud.ServiceClient, id, name string, wanted []string, places map[string]place,
+	ctx context.Context, client *gophercloud.ServiceClient, id, name string, wanted []string, ids map[string]networkIDs,
 ) error {
 	page, err := ports.List(client, ports.ListOpts{DeviceID: id, DeviceOwner: "network:router_interface"}).AllPages(ctx)
 	if err != nil {
@@ -78,15 +78,15 @@ func (c *cloud) attach(
 	if err != nil {
 		return fmt.Errorf("cannot read ports of router %s: %w", name, err)
 	}
-	served := map[string]bool{}
+	attached := map[string]bool{}
 	for _, p := range list {
 		for _, address := range p.FixedIPs {
-			served[address.SubnetID] = true
+			attached[address.SubnetID] = true
 		}
 	}
-	for _, network := range slices.Sorted(maps.Keys(places)) {
-		subnet, want := places[network].subnet, slices.Contains(wanted, network)
-		if served[subnet] == want {
+	for _, network := range slices.Sorted(maps.Keys(ids)) {
+		subnet, want := ids[network].subnet, slices.Contains(wanted, network)
+		if attached[subnet] == want {
 			continue
 		}
 		err := c.ensure("port of router "+name+" in network "+network, func() error {

@@ -80,7 +80,7 @@ func TestElsewhere(t *testing.T) {
 	for n, desired := range []spec.CloudNetwork{{}, {Physical: "plant"}, {Physical: "plant", VLAN: 5},
 		{Physical: "yard"}} {
 		for i, have := range made {
-			if err := elsewhere("hall", desired, have); (err == nil) != (i == n) {
+			if err := checkSegment("hall", desired, have); (err == nil) != (i == n) {
 				t.Errorf("declared %+v, made %+v: %v", desired, have, err)
 			}
 		}
@@ -91,7 +91,7 @@ func TestElsewhere(t *testing.T) {
 func TestRouters(t *testing.T) {
 	n := &neutron{}
 	client := serveCloud(t, n.ServeHTTP)
-	places := map[string]place{"out": {"net-out", "sub-out"}, "lab": {"net-lab", "sub-lab"},
+	places := map[string]networkIDs{"out": {"net-out", "sub-out"}, "lab": {"net-lab", "sub-lab"},
 		"yard": {"net-yard", "sub-yard"}}
 	for _, step := range []struct {
 		router string // the document's, JSON
@@ -102,7 +102,7 @@ func TestRouters(t *testing.T) {
 		{`{"networks": ["lab", "yard"]}`, " [theirs sub-yard sub-lab]"},
 	} {
 		desired := spec.OpenStack{}
-		if err := json.Unmarshal([]byte(`{"routers": {"door": `+step.router+`}}`), &desired); err != nil {
+		if err := json.Unmarshal([]byte(`{"routers": {"uplink": `+step.router+`}}`), &desired); err != nil {
 			t.Fatal(err)
 		}
 		see := func(act bool) error {

@@ -13,13 +13,13 @@ import (
 	"roost/appliance/component"
 )
 
-// section is one of a settings file as OpenStack's programs read it (oslo.config): key, value, key, value …
+// section is a section of an oslo.config file. values alternates keys and values.
 type section struct {
 	name   string
 	values []string
 }
 
-// settings returns a file that only root reads: systemd hands it to the services whose it is.
+// settings returns a root-only configuration file, which systemd passes to its services as a credential.
 func settings(name string, sections ...section) component.File {
 	var b strings.Builder
 	for _, s := range sections {
@@ -31,7 +31,7 @@ func settings(name string, sections ...section) component.File {
 	return secret(name, b.String())
 }
 
-// secret is a file that only root reads.
+// secret returns a root-only file.
 func secret(name, text string) component.File {
 	return component.File{Path: runDir + "/" + name, Mode: 0o600, Text: text}
 }
@@ -56,7 +56,7 @@ func connection(user, name string) []string {
 		"&charset=utf8", "max_pool_size", "5"}
 }
 
-// access is how a service calls others, in a section of keystoneauth's.
+// access returns a keystoneauth section with which a service calls another.
 func (p plan) access(name, user string, more ...string) section {
 	return section{name, append([]string{
 		"auth_type", "password", "auth_url", p.keystone(), "username", user, "password", p.secrets[userSecret(user)],
@@ -66,28 +66,28 @@ func (p plan) access(name, user string, more ...string) section {
 	}, more...)}
 }
 
-// tokens is how a service checks tokens.
+// tokens returns the keystonemiddleware section with which a service validates tokens.
 func (p plan) tokens(user, kind string) section {
 	return p.access("keystone_authtoken", user, "www_authenticate_uri", p.keystone(), "service_type", kind,
 		"service_token_roles_required", "true",
-		"memcached_servers", "unix:/"+cacheAt, "memcache_security_strategy", "ENCRYPT", "memcache_secret_key",
+		"memcached_servers", "unix:/"+cacheSocket, "memcache_security_strategy", "ENCRYPT", "memcache_secret_key",
 		p.secrets[secretCache])
 }
 
-// queue is the message queue as a URL.
+// queue returns the transport URL of the message queue.
 func (p plan) queue() string {
 	return "rabbit://openstack:" + p.secrets[secretQueue] + "@127.0.0.1:5672/"
 }
 
-// policies are the rules of who may do what, as every project means them today: who has the role reader changes
-// nothing. Cinder would else also take its rules of before there was that role, by which it may all that a member may.
+// policies enforces the current default policies, under which the reader role cannot change anything. Otherwise cinder
+// would also apply its legacy rules, which give readers the permissions of members.
 func policies() section {
 	return section{"oslo_policy", []string{"enforce_new_defaults", "true", "enforce_scope", "true"}}
 }
 
 func (p plan) projectFiles() []component.File {
 	proxied := section{"oslo_middleware", []string{"enable_proxy_headers_parsing", "true"}}
-	silent := section{"oslo_messaging_notifications", []string{"driver", "noop"}}
+	noNotifications := section{"oslo_messaging_notifications", []string{"driver", "noop"}}
 	queue := []string{"transport_url", p.queue()}
 	locks := func(user string) section {
 		return section{"oslo_concurrency", []string{"lock_path", "/var/lib/" + user + "/tmp"}}
@@ -97,12 +97,12 @@ func (p plan) projectFiles() []component.File {
 			section{"DEFAULT", []string{"public_endpoint", p.url(5000, "")}},
 			section{"database", connection("keystone", "keystone")},
 			section{"cache", []string{"enabled", "true", "backend", "oslo_cache.memcache_pool", "memcache_servers",
-				"unix:/" + cacheAt}},
+				"unix:/" + cacheSocket}},
 			section{"fernet_tokens", []string{"key_repository", "/run/openstack-keystone/fernet-keys"}},
 			section{"fernet_receipts", []string{"key_repository", "/run/openstack-keystone/fernet-keys"}},
-			section{"identity", []string{"max_password_length", "72"}}, // of which bcrypt takes no more
+			section{"identity", []string{"max_password_length", "72"}}, // bcrypt's limit
 			section{"credential", []string{"key_repository", "/run/openstack-keystone/credential-keys"}},
-			policies(), proxied, silent),
+			policies(), proxied, noNotifications),
 		settings("placement.conf",
 			section{"api", []string{"auth_strategy", "keystone"}},
 			section{"placement_database", connection("placement", "placement")},
@@ -112,11 +112,11 @@ func (p plan) projectFiles() []component.File {
 			section{"os_glance_tasks_store", []string{"filesystem_store_datadir", "/var/lib/glance/tasks"}},
 			section{"database", connection("glance", "glance")},
 			section{"paste_deploy", []string{"flavor", "keystone", "config_file", "/etc/glance/glance-api-paste.ini"}},
-			p.tokens("glance", "image"), locks("glance"), policies(), proxied, silent)...),
+			p.tokens("glance", "image"), locks("glance"), policies(), proxied, noNotifications)...),
 		settings("nova.conf",
 			section{"DEFAULT", append(queue, "my_ip", p.address, "host", p.node, "state_path", "/var/lib/nova",
 				"periodic_fuzzy_delay", "0",
-				"allow_resize_to_same_host", "true")}, // there is no other
+				"allow_resize_to_same_host", "true")}, // there is only one host
 			section{"api_database", connection("nova", "nova_api")}, section{"database", connection("nova", "nova")},
 			section{"api", []string{"auth_strategy", "keystone"}},
 			section{"wsgi", []string{"api_paste_config", "/etc/nova/api-paste.ini", "secure_proxy_ssl_header",
@@ -130,7 +130,7 @@ func (p plan) projectFiles() []component.File {
 			p.access("neutron", "neutron", "service_metadata_proxy", "true", "metadata_proxy_shared_secret",
 				p.secrets[secretMetadata]),
 			p.access("cinder", "cinder", "catalog_info", "volumev3::internalURL", "os_region_name", p.spec.Region),
-			locks("nova"), policies(), proxied, silent),
+			locks("nova"), policies(), proxied, noNotifications),
 		settings("neutron.conf",
 			section{"DEFAULT", append(queue, "core_plugin", "ml2", "service_plugins", "ovn-router", "auth_strategy",
 				"keystone", "state_path", "/var/lib/neutron", "api_paste_config", "/etc/neutron/api-paste.ini",
@@ -147,7 +147,7 @@ func (p plan) projectFiles() []component.File {
 				"enable_distributed_floating_ip", "true"}},
 			section{"database", connection("neutron", "neutron")}, p.tokens("neutron", "network"),
 			p.access("nova", "nova"), p.access("placement", "placement"),
-			locks("neutron"), policies(), proxied, silent),
+			locks("neutron"), policies(), proxied, noNotifications),
 		settings("cinder.conf", append(p.volumeBackend(),
 			section{"DEFAULT", append(queue, "auth_strategy", "keystone", "my_ip", p.address, "host", p.node,
 				"state_path", "/var/lib/cinder",
@@ -156,7 +156,7 @@ func (p plan) projectFiles() []component.File {
 			section{"database", connection("cinder", "cinder")}, p.tokens("cinder", "block-storage"),
 			p.access("service_user", "cinder", "send_service_user_token", "true"), p.access("nova", "nova"),
 			locks("cinder"), policies(), proxied,
-			silent)...),
+			noNotifications)...),
 	}
 	// OVN's hash ring of workers is rebuilt when the start time changes, which uwsgi fills in.
 	list = append(list, component.File{Path: neutronIni, Mode: 0o644, Text: "[uwsgi]\nstart-time = %t\n"})
@@ -166,7 +166,7 @@ func (p plan) projectFiles() []component.File {
 	return list
 }
 
-// physical are the names of the physical networks of the site document.
+// physical returns the names of the configured physical networks.
 func (p plan) physical() []string { return slices.Sorted(maps.Keys(p.spec.Physical)) }
 
 func (p plan) storeFiles() []component.File {
@@ -179,10 +179,10 @@ func (p plan) storeFiles() []component.File {
 			"write": ".*", "read": ".*"}},
 	}, "", "  ")
 	if err != nil {
-		panic(err) // made of strings, lists and maps here
+		panic(err) // only strings, lists and maps
 	}
 	return []component.File{
-		{Path: databaseSet, Mode: 0o644, Text: strings.Join([]string{
+		{Path: databaseConf, Mode: 0o644, Text: strings.Join([]string{
 			"[mariadbd]", "datadir = " + databaseDir, "socket = /" + database, "pid-file = /run/mysqld/mysqld.pid",
 			"skip-networking", "skip-name-resolve",
 			"character-set-server = utf8mb3", "collation-server = utf8mb3_general_ci", "max_connections = 500",
@@ -190,7 +190,7 @@ func (p plan) storeFiles() []component.File {
 			"innodb_buffer_pool_size = 64M", "innodb_log_buffer_size = 2M", "aria_pagecache_buffer_size = 8M",
 			"key_buffer_size = 1M", "table_open_cache = 512", "table_definition_cache = 512",
 			"innodb_log_file_size = 48M", "innodb_flush_log_at_trx_commit = 1",
-			// With it, requests that meet fail with error 1020, which not all of OpenStack tries again.
+			// With snapshot isolation, conflicting requests fail with error 1020, which not all services retry.
 			"innodb_snapshot_isolation = OFF", "",
 		}, "\n")},
 		secret("rabbitmq.conf", strings.Join([]string{
@@ -203,8 +203,8 @@ func (p plan) storeFiles() []component.File {
 	}
 }
 
-// rabbitHash is a password as RabbitMQ keeps it (its guide "Passwords"): base64 of four bytes of salt and the SHA-256
-// of both. The password is 256 random bits; the salt only has to be the same at each writing.
+// rabbitHash returns a RabbitMQ password hash (its guide "Passwords"): base64 of a four-byte salt and the SHA-256 of
+// salt and password. The password has 256 random bits, so the salt only needs to be deterministic.
 func rabbitHash(password string) string {
 	seed := sha256.Sum256([]byte("salt " + password))
 	salt := seed[:4]
@@ -212,7 +212,7 @@ func rabbitHash(password string) string {
 	return base64.StdEncoding.EncodeToString(append(slices.Clone(salt), sum[:]...))
 }
 
-// dashboard is horizon's settings, which are Python: strings are written as JSON, which Python reads alike.
+// dashboard returns horizon's settings, a Python file. Strings are quoted as JSON, which is also valid Python.
 func (p plan) dashboard() component.File {
 	quote := func(s string) string {
 		b, err := json.Marshal(s)
@@ -232,7 +232,7 @@ func (p plan) dashboard() component.File {
 			"STATIC_ROOT = '/usr/share/openstack-dashboard/static'",
 			"# A session ends here, not in the browser: a cookie that holds all of it would be good after its owner logged out.",
 			"SESSION_ENGINE = 'django.contrib.sessions.backends.cache'",
-			"CACHES = {'default': {'BACKEND': 'django.core.cache.backends.memcached.PyMemcacheCache', 'LOCATION': 'unix:/" + cacheAt + "'}}",
+			"CACHES = {'default': {'BACKEND': 'django.core.cache.backends.memcached.PyMemcacheCache', 'LOCATION': 'unix:/" + cacheSocket + "'}}",
 			"SECURE_PROXY_SSL_HEADER = ('HTTP_X_FORWARDED_PROTO', 'https')",
 			"CSRF_COOKIE_SECURE = True",
 			"SESSION_COOKIE_SECURE = True",
@@ -243,7 +243,7 @@ func (p plan) dashboard() component.File {
 		}, "\n")}
 }
 
-// frontFile says what the front leads where.
+// frontFile returns the routes of the TLS proxy.
 func (p plan) frontFile() component.File {
 	var routes []Route
 	for _, x := range allProjects() {
@@ -252,7 +252,7 @@ func (p plan) frontFile() component.File {
 	routes = append(routes, Route{Port: portConsole, Local: portConsoleLocal})
 	b, err := json.MarshalIndent(routes, "", "  ")
 	if err != nil {
-		panic(err) // made of strings and numbers here
+		panic(err) // only strings and numbers
 	}
-	return component.File{Path: frontAt, Mode: 0o644, Text: string(b) + "\n"}
+	return component.File{Path: frontConf, Mode: 0o644, Text: string(b) + "\n"}
 }

@@ -16,24 +16,23 @@ import (
 	"roost/appliance/spec"
 )
 
-// Services stop in reverse order of their start. At shutdown nova-compute stops first, which would otherwise record
-// that the owners of virtual machines stopped them; then the machines, while network and storage still work; then the
-// control plane; and its databases last.
+// Services stop in reverse start order. At shutdown nova-compute stops first, because it would otherwise record that
+// the owners stopped their VMs. The VMs stop next, while network and storage still work; then the control plane; and
+// its databases last.
 
-// follows makes a service stop before others.
-func follows(u service, others ...string) service {
+// orderAfter makes a service start after others, and so stop before them.
+func orderAfter(u service, others ...string) service {
 	u.conditions = append(slices.Clone(u.conditions), "After="+strings.Join(others, " "))
 	return u
 }
 
-// underMachines lists the services of the control plane that stop after the last virtual machine. For those of Ceph
-// the image has the order.
-func underMachines() []string {
+// vmDependencies lists the control plane services that stop after the last VM. The image orders Ceph's services.
+func vmDependencies() []string {
 	return []string{unitDatabase, unitQueue, unitNorth, unitSouth, unitNorthd}
 }
 
-// Stop reports what a restart of the controller means. Migrations of tables are a reason to wait: MariaDB cannot roll
-// them back, so an interrupted one may need a person.
+// Stop reports the effects of a restart of the controller. A schema migration is a reason to wait: MariaDB cannot roll
+// it back, so an interrupted one may need manual repair.
 func (h *Controller) Stop(ctx context.Context, _ *spec.Config) (api.Stop, error) {
 	out := api.Stop{Stops: []string{"OpenStack's APIs and dashboard"}}
 	for _, x := range allProjects() {
@@ -54,31 +53,30 @@ func (h *Controller) Stop(ctx context.Context, _ *spec.Config) (api.Stop, error)
 	return out, nil
 }
 
-// remains returns the step that holds unless the host is shutting down. libvirt delays a shutdown while virtual
-// machines run, and nothing else would stop them before that delay ends. So this step shuts them down at once, as the
-// kubelet does with pods at the same time. If a machine does not stop in time, libvirt stops, and systemd ends the
-// machine.
-func (b *hosting) remains() component.Step {
-	stays := func(ctx context.Context) error {
+// shutdownStep returns a step that succeeds unless the host is shutting down. libvirt inhibits a shutdown while VMs
+// run, and nothing else would stop them before that delay ends. This step therefore shuts them down at once, while the
+// kubelet terminates pods. If a VM does not stop in time, libvirt stops, and systemd kills the VM.
+func (b *computeReconciler) shutdownStep() component.Step {
+	check := func(ctx context.Context) error {
 		down, err := b.Machine.GoingDown(ctx)
 		if err == nil && down {
 			err = errors.New("the host is shutting down, and its virtual machines with it")
 		}
 		return err
 	}
-	return component.Step{Name: "host", Check: stays, Apply: func(ctx context.Context) error {
-		if err := b.stopMachines(ctx); err != nil {
+	return component.Step{Name: "host", Check: check, Apply: func(ctx context.Context) error {
+		if err := b.stopVMs(ctx); err != nil {
 			return err
 		}
-		return stays(ctx)
+		return check(ctx)
 	}}
 }
 
-// machineUnits run virtual machines, in the order in which they stop.
-func machineUnits() []string { return []string{unitCompute, unitGuests, unitLibvirt} }
+// vmUnits returns the units that run VMs, in stop order.
+func vmUnits() []string { return []string{unitCompute, unitGuests, unitLibvirt} }
 
-func (h *Host) stopMachines(ctx context.Context) error {
-	for _, name := range machineUnits() {
+func (h *Host) stopVMs(ctx context.Context) error {
+	for _, name := range vmUnits() {
 		if err := h.Machine.StopUnit(ctx, name); err != nil {
 			return err
 		}
@@ -86,11 +84,11 @@ func (h *Host) stopMachines(ctx context.Context) error {
 	return nil
 }
 
-// vacant returns the step that holds while no virtual machine can run. Nova places none on a host whose nova-compute
-// is silent, and starts those that ran before again when it returns.
-func (h *Compute) vacant() component.Step {
+// lockStep returns the step that keeps VMs stopped on a locked host. Nova schedules none to a host whose nova-compute
+// is down, and resumes those that were running when it returns.
+func (h *Compute) lockStep() component.Step {
 	stopped := func(ctx context.Context) error {
-		for _, name := range machineUnits() {
+		for _, name := range vmUnits() {
 			state, err := h.Machine.UnitState(ctx, name)
 			if err != nil {
 				return err
@@ -102,7 +100,7 @@ func (h *Compute) vacant() component.Step {
 		return nil
 	}
 	return component.Step{
-		Name: "lock", Check: stopped, Apply: h.stopMachines, Limit: 3 * time.Minute, Serves: component.Always,
+		Name: "lock", Check: stopped, Apply: h.stopVMs, Limit: 3 * time.Minute, Serves: component.Always,
 	}
 }
 
@@ -124,10 +122,10 @@ func (h *Compute) Stop(context.Context, *spec.Config) (api.Stop, error) {
 	if err != nil || len(running) == 0 {
 		return api.Stop{}, err
 	}
-	const most = 10
-	text := strings.Join(running[:min(most, len(running))], ", ")
-	if len(running) > most {
-		text = fmt.Sprintf("%s and %d more", text, len(running)-most)
+	const limit = 10
+	text := strings.Join(running[:min(limit, len(running))], ", ")
+	if len(running) > limit {
+		text = fmt.Sprintf("%s and %d more", text, len(running)-limit)
 	}
 	return api.Stop{
 		Stops: []string{
@@ -138,10 +136,10 @@ func (h *Compute) Stop(context.Context, *spec.Config) (api.Stop, error) {
 	}, nil
 }
 
-// guestsDir has the state of each running machine in libvirt.
+// guestsDir holds libvirt's state of each running VM.
 const guestsDir = "run/libvirt/qemu"
 
-// guests lists the running machines by the names that their owners gave them.
+// guests lists the running VMs by their display names.
 func guests(dir string) ([]string, error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.xml"))
 	if err != nil {
@@ -151,7 +149,7 @@ func guests(dir string) ([]string, error) {
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if os.IsNotExist(err) {
-			continue // it just ended
+			continue // it has just stopped
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot list running virtual machines: %w", err)

@@ -57,7 +57,7 @@ func FuzzGuestName(f *testing.F) {
 // TestStopOrder follows After= through the units of a host that has all of OpenStack: systemd stops in the reverse
 // order.
 func TestStopOrder(t *testing.T) {
-	p := everything()
+	p := fullPlan()
 	after := map[string][]string{}
 	for _, u := range append(p.units(), hypervisor{plan: &p}.units()...) {
 		for line := range strings.Lines(u.unit().File().Text) {

@@ -9,39 +9,39 @@ import (
 
 // Units of the control plane besides the APIs of projects.
 const (
-	unitMakeDatabase = "openstack-make-database.service"
-	unitDatabase     = "openstack-database.service"
-	unitQueue        = "openstack-queue.service"
-	unitCache        = "openstack-cache.service"
-	unitFront        = "openstack-front.service"
-	unitNorth        = "openstack-ovn-nb.service"
-	unitSouth        = "openstack-ovn-sb.service"
-	unitNorthd       = "openstack-ovn-northd.service"
-	unitWorkers      = "openstack-nova-workers.service" // conductor and scheduler
-	unitMaintenance  = "openstack-neutron-maintenance.service"
-	unitVolumes      = "openstack-cinder-scheduler.service"
-	unitVolume       = "openstack-cinder-volume.service"
-	unitBootstrap    = "openstack-keystone-bootstrap.service"
-	unitCells        = "openstack-nova-cells.service"
+	unitMakeDatabase    = "openstack-make-database.service"
+	unitDatabase        = "openstack-database.service"
+	unitQueue           = "openstack-queue.service"
+	unitCache           = "openstack-cache.service"
+	unitFront           = "openstack-front.service"
+	unitNorth           = "openstack-ovn-nb.service"
+	unitSouth           = "openstack-ovn-sb.service"
+	unitNorthd          = "openstack-ovn-northd.service"
+	unitWorkers         = "openstack-nova-workers.service" // conductor and scheduler
+	unitMaintenance     = "openstack-neutron-maintenance.service"
+	unitVolumeScheduler = "openstack-cinder-scheduler.service"
+	unitVolume          = "openstack-cinder-volume.service"
+	unitBootstrap       = "openstack-keystone-bootstrap.service"
+	unitCells           = "openstack-nova-cells.service"
 )
 
-// syncOf is the unit that brings a schema to the image's revision.
+// syncOf returns the unit that migrates a schema to the image's revision.
 func syncOf(s schema) string {
 	return "openstack-sync-" + strings.ReplaceAll(s.name, "_", "-") + ".service"
 }
 
-// Ports of the screens of virtual machines: of the front, and behind it.
+// Ports of the VM console proxy: public, and behind the TLS proxy.
 const (
 	portConsole      = 6080
 	portConsoleLocal = 6079
 )
 
 const (
-	databaseDir = "/var/lib/mysql/data"
-	databaseNew = "/var/lib/mysql/new" // until it is whole
-	databaseSet = runDir + "/mariadb.cnf"
-	frontUser   = "www-data"
-	cacheGroup  = "memcache"
+	databaseDir  = "/var/lib/mysql/data"
+	databaseNew  = "/var/lib/mysql/new" // until it is fully initialized
+	databaseConf = runDir + "/mariadb.cnf"
+	frontUser    = "www-data"
+	cacheGroup   = "memcache"
 )
 
 // units returns the services of a controller.
@@ -52,37 +52,37 @@ func (p plan) units() []service {
 		if x.name == "glance" {
 			u = p.useCeph(u, x.user)
 		}
-		list = append(list, follows(u, unitDatabase))
+		list = append(list, orderAfter(u, unitDatabase))
 	}
 	for _, u := range p.workers() {
-		list = append(list, follows(u, unitDatabase, unitQueue))
+		list = append(list, orderAfter(u, unitDatabase, unitQueue))
 	}
-	return append(list, p.errands()...)
+	return append(list, p.oneshots()...)
 }
 
-// stores are where the control plane's state is.
+// stores returns the services that hold the control plane's state.
 func (p plan) stores() []service {
 	rabbit := []string{
 		"Type=notify", "NotifyAccess=all", "TimeoutStartSec=5min", "LimitNOFILE=65536",
 		"WorkingDirectory=/var/lib/rabbitmq", "RuntimeDirectory=openstack-queue",
-		// All that it holds are questions and answers between services that run; its users are in its settings. What a
-		// start broken off leaves would keep it from starting, and this goes with the unit.
+		// The broker holds only RPC messages between running services, and its users are in its configuration. Its
+		// state is volatile, because the remains of an interrupted start would keep it from starting.
 		"RuntimeDirectoryMode=0700", "Environment=RABBITMQ_MNESIA_BASE=/run/openstack-queue/state",
 		"Environment=HOME=/run/openstack-queue", "Environment=RABBITMQ_CONFIG_FILE=%d/rabbitmq.conf",
 		"Environment=RABBITMQ_NODENAME=rabbit@localhost", "Environment=ERL_EPMD_ADDRESS=127.0.0.1",
 		"Environment=RABBITMQ_LOGS=-",
-		// It is one node, for this host alone; schedulers that spin while they wait would take a core from others.
+		// It is a single, local node. Busy-waiting schedulers would take a CPU from other services.
 		`Environment="RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1} +sbwt none +sbwtdcpu none +sbwtdio none"`,
 		"SuccessExitStatus=143",
 	}
 	return []service{
 		{name: unitDatabase, description: "Database of OpenStack", user: "mysql", exec: []string{
-			"/usr/sbin/mariadbd", "--defaults-file=/" + databaseSet,
+			"/usr/sbin/mariadbd", "--defaults-file=/" + databaseConf,
 		},
 			wants: []string{unitMakeDatabase}, lines: []string{"Type=notify", "TimeoutStartSec=15min",
 				"TimeoutStopSec=15min", "RuntimeDirectory=mysqld", "LimitNOFILE=32768",
 				"Environment=MALLOC_ARENA_MAX=1"},
-			writes: []string{"/var/lib/mysql"}, uses: []string{databaseSet}},
+			writes: []string{"/var/lib/mysql"}, uses: []string{databaseConf}},
 		{name: unitQueue, description: "Message queue of OpenStack", user: "rabbitmq", exec: []string{
 			"/usr/lib/rabbitmq/bin/rabbitmq-server",
 		},
@@ -91,7 +91,7 @@ func (p plan) stores() []service {
 			lines: rabbit, writes: []string{"/var/lib/rabbitmq"}, keys: []string{runDir + "/rabbitmq.conf",
 				runDir + "/definitions.json", runDir + "/erlang.cookie"}},
 		{name: unitCache, description: "Cache of OpenStack", user: "memcache", exec: []string{
-			"/usr/bin/memcached", "-s", "/" + cacheAt, "-a", "0660", "-m", "64",
+			"/usr/bin/memcached", "-s", "/" + cacheSocket, "-a", "0660", "-m", "64",
 		},
 			lines: []string{"Type=exec", "RuntimeDirectory=memcached", "MemoryDenyWriteExecute=yes"}},
 		ovsdb(unitNorth, "nb"), ovsdb(unitSouth, "sb"),
@@ -104,8 +104,9 @@ func (p plan) stores() []service {
 
 func ovnSocket(which string) string { return "run/openstack-ovn-" + which + "/db.sock" }
 
-// ovsdb serves one of OVN's databases. It is brought to the image's schema at every start, which does nothing where it
-// has it. ovsdb-tool has a new file's name on the disk before what is in it, so a power cut may leave it empty.
+// ovsdb returns the server of an OVN database. The database is converted to the image's schema at every start, which
+// is a no-op if it matches. ovsdb-tool creates a file before its content is durable, so a power cut may leave it
+// empty.
 func ovsdb(name, which string) service {
 	file, schema := "/var/lib/ovn/"+which+".db", "/usr/share/ovn/ovn-"+which+".ovsschema"
 	return service{
@@ -121,19 +122,19 @@ func ovsdb(name, which string) service {
 	}
 }
 
-// front is what others reach.
+// front returns the TLS proxy, the only service that is reachable from outside.
 func (p plan) front() service {
 	return service{
 		name: unitFront, description: "TLS in front of OpenStack", user: frontUser,
-		exec: []string{"/usr/bin/roostd", "front", "/" + frontAt},
-		keys: []string{keyDir + "/server.crt", keyDir + "/server.key"}, uses: []string{frontAt},
+		exec: []string{"/usr/bin/roostd", "front", "/" + frontConf},
+		keys: []string{keyDir + "/server.crt", keyDir + "/server.key"}, uses: []string{frontConf},
 		lines: []string{"Type=notify", "CapabilityBoundingSet=CAP_NET_BIND_SERVICE",
 			"AmbientCapabilities=CAP_NET_BIND_SERVICE", "MemoryDenyWriteExecute=yes",
 			"Environment=GOGC=50"},
 	}
 }
 
-// api serves a project's API to the front, on a socket that only it reaches.
+// api returns the service of a project's API, on a socket that only the TLS proxy can access.
 func (p plan) api(x project) service {
 	script := x.script
 	if !strings.HasPrefix(script, "/") {
@@ -141,9 +142,9 @@ func (p plan) api(x project) service {
 	}
 	dir, processes := path.Dir(socketOf(x.name)), []string{"--processes", "1", "--threads", "4"}
 	if x.user == "nova" {
-		processes[3] = "1" // it has threads of its own (eventlet), which hang when one of Python's wakes another's
+		processes[3] = "1" // eventlet's green threads hang when woken from another Python thread
 	}
-	if x.name == "nova" { // it waits up to a minute for a hypervisor that hangs, and serves others meanwhile
+	if x.name == "nova" { // a hung hypervisor blocks a process for up to a minute
 		processes = []string{"--master", "--lazy-apps", "--processes", "2", "--threads", "1"}
 	}
 	u := service{
@@ -157,7 +158,7 @@ func (p plan) api(x project) service {
 			"--wsgi-file", script,
 		}, x.args),
 		lines: []string{"Type=exec", "RuntimeDirectory=" + path.Base(dir), "WorkingDirectory=" + homeOf(x.user),
-			"KillSignal=SIGINT", "LimitNOFILE=65536", lean,
+			"KillSignal=SIGINT", "LimitNOFILE=65536", lowMemoryEnv,
 			"Environment=OS_OSLO_MESSAGING_RABBIT__PROCESSNAME=" + x.name},
 	}
 	if x.env != "" {
@@ -169,7 +170,7 @@ func (p plan) api(x project) service {
 	return u
 }
 
-// installFernet copies keystone's keys to the directories where it wants them.
+// installFernet returns the commands that copy keystone's keys to its key repositories.
 func installFernet() [][]string {
 	list := [][]string{{"/usr/bin/install", "-d", "-m", "0700", "/run/openstack-keystone/fernet-keys",
 		"/run/openstack-keystone/credential-keys"}}
@@ -180,10 +181,10 @@ func installFernet() [][]string {
 	return list
 }
 
-// keyFile is where a key of keystone's lies until systemd hands it over.
+// keyFile returns the path from which systemd loads a keystone key.
 func keyFile(key string) string { return runDir + "/" + strings.ReplaceAll(key, "/", "-") }
 
-// keysOf are the settings of the services that run as a user.
+// keysOf returns the secret files of the services that run as user.
 func keysOf(user string) (list []string) {
 	switch user {
 	case "horizon":
@@ -207,18 +208,18 @@ func homeOf(user string) string {
 
 func stateOf(user string) []string { return []string{homeOf(user)} }
 
-// lean keeps Python's services small: one arena of memory for all threads, and the system's resolver instead of one in
-// Python, of which each would load 6 MB. They call nobody by name.
-const lean = "Environment=MALLOC_ARENA_MAX=1 EVENTLET_NO_GREENDNS=yes"
+// lowMemoryEnv reduces the memory of Python services: one malloc arena for all threads, and the system resolver
+// instead of eventlet's, which costs 6 MB per process. The services resolve no names.
+const lowMemoryEnv = "Environment=MALLOC_ARENA_MAX=1 EVENTLET_NO_GREENDNS=yes"
 
-// worker is a daemon beside the APIs.
+// worker returns the service of a daemon other than an API.
 func worker(name, user, program string) service {
 	return service{
 		name: name, description: "OpenStack " + strings.TrimSuffix(strings.TrimPrefix(name, "openstack-"), ".service"),
 		user: user, groups: []string{cacheGroup},
 		exec: []string{program, "--config-file=%d/" + user + ".conf"}, writes: stateOf(user), keys: keysOf(user),
 		uses:  []string{caFile},
-		lines: []string{"Type=exec", "WorkingDirectory=" + homeOf(user), "LimitNOFILE=65536", lean},
+		lines: []string{"Type=exec", "WorkingDirectory=" + homeOf(user), "LimitNOFILE=65536", lowMemoryEnv},
 	}
 }
 
@@ -226,10 +227,10 @@ func (p plan) workers() []service {
 	list := []service{
 		worker(unitWorkers, "nova", "/usr/lib/roost/openstack/nova-workers"),
 		worker(unitMaintenance, "neutron", "/usr/lib/roost/openstack/neutron-maintenance"),
-		worker(unitVolumes, "cinder", "/usr/bin/cinder-scheduler"),
+		worker(unitVolumeScheduler, "cinder", "/usr/bin/cinder-scheduler"),
 	}
-	for _, user := range upkept() {
-		list = append(list, p.upkeep(user))
+	for _, user := range maintainedProjects() {
+		list = append(list, p.maintenance(user))
 	}
 	if p.ceph != nil {
 		list = append(list, p.volumeUnit())
@@ -237,29 +238,29 @@ func (p plan) workers() []service {
 	return list
 }
 
-// errands are programs that run to their end.
-func (p plan) errands() []service {
-	errand := func(name, user string, exec ...string) service {
+// oneshots returns the units that run to completion.
+func (p plan) oneshots() []service {
+	oneshot := func(name, user string, exec ...string) service {
 		return service{name: name, description: "OpenStack, once: " +
-			strings.TrimSuffix(strings.TrimPrefix(name, "openstack-"), ".service"), user: user, once: true,
+			strings.TrimSuffix(strings.TrimPrefix(name, "openstack-"), ".service"), user: user, oneshot: true,
 			exec: exec, writes: stateOf(user), keys: keysOf(user), uses: []string{caFile},
 			lines: []string{"WorkingDirectory=" + homeOf(user)}}
 	}
 	manage := func(program, settings string, args ...string) []string {
 		return append([]string{"/usr/bin/" + program, "--config-file=%d/" + settings}, args...)
 	}
-	// What is made is moved to its place when it is whole and on the disk.
-	database := errand(unitMakeDatabase, "mysql", "/usr/bin/sync", "-f", "/var/lib/mysql")
+	// The data directory is renamed into place once it is complete and durable.
+	database := oneshot(unitMakeDatabase, "mysql", "/usr/bin/sync", "-f", "/var/lib/mysql")
 	database.conditions, database.keys = []string{"ConditionPathExists=!" + databaseDir}, nil
 	database.before = [][]string{
 		{"/usr/bin/rm", "-rf", databaseNew},
-		{"/usr/bin/mariadb-install-db", "--defaults-file=/" + databaseSet, "--datadir=" + databaseNew,
+		{"/usr/bin/mariadb-install-db", "--defaults-file=/" + databaseConf, "--datadir=" + databaseNew,
 			"--auth-root-authentication-method=socket",
 			"--auth-root-socket-user=root", "--skip-test-db"},
 		{"/usr/bin/sync", "-f", "/var/lib/mysql"},
 		{"/usr/bin/mv", "-T", databaseNew, databaseDir},
 	}
-	bootstrap := errand(unitBootstrap, "keystone", manage("keystone-manage", "keystone.conf", "bootstrap",
+	bootstrap := oneshot(unitBootstrap, "keystone", manage("keystone-manage", "keystone.conf", "bootstrap",
 		"--bootstrap-username", "admin",
 		"--bootstrap-project-name", "admin", "--bootstrap-role-name", "admin", "--bootstrap-service-name", "keystone",
 		"--bootstrap-region-id", p.spec.Region,
@@ -267,27 +268,28 @@ func (p plan) errands() []service {
 	bootstrap.before = installFernet()
 	bootstrap.lines = append(bootstrap.lines, "EnvironmentFile=/"+bootEnv, "RuntimeDirectory=openstack-keystone",
 		"RuntimeDirectoryPreserve=yes")
-	cells := errand(unitCells, "nova", manage("nova-manage", "nova.conf", "cell_v2", "create_cell", "--name", "cell1",
+	cells := oneshot(unitCells, "nova", manage("nova-manage", "nova.conf", "cell_v2", "create_cell", "--name", "cell1",
 		"--database_connection", cell("nova"),
 		"--transport-url", "{scheme}://{username}:{password}@{hostname}:{port}/{path}")...)
 	cells.before = [][]string{manage("nova-manage", "nova.conf", "cell_v2", "map_cell0", "--database_connection",
 		cell("nova_cell0"))}
 	return []service{
 		database, bootstrap, cells,
-		errand("openstack-sync-keystone.service", "keystone", manage("keystone-manage", "keystone.conf", "db_sync")...),
-		errand("openstack-sync-placement.service", "placement",
+		oneshot("openstack-sync-keystone.service", "keystone",
+			manage("keystone-manage", "keystone.conf", "db_sync")...),
+		oneshot("openstack-sync-placement.service", "placement",
 			manage("placement-manage", "placement.conf", "db", "sync")...),
-		errand("openstack-sync-glance.service", "glance", manage("glance-manage", "glance-api.conf", "db_sync")...),
-		errand("openstack-sync-neutron.service", "neutron", manage("neutron-db-manage", "neutron.conf",
+		oneshot("openstack-sync-glance.service", "glance", manage("glance-manage", "glance-api.conf", "db_sync")...),
+		oneshot("openstack-sync-neutron.service", "neutron", manage("neutron-db-manage", "neutron.conf",
 			"upgrade", "heads")...),
-		errand("openstack-sync-nova-api.service", "nova", manage("nova-manage", "nova.conf", "api_db", "sync")...),
-		// and that of cell 0
-		errand("openstack-sync-nova.service", "nova", manage("nova-manage", "nova.conf", "db", "sync")...),
-		errand("openstack-sync-cinder.service", "cinder", manage("cinder-manage", "cinder.conf", "db", "sync")...),
+		oneshot("openstack-sync-nova-api.service", "nova", manage("nova-manage", "nova.conf", "api_db", "sync")...),
+		// also migrates cell0
+		oneshot("openstack-sync-nova.service", "nova", manage("nova-manage", "nova.conf", "db", "sync")...),
+		oneshot("openstack-sync-cinder.service", "cinder", manage("cinder-manage", "cinder.conf", "db", "sync")...),
 	}
 }
 
-// cell is a database as nova's table of cells has it: without what is in its settings anyway.
+// cell returns a templated database URL for nova's cell mappings. The placeholders come from nova's configuration.
 func cell(name string) string {
 	return fmt.Sprintf("{scheme}://{username}@{hostname}/%s?{query}", name)
 }

@@ -14,11 +14,11 @@ import (
 // uplinkPrefix is the prefix of the bridges of physical networks. Other bridges with it are deleted.
 const uplinkPrefix = "phy-"
 
-// card is a network interface of the host as ip(8) prints it.
-type card struct {
+// nic is a network interface of the host in the output of ip(8).
+type nic struct {
 	Name      string `json:"ifname"`
 	MAC       string `json:"address"`
-	Permanent string `json:"permaddr"` // where it differs
+	Permanent string `json:"permaddr"` // set if it differs from MAC
 	Flags     []string
 	Addresses []struct{ Local, Scope string } `json:"addr_info"`
 	Info      struct {
@@ -27,18 +27,18 @@ type card struct {
 }
 
 // hasUplinks returns nil if the physical networks are connected.
-func (b *hosting) hasUplinks(ctx context.Context) error {
-	acts, err := b.uplinks(ctx)
-	if err == nil && len(acts) > 0 {
-		err = fmt.Errorf("physical networks are not connected yet; next command: %s", strings.Join(acts[0], " "))
+func (b *computeReconciler) hasUplinks(ctx context.Context) error {
+	commands, err := b.uplinks(ctx)
+	if err == nil && len(commands) > 0 {
+		err = fmt.Errorf("physical networks are not connected yet; next command: %s", strings.Join(commands[0], " "))
 	}
 	return err
 }
 
-func (b *hosting) makeUplinks(ctx context.Context) error {
-	acts, err := b.uplinks(ctx)
-	for _, act := range acts {
-		if _, err := b.Machine.Run(ctx, nil, act[0], act[1:]...); err != nil {
+func (b *computeReconciler) ensureUplinks(ctx context.Context) error {
+	commands, err := b.uplinks(ctx)
+	for _, command := range commands {
+		if _, err := b.Machine.Run(ctx, nil, command[0], command[1:]...); err != nil {
 			return err
 		}
 	}
@@ -47,8 +47,8 @@ func (b *hosting) makeUplinks(ctx context.Context) error {
 
 // uplinks returns the remaining commands until each configured physical network has a bridge, with its interface as a
 // port, and OVN uses it.
-func (b *hosting) uplinks(ctx context.Context) ([][]string, error) {
-	if err := b.knowsPhysical(); err != nil {
+func (b *computeReconciler) uplinks(ctx context.Context) ([][]string, error) {
+	if err := b.checkPhysicalNetworks(); err != nil {
 		return nil, err
 	}
 	bridges, err := b.vsctl(ctx, "list-br")
@@ -59,7 +59,7 @@ func (b *hosting) uplinks(ctx context.Context) ([][]string, error) {
 	for _, bridge := range bridges {
 		name, ours := strings.CutPrefix(bridge, uplinkPrefix)
 		if _, wanted := b.spec.Physical[name]; ours && !wanted {
-			w.gone = append(w.gone, "--", "del-br", bridge)
+			w.removals = append(w.removals, "--", "del-br", bridge)
 		}
 	}
 	var mappings []string
@@ -69,64 +69,65 @@ func (b *hosting) uplinks(ctx context.Context) ([][]string, error) {
 			return nil, err
 		}
 	}
-	known, err := b.vsctl(ctx, "--if-exists", "get", "Open_vSwitch", ".", "external_ids:ovn-bridge-mappings")
+	current, err := b.vsctl(ctx, "--if-exists", "get", "Open_vSwitch", ".", "external_ids:ovn-bridge-mappings")
 	if err != nil {
 		return nil, err
 	}
-	if want := strings.Join(mappings, ","); strings.Trim(strings.Join(known, ""), `"`) != want {
-		w.made = append(w.made, "--", "remove", "Open_vSwitch", ".", "external_ids", "ovn-bridge-mappings")
+	if want := strings.Join(mappings, ","); strings.Trim(strings.Join(current, ""), `"`) != want {
+		w.additions = append(w.additions, "--", "remove", "Open_vSwitch", ".", "external_ids", "ovn-bridge-mappings")
 		if want != "" {
-			w.made = append(w.made, "--", "set", "Open_vSwitch", ".", `external_ids:ovn-bridge-mappings="`+want+`"`)
+			w.additions = append(w.additions, "--", "set", "Open_vSwitch", ".",
+				`external_ids:ovn-bridge-mappings="`+want+`"`)
 		}
 	}
-	if changes := append(w.gone, w.made...); len(changes) > 0 {
-		w.acts = append(w.acts, append([]string{"ovs-vsctl", "--timeout=20"}, changes...))
+	if changes := append(w.removals, w.additions...); len(changes) > 0 {
+		w.commands = append(w.commands, append([]string{"ovs-vsctl", "--timeout=20"}, changes...))
 	}
-	return w.acts, nil
+	return w.commands, nil
 }
 
 // wiring collects the remaining commands, and the parts of one transaction of Open vSwitch.
 type wiring struct {
-	acts       [][]string
-	gone, made []string
+	commands            [][]string
+	removals, additions []string
 }
 
-// uplink adds what is missing for one physical network. Its bridge may exist.
-func (b *hosting) uplink(ctx context.Context, w *wiring, name string, there bool) error {
+// uplink adds the missing changes for one physical network. exists is whether its bridge exists.
+func (b *computeReconciler) uplink(ctx context.Context, w *wiring, name string, exists bool) error {
 	bridge, port := uplinkPrefix+name, ""
 	if mac := b.spec.Physical[name]; mac != "" {
-		c, err := b.card(ctx, name, mac)
+		c, err := b.findNIC(ctx, name, mac)
 		if err != nil {
 			return err
 		}
 		if port = c.Name; !slices.Contains(c.Flags, "UP") {
-			w.acts = append(w.acts, []string{"ip", "link", "set", "dev", port, "up"})
+			w.commands = append(w.commands, []string{"ip", "link", "set", "dev", port, "up"})
 		}
 	}
 	var ports []string
-	if there {
+	if exists {
 		list, err := b.vsctl(ctx, "list-ports", bridge)
 		if err != nil {
 			return err
 		}
 		ports = list
 	} else {
-		w.made = append(w.made, "--", "add-br", bridge, "--", "set", "Bridge", bridge,
-			"datapath_type="+datapath(b.switching()))
+		w.additions = append(w.additions, "--", "add-br", bridge, "--", "set", "Bridge", bridge,
+			"datapath_type="+datapath(b.hasKernelDatapath()))
 	}
 	for _, other := range ports {
-		if other != port && !strings.HasPrefix(other, "patch-") { // these are OVN's
-			w.gone = append(w.gone, "--", "del-port", bridge, other)
+		if other != port && !strings.HasPrefix(other, "patch-") { // OVN owns patch ports
+			w.removals = append(w.removals, "--", "del-port", bridge, other)
 		}
 	}
 	if port != "" && !slices.Contains(ports, port) {
-		w.made = append(w.made, "--", "add-port", bridge, port)
+		w.additions = append(w.additions, "--", "add-port", bridge, port)
 	}
 	return nil
 }
 
-// knowsPhysical rejects declared networks on unknown physical networks.
-func (b *hosting) knowsPhysical() error {
+// checkPhysicalNetworks rejects declared networks on unknown physical networks.
+func (b *computeReconciler) checkPhysicalNetworks() error {
 	for _, name := range slices.Sorted(maps.Keys(b.spec.Networks)) {
 		on := b.spec.Networks[name].Physical
 		if _, ok := b.spec.Physical[on]; on != "" && !ok {
@@ -138,25 +139,25 @@ func (b *hosting) knowsPhysical() error {
 }
 
 // vsctl queries a list from Open vSwitch.
-func (b *hosting) vsctl(ctx context.Context, args ...string) ([]string, error) {
+func (b *computeReconciler) vsctl(ctx context.Context, args ...string) ([]string, error) {
 	out, err := b.Machine.Run(ctx, nil, "ovs-vsctl", append([]string{"--timeout=20"}, args...)...)
 	return strings.Fields(string(out)), err
 }
 
-// card returns the interface of a physical network. It rejects one with an address of the host, whose packets the
-// switch would take, so that the host would become unreachable.
-func (b *hosting) card(ctx context.Context, network, mac string) (*card, error) {
+// findNIC returns the NIC of a physical network. It rejects one with a host address, because the switch would take its
+// packets and the host would become unreachable.
+func (b *computeReconciler) findNIC(ctx context.Context, network, mac string) (*nic, error) {
 	out, err := b.Machine.Run(ctx, nil, "ip", "-details", "-json", "address")
 	if err != nil {
 		return nil, err
 	}
-	var all []card
+	var all []nic
 	if err := json.Unmarshal(out, &all); err != nil {
 		return nil, errors.Join(errors.New("cannot read the host's network interfaces"), err)
 	}
 	for _, c := range all {
-		// What is made on top of an interface, as our bridge, has its address too. In a container all are of kind
-		// veth.
+		// Virtual interfaces on top of a NIC, such as our bridge, have the same MAC address. In a container, all NICs
+		// are of kind veth.
 		if !strings.EqualFold(mac, cmp.Or(c.Permanent, c.MAC)) || c.Info.Kind != "" && c.Info.Kind != "veth" {
 			continue
 		}

@@ -104,19 +104,19 @@ func TestUplinks(t *testing.T) {
 		{map[string]string{"yard": second}, "map[br-int:[patch-x] phy-yard:[eth2]]", `"yard:phy-yard"`},
 		{nil, "map[br-int:[patch-x]]", ""},
 	} {
-		b := &hosting{part{Host: &Host{Root: t.TempDir(), Machine: s},
+		b := &computeReconciler{reconciler{Host: &Host{Root: t.TempDir(), Machine: s},
 			plan: plan{spec: spec.OpenStack{Physical: step.physical}}}}
 		if err := b.hasUplinks(t.Context()); (err == nil) != (n == 0) {
 			t.Errorf("step %d holds before it is made: %v", n, err)
 		}
-		if err := b.makeUplinks(t.Context()); err != nil {
+		if err := b.ensureUplinks(t.Context()); err != nil {
 			t.Fatalf("step %d: %v", n, err)
 		}
 		if got := fmt.Sprint(s.bridges); got != step.bridges || s.mapping != step.mapping || n > 0 && s.down["eth1"] {
 			t.Errorf("step %d: %s, mapping %s, down %v", n, got, s.mapping, s.down)
 		}
 		done := s.acts
-		if err := errors.Join(b.makeUplinks(t.Context()), b.hasUplinks(t.Context())); err != nil || s.acts != done {
+		if err := errors.Join(b.ensureUplinks(t.Context()), b.hasUplinks(t.Context())); err != nil || s.acts != done {
 			t.Errorf("step %d at the second look: %d acts, %v", n, s.acts-done, err)
 		}
 	}
@@ -139,8 +139,8 @@ func TestNoUplink(t *testing.T) {
 		"no such network": {spec.OpenStack{Networks: plant}, "cannot create network hall"},
 	} {
 		s := &switches{bridges: map[string][]string{"br-int": {}}}
-		b := &hosting{part{Host: &Host{Root: t.TempDir(), Machine: s}, plan: plan{spec: test.spec}}}
-		for _, err := range []error{b.makeUplinks(t.Context()), b.hasUplinks(t.Context())} {
+		b := &computeReconciler{reconciler{Host: &Host{Root: t.TempDir(), Machine: s}, plan: plan{spec: test.spec}}}
+		for _, err := range []error{b.ensureUplinks(t.Context()), b.hasUplinks(t.Context())} {
 			if err == nil || !strings.Contains(err.Error(), test.says) || s.acts > 0 {
 				t.Errorf("%s: got %v after %d acts", name, err, s.acts)
 			}

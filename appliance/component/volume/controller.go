@@ -14,19 +14,19 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// defaultSize is the size of a volume when the request names none.
+// defaultSize is the size of a volume if the request specifies none.
 const defaultSize = 1 << 30
 
-// access is how a host may use a volume.
+// access is the access mode of a volume on a host.
 type access int
 
 const (
-	alone   access = iota // this host writes, no other does
-	reading               // no host writes
-	shared                // several hosts write, to a block device whose users coordinate
+	accessExclusive access = iota // only this host writes
+	accessReadOnly                // no host writes
+	accessShared                  // several hosts write; users of a block device must coordinate
 )
 
-// accessOf translates a capability for a volume.
+// accessOf returns the access mode for a volume capability.
 func accessOf(i image, c *csi.VolumeCapability) (access, error) {
 	if i.shared() {
 		return sharedAccess(c)
@@ -41,18 +41,18 @@ func accessOf(i image, c *csi.VolumeCapability) (access, error) {
 	switch c.GetAccessMode().GetMode() {
 	case csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER, csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER,
 		csi.VolumeCapability_AccessMode_SINGLE_NODE_MULTI_WRITER:
-		return alone, nil
+		return accessExclusive, nil
 	case csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY,
 		csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY:
-		return reading, nil
+		return accessReadOnly, nil
 	case csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER:
 		if c.GetBlock() != nil {
-			return shared, nil
+			return accessShared, nil
 		}
 	}
 	return 0, status.Errorf(codes.InvalidArgument,
 		"access mode %s is not supported for this kind of volume; use ReadWriteOnce, a block "+
-			"device, or the storage class ceph-files, which a site has with a file system in Ceph (files: true)",
+			"device, or the storage class ceph-files, which needs CephFS (ceph.files: true)",
 		c.GetAccessMode().GetMode())
 }
 
@@ -71,8 +71,8 @@ func validCapabilities(i image, list []*csi.VolumeCapability) error {
 // poolParameter is the parameter of a storage class that names a pool.
 const poolParameter = "pool"
 
-// target returns the image for a request to create a volume. Names that Ceph accepts are kept, so that people find
-// them.
+// target returns the image for a CreateVolume request. Names that Ceph accepts are used unchanged, so that operators
+// can find them.
 func (d *Driver) target(name string, parameters map[string]string) (image, error) {
 	out := image{d.Pool, name}
 	for key, value := range parameters {
@@ -92,26 +92,27 @@ func (d *Driver) target(name string, parameters map[string]string) (image, error
 	return out, nil
 }
 
-// sizeWanted returns the size in bytes for a requested range, a multiple of 1 MiB.
-func sizeWanted(r *csi.CapacityRange) (int64, error) {
-	least, most := r.GetRequiredBytes(), r.GetLimitBytes()
-	if least < 0 || most < 0 || most > 0 && least > most || least > 1<<60 {
-		return 0, status.Errorf(codes.InvalidArgument, "invalid size: at least %d and at most %d bytes", least, most)
+// requestedSize returns the size in bytes for a capacity range, a multiple of 1 MiB.
+func requestedSize(r *csi.CapacityRange) (int64, error) {
+	required, limit := r.GetRequiredBytes(), r.GetLimitBytes()
+	if required < 0 || limit < 0 || limit > 0 && required > limit || required > 1<<60 {
+		return 0, status.Errorf(codes.InvalidArgument, "invalid size: at least %d and at most %d bytes",
+			required, limit)
 	}
-	size := (least + mib - 1) / mib * mib
-	if least == 0 {
-		if size = defaultSize; most > 0 && most < size {
-			size = most / mib * mib
+	size := (required + mib - 1) / mib * mib
+	if required == 0 {
+		if size = defaultSize; limit > 0 && limit < size {
+			size = limit / mib * mib
 		}
 	}
-	if most > 0 && size > most || size == 0 {
+	if limit > 0 && size > limit || size == 0 {
 		return 0, status.Errorf(codes.OutOfRange, "no multiple of 1 MiB is at least %d and at most %d bytes",
-			least, most)
+			required, limit)
 	}
 	return size, nil
 }
 
-// CreateVolume makes an image, or finds the one that was made before.
+// CreateVolume creates an image, or returns the existing one.
 func (d *Driver) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) (*csi.CreateVolumeResponse, error) {
 	if r.GetName() == "" {
 		return nil, status.Error(codes.InvalidArgument, "the request has no name")
@@ -127,11 +128,11 @@ func (d *Driver) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) (
 	if err != nil {
 		return nil, err
 	}
-	size, err := sizeWanted(r.GetCapacityRange())
+	size, err := requestedSize(r.GetCapacityRange())
 	if err != nil {
 		return nil, err
 	}
-	release, err := d.held.hold(image.String())
+	release, err := d.locks.tryLock(image.String())
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +144,7 @@ func (d *Driver) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) (
 		}
 	}
 	if err != nil {
-		return nil, answer(err)
+		return nil, toStatus(err)
 	}
 	return &csi.CreateVolumeResponse{Volume: &csi.Volume{VolumeId: image.String(), CapacityBytes: size}}, nil
 }
@@ -152,8 +153,8 @@ func fits(size int64, r *csi.CapacityRange) bool {
 	return size >= r.GetRequiredBytes() && (r.GetLimitBytes() == 0 || size <= r.GetLimitBytes())
 }
 
-// answer converts an error into the status of a failed call.
-func answer(err error) error {
+// toStatus converts an error to a gRPC status error.
+func toStatus(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -165,9 +166,9 @@ func answer(err error) error {
 	return status.Error(codes.Internal, err.Error())
 }
 
-// DeleteVolume removes an image, if it is there.
+// DeleteVolume removes an image, if it exists.
 func (d *Driver) DeleteVolume(ctx context.Context, r *csi.DeleteVolumeRequest) (*csi.DeleteVolumeResponse, error) {
-	image, release, err := d.take(r.GetVolumeId())
+	image, release, err := d.acquire(r.GetVolumeId())
 	if status.Code(err) == codes.NotFound {
 		return &csi.DeleteVolumeResponse{}, nil
 	}
@@ -180,44 +181,43 @@ func (d *Driver) DeleteVolume(ctx context.Context, r *csi.DeleteVolumeRequest) (
 		return nil, status.Errorf(codes.FailedPrecondition, "volume %s is in use: %v", image, err)
 	}
 	if err != nil && !failed(err, syscall.ENOENT) {
-		return nil, answer(err)
+		return nil, toStatus(err)
 	}
 	return &csi.DeleteVolumeResponse{}, nil
 }
 
-// take checks that a request names a volume of this driver and, where the call needs paths, those. It holds the volume
-// until release is called.
-func (d *Driver) take(id string, paths ...string) (i image, release func(), err error) {
+// acquire validates the volume ID and the paths of a request, and locks the volume until release is called.
+func (d *Driver) acquire(id string, paths ...string) (i image, release func(), err error) {
 	if id == "" || slices.Contains(paths, "") {
-		return image{}, nil, status.Error(codes.InvalidArgument, "the request has no volume id, or no path")
+		return image{}, nil, status.Error(codes.InvalidArgument, "the request has no volume ID or no path")
 	}
 	i, ok := parseID(id)
 	if !ok {
-		return i, nil, status.Errorf(codes.NotFound, "volume %s does not exist: this driver makes no such ids", id)
+		return i, nil, status.Errorf(codes.NotFound, "volume %s does not exist: invalid ID for this driver", id)
 	}
-	release, err = d.held.hold(id)
+	release, err = d.locks.tryLock(id)
 	return i, release, err
 }
 
-// takeAs does what take does, for a request that says how the volume is to be used.
-func (d *Driver) takeAs(
+// acquireFor is like acquire, for a request with a volume capability.
+func (d *Driver) acquireFor(
 	c *csi.VolumeCapability, id string, paths ...string,
-) (i image, how access, release func(), err error) {
-	known, _ := parseID(id) // take reports an invalid one
-	if how, err = accessOf(known, c); err != nil {
-		return image{}, how, nil, err
+) (i image, mode access, release func(), err error) {
+	parsed, _ := parseID(id) // acquire reports an invalid ID
+	if mode, err = accessOf(parsed, c); err != nil {
+		return image{}, mode, nil, err
 	}
-	i, release, err = d.take(id, paths...)
-	return i, how, release, err
+	i, release, err = d.acquire(id, paths...)
+	return i, mode, release, err
 }
 
-// found returns the size of a volume, which must exist.
-func (d *Driver) found(ctx context.Context, i image) (int64, error) {
+// existingSize returns the size of a volume, or NotFound.
+func (d *Driver) existingSize(ctx context.Context, i image) (int64, error) {
 	size, err := d.Cluster.size(ctx, i)
 	if failed(err, syscall.ENOENT) {
 		return 0, status.Errorf(codes.NotFound, "volume %s does not exist", i)
 	}
-	return size, answer(err)
+	return size, toStatus(err)
 }
 
 // ValidateVolumeCapabilities reports whether a volume supports the given capabilities.
@@ -227,12 +227,12 @@ func (d *Driver) ValidateVolumeCapabilities(
 	if len(r.GetVolumeCapabilities()) == 0 {
 		return nil, status.Error(codes.InvalidArgument, "the request has no volume capability")
 	}
-	image, release, err := d.take(r.GetVolumeId())
+	image, release, err := d.acquire(r.GetVolumeId())
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	if _, err := d.found(ctx, image); err != nil {
+	if _, err := d.existingSize(ctx, image); err != nil {
 		return nil, err
 	}
 	if err := validCapabilities(image, r.GetVolumeCapabilities()); err != nil {
@@ -244,29 +244,29 @@ func (d *Driver) ValidateVolumeCapabilities(
 	}}, nil
 }
 
-// ControllerExpandVolume enlarges an image. The kernel of the host that uses it notices, the file system does not.
+// ControllerExpandVolume resizes an image. The mapped block device grows with it, but the file system does not.
 func (d *Driver) ControllerExpandVolume(
 	ctx context.Context, r *csi.ControllerExpandVolumeRequest,
 ) (*csi.ControllerExpandVolumeResponse, error) {
 	if r.GetCapacityRange() == nil {
 		return nil, status.Error(codes.InvalidArgument, "the request has no size")
 	}
-	wanted, err := sizeWanted(r.GetCapacityRange())
+	wanted, err := requestedSize(r.GetCapacityRange())
 	if err != nil {
 		return nil, err
 	}
-	image, release, err := d.take(r.GetVolumeId())
+	image, release, err := d.acquire(r.GetVolumeId())
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	size, err := d.found(ctx, image)
+	size, err := d.existingSize(ctx, image)
 	if err != nil {
 		return nil, err
 	}
 	if size < wanted {
 		if err := d.Cluster.grow(ctx, image, wanted); err != nil {
-			return nil, answer(err)
+			return nil, toStatus(err)
 		}
 		size = wanted
 	}

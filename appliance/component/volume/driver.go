@@ -23,11 +23,11 @@ import (
 // Name is the name of the driver in Kubernetes.
 const Name = "rbd.roost.local"
 
-// Driver serves the Container Storage Interface on this host. Node, Pool and Cluster are needed.
+// Driver serves the Container Storage Interface on this host. Node, Pool and Cluster are required.
 type Driver struct {
 	Node    string // name of this host in Kubernetes
-	Pool    string // for volumes whose storage class names none
-	Version string // of the release; "0" when empty
+	Pool    string // default for storage classes without a pool
+	Version string // release version; "0" when empty
 	Cluster *Cluster
 	Log     *slog.Logger
 
@@ -35,11 +35,11 @@ type Driver struct {
 	csi.UnimplementedControllerServer
 	csi.UnimplementedNodeServer
 
-	held held
+	locks volumeLocks
 }
 
-// Serve serves on a socket until ctx ends. If registry, a directory, is set, it registers the driver with the kubelet
-// there.
+// Serve serves on a socket until ctx is canceled. If registry is set, Serve registers the driver with the kubelet in
+// that directory.
 func (d *Driver) Serve(ctx context.Context, socket, registry string) error {
 	if d.Log == nil {
 		d.Log = slog.New(slog.DiscardHandler)
@@ -64,8 +64,8 @@ func (d *Driver) Serve(ctx context.Context, socket, registry string) error {
 	return group.Wait()
 }
 
-// stopPatience is how long calls under way may take when the driver ends.
-const stopPatience = 10 * time.Second
+// shutdownTimeout is how long calls in progress may take when the driver stops.
+const shutdownTimeout = 10 * time.Second
 
 // serve listens on a socket, replacing one that a crash left behind, and serves in the group.
 func serve(ctx context.Context, group *errgroup.Group, server *grpc.Server, socket string) error {
@@ -85,7 +85,7 @@ func serve(ctx context.Context, group *errgroup.Group, server *grpc.Server, sock
 	group.Go(func() error { return server.Serve(listener) })
 	group.Go(func() error {
 		<-ctx.Done()
-		force := time.AfterFunc(stopPatience, server.Stop)
+		force := time.AfterFunc(shutdownTimeout, server.Stop)
 		defer force.Stop()
 		server.GracefulStop()
 		return nil
@@ -93,16 +93,16 @@ func serve(ctx context.Context, group *errgroup.Group, server *grpc.Server, sock
 	return nil
 }
 
-// log logs failed calls, except for errors of the caller.
+// log logs failed calls, except for client errors.
 func (d *Driver) log(
 	ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler,
 ) (any, error) {
-	answer, err := next(ctx, request)
+	response, err := next(ctx, request)
 	if code := status.Code(err); code == codes.Internal || code == codes.FailedPrecondition ||
 		code == codes.DeadlineExceeded {
 		d.Log.Warn("call failed", "call", filepath.Base(info.FullMethod), "error", err)
 	}
-	return answer, err
+	return response, err
 }
 
 // GetPluginInfo returns name and version of the driver.
@@ -134,19 +134,19 @@ func (d *Driver) GetPluginCapabilities(
 	}}, nil
 }
 
-// Probe reports that the driver runs. It does not depend on Ceph, for which each call waits by itself.
+// Probe reports that the driver is running. It does not check Ceph, because each call waits for Ceph itself.
 func (d *Driver) Probe(context.Context, *csi.ProbeRequest) (*csi.ProbeResponse, error) {
 	return &csi.ProbeResponse{Ready: wrapperspb.Bool(true)}, nil
 }
 
-// held are the volumes in use by a call. Each volume has one call at a time.
-type held struct {
+// volumeLocks allows one call at a time for each volume.
+type volumeLocks struct {
 	mu  sync.Mutex // guards ids
 	ids map[string]bool
 }
 
-// hold reserves a volume for a call until release is called. A second call for it fails and has to be retried.
-func (h *held) hold(id string) (release func(), err error) {
+// tryLock locks a volume until release is called. A concurrent call for the volume fails and must be retried.
+func (h *volumeLocks) tryLock(id string) (release func(), err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.ids[id] {

@@ -137,7 +137,7 @@ func newVolume(t *testing.T, d *Driver, how *csi.VolumeCapability) *vol {
 	v := &vol{t: t, d: d, id: got.GetVolume().GetVolumeId(), how: how, staging: filepath.Join(dir, "staging"),
 		target: filepath.Join(dir, "pod", "volume")}
 	t.Cleanup(func() { // whatever a failed test has left
-		_ = Released{Cluster: d.Cluster, Log: d.Log}.Release(context.Background())
+		_ = Releaser{Cluster: d.Cluster, Log: d.Log}.Release(context.Background())
 	})
 	return v
 }
@@ -314,8 +314,8 @@ func TestFormat(t *testing.T) {
 		formatted  bool
 	}{
 		{"new", "", "", true},
-		{"broken off after the mark", noteMaking, "", true},
-		{"broken off in the middle", noteMaking, "half of a file system", true},
+		{"broken off after the mark", metaFormatting, "", true},
+		{"broken off in the middle", metaFormatting, "half of a file system", true},
 		{"made", "ext4", "whatever it has become", false},
 		{"of somebody else", "", "something", false},
 	} {
@@ -326,11 +326,11 @@ func TestFormat(t *testing.T) {
 				t.Fatal(err)
 			}
 			if test.note != "" {
-				if err := d.Cluster.note(t.Context(), i, noteKey, test.note); err != nil {
+				if err := d.Cluster.setMeta(t.Context(), i, metaFileSystem, test.note); err != nil {
 					t.Fatal(err)
 				}
 			}
-			device, err := d.Cluster.attach(t.Context(), i, alone)
+			device, err := d.Cluster.attach(t.Context(), i, accessExclusive)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -342,7 +342,7 @@ func TestFormat(t *testing.T) {
 			if err := os.WriteFile(device, []byte(test.content), 0); err != nil {
 				t.Fatal(err)
 			}
-			if err := d.Cluster.fileSystem(t.Context(), i, device, "ext4"); err != nil {
+			if err := d.Cluster.ensureFileSystem(t.Context(), i, device, "ext4"); err != nil {
 				t.Fatal(err)
 			}
 			f, err := os.Open(device)
@@ -361,7 +361,7 @@ func TestFormat(t *testing.T) {
 				test.content != "" {
 				t.Errorf("content kept: %v", kept)
 			}
-			if note, err := d.Cluster.meta(t.Context(), i, noteKey); err != nil ||
+			if note, err := d.Cluster.meta(t.Context(), i, metaFileSystem); err != nil ||
 				(note == "ext4") != (test.formatted || test.note == "ext4") {
 				t.Errorf("note %q: %v", note, err)
 			}
@@ -377,7 +377,7 @@ func TestRelease(t *testing.T) {
 	v.must(v.publish(v.target, false))
 	open, err := os.Create(filepath.Join(v.target, "file"))
 	v.must(err)
-	r := Released{Cluster: v.d.Cluster, Patience: time.Millisecond, Log: v.d.Log, Pods: t.TempDir()}
+	r := Releaser{Cluster: v.d.Cluster, GracePeriod: time.Millisecond, Log: v.d.Log, Pods: t.TempDir()}
 	if err := r.Release(t.Context()); err == nil {
 		t.Error("released while a file was open")
 	}
@@ -398,7 +398,7 @@ func TestRelease(t *testing.T) {
 // TestHeld lets one call at a time have a volume.
 func TestHeld(t *testing.T) {
 	d := driver(t)
-	_, release, err := d.take("kubernetes/x")
+	_, release, err := d.acquire("kubernetes/x")
 	if err != nil {
 		t.Fatal(err)
 	}

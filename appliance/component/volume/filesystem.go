@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// defaultFileSystem is used when the storage class names none.
+// defaultFileSystem is used if the storage class specifies none.
 const defaultFileSystem = "ext4"
 
 // validFileSystem rejects file systems that volumes do not support.
@@ -25,30 +25,30 @@ func validFileSystem(kind string) error {
 	return nil
 }
 
-// The metadata of an image that records its file system, or that one is being created.
+// This image metadata records the file system type, or that mkfs is in progress.
 const (
-	noteKey    = "roost.filesystem"
-	noteMaking = "making"
+	metaFileSystem = "roost.filesystem"
+	metaFormatting = "making"
 )
 
-// fileSystem creates the file system of a new volume. An existing one is left alone, also if it is of another kind:
-// then mounting fails with the reason.
-func (c *Cluster) fileSystem(ctx context.Context, i image, device, kind string) error {
-	note, err := c.meta(ctx, i, noteKey)
+// ensureFileSystem formats a new volume. It leaves an existing file system alone, even one of another type: the mount
+// then fails and reports the reason.
+func (c *Cluster) ensureFileSystem(ctx context.Context, i image, device, kind string) error {
+	state, err := c.meta(ctx, i, metaFileSystem)
 	if err != nil {
 		return err
 	}
-	switch note {
-	case noteMaking:
+	switch state {
+	case metaFormatting:
 	case "":
 		empty, err := isBlank(device)
 		if err != nil {
 			return err
 		}
 		if !empty {
-			return nil // somebody else put data there
+			return nil // the volume has foreign data
 		}
-		if err := c.note(ctx, i, noteKey, noteMaking); err != nil {
+		if err := c.setMeta(ctx, i, metaFileSystem, metaFormatting); err != nil {
 			return err
 		}
 	default:
@@ -63,11 +63,11 @@ func (c *Cluster) fileSystem(ctx context.Context, i image, device, kind string) 
 	if err != nil {
 		return err
 	}
-	return c.note(ctx, i, noteKey, kind)
+	return c.setMeta(ctx, i, metaFileSystem, kind)
 }
 
-// blankSize is how many bytes at the start of a blank device are zero. Signatures of known file systems, volume groups
-// and encryption are within them.
+// blankSize is how many bytes at the start of a blank device must be zero. This range covers the signatures of known
+// file systems, volume groups and encryption.
 const blankSize = 4 << 20
 
 // isBlank reports whether a device has no data.
@@ -84,15 +84,15 @@ func isBlank(device string) (bool, error) {
 	return len(bytes.Trim(b, "\x00")) == 0, nil
 }
 
-// mend replays the journal of ext4 and makes the repairs that are safe without a person. xfs does so at mount.
-func mend(device, kind string) error {
+// fsck replays the ext4 journal and makes the repairs that are safe unattended. XFS does so at mount.
+func fsck(device, kind string) error {
 	if kind == "xfs" {
 		return nil
 	}
 	out, err := exec.Command("e2fsck", "-p", device).CombinedOutput()
-	var ended *exec.ExitError
-	const unrepaired = 4 // e2fsck(8): this bit and higher ones mean that errors are left
-	if err == nil || errors.As(err, &ended) && ended.Exited() && ended.ExitCode() < unrepaired {
+	var exitErr *exec.ExitError
+	const unrepaired = 4 // e2fsck(8): this bit and higher ones mean that errors remain
+	if err == nil || errors.As(err, &exitErr) && exitErr.Exited() && exitErr.ExitCode() < unrepaired {
 		return nil
 	}
 	return fmt.Errorf("cannot repair the file system of a volume: %w: %s", err, bytes.TrimSpace(out))
@@ -110,21 +110,21 @@ func growFileSystem(device, kind, point string) error {
 func deviceSize(device string) (int64, error) {
 	f, err := os.Open(device)
 	if err != nil {
-		return 0, fmt.Errorf("cannot measure a volume: %w", err)
+		return 0, fmt.Errorf("cannot read volume size: %w", err)
 	}
 	defer f.Close()
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
-		return 0, fmt.Errorf("cannot measure a volume: %w", err)
+		return 0, fmt.Errorf("cannot read volume size: %w", err)
 	}
 	return size, nil
 }
 
-// usage returns how full a mounted file system is.
+// usage returns the usage statistics of a mounted file system.
 func usage(point string) (*syscall.Statfs_t, error) {
 	s := &syscall.Statfs_t{}
 	if err := syscall.Statfs(point, s); err != nil {
-		return nil, fmt.Errorf("cannot measure a volume: %w", err)
+		return nil, fmt.Errorf("cannot read volume usage: %w", err)
 	}
 	return s, nil
 }

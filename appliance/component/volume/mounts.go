@@ -13,12 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mount is a line of /proc/self/mountinfo (proc_pid_mountinfo(5)).
+// mount is an entry of the mount table (proc_pid_mountinfo(5)).
 type mount struct {
-	device uint64 // of the file system
-	root   string // what of the file system is mounted
+	device uint64 // device number of the file system
+	root   string // mounted subtree of the file system
 	point  string
-	kind   string
+	fsType string
 	source string
 }
 
@@ -38,18 +38,17 @@ func mounts() ([]mount, error) {
 func newMount(info *mountinfo.Info) mount {
 	return mount{
 		device: unix.Mkdev(uint32(info.Major), uint32(info.Minor)),
-		root:   info.Root, point: info.Mountpoint, kind: info.FSType, source: info.Source,
+		root:   info.Root, point: info.Mountpoint, fsType: info.FSType, source: info.Source,
 	}
 }
 
-// mountedAt returns the uppermost mount at a path. It does not access the path, which would hang on a dead file
-// system.
+// mountedAt returns the topmost mount at a path. It does not access the path, which would hang on a dead file system.
 func mountedAt(point string) (*mount, error) {
 	list, err := mounts()
 	if err != nil {
 		return nil, err
 	}
-	point = settle(point)
+	point = resolveParent(point)
 	for i := len(list) - 1; i >= 0; i-- {
 		if list[i].point == point {
 			return &list[i], nil
@@ -58,8 +57,8 @@ func mountedAt(point string) (*mount, error) {
 	return nil, nil
 }
 
-// settle resolves symbolic links in a path, except in its last element.
-func settle(path string) string {
+// resolveParent resolves symbolic links in a path, except in its last element.
+func resolveParent(path string) string {
 	path = filepath.Clean(path)
 	if dir, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil {
 		return filepath.Join(dir, filepath.Base(path))
@@ -79,24 +78,24 @@ func deviceNumber(path string) (uint64, error) {
 	return s.Rdev, nil
 }
 
-// holds reports whether m is a mount of a block device: of its file system, or of its node.
-func (m *mount) holds(device string, number uint64) bool {
-	return m.device == number || m.kind == "devtmpfs" && m.root == strings.TrimPrefix(device, "/dev")
+// isOfDevice reports whether m mounts the file system or the device node of a block device.
+func (m *mount) isOfDevice(device string, number uint64) bool {
+	return m.device == number || m.fsType == "devtmpfs" && m.root == strings.TrimPrefix(device, "/dev")
 }
 
 // mountDevice mounts a file system.
-func mountDevice(device, kind, point string, readOnly bool, options []string) error {
+func mountDevice(device, fsType, point string, readOnly bool, options []string) error {
 	if readOnly {
 		options = append(options, "ro")
 	}
-	args := []string{"-t", kind}
+	args := []string{"-t", fsType}
 	if len(options) > 0 {
 		args = append(args, "-o", strings.Join(options, ","))
 	}
 	return call("mount", append(args, device, point)...)
 }
 
-// bind mounts a directory, or the node of a device, at another path.
+// bind bind-mounts a directory or a device node at another path.
 func bind(from, to string, readOnly bool) error {
 	if err := unix.Mount(from, to, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("cannot mount %s at %s: %w", from, to, err)
@@ -123,8 +122,8 @@ func unmount(point string) error {
 	}
 }
 
-// discardPoint unmounts a path and removes it.
-func discardPoint(point string) error {
+// removeMountPoint unmounts a path and removes it.
+func removeMountPoint(point string) error {
 	if err := unmount(point); err != nil {
 		return err
 	}
@@ -134,7 +133,7 @@ func discardPoint(point string) error {
 	return nil
 }
 
-// call runs a program of the image; the error has its output.
+// call runs a program and includes its output in the error.
 func call(program string, args ...string) error {
 	out, err := exec.Command(program, args...).CombinedOutput()
 	if err != nil {

@@ -18,37 +18,37 @@ import (
 func (d *Driver) NodeStageVolume(
 	ctx context.Context, r *csi.NodeStageVolumeRequest,
 ) (*csi.NodeStageVolumeResponse, error) {
-	image, how, release, err := d.takeAs(r.GetVolumeCapability(), r.GetVolumeId(), r.GetStagingTargetPath())
+	image, mode, release, err := d.acquireFor(r.GetVolumeCapability(), r.GetVolumeId(), r.GetStagingTargetPath())
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	if _, err := d.found(ctx, image); err != nil {
+	if _, err := d.existingSize(ctx, image); err != nil {
 		return nil, err
 	}
 	if image.shared() {
 		err := d.stageShared(ctx, image, r.GetStagingTargetPath(), r.GetVolumeCapability().GetMount().GetMountFlags())
 		if err != nil {
-			return nil, answer(err)
+			return nil, toStatus(err)
 		}
 		return &csi.NodeStageVolumeResponse{}, nil
 	}
-	device, err := d.Cluster.attach(ctx, image, how)
+	device, err := d.Cluster.attach(ctx, image, mode)
 	if failed(err, syscall.EBUSY) || failed(err, syscall.EROFS) || failed(err, syscall.ETIMEDOUT) {
 		return nil, status.Errorf(codes.FailedPrecondition, "volume %s is in use on another host: %v", image, err)
 	}
 	if err == nil && r.GetVolumeCapability().GetMount() != nil {
-		err = d.stage(ctx, image, device, r.GetStagingTargetPath(), how, r.GetVolumeCapability().GetMount())
+		err = d.stage(ctx, image, device, r.GetStagingTargetPath(), mode, r.GetVolumeCapability().GetMount())
 	}
 	if err != nil {
-		return nil, answer(err)
+		return nil, toStatus(err)
 	}
 	return &csi.NodeStageVolumeResponse{}, nil
 }
 
 // stage mounts a volume's file system, and creates it in a new volume.
 func (d *Driver) stage(
-	ctx context.Context, i image, device, point string, how access, desired *csi.VolumeCapability_MountVolume,
+	ctx context.Context, i image, device, point string, mode access, desired *csi.VolumeCapability_MountVolume,
 ) error {
 	list, err := mounts()
 	if err != nil {
@@ -58,46 +58,46 @@ func (d *Driver) stage(
 	if err != nil {
 		return err
 	}
-	mounted, at := false, settle(point)
+	mounted, at := false, resolveParent(point)
 	for _, m := range list {
 		switch {
 		case m.device == number && m.point == at:
 			return nil
 		case m.device == number:
-			mounted = true // in a pod that should have ended
+			mounted = true // in a pod that should have terminated
 		case m.point == at:
-			return fmt.Errorf("cannot mount volume %s: %s of %s is mounted at %s", i, m.kind, m.source, point)
+			return fmt.Errorf("cannot mount volume %s: %s of %s is mounted at %s", i, m.fsType, m.source, point)
 		}
 	}
 	kind := desired.GetFsType()
 	if kind == "" {
 		kind = defaultFileSystem
 	}
-	if how == alone && !mounted {
-		if err := d.Cluster.fileSystem(ctx, i, device, kind); err != nil {
+	if mode == accessExclusive && !mounted {
+		if err := d.Cluster.ensureFileSystem(ctx, i, device, kind); err != nil {
 			return err
 		}
-		if err := mend(device, kind); err != nil {
+		if err := fsck(device, kind); err != nil {
 			return err
 		}
 	}
 	if err := os.MkdirAll(point, 0o750); err != nil {
 		return fmt.Errorf("cannot mount volume %s: %w", i, err)
 	}
-	return mountDevice(device, kind, point, how == reading, desired.GetMountFlags())
+	return mountDevice(device, kind, point, mode == accessReadOnly, desired.GetMountFlags())
 }
 
 // NodeUnstageVolume undoes NodeStageVolume.
 func (d *Driver) NodeUnstageVolume(
 	ctx context.Context, r *csi.NodeUnstageVolumeRequest,
 ) (*csi.NodeUnstageVolumeResponse, error) {
-	image, release, err := d.take(r.GetVolumeId(), r.GetStagingTargetPath())
+	image, release, err := d.acquire(r.GetVolumeId(), r.GetStagingTargetPath())
 	if err != nil {
 		return nil, err
 	}
 	defer release()
 	if err := unmount(r.GetStagingTargetPath()); err != nil {
-		return nil, answer(err)
+		return nil, toStatus(err)
 	}
 	if image.shared() {
 		return &csi.NodeUnstageVolumeResponse{}, nil
@@ -107,7 +107,7 @@ func (d *Driver) NodeUnstageVolume(
 		err = d.Cluster.detach(ctx, device)
 	}
 	if err != nil {
-		return nil, answer(err)
+		return nil, toStatus(err)
 	}
 	return &csi.NodeUnstageVolumeResponse{}, nil
 }
@@ -116,7 +116,7 @@ func (d *Driver) NodeUnstageVolume(
 func (d *Driver) NodePublishVolume(
 	ctx context.Context, r *csi.NodePublishVolumeRequest,
 ) (*csi.NodePublishVolumeResponse, error) {
-	image, how, release, err := d.takeAs(r.GetVolumeCapability(), r.GetVolumeId(), r.GetTargetPath())
+	image, mode, release, err := d.acquireFor(r.GetVolumeCapability(), r.GetVolumeId(), r.GetTargetPath())
 	if err != nil {
 		return nil, err
 	}
@@ -126,38 +126,39 @@ func (d *Driver) NodePublishVolume(
 		return nil, err
 	}
 	p := publication{device: device, number: number, staging: r.GetStagingTargetPath(), target: r.GetTargetPath(),
-		block: r.GetVolumeCapability().GetBlock() != nil, readOnly: r.GetReadonly() || how == reading,
+		block: r.GetVolumeCapability().GetBlock() != nil, readOnly: r.GetReadonly() || mode == accessReadOnly,
 		single: r.GetVolumeCapability().GetAccessMode().
 			GetMode() == csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER}
-	if err := p.make(); err != nil {
+	if err := p.publish(); err != nil {
 		if _, ok := status.FromError(err); ok {
 			return nil, err
 		}
-		return nil, answer(err)
+		return nil, toStatus(err)
 	}
 	return &csi.NodePublishVolumeResponse{}, nil
 }
 
-// publication is a volume on its way to a pod.
+// publication is a request to bind-mount a staged volume for a pod.
 type publication struct {
 	device          string
 	number          uint64
 	staging, target string
 	block, readOnly bool
-	single          bool // for one pod only
+	single          bool // ReadWriteOncePod
 }
 
-func (p *publication) make() error {
+func (p *publication) publish() error {
 	list, err := mounts()
 	if err != nil {
 		return err
 	}
-	staging, target, staged := settle(p.staging), settle(p.target), p.block
+	staging, target, staged := resolveParent(p.staging), resolveParent(p.target), p.block
 	for _, m := range list {
 		switch {
-		case !m.holds(p.device, p.number):
+		case !m.isOfDevice(p.device, p.number):
 			if m.point == target {
-				return fmt.Errorf("cannot publish a volume at %s: %s of %s is mounted there", target, m.kind, m.source)
+				return fmt.Errorf("cannot publish a volume at %s: %s of %s is mounted there",
+					target, m.fsType, m.source)
 			}
 		case m.point == target:
 			return nil
@@ -192,31 +193,31 @@ func (p *publication) make() error {
 func (d *Driver) NodeUnpublishVolume(
 	_ context.Context, r *csi.NodeUnpublishVolumeRequest,
 ) (*csi.NodeUnpublishVolumeResponse, error) {
-	_, release, err := d.take(r.GetVolumeId(), r.GetTargetPath())
+	_, release, err := d.acquire(r.GetVolumeId(), r.GetTargetPath())
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	if err := discardPoint(r.GetTargetPath()); err != nil {
-		return nil, answer(err)
+	if err := removeMountPoint(r.GetTargetPath()); err != nil {
+		return nil, toStatus(err)
 	}
 	return &csi.NodeUnpublishVolumeResponse{}, nil
 }
 
-// shown returns the device of a volume and its mount at a path of this host.
-func (d *Driver) shown(ctx context.Context, i image, point string) (device string, m *mount, err error) {
+// findMount returns the device of a volume and its mount at a path of this host.
+func (d *Driver) findMount(ctx context.Context, i image, point string) (device string, m *mount, err error) {
 	if i.shared() {
 		if m, err = mountedAt(point); err != nil {
-			return "", nil, answer(err)
+			return "", nil, toStatus(err)
 		}
-		if m == nil || !m.shows(i) {
-			return "", nil, status.Errorf(codes.NotFound, "volume %s is not at %s", i, point)
+		if m == nil || !m.isOfSubvolume(i) {
+			return "", nil, status.Errorf(codes.NotFound, "volume %s is not mounted at %s", i, point)
 		}
 		return "", m, nil
 	}
 	device, err = d.Cluster.device(ctx, i)
 	if err != nil {
-		return "", nil, answer(err)
+		return "", nil, toStatus(err)
 	}
 	if device == "" {
 		return "", nil, status.Errorf(codes.NotFound, "volume %s is not attached to this host", i)
@@ -226,9 +227,9 @@ func (d *Driver) shown(ctx context.Context, i image, point string) (device strin
 		m, err = mountedAt(point)
 	}
 	if err != nil {
-		return "", nil, answer(err)
+		return "", nil, toStatus(err)
 	}
-	if m == nil || !m.holds(device, number) {
+	if m == nil || !m.isOfDevice(device, number) {
 		return "", nil, status.Errorf(codes.NotFound, "volume %s is not mounted at %s", i, point)
 	}
 	return device, m, nil
@@ -238,12 +239,12 @@ func (d *Driver) shown(ctx context.Context, i image, point string) (device strin
 func (d *Driver) NodeExpandVolume(
 	ctx context.Context, r *csi.NodeExpandVolumeRequest,
 ) (*csi.NodeExpandVolumeResponse, error) {
-	image, release, err := d.take(r.GetVolumeId(), r.GetVolumePath())
+	image, release, err := d.acquire(r.GetVolumeId(), r.GetVolumePath())
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	device, m, err := d.shown(ctx, image, r.GetVolumePath())
+	device, m, err := d.findMount(ctx, image, r.GetVolumePath())
 	if err != nil {
 		return nil, err
 	}
@@ -252,43 +253,43 @@ func (d *Driver) NodeExpandVolume(
 	}
 	size, err := deviceSize(device)
 	if err == nil && size < r.GetCapacityRange().GetRequiredBytes() {
-		err = errors.New("the kernel has not noticed the new size of the volume yet")
+		err = errors.New("the block device does not have the new size yet")
 	}
-	if err == nil && m.kind != "devtmpfs" {
-		err = growFileSystem(device, m.kind, m.point)
+	if err == nil && m.fsType != "devtmpfs" {
+		err = growFileSystem(device, m.fsType, m.point)
 	}
 	if err != nil {
-		return nil, answer(err)
+		return nil, toStatus(err)
 	}
 	return &csi.NodeExpandVolumeResponse{CapacityBytes: size}, nil
 }
 
-// NodeGetVolumeStats reports how full a volume is.
+// NodeGetVolumeStats reports the usage of a volume.
 func (d *Driver) NodeGetVolumeStats(
 	ctx context.Context, r *csi.NodeGetVolumeStatsRequest,
 ) (*csi.NodeGetVolumeStatsResponse, error) {
 	if r.GetVolumeId() == "" || r.GetVolumePath() == "" {
-		return nil, status.Error(codes.InvalidArgument, "the request has no volume id, or no path")
+		return nil, status.Error(codes.InvalidArgument, "the request has no volume ID or no path")
 	}
 	image, ok := parseID(r.GetVolumeId())
 	if !ok {
 		return nil, status.Errorf(codes.NotFound, "volume %s does not exist", r.GetVolumeId())
 	}
-	device, m, err := d.shown(ctx, image, r.GetVolumePath())
+	device, m, err := d.findMount(ctx, image, r.GetVolumePath())
 	if err != nil {
 		return nil, err
 	}
-	if m.kind == "devtmpfs" {
+	if m.fsType == "devtmpfs" {
 		size, err := deviceSize(device)
 		if err != nil {
-			return nil, answer(err)
+			return nil, toStatus(err)
 		}
 		return &csi.NodeGetVolumeStatsResponse{Usage: []*csi.VolumeUsage{{Unit: csi.VolumeUsage_BYTES, Total: size}}},
 			nil
 	}
 	s, err := usage(m.point)
 	if err != nil {
-		return nil, answer(err)
+		return nil, toStatus(err)
 	}
 	block := s.Bsize
 	out := &csi.NodeGetVolumeStatsResponse{Usage: []*csi.VolumeUsage{
@@ -297,7 +298,7 @@ func (d *Driver) NodeGetVolumeStats(
 			Used: int64(s.Blocks-s.Bfree) * block,
 		},
 	}}
-	if !image.shared() { // which has no number of files that it may hold
+	if !image.shared() { // subvolumes have no inode limit
 		out.Usage = append(out.Usage,
 			&csi.VolumeUsage{Unit: csi.VolumeUsage_INODES, Total: int64(s.Files), Available: int64(s.Ffree),
 				Used: int64(s.Files - s.Ffree)})
@@ -305,7 +306,7 @@ func (d *Driver) NodeGetVolumeStats(
 	return out, nil
 }
 
-// NodeGetInfo returns the name of this host. Every host reaches every volume.
+// NodeGetInfo returns the name of this host. There is no topology: every host can access every volume.
 func (d *Driver) NodeGetInfo(context.Context, *csi.NodeGetInfoRequest) (*csi.NodeGetInfoResponse, error) {
 	return &csi.NodeGetInfoResponse{NodeId: d.Node}, nil
 }

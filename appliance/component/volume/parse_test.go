@@ -40,8 +40,8 @@ func TestMountsMatchTheirDevices(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v", got)
 	}
-	if !got[1].holds("/dev/rbd0", unix.Mkdev(252, 16)) || !got[2].holds("/dev/rbd1", unix.Mkdev(252, 32)) ||
-		got[2].holds("/dev/rbd0", unix.Mkdev(252, 16)) {
+	if !got[1].isOfDevice("/dev/rbd0", unix.Mkdev(252, 16)) || !got[2].isOfDevice("/dev/rbd1", unix.Mkdev(252, 32)) ||
+		got[2].isOfDevice("/dev/rbd0", unix.Mkdev(252, 16)) {
 		t.Error("a mount shows the wrong device")
 	}
 }
@@ -77,7 +77,7 @@ func FuzzAnswers(f *testing.F) {
 		if v, err := parseSubvolume(b); err == nil && (v.size < 0 || !strings.HasPrefix(v.path, sharedRoot)) {
 			t.Errorf("shared volume %+v", v)
 		}
-		if note, err := parseNotes(b, noteKey); err == nil && note != "" && !bytes.Contains(b, []byte(":")) {
+		if note, err := parseMeta(b, metaFileSystem); err == nil && note != "" && !bytes.Contains(b, []byte(":")) {
 			t.Errorf("note %q", note)
 		}
 	})
@@ -88,7 +88,7 @@ func FuzzRegistered(f *testing.F) {
 	f.Add([]byte("\x08\x00\x12\x03why"))
 	f.Add([]byte("\x1a\x03new"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		r := &registered{}
+		r := &registrationStatus{}
 		if r.unmarshal(b) == nil && len(r.reason) > len(b) {
 			t.Errorf("%q gives %q", b, r.reason)
 		}
@@ -155,8 +155,8 @@ func TestRegistration(t *testing.T) {
 	}
 }
 
-// TestMend goes on with a file system that e2fsck left in order, and with no other.
-func TestMend(t *testing.T) {
+// TestFsck accepts only a file system that e2fsck left without errors.
+func TestFsck(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir+":/usr/bin:/bin")
 	for end, good := range map[string]bool{"exit 0": true, "exit 1": true, "exit 4": false, "exit 8": false,
@@ -164,7 +164,7 @@ func TestMend(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "e2fsck"), []byte("#!/bin/sh\n"+end+"\n"), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := mend("/dev/none", "ext4"); (err == nil) != good {
+		if err := fsck("/dev/none", "ext4"); (err == nil) != good {
 			t.Errorf("%s: %v", end, err)
 		}
 	}

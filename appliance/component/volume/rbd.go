@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Cluster is a Ceph cluster, accessed with Ceph's programs.
+// Cluster is a Ceph cluster, accessed through Ceph's command-line tools.
 type Cluster struct {
 	Program string // for block devices; rbd when empty
 	Ceph    string // for shared volumes; ceph when empty
@@ -24,31 +24,31 @@ type Cluster struct {
 	Keyring string // file with the user's key
 }
 
-// failure is a failed call of rbd or ceph, whose exit status is an error number.
+// failure is a failed call of rbd or ceph, whose exit status is an errno.
 type failure struct {
 	program string
 	verb    string
 	errno   syscall.Errno
-	words   string
+	stderr  string
 }
 
 func (f *failure) Error() string {
 	return fmt.Sprintf("cannot %s: %s exited with %d (%s): %s", f.verb, f.program, int(f.errno),
-		f.errno.Error(), f.words)
+		f.errno.Error(), f.stderr)
 }
 
-// failed reports whether rbd failed with an error number.
+// failed reports whether rbd or ceph failed with errno.
 func failed(err error, errno syscall.Errno) bool {
 	var f *failure
 	return errors.As(err, &f) && f.errno == errno
 }
 
-// run calls rbd and returns what it prints.
+// run runs rbd and returns its output.
 func (c *Cluster) run(ctx context.Context, args ...string) ([]byte, error) {
 	return c.call(ctx, "rbd", args...)
 }
 
-// call runs rbd or ceph and returns what it prints.
+// call runs rbd or ceph and returns its output.
 func (c *Cluster) call(ctx context.Context, name string, args ...string) ([]byte, error) {
 	program := cmp.Or(map[string]string{"rbd": c.Program, "ceph": c.Ceph}[name], name)
 	var all []string
@@ -59,16 +59,16 @@ func (c *Cluster) call(ctx context.Context, name string, args ...string) ([]byte
 	}
 	cmd := exec.CommandContext(ctx, program, append(all, args...)...)
 	cmd.WaitDelay = 5 * time.Second
-	var out, words bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &words
+	var out, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &stderr
 	err := cmd.Run()
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("cannot %s: %w", verb(args), ctx.Err())
 	}
-	var ended *exec.ExitError
-	if errors.As(err, &ended) {
-		return nil, &failure{program: name, verb: verb(args), errno: syscall.Errno(ended.ExitCode()),
-			words: lastLine(words.String())}
+	var exitErr *exec.ExitError
+	if errors.As(err, &exitErr) {
+		return nil, &failure{program: name, verb: verb(args), errno: syscall.Errno(exitErr.ExitCode()),
+			stderr: lastLine(stderr.String())}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot %s: %w", verb(args), err)
@@ -76,7 +76,7 @@ func (c *Cluster) call(ctx context.Context, name string, args ...string) ([]byte
 	return out.Bytes(), nil
 }
 
-// verb returns the command of a call of rbd: its arguments before the first option.
+// verb returns the subcommand of a call: the arguments before the first option.
 func verb(args []string) string {
 	for i, a := range args {
 		if strings.HasPrefix(a, "-") {
@@ -96,7 +96,7 @@ type image struct{ pool, name string }
 
 func (i image) String() string { return i.pool + "/" + i.name }
 
-// parseID reads a volume's id. It rejects ids that this driver does not make.
+// parseID parses a volume ID. It rejects IDs that this driver does not generate.
 func parseID(id string) (image, bool) {
 	pool, name, ok := strings.Cut(id, "/")
 	return image{pool, name}, ok && isName(pool) && isName(name)
@@ -105,7 +105,7 @@ func parseID(id string) (image, bool) {
 // maxName is the longest name of a pool or image that this driver uses.
 const maxName = 80
 
-// isName reports whether rbd reads a text as the name of a pool or image, not as an option or a path.
+// isName reports whether rbd parses s as a pool or image name, not as an option or a path.
 func isName(s string) bool {
 	return s != "" && len(s) <= maxName && s[0] != '-' && s[0] != '.' && !strings.ContainsFunc(s, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("._-", r)
@@ -128,7 +128,7 @@ func megabytes(size int64) string { return strconv.FormatInt(size/mib, 10) + "M"
 // size returns an image's size. It fails with ENOENT if there is no such image.
 func (c *Cluster) size(ctx context.Context, i image) (int64, error) {
 	if i.shared() {
-		v, err := c.look(ctx, i)
+		v, err := c.subvolumeInfo(ctx, i)
 		return v.size, err
 	}
 	out, err := c.run(ctx, "info", i.String(), "--format", "json")
@@ -138,7 +138,7 @@ func (c *Cluster) size(ctx context.Context, i image) (int64, error) {
 	return parseInfo(out)
 }
 
-// parseInfo reads what rbd info prints as JSON.
+// parseInfo parses the JSON output of rbd info.
 func parseInfo(out []byte) (int64, error) {
 	info := struct {
 		Size int64 `json:"size"`
@@ -167,28 +167,28 @@ func (c *Cluster) remove(ctx context.Context, i image) error {
 	return err
 }
 
-// meta reads metadata of an image; empty if there is none.
+// meta returns a metadata value of an image; empty if it is not set.
 func (c *Cluster) meta(ctx context.Context, i image, key string) (string, error) {
 	out, err := c.run(ctx, "image-meta", "list", i.String(), "--format", "json")
 	if err != nil {
 		return "", err
 	}
-	return parseNotes(out, key)
+	return parseMeta(out, key)
 }
 
-// parseNotes reads the output of rbd image-meta list, which is empty if there is no metadata.
-func parseNotes(out []byte, key string) (string, error) {
-	notes := map[string]string{}
+// parseMeta parses the output of rbd image-meta list, which is empty if there is no metadata.
+func parseMeta(out []byte, key string) (string, error) {
+	values := map[string]string{}
 	if len(bytes.TrimSpace(out)) == 0 {
 		return "", nil
 	}
-	if err := json.Unmarshal(out, &notes); err != nil {
+	if err := json.Unmarshal(out, &values); err != nil {
 		return "", fmt.Errorf("cannot read the metadata of an image: rbd printed %.200q", out)
 	}
-	return notes[key], nil
+	return values[key], nil
 }
 
-func (c *Cluster) note(ctx context.Context, i image, key, value string) error {
+func (c *Cluster) setMeta(ctx context.Context, i image, key, value string) error {
 	_, err := c.run(ctx, "image-meta", "set", i.String(), key, value)
 	return err
 }
@@ -199,7 +199,7 @@ type mapped struct {
 	device string
 }
 
-// devices lists the images that are attached to this host. The answer comes from the kernel, not from Ceph.
+// devices lists the images that are attached to this host. The list comes from the kernel, not from Ceph.
 func (c *Cluster) devices(ctx context.Context) ([]mapped, error) {
 	out, err := c.run(ctx, "device", "list", "--format", "json")
 	if err != nil {
@@ -236,22 +236,22 @@ func (c *Cluster) device(ctx context.Context, i image) (string, error) {
 	return "", err
 }
 
-// lockPatience is how many seconds to wait for the lock of a host that is gone; Ceph releases it after 30.
-const lockPatience = 60
+// lockTimeout is how many seconds to wait for the lock of a dead host; Ceph releases it after 30.
+const lockTimeout = 60
 
 // attach maps an image to a block device of this host, if it is not mapped yet.
-func (c *Cluster) attach(ctx context.Context, i image, how access) (string, error) {
+func (c *Cluster) attach(ctx context.Context, i image, mode access) (string, error) {
 	device, err := c.device(ctx, i)
 	if err != nil || device != "" {
 		return device, err
 	}
 	args := []string{"device", "map", i.String()}
-	switch how {
-	case alone:
-		// The kernel acquires the image's lock now and does not hand it over on request. It breaks the lock of a host
-		// that is gone.
-		args = append(args, "--options", fmt.Sprintf("exclusive,lock_timeout=%d", lockPatience))
-	case reading:
+	switch mode {
+	case accessExclusive:
+		// The kernel acquires the exclusive lock now and does not release it on request. It breaks the lock of a dead
+		// host.
+		args = append(args, "--options", fmt.Sprintf("exclusive,lock_timeout=%d", lockTimeout))
+	case accessReadOnly:
 		args = append(args, "--read-only")
 	}
 	out, err := c.run(ctx, args...)

@@ -15,28 +15,28 @@ import (
 	"time"
 )
 
-// Released configures [Released.Release].
-type Released struct {
-	Cluster  *Cluster
-	Pods     string        // cgroup of all pods, which are terminated, then killed; none when empty
-	Patience time.Duration // for pods to end after SIGTERM, and again after SIGKILL
-	Log      *slog.Logger
+// Releaser releases the volumes of a host at shutdown.
+type Releaser struct {
+	Cluster     *Cluster
+	Pods        string        // cgroup of all pods, which are terminated, then killed; none when empty
+	GracePeriod time.Duration // after SIGTERM, and again after SIGKILL
+	Log         *slog.Logger
 }
 
-const releasePause = 300 * time.Millisecond
+const releaseInterval = 300 * time.Millisecond
 
 // Release unmounts all volumes of this host and detaches their devices. It runs at shutdown, before Ceph's daemons
 // stop: data that is not written back by then would be lost, or block the shutdown.
 //
 // Usually the kubelet has stopped the pods by then and there is nothing to wait for. If pods still run, their
 // processes get SIGTERM, time to end, and then SIGKILL.
-func (r Released) Release(ctx context.Context) error {
+func (r Releaser) Release(ctx context.Context) error {
 	left, err := r.once(ctx)
 	if err == nil && left == 0 || ctx.Err() != nil {
 		return err
 	}
 	r.terminate()
-	if err = r.attempt(ctx, r.Patience); err == nil || ctx.Err() != nil {
+	if err = r.retry(ctx, r.GracePeriod); err == nil || ctx.Err() != nil {
 		return err
 	}
 	if r.Pods != "" {
@@ -46,35 +46,35 @@ func (r Released) Release(ctx context.Context) error {
 			r.Log.Warn("cannot kill pods", "error", err)
 		}
 	}
-	return r.attempt(ctx, r.Patience)
+	return r.retry(ctx, r.GracePeriod)
 }
 
-// terminate sends SIGTERM to every process of the pods. Those it cannot reach are killed later.
-func (r Released) terminate() {
+// terminate sends SIGTERM to every process of the pods. Processes that it misses are killed later.
+func (r Releaser) terminate() {
 	if r.Pods == "" {
 		return
 	}
-	told := 0
+	signaled := 0
 	_ = filepath.WalkDir(r.Pods, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.Name() != "cgroup.procs" {
-			return nil // a cgroup that just went, or another file
+			return nil // a cgroup that was just removed, or another file
 		}
 		list, _ := os.ReadFile(path)
 		for _, text := range strings.Fields(string(list)) {
 			if pid, err := strconv.Atoi(text); err == nil && pid > 1 && syscall.Kill(pid, syscall.SIGTERM) == nil {
-				told++
+				signaled++
 			}
 		}
 		return nil
 	})
-	if told > 0 {
-		r.Log.Warn("terminating pods that still run at shutdown", "processes", told)
+	if signaled > 0 {
+		r.Log.Warn("terminating pods that still run at shutdown", "processes", signaled)
 	}
 }
 
-// attempt retries until all volumes are released.
-func (r Released) attempt(ctx context.Context, patience time.Duration) error {
-	end := time.Now().Add(patience)
+// retry retries until all volumes are released.
+func (r Releaser) retry(ctx context.Context, timeout time.Duration) error {
+	end := time.Now().Add(timeout)
 	for {
 		left, err := r.once(ctx)
 		if err == nil && left == 0 {
@@ -89,22 +89,22 @@ func (r Released) attempt(ctx context.Context, patience time.Duration) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(releasePause):
+		case <-time.After(releaseInterval):
 		}
 	}
 }
 
-// once releases the volumes that it can, and counts the others.
-func (r Released) once(ctx context.Context) (left int, err error) {
+// once releases as many volumes as possible, and returns the number that remain.
+func (r Releaser) once(ctx context.Context) (left int, err error) {
 	devices, err := r.Cluster.devices(ctx)
 	if err != nil {
 		return 0, err
 	}
-	var why []error
+	var errs []error
 	for _, m := range devices {
 		if err := r.free(ctx, m.device); err != nil {
 			left++
-			why = append(why, err)
+			errs = append(errs, err)
 		}
 	}
 	list, err := mounts()
@@ -117,14 +117,14 @@ func (r Released) once(ctx context.Context) (left int, err error) {
 		}
 		if err := unmount(m.point); err != nil {
 			left++
-			why = append(why, err)
+			errs = append(errs, err)
 		}
 	}
-	return left, errors.Join(why...)
+	return left, errors.Join(errs...)
 }
 
 // free unmounts a device everywhere, newest mount first, and detaches it.
-func (r Released) free(ctx context.Context, device string) error {
+func (r Releaser) free(ctx context.Context, device string) error {
 	number, err := deviceNumber(device)
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func (r Released) free(ctx context.Context, device string) error {
 		return err
 	}
 	for i := len(list) - 1; i >= 0; i-- {
-		if !list[i].holds(device, number) {
+		if !list[i].isOfDevice(device, number) {
 			continue
 		}
 		if err := unmount(list[i].point); err != nil {

@@ -28,7 +28,7 @@ func TestPodsAreToldToEnd(t *testing.T) {
 		0o644); err != nil {
 		t.Fatal(err)
 	}
-	Released{Pods: pods, Log: slog.New(slog.DiscardHandler)}.terminate()
+	Releaser{Pods: pods, Log: slog.New(slog.DiscardHandler)}.terminate()
 	var exit *exec.ExitError
 	if err := program.Wait(); !errors.As(err, &exit) || exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGTERM {
 		t.Errorf("the program ended with %v", err)

@@ -53,7 +53,7 @@ func TestSanity(t *testing.T) {
 			if err := <-ended; err != nil {
 				t.Error(err)
 			}
-			if err := (Released{Cluster: d.Cluster, Log: d.Log}).Release(context.Background()); err != nil {
+			if err := (Releaser{Cluster: d.Cluster, Log: d.Log}).Release(context.Background()); err != nil {
 				t.Error(err)
 			}
 		})

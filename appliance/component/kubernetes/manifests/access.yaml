@@ -1,4 +1,4 @@
-# What the users and groups of a site may do. Roles of operators are those of the site.
+# RBAC for Roost's users and groups. The operators' groups correspond to their roles in the site.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: "roost:apiserver"}
@@ -11,7 +11,7 @@ metadata: {name: "roost:admin"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
 subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "roost:admin"}]
 ---
-# Without subjects where Pod Security is enforced. It keeps its role, which cannot be changed, for an earlier release.
+# No subjects if Pod Security is enforced. roleRef is immutable, so it stays as earlier releases expect it.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: "roost:operator"}
@@ -26,7 +26,7 @@ subjects:
   - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: "roost:reader"}
   - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: "roost:operator"}
 ---
-# The enforcement of network policies on each node.
+# The network policy enforcer on each node.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: "roost:policy"}

@@ -1,4 +1,4 @@
-# The cluster's name server.
+# The cluster DNS.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: coredns, namespace: kube-system}
@@ -21,8 +21,8 @@ kind: ConfigMap
 metadata: {name: coredns, namespace: kube-system}
 data:
   Corefile: |
-    # This text is written anew. Your own goes to the ConfigMap coredns-custom beside it, which nobody else writes: NAME.override into
-    # this block, NAME.server beside it.
+    # Roost overwrites this file. Put your own configuration in the ConfigMap coredns-custom: keys named NAME.override
+    # are imported into this server block, and keys named NAME.server after it.
     .:53 {
         errors
         import /etc/coredns-custom/*.override

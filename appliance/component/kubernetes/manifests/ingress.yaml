@@ -1,4 +1,4 @@
-# Where the release has HAProxy, ingresses without a class are for it.
+# The default ingress class, if the release has HAProxy.
 apiVersion: networking.k8s.io/v1
 kind: IngressClass
 metadata: {name: roost, annotations: {ingressclass.kubernetes.io/is-default-class: "true"}}

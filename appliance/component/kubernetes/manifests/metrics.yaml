@@ -1,11 +1,11 @@
-# The metrics API, which Roost serves beside each API server: the service that stands for it is an external name, localhost.
-# Where somebody else's server is registered for it, that one stays.
+# The metrics API. Roost serves it on the API server's host, so its Service is the ExternalName localhost.
+# If a user has registered another server for this API, that one is kept.
 apiVersion: apiregistration.k8s.io/v1
 kind: APIService
 metadata:
   name: v1beta1.metrics.k8s.io
-  # An API server removes it at its start, and Roost registers it again. So none is left behind after the return to a release
-  # that does not serve it: no namespace can be deleted while an API does not answer.
+  # The API server removes it at startup, and Roost registers it again. So it does not outlive a rollback to a release
+  # that does not serve it: no namespace can be deleted while an aggregated API is unavailable.
   labels: {kube-aggregator.kubernetes.io/automanaged: onstart}
 spec:
   group: metrics.k8s.io
@@ -20,7 +20,7 @@ kind: Service
 metadata: {name: roost-metrics, namespace: kube-system}
 spec: {type: ExternalName, externalName: localhost}
 ---
-# Whoever may see pods may see what they use. "kubectl top node" lists the nodes, too.
+# Users who may view pods may view their metrics. "kubectl top node" lists the nodes, too.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

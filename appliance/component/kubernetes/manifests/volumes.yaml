@@ -1,9 +1,9 @@
-# Volumes on the site's Ceph, where there is one.
+# RBD volumes, if the site runs Ceph.
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
 metadata: {name: rbd.roost.local}
 spec:
-  attachRequired: false       # the lock of an image in Ceph says which host writes to it
+  attachRequired: false       # the RBD exclusive lock determines which host writes
   podInfoOnMount: false
   fsGroupPolicy: File
   volumeLifecycleModes: [Persistent]
@@ -16,9 +16,9 @@ parameters: {pool: "{{pool}}", csi.storage.k8s.io/fstype: ext4}
 reclaimPolicy: Delete
 allowVolumeExpansion: true
 volumeBindingMode: Immediate
-mountOptions: [discard]       # what a pod removes is free in Ceph again
+mountOptions: [discard]       # deleted files free their space in Ceph
 ---
-# Who makes volumes and lets them grow.
+# The provisioner and the resizer.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: "roost:volumes"}
@@ -36,7 +36,7 @@ metadata: {name: "roost:volumes"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "roost:volumes"}
 subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: "roost:volumes"}]
 ---
-# With several controllers one of each works.
+# Leader election, for sites with several controllers.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: "roost:volumes", namespace: kube-system}

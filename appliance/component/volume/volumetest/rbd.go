@@ -1,9 +1,8 @@
-// Package volumetest stands in for Ceph's programs, as far as package volume uses them: images are files of a
-// directory, block devices are loop devices over them, shared volumes are empty file systems in memory. With a real
-// cluster behind it, images are made, measured and removed there, and only the devices are loops: for computers whose
-// kernel has no rbd.
+// Package volumetest fakes the Ceph tools that package volume uses: images are files in a directory, block devices are
+// loop devices, and shared volumes are empty tmpfs mounts. With a real cluster, images are created, inspected and
+// removed there, and only the devices are fake. That mode is for kernels without the rbd driver.
 //
-// A test program becomes rbd by calling [Become] first.
+// A test binary acts as rbd by calling [Become] first.
 package volumetest
 
 import (
@@ -20,13 +19,13 @@ import (
 	"syscall"
 )
 
-// The environment with which a program is rbd.
+// These environment variables make a test binary act as rbd.
 const (
-	Dir  = "ROOST_RBD_DIR"  // where images and notes are
+	Dir  = "ROOST_RBD_DIR"  // directory of images and state
 	Real = "ROOST_RBD_REAL" // the rbd program of a real cluster; none when empty
 )
 
-// Become ends the program as rbd where the environment says so. Else it returns.
+// Become runs the fake rbd and exits if the environment requests it. Otherwise it returns.
 func Become() {
 	dir := os.Getenv(Dir)
 	if dir == "" || len(os.Args) > 1 && strings.HasPrefix(os.Args[1], "-test.") {
@@ -34,12 +33,12 @@ func Become() {
 	}
 	err := (&rbd{dir: dir, real: os.Getenv(Real)}).run(os.Args[1:])
 	var errno syscall.Errno
-	var ended *exec.ExitError
+	var exitErr *exec.ExitError
 	switch {
 	case err == nil:
 		os.Exit(0)
-	case errors.As(err, &ended):
-		os.Exit(ended.ExitCode())
+	case errors.As(err, &exitErr):
+		os.Exit(exitErr.ExitCode())
 	case errors.As(err, &errno):
 		fmt.Fprintf(os.Stderr, "rbd: %v\n", err)
 		os.Exit(int(errno))
@@ -51,17 +50,17 @@ func Become() {
 // rbd is one call of the program.
 type rbd struct {
 	dir, real string
-	options   []string // that name the cluster
+	options   []string // options that select the cluster
 }
 
-// state is all that the program remembers.
+// state persists between calls.
 type state struct {
-	Notes   map[string]map[string]string // by image
+	Meta    map[string]map[string]string // metadata by image
 	Shared  map[string]string            // sizes of shared volumes
 	Devices map[string]string            // device to image
 }
 
-// split parts the options of a call from its words.
+// split separates the options of a call from its positional arguments.
 func (r *rbd) split(args []string) (words []string, options map[string]string) {
 	options = map[string]string{}
 	for i := 0; i < len(args); i++ {
@@ -90,7 +89,7 @@ func (r *rbd) run(args []string) error {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return err
 	}
-	s := state{Notes: map[string]map[string]string{}, Shared: map[string]string{}, Devices: map[string]string{}}
+	s := state{Meta: map[string]map[string]string{}, Shared: map[string]string{}, Devices: map[string]string{}}
 	if b, err := os.ReadFile(filepath.Join(r.dir, "state.json")); err == nil {
 		if err := json.Unmarshal(b, &s); err != nil {
 			return err
@@ -107,7 +106,7 @@ func (r *rbd) run(args []string) error {
 	return os.WriteFile(filepath.Join(r.dir, "state.json"), b, 0o600)
 }
 
-// do is the call itself.
+// do executes a call.
 func (r *rbd) do(s *state, args, words []string, options map[string]string) error {
 	switch {
 	case words[0] == "device":
@@ -121,7 +120,7 @@ func (r *rbd) do(s *state, args, words []string, options map[string]string) erro
 		if err := command(r.real, args...).Run(); err != nil || words[0] != "resize" {
 			return err
 		}
-		return r.follow(s, words[1], options["--size"])
+		return r.resizeDevice(s, words[1], options["--size"])
 	}
 	switch words[0] {
 	case "create":
@@ -140,7 +139,7 @@ func (r *rbd) do(s *state, args, words []string, options map[string]string) erro
 		if err := r.resize(words[1], options["--size"]); err != nil {
 			return err
 		}
-		return r.follow(s, words[1], options["--size"])
+		return r.resizeDevice(s, words[1], options["--size"])
 	case "rm":
 		for _, image := range s.Devices {
 			if image == words[1] {
@@ -150,29 +149,29 @@ func (r *rbd) do(s *state, args, words []string, options map[string]string) erro
 		if err := os.Remove(r.file(words[1])); err != nil {
 			return syscall.ENOENT
 		}
-		delete(s.Notes, words[1])
+		delete(s.Meta, words[1])
 		return nil
 	case "image-meta":
-		return r.notes(s, words[1:])
+		return r.imageMeta(s, words[1:])
 	}
 	return syscall.EINVAL
 }
 
-func (r *rbd) notes(s *state, words []string) error {
+func (r *rbd) imageMeta(s *state, words []string) error {
 	if words[0] == "set" {
-		if s.Notes[words[1]] == nil {
-			s.Notes[words[1]] = map[string]string{}
+		if s.Meta[words[1]] == nil {
+			s.Meta[words[1]] = map[string]string{}
 		}
-		s.Notes[words[1]][words[2]] = words[3]
+		s.Meta[words[1]][words[2]] = words[3]
 		return nil
 	}
-	if len(s.Notes[words[1]]) == 0 {
+	if len(s.Meta[words[1]]) == 0 {
 		return nil
 	}
-	return json.NewEncoder(os.Stdout).Encode(s.Notes[words[1]])
+	return json.NewEncoder(os.Stdout).Encode(s.Meta[words[1]])
 }
 
-// file is where the bytes of an image are.
+// file returns the backing file of an image.
 func (r *rbd) file(image string) string {
 	return filepath.Join(r.dir, strings.ReplaceAll(image, "/", "@"))
 }
@@ -190,8 +189,8 @@ func (r *rbd) resize(image, size string) error {
 	return f.Truncate(n << 20)
 }
 
-// follow makes the device of an image as large as the image became.
-func (r *rbd) follow(s *state, image, size string) error {
+// resizeDevice resizes the loop device of an image to match the image.
+func (r *rbd) resizeDevice(s *state, image, size string) error {
 	for device, of := range s.Devices {
 		if of != image {
 			continue
@@ -204,7 +203,7 @@ func (r *rbd) follow(s *state, image, size string) error {
 	return nil
 }
 
-// device is what rbd device does.
+// device fakes rbd device.
 func (r *rbd) device(s *state, words []string) error {
 	switch words[0] {
 	case "list":
@@ -233,7 +232,7 @@ func (r *rbd) device(s *state, words []string) error {
 		fmt.Println(device)
 		return nil
 	case "unmap":
-		if err := alone(words[1]); err != nil {
+		if err := checkUnused(words[1]); err != nil {
 			return err
 		}
 		delete(s.Devices, words[1])
@@ -242,8 +241,8 @@ func (r *rbd) device(s *state, words []string) error {
 	return syscall.EINVAL
 }
 
-// alone reports whether nobody uses a device. A loop device would be taken away later, when it is free.
-func alone(device string) error {
+// checkUnused returns EBUSY if a device is in use. losetup would instead detach it lazily.
+func checkUnused(device string) error {
 	f, err := os.OpenFile(device, os.O_RDONLY|syscall.O_EXCL, 0)
 	if err != nil {
 		return syscall.EBUSY
@@ -251,7 +250,7 @@ func alone(device string) error {
 	return f.Close()
 }
 
-// mirror makes the file for an image of the real cluster.
+// mirror creates the backing file for an image of the real cluster.
 func (r *rbd) mirror(image string) error {
 	out, err := exec.Command(r.real, append(r.options, "info", image, "--format", "json")...).Output()
 	if err != nil {

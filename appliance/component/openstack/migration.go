@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// asked gives a fact or an act the database.
-func (b *bringUp) asked(f func(context.Context, Database) error) func(context.Context) error {
+// withDatabase adapts a function that needs the database to a step's Check or Apply.
+func (b *controlReconciler) withDatabase(f func(context.Context, Database) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		open := b.controller.Open
 		if open == nil {
@@ -25,8 +25,8 @@ func (b *bringUp) asked(f func(context.Context, Database) error) func(context.Co
 	}
 }
 
-// synced are the schemas that the sync of one makes: nova's makes that of the cell of machines that were placed
-// nowhere first.
+// synced returns the schemas that this schema's sync migrates. Nova's sync first migrates cell0, which holds instances
+// that could not be scheduled.
 func (s schema) synced() []string {
 	if s.name == "nova" {
 		return []string{"nova_cell0", "nova"}
@@ -35,18 +35,18 @@ func (s schema) synced() []string {
 }
 
 // hasSchema returns a check that a schema has the revision of the image's programs.
-func (b *bringUp) hasSchema(s schema) func(context.Context) error {
-	return b.asked(func(ctx context.Context, db Database) error {
+func (b *controlReconciler) hasSchema(s schema) func(context.Context) error {
+	return b.withDatabase(func(ctx context.Context, db Database) error {
 		want, err := b.headsOf(s.migrations)
 		if err != nil {
 			return err
 		}
-		young, err := unfinished(ctx, db)
+		incomplete, err := unfinished(ctx, db)
 		if err != nil {
 			return err
 		}
 		for _, name := range s.synced() {
-			if slices.Contains(young, name) {
+			if slices.Contains(incomplete, name) {
 				return fmt.Errorf("the first migration of database %s has not finished yet", name)
 			}
 			if err := hasRevision(ctx, db, name, want); err != nil {
@@ -57,25 +57,25 @@ func (b *bringUp) hasSchema(s schema) func(context.Context) error {
 	})
 }
 
-// makeSchema brings a schema's tables to the image's revision. The database does not undo a migration that broke off,
-// and one cannot go on where another stopped: it finds its first table there and fails. So what a first sync left half
-// made is let go before the next.
-func (b *bringUp) makeSchema(s schema) func(context.Context) error {
-	return b.asked(func(ctx context.Context, db Database) error {
+// migrateSchema migrates a schema to the image's revision. MariaDB does not roll back an interrupted migration, and
+// Alembic cannot resume one: it fails on the first table that exists. The remains of an interrupted first sync are
+// therefore dropped before the next.
+func (b *controlReconciler) migrateSchema(s schema) func(context.Context) error {
+	return b.withDatabase(func(ctx context.Context, db Database) error {
 		want, err := b.headsOf(s.migrations)
 		if err != nil {
 			return err
 		}
-		young, err := unfinished(ctx, db)
+		incomplete, err := unfinished(ctx, db)
 		if err != nil {
 			return err
 		}
 		for _, name := range s.synced() {
-			if !slices.Contains(young, name) || hasRevision(ctx, db, name, want) == nil {
+			if !slices.Contains(incomplete, name) || hasRevision(ctx, db, name, want) == nil {
 				continue
 			}
 			if err := b.Machine.StopUnit(ctx, syncOf(s)); err != nil {
-				// it may be at work still for a daemon that ended
+				// The sync may still be running for a previous daemon.
 				return err
 			}
 			if err := execAll(ctx, db, fmt.Sprintf("DROP DATABASE IF EXISTS `%s`", name),
@@ -98,7 +98,7 @@ func (b *bringUp) makeSchema(s schema) func(context.Context) error {
 	})
 }
 
-func (b *bringUp) headsOf(dir string) ([]string, error) {
+func (b *controlReconciler) headsOf(dir string) ([]string, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if list, ok := b.controller.heads[dir]; ok {
@@ -115,9 +115,10 @@ func (b *bringUp) headsOf(dir string) ([]string, error) {
 	return list, nil
 }
 
-// hasCells returns nil if nova has its two cells: one for machines that were never scheduled, and one for all others.
-func (b *bringUp) hasCells(ctx context.Context) error {
-	return b.asked(func(ctx context.Context, db Database) error {
+// hasCells returns nil if nova has its two cells: cell0 for instances that were never scheduled, and cell1 for all
+// others.
+func (b *controlReconciler) hasCells(ctx context.Context) error {
+	return b.withDatabase(func(ctx context.Context, db Database) error {
 		names, err := db.Query(ctx, "SELECT name FROM nova_api.cell_mappings")
 		if err != nil {
 			return err
@@ -131,10 +132,10 @@ func (b *bringUp) hasCells(ctx context.Context) error {
 	})(ctx)
 }
 
-// hasAdministrator asks keystone's tables for a user admin who has a role. Whether the password is the site's shows at
-// the first token.
-func (b *bringUp) hasAdministrator(ctx context.Context) error {
-	return b.asked(func(ctx context.Context, db Database) error {
+// hasAdministrator checks keystone's tables for a user admin with a role. The first token request verifies the
+// password.
+func (b *controlReconciler) hasAdministrator(ctx context.Context) error {
+	return b.withDatabase(func(ctx context.Context, db Database) error {
 		names, err := db.Query(ctx, "SELECT l.name FROM keystone.local_user l JOIN keystone.assignment a ON a.actor_id = l.user_id JOIN keystone.endpoint e WHERE l.name = 'admin'")
 		if err == nil && len(names) == 0 {
 			err = errors.New("keystone has no administrator yet")
@@ -143,5 +144,5 @@ func (b *bringUp) hasAdministrator(ctx context.Context) error {
 	})(ctx)
 }
 
-// everything is a plan with all that a plan may have.
-func everything() plan { return plan{ceph: &storage{}} }
+// fullPlan returns a plan with all optional parts.
+func fullPlan() plan { return plan{ceph: &cephAccess{}} }

@@ -17,23 +17,23 @@ import (
 
 // Firewall is the machine's packet filter.
 type Firewall interface {
-	// Load runs a program of nftables in one transaction.
+	// Load applies an nftables script in one transaction.
 	Load(ctx context.Context, program string) error
-	// HasTable returns nil when the table is there.
+	// HasTable returns nil if the table exists.
 	HasTable(ctx context.Context, table string) error
 }
 
 const (
-	settle   = 100 * time.Millisecond // changes that come together are one change
-	tryAgain = 2 * time.Second
-	watchFor = 100 * time.Millisecond // between looks for the address of a pod that is about to start
-	maxEvent = 4 << 20                // bytes; an object of Kubernetes has at most 1.5 MB
+	debounceDelay       = 100 * time.Millisecond // coalesces bursts of changes
+	relistDelay         = 2 * time.Second
+	addressPollInterval = 100 * time.Millisecond // while a starting pod has no address yet
+	maxEvent            = 4 << 20                // bytes; a Kubernetes object has at most 1.5 MB
 )
 
-// Enforcer keeps the packet filter of this node as the network policies of the cluster want it, and the routes to the
-// pods of other nodes. What was in force stays while it or the API server is away.
+// Enforcer reconciles this node's packet filter with the cluster's network policies, and maintains the routes to the
+// pods of other nodes. The last rules stay in effect while the enforcer or the API server is down.
 type Enforcer struct {
-	Root     string // of the machine; / on one
+	Root     string // root directory; / outside of tests
 	Firewall Firewall
 	Routes   Routes // nil: none are set
 	Log      *slog.Logger
@@ -41,72 +41,72 @@ type Enforcer struct {
 	mu      sync.Mutex // guards the fields below
 	target  *target
 	changed chan struct{} // closed and replaced when the target changes
-	loaded  string        // the program in force
-	trouble error
-	pods    *collection[pod] // of the target
+	loaded  string        // the active ruleset
+	lastErr error
+	pods    *informer[pod] // all pods of the target
 }
 
-// target is whose policies to enforce.
+// target is the cluster whose policies are enforced.
 type target struct {
-	api     *remote
-	nodes   *remote // with the right to watch nodes
+	api     *apiClient
+	nodes   *apiClient // authorized to watch nodes
 	node    string
 	network string
-	key     string // tells targets apart
+	key     string // identifies the target
 }
 
-// follow gives the enforcer the cluster to follow; nil: none, and its table goes.
-func (e *Enforcer) follow(t *target) {
+// setTarget sets the cluster to watch; nil stops watching.
+func (e *Enforcer) setTarget(t *target) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if t == nil && e.target == nil || t != nil && e.target != nil && t.key == e.target.key {
 		return
 	}
-	e.target, e.loaded, e.trouble, e.pods = t, "", nil, nil
+	e.target, e.loaded, e.lastErr, e.pods = t, "", nil, nil
 	if e.changed != nil {
 		close(e.changed)
 	}
 	e.changed = make(chan struct{})
 }
 
-// holds returns nil when the policies of the cluster are in force.
-func (e *Enforcer) holds(ctx context.Context, key string) error {
+// check returns nil if the cluster's policies are enforced.
+func (e *Enforcer) check(ctx context.Context, key string) error {
 	e.mu.Lock()
-	t, loaded, trouble := e.target, e.loaded, e.trouble
+	t, loaded, lastErr := e.target, e.loaded, e.lastErr
 	e.mu.Unlock()
 	switch {
 	case t == nil || t.key != key:
 		return errors.New("network policies are not watched yet")
-	case trouble != nil:
-		return trouble
+	case lastErr != nil:
+		return lastErr
 	case loaded == "":
 		return errors.New("network policies have not been read yet")
 	}
 	if err := e.Firewall.HasTable(ctx, table); err != nil {
-		e.load(ctx, t, loaded) // someone removed it
+		e.load(ctx, t, loaded) // the table was deleted externally
 		return err
 	}
 	return nil
 }
 
-// Run works until ctx ends.
+// Run enforces the policies of the current target until ctx is canceled.
 func (e *Enforcer) Run(ctx context.Context) error {
 	if e.Log == nil {
 		e.Log = slog.New(slog.DiscardHandler)
 	}
-	for followed := false; ctx.Err() == nil; {
+	for hadTarget := false; ctx.Err() == nil; {
 		e.mu.Lock()
 		if e.changed == nil {
 			e.changed = make(chan struct{})
 		}
 		t, changed := e.target, e.changed
 		e.mu.Unlock()
-		if followed && t == nil && e.Routes != nil {
+		if hadTarget && t == nil && e.Routes != nil {
 			if err := e.Routes.SetPodRoutes(nil); err != nil {
-				e.Log.Warn("routes to pods stay until the next restart", "error", err)
+				e.Log.Warn("cannot remove pod routes; they remain until the next restart", "error", err)
 			}
 		}
-		followed = t != nil
+		hadTarget = t != nil
 		within, cancel := context.WithCancel(ctx)
 		go func() {
 			select {
@@ -125,14 +125,14 @@ func (e *Enforcer) Run(ctx context.Context) error {
 	return nil
 }
 
-// enforce follows one cluster until ctx ends.
+// enforce watches one cluster until ctx is canceled.
 func (e *Enforcer) enforce(ctx context.Context, t *target) {
-	nudge := make(chan struct{}, 1)
-	pods := &collection[pod]{path: "/api/v1/pods", name: func(p *pod) meta { return p.Metadata }, nudge: nudge}
-	spaces := &collection[namespace]{path: "/api/v1/namespaces", name: func(n *namespace) meta { return n.Metadata },
-		nudge: nudge}
-	policies := &collection[policy]{path: "/apis/networking.k8s.io/v1/networkpolicies",
-		name: func(p *policy) meta { return p.Metadata }, nudge: nudge}
+	notify := make(chan struct{}, 1)
+	pods := &informer[pod]{path: "/api/v1/pods", name: func(p *pod) meta { return p.Metadata }, notify: notify}
+	namespaces := &informer[namespace]{path: "/api/v1/namespaces", name: func(n *namespace) meta { return n.Metadata },
+		notify: notify}
+	policies := &informer[policy]{path: "/apis/networking.k8s.io/v1/networkpolicies",
+		name: func(p *policy) meta { return p.Metadata }, notify: notify}
 	e.mu.Lock()
 	if e.target == t {
 		e.pods = pods
@@ -140,33 +140,33 @@ func (e *Enforcer) enforce(ctx context.Context, t *target) {
 	e.mu.Unlock()
 	var group sync.WaitGroup
 	defer group.Wait()
-	for _, follow := range []func(context.Context, *remote, func(error)){pods.follow, spaces.follow, policies.follow} {
-		group.Go(func() { follow(ctx, t.api, e.note) })
+	for _, run := range []func(context.Context, *apiClient, func(error)){pods.run, namespaces.run, policies.run} {
+		group.Go(func() { run(ctx, t.api, e.logWatchError) })
 	}
 	if e.Routes != nil {
 		group.Go(func() { e.route(ctx, t) })
 	}
-	var soon <-chan time.Time // another look; nil: when something changes
+	var poll <-chan time.Time // next poll; nil: wait for a change
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-nudge:
-		case <-soon:
+		case <-notify:
+		case <-poll:
 		}
-		w := world{node: t.node, network: t.network}
+		w := snapshot{node: t.node, network: t.network}
 		var ok [3]bool
 		w.pods, ok[0] = pods.all()
-		w.namespaces, ok[1] = spaces.all()
+		w.namespaces, ok[1] = namespaces.all()
 		w.policies, ok[2] = policies.all()
 		if ok != [3]bool{true, true, true} {
-			continue // half of a world would open or close what must not be
+			continue // an incomplete snapshot would allow or block the wrong traffic
 		}
-		// a pod without an address is looked for where there are policies; one that never starts would cost a site
-		// without any
-		soon = nil
+		// Poll for missing pod addresses only if policies exist. Otherwise a pod that never starts would cost CPU time
+		// on a site that uses none.
+		poll = nil
 		if len(w.policies) > 0 && w.locate(leases(filepath.Join("/", e.Root, resultsDir))) {
-			soon = time.After(watchFor)
+			poll = time.After(addressPollInterval)
 		}
 		program := w.ruleset()
 		e.mu.Lock()
@@ -178,13 +178,13 @@ func (e *Enforcer) enforce(ctx context.Context, t *target) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(settle):
+		case <-time.After(debounceDelay):
 		}
 	}
 }
 
-// known returns all pods of the cluster by namespace/name, and whether they were ever read.
-func (e *Enforcer) known() (map[string]pod, bool) {
+// cachedPods returns all pods of the cluster by namespace/name, and whether the cache has synced.
+func (e *Enforcer) cachedPods() (map[string]pod, bool) {
 	e.mu.Lock()
 	pods := e.pods
 	e.mu.Unlock()
@@ -204,7 +204,7 @@ func (e *Enforcer) load(ctx context.Context, t *target, program string) {
 	if e.target != t {
 		return
 	}
-	e.trouble = err
+	e.lastErr = err
 	if err != nil {
 		e.loaded = ""
 		e.Log.Error("cannot enforce network policies", "error", err)
@@ -213,22 +213,22 @@ func (e *Enforcer) load(ctx context.Context, t *target, program string) {
 	e.loaded = program
 }
 
-func (e *Enforcer) note(err error) {
-	e.Log.Debug("cannot follow network policies", "error", err)
+func (e *Enforcer) logWatchError(err error) {
+	e.Log.Debug("cannot watch network policies", "error", err)
 }
 
-// collection is all objects of one kind, kept up by a watch.
-type collection[T any] struct {
-	path  string
-	name  func(*T) meta
-	nudge chan<- struct{}
+// informer caches all objects of one kind and updates them with a watch.
+type informer[T any] struct {
+	path   string
+	name   func(*T) meta
+	notify chan<- struct{}
 
 	mu    sync.Mutex // guards items
 	items map[string]T
 }
 
-// all returns a copy of the objects, and whether they were ever read.
-func (c *collection[T]) all() (map[string]T, bool) {
+// all returns a copy of the objects, and whether the cache has synced.
+func (c *informer[T]) all() (map[string]T, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := make(map[string]T, len(c.items))
@@ -238,22 +238,22 @@ func (c *collection[T]) all() (map[string]T, bool) {
 	return out, c.items != nil
 }
 
-func (c *collection[T]) changed() {
+func (c *informer[T]) changed() {
 	select {
-	case c.nudge <- struct{}{}:
+	case c.notify <- struct{}{}:
 	default:
 	}
 }
 
-// follow lists and watches until ctx ends (Kubernetes API concepts: efficient detection of changes).
-func (c *collection[T]) follow(ctx context.Context, api *remote, note func(error)) {
+// run lists and watches until ctx is canceled (Kubernetes API concepts, "Efficient detection of changes").
+func (c *informer[T]) run(ctx context.Context, api *apiClient, onError func(error)) {
 	for ctx.Err() == nil {
 		version, err := c.list(ctx, api)
 		for err == nil {
 			version, err = c.watch(ctx, api, version)
 		}
-		note(err)
-		timer := time.NewTimer(tryAgain)
+		onError(err)
+		timer := time.NewTimer(relistDelay)
 		select {
 		case <-ctx.Done():
 		case <-timer.C:
@@ -262,7 +262,7 @@ func (c *collection[T]) follow(ctx context.Context, api *remote, note func(error
 	}
 }
 
-func (c *collection[T]) key(item *T) string {
+func (c *informer[T]) key(item *T) string {
 	m := c.name(item)
 	if m.Namespace == "" {
 		return m.Name
@@ -270,9 +270,9 @@ func (c *collection[T]) key(item *T) string {
 	return m.Namespace + "/" + m.Name
 }
 
-const pageSize = 500 // objects; all pods of a large cluster at once are many megabytes
+const pageSize = 500 // objects; all pods of a large cluster would be many megabytes
 
-func (c *collection[T]) list(ctx context.Context, api *remote) (version string, err error) {
+func (c *informer[T]) list(ctx context.Context, api *apiClient) (version string, err error) {
 	items := map[string]T{}
 	for next := ""; ; {
 		page := struct {
@@ -301,15 +301,15 @@ func (c *collection[T]) list(ctx context.Context, api *remote) (version string, 
 	return version, nil
 }
 
-// watch follows changes after a version until the server ends the stream, as it does every few minutes.
-func (c *collection[T]) watch(ctx context.Context, api *remote, version string) (string, error) {
-	answer, err := api.begin(ctx, http.MethodGet, c.path+"?watch=1&allowWatchBookmarks=true&resourceVersion="+version,
+// watch applies changes after a resource version until the server closes the stream, which it does every few minutes.
+func (c *informer[T]) watch(ctx context.Context, api *apiClient, version string) (string, error) {
+	response, err := api.send(ctx, http.MethodGet, c.path+"?watch=1&allowWatchBookmarks=true&resourceVersion="+version,
 		"", nil)
 	if err != nil {
 		return "", err
 	}
-	defer answer.Body.Close()
-	decoder := json.NewDecoder(answer.Body)
+	defer response.Body.Close()
+	decoder := json.NewDecoder(response.Body)
 	for {
 		event := struct {
 			Type   string          `json:"type"`
@@ -322,14 +322,14 @@ func (c *collection[T]) watch(ctx context.Context, api *remote, version string) 
 		if err != nil {
 			return "", err
 		}
-		if version, err = c.take(event.Type, event.Object, version); err != nil {
+		if version, err = c.applyEvent(event.Type, event.Object, version); err != nil {
 			return "", err
 		}
 	}
 }
 
-// take keeps one change.
-func (c *collection[T]) take(kind string, text []byte, version string) (string, error) {
+// applyEvent applies one watch event to the cache.
+func (c *informer[T]) applyEvent(kind string, text []byte, version string) (string, error) {
 	if len(text) > maxEvent || kind == "ERROR" {
 		return "", fmt.Errorf("cannot watch %s: %s", c.path, bytes.TrimSpace(text[:min(len(text), 300)]))
 	}

@@ -110,8 +110,9 @@ func TestJudgedAtOnce(t *testing.T) {
 	defer server.Close()
 	m := &firewall{loads: make(chan string, 9)}
 	e := &Enforcer{Root: t.TempDir(), Firewall: m, Log: discard()}
-	e.follow(
-		&target{api: &remote{base: server.URL, http: server.Client()}, node: "one", network: "10.244.0.0/16", key: "k"},
+	e.setTarget(
+		&target{api: &apiClient{base: server.URL, http: server.Client()},
+			node: "one", network: "10.244.0.0/16", key: "k"},
 	)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

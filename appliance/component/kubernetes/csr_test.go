@@ -62,7 +62,7 @@ func TestAsked(t *testing.T) {
 		{"worker", young, "developers", 0, 0},
 	} {
 		join := &api.CredentialRequest{Schema: 1, Seconds: test.seconds, Requests: map[string]string{
-			certAsked: string(asked(t, test.key, "jane", test.group)),
+			certCSR: string(asked(t, test.key, "jane", test.group)),
 		}}
 		out, err := (Authority{}).Issue(secrets, requester(test.by), join, now)
 		if test.life == 0 {
@@ -75,7 +75,7 @@ func TestAsked(t *testing.T) {
 			t.Errorf("%+v: %v", test, err)
 			continue
 		}
-		cert, err := parseLeaf(out.Certificates[certAsked])
+		cert, err := parseLeaf(out.Certificates[certCSR])
 		if err != nil {
 			t.Fatal(err)
 		}

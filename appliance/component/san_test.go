@@ -55,7 +55,7 @@ func TestNaming(t *testing.T) {
 		asked++
 		return &api.Credentials{Certificates: map[string]string{"server": sign(r.Requests["server"], signs...)}}, away
 	}
-	var n component.Naming
+	var n component.SANRenewal
 	look := func() {
 		t.Helper()
 		c := &spec.Config{SiteAddresses: []string{"10.77.0.100/24", "fd00:77::100/64"}}

@@ -54,8 +54,8 @@ func TestPods(t *testing.T) {
 		pods["shop/"+p.Metadata.Name] = p
 	}
 	f := collect()
-	for _, w := range ailing(pods, faultTime) {
-		w.tell(f)
+	for _, w := range failingWorkloads(pods, faultTime) {
+		w.report(f)
 	}
 	want, err := os.ReadFile("testdata/faults/pods.txt")
 	if err != nil {
@@ -82,7 +82,7 @@ func TestNode(t *testing.T) {
 		"silent": {
 			"", "", `{"type": "DiskPressure", "status": "Unknown", ` + posts + `},
 				{"type": "Ready", "status": "Unknown", ` + posts + `, ` + since + `}`,
-			"major kubernetes-node-lost host/1: worker-0: the cluster does not hear from its kubelet since 11:59:10\n",
+			"major kubernetes-node-lost host/1: worker-0: its kubelet has stopped reporting to the cluster since 11:59:10\n",
 		},
 		"without network": {
 			"", "", `{"type": "Ready", "status": "False", "message": "no network", ` + since + `}`,
@@ -94,7 +94,7 @@ func TestNode(t *testing.T) {
 		},
 		"closed": {
 			"", `"unschedulable": true, "taints": [{` + closed + `}]`, ready,
-			"warning kubernetes-node-closed host/1: worker-0 is closed for new pods since 03:00:00\n",
+			"warning kubernetes-node-closed host/1: worker-0 is cordoned since 03:00:00\n",
 		},
 		"locked": {`"annotations": {"roost/locked": "true"}`, `"unschedulable": true`, ready, ""},
 	} {
@@ -104,7 +104,7 @@ func TestNode(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), node); err != nil {
 			t.Fatal(err)
 		}
-		node.tell(f)
+		node.report(f)
 		if got := componenttest.Lines(t, f.Conditions()); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
@@ -136,7 +136,7 @@ func TestLockedNodes(t *testing.T) {
 func TestVolumesFull(t *testing.T) {
 	stats, f := &volumeStats{}, collect()
 	loadAnswer(t, "summary.json", stats)
-	stats.tell(f)
+	stats.report(f)
 	const want = `minor kubernetes-volume-full kubernetes/volume/shop/data: volume data in shop is 90 % full
 critical kubernetes-volume-full kubernetes/volume/shop/logs: volume logs in shop is 98 % full
 `
@@ -224,9 +224,10 @@ func TestChecks(t *testing.T) {
 // TestRefusals tells of pods that do not leave a locked host, as long as it asks them.
 func TestRefusals(t *testing.T) {
 	h := &Host{}
-	h.refused = refusals{at: faultTime, pods: []string{"pod shop/db-0 cannot leave: the disruption budget db needs it"}}
+	h.blocked = blockedEvictions{at: faultTime,
+		pods: []string{"pod shop/db-0 cannot be evicted: the disruption budget db needs it"}}
 	for after, want := range map[time.Duration]string{
-		5 * time.Second: "minor kubernetes-drain-blocked host/1: worker-0: " + h.refused.pods[0] + "\n",
+		5 * time.Second: "minor kubernetes-drain-blocked host/1: worker-0: " + h.blocked.pods[0] + "\n",
 		2 * time.Minute: "",
 	} {
 		f := collect()

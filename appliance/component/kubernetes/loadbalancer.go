@@ -12,13 +12,13 @@ import (
 	"roost/images"
 )
 
-// Services of type LoadBalancer get the addresses of the nodes, at which kube-proxy takes their traffic from then on.
-// Nothing else is needed, and no address beside those of the hosts. A port of the nodes is for one service: the one
-// that has it already, else the oldest. The others, and those that want a port of the host itself, get no address, but
-// an event and a condition that say why.
+// Services of type LoadBalancer get the node addresses, at which kube-proxy then accepts their traffic. This needs no
+// other program and no additional address. Each port belongs to one service: its current owner, otherwise the oldest.
+// Other services, and those that conflict with a port of the host itself, get no address, but an event and a condition
+// with the reason.
 
-// balanced is a service, as much of it as decides (core/v1).
-type balanced struct {
+// lbService is the subset of a core/v1 Service that load balancing needs.
+type lbService struct {
 	Metadata struct {
 		meta
 		Created time.Time `json:"creationTimestamp"`
@@ -42,59 +42,59 @@ type balanced struct {
 	} `json:"status"`
 }
 
-func (s *balanced) key() string { return s.Metadata.Namespace + "/" + s.Metadata.Name }
+func (s *lbService) key() string { return s.Metadata.Namespace + "/" + s.Metadata.Name }
 
-func (s *balanced) addresses() (list []string) {
+func (s *lbService) addresses() (list []string) {
 	for _, i := range s.Status.Balancer.Ingress {
 		list = append(list, i.IP)
 	}
 	return list
 }
 
-// trouble is the condition of a service whose ports are taken; the name is from Kubernetes.
-const trouble = "LoadBalancerPortsError"
+// portsErrorCondition is the Kubernetes condition type for a service whose ports are in use.
+const portsErrorCondition = "LoadBalancerPortsError"
 
-func (s *balanced) trouble() string {
+func (s *lbService) portsError() string {
 	for _, c := range s.Status.Conditions {
-		if c.Type == trouble && c.Status == "True" {
+		if c.Type == portsErrorCondition && c.Status == "True" {
 			return c.Message
 		}
 	}
 	return ""
 }
 
-// balancerNode is a node that may take traffic for services.
+// balancerNode is a node that may receive service traffic.
 type balancerNode struct {
 	name, address string
 	ready         bool
 }
 
-// verdict is what a service is to have.
-type verdict struct {
-	service   balanced
+// lbAssignment is the desired status of a service.
+type lbAssignment struct {
+	service   lbService
 	addresses []string
-	refused   string // why there are none
+	refused   string // why the service has no addresses
 }
 
-// balance decides which services have the nodes' addresses. It leaves out those of other load balancers, which have a
-// class, or addresses that no node has; new ones are left to such programs for a moment. endpoints are the nodes with
-// pods, of each service that wants no traffic elsewhere.
+// balance assigns the node addresses to services. It skips services of other load balancers: those with a class or
+// with addresses that no node has. New services are left to such controllers for a grace period. endpoints lists the
+// nodes with ready pods for each service with externalTrafficPolicy Local.
 func balance(
-	services []balanced,
+	services []lbService,
 	nodes []balancerNode,
 	host []images.Port,
 	endpoints map[string][]string,
 	now time.Time,
-) (out []verdict) {
+) (out []lbAssignment) {
 	foreign := func(address string) bool {
 		return !slices.ContainsFunc(nodes, func(n balancerNode) bool { return n.address == address })
 	}
-	services = slices.DeleteFunc(slices.Clone(services), func(s balanced) bool {
+	services = slices.DeleteFunc(slices.Clone(services), func(s lbService) bool {
 		have := s.addresses()
 		return s.Spec.Type != "LoadBalancer" || s.Spec.Class != "" || slices.ContainsFunc(have, foreign) ||
-			len(have) == 0 && now.Sub(s.Metadata.Created) < aMoment
+			len(have) == 0 && now.Sub(s.Metadata.Created) < otherBalancerGrace
 	})
-	slices.SortFunc(services, func(a, b balanced) int {
+	slices.SortFunc(services, func(a, b lbService) int {
 		return cmp.Or(
 			cmp.Compare(min(len(b.addresses()), 1), min(len(a.addresses()), 1)),
 			a.Metadata.Created.Compare(b.Metadata.Created),
@@ -103,13 +103,13 @@ func balance(
 	})
 	owners := map[string]string{} // by port
 	for _, s := range services {
-		v := verdict{service: s}
+		v := lbAssignment{service: s}
 		for _, p := range s.Spec.Ports {
 			port := fmt.Sprintf("%d/%s", p.Port, strings.ToLower(p.Protocol))
 			if owner := owners[port]; owner != "" {
 				v.refused = fmt.Sprintf("port %s of the nodes is taken by service %s", port, owner)
 			} else if unit, taken := listens(host, p.Port, p.Protocol); taken {
-				v.refused = fmt.Sprintf("port %s is the host's own (%s)", port, unit)
+				v.refused = fmt.Sprintf("port %s is in use by the host (%s)", port, unit)
 			}
 		}
 		if v.refused == "" {
@@ -128,9 +128,9 @@ func balance(
 	return out
 }
 
-const aMoment = 10 * time.Second
+const otherBalancerGrace = 10 * time.Second
 
-// listens reports whether the host itself has a port on its addresses, and what of it does.
+// listens reports whether the host itself uses a port on its external addresses, and which unit does.
 func listens(host []images.Port, port int, protocol string) (unit string, taken bool) {
 	for _, p := range host {
 		first, last := p.Range()
@@ -141,16 +141,16 @@ func listens(host []images.Port, port int, protocol string) (unit string, taken 
 	return "", false
 }
 
-// balanceServices gives services their addresses while it looks, as [bringUp.signRequests] answers.
-func (b *bringUp) balanceServices(ctx context.Context) error {
-	return b.ask(certRoost, func(r *remote) error {
+// balanceServices updates the addresses of services. Like [reconciler.signRequests], it acts in the step's check.
+func (b *reconciler) balanceServices(ctx context.Context) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
 		list := struct {
-			Items []balanced `json:"items"`
+			Items []lbService `json:"items"`
 		}{}
 		if err := r.get(ctx, "/api/v1/services", &list); err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(list.Items, func(s balanced) bool { return s.Spec.Type == "LoadBalancer" }) {
+		if !slices.ContainsFunc(list.Items, func(s lbService) bool { return s.Spec.Type == "LoadBalancer" }) {
 			return nil
 		}
 		nodes, err := balancerNodes(ctx, r)
@@ -170,7 +170,7 @@ func (b *bringUp) balanceServices(ctx context.Context) error {
 			host = append(host, c.Ports...)
 		}
 		for _, v := range balance(list.Items, nodes, host, endpoints, b.Now()) {
-			if err := b.answerService(ctx, r, v); err != nil {
+			if err := b.updateServiceStatus(ctx, r, v); err != nil {
 				b.Log.Warn("cannot set addresses of a service", "service", v.service.key(), "error", err)
 			}
 		}
@@ -178,8 +178,8 @@ func (b *bringUp) balanceServices(ctx context.Context) error {
 	})
 }
 
-// balancerNodes returns the nodes with an address, but those whose labels keep them out of load balancing.
-func balancerNodes(ctx context.Context, r *remote) (nodes []balancerNode, err error) {
+// balancerNodes returns the nodes with an address. Nodes with the exclusion label count as not ready.
+func balancerNodes(ctx context.Context, r *apiClient) (nodes []balancerNode, err error) {
 	list := struct {
 		Items []struct {
 			Metadata meta `json:"metadata"`
@@ -207,13 +207,13 @@ func balancerNodes(ctx context.Context, r *remote) (nodes []balancerNode, err er
 }
 
 // nodesOf returns the nodes on which pods of a service are ready.
-func nodesOf(ctx context.Context, r *remote, s *balanced) (nodes []string, err error) {
+func nodesOf(ctx context.Context, r *apiClient, s *lbService) (nodes []string, err error) {
 	list := struct {
 		Items []struct {
 			Endpoints []struct {
 				Node       string `json:"nodeName"`
 				Conditions struct {
-					Ready *bool `json:"ready"` // nil: it is
+					Ready *bool `json:"ready"` // nil means ready
 				} `json:"conditions"`
 			} `json:"endpoints"`
 		} `json:"items"`
@@ -233,14 +233,14 @@ func nodesOf(ctx context.Context, r *remote, s *balanced) (nodes []string, err e
 	return nodes, nil
 }
 
-// answerService writes a verdict where it is news.
-func (b *bringUp) answerService(ctx context.Context, r *remote, v verdict) error {
+// updateServiceStatus writes an assignment if it differs from the service's status.
+func (b *reconciler) updateServiceStatus(ctx context.Context, r *apiClient, v lbAssignment) error {
 	s := v.service
-	if slices.Equal(s.addresses(), v.addresses) && s.trouble() == v.refused {
+	if slices.Equal(s.addresses(), v.addresses) && s.portsError() == v.refused {
 		return nil
 	}
 	now := b.Now().UTC().Format(time.RFC3339)
-	who := object{"name": s.Metadata.Name, "namespace": s.Metadata.Namespace}
+	metadata := object{"name": s.Metadata.Name, "namespace": s.Metadata.Namespace}
 	ingress := []any{}
 	for _, address := range v.addresses {
 		ingress = append(ingress, object{"ip": address, "ipMode": "VIP"})
@@ -248,10 +248,11 @@ func (b *bringUp) answerService(ctx context.Context, r *remote, v verdict) error
 	status := object{"loadBalancer": object{"ingress": ingress}}
 	if v.refused != "" {
 		status["conditions"] = []any{object{
-			"type": trouble, "status": "True", "reason": "PortInUse", "message": v.refused, "lastTransitionTime": now,
+			"type": portsErrorCondition, "status": "True", "reason": "PortInUse", "message": v.refused,
+			"lastTransitionTime": now,
 		}}
 	}
-	err := r.applyStatus(ctx, object{"apiVersion": "v1", "kind": "Service", "metadata": who, "status": status})
+	err := r.applyStatus(ctx, object{"apiVersion": "v1", "kind": "Service", "metadata": metadata, "status": status})
 	if err != nil || v.refused == "" {
 		return err
 	}

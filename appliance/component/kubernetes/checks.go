@@ -14,13 +14,13 @@ import (
 	"roost/appliance/spec"
 )
 
-// Checks returns what finds faults of the cluster on its controller, and faults of its own node on every host.
+// Checks returns the health checks: of the cluster on the controller, and of the local node on every host.
 func (h *Host) Checks() []component.Check {
 	return []component.Check{
-		{Source: "kubernetes", Find: h.onController(answersClients), Silent: "kubernetes-silent"},
-		{Source: "kubernetes-names", Find: h.onController(resolvesNames), Silent: "kubernetes-names-silent"},
-		{Source: "kubernetes-pods", Find: h.onController(runsPods)},
-		{Source: "kubernetes-volumes", Find: h.onController(hasSpace), Every: time.Minute},
+		{Source: "kubernetes", Find: h.onController(checkAPIServer), ErrorKind: "kubernetes-silent"},
+		{Source: "kubernetes-names", Find: h.onController(checkDNS), ErrorKind: "kubernetes-names-silent"},
+		{Source: "kubernetes-pods", Find: h.onController(checkPods)},
+		{Source: "kubernetes-volumes", Find: h.onController(checkVolumes), Every: time.Minute},
 		{Source: "kubernetes-node", Find: h.findNode},
 		{Source: "kubernetes-security", Find: h.findSecurity},
 		{Source: "kubernetes-drain", Find: h.findDrain},
@@ -28,9 +28,9 @@ func (h *Host) Checks() []component.Check {
 	}
 }
 
-// onController makes a check that finds nothing on hosts without control plane.
+// onController returns a check that reports nothing on hosts without the control plane.
 func (h *Host) onController(
-	find func(context.Context, *bringUp, *component.Faults) error,
+	find func(context.Context, *reconciler, *component.Faults) error,
 ) func(context.Context, *spec.Config, *component.Faults) error {
 	return func(ctx context.Context, c *spec.Config, f *component.Faults) error {
 		if !h.Control {
@@ -40,20 +40,20 @@ func (h *Host) onController(
 		if err != nil {
 			return err
 		}
-		return find(ctx, &bringUp{Host: h, plan: p}, f)
+		return find(ctx, &reconciler{Host: h, plan: p}, f)
 	}
 }
 
-// answersClients returns an error if the API server does not answer, or says that it cannot work.
-func answersClients(ctx context.Context, b *bringUp, _ *component.Faults) error {
-	if err := b.answers(ctx); err != nil {
-		return fmt.Errorf("the API server does not work: %w", err)
+// checkAPIServer returns an error if the API server does not respond or is not ready.
+func checkAPIServer(ctx context.Context, b *reconciler, _ *component.Faults) error {
+	if err := b.apiReady(ctx); err != nil {
+		return fmt.Errorf("the API server is not ready: %w", err)
 	}
 	return nil
 }
 
-// resolvesNames asks the cluster's name server for a name that every cluster has, the way that pods do.
-func resolvesNames(ctx context.Context, b *bringUp, _ *component.Faults) error {
+// checkDNS resolves a name that every cluster has through the cluster DNS, as pods do.
+func checkDNS(ctx context.Context, b *reconciler, _ *component.Faults) error {
 	dial := b.Dial
 	if dial == nil {
 		dial = (&net.Dialer{}).DialContext
@@ -63,55 +63,55 @@ func resolvesNames(ctx context.Context, b *bringUp, _ *component.Faults) error {
 		return dial(ctx, network, server)
 	}}
 	_, err := resolver.LookupHost(ctx, "kubernetes.default.svc."+b.spec.Domain+".")
-	if unanswered := (*net.DNSError)(nil); errors.As(err, &unanswered) && !unanswered.IsNotFound {
-		return fmt.Errorf("the cluster's name server %s does not answer", b.dns)
+	if dnsErr := (*net.DNSError)(nil); errors.As(err, &dnsErr) && !dnsErr.IsNotFound {
+		return fmt.Errorf("the cluster DNS at %s is not responding", b.dns)
 	}
 	return nil
 }
 
-// runsPods finds pods that do not work, in what the enforcer of network policies knows of all pods anyway.
-func runsPods(ctx context.Context, b *bringUp, f *component.Faults) error {
-	pods, ok := b.Enforcer.known()
+// checkPods detects failing pods. It uses the network policy enforcer's pod cache.
+func checkPods(ctx context.Context, b *reconciler, f *component.Faults) error {
+	pods, ok := b.Enforcer.cachedPods()
 	if !ok {
 		return errors.New("the pods of the cluster have not been read yet")
 	}
-	placed := maps.Clone(pods)
-	maps.DeleteFunc(placed, func(_ string, p pod) bool { return p.homeless() != nil })
-	if len(placed) < len(pods) {
+	schedulable := maps.Clone(pods)
+	maps.DeleteFunc(schedulable, func(_ string, p pod) bool { return p.unschedulable() != nil })
+	if len(schedulable) < len(pods) {
 		locked, err := b.areLocked(ctx)
 		if err != nil {
 			return err
 		}
 		if locked {
-			pods = placed
+			pods = schedulable
 		}
 	}
-	for _, w := range ailing(pods, f.Now) {
-		w.tell(f)
+	for _, w := range failingWorkloads(pods, f.Now) {
+		w.report(f)
 	}
 	return nil
 }
 
-// areLocked asks whether pods find no place because somebody locked the hosts that could run them.
-func (b *bringUp) areLocked(ctx context.Context) (bool, error) {
+// areLocked reports whether pods are unschedulable because the hosts that could run them are locked.
+func (b *reconciler) areLocked(ctx context.Context) (bool, error) {
 	list := struct {
 		Items []nodeState `json:"items"`
 	}{}
-	err := b.ask(certRoost, func(r *remote) error { return r.get(ctx, "/api/v1/nodes", &list) })
+	err := b.withClient(certRoost, func(r *apiClient) error { return r.get(ctx, "/api/v1/nodes", &list) })
 	return areLocked(list.Items), err
 }
 
 func areLocked(nodes []nodeState) (locked bool) {
 	for _, n := range nodes {
-		if n.isOpen() {
+		if n.isSchedulable() {
 			return false
 		}
-		locked = locked || n.Metadata.Annotations[cordonMark] != ""
+		locked = locked || n.Metadata.Annotations[cordonAnnotation] != ""
 	}
 	return locked
 }
 
-// volumeStats is how full the volumes of a node's pods are, as its kubelet says (stats/v1alpha1).
+// volumeStats is the volume usage of a node's pods, from the kubelet's summary API (stats/v1alpha1).
 type volumeStats struct {
 	Pods []struct {
 		Volumes []struct {
@@ -125,9 +125,9 @@ type volumeStats struct {
 	} `json:"pods"`
 }
 
-// hasSpace finds volumes that are almost full. It asks only nodes whose pods have volumes of their own.
-func hasSpace(ctx context.Context, b *bringUp, f *component.Faults) error {
-	pods, ok := b.Enforcer.known()
+// checkVolumes detects volumes that are almost full. It queries only nodes whose pods have persistent volumes.
+func checkVolumes(ctx context.Context, b *reconciler, f *component.Faults) error {
+	pods, ok := b.Enforcer.cachedPods()
 	if !ok {
 		return errors.New("the pods of the cluster have not been read yet")
 	}
@@ -143,7 +143,7 @@ func hasSpace(ctx context.Context, b *bringUp, f *component.Faults) error {
 		return nil
 	}
 	all := &volumeStats{}
-	err := b.ask(certRoost, func(r *remote) error {
+	err := b.withClient(certRoost, func(r *apiClient) error {
 		for _, node := range slices.Sorted(maps.Keys(nodes)) {
 			one := volumeStats{}
 			if err := r.get(ctx, nodePath(node)+"/proxy/stats/summary", &one); err != nil {
@@ -154,23 +154,23 @@ func hasSpace(ctx context.Context, b *bringUp, f *component.Faults) error {
 		return nil
 	})
 	if err == nil {
-		all.tell(f)
+		all.report(f)
 	}
 	return err
 }
 
-func (s *volumeStats) tell(f *component.Faults) {
-	told := map[string]bool{} // several pods may share a volume
+func (s *volumeStats) report(f *component.Faults) {
+	reported := map[string]bool{} // several pods may share a volume
 	for _, p := range s.Pods {
 		for _, v := range p.Volumes {
 			if v.Claim == nil || v.Used+v.Free <= 0 {
 				continue
 			}
 			entity := "kubernetes/volume/" + v.Claim.Namespace + "/" + v.Claim.Name
-			if told[entity] {
+			if reported[entity] {
 				continue
 			}
-			told[entity] = true
+			reported[entity] = true
 			used := 100 * v.Used / (v.Used + v.Free)
 			names := component.Names{"CLAIM": v.Claim.Name, "NAMESPACE": v.Claim.Namespace}
 			f.Measure("kubernetes-volume-full", entity, names, used,
@@ -179,7 +179,7 @@ func (s *volumeStats) tell(f *component.Faults) {
 	}
 }
 
-// nodeState is what a Node object tells of a node's health.
+// nodeState is the subset of a Node that describes its health.
 type nodeState struct {
 	Metadata struct {
 		Annotations map[string]string `json:"annotations"`
@@ -197,8 +197,8 @@ type nodeState struct {
 	} `json:"status"`
 }
 
-// isOpen reports whether any pod may be placed on a node.
-func (n *nodeState) isOpen() bool {
+// isSchedulable reports whether a node accepts pods without tolerations.
+func (n *nodeState) isSchedulable() bool {
 	for _, t := range n.Spec.Taints {
 		if t.Effect == "NoSchedule" || t.Effect == "NoExecute" {
 			return false
@@ -207,31 +207,31 @@ func (n *nodeState) isOpen() bool {
 	return !n.Spec.Unschedulable
 }
 
-// findNode asks the cluster for what it thinks of this host.
+// findNode reports the conditions of this host's Node.
 func (h *Host) findNode(ctx context.Context, c *spec.Config, f *component.Faults) error {
 	node := &nodeState{}
-	err := h.asNode(c, func(r *remote) error { return r.get(ctx, nodePath(h.Node), node) })
+	err := h.asNode(c, func(r *apiClient) error { return r.get(ctx, nodePath(h.Node), node) })
 	if err == nil {
-		node.tell(f)
+		node.report(f)
 	}
 	return err
 }
 
-// pressures are the conditions of a node that turns pods away.
+// pressures maps the node pressure conditions to the resources that they concern.
 func pressures() map[string]string {
 	return map[string]string{
-		"DiskPressure": "disk space", "MemoryPressure": "memory", "PIDPressure": "process numbers",
+		"DiskPressure": "disk space", "MemoryPressure": "memory", "PIDPressure": "process IDs",
 	}
 }
 
-func (n *nodeState) tell(f *component.Faults) {
+func (n *nodeState) report(f *component.Faults) {
 	var short []string
 	for _, c := range n.Status.Conditions {
-		if what := pressures()[c.Type]; what != "" && c.Status == "True" {
-			short = append(short, what)
+		if resource := pressures()[c.Type]; resource != "" && c.Status == "True" {
+			short = append(short, resource)
 		}
 		if c.Type == "Ready" && c.Status != "True" {
-			text := f.Node + ": the cluster does not hear from its kubelet"
+			text := f.Node + ": its kubelet has stopped reporting to the cluster"
 			if c.Status == "False" {
 				text = f.Node + ": its kubelet is not ready: " + c.Message
 			}
@@ -243,8 +243,8 @@ func (n *nodeState) tell(f *component.Faults) {
 		f.Add("kubernetes-node-short", f.Host, nil,
 			f.Node+" has too few free resources for pods: "+strings.Join(short, ", "))
 	}
-	if n.Spec.Unschedulable && n.Metadata.Annotations[cordonMark] == "" { // Roost closes nodes of locked hosts itself
-		c := f.Add("kubernetes-node-closed", f.Host, nil, f.Node+" is closed for new pods")
+	if n.Spec.Unschedulable && n.Metadata.Annotations[cordonAnnotation] == "" { // Roost cordons locked hosts itself
+		c := f.Add("kubernetes-node-closed", f.Host, nil, f.Node+" is cordoned")
 		for _, taint := range n.Spec.Taints {
 			if taint.Key == "node.kubernetes.io/unschedulable" {
 				c.Since = taint.Added
@@ -253,19 +253,19 @@ func (n *nodeState) tell(f *component.Faults) {
 	}
 }
 
-// refusals are the pods that did not want to leave this host when they were last asked.
-type refusals struct {
+// blockedEvictions lists the pods that the last drain attempt could not evict.
+type blockedEvictions struct {
 	at   time.Time
 	pods []string // each with the reason
 }
 
-const refusalLife = time.Minute // a locked host asks every few seconds
+const blockedEvictionsTTL = time.Minute // a locked host retries every few seconds
 
 func (h *Host) findDrain(_ context.Context, _ *spec.Config, f *component.Faults) error {
 	h.mu.Lock()
-	last := h.refused
+	last := h.blocked
 	h.mu.Unlock()
-	if len(last.pods) > 0 && f.Now.Sub(last.at) < refusalLife {
+	if len(last.pods) > 0 && f.Now.Sub(last.at) < blockedEvictionsTTL {
 		text := f.Node + ": " + last.pods[0]
 		if more := len(last.pods) - 1; more > 0 {
 			text += fmt.Sprintf("; and %d more", more)
@@ -275,7 +275,7 @@ func (h *Host) findDrain(_ context.Context, _ *spec.Config, f *component.Faults)
 	return nil
 }
 
-// findCertificates finds certificates of this host that are not renewed.
+// findCertificates detects overdue renewals of this host's certificates.
 func (h *Host) findCertificates(_ context.Context, _ *spec.Config, f *component.Faults) error {
 	chains := map[string][]byte{}
 	for cert := range hostCertificates() {

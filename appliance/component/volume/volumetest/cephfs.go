@@ -6,18 +6,18 @@ import (
 	"syscall"
 )
 
-// subvolume is what ceph fs subvolume does in the one group that there is. None of its data outlives a mount.
+// subvolume fakes ceph fs subvolume for a single subvolume group. Data does not outlive a mount.
 func (r *rbd) subvolume(s *state, words []string, options map[string]string) error {
 	if len(words) < 3 || words[1] != "cephfs" || options["--group_name"] != "kubernetes" {
 		return syscall.EACCES
 	}
 	verb, name := words[0], words[2]
-	size, there := s.Shared[name]
+	size, exists := s.Shared[name]
 	if verb == "create" {
 		s.Shared[name] = options["--size"]
 		return nil
 	}
-	if !there {
+	if !exists {
 		return syscall.ENOENT
 	}
 	switch verb {
@@ -33,7 +33,7 @@ func (r *rbd) subvolume(s *state, words []string, options map[string]string) err
 	return nil
 }
 
-// mount is mount.ceph: an empty file system that says where it is from.
+// mount fakes mount.ceph with an empty tmpfs that has the same source.
 func mount(source, point string) error {
 	if !strings.HasPrefix(source, "kubernetes@.cephfs=/volumes/kubernetes/") {
 		return syscall.EACCES

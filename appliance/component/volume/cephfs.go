@@ -18,50 +18,50 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Volumes in the pool of the site's file system (CephFS) are directories of it with a quota: subvolumes, as Ceph calls
-// them. Pods on any host may write to one at the same time.
+// Volumes in the CephFS data pool are subvolumes: directories with a quota. Pods on any host may write to one at the
+// same time.
 const (
-	sharedPool   = "cephfs.data"
-	sharedSystem = "cephfs"
-	sharedGroup  = "kubernetes" // of subvolumes; the driver's user reaches no other
-	sharedRoot   = "/volumes/" + sharedGroup + "/"
+	sharedPool  = "cephfs.data"
+	sharedFS    = "cephfs"
+	sharedGroup = "kubernetes" // subvolume group; the driver's user can access no other
+	sharedRoot  = "/volumes/" + sharedGroup + "/"
 )
 
-// shared reports whether a volume is a directory of the file system, not a block device.
+// shared reports whether a volume is a CephFS subvolume, not a block device.
 func (i image) shared() bool { return i.pool == sharedPool }
 
-// shows reports whether the directory of a volume is mounted.
-func (m *mount) shows(i image) bool { return strings.Contains(m.source, sharedRoot+i.name+"/") }
+// isOfSubvolume reports whether m is a mount of the subvolume.
+func (m *mount) isOfSubvolume(i image) bool { return strings.Contains(m.source, sharedRoot+i.name+"/") }
 
-// sharedAccess is what a capability asks of a host, or why a shared volume cannot give it.
+// sharedAccess returns the access mode for a capability, or an error if subvolumes do not support it.
 func sharedAccess(c *csi.VolumeCapability) (access, error) {
 	if c.GetMount() == nil {
-		return 0, status.Error(codes.InvalidArgument, "a shared volume is a file system and no block device")
+		return 0, status.Error(codes.InvalidArgument, "a shared volume cannot be used as a block device")
 	}
 	switch c.GetAccessMode().GetMode() {
 	case csi.VolumeCapability_AccessMode_UNKNOWN:
-		return 0, status.Error(codes.InvalidArgument, "no access mode is given")
+		return 0, status.Error(codes.InvalidArgument, "the request has no access mode")
 	case csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY,
 		csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY:
-		return reading, nil
+		return accessReadOnly, nil
 	}
-	return shared, nil
+	return accessShared, nil
 }
 
-// subvolume is what Ceph says of one.
+// subvolume describes a CephFS subvolume.
 type subvolume struct {
-	size int64 // its quota; 0: none
+	size int64 // quota in bytes; 0: none
 	path string
 }
 
 // subvolume calls ceph fs subvolume for a volume.
 func (c *Cluster) subvolume(ctx context.Context, verb string, i image, args ...string) ([]byte, error) {
-	words := append([]string{"fs", "subvolume", verb, sharedSystem, i.name}, args...)
-	return c.call(ctx, "ceph", append(words, "--group_name", sharedGroup)...)
+	command := append([]string{"fs", "subvolume", verb, sharedFS, i.name}, args...)
+	return c.call(ctx, "ceph", append(command, "--group_name", sharedGroup)...)
 }
 
-// look asks for the directory of a volume; it fails with ENOENT where there is none.
-func (c *Cluster) look(ctx context.Context, i image) (subvolume, error) {
+// subvolumeInfo describes a subvolume. It fails with ENOENT if the subvolume does not exist.
+func (c *Cluster) subvolumeInfo(ctx context.Context, i image) (subvolume, error) {
 	out, err := c.subvolume(ctx, "info", i, "--format", "json")
 	if err != nil {
 		return subvolume{}, err
@@ -69,14 +69,14 @@ func (c *Cluster) look(ctx context.Context, i image) (subvolume, error) {
 	return parseSubvolume(out)
 }
 
-// parseSubvolume reads what ceph fs subvolume info prints as JSON. One without a quota has the text "infinite" there.
+// parseSubvolume parses the JSON output of ceph fs subvolume info. Without a quota, bytes_quota is "infinite".
 func parseSubvolume(out []byte) (subvolume, error) {
 	var info struct {
 		Quota json.RawMessage `json:"bytes_quota"`
 		Path  string          `json:"path"`
 	}
 	if err := json.Unmarshal(out, &info); err != nil || !strings.HasPrefix(info.Path, sharedRoot) {
-		return subvolume{}, fmt.Errorf("cannot read the place of a shared volume: ceph says %.200q", out)
+		return subvolume{}, fmt.Errorf("cannot read the path of a shared volume: ceph printed %.200q", out)
 	}
 	size, err := strconv.ParseInt(string(info.Quota), 10, 64)
 	if err != nil || size < 0 {
@@ -85,12 +85,12 @@ func parseSubvolume(out []byte) (subvolume, error) {
 	return subvolume{size: size, path: info.Path}, nil
 }
 
-// createShared makes a directory that everybody in a pod may write to; it fails with EEXIST where there is one, whose
-// size making it again would change.
+// createShared creates a subvolume that every user in a pod may write to. It fails with EEXIST if the subvolume
+// exists, because creating it again would change its size.
 func (c *Cluster) createShared(ctx context.Context, i image, size int64) error {
-	_, err := c.look(ctx, i)
+	_, err := c.subvolumeInfo(ctx, i)
 	if err == nil {
-		return &failure{program: "ceph", verb: "create " + i.String(), errno: syscall.EEXIST, words: "it is there"}
+		return &failure{program: "ceph", verb: "create " + i.String(), errno: syscall.EEXIST, stderr: "it exists"}
 	}
 	if failed(err, syscall.ENOENT) {
 		quota := strconv.FormatInt(size, 10)
@@ -99,9 +99,9 @@ func (c *Cluster) createShared(ctx context.Context, i image, size int64) error {
 	return err
 }
 
-// mountShared mounts the directory of a volume with the kernel's client.
+// mountShared mounts a subvolume with the kernel client.
 func (c *Cluster) mountShared(ctx context.Context, i image, point string, options []string) error {
-	v, err := c.look(ctx, i)
+	v, err := c.subvolumeInfo(ctx, i)
 	if err != nil {
 		return err
 	}
@@ -112,31 +112,31 @@ func (c *Cluster) mountShared(ctx context.Context, i image, point string, option
 	if program == "" {
 		program = "mount.ceph"
 	}
-	args := []string{c.User + "@." + sharedSystem + "=" + v.path, point}
+	args := []string{c.User + "@." + sharedFS + "=" + v.path, point}
 	if len(options) > 0 {
 		args = append(args, "-o", strings.Join(options, ","))
 	}
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = append(os.Environ(), "CEPH_KEYRING="+c.Keyring)
-	var words bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &words, &words
+	var output bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &output, &output
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("cannot mount volume %s: %w: %s", i, errors.Join(err, ctx.Err()),
-			strings.TrimSpace(words.String()))
+			strings.TrimSpace(output.String()))
 	}
 	return nil
 }
 
-// stageShared mounts the directory of a volume for all pods of this host.
+// stageShared mounts a subvolume for all pods of this host.
 func (d *Driver) stageShared(ctx context.Context, i image, point string, options []string) error {
 	m, err := mountedAt(point)
 	switch {
 	case err != nil:
 		return err
-	case m != nil && m.shows(i):
+	case m != nil && m.isOfSubvolume(i):
 		return nil
 	case m != nil:
-		return fmt.Errorf("cannot mount volume %s: %s of %s is mounted at %s", i, m.kind, m.source, point)
+		return fmt.Errorf("cannot mount volume %s: %s of %s is mounted at %s", i, m.fsType, m.source, point)
 	}
 	if err := os.MkdirAll(point, 0o750); err != nil {
 		return fmt.Errorf("cannot mount volume %s: %w", i, err)
@@ -144,27 +144,27 @@ func (d *Driver) stageShared(ctx context.Context, i image, point string, options
 	return d.Cluster.mountShared(ctx, i, point, options)
 }
 
-// staged finds the file system of a volume by its number: that of its block device, or of its directory.
+// staged returns the device number of a staged volume: that of its block device, or of its CephFS mount.
 func (d *Driver) staged(ctx context.Context, i image, point string) (device string, number uint64, err error) {
 	missing := status.Errorf(codes.FailedPrecondition, "volume %s is not staged on this host", i)
 	if i.shared() {
 		m, err := mountedAt(point)
 		if err != nil {
-			return "", 0, answer(err)
+			return "", 0, toStatus(err)
 		}
-		if m == nil || !m.shows(i) {
+		if m == nil || !m.isOfSubvolume(i) {
 			return "", 0, missing
 		}
 		return "", m.device, nil
 	}
 	if device, err = d.Cluster.device(ctx, i); err != nil {
-		return "", 0, answer(err)
+		return "", 0, toStatus(err)
 	}
 	if device == "" || point == "" {
 		return "", 0, missing
 	}
 	if number, err = deviceNumber(device); err != nil {
-		return "", 0, answer(err)
+		return "", 0, toStatus(err)
 	}
 	return device, number, nil
 }

@@ -14,8 +14,8 @@ import (
 	"roost/images"
 )
 
-// HAProxy runs on controllers whose release has it (component kubernetes-ingress), at ports 80 and 443 of the host.
-// Only they may read the certificates of all namespaces.
+// HAProxy runs on the controller if its release has the component kubernetes-ingress, on ports 80 and 443 of the host.
+// Only controllers may read the certificates of all namespaces.
 
 const (
 	ingressPart  = "kubernetes-ingress" // component of the release
@@ -26,13 +26,13 @@ const (
 	ingressList  = ingressDir + "/certificates"
 )
 
-func (h *Host) hasRouter() bool {
+func (h *Host) hasHAProxy() bool {
 	return slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == ingressPart })
 }
 
-// router is HAProxy. Its first process reads configuration and keys at every reload, and those that speak to clients
-// have no rights.
-func (p plan) router() component.Unit {
+// haproxy returns HAProxy's unit. The master process reads the configuration and keys at every reload; the workers
+// that serve clients are unprivileged.
+func (p plan) haproxy() component.Unit {
 	confined := slices.DeleteFunc(confinement(), func(line string) bool {
 		return strings.HasPrefix(line, "DynamicUser=") || strings.HasPrefix(line, "CapabilityBoundingSet=")
 	})
@@ -45,18 +45,19 @@ func (p plan) router() component.Unit {
 			"Type=notify", "KillMode=mixed", "SuccessExitStatus=143",
 			"ExecReload=" + program + " -c -q", "ExecReload=/bin/kill -USR2 $MAINPID",
 			"CapabilityBoundingSet=CAP_NET_BIND_SERVICE CAP_SETUID CAP_SETGID CAP_KILL",
-		}, always()...), confined...),
+		}, restartLines()...), confined...),
 	}
 }
 
-// routeRequests makes HAProxy's files from what is asked for while it looks, as [bringUp.signRequests] answers.
-func (b *bringUp) routeRequests(ctx context.Context) error {
-	return b.ask(certRoost, func(r *remote) error {
-		asked, services, pairs := list[ingress]{}, list[routed]{}, list[keyPair]{}
-		if err := r.get(ctx, "/apis/networking.k8s.io/v1/ingresses", &asked); err != nil {
+// syncIngresses renders HAProxy's files from Ingress objects. Like [reconciler.signRequests], it acts in the step's
+// check.
+func (b *reconciler) syncIngresses(ctx context.Context) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
+		ingresses, services, pairs := list[ingress]{}, list[backendService]{}, list[keyPair]{}
+		if err := r.get(ctx, "/apis/networking.k8s.io/v1/ingresses", &ingresses); err != nil {
 			return err
 		}
-		ours := slices.DeleteFunc(asked.Items, func(i ingress) bool { return i.Spec.Class != ingressClass })
+		ours := slices.DeleteFunc(ingresses.Items, func(i ingress) bool { return i.Spec.Class != ingressClass })
 		if len(ours) > 0 {
 			if err := r.get(ctx, "/api/v1/services", &services); err != nil {
 				return err
@@ -65,12 +66,12 @@ func (b *bringUp) routeRequests(ctx context.Context) error {
 				return err
 			}
 		}
-		now := routes(ours, services.Items, pairs.Items, ingressDir)
-		if err := b.writeRouting(ctx, now); err != nil {
+		desired := routes(ours, services.Items, pairs.Items, ingressDir)
+		if err := b.writeRouting(ctx, desired); err != nil {
 			return err
 		}
 		for _, i := range ours {
-			if err := b.answerIngress(ctx, r, &i, now.refused[i.key()]); err != nil {
+			if err := b.updateIngressStatus(ctx, r, &i, desired.refused[i.key()]); err != nil {
 				b.Log.Warn("cannot update an ingress", "ingress", i.key(), "error", err)
 			}
 		}
@@ -78,14 +79,14 @@ func (b *bringUp) routeRequests(ctx context.Context) error {
 	})
 }
 
-// list is an answer of the API with several objects.
+// list is a list response of the API.
 type list[T any] struct {
 	Items []T `json:"items"`
 }
 
-// writeRouting writes the files where they are not as they should be, and has HAProxy read them. Where it refuses them
-// it goes on with those of before, and is asked again.
-func (b *bringUp) writeRouting(ctx context.Context, r routing) error {
+// writeRouting writes changed files and reloads HAProxy. If HAProxy rejects them, it keeps the previous configuration,
+// and the reload is retried.
+func (b *reconciler) writeRouting(ctx context.Context, r routing) error {
 	files := []component.File{
 		{Path: ingressConf, Mode: 0o600, Text: r.config},
 		{Path: ingressList, Mode: 0o600, Text: r.list},
@@ -94,7 +95,7 @@ func (b *bringUp) writeRouting(ctx context.Context, r routing) error {
 		files = append(files, component.File{Path: ingressDir + "/" + name, Mode: 0o600, Text: r.certs[name]})
 	}
 	changed := false
-	for _, f := range slices.Backward(files) { // what others name is there before them
+	for _, f := range slices.Backward(files) { // write referenced files first
 		if f.Written(b.Root) != nil {
 			changed = true
 		}
@@ -124,24 +125,23 @@ func (b *bringUp) writeRouting(ctx context.Context, r routing) error {
 	return nil
 }
 
-// answerIngress reports in the status of an ingress where it is reached, or which part is not served.
-func (b *bringUp) answerIngress(ctx context.Context, r *remote, i *ingress, refused string) error {
-	who := object{"name": i.Metadata.Name, "namespace": i.Metadata.Namespace}
+// updateIngressStatus publishes the address of an Ingress, and reports parts that are not served.
+func (b *reconciler) updateIngressStatus(ctx context.Context, r *apiClient, i *ingress, refused string) error {
+	metadata := object{"name": i.Metadata.Name, "namespace": i.Metadata.Namespace}
 	have := i.Status.Balancer.Ingress
 	if len(have) != 1 || have[0].IP != b.address {
 		status := object{"loadBalancer": object{"ingress": []any{object{"ip": b.address}}}}
-		err := r.applyStatus(ctx, object{"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": who,
+		err := r.applyStatus(ctx, object{"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata,
 			"status": status})
 		if err != nil {
 			return err
 		}
 	}
-	return b.complain(ctx, r, i, refused)
+	return b.recordIngressEvent(ctx, r, i, refused)
 }
 
-// complain leaves an event at an ingress, whose text is the latest trouble. It is written again before Kubernetes
-// forgets it.
-func (b *bringUp) complain(ctx context.Context, r *remote, i *ingress, refused string) error {
+// recordIngressEvent records the latest error of an Ingress as an event. It writes the event again after it expires.
+func (b *reconciler) recordIngressEvent(ctx context.Context, r *apiClient, i *ingress, refused string) error {
 	if refused == "" {
 		return nil
 	}
@@ -158,10 +158,10 @@ func (b *bringUp) complain(ctx context.Context, r *remote, i *ingress, refused s
 	if err != nil {
 		return err
 	}
-	said := struct {
+	existing := struct {
 		Message string `json:"message"`
 	}{}
-	if err := r.get(ctx, path, &said); err == nil && said.Message == refused {
+	if err := r.get(ctx, path, &existing); err == nil && existing.Message == refused {
 		return nil
 	}
 	now := b.Now().UTC().Format(time.RFC3339)

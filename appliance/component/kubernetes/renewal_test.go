@@ -36,7 +36,7 @@ func TestThreeYears(t *testing.T) {
 			before[name] = text
 			renewals++
 			if users := usersOf(t, m.root, name); len(users) == 0 &&
-				!slices.Contains([]string{certRoost, certPolicy, certMeter}, name) {
+				!slices.Contains([]string{certRoost, certPolicy, certMetrics}, name) {
 				t.Errorf("no unit uses certificate %s", name)
 			} else {
 				for _, unit := range users {
@@ -47,7 +47,7 @@ func TestThreeYears(t *testing.T) {
 			}
 		}
 		// The daemon itself uses three.
-		if shown, err := parseLeaf(string(bringUp.read(certMeter + ".crt"))); err != nil || !isShown(h, shown) {
+		if shown, err := parseLeaf(string(bringUp.read(certMetrics + ".crt"))); err != nil || !isShown(h, shown) {
 			t.Errorf("%s: the metrics API has an old certificate, %v", now.Format(time.DateOnly), err)
 		}
 		if h.Enforcer.target.key != bringUp.policyKey() {
@@ -60,13 +60,13 @@ func TestThreeYears(t *testing.T) {
 }
 
 // takeUp goes through the steps that have to do with certificates, without a cluster.
-func takeUp(t *testing.T, h *Host) *bringUp {
+func takeUp(t *testing.T, h *Host) *reconciler {
 	t.Helper()
 	p, err := h.plan(stored())
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bringUp{Host: h, plan: p}
+	b := &reconciler{Host: h, plan: p}
 	for _, step := range h.Steps(stored()) {
 		if !slices.Contains([]string{"keys", "settings", "Ceph access"}, step.Name) &&
 			!strings.HasPrefix(step.Name, "start ") {
@@ -79,7 +79,7 @@ func takeUp(t *testing.T, h *Host) *bringUp {
 			t.Fatalf("%s: %v", step.Name, err)
 		}
 	}
-	if err := errors.Join(b.measure(t.Context()), b.police(t.Context())); err != nil {
+	if err := errors.Join(b.configureMetrics(t.Context()), b.enforcePolicies(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	return b
@@ -118,6 +118,6 @@ func usersOf(t *testing.T, root, name string) (users []string) {
 
 // isShown reports whether the meter serves with a certificate.
 func isShown(h *Host, cert *x509.Certificate) bool {
-	now := h.Meter.now()
+	now := h.Meter.currentTarget()
 	return now != nil && slices.Equal(now.tls.Certificates[0].Certificate[0], cert.Raw)
 }

@@ -32,10 +32,10 @@ func TestSilent(t *testing.T) {
 major openstack-silent openstack/service/horizon: horizon does not answer: timeout
 `},
 		{[]error{errors.New("keystone answers 503"), errors.New("nova answers 503"), errors.New("horizon answers 503")},
-			"critical openstack-silent openstack/service/all: none of OpenStack's services answers: keystone answers 503\n"},
+			"critical openstack-silent openstack/service/all: none of OpenStack's services responds: keystone answers 503\n"},
 	} {
 		f := collect()
-		tellAPIs(f, projects, test.silent)
+		reportAPIs(f, projects, test.silent)
 		if got := componenttest.Lines(t, f.Conditions()); got != test.want {
 			t.Errorf("%v: got %s", test.silent, got)
 		}
@@ -54,12 +54,12 @@ func TestQueues(t *testing.T) {
 			{queue: "conductor", consumers: 1, messages: 7}, {queue: "scheduler"}, {queue: "other", missing: true},
 		}, nil,
 			"major openstack-queue-stuck openstack: 7 messages wait in queue conductor; " +
-				"nobody reads queue scheduler; nobody reads queue other\n"},
+				"queue scheduler has no consumer; queue other has no consumer\n"},
 		{nil, errors.New("connection refused"),
-			"major openstack-queue-stuck openstack: the message queue does not answer: connection refused\n"},
+			"major openstack-queue-stuck openstack: the message queue is not responding: connection refused\n"},
 	} {
 		f := collect()
-		tellQueues(f, test.queues, test.err)
+		reportQueues(f, test.queues, test.err)
 		if got := componenttest.Lines(t, f.Conditions()); got != test.want {
 			t.Errorf("%v: got %s", test.queues, got)
 		}
@@ -138,16 +138,16 @@ func TestMachines(t *testing.T) {
 	config := &spec.Config{Shared: spec.Shared{Components: spec.Components{OpenStack: &spec.OpenStack{}}}}
 	const want = `major machine-failed openstack/machine/1: virtual machine web failed: No valid host was found
 minor machine-change-long openstack/machine/2: virtual machine db is not ready: migrating since 11:01:00
-warning machine-unconfirmed openstack/machine/3: virtual machine big was resized or moved, which nobody has confirmed since 11:02:00
-major machine-failed openstack/machine/4: virtual machine full stands still, and nobody paused it; its disk may have failed or be full
-major machine-failed openstack/machine/6: virtual machine dead has stopped, and nobody asked for it
-major machine-failed openstack/machine/11: virtual machine ended has stopped, and nobody asked for it
+warning machine-unconfirmed openstack/machine/3: virtual machine big was resized or migrated, and awaits confirmation since 11:02:00
+major machine-failed openstack/machine/4: virtual machine full paused unexpectedly; its disk may have failed or be full
+major machine-failed openstack/machine/6: virtual machine dead stopped unexpectedly
+major machine-failed openstack/machine/11: virtual machine ended stopped unexpectedly
 major machine-failed openstack/machine/7: virtual machine homeless failed
 minor machines-together openstack/group/8: virtual machines a, b of group apart all run on controller-0
 `
 	for range 2 {
 		f := collect()
-		if err := h.findMachines(t.Context(), config, f); err != nil {
+		if err := h.findInstances(t.Context(), config, f); err != nil {
 			t.Fatal(err)
 		}
 		if got := componenttest.Lines(t, f.Conditions()); got != want {
@@ -199,8 +199,8 @@ func TestUplinksCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	const cut = "major provider-network-cut openstack/network/"
-	want := cut + "lost: controller-0 has no interface 52:54:00:00:00:0d, which leads to the physical network lost\n" +
-		cut + "outside: interface eth1 of controller-0, which leads to the physical network outside, has no signal\n"
+	want := cut + "lost: controller-0 has no interface 52:54:00:00:00:0d, the uplink of physical network lost\n" +
+		cut + "outside: interface eth1 of controller-0, the uplink of physical network outside, has no carrier\n"
 	if got := componenttest.Lines(t, f.Conditions()); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
@@ -217,7 +217,7 @@ func TestDown(t *testing.T) {
 	s := componenttest.NewSigner(t)
 	address := serveAPIs(t, s, answers)
 	m := &machine{running: map[string]time.Time{}}
-	for _, unit := range append(machineUnits(), unitSwitchDatabase, unitSwitch, unitChassis, unitMetadata) {
+	for _, unit := range append(vmUnits(), unitSwitchDatabase, unitSwitch, unitChassis, unitMetadata) {
 		m.running[unit] = time.Now()
 	}
 	locked := false

@@ -10,18 +10,18 @@ import (
 	"time"
 )
 
-// resultsDir is where the container runtime keeps what the network plugins said of each pod of this node (libcni,
-// cacheAdd): its address is there before any of its containers starts, and a second or more before the API has it.
+// resultsDir is the container runtime's cache of CNI results for the pods of this node (libcni, cacheAdd). A pod's
+// address appears there before any of its containers starts, and a second or more before it appears in the API.
 const resultsDir = "var/lib/cni/results"
 
-// lease is the address of a pod, and since when it has it.
+// lease is the address of a pod, and the time of its assignment.
 type lease struct {
 	address string
 	since   time.Time
 }
 
-// leases returns the addresses that pods of this node were given, by namespace/name. A pod that was started again may
-// have two records; the newer one counts. What cannot be read is not there: the API tells it later.
+// leases returns the addresses of this node's pods by namespace/name. A restarted pod may have two records; the newer
+// one wins. Unreadable records are skipped: the API provides the address later.
 func leases(dir string) map[string]string {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -49,7 +49,7 @@ func leases(dir string) map[string]string {
 	return out
 }
 
-// parseLease reads a record of libcni; pod is empty where it is of no pod, or of none with an address of IPv4.
+// parseLease parses a libcni record. pod is empty unless the record belongs to a pod with an IPv4 address.
 func parseLease(text []byte) (pod, address string) {
 	var record struct {
 		Network string      `json:"networkName"`
@@ -80,11 +80,11 @@ func parseLease(text []byte) (pod, address string) {
 	return args["K8S_POD_NAMESPACE"] + "/" + args["K8S_POD_NAME"], address
 }
 
-// locate gives the pods of this node the addresses that they have by now, whatever the API says: after a restart of
-// the host it still tells those of before. It reports whether a pod is on its way that has none yet.
-func (w world) locate(given map[string]string) (waiting bool) {
+// locate sets the addresses of this node's pods from the CNI results. These override the API, which still has the old
+// addresses after a restart of the host. It reports whether a starting pod has no address yet.
+func (w snapshot) locate(assigned map[string]string) (waiting bool) {
 	taken := map[string]bool{}
-	for _, address := range given {
+	for _, address := range assigned {
 		taken[address] = true
 	}
 	for key, p := range w.pods {
@@ -92,7 +92,7 @@ func (w world) locate(given map[string]string) (waiting bool) {
 			p.Status.Phase == "Failed" {
 			continue
 		}
-		if address, ok := given[key]; ok {
+		if address, ok := assigned[key]; ok {
 			p.Status.PodIP = address
 		} else if taken[p.Status.PodIP] {
 			p.Status.PodIP = ""

@@ -21,20 +21,20 @@ import (
 	"roost/appliance/component"
 )
 
-// gatewayPort is where the gateway listens, on the site's address.
+// gatewayPort is the port of the object gateway (RGW).
 const gatewayPort = 7480
 
 // gatewayUser is the first user of the gateway, whose keys operators get.
 const gatewayUser = "site"
 
-// Files of this host's own for the gateway.
+// The gateway's files in the key directory.
 const (
 	gatewayKey  = "gateway.key"
 	gatewayCert = "gateway.crt"
 	siteRoot    = "ca.crt"
 )
 
-// certGateway is the name of its certificate.
+// certGateway is the name of the gateway's certificate.
 const certGateway = "gateway"
 
 // objectPools returns the pools of the gateway's only zone. The gateway would create them itself, but with as many
@@ -47,27 +47,28 @@ func objectPools() (list []poolSpec) {
 	return append(list, poolSpec{"default.rgw.buckets.data", "rgw", 16})
 }
 
-// bringObjects brings the gateway up.
-func (b *bringUp) bringObjects() []component.Step {
-	steps := []component.Step{{Name: "certificate", Check: b.hasCertificate, Apply: b.makeCertificate}}
-	return append(append(steps, b.named...),
-		b.startAs(b.runGateway(), "gateway", time.Minute, gateway(b.node)),
+// gatewaySteps returns the steps that start the gateway.
+func (b *reconciler) gatewaySteps() []component.Step {
+	steps := []component.Step{{Name: "certificate", Check: b.hasCertificate, Apply: b.requestCertificate}}
+	return append(append(steps, b.sanSteps...),
+		b.startAs(b.gatewayUnit(), "gateway", time.Minute, gateway(b.node)),
 		component.Step{
-			Name: "gateway API", Check: func(ctx context.Context) error { _, err := b.ask(ctx, false); return err },
+			Name:  "gateway API",
+			Check: func(ctx context.Context) error { _, err := b.probeGateway(ctx, false); return err },
 			Limit: 2 * time.Minute,
 		},
-		component.Step{Name: "gateway user", Check: b.knowsUser, Apply: b.makeUser})
+		component.Step{Name: "gateway user", Check: b.hasGatewayUser, Apply: b.createGatewayUser})
 }
 
-// runGateway is the gateway's service. It has no other zone to keep in step with.
-func (p plan) runGateway() component.Unit {
+// gatewayUnit returns the gateway's service. Multisite sync is off, because there is only one zone.
+func (p plan) gatewayUnit() component.Unit {
 	return component.Unit{
 		Reads: []string{settingsFile},
 		Name:  "ceph-radosgw@" + p.node + ".service", Description: "Ceph object gateway " + p.node,
 		Head: []string{"After=network.target", "StartLimitIntervalSec=0"},
 		Credentials: [][2]string{{"keyring", runDir + "/gateway.keyring"}, {"certificate", keyDir + "/" + gatewayCert},
 			{"key", keyDir + "/" + gatewayKey}},
-		Lines: append(always(), "PrivateDevices=yes",
+		Lines: append(daemonLines(), "PrivateDevices=yes",
 			"ExecStart=/usr/bin/radosgw --foreground --name "+gateway(p.node)+
 				" --keyring %d/keyring --rgw-enable-apis=s3 --rgw-run-sync-thread=false"+
 				` "--rgw-frontends=beast ssl_endpoint=`+p.endpoint()+
@@ -75,20 +76,20 @@ func (p plan) runGateway() component.Unit {
 	}
 }
 
-// endpoint is where the gateway is reached, ADDRESS:PORT.
+// endpoint returns the gateway's ADDRESS:PORT.
 func (p plan) endpoint() string {
 	return net.JoinHostPort(p.monitor.String(), strconv.Itoa(gatewayPort))
 }
 
-func (b *bringUp) read(name string) []byte {
+func (b *reconciler) read(name string) []byte {
 	content, err := b.Keys.Read(name)
 	if err != nil {
-		return nil // like a file that does not exist
+		return nil // treated as missing
 	}
 	return content
 }
 
-func (b *bringUp) hasCertificate(context.Context) error {
+func (b *reconciler) hasCertificate(context.Context) error {
 	if err := certificate.Usable(b.read(gatewayCert), b.read(gatewayKey), b.read(siteRoot), b.monitor.String(),
 		b.Now()); err != nil {
 		return fmt.Errorf("certificate of the object gateway: %w", err)
@@ -96,8 +97,8 @@ func (b *bringUp) hasCertificate(context.Context) error {
 	return nil
 }
 
-// makeCertificate makes a key and requests a certificate over it from the site.
-func (b *bringUp) makeCertificate(ctx context.Context) error {
+// requestCertificate generates a key and requests a certificate for it from the site.
+func (b *reconciler) requestCertificate(ctx context.Context) error {
 	key, request, err := certificate.NewRequest()
 	if err != nil {
 		return err
@@ -110,17 +111,17 @@ func (b *bringUp) makeCertificate(ctx context.Context) error {
 		b.Keys.Write(gatewayCert, []byte(material.Certificates[certGateway])))
 }
 
-// knowsUser returns nil if the first user can log in to the gateway.
-func (b *bringUp) knowsUser(ctx context.Context) error {
-	status, err := b.ask(ctx, true)
+// hasGatewayUser returns nil if the first user can authenticate to the gateway.
+func (b *reconciler) hasGatewayUser(ctx context.Context) error {
+	status, err := b.probeGateway(ctx, true)
 	if err == nil && status != http.StatusOK {
 		err = fmt.Errorf("the object gateway rejects user %s: %s", gatewayUser, http.StatusText(status))
 	}
 	return err
 }
 
-// makeUser creates the first user of the gateway. The secret is passed on standard input, where nobody can see it.
-func (b *bringUp) makeUser(ctx context.Context) error {
+// createGatewayUser creates the first user. The secret is passed on standard input, so other processes cannot see it.
+func (b *reconciler) createGatewayUser(ctx context.Context) error {
 	keys, err := b.keys()
 	if err != nil {
 		return err
@@ -144,8 +145,8 @@ func (b *bringUp) makeUser(ctx context.Context) error {
 	return nil
 }
 
-// ask sends a request to the gateway, signed by its first user or anonymous, and returns the status of the answer.
-func (b *bringUp) ask(ctx context.Context, signed bool) (int, error) {
+// probeGateway sends an anonymous request, or one signed as the first user, and returns the response status.
+func (b *reconciler) probeGateway(ctx context.Context, signed bool) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+b.endpoint()+"/", nil)
@@ -164,18 +165,18 @@ func (b *bringUp) ask(ctx context.Context, signed bool) (int, error) {
 	transport := &http.Transport{TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
 		DialContext: b.Dial}
 	defer transport.CloseIdleConnections()
-	answer, err := transport.RoundTrip(request)
+	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return 0, fmt.Errorf("the object gateway does not answer: %w", err)
+		return 0, fmt.Errorf("the object gateway is not responding: %w", err)
 	}
-	defer answer.Body.Close()
-	if _, err := io.Copy(io.Discard, answer.Body); err != nil {
+	defer response.Body.Close()
+	if _, err := io.Copy(io.Discard, response.Body); err != nil {
 		return 0, fmt.Errorf("the object gateway closed the connection: %w", err)
 	}
-	if answer.StatusCode >= 500 {
-		return 0, fmt.Errorf("the object gateway answers %s", answer.Status)
+	if response.StatusCode >= 500 {
+		return 0, fmt.Errorf("the object gateway returned %s", response.Status)
 	}
-	return answer.StatusCode, nil
+	return response.StatusCode, nil
 }
 
 // sign signs a request for / without query and body (AWS Signature Version 4).
@@ -187,17 +188,17 @@ func sign(r *http.Request, access, secret string, now time.Time) {
 		m.Write([]byte(text))
 		return m.Sum(nil)
 	}
-	moment := now.UTC().Format("20060102T150405Z")
-	day, empty := moment[:8], hash("")
+	timestamp := now.UTC().Format("20060102T150405Z")
+	day, empty := timestamp[:8], hash("")
 	scope := day + "/" + region + "/s3/aws4_request"
 	canonical := r.Method + "\n/\n\nhost:" + r.URL.Host + "\nx-amz-content-sha256:" + empty + "\nx-amz-date:" +
-		moment + "\n\n" + headers + "\n" + empty
+		timestamp + "\n\n" + headers + "\n" + empty
 	key := []byte("AWS4" + secret)
 	for _, part := range []string{day, region, "s3", "aws4_request"} {
 		key = mac(key, part)
 	}
-	signature := hex.EncodeToString(mac(key, "AWS4-HMAC-SHA256\n"+moment+"\n"+scope+"\n"+hash(canonical)))
-	r.Header.Set("X-Amz-Date", moment)
+	signature := hex.EncodeToString(mac(key, "AWS4-HMAC-SHA256\n"+timestamp+"\n"+scope+"\n"+hash(canonical)))
+	r.Header.Set("X-Amz-Date", timestamp)
 	r.Header.Set("X-Amz-Content-Sha256", empty)
 	r.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential="+access+"/"+scope+", SignedHeaders="+headers+
 		", Signature="+signature)

@@ -11,15 +11,15 @@ import (
 	"roost/appliance/component"
 )
 
-// The file system and its pools. No other pool has a dot in its name that a site document may give.
+// The file system and its pools. The names cannot collide with configured pools, whose names have no dot.
 const (
 	fileSystem   = "cephfs"
 	poolMetadata = "cephfs.meta"
 	poolFiles    = "cephfs.data"
 
-	// Volumes that several pods write to are directories of it (subvolumes), in a group of their own.
+	// Shared pod volumes are subvolumes in their own subvolume group.
 	sharedGroup = "kubernetes"
-	sharedPlace = "/volumes/" + sharedGroup
+	sharedPath  = "/volumes/" + sharedGroup
 )
 
 // filePools returns the pools of the file system. They start with few placement groups; Ceph adds more as they fill.
@@ -27,21 +27,22 @@ func filePools() []poolSpec {
 	return []poolSpec{{poolMetadata, fileSystem, 16}, {poolFiles, fileSystem, 16}}
 }
 
-// bringFiles returns the steps that set up the file system.
-func (b *bringUp) bringFiles() []component.Step {
+// cephFSSteps returns the steps that set up the file system.
+func (b *reconciler) cephFSSteps() []component.Step {
 	steps := []component.Step{
-		b.startAs(b.runMetadata(), "metadata server", time.Minute, metadata(b.node)),
-		{Name: "file system", Check: b.hasFiles, Apply: b.makeFiles, Limit: time.Minute},
+		b.startAs(b.mdsUnit(), "metadata server", time.Minute, metadata(b.node)),
+		{Name: "file system", Check: b.hasFileSystem, Apply: b.createFileSystem, Limit: time.Minute},
 	}
 	if slices.Contains(b.spec.Pools, poolKubernetes) {
-		steps = append(steps, component.Step{Name: "shared volumes", Check: b.hasShared, Apply: b.makeShared})
+		steps = append(steps,
+			component.Step{Name: "shared volumes", Check: b.hasSubvolumeGroup, Apply: b.createSubvolumeGroup})
 	}
 	return steps
 }
 
-// mayShare adds to the rights of a user of block devices those to make, grow, remove and use shared volumes. Each has
-// a namespace of its own in the pool of files (--namespace-isolated), so that other files there cannot be read.
-func mayShare(list [][2]string) [][2]string {
+// withSubvolumeCaps extends RBD capabilities with those to create, resize, remove and use subvolumes. Each subvolume
+// has its own RADOS namespace in the data pool (--namespace-isolated), so the user cannot read other files.
+func withSubvolumeCaps(list [][2]string) [][2]string {
 	own := " with vol_name=" + fileSystem + " group_name=" + sharedGroup
 	for _, verb := range []string{"create", "info", "resize", "rm"} {
 		list[0][1] += ", allow command 'fs subvolume " + verb + "'" + own
@@ -51,9 +52,9 @@ func mayShare(list [][2]string) [][2]string {
 	return list
 }
 
-// hasShared asks for the note on the pool of files that all is ready for shared volumes.
-func (b *bringUp) hasShared(ctx context.Context) error {
-	c, err := b.see(ctx)
+// hasSubvolumeGroup checks the data pool's application metadata, which records that shared volumes are set up.
+func (b *reconciler) hasSubvolumeGroup(ctx context.Context) error {
+	c, err := b.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
@@ -62,17 +63,17 @@ func (b *bringUp) hasShared(ctx context.Context) error {
 			return nil
 		}
 	}
-	return errors.New("the file system has no place for the volumes of pods yet")
+	return errors.New("the subvolume group for pod volumes does not exist yet")
 }
 
-// makeShared makes their group, and tells the cluster what Kubernetes may do: its user may be older than these rights.
-func (b *bringUp) makeShared(ctx context.Context) error {
-	b.changed()
+// createSubvolumeGroup creates the group and updates the capabilities of the Kubernetes user, which may predate them.
+func (b *reconciler) createSubvolumeGroup(ctx context.Context) error {
+	b.invalidate()
 	keys, err := b.keys()
 	if err != nil {
 		return err
 	}
-	text := keyring(userKubernetes, keys[userKubernetes], rights(userKubernetes, nil))
+	text := keyring(userKubernetes, keys[userKubernetes], capsOf(userKubernetes, nil))
 	if _, err := b.ceph(ctx, []byte(text), "auth", "import", "--in-file", "-"); err != nil {
 		return err
 	}
@@ -83,21 +84,21 @@ func (b *bringUp) makeShared(ctx context.Context) error {
 	return err
 }
 
-func (p plan) runMetadata() component.Unit {
+func (p plan) mdsUnit() component.Unit {
 	return component.Unit{
 		Reads: []string{settingsFile},
 		Name:  "ceph-mds@" + p.node + ".service", Description: "Ceph metadata server " + p.node,
 		Head:        []string{"After=network.target", "StartLimitIntervalSec=0"},
 		Credentials: [][2]string{{"keyring", runDir + "/metadata.keyring"}},
-		Lines: append(always(), "PrivateDevices=yes",
-			// A quarter of Ceph's own, which is for hosts that do nothing else.
+		Lines: append(daemonLines(), "PrivateDevices=yes",
+			// A quarter of Ceph's default, which is meant for dedicated hosts.
 			"ExecStart=/usr/bin/ceph-mds --foreground --id "+p.node+
 				" --keyring %d/keyring --mds-cache-memory-limit=1073741824"),
 	}
 }
 
-// filed returns nil if the file system exists.
-func (c *cluster) filed() error {
+// checkFileSystem returns nil if the file system exists.
+func (c *cluster) checkFileSystem() error {
 	for _, p := range c.Pools {
 		if _, ok := p.Applications[fileSystem]["metadata"]; ok && p.Name == poolMetadata && c.Files.ID > 0 {
 			return nil
@@ -106,13 +107,13 @@ func (c *cluster) filed() error {
 	return errors.New("the Ceph file system does not exist yet")
 }
 
-// hasFiles returns nil if a metadata server is active for the file system.
-func (b *bringUp) hasFiles(ctx context.Context) error {
-	c, err := b.see(ctx)
+// hasFileSystem returns nil if a metadata server is active for the file system.
+func (b *reconciler) hasFileSystem(ctx context.Context) error {
+	c, err := b.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
-	if err := c.filed(); err != nil {
+	if err := c.checkFileSystem(); err != nil {
 		return err
 	}
 	state := "none is running"
@@ -124,16 +125,16 @@ func (b *bringUp) hasFiles(ctx context.Context) error {
 	return fmt.Errorf("no metadata server is active for the file system: %s", state)
 }
 
-func (b *bringUp) makeFiles(ctx context.Context) error {
-	b.changed()
-	c, err := b.see(ctx)
+func (b *reconciler) createFileSystem(ctx context.Context) error {
+	b.invalidate()
+	c, err := b.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
-	if c.filed() == nil {
-		return nil // its server is starting
+	if c.checkFileSystem() == nil {
+		return nil // the metadata server is starting
 	}
-	b.changed()
+	b.invalidate()
 	_, err = b.ceph(ctx, nil, "fs", "new", fileSystem, poolMetadata, poolFiles)
 	return err
 }

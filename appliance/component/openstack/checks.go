@@ -17,66 +17,66 @@ import (
 	"roost/appliance/spec"
 )
 
-// Checks returns what finds faults of the control plane and of all virtual machines.
+// Checks returns the health checks of the control plane and of all VMs.
 func (h *Controller) Checks() []component.Check {
 	return []component.Check{
 		{Source: "openstack", Find: h.findAPIs},
-		{Source: "openstack-machines", Find: h.findMachines, Silent: "openstack-database-down"},
+		{Source: "openstack-machines", Find: h.findInstances, ErrorKind: "openstack-database-down"},
 		{Source: "openstack-queue", Find: h.findQueue, Every: 30 * time.Second},
 		{Source: "openstack-certificates", Find: h.findCertificates, Every: 10 * time.Minute},
 	}
 }
 
-const heardRecently = 25 * time.Second // the steps ask every API, too
+const responseTTL = 25 * time.Second // the steps also probe every API
 
-// heard notes that a project's API answered, and hears reports whether it did a moment ago.
-func (h *Host) heard(name string) {
+// recordResponse records that a project's API responded.
+func (h *Host) recordResponse(name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.answered == nil {
-		h.answered = map[string]time.Time{}
+	if h.responded == nil {
+		h.responded = map[string]time.Time{}
 	}
-	h.answered[name] = h.Now()
+	h.responded[name] = h.Now()
 }
 
-func (h *Host) hears(name string) bool {
+func (h *Host) respondedRecently(name string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	since := h.Now().Sub(h.answered[name])
-	return since >= 0 && since < heardRecently
+	since := h.Now().Sub(h.responded[name])
+	return since >= 0 && since < responseTTL
 }
 
-// findAPIs finds services whose APIs do not answer.
+// findAPIs detects APIs that do not respond.
 func (h *Controller) findAPIs(ctx context.Context, c *spec.Config, f *component.Faults) error {
-	b, err := h.begin(c)
+	b, err := h.newReconciler(c)
 	if err != nil {
 		return err
 	}
 	projects := allProjects()
-	silent := make([]error, len(projects))
+	errs := make([]error, len(projects))
 	var group sync.WaitGroup
 	for i, x := range projects {
-		if !h.hears(x.name) {
-			group.Go(func() { silent[i] = b.answers(x)(ctx) })
+		if !h.respondedRecently(x.name) {
+			group.Go(func() { errs[i] = b.probeAPI(x)(ctx) })
 		}
 	}
 	group.Wait()
-	tellAPIs(f, projects, silent)
+	reportAPIs(f, projects, errs)
 	return nil
 }
 
-// tellAPIs adds the services that do not answer. When none does, what is before them all is at fault.
-func tellAPIs(f *component.Faults, projects []project, silent []error) {
-	if !slices.Contains(silent, nil) {
+// reportAPIs adds a condition for each API that does not respond. If none responds, the proxy is at fault.
+func reportAPIs(f *component.Faults, projects []project, errs []error) {
+	if !slices.Contains(errs, nil) {
 		f.Add("openstack-silent", "openstack/service/all", nil,
-			"none of OpenStack's services answers: "+silent[0].Error()).Severity = api.Critical
+			"none of OpenStack's services responds: "+errs[0].Error()).Severity = api.Critical
 		return
 	}
 	for i, x := range projects {
-		if silent[i] == nil {
+		if errs[i] == nil {
 			continue
 		}
-		c := f.Add("openstack-silent", "openstack/service/"+x.name, nil, silent[i].Error())
+		c := f.Add("openstack-silent", "openstack/service/"+x.name, nil, errs[i].Error())
 		c.Next = "roost host logs " + f.Node + " --unit " + unitOf(x.name) + " --priority warning"
 		if x.name == "keystone" {
 			c.Severity = api.Critical
@@ -84,7 +84,7 @@ func tellAPIs(f *component.Faults, projects []project, silent []error) {
 	}
 }
 
-// findCertificates finds the certificate of the APIs if it is not renewed.
+// findCertificates detects an overdue renewal of the API certificate.
 func (h *Controller) findCertificates(_ context.Context, _ *spec.Config, f *component.Faults) error {
 	chain, err := h.Keys.Read(certServer + ".crt")
 	if err == nil {
@@ -93,26 +93,26 @@ func (h *Controller) findCertificates(_ context.Context, _ *spec.Config, f *comp
 	return err
 }
 
-// Checks returns what finds faults of this host as one that runs virtual machines.
+// Checks returns the health checks of this compute host.
 func (h *Compute) Checks() []component.Check {
 	return []component.Check{
-		{Source: "openstack-hypervisor", Find: h.findDown("hypervisor-down", stepHypervisor, (*hosting).hasHypervisor,
-			unitLibvirt, unitCompute)},
-		{Source: "openstack-network", Find: h.findDown("network-agent-down", stepNetwork, (*hosting).hasNetwork,
-			unitSwitchDatabase, unitSwitch, unitChassis, unitMetadata)},
+		{Source: "openstack-hypervisor", Find: h.findDown("hypervisor-down", stepHypervisor,
+			(*computeReconciler).hasHypervisor, unitLibvirt, unitCompute)},
+		{Source: "openstack-network", Find: h.findDown("network-agent-down", stepNetwork,
+			(*computeReconciler).hasNetwork, unitSwitchDatabase, unitSwitch, unitChassis, unitMetadata)},
 		{Source: "openstack-uplinks", Find: h.findUplinks},
 	}
 }
 
-// unheard is the error of a question to OpenStack that was answered: this host does not take part.
-type unheard string
+// notRegistered is the error for a query that OpenStack answered, but that shows this host as missing or down.
+type notRegistered string
 
-func (u unheard) Error() string { return string(u) }
+func (u notRegistered) Error() string { return string(u) }
 
-// findDown makes a check of what the units do together. A unit that does not run tells it at once; OpenStack, which is
-// asked once a minute by a step of this name, also notices one that hangs.
+// findDown returns a check for a group of units. A stopped unit is detected at once. A hung one is detected through
+// OpenStack, which the named step queries once a minute.
 func (h *Compute) findDown(
-	kind, step string, takesPart func(*hosting, context.Context) error, units ...string,
+	kind, step string, isRegistered func(*computeReconciler, context.Context) error, units ...string,
 ) func(context.Context, *spec.Config, *component.Faults) error {
 	return func(ctx context.Context, c *spec.Config, f *component.Faults) error {
 		if h.Locked != nil && h.Locked() {
@@ -129,17 +129,17 @@ func (h *Compute) findDown(
 				return nil
 			}
 		}
-		b, err := h.begin(c)
+		b, err := h.newReconciler(c)
 		if err != nil {
 			return err
 		}
 		if err := b.readSecrets(hostSecrets()); err != nil {
 			return err
 		}
-		ask := func(ctx context.Context) error { return takesPart(b, ctx) }
-		err = b.throttled(component.Step{Name: step, Check: ask}).Check(ctx)
-		if why := unheard(""); errors.As(err, &why) {
-			f.Add(kind, f.Host, nil, f.Node+": "+why.Error())
+		check := func(ctx context.Context) error { return isRegistered(b, ctx) }
+		err = b.throttled(component.Step{Name: step, Check: check}).Check(ctx)
+		if cause := notRegistered(""); errors.As(err, &cause) {
+			f.Add(kind, f.Host, nil, f.Node+": "+cause.Error())
 			return nil
 		}
 		return err
@@ -156,7 +156,7 @@ func (h *Host) links() (list []link) {
 	dirs, _ := filepath.Glob(filepath.Join("/", h.Root, "sys/class/net/*")) // the pattern is well-formed
 	for _, dir := range dirs {
 		read := func(file string) string {
-			text, _ := os.ReadFile(filepath.Join(dir, file)) // the carrier of an interface that is off cannot be read
+			text, _ := os.ReadFile(filepath.Join(dir, file)) // reading the carrier of a down interface fails
 			return strings.TrimSpace(string(text))
 		}
 		list = append(list, link{filepath.Base(dir), read("address"), read("carrier") == "1"})
@@ -164,8 +164,8 @@ func (h *Host) links() (list []link) {
 	return list
 }
 
-// findUplinks finds physical networks whose interface has no signal. Only the controller runs virtual machines yet, so
-// no other host leads there.
+// findUplinks detects physical networks whose NIC has no carrier. Only the controller runs VMs so far, so no other
+// host has uplinks.
 func (h *Compute) findUplinks(_ context.Context, c *spec.Config, f *component.Faults) error {
 	links := h.links()
 	for _, network := range slices.Sorted(maps.Keys(c.OpenStack.Physical)) {
@@ -177,10 +177,10 @@ func (h *Compute) findUplinks(_ context.Context, c *spec.Config, f *component.Fa
 		case mac == "":
 		case i < 0:
 			f.Add("provider-network-cut", "openstack/network/"+network, nil,
-				fmt.Sprintf("%s has no interface %s, which leads to the physical network %s", f.Node, mac, network))
+				fmt.Sprintf("%s has no interface %s, the uplink of physical network %s", f.Node, mac, network))
 		case !links[i].carrier:
 			f.Add("provider-network-cut", "openstack/network/"+network, nil,
-				fmt.Sprintf("interface %s of %s, which leads to the physical network %s, has no signal",
+				fmt.Sprintf("interface %s of %s, the uplink of physical network %s, has no carrier",
 					links[i].name, f.Node, network))
 		}
 	}

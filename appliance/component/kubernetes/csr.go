@@ -11,15 +11,15 @@ import (
 	"roost/appliance/api"
 )
 
-// People and programs get certificates for the API server as the documentation of Kubernetes says ("Certificates and
-// Certificate Signing Requests"): they create a request, and somebody who may do so approves it. The site signs it.
+// Users and programs get client certificates in the standard way (Kubernetes documentation, "Certificates and
+// Certificate Signing Requests"): they create a request, an authorized user approves it, and the site signs it.
 
 const (
 	signerName   = "kubernetes.io/kube-apiserver-client"
 	requestsPath = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 )
 
-// condition is one of a certificate request or of a service (meta/v1).
+// condition is a condition of a CertificateSigningRequest or a Service (meta/v1).
 type condition struct {
 	Type    string `json:"type"`
 	Status  string `json:"status"`
@@ -27,7 +27,7 @@ type condition struct {
 	Message string `json:"message"`
 }
 
-// signingRequest is one of certificates.k8s.io/v1.
+// signingRequest is a certificates.k8s.io/v1 CertificateSigningRequest.
 type signingRequest struct {
 	Metadata meta `json:"metadata"`
 	Spec     struct {
@@ -42,8 +42,8 @@ type signingRequest struct {
 	} `json:"status"`
 }
 
-// waits reports whether a request is approved and has no answer yet.
-func (r *signingRequest) waits() bool {
+// pending reports whether a request is approved, but neither signed nor rejected.
+func (r *signingRequest) pending() bool {
 	has := func(kind string) bool {
 		return slices.ContainsFunc(r.Status.Conditions, func(c condition) bool { return c.Type == kind })
 	}
@@ -51,7 +51,7 @@ func (r *signingRequest) waits() bool {
 		has("Approved") && !has("Denied") && !has("Failed")
 }
 
-// check refuses what a certificate of this signer is not good for.
+// check rejects usages that this signer does not support.
 func (r *signingRequest) check() error {
 	for _, usage := range r.Spec.Usages {
 		if !slices.Contains([]string{"client auth", "digital signature", "key encipherment"}, usage) {
@@ -65,30 +65,30 @@ func (r *signingRequest) check() error {
 	return nil
 }
 
-// signRequests answers the certificate requests that were approved. It does so while it looks, for a request that
-// waits does not make Kubernetes any less ready.
-func (b *bringUp) signRequests(ctx context.Context) error {
-	return b.ask(certRoost, func(r *remote) error {
+// signRequests signs the approved certificate requests. It acts in the step's check, because a pending request must
+// not make the component unready.
+func (b *reconciler) signRequests(ctx context.Context) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
 		list := struct {
 			Items []signingRequest `json:"items"`
 		}{}
 		if err := r.get(ctx, requestsPath, &list); err != nil {
 			return err
 		}
-		for _, asked := range list.Items {
-			if !asked.waits() {
+		for _, csr := range list.Items {
+			if !csr.pending() {
 				continue
 			}
-			if err := b.answerRequest(ctx, r, &asked); err != nil {
-				b.Log.Warn("cannot sign a certificate request", "request", asked.Metadata.Name, "error", err)
+			if err := b.completeRequest(ctx, r, &csr); err != nil {
+				b.Log.Warn("cannot sign a certificate request", "request", csr.Metadata.Name, "error", err)
 			}
 		}
 		return nil
 	})
 }
 
-func (b *bringUp) answerRequest(ctx context.Context, r *remote, asked *signingRequest) error {
-	status, err := b.sign(ctx, asked)
+func (b *reconciler) completeRequest(ctx context.Context, r *apiClient, csr *signingRequest) error {
+	status, err := b.sign(ctx, csr)
 	if err != nil {
 		return err
 	}
@@ -96,28 +96,28 @@ func (b *bringUp) answerRequest(ctx context.Context, r *remote, asked *signingRe
 	if err != nil {
 		return err
 	}
-	// Not by server-side apply: the API server takes conditions of requests for no change there.
-	path := requestsPath + "/" + url.PathEscape(asked.Metadata.Name) + "/status"
-	return r.ask(ctx, http.MethodPatch, path, "application/merge-patch+json", body, nil)
+	// Server-side apply does not work here: the API server ignores changes of a request's conditions.
+	path := requestsPath + "/" + url.PathEscape(csr.Metadata.Name) + "/status"
+	return r.do(ctx, http.MethodPatch, path, "application/merge-patch+json", body, nil)
 }
 
-// sign returns the status of an answered request: a certificate, or the reason for its rejection.
-func (b *bringUp) sign(ctx context.Context, asked *signingRequest) (object, error) {
-	err := asked.check()
+// sign returns the new status of a request: a certificate, or the reason for its rejection.
+func (b *reconciler) sign(ctx context.Context, csr *signingRequest) (object, error) {
+	err := csr.check()
 	if err == nil {
 		var material *api.Credentials
 		material, err = b.Join(ctx, api.CredentialRequest{
 			Schema:   1,
-			Requests: map[string]string{certAsked: string(asked.Spec.Request)},
-			Seconds:  asked.Spec.Seconds,
+			Requests: map[string]string{certCSR: string(csr.Spec.Request)},
+			Seconds:  csr.Spec.Seconds,
 		})
 		if err == nil {
-			return object{"certificate": []byte(material.Certificates[certAsked])}, nil
+			return object{"certificate": []byte(material.Certificates[certCSR])}, nil
 		}
 		if !api.Invalid.In(err) && !api.Denied.In(err) {
-			return nil, err // the site does not answer; it is asked again
+			return nil, err // the site is unavailable; retry later
 		}
 	}
 	failed := condition{Type: "Failed", Status: "True", Reason: "SignerValidationFailure", Message: err.Error()}
-	return object{"conditions": append(asked.Status.Conditions, failed)}, nil
+	return object{"conditions": append(csr.Status.Conditions, failed)}, nil
 }

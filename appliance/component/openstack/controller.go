@@ -14,12 +14,12 @@ import (
 // Controller runs OpenStack's control plane on this host.
 type Controller struct {
 	Host
-	Control bool                                  // it is a controller
-	Open    func(socket string) (Database, error) // the database; nil outside of tests
+	Control bool                                  // this host is a controller
+	Open    func(socket string) (Database, error) // opens the database; nil outside of tests
 
 	// The host's mutex guards these.
-	heads map[string][]string // of the image's migrations, which do not change
-	ends  map[string]string   // what libvirt says of virtual machines that are off
+	heads        map[string][]string // Alembic heads of the image, which do not change
+	domainStates map[string]string   // libvirt states of stopped VMs
 }
 
 // Name returns the name of the component in the image.
@@ -31,22 +31,22 @@ func (h *Controller) Wanted(c *spec.Config) bool { return c.OpenStack != nil && 
 // Steps returns the steps that install the control plane on this host, or remove it.
 func (h *Controller) Steps(c *spec.Config) []component.Step {
 	if !h.Wanted(c) {
-		return h.leaves(everything(), caFile)
+		return h.uninstallSteps(fullPlan(), caFile)
 	}
-	b, err := h.begin(c)
+	b, err := h.newReconciler(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	steps := append([]component.Step{{Name: "keys", Check: b.hasKeys, Apply: b.makeKeys}},
-		h.naming.Steps(c, certServer, h.Keys, h.Now, h.Join)...)
+	steps := append([]component.Step{{Name: "keys", Check: b.hasKeys, Apply: b.requestKeys}},
+		h.sanRenewal.Steps(c, certServer, h.Keys, h.Now, h.Join)...)
 	if h.hasCeph(c) {
-		b.ceph = &storage{}
-		steps = append(steps, component.Step{Name: "Ceph access", Check: b.knowsCeph, Apply: b.meetCeph})
+		b.ceph = &cephAccess{}
+		steps = append(steps, component.Step{Name: "Ceph access", Check: b.loadCephAccess, Apply: b.fetchCephAccess})
 	}
-	workers := [][]component.Step{{b.start(unitWorkers)}, {b.start(unitMaintenance)}, {b.start(unitVolumes)},
+	workers := [][]component.Step{{b.start(unitWorkers)}, {b.start(unitMaintenance)}, {b.start(unitVolumeScheduler)},
 		b.volumeLane()}
-	for _, user := range upkept() {
-		workers = append(workers, []component.Step{b.start(upkeepOf(user))})
+	for _, user := range maintainedProjects() {
+		workers = append(workers, []component.Step{b.start(maintenanceUnitOf(user))})
 	}
 	steps = append(steps, []component.Step{
 		component.Settings(b.Root, b.all),
@@ -56,31 +56,33 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 			{b.start(unitNorth), b.start(unitSouth), b.start(unitNorthd)},
 			{
 				b.start(unitDatabase),
-				{Name: "databases", Check: b.asked(hasDatabases), Apply: b.asked(makeDatabases)},
+				{Name: "databases", Check: b.withDatabase(hasDatabases), Apply: b.withDatabase(createDatabases)},
 				{Name: "projects", Parallel: b.lanes()},
 			},
 		}},
 		{Name: "workers", Parallel: workers},
 	}...)
 	return append(append(steps, b.storageSteps()...),
-		b.throttled(component.Step{Name: "nova", Check: b.novaWorks, Limit: 2 * time.Minute}),
-		b.throttled(component.Step{Name: "declared resources", Check: b.hasResources, Apply: b.makeResources,
+		b.throttled(component.Step{Name: "nova", Check: b.novaIsUp, Limit: 2 * time.Minute}),
+		b.throttled(component.Step{Name: "declared resources", Check: b.hasResources, Apply: b.ensureResources,
 			Limit:  2 * time.Minute,
 			Serves: component.Always})) // all APIs work by then
 }
 
-// begin returns the plan of the control plane without secrets, which the first steps add before any other step needs
-// them.
-func (h *Controller) begin(c *spec.Config) (*bringUp, error) {
-	address, err := h.reached(c)
-	b := &bringUp{part: part{Host: &h.Host, plan: plan{spec: c.OpenStack.Defaults(), node: h.Node, address: address},
-		user: "admin", project: "admin"}, controller: h}
-	b.has = &b.plan
+// newReconciler returns a reconciler whose plan has no secrets yet. The first steps add them.
+func (h *Controller) newReconciler(c *spec.Config) (*controlReconciler, error) {
+	address, err := h.advertisedAddress(c)
+	p := plan{spec: c.OpenStack.Defaults(), node: h.Node, address: address}
+	b := &controlReconciler{
+		reconciler: reconciler{Host: &h.Host, plan: p, user: "admin", project: "admin"},
+		controller: h,
+	}
+	b.deployment = &b.plan
 	return b, err
 }
 
-// lanes returns the steps of each project: its schemas, its API, and what belongs before and after them.
-func (b *bringUp) lanes() (lanes [][]component.Step) {
+// lanes returns the steps of each project: its schemas, its API, and their prerequisites and follow-ups.
+func (b *controlReconciler) lanes() (lanes [][]component.Step) {
 	for _, x := range allProjects() {
 		var lane []component.Step
 		for _, s := range x.schemas {
@@ -88,7 +90,7 @@ func (b *bringUp) lanes() (lanes [][]component.Step) {
 				continue // created with nova's
 			}
 			lane = append(lane, component.Step{Name: "schema " + s.name, Limit: time.Minute, Check: b.hasSchema(s),
-				Apply: b.makeSchema(s)})
+				Apply: b.migrateSchema(s)})
 			if s.name == "nova_api" {
 				lane = append(lane, component.Step{Name: "cells", Check: b.hasCells,
 					Apply: func(ctx context.Context) error { return b.Machine.RunUnit(ctx, unitCells) }})
@@ -100,35 +102,35 @@ func (b *bringUp) lanes() (lanes [][]component.Step) {
 				Apply: func(ctx context.Context) error { return b.Machine.RunUnit(ctx, unitBootstrap) }})
 		case "glance":
 			if b.ceph != nil {
-				lane = append(lane, b.pool("glance")) // glance gives up a store that it cannot reach when it starts
+				lane = append(lane, b.pool("glance")) // glance disables a store that is unreachable at its start
 			}
 		case "nova-metadata":
 			lane = append(lane, component.Step{Name: "schema nova",
 				Check: b.hasSchema(schema{"nova", "nova/db/main/migrations/versions"}), Limit: 5 * time.Minute})
 		}
-		lane = append(lane, b.start(unitOf(x.name)), component.Step{Name: x.name, Check: b.answers(x),
+		lane = append(lane, b.start(unitOf(x.name)), component.Step{Name: x.name, Check: b.probeAPI(x),
 			Limit: 3 * time.Minute})
 		if x.name == "keystone" {
-			lane = append(lane, b.throttled(component.Step{Name: "catalogue", Check: b.hasCatalogue,
-				Apply: b.makeCatalogue, Limit: time.Minute}))
+			lane = append(lane, b.throttled(component.Step{Name: "catalogue", Check: b.hasCatalog,
+				Apply: b.ensureCatalog, Limit: time.Minute}))
 		}
 		lanes = append(lanes, lane)
 	}
 	return lanes
 }
 
-// bringUp has the checks and actions of the control plane.
-type bringUp struct {
-	part
+// controlReconciler implements the steps of the control plane.
+type controlReconciler struct {
+	reconciler
 	controller *Controller
 }
 
 // hasKeys reads the secrets into the plan, and returns nil if the certificate of the APIs is usable.
-func (b *bringUp) hasKeys(context.Context) error {
+func (b *controlReconciler) hasKeys(context.Context) error {
 	if err := b.readSecrets(append(passwords(), credentialKeys()...)); err != nil {
 		return err
 	}
-	if err := b.dated(b.Now()); err != nil {
+	if err := b.checkTokenKeys(b.Now()); err != nil {
 		return err
 	}
 	if err := certificate.Usable(b.read("server.crt"), b.read("server.key"), b.read("ca.crt"), b.address,
@@ -138,8 +140,8 @@ func (b *bringUp) hasKeys(context.Context) error {
 	return nil
 }
 
-// makeKeys requests the secrets, and a certificate over a new key, from the site.
-func (b *bringUp) makeKeys(ctx context.Context) error {
+// requestKeys requests the secrets, and a certificate for a new key, from the site.
+func (b *controlReconciler) requestKeys(ctx context.Context) error {
 	key, request, err := certificate.NewRequest()
 	if err != nil {
 		return err
@@ -148,5 +150,6 @@ func (b *bringUp) makeKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return b.keep(material, kept{"server.key", key}, kept{"server.crt", []byte(material.Certificates[certServer])})
+	return b.storeCredentials(material, storedFile{"server.key", key},
+		storedFile{"server.crt", []byte(material.Certificates[certServer])})
 }

@@ -25,8 +25,8 @@ case "$verb $2" in
 esac
 `
 
-// TestForgotten removes deleted volumes that no clone needs, and what they were clones of, and leaves all else alone.
-func TestForgotten(t *testing.T) {
+// TestOrphanedVolumes removes deleted volumes that no clone needs, and what they were clones of, and leaves all else alone.
+func TestOrphanedVolumes(t *testing.T) {
 	name := func(n string) string { return "volume-00000000-0000-4000-8000-00000000000" + n }
 	before := map[string]string{
 		name("1") + ".deleted": name("2") + ".clone_snap " + name("2") + ".deleted\n",
@@ -52,7 +52,7 @@ func TestForgotten(t *testing.T) {
 		}
 	}
 	run := exec.Command("/bin/sh", "-s", "/ceph.conf", "/keyring")
-	run.Stdin = strings.NewReader(forgotten)
+	run.Stdin = strings.NewReader(orphanScript)
 	run.Env = []string{"PATH=" + dir + ":/usr/bin:/bin", "IMAGES=" + images}
 	out, err := run.CombinedOutput()
 	if err != nil || strings.Count(string(out), "removed") != 2 {

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// heads returns the newest revisions of a directory of migrations (alembic: each file names its revision and what that
-// follows or depends on; a head is what none follows). There is one, or one of each branch.
+// heads returns the Alembic heads of a migration directory: the revisions that no other follows or depends on. There
+// is one per branch.
 func heads(dir fs.FS) ([]string, error) {
 	revisions, followed := []string{}, map[string]bool{}
 	err := fs.WalkDir(dir, ".", func(name string, entry fs.DirEntry, err error) error {
@@ -42,8 +42,8 @@ func heads(dir fs.FS) ([]string, error) {
 	return slices.Compact(revisions), nil
 }
 
-// parseMigration reads the revision of a migration, empty where the file is none, and those that it follows. The
-// assignments are of literals, which may go over several lines in brackets.
+// parseMigration returns the revision of a migration, and the revisions that it follows. The revision is empty for
+// other files. The values are literals, which may span several lines in brackets.
 func parseMigration(text string) (revision string, follows []string) {
 	assignment := regexp.MustCompile(
 		`(?m)^(revision|down_revision|depends_on)\s*(?::[^=\n]*)?=\s*(\([^)]*\)|\[[^\]]*\]|[^\n]*)`)

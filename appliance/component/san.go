@@ -14,22 +14,22 @@ import (
 	"roost/appliance/spec"
 )
 
-// Naming renews the certificate of a server that does not name the site's addresses, from where the active controller
-// forwards to it. The server does not wait for that: a controller with an earlier release signs no such certificate,
-// and is asked again later.
-type Naming struct {
-	mu    sync.Mutex // guards the field below
-	asked time.Time  // for a certificate, the last time
+// SANRenewal reissues a server certificate whose subject alternative names omit the site's virtual IPs, which the
+// active controller proxies to that server. The server starts without waiting: a controller on an earlier release does
+// not sign such certificates, so the request is retried later.
+type SANRenewal struct {
+	mu        sync.Mutex // guards the field below
+	requested time.Time  // time of the last certificate request
 }
 
 const (
-	nameAgain = 10 * time.Minute // after a request that did not help
-	nameLimit = 10 * time.Second // for an answer
+	sanRetryInterval = 10 * time.Minute // after an unsuccessful request
+	sanTimeout       = 10 * time.Second // of one request
 )
 
-// Steps returns what a host with the configuration does for the certificate that it requests by the name cert, and
-// keeps as cert.crt and cert.key: nothing while the site has no addresses.
-func (n *Naming) Steps(
+// Steps returns the steps that renew the certificate named cert, which is stored as cert.crt and cert.key. There are
+// none while the site has no virtual IPs.
+func (n *SANRenewal) Steps(
 	c *spec.Config, cert string, keys Files, now func() time.Time,
 	join func(context.Context, api.CredentialRequest) (*api.Credentials, error),
 ) []Step {
@@ -44,28 +44,28 @@ func (n *Naming) Steps(
 		}
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if since := now().Sub(n.asked); since >= 0 && since < nameAgain {
+		if since := now().Sub(n.requested); since >= 0 && since < sanRetryInterval {
 			return nil
 		}
 		return err
 	}
 	apply := func(ctx context.Context) error {
 		n.mu.Lock()
-		n.asked = now()
+		n.requested = now()
 		n.mu.Unlock()
-		ctx, cancel := context.WithTimeout(ctx, nameLimit)
+		ctx, cancel := context.WithTimeout(ctx, sanTimeout)
 		defer cancel()
-		chain, err := again(ctx, cert, keys, join)
+		chain, err := reissue(ctx, cert, keys, join)
 		if err != nil || certificate.Names(chain, addresses) != nil {
-			return nil // the one that is there serves all other addresses
+			return nil // the existing certificate is valid for all other addresses
 		}
 		return keys.Write(cert+".crt", chain)
 	}
 	return []Step{{Name: "certificate for " + strings.Join(addresses, " and "), Check: check, Apply: apply}}
 }
 
-// again requests another certificate over the same key.
-func again(
+// reissue requests a new certificate for the same key.
+func reissue(
 	ctx context.Context, cert string, keys Files,
 	join func(context.Context, api.CredentialRequest) (*api.Credentials, error),
 ) ([]byte, error) {

@@ -60,11 +60,11 @@ func TestBalance(t *testing.T) {
 		{
 			"the API server's port",
 			[]string{service("a", 1, port(6443, "TCP"))},
-			"a: port 6443/tcp is the host's own (kube-apiserver.service)",
+			"a: port 6443/tcp is in use by the host (kube-apiserver.service)",
 		},
 		{
 			"within a range", []string{service("a", 1, port(8010, "TCP"))},
-			"a: port 8010/tcp is the host's own (x.service)",
+			"a: port 8010/tcp is in use by the host (x.service)",
 		},
 		{"a port of the loopback interface", []string{service("a", 1, port(9000, "TCP"))}, "a: " + all},
 		{
@@ -76,7 +76,7 @@ func TestBalance(t *testing.T) {
 			"local: 10.77.0.3",
 		},
 	} {
-		var list []balanced
+		var list []lbService
 		if err := json.Unmarshal([]byte("["+strings.Join(test.services, ",")+"]"), &list); err != nil {
 			t.Fatal(err)
 		}
@@ -112,7 +112,7 @@ func TestBalanceServices(t *testing.T) {
 		"services/web/status":      `"ingress":[{"ip":"10.77.0.2","ipMode":"VIP"}]`,
 		"services/api/status":      `"type":"LoadBalancerPortsError"`,
 		"services/old/status":      "",
-		"events/api.load-balancer": "port 6443/tcp is the host's own",
+		"events/api.load-balancer": "port 6443/tcp is in use by the host",
 		"events/web.load-balancer": "",
 	} {
 		if got := c.get(path + name); (got == "") != (want == "") || !strings.Contains(got, want) {

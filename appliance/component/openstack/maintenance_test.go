@@ -35,11 +35,11 @@ func TestUpkeep(t *testing.T) {
 		if err := os.RemoveAll(called); err != nil {
 			t.Fatal(err)
 		}
-		u := everything().upkeep(user)
+		u := fullPlan().maintenance(user)
 		script := strings.Trim(u.exec[2], "'")
 		script = strings.NewReplacer("$$", "$", "%%", "%", "%d", "/keys", "/usr/bin/"+user+"-manage",
 			filepath.Join(dir, "manage"),
-			"/"+forgottenAt, filepath.Join(dir, "forgotten")).Replace(script)
+			"/"+orphanScriptPath, filepath.Join(dir, "forgotten")).Replace(script)
 		run := exec.Command("/bin/sh", "-c", script)
 		run.Env = []string{"PATH=" + dir + ":/usr/bin:/bin"}
 		out, _ := run.CombinedOutput() // the last sleep ends it

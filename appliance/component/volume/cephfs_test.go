@@ -67,7 +67,7 @@ func TestShared(t *testing.T) {
 		t.Errorf("got %v: %v", used, err)
 	}
 	v.must(v.unpublish(v.target))
-	v.must(Released{Cluster: d.Cluster, Log: d.Log}.Release(t.Context())) // as the machine goes down
+	v.must(Releaser{Cluster: d.Cluster, Log: d.Log}.Release(t.Context())) // as the machine goes down
 	if m, err := mountedAt(v.staging); err != nil || m != nil {
 		t.Errorf("still mounted: %v, %v", m, err)
 	}
@@ -89,10 +89,10 @@ func TestSharedAccess(t *testing.T) {
 		want  access
 		says  string
 	}{
-		{files, writer(many), shared, ""},
-		{files, writer(one), shared, ""},
-		{files, writer(csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY), reading, ""},
-		{files, raw(many), 0, "no block device"},
+		{files, writer(many), accessShared, ""},
+		{files, writer(one), accessShared, ""},
+		{files, writer(csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY), accessReadOnly, ""},
+		{files, raw(many), 0, "as a block device"},
 		{files, writer(csi.VolumeCapability_AccessMode_UNKNOWN), 0, "no access mode"},
 		{block, writer(many), 0, "storage class ceph-files"},
 	} {

@@ -12,17 +12,17 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// The kubelet finds the sockets of plugins in a directory and asks each for its type (pluginregistration.Registration,
-// version 1). The protocol has two calls with five fields. They are written out here, because the generated code is in
-// k8s.io/kubelet, which has many dependencies.
+// The kubelet discovers plugin sockets in a directory and queries each for its type (pluginregistration.Registration,
+// version 1). The protocol has two calls with five fields. They are implemented by hand, because the generated code is
+// in k8s.io/kubelet, which has many dependencies.
 
-// registration answers the kubelet.
+// registration implements the kubelet's plugin registration service.
 type registration struct {
 	socket string
 	log    *slog.Logger
 }
 
-// pluginInfo describes a plugin: the message PluginInfo, for writing only.
+// pluginInfo is the message PluginInfo. It is only encoded.
 type pluginInfo struct {
 	kind, name, endpoint string
 	versions             []string
@@ -36,13 +36,13 @@ func (p *pluginInfo) marshal() (b []byte) {
 	return b
 }
 
-// registered is the result of a registration: the message RegistrationStatus, for reading only.
-type registered struct {
+// registrationStatus is the message RegistrationStatus. It is only decoded.
+type registrationStatus struct {
 	ok     bool
 	reason string
 }
 
-func (r *registered) unmarshal(b []byte) error {
+func (r *registrationStatus) unmarshal(b []byte) error {
 	for len(b) > 0 {
 		number, kind, n := protowire.ConsumeTag(b)
 		if n < 0 {
@@ -73,46 +73,46 @@ func (r *registered) unmarshal(b []byte) error {
 	return nil
 }
 
-// nothing is a message without fields, or one whose fields nobody reads.
-type nothing struct{}
+// emptyMessage is a message without fields, or one whose fields are ignored.
+type emptyMessage struct{}
 
-// wire writes and reads these messages.
-type wire struct{}
+// codec encodes and decodes these messages.
+type codec struct{}
 
-func (wire) Name() string { return "proto" }
+func (codec) Name() string { return "proto" }
 
-func (wire) Marshal(v any) (mem.BufferSlice, error) {
+func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	switch v := v.(type) {
 	case *pluginInfo:
 		return mem.BufferSlice{mem.SliceBuffer(v.marshal())}, nil
-	case *nothing:
+	case *emptyMessage:
 		return mem.BufferSlice{mem.SliceBuffer(nil)}, nil
 	}
 	return nil, fmt.Errorf("cannot write %T", v)
 }
 
-func (wire) Unmarshal(b mem.BufferSlice, v any) error {
+func (codec) Unmarshal(b mem.BufferSlice, v any) error {
 	switch v := v.(type) {
-	case *registered:
+	case *registrationStatus:
 		return v.unmarshal(b.Materialize())
-	case *nothing:
+	case *emptyMessage:
 		return nil
 	}
 	return fmt.Errorf("cannot read %T", v)
 }
 
-var _ encoding.CodecV2 = wire{}
+var _ encoding.CodecV2 = codec{}
 
 // newRegistration returns a server that registers the driver at a socket with the kubelet.
 func newRegistration(socket string, log *slog.Logger) *grpc.Server {
-	server := grpc.NewServer(grpc.ForceServerCodecV2(wire{}))
+	server := grpc.NewServer(grpc.ForceServerCodecV2(codec{}))
 	server.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "pluginregistration.Registration",
 		HandlerType: (*any)(nil),
 		Methods: []grpc.MethodDesc{
 			{MethodName: "GetInfo", Handler: func(self any, _ context.Context, read func(any) error,
 				_ grpc.UnaryServerInterceptor) (any, error) {
-				if err := read(&nothing{}); err != nil {
+				if err := read(&emptyMessage{}); err != nil {
 					return nil, err
 				}
 				return &pluginInfo{kind: "CSIPlugin", name: Name, endpoint: self.(*registration).socket,
@@ -120,23 +120,23 @@ func newRegistration(socket string, log *slog.Logger) *grpc.Server {
 			}},
 			{MethodName: "NotifyRegistrationStatus", Handler: func(self any, _ context.Context, read func(any) error,
 				_ grpc.UnaryServerInterceptor) (any, error) {
-				how := &registered{}
-				if err := read(how); err != nil {
+				status := &registrationStatus{}
+				if err := read(status); err != nil {
 					return nil, err
 				}
-				self.(*registration).note(how)
-				return &nothing{}, nil
+				self.(*registration).logStatus(status)
+				return &emptyMessage{}, nil
 			}},
 		},
 	}, &registration{socket: socket, log: log})
 	return server
 }
 
-// note logs the result. The kubelet retries by itself.
-func (r *registration) note(how *registered) {
-	if how.ok {
+// logStatus logs the result of a registration. The kubelet retries a failed one.
+func (r *registration) logStatus(status *registrationStatus) {
+	if status.ok {
 		r.log.Info("driver is registered with the kubelet")
 		return
 	}
-	r.log.Warn("the kubelet rejected the driver", "error", errors.New(how.reason))
+	r.log.Warn("the kubelet rejected the driver", "error", errors.New(status.reason))
 }

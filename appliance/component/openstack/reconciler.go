@@ -1,0 +1,263 @@
+package openstack
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+	"roost/images"
+)
+
+// Machine is the host interface that OpenStack needs; linux.Machine implements it.
+type Machine interface {
+	component.Machine
+	RunUnit(ctx context.Context, unit string) error // runs a oneshot unit and waits for it
+	Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error)
+	Memory() (int64, error) // bytes
+	Space() (int64, error)  // size of the state partition, bytes
+	GoingDown(ctx context.Context) (bool, error)
+}
+
+// Host has the state that [Controller] and [Compute] have in common.
+type Host struct {
+	Root    string // root directory; / outside of tests
+	Machine Machine
+	Keys    component.Files // this part's own key directory
+	Join    func(context.Context, api.CredentialRequest) (*api.Credentials, error)
+	// like Join, for the site's Ceph
+	Ceph        func(context.Context, api.CredentialRequest) (*api.Credentials, error)
+	Image       []images.Component // running release
+	Node        string             // name of this host
+	Controllers []string           // controller URLs
+	// Storage returns the bytes of this host's memory that Ceph needs; nil: none.
+	Storage func(c *spec.Config, memory int64) int64
+	Now     func() time.Time
+	// Dial connects to the services; nil outside of tests.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
+	mu        sync.Mutex             // guards the fields below
+	succeeded map[string]lastSuccess // last successes of throttled steps, by name
+	cloud     *cloud
+
+	responded map[string]time.Time // time of the last response of each API
+
+	sanRenewal component.SANRenewal
+}
+
+// advertisedAddress returns the address at which others reach this host.
+func (h *Host) advertisedAddress(c *spec.Config) (string, error) {
+	address, err := component.Address(c, h.Machine, component.Controllers(h.Controllers)...)
+	if err != nil {
+		return "", err
+	}
+	return address.String(), nil
+}
+
+// uninstallSteps returns the step that uninstalls a part. It keeps keys and state, in case the host runs the part
+// again.
+func (h *Host) uninstallSteps(all layout, more ...string) []component.Step {
+	isUninstalled := func(context.Context) error {
+		for _, u := range all.units() {
+			if _, err := os.Stat(filepath.Join("/", h.Root, unitDir, u.name)); err == nil {
+				return fmt.Errorf("not removed yet: %s", u.name)
+			}
+		}
+		return nil
+	}
+	uninstall := func(ctx context.Context) error {
+		for _, u := range slices.Backward(all.units()) {
+			if err := h.Machine.StopUnit(ctx, u.name); err != nil {
+				return err
+			}
+		}
+		for _, f := range all.files() {
+			more = append(more, f.Path)
+		}
+		for _, path := range more {
+			if err := os.RemoveAll(filepath.Join("/", h.Root, path)); err != nil {
+				return fmt.Errorf("cannot uninstall OpenStack: %w", err)
+			}
+		}
+		return nil
+	}
+	return []component.Step{{Name: "uninstall", Check: isUninstalled, Apply: uninstall, Limit: 2 * time.Minute}}
+}
+
+// reconciler implements the steps that the controller and compute parts have in common.
+type reconciler struct {
+	*Host
+	plan
+	deployment    layout
+	user, project string // its identity in keystone
+}
+
+// layout lists the services and files of a part.
+type layout interface {
+	units() []service
+	files() []component.File
+}
+
+func (b *reconciler) at(name string) string { return filepath.Join("/", b.Root, name) }
+
+func (b *reconciler) read(name string) []byte {
+	content, err := b.Keys.Read(name)
+	if err != nil {
+		return nil // treated as missing
+	}
+	return content
+}
+
+const secretsFile = "secrets.json"
+
+// readSecrets adds the stored secrets to the plan. It fails if one of those named is missing.
+func (b *reconciler) readSecrets(names []string) error {
+	all := map[string][]byte{}
+	if err := json.Unmarshal(b.read(secretsFile), &all); err != nil {
+		return errors.New("the site has not issued secrets of OpenStack to this host yet")
+	}
+	b.secrets = map[string]string{}
+	for name, secret := range all {
+		b.secrets[name] = string(secret)
+	}
+	for _, name := range names {
+		if b.secrets[name] == "" {
+			return fmt.Errorf("the site has not issued secret %s of OpenStack to this host yet", name)
+		}
+	}
+	return nil
+}
+
+// storedFile is a file in the key directory.
+type storedFile struct {
+	name string
+	text []byte
+}
+
+// storeCredentials writes the issued credentials. It skips unchanged files, because newer ones would restart services.
+func (b *reconciler) storeCredentials(material *api.Credentials, more ...storedFile) error {
+	secrets, err := json.Marshal(material.Secrets)
+	if err != nil {
+		return fmt.Errorf("cannot store secrets: %w", err)
+	}
+	for _, f := range append([]storedFile{{secretsFile, secrets}, {"ca.crt", []byte(material.Authorities["site"])}},
+		more...) {
+		if bytes.Equal(b.read(f.name), f.text) {
+			continue
+		}
+		if err := b.Keys.Write(f.name, f.text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// all returns the files of the plan and the site's root certificate.
+func (b *reconciler) all() ([]component.File, error) {
+	return append(b.deployment.files(), component.File{Path: caFile, Mode: 0o644, Text: string(b.read("ca.crt"))}), nil
+}
+
+// start returns the step that starts a service. A unit that waits for an automatic restart does not count as started.
+func (b *reconciler) start(name string) component.Step {
+	i := slices.IndexFunc(b.deployment.units(), func(u service) bool { return u.name == name })
+	step := component.Start(b.Machine, b.Root, b.deployment.units()[i].unit(), "active")
+	step.Name, step.Limit = strings.Replace(step.Name, "openstack-", "", 1), 3*time.Minute
+	return step
+}
+
+// probeAPI returns a check that a project's API responds at its public address, without a token.
+func (b *reconciler) probeAPI(x project) func(context.Context) error {
+	return func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+		defer cancel()
+		transport, err := b.transport()
+		if err != nil {
+			return err
+		}
+		defer transport.CloseIdleConnections()
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, b.url(x.port, x.health), nil)
+		if err != nil {
+			return fmt.Errorf("cannot query %s: %w", x.name, err)
+		}
+		response, err := transport.RoundTrip(request)
+		if err != nil {
+			return fmt.Errorf("%s is not responding: %w", x.name, err)
+		}
+		defer response.Body.Close()
+		if _, err := io.Copy(io.Discard, response.Body); err != nil {
+			return fmt.Errorf("%s closed the connection: %w", x.name, err)
+		}
+		if response.StatusCode >= 500 {
+			return fmt.Errorf("%s returned %s", x.name, response.Status)
+		}
+		b.recordResponse(x.name)
+		return nil
+	}
+}
+
+// transport returns a transport to the public addresses of the services.
+func (b *reconciler) transport() (*http.Transport, error) {
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(b.read("ca.crt")) {
+		return nil, errors.New("cannot reach OpenStack: the site's CA certificate is missing")
+	}
+	return &http.Transport{
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}, DialContext: b.Dial,
+		IdleConnTimeout: 30 * time.Second, TLSHandshakeTimeout: 10 * time.Second,
+	}, nil
+}
+
+// lastSuccess records when a step last succeeded, and for which plan.
+type lastSuccess struct {
+	plan string
+	at   time.Time
+}
+
+// throttled wraps a step whose check is expensive for the services: after a success, the check is skipped for a
+// minute. A check times out after a minute.
+func (b *reconciler) throttled(step component.Step) component.Step {
+	desired, err := json.Marshal(b.spec)
+	if err != nil {
+		return component.Impossible(step.Name, err)
+	}
+	key, check := b.address+" "+string(desired), step.Check
+	step.Check = func(ctx context.Context) error {
+		b.mu.Lock()
+		last := b.succeeded[step.Name]
+		recent := last.plan == key && b.Now().Before(last.at.Add(time.Minute))
+		b.mu.Unlock()
+		if recent {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		err := check(ctx)
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if err == nil {
+			if b.succeeded == nil {
+				b.succeeded = map[string]lastSuccess{}
+			}
+			b.succeeded[step.Name] = lastSuccess{key, b.Now()}
+		} else {
+			delete(b.succeeded, step.Name)
+		}
+		return err
+	}
+	return step
+}
