@@ -316,6 +316,8 @@ var mayImport = map[string][]string{
 		"appliance/store",
 		"appliance/trust",
 		"images",
+		"images/schema",
+		"images/spelling",
 	},
 	"appliance/service/proxy": {"appliance/spec", "images"},
 	"appliance/service/vip":   {"appliance/spec"},

@@ -2,42 +2,44 @@ package api
 
 import "time"
 
-// Names of what hosts of earlier releases do not know: requests that a host acts on, and that it tells by itself what
-// is wrong with it. A host reports those that it supports.
+// Features that hosts of earlier releases do not have. A host reports those that it supports. Alarms means that the
+// host reports its own conditions.
 const (
 	Locks     = "lock"
 	Shutdowns = "shutdown"
 	Alarms    = "alarm"
 
-	RecipeChanges       = "change-recipe"
-	EncryptedKubernetes = "encrypted-kubernetes" // its control plane reads objects that were encrypted for a witness
+	RecipeChanges = "change-recipe"
+	// its control plane can read objects that were encrypted for a witness
+	EncryptedKubernetes = "encrypted-kubernetes"
 )
 
-// Administration is the body of POST /v1/hosts/{host}/lock, /unlock and /shutdown.
+// AdminRequest is a request to lock, unlock or shut down a host.
 type Administration struct {
-	Force  bool `json:"force,omitempty"`  // override objections; a lock does not wait for loads to leave
-	Now    bool `json:"now,omitempty"`    // a shutdown does not wait for running work
-	DryRun bool `json:"dryRun,omitempty"` // only return the objections
+	// Override the blockers; a forced lock does not wait for workloads to leave.
+	Force  bool `json:"force,omitempty"`
+	Now    bool `json:"now,omitempty"`    // shut down without waiting for running work
+	DryRun bool `json:"dryRun,omitempty"` // change nothing, and only return the blockers
 }
 
-// Administered is the answer to an [Administration].
+// AdminResult is the result of a request to lock, unlock or shut down a host.
 type Administered struct {
-	Host *Host `json:"host"`
-	// in a dry run those that the request would meet, otherwise those that were overridden
+	Host *Host `json:"host"` // the host after the request
+	// The blockers that a dry run found, or that a forced request overrode.
 	Objections []Objection `json:"objections,omitempty"`
 }
 
-// Objection is a reason not to lock or shut down a host.
+// Blocker is a failed precheck: a reason not to lock or shut down a host.
 type Objection struct {
-	Reason string `json:"reason"`          // a sentence without a full stop
-	Final  bool   `json:"final,omitempty"` // it cannot be overridden
+	Reason string `json:"reason"`          // one sentence without a period
+	Final  bool   `json:"final,omitempty"` // the blocker cannot be overridden
 }
 
-// Lock is an operator's request that a host runs no loads. The host is locked once they have left.
+// Lock is an operator's request to drain a host. The host is locked once its workloads have left.
 type Lock struct {
-	ID    string    `json:"id"`
-	Force bool      `json:"force,omitempty"`
-	By    string    `json:"by,omitempty"`
-	Time  time.Time `json:"time,omitzero"`
-	Left  []string  `json:"left,omitempty"` // loads that are still there, each with the reason
+	ID    string    `json:"id"`              // ID of the request
+	Force bool      `json:"force,omitempty"` // the lock does not wait for workloads to leave
+	By    string    `json:"by,omitempty"`    // operator who locked the host
+	Time  time.Time `json:"time,omitzero"`   // time of the request
+	Left  []string  `json:"left,omitempty"`  // workloads that remain on the host, each with the reason
 }

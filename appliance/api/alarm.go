@@ -8,38 +8,38 @@ import (
 	"time"
 )
 
-// Severity says when a person must act on an alarm.
+// Severity is the urgency of an alarm.
 type Severity string
 
-// Severities, from the least.
+// Severities, in ascending order.
 const (
-	Warning  Severity = "warning"  // at the next visit: a known date or trend will make it a fault
-	Minor    Severity = "minor"    // this week: a spare or a background duty is gone
-	Major    Severity = "major"    // today: something is weaker, and the next fault will stop it
-	Critical Severity = "critical" // now: users are without a service, or data is about to be lost
+	Warning  Severity = "warning"  // act at the next visit: a known date or trend will lead to a fault
+	Minor    Severity = "minor"    // act this week: a spare or a background service is lost
+	Major    Severity = "major"    // act today: the service is degraded, and the next fault will stop it
+	Critical Severity = "critical" // act now: a service is down, or data is about to be lost
 )
 
-// Rank orders severities: 0 is unknown, and the most severe has the greatest.
+// Rank orders severities from 1 (warning) to 4 (critical). It returns 0 for an unknown one.
 func (s Severity) Rank() int { return slices.Index([]Severity{Warning, Minor, Major, Critical}, s) + 1 }
 
-// Condition is one thing that is wrong now, as its source sees it. Kind and entity together are its identity.
+// Condition is a current fault as reported by its source. Kind and entity together identify it.
 type Condition struct {
-	Kind     string   `json:"kind,omitempty"` // in the catalogue: disk-failing
-	Entity   string   `json:"entity"`         // a path that begins with what has a record: host/ID/disk/SERIAL
-	Severity Severity `json:"severity,omitempty"`
-	Text     string   `json:"text"`           // what is wrong, with its numbers; one sentence without a full stop
-	Next     string   `json:"next,omitempty"` // the command that helps
+	Kind     string   `json:"kind,omitempty"`     // kind in the alarm catalog, such as disk-failing
+	Entity   string   `json:"entity"`             // path of the affected object, such as host/ID/disk/SERIAL
+	Severity Severity `json:"severity,omitempty"` // urgency of the fault
+	Text     string   `json:"text"`               // one sentence that describes the fault, without a period
+	Next     string   `json:"next,omitempty"`     // command that helps to diagnose or fix the fault
 
-	// of an alarm that a program or a person raised, instead of those of its kind
-	OwnTitle  string `json:"ownTitle,omitempty"`
-	OwnRemedy string `json:"ownRemedy,omitempty"`
+	OwnTitle  string `json:"ownTitle,omitempty"`  // title of a custom alarm; it replaces that of the kind
+	OwnRemedy string `json:"ownRemedy,omitempty"` // remedy of a custom alarm; it replaces that of the kind
 
-	Redundant bool `json:"redundant,omitempty"` // other hosts do all the work, so users notice nothing
+	Redundant bool `json:"redundant,omitempty"` // other hosts cover the work, so users are unaffected
 
-	Since time.Time `json:"since,omitzero"` // when it began, if the source knows; an alarm has Raised instead
+	// Start of the condition, if the source reports it; an alarm has raised instead.
+	Since time.Time `json:"since,omitzero"`
 }
 
-// Root returns what has a record of its own, and the entity is part of: host/ID of host/ID/disk/SERIAL.
+// Root returns the stored object that the entity belongs to: host/ID for host/ID/disk/SERIAL.
 func (c *Condition) Root() string {
 	kind, rest, part := strings.Cut(c.Entity, "/")
 	if !part {
@@ -57,14 +57,14 @@ func (c *Condition) Label() string {
 	return c.Entity[strings.LastIndex(c.Entity, "/")+1:]
 }
 
-// AlarmID returns the id of the condition's alarm. It begins alike for all that has one root, so that these are read
-// together.
+// AlarmID returns the ID of the condition's alarm. IDs with the same root share a prefix, so that one range read
+// returns them all.
 func (c *Condition) AlarmID() string {
 	root := sha256.Sum256([]byte(c.Root()))
 	return hex.EncodeToString(root[:2]) + c.Digest()
 }
 
-// Digest tells conditions apart by kind and entity.
+// Digest returns a short hash of kind and entity.
 func (c *Condition) Digest() string {
 	sum := sha256.Sum256([]byte(c.Kind + "\x00" + c.Entity))
 	return hex.EncodeToString(sum[:6])
@@ -72,49 +72,54 @@ func (c *Condition) Digest() string {
 
 // States of an alarm.
 const (
-	Pending  State = "pending"  // the condition is there, but not for as long as its kind must be to count
-	Standing State = "standing" // something is wrong
-	Ended    State = "ended"    // it was, within the last day
+	Pending  State = "pending"  // the condition has not lasted long enough to be active
+	Standing State = "standing" // frozen: JSON value of an active alarm
+	Ended    State = "ended"    // cleared within the last day
 )
 
-// Alarm is a condition that stands, or stood within the last day, and what people did about it.
+// Alarm is a condition that is pending, active, or was cleared within the last day, with the operators' actions on it.
 type Alarm struct {
-	Schema   int    `json:"schema"` // 1
-	ID       string `json:"id"`     // of kind and entity, so always the same
-	Revision int64  `json:"revision,omitempty"`
+	Schema   int    `json:"schema"`             // format version, always 1
+	ID       string `json:"id"`                 // derived from kind and entity, so it is stable
+	Revision int64  `json:"revision,omitempty"` // store revision of the last change
 
 	Condition
-	Source string   `json:"source"`         // who says so: host/ID, records
-	Also   []string `json:"also,omitempty"` // who says so, too; the first of them is the source when that is silent
+	Source string `json:"source"` // source that reports the condition, such as host/ID or records
+	// Other sources of the condition; the first one takes over if the source stops reporting.
+	Also []string `json:"also,omitempty"`
 
-	Title   string `json:"title,omitempty"`   // of the kind: Disk is failing
-	Remedy  string `json:"remedy,omitempty"`  // what to do; one sentence
-	Service bool   `json:"service,omitempty"` // users notice it
-	Holds   string `json:"holds,omitempty"`   // what it keeps from updates: all, host, last
+	Title   string `json:"title,omitempty"`   // title of the kind, such as "Disk is failing"
+	Remedy  string `json:"remedy,omitempty"`  // one sentence on how to fix the fault
+	Service bool   `json:"service,omitempty"` // the fault affects users
+	// Effect on updates: it blocks all hosts, blocks its host, or makes its host the last one.
+	Holds string `json:"holds,omitempty" enum:"all,host,last"`
 
-	State    State     `json:"state"`
-	Raised   time.Time `json:"raised"`           // since when the condition is there
-	Changed  time.Time `json:"changed"`          // severity or text
-	Quiet    time.Time `json:"quiet,omitzero"`   // since when the condition is gone, or a person ended the alarm
-	Cleared  time.Time `json:"cleared,omitzero"` // when it ended
-	Spells   int       `json:"spells,omitempty"` // how often it was raised since Counted
-	Counted  time.Time `json:"counted,omitzero"`
-	Unstable bool      `json:"unstable,omitempty"` // it comes and goes, and stands until it was quiet for an hour
-	Logged   Severity  `json:"logged,omitempty"`   // that the last event tells of
-	Aged     Severity  `json:"aged,omitempty"`     // that it has for its age; its source says a lower one
+	// State is the state of the alarm. The values mean pending, active and cleared, in that order.
+	State   State     `json:"state" enum:"pending,standing,ended"` // frozen: JSON values
+	Raised  time.Time `json:"raised"`                              // start of the condition
+	Changed time.Time `json:"changed"`                             // last change of severity or text
+	// Time since which the condition is absent, or at which an operator cleared the alarm.
+	Quiet   time.Time `json:"quiet,omitzero"`
+	Cleared time.Time `json:"cleared,omitzero"` // time at which the alarm was cleared
+	Spells  int       `json:"spells,omitempty"` // how often the alarm was raised since the time in counted
+	Counted time.Time `json:"counted,omitzero"` // start of the window for flap detection
+	// The alarm is flapping, and stays active until the condition has been absent for an hour.
+	Unstable bool     `json:"unstable,omitempty"`
+	Logged   Severity `json:"logged,omitempty"` // severity in the alarm's last event
+	// Severity that the alarm reached by its age, if its source reports a lower one.
+	Aged Severity `json:"aged,omitempty"`
 
-	Acknowledged *Mark `json:"acknowledged,omitempty"` // somebody is on it
-	Shelved      *Mark `json:"shelved,omitempty"`      // out of sight until Mark.Until
+	Acknowledged *Mark `json:"acknowledged,omitempty"` // set if an operator acknowledged the alarm
+	Shelved      *Mark `json:"shelved,omitempty"`      // set if an operator shelved the alarm
 
-	Name  string `json:"name,omitempty"`  // of the host, or what else the entity names; set when it is read
-	Cause string `json:"cause,omitempty"` // id of the alarm that this one follows from; set when it is read
-	// the kinds of the alarms that follow from this one; set when it is read
-	Consequences []string `json:"consequences,omitempty"`
-	// false: it is in the memory of the controller that answers, for the store does not take it now
+	Name         string   `json:"name,omitempty"`         // display name of the host or other entity; computed on read
+	Cause        string   `json:"cause,omitempty"`        // ID of the alarm that caused this one; computed on read
+	Consequences []string `json:"consequences,omitempty"` // kinds of the alarms that this one caused; computed on read
+	// False if the alarm exists only in the responding controller's memory, because the store is unavailable.
 	Stored *bool `json:"stored,omitempty"`
 }
 
-// Began returns Raised. If the site's clock was set back behind that, it returns the alarm's last change instead.
+// Began returns Raised, or the time of the last change if the site's clock was set back to before Raised.
 func (a *Alarm) Began() time.Time {
 	if !a.Changed.IsZero() && a.Changed.Before(a.Raised) {
 		return a.Changed
@@ -122,86 +127,87 @@ func (a *Alarm) Began() time.Time {
 	return a.Raised
 }
 
-// Sources returns all who say the alarm.
+// Sources returns all sources that report the alarm.
 func (a *Alarm) Sources() []string { return append([]string{a.Source}, a.Also...) }
 
-// Mark is what a person said of an alarm, and the body of POST /v1/alarms/{alarm}/acknowledge and /shelve.
+// Annotation records that an operator acknowledged or shelved an alarm.
 type Mark struct {
-	By    string    `json:"by,omitempty"`   // set by the server
-	Time  time.Time `json:"time,omitzero"`  // set by the server
-	Until time.Time `json:"until,omitzero"` // of a shelved alarm
-	Note  string    `json:"note,omitempty"`
+	By    string    `json:"by,omitempty"`   // operator who acted; set by the server
+	Time  time.Time `json:"time,omitzero"`  // time of the action; set by the server
+	Until time.Time `json:"until,omitzero"` // time until which the alarm is shelved
+	Note  string    `json:"note,omitempty"` // free text
 }
 
-// Entry is one line of the event log: what became of an alarm, what a program logged, or who did what. The latter are
-// lines of the audit record, of which they have Change, Entity, Text, By and Result.
+// Entry is a line of the event log: a change of an alarm, a message of a program, or an audit record. An audit record
+// sets only change, entity, text, by and result.
 type Entry struct {
-	Schema int       `json:"schema"` // 1
-	ID     string    `json:"id"`     // grows with time
-	Time   time.Time `json:"time"`
-	// raised, worse, better, unstable, cleared, acknowledged, shelved, unshelved, logged
+	Schema int       `json:"schema"` // format version, always 1
+	ID     string    `json:"id"`     // sorts by time
+	Time   time.Time `json:"time"`   // time of the event
+	// Type of the event: raised, worse, better, unstable, cleared, acknowledged, shelved, unshelved, logged, or an
+	// audit action.
 	Change string `json:"change"`
-	Alarm  string `json:"alarm,omitempty"` // id
+	Alarm  string `json:"alarm,omitempty"` // ID of the alarm
 
 	Condition
-	Title  string    `json:"title,omitempty"`
-	Raised time.Time `json:"raised,omitzero"`  // of the alarm
-	By     string    `json:"by,omitempty"`     // whose act it was; empty: nobody's
-	ByName string    `json:"byName,omitempty"` // of the host, if By is one; set when it is read
-	Note   string    `json:"note,omitempty"`
-	Result string    `json:"result,omitempty"` // why an act was refused
-	Name   string    `json:"name,omitempty"`   // of the host, or what else the entity names; set when it is read
+	Title  string    `json:"title,omitempty"`  // title of the alarm or message
+	Raised time.Time `json:"raised,omitzero"`  // time at which the alarm was raised
+	By     string    `json:"by,omitempty"`     // actor that caused the event, if any
+	ByName string    `json:"byName,omitempty"` // name of the actor if it is a host; computed on read
+	Note   string    `json:"note,omitempty"`   // the operator's note
+	Result string    `json:"result,omitempty"` // kind of error, if the action was refused
+	Name   string    `json:"name,omitempty"`   // display name of the host or other entity; computed on read
 }
 
-// HostAlarms is what a host finds wrong, and the body of POST /v1/node/alarms. Each source in it is told whole.
+// HostAlarms is the conditions of a host. Each source in it has its complete set.
 type HostAlarms struct {
-	Schema  int           `json:"schema"` // 1
-	Run     string        `json:"run"`    // of the host's daemon
-	Serial  int64         `json:"serial"` // grows with each request of a run, so that one that arrives late is known
-	Sources []AlarmSource `json:"sources,omitempty"`
-	// of all sources on the host: others have ended. Empty: not known yet
+	Schema int    `json:"schema"` // format version, always 1
+	Run    string `json:"run"`    // ID of the current run of the host's daemon
+	// Increases with each request of a run, so that a late request is detected.
+	Serial  int64         `json:"serial"`
+	Sources []AlarmSource `json:"sources,omitempty"` // sources with their conditions
+	// Names of all sources on the host; the conditions of any other source are cleared. Empty if not determined yet.
 	Names []string  `json:"names,omitempty"`
-	Now   time.Time `json:"now,omitzero"` // by the host's clock, which may be wrong
+	Now   time.Time `json:"now,omitzero"` // send time by the host's clock, which may be wrong
 }
 
-// AlarmSource is everything that one source on a host finds wrong now.
+// AlarmSource is the complete set of conditions of one source on a host.
 type AlarmSource struct {
-	Name  string      `json:"name"`
-	Wrong []Condition `json:"wrong,omitempty"`
+	Name  string      `json:"name"`            // name of the source
+	Wrong []Condition `json:"wrong,omitempty"` // all current conditions
 }
 
-// HostLog is what programs on a host logged, and the body of POST /v1/node/log. What the site has of it already is
-// passed over.
+// HostLog is a batch of messages that programs on a host logged. The site ignores duplicates.
 type HostLog struct {
-	Schema   int       `json:"schema"` // 1
-	Spool    string    `json:"spool"`  // in which the messages are numbered
-	Now      time.Time `json:"now"`    // by the host's clock, which may be wrong
-	Messages []Message `json:"messages"`
+	Schema   int       `json:"schema"`   // format version, always 1
+	Spool    string    `json:"spool"`    // ID of the spool that numbers the messages
+	Now      time.Time `json:"now"`      // send time by the host's clock, which may be wrong
+	Messages []Message `json:"messages"` // messages in the order of their serial numbers
 }
 
-// Message is one that a program on a host logged.
+// Message is a message that a program on a host logged.
 type Message struct {
-	Serial   int64     `json:"serial"` // grows with each message of the spool
-	Time     time.Time `json:"time"`   // by the host's clock
-	Program  string    `json:"program"`
-	Severity Severity  `json:"severity,omitempty"`
-	Title    string    `json:"title,omitempty"`
-	Text     string    `json:"text"`
-	More     int       `json:"more,omitempty"` // messages of the program that were left out before it
+	Serial   int64     `json:"serial"`             // increases with each message of the spool
+	Time     time.Time `json:"time"`               // time by the host's clock
+	Program  string    `json:"program"`            // name of the program
+	Severity Severity  `json:"severity,omitempty"` // optional severity
+	Title    string    `json:"title,omitempty"`    // optional title
+	Text     string    `json:"text"`               // the message
+	// Number of the program's messages that were dropped before this one.
+	More int `json:"more,omitempty"`
 }
 
-// Remark is what an operator saw: an alarm to raise, and the body of POST /v1/alarms; or a message for the event log,
-// and the body of POST /v1/events.
+// ManualReport is an operator's request to raise an alarm or to log an event.
 type Remark struct {
-	Host     string   `json:"host,omitempty"` // that it is about; empty: the site
-	Name     string   `json:"name,omitempty"` // of the alarm, unique on its host
-	Severity Severity `json:"severity,omitempty"`
-	Title    string   `json:"title,omitempty"`
-	Text     string   `json:"text"`             // one sentence
-	Remedy   string   `json:"remedy,omitempty"` // what to do about the alarm; one sentence
+	Host     string   `json:"host,omitempty"`     // name or ID of the affected host; the default is the site
+	Name     string   `json:"name,omitempty"`     // name of the alarm, unique on its host
+	Severity Severity `json:"severity,omitempty"` // the default is major for an alarm, and none for an event
+	Title    string   `json:"title,omitempty"`    // short title
+	Text     string   `json:"text"`               // one sentence
+	Remedy   string   `json:"remedy,omitempty"`   // one sentence on how to fix the fault
 }
 
-// Notice returns what a program would say for it, which is judged alike.
+// Notice returns the equivalent notice of a program, so that both are validated alike.
 func (r *Remark) Notice(verb string) *Notice {
 	return &Notice{Verb: verb, Name: r.Name, Severity: r.Severity, Title: r.Title, Text: r.Text, Remedy: r.Remedy}
 }

@@ -31,7 +31,7 @@ func AuditLabel(action string) string {
 		return "create sign-in link"
 	case "stay signed in to console":
 		return "extend console session"
-	case "go on in console from another address":
+	case "go on in console from another address": // frozen: stored audit action
 		return "move console session to a new address"
 	case "renew authority", "renew authority of controller":
 		return "renew controller CA"

@@ -6,12 +6,12 @@ import (
 	"roost/images"
 )
 
-// ControllerAuthority is the certificate authority of one controller, which the site's root key signs.
+// ControllerAuthority is the intermediate CA of a controller, signed by the site's root key.
 type ControllerAuthority struct {
-	Host        string        `json:"host"` // id
-	Name        string        `json:"name"` // of the host
-	Fingerprint images.Digest `json:"fingerprint"`
-	// PEM; empty until the active controller has reached this one. A renewal reads only this field.
+	Host        string        `json:"host"`        // host ID
+	Name        string        `json:"name"`        // host name
+	Fingerprint images.Digest `json:"fingerprint"` // fingerprint of the CA's public key
+	// CA certificate, PEM; absent until the active controller has contacted this controller.
 	Certificate string    `json:"certificate,omitempty"`
-	Expires     time.Time `json:"expires,omitzero"`
+	Expires     time.Time `json:"expires,omitzero"` // expiry of the certificate
 }

@@ -2,50 +2,47 @@ package api
 
 import "time"
 
-// SiteStatus says how safe a site is.
+// SiteStatus summarizes the redundancy of a site: its store, backups and alarm receivers.
 type SiteStatus struct {
-	Site  string       `json:"site"`
-	Store *StoreStatus `json:"store,omitempty"` // its controllers; nil from a release before
-	// what runs on one host only, and stops with it: kubernetes on controller-0
-	Single []string     `json:"single,omitempty"`
-	Backup BackupStatus `json:"backup"`
-	// when the site was last restored; nil: never
-	Restored *Restoration `json:"restored,omitempty"`
-	// who is told of alarms; nil from a release before
-	Receivers *ReceiverStatus `json:"receivers,omitempty"`
-	// the controller that answers has no quorum; see [StaleHeader]
+	Site  string       `json:"site"`            // name of the site
+	Store *StoreStatus `json:"store,omitempty"` // members of the store; absent in earlier releases
+	// Single points of failure, such as "kubernetes on controller-0".
+	Single    []string        `json:"single,omitempty"`
+	Backup    BackupStatus    `json:"backup"`              // status of backups
+	Restored  *Restoration    `json:"restored,omitempty"`  // most recent restore, if any
+	Receivers *ReceiverStatus `json:"receivers,omitempty"` // number of alarm receivers; absent in earlier releases
+	// The responding controller has no quorum, so the status may be out of date.
 	Stale bool `json:"stale,omitempty"`
 }
 
-// BackupStatus says which copies of a site's store there are.
+// BackupStatus describes the backups of a site's store.
 type BackupStatus struct {
-	Kept    int       `json:"kept"` // copies on the controller
-	Newest  time.Time `json:"newest,omitzero"`
-	Trouble string    `json:"trouble,omitempty"` // why the last copy could not be made
-	// the newest copy that left the controller; nil: none ever did
-	Outside *OutsideBackup `json:"outside,omitempty"`
+	Kept    int            `json:"kept"`              // number of backups on the controller
+	Newest  time.Time      `json:"newest,omitzero"`   // time of the newest backup
+	Trouble string         `json:"trouble,omitempty"` // error of the last backup, if it failed
+	Outside *OutsideBackup `json:"outside,omitempty"` // newest backup that left the controller, if any
 
-	Target        string `json:"target,omitempty"`        // outside the site, as its configuration says
-	TargetTrouble string `json:"targetTrouble,omitempty"` // why the last copy did not get there
+	Target        string `json:"target,omitempty"`        // configured backup target outside the site
+	TargetTrouble string `json:"targetTrouble,omitempty"` // error of the last upload to the target, if it failed
 }
 
-// OutsideBackup is a copy that survives the loss of the controller.
+// OffsiteBackup is a backup that survives the loss of the controller.
 type OutsideBackup struct {
-	Time  time.Time `json:"time"`
-	Where string    `json:"where"` // who fetched it, or the target
+	Time  time.Time `json:"time"`  // time of the backup
+	Where string    `json:"where"` // the operator who downloaded it, or the target
 }
 
-// Restoration says from when a restored site is: what was changed between From and Time is lost.
+// Restoration describes a restore of the site. Changes made between the backup and the restore are lost.
 type Restoration struct {
-	Time     time.Time `json:"time"`
-	From     time.Time `json:"from"`
-	Revision int64     `json:"revision"` // of the store when the backup was made
-	By       string    `json:"by"`       // operator/NAME, or manager/site when nobody asked for it
-	Reason   string    `json:"reason,omitempty"`
-	// compared with the state before; where that was lost, the operators and hosts that have access again. The site's
-	// status omits changes of settings.
+	Time     time.Time `json:"time"`             // time of the restore
+	From     time.Time `json:"from"`             // time of the backup
+	Revision int64     `json:"revision"`         // store revision of the backup
+	By       string    `json:"by"`               // operator/NAME, or manager/site for an automatic restore
+	Reason   string    `json:"reason,omitempty"` // cause of an automatic restore
+	// Differences from the previous state. If that state was lost, the operators and hosts that have access again. The
+	// site status omits changes of settings.
 	Changes []RestoreChange `json:"changes,omitempty"`
 }
 
-// BackupKeyHeader carries the key of an uploaded backup that the controller cannot open by its own.
+// BackupKeyHeader carries the key of an uploaded backup that the controller cannot decrypt with its own key.
 const BackupKeyHeader = "Roost-Backup-Key"

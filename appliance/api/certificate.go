@@ -6,17 +6,16 @@ import (
 	"roost/images"
 )
 
-// ConsoleCertificate is one of the site's own for its web console, which browsers know without being told. It is the
-// body of PUT /v1/site/certificate, of which Chain and Key are read.
+// ConsoleCertificate is a certificate for the web console from a CA that browsers already trust.
 type ConsoleCertificate struct {
-	Schema int    `json:"schema"`        // 1
-	Chain  string `json:"chain"`         // PEM, the console's own first
-	Key    string `json:"key,omitempty"` // PEM; never in an answer
+	Schema int    `json:"schema"`        // format version, always 1
+	Chain  string `json:"chain"`         // certificate chain, PEM, leaf first
+	Key    string `json:"key,omitempty"` // private key, PEM; never in a response
 
-	Names       []string      `json:"names,omitempty"` // DNS names at which the console shows it
-	Issuer      string        `json:"issuer,omitempty"`
-	Expires     time.Time     `json:"expires,omitzero"`
+	Names       []string      `json:"names,omitempty"`       // DNS names for which the console presents it
+	Issuer      string        `json:"issuer,omitempty"`      // name of the issuing CA
+	Expires     time.Time     `json:"expires,omitzero"`      // expiry of the certificate
 	Fingerprint images.Digest `json:"fingerprint,omitempty"` // SHA-256 of the certificate, as browsers show it
-	Installed   time.Time     `json:"installed,omitzero"`
-	By          string        `json:"by,omitempty"` // who installed it
+	Installed   time.Time     `json:"installed,omitzero"`    // time of installation
+	By          string        `json:"by,omitempty"`          // operator who installed it
 }

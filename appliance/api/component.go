@@ -5,44 +5,43 @@ import (
 	"time"
 )
 
-// States of a component's bring-up. A component that cannot go on is Failed, and tried again.
+// States of a component's startup. A component that cannot continue is Failed, and is retried.
 const (
 	Starting State = "starting"
 	Ready    State = "ready"
 )
 
-// Component is how far one component of a host is: Kubernetes, Ceph, OpenStack.
+// Component is the status of a cloud component on a host, such as Kubernetes, Ceph or OpenStack.
 type Component struct {
-	Name   string    `json:"name"`
-	State  State     `json:"state"`            // Starting, Ready or Failed
-	Step   string    `json:"step,omitempty"`   // of its bring-up that is under way, or failed
-	Done   int       `json:"done"`             // steps before it, which hold
-	Steps  int       `json:"steps"`            // of the bring-up in all
-	Reason string    `json:"reason,omitempty"` // why the step does not hold; one sentence
-	Since  time.Time `json:"since,omitzero"`   // of the state
-	Serves bool      `json:"serves,omitempty"` // it is not ready, but does its work
+	Name string `json:"name"` // name of the component
+	// State of the component.
+	State  State     `json:"state" enum:"starting,ready,failed"`
+	Step   string    `json:"step,omitempty"`   // startup step that is running or failed
+	Done   int       `json:"done"`             // number of completed steps
+	Steps  int       `json:"steps"`            // total number of steps
+	Reason string    `json:"reason,omitempty"` // one sentence on why the step is not complete
+	Since  time.Time `json:"since,omitzero"`   // time of the last state change
+	Serves bool      `json:"serves,omitempty"` // the component is not ready, but still provides its service
 }
 
-// CredentialRequest asks the site for access to one component: for certificates over keys that the requester, a host or
-// an operator, made itself. The site derives what else is in a certificate from its name and from who requests it.
+// CredentialRequest requests certificates of a component for keys that the caller, a host or an operator, generated.
+// The site derives the content of a certificate from its name and the caller.
 type CredentialRequest struct {
-	Schema   int               `json:"schema"`             // 1
-	Requests map[string]string `json:"requests,omitempty"` // name of the certificate: request, PEM
-	Seconds  int64             `json:"seconds,omitempty"`  // life of a certificate that somebody asked a controller for
+	Schema   int               `json:"schema"`             // format version, always 1
+	Requests map[string]string `json:"requests,omitempty"` // certificate signing requests by certificate name, PEM
+	Seconds  int64             `json:"seconds,omitempty"`  // requested lifetime of an operator's certificate
 }
 
-// Credentials is the answer to a [CredentialRequest].
+// Credentials gives a host or an operator access to a component.
 type Credentials struct {
-	Schema int `json:"schema"` // 1
-	// where the component's service of the site is reached
-	Address      string            `json:"address,omitempty"`
-	Certificates map[string]string `json:"certificates,omitempty"` // for every request, PEM
-	Authorities  map[string]string `json:"authorities,omitempty"`  // whom to trust for what, PEM
-	// what the hosts that run the component have in common
-	Secrets map[string][]byte `json:"secrets,omitempty"`
+	Schema       int               `json:"schema"`                 // format version, always 1
+	Address      string            `json:"address,omitempty"`      // endpoint of the component's service
+	Certificates map[string]string `json:"certificates,omitempty"` // a certificate for each request, by name, PEM
+	Authorities  map[string]string `json:"authorities,omitempty"`  // CA certificates by purpose, PEM
+	Secrets      map[string][]byte `json:"secrets,omitempty"`      // shared secrets of the component, by name
 }
 
-// Component returns the named component's state; nil when the host does not speak of it.
+// Component returns the status of the named component, or nil if the host does not report it.
 func (h *Host) Component(name string) *Component {
 	if i := slices.IndexFunc(h.Components, func(c Component) bool { return c.Name == name }); i >= 0 {
 		return &h.Components[i]

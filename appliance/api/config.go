@@ -1,15 +1,15 @@
 package api
 
-// ConfigPlan is what a change of the site's configuration, or of one host's, means for the hosts.
+// ConfigPlan is the effect that a change of the site's or a host's configuration would have.
 type ConfigPlan struct {
-	Revision int64            `json:"revision"` // of the configuration that the change was compared with
-	Hosts    []HostConfigPlan `json:"hosts"`    // in the order of their names
+	Revision int64            `json:"revision"` // revision that the change was compared with
+	Hosts    []HostConfigPlan `json:"hosts"`    // effect on each host, sorted by name
 
-	Changes  []FieldChange `json:"changes,omitempty"`  // of what only the site has: the backup target
-	Warnings []string      `json:"warnings,omitempty"` // about the site; they do not prevent the change
+	Changes  []FieldChange `json:"changes,omitempty"`  // changes of site-only settings, such as the backup target
+	Warnings []string      `json:"warnings,omitempty"` // warnings about the site; they do not block the change
 }
 
-// ByHosts returns each of the lines that the hosts of a plan have once, in order, and the names of the hosts of each.
+// ByHosts groups hosts by line: it returns the distinct lines in order, and the names of the hosts that have each.
 func (p *ConfigPlan) ByHosts(linesOf func(*HostConfigPlan) []string) (lines []string, hosts map[string][]string) {
 	hosts = map[string][]string{}
 	for i := range p.Hosts {
@@ -23,39 +23,40 @@ func (p *ConfigPlan) ByHosts(linesOf func(*HostConfigPlan) []string) (lines []st
 	return lines, hosts
 }
 
-// HostConfigPlan is what changes on one host.
+// HostConfigPlan is the effect of a configuration change on one host.
 type HostConfigPlan struct {
-	ID      string        `json:"id"`
-	Name    string        `json:"name"`
-	Changes []FieldChange `json:"changes,omitempty"`
-	// fields in which the host keeps a value of its own, whatever the site's
+	ID      string        `json:"id"`                // host ID
+	Name    string        `json:"name"`              // host name
+	Changes []FieldChange `json:"changes,omitempty"` // settings that change on the host
+	// Settings that the host overrides, so that the site's value does not apply.
 	Own []string `json:"own,omitempty"`
 
-	Removed  []string        `json:"removed,omitempty"` // those of Own that the site sets and the host does not have
-	Restarts []ConfigRestart `json:"restarts,omitempty"`
-	Warnings []string        `json:"warnings,omitempty"` // they do not prevent the change
+	Removed  []string        `json:"removed,omitempty"`  // overrides that unset a value of the site
+	Restarts []ConfigRestart `json:"restarts,omitempty"` // services that the change interrupts
+	Warnings []string        `json:"warnings,omitempty"` // warnings about the host; they do not block the change
 }
 
-// ConfigRestart is a service that a change of configuration restarts, reloads or stops.
+// ConfigRestart is a service that a configuration change restarts, reloads or stops.
 type ConfigRestart struct {
-	Unit       string `json:"unit"`
-	Action     string `json:"action"`     // restart, reload or stop
-	Interrupts string `json:"interrupts"` // what users notice
+	Unit string `json:"unit"` // systemd unit
+	// Action on the unit.
+	Action     string `json:"action" enum:"restart,reload,stop"`
+	Interrupts string `json:"interrupts"` // impact on users
 }
 
 func (r ConfigRestart) String() string {
 	return r.Action + " " + r.Unit + ", which interrupts " + r.Interrupts
 }
 
-// FieldChange is another value of one field, without passwords.
+// FieldChange is a change of one setting. Passwords are not shown.
 type FieldChange struct {
-	Field  string `json:"field"`            // with the groups it is in: kubernetes.kubelet.maxPods
-	Before any    `json:"before,omitempty"` // absent when the field was not set
-	After  any    `json:"after,omitempty"`  // absent when the field is no longer set
+	Field  string `json:"field"`            // path of the setting, such as kubernetes.kubelet.maxPods
+	Before any    `json:"before,omitempty"` // old value; absent if it was not set
+	After  any    `json:"after,omitempty"`  // new value; absent if it is no longer set
 }
 
-// FollowRequest names fields in which a host gives up its own value for the site's.
+// FollowRequest names the overrides of a host that are reset to the site's values.
 type FollowRequest struct {
-	// as in [HostConfigPlan]; a group stands for all that is in it, and all for everything
+	// Paths of settings; a group includes all of its settings, and "all" means every override.
 	Fields []string `json:"fields"`
 }

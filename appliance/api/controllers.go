@@ -1,20 +1,20 @@
 package api
 
-// AuthorityRequest is what a machine that waits for approval asks for, should it become a controller. The holder of the
-// site's root key answers it with a certificate, which is sent as [Approval.Authority].
+// AuthorityRequest is a discovered machine's request for a controller CA. The holder of the site's root key signs it,
+// and sends the certificate with the approval.
 type AuthorityRequest struct {
-	Schema  int    `json:"schema"`  // 1
-	Host    string `json:"host"`    // id, which the certificate names
-	Node    string `json:"node"`    // certificate request of the machine's node key, PEM
-	Request string `json:"request"` // certificate request of the authority's key, PEM
-	Proof   []byte `json:"proof"`   // signature of the node key over Request
+	Schema  int    `json:"schema"`  // format version, always 1
+	Host    string `json:"host"`    // host ID, which the certificate names
+	Node    string `json:"node"`    // certificate signing request of the node key, PEM
+	Request string `json:"request"` // certificate signing request of the CA key, PEM
+	Proof   []byte `json:"proof"`   // signature of the node key over request
 }
 
-// Handover asks the active controller to let another one take its place, and is the body of POST /v1/site/handover. The
-// answer has all fields.
+// Handover is a request to switch over to another controller, and its result.
 type Handover struct {
-	Host  string `json:"host,omitempty"`  // that becomes active, by name or id; the site chooses one when empty
-	Check bool   `json:"check,omitempty"` // only say whether it is possible
-	From  string `json:"from,omitempty"`  // set by the server: name of the host that was active
-	URL   string `json:"url,omitempty"`   // set by the server: of the API on the new one
+	// Name or ID of the controller that becomes active; by default the site chooses one.
+	Host  string `json:"host,omitempty"`
+	Check bool   `json:"check,omitempty"` // change nothing, and only check that a switchover is possible
+	From  string `json:"from,omitempty"`  // name of the previously active controller; set by the server
+	URL   string `json:"url,omitempty"`   // API URL of the new active controller; set by the server
 }

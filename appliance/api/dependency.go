@@ -11,8 +11,8 @@ func (c Component) Family() string {
 	return family
 }
 
-// WaitsFor returns the other host whose control planes explain all of these failed health gates, because it is offline
-// or they are not ready there. It returns nil if a gate fails for another reason, or none fails.
+// WaitsFor returns the other host that explains all of these failed health gates, because it runs the components'
+// control planes and is offline or not ready. It returns nil if a gate fails for another reason, or none fails.
 func (h *Host) WaitsFor(findings []Finding, hosts []*Host) *Host {
 	at := slices.IndexFunc(hosts, func(other *Host) bool { return other.Phase == InService && other.HoldsComponents() })
 	if at < 0 || hosts[at].ID == h.ID {

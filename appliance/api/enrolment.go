@@ -7,46 +7,47 @@ import (
 	"roost/images"
 )
 
-// Enrolment is what an unknown machine tells the site: public facts only. The TLS connection that carries it is made
-// with the same key as the request for a certificate.
+// Enrollment is an unknown machine's request to join the site; it contains only public facts. The TLS connection must
+// use the same key as the certificate request.
 type Enrolment struct {
-	Schema  int    `json:"schema"`  // 1
-	Request string `json:"request"` // certificate request of the node key, PEM
-	// certificate request of another key, PEM; used only if the machine becomes a controller
+	Schema  int    `json:"schema"`  // format version, always 1
+	Request string `json:"request"` // certificate signing request of the node key, PEM
+	// Certificate signing request of a CA key, PEM; used only if the machine becomes a controller.
 	Authority string `json:"authority,omitempty"`
-	// 32 random bytes in hexadecimal, fresh for every boot; the grant repeats it
-	Nonce      string        `json:"nonce"`
-	Origin     string        `json:"origin"`
-	Release    images.Digest `json:"release,omitempty"` // what it booted
-	BootMAC    string        `json:"bootMAC,omitempty"`
-	Address    string        `json:"address,omitempty"`
-	BootID     string        `json:"bootID,omitempty"`
-	SecureBoot string        `json:"secureBoot,omitempty"`
-	Vitals     *Vitals       `json:"vitals,omitempty"`
-	Inventory  Inventory     `json:"inventory"`
+	// 32 random bytes in hexadecimal, new for every boot; the grant repeats them.
+	Nonce   string        `json:"nonce"`
+	Origin  string        `json:"origin"`            // source of the current boot: disk, network, iso, container
+	Release images.Digest `json:"release,omitempty"` // digest of the booted release
+	BootMAC string        `json:"bootMAC,omitempty"` // MAC address of the boot interface
+	Address string        `json:"address,omitempty"` // IP address of the boot interface
+	BootID  string        `json:"bootID,omitempty"`  // boot ID of the running kernel
+	// State of Secure Boot.
+	SecureBoot string    `json:"secureBoot,omitempty" enum:"enabled,disabled,setup,unsupported"`
+	Vitals     *Vitals   `json:"vitals,omitempty"` // memory use and boot times
+	Inventory  Inventory `json:"inventory"`        // hardware of the machine
 
-	// signature of the node key over Authority; releases that cannot join other controllers give none
+	// Signature of the node key over authority; absent in releases that cannot join other controllers.
 	Proof []byte `json:"proof,omitempty"`
 }
 
-// Grant is the site's signed answer to an enrolment. Document is the JSON of an [Assignment], byte for byte as signed.
+// Grant is the site's signed response to an enrollment.
 type Grant struct {
-	Document  []byte `json:"document"`
-	Signature []byte `json:"signature"` // ASN.1 ECDSA over SHA-256 of a fixed prefix and Document
-	Chain     string `json:"chain"`     // PEM: the signing CA first, up to but without the root
+	Document  []byte `json:"document"`  // JSON of the assignment, byte for byte as signed
+	Signature []byte `json:"signature"` // ASN.1 ECDSA over the SHA-256 of a fixed prefix and document
+	Chain     string `json:"chain"`     // CA chain, PEM: the signing CA first, without the root
 }
 
-// Assignment makes a machine a host of the site. Node key, nonce, host, disk, release and time are bound by the grant's
-// signature, so no part can be replayed to another machine or another boot.
+// Assignment makes a machine a host of the site. The grant's signature binds node key, nonce, host, disk, release and
+// time, so no part can be replayed to another machine or boot.
 type Assignment struct {
-	// 1; 2 with Restore, 3 with JoinAuthority: earlier releases would pass over them
+	// Format version: 1; 2 with Restore and 3 with JoinAuthority, which earlier releases would ignore.
 	Schema      int           `json:"schema"`
 	Site        string        `json:"site"`
 	Root        string        `json:"root"` // root CA certificate, PEM
-	Host        string        `json:"host"` // id
+	Host        string        `json:"host"` // host ID
 	Name        string        `json:"name"`
 	Personality Personality   `json:"personality"`
-	Fingerprint images.Digest `json:"fingerprint"` // of the node key
+	Fingerprint images.Digest `json:"fingerprint"` // fingerprint of the node key
 	Nonce       string        `json:"nonce"`
 	Disk        string        `json:"disk"`
 	Wipe        bool          `json:"wipe,omitempty"`
@@ -55,20 +56,19 @@ type Assignment struct {
 	Registry    string        `json:"registry"`   // base URL of the registry that has it
 	Controllers []string      `json:"controllers"`
 	Certificate string        `json:"certificate"` // PEM chain of the node: leaf first, without the root
-	// PEM: the intermediate CA of a new controller, over the key it asked for
+	// Intermediate CA certificate of a new controller, for the key that it requested, PEM.
 	Authority string `json:"authority,omitempty"`
 	// "fingerprint name role"; given to the first controller only
 	Operators []string    `json:"operators,omitempty"`
 	Config    spec.Config `json:"config"`
 	Time      time.Time   `json:"time"`
 
-	// authorities of the first controllers before this one, by fingerprint
-	Retired []images.Digest `json:"retired,omitempty"`
-	// the controller begins with the site's backup, which it fetches while it is installed
+	Retired []images.Digest `json:"retired,omitempty"` // fingerprints of the CAs of earlier first controllers
+	// The controller starts from the site's backup, which it downloads during installation.
 	Restore bool `json:"restore,omitempty"`
 
-	// PEM: the intermediate CA of a controller that joins others. It is not in Authority, because a release that knows
-	// one controller only would found another site with that.
+	// Intermediate CA certificate of a controller that joins others, PEM. It is separate from Authority, with which a
+	// single-controller release would bootstrap a second site.
 	JoinAuthority string `json:"joinAuthority,omitempty"`
 	Later         bool   `json:"later,omitempty"` // see Host.Later
 }
@@ -76,23 +76,24 @@ type Assignment struct {
 // HoldsComponents reports whether the machine runs the control planes of the site's components.
 func (a *Assignment) HoldsComponents() bool { return a.Personality.RunsControlPlane() && !a.Later }
 
-// Adoption is how a host asks a site to take it back as it is. The site was restored from a backup that is older than
-// the host.
+// Adoption is a host's request for readmission without reinstallation, after the site was restored from a backup that
+// is older than the host.
 type Adoption struct {
-	Schema      int         `json:"schema"` // 1
-	Name        string      `json:"name"`
-	Personality Personality `json:"personality"`
-	Disk        string      `json:"disk,omitempty"` // that it was installed to
-	Config      spec.Config `json:"config"`         // the committed one
-	Report      Report      `json:"report"`         // with the inventory
+	Schema      int         `json:"schema"`         // format version, always 1
+	Name        string      `json:"name"`           // host name
+	Personality Personality `json:"personality"`    // role of the host
+	Disk        string      `json:"disk,omitempty"` // disk that the host is installed on
+	Config      spec.Config `json:"config"`         // committed configuration
+	Report      Report      `json:"report"`         // current status, with the inventory
 }
 
-// Report is the status that a host sends to the active controller with every heartbeat. Like [Host], it has a section
-// for each manager.
+// Report is the status that a host sends to the active controller with every heartbeat.
+//
+// Like [Host], it has a section for each manager.
 type Report struct {
-	Schema int       `json:"schema"`        // always 1
+	Schema int       `json:"schema"`        // format version, always 1
 	Time   time.Time `json:"time,omitzero"` // send time by the host's clock
-	Phase  Phase     `json:"phase"`         // Installing, Installed or InService
+	Phase  Phase     `json:"phase"`         // lifecycle phase: installing, installed or in-service
 	// Supports lists the features of the running release, such as lock and shutdown. Each agent adds its own.
 	Supports []string `json:"supports,omitempty"`
 
@@ -105,14 +106,15 @@ type Report struct {
 
 // HostReport is the host manager's section of a [Report].
 type HostReport struct {
-	BootID     string   `json:"bootID"`               // boot ID of the running kernel
-	Origin     string   `json:"origin,omitempty"`     // source of the current boot: disk, network, iso, container
-	SecureBoot string   `json:"secureBoot,omitempty"` // enabled, disabled, setup, unsupported
-	Addresses  []string `json:"addresses,omitempty"`  // IP addresses
-	PublicKey  []byte   `json:"publicKey,omitempty"`  // node key in PKIX form, if the host can read encrypted records
+	BootID string `json:"bootID"`           // boot ID of the running kernel
+	Origin string `json:"origin,omitempty"` // source of the current boot: disk, network, iso, container
+	// State of Secure Boot.
+	SecureBoot string   `json:"secureBoot,omitempty" enum:"enabled,disabled,setup,unsupported"`
+	Addresses  []string `json:"addresses,omitempty"` // IP addresses
+	PublicKey  []byte   `json:"publicKey,omitempty"` // node key in PKIX form, if the host can read encrypted records
 
 	Healthy bool `json:"healthy"` // all health gates pass
-	// Serves is true if every failing health gate belongs to a component that is still in service.
+	// Every failing health gate belongs to a component that is still in service.
 	Serves    bool       `json:"serves,omitempty"`
 	Reason    string     `json:"reason,omitempty"`    // the failing health gate, or another problem
 	Findings  []Finding  `json:"findings,omitempty"`  // failed health gates, failed units and disk problems
@@ -125,7 +127,7 @@ type HostReport struct {
 	Left      []string `json:"left,omitempty"`      // workloads that remain on the host despite the lock
 }
 
-// AddReason adds a sentence to what does not work.
+// AddReason appends a sentence to Reason.
 func (r *Report) AddReason(text string) {
 	if r.Reason != "" {
 		text = r.Reason + "; " + text
@@ -133,17 +135,19 @@ func (r *Report) AddReason(text string) {
 	r.Reason = text
 }
 
-// Peer is another host of the site, which reported a moment ago.
+// Peer is another host of the site that was seen recently.
 type Peer struct {
-	Host      string   `json:"host"` // id
-	Name      string   `json:"name"`
-	Addresses []string `json:"addresses"`
+	Host      string   `json:"host"`      // host ID
+	Name      string   `json:"name"`      // host name
+	Addresses []string `json:"addresses"` // IP addresses
 }
 
-// Orders is the desired state of one host, sent in response to its [Report]. It is declarative, so a lost or repeated
-// response is harmless. Like [Host], it has a section for each manager.
+// Orders is the desired state of one host, sent in response to its report. It is declarative, so a lost or repeated
+// response is harmless.
+//
+// Like [Host], it has a section for each manager.
 type Orders struct {
-	Schema int    `json:"schema"` // always 1
+	Schema int    `json:"schema"` // format version, always 1
 	Host   string `json:"host"`   // host ID
 	Beat   int    `json:"beat"`   // milliseconds until the next report is due
 	// Epoch is the epoch of the responding controller. A host ignores orders with an epoch below the highest it has
@@ -161,6 +165,6 @@ type Orders struct {
 type HostOrders struct {
 	Restart  *Restart `json:"restart,omitempty"`  // restart request; the host acts once on each ID
 	Shutdown *Restart `json:"shutdown,omitempty"` // shutdown request; the host acts once on each ID
-	Lock     *Lock    `json:"lock,omitempty"`     // administrative lock; nil if workloads may run
+	Lock     *Lock    `json:"lock,omitempty"`     // administrative lock; absent if workloads may run
 	Renew    bool     `json:"renew,omitempty"`    // request a new certificate now
 }

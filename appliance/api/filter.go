@@ -8,26 +8,25 @@ import (
 	"time"
 )
 
-// Filter chooses from a list by words, as people type them: host:worker-0 -kind:link-slow since:2d. Each word must
-// hold, and one after a minus must not. A value that ends with * holds for what begins so. A word without a key is
-// looked for in all texts.
+// Filter selects items by search terms, such as host:worker-0 -kind:link-slow since:2d. All terms must match, and a
+// leading minus negates one. A trailing * matches a prefix. A term without a key searches all texts.
 type Filter struct {
-	Since time.Time // only what is not older; zero: all
-	words []filterWord
+	Since time.Time // earliest time; zero: no limit
+	terms []filterTerm
 }
 
-type filterWord struct {
+type filterTerm struct {
 	not        bool
-	key, value string // in small letters
+	key, value string // lowercase
 }
 
-// Keys of the words that choose alarms and events.
+// Keys of the filter terms for alarms and events.
 var (
 	AlarmKeys = []string{"host", "kind", "severity", "by", "cause"}
 	EntryKeys = []string{"host", "kind", "severity", "by", "change"}
 )
 
-// ParseFilter reads the words of a filter, which may have these keys, and since.
+// ParseFilter parses a filter whose terms may have the given keys, or since.
 func ParseFilter(text string, now time.Time, keys []string) (f Filter, err error) {
 	for _, field := range strings.Fields(strings.ToLower(text)) {
 		value, not := strings.CutPrefix(field, "-")
@@ -36,25 +35,25 @@ func ParseFilter(text string, now time.Time, keys []string) (f Filter, err error
 		case value == "":
 			continue
 		case !keyed:
-			f.words = append(f.words, filterWord{not, "", value})
+			f.terms = append(f.terms, filterTerm{not, "", value})
 		case key == "since" && !not:
-			if f.Since, err = moment(rest, now); err != nil {
+			if f.Since, err = parseSince(rest, now); err != nil {
 				return Filter{}, err
 			}
 		case rest == "" || !slices.Contains(keys, key):
 			problem := Invalid.Errorf("cannot filter by %q", field)
 			problem.Hint = "use " + strings.Join(keys, ":, ") +
-				": or since: with a value, such as since:2d, or a word that is to be found"
+				": or since: with a value, such as since:2d, or a word to search for"
 			return Filter{}, problem
 		default:
-			f.words = append(f.words, filterWord{not, key, rest})
+			f.terms = append(f.terms, filterTerm{not, key, rest})
 		}
 	}
 	return f, nil
 }
 
-// moment returns the time that 2d, 3h or 2026-12-20 means.
-func moment(text string, now time.Time) (time.Time, error) {
+// parseSince returns the time that 2d, 3h or 2026-12-20 denotes.
+func parseSince(text string, now time.Time) (time.Time, error) {
 	if day, err := time.ParseInLocation(time.DateOnly, text, now.Location()); err == nil {
 		return day, nil
 	}
@@ -70,27 +69,27 @@ func moment(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, problem
 }
 
-// Empty reports whether the filter chooses everything.
-func (f Filter) Empty() bool { return len(f.words) == 0 && f.Since.IsZero() }
+// Empty reports whether the filter matches everything.
+func (f Filter) Empty() bool { return len(f.terms) == 0 && f.Since.IsZero() }
 
-// Matches reports whether the filter chooses an object, of which value returns what a key means, and for an empty key
-// all texts.
+// Matches reports whether the filter matches an object. The value function returns the object's value for a key, or
+// all of its texts for the empty key.
 func (f Filter) Matches(value func(key string) string) bool {
-	for _, w := range f.words {
+	for _, w := range f.terms {
 		have := strings.ToLower(value(w.key))
-		start, open := strings.CutSuffix(w.value, "*")
-		holds := have == w.value || open && strings.HasPrefix(have, start)
+		start, wildcard := strings.CutSuffix(w.value, "*")
+		matched := have == w.value || wildcard && strings.HasPrefix(have, start)
 		if w.key == "" {
-			holds = strings.Contains(have, w.value)
+			matched = strings.Contains(have, w.value)
 		}
-		if holds == w.not {
+		if matched == w.not {
 			return false
 		}
 	}
 	return true
 }
 
-// MatchesAlarm reports whether the filter chooses an alarm as people read it.
+// MatchesAlarm reports whether the filter matches an alarm whose display fields are set.
 func (f Filter) MatchesAlarm(a *Alarm) bool {
 	return !a.Raised.Before(f.Since) && f.Matches(func(key string) string {
 		switch key {
@@ -98,7 +97,7 @@ func (f Filter) MatchesAlarm(a *Alarm) bool {
 			if a.Acknowledged == nil {
 				return ""
 			}
-			return who(a.Acknowledged.By)
+			return actorName(a.Acknowledged.By)
 		case "cause":
 			return a.Cause
 		}
@@ -106,12 +105,12 @@ func (f Filter) MatchesAlarm(a *Alarm) bool {
 	})
 }
 
-// MatchesEntry reports whether the filter chooses a line of the event log as people read it.
+// MatchesEntry reports whether the filter matches an event whose display fields are set.
 func (f Filter) MatchesEntry(e *Entry) bool {
 	return !e.Time.Before(f.Since) && f.Matches(func(key string) string {
 		switch key {
 		case "by":
-			return who(e.By)
+			return actorName(e.By)
 		case "change":
 			return e.Change
 		case "":
@@ -134,5 +133,5 @@ func (c *Condition) value(key, name, title string) string {
 	return cmp.Or(title, c.Kind) + " " + name + " " + c.Text
 }
 
-// who returns the name in operator/anna.
-func who(actor string) string { return actor[strings.LastIndex(actor, "/")+1:] }
+// actorName returns the name in an actor: anna for operator/anna.
+func actorName(actor string) string { return actor[strings.LastIndex(actor, "/")+1:] }

@@ -43,7 +43,7 @@ func FuzzFilter(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		filter, err := ParseFilter(text, now, EntryKeys)
 		opposite, refused := ParseFilter("-"+text, now, EntryKeys)
-		if err != nil || refused != nil || len(filter.words) != 1 || filter.words[0].not || !filter.Since.IsZero() {
+		if err != nil || refused != nil || len(filter.terms) != 1 || filter.terms[0].not || !filter.Since.IsZero() {
 			return
 		}
 		e := &Entry{Time: now, Name: "worker-0"}
@@ -65,7 +65,7 @@ func TestOversee(t *testing.T) {
 	}
 	alarms[200].Severity, alarms[1].Cause = Critical, "a200"
 	alarms[3].Shelved, alarms[5].State = &Mark{Until: now.Add(time.Hour)}, Ended
-	all := Oversee(alarms, ShowStanding, Filter{}, 0, 100, now)
+	all := Oversee(alarms, ShowActive, Filter{}, 0, 100, now)
 	if all.Standing[Minor] != 246 || all.Urgent != 1 || all.Shelved != 1 || all.Ended != 1 || all.Worst.ID != "a200" ||
 		all.Hosts["1"] != 124 || all.Found != 247 || len(all.Items) != 100 || all.Items[0].ID != "a200" ||
 		all.Follow["a200"] != 1 {
@@ -75,7 +75,7 @@ func TestOversee(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	last := Oversee(alarms, ShowStanding, odd, 900, 100, now)
+	last := Oversee(alarms, ShowActive, odd, 900, 100, now)
 	ids := []string{last.Items[0].ID, last.Items[len(last.Items)-1].ID}
 	if last.From != 100 || last.Found != 122 || last.Standing[Minor] != 246 ||
 		!slices.Equal(ids, []string{"a207", "a249"}) {

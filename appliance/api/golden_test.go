@@ -20,24 +20,60 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 // TestGolden holds the JSON of every type that is stored or crosses a wire. A changed golden file means that running
 // sites hold records the new code reads differently: add fields, never rename or retype them.
 func TestGolden(t *testing.T) {
-	values := []any{
-		&Administration{}, &Administered{}, &Health{},
-		&Host{}, &Inventory{}, &Release{}, &Update{}, &Despite{}, &Site{}, &spec.Config{}, &Record{}, &Event{},
-		&List[Record]{},
-		&Approval{}, &Enrolment{}, &Grant{}, &Assignment{}, &Report{}, &Orders{}, &Problem{}, &CredentialRequest{},
-		&Credentials{}, &Operator{}, &JournalQuery{}, &JournalRequest{}, &JournalLine{},
-		&SiteStatus{}, &ConfigPlan{}, &spec.SiteConfig{}, &spec.SiteRevision{}, &spec.Difference{},
-		&VoteRequest{}, &Membership{}, &Vote{}, &StoreStatus{},
-		&AuthorityRequest{}, &Handover{}, &Adoption{},
-		&Alarm{}, &Mark{}, &Entry{}, &HostAlarms{}, &HostLog{}, &Remark{}, &Overview{},
-		&Receiver{}, &Notification{},
-		&Ticket{}, &Session{}, &ConsoleCertificate{}, &ControllerAuthority{},
+	values := map[string]any{
+		"Administered":        &Administered{},
+		"Administration":      &Administration{},
+		"Adoption":            &Adoption{},
+		"Alarm":               &Alarm{},
+		"Approval":            &Approval{},
+		"Assignment":          &Assignment{},
+		"AuthorityRequest":    &AuthorityRequest{},
+		"ConfigPlan":          &ConfigPlan{},
+		"ConsoleCertificate":  &ConsoleCertificate{},
+		"ControllerAuthority": &ControllerAuthority{},
+		"CredentialRequest":   &CredentialRequest{},
+		"Credentials":         &Credentials{},
+		"Despite":             &Despite{},
+		"Enrolment":           &Enrolment{},
+		"Entry":               &Entry{},
+		"Event":               &Event{},
+		"Grant":               &Grant{},
+		"Handover":            &Handover{},
+		"Health":              &Health{},
+		"Host":                &Host{},
+		"HostAlarms":          &HostAlarms{},
+		"HostLog":             &HostLog{},
+		"Inventory":           &Inventory{},
+		"JournalLine":         &JournalLine{},
+		"JournalQuery":        &JournalQuery{},
+		"JournalRequest":      &JournalRequest{},
+		"List":                &List[Record]{},
+		"Mark":                &Mark{},
+		"Membership":          &Membership{},
+		"Notification":        &Notification{},
+		"Operator":            &Operator{},
+		"Orders":              &Orders{},
+		"Overview":            &Overview{},
+		"Problem":             &Problem{},
+		"Receiver":            &Receiver{},
+		"Record":              &Record{},
+		"Release":             &Release{},
+		"Remark":              &Remark{},
+		"Report":              &Report{},
+		"Session":             &Session{},
+		"Site":                &Site{},
+		"SiteStatus":          &SiteStatus{},
+		"StoreStatus":         &StoreStatus{},
+		"Ticket":              &Ticket{},
+		"Update":              &Update{},
+		"Vote":                &Vote{},
+		"VoteRequest":         &VoteRequest{},
+		"Config":              &spec.Config{},
+		"Difference":          &spec.Difference{},
+		"SiteConfig":          &spec.SiteConfig{},
+		"SiteRevision":        &spec.SiteRevision{},
 	}
-	for _, v := range values {
-		name := reflect.TypeOf(v).Elem().Name()
-		if _, list := v.(*List[Record]); list {
-			name = "List"
-		}
+	for name, v := range values {
 		t.Run(name, func(t *testing.T) {
 			n := 0
 			fill(reflect.ValueOf(v).Elem(), &n)

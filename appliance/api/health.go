@@ -10,20 +10,22 @@ const (
 	ReleaseFinding   = "release"
 )
 
-// Finding is one thing on a host that needs attention.
+// Finding is a problem on a host that needs attention.
 type Finding struct {
-	Kind    string `json:"kind"` // host, gate, component, unit, disk or release
-	Name    string `json:"name"`
-	Problem string `json:"problem"`        // what is wrong; one sentence
-	Next    string `json:"next,omitempty"` // what to do; hosts leave it to the site
+	// Type of the affected object.
+	Kind    string `json:"kind" enum:"host,gate,component,unit,disk,release"`
+	Name    string `json:"name"`           // name of the affected object
+	Problem string `json:"problem"`        // one sentence that describes the problem
+	Next    string `json:"next,omitempty"` // suggested next step; set by the site, not by hosts
 
-	Alarm    string   `json:"alarm,omitempty"`    // id of the alarm that reports it; hosts leave it to the site
-	Severity Severity `json:"severity,omitempty"` // of that alarm
+	Alarm    string   `json:"alarm,omitempty"`    // ID of the corresponding alarm; set by the site
+	Severity Severity `json:"severity,omitempty"` // severity of that alarm
 }
 
-// Health is all that needs attention on a host.
+// Health lists the problems of a host.
 type Health struct {
-	Host         string    `json:"host"` // name
-	Availability State     `json:"availability"`
-	Findings     []Finding `json:"findings"` // empty: nothing
+	Host string `json:"host"` // host name
+	// ITU-T X.731 availability status.
+	Availability State     `json:"availability" enum:"offline,online,starting,available,degraded,failed"`
+	Findings     []Finding `json:"findings"` // empty if the host is healthy
 }

@@ -6,31 +6,34 @@ import (
 	"time"
 )
 
-// Priorities are the names of a journal's priorities, the gravest first (syslog(3)).
+// Priorities returns the names of the journal priorities, most severe first (syslog(3)).
 func Priorities() []string {
 	return []string{"emerg", "alert", "crit", "err", "warning", "notice", "info", "debug"}
 }
 
-// JournalQuery says which lines of a host's journal are wanted. It is the body of POST /v1/hosts/{host}/journal, whose
-// answer is one [JournalLine] of JSON after the other, oldest first.
+// JournalQuery selects entries of a host's journal.
 type JournalQuery struct {
-	Units     []string  `json:"units,omitempty"`     // names or patterns of systemd units; every unit when empty
-	Component string    `json:"component,omitempty"` // instead of units: kubernetes, ceph, openstack, roost or kernel
-	Priority  string    `json:"priority,omitempty"`  // this one and graver ones; all when empty
-	Since     time.Time `json:"since,omitzero"`
-	Lines     int       `json:"lines,omitempty"`  // the last so many; all when 0
-	Follow    bool      `json:"follow,omitempty"` // then those that come
+	// Names or patterns of systemd units, at most 32; the default is all.
+	Units []string `json:"units,omitempty"`
+	// Alternative to units: kubernetes, ceph, openstack, roost or kernel.
+	Component string `json:"component,omitempty"`
+	// Least severe priority to include; the default is all.
+	Priority string    `json:"priority,omitempty" enum:"emerg,alert,crit,err,warning,notice,info,debug"`
+	Since    time.Time `json:"since,omitzero"` // earliest time to include
+	// Number of most recent entries, at most 10000; the default is all.
+	Lines  int  `json:"lines,omitempty"`
+	Follow bool `json:"follow,omitempty"` // keep streaming new entries
 }
 
-// Validate checks the query without knowing the host.
+// Validate checks the query independently of the host.
 func (q *JournalQuery) Validate() error {
-	const most = 10000 // lines; they are held in the host's memory
+	const maxLines = 10000 // the host buffers them in memory
 	switch {
 	case q.Priority != "" && !slices.Contains(Priorities(), q.Priority):
 		return Invalid.Errorf("cannot read journal: priority %q is not one of %s",
 			q.Priority, strings.Join(Priorities(), ", "))
-	case q.Lines < 0 || q.Lines > most:
-		return Invalid.Errorf("cannot read journal: %d lines are not between 0 and %d", q.Lines, most)
+	case q.Lines < 0 || q.Lines > maxLines:
+		return Invalid.Errorf("cannot read journal: %d lines are not between 0 and %d", q.Lines, maxLines)
 	case q.Component != "" && len(q.Units) > 0:
 		return Invalid.Errorf("cannot read journal: want units or a component, not both")
 	case len(q.Units) > 32:
@@ -45,19 +48,20 @@ func (q *JournalQuery) Validate() error {
 	return nil
 }
 
-// JournalRequest asks a host for lines of its journal.
+// JournalRequest asks a host to send entries of its journal.
 type JournalRequest struct {
-	ID    string       `json:"id"`
-	Query JournalQuery `json:"query"`
+	ID    string       `json:"id"`    // ID of the request
+	Query JournalQuery `json:"query"` // entries to send
 }
 
 // JournalLine is one entry of a host's journal.
 type JournalLine struct {
-	Time     time.Time `json:"time,omitzero"`
-	Unit     string    `json:"unit,omitempty"`
-	Source   string    `json:"source,omitempty"` // program
-	PID      int       `json:"pid,omitempty"`
-	Priority string    `json:"priority,omitempty"` // as the text itself says where the program gave none
-	Message  string    `json:"message,omitempty"`  // as written, line feeds and control characters included
-	Cut      string    `json:"cut,omitempty"`      // in the last line, instead of all else: why there is no more
+	Time     time.Time `json:"time,omitzero"`      // time of the entry
+	Unit     string    `json:"unit,omitempty"`     // systemd unit
+	Source   string    `json:"source,omitempty"`   // name of the program
+	PID      int       `json:"pid,omitempty"`      // process ID
+	Priority string    `json:"priority,omitempty"` // syslog priority; parsed from the text if the program set none
+	Message  string    `json:"message,omitempty"`  // raw text, including newlines and control characters
+	// Reason why the stream was truncated; set only in the last line, which has no other field.
+	Cut string `json:"cut,omitempty"`
 }

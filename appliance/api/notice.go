@@ -12,35 +12,34 @@ import (
 	"unicode/utf8"
 )
 
-// NoticeSocket is where programs on a host send notices.
+// NoticeSocket is the socket to which programs on a host send notices.
 const NoticeSocket = "/run/roost/alarm"
 
-// Notice is what a program on a host says to the daemon there: that something is wrong, or is well again, or happened;
-// or a question.
+// Notice is a message from a program to the daemon on its host. It raises, clears or lists alarms, or logs an event.
 //
-// It is written as lines of KEY=VALUE, as sd_notify has them, and ends with an empty line or the end of the stream. A
-// value goes to the end of its line and is not quoted:
+// It consists of KEY=VALUE lines, as in sd_notify, and ends with an empty line or the end of the stream. A value
+// extends to the end of its line and is not quoted:
 //
 //	RAISE=backup-failed
 //	SEVERITY=major
-//	TEXT=the backup of last night ended with status 3
+//	TEXT=last night's backup exited with status 3
 //
-// The answer to each notice is a line: OK, or ERROR= and what is wrong with it. That to LIST has the alarms before it,
-// as the notices that raise them.
+// The response to each notice is one line: OK, or ERROR= and the reason. The response to LIST is preceded by the
+// alarms, encoded as the notices that would raise them.
 type Notice struct {
-	Verb string `json:"-"` // Raise, Clear, Log or Ask
-	// of the alarm that is raised or cleared, unique within its program: letters, digits and -._:@/
+	Verb string `json:"-"` // Raise, Clear, Log or ListAlarms
+	// Name identifies the alarm within its program: letters, digits and -._:@/
 	Name string `json:"name"`
-	// whose alarm it is; empty: that of the service that the caller is, or else its user. Only root may name any other
-	// one
+	// Program owns the alarm. The default is the caller's service, or else its user. Only root may name another
+	// program.
 	Program  string   `json:"program,omitempty"`
-	Severity Severity `json:"severity,omitempty"` // empty: major for an alarm, none for a message
-	Title    string   `json:"title,omitempty"`    // empty: the same for all alarms of programs
-	Text     string   `json:"text"`               // what is wrong or happened; one sentence
-	Remedy   string   `json:"remedy,omitempty"`   // what to do about it; one sentence
-	// ends an alarm that is not raised again within this time; zero: it stands until it is cleared
+	Severity Severity `json:"severity,omitempty"` // default: major for an alarm, none for an event
+	Title    string   `json:"title,omitempty"`    // default: a generic title for all alarms of programs
+	Text     string   `json:"text"`               // one sentence that describes the fault or event
+	Remedy   string   `json:"remedy,omitempty"`   // one sentence on how to fix it
+	// Expires clears an alarm that is not raised again within this time. If it is zero, the alarm never expires.
 	Expires time.Duration `json:"-"`
-	Since   time.Time     `json:"since,omitzero"` // in answers
+	Since   time.Time     `json:"since,omitzero"` // set in responses
 }
 
 // Verbs of a notice.
@@ -51,22 +50,22 @@ const (
 	Ask   = "LIST"
 )
 
-// Everything is the name in a question for all that is wrong on the host, not just what its program raised.
+// AllAlarms is the name that makes LIST return all alarms of the host, not only those of the program.
 const Everything = "all"
 
 const (
-	longestNotice = 8 << 10 // bytes
-	longestName   = 100
-	longestWords  = 500
-	longestExpiry = 366 * 24 * time.Hour
+	maxNotice = 8 << 10 // bytes
+	maxName   = 100
+	maxText   = 500
+	maxExpiry = 366 * 24 * time.Hour
 )
 
 var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:@/-]*$`)
 
-// ReadNotice reads the next notice. After an error of kind [Invalid] the one behind it can be read.
+// ReadNotice reads the next notice. After an error of kind [Invalid], the following notice can still be read.
 func ReadNotice(r *bufio.Reader) (*Notice, error) {
 	n, size, seen := &Notice{}, 0, map[string]bool{}
-	var wrong error
+	var invalid error
 	for {
 		line, length, err := readLine(r)
 		if err != nil && (!errors.Is(err, io.EOF) || size+length == 0) {
@@ -74,44 +73,44 @@ func ReadNotice(r *bufio.Reader) (*Notice, error) {
 		}
 		key, value, isPair := strings.Cut(line, "=")
 		switch size += length; {
-		case wrong != nil:
-		case size > longestNotice:
-			wrong = Invalid.Errorf("cannot read notice: it has more than %d bytes", longestNotice)
+		case invalid != nil:
+		case size > maxNotice:
+			invalid = Invalid.Errorf("cannot read notice: it has more than %d bytes", maxNotice)
 		case line == "":
 		case !isPair:
-			wrong = Invalid.Errorf("cannot read notice: %q is not KEY=VALUE", Legible(line, 40))
+			invalid = Invalid.Errorf("cannot read notice: %q is not KEY=VALUE", Legible(line, 40))
 		case seen[key]:
-			wrong = Invalid.Errorf("cannot read notice: %s is there twice", key)
+			invalid = Invalid.Errorf("cannot read notice: %s appears twice", key)
 		default:
 			seen[key] = true
 			if err := n.set(key, value); err != nil {
-				wrong = Invalid.Errorf("cannot read notice: %s", err)
+				invalid = Invalid.Errorf("cannot read notice: %s", err)
 			}
 		}
 		if line != "" && err == nil {
 			continue
 		}
-		if len(seen) == 0 && wrong == nil { // empty lines between notices
+		if len(seen) == 0 && invalid == nil { // empty lines between notices
 			if err != nil {
 				return nil, err
 			}
 			size = 0
 			continue
 		}
-		if wrong == nil {
-			wrong = n.Validate()
+		if invalid == nil {
+			invalid = n.Validate()
 		}
-		return n, wrong
+		return n, invalid
 	}
 }
 
-// readLine reads a line without its end, and returns how long it was. Of one that no notice can have, it returns the
-// beginning.
+// readLine returns a line without its terminator, and its length in the stream. It truncates a line that is too long
+// for any notice.
 func readLine(r *bufio.Reader) (line string, length int, err error) {
 	var b []byte
 	for {
 		part, err := r.ReadSlice('\n')
-		if length += len(part); len(b) <= longestNotice {
+		if length += len(part); len(b) <= maxNotice {
 			b = append(b, part...)
 		}
 		if !errors.Is(err, bufio.ErrBufferFull) {
@@ -152,50 +151,48 @@ func (n *Notice) set(key, value string) (err error) {
 		}
 	default:
 		err = errors.New("the key " + Legible(key, 40) +
-			" is unknown; there are RAISE, CLEAR, LOG, LIST, PROGRAM, SEVERITY, " +
+			" is unknown; valid keys are RAISE, CLEAR, LOG, LIST, PROGRAM, SEVERITY, " +
 			"TITLE, TEXT, REMEDY and EXPIRES")
 	}
 	return err
 }
 
-// Validate checks a notice, gives it the severity that it leaves out, and makes its texts printable and short enough to
-// be kept.
+// Validate checks a notice, sets the default severity, and sanitizes and truncates its texts.
 func (n *Notice) Validate() error {
-	isName := func(s string) bool { return len(s) <= longestName && namePattern.MatchString(s) }
+	isName := func(s string) bool { return len(s) <= maxName && namePattern.MatchString(s) }
 	if (n.Verb == Raise || n.Verb == "") && n.Severity == "" {
 		n.Severity = Major
 	}
-	n.Title, n.Text, n.Remedy = Legible(n.Title, longestName), Legible(n.Text, longestWords), Legible(n.Remedy,
-		longestWords)
+	n.Title = Legible(n.Title, maxName)
+	n.Text, n.Remedy = Legible(n.Text, maxText), Legible(n.Remedy, maxText)
 	switch {
 	case n.Verb == "":
 		return Invalid.Errorf("cannot read notice: it has none of RAISE, CLEAR, LOG and LIST")
 	case (n.Verb == Raise || n.Verb == Clear) && !isName(n.Name):
-		return Invalid.Errorf(
-			"cannot use alarm name %q: want at most %d letters, digits and -._:@/, such as backup-failed", Legible(n.Name, 40), longestName,
-		)
+		return Invalid.Errorf("cannot use alarm name %q: want at most %d letters, digits and -._:@/, such as "+
+			"backup-failed", Legible(n.Name, 40), maxName)
 	case n.Verb == Ask && n.Name != "" && n.Name != Everything:
 		return Invalid.Errorf("cannot list %q: want nothing, or all", Legible(n.Name, 40))
 	case n.Program != "" && (!isName(n.Program) || strings.Contains(n.Program, "/")):
 		return Invalid.Errorf("cannot use program name %q: want at most %d letters, digits and -._:@",
-			Legible(n.Program, 40), longestName)
+			Legible(n.Program, 40), maxName)
 	case n.Severity != "" && n.Severity.Rank() == 0:
 		return Invalid.Errorf("cannot use severity %q: want warning, minor, major or critical",
 			Legible(string(n.Severity), 40))
 	case (n.Verb == Raise || n.Verb == Log) && n.Text == "":
-		return Invalid.Errorf("cannot take notice: it has no text that says what is wrong or happened")
-	case n.Expires < 0 || n.Expires > longestExpiry:
+		return Invalid.Errorf("cannot accept notice: it has no text that describes the fault or event")
+	case n.Expires < 0 || n.Expires > maxExpiry:
 		return Invalid.Errorf("cannot use expiry %s: want at most a year", n.Expires)
 	}
 	return nil
 }
 
-// Encode returns a notice as it is sent.
+// Encode returns the wire format of a notice.
 func (n *Notice) Encode() []byte {
 	var b bytes.Buffer
 	put := func(key, value string) {
 		if value != "" {
-			b.WriteString(key + "=" + Legible(value, longestNotice/4) + "\n")
+			b.WriteString(key + "=" + Legible(value, maxNotice/4) + "\n")
 		}
 	}
 	if n.Verb == Log {
@@ -218,20 +215,20 @@ func (n *Notice) Encode() []byte {
 	return b.Bytes()
 }
 
-// Legible returns text in valid UTF-8, without control characters, of at most so many bytes.
-func Legible(text string, most int) string {
+// Sanitize returns text as valid UTF-8 without control characters, truncated to limit bytes.
+func Legible(text string, limit int) string {
 	text = strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return ' '
 		}
 		return r
 	}, strings.ToValidUTF8(text, "?"))
-	if len(text) <= most {
+	if len(text) <= limit {
 		return text
 	}
-	most -= len("…")
-	for !utf8.RuneStart(text[most]) {
-		most--
+	limit -= len("…")
+	for !utf8.RuneStart(text[limit]) {
+		limit--
 	}
-	return text[:most] + "…"
+	return text[:limit] + "…"
 }

@@ -60,7 +60,7 @@ func TestReadNotice(t *testing.T) {
 		},
 		"no verb":             {text: "TEXT=a\n\n", wrong: "it has none of RAISE, CLEAR, LOG and LIST"},
 		"two verbs":           {text: "RAISE=a\nCLEAR=a\n", wrong: "it has RAISE and CLEAR"},
-		"a key twice":         {text: "RAISE=a\nTEXT=a\nTEXT=b\n", wrong: "TEXT is there twice"},
+		"a key twice":         {text: "RAISE=a\nTEXT=a\nTEXT=b\n", wrong: "TEXT appears twice"},
 		"an unknown key":      {text: "RAISE=a\nSEVERTY=minor\n", wrong: "the key SEVERTY is unknown"},
 		"no text":             {text: "RAISE=a\n\n", wrong: "it has no text"},
 		"an unknown severity": {text: "RAISE=a\nTEXT=b\nSEVERITY=fatal\n", wrong: `severity "fatal"`},
@@ -68,7 +68,7 @@ func TestReadNotice(t *testing.T) {
 		"markup in a name":    {text: "RAISE=<b>a</b>\nTEXT=b\n", wrong: `alarm name "<b>a</b>"`},
 		"a path as program":   {text: "CLEAR=a\nPROGRAM=a/b\n", wrong: `program name "a/b"`},
 		"a long one": {
-			text: "LOG=" + strings.Repeat("x", longestNotice) + "\nSEVERITY=minor\n\nCLEAR=a\n",
+			text: "LOG=" + strings.Repeat("x", maxNotice) + "\nSEVERITY=minor\n\nCLEAR=a\n",
 			want: []*Notice{{Verb: Clear, Name: "a"}}, wrong: "more than 8192 bytes",
 		},
 	} {

@@ -7,39 +7,41 @@ import (
 	"time"
 )
 
-// Overview is what the alarms of a site mean together, and one page of them.
+// Overview is a summary of a site's alarms, with one page of them.
 type Overview struct {
-	Schema   int   `json:"schema"`   // 1
-	Revision int64 `json:"revision"` // watch from here to miss nothing
+	Schema   int   `json:"schema"`   // format version, always 1
+	Revision int64 `json:"revision"` // store revision; start a watch from it
 
-	// Standing counts by severity what needs attention: alarms that nobody shelved, and that follow from no other.
+	// Number of alarms that need attention, by severity: active, not shelved, and not caused by another.
 	Standing map[Severity]int `json:"standing"`
-	Urgent   int              `json:"urgent"`          // critical and major ones of them that nobody is on
-	Service  bool             `json:"service"`         // users notice one of them
-	Worst    *Alarm           `json:"worst,omitempty"` // of them
-	Shelved  int              `json:"shelved"`
-	Ended    int              `json:"ended"`           // within the last day
-	Last     *Alarm           `json:"last,omitempty"`  // of those that ended
-	Hosts    map[string]int   `json:"hosts,omitempty"` // all that stand, by the id of their host
+	// Number of those that are critical or major, and not acknowledged.
+	Urgent  int            `json:"urgent"`
+	Service bool           `json:"service"`         // one of those affects users
+	Worst   *Alarm         `json:"worst,omitempty"` // most severe of those
+	Shelved int            `json:"shelved"`         // number of shelved alarms
+	Ended   int            `json:"ended"`           // number of alarms cleared within the last day
+	Last    *Alarm         `json:"last,omitempty"`  // most recently cleared alarm
+	Hosts   map[string]int `json:"hosts,omitempty"` // number of active alarms by host ID
 
-	AcknowledgedCritical int `json:"acknowledgedCritical,omitempty"` // critical ones that Urgent leaves out
+	// Number of acknowledged critical alarms, which urgent excludes.
+	AcknowledgedCritical int `json:"acknowledgedCritical,omitempty"`
 
-	From   int            `json:"from"`             // how many of the chosen come before the page
-	Found  int            `json:"found"`            // alarms that the filter chooses
-	Items  []*Alarm       `json:"items"`            // the page: the most severe first, then the newest
-	Follow map[string]int `json:"follow,omitempty"` // how many alarms follow from one of the page, by its id
+	From   int            `json:"from"`             // index of the page's first alarm among the matches
+	Found  int            `json:"found"`            // number of alarms that match the filter
+	Items  []*Alarm       `json:"items"`            // the page: most severe first, then newest first
+	Follow map[string]int `json:"follow,omitempty"` // number of consequences of each alarm on the page, by its ID
 }
 
-// What an overview can show on its pages.
+// Groups of alarms that an overview can list.
 const (
-	ShowStanding = ""        // what needs attention
-	ShowShelved  = "shelved" // what somebody put aside
-	ShowEnded    = "ended"
-	ShowAll      = "all" // whatever stands
+	ShowActive  = "" // the active alarms that need attention
+	ShowShelved = "shelved"
+	ShowEnded   = "ended"
+	ShowAll     = "all" // all active alarms
 )
 
-// Oversee makes the overview of all alarms of a site, with at most limit of those that are to be shown, after the
-// first from.
+// Summarize returns the overview of all alarms of a site. Its page has at most limit alarms of the group show that
+// match the filter, starting at index from.
 func Oversee(alarms []*Alarm, show string, filter Filter, from, limit int, now time.Time) *Overview {
 	out := &Overview{Schema: 1, Standing: map[Severity]int{}, Hosts: map[string]int{}, Items: []*Alarm{},
 		Follow: map[string]int{}}
@@ -51,7 +53,7 @@ func Oversee(alarms []*Alarm, show string, filter Filter, from, limit int, now t
 			}
 		}
 	}
-	slices.SortFunc(found, urgency)
+	slices.SortFunc(found, compareUrgency)
 	out.Found = len(found)
 	out.From, out.Items = Leaf(found, from, limit)
 	shown := map[string]bool{}
@@ -66,7 +68,7 @@ func Oversee(alarms []*Alarm, show string, filter Filter, from, limit int, now t
 	return out
 }
 
-// Leaf returns the page of a list that begins with the item from, or the last page if the list has become shorter.
+// Paginate returns the page of a list that starts at index from, or the last page if the list has become shorter.
 func Leaf[T any](items []T, from, limit int) (begin int, page []T) {
 	if from >= len(items) && limit > 0 {
 		from = (len(items) - 1) / limit * limit
@@ -75,8 +77,8 @@ func Leaf[T any](items []T, from, limit int) (begin int, page []T) {
 	return from, append([]T{}, items[from:min(from+limit, len(items))]...)
 }
 
-// urgency sorts the most severe alarms first, then the newest.
-func urgency(a, b *Alarm) int {
+// compareUrgency sorts the most severe alarms first, then the newest.
+func compareUrgency(a, b *Alarm) int {
 	if a.Severity != b.Severity {
 		return cmp.Or(cmp.Compare(b.Severity.Rank(), a.Severity.Rank()), cmp.Compare(a.Severity, b.Severity))
 	}
@@ -86,7 +88,7 @@ func urgency(a, b *Alarm) int {
 	return strings.Compare(a.ID, b.ID)
 }
 
-// count adds an alarm, and returns where it is shown; "-" if only among all.
+// count adds an alarm to the totals and returns its group, or "-" if it has none but ShowAll.
 func (o *Overview) count(a *Alarm, now time.Time) string {
 	switch {
 	case a.State == Ended:
@@ -98,12 +100,13 @@ func (o *Overview) count(a *Alarm, now time.Time) string {
 	case a.State != Standing:
 		return "-"
 	}
-	if id, of := strings.CutPrefix(a.Root(), "host/"); of {
+	if id, onHost := strings.CutPrefix(a.Root(), "host/"); onHost {
 		o.Hosts[id]++
 	}
 	switch {
 	case a.Cause != "":
-		o.Service = o.Service || a.Service && !strings.HasPrefix(a.Entity, "host/") // its cause may not say so
+		// its cause may not be marked as service-affecting
+		o.Service = o.Service || a.Service && !strings.HasPrefix(a.Entity, "host/")
 		return "-"
 	case a.Shelved != nil && now.Before(a.Shelved.Until):
 		o.Shelved++
@@ -116,8 +119,8 @@ func (o *Overview) count(a *Alarm, now time.Time) string {
 	} else if a.Severity == Critical {
 		o.AcknowledgedCritical++
 	}
-	if o.Worst == nil || urgency(a, o.Worst) < 0 {
+	if o.Worst == nil || compareUrgency(a, o.Worst) < 0 {
 		o.Worst = a
 	}
-	return ShowStanding
+	return ShowActive
 }

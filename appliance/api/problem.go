@@ -5,33 +5,35 @@ import (
 	"fmt"
 )
 
-// Kind says which of the few ways to fail a request met, for code that must choose what to do next. The server turns
-// kinds into HTTP statuses and RFC 9457 problem types in one place.
+// Kind classifies an error, for code that branches on it. The server maps kinds to HTTP statuses and RFC 9457 problem
+// types in one place.
 type Kind string
 
-// The kinds of error. The zero Kind is a fault of the server itself.
+// The kinds of error. The zero Kind is an internal error of the server.
 const (
-	Invalid  Kind = "invalid"   // the request cannot be right, whatever the state: correct it
-	NotFound Kind = "not-found" // it names something that is not there
-	Conflict Kind = "conflict"  // it does not fit the present state: look, then decide
-	Denied   Kind = "denied"    // the caller may not do this
-	Busy     Kind = "busy"      // too much at once: try again later
-	Gone     Kind = "gone"      // it was there and has left, or the asked-for history is compacted
+	Invalid  Kind = "invalid"   // the request is malformed, regardless of the state
+	NotFound Kind = "not-found" // the named object does not exist
+	Conflict Kind = "conflict"  // the request conflicts with the current state
+	Denied   Kind = "denied"    // the caller is not authorized
+	Busy     Kind = "busy"      // a limit is reached; retry later
+	Gone     Kind = "gone"      // the object was removed, or the requested history is compacted
 
-	Misdirected Kind = "misdirected" // another controller takes it: Problem.Controller
+	Misdirected Kind = "misdirected" // another controller is active; see Problem.Controller
 	NotAllowed  Kind = "not-allowed" // the path exists, but not with this method
 )
 
 // Problem is an error of the API in the form of RFC 9457 (application/problem+json).
 type Problem struct {
-	Type   string `json:"type"`   // "urn:roost:problem:" and the kind; about:blank for faults of the server
-	Title  string `json:"title"`  // the kind in words
-	Status int    `json:"status"` // HTTP status
-	Detail string `json:"detail"` // what happened, in the form "cannot VERB OBJECT: cause"
-	Hint   string `json:"hint,omitempty"`
-	Kind   Kind   `json:"kind,omitempty"`
+	// "urn:roost:problem:" followed by the kind, or about:blank for an internal error.
+	Type   string `json:"type"`
+	Title  string `json:"title"`  // short text for the kind
+	Status int    `json:"status"` // HTTP status code
+	// Message in the form "cannot VERB OBJECT: cause"; its wording can change between releases.
+	Detail string `json:"detail"`
+	Hint   string `json:"hint,omitempty"` // suggested next step
+	Kind   Kind   `json:"kind,omitempty"` // kind of error; absent for an internal error
 
-	// URL of the controller that takes the request; empty while none does
+	// URL of the active controller if the kind is misdirected; absent while no controller is active.
 	Controller string `json:"controller,omitempty"`
 }
 
@@ -40,7 +42,7 @@ func (k Kind) Errorf(format string, args ...any) *Problem {
 	return &Problem{Kind: k, Detail: fmt.Sprintf(format, args...)}
 }
 
-// Wrap gives an error this kind and keeps its text. A problem keeps the kind that it has, and nil stays nil.
+// Wrap gives an error this kind and keeps its text. It returns a problem or nil unchanged.
 func (k Kind) Wrap(err error) error {
 	var p *Problem
 	if err == nil || errors.As(err, &p) {

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// QuorumRisk returns why the site would lose its quorum without this host; empty if it would not. A voter counts only
-// while its store answers and no restart of its host is pending. The only voter of a site is no risk in this sense:
-// there is no better moment to wait for.
+// QuorumRisk returns why the site would lose its quorum without this host, or "" if it would not. A voter counts only
+// while its store is reachable and no restart of its host is pending. The only voter of a site is not reported as a
+// risk, because waiting would not help.
 func (h *Host) QuorumRisk(hosts []*Host, votes []*Vote) string {
 	voters, needed := 0, false
 	var missing []string
@@ -21,7 +21,7 @@ func (h *Host) QuorumRisk(hosts []*Host, votes []*Vote) string {
 			needed = v.Silent.IsZero()
 			continue
 		}
-		other := &Host{Name: v.Name, HostStatus: HostStatus{Availability: Offline}} // forgotten, and not removed yet
+		other := &Host{Name: v.Name, HostStatus: HostStatus{Availability: Offline}} // forgotten, but still a member
 		if i := slices.IndexFunc(hosts, func(o *Host) bool { return o.ID == v.Host }); i >= 0 {
 			other = hosts[i]
 		}
@@ -53,7 +53,7 @@ func (h *Host) unavailableVoter(v *Vote) string {
 	case h.Software.Updating():
 		return "is being updated"
 	case !v.Silent.IsZero():
-		return "has a store that does not answer"
+		return "has an unreachable store"
 	}
 	return ""
 }

@@ -15,7 +15,7 @@ func TestQuorumRisk(t *testing.T) {
 	}{
 		"healthy":      {func(*Host, []*Vote) {}, ""},
 		"offline":      {func(b *Host, _ []*Vote) { b.Availability = Offline }, "would be left (b is offline)"},
-		"silent store": {func(_ *Host, v []*Vote) { v[1].Silent = silent }, "b has a store that does not answer"},
+		"silent store": {func(_ *Host, v []*Vote) { v[1].Silent = silent }, "b has an unreachable store"},
 		"restart":      {func(b *Host, _ []*Vote) { b.Restart = &Restart{} }, "b is restarting"},
 		"shutdown":     {func(b *Host, _ []*Vote) { b.Restart = &Restart{Off: true} }, "b is shut down"},
 		"rollback":     {func(b *Host, _ []*Vote) { b.Software.Rollback = "1" }, "b is rolling back"},

@@ -16,16 +16,16 @@ import (
 
 // Types of receiver.
 const (
-	Webhook      = "webhook"      // gets each message as JSON
-	Heartbeat    = "heartbeat"    // is only asked, again and again, and misses it when the site is dead
-	Mail         = "mail"         // a relay that sends letters on
-	Alertmanager = "alertmanager" // of Prometheus, by version 2 of its interface
+	Webhook      = "webhook"      // receives each notification as JSON
+	Heartbeat    = "heartbeat"    // a dead man's switch that is only pinged
+	Mail         = "mail"         // an SMTP relay
+	Alertmanager = "alertmanager" // Prometheus Alertmanager, API version 2
 	SNMP         = "snmp"         // version 2c
-	Slack        = "slack"        // a channel of a chat, by its incoming webhook
-	Ntfy         = "ntfy"         // a topic of ntfy, which rings telephones
+	Slack        = "slack"        // an incoming webhook of a chat channel
+	Ntfy         = "ntfy"         // an ntfy topic, for push notifications
 )
 
-// ReceiverTypes are all types, and the schemes that their URLs may have.
+// ReceiverTypes returns all types with their allowed URL schemes.
 func ReceiverTypes() map[string][]string {
 	web := []string{"https", "http"}
 	return map[string][]string{
@@ -33,49 +33,49 @@ func ReceiverTypes() map[string][]string {
 	}
 }
 
-// Receiver is somebody outside the site who is told of alarms.
+// Receiver is an external endpoint that is notified of alarms.
 type Receiver struct {
-	Schema int    `json:"schema"` // 1
-	Name   string `json:"name"`
-	Type   string `json:"type"`
+	Schema int    `json:"schema"` // format version, always 1
+	Name   string `json:"name"`   // name of the receiver
+	// Protocol of the receiver.
+	Type string `json:"type" enum:"webhook,heartbeat,mail,alertmanager,snmp,slack,ntfy"`
 
-	// Where messages go: https://HOST[:PORT]/PATH, smtp://HOST[:PORT] or snmp://HOST[:PORT]. The site does not show it,
-	// since services put keys into it, and keeps the one that it has when it is left out. Address is what everybody may
-	// see of it.
+	// Destination: https://HOST[:PORT]/PATH, smtp://HOST[:PORT] or snmp://HOST[:PORT]. It can contain a token, so it
+	// is never in a response. If a request omits it, the stored one is kept.
 	URL     string `json:"url,omitempty"`
-	Address string `json:"address,omitempty"`
-	// Signs the messages of a webhook. For others it is the password of User, the token, or the community. The site
-	// does not show it, and keeps it while URL is left out.
+	Address string `json:"address,omitempty"` // scheme and host of the URL
+	// Signing key of a webhook; for other types the password, token or SNMP community. It is never in a response. If a
+	// request omits it and the URL, the stored one is kept.
 	Secret    string   `json:"secret,omitempty"`
-	Authority string   `json:"authority,omitempty"` // trusted to certify the receiver, besides public authorities; PEM
-	Severity  Severity `json:"severity,omitempty"`  // the least that it is told of; empty: all
-	Heartbeat bool     `json:"heartbeat,omitempty"` // it also gets a message every 5 minutes, whatever happens
-	User      string   `json:"user,omitempty"`      // as whom to sign in there
-	To        []string `json:"to,omitempty"`        // addresses of letters
-	From      string   `json:"from,omitempty"`      // sender of letters; empty: the first of To
-	Trap      bool     `json:"trap,omitempty"`      // SNMP traps, which nobody acknowledges, in place of informs
-	// how long an alarm of a severity is active before it is sent: a duration such as 30s, or "daily" for the daily
-	// summary only. Those that are left out have their defaults.
+	Authority string   `json:"authority,omitempty"` // CA certificate to trust in addition to public CAs, PEM
+	Severity  Severity `json:"severity,omitempty"`  // minimum severity to send; the default is all
+	Heartbeat bool     `json:"heartbeat,omitempty"` // also send a heartbeat every 5 minutes
+	User      string   `json:"user,omitempty"`      // user name for authentication
+	To        []string `json:"to,omitempty"`        // email recipients
+	From      string   `json:"from,omitempty"`      // email sender; the default is the first recipient
+	Trap      bool     `json:"trap,omitempty"`      // send unacknowledged SNMP traps instead of informs
+	// How long an alarm is active before it is sent, by severity: a duration such as 30s, or "daily" for the daily
+	// summary only. Omitted severities have their defaults.
 	Delays map[Severity]string `json:"delays,omitempty"`
 
-	Added     time.Time `json:"added,omitzero"`
-	By        string    `json:"by,omitempty"`       // who added it
-	Delivered time.Time `json:"delivered,omitzero"` // when it took the last message
-	Waits     time.Time `json:"waits,omitzero"`     // since when a message waits for it
-	Problem   string    `json:"problem,omitempty"`  // why it did not take the last message
+	Added     time.Time `json:"added,omitzero"`     // time at which it was added
+	By        string    `json:"by,omitempty"`       // operator who added it
+	Delivered time.Time `json:"delivered,omitzero"` // time of the last successful delivery
+	Waits     time.Time `json:"waits,omitzero"`     // time since which a notification is pending
+	Problem   string    `json:"problem,omitempty"`  // error of the last delivery, if it failed
 }
 
 var receiverName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 const (
-	longestSecret = 1000 // bytes
-	mostAddresses = 20
+	maxSecret     = 1000 // bytes
+	maxRecipients = 20
 )
 
 // Validate checks a receiver with its URL.
 func (r *Receiver) Validate() error {
 	if !receiverName.MatchString(r.Name) {
-		return fmt.Errorf("cannot add receiver %q: want a name of small letters, digits, and - inside", r.Name)
+		return fmt.Errorf("cannot add receiver %q: want a name of lowercase letters, digits, and - inside", r.Name)
 	}
 	if err := r.validate(); err != nil {
 		return fmt.Errorf("cannot add receiver %s: %w", r.Name, err)
@@ -90,38 +90,38 @@ func (r *Receiver) validate() error {
 		return fmt.Errorf("%q is not a type of receiver; want one of %s", r.Type,
 			strings.Join(slices.Sorted(maps.Keys(types)), ", "))
 	}
-	u, err := url.Parse(r.URL) // its error may show a key
-	isPlace := err == nil && slices.Contains(schemes, u.Scheme) && u.Hostname() != "" && u.User == nil &&
+	u, err := url.Parse(r.URL) // the error may contain a token
+	validURL := err == nil && slices.Contains(schemes, u.Scheme) && u.Hostname() != "" && u.User == nil &&
 		u.Fragment == ""
-	hasPath := isPlace && strings.Trim(u.Path, "/")+u.RawQuery != ""
+	hasPath := validURL && strings.Trim(u.Path, "/")+u.RawQuery != ""
 	isWeb := schemes[0] == "https"
-	proves := r.Secret != "" && r.Type != Webhook && r.Type != SNMP
+	sendsSecret := r.Secret != "" && r.Type != Webhook && r.Type != SNMP
 	switch {
-	case !isPlace && isWeb:
+	case !validURL && isWeb:
 		return errors.New("want its URL: https://HOST[:PORT]/PATH, without a user")
-	case !isPlace || hasPath && !isWeb:
+	case !validURL || hasPath && !isWeb:
 		return fmt.Errorf("want its URL: %s://HOST[:PORT]", schemes[0])
 	case r.Severity != "" && r.Severity.Rank() == 0:
 		return fmt.Errorf("%q is not a severity; want warning, minor, major or critical", r.Severity)
 	case r.Authority != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(r.Authority)):
-		return errors.New("its authority holds no PEM certificate")
-	case len(r.Secret) > longestSecret || strings.ContainsFunc(r.Secret+r.User, func(c rune) bool { return c < ' ' }):
-		return fmt.Errorf("want a secret of one line, of at most %d bytes", longestSecret)
+		return errors.New("its authority contains no PEM certificate")
+	case len(r.Secret) > maxSecret || strings.ContainsFunc(r.Secret+r.User, func(c rune) bool { return c < ' ' }):
+		return fmt.Errorf("want a secret of one line, of at most %d bytes", maxSecret)
 	case r.Secret != "" && (r.Type == Heartbeat || r.Type == Slack):
-		return errors.New("it takes no secret beside its URL")
-	case proves && u.Scheme == "http":
-		return errors.New("its secret would be readable on the way; want a URL with https")
+		return errors.New("it takes no secret other than its URL")
+	case sendsSecret && u.Scheme == "http":
+		return errors.New("its secret would be sent in clear text; want a URL with https")
 	case r.User != "" && !slices.Contains([]string{Mail, Alertmanager, Ntfy}, r.Type):
-		return errors.New("nobody signs in there; leave out the user")
+		return errors.New("this type has no user; omit it")
 	case r.Type == Mail && (r.User == "") != (r.Secret == ""):
 		return errors.New("want both a user and a password, or neither")
 	}
-	return cmp.Or(r.validateDelays(), r.validateLetters())
+	return cmp.Or(r.validateDelays(), r.validateEmail())
 }
 
 const (
-	daily        = "daily"
-	longestDelay = 24 * time.Hour
+	daily    = "daily"
+	maxDelay = 24 * time.Hour
 )
 
 func (r *Receiver) validateDelays() error {
@@ -136,14 +136,15 @@ func (r *Receiver) validateDelays() error {
 			return fmt.Errorf("%q is not a severity; want delays for warning, minor, major or critical", severity)
 		case text == daily && severity == Critical:
 			return errors.New("critical alarms cannot wait for the daily summary; want a duration such as 30s")
-		case text != daily && (err != nil || d < 0 || d > longestDelay):
+		case text != daily && (err != nil || d < 0 || d > maxDelay):
 			return fmt.Errorf("the delay %q of %s is invalid; want a duration from 0s to 24h, or daily", text, severity)
 		}
 	}
 	return nil
 }
 
-// Delay returns how long an alarm is active before it is sent to the receiver; false: it is only in the daily summary.
+// Delay returns how long an alarm must be active before it is sent to the receiver. If single is false, the alarm
+// appears only in the daily summary.
 func (r *Receiver) Delay(s Severity) (d time.Duration, single bool) {
 	if d, err := time.ParseDuration(r.Delays[s]); err == nil || r.Delays[s] == daily {
 		return d, err == nil
@@ -153,13 +154,13 @@ func (r *Receiver) Delay(s Severity) (d time.Duration, single bool) {
 		return 10 * time.Second, true
 	case s == Major:
 		return time.Minute, true
-	case s == Minor, s == Warning && r.Type == SNMP: // a network manager has no use for a summary
+	case s == Minor, s == Warning && r.Type == SNMP: // an SNMP manager has no use for a summary
 		return 10 * time.Minute, true
 	}
 	return 0, false
 }
 
-// CheckHeartbeat refuses heartbeats for the types that people read. Earlier releases stored such receivers, so it is
+// CheckHeartbeat refuses heartbeats for the types that humans read. Earlier releases stored such receivers, so it is
 // not part of Validate.
 func (r *Receiver) CheckHeartbeat() error {
 	if r.Heartbeat && slices.Contains([]string{Mail, Slack, Ntfy}, r.Type) {
@@ -169,15 +170,15 @@ func (r *Receiver) CheckHeartbeat() error {
 	return nil
 }
 
-func (r *Receiver) validateLetters() error {
+func (r *Receiver) validateEmail() error {
 	if r.Type != Mail {
 		if len(r.To) > 0 || r.From != "" {
 			return errors.New("only receivers of type mail have addresses")
 		}
 		return nil
 	}
-	if len(r.To) == 0 || len(r.To) > mostAddresses {
-		return fmt.Errorf("want one to %d addresses to write to", mostAddresses)
+	if len(r.To) == 0 || len(r.To) > maxRecipients {
+		return fmt.Errorf("want one to %d recipient addresses", maxRecipients)
 	}
 	for _, address := range append([]string{cmp.Or(r.From, r.To[0])}, r.To...) {
 		if parsed, err := mail.ParseAddress(address); err != nil || parsed.Address != address {
@@ -187,7 +188,7 @@ func (r *Receiver) validateLetters() error {
 	return nil
 }
 
-// Public returns the receiver without what only the site may know.
+// Public returns a copy of the receiver without its URL and secret.
 func (r *Receiver) Public() *Receiver {
 	out := *r
 	if u, err := url.Parse(r.URL); err == nil {
@@ -197,34 +198,34 @@ func (r *Receiver) Public() *Receiver {
 	return &out
 }
 
-// Notification is a message to a receiver. One that gets it twice knows it by its id.
+// Notification is a message to a receiver. It can be delivered twice; the ID identifies duplicates.
 type Notification struct {
 	ID     string        `json:"id"`
 	Site   string        `json:"site"`
 	Time   time.Time     `json:"time"`
 	Change string        `json:"change"`           // raised, worse, cleared, reminder, summary, heartbeat, test
-	Alarm  *AlarmNotice  `json:"alarm,omitempty"`  // the most severe that it is about
-	Others []AlarmNotice `json:"others,omitempty"` // the next ones, at most 19
-	More   int           `json:"more"`             // how many alarms it is about, beside Alarm
+	Alarm  *AlarmNotice  `json:"alarm,omitempty"`  // most severe alarm
+	Others []AlarmNotice `json:"others,omitempty"` // further alarms, at most 19
+	More   int           `json:"more"`             // number of alarms besides Alarm
 }
 
-// AlarmNotice is an alarm as messages tell of it.
+// AlarmNotice is an alarm as it appears in a notification.
 type AlarmNotice struct {
 	ID       string    `json:"id"`
 	Kind     string    `json:"kind"`
 	Severity Severity  `json:"severity"`
 	Entity   string    `json:"entity"`
-	Name     string    `json:"name,omitempty"` // of the host, or what else the entity names
+	Name     string    `json:"name,omitempty"` // display name of the host or other entity
 	Title    string    `json:"title"`
 	Text     string    `json:"text"`
 	Remedy   string    `json:"remedy,omitempty"`
-	Next     string    `json:"next,omitempty"` // the command that helps
+	Next     string    `json:"next,omitempty"` // command that helps to diagnose or fix the fault
 	Raised   time.Time `json:"raised"`
 	Cleared  time.Time `json:"cleared,omitzero"`
 }
 
-// ReceiverStatus says how many would learn that something is wrong.
+// ReceiverStatus counts the receivers of a site.
 type ReceiverStatus struct {
-	Messages   int `json:"messages"`   // receivers of alarms
-	Heartbeats int `json:"heartbeats"` // receivers that notice when the site is silent
+	Messages   int `json:"messages"`   // number of receivers of alarms
+	Heartbeats int `json:"heartbeats"` // number of receivers that monitor heartbeats
 }

@@ -7,61 +7,64 @@ import (
 	"roost/images"
 )
 
-// Release names a release in the site's depot or in a host's slot. The manifest digest is its identity; the rest is
-// for people. A slot's digest can be unknown to a host that was not told it; RootHash then identifies it.
+// Release describes a release in the site's depot or in a host's slot. The manifest digest identifies it. If a host
+// does not have the digest of a slot, the root hash identifies the release instead.
 type Release struct {
-	Digest       images.Digest  `json:"digest,omitempty"`
-	Name         string         `json:"name"`
-	Version      images.Version `json:"version"`
-	Architecture string         `json:"architecture,omitempty"`
-	Kernel       string         `json:"kernel,omitempty"`
-	RootHash     string         `json:"rootHash,omitempty"`
-	Size         int64          `json:"size,omitempty"` // bytes in transport
-	Created      time.Time      `json:"created,omitzero"`
-	Current      bool           `json:"current,omitempty"` // new machines are installed with it
+	Digest       images.Digest  `json:"digest,omitempty"`       // manifest digest
+	Name         string         `json:"name"`                   // name of the recipe
+	Version      images.Version `json:"version"`                // version of the release
+	Architecture string         `json:"architecture,omitempty"` // Debian architecture name
+	Kernel       string         `json:"kernel,omitempty"`       // kernel version
+	RootHash     string         `json:"rootHash,omitempty"`     // dm-verity root hash of the root file system
+	Size         int64          `json:"size,omitempty"`         // download size in bytes
+	Created      time.Time      `json:"created,omitzero"`       // build time
+	Current      bool           `json:"current,omitempty"`      // new machines are installed with it
 
-	Components []string `json:"components,omitempty"` // that it can run; known of releases in a depot
+	Components []string `json:"components,omitempty"` // components that it can run; set only for releases in a depot
 
-	// URLs of the controllers that were seen to have it, where the site has several
+	// URLs of the controllers that have it; set only on sites with several controllers.
 	Controllers []string `json:"controllers,omitempty"`
 }
 
-// States of an update. They are of type State so that every table prints one kind of word.
+// States of an update. They have type State so that all tables format states alike.
 const (
 	Running State = "running"
-	Paused  State = "paused" // a host failed, or an operator asked; the operator resumes or aborts
-	Done    State = "done"   // nothing is left to do; Reason tells if it was aborted
+	Paused  State = "paused" // a host failed, or an operator paused it; an operator resumes or aborts it
+	Done    State = "done"   // finished or aborted; see Reason
 )
 
-// Update is one rollout of a release over hosts of the site. Only one may run or be paused at a time.
+// Update is a rollout of a release to hosts of the site. Only one can be running or paused at a time.
 type Update struct {
-	Schema   int    `json:"schema"` // 1
-	ID       string `json:"id"`     // grows with time
-	Revision int64  `json:"revision,omitempty"`
+	Schema   int    `json:"schema"`             // format version, always 1
+	ID       string `json:"id"`                 // sorts by time
+	Revision int64  `json:"revision,omitempty"` // store revision of the last change
 
-	Release Release `json:"release"`
-	// workers that may be out of service at once; controllers go one by one, last
-	Parallelism int      `json:"parallelism"`
-	Only        []string `json:"only,omitempty"`    // host ids or names; every installed host when empty
-	Force       bool     `json:"force,omitempty"`   // allow an older version
-	Despite     []string `json:"despite,omitempty"` // kinds of alarms that hold it back no more
-	// hosts that run another recipe change to that of the release; otherwise they are left out
+	Release Release `json:"release"` // release to roll out
+	// Number of workers that may be out of service at once, at most 64; controllers are updated last, one at a time.
+	Parallelism int `json:"parallelism"`
+	// IDs or names of the hosts to update; the default is every installed host.
+	Only    []string `json:"only,omitempty"`
+	Force   bool     `json:"force,omitempty"`   // allow a downgrade
+	Despite []string `json:"despite,omitempty"` // kinds of alarm that do not block this update
+	// Also update hosts that run another recipe; otherwise they are left out.
 	ChangeRecipe bool `json:"changeRecipe,omitempty"`
-	// in a request: change nothing, and note at each host what it would meet
-	DryRun bool         `json:"dryRun,omitempty"`
-	State  State        `json:"state"`            // Running, Paused, Done
-	Reason string       `json:"reason,omitempty"` // why it waits or is paused, or how it ended other than well
-	Hosts  []HostUpdate `json:"hosts"`            // in rollout order
+	// Change nothing, and return the plan with a note on each host's blockers.
+	DryRun bool `json:"dryRun,omitempty"`
+	// State of the update.
+	State State `json:"state" enum:"running,paused,done"`
+	// Why the update is waiting or paused, or why it ended without success.
+	Reason string       `json:"reason,omitempty"`
+	Hosts  []HostUpdate `json:"hosts"` // hosts in rollout order
 
 	LeftOut []LeftOut `json:"leftOut,omitempty"` // hosts in service that run another recipe
 
-	By       string    `json:"by,omitempty"`
-	PausedBy string    `json:"pausedBy,omitempty"` // empty while paused: a host failed
-	Started  time.Time `json:"started"`
-	Finished time.Time `json:"finished,omitzero"`
+	By       string    `json:"by,omitempty"`       // operator who started it
+	PausedBy string    `json:"pausedBy,omitempty"` // operator who paused it; absent if a failed host paused it
+	Started  time.Time `json:"started"`            // start time
+	Finished time.Time `json:"finished,omitzero"`  // end time
 }
 
-// MaxParallelism is the most workers that an update takes out of service at once.
+// MaxParallelism is the maximum number of workers that an update takes out of service at once.
 const MaxParallelism = 64
 
 // LeftOutNames lists the hosts that the update leaves out, each with its recipe.
@@ -75,38 +78,39 @@ func (u *Update) LeftOutNames() string {
 
 // LeftOut is a host that an update does not include, because it runs another recipe.
 type LeftOut struct {
-	Host   string `json:"host"` // id
-	Name   string `json:"name"`
-	Recipe string `json:"recipe"`
+	Host   string `json:"host"`   // host ID
+	Name   string `json:"name"`   // host name
+	Recipe string `json:"recipe"` // recipe that the host runs
 }
 
-// Despite is the body of POST /v1/updates/{update}/despite: the update goes on although alarms of these kinds hold it
-// back.
+// AlarmOverride is a request that an update ignore alarms of some kinds.
 type Despite struct {
-	Kinds []string `json:"kinds"`
+	Kinds []string `json:"kinds"` // kinds of alarm to ignore
 }
 
-// HostUpdate is the part of one host in an update.
+// HostUpdate is the progress of one host in an update.
 type HostUpdate struct {
-	Host     string      `json:"host"` // id
-	Name     string      `json:"name"`
-	State    string      `json:"state"` // waiting, running, done, failed, skipped
-	Phase    UpdatePhase `json:"phase,omitempty"`
-	Progress int         `json:"progress,omitempty"`
-	Note     string      `json:"note,omitempty"` // what keeps it, while it is tried again
-	Failure  *Failure    `json:"failure,omitempty"`
-	Ailing   bool        `json:"ailing,omitempty"` // a gate did not hold before the host began
-	Started  time.Time   `json:"started,omitzero"`
-	Finished time.Time   `json:"finished,omitzero"`
+	Host string `json:"host"` // host ID
+	Name string `json:"name"` // host name
+	// State of the host in the rollout.
+	State    string      `json:"state" enum:"waiting,running,done,failed,skipped"`
+	Phase    UpdatePhase `json:"phase,omitempty"`    // phase that the host reports
+	Progress int         `json:"progress,omitempty"` // progress of the phase in percent
+	Note     string      `json:"note,omitempty"`     // why the host is waiting or retrying
+	Failure  *Failure    `json:"failure,omitempty"`  // evidence, if the release failed
+	Ailing   bool        `json:"ailing,omitempty"`   // a health gate was already failing before the host started
+	Started  time.Time   `json:"started,omitzero"`   // start time
+	Finished time.Time   `json:"finished,omitzero"`  // end time
 
-	Written    int64     `json:"written,omitempty"`   // the most that the host has reported in [Software.Written]
-	Progressed time.Time `json:"progressed,omitzero"` // when Written or Progress last grew
+	Written    int64     `json:"written,omitempty"`   // highest number of written bytes that the host has reported
+	Progressed time.Time `json:"progressed,omitzero"` // time at which written or progress last increased
 }
 
 // Prune is a request to delete unused releases from the site's depot, and its result.
 type Prune struct {
-	Keep    int       `json:"keep,omitempty"` // the newest of each name stay, though unused; 3 when zero
-	Dry     bool      `json:"dry,omitempty"`  // only tell
-	Removed []Release `json:"removed,omitempty"`
-	Freed   int64     `json:"freed,omitempty"` // bytes
+	// Number of newest releases of each name to keep; the default is 3.
+	Keep    int       `json:"keep,omitempty"`
+	Dry     bool      `json:"dry,omitempty"`     // delete nothing, and only list the releases
+	Removed []Release `json:"removed,omitempty"` // releases that were deleted, or would be
+	Freed   int64     `json:"freed,omitempty"`   // freed space in bytes
 }

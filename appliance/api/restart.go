@@ -2,20 +2,20 @@ package api
 
 import "time"
 
-// Stop is what a planned restart of a host means now, as the host itself sees it. All texts are sentences for people,
-// without a full stop.
+// RestartImpact is the current impact of a planned restart, as the host reports it. Each text is a sentence without a
+// period.
 type Stop struct {
-	// why the host should not go down yet; what is named here passes by itself. Empty: it may
+	// Temporary reasons to postpone the restart; absent if the host may restart.
 	Wait  []string `json:"wait,omitempty"`
-	Stops []string `json:"stops,omitempty"` // what does not work until the host is back
-	Lost  []string `json:"lost,omitempty"`  // what does not come back with it
-	Stays []string `json:"stays,omitempty"` // what people might fear for, and need not
+	Stops []string `json:"stops,omitempty"` // services that are unavailable until the host is back
+	Lost  []string `json:"lost,omitempty"`  // workloads or data that do not return with the host
+	Stays []string `json:"stays,omitempty"` // services that are not affected
 
-	Loads       []string `json:"loads,omitempty"`       // what leaves the host or stops when it is locked
-	Unreachable []string `json:"unreachable,omitempty"` // data that nobody can reach until the host is back
+	Loads       []string `json:"loads,omitempty"`       // workloads that move or stop when the host is locked
+	Unreachable []string `json:"unreachable,omitempty"` // data that is inaccessible until the host is back
 }
 
-// Add returns what several parts of a host say together.
+// Add returns the combined impact of two parts of a host.
 func (s Stop) Add(more Stop) Stop {
 	join := func(a, b []string) []string { return append(a[:len(a):len(a)], b...) }
 	return Stop{
@@ -28,11 +28,12 @@ func (s Stop) Add(more Stop) Stop {
 	}
 }
 
-// Restart is an operator's request that a host restarts once, in order, and the body of POST /v1/hosts/{host}/restart.
+// Restart is an operator's request for one graceful restart or shutdown of a host.
 type Restart struct {
-	ID   string    `json:"id,omitempty"`  // set by the server; the host acts on each once
-	Now  bool      `json:"now,omitempty"` // though the host says that it should wait
-	Off  bool      `json:"off,omitempty"` // set by the server: shut down, until somebody switches the host on
-	By   string    `json:"by,omitempty"`  // set by the server
-	Time time.Time `json:"time,omitzero"` // set by the server
+	// ID of the request, on which the host acts once; set by the server.
+	ID   string    `json:"id,omitempty"`
+	Now  bool      `json:"now,omitempty"` // do not wait for running work
+	Off  bool      `json:"off,omitempty"` // power off instead of restarting; set by the server
+	By   string    `json:"by,omitempty"`  // operator who requested it; set by the server
+	Time time.Time `json:"time,omitzero"` // time of the request; set by the server
 }

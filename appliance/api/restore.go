@@ -1,19 +1,20 @@
 package api
 
-// RestoreChange is one effect of a restore, compared with the site's present state.
+// RestoreChange is one effect of a restore, compared with the site's current state.
 type RestoreChange struct {
-	Kind   string        `json:"kind"` // operator, host, site or receiver
-	Name   string        `json:"name"`
-	Action string        `json:"action"`           // one of the constants below
-	Detail string        `json:"detail,omitempty"` // for people
-	Fields []FieldChange `json:"fields,omitempty"` // of settings that change
+	Kind string `json:"kind"` // type of the object: operator, host, site or receiver
+	Name string `json:"name"` // name of the object
+	// Effect of the restore on the object.
+	Action string        `json:"action" enum:"removed,restored,changed,stays removed,kept"`
+	Detail string        `json:"detail,omitempty"` // human-readable explanation
+	Fields []FieldChange `json:"fields,omitempty"` // settings that change
 }
 
 // Actions of a [RestoreChange].
 const (
-	RestoreRemoves = "removed"       // it exists now, and not after the restore
-	RestoreReturns = "restored"      // it comes back from the backup
-	RestoreChanges = "changed"       // it exists before and after, with other values
-	RestoreOmits   = "stays removed" // the backup has it, but it was removed since
-	RestoreKeeps   = "kept"          // it stays as it is now, although the backup differs
+	RestoreRemoves = "removed"       // exists now, but not after the restore
+	RestoreReturns = "restored"      // comes back from the backup
+	RestoreChanges = "changed"       // exists before and after, with different values
+	RestoreOmits   = "stays removed" // is in the backup, but was removed since
+	RestoreKeeps   = "kept"          // keeps its current state, although the backup differs
 )

@@ -7,90 +7,95 @@ import (
 	"roost/images"
 )
 
-// Site is what everyone may know of a site, and its few choices.
+// Site is the public record of a site.
 type Site struct {
-	Schema   int    `json:"schema"` // 1
-	Revision int64  `json:"revision,omitempty"`
-	Name     string `json:"name"`
-	ID       string `json:"id"` // SHA-256 of the root certificate, so two sites of one name differ
+	Schema   int    `json:"schema"`             // format version, always 1
+	Revision int64  `json:"revision,omitempty"` // store revision of the last change
+	Name     string `json:"name"`               // name of the site
+	// SHA-256 of the root certificate, which distinguishes sites with the same name.
+	ID string `json:"id"`
 
-	Controllers []string      `json:"controllers"`       // API base URLs
+	Controllers []string      `json:"controllers"`       // API base URLs of the controllers
 	Root        string        `json:"root"`              // root CA certificate, PEM
-	Current     images.Digest `json:"current,omitempty"` // release that new machines get
-	// Operators maps the fingerprint of an operator's public key to "name role"; roles are admin, operator, reader.
+	Current     images.Digest `json:"current,omitempty"` // digest of the release that new machines install
+	// "NAME ROLE" of each operator, by the fingerprint of their public key.
 	Operators map[images.Digest]string `json:"operators,omitempty"`
 }
 
-// Headers of responses.
+// Response headers.
 const (
-	// RetiredHeader is in every answer of a site that has retired authorities: the fingerprints of their keys, with
-	// commas between. Hosts and operators keep them, and believe no controller that shows one.
+	// RetiredHeader lists the key fingerprints of retired controller CAs, separated by commas. It is in every response
+	// of a site that has any. Hosts and operators store them, and reject controllers that present one.
 	RetiredHeader = "Roost-Retired"
 
-	// ControllersHeader is in every answer of a site: the URLs of its controllers and of its own addresses, with
-	// commas between. Hosts and operators keep them, and try another one when theirs does not answer.
+	// ControllersHeader lists the URLs of the controllers and of the site addresses, separated by commas. It is in
+	// every response. Hosts and operators store them for failover.
 	ControllersHeader = "Roost-Controllers"
 
-	// StaleHeader is "true" in the response of a controller without quorum. The response is made of that controller's
-	// copy of the site's records, which others may have changed since.
+	// StaleHeader is "true" in the response of a controller without quorum. The response comes from that controller's
+	// copy of the store, which may be out of date.
 	StaleHeader = "Roost-Stale"
 )
 
-// Operator is a person who may use the API. The site knows them by their key.
+// Operator is a user of the API, identified by a public key.
 type Operator struct {
-	Schema      int           `json:"schema"`      // 1
-	Fingerprint images.Digest `json:"fingerprint"` // of their public key
-	Name        string        `json:"name"`
-	Role        string        `json:"role"` // admin, operator or reader
+	Schema      int           `json:"schema"`      // format version, always 1
+	Fingerprint images.Digest `json:"fingerprint"` // fingerprint of the public key
+	Name        string        `json:"name"`        // unique name
+	// Role, which determines the allowed operations.
+	Role string `json:"role" enum:"reader,operator,admin"`
 
-	Added time.Time `json:"added,omitzero"` // of those whom the site was founded with: not known
-	By    string    `json:"by,omitempty"`   // who added them
-	// end of their certificate, if the site made it; they are let in after it, too
+	// Time at which they were added; absent for the initial operators.
+	Added time.Time `json:"added,omitzero"`
+	By    string    `json:"by,omitempty"` // actor who added them
+	// Expiry of their certificate, if the site issued it; access does not end with it.
 	Expires     time.Time    `json:"expires,omitzero"`
-	Credentials []Credential `json:"credentials,omitempty"`
+	Credentials []Credential `json:"credentials,omitempty"` // component credentials that they were issued
 
-	// public key, as roost operator key shows it; read when they are added
+	// Public key as printed by roost operator key; required to add an operator.
 	Key string `json:"key,omitempty"`
-	// read when they are added: other keys of this name are refused from then on
-	Replace     bool   `json:"replace,omitempty"`
-	Certificate string `json:"certificate,omitempty"` // PEM chain over the key, in the answer to that
+	// Revoke any other key with this name; read when adding an operator.
+	Replace bool `json:"replace,omitempty"`
+	// Certificate chain for the key, PEM; only in the response to a request with a key.
+	Certificate string `json:"certificate,omitempty"`
 }
 
-// Credential is what an operator got to use a component with. It is good there until its end, whatever becomes of the
-// operator.
+// Credential records that an operator was issued credentials for a component. They stay valid until they expire, even
+// if the operator is removed.
 type Credential struct {
-	Component string    `json:"component"`
-	Issued    time.Time `json:"issued"`
-	Expires   time.Time `json:"expires,omitzero"` // zero: it has no end
+	Component string    `json:"component"`        // name of the component
+	Issued    time.Time `json:"issued"`           // time of issue
+	Expires   time.Time `json:"expires,omitzero"` // expiry; absent if the credentials never expire
 }
 
-// Record is one line of the audit record: who did what to what, and how it ended. Reads are not recorded.
+// Record is an entry of the audit log. Changes and access to secrets are recorded; ordinary reads are not.
 type Record struct {
-	Schema int       `json:"schema"` // 1
-	ID     string    `json:"id"`     // grows with time
-	Time   time.Time `json:"time"`
-	// operator/NAME, host/ID, enrolling/FINGERPRINT, manager/NAME; root: who holds the site's root key
-	Actor   string `json:"actor"`
-	Source  string `json:"source"`  // address the request came from; empty for managers
-	Action  string `json:"action"`  // a verb and a noun: approve host
-	Subject string `json:"subject"` // host/ID, update/ID, release/DIGEST
-	Result  string `json:"result"`  // ok, or the problem's kind
-	Detail  string `json:"detail,omitempty"`
+	Schema int       `json:"schema"` // format version, always 1
+	ID     string    `json:"id"`     // sorts by time
+	Time   time.Time `json:"time"`   // time of the action
+	// operator/NAME, host/ID, enrolling/FINGERPRINT, manager/NAME, or root for the holder of the site's root key.
+	Actor  string `json:"actor"`
+	Source string `json:"source"` // IP address of the request; empty for managers
+	// Verb and noun, such as "approve host"; the value is stable across releases.
+	Action  string `json:"action"`
+	Subject string `json:"subject"`          // affected object, such as host/ID or update/ID
+	Result  string `json:"result"`           // "ok", or the kind of error
+	Detail  string `json:"detail,omitempty"` // human-readable details
 }
 
-// Event is one change of a stored object, as the watch delivers it.
+// Event is a change of a stored object, as delivered by a watch.
 type Event struct {
-	Revision int64 `json:"revision"` // resume after this one
-	// host, update, site, alarm, event, audit; "resync": list again, older events are gone
-	Kind   string          `json:"kind"`
-	ID     string          `json:"id"`
-	Object json.RawMessage `json:"object,omitempty"` // absent when the object was removed
+	Revision int64 `json:"revision"` // store revision; resume the watch after it
+	// Kind of the object; resync means that changes were lost and the client must list again.
+	Kind   string          `json:"kind" enum:"site,host,inventory,alarm,event,update,audit,resync"`
+	ID     string          `json:"id"`               // ID of the object
+	Object json.RawMessage `json:"object,omitempty"` // the object after the change; absent if it was deleted
 }
 
 // List is one page of objects.
 type List[T any] struct {
-	Items []T `json:"items"`
-	// value of ?after= (of events: ?before=) for the next page; empty on the last
+	Items []T `json:"items"` // objects of this page
+	// Cursor of the next page, for the parameter after (for events, before); absent on the last page.
 	Next     string `json:"next,omitempty"`
-	Revision int64  `json:"revision"` // watch from here to miss nothing
+	Revision int64  `json:"revision"` // store revision; start a watch from it
 }

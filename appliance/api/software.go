@@ -6,8 +6,10 @@ import (
 	"roost/images"
 )
 
-// Software is the software manager's section of a [Host] and a [Report]. The site sets the [Target]; the host reports
-// all other fields.
+// Software is the running release of a host, its target release and the progress of its update.
+//
+// It is the software manager's section of a [Host] and a [Report]. The site sets the [Target]; the host reports all
+// other fields.
 type Software struct {
 	Running  *Release `json:"running,omitempty"`  // running release
 	Fallback *Release `json:"fallback,omitempty"` // release in the other slot, if it is bootable
@@ -16,7 +18,7 @@ type Software struct {
 
 	Target
 
-	// Attempted is the last Attempt that the host acted on. The remaining fields describe its result.
+	// Last attempt that the host acted on; phase, progress and error describe its result.
 	Attempted string `json:"attempted,omitempty"`
 
 	Phase    UpdatePhase `json:"phase,omitempty"`    // phase of the update
@@ -45,8 +47,9 @@ func (s *Software) Refuses(release images.Digest) bool {
 
 // Target is the desired software of a host. It is stored in [Software] and sent in [Orders].
 type Target struct {
-	Wanted *Release `json:"wanted,omitempty"` // target release; nil keeps the running one
-	Force  bool     `json:"force,omitempty"`  // allow a downgrade
+	// Target release; if it is absent, the host keeps the running one.
+	Wanted *Release `json:"wanted,omitempty"`
+	Force  bool     `json:"force,omitempty"` // allow a downgrade
 	// Attempt identifies the target. The host acts once on each value, and setting a target again changes it.
 	Attempt string `json:"attempt,omitempty"`
 	// ChangeRecipe allows a target release that was built from another recipe.
@@ -93,6 +96,9 @@ const (
 	UpdateRolledBack  UpdatePhase = "rolled-back"  // the rollback is complete
 	UpdateFailed      UpdatePhase = "failed"       // the update failed before the trial boot
 	UpdateRefused     UpdatePhase = "refused"      // the host rejected the target without starting the update
+
+	UpdateInstalling UpdatePhase = "installing" // a new host is writing its disk
+	UpdateInstalled  UpdatePhase = "installed"  // a new host has written its disk
 )
 
 // Busy reports whether an update or a rollback is in progress. An unknown phase counts as busy.

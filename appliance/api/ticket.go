@@ -9,68 +9,70 @@ import (
 
 // Lifetimes of sessions.
 const (
-	LifeSession = 12 * time.Hour // and as long again each time that somebody stays signed in
-	LifeDevice  = 90 * 24 * time.Hour
-	mostSession = 7 * 24 * time.Hour // with all that it was prolonged
+	LifeSession        = 12 * time.Hour // each extension restarts it
+	DeviceLifetime     = 90 * 24 * time.Hour
+	maxSessionLifetime = 7 * 24 * time.Hour // including all extensions
 )
 
-// Ticket lets a browser sign in to the console once. It is the body of POST /v1/operator/ticket, of which Role and
-// Device are read, and the answer to it.
+// Ticket lets a browser sign in to the console once.
 type Ticket struct {
-	Role string `json:"role,omitempty"` // the most that the session may do; empty: all that the operator may
+	// Highest role of the session; the default is the operator's role.
+	Role string `json:"role,omitempty" enum:"reader,operator,admin"`
 
-	Ticket  string    `json:"ticket,omitempty"` // part of the address /enter/TICKET
-	Expires time.Time `json:"expires,omitzero"`
-	// SHA-256 of the certificate that the controller shows to browsers
+	Ticket  string    `json:"ticket,omitempty"` // secret for the URL /enter/TICKET
+	Expires time.Time `json:"expires,omitzero"` // expiry of the ticket
+	// SHA-256 of the certificate that the controller presents to browsers.
 	Certificate images.Digest `json:"certificate,omitempty"`
-	Name        string        `json:"name,omitempty"`   // DNS name at which browsers know the certificate; empty: none
-	Device      bool          `json:"device,omitempty"` // the browser stays signed in for [LifeDevice]
+	Name        string        `json:"name,omitempty"`   // DNS name of the installed console certificate, if any
+	Device      bool          `json:"device,omitempty"` // keep the browser signed in for 90 days
 
-	Floating string `json:"floating,omitempty"` // IP address that follows the active controller; empty: none
+	Floating string `json:"floating,omitempty"` // virtual IP of the active controller, if any
 }
 
-// Session is what a browser may do in the name of an operator.
+// Session is a browser's authorization to act as an operator in the console.
 type Session struct {
-	Schema  int           `json:"schema"`          // 1
-	Key     images.Digest `json:"key"`             // fingerprint of the operator's
-	Role    string        `json:"role,omitempty"`  // the most that it allows; empty: all that the operator may
-	Source  string        `json:"source"`          // address that it is used from
-	Agent   string        `json:"agent,omitempty"` // browser, as it calls itself
-	Begun   time.Time     `json:"begun"`           // with the last link that this browser was given
-	Expires time.Time     `json:"expires"`
+	Schema int           `json:"schema"` // format version, always 1
+	Key    images.Digest `json:"key"`    // fingerprint of the operator's key
+	// Highest role of the session; if it is absent, the operator's role applies.
+	Role    string    `json:"role,omitempty" enum:"reader,operator,admin"`
+	Source  string    `json:"source"`          // IP address of the browser
+	Agent   string    `json:"agent,omitempty"` // User-Agent of the browser
+	Begun   time.Time `json:"begun"`           // time of the last sign-in with a link
+	Expires time.Time `json:"expires"`         // expiry of the session
 
-	Operator string `json:"operator,omitempty"` // name, which the site's record has; set when the session is read
+	Operator string `json:"operator,omitempty"` // name of the operator; computed on read
 
-	ID     string    `json:"id,omitempty"`     // names it in the API; set when the session is read
-	Device bool      `json:"device,omitempty"` // the browser is enrolled for [LifeDevice]
-	Used   time.Time `json:"used,omitzero"`    // the last time, to the hour
-	Home   string    `json:"home,omitempty"`   // what lets it go on from another address; never in an answer of the API
+	ID     string    `json:"id,omitempty"`     // ID of the session; computed on read
+	Device bool      `json:"device,omitempty"` // the browser stays signed in for 90 days
+	Used   time.Time `json:"used,omitzero"`    // time of last use, accurate to an hour
+	// Proof that lets the session move to another address; never in a response.
+	Home string `json:"home,omitempty"`
 }
 
-// clockSkew is by how much the clocks of two controllers may differ without ending sessions.
+// clockSkew is how far the clocks of two controllers may differ without invalidating sessions.
 const clockSkew = 5 * time.Minute
 
-// ValidAt reports whether the session has begun and not expired. One that begins in the future was dated by a wrong
+// ValidAt reports whether the session has started and not expired. One that starts in the future was dated by a wrong
 // clock, and could last for years.
 func (s *Session) ValidAt(now time.Time) bool {
 	return now.Before(s.Expires) && !s.Begun.After(now.Add(clockSkew))
 }
 
-// Fresh reports whether the session began lately enough for what cannot be undone. Who finds a phone, or a browser that
-// somebody left open, must not do that with it.
+// Fresh reports whether the sign-in is recent enough for irreversible actions. A lost phone or an unattended browser
+// must not be able to perform them.
 func (s *Session) Fresh(now time.Time) bool { return now.Before(s.Begun.Add(LifeSession)) }
 
-// Longest is the end beyond which the session cannot be prolonged. A device is enrolled anew instead.
+// MaxExpiry returns the time beyond which the session cannot be extended. A device must enroll again instead.
 func (s *Session) Longest() time.Time {
 	if s.Device {
 		return s.Expires
 	}
-	return s.Begun.Add(mostSession)
+	return s.Begun.Add(maxSessionLifetime)
 }
 
-// Browser returns what people call the browser and the device, as far as the browser says so truly.
+// Browser returns the names of the browser and the device, according to the User-Agent header.
 func (s *Session) Browser() string {
-	named := func(names ...string) string { // pairs of what stands in the text, and what it means
+	named := func(names ...string) string { // pairs of a substring and its display name
 		for i := 0; i+1 < len(names); i += 2 {
 			if strings.Contains(s.Agent, names[i]) {
 				return names[i+1]

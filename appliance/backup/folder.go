@@ -19,10 +19,10 @@ import (
 	"roost/images/durable"
 )
 
-// folder is a directory outside the controller. Other sites and people may keep files there, too.
+// folder is a directory outside the controller. Other sites and users may also store files there.
 type folder interface {
 	open(name string, flag int) (folderFile, error)
-	files() ([]string, error) // the names of the regular ones
+	files() ([]string, error) // names of the regular files
 	rename(from, to string) error
 	remove(name string) error
 }
@@ -34,9 +34,9 @@ type folderFile interface {
 	Sync() error
 }
 
-// deposit stores a backup in a folder, and deletes the expired backups of this site there. The file gets its name only
-// after it was read back, and never that of another file.
-func (m *Manager) deposit(to folder, at time.Time, content *io.SectionReader) error {
+// storeIn stores a backup in a folder, and deletes the expired backups of this site there. The file gets its final
+// name only after it was read back, and never replaces another file.
+func (m *Manager) storeIn(to folder, at time.Time, content *io.SectionReader) error {
 	names, err := to.files()
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (m *Manager) deposit(to folder, at time.Time, content *io.SectionReader) er
 		to.remove(temporary) // err has the cause
 		return err
 	}
-	if err := m.prune(to, names, m.remoteName(at)); err != nil { // the backup is there all the same
+	if err := m.prune(to, names, m.remoteName(at)); err != nil { // the backup itself succeeded
 		m.config.Log.Warn("cannot delete old backups at the target", "error", err)
 	}
 	return nil
@@ -96,11 +96,11 @@ func verify(in folder, name string, content *io.SectionReader) error {
 	return nil
 }
 
-// prune deletes expired backups. A file is this site's only if it has a name that the site gives and the site's
-// signature: sites may have the same name, and an operator may have renamed a copy to keep it.
+// prune deletes expired backups. A file belongs to this site only if it has both the site's naming scheme and its
+// signature: sites may share a name, and an operator may have renamed a copy to keep it.
 //
-// Backups with a higher revision than the one that was just stored are left alone. They are of another history, such as
-// a test of a restore, and would displace all of this one.
+// Backups with a higher revision than the one just stored are kept. They belong to another history, such as a test of
+// a restore, and would otherwise displace all backups of this one.
 func (m *Manager) prune(in folder, names []string, stored string) error {
 	newest, err := m.inspect(in, stored)
 	if err != nil {
@@ -150,11 +150,11 @@ func (m *Manager) withDirectory(ctx context.Context, path string, use func(folde
 	}
 	done := make(chan error, 1)
 	go func() {
-		var there, here unix.Stat_t
-		err := errors.Join(unix.Stat(path, &there), unix.Stat(m.config.Dir, &here))
+		var target, local unix.Stat_t
+		err := errors.Join(unix.Stat(path, &target), unix.Stat(m.config.Dir, &local))
 		switch {
 		case err != nil:
-		case there.Dev == here.Dev:
+		case target.Dev == local.Dev:
 			err = errors.New("it is on the controller's own disk; mount another file system there")
 		default:
 			err = use(directory(path))
@@ -170,8 +170,8 @@ func (m *Manager) withDirectory(ctx context.Context, path string, use func(folde
 	}
 }
 
-// directory is a folder in the controller's own tree. It is no durable.Dir, which would delete the temporary files of
-// other writers.
+// directory is a folder in the controller's file tree. It is not a durable.Dir, which would delete the temporary files
+// of other writers.
 type directory string
 
 func (d directory) path(name string) string { return filepath.Join(string(d), name) }

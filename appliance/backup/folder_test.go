@@ -139,12 +139,12 @@ func (f lossyFile) Write(b []byte) (int, error) {
 func TestDepositIsReadBack(t *testing.T) {
 	k, dir := keep(t), t.TempDir()
 	content := io.NewSectionReader(strings.NewReader("backup"), 0, 6)
-	err := k.deposit(lossy{directory(dir)}, day, content)
+	err := k.storeIn(lossy{directory(dir)}, day, content)
 	if names := fileNames(t, dir); err == nil || !strings.Contains(err.Error(), "read back") || len(names) > 0 {
 		t.Errorf("%v, and it left %q", err, names)
 	}
 	for range 2 { // the second attempt finds the file
-		if err := k.deposit(directory(dir), day, content); err != nil || len(fileNames(t, dir)) != 1 {
+		if err := k.storeIn(directory(dir), day, content); err != nil || len(fileNames(t, dir)) != 1 {
 			t.Errorf("%v, with %q", err, fileNames(t, dir))
 		}
 	}

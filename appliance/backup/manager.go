@@ -27,11 +27,11 @@ import (
 )
 
 const (
-	every = time.Hour
+	interval = time.Hour
 
 	memoryLimit = 256 << 20 // bytes of a backup that is made in memory; the control plane may use 1 GiB
 
-	replacedLife = 7 * 24 * time.Hour // of a store that a restored one replaced
+	replacedRetention = 7 * 24 * time.Hour // retention of a store that a restore replaced
 
 	suffix  = ".backup"
 	stamp   = "20060102T150405.000Z"
@@ -40,22 +40,23 @@ const (
 
 // Config configures a [Manager]. All but Store, Target, Full, Now and Log are required.
 type Config struct {
-	Dir       string // of the site's store; backups are in its subdirectory backup
-	Name      string // of the store's member
+	Dir       string // directory of the site's store; backups are in its subdirectory backup
+	Name      string // name of the store's member
 	Authority *trust.Authority
 	Own       *ecdsa.PrivateKey // node key of this controller, which decrypts its backups; nil: none
-	Store     *store.Store      // nil when it cannot be opened: backups can only be restored
+	Store     *store.Store      // nil if it cannot be opened; backups can then only be restored
 	Trial     bool              // this release is on trial: the previous one must be able to open the store again
-	// Adopt makes a restored store that of this controller, before it is used
+	// Adopt assigns a restored store to this controller, before it is used.
 	Adopt func(ctx context.Context, restored *store.Store, from *Manifest) error
 	// Merge carries what a restore must not undo from Store into a restored store, before Adopt, and returns what the
 	// restore changes. It has no other effect, because a dry run calls it, too. May be nil.
 	Merge func(ctx context.Context, restored *store.Store, by store.Actor) ([]api.RestoreChange, error)
-	// Report is called after Adopt where there is no Store, and returns who has access again. May be nil.
+	// Report is called after Adopt if Store is nil, and returns the operators and hosts that have access again. May be
+	// nil.
 	Report func(ctx context.Context, restored *store.Store, r *api.Restoration) ([]api.RestoreChange, error)
-	// Target returns where backups are sent; nil: nowhere
+	// Target returns the destination of backups, or nil for none.
 	Target func(tx *store.Tx) *spec.BackupTarget
-	Full   func() error // why the disk is short of space; nil: it never is
+	Full   func() error // returns an error while the disk is short of space; may be nil
 	Now    func() time.Time
 	Log    *slog.Logger
 }
@@ -65,14 +66,14 @@ type Manager struct {
 	config Config
 	dir    string
 
-	mu        sync.Mutex // one backup or restore at a time; guards the next two fields
-	trouble   error      // why the last backup failed
-	unreached error      // why the last backup was not sent
+	mu      sync.Mutex // one backup or restore at a time; guards the next two fields
+	lastErr error      // error of the last backup
+	sendErr error      // error of the last upload
 
-	sender sender // of Send alone
+	sender sender // used only by Send
 }
 
-// New makes a manager.
+// New returns a manager.
 func New(config Config) *Manager {
 	if config.Now == nil {
 		config.Now = time.Now
@@ -89,7 +90,7 @@ func New(config Config) *Manager {
 	return &Manager{config: config, dir: filepath.Join(config.Dir, "backup")}
 }
 
-// FromSeed names the backup that a seed gives to a controller which replaces a lost one.
+// FromSeed is the name of the backup that a seed passes to a controller that replaces a lost one.
 const FromSeed = "seed"
 
 // PathOf returns the path of the named backup of the store in dir.
@@ -100,10 +101,10 @@ type Copy struct {
 	Path string
 	Time time.Time
 
-	revision int64 // of the store in it; 0: not read, or not readable
+	revision int64 // store revision; 0: not read, or unreadable
 }
 
-// Copies lists the backups on the controller by their dates, the latest first.
+// Copies lists the backups on the controller, newest first.
 func (m *Manager) Copies() (out []Copy, err error) {
 	entries, err := os.ReadDir(m.dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -116,10 +117,10 @@ func (m *Manager) Copies() (out []Copy, err error) {
 		name, ok := strings.CutSuffix(e.Name(), suffix)
 		if ok && e.Type().IsRegular() {
 			at, err := time.Parse(stamp, name)
-			if err != nil { // an operator put it there
+			if err != nil { // an operator added it
 				info, err := e.Info()
 				if err != nil {
-					continue // it is gone
+					continue // deleted concurrently
 				}
 				at = info.ModTime().UTC()
 			}
@@ -133,11 +134,11 @@ func (m *Manager) Copies() (out []Copy, err error) {
 // Ensure makes a backup every hour and deletes old ones: it keeps the newest 24, and one a day for the 7 days before.
 // While the disk is short of space it makes none and keeps 3.
 func (m *Manager) Ensure(ctx context.Context) error {
-	if err := store.Forsake(m.config.Dir, m.config.Now().Add(-replacedLife)); err != nil {
+	if err := store.Forsake(m.config.Dir, m.config.Now().Add(-replacedRetention)); err != nil {
 		return err
 	}
 	full := m.config.Full()
-	if full == nil && !m.within(every) {
+	if full == nil && !m.hasRecent(interval) {
 		if err := m.Keep(ctx, "hourly"); err != nil {
 			return err
 		}
@@ -148,7 +149,7 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	}
 	policy := surplus
 	if full != nil {
-		policy = func(copies []Copy) []Copy { return copies[min(scarce, len(copies)):] }
+		policy = func(copies []Copy) []Copy { return copies[min(lowSpace, len(copies)):] }
 	}
 	if len(policy(copies)) == 0 { // saves reading every manifest each minute
 		return nil
@@ -162,8 +163,8 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	return nil
 }
 
-// within reports whether there is a backup younger than age.
-func (m *Manager) within(age time.Duration) bool {
+// hasRecent reports whether there is a backup younger than age.
+func (m *Manager) hasRecent(age time.Duration) bool {
 	copies, err := m.Copies()
 	now := m.config.Now()
 	c, found := latest(copies, now)
@@ -172,55 +173,55 @@ func (m *Manager) within(age time.Duration) bool {
 
 // Safeguard makes a backup before a risky operation. If that fails, one of the last hour is enough.
 func (m *Manager) Safeguard(ctx context.Context, reason string) error {
-	if m.within(time.Minute) {
+	if m.hasRecent(time.Minute) {
 		return nil
 	}
 	err := m.Keep(ctx, reason)
-	if err != nil && m.within(every) {
+	if err != nil && m.hasRecent(interval) {
 		m.config.Log.Warn("cannot make a backup; using the last one", "error", err)
 		return nil
 	}
 	return err
 }
 
-// Keep makes a backup on the controller. The reason is in its manifest.
+// Create creates a backup on the controller, with the reason in its manifest.
 func (m *Manager) Keep(ctx context.Context, reason string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.trouble = diskFull(m.keep(ctx, reason))
-	return m.trouble
+	m.lastErr = diskFull(m.create(ctx, reason))
+	return m.lastErr
 }
 
-func (m *Manager) keep(ctx context.Context, reason string) error {
+func (m *Manager) create(ctx context.Context, reason string) error {
 	file, err := m.temporary()
 	if err != nil {
 		return err
 	}
-	defer os.Remove(file.Name()) // it has its final name when all went well
+	defer os.Remove(file.Name()) // on success, it has been renamed
 	if err := errors.Join(m.write(ctx, file, reason), file.Close()); err != nil {
 		return err
 	}
 	return durable.Move(file.Name(), filepath.Join(m.dir, m.config.Now().UTC().Format(stamp)+suffix))
 }
 
-// diskFull gives an error that a full disk caused a kind, so that the caller of the API gets its text.
+// diskFull converts ENOSPC to a problem, so that the API returns its text to the caller.
 func diskFull(err error) error {
 	if !errors.Is(err, unix.ENOSPC) {
 		return err
 	}
 	return &api.Problem{
 		Kind: api.Conflict, Detail: "cannot write backup: the controller's disk is full",
-		Hint: "remove what fills /var",
+		Hint: "free up space in /var",
 	}
 }
 
-// Fetch makes a backup for a caller, and does not keep it: the file is deleted when it is closed.
+// Fetch creates a temporary backup for a caller; the file is deleted when it is closed.
 //
-// Without disk space the backup is made in memory. It is not streamed, because a slow client would hold the snapshot
-// open, and the store cannot grow meanwhile.
+// Without disk space, the backup is created in memory. It is not streamed, because a slow client would hold the
+// snapshot open, and the store cannot grow meanwhile.
 func (m *Manager) Fetch(ctx context.Context, reason string) (*os.File, error) {
 	if m.config.Full() == nil {
-		file, err := m.unnamed()
+		file, err := m.anonymousFile()
 		if err == nil {
 			if err = m.fill(ctx, file, file, reason); err == nil {
 				return file, nil
@@ -236,7 +237,7 @@ func (m *Manager) Fetch(ctx context.Context, reason string) (*os.File, error) {
 		return nil, fmt.Errorf("cannot make backup in memory: %w", err)
 	}
 	file := os.NewFile(uintptr(fd), "backup")
-	if err := m.fill(ctx, file, &limited{file, memoryLimit}, reason); err != nil {
+	if err := m.fill(ctx, file, &limitedWriter{file, memoryLimit}, reason); err != nil {
 		return nil, diskFull(err)
 	}
 	return file, nil
@@ -256,13 +257,13 @@ func (m *Manager) fill(ctx context.Context, file *os.File, w io.Writer, reason s
 	return err
 }
 
-// limited is a writer that is full after a number of bytes.
-type limited struct {
+// limitedWriter fails with ENOSPC after a number of bytes.
+type limitedWriter struct {
 	io.Writer
 	left int
 }
 
-func (l *limited) Write(b []byte) (int, error) {
+func (l *limitedWriter) Write(b []byte) (int, error) {
 	if l.left -= len(b); l.left < 0 {
 		return 0, unix.ENOSPC
 	}
@@ -286,11 +287,11 @@ func (m *Manager) write(ctx context.Context, w io.Writer, reason string) error {
 	if err != nil {
 		return err
 	}
-	var receivers []crypto.PublicKey
+	var recipients []crypto.PublicKey
 	if m.config.Own != nil {
-		receivers = append(receivers, m.config.Own.Public())
+		recipients = append(recipients, m.config.Own.Public())
 	}
-	return Write(w, manifest, m.config.Authority, receivers, func(w io.Writer, manifest *Manifest) (err error) {
+	return Write(w, manifest, m.config.Authority, recipients, func(w io.Writer, manifest *Manifest) (err error) {
 		if manifest.Revision, manifest.Engine, err = m.config.Store.Snapshot(ctx, w); err != nil {
 			return err
 		}
@@ -320,8 +321,8 @@ func (m *Manager) temporary() (*os.File, error) {
 	return file, nil
 }
 
-// outside holds the newest backups that left the controller, restorations the last restore.
-func outside() store.Table[api.OutsideBackup] { return store.PerHost[api.OutsideBackup]("backup") }
+// offsite holds the newest backups that left the controller, and restorations the last restore.
+func offsite() store.Table[api.OutsideBackup] { return store.PerHost[api.OutsideBackup]("backup") }
 func restorations() store.Table[api.Restoration] {
 	return store.PerHost[api.Restoration]("restoration")
 }
@@ -333,10 +334,10 @@ const (
 	last    = "last"
 )
 
-// Fetched records that a caller received a backup.
-func (m *Manager) Fetched(ctx context.Context, by store.Actor, at time.Time) error {
+// RecordDownload records that a caller downloaded a backup.
+func (m *Manager) RecordDownload(ctx context.Context, by store.Actor, at time.Time) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		outside().PutAs(tx, fetched, &api.OutsideBackup{Time: at, Where: by.Name})
+		offsite().PutAs(tx, fetched, &api.OutsideBackup{Time: at, Where: by.Name})
 		tx.Audit(by, "back up site", "site", "")
 		return nil
 	})
@@ -349,8 +350,8 @@ func (m *Manager) Restored(ctx context.Context) (r *api.Restoration, err error) 
 	return r, err
 }
 
-// Status returns which backups exist, and when the site was restored. A backup with a date in the future is never the
-// newest: its age is unknown.
+// Status returns the status of backups and the last restore. A backup dated in the future never counts as the newest,
+// because its age is unknown.
 func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 	out := &api.SiteStatus{Site: m.config.Authority.Site()}
 	copies, err := m.Copies()
@@ -361,11 +362,11 @@ func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 	newest, _ := latest(copies, now)
 	out.Backup.Kept, out.Backup.Newest = len(copies), newest.Time
 	m.mu.Lock()
-	if trouble := cmp.Or(full, m.trouble); trouble != nil {
-		out.Backup.Trouble = trouble.Error()
+	if failure := cmp.Or(full, m.lastErr); failure != nil {
+		out.Backup.Trouble = failure.Error()
 	}
-	if m.unreached != nil {
-		out.Backup.TargetTrouble = m.unreached.Error()
+	if m.sendErr != nil {
+		out.Backup.TargetTrouble = m.sendErr.Error()
 	}
 	m.mu.Unlock()
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
@@ -374,7 +375,7 @@ func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 		}
 		out.Restored = restorations().Get(tx, last)
 		for _, id := range []string{fetched, sent} {
-			c := outside().Get(tx, id)
+			c := offsite().Get(tx, id)
 			if c != nil && !c.Time.After(now) && (out.Backup.Outside == nil || c.Time.After(out.Backup.Outside.Time)) {
 				out.Backup.Outside = c
 			}

@@ -111,7 +111,7 @@ func TestEnsure(t *testing.T) {
 		t.Errorf("%d copies after one more", n)
 	}
 	k.full, k.now = errors.New("full"), k.now.Add(2*time.Hour)
-	if n := k.copies(t); n != scarce {
+	if n := k.copies(t); n != lowSpace {
 		t.Errorf("%d copies on a full disk", n)
 	}
 }

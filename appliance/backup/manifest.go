@@ -1,24 +1,23 @@
-// Package backup is the file that a site can be restored from.
+// Package backup creates the files from which a site can be restored, sends them off-site, and restores them.
 //
-// It is a zip archive of three entries, so that any computer can look into it: store.age, the snapshot of the site's
-// store, compressed and encrypted (age-encryption.org/v1); manifest.json, which says of which site, when and by which
-// versions it was made; signature.json, by which an authority of the site vouches for the manifest, whose digest in
-// turn covers the snapshot.
+// A backup is a zip archive, so that any computer can inspect it. It has three entries: store.age, the snapshot of the
+// site's store, compressed and encrypted (age-encryption.org/v1); manifest.json, with the site, the time and the
+// versions; and signature.json, the signature of a site CA on the manifest, whose digest in turn covers the snapshot.
 //
 // Promises:
-//   - The file alone gives nothing away but the manifest, which holds public facts only. The whole store is encrypted,
-//     not the records that are known to hold secrets: Kubernetes keeps secrets there, too, and configurations have
-//     passwords in them.
-//   - [Open] takes a file whole or not at all: one that was cut short, has a changed bit, is of another site or of a
-//     newer release is refused before anything is made of it.
+//   - The file alone reveals only the manifest, which contains public facts. The entire store is encrypted, not only
+//     the records that are known to contain secrets: Kubernetes also stores secrets there, and configurations contain
+//     passwords.
+//   - [Open] accepts a file entirely or not at all: one that is truncated, modified, from another site or from a newer
+//     release is refused before it is used.
 //
-// The key of each file is new, and sealed for those who may restore it: the controller that made it, and whoever has
-// the site's root key. A recovery key of its own was rejected. A blank machine becomes a controller by the root key
-// anyway, so a second key beside it would protect nothing and could be lost alone; and every site has a root key, also
-// one that an earlier release made, whose controllers know its public half from the root certificate.
+// Each file has a new key, which is sealed for the controller that created it and for the site's root key. A separate
+// recovery key was rejected. A blank machine needs the root key to become a controller anyway, so a second key would
+// protect nothing and could be lost on its own. Also, every site has a root key, including one created by an earlier
+// release, and its controllers have the public half in the root certificate.
 //
-// The signature is what lets copies lie in places that nobody trusts: anybody can encrypt for a public key, but only an
-// authority of the site can vouch for who its operators are.
+// The signature allows storing copies in untrusted locations: an attacker can encrypt for a public key, but only a CA
+// of the site can sign the data that defines its operators.
 package backup
 
 import (
@@ -30,33 +29,33 @@ import (
 	"roost/images"
 )
 
-// Manifest says what a backup holds.
+// Manifest describes the content of a backup.
 type Manifest struct {
 	Schema int `json:"schema"` // 1
-	// of what the records in the store mean; a release refuses one above its own
+	// Level is the version of the records' semantics. A release refuses a level above its own.
 	Level int `json:"level"`
 
-	Site        string    `json:"site"`        // name
-	ID          string    `json:"id"`          // of the site: SHA-256 of the root certificate
-	Controllers []string  `json:"controllers"` // API base URLs, where hosts look for their site
+	Site        string    `json:"site"`        // site name
+	ID          string    `json:"id"`          // site ID: SHA-256 of the root certificate
+	Controllers []string  `json:"controllers"` // API base URLs that the hosts use
 	Host        string    `json:"host"`        // name of the controller that made it
 	Time        time.Time `json:"time"`
 	Reason      string    `json:"reason,omitempty"`
-	Revision    int64     `json:"revision"` // of the store; all that was committed up to it is there
-	Engine      string    `json:"engine"`   // version of the store's engine whose form the snapshot has
-	// key of the records in the store, encrypted like the snapshot; none where they are not encrypted in themselves
+	Revision    int64     `json:"revision"` // store revision; all changes up to it are included
+	Engine      string    `json:"engine"`   // version of the storage engine that wrote the snapshot
+	// SiteKey is the key of the store's records, encrypted like the snapshot. It is empty if they are not encrypted.
 	SiteKey []byte `json:"siteKey,omitempty"`
 
 	Size   int64         `json:"size"`   // bytes of store.age
 	Digest images.Digest `json:"digest"` // of store.age
-	// key of store.age, by the fingerprint of the public key for whose holder it is sealed
+	// Keys holds the sealed key of store.age, by the fingerprint of each recipient's public key.
 	Keys map[images.Digest][]byte `json:"keys"`
 }
 
 const (
-	schema = 1
-	level  = 2 // raise it when an earlier release would misread the records of this one
-	plain  = 1 // of a store whose records are not encrypted, which the first release reads
+	schema     = 1
+	level      = 2 // raise it when an earlier release would misread the records of this one
+	plainLevel = 1 // level of a store with unencrypted records, which the first release can read
 )
 
 func parseManifest(text []byte) (*Manifest, error) {

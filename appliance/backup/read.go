@@ -25,13 +25,13 @@ import (
 
 const documentLimit = 1 << 20 // bytes of manifest and signature
 
-// Backup is one that was checked.
+// Backup is a verified backup file.
 type Backup struct {
 	Manifest
 	store *zip.File
 }
 
-// Open checks a file whole, its snapshot included, for the site with the given root certificate.
+// Open verifies an entire file, including its snapshot, against the site's root certificate.
 func Open(file io.ReaderAt, size int64, root *x509.Certificate) (*Backup, error) {
 	b, err := open(file, size, root)
 	if err == nil {
@@ -43,7 +43,7 @@ func Open(file io.ReaderAt, size int64, root *x509.Certificate) (*Backup, error)
 	return b, nil
 }
 
-// Look reads the manifest of a file that this controller wrote itself, without a look at its snapshot.
+// ReadManifest returns the manifest of a file that this controller wrote, without verifying its snapshot.
 func Look(path string, root *x509.Certificate) (*Manifest, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -65,7 +65,7 @@ func Look(path string, root *x509.Certificate) (*Manifest, error) {
 func open(file io.ReaderAt, size int64, root *x509.Certificate) (*Backup, error) {
 	archive, err := zip.NewReader(file, size)
 	if err != nil {
-		return nil, errors.New("it is cut short, or no backup of a site; fetch it again with roost site backup")
+		return nil, errors.New("it is truncated, or not a site backup; download it again with roost site backup")
 	}
 	entries := archive.File
 	if !slices.EqualFunc(entries, []string{
@@ -73,9 +73,9 @@ func open(file io.ReaderAt, size int64, root *x509.Certificate) (*Backup, error)
 	}, func(f *zip.File, name string) bool {
 		return f.Name == name
 	}) {
-		return nil, errors.New("it is no backup of a site, which roost site backup makes")
+		return nil, errors.New("it is not a site backup; roost site backup creates one")
 	}
-	document, err := small(entries[1])
+	document, err := readSmall(entries[1])
 	if err != nil {
 		return nil, err
 	}
@@ -84,9 +84,9 @@ func open(file io.ReaderAt, size int64, root *x509.Certificate) (*Backup, error)
 		return nil, err
 	}
 	if own := images.DigestOf(root.Raw).Hex(); m.ID != own {
-		return nil, fmt.Errorf("it is of another site: %s (%.12s), and this one is %.12s", m.Site, m.ID, own)
+		return nil, fmt.Errorf("it belongs to another site: %s (%.12s), and this one is %.12s", m.Site, m.ID, own)
 	}
-	text, err := small(entries[2])
+	text, err := readSmall(entries[2])
 	if err != nil {
 		return nil, err
 	}
@@ -94,16 +94,16 @@ func open(file io.ReaderAt, size int64, root *x509.Certificate) (*Backup, error)
 	if err := json.Unmarshal(text, &signature); err != nil {
 		return nil, fmt.Errorf("its signature cannot be read: %w", err)
 	}
-	if err := signature.Verify(signed, document, root); err != nil {
-		return nil, fmt.Errorf("it was changed since the site made it, or the site did not make it: %w", err)
+	if err := signature.Verify(signatureKind, document, root); err != nil {
+		return nil, fmt.Errorf("it was modified, or not created by this site: %w", err)
 	}
 	return &Backup{Manifest: *m, store: entries[0]}, nil
 }
 
-// small reads an entry that fits into memory.
-func small(entry *zip.File) ([]byte, error) {
+// readSmall reads an entry that fits in memory.
+func readSmall(entry *zip.File) ([]byte, error) {
 	if entry.Method != zip.Store || entry.UncompressedSize64 > documentLimit {
-		return nil, fmt.Errorf("%s is not as a backup has it", entry.Name)
+		return nil, fmt.Errorf("%s is compressed or too large", entry.Name)
 	}
 	r, err := entry.Open()
 	if err != nil {
@@ -117,10 +117,10 @@ func small(entry *zip.File) ([]byte, error) {
 	return text, nil
 }
 
-// check holds the snapshot against its digest.
+// check verifies the snapshot against its digest.
 func (b *Backup) check() error {
 	if b.store.Method != zip.Store || b.store.UncompressedSize64 != uint64(b.Size) {
-		return errors.New("its snapshot is not as long as its manifest says; fetch it again, or take another one")
+		return errors.New("its snapshot has the wrong size; download it again, or use another one")
 	}
 	r, err := b.store.Open()
 	if err != nil {
@@ -133,25 +133,25 @@ func (b *Backup) check() error {
 		return fmt.Errorf("its snapshot cannot be read: %w", err)
 	}
 	if err != nil || "sha256:"+hex.EncodeToString(digest.Sum(nil)) != string(b.Digest) {
-		return errors.New("its snapshot is damaged; fetch it again, or take another one")
+		return errors.New("its snapshot is damaged; download it again, or use another one")
 	}
 	return nil
 }
 
-// Unlock returns the key of the snapshot, for the holder of a key that the backup was made for.
+// Unlock returns the key of the snapshot, given the private key of one of the backup's recipients.
 func (b *Backup) Unlock(own *ecdsa.PrivateKey) (key string, err error) {
 	locked := b.Keys[trust.Fingerprint(own.Public())]
 	if locked == nil {
 		return "", ErrLocked
 	}
-	text, err := trust.Unseal(sealed, locked, own)
+	text, err := trust.Unseal(sealPurpose, locked, own)
 	if err != nil {
 		return "", fmt.Errorf("cannot open backup: %w", err)
 	}
 	return string(text), nil
 }
 
-// ErrLocked says that a backup was not made for the holder of a key.
+// ErrLocked reports that a backup is not encrypted for a key.
 var ErrLocked = errors.New("cannot open this backup: it was made by another controller; " +
 	"the site's root key opens it, too: add --root-key FILE")
 
@@ -165,7 +165,7 @@ func (b *Backup) Snapshot(w io.Writer, key string) error {
 	return decrypt(w, r, key)
 }
 
-// siteKey returns the key of the records in the snapshot; nil where they are not encrypted.
+// siteKey returns the key of the records in the snapshot, or nil if they are not encrypted.
 func (b *Backup) siteKey(key string) ([]byte, error) {
 	if len(b.SiteKey) == 0 {
 		return nil, nil
@@ -178,7 +178,7 @@ func (b *Backup) siteKey(key string) ([]byte, error) {
 func decrypt(w io.Writer, r io.Reader, key string) error {
 	identity, err := age.ParseX25519Identity(key)
 	if err != nil {
-		// the library's error may show a part of it
+		// The library's error may contain part of the key.
 		return errors.New("cannot open backup: this is not the key of a backup")
 	}
 	plain, err := age.Decrypt(r, identity)
@@ -196,9 +196,9 @@ func decrypt(w io.Writer, r io.Reader, key string) error {
 	return nil
 }
 
-// Pass writes the backup for one more receiver. by vouches for it.
+// AddRecipient writes the backup with one more recipient, signed with the CA by.
 func (b *Backup) Pass(w io.Writer, key string, by *trust.Authority, to crypto.PublicKey) error {
-	locked, err := trust.Seal(sealed, []byte(key), to)
+	locked, err := trust.Seal(sealPurpose, []byte(key), to)
 	if err != nil {
 		return fmt.Errorf("cannot write backup: %w", err)
 	}

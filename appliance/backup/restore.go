@@ -16,18 +16,18 @@ import (
 	"roost/images/durable"
 )
 
-// uploadLimit is more than a store may take.
+// uploadLimit exceeds the maximum size of a store.
 const uploadLimit = 1 << 30
 
 // Upload receives a backup from an operator and checks it. The caller closes the file.
 func (m *Manager) Upload(r io.Reader) (b *Backup, file *os.File, err error) {
-	if file, err = m.unnamed(); err != nil {
+	if file, err = m.anonymousFile(); err != nil {
 		return nil, nil, err
 	}
 	size, err := io.Copy(file, io.LimitReader(r, uploadLimit+1))
 	switch {
 	case err != nil:
-		err = api.Invalid.Errorf("cannot restore site: the backup did not arrive complete: %v", err)
+		err = api.Invalid.Errorf("cannot restore site: the upload is incomplete: %v", err)
 	case size > uploadLimit:
 		err = api.Invalid.Errorf("cannot restore site: the file is larger than any backup")
 	default:
@@ -40,8 +40,8 @@ func (m *Manager) Upload(r io.Reader) (b *Backup, file *os.File, err error) {
 	return b, file, nil
 }
 
-// unnamed creates a file that is gone when it is closed. Whoever fills it slowly keeps nobody from making a backup.
-func (m *Manager) unnamed() (*os.File, error) {
+// anonymousFile creates a file that is deleted when it is closed. A slow writer does not block other backups.
+func (m *Manager) anonymousFile() (*os.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	file, err := m.temporary()
@@ -54,14 +54,14 @@ func (m *Manager) unnamed() (*os.File, error) {
 	return file, nil
 }
 
-// Restore makes a store of a backup beside the site's present one, which the next start of the control plane replaces
-// ([store.SwapRestored]). With an empty key, this controller decrypts the backup with its own.
+// Restore creates a store from a backup, next to the current one. The next start of the control plane swaps it in
+// ([store.SwapRestored]). If key is empty, this controller decrypts the backup with its node key.
 func (m *Manager) Restore(
 	ctx context.Context, b *Backup, key string, by store.Actor, reason string,
 ) (*api.Restoration, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	defer os.RemoveAll(m.staging()) // it is not there any more when all went well
+	defer os.RemoveAll(m.staging()) // on success, it has been moved
 	restored, out, err := m.stage(ctx, b, key, by)
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (m *Manager) stage(
 	out = &api.Restoration{Time: m.config.Now().UTC(), From: b.Time, Revision: b.Revision, By: by.Name}
 	err = restored.View(ctx, func(tx *store.Tx) error {
 		if store.Sites().Get(tx, "site") == nil {
-			return errors.New("cannot restore site: the backup holds none")
+			return errors.New("cannot restore site: the backup contains no site record")
 		}
 		return nil
 	})
@@ -181,7 +181,7 @@ func (m *Manager) adopt(
 	}
 	record := *r
 	record.Changes = slices.DeleteFunc(slices.Clone(r.Changes), func(c api.RestoreChange) bool {
-		return len(c.Fields) > 0 // those of all hosts may exceed the size of a record
+		return len(c.Fields) > 0 // the changes of all hosts may exceed the size limit of a record
 	})
 	_, err = restored.Update(ctx, func(tx *store.Tx) error {
 		restorations().PutAs(tx, last, &record)
@@ -191,12 +191,12 @@ func (m *Manager) adopt(
 	return err
 }
 
-const itself = "manager/site"
+const siteActor = "manager/site"
 
-// ByItself reports whether nobody asked for a restoration.
-func ByItself(r *api.Restoration) bool { return r != nil && r.By == itself }
+// IsAutomatic reports whether the site performed a restore on its own.
+func ByItself(r *api.Restoration) bool { return r != nil && r.By == siteActor }
 
-// Repair restores the newest copy on the controller that can be.
+// Repair restores the newest usable backup on the controller.
 func (m *Manager) Repair(ctx context.Context, reason string) (*api.Restoration, error) {
 	copies, err := m.Copies()
 	if err != nil {
@@ -236,5 +236,5 @@ func (m *Manager) repairFrom(ctx context.Context, path, reason string) (*api.Res
 	if filepath.Base(path) == FromSeed+suffix {
 		reason = "this controller replaces one that was lost"
 	}
-	return m.Restore(ctx, b, "", store.Actor{Name: itself}, reason)
+	return m.Restore(ctx, b, "", store.Actor{Name: siteActor}, reason)
 }

@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	hourly = 24 // newest backups to keep, those before risky operations included
-	daily  = 7  // days before these, of which the last backup is kept
-	scarce = 3  // backups to keep while the disk is short of space
+	hourly   = 24 // newest backups to keep, including those made before risky operations
+	daily    = 7  // earlier days whose last backup is kept
+	lowSpace = 3  // backups to keep while the disk is short of space
 )
 
 // latest returns the copy with the latest date that is not in the future.
@@ -31,8 +31,8 @@ func (m *Manager) readRevisions(copies []Copy) {
 	}
 }
 
-// sortByContent sorts copies by the revision of the store, the newest first: the clock that dated them may have been
-// years off. Of copies with the same revision, those from the future come last.
+// sortByContent sorts copies by store revision, newest first, because the clock that dated them may have been years
+// off. Among copies with the same revision, those dated in the future come last.
 func sortByContent(copies []Copy, now time.Time) {
 	future := func(c Copy) int { return max(c.Time.Compare(now), 0) }
 	slices.SortFunc(copies, func(a, b Copy) int {

@@ -92,7 +92,7 @@ func TestFutureBackupHasNoAge(t *testing.T) {
 	k := keep(t)
 	k.target = &spec.BackupTarget{Directory: mounted(t)}
 	k.round(t, day.AddDate(1, 0, 0))
-	if err := k.Fetched(t.Context(), store.Actor{Name: "operator/ann"}, k.now); err != nil {
+	if err := k.RecordDownload(t.Context(), store.Actor{Name: "operator/ann"}, k.now); err != nil {
 		t.Fatal(err)
 	}
 	k.full = errors.New("the disk is full")
@@ -105,10 +105,10 @@ func TestFutureBackupHasNoAge(t *testing.T) {
 // TestLatestCopySurvivesLowerRevision has a restore lower the revision below that of all older copies.
 func TestLatestCopySurvivesLowerRevision(t *testing.T) {
 	copies := []Copy{{Path: "new", Time: day, revision: 1}}
-	for n := range scarce {
+	for n := range lowSpace {
 		copies = append(copies, Copy{Path: "old", Time: day.AddDate(0, 0, -1-n), revision: 9})
 	}
-	if old := expired(copies, day, func(c []Copy) []Copy { return c[scarce:] }); len(old) > 0 {
+	if old := expired(copies, day, func(c []Copy) []Copy { return c[lowSpace:] }); len(old) > 0 {
 		t.Errorf("deleted %+v", old)
 	}
 }

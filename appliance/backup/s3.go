@@ -33,19 +33,19 @@ type object struct {
 // upload puts a file into a bucket. It needs no permission but s3:PutObject, so it cannot read the object back: the
 // service checks the digests in the request, and its response must acknowledge the object.
 func upload(ctx context.Context, to *spec.S3Bucket, name string, content *io.SectionReader, now time.Time) error {
-	long, short := sha256.New(), md5.New()
-	if _, err := io.Copy(io.MultiWriter(long, short), rewound(content)); err != nil {
+	sha, sum := sha256.New(), md5.New()
+	if _, err := io.Copy(io.MultiWriter(sha, sum), rewound(content)); err != nil {
 		return err
 	}
-	o := &object{name: name, content: content, sha256: long.Sum(nil), md5: short.Sum(nil)}
+	o := &object{name: name, content: content, sha256: sha.Sum(nil), md5: sum.Sum(nil)}
 	client, err := s3Client(to)
 	if err != nil {
 		return err
 	}
 	defer client.CloseIdleConnections()
-	served, err := o.put(ctx, client, to, now)
-	if !served.IsZero() { // this controller's clock is wrong; the AWS SDKs retry in the same way
-		_, err = o.put(ctx, client, to, served)
+	serverTime, err := o.put(ctx, client, to, now)
+	if !serverTime.IsZero() { // this controller's clock is wrong; the AWS SDKs retry in the same way
+		_, err = o.put(ctx, client, to, serverTime)
 	}
 	return err
 }
@@ -60,14 +60,14 @@ func s3Client(to *spec.S3Bucket) (*http.Client, error) {
 		roots.AppendCertsFromPEM([]byte(to.Authority))
 		transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 	}
-	// a redirected request would have a signature for another address
+	// Redirects are not followed, because the signature covers the address.
 	return &http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}, nil
 }
 
-// put sends one signed request. If the service refuses the time in it, put also returns that of the service.
+// put sends one signed request. If the service rejects its timestamp, put also returns the service's time.
 func (o *object) put(ctx context.Context, client *http.Client, to *spec.S3Bucket, now time.Time) (time.Time, error) {
 	address := strings.TrimSuffix(to.Endpoint, "/") + "/" + to.Bucket + "/" + to.Prefix + o.name
 	request, err := http.NewRequestWithContext(ctx, http.MethodPut, address, rewound(o.content))
@@ -79,33 +79,33 @@ func (o *object) put(ctx context.Context, client *http.Client, to *spec.S3Bucket
 	request.Header.Set("X-Amz-Content-Sha256", sum)
 	request.Header.Set("Content-MD5", base64.StdEncoding.EncodeToString(o.md5)) // buckets with Object Lock require it
 	credentials := aws.Credentials{AccessKeyID: to.AccessKey, SecretAccessKey: to.Password}
-	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }) // as S3 alone has it
+	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }) // specific to S3
 	if err := signer.SignHTTP(ctx, credentials, request, sum, "s3", cmp.Or(to.Region, "us-east-1"), now); err != nil {
 		return time.Time{}, err
 	}
-	request.Header.Set("Expect", "100-continue") // or a service that refuses closes the connection before it is read
+	request.Header.Set("Expect", "100-continue") // otherwise a rejection can close the connection before it is read
 	response, err := client.Do(request)
 	if err != nil {
 		return time.Time{}, err
 	}
 	defer response.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(response.Body, 16<<10)) // what there is of it
+	body, _ := io.ReadAll(io.LimitReader(response.Body, 16<<10)) // a partial body is good enough
 	if response.StatusCode == http.StatusOK {
 		return time.Time{}, o.acknowledged(response.Header, body)
 	}
 	var refusal struct{ Code, Message string }
 	if xml.Unmarshal(body, &refusal) != nil || refusal.Code == "" {
-		return time.Time{}, errors.New("the service answers " + response.Status)
+		return time.Time{}, errors.New("the service returned " + response.Status)
 	}
-	var served time.Time
+	var serverTime time.Time
 	if refusal.Code == "RequestTimeTooSkewed" {
-		served, _ = http.ParseTime(response.Header.Get("Date")) // zero if there is none
+		serverTime, _ = http.ParseTime(response.Header.Get("Date")) // zero if there is none
 	}
-	return served, fmt.Errorf("the service answers %s: %s", refusal.Code, refusal.Message)
+	return serverTime, fmt.Errorf("the service returned %s: %s", refusal.Code, refusal.Message)
 }
 
-// acknowledged checks that a response with status 200 is that of PutObject: an ETag and no body. An ETag of the form of
-// an MD5 digest is that of the object, unless the service encrypts it.
+// acknowledged checks that a response with status 200 comes from PutObject: it has an ETag and no body. An ETag in the
+// form of an MD5 digest must match the object, unless the service encrypts it.
 func (o *object) acknowledged(header http.Header, body []byte) error {
 	tag := strings.Trim(header.Get("ETag"), `"`)
 	if tag == "" || strings.TrimSpace(string(body)) != "" {
@@ -114,7 +114,7 @@ func (o *object) acknowledged(header http.Header, body []byte) error {
 	_, notDigest := hex.DecodeString(tag)
 	if notDigest == nil && len(tag) == 2*md5.Size && header.Get("X-Amz-Server-Side-Encryption") == "" &&
 		!strings.EqualFold(tag, hex.EncodeToString(o.md5)) {
-		return errors.New("the service has stored other content than was sent: its ETag is not the MD5 digest")
+		return errors.New("the service stored different content than was sent: its ETag is not the MD5 digest")
 	}
 	return nil
 }

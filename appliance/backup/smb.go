@@ -14,20 +14,20 @@ import (
 	"roost/appliance/spec"
 )
 
-// smbLogin limits the time to connect and log in.
-const smbLogin = time.Minute
+// smbLoginTimeout limits the time to connect and log in.
+const smbLoginTimeout = time.Minute
 
 // withSMB calls use with a directory of an SMB share, which it creates if necessary.
 //
 // The client runs in this process. A kernel mount was rejected: it needs a privilege that the control plane does not
 // have, and calls on it cannot be cancelled.
 func withSMB(ctx context.Context, to *spec.SMBShare, use func(folder) error) (err error) {
-	defer func() { // a faulty server must not take down one active controller after the other
+	defer func() { // a faulty server must not crash each active controller in turn
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("cannot decode the server's response: %v", cause)
 		}
 	}()
-	login, cancel := context.WithTimeout(ctx, smbLogin)
+	login, cancel := context.WithTimeout(ctx, smbLoginTimeout)
 	defer cancel()
 	address := to.Address()
 	conn, err := new(net.Dialer).DialContext(login, "tcp", address)
@@ -40,7 +40,7 @@ func withSMB(ctx context.Context, to *spec.SMBShare, use func(folder) error) (er
 		Negotiator: smb2.Negotiator{RequireMessageSigning: true},
 		Initiator:  &smb2.NTLMInitiator{User: to.Username, Password: to.Password, Domain: to.Domain},
 	}
-	host, _, _ := net.SplitHostPort(address) // it was joined just now
+	host, _, _ := net.SplitHostPort(address) // Address always returns host and port
 	session, err := dialer.DialConn(login, conn, host)
 	if err != nil {
 		return fmt.Errorf("cannot log in as %s: %w", to.Username, err)

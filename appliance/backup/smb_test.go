@@ -166,7 +166,7 @@ func TestSilentSMBServer(t *testing.T) {
 	})
 	k.target = &spec.BackupTarget{SMB: &spec.SMBShare{Server: address, Share: "backups", Username: "roost"}}
 	k.Send(ctx)
-	if status, err := k.Status(t.Context()); err != nil || status.Backup.Outside != nil || k.unreached != nil {
+	if status, err := k.Status(t.Context()); err != nil || status.Backup.Outside != nil || k.sendErr != nil {
 		t.Errorf("%+v, %v", status, err)
 	}
 }

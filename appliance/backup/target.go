@@ -15,26 +15,26 @@ import (
 )
 
 const (
-	sendRetry = 10 * time.Minute // after a target that failed
-	sendLimit = time.Hour        // for one backup, which may have a slow line
+	sendRetry   = 10 * time.Minute // after a failed upload
+	sendTimeout = time.Hour        // per backup; the link may be slow
 )
 
-// sender is what [Manager.Send] remembers of its last attempt.
+// sender is the state of the last attempt of [Manager.Send].
 type sender struct {
 	target *spec.BackupTarget // nil: none was seen since this process started
 	at     time.Time
 	failed bool
 
-	copying atomic.Bool // to a directory; it can outlast the attempt
+	copying atomic.Bool // a copy to a directory is running; it can outlast the attempt
 }
 
-// Send copies the newest backup to the target in the site's configuration, unless it is there. It returns when ctx
-// ends, and after an hour at the latest.
+// Send copies the newest backup to the configured target, unless it is already there. It returns when ctx is done, and
+// after an hour at the latest.
 func (m *Manager) Send(ctx context.Context) {
 	var target *spec.BackupTarget
 	var before *api.OutsideBackup
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		target, before = m.config.Target(tx), outside().Get(tx, sent)
+		target, before = m.config.Target(tx), offsite().Get(tx, sent)
 		return nil
 	})
 	var copies []Copy
@@ -52,7 +52,7 @@ func (m *Manager) Send(ctx context.Context) {
 			m.sender.target = target // to notice a change
 		}
 	}
-	if err != nil && ctx.Err() != nil { // no fault of the target: this controller is no longer active
+	if err != nil && ctx.Err() != nil { // not the target's fault: this controller is no longer active
 		m.sender.at = time.Time{}
 		return
 	}
@@ -63,10 +63,10 @@ func (m *Manager) Send(ctx context.Context) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.unreached = err
+	m.sendErr = err
 }
 
-// due reports whether a copy is to be sent now. before is the last one that any controller sent. A changed target is
+// due reports whether a copy must be sent now; before is the last one that any controller sent. A changed target is
 // tried at once, so that the operator sees whether it works.
 func (s *sender) due(target *spec.BackupTarget, c Copy, before *api.OutsideBackup, now time.Time) bool {
 	switch {
@@ -79,7 +79,8 @@ func (s *sender) due(target *spec.BackupTarget, c Copy, before *api.OutsideBacku
 }
 
 func (m *Manager) send(ctx context.Context, target *spec.BackupTarget, c Copy) error {
-	limited, cancel := context.WithTimeoutCause(ctx, sendLimit, fmt.Errorf("it did not finish within %v", sendLimit))
+	timeout := fmt.Errorf("it did not finish within %v", sendTimeout)
+	limited, cancel := context.WithTimeoutCause(ctx, sendTimeout, timeout)
 	defer cancel()
 	if err := m.transfer(limited, target, c); err != nil {
 		if limited.Err() != nil {
@@ -88,7 +89,7 @@ func (m *Manager) send(ctx context.Context, target *spec.BackupTarget, c Copy) e
 		return fmt.Errorf("cannot send backup to %s: %w", target, err)
 	}
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		outside().PutAs(tx, sent, &api.OutsideBackup{Time: c.Time, Where: target.String()})
+		offsite().PutAs(tx, sent, &api.OutsideBackup{Time: c.Time, Where: target.String()})
 		return nil
 	})
 	return err
@@ -113,9 +114,9 @@ func (m *Manager) transfer(ctx context.Context, target *spec.BackupTarget, c Cop
 	case target.S3 != nil:
 		return upload(ctx, target.S3, m.remoteName(c.Time), content, m.config.Now())
 	case target.SMB != nil:
-		return withSMB(ctx, target.SMB, func(to folder) error { return m.deposit(to, c.Time, content) })
+		return withSMB(ctx, target.SMB, func(to folder) error { return m.storeIn(to, c.Time, content) })
 	}
-	return m.withDirectory(ctx, target.Directory, func(to folder) error { return m.deposit(to, c.Time, content) })
+	return m.withDirectory(ctx, target.Directory, func(to folder) error { return m.storeIn(to, c.Time, content) })
 }
 
 // remoteName returns the name of a backup at a target.

@@ -23,24 +23,25 @@ const (
 	manifestName  = "manifest.json"
 	signatureName = "signature.json"
 
-	signed = "backup"     // what the authority signs
-	sealed = "backup key" // what the holders of keys open
+	signatureKind = "backup"     // document kind of the signature
+	sealPurpose   = "backup key" // purpose of the sealed keys
 )
 
-// Write writes a backup. The manifest's Site, Controllers, Host, Time and Reason are the caller's; snapshot writes
-// the store and fills in Revision, Engine and SiteKey, which is encrypted here. by vouches for it; it and all
-// receivers can restore it.
+// Write writes a backup, signed with the CA by. The caller sets Site, Controllers, Host, Time and Reason of the
+// manifest. The snapshot function writes the store and sets Revision, Engine and SiteKey, which Write encrypts. The
+// site's root key and all recipients can decrypt the backup.
 func Write(
-	w io.Writer, m *Manifest, by *trust.Authority, receivers []crypto.PublicKey,
+	w io.Writer, m *Manifest, by *trust.Authority, recipients []crypto.PublicKey,
 	snapshot func(io.Writer, *Manifest) error,
 ) error {
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
 		return fmt.Errorf("cannot write backup: %w", err)
 	}
-	m.Schema, m.Level, m.ID, m.Keys = schema, plain, images.DigestOf(by.Root().Raw).Hex(), map[images.Digest][]byte{}
-	for _, to := range append([]crypto.PublicKey{by.Root().PublicKey}, receivers...) {
-		if m.Keys[trust.Fingerprint(to)], err = trust.Seal(sealed, []byte(key.String()), to); err != nil {
+	m.Schema, m.Level = schema, plainLevel
+	m.ID, m.Keys = images.DigestOf(by.Root().Raw).Hex(), map[images.Digest][]byte{}
+	for _, to := range append([]crypto.PublicKey{by.Root().PublicKey}, recipients...) {
+		if m.Keys[trust.Fingerprint(to)], err = trust.Seal(sealPurpose, []byte(key.String()), to); err != nil {
 			return fmt.Errorf("cannot write backup: %w", err)
 		}
 	}
@@ -62,24 +63,24 @@ func Write(
 	return finish(archive, m, by)
 }
 
-// finish writes the entries that vouch for the first.
+// finish writes the manifest and its signature.
 func finish(archive *zip.Writer, m *Manifest, by *trust.Authority) error {
 	document, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
 		return fmt.Errorf("cannot write backup: %w", err)
 	}
-	signature, err := by.Sign(signed, document)
+	signature, err := by.Sign(signatureKind, document)
 	if err != nil {
 		return fmt.Errorf("cannot write backup: %w", err)
 	}
-	vouched, err := json.MarshalIndent(signature, "", "  ")
+	encoded, err := json.MarshalIndent(signature, "", "  ")
 	if err != nil {
 		return fmt.Errorf("cannot write backup: %w", err)
 	}
 	for _, entry := range []struct {
 		name string
 		text []byte
-	}{{manifestName, document}, {signatureName, vouched}} {
+	}{{manifestName, document}, {signatureName, encoded}} {
 		w, err := create(archive, entry.name, m.Time)
 		if err == nil {
 			_, err = w.Write(entry.text)
@@ -94,12 +95,12 @@ func finish(archive *zip.Writer, m *Manifest, by *trust.Authority) error {
 	return nil
 }
 
-// create begins an entry as it is: what is encrypted does not shrink, and the others are small.
+// create starts an uncompressed entry: encrypted data does not compress, and the other entries are small.
 func create(archive *zip.Writer, name string, at time.Time) (io.Writer, error) {
 	return archive.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Store, Modified: at.UTC()})
 }
 
-// add writes an entry, and its size and digest into the manifest.
+// add writes an entry, and records its size and digest in the manifest.
 func add(archive *zip.Writer, name string, m *Manifest, write func(io.Writer) error) error {
 	entry, err := create(archive, name, m.Time)
 	if err != nil {
@@ -125,7 +126,7 @@ func encrypt(w io.Writer, to age.Recipient, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	// one goroutine and a small window: it runs beside everything else that a controller does
+	// One goroutine and a small window, because this runs alongside the rest of the control plane.
 	packed, err := zstd.NewWriter(encrypted, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20))
 	if err != nil {
 		return err

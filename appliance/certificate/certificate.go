@@ -1,17 +1,17 @@
-// Package certificate makes keys, requests and certificates, and judges them. It knows no site: package trust and the
-// components say what a certificate is to say, and who gets it.
+// Package certificate creates and verifies keys, certificate requests and certificates. It is independent of sites:
+// package trust and the components decide the content and recipient of a certificate.
 //
-// A private key is made where it is used ([NewKey]). Only a request leaves the machine ([Request]), and whoever signs
-// it ([Issuer.Sign]) decides what the certificate says of its holder.
+// A private key is generated where it is used ([NewKey]). Only a request leaves the machine ([Request]), and the
+// signer ([Issuer.Sign]) determines the certificate's subject.
 //
-// [Verify] ignores the dates of certificates, because its callers have better evidence. In a site, a record says whose
-// key is welcome: a host or an operator that was removed is refused at once, whatever its certificate says, and a
-// controller that was retired is on a list. A date adds nothing to that, and takes much: sites are switched off for
-// years, and machines without a battery for their clock come up in another year than their neighbours. Whoever goes by
-// dates locks out the people who could put it right.
+// [Verify] ignores validity dates, because its callers have better evidence. In a site, a record determines which keys
+// have access: a removed host or operator is refused at once regardless of its certificate, and retired controllers
+// are on a list. Dates add nothing to that and cost much: sites are powered off for years, and machines without a
+// clock battery boot in a different year than their neighbors. Enforcing dates would lock out the operators who could
+// fix that.
 //
-// Rejected: judging at a time taken from the certificates themselves. Those of one chain need not have a moment in
-// common when the clocks that dated them disagreed.
+// Rejected: verifying at a time taken from the certificates themselves. The validity periods in a chain need not
+// overlap if the issuers' clocks disagreed.
 package certificate
 
 import (
@@ -21,8 +21,8 @@ import (
 	"time"
 )
 
-// Verify checks that a chain, its leaf first, leads to one of the roots and allows the use; with a name, that it is
-// the leaf's. The dates of the certificates are not looked at.
+// Verify checks that a chain, leaf first, leads to one of the roots and allows the use, and that the leaf is valid for
+// name if that is not empty. It ignores validity dates.
 func Verify(chain, roots []*x509.Certificate, use x509.ExtKeyUsage, name string) error {
 	if len(chain) == 0 {
 		return errors.New("there is no certificate")
@@ -34,15 +34,15 @@ func Verify(chain, roots []*x509.Certificate, use x509.ExtKeyUsage, name string)
 	for _, root := range roots {
 		options.Roots.AddCert(undated(root))
 	}
-	for _, between := range chain[1:] {
-		options.Intermediates.AddCert(undated(between))
+	for _, intermediate := range chain[1:] {
+		options.Intermediates.AddCert(undated(intermediate))
 	}
 	_, err := undated(chain[0]).Verify(options)
 	return err
 }
 
-// undated is a certificate that is always valid. Signatures are checked over the bytes that were parsed, which stay as
-// they are.
+// undated returns a copy of a certificate that is always valid. Signatures still verify, because they cover the raw
+// bytes.
 func undated(c *x509.Certificate) *x509.Certificate {
 	always := *c
 	always.NotBefore, always.NotAfter = time.Time{}, time.Unix(math.MaxInt32, 0)

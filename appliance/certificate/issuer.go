@@ -15,30 +15,29 @@ import (
 
 // Lifetimes of certificates.
 const (
-	LifeRoot = 20 * 365 * 24 * time.Hour // of authorities that sign themselves
-	LifeLeaf = 90 * 24 * time.Hour       // of what hosts renew by themselves
+	LifeRoot = 20 * 365 * 24 * time.Hour // self-signed CAs
+	LifeLeaf = 90 * 24 * time.Hour       // certificates that hosts renew automatically
 
-	Backdate = 24 * time.Hour // before now a certificate becomes valid, because machines come up with wrong clocks
+	Backdate = 24 * time.Hour // subtracted from the start of validity, because machines boot with wrong clocks
 )
 
-// Issuer is an authority that signs certificates.
+// Issuer is a CA that signs certificates.
 type Issuer struct {
-	Certificate *x509.Certificate // nil: what it signs is its own certificate
+	Certificate *x509.Certificate // nil: the issuer signs its own certificate
 	Key         crypto.Signer
 }
 
-// Sign completes a template with a serial number and its validity, which begins a day before now, and signs it over a
-// public key.
+// Sign sets the serial number and validity of a template, starting a day before now, and signs it for a public key.
 func (i Issuer) Sign(
-	template *x509.Certificate, public crypto.PublicKey, now time.Time, life time.Duration,
+	template *x509.Certificate, public crypto.PublicKey, now time.Time, lifetime time.Duration,
 ) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
 		return nil, fmt.Errorf("cannot sign certificate: %w", err)
 	}
 	template.SerialNumber = serial
-	template.NotBefore, template.NotAfter = now.Add(-Backdate).UTC(), now.Add(life).UTC()
-	// its end does not shorten the certificate's life: one that ends at once would be renewed at every beat
+	template.NotBefore, template.NotAfter = now.Add(-Backdate).UTC(), now.Add(lifetime).UTC()
+	// The issuer's expiry does not cap the lifetime: an expired certificate would be renewed at every heartbeat.
 	parent := i.Certificate
 	if parent == nil {
 		parent = template
@@ -78,11 +77,11 @@ func ParseChain(text []byte) (certs []*x509.Certificate, err error) {
 	return certs, nil
 }
 
-// Names returns nil if the first certificate of a chain, PEM, is for all of these addresses.
+// VerifyNames returns nil if the first certificate of a PEM chain is valid for all of these addresses.
 func Names(chain []byte, addresses []string) error {
 	certs, err := ParseChain(chain)
 	if err != nil || len(certs) == 0 {
-		return errors.New("there is no certificate that can be read")
+		return errors.New("there is no readable certificate")
 	}
 	for _, address := range addresses {
 		if err := certs[0].VerifyHostname(address); err != nil {
@@ -92,16 +91,16 @@ func Names(chain []byte, addresses []string) error {
 	return nil
 }
 
-// Renewable reports whether two thirds of a certificate's life are over, or it is not valid yet: then the clock that
-// dated it was ahead.
+// Renewable reports whether two thirds of a certificate's lifetime have passed, or it is not valid yet because the
+// issuer's clock was ahead.
 func Renewable(cert *x509.Certificate, now time.Time) bool {
-	life := cert.NotAfter.Sub(cert.NotBefore)
-	return now.Before(cert.NotBefore) || now.After(cert.NotBefore.Add(life/3*2))
+	lifetime := cert.NotAfter.Sub(cert.NotBefore)
+	return now.Before(cert.NotBefore) || now.After(cert.NotBefore.Add(lifetime/3*2))
 }
 
-// Usable returns nil if a certificate needs no renewal: it is over the key, leads to the root and, unless address is
-// empty, is for that address. All are PEM. It does not mind a clock that is so far behind that the root is not
-// valid either: a renewal would not help.
+// Usable returns nil if a certificate needs no renewal: it matches the key, leads to the root and, unless address is
+// empty, is valid for that address. All arguments are PEM. It tolerates a clock that is so far behind that the root is
+// not valid either, because a renewal would not help.
 func Usable(chain, key, root []byte, address string, now time.Time) error {
 	if len(chain) == 0 || len(key) == 0 {
 		return errors.New("there is no certificate yet")
@@ -122,7 +121,7 @@ func Usable(chain, key, root []byte, address string, now time.Time) error {
 		return err
 	}
 	if Renewable(pair.Leaf, now) && !now.Before(roots[0].NotBefore) {
-		return fmt.Errorf("the certificate is valid from %s to %s and is to be renewed",
+		return fmt.Errorf("the certificate is valid from %s to %s and must be renewed",
 			pair.Leaf.NotBefore.Format(time.DateOnly), pair.Leaf.NotAfter.Format(time.DateOnly))
 	}
 	return nil

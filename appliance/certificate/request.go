@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// NewKey makes a private key: ECDSA on P-256, which every TLS client and every token knows.
+// NewKey generates an ECDSA P-256 key, which every TLS client and hardware token supports.
 func NewKey() (*ecdsa.PrivateKey, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -21,8 +21,8 @@ func NewKey() (*ecdsa.PrivateKey, error) {
 	return key, nil
 }
 
-// Request makes a request for a certificate over key, PEM (RFC 2986). It says nothing of its sender but that they hold
-// the key.
+// Request returns a PEM certificate request (RFC 2986) for key. It has no subject, and only proves possession of the
+// key.
 func Request(key crypto.Signer) (string, error) {
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 	if err != nil {
@@ -31,7 +31,7 @@ func Request(key crypto.Signer) (string, error) {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der})), nil
 }
 
-// NewRequest makes a private key, PEM (RFC 5958), and the request for a certificate over it.
+// NewRequest generates a PEM private key (RFC 5958) and a certificate request for it.
 func NewRequest() (key []byte, request string, err error) {
 	private, err := NewKey()
 	if err != nil {
@@ -45,7 +45,7 @@ func NewRequest() (key []byte, request string, err error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), request, err
 }
 
-// ParseRequest reads a request, PEM, and checks that its sender holds the key.
+// ParseRequest parses a PEM certificate request and verifies its signature.
 func ParseRequest(text string) (*x509.CertificateRequest, error) {
 	block, rest := pem.Decode([]byte(text))
 	if block == nil || block.Type != "CERTIFICATE REQUEST" || len(strings.TrimSpace(string(rest))) > 0 {
@@ -58,7 +58,7 @@ func ParseRequest(text string) (*x509.CertificateRequest, error) {
 	return request, request.CheckSignature()
 }
 
-// RequestedKey reads a request of [Request] and returns its key.
+// RequestedKey parses a result of [Request] and returns its public key.
 func RequestedKey(text string) (crypto.PublicKey, error) {
 	request, err := ParseRequest(text)
 	if err != nil {

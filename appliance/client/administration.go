@@ -8,17 +8,17 @@ import (
 	"roost/appliance/api"
 )
 
-// Lock asks a host to run no loads.
+// Lock drains the workloads of a host.
 func (c *Client) Lock(ctx context.Context, host string, want api.Administration) (*api.Administered, error) {
 	return c.administer(ctx, host, "lock", want)
 }
 
-// Unlock lets loads run on a host again.
+// Unlock lets a host run workloads again.
 func (c *Client) Unlock(ctx context.Context, host string, want api.Administration) (*api.Administered, error) {
 	return c.administer(ctx, host, "unlock", want)
 }
 
-// Shutdown asks a host to switch itself off in order.
+// Shutdown requests a graceful shutdown of a host.
 func (c *Client) Shutdown(ctx context.Context, host string, want api.Administration) (*api.Administered, error) {
 	return c.administer(ctx, host, "shutdown", want)
 }
@@ -31,7 +31,7 @@ func (c *Client) administer(
 	return out, err
 }
 
-// Health returns what needs attention on a host.
+// Health returns the problems of a host.
 func (c *Client) Health(ctx context.Context, host string) (*api.Health, error) {
 	out := &api.Health{}
 	_, err := c.call(ctx, http.MethodGet, "/v1/hosts/"+url.PathEscape(host)+"/health", nil, out)

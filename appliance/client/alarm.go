@@ -10,8 +10,8 @@ import (
 	"roost/appliance/api"
 )
 
-// Alarms returns what needs attention, and the revision from which a watch continues. With all it returns also alarms
-// that follow from others, are shelved, do not count yet, or ended within the last day.
+// Alarms returns the alarms that need attention, and the revision from which to watch. With all, it also returns
+// alarms that are consequences of others, shelved, pending, or cleared within the last day.
 func (c *Client) Alarms(ctx context.Context, all bool) ([]api.Alarm, int64, error) {
 	path := "/v1/alarms"
 	if all {
@@ -20,19 +20,19 @@ func (c *Client) Alarms(ctx context.Context, all bool) ([]api.Alarm, int64, erro
 	return list[api.Alarm](ctx, c, path)
 }
 
-// Alarm returns one alarm, named by its id, a unique beginning of it, or its kind if one of it stands.
+// Alarm returns one alarm by its ID, a unique prefix of it, or its kind if only one such alarm is active.
 func (c *Client) Alarm(ctx context.Context, alarm string) (*api.Alarm, error) {
 	out := &api.Alarm{}
 	_, err := c.call(ctx, http.MethodGet, "/v1/alarms/"+url.PathEscape(alarm), nil, out)
 	return out, err
 }
 
-// Acknowledge tells others that somebody is on an alarm. The mark's Note is read.
+// Acknowledge records that the caller is handling an alarm. Only the Note of mark is used.
 func (c *Client) Acknowledge(ctx context.Context, alarm string, mark api.Mark) (*api.Alarm, error) {
 	return c.markAlarm(ctx, alarm, "acknowledge", mark)
 }
 
-// Shelve takes an alarm out of sight. The mark's Until and Note are read.
+// Shelve hides an alarm. Only Until and Note of mark are used.
 func (c *Client) Shelve(ctx context.Context, alarm string, mark api.Mark) (*api.Alarm, error) {
 	return c.markAlarm(ctx, alarm, "shelve", mark)
 }
@@ -42,22 +42,22 @@ func (c *Client) Unshelve(ctx context.Context, alarm string) (*api.Alarm, error)
 	return c.markAlarm(ctx, alarm, "unshelve", nil)
 }
 
-// RaiseAlarm raises an alarm in the caller's name. It stands until somebody clears it.
-func (c *Client) RaiseAlarm(ctx context.Context, remark api.Remark) (*api.Alarm, error) {
+// RaiseAlarm raises an alarm on behalf of the caller. It stays active until an operator clears it.
+func (c *Client) RaiseAlarm(ctx context.Context, report api.Remark) (*api.Alarm, error) {
 	out := &api.Alarm{}
-	_, err := c.call(ctx, http.MethodPost, "/v1/alarms", remark, out)
+	_, err := c.call(ctx, http.MethodPost, "/v1/alarms", report, out)
 	return out, err
 }
 
-// ClearAlarm ends an alarm that a person raised.
+// ClearAlarm clears an alarm that an operator raised.
 func (c *Client) ClearAlarm(ctx context.Context, alarm string) (*api.Alarm, error) {
 	return c.markAlarm(ctx, alarm, "clear", nil)
 }
 
-// Note writes to the event log.
-func (c *Client) Note(ctx context.Context, remark api.Remark) (*api.Entry, error) {
+// LogEvent writes to the event log.
+func (c *Client) Note(ctx context.Context, report api.Remark) (*api.Entry, error) {
 	out := &api.Entry{}
-	_, err := c.call(ctx, http.MethodPost, "/v1/events", remark, out)
+	_, err := c.call(ctx, http.MethodPost, "/v1/events", report, out)
 	return out, err
 }
 
@@ -67,8 +67,8 @@ func (c *Client) markAlarm(ctx context.Context, alarm, verb string, in any) (*ap
 	return out, err
 }
 
-// Events returns what happened since a time, of the host that is named, or of all: at most lines of it (0: all), the
-// newest first. It also returns the revision from which a watch continues.
+// Events returns the events since a time, newest first, and the revision from which to watch. A host limits them to
+// that host, and lines limits their number; 0 means all.
 func (c *Client) Events(
 	ctx context.Context, host string, since time.Time, lines int,
 ) (events []api.Entry, revision int64, err error) {
@@ -98,4 +98,4 @@ func (c *Client) Events(
 	}
 }
 
-const eventsPage = 500 // what the site gives at once
+const eventsPage = 500 // the server's default page size

@@ -12,11 +12,11 @@ import (
 	"roost/appliance/api"
 )
 
-// Status says how safe the site is.
+// Status returns the status of the site's store, backups and receivers.
 func (c *Client) Status(ctx context.Context) (*api.SiteStatus, error) {
 	out := &api.SiteStatus{}
 	_, err := c.call(ctx, http.MethodGet, "/v1/site/status", nil, out)
-	return out, knowsBackups(err)
+	return out, checkBackupSupport(err)
 }
 
 // Backup writes a new backup of the site to w.
@@ -24,7 +24,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	return c.fetch(ctx, "/v1/site/backup", w)
 }
 
-// NodeBackup writes the backup to w with which this machine is to begin as the site's controller.
+// NodeBackup writes to w the backup from which this machine starts as the site's controller.
 func (c *Client) NodeBackup(ctx context.Context, w io.Writer) error {
 	return c.fetch(ctx, "/v1/node/backup", w)
 }
@@ -41,7 +41,7 @@ func (c *Client) fetch(ctx context.Context, path string, w io.Writer) error {
 	return nil
 }
 
-// Restore has the site go on from a backup. The key is that of the backup, empty when the controller can open it.
+// Restore restores the site from a backup. The key decrypts the backup; it is empty if the controller's own key does.
 func (c *Client) Restore(ctx context.Context, backup io.Reader, key string) (*api.Restoration, error) {
 	response, err := c.transfer(ctx, http.MethodPost, "/v1/site/restore", backup, key)
 	if err != nil {
@@ -49,8 +49,8 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader, key string) (*ap
 	}
 	defer response.Body.Close()
 	out := &api.Restoration{}
-	if err := json.NewDecoder(io.LimitReader(response.Body, maxAnswer)).Decode(out); err != nil {
-		return nil, fmt.Errorf("cannot read answer to the restoration: %w", err)
+	if err := json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(out); err != nil {
+		return nil, fmt.Errorf("cannot read the result of the restore: %w", err)
 	}
 	return out, nil
 }
@@ -74,15 +74,15 @@ func (c *Client) transfer(
 	}
 	if response.StatusCode >= 300 {
 		defer response.Body.Close()
-		return nil, knowsBackups(problem(response))
+		return nil, checkBackupSupport(problem(response))
 	}
 	return response, nil
 }
 
 var errTooOld = errors.New("the release of the site's controller is too old to make backups; update the site first")
 
-// knowsBackups says what the answer of a controller means that knows no such route.
-func knowsBackups(err error) error {
+// checkBackupSupport returns errTooOld for the error of a controller that has no backup routes.
+func checkBackupSupport(err error) error {
 	if api.NotFound.In(err) && strings.Contains(err.Error(), "no such route") {
 		return errTooOld
 	}

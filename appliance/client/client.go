@@ -1,12 +1,11 @@
-// Package client is the Go client of the control plane's API, used by the roost command, by hosts toward their
-// controller, and by machines that enrol.
+// Package client is the Go client of the control plane's API. The roost command, hosts and enrolling machines use it.
 //
-// It promises that a server is believed only under the site's own root certificate (never the machine's trust store),
-// that errors come back as [api.Problem], and that a watch resumes where it broke off.
+// Promises: a server is trusted only under the site's root certificate, never under the machine's trust store; errors
+// of the API are returned as [api.Problem]; a watch resumes where it was interrupted.
 //
-// One controller is enough to begin with. Every answer lists the others, and the client turns to one of them when its
-// own cannot be reached. It sends a request again only when no controller can have processed it, when it only reads, or
-// when it tells the state of a host: of all others the caller knows whether a second try is wanted.
+// One controller's URL is enough to start. Every response lists the others, and the client fails over to them. It
+// retries a request only if no controller can have processed it, if it is a read, or if it reports a host's status.
+// For any other request, the caller decides whether to retry.
 //
 // A program on a host needs none of this to raise an alarm: see [Local].
 package client
@@ -35,32 +34,32 @@ import (
 	"roost/images"
 )
 
-// ServerName is the DNS name in every API server certificate of every site. The root certificate tells sites apart;
-// addresses may then change without new certificates.
+// ServerName is the DNS name in every API server certificate of every site. The root certificate distinguishes sites,
+// so addresses can change without new certificates.
 const ServerName = "controller.roost.internal"
 
-const maxAnswer = 16 << 20 // bytes of one answer
+const maxResponse = 16 << 20 // bytes
 
-// Config says which server to talk to and how to know it. Exactly one of Root and Pin is needed.
+// Config specifies the server and how to authenticate it. Exactly one of Root and Pin is required.
 type Config struct {
-	URL  string   // base URL of the controller to begin with: https://10.77.0.2:7443
-	URLs []string // of all controllers, as the site said last; may be empty
-	// stores the list of controllers when the site says another one; nil: it is forgotten with the process
+	URL  string   // base URL of the first controller to try, such as https://10.77.0.2:7443
+	URLs []string // last known URLs of all controllers; may be empty
+	// Keep persists the list of controllers when it changes; nil: it is not persisted.
 	Keep func(urls []string) error
 	// Sibling is a client of the same site, with which this one shares the list of controllers but no connections. A
 	// client that gets few responses would otherwise miss controllers that were added. It replaces URLs and Keep.
 	Sibling *Client
 
 	Root []byte // site root CA certificate, PEM
-	// SHA-256 of the site root CA certificate, DER; for machines that have not enrolled
+	// Pin is the SHA-256 of the site's root CA certificate in DER, for machines that are not enrolled.
 	Pin images.Digest
-	// authorities that are no longer believed; nil: none is known
+	// Retired lists the CAs that are no longer trusted; nil: none.
 	Retired *Retired
-	// own certificate, asked for at each handshake; nil: none
+	// Certificate returns the client certificate for each handshake; nil: none.
 	Certificate func() (*tls.Certificate, error)
 	Dial        func(ctx context.Context, network, address string) (net.Conn, error) // nil: a plain dialer
-	// Silence is how long a connection to one of several controllers may be silent before it is probed; 2 s when zero.
-	// Every probe wakes the controller, so clients of which there are hundreds wait longer. A connection to the
+	// PingAfter is how long a connection to one of several controllers may be idle before it is probed; the default is
+	// 2 s. Every probe wakes the controller, so clients that exist by the hundred wait longer. A connection to the
 	// only controller gets at least 15 s.
 	Silence time.Duration
 }
@@ -69,19 +68,19 @@ type Config struct {
 type Client struct {
 	controllers *controllers
 	http        *http.Client
-	plain       *way // in HTTP/1.1
-	routine     routine
+	plain       *transport // HTTP/1.1
+	heartbeat   heartbeat
 	tls         *tls.Config
 	agent       string // User-Agent
-	advice      string // what a person does when the controller cannot be reached; empty where none reads it
+	hint        string // appended to connection errors for users; empty in daemons
 	onStale     func() // may be nil
 
-	searched atomic.Pointer[time.Time] // when no controller with quorum was found last
+	searched atomic.Pointer[time.Time] // last failed search for a controller with quorum
 }
 
-// New checks the configuration and makes a client. It does not connect.
+// New validates the configuration and returns a client. It does not connect.
 func New(config Config) (*Client, error) {
-	first := place(config.URL)
+	first := endpoint(config.URL)
 	if first == "" {
 		return nil, fmt.Errorf("cannot use controller URL %q: want https://ADDRESS:PORT", config.URL)
 	}
@@ -92,32 +91,33 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	known := &controllers{
-		connect: config.Dial, keep: config.Keep, first: first, present: first, listed: config.URLs, kept: config.URLs,
+	controllers := &controllers{
+		connect: config.Dial, persist: config.Keep, first: first, current: first,
+		listed: config.URLs, persisted: config.URLs,
 	}
-	if known.connect == nil {
-		known.connect = (&net.Dialer{Timeout: connectLimit, KeepAlive: 15 * time.Second}).DialContext
+	if controllers.connect == nil {
+		controllers.connect = (&net.Dialer{Timeout: connectTimeout, KeepAlive: 15 * time.Second}).DialContext
 	}
-	if len(known.kept) == 0 {
-		known.kept = []string{config.URL} // a list of this one alone need not be stored
+	if len(controllers.persisted) == 0 {
+		controllers.persisted = []string{config.URL} // a list of only this URL need not be persisted
 	}
 	if config.Sibling != nil {
-		known = config.Sibling.controllers
+		controllers = config.Sibling.controllers
 	}
 	return &Client{
-		controllers: known,
+		controllers: controllers,
 		tls:         conf,
 		agent:       ThisProgram().UserAgent(),
 		http: &http.Client{
-			Transport: newWay(known, config.Retired, conf, cmp.Or(config.Silence, 2*time.Second)),
+			Transport: newHTTP2Transport(controllers, config.Retired, conf, cmp.Or(config.Silence, 2*time.Second)),
 		},
-		plain: newPlainWay(known, config.Retired, conf),
+		plain: newHTTP1Transport(controllers, config.Retired, conf),
 	}, nil
 }
 
-// tls returns how to know the site's controllers, and what to show them.
+// tls returns the TLS configuration that authenticates the controllers and the client.
 func (config Config) tls() (*tls.Config, error) {
-	// VerifyConnection verifies
+	// VerifyConnection replaces the default verification.
 	conf := &tls.Config{MinVersion: tls.VersionTLS13, ServerName: ServerName, InsecureSkipVerify: true}
 	switch {
 	case len(config.Root) > 0:
@@ -126,7 +126,7 @@ func (config Config) tls() (*tls.Config, error) {
 			return nil, fmt.Errorf("cannot use site root certificate: %w", err)
 		}
 		conf.VerifyConnection = func(state tls.ConnectionState) error {
-			if err := config.Retired.refuse(state.PeerCertificates); err != nil {
+			if err := config.Retired.check(state.PeerCertificates); err != nil {
 				return err
 			}
 			return verify(state.PeerCertificates, roots)
@@ -144,7 +144,8 @@ func (config Config) tls() (*tls.Config, error) {
 	return conf, nil
 }
 
-// verifyPin accepts a chain that ends in the root certificate with the given fingerprint, which the server sends along.
+// verifyPin accepts a chain that ends in the root certificate with the given fingerprint. The server includes the root
+// in its chain.
 func verifyPin(pin images.Digest) func(tls.ConnectionState) error {
 	return func(state tls.ConnectionState) error {
 		for _, cert := range state.PeerCertificates[1:] {
@@ -152,18 +153,17 @@ func verifyPin(pin images.Digest) func(tls.ConnectionState) error {
 				return verify(state.PeerCertificates, []*x509.Certificate{cert})
 			}
 		}
-		return fmt.Errorf("cannot trust %s: it does not show the site root certificate %s", ServerName, pin)
+		return fmt.Errorf("cannot trust %s: it does not present the site root certificate %s", ServerName, pin)
 	}
 }
 
-// verify accepts a controller's chain under the roots, whatever its dates: a site that was off for years, or whose
-// controller has no battery for its clock, is still that site, and may have nobody but its people and hosts to set it
-// right.
+// verify checks a controller's chain against the roots and ignores validity dates. A site that was off for years, or
+// whose controller has no clock battery, must stay reachable for the operators and hosts that can correct it.
 func verify(chain, roots []*x509.Certificate) error {
 	return certificate.Verify(chain, roots, x509.ExtKeyUsageServerAuth, ServerName)
 }
 
-// parseCertificates reads PEM certificates, at least one; other blocks are passed over.
+// parseCertificates parses one or more PEM certificates, and skips other blocks.
 func parseCertificates(text []byte) (out []*x509.Certificate, err error) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
@@ -181,11 +181,11 @@ func parseCertificates(text []byte) (out []*x509.Certificate, err error) {
 	return out, nil
 }
 
-// URL returns the base URL of the controller that answered last.
-func (c *Client) URL() string { return "https://" + c.controllers.places()[0] }
+// URL returns the base URL of the controller that responded last.
+func (c *Client) URL() string { return "https://" + c.controllers.endpoints()[0] }
 
-// Active finds the active controller, which alone takes changes, and returns its URL. What is sent as a stream, such as
-// a release, begins with it, for it cannot be sent twice.
+// Active finds the active controller, which alone accepts changes, and returns its URL. A streamed upload, such as a
+// release, calls it first because a stream cannot be retried.
 func (c *Client) Active(ctx context.Context) (url string, err error) {
 	var status api.SiteStatus
 	if _, err = c.call(ctx, http.MethodGet, "/v1/site/status", nil, &status); status.Stale {
@@ -193,27 +193,27 @@ func (c *Client) Active(ctx context.Context) (url string, err error) {
 	}
 	var p *api.Problem
 	if errors.As(err, &p) && p.Kind != api.Misdirected {
-		err = nil // only the active one judges who may ask; a release before has no such route, and one controller
+		err = nil // only the active controller authorizes; a release without this route has one controller
 	}
 	return c.URL(), err
 }
 
-// Transport returns the authenticated transport for the registry beside the API. Requests for any of the site's
-// controllers go to the one that answered last.
+// Transport returns the authenticated transport for the site's registry. Requests for any of the site's controllers go
+// to the one that responded last.
 func (c *Client) Transport() http.RoundTripper { return c.plain }
 
-// Close drops idle connections, and leaves the others to the requests that they carry. Later requests connect anew.
+// Close closes idle connections and lets running requests finish. Later requests open new connections.
 func (c *Client) Close() {
 	c.http.CloseIdleConnections()
 	c.plain.CloseIdleConnections()
 }
 
-// call sends in (unless nil) and decodes the answer into out (unless nil).
+// call sends in (unless nil) and decodes the response into out (unless nil).
 func (c *Client) call(ctx context.Context, method, path string, in, out any) (status int, err error) {
-	return c.callOver(ctx, c.http, method, path, in, out)
+	return c.callWith(ctx, c.http, method, path, in, out)
 }
 
-func (c *Client) callOver(ctx context.Context, over *http.Client, method, path string, in, out any) (int, error) {
+func (c *Client) callWith(ctx context.Context, httpClient *http.Client, method, path string, in, out any) (int, error) {
 	var body io.Reader
 	if in != nil {
 		b, err := json.Marshal(in)
@@ -229,7 +229,7 @@ func (c *Client) callOver(ctx context.Context, over *http.Client, method, path s
 	if in != nil {
 		request.Header.Set("Content-Type", "application/json")
 	}
-	response, err := c.doOver(over, request)
+	response, err := c.doWith(httpClient, request)
 	if err != nil {
 		return 0, err
 	}
@@ -240,44 +240,44 @@ func (c *Client) callOver(ctx context.Context, over *http.Client, method, path s
 	if out == nil || response.StatusCode == http.StatusNoContent || response.StatusCode == http.StatusAccepted {
 		return response.StatusCode, nil
 	}
-	if err := json.NewDecoder(io.LimitReader(response.Body, maxAnswer)).Decode(out); err != nil {
-		return response.StatusCode, fmt.Errorf("cannot read answer to %s %s: %w", method, path, err)
+	if err := json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(out); err != nil {
+		return response.StatusCode, fmt.Errorf("cannot read response to %s %s: %w", method, path, err)
 	}
 	return response.StatusCode, nil
 }
 
-// do sends a request and returns the answer, whose body the caller closes.
-func (c *Client) do(request *http.Request) (*http.Response, error) { return c.doOver(c.http, request) }
+// do sends a request and returns the response, whose body the caller closes.
+func (c *Client) do(request *http.Request) (*http.Response, error) { return c.doWith(c.http, request) }
 
-func (c *Client) doOver(over *http.Client, request *http.Request) (*http.Response, error) {
-	if !repeatable(request) && len(c.controllers.places()) > 1 {
+func (c *Client) doWith(httpClient *http.Client, request *http.Request) (*http.Response, error) {
+	if !repeatable(request) && len(c.controllers.endpoints()) > 1 {
 		if _, err := c.Active(request.Context()); err != nil {
 			return nil, err
 		}
 	}
 	request.Header.Set("User-Agent", c.agent)
-	response, err := over.Do(request)
+	response, err := httpClient.Do(request)
 	if err == nil && isStale(response) && request.Method == http.MethodGet {
-		response, err = c.preferQuorum(over, request, response)
+		response, err = c.preferQuorum(httpClient, request, response)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach controller: %w%s", err, c.advice)
+		return nil, fmt.Errorf("cannot reach controller: %w%s", err, c.hint)
 	}
 	c.noteStale(response)
 	return response, nil
 }
 
-// problem turns an error answer into an [api.Problem], also when something that is not our server gave it.
+// problem converts an error response to an [api.Problem], even if it did not come from a controller.
 func problem(response *http.Response) error {
 	p := &api.Problem{}
 	b, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10))
 	if json.Unmarshal(b, p) != nil || p.Detail == "" {
-		return &api.Problem{Status: response.StatusCode, Detail: "cannot use controller's answer: " + response.Status}
+		return &api.Problem{Status: response.StatusCode, Detail: "cannot use controller's response: " + response.Status}
 	}
 	return p
 }
 
-// list walks all pages of a collection.
+// list reads all pages of a collection.
 func list[T any](ctx context.Context, c *Client, path string) (items []T, revision int64, err error) {
 	after := ""
 	for {

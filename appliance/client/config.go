@@ -12,7 +12,7 @@ import (
 
 const siteConfig = "/v1/site/config"
 
-// SiteConfig returns what the hosts of the site have in common: as it is, or, by its revision, as it was.
+// SiteConfig returns a revision of the site configuration, or the current one if revision is 0.
 func (c *Client) SiteConfig(ctx context.Context, revision int64) (*spec.SiteConfig, error) {
 	path := siteConfig
 	if revision != 0 {
@@ -23,41 +23,41 @@ func (c *Client) SiteConfig(ctx context.Context, revision int64) (*spec.SiteConf
 	return out, err
 }
 
-// SiteRevisions returns the revisions of the site's configuration that are kept, the newest first.
+// SiteRevisions returns the retained revisions of the site configuration, newest first.
 func (c *Client) SiteRevisions(ctx context.Context) ([]spec.SiteRevision, error) {
 	items, _, err := list[spec.SiteRevision](ctx, c, siteConfig+"/revisions")
 	return items, err
 }
 
-// PlanSite tells what another configuration of the site would change.
+// PlanSite returns what [Client.ConfigureSite] would change.
 func (c *Client) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.ConfigPlan, error) {
 	out := &api.ConfigPlan{}
 	_, err := c.call(ctx, http.MethodPost, siteConfig+"/plan", want, out)
 	return out, err
 }
 
-// PlanRestoreSite tells what an earlier configuration of the site would change.
+// PlanRestoreSite returns what [Client.RestoreSite] would change.
 func (c *Client) PlanRestoreSite(ctx context.Context, revision int64) (*api.ConfigPlan, error) {
 	out := &api.ConfigPlan{}
 	_, err := c.call(ctx, http.MethodPost, revisionPath(revision)+"/plan", struct{}{}, out)
 	return out, err
 }
 
-// ConfigureSite wants another configuration of the site: one that [Client.SiteConfig] returned, with changes.
+// ConfigureSite replaces the site configuration with a modified result of [Client.SiteConfig].
 func (c *Client) ConfigureSite(ctx context.Context, want *spec.SiteConfig) (*spec.SiteConfig, error) {
 	out := &spec.SiteConfig{}
 	_, err := c.call(ctx, http.MethodPut, siteConfig, want, out)
 	return out, err
 }
 
-// RestoreSite gives the site an earlier configuration again.
+// RestoreSite restores an earlier revision of the site configuration.
 func (c *Client) RestoreSite(ctx context.Context, revision int64) (*spec.SiteConfig, error) {
 	out := &spec.SiteConfig{}
 	_, err := c.call(ctx, http.MethodPost, revisionPath(revision)+"/restore", struct{}{}, out)
 	return out, err
 }
 
-// FollowSite has a host give up its own values of some fields for those of its site.
+// FollowSite resets a host's overrides of some fields to the site's values.
 func (c *Client) FollowSite(ctx context.Context, host string, fields []string) (*spec.Config, error) {
 	out := &spec.Config{}
 	path := "/v1/hosts/" + url.PathEscape(host) + "/config/follow"

@@ -16,23 +16,23 @@ import (
 	"roost/images/durable"
 )
 
-// Context is one site as an operator's machine knows it: where its controller is, how to know it, and the operator's
-// own certificate. It is kept as JSON in a file readable by its owner only, in the user's configuration directory.
+// Context is an operator's access to one site: its controllers, its root certificate, and the operator's certificate.
+// It is stored as JSON in the user's configuration directory, readable only by its owner.
 type Context struct {
 	Site        string `json:"site"`
 	URL         string `json:"url"`
 	Root        string `json:"root"`        // PEM
 	Certificate string `json:"certificate"` // PEM
-	Key         string `json:"key"`         // PEM; empty: the person's own, which is kept at [KeyPath]
+	Key         string `json:"key"`         // PEM; empty: the user's own key at [KeyPath]
 
-	Controllers []string        `json:"controllers,omitempty"` // URLs of all, as the site told; none: only URL is known
-	Retired     []images.Digest `json:"retired,omitempty"`     // authorities of controllers that left, as the site told
+	Controllers []string        `json:"controllers,omitempty"` // last known URLs of all controllers; may be empty
+	Retired     []images.Digest `json:"retired,omitempty"`     // retired controller CAs
 
-	file    string     // where it was read; empty: nowhere
-	writing sync.Mutex // held while the file is changed
+	file    string     // file that it was loaded from, if any
+	writing sync.Mutex // held while the file is updated
 }
 
-// KeyPath returns the file of a person's own key. It is one for all sites, and never leaves its computer.
+// KeyPath returns the path of the user's own key. The key is shared by all sites, and never leaves this computer.
 func KeyPath() (string, error) {
 	directory, err := os.UserConfigDir()
 	if err != nil {
@@ -41,9 +41,9 @@ func KeyPath() (string, error) {
 	return filepath.Join(directory, "roost", "operator.key"), nil
 }
 
-// ContextPath returns the file of the named site's context: a name is looked up under roost/ in the user's
-// configuration directory; anything with a slash, or the ending .json, is a path. The empty name means $ROOST_SITE,
-// else the only site there is.
+// ContextPath returns the file of the named site's context. A name is looked up under roost/ in the user's
+// configuration directory; anything with a slash or the suffix .json is a path. The empty name means $ROOST_SITE, or
+// else the only known site.
 func ContextPath(name string) (string, error) {
 	if name == "" {
 		name = os.Getenv("ROOST_SITE")
@@ -61,7 +61,8 @@ func ContextPath(name string) (string, error) {
 	found := Known()
 	switch {
 	case len(found) == 0:
-		return "", errors.New("cannot find site: none is known here; make one with roost site init, or name a context file with --site or ROOST_SITE")
+		return "", errors.New("cannot find site: none is known here; create one with roost site init, or name a " +
+			"context file with --site or ROOST_SITE")
 	case len(found) > 1:
 		return "", fmt.Errorf(
 			"cannot choose site: %s are known here; name one with --site or ROOST_SITE",
@@ -81,14 +82,14 @@ func Known() []string {
 }
 
 func contexts(directory string) []string {
-	files, _ := filepath.Glob(filepath.Join(directory, "*.json")) // the pattern is sound
+	files, _ := filepath.Glob(filepath.Join(directory, "*.json")) // the pattern is valid
 	for i, f := range files {
 		files[i] = strings.TrimSuffix(filepath.Base(f), ".json")
 	}
 	return files
 }
 
-// Open reads the named context (see [ContextPath]) and makes a client of it.
+// Open loads the named context (see [ContextPath]) and returns a client for it.
 func Open(name string) (*Client, error) {
 	c, _, err := Load(name)
 	if err != nil {
@@ -97,14 +98,14 @@ func Open(name string) (*Client, error) {
 	return c.Client()
 }
 
-// Load reads the named context, and says from which file.
+// Load loads the named context, and returns its path.
 func Load(name string) (c *Context, path string, err error) {
 	if path, err = ContextPath(name); err != nil {
 		return nil, "", err
 	}
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, "", fmt.Errorf("cannot open site: no context file %s; %s", path, known(filepath.Dir(path)))
+		return nil, "", fmt.Errorf("cannot open site: no context file %s; %s", path, contextHint(filepath.Dir(path)))
 	}
 	if err != nil {
 		return nil, "", fmt.Errorf("cannot open site: %w", err)
@@ -117,45 +118,54 @@ func Load(name string) (c *Context, path string, err error) {
 	return c, path, nil
 }
 
-// keep stores what the site told. The file is read again: another command may have renewed the certificate in it.
-func (c *Context) keep(change func(*Context)) error {
+// update changes the context's file. It reloads the file first, because another command may have renewed the
+// certificate in it.
+func (c *Context) update(change func(*Context)) error {
 	if c.file == "" {
 		return nil
 	}
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	now, path, err := Load(c.file)
+	stored, path, err := Load(c.file)
 	if err != nil {
 		return err
 	}
-	change(now)
-	return now.Save(path)
+	change(stored)
+	return stored.Save(path)
 }
 
-// known says which sites have a context in a directory, and how to get one.
-func known(directory string) string {
+// contextHint lists the sites that have a context in a directory, or explains how to get one.
+func contextHint(directory string) string {
 	names := contexts(directory)
 	if len(names) == 0 {
-		return "roost site init makes a site and its context; an admin of a site that is there makes you one with roost operator add"
+		return "roost site init creates a site and its context; for an existing site, an admin creates your context " +
+			"with roost operator add"
 	}
 	return "known there: " + strings.Join(names, ", ")
 }
 
-// Client makes a client of the context, after changes to how it does that.
-func (c *Context) Client(changes ...func(*Config)) (*Client, error) {
-	key := []byte(c.Key)
-	if c.Key == "" && c.Certificate != "" {
-		path, err := KeyPath()
-		if err != nil {
-			return nil, err
-		}
-		if key, err = os.ReadFile(path); err != nil {
-			return nil, fmt.Errorf(
-				"cannot use context of site %s, which goes with your own key: %w; roost operator key makes one for an admin to add",
-				c.Site,
-				err,
-			)
-		}
+// PrivateKey returns the operator's key in PEM: the one in the context, or else the user's own.
+func (c *Context) PrivateKey() ([]byte, error) {
+	if c.Key != "" || c.Certificate == "" {
+		return []byte(c.Key), nil
+	}
+	path, err := KeyPath()
+	if err != nil {
+		return nil, err
+	}
+	key, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("cannot use context of site %s, which needs your own key: %w; roost operator key "+
+			"creates one for an admin to add", c.Site, err)
+	}
+	return key, nil
+}
+
+// Client returns a client for the context. The options modify its configuration.
+func (c *Context) Client(options ...func(*Config)) (*Client, error) {
+	key, err := c.PrivateKey()
+	if err != nil {
+		return nil, err
 	}
 	pair, err := tls.X509KeyPair([]byte(c.Certificate), key)
 	if err != nil {
@@ -164,24 +174,24 @@ func (c *Context) Client(changes ...func(*Config)) (*Client, error) {
 	own := func() (*tls.Certificate, error) { return &pair, nil }
 	retired := &Retired{}
 	retired.Add(c.Retired...)
-	retired.Keep = func(list []images.Digest) error { return c.keep(func(now *Context) { now.Retired = list }) }
+	retired.Keep = func(list []images.Digest) error { return c.update(func(stored *Context) { stored.Retired = list }) }
 	config := Config{
 		URL: c.URL, URLs: c.Controllers, Root: []byte(c.Root), Certificate: own, Retired: retired,
-		Keep: func(urls []string) error { return c.keep(func(now *Context) { now.Controllers = urls }) },
+		Keep: func(urls []string) error { return c.update(func(stored *Context) { stored.Controllers = urls }) },
 	}
-	for _, change := range changes {
+	for _, change := range options {
 		change(&config)
 	}
 	client, err := New(config)
 	if err != nil {
 		return nil, err
 	}
-	client.advice = "; see that the controller is on and that this computer is in its network (a lab's is: roost lab exec -- roost ...). " +
-		"While the site is updated, its controller restarts, too: try again in a minute"
+	client.hint = "; check that the controller is on and reachable from this computer (for a lab, use roost lab " +
+		"exec -- roost ...). An update also restarts the controller: try again in a minute"
 	return client, nil
 }
 
-// Expires returns when the operator's certificate ends; the zero time when it cannot be read.
+// Expires returns the expiry of the operator's certificate, or the zero time if it cannot be parsed.
 func (c *Context) Expires() time.Time {
 	certificates, err := parseCertificates([]byte(c.Certificate))
 	if err != nil {
@@ -190,8 +200,8 @@ func (c *Context) Expires() time.Time {
 	return certificates[0].NotAfter
 }
 
-// Save writes the context to the file path, readable by its owner only. It may hold the only key to a site: a file
-// that is there stays whole until the new one is.
+// Save writes the context to path, readable only by its owner. It replaces the file atomically, because that may
+// contain the only key to a site.
 func (c *Context) Save(path string) error {
 	b, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
@@ -200,7 +210,8 @@ func (c *Context) Save(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return fmt.Errorf("cannot save site: %w", err)
 	}
-	next, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".new-") // other commands may save it, too
+	// other commands may save concurrently
+	next, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".new-")
 	if err != nil {
 		return fmt.Errorf("cannot save site: %w", err)
 	}

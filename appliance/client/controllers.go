@@ -19,27 +19,27 @@ import (
 )
 
 const (
-	patience       = 300 * time.Millisecond // for one controller, before the next is tried as well
-	connectLimit   = 10 * time.Second
-	handshakeLimit = 15 * time.Second
-	mostListed     = 16 // controllers of a site
+	fallbackDelay    = 300 * time.Millisecond // before the next controller is dialed in parallel
+	connectTimeout   = 10 * time.Second
+	handshakeTimeout = 15 * time.Second
+	maxControllers   = 16 // per site
 )
 
-// controllers are those of a site: the one that the client was made with, and the list that comes with every answer.
+// controllers tracks the endpoints of a site: the initial one, and the list in every response.
 type controllers struct {
 	connect func(ctx context.Context, network, address string) (net.Conn, error) // without TLS
-	keep    func(urls []string) error                                            // may be nil
+	persist func(urls []string) error                                            // may be nil
 	skips   atomic.Uint64                                                        // calls of TryNextController
 
-	mu      sync.Mutex // guards the fields below
-	first   string     // place of the one that the client was made with
-	present string     // place of the one that answered last
-	listed  []string   // URLs, as the site said last
-	kept    []string   // likewise, as stored
+	mu        sync.Mutex // guards the fields below
+	first     string     // endpoint that the client was created with
+	current   string     // endpoint that responded last
+	listed    []string   // URLs in the latest response
+	persisted []string   // URLs as last persisted
 }
 
-// place returns the host and port of a controller's URL, or nothing if it cannot be one.
-func place(text string) string {
+// endpoint returns the host and port of a controller's URL, or "" if the URL is invalid.
+func endpoint(text string) string {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" {
 		return ""
@@ -47,75 +47,77 @@ func place(text string) string {
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443"))
 }
 
-// places returns where the site can be reached, beginning with the controller that answered last.
-func (c *controllers) places() []string {
+// endpoints returns all endpoints of the site, starting with the one that responded last.
+func (c *controllers) endpoints() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	out := []string{c.present}
-	add := func(place string) {
-		if place != "" && !slices.Contains(out, place) {
-			out = append(out, place)
+	out := []string{c.current}
+	add := func(endpoint string) {
+		if endpoint != "" && !slices.Contains(out, endpoint) {
+			out = append(out, endpoint)
 		}
 	}
 	add(c.first)
 	for _, url := range c.listed {
-		add(place(url))
+		add(endpoint(url))
 	}
 	return out
 }
 
-func (c *controllers) stay(place string) {
+func (c *controllers) prefer(endpoint string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.present = place
+	c.current = endpoint
 }
 
-// hear reads the list in an answer. What cannot be kept now is tried again with the next answer.
-func (c *controllers) hear(header http.Header) {
+// observe reads the list of controllers from a response. If it cannot be persisted, the next response retries that.
+func (c *controllers) observe(header http.Header) {
 	var urls []string
 	for text := range strings.SplitSeq(header.Get(api.ControllersHeader), ",") {
-		if place(text) != "" && len(urls) < mostListed {
+		if endpoint(text) != "" && len(urls) < maxControllers {
 			urls = append(urls, text)
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(urls) == 0 || slices.Equal(urls, c.kept) {
+	if len(urls) == 0 || slices.Equal(urls, c.persisted) {
 		return
 	}
 	c.listed = urls
-	if c.keep == nil || c.keep(slices.Clone(urls)) == nil {
-		c.kept = urls
+	if c.persist == nil || c.persist(slices.Clone(urls)) == nil {
+		c.persisted = urls
 	}
 }
 
-// elsewhere is the error of a controller that cannot be reached while another one can. Nothing was sent.
-type elsewhere struct {
-	place string // of the other
-	cause error
+// failoverError reports that a controller is unreachable while another one is reachable. Nothing was sent.
+type failoverError struct {
+	endpoint string // the reachable one
+	cause    error
 }
 
-func (e *elsewhere) Error() string {
-	return fmt.Sprintf("%v; the site's controller at %s answers, try again", e.cause, e.place)
+func (e *failoverError) Error() string {
+	return fmt.Sprintf("%v; the site's controller at %s is reachable, try again", e.cause, e.endpoint)
 }
 
-// unreachable are the errors of all controllers, none of which can be reached.
-type unreachable []error
+// unreachableError holds the errors of all controllers when none is reachable.
+type unreachableError []error
 
-func (u unreachable) Error() string   { return strings.ReplaceAll(errors.Join(u...).Error(), "\n", "; ") }
-func (u unreachable) Unwrap() []error { return u }
+func (u unreachableError) Error() string {
+	return strings.ReplaceAll(errors.Join(u...).Error(), "\n", "; ")
+}
+func (u unreachableError) Unwrap() []error { return u }
 
-// dial connects to the controller at address. While it does not answer, the others are tried as well, one after the
-// other: when one of them is first, the error is [elsewhere].
+// dial connects to the controller at address. While that does not respond, it also dials the others, one after
+// another. If one of them connects first, it returns a [failoverError].
 func (c *controllers) dial(ctx context.Context, conf *tls.Config, address string) (net.Conn, error) {
-	others := slices.DeleteFunc(c.places(), func(place string) bool { return place == address })
+	others := slices.DeleteFunc(c.endpoints(), func(endpoint string) bool { return endpoint == address })
 	if len(others) == 0 {
-		return c.secure(ctx, conf, address)
+		return c.dialTLS(ctx, conf, address)
 	}
 	type result struct {
-		place string
-		conn  net.Conn
-		err   error
+		endpoint string
+		conn     net.Conn
+		err      error
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	results, running := make(chan result), 0
@@ -127,31 +129,31 @@ func (c *controllers) dial(ctx context.Context, conf *tls.Config, address string
 			}
 		}
 	}()
-	try := func(place string) {
+	try := func(endpoint string) {
 		running++
 		go func() {
-			conn, err := c.secure(ctx, conf, place)
-			results <- result{place, conn, err}
+			conn, err := c.dialTLS(ctx, conf, endpoint)
+			results <- result{endpoint, conn, err}
 		}()
 	}
 	try(address)
-	var failed unreachable
-	next := time.NewTicker(patience)
+	var failed unreachableError
+	next := time.NewTicker(fallbackDelay)
 	defer next.Stop()
 	for running > 0 {
 		select {
 		case r := <-results:
 			running--
-			if r.err == nil && r.place == address {
+			if r.err == nil && r.endpoint == address {
 				return r.conn, nil
 			}
 			if r.err == nil {
 				r.conn.Close()
-				cause := fmt.Errorf("controller %s does not answer", address)
-				return nil, &elsewhere{r.place, errors.Join(append([]error{cause}, failed...)...)}
+				cause := fmt.Errorf("controller %s does not respond", address)
+				return nil, &failoverError{r.endpoint, errors.Join(append([]error{cause}, failed...)...)}
 			}
-			failed = append(failed, fmt.Errorf("https://%s: %w", r.place, r.err))
-			next.Reset(patience)
+			failed = append(failed, fmt.Errorf("https://%s: %w", r.endpoint, r.err))
+			next.Reset(fallbackDelay)
 		case <-next.C:
 		}
 		if len(others) > 0 {
@@ -162,13 +164,13 @@ func (c *controllers) dial(ctx context.Context, conf *tls.Config, address string
 	return nil, failed
 }
 
-// secure connects to one address, and believes who answers only under the site's root certificate.
-func (c *controllers) secure(ctx context.Context, conf *tls.Config, address string) (net.Conn, error) {
+// dialTLS connects to one address and verifies the server against the site's root certificate.
+func (c *controllers) dialTLS(ctx context.Context, conf *tls.Config, address string) (net.Conn, error) {
 	conn, err := c.connect(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, handshakeLimit, errors.New("it does not end the TLS handshake"))
+	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout, errors.New("the TLS handshake timed out"))
 	defer cancel()
 	secured := tls.Client(conn, conf)
 	if err := secured.HandshakeContext(ctx); err != nil {

@@ -297,7 +297,7 @@ func TestSiblingFindsAddedControllers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer idle.Close()
-	reports.controllers.hear(http.Header{api.ControllersHeader: {first + "," + added.url}})
+	reports.controllers.observe(http.Header{api.ControllersHeader: {first + "," + added.url}})
 	if _, err := idle.Site(t.Context()); err != nil {
 		t.Error(err)
 	}

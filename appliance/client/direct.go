@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Direct returns a transport whose requests go to the controller that they name, and to no other: for who compares
-// them.
+// Direct returns a transport without failover: each request goes only to the controller that it names. It is for
+// callers that compare controllers.
 func Direct(config Config) (http.RoundTripper, error) {
 	if config.Retired == nil {
 		config.Retired = &Retired{}
@@ -16,7 +16,7 @@ func Direct(config Config) (http.RoundTripper, error) {
 		return nil, err
 	}
 	transport := &http.Transport{
-		TLSClientConfig: conf, DialContext: config.Dial, TLSHandshakeTimeout: handshakeLimit,
+		TLSClientConfig: conf, DialContext: config.Dial, TLSHandshakeTimeout: handshakeTimeout,
 		IdleConnTimeout: time.Minute, Protocols: new(http.Protocols),
 	}
 	transport.Protocols.SetHTTP1(true) // faster than HTTP/2 for releases

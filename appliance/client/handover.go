@@ -15,7 +15,7 @@ func (c *Client) AuthorityRequest(ctx context.Context, host string) (*api.Author
 	return out, err
 }
 
-// Handover makes another controller the active one, or checks whether that is possible. Host and Check are read.
+// Handover switches over to another controller, or checks that this is possible. Only Host and Check are used.
 func (c *Client) Handover(ctx context.Context, want api.Handover) (*api.Handover, error) {
 	out := &api.Handover{}
 	_, err := c.call(ctx, http.MethodPost, "/v1/site/handover", want, out)

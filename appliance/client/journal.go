@@ -17,33 +17,33 @@ import (
 	"roost/appliance/api"
 )
 
-// longestLine is more than a site passes on.
-const longestLine = 8 << 20
+// maxJournalLine exceeds the longest line that a site relays.
+const maxJournalLine = 8 << 20
 
-// Journal calls each for every line of a host's journal that is asked for, oldest first, as they come. It returns the
-// error of each, or why there is no more where the journal was cut. When the controller that passes on new lines goes
-// away, another one does.
+// Journal calls each for every matching line of a host's journal, oldest first, as the lines arrive. It returns the
+// error of each, or the reason why the stream was truncated. When following, it resumes on another controller after a
+// failover.
 func (c *Client) Journal(
 	ctx context.Context, host string, query api.JournalQuery, each func(*api.JournalLine) error,
 ) error {
 	var newest time.Time
-	var said []string // at that moment
+	var seen []string // messages with the timestamp newest
 	resumed := false
-	pass := func(line *api.JournalLine) error {
-		if resumed && (line.Time.Before(newest) || line.Time.Equal(newest) && slices.Contains(said, line.Message)) {
-			return nil // the lines of a whole second come again
+	deliver := func(line *api.JournalLine) error {
+		if resumed && (line.Time.Before(newest) || line.Time.Equal(newest) && slices.Contains(seen, line.Message)) {
+			return nil // a resumed stream repeats the last second
 		}
 		resumed = false
 		if !line.Time.Equal(newest) {
-			newest, said = line.Time, nil
+			newest, seen = line.Time, nil
 		}
-		said = append(said, line.Message)
+		seen = append(seen, line.Message)
 		return each(line)
 	}
 	for {
-		err := c.journal(ctx, host, query, pass)
-		var broken *brokenJournal
-		if !errors.As(err, &broken) || !query.Follow || len(c.controllers.places()) == 1 || !pause(ctx, recess) {
+		err := c.journal(ctx, host, query, deliver)
+		var broken *interruptedError
+		if !errors.As(err, &broken) || !query.Follow || len(c.controllers.endpoints()) == 1 || !pause(ctx, maxBackoff) {
 			return err
 		}
 		if !newest.IsZero() {
@@ -52,11 +52,11 @@ func (c *Client) Journal(
 	}
 }
 
-// brokenJournal is the error of a connection that ended before the journal.
-type brokenJournal struct{ cause error }
+// interruptedError reports that the connection ended before the journal did.
+type interruptedError struct{ cause error }
 
-func (b *brokenJournal) Error() string { return "the journal ends here: " + b.cause.Error() }
-func (b *brokenJournal) Unwrap() error { return b.cause }
+func (b *interruptedError) Error() string { return "the journal ends here: " + b.cause.Error() }
+func (b *interruptedError) Unwrap() error { return b.cause }
 
 func (c *Client) journal(
 	ctx context.Context, host string, query api.JournalQuery, each func(*api.JournalLine) error,
@@ -68,16 +68,15 @@ func (c *Client) journal(
 	response, err := c.send(ctx, "/v1/hosts/"+url.PathEscape(host)+"/journal", "application/json",
 		bytes.NewReader(body))
 	if api.NotFound.In(err) && strings.Contains(err.Error(), "no such route") {
-		return errors.New(
-			"cannot read journal: the release of the site's controller is too old to pass journals on; update the site first",
-		)
+		return errors.New("cannot read journal: the release of the site's controller is too old to relay journals; " +
+			"update the site first")
 	}
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
 	lines := bufio.NewScanner(response.Body)
-	lines.Buffer(make([]byte, 0, 64<<10), longestLine)
+	lines.Buffer(make([]byte, 0, 64<<10), maxJournalLine)
 	for lines.Scan() {
 		line := &api.JournalLine{}
 		if err := json.Unmarshal(lines.Bytes(), line); err != nil {
@@ -91,12 +90,12 @@ func (c *Client) journal(
 		}
 	}
 	if err := lines.Err(); err != nil {
-		return &brokenJournal{err}
+		return &interruptedError{err}
 	}
 	return nil
 }
 
-// AwaitJournal waits up to d for somebody who wants to read this host's journal. It returns nil when there was nobody.
+// AwaitJournal waits up to d for a request to read this host's journal. It returns nil if there is none.
 func (c *Client) AwaitJournal(ctx context.Context, d time.Duration) (*api.JournalRequest, error) {
 	request := &api.JournalRequest{}
 	status, err := c.call(ctx, http.MethodGet, "/v1/node/journal?wait="+wait(d), nil, request)
@@ -106,7 +105,7 @@ func (c *Client) AwaitJournal(ctx context.Context, d time.Duration) (*api.Journa
 	return request, nil
 }
 
-// SendJournal sends lines of this host's journal to who asked for them, until they end or the reader is gone.
+// SendJournal streams lines of this host's journal for a request, until they end or the reader disconnects.
 func (c *Client) SendJournal(ctx context.Context, id string, lines io.Reader) error {
 	response, err := c.send(ctx, "/v1/node/journal/"+url.PathEscape(id), "application/x-ndjson", lines)
 	if err != nil {
@@ -115,7 +114,7 @@ func (c *Client) SendJournal(ctx context.Context, id string, lines io.Reader) er
 	return response.Body.Close()
 }
 
-// send posts a body and returns the answer, whose body the caller closes.
+// send posts a body and returns the response, whose body the caller closes.
 func (c *Client) send(ctx context.Context, path, kind string, body io.Reader) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.URL()+path, body)
 	if err != nil {

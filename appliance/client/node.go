@@ -9,7 +9,8 @@ import (
 	"roost/appliance/api"
 )
 
-// Enrol reports an unknown machine. The client's certificate must be of the same key as the enrolment's request.
+// Enrol requests enrollment of an unknown machine. The client certificate must have the same key as the certificate
+// request.
 func (c *Client) Enrol(ctx context.Context, enrolment api.Enrolment) (*api.Host, error) {
 	host := &api.Host{}
 	_, err := c.call(ctx, http.MethodPost, "/v1/enrolment", enrolment, host)
@@ -32,26 +33,26 @@ func (c *Client) SendLog(ctx context.Context, log api.HostLog) error {
 	return err
 }
 
-// Adopt asks a site that was restored from a backup to take this host back, and returns the record under which it waits
-// for an operator.
+// Adopt requests readmission of this host to a site that was restored from a backup. It returns the record under which
+// the host waits for approval.
 func (c *Client) Adopt(ctx context.Context, adoption api.Adoption) (*api.Host, error) {
 	host := &api.Host{}
 	_, err := c.call(ctx, http.MethodPost, "/v1/node/adopt", adoption, host)
 	return host, err
 }
 
-// Join asks for what this host needs of a component.
+// Join requests this host's credentials for a component.
 func (c *Client) Join(ctx context.Context, component string, join api.CredentialRequest) (*api.Credentials, error) {
 	out := &api.Credentials{}
 	_, err := c.call(ctx, http.MethodPost, "/v1/node/components/"+url.PathEscape(component), join, out)
 	return out, err
 }
 
-// Renew asks for a new certificate over request, a PEM certificate request; it returns the PEM chain.
+// Renew returns a new certificate chain for a certificate request; both are PEM.
 func (c *Client) Renew(ctx context.Context, request string) (string, error) {
-	answer := struct {
+	response := struct {
 		Certificate string `json:"certificate"`
 	}{}
-	_, err := c.call(ctx, http.MethodPost, "/v1/node/certificate", map[string]string{"request": request}, &answer)
-	return answer.Certificate, err
+	_, err := c.call(ctx, http.MethodPost, "/v1/node/certificate", map[string]string{"request": request}, &response)
+	return response.Certificate, err
 }

@@ -13,15 +13,15 @@ import (
 	"roost/appliance/api"
 )
 
-// What [Client.CheckPath] sends and reads: several jumbo frames each way.
+// Sizes that make [Client.CheckPath] exchange several jumbo frames each way.
 const (
-	pathPadding = 24 << 10 // controllers accept headers of 32 KiB
-	pathAnswer  = 64 << 10 // the TLS records of an answer start small, and reach 12 KiB by then
+	pathPadding  = 24 << 10 // controllers accept headers of 32 KiB
+	pathResponse = 64 << 10 // the TLS records of a response start small, and reach 12 KiB by then
 )
 
-// CheckPath opens a new connection to the controller that answered last, exchanges full-size packets with it in both
-// directions, and returns its address. It uses only what every release serves: it asks for the description of the API,
-// with a large header.
+// CheckPath opens a new connection to the controller that responded last, exchanges full-size packets with it in both
+// directions, and returns its address. It uses only what every release serves: it requests the OpenAPI document with a
+// large header.
 func (c *Client) CheckPath(ctx context.Context) (controller netip.Addr, err error) {
 	request, err := http.NewRequest(http.MethodGet, c.URL()+"/v1/openapi.json", nil)
 	if err != nil {
@@ -29,13 +29,13 @@ func (c *Client) CheckPath(ctx context.Context) (controller netip.Addr, err erro
 	}
 	request.Header.Set("User-Agent", c.agent)
 	request.Header.Set("Roost-Padding", strings.Repeat("0", pathPadding))
-	var message bytes.Buffer // written at once: pieces would become small segments
+	var message bytes.Buffer // a single write; several would become small segments
 	if err := request.Write(&message); err != nil {
 		return controller, err
 	}
 	conf := c.tls.Clone()
 	conf.DynamicRecordSizingDisabled = true
-	conn, err := c.controllers.secure(ctx, conf, request.URL.Host)
+	conn, err := c.controllers.dialTLS(ctx, conf, request.URL.Host)
 	if err != nil {
 		return controller, err
 	}
@@ -49,21 +49,21 @@ func (c *Client) CheckPath(ctx context.Context) (controller netip.Addr, err erro
 		err = problem(response)
 	}
 	if err == nil {
-		_, err = io.Copy(io.Discard, io.LimitReader(response.Body, pathAnswer))
+		_, err = io.Copy(io.Discard, io.LimitReader(response.Body, pathResponse))
 	}
 	if ctx.Err() != nil {
-		return controller, fmt.Errorf("no answer from %s", request.URL.Host)
+		return controller, fmt.Errorf("no response from %s", request.URL.Host)
 	}
-	remote, _ := netip.ParseAddrPort(conn.RemoteAddr().String()) // of a dialer that is not TCP: none
+	remote, _ := netip.ParseAddrPort(conn.RemoteAddr().String()) // zero if the dialer is not TCP
 	return remote.Addr().Unmap(), err
 }
 
-// Peers returns endpoints of the other hosts that are online. Under a controller of an earlier release, which does not
-// list them, they are those of the controllers.
+// Peers returns endpoints of the other online hosts. If the controller's release does not list them, it returns those
+// of the controllers.
 func (c *Client) Peers(ctx context.Context) (peers []netip.AddrPort, err error) {
 	endpoints, _, err := list[string](ctx, c, "/v1/node/peers")
 	if api.NotFound.In(err) {
-		endpoints, err = c.controllers.places(), nil
+		endpoints, err = c.controllers.endpoints(), nil
 	}
 	for _, text := range endpoints {
 		if peer, err := netip.ParseAddrPort(text); err == nil {
@@ -73,9 +73,9 @@ func (c *Client) Peers(ctx context.Context) (peers []netip.AddrPort, err error) 
 	return peers, err
 }
 
-// ControllerAddresses returns the addresses of the controllers that the client knows.
+// ControllerAddresses returns the addresses of the known controllers.
 func (c *Client) ControllerAddresses() (addresses []netip.Addr) {
-	for _, text := range c.controllers.places() {
+	for _, text := range c.controllers.endpoints() {
 		if endpoint, err := netip.ParseAddrPort(text); err == nil {
 			addresses = append(addresses, endpoint.Addr())
 		}

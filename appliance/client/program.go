@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Program is what a running program was built from, as the Go toolchain wrote it into the file.
+// Program is the build information that the Go toolchain embeds in a binary.
 type Program struct {
 	Name      string `json:"name"`
-	Version   string `json:"version"`            // of the module: a tag or pseudo-version, or devel
+	Version   string `json:"version"`            // module version: a tag, a pseudo-version, or devel
 	Revision  string `json:"revision,omitempty"` // commit of its sources
 	Time      string `json:"time,omitempty"`     // of that commit, RFC 3339
 	Modified  bool   `json:"modified,omitempty"` // the sources had changes that were not committed
@@ -17,7 +17,7 @@ type Program struct {
 	Platform  string `json:"platform"`
 }
 
-// ThisProgram describes the program that runs.
+// ThisProgram describes the running program.
 func ThisProgram() Program {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -45,7 +45,7 @@ func describe(info *debug.BuildInfo) Program {
 	return p
 }
 
-// String says in a line for people what the program is.
+// String returns a one-line description for users.
 func (p Program) String() string {
 	from := ""
 	if p.Revision != "" {
@@ -58,5 +58,5 @@ func (p Program) String() string {
 	return p.Name + " " + p.Version + " (" + from + p.Toolchain + ", " + p.Platform + ")"
 }
 
-// UserAgent is how the program presents itself to HTTP servers.
+// UserAgent returns the program's User-Agent header.
 func (p Program) UserAgent() string { return p.Name + "/" + p.Version + " (" + p.Platform + ")" }

@@ -10,23 +10,23 @@ import (
 	"roost/appliance/api"
 )
 
-// Receivers returns who is told of alarms, by name.
+// Receivers returns the alarm receivers, sorted by name.
 func (c *Client) Receivers(ctx context.Context) ([]api.Receiver, error) {
 	items, _, err := list[api.Receiver](ctx, c, "/v1/receivers")
 	return items, err
 }
 
-// SetReceiver adds a receiver, or changes the one of its name.
+// SetReceiver adds a receiver, or replaces the one with the same name.
 func (c *Client) SetReceiver(ctx context.Context, r api.Receiver) (*api.Receiver, error) {
 	return c.receiver(ctx, http.MethodPut, r.Name, "", r)
 }
 
-// RemoveReceiver ends messages to a receiver.
+// RemoveReceiver removes a receiver.
 func (c *Client) RemoveReceiver(ctx context.Context, name string) (*api.Receiver, error) {
 	return c.receiver(ctx, http.MethodDelete, name, "", nil)
 }
 
-// TestReceiver has the site send a message to a receiver now. It fails if the receiver does not accept that.
+// TestReceiver sends a test notification now. It fails if the receiver does not accept it.
 func (c *Client) TestReceiver(ctx context.Context, name string) (*api.Receiver, error) {
 	return c.receiver(ctx, http.MethodPost, name, "/test", nil)
 }
@@ -37,7 +37,7 @@ func (c *Client) receiver(ctx context.Context, method, name, verb string, in any
 	return out, err
 }
 
-// Metrics writes the site's metrics in the form that Prometheus reads.
+// Metrics writes the site's metrics in the Prometheus text format.
 func (c *Client) Metrics(ctx context.Context, w io.Writer) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL()+"/metrics", nil)
 	if err != nil {

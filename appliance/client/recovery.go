@@ -23,7 +23,7 @@ func (c *Client) PlanRestore(ctx context.Context, backup io.Reader, key string) 
 	}
 	defer response.Body.Close()
 	out := &api.Restoration{}
-	if err := json.NewDecoder(io.LimitReader(response.Body, maxAnswer)).Decode(out); err != nil {
+	if err := json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(out); err != nil {
 		return nil, fmt.Errorf("cannot read the plan of the restore: %w", err)
 	}
 	return out, nil
@@ -38,7 +38,7 @@ func (c *Client) Authorities(ctx context.Context) ([]api.ControllerAuthority, er
 	return items, err
 }
 
-// RenewAuthority gives the authority with a key a new certificate, PEM, which the site's root key has signed.
+// RenewAuthority installs a new PEM certificate, signed by the site's root key, for the controller CA with a key.
 func (c *Client) RenewAuthority(ctx context.Context, key images.Digest, cert string) (*api.ControllerAuthority, error) {
 	out := &api.ControllerAuthority{}
 	want := api.ControllerAuthority{Certificate: cert}

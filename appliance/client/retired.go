@@ -12,18 +12,18 @@ import (
 	"roost/images"
 )
 
-// Retired are the authorities of controllers that left a site. The disk of one could pose as the site for as long as
-// its authority lasts, so nobody believes it who has heard. The list only ever grows. The zero value is an empty list
-// that is not kept.
+// Retired lists the CAs of controllers that left a site. The disk of such a controller could impersonate the site
+// until its CA expires, so clients reject these CAs. The list only grows. The zero value is an empty list that is not
+// persisted.
 type Retired struct {
-	Keep func([]images.Digest) error // stores the list; nil: it is forgotten with the process
+	Keep func([]images.Digest) error // persists the list; nil: it is not persisted
 
-	mu   sync.Mutex // guards the fields below
-	list []images.Digest
-	kept int // how many of them are stored
+	mu        sync.Mutex // guards the fields below
+	list      []images.Digest
+	persisted int // number of persisted entries
 }
 
-// Add takes what was kept before, or what a site says. What cannot be kept now is tried again with the next answer.
+// Add adds CAs from storage or from a response. If the list cannot be persisted, the next call retries that.
 func (r *Retired) Add(authorities ...images.Digest) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -32,13 +32,13 @@ func (r *Retired) Add(authorities ...images.Digest) {
 			r.list = append(r.list, a)
 		}
 	}
-	if len(r.list) > r.kept && (r.Keep == nil || r.Keep(slices.Clone(r.list)) == nil) {
-		r.kept = len(r.list)
+	if len(r.list) > r.persisted && (r.Keep == nil || r.Keep(slices.Clone(r.list)) == nil) {
+		r.persisted = len(r.list)
 	}
 }
 
-// hear reads the list in an answer.
-func (r *Retired) hear(header http.Header) {
+// observe reads the list of retired CAs from a response.
+func (r *Retired) observe(header http.Header) {
 	for _, text := range strings.Split(header.Get(api.RetiredHeader), ",") {
 		if authority, err := images.ParseDigest(text); err == nil {
 			r.Add(authority)
@@ -46,8 +46,8 @@ func (r *Retired) hear(header http.Header) {
 	}
 }
 
-// refuse returns an error for a chain through a retired authority.
-func (r *Retired) refuse(chain []*x509.Certificate) error {
+// check returns an error if the chain contains a retired CA.
+func (r *Retired) check(chain []*x509.Certificate) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, cert := range chain {

@@ -10,11 +10,11 @@ import (
 
 var errNoQuorum = &api.Problem{
 	Kind: api.Misdirected, Detail: "cannot change the site: it has no quorum",
-	Hint: "switch on the controllers that are off, or check their network; roost site status names them",
+	Hint: "power on the controllers that are off, or check their network; roost site status names them",
 }
 
-// OnStale has f called for each response of a controller without quorum, whose records may be stale. Call it before the
-// first request.
+// OnStale registers f to be called for each response of a controller without quorum, whose records may be stale. Call
+// it before the first request.
 func (c *Client) OnStale(f func()) { c.onStale = f }
 
 func (c *Client) noteStale(response *http.Response) {
@@ -26,8 +26,8 @@ func (c *Client) noteStale(response *http.Response) {
 func isStale(response *http.Response) bool { return response.Header.Get(api.StaleHeader) != "" }
 
 const (
-	quorumSearch = 2 * time.Second  // for a controller that has quorum
-	quorumRetry  = 30 * time.Second // after a search that found none
+	quorumSearch = 2 * time.Second  // timeout of a search for a controller with quorum
+	quorumRetry  = 30 * time.Second // pause after a failed search
 )
 
 // preferQuorum repeats a read at the active controller, if there is one: the controller that sent the stale response
@@ -38,7 +38,7 @@ func (c *Client) preferQuorum(over *http.Client, request *http.Request, stale *h
 	}
 	ctx, cancel := context.WithTimeout(request.Context(), quorumSearch)
 	defer cancel()
-	others := c.controllers.places()[1:]
+	others := c.controllers.endpoints()[1:]
 	found := make(chan string, len(others))
 	for _, other := range others {
 		go func() { found <- c.activeAt(ctx, other) }()
@@ -46,7 +46,7 @@ func (c *Client) preferQuorum(over *http.Client, request *http.Request, stale *h
 	for range others {
 		if active := <-found; active != "" {
 			stale.Body.Close()
-			c.controllers.stay(active)
+			c.controllers.prefer(active)
 			again := request.Clone(request.Context())
 			again.URL.Host = active
 			return over.Do(again)
@@ -56,7 +56,7 @@ func (c *Client) preferQuorum(over *http.Client, request *http.Request, stale *h
 	return stale, nil
 }
 
-// activeAt returns the address of the active controller as the one at address knows it; empty if it knows none.
+// activeAt asks the controller at address for the active controller, and returns its address or "".
 func (c *Client) activeAt(ctx context.Context, address string) string {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/v1/site/status", nil)
 	if err != nil {
@@ -71,6 +71,6 @@ func (c *Client) activeAt(ctx context.Context, address string) string {
 	if response.StatusCode == http.StatusOK && !isStale(response) {
 		return address
 	}
-	active, _ := referral(response)
+	active, _ := redirect(response)
 	return active
 }

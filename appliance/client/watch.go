@@ -15,10 +15,10 @@ import (
 )
 
 // Watch calls each for every change after the given revision, in order, until each returns an error or ctx ends; it
-// returns that error. A broken connection is made again and resumed. When the server no longer has the changes asked
-// for, each gets an event of kind "resync" and must list again. Kinds limits the events; none means all.
+// returns that error. It reconnects and resumes after a broken connection. If the requested history is compacted, each
+// gets an event of kind "resync" and must list again. Kinds limits the events; none means all.
 func (c *Client) Watch(ctx context.Context, after int64, kinds []string, each func(api.Event) error) error {
-	pause := time.Second
+	backoff := time.Second
 	for {
 		before := after
 		err := c.stream(ctx, &after, kinds, each)
@@ -31,16 +31,16 @@ func (c *Client) Watch(ctx context.Context, after int64, kinds []string, each fu
 		case api.Denied.In(err), api.Invalid.In(err), api.NotFound.In(err):
 			return err
 		case after != before:
-			pause = time.Second
+			backoff = time.Second
 		}
-		timer := time.NewTimer(pause)
+		timer := time.NewTimer(backoff)
 		select {
 		case <-ctx.Done():
 			timer.Stop()
 			return ctx.Err()
 		case <-timer.C:
 		}
-		pause = min(2*pause, 15*time.Second)
+		backoff = min(2*backoff, 15*time.Second)
 	}
 }
 
@@ -68,12 +68,12 @@ func (c *Client) stream(ctx context.Context, after *int64, kinds []string, each 
 	}
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(make([]byte, 0, 64<<10), 4<<20)
-	last := false // of the events of a transaction, which alone has an id
+	last := false // only the last event of a transaction has an ID
 	for lines.Scan() {
 		data, ok := strings.CutPrefix(lines.Text(), "data: ")
 		if !ok {
 			last = last || strings.HasPrefix(lines.Text(), "id: ")
-			continue // comments keep the connection alive; id and event repeat what data holds
+			continue // a keepalive comment, or a field that data repeats
 		}
 		var event api.Event
 		if err := json.Unmarshal([]byte(data), &event); err != nil {

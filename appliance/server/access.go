@@ -17,62 +17,62 @@ import (
 	"roost/images"
 )
 
-// access says who may call a route.
+// access is the class of callers that may use a route.
 type access string
 
 const (
 	anyone    access = "anyone"    // no certificate needed
-	enrolling access = "enrolling" // proves possession of a key; nobody vouches for it
-	node      access = "node"      // a host with a record whose key is that of the connection
-	former    access = "former"    // a host with a certificate of the site, which may have no record of it
-	reader    access = "reader"    // operators who look
-	operator  access = "operator"  // operators who run machines
-	admin     access = "admin"     // operators who change who may do what
+	enrolling access = "enrolling" // any client certificate, even a self-signed one
+	node      access = "node"      // a host whose record has the key of the connection
+	former    access = "former"    // a host with a certificate of the site, with or without a record
+	reader    access = "reader"    // operator role: read
+	operator  access = "operator"  // operator role: also manage hosts, updates and alarms
+	admin     access = "admin"     // operator role: also manage access, receivers and backups
 )
 
-// rank orders operators' roles: each may do what the ones before it may.
+// rank orders the operator roles. Each role includes the lower ones.
 func rank(role access) int { return slices.Index([]access{reader, operator, admin}, role) }
 
-// call is one request as handlers see it.
+// call is a request with its authenticated caller.
 type call struct {
 	ctx     context.Context
 	request *http.Request
 	caller  trust.Caller
 	by      store.Actor
-	role    access       // of an operator
-	most    access       // that the session of a browser allows an operator; empty: all of their role
-	session *api.Session // of that browser; nil: the caller has a certificate
-	asks    bool         // what a change would do, and makes none
+	role    access       // effective role of an operator
+	maxRole access       // role limit of a console session; empty: none
+	session *api.Session // console session; nil: the caller uses a certificate
+	dryRun  bool         // the request only previews a change
 }
 
 func (c *call) path(name string) string { return c.request.PathValue(name) }
 
-// identified is who is at the other end of a connection. Its certificates stay the same, and are verified once.
-type identified struct {
+// connIdentity caches the caller of a connection, so that its certificates are verified only once.
+type connIdentity struct {
 	once   sync.Once
 	caller trust.Caller
 }
 
-type identifiedKey struct{}
+type connIdentityKey struct{}
 
-// remember lets identify know a connection again; it is for [http.Server.ConnContext].
-func remember(ctx context.Context, _ net.Conn) context.Context {
-	return context.WithValue(ctx, identifiedKey{}, &identified{})
+// withConnIdentity adds an empty cache to a connection's context; it is for [http.Server.ConnContext].
+func withConnIdentity(ctx context.Context, _ net.Conn) context.Context {
+	return context.WithValue(ctx, connIdentityKey{}, &connIdentity{})
 }
 
-// identify tells who calls.
-func (s *Server) identify(r *http.Request) *call {
+// authenticate identifies the caller of a request.
+func (s *Server) authenticate(r *http.Request) *call {
 	c := &call{ctx: r.Context(), request: r}
-	if who := sessionOf(c.ctx); who != nil { // its context is that of a connection whose certificates it does not have
-		c.session, c.most = who, access(who.Role)
-		c.caller = trust.Caller{Kind: "operator", ID: who.Operator, Fingerprint: who.Key}
+	if session := sessionOf(c.ctx); session != nil { // the cached identity is that of the browser's connection
+		c.session, c.maxRole = session, access(session.Role)
+		c.caller = trust.Caller{Kind: "operator", ID: session.Operator, Fingerprint: session.Key}
 	} else {
-		known, ok := c.ctx.Value(identifiedKey{}).(*identified)
+		identity, ok := c.ctx.Value(connIdentityKey{}).(*connIdentity)
 		if !ok {
-			known = &identified{}
+			identity = &connIdentity{}
 		}
-		known.once.Do(func() { known.caller = trust.Identify(r.TLS, s.config.Authority.Root()) })
-		c.caller = known.caller
+		identity.once.Do(func() { identity.caller = trust.Identify(r.TLS, s.config.Authority.Root()) })
+		c.caller = identity.caller
 	}
 	c.by.Source, _, _ = net.SplitHostPort(r.RemoteAddr)
 	switch c.caller.Kind {
@@ -90,8 +90,8 @@ func (s *Server) identify(r *http.Request) *call {
 	return c
 }
 
-// permit checks the caller against a route's access.
-func (s *Server) permit(c *call, need access) error {
+// authorize checks that the caller has the required access.
+func (s *Server) authorize(c *call, need access) error {
 	switch need {
 	case anyone:
 		return nil
@@ -99,16 +99,16 @@ func (s *Server) permit(c *call, need access) error {
 		if c.caller.Fingerprint != "" {
 			return nil
 		}
-		return api.Denied.Errorf("cannot enrol: the connection shows no client certificate of the machine's key")
+		return api.Denied.Errorf("cannot enroll: the connection has no client certificate for the machine's key")
 	case node:
-		return s.permitNode(c)
+		return s.authorizeNode(c)
 	case former:
-		return s.permitFormer(c)
+		return s.authorizeFormer(c)
 	}
-	return s.permitOperator(c, need)
+	return s.authorizeOperator(c, need)
 }
 
-func (s *Server) permitNode(c *call) error {
+func (s *Server) authorizeNode(c *call) error {
 	if c.caller.Kind != "node" {
 		return api.Denied.Errorf("cannot do this as %s: only hosts of the site can", c.by.Name)
 	}
@@ -120,22 +120,21 @@ func (s *Server) permitNode(c *call) error {
 		case h.Fingerprint != c.caller.Fingerprint:
 			return api.Denied.Errorf("cannot serve host %s: its key has been replaced", h.Name)
 		case h.Phase == api.Discovered:
-			return api.Gone.Errorf("cannot serve host %s: it waits for an operator to take it back", h.Name)
+			return api.Gone.Errorf("cannot serve host %s: it is waiting for an operator to readmit it", h.Name)
 		}
 		return nil
 	})
 }
 
-func (s *Server) permitFormer(c *call) error {
+func (s *Server) authorizeFormer(c *call) error {
 	if c.caller.Kind != "node" {
 		return api.Denied.Errorf("cannot do this as %s: only hosts of the site can", c.by.Name)
 	}
 	return nil
 }
 
-// showsRetired reports whether an authority that is retired has signed the caller's certificate. Its key may be in
-// anybody's hands.
-func (s *Server) showsRetired(c *call) (retired bool, err error) {
+// usesRetiredCA reports whether a retired CA signed the caller's certificate. The key of such a CA may be compromised.
+func (s *Server) usesRetiredCA(c *call) (retired bool, err error) {
 	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
 		known := trust.Retired(tx)
 		retired = slices.ContainsFunc(c.request.TLS.PeerCertificates, func(cert *x509.Certificate) bool {
@@ -146,9 +145,9 @@ func (s *Server) showsRetired(c *call) (retired bool, err error) {
 	return retired, err
 }
 
-func (s *Server) permitOperator(c *call, need access) error {
+func (s *Server) authorizeOperator(c *call, need access) error {
 	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		name, role, err := judge(store.Sites().Get(tx, "site"), c, need)
+		name, role, err := checkRole(store.Sites().Get(tx, "site"), c, need)
 		if name != "" {
 			c.by.Name, c.role = "operator/"+name, role
 		}
@@ -156,25 +155,25 @@ func (s *Server) permitOperator(c *call, need access) error {
 	})
 }
 
-// judge says by the site's record who an operator is, and refuses what their role does not allow.
-func judge(site *api.Site, c *call, need access) (name string, role access, err error) {
+// checkRole looks up the operator in the site record, and returns an error if their role is lower than need.
+func checkRole(site *api.Site, c *call, need access) (name string, role access, err error) {
 	if c.caller.Kind != "operator" {
 		return "", "", api.Denied.Errorf("cannot do this as %s: it needs an operator's certificate", c.by.Name)
 	}
 	if site == nil {
-		return "", "", api.Denied.Errorf("cannot do this: the site knows no operators yet")
+		return "", "", api.Denied.Errorf("cannot do this: the site has no operators yet")
 	}
 	name, text, ok := trust.OperatorOf(site, c.caller.Fingerprint)
 	if !ok {
 		return "", "", &api.Problem{
 			Kind:   api.Denied,
 			Detail: fmt.Sprintf("cannot do this as %s: this key is not one of the site's operators", c.by.Name),
-			Hint:   "an admin of the site can add it with roost operator add, and so can who has the site's root key",
+			Hint:   "an admin or the holder of the site's root key can add it with roost operator add",
 		}
 	}
 	role = access(text)
-	if c.most != "" && rank(c.most) < rank(role) {
-		role = c.most
+	if c.maxRole != "" && rank(c.maxRole) < rank(role) {
+		role = c.maxRole
 	}
 	if rank(role) < rank(need) {
 		err = api.Denied.Errorf("cannot do this as operator/%s: it needs the role %s, theirs is %s", name, need, role)
@@ -182,23 +181,23 @@ func judge(site *api.Site, c *call, need access) (name string, role access, err 
 	return name, role, err
 }
 
-// registry guards the OCI registry: hosts of the site and operators read, operators write.
+// registry protects the OCI registry: hosts and readers may pull, and operators may push.
 func (s *Server) registry() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c := s.identify(r)
+		c := s.authenticate(r)
 		reads, need := r.Method == http.MethodGet || r.Method == http.MethodHead, operator
 		if reads {
 			need = reader
-		} else if err := s.refer(c); err != nil {
+		} else if err := s.requireActive(c); err != nil {
 			fail(w, err)
 			return
 		}
-		defer s.present.enter(c, w, need)()
+		defer s.streams.add(c, w, need)()
 		if reads && c.caller.Kind == "node" {
 			need = node
 		}
-		if err := s.permit(c, need); err != nil {
-			s.note(c, err)
+		if err := s.authorize(c, need); err != nil {
+			s.recordDenial(c, err)
 			fail(w, err)
 			return
 		}
@@ -213,7 +212,7 @@ func (s *Server) registry() http.Handler {
 	})
 }
 
-// statusRecorder remembers how a request ended.
+// statusRecorder records the status code of a response.
 type statusRecorder struct {
 	http.ResponseWriter
 	status int

@@ -13,40 +13,49 @@ import (
 	"roost/appliance/store"
 )
 
-// hostAlarmsLimit is in bytes. A host sends a megabyte at once, which JSON can make larger.
+// hostAlarmsLimit is in bytes. A host sends up to a megabyte at once, and JSON escaping can enlarge that.
 const hostAlarmsLimit = 8 << 20
 
 func (s *Server) alarmRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
 	faults := s.config.Faults
 	return []route{
-		on(get, "/v1/alarms", reader, "list alarms", s.alarms).
+		on(get, "/v1/alarms", reader, "listAlarms", s.alarms).
 			reads("all", "severity", "entity", "state", "after", "limit").watched("alarm"),
-		on(get, "/v1/alarm-overview", reader, "sum up alarms, and list the most severe first", s.alarmOverview).
+		on(get, "/v1/alarm-overview", reader, "sumUpAlarmsAndListTheMostSevereFirst", s.alarmOverview).
 			reads("match", "show", "from", "limit").watched("alarm"),
-		on(post, "/v1/alarms", operator, "raise alarm", submit(faults.Raise)),
-		on(get, "/v1/alarms/{alarm}", reader, "show alarm", s.alarm),
-		on(post, "/v1/alarms/{alarm}/acknowledge", operator, "acknowledge alarm", change("alarm", faults.Acknowledge)),
-		on(post, "/v1/alarms/{alarm}/shelve", operator, "shelve alarm", change("alarm", faults.Shelve)),
-		on(post, "/v1/alarms/{alarm}/unshelve", operator, "unshelve alarm", act("alarm", faults.Unshelve)),
-		on(post, "/v1/alarms/{alarm}/clear", operator, "clear alarm that an operator raised",
-			act("alarm", faults.Clear)),
-		on(post, "/v1/node/alarms", node,
-			"report what the host finds wrong", func(c *call, in *api.HostAlarms) (nothing, error) {
-				return nothing{}, faults.Hear(c.ctx, c.caller.ID, in)
-			}).atMost(hostAlarmsLimit).leniently(),
-		on(post, "/v1/node/log", node,
-			"report what programs on the host logged", func(c *call, in *api.HostLog) (nothing, error) {
-				return nothing{}, faults.HearLog(c.ctx, c.caller.ID, in)
-			}).atMost(hostAlarmsLimit).leniently(),
-		on(get, "/v1/alarm-kinds", reader, "list kinds of alarm", s.alarmKinds),
-		on(get, "/v1/events", reader, "list events and the audit record, newest first", s.events).
+		on(post, "/v1/alarms", operator, "raiseAlarm", submit(faults.Raise)).
+			audited("raise alarm"),
+		on(get, "/v1/alarms/{alarm}", reader, "showAlarm", s.alarm),
+		on(post, "/v1/alarms/{alarm}/acknowledge", operator, "acknowledgeAlarm", change("alarm", faults.Acknowledge)).
+			audited("acknowledge alarm").optionalBody(),
+		on(post, "/v1/alarms/{alarm}/shelve", operator, "shelveAlarm", change("alarm", faults.Shelve)).
+			audited("shelve alarm"),
+		on(post, "/v1/alarms/{alarm}/unshelve", operator, "unshelveAlarm", act("alarm", faults.Unshelve)).
+			audited("unshelve alarm"),
+		on(post, "/v1/alarms/{alarm}/clear", operator, "clearAlarmThatAnOperatorRaised", act("alarm", faults.Clear)).
+			audited("clear alarm that an operator raised"),
+		on(post, "/v1/node/alarms", node, "reportWhatTheHostFindsWrong", s.ingestConditions).
+			audited("report what the host finds wrong").maxBody(hostAlarmsLimit).leniently(),
+		on(post, "/v1/node/log", node, "reportWhatProgramsOnTheHostLogged", s.ingestLog).
+			audited("report what programs on the host logged").maxBody(hostAlarmsLimit).leniently(),
+		on(get, "/v1/alarm-kinds", reader, "listKindsOfAlarm", s.alarmKinds),
+		on(get, "/v1/events", reader, "listEventsAndTheAuditRecordNewestFirst", s.events).
 			reads("before", "since", "host", "entity", "match", "limit").watched("event"),
-		on(post, "/v1/events", operator, "write to the event log", submit(faults.Note)),
+		on(post, "/v1/events", operator, "writeToTheEventLog", submit(faults.Note)).
+			audited("write to the event log"),
 	}
 }
 
-// alarms lists what needs attention, and with ?all=true whatever is known.
+func (s *Server) ingestConditions(c *call, in *api.HostAlarms) (nothing, error) {
+	return nothing{}, s.config.Faults.Hear(c.ctx, c.caller.ID, in)
+}
+
+func (s *Server) ingestLog(c *call, in *api.HostLog) (nothing, error) {
+	return nothing{}, s.config.Faults.HearLog(c.ctx, c.caller.ID, in)
+}
+
+// alarms lists the alarms that need attention, or with ?all=true every stored alarm.
 func (s *Server) alarms(c *call, in *nothing) (*api.List[*api.Alarm], error) {
 	query := c.request.URL.Query()
 	list := fault.List{
@@ -65,16 +74,17 @@ func (s *Server) alarms(c *call, in *nothing) (*api.List[*api.Alarm], error) {
 			list.Severity)
 	}
 	if !slices.Contains([]api.State{"", api.Pending, api.Standing, api.Ended}, list.State) {
-		return nil, api.Invalid.Errorf("cannot list: state %q is not pending, standing or ended", list.State)
+		const states = "pending, standing or ended" // frozen: JSON values
+		return nil, api.Invalid.Errorf("cannot list: state %q is not %s", list.State, states)
 	}
 	out, err := page[api.Alarm](s, list)(c, in)
 	if err != nil {
 		return nil, err
 	}
-	return out, s.unstored(c, list, out)
+	return out, s.appendUnstored(c, list, out)
 }
 
-// events lists what happened, the newest first. Who reads on gives the id that was next as ?before.
+// events lists the event log, newest first. A client passes the next value of a page as ?before.
 func (s *Server) events(c *call, in *nothing) (*api.List[*api.Entry], error) {
 	query := c.request.URL.Query()
 	history := fault.History{Entity: query.Get("entity")}
@@ -100,7 +110,7 @@ func (s *Server) events(c *call, in *nothing) (*api.List[*api.Entry], error) {
 	return pageFrom[api.Entry](s, "before", history)(c, in)
 }
 
-// alarmOverview is for people who look at the site: it counts all alarms, and lists those of one page.
+// alarmOverview counts all alarms and lists one page of them, for the console.
 func (s *Server) alarmOverview(c *call, _ *nothing) (*api.Overview, error) {
 	query := c.request.URL.Query()
 	filter, err := api.ParseFilter(query.Get("match"), s.config.Now(), api.AlarmKeys)
@@ -108,14 +118,14 @@ func (s *Server) alarmOverview(c *call, _ *nothing) (*api.Overview, error) {
 		return nil, err
 	}
 	show := query.Get("show")
-	if !slices.Contains([]string{api.ShowStanding, api.ShowShelved, api.ShowEnded, api.ShowAll}, show) {
+	if !slices.Contains([]string{api.ShowActive, api.ShowShelved, api.ShowEnded, api.ShowAll}, show) {
 		return nil, api.Invalid.Errorf("cannot list: show is %q, not shelved, ended or all", show)
 	}
 	from, limit := 0, 100
 	for name, value := range map[string]*int{"from": &from, "limit": &limit} {
 		if text := query.Get(name); text != "" {
 			if *value, err = strconv.Atoi(text); err != nil || *value < 0 || name == "limit" && *value > pageLimit {
-				return nil, api.Invalid.Errorf("cannot list: %s is %q, not a number that fits", name, text)
+				return nil, api.Invalid.Errorf("cannot list: %s is %q, not a number in the allowed range", name, text)
 			}
 		}
 	}
@@ -124,14 +134,14 @@ func (s *Server) alarmOverview(c *call, _ *nothing) (*api.Overview, error) {
 	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
 		if filter.Empty() {
 			all.Items, complete = fault.Outline(tx)
-		} else { // it looks at names and texts
+		} else { // the filter needs names and texts
 			all.Items, _ = everything.Page(tx, "", 0)
 		}
 		all.Revision = tx.Revision()
 		return nil
 	})
 	if err == nil {
-		err = s.unstored(c, everything, all)
+		err = s.appendUnstored(c, everything, all)
 	}
 	if err != nil {
 		return nil, err
@@ -142,10 +152,10 @@ func (s *Server) alarmOverview(c *call, _ *nothing) (*api.Overview, error) {
 	return out, nil
 }
 
-// alarmKinds lists the catalogue as the site judges it.
+// alarmKinds lists the catalog with the site's overrides applied.
 func (s *Server) alarmKinds(c *call, _ *nothing) (*api.List[catalogue.Kind], error) {
 	config, err := s.config.Configs.ShowSite(c.ctx, 0)
-	if api.NotFound.In(err) { // it has no controller yet
+	if api.NotFound.In(err) { // the site has no controller yet
 		config, err = &spec.SiteConfig{}, nil
 	}
 	if err != nil {

@@ -13,13 +13,13 @@ import (
 	"roost/appliance/store"
 )
 
-// filePatience is how long the transfer of a backup may take.
-const filePatience = time.Hour
+// transferTimeout limits the download of a backup.
+const transferTimeout = time.Hour
 
-func sendSlowly(w http.ResponseWriter) {
-	// where this is unsupported, TCP's own timeout is the limit
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(filePatience))
-	w.Header().Set("Content-Type", archive)
+func startDownload(w http.ResponseWriter) {
+	// If deadlines are unsupported, the TCP timeout applies.
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(transferTimeout))
+	w.Header().Set("Content-Type", mediaZip)
 }
 
 var errNoBackups error = api.Conflict.Errorf("cannot do this: the site has no controller yet, only a seed")
@@ -28,16 +28,17 @@ func (s *Server) backupRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
 	return append(s.recoveryRoutes(), []route{
 		{
-			method: get, path: "/v1/site/backup", access: admin, summary: "back up site", active: true,
-			stream: s.backUp, media: archive,
+			method: get, path: "/v1/site/backup", access: admin, id: "backUpSite", active: true,
+			stream: s.backUp, produces: mediaZip,
 		},
 		{
-			method: post, path: "/v1/site/restore", access: admin, summary: "restore site", takes: archive,
+			method: post, path: "/v1/site/restore", access: admin, id: "restoreSite",
+			action: "restore site", consumes: mediaZip, header: api.BackupKeyHeader,
 			stream: s.restore, out: reflect.TypeFor[api.Restoration](),
 		},
 		{
-			method: get, path: "/v1/node/backup", access: node, summary: "fetch backup to begin with",
-			stream: s.handOver, media: archive,
+			method: get, path: "/v1/node/backup", access: node, id: "fetchBackupToBeginWith",
+			stream: s.sendSeedBackup, produces: mediaZip,
 		},
 	}...)
 }
@@ -57,15 +58,15 @@ func (s *Server) backUp(c *call, w http.ResponseWriter) error {
 	if err != nil {
 		return err
 	}
-	sendSlowly(w)
+	startDownload(w)
 	w.Header().Set("Content-Length", strconv.FormatInt(info.Size(), 10))
 	w.Header().Set("Cache-Control", "no-store")
 	if _, err := io.Copy(w, backup); err != nil {
-		s.config.Log.Warn("a backup did not arrive", "caller", c.by.Name, "error", err)
-		return nil // the client knows by the length
+		s.config.Log.Warn("cannot send backup", "caller", c.by.Name, "error", err)
+		return nil // the client detects this by Content-Length
 	}
-	if err := s.config.Backups.Fetched(c.ctx, c.by, at); err != nil {
-		s.config.Log.Warn("cannot note that a backup was fetched", "error", err)
+	if err := s.config.Backups.RecordDownload(c.ctx, c.by, at); err != nil {
+		s.config.Log.Warn("cannot record the download of a backup", "error", err)
 	}
 	return nil
 }
@@ -73,7 +74,7 @@ func (s *Server) backUp(c *call, w http.ResponseWriter) error {
 // restore restores the site from the backup in the request.
 func (s *Server) restore(c *call, w http.ResponseWriter) error {
 	out, err := s.restoration(c)
-	if err != nil { // else the restored store has the audit record
+	if err != nil { // on success, the audit record is in the restored store
 		result := "fault"
 		if p := (*api.Problem)(nil); errors.As(err, &p) {
 			result = string(p.Kind)
@@ -113,20 +114,20 @@ func (s *Server) restoration(c *call) (*api.Restoration, error) {
 	}
 	ctx, thaw := s.config.Store.Freeze(c.ctx)
 	out, err := s.config.Backups.Restore(ctx, backup, c.request.Header.Get(api.BackupKeyHeader), c.by, "")
-	if err != nil { // else it stays frozen until it is replaced
+	if err != nil { // on success, the store stays frozen until it is replaced
 		thaw()
 	}
 	return out, api.Conflict.Wrap(err)
 }
 
-// handOver sends the backup that a new controller starts with.
-func (s *Server) handOver(c *call, w http.ResponseWriter) error {
+// sendSeedBackup sends the backup from which a seed's new controller starts.
+func (s *Server) sendSeedBackup(c *call, w http.ResponseWriter) error {
 	if s.config.Handover == nil {
-		return api.NotFound.Errorf("cannot fetch backup: only a seed gives one, to the controller that it makes")
+		return api.NotFound.Errorf("cannot fetch backup: only a seed serves one, to the controller that it installs")
 	}
-	sendSlowly(w)
+	startDownload(w)
 	if err := s.config.Handover(w, c.caller.Cert.PublicKey); err != nil {
-		s.config.Log.Warn("cannot hand over the site's backup", "error", err) // the machine sees that it is cut short
+		s.config.Log.Warn("cannot send the seed's backup", "error", err) // the machine detects the truncation
 	}
 	return nil
 }

@@ -16,28 +16,30 @@ func (s *Server) certificateRoutes() []route {
 		return manager.RemoveCertificate(c.ctx, c.by)
 	}
 	return []route{
-		on(http.MethodGet, path, reader, "show certificate of console", list(manager.ConsoleCertificate)),
-		on(http.MethodPut, path, admin, "install certificate of console", submit(manager.InstallCertificate)),
-		on(http.MethodDelete, path, admin, "remove certificate of console", remove),
+		on(http.MethodGet, path, reader, "showCertificateOfConsole", list(manager.ConsoleCertificate)),
+		on(http.MethodPut, path, admin, "installCertificateOfConsole", submit(manager.InstallCertificate)).
+			audited("install certificate of console"),
+		on(http.MethodDelete, path, admin, "removeCertificateOfConsole", remove).
+			audited("remove certificate of console"),
 	}
 }
 
-// choose returns the certificate for a connection: the site's own for its console to who asks for a name in it, and
-// that of the site's authority to all others. Hosts and roost ask for a name of their own.
-func (s *Server) choose(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	given := s.given.Load()
-	if given != nil && hello.ServerName != "" && given.Leaf.VerifyHostname(hello.ServerName) == nil {
-		return given, nil
+// getCertificate returns the installed console certificate if the client requests one of its names, and otherwise the
+// certificate of the site's CA. Hosts and the roost command always request a fixed internal name.
+func (s *Server) getCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	installed := s.consoleCert.Load()
+	if installed != nil && hello.ServerName != "" && installed.Leaf.VerifyHostname(hello.ServerName) == nil {
+		return installed, nil
 	}
-	return s.own()
+	return s.serverCertificate()
 }
 
-// give reads the site's own certificate for its console anew.
-func (s *Server) give(tx *store.Tx) {
-	given, err := trust.OwnCertificate(tx)
+// loadConsoleCertificate reloads the installed console certificate.
+func (s *Server) loadConsoleCertificate(tx *store.Tx) {
+	installed, err := trust.InstalledCertificate(tx)
 	if err != nil {
-		s.config.Log.Warn("cannot use the certificate that was installed for the console", "error", err)
+		s.config.Log.Warn("cannot load the console certificate", "error", err)
 		return
 	}
-	s.given.Store(given)
+	s.consoleCert.Store(installed)
 }

@@ -11,24 +11,27 @@ import (
 
 func (s *Server) componentRoutes() []route {
 	return []route{
-		on(http.MethodPost, "/v1/components/{component}/access", reader, "get access to component", s.accessComponent),
-		on(http.MethodPost, "/v1/node/components/{component}", node, "join component",
-			change("component", s.config.Components.Join)).atMost(inventoryLimit),
+		on(http.MethodPost, "/v1/components/{component}/access", reader, "getAccessToComponent", s.accessComponent).
+			audited("get access to component"),
+		on(http.MethodPost, "/v1/node/components/{component}", node, "joinComponent",
+			change("component", s.config.Components.Join)).
+			audited("join component").maxBody(inventoryLimit),
 	}
 }
 
-// accessComponent gives an operator what they need to use a component, and records when that ends.
+// accessComponent issues an operator's credentials for a component, and records their expiry.
 func (s *Server) accessComponent(c *call, in *api.CredentialRequest) (*api.Credentials, error) {
 	credentials, err := s.config.Components.Access(c.ctx, c.by, string(c.role), c.path("component"), in)
 	if err != nil {
 		return nil, err
 	}
-	credential := api.Credential{Component: c.path("component"), Expires: lastEnd(credentials)}
-	return credentials, s.config.Trust.Issued(c.ctx, c.caller.Fingerprint, credential)
+	credential := api.Credential{Component: c.path("component"), Expires: lastExpiry(credentials)}
+	return credentials, s.config.Trust.RecordCredential(c.ctx, c.caller.Fingerprint, credential)
 }
 
-// lastEnd returns when the last of the certificates ends. Secrets never end: with any of them it is the zero time.
-func lastEnd(credentials *api.Credentials) (end time.Time) {
+// lastExpiry returns the latest expiry of the certificates. It returns the zero time if the credentials contain a
+// secret, because secrets never expire.
+func lastExpiry(credentials *api.Credentials) (end time.Time) {
 	if len(credentials.Secrets) > 0 {
 		return end
 	}

@@ -13,25 +13,25 @@ import (
 	"roost/images"
 )
 
-// signedIn is the key of the [api.Session] for which the console calls the API. Nothing that comes over a connection
-// can set it.
-type signedIn struct{}
+// sessionKey is the context key of the [api.Session] on whose behalf the console calls the API. No network request can
+// set it.
+type sessionKey struct{}
 
-// sessionOf returns the session in which somebody calls the API through the console; nil for all other callers.
+// sessionOf returns the console session of a request, or nil for all other callers.
 func sessionOf(ctx context.Context) *api.Session {
-	s, _ := ctx.Value(signedIn{}).(*api.Session)
+	s, _ := ctx.Value(sessionKey{}).(*api.Session)
 	return s
 }
 
-// consoleAPI is the API for people who signed in to the console. Each call takes the way of all others, with its
-// checks, its limits and the audit record.
+// consoleAPI calls the API in-process for users of the console. The calls pass through the same authorization, limits
+// and auditing as network requests.
 type consoleAPI struct {
 	s   *Server
 	mux http.Handler
 }
 
 // Call implements [console.API].
-func (a consoleAPI) Call(ctx context.Context, who *api.Session, method, path string, in, out any) error {
+func (a consoleAPI) Call(ctx context.Context, session *api.Session, method, path string, in, out any) error {
 	body := []byte(nil)
 	if in != nil {
 		var err error
@@ -39,41 +39,42 @@ func (a consoleAPI) Call(ctx context.Context, who *api.Session, method, path str
 			return err
 		}
 	}
-	r, err := http.NewRequestWithContext(context.WithValue(ctx, signedIn{}, who), method, path, bytes.NewReader(body))
+	ctx = context.WithValue(ctx, sessionKey{}, session)
+	r, err := http.NewRequestWithContext(ctx, method, path, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
-	r.RemoteAddr = net.JoinHostPort(who.Source, "0")
-	answer := &inMemory{header: http.Header{}, status: http.StatusOK}
-	a.mux.ServeHTTP(answer, r)
-	if answer.status >= http.StatusMultipleChoices {
+	r.RemoteAddr = net.JoinHostPort(session.Source, "0")
+	response := &responseBuffer{header: http.Header{}, status: http.StatusOK}
+	a.mux.ServeHTTP(response, r)
+	if response.status >= http.StatusMultipleChoices {
 		problem := &api.Problem{}
-		if json.Unmarshal(answer.body.Bytes(), problem) != nil {
-			return errors.New("cannot call the site: its answer cannot be read")
+		if json.Unmarshal(response.body.Bytes(), problem) != nil {
+			return errors.New("cannot call the site: its response is malformed")
 		}
 		return problem
 	}
 	if out == nil {
 		return nil
 	}
-	return json.Unmarshal(answer.body.Bytes(), out)
+	return json.Unmarshal(response.body.Bytes(), out)
 }
 
-// inMemory keeps an answer in memory.
-type inMemory struct {
+// responseBuffer is an [http.ResponseWriter] that buffers the response.
+type responseBuffer struct {
 	header http.Header
 	status int
 	body   bytes.Buffer
 }
 
-func (a *inMemory) Header() http.Header         { return a.header }
-func (a *inMemory) WriteHeader(status int)      { a.status = status }
-func (a *inMemory) Write(b []byte) (int, error) { return a.body.Write(b) }
+func (a *responseBuffer) Header() http.Header         { return a.header }
+func (a *responseBuffer) WriteHeader(status int)      { a.status = status }
+func (a *responseBuffer) Write(b []byte) (int, error) { return a.body.Write(b) }
 
 // Follow implements [console.API].
-func (a consoleAPI) Follow(ctx context.Context, after int64, tell func([]api.Event) error) error {
+func (a consoleAPI) Follow(ctx context.Context, after int64, notify func([]api.Event) error) error {
 	err := a.s.config.Store.View(ctx, func(tx *store.Tx) error {
-		if after == 0 || after > tx.Revision() { // a site that was restored may have gone back
+		if after == 0 || after > tx.Revision() { // a restore can lower the revision
 			after = tx.Revision()
 		}
 		return nil
@@ -81,30 +82,30 @@ func (a consoleAPI) Follow(ctx context.Context, after int64, tell func([]api.Eve
 	if err != nil {
 		return err
 	}
-	batches, ended := make(chan []api.Event), make(chan error, 1)
+	batches, done := make(chan []api.Event), make(chan error, 1)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() { ended <- a.s.feed(ctx, after, a.s.watchable(), batches) }()
+	go func() { done <- a.s.feed(ctx, after, a.s.watchable(), batches) }()
 	for {
 		select {
-		case err := <-ended:
+		case err := <-done:
 			return err
 		case events := <-batches:
-			if err := tell(events); err != nil {
+			if err := notify(events); err != nil {
 				cancel()
-				<-ended
+				<-done
 				return err
 			}
 		}
 	}
 }
 
-// issueTicket lets the caller sign in to the console with a browser.
+// issueTicket returns a ticket with which the caller's browser signs in to the console.
 func (s *Server) issueTicket(c *call, in *api.Ticket) (*api.Ticket, error) {
 	if c.caller.Cert == nil {
 		return nil, errCertificate
 	}
-	own, err := s.own()
+	cert, err := s.serverCertificate()
 	if err != nil {
 		return nil, err
 	}
@@ -112,8 +113,8 @@ func (s *Server) issueTicket(c *call, in *api.Ticket) (*api.Ticket, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.Certificate = images.DigestOf(own.Certificate[0])
-	if addresses := *s.floating.Load(); len(addresses) > 0 {
+	out.Certificate = images.DigestOf(cert.Certificate[0])
+	if addresses := *s.virtualIPs.Load(); len(addresses) > 0 {
 		out.Floating = addresses[0].String()
 	}
 	return out, nil

@@ -61,20 +61,20 @@ func TestSignIn(t *testing.T) {
 		!strings.Contains(w.Body.String(), "roost console") {
 		t.Errorf("a stranger gets %d %s", w.Code, w.Body)
 	}
-	door := o.ticket("operator", "")
+	link := o.ticket("operator", "")
 	for range 2 { // looking does not use it up
-		w := o.browse(http.MethodGet, door, "")
+		w := o.browse(http.MethodGet, link, "")
 		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "Sign in as operator?") ||
 			len(w.Result().Cookies()) > 0 {
-			t.Errorf("the door shows %d %s", w.Code, w.Body)
+			t.Errorf("the link shows %d %s", w.Code, w.Body)
 		}
 	}
-	if w := o.browse(http.MethodPost, door, "", "Sec-Fetch-Site", "cross-site"); w.Code != http.StatusForbidden {
+	if w := o.browse(http.MethodPost, link, "", "Sec-Fetch-Site", "cross-site"); w.Code != http.StatusForbidden {
 		t.Errorf("another site signs in: %d", w.Code)
 	}
 	session := o.signIn("operator", "")
-	first := o.browse(http.MethodPost, door, session) // takes the place of the other session
-	if again := o.browse(http.MethodPost, door, ""); first.Code != http.StatusSeeOther ||
+	first := o.browse(http.MethodPost, link, session) // takes the place of the other session
+	if again := o.browse(http.MethodPost, link, ""); first.Code != http.StatusSeeOther ||
 		again.Code != http.StatusForbidden {
 		t.Errorf("a ticket lets in with %d, and then with %d", first.Code, again.Code)
 	}
@@ -171,7 +171,7 @@ func TestProgramsGetProblems(t *testing.T) {
 // was read before.
 func TestConsoleLeavesConnection(t *testing.T) {
 	o := newOffice(t)
-	connection := remember(t.Context(), nil)
+	connection := withConnIdentity(t.Context(), nil)
 	_ = consoleAPI{o.server, o.handler}.Call(connection, &api.Session{Source: "10.0.0.1"}, http.MethodGet, "/v1/hosts",
 		nil, nil) // refused
 	r := httptest.NewRequestWithContext(connection, http.MethodGet, "/v1/hosts", nil)

@@ -8,14 +8,16 @@ import (
 	"roost/appliance/store"
 )
 
-// controllerRoutes are for the controllers among each other, and for who moves the site from one to another.
+// controllerRoutes serve the site status, store membership and switchover.
 func (s *Server) controllerRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
 	return []route{
-		on(get, "/v1/site/status", reader, "show status of site", s.siteStatus).atActive().always(),
-		on(post, "/v1/node/vote", node, "ask for a place among the site's controllers", s.vote).
-			orPending("The place is not ready yet."),
-		on(post, "/v1/site/handover", operator, "hand over site", s.activate),
+		on(get, "/v1/site/status", reader, "showStatusOfSite", s.siteStatus).activeOnly().allowStale(),
+		on(post, "/v1/node/vote", node, "askForAPlaceAmongTheSite'sControllers", s.joinStore).
+			audited("ask for a place among the site's controllers").
+			orPending("The membership is not ready yet; repeat the request."),
+		on(post, "/v1/site/handover", operator, "handOverSite", s.activate).
+			audited("hand over site").optionalBody(),
 	}
 }
 
@@ -43,15 +45,15 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 				controllers++
 			}
 		}
-		out.Single = single(store.Hosts().List(tx), store.Releases().List(tx), controllers)
+		out.Single = singlePointsOfFailure(store.Hosts().List(tx), store.Releases().List(tx), controllers)
 		return nil
 	})
 	return out, err
 }
 
-// single lists the components whose control plane runs on one host, and the releases that only one of several
-// controllers has yet.
-func single(hosts []*api.Host, releases []*store.Release, controllers int) (out []string) {
+// singlePointsOfFailure lists the components whose control plane runs on one host, and the releases that are not
+// replicated to a second controller yet.
+func singlePointsOfFailure(hosts []*api.Host, releases []*store.Release, controllers int) (out []string) {
 	for _, r := range releases {
 		if controllers > 1 && len(r.Controllers) < 2 {
 			out = append(out, fmt.Sprintf("release %s %s, which the other controllers still fetch", r.Name, r.Version))
@@ -75,7 +77,7 @@ func (s *Server) activate(c *call, in *api.Handover) (*api.Handover, error) {
 	return s.config.Activate(c.ctx, c.by, in)
 }
 
-func (s *Server) vote(c *call, in *api.VoteRequest) (*api.Membership, error) {
+func (s *Server) joinStore(c *call, in *api.VoteRequest) (*api.Membership, error) {
 	if s.config.Quorum == nil {
 		return nil, errNoBackups
 	}

@@ -7,14 +7,14 @@ import (
 	"roost/appliance/api"
 )
 
-// Requests that are remembered because the one who made them may not do so.
+// Limits on the record of denied requests.
 const (
-	denialTime      = 10 * time.Minute
-	denialsKept     = 20   // of one address
-	deniedAddresses = 1000 // strangers can have many
+	denialWindow       = 10 * time.Minute
+	maxDenials         = 20   // per address
+	maxDeniedAddresses = 1000 // an attacker can have many
 )
 
-// denials remembers when requests from an address were refused.
+// denials records the times of denied requests by source address.
 type denials struct {
 	mu sync.Mutex // guards by
 	by map[string][]time.Time
@@ -24,28 +24,28 @@ func (d *denials) add(address string, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	times, known := d.by[address]
-	if !known && len(d.by) >= deniedAddresses {
-		if d.trim(now); len(d.by) >= deniedAddresses {
+	if !known && len(d.by) >= maxDeniedAddresses {
+		if d.trim(now); len(d.by) >= maxDeniedAddresses {
 			return
 		}
 	}
 	if d.by == nil {
 		d.by = map[string][]time.Time{}
 	}
-	d.by[address] = append(times[max(0, len(times)-denialsKept+1):], now)
+	d.by[address] = append(times[max(0, len(times)-maxDenials+1):], now)
 }
 
-// note remembers a refused request, unless it is one of an operator who may do less.
-func (s *Server) note(c *call, err error) {
+// recordDenial records a denied request, unless it came from a valid operator whose role is too low.
+func (s *Server) recordDenial(c *call, err error) {
 	if api.Denied.In(err) && c.role == "" {
 		s.denials.add(c.by.Source, s.config.Now())
 	}
 }
 
-// trim forgets what is long ago.
+// trim drops entries older than denialWindow.
 func (d *denials) trim(now time.Time) {
 	for address, times := range d.by {
-		for len(times) > 0 && now.Sub(times[0]) > denialTime {
+		for len(times) > 0 && now.Sub(times[0]) > denialWindow {
 			times = times[1:]
 		}
 		if d.by[address] = times; len(times) == 0 {
@@ -54,8 +54,7 @@ func (d *denials) trim(now time.Time) {
 	}
 }
 
-// Refused returns how many requests of each address were refused within the last ten minutes, because whoever made them
-// may not do so. It counts to 20.
+// Refused returns the number of denied requests per source address in the last ten minutes, up to 20 each.
 func (s *Server) Refused() map[string]int {
 	s.denials.mu.Lock()
 	defer s.denials.mu.Unlock()

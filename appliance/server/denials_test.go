@@ -27,14 +27,14 @@ func TestRefused(t *testing.T) {
 func TestDenialsAreBounded(t *testing.T) {
 	var d denials
 	now := time.Unix(0, 0)
-	for n := range 10 * deniedAddresses {
+	for n := range 10 * maxDeniedAddresses {
 		d.add(fmt.Sprint(n), now)
 		d.add("one", now)
 	}
-	if len(d.by) != deniedAddresses || len(d.by["one"]) != denialsKept {
+	if len(d.by) != maxDeniedAddresses || len(d.by["one"]) != maxDenials {
 		t.Errorf("%d addresses are remembered, %d times of one", len(d.by), len(d.by["one"]))
 	}
-	now = now.Add(2 * denialTime)
+	now = now.Add(2 * denialWindow)
 	if d.add("new", now); len(d.by) != 1 {
 		t.Errorf("%d addresses are remembered for ever", len(d.by)-1)
 	}

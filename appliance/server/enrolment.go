@@ -11,31 +11,27 @@ import (
 )
 
 const (
-	inventoryLimit = 1 << 20          // bytes of an enrolment or report; 24 disks and 64 interfaces take 40 KB
-	longestPoll    = 60 * time.Second // a request may wait so long for what it asks for
+	inventoryLimit = 1 << 20          // bytes of an enrollment or report; 24 disks and 64 NICs take 40 KB
+	maxPollWait    = 60 * time.Second // longest wait of a long poll
 )
 
-// enrolmentRoutes are for machines that become hosts, and for hosts that report themselves.
+// enrolmentRoutes serve enrollment, heartbeats and certificate renewal of hosts.
 func (s *Server) enrolmentRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
 	return []route{
-		on(post, "/v1/enrolment", enrolling, "report an unknown machine", s.enrol).atMost(inventoryLimit).leniently(),
-		on(get, "/v1/enrolment", enrolling, "wait for the grant", s.await).atActive().
-			reads("wait").orPending("Nothing is decided yet."),
-		on(post, "/v1/node/report", node, "report the host's status and get its orders", s.report).
-			atMost(inventoryLimit).leniently(),
-		on(post, "/v1/node/adopt", former, "ask a restored site to take this host back", s.adopt).
-			atMost(inventoryLimit).leniently(),
-		on(post, "/v1/node/certificate", node, "renew certificate", s.renew),
+		on(post, "/v1/enrolment", enrolling, "reportAnUnknownMachine", s.enrol).
+			audited("report an unknown machine").maxBody(inventoryLimit).leniently(),
+		on(get, "/v1/enrolment", enrolling, "waitForTheGrant", s.await).activeOnly().
+			reads("wait").orPending("The machine is not approved yet."),
+		on(post, "/v1/node/report", node, "reportTheHost'sStatusAndGetItsOrders", s.report).
+			audited("report the host's status and get its orders").
+			maxBody(inventoryLimit).leniently(),
+		on(post, "/v1/node/adopt", former, "askARestoredSiteToTakeThisHostBack", s.adopt).
+			audited("ask a restored site to take this host back").
+			maxBody(inventoryLimit).leniently(),
+		on(post, "/v1/node/certificate", node, "renewCertificate", s.renew).
+			audited("renew certificate"),
 	}
-}
-
-type certificateRequest struct {
-	Request string `json:"request"` // PEM
-}
-
-type certificate struct {
-	Certificate string `json:"certificate"` // PEM chain
 }
 
 func (s *Server) enrol(c *call, in *api.Enrolment) (*api.Host, error) {
@@ -46,10 +42,10 @@ func (s *Server) await(c *call, _ *nothing) (*api.Grant, error) {
 	return s.config.Enrol.Await(c.ctx, c.caller.Fingerprint, c.wait())
 }
 
-// wait returns how long a request may wait for its answer.
+// wait returns the timeout of a long poll.
 func (c *call) wait() time.Duration {
 	seconds, _ := strconv.Atoi(c.request.URL.Query().Get("wait"))
-	return min(max(time.Duration(seconds)*time.Second, 0), longestPoll)
+	return min(max(time.Duration(seconds)*time.Second, 0), maxPollWait)
 }
 
 func (s *Server) report(c *call, in *api.Report) (*api.Orders, error) {
@@ -68,7 +64,7 @@ func (s *Server) report(c *call, in *api.Report) (*api.Orders, error) {
 }
 
 func (s *Server) adopt(c *call, in *api.Adoption) (*api.Host, error) {
-	gone := api.Gone.Errorf("cannot take host %s back: it is no longer part of this site", c.caller.ID)
+	gone := api.Gone.Errorf("cannot readmit host %s: it is no longer part of this site", c.caller.ID)
 	if s.config.Backups == nil {
 		return nil, gone
 	}
@@ -76,14 +72,14 @@ func (s *Server) adopt(c *call, in *api.Adoption) (*api.Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	if restored == nil { // then an operator has removed the host
+	if restored == nil { // never restored, so an operator removed the host
 		return nil, gone
 	}
-	who := enrol.Former{ID: c.caller.ID, Key: c.caller.Fingerprint}
-	if who.Retired, err = s.showsRetired(c); err != nil {
+	host := enrol.Former{ID: c.caller.ID, Key: c.caller.Fingerprint}
+	if host.Retired, err = s.usesRetiredCA(c); err != nil {
 		return nil, err
 	}
-	return s.config.Enrol.Adopt(c.ctx, c.by, who, in)
+	return s.config.Enrol.Adopt(c.ctx, c.by, host, in)
 }
 
 func (s *Server) renew(c *call, in *certificateRequest) (certificate, error) {

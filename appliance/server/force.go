@@ -9,7 +9,7 @@ import (
 
 // forced reports whether the query parameter force allows a request to break the site's quorum.
 func (c *call) forced() bool {
-	force, _ := strconv.ParseBool(c.request.URL.Query().Get("force")) // anything else keeps the guard
+	force, _ := strconv.ParseBool(c.request.URL.Query().Get("force")) // an invalid value means false
 	return force
 }
 

@@ -14,25 +14,33 @@ func (s *Server) hostRoutes() []route {
 	get, post, put, del := http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
 	configs, hosts := s.config.Configs, s.config.Host
 	return []route{
-		on(get, "/v1/hosts", reader, "list hosts", s.hosts).reads("after", "limit").
-			watched("host"),
-		on(get, "/v1/hosts/{host}", reader, "show host", s.host),
-		on(get, "/v1/hosts/{host}/health", reader, "show health of host", s.health),
-		on(get, "/v1/hosts/{host}/inventory", reader, "show hardware of host", s.inventory).watched("inventory"),
-		on(get, "/v1/hosts/{host}/config", reader, "show configuration of host", show("host", configs.Show)),
-		on(put, "/v1/hosts/{host}/config", operator, "configure host", s.configureHost).reads("force").
-			atMost(siteConfigLimit),
-		on(post, "/v1/hosts/{host}/config/follow", operator, "let host follow its site", s.followSite),
-		on(post, "/v1/hosts/{host}/approve", operator, "approve host", change("host", s.config.Enrol.Approve)),
-		on(get, "/v1/hosts/{host}/authority", admin, "show the authority that a machine asks for as a controller",
+		on(get, "/v1/hosts", reader, "listHosts", s.hosts).reads("after", "limit").watched("host"),
+		on(get, "/v1/hosts/{host}", reader, "showHost", s.host),
+		on(get, "/v1/hosts/{host}/health", reader, "showHealthOfHost", s.health),
+		on(get, "/v1/hosts/{host}/inventory", reader, "showHardwareOfHost", s.inventory).watched("inventory"),
+		on(get, "/v1/hosts/{host}/config", reader, "showConfigurationOfHost", show("host", configs.Show)),
+		on(put, "/v1/hosts/{host}/config", operator, "configureHost", s.configureHost).
+			audited("configure host").reads("force").maxBody(siteConfigLimit),
+		on(post, "/v1/hosts/{host}/config/follow", operator, "letHostFollowItsSite", s.followSite).
+			audited("let host follow its site"),
+		on(post, "/v1/hosts/{host}/approve", operator, "approveHost", change("host", s.config.Enrol.Approve)).
+			audited("approve host").optionalBody(),
+		on(get, "/v1/hosts/{host}/authority", admin, "showTheAuthorityThatAMachineAsksForAsAController",
 			show("host", s.config.Enrol.AuthorityRequest)),
-		on(post, "/v1/hosts/{host}/rollback", operator, "roll back host", s.rollBackHost).reads("force"),
-		on(post, "/v1/hosts/{host}/restart", operator, "restart host", s.restartHost).reads("force"),
-		on(post, "/v1/hosts/{host}/lock", operator, "lock host", change("host", hosts.Lock)),
-		on(post, "/v1/hosts/{host}/unlock", operator, "unlock host", change("host", hosts.Unlock)),
-		on(post, "/v1/hosts/{host}/shutdown", operator, "shut down host", change("host", hosts.Shutdown)),
-		on(post, "/v1/hosts/{host}/clear", operator, "clear failures of host", s.clear),
-		on(del, "/v1/hosts/{host}", operator, "forget host", s.forget),
+		on(post, "/v1/hosts/{host}/rollback", operator, "rollBackHost", s.rollBackHost).
+			audited("roll back host").reads("force"),
+		on(post, "/v1/hosts/{host}/restart", operator, "restartHost", s.restartHost).
+			audited("restart host").optionalBody().reads("force"),
+		on(post, "/v1/hosts/{host}/lock", operator, "lockHost", change("host", hosts.Lock)).
+			audited("lock host").optionalBody(),
+		on(post, "/v1/hosts/{host}/unlock", operator, "unlockHost", change("host", hosts.Unlock)).
+			audited("unlock host").optionalBody(),
+		on(post, "/v1/hosts/{host}/shutdown", operator, "shutDownHost", change("host", hosts.Shutdown)).
+			audited("shut down host").optionalBody(),
+		on(post, "/v1/hosts/{host}/clear", operator, "clearFailuresOfHost", s.clear).
+			audited("clear failures of host").optionalBody(),
+		on(del, "/v1/hosts/{host}", operator, "forgetHost", s.forget).
+			audited("forget host"),
 	}
 }
 
@@ -56,15 +64,15 @@ func (s *Server) host(c *call, _ *nothing) (*api.Host, error) {
 	return one[0], err
 }
 
-// annotate replaces hosts with copies that mark the active controller. A host whose state needs no reason gets that of
-// its most severe alarm.
+// annotate replaces hosts with copies that mark the active controller. A host without a reason gets that of its most
+// severe alarm.
 func (s *Server) annotate(c *call, hosts []*api.Host) error {
 	active, err := s.config.Store.Active(c.ctx)
 	if err != nil {
 		return err
 	}
 	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		if s.config.Store.Stale(c.ctx) { // it names the controller that was active before quorum was lost
+		if s.config.Store.Stale(c.ctx) { // the record predates the loss of quorum
 			active = nil
 		}
 		reasons := fault.Reasons(tx)
@@ -104,7 +112,7 @@ func (s *Server) inventory(c *call, _ *nothing) (i *api.Inventory, err error) {
 	return i, err
 }
 
-func (s *Server) clear(c *call, in *choice) (*api.Host, error) {
+func (s *Server) clear(c *call, in *releaseRequest) (*api.Host, error) {
 	return s.config.Software.Clear(c.ctx, c.by, c.path("host"), in.Release)
 }
 

@@ -10,45 +10,46 @@ import (
 	"roost/appliance/api"
 )
 
-// readerPatience is how long somebody may look at a page of a journal before the next is wanted.
-const readerPatience = 10 * time.Minute
+// journalWriteTimeout is long because a user's pager stops reading while it shows a page.
+const journalWriteTimeout = 10 * time.Minute
 
 func (s *Server) journalRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
 	return []route{
 		{
-			method: post, path: "/v1/hosts/{host}/journal", access: operator, summary: "read journal of host",
+			method: post, path: "/v1/hosts/{host}/journal", access: operator, id: "readJournalOfHost",
+			action: "read journal of host", bodyOptional: true,
 			in: reflect.TypeFor[api.JournalQuery](), out: reflect.TypeFor[api.JournalLine](),
-			stream: s.journal, media: jsonLines, recalls: true,
+			stream: s.journal, produces: mediaJSONLines, stale: true,
 		},
-		on(get, "/v1/node/journal", node, "wait for a reader of the journal", s.awaitJournal).atActive().
-			reads("wait").orPending("Nobody has asked yet.").always(),
+		on(get, "/v1/node/journal", node, "waitForAReaderOfTheJournal", s.awaitJournal).activeOnly().
+			reads("wait").orPending("There is no request yet.").allowStale(),
 		{
-			method: post, path: "/v1/node/journal/{reading}", access: node, summary: "send journal",
-			stream: s.takeJournal, recalls: true,
+			method: post, path: "/v1/node/journal/{reading}", access: node, id: "sendJournal",
+			action: "send journal", consumes: mediaJSONLines, stream: s.receiveJournal, stale: true,
 		},
 	}
 }
 
-// journal passes the lines of a host's journal on to an operator, as they come.
+// journal streams the lines of a host's journal to an operator.
 func (s *Server) journal(c *call, w http.ResponseWriter) error {
 	body, err := io.ReadAll(http.MaxBytesReader(w, c.request.Body, bodyLimit))
 	if err != nil {
-		return api.Invalid.Errorf("cannot read request: its body is cut short or larger than %d bytes", bodyLimit)
+		return api.Invalid.Errorf("cannot read request: its body is truncated or larger than %d bytes", bodyLimit)
 	}
 	query := &api.JournalQuery{}
-	if err := decode(body, query, false); err != nil {
+	if err := (route{bodyOptional: true}).decode(body, query); err != nil {
 		return err
 	}
 	if s.config.Store.Stale(c.ctx) {
-		s.config.Log.Warn("an operator reads a journal; without quorum the audit log cannot record that",
+		s.config.Log.Warn("cannot audit a journal request without quorum",
 			"operator", c.by.Name, "source", c.by.Source, "host", c.path("host"))
 	}
-	w.Header().Set("Content-Type", jsonLines)
+	w.Header().Set("Content-Type", mediaJSONLines)
 	w.Header().Set("Cache-Control", "no-store")
 	control := http.NewResponseController(w)
 	return s.config.Journal.Read(c.ctx, c.by, c.path("host"), query, func(line []byte, more bool) error {
-		control.SetWriteDeadline(time.Now().Add(readerPatience)) // where unsupported, TCP's own timeout is the limit
+		control.SetWriteDeadline(time.Now().Add(journalWriteTimeout)) // if unsupported, the TCP timeout applies
 		if _, err := w.Write(line); err != nil || more {
 			return err
 		}
@@ -56,27 +57,27 @@ func (s *Server) journal(c *call, w http.ResponseWriter) error {
 	})
 }
 
-// awaitJournal tells a host who wants to read its journal.
+// awaitJournal returns the next request for the calling host's journal.
 func (s *Server) awaitJournal(c *call, _ *nothing) (*api.JournalRequest, error) {
 	return s.config.Journal.Await(c.ctx, c.caller.ID, c.wait()), nil
 }
 
-// takeJournal takes the lines that a host sends.
-func (s *Server) takeJournal(c *call, w http.ResponseWriter) error {
-	var mu sync.Mutex // guards over: the connection is not touched after this returned
-	over := false
+// receiveJournal receives the lines that a host sends.
+func (s *Server) receiveJournal(c *call, w http.ResponseWriter) error {
+	var mu sync.Mutex // guards done: the connection must not be used after the handler returns
+	done := false
 	control := http.NewResponseController(w)
 	stop := func() {
 		mu.Lock()
 		defer mu.Unlock()
-		if !over {
+		if !done {
 			control.SetReadDeadline(time.Now())
 		}
 	}
 	defer func() {
 		mu.Lock()
 		defer mu.Unlock()
-		over = true
+		done = true
 	}()
 	if err := s.config.Journal.Take(c.ctx, c.caller.ID, c.path("reading"), c.request.Body, stop); err != nil {
 		return err

@@ -1,8 +1,11 @@
 package server
 
 import (
+	"bytes"
+	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -12,30 +15,68 @@ import (
 	"roost/appliance/store"
 )
 
-const exposition = "text/plain; version=0.0.4"
-
 func (s *Server) metricRoutes() []route {
 	return []route{{
-		method: http.MethodGet, path: "/metrics", access: reader, summary: "read metrics", stream: s.metrics,
-		media: exposition, recalls: true,
+		method: http.MethodGet, path: "/metrics", access: reader, id: "readMetrics", stream: s.metrics,
+		produces: mediaMetrics, stale: true,
 	}}
 }
 
-// gauges are the metrics of one answer. Each is made of the site's records when somebody asks.
-type gauges struct{ *prometheus.Registry }
-
-// add returns a function that sets the values of a metric, by its labels.
-func (g gauges) add(name, help string, labels ...string) func(value float64, labels ...string) {
-	gauge := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "roost_" + name, Help: help}, labels)
-	g.MustRegister(gauge)
-	return func(value float64, labels ...string) { gauge.WithLabelValues(labels...).Add(value) }
+// metric declares a gauge. Its name and labels are part of the API.
+type metric struct {
+	name   string
+	labels string // separated by spaces
+	help   string
 }
 
-// metrics answers Prometheus, which shows the certificate of an operator who may read.
+func siteMetrics() []metric {
+	return []metric{
+		{"roost_alarms", "kind severity", "Number of active alarms, without shelved ones and consequences of others."},
+		{"roost_backup_timestamp_seconds", "place",
+			"Unix time of the newest backup; place is controller, or outside for a copy that left the site."},
+		{"roost_host_release_info", "host release version", "Release that a host in service runs; always 1."},
+		{"roost_host_up", "host", "Whether a host in service sends heartbeats."},
+		{"roost_hosts", "phase availability", "Number of hosts."},
+		{"roost_receiver_failing", "receiver type", "Whether the last notification to a receiver failed."},
+		{"roost_receiver_last_delivery_timestamp_seconds", "receiver type",
+			"Unix time of the last notification that a receiver accepted."},
+		{"roost_store_fragile", "", "Whether the loss of one more voter would cost the site its quorum."},
+		{"roost_store_members", "state answers",
+			"Number of members of the store; answers is true for those that are reachable."},
+		{"roost_store_stale", "", "Whether this controller has no quorum and responds from its local copy of the store."},
+		{"roost_updates", "state", "Whether an update is running or paused."},
+	}
+}
+
+// MetricsReference returns a Markdown table of the metrics at /metrics. All of them are gauges.
+func MetricsReference() []byte {
+	out := bytes.NewBufferString("| Metric | Labels | Description |\n| --- | --- | --- |\n")
+	for _, m := range siteMetrics() {
+		var labels []string
+		for label := range strings.FieldsSeq(m.labels) {
+			labels = append(labels, "`"+label+"`")
+		}
+		fmt.Fprintf(out, "| `%s` | %s | %s |\n", m.name, strings.Join(labels, ", "), m.help)
+	}
+	return out.Bytes()
+}
+
+// gauges holds the metrics of one scrape by name. They are computed from the store for each request.
+type gauges map[string]*prometheus.GaugeVec
+
+func (g gauges) add(name string, value float64, labels ...string) {
+	g[name].WithLabelValues(labels...).Add(value)
+}
+
+// metrics serves a Prometheus scrape.
 func (s *Server) metrics(c *call, w http.ResponseWriter) error {
-	g := gauges{prometheus.NewRegistry()}
+	registry, g := prometheus.NewRegistry(), gauges{}
+	for _, m := range siteMetrics() {
+		g[m.name] = prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: m.name, Help: m.help}, strings.Fields(m.labels))
+		registry.MustRegister(g[m.name])
+	}
 	err := s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		s.count(g, tx)
+		s.collectRecords(g, tx)
 		return nil
 	})
 	if err != nil {
@@ -45,83 +86,69 @@ func (s *Server) metrics(c *call, w http.ResponseWriter) error {
 	if err != nil {
 		return err
 	}
-	failing := g.add("receiver_failing", "Whether a receiver of alarms did not take the last message.", "receiver",
-		"type")
-	delivered := g.add("receiver_last_delivery_timestamp_seconds", "When a receiver of alarms took the last message.",
-		"receiver", "type")
 	for _, r := range receivers.Items {
-		failing(truth(r.Problem != ""), r.Name, r.Type)
+		g.add("roost_receiver_failing", boolValue(r.Problem != ""), r.Name, r.Type)
 		if !r.Delivered.IsZero() {
-			delivered(float64(r.Delivered.Unix()), r.Name, r.Type)
+			g.add("roost_receiver_last_delivery_timestamp_seconds", float64(r.Delivered.Unix()), r.Name, r.Type)
 		}
 	}
 	if s.config.Backups != nil && s.config.Quorum != nil {
-		if err := s.countControllers(c, g); err != nil {
+		if err := s.collectStore(c, g); err != nil {
 			return err
 		}
 	}
-	g.add("store_stale", "Whether this controller has no quorum, and answers from its own copy of the site's store.")(
-		truth(s.config.Store.Stale(c.ctx)))
+	g.add("roost_store_stale", boolValue(s.config.Store.Stale(c.ctx)))
 	w.Header().Set("Cache-Control", "no-store")
-	promhttp.HandlerFor(g, promhttp.HandlerOpts{}).ServeHTTP(w, c.request)
+	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(w, c.request)
 	return nil
 }
 
-// count adds what the records show.
-func (s *Server) count(g gauges, tx *store.Tx) {
-	alarms := g.add("alarms", "Alarms that stand, without those that follow from others or are shelved.", "kind",
-		"severity")
-	list, _ := fault.List{}.Page(tx, "", 0)
-	for _, a := range s.withUnstored(tx, fault.List{}, list) {
-		alarms(1, a.Kind, string(a.Severity))
+// collectRecords adds the metrics of alarms, hosts and updates.
+func (s *Server) collectRecords(g gauges, tx *store.Tx) {
+	alarms, _ := fault.List{}.Page(tx, "", 0)
+	for _, a := range s.withUnstored(tx, fault.List{}, alarms) {
+		g.add("roost_alarms", 1, a.Kind, string(a.Severity))
 	}
-	hosts := g.add("hosts", "Machines that the site knows, by their phase and how well they work.", "phase",
-		"availability")
-	up := g.add("host_up", "Whether a host in service is heard of.", "host")
-	release := g.add("host_release_info", "The release that a host runs.", "host", "release", "version")
 	for _, h := range store.Hosts().Scan(tx) {
-		hosts(1, string(h.Phase), string(h.Availability))
+		g.add("roost_hosts", 1, string(h.Phase), string(h.Availability))
 		if h.Phase != api.InService {
 			continue
 		}
-		up(truth(h.Availability != api.Offline), h.Name)
+		g.add("roost_host_up", boolValue(h.Availability != api.Offline), h.Name)
 		if r := h.Software.Running; r != nil {
-			release(1, h.Name, r.Name, string(r.Version))
+			g.add("roost_host_release_info", 1, h.Name, r.Name, string(r.Version))
 		}
 	}
-	updates := g.add("updates", "Updates that are under way, by their state.", "state")
+	u := store.Updates().Last(tx)
 	for _, state := range []api.State{api.Running, api.Paused} {
-		u := store.Updates().Last(tx)
-		updates(truth(u != nil && u.State == state), string(state))
+		g.add("roost_updates", boolValue(u != nil && u.State == state), string(state))
 	}
 }
 
-// countControllers adds who keeps the store, and the copies of it.
-func (s *Server) countControllers(c *call, g gauges) error {
+// collectStore adds the metrics of the store's members and backups.
+func (s *Server) collectStore(c *call, g gauges) error {
 	status, err := s.config.Quorum.Status(c.ctx)
 	if err != nil {
 		return err
 	}
-	members := g.add("store_members", "Controllers that keep the site's store.", "state", "answers")
 	for _, m := range status.Members {
-		members(1, string(m.State), strconv.FormatBool(m.Silent.IsZero()))
+		g.add("roost_store_members", 1, string(m.State), strconv.FormatBool(m.Silent.IsZero()))
 	}
-	g.add("store_fragile", "Whether the next failure of a controller stops changes of the site.")(truth(status.Fragile))
+	g.add("roost_store_fragile", boolValue(status.Fragile))
 	backups, err := s.config.Backups.Status(c.ctx)
 	if err != nil {
 		return err
 	}
-	newest := g.add("backup_timestamp_seconds", "When the newest backup of the site was made, by where it is.", "place")
-	if !backups.Backup.Newest.IsZero() {
-		newest(float64(backups.Backup.Newest.Unix()), "controller")
+	if newest := backups.Backup.Newest; !newest.IsZero() {
+		g.add("roost_backup_timestamp_seconds", float64(newest.Unix()), "controller")
 	}
 	if outside := backups.Backup.Outside; outside != nil {
-		newest(float64(outside.Time.Unix()), "outside")
+		g.add("roost_backup_timestamp_seconds", float64(outside.Time.Unix()), "outside")
 	}
 	return nil
 }
 
-func truth(b bool) float64 {
+func boolValue(b bool) float64 {
 	if b {
 		return 1
 	}

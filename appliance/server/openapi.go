@@ -1,219 +1,263 @@
 package server
 
 import (
-	"encoding"
+	"bytes"
+	"cmp"
+	_ "embed"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
-	"time"
+
+	"go.yaml.in/yaml/v3"
 
 	"roost/appliance/api"
+	"roost/images/schema"
 )
 
-// object is a JSON object under construction.
-type object = map[string]any
+//go:embed operations.yaml
+var operationsYAML []byte
 
-// openAPI derives the OpenAPI 3.1 document from the table of routes and the types in it.
-func (s *Server) openAPI(*call, any) (any, error) {
-	schemas := &schemaSet{known: object{}}
-	problem := schemas.of(reflect.TypeFor[api.Problem]())
-	paths := object{}
-	for _, r := range s.routes {
-		operations, ok := paths[r.path].(object)
-		if !ok {
-			operations = object{}
-			paths[r.path] = operations
-		}
-		operations[strings.ToLower(r.method)] = describe(r, schemas, problem)
+// apiDocs is the content of operations.yaml.
+type apiDocs struct {
+	Description string
+	Tags        []tag
+	Parameters  map[string]parameterDocs
+	Operations  map[string]operationDocs
+}
+
+type operationDocs struct {
+	Tag, Summary, Description string
+	Parameters                map[string]parameterDocs
+	Reads, Requires           []string // fields of the request body
+}
+
+type parameterDocs struct {
+	Type, Description string
+	Enum              []any
+}
+
+// The types below are the parts of OpenAPI 3.1 that the document uses.
+
+type tag struct {
+	Name        string `json:"name"`
+	Description string `json:"description"`
+}
+
+type operation struct {
+	method, path string
+
+	ID          string              `json:"operationId"`
+	Tags        []string            `json:"tags"`
+	Summary     string              `json:"summary"`
+	Description string              `json:"description"`
+	Access      access              `json:"x-access"`
+	Security    []map[string][]any  `json:"security"`
+	Parameters  []parameter         `json:"parameters,omitempty"`
+	RequestBody *requestBody        `json:"requestBody,omitempty"`
+	Responses   map[string]response `json:"responses"`
+}
+
+type parameter struct {
+	Name        string         `json:"name"`
+	In          string         `json:"in"`
+	Description string         `json:"description"`
+	Required    bool           `json:"required,omitempty"`
+	Schema      *schema.Schema `json:"schema"`
+}
+
+type requestBody struct {
+	Required bool    `json:"required"`
+	Content  content `json:"content"`
+}
+
+type response struct {
+	Ref         string  `json:"$ref,omitempty"`
+	Description string  `json:"description,omitempty"`
+	Content     content `json:"content,omitempty"`
+}
+
+type content map[string]mediaType
+
+type mediaType struct {
+	Schema *schema.Schema `json:"schema,omitempty"`
+}
+
+// apiModel joins the route table, operations.yaml and the schemas. [OpenAPI] and [Reference] render it.
+type apiModel struct {
+	docs       apiDocs
+	operations []*operation // in the order of the route table
+	schemas    *schema.Generator
+	problem    *schema.Schema
+	errs       []error
+}
+
+// OpenAPI returns the OpenAPI 3.1 document that controllers serve at /v1/openapi.json, as indented JSON.
+func OpenAPI() ([]byte, error) {
+	m, err := newAPIModel()
+	if err != nil {
+		return nil, err
 	}
-	return object{
+	paths := map[string]map[string]*operation{}
+	for _, o := range m.operations {
+		if paths[o.path] == nil {
+			paths[o.path] = map[string]*operation{}
+		}
+		paths[o.path][strings.ToLower(o.method)] = o
+	}
+	type object = map[string]any
+	text, err := json.MarshalIndent(object{
 		"openapi": "3.1.0",
-		"info": object{"title": "Roost site control", "version": "1",
-			"description": "Control plane of a Roost site. Callers are known by TLS client certificates; x-access says who " +
-				"may call an operation. The header " + api.RetiredHeader + " names authorities " +
-				"under which no controller is to be believed any more; " +
-				api.ControllersHeader + " has the URLs of all controllers, and of the site's own addresses."},
+		"info":    object{"title": "Roost site control", "version": "1", "description": m.docs.Description},
+		"servers": []object{{
+			"url": "https://{controller}:7443",
+			"variables": object{"controller": object{
+				"default":     "controller.roost.internal",
+				"description": "A site address, or the address of a controller. The default is in every certificate.",
+			}},
+		}},
+		"tags":  m.docs.Tags,
 		"paths": paths,
 		"components": object{
-			"schemas":         schemas.known,
-			"securitySchemes": object{"certificate": object{"type": "mutualTLS"}},
+			"schemas": m.schemas.Definitions(),
+			"responses": object{"Problem": response{
+				Description: "The request failed.", Content: content{"application/problem+json": {m.problem}},
+			}},
+			"securitySchemes": object{"certificate": object{
+				"type": "mutualTLS", "description": "The TLS client certificate of an operator or a host.",
+			}},
 		},
-	}, nil
+	}, "", "  ")
+	if err != nil {
+		return nil, fmt.Errorf("cannot encode OpenAPI document: %w", err)
+	}
+	return append(text, '\n'), nil
 }
 
-var inPath = regexp.MustCompile(`\{(\w+)\}`)
+func (s *Server) openAPI(*call, any) (any, error) {
+	text, err := s.document()
+	return json.RawMessage(text), err
+}
 
-func describe(r route, schemas *schemaSet, problem object) object {
-	operation := object{
-		"operationId": identifier(r), "summary": r.summary, "x-access": string(r.access),
-		"responses": object{"default": object{
-			"description": "It failed; the body says why (RFC 9457).",
-			"content":     object{"application/problem+json": object{"schema": problem}},
-		}},
+func newAPIModel() (*apiModel, error) {
+	m := &apiModel{}
+	decoder := yaml.NewDecoder(bytes.NewReader(operationsYAML))
+	decoder.KnownFields(true)
+	if err := decoder.Decode(&m.docs); err != nil {
+		return nil, fmt.Errorf("cannot read operations.yaml: %w", err)
 	}
-	if r.root {
-		operation["description"] = "Who proves to hold the site's root key, by a connection made with it, may call this, too."
+	m.schemas = newSchemaGenerator(func(err error) { m.errs = append(m.errs, err) })
+	m.problem = m.schemas.For(reflect.TypeFor[api.Problem]())
+	for _, r := range New(Config{}).routes {
+		m.operations = append(m.operations, m.operation(r))
+	}
+	return m, errors.Join(append(m.errs, m.schemas.Err())...)
+}
+
+func (m *apiModel) operation(r route) *operation {
+	docs := m.docs.Operations[r.id]
+	problem := response{Ref: "#/components/responses/Problem"}
+	o := &operation{
+		method: r.method, path: r.path,
+		ID: r.id, Tags: []string{docs.Tag}, Summary: docs.Summary, Description: docs.Description, Access: r.access,
+		Security:   []map[string][]any{},
+		Parameters: m.parameters(r),
+		Responses:  map[string]response{"4XX": problem, "default": problem},
 	}
 	if r.access != anyone {
-		operation["security"] = []any{object{"certificate": []any{}}}
+		o.Security = append(o.Security, map[string][]any{"certificate": {}})
 	}
-	var parameters []any
-	for _, match := range inPath.FindAllStringSubmatch(r.path, -1) {
-		parameters = append(parameters, object{
-			"name": match[1], "in": "path", "required": true, "schema": object{"type": "string"},
+	if r.root {
+		o.Description += " The site's root certificate and key are also accepted as the client certificate."
+	}
+	switch {
+	case r.consumes != "":
+		o.RequestBody = &requestBody{Required: true, Content: content{r.consumes: {}}}
+	case r.in != nil:
+		body := m.schemas.Object(r.in)
+		m.restrict(r.id, body, docs.Reads)
+		body.Required = docs.Requires
+		o.RequestBody = &requestBody{Required: !r.bodyOptional, Content: content{"application/json": {body}}}
+	}
+	status, success := m.success(r)
+	o.Responses[status] = success
+	if r.pending != "" {
+		o.Responses["202"] = response{Description: r.pending}
+	}
+	return o
+}
+
+var pathParameter = regexp.MustCompile(`\{(\w+)\}`)
+
+func (m *apiModel) parameters(r route) (list []parameter) {
+	add := func(name, in string) {
+		docs, ok := m.docs.Operations[r.id].Parameters[name]
+		if !ok {
+			docs = m.docs.Parameters[name]
+		}
+		list = append(list, parameter{
+			Name: name, In: in, Description: docs.Description, Required: in == "path",
+			Schema: &schema.Schema{Type: cmp.Or(docs.Type, "string"), Enum: docs.Enum},
 		})
 	}
+	for _, match := range pathParameter.FindAllStringSubmatch(r.path, -1) {
+		add(match[1], "path")
+	}
 	for _, name := range r.query {
-		parameters = append(parameters, object{"name": name, "in": "query", "schema": object{"type": "string"}})
+		add(name, "query")
 	}
-	if parameters != nil {
-		operation["parameters"] = parameters
+	if r.header != "" {
+		add(r.header, "header")
 	}
-	if r.takes != "" {
-		operation["requestBody"] = object{"required": true, "content": object{r.takes: object{}}}
-	}
-	if r.in != nil {
-		operation["requestBody"] = object{
-			"required": true, "content": object{"application/json": object{"schema": schemas.input(r.in)}},
-		}
-	}
-	responses := operation["responses"].(object)
-	if r.pending != "" {
-		responses["202"] = object{"description": r.pending}
-	}
-	switch {
-	case r.media == archive:
-		responses["200"] = object{"description": "A backup of the site.", "content": object{r.media: object{}}}
-	case r.media == exposition:
-		responses["200"] = object{
-			"description": "Metrics, as Prometheus reads them.", "content": object{"text/plain": object{}},
-		}
-	case r.media != "":
-		description := "One JSON value after the other, a line each."
-		if r.media == eventStream {
-			description = "Server-sent events; data is an Event, id its revision."
-		}
-		responses["200"] = object{
-			"description": description, "content": object{r.media: object{"schema": schemas.of(r.out)}},
-		}
-	case r.stream != nil && r.out == nil:
-		responses["204"] = object{"description": "It is done."}
-	case r.out != nil:
-		responses["200"] = answer(schemas.of(r.out))
-	case r.method == http.MethodGet:
-		responses["200"] = answer(object{"type": "object"})
-	default:
-		responses["204"] = object{"description": "It is done."}
-	}
-	return operation
+	return list
 }
 
-func answer(schema object) object {
-	return object{"description": "It is done.", "content": object{"application/json": object{"schema": schema}}}
-}
-
-// identifier makes a name for the operation: list hosts becomes listHosts.
-func identifier(r route) string {
-	words := strings.Fields(strings.NewReplacer(",", "").Replace(r.summary))
-	for i := range words[1:] {
-		words[i+1] = strings.ToUpper(words[i+1][:1]) + words[i+1][1:]
-	}
-	return strings.Join(words, "")
-}
-
-// schemaSet collects JSON Schemas of Go types, as encoding/json writes them.
-type schemaSet struct{ known object }
-
-func (s *schemaSet) of(t reflect.Type) object {
-	switch {
-	case t == reflect.TypeFor[time.Time]():
-		return object{"type": "string", "format": "date-time"}
-	case t == reflect.TypeFor[json.RawMessage]():
-		return object{}
-	case t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
-		return object{"type": "string"}
-	}
-	switch t.Kind() {
-	case reflect.Pointer:
-		return s.of(t.Elem())
-	case reflect.String:
-		return object{"type": "string"}
-	case reflect.Bool:
-		return object{"type": "boolean"}
-	case reflect.Int, reflect.Int64:
-		return object{"type": "integer"}
-	case reflect.Float64:
-		return object{"type": "number"}
-	case reflect.Slice:
-		if t.Elem().Kind() == reflect.Uint8 {
-			return object{"type": "string", "contentEncoding": "base64"}
+// restrict marks the properties of a request body as read-only unless the server reads them. With no fields, it reads
+// all. A field such as release.digest inlines the nested object and restricts that too.
+func (m *apiModel) restrict(id string, body *schema.Schema, fields []string) {
+	nested := map[string][]string{}
+	for _, field := range fields {
+		name, rest, isNested := strings.Cut(field, ".")
+		if body.Properties[name] == nil {
+			m.errs = append(m.errs, fmt.Errorf("cannot describe %s: its body has no field %s", id, name))
+		} else if isNested {
+			nested[name] = append(nested[name], rest)
 		}
-		return object{"type": "array", "items": s.of(t.Elem())}
-	case reflect.Map:
-		return object{"type": "object", "additionalProperties": s.of(t.Elem())}
-	case reflect.Struct:
-		return s.structure(t)
 	}
-	return object{}
-}
-
-// structure returns a reference to a named type, or the schema itself of one without a name.
-func (s *schemaSet) structure(t reflect.Type) object {
-	name := typeName(t)
-	if name == "" {
-		return s.properties(t)
-	}
-	if _, ok := s.known[name]; !ok {
-		s.known[name] = nil // breaks cycles
-		s.known[name] = s.properties(t)
-	}
-	return object{"$ref": "#/components/schemas/" + name}
-}
-
-func (s *schemaSet) properties(t reflect.Type) object {
-	properties := object{}
-	var required []string
-	for _, field := range reflect.VisibleFields(t) { // those of embedded structures among them
-		name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
-		if name == "" || name == "-" {
+	for name, property := range body.Properties {
+		if nested[name] == nil {
+			property.ReadOnly = property.ReadOnly || fields != nil && !slices.Contains(fields, name)
 			continue
 		}
-		properties[name] = s.of(field.Type)
-		if options == "" {
-			required = append(required, name)
-		}
+		inner := m.schemas.Definitions()[strings.TrimPrefix(property.Ref, schemaPrefix)].CloneSchemas()
+		inner.Description, inner.Required = property.Description, nil
+		m.restrict(id, inner, nested[name])
+		body.Properties[name] = inner
 	}
-	out := object{"type": "object", "properties": properties}
-	if required != nil {
-		out["required"] = required
-	}
-	return out
 }
 
-// input is the schema of a body that callers send: every field may be left out.
-func (s *schemaSet) input(t reflect.Type) object {
-	out := s.properties(t)
-	delete(out, "required")
-	return out
-}
-
-// typeName turns List[*roost/appliance/api.Host] into HostList.
-func typeName(t reflect.Type) string {
-	name, argument, generic := strings.Cut(t.Name(), "[")
-	if !generic {
-		if name == "" {
-			return ""
-		}
-		switch name { // generated clients have types of these names
-		case "CredentialRequest":
-			return "Join"
-		case "Credentials":
-			return "Material"
-		}
-		return strings.ToUpper(name[:1]) + name[1:]
+// success returns the status and the description of a route's successful response.
+func (m *apiModel) success(r route) (status string, _ response) {
+	ok := func(description, media string, s *schema.Schema) (string, response) {
+		return "200", response{Description: description, Content: content{media: {s}}}
 	}
-	argument = strings.TrimSuffix(argument, "]")
-	return argument[strings.LastIndex(argument, ".")+1:] + name
+	switch {
+	case r.produces == mediaZip:
+		return ok("A backup of the site.", r.produces, nil)
+	case r.produces == mediaMetrics:
+		return ok("Metrics in the Prometheus text format.", "text/plain", nil)
+	case r.produces == mediaEventStream:
+		return ok("Server-sent events. The data of each is one JSON object.", r.produces, m.schemas.For(r.out))
+	case r.produces == mediaJSONLines:
+		return ok("One JSON object per line.", r.produces, m.schemas.For(r.out))
+	case r.out != nil:
+		return ok("Success.", "application/json", m.schemas.For(r.out))
+	case r.method == http.MethodGet:
+		return ok("Success.", "application/json", &schema.Schema{Type: "object"})
+	}
+	return "204", response{Description: "Success, with no body."}
 }

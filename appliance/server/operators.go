@@ -21,11 +21,15 @@ func (s *Server) operatorRoutes() []route {
 	get, post, put, del := http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
 	const one = "/v1/site/operators/{fingerprint}"
 	return []route{
-		on(get, "/v1/site/operators", reader, "list operators", list(s.config.Trust.Operators)).orRoot(),
-		on(put, one, admin, "set operator", change("fingerprint", s.config.Trust.SetOperator)).orRoot(),
-		on(del, one, admin, "remove operator", act("fingerprint", s.config.Trust.RemoveOperator)).orRoot(),
-		on(post, "/v1/operator/certificate", reader, "renew own certificate", s.renewOperator),
-		on(post, "/v1/operator/ticket", reader, "let a browser sign in to the console", s.issueTicket),
+		on(get, "/v1/site/operators", reader, "listOperators", list(s.config.Trust.Operators)).orRoot(),
+		on(put, one, admin, "setOperator", change("fingerprint", s.config.Trust.SetOperator)).
+			audited("set operator").orRoot(),
+		on(del, one, admin, "removeOperator", act("fingerprint", s.config.Trust.RemoveOperator)).
+			audited("remove operator").orRoot(),
+		on(post, "/v1/operator/certificate", reader, "renewOwnCertificate", s.renewOperator).
+			audited("renew own certificate"),
+		on(post, "/v1/operator/ticket", reader, "letABrowserSignInToTheConsole", s.issueTicket).
+			audited("let a browser sign in to the console").optionalBody(),
 	}
 }
 
@@ -37,21 +41,21 @@ func (s *Server) renewOperator(c *call, _ *nothing) (certificate, error) {
 	return certificate{chain}, err
 }
 
-// present are the long requests of operators that run at this moment: watches and transfers of releases, which may
-// last for hours. They end when their operator is removed or may no longer make them. All others are over in a moment.
-type present struct {
-	mu    sync.Mutex // guards calls; held while a request is ended, so that none is touched after its handler returned
-	calls map[*call]visit
+// streams tracks the long-running requests of operators: watches and release transfers, which can last for hours. They
+// are canceled when the operator is removed or loses the required role.
+type streams struct {
+	mu    sync.Mutex // guards calls; held during a cancellation, so that none happens after the handler has returned
+	calls map[*call]stream
 }
 
-type visit struct {
-	need access
-	end  func()
+type stream struct {
+	need   access
+	cancel func()
 }
 
-// enter notes a request before it is permitted, so that none slips in while an operator is removed. It returns what to
-// call when the request has ended.
-func (p *present) enter(c *call, w http.ResponseWriter, need access) (leave func()) {
+// add registers a request. It must be called before authorization, so that no request races with the removal of its
+// operator. The caller calls remove when the request ends.
+func (p *streams) add(c *call, w http.ResponseWriter, need access) (remove func()) {
 	if c.caller.Kind != "operator" {
 		return func() {}
 	}
@@ -61,11 +65,11 @@ func (p *present) enter(c *call, w http.ResponseWriter, need access) (leave func
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.calls == nil {
-		p.calls = map[*call]visit{}
+		p.calls = map[*call]stream{}
 	}
-	p.calls[c] = visit{need, func() {
+	p.calls[c] = stream{need, func() {
 		cancel()
-		// a body that is on its way does not heed the context; where deadlines are not supported, there is none
+		// Reading a body ignores the context. A writer without deadlines has no body in transit.
 		now := time.Now()
 		control.SetReadDeadline(now)
 		control.SetWriteDeadline(now)
@@ -78,46 +82,45 @@ func (p *present) enter(c *call, w http.ResponseWriter, need access) (leave func
 	}
 }
 
-// follow heeds what the site's records say now of those who are connected: it ends the requests of operators who may
-// no longer make them, has every answer name the site's controllers and the authorities that are retired, and takes up
-// the certificate that was installed for the console.
-func (s *Server) follow(ctx context.Context) {
+// refresh applies the site's records to the server. It cancels the streams of operators who lost access, updates the
+// response headers that list controllers and retired CAs, and reloads the console certificate.
+func (s *Server) refresh(ctx context.Context) {
 	var site *api.Site
 	var retired, urls []string
 	// Browsers need their certificate after a start without quorum, too.
 	ctx = s.config.Store.AllowStale(ctx, new(atomic.Bool))
 	err := s.config.Store.View(ctx, func(tx *store.Tx) error {
-		site, urls = store.Sites().Get(tx, "site"), ways(tx)
+		site, urls = store.Sites().Get(tx, "site"), controllerURLs(tx)
 		for _, authority := range trust.Retired(tx) {
 			retired = append(retired, string(authority))
 		}
-		s.give(tx)
-		s.floating.Store(new(floating(tx)))
+		s.loadConsoleCertificate(tx)
+		s.virtualIPs.Store(new(virtualIPs(tx)))
 		return nil
 	})
 	if err != nil || s.config.Store.Stale(ctx) { // hosts must not learn a stale list of controllers
-		return // asked again within a minute
+		return // retried within a minute
 	}
-	notices := http.Header{}
+	headers := http.Header{}
 	if len(retired) > 0 {
-		notices.Set(api.RetiredHeader, strings.Join(retired, ","))
+		headers.Set(api.RetiredHeader, strings.Join(retired, ","))
 	}
 	if len(urls) > 0 {
-		notices.Set(api.ControllersHeader, strings.Join(urls, ","))
+		headers.Set(api.ControllersHeader, strings.Join(urls, ","))
 	}
-	s.notices.Store(&notices)
-	s.present.mu.Lock()
-	defer s.present.mu.Unlock()
-	for c, visit := range s.present.calls {
-		if _, _, err := judge(site, c, visit.need); err != nil {
-			visit.end()
+	s.headers.Store(&headers)
+	s.streams.mu.Lock()
+	defer s.streams.mu.Unlock()
+	for c, stream := range s.streams.calls {
+		if _, _, err := checkRole(site, c, stream.need); err != nil {
+			stream.cancel()
 		}
 	}
 }
 
-// ways returns the URLs of all controllers, and then those of the site's own addresses, which the active one holds:
-// they are still good for a host that was off while every controller was replaced.
-func ways(tx *store.Tx) (urls []string) {
+// controllerURLs returns the URLs of all controllers, followed by those of the virtual IPs. The latter remain valid
+// for a host that was off while every controller was replaced.
+func controllerURLs(tx *store.Tx) (urls []string) {
 	site := store.Sites().Get(tx, "site")
 	if site == nil || len(site.Controllers) == 0 {
 		return nil
@@ -127,14 +130,14 @@ func ways(tx *store.Tx) (urls []string) {
 		return site.Controllers
 	}
 	urls = slices.Clone(site.Controllers)
-	for _, address := range floating(tx) {
+	for _, address := range virtualIPs(tx) {
 		urls = append(urls, "https://"+net.JoinHostPort(address.String(), first.Port()))
 	}
 	return urls
 }
 
-// floating returns the site's own addresses.
-func floating(tx *store.Tx) (addresses []net.IP) {
+// virtualIPs returns the site addresses, which the active controller holds.
+func virtualIPs(tx *store.Tx) (addresses []net.IP) {
 	last := store.SiteRevisions().Last(tx)
 	if last == nil || last.Config == nil {
 		return nil

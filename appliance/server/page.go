@@ -14,18 +14,18 @@ const (
 	pageBytes   = 8 << 20
 )
 
-// pages is what can be listed in part.
-type pages[T any] interface {
+// pager is a collection that can be listed page by page.
+type pager[T any] interface {
 	Page(tx *store.Tx, after string, limit int) (items []*T, next string)
 }
 
 // page lists one page of a table.
-func page[T any](s *Server, table pages[T]) func(*call, *nothing) (*api.List[*T], error) {
+func page[T any](s *Server, table pager[T]) func(*call, *nothing) (*api.List[*T], error) {
 	return pageFrom(s, "after", table)
 }
 
-// pageFrom is page with another name for the query parameter that says where the page begins.
-func pageFrom[T any](s *Server, position string, table pages[T]) func(*call, *nothing) (*api.List[*T], error) {
+// pageFrom is page with another name for the cursor parameter.
+func pageFrom[T any](s *Server, cursor string, table pager[T]) func(*call, *nothing) (*api.List[*T], error) {
 	return func(c *call, _ *nothing) (*api.List[*T], error) {
 		query := c.request.URL.Query()
 		limit := pageDefault
@@ -38,8 +38,8 @@ func pageFrom[T any](s *Server, position string, table pages[T]) func(*call, *no
 		}
 		out := &api.List[*T]{Items: []*T{}}
 		err := s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-			items, next := fitting(func(limit int) ([]*T, string) {
-				return table.Page(tx, query.Get(position), limit)
+			items, next := fitPage(func(limit int) ([]*T, string) {
+				return table.Page(tx, query.Get(cursor), limit)
 			}, limit)
 			out.Items, out.Next, out.Revision = append(out.Items, items...), next, tx.Revision()
 			return nil
@@ -48,8 +48,8 @@ func pageFrom[T any](s *Server, position string, table pages[T]) func(*call, *no
 	}
 }
 
-// fitting returns as long a page as clients take: they read 16 MiB of an answer at most.
-func fitting[T any](page func(limit int) ([]*T, string), limit int) (items []*T, next string) {
+// fitPage shortens a page until clients accept it: they read at most 16 MiB of a response.
+func fitPage[T any](page func(limit int) ([]*T, string), limit int) (items []*T, next string) {
 	for {
 		items, next = page(limit)
 		b, err := json.Marshal(items)

@@ -10,7 +10,7 @@ import (
 	"roost/appliance/api"
 )
 
-// status is the one place where kinds of error become HTTP statuses and titles.
+// status maps a kind of error to its HTTP status and title. No other code does.
 func status(kind api.Kind) (code int, title string) {
 	switch kind {
 	case api.Invalid:
@@ -33,7 +33,7 @@ func status(kind api.Kind) (code int, title string) {
 	return http.StatusInternalServerError, "Internal server error"
 }
 
-// fail answers with an RFC 9457 problem.
+// fail responds with an RFC 9457 problem.
 func fail(w http.ResponseWriter, err error) {
 	out := api.Problem{Detail: "cannot serve request: internal error"}
 	var p *api.Problem
@@ -54,7 +54,7 @@ func fail(w http.ResponseWriter, err error) {
 	json.NewEncoder(w).Encode(out) // the client is gone if this fails
 }
 
-// unrouted answers requests that no route of mux takes: with 405 if one has the path, else with 404.
+// unrouted handles requests that match no route of mux: with 405 if a route has the path, otherwise with 404.
 func unrouted(mux *http.ServeMux) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var allowed []string
@@ -66,6 +66,7 @@ func unrouted(mux *http.ServeMux) http.HandlerFunc {
 			}
 		}
 		if len(allowed) == 0 {
+			// Clients match "no such route" to detect an older controller.
 			fail(w, api.NotFound.Errorf("cannot %s %s: no such route; /v1/openapi.json lists them",
 				r.Method, r.URL.Path))
 			return

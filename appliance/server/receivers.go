@@ -6,9 +6,12 @@ func (s *Server) receiverRoutes() []route {
 	const one = "/v1/receivers/{receiver}"
 	messages := s.config.Messages
 	return []route{
-		on(http.MethodGet, "/v1/receivers", operator, "list receivers", list(messages.List)).atActive(),
-		on(http.MethodPut, one, admin, "set receiver", change("receiver", messages.Set)),
-		on(http.MethodDelete, one, admin, "remove receiver", act("receiver", messages.Remove)),
-		on(http.MethodPost, one+"/test", operator, "test receiver", act("receiver", messages.Test)),
+		on(http.MethodGet, "/v1/receivers", operator, "listReceivers", list(messages.List)).activeOnly(),
+		on(http.MethodPut, one, admin, "setReceiver", change("receiver", messages.Set)).
+			audited("set receiver"),
+		on(http.MethodDelete, one, admin, "removeReceiver", act("receiver", messages.Remove)).
+			audited("remove receiver"),
+		on(http.MethodPost, one+"/test", operator, "testReceiver", act("receiver", messages.Test)).
+			audited("test receiver"),
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // TestRefusalsAreBounded has a reader send what is refused, a thousand times in a minute.
 func TestRefusalsAreBounded(t *testing.T) {
-	var r refusals
+	var r refusalLimiter
 	now, lines, last := time.Unix(0, 0), 0, ""
 	for range 1000 {
 		now = now.Add(60 * time.Millisecond)

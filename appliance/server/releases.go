@@ -10,8 +10,9 @@ import (
 
 func (s *Server) releaseRoutes() []route {
 	return []route{
-		on(http.MethodGet, "/v1/releases", reader, "list the releases in the site's depot", s.releases),
-		on(http.MethodPost, "/v1/releases/prune", operator, "prune releases", submit(s.config.Software.Prune)),
+		on(http.MethodGet, "/v1/releases", reader, "listTheReleasesInTheSite'sDepot", s.releases),
+		on(http.MethodPost, "/v1/releases/prune", operator, "pruneReleases", submit(s.config.Software.Prune)).
+			audited("prune releases").optionalBody(),
 	}
 }
 

@@ -8,18 +8,20 @@ import (
 	"roost/appliance/api"
 )
 
-// recoveryRoutes plan a restore and renew the controllers' authorities. The plan has a path of its own: an earlier
-// release would ignore a query parameter, and restore the site.
+// recoveryRoutes plan a restore and renew controller CAs. The plan has its own path because an earlier release would
+// ignore a query parameter and restore the site.
 func (s *Server) recoveryRoutes() []route {
 	const authorities = "/v1/site/authorities"
 	return []route{
 		{
-			method: http.MethodPost, path: "/v1/site/restore/plan", access: admin, summary: "plan restore of site",
-			takes: archive, stream: s.planRestore, out: reflect.TypeFor[api.Restoration](),
+			method: http.MethodPost, path: "/v1/site/restore/plan", access: admin, id: "planSiteRestore",
+			action: "plan restore of site", consumes: mediaZip, header: api.BackupKeyHeader,
+			stream: s.planRestore, out: reflect.TypeFor[api.Restoration](),
 		},
-		on(http.MethodGet, authorities, reader, "list authorities of controllers", list(s.config.Trust.Authorities)),
-		on(http.MethodPut, authorities+"/{fingerprint}", admin, "renew authority of controller",
-			change("fingerprint", s.config.Trust.RenewAuthority)),
+		on(http.MethodGet, authorities, reader, "listControllerAuthorities", list(s.config.Trust.Authorities)),
+		on(http.MethodPut, authorities+"/{fingerprint}", admin, "renewControllerAuthority",
+			change("fingerprint", s.config.Trust.RenewAuthority)).
+			audited("renew authority of controller"),
 	}
 }
 

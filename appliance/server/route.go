@@ -5,50 +5,60 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"net/url"
 	"reflect"
 	"slices"
 	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
+	"roost/images/spelling"
 )
 
-const bodyLimit = 64 << 10 // bytes, unless the route says otherwise
+const bodyLimit = 64 << 10 // default limit of a request body, in bytes
 
-// Content types of answers that are streamed.
+// Content types of streamed bodies.
 const (
-	jsonLines   = "application/x-ndjson"
-	eventStream = "text/event-stream"
-	archive     = "application/zip"
+	mediaJSONLines   = "application/x-ndjson"
+	mediaEventStream = "text/event-stream"
+	mediaZip         = "application/zip"
+	mediaMetrics     = "text/plain; version=0.0.4"
 )
 
-// route is one row of the API's table.
+// route is one entry of the route table.
 type route struct {
 	method, path string
-	access       access
-	root         bool // who holds the site's root key may call it, too
-	summary      string
-	in, out      reflect.Type // of the JSON bodies; nil: none
-	recalls      bool         // it answers without a majority of the controllers, too
-	active       bool         // only the active controller answers, though nothing changes
-	lenient      bool         // unknown fields in the body are ignored: newer hosts may say more
-	pending      string       // what an answer without a value, 202, means; empty: there always is one
-	query        []string     // names of the query parameters it reads
-	limit        int64        // bytes of body; 0: bodyLimit
-	kind         string       // of the records it shows, if changes of them can be watched
-	handle       func(c *call, in any) (any, error)
-	stream       func(c *call, w http.ResponseWriter) error // instead of handle
-	// content type of what stream writes; empty: nothing, or out
-	media string
-	takes string // content type of what stream reads, unless that is in
+	id           string // OpenAPI operation ID and key in operations.yaml; it never changes once released
+	action       string // audit action of a refused change; it never changes once released
+
+	access access
+	root   bool // the holder of the site's root key may also call it
+	stale  bool // it is also served without quorum
+	active bool // only the active controller serves it, although it changes nothing
+
+	query        []string     // names of its query parameters
+	header       string       // name of a request header that it reads
+	in, out      reflect.Type // types of the JSON bodies; nil: none
+	limit        int64        // size limit of the request body in bytes; 0: bodyLimit
+	bodyOptional bool         // an empty request body means {}
+	lenient      bool         // unknown fields in the body are ignored, because newer hosts may send more
+	pending      string       // meaning of a 202 response; empty: there is none
+	kind         string       // kind of the records that it returns, if they can be watched
+
+	handle   func(c *call, in any) (any, error)
+	stream   func(c *call, w http.ResponseWriter) error // replaces handle
+	consumes string                                     // content type that stream reads, unless it reads in
+	produces string                                     // content type that stream writes, unless it writes one out
 }
 
-// table is the API, of whose routes each file here has those of its noun.
+// table returns all routes. Each resource defines its routes in its own file.
 func (s *Server) table() []route {
 	describe := route{
-		method: http.MethodGet, path: "/v1/openapi.json", access: anyone, summary: "describe this API",
+		method: http.MethodGet, path: "/v1/openapi.json", access: anyone, id: "describeThisAPI",
 		handle: s.openAPI,
 	}
 	return slices.Concat(
@@ -61,12 +71,12 @@ func (s *Server) table() []route {
 	)
 }
 
-// nothing stands for the absence of a body.
+// nothing is the type of an absent body.
 type nothing struct{}
 
-// on makes a route of a typed function.
-func on[In, Out any](method, path string, need access, summary string, f func(c *call, in *In) (Out, error)) route {
-	r := route{method: method, path: path, access: need, summary: summary}
+// on returns a route with a typed handler.
+func on[In, Out any](method, path string, need access, id string, f func(c *call, in *In) (Out, error)) route {
+	r := route{method: method, path: path, access: need, id: id}
 	if in := reflect.TypeFor[In](); in != reflect.TypeFor[nothing]() {
 		r.in = in
 	}
@@ -74,13 +84,14 @@ func on[In, Out any](method, path string, need access, summary string, f func(c 
 		r.out = out
 	}
 	r.handle = func(c *call, in any) (any, error) {
-		body, _ := in.(*In) // nil where the route takes none
+		body, _ := in.(*In) // nil if the route has no body
 		return f(c, body)
 	}
 	return r
 }
 
-// The next five make handlers of managers' methods; name is the part of the path that names the object.
+// The next five functions adapt methods of managers to handlers; name is the path parameter that identifies the
+// object.
 
 func list[Out any](method func(context.Context) (Out, error)) func(*call, *nothing) (Out, error) {
 	return func(c *call, _ *nothing) (Out, error) { return method(c.ctx) }
@@ -113,31 +124,44 @@ func (r route) reads(query ...string) route {
 	return r
 }
 
-// orRoot lets in who holds the site's root key: it can always give the site an administrator, and do nothing else.
+// audited sets the action under which the audit log records a refused request. Every route but GET needs one.
+func (r route) audited(action string) route {
+	r.action = action
+	return r
+}
+
+// optionalBody accepts a request without a body. It is not derived from the body's type, because an empty PUT must not
+// erase a configuration.
+func (r route) optionalBody() route {
+	r.bodyOptional = true
+	return r
+}
+
+// orRoot also admits the holder of the site's root key, who can always add an admin but can do nothing else.
 func (r route) orRoot() route {
 	r.root = true
 	return r
 }
 
-func (r route) atMost(bytes int64) route {
+func (r route) maxBody(bytes int64) route {
 	r.limit = bytes
 	return r
 }
 
-// leniently is for what hosts send.
+// leniently ignores unknown fields; it is for bodies that hosts send.
 func (r route) leniently() route {
 	r.lenient = true
 	return r
 }
 
-// orPending makes the answer 202, which means what is given here, when the handler returns nil.
+// orPending responds with 202 when the handler returns nil; meaning documents that response.
 func (r route) orPending(meaning string) route {
 	r.pending = meaning
 	return r
 }
 
-// atActive is for what reads the memory of managers.
-func (r route) atActive() route {
+// activeOnly is for routes that read the in-memory state of managers.
+func (r route) activeOnly() route {
 	r.active = true
 	return r
 }
@@ -148,10 +172,17 @@ func (r route) watched(kind string) route {
 	return r
 }
 
-// decode reads one JSON value. Unknown fields are errors, unless lenient: a misspelt option must not pass as absent.
-func decode(body []byte, into any, lenient bool) error {
+// decode reads one JSON value. Unless the route is lenient, an unknown field is an error, so that a misspelled option
+// is not taken as absent.
+func (r route) decode(body []byte, into any) error {
+	if len(bytes.TrimSpace(body)) == 0 {
+		if r.bodyOptional {
+			return nil
+		}
+		return api.Invalid.Errorf("cannot read request: it needs a JSON body; /v1/openapi.json describes it")
+	}
 	decoder := json.NewDecoder(bytes.NewReader(body))
-	if !lenient {
+	if !r.lenient {
 		decoder.DisallowUnknownFields()
 	}
 	if err := decoder.Decode(into); err != nil {
@@ -163,31 +194,54 @@ func decode(body []byte, into any, lenient bool) error {
 	return nil
 }
 
-// guard wraps a route with everything that is the same for all.
-func (s *Server) guard(r route) http.Handler {
+// maxWarnings limits the Warning headers of a response.
+const maxWarnings = 5
+
+// warnUnknownParameters adds a Warning header for each query parameter that the route does not read, as the Kubernetes
+// API server does for unknown fields. Refusing them would break clients of newer releases, which add options as query
+// parameters because older controllers ignore those.
+func (r route) warnUnknownParameters(w http.ResponseWriter, request *http.Request) {
+	if request.URL.RawQuery == "" {
+		return
+	}
+	unknown := slices.DeleteFunc(slices.Sorted(maps.Keys(request.URL.Query())), func(name string) bool {
+		return slices.Contains(r.query, name)
+	})
+	for _, name := range unknown[:min(len(unknown), maxWarnings)] {
+		text := fmt.Sprintf("unknown query parameter '%.64s' is ignored", url.QueryEscape(name))
+		if nearest := spelling.Nearest(name, r.query); nearest != "" {
+			text += "; did you mean '" + nearest + "'?"
+		}
+		w.Header().Add("Warning", `299 - "`+text+`"`)
+	}
+}
+
+// routeHandler wraps a route with authentication, authorization, limits, encoding and auditing.
+func (s *Server) routeHandler(r route) http.Handler {
 	limit := r.limit
 	if limit == 0 {
 		limit = bodyLimit
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
-		c := s.identify(request)
-		if err := s.direct(c, r); err != nil {
+		c := s.authenticate(request)
+		if err := s.checkController(c, r); err != nil {
 			fail(w, err)
 			return
 		}
 		if r.stream != nil {
-			defer s.present.enter(c, w, r.access)()
+			defer s.streams.add(c, w, r.access)()
 		}
 		if !r.root || c.caller.Kind != "root" {
-			if err := s.permit(c, r.access); err != nil {
-				s.note(c, err)
+			if err := s.authorize(c, r.access); err != nil {
+				s.recordDenial(c, err)
 				s.refuse(c, r, w, err)
 				return
 			}
 		}
+		r.warnUnknownParameters(w, request)
 		if r.stream != nil {
 			s.markStale(c, w)
-			err := s.fresh(c, r, nil)
+			err := s.requireRecentSignIn(c, r, nil)
 			if err == nil {
 				err = r.stream(c, w)
 			}
@@ -199,10 +253,10 @@ func (s *Server) guard(r route) http.Handler {
 		body, err := io.ReadAll(http.MaxBytesReader(w, request.Body, limit))
 		if err != nil {
 			s.refuse(c, r, w,
-				api.Invalid.Errorf("cannot read request: its body is cut short or larger than %d bytes", limit))
+				api.Invalid.Errorf("cannot read request: its body is truncated or larger than %d bytes", limit))
 			return
 		}
-		out, err := s.answer(c, r, body)
+		out, err := s.invoke(c, r, body)
 		s.markStale(c, w)
 		if err != nil {
 			s.refuse(c, r, w, err)
@@ -221,23 +275,24 @@ func (s *Server) guard(r route) http.Handler {
 	})
 }
 
-func (s *Server) answer(c *call, r route, body []byte) (any, error) {
+func (s *Server) invoke(c *call, r route, body []byte) (any, error) {
 	var in any
 	if r.in != nil {
 		in = reflect.New(r.in).Interface()
-		if err := decode(body, in, r.lenient); err != nil {
+		if err := r.decode(body, in); err != nil {
 			return nil, err
 		}
 	}
-	c.asks = onlyAsks(r, in)
-	if err := s.fresh(c, r, in); err != nil {
+	c.dryRun = isDryRun(r, in)
+	if err := s.requireRecentSignIn(c, r, in); err != nil {
 		return nil, err
 	}
 	return r.handle(c, in)
 }
 
-// onlyAsks reports whether a call tells what a change would do. To look at a page of the console is no attempt at one.
-func onlyAsks(r route, in any) bool {
+// isDryRun reports whether a call only previews a change. Such calls are not audited, because the console makes them
+// to render its pages.
+func isDryRun(r route, in any) bool {
 	switch in := in.(type) {
 	case *api.Update:
 		return in.DryRun
@@ -247,24 +302,24 @@ func onlyAsks(r route, in any) bool {
 	return strings.HasSuffix(r.path, "/plan")
 }
 
-// interrupted answers a request that this controller began and cannot end, because it restarts. What only reads can be
-// sent to another one.
+// interrupted returns the error for a request that a restart of this controller interrupted. A read can be retried on
+// another controller.
 func interrupted(method string) error {
 	if method == http.MethodGet {
-		return api.Misdirected.Errorf("cannot answer: this controller restarts")
+		return api.Misdirected.Errorf("cannot serve request: this controller is restarting")
 	}
 	return &api.Problem{
-		Kind: api.Busy, Detail: "cannot say whether this was done: the controller restarts",
-		Hint: "look, and try again if it was not",
+		Kind: api.Busy, Detail: "cannot confirm the change: the controller is restarting",
+		Hint: "check whether it took effect, and retry if not",
 	}
 }
 
-// refuse answers with the error. Refused mutations of operators go to the audit record; those of strangers only to the
-// log, or strangers could fill it.
+// refuse responds with the error. It audits the refused changes of operators only, because unauthenticated callers
+// could otherwise fill the audit log.
 func (s *Server) refuse(c *call, r route, w http.ResponseWriter, err error) {
 	var p *api.Problem
 	if !errors.As(err, &p) {
-		if c.ctx.Err() != nil { // else nobody reads this
+		if c.ctx.Err() != nil { // a shutdown; a client that disconnected reads nothing
 			fail(w, interrupted(r.method))
 			return
 		}
@@ -273,18 +328,18 @@ func (s *Server) refuse(c *call, r route, w http.ResponseWriter, err error) {
 		)
 		p = &api.Problem{}
 	}
-	if r.method != http.MethodGet && !c.asks && (c.caller.Kind == "operator" || c.caller.Kind == "root") {
+	if r.method != http.MethodGet && !c.dryRun && (c.caller.Kind == "operator" || c.caller.Kind == "root") {
 		result := string(p.Kind)
 		if result == "" {
 			result = "fault"
 		}
-		detail, tell := s.refusals.detail(c.by.Name, p.Detail, s.config.Now())
-		if !tell {
+		detail, record := s.refusals.detail(c.by.Name, p.Detail, s.config.Now())
+		if !record {
 			fail(w, err)
 			return
 		}
 		_, auditErr := s.config.Store.Update(c.ctx, func(tx *store.Tx) error {
-			tx.AuditResult(c.by, r.summary, strings.TrimPrefix(c.request.URL.Path, "/v1/"), result, detail)
+			tx.AuditResult(c.by, r.action, strings.TrimPrefix(c.request.URL.Path, "/v1/"), result, detail)
 			return nil
 		})
 		if auditErr != nil {

@@ -1,21 +1,22 @@
-// Package server is the REST API of the control plane: HTTPS with TLS 1.3, and a table of routes that says of each
-// who may call it, what it takes and what it returns.
+// Package server is the REST API of the control plane: HTTPS with TLS 1.3, and a route table that declares the access,
+// request and response of each operation.
 //
-// Everything else follows from that table: the mux, the access check, the limits, the kinds of record that can be
-// watched and the OpenAPI 3.1 document at /v1/openapi.json. Each file has the routes of one noun. A handler decodes
-// nothing and knows no HTTP status; it calls one manager or reads the store.
+// The mux, authorization, body limits, the kinds that can be watched and the OpenAPI 3.1 document at /v1/openapi.json
+// are derived from that table; operations.yaml adds the prose. Each file has the routes of one resource. A handler
+// neither decodes bodies nor sets status codes: it calls one manager or reads the store.
 //
-// Certificates and records together decide who calls. TLS asks for a certificate and checks none; package trust says
-// what the certificate proves; the store says whether that host or operator still has access. So removing a record
-// locks out at once, with no revocation list.
+// Certificates and records together authenticate a caller. TLS requests a certificate without verifying it, package
+// trust verifies it, and the store determines whether that host or operator still has access. Deleting a record
+// therefore revokes access at once, without a revocation list.
 //
-// What is not below /v1 or /v2 is the web console (package console), which calls the same routes as its users.
+// Paths outside /v1, /v2 and /metrics belong to the web console (package console), which calls the same routes on
+// behalf of its users.
 //
-// Promises: every change is in the audit record, and so are refused ones, of which a flood is counted; a body larger
-// than its route allows is refused before it is read; a watch resumes after any revision that is still in history;
-// shutdown lets running requests end.
+// Promises: every change is audited, including refused ones, of which a flood is only counted; a body is never read
+// beyond its route's limit; a watch can resume after any revision that is not compacted; shutdown lets running
+// requests finish.
 //
-// Rejected: a web framework (the table is shorter than its configuration); generated handlers from a hand-written
+// Rejected: a web framework (the table is shorter than its configuration); handlers generated from a hand-written
 // OpenAPI file (two sources of truth); user passwords.
 package server
 
@@ -55,10 +56,10 @@ import (
 
 const (
 	maxConnections = 4096
-	leastPatience  = 10 * time.Second // for the slowest of clients to take one piece of an answer
+	clientTimeout  = 10 * time.Second // for a slow client to send its headers or read one part of a response
 )
 
-// Config of a server. All but Registry, Backups, Restored, Handover, Keep, Now and Log are needed.
+// Config configures a server. Registry, Backups, Restored, Handover, Keep, Now and Log are optional.
 type Config struct {
 	Store      *store.Store
 	Authority  *trust.Authority
@@ -74,14 +75,14 @@ type Config struct {
 	Depot      software.Depot
 	Backups    *backup.Manager // nil on a seed
 	Quorum     *quorum.Manager // nil on a seed
-	// Activate makes another controller the active one
+	// Activate switches over to another controller.
 	Activate func(context.Context, store.Actor, *api.Handover) (*api.Handover, error)
 	Restored func() // called when a restored store is ready
-	// Handover writes the backup that a new controller starts with, encrypted for the holder of a key; nil: none
+	// Handover writes the backup from which a seed's new controller starts, encrypted for a key; nil: none.
 	Handover  func(w io.Writer, to crypto.PublicKey) error
 	Registry  http.Handler // OCI distribution API at /v2/; nil: none
-	Addresses []net.IP     // in the server's certificate beside its fixed name
-	Keep      trust.Dir    // keeps that certificate; nil: each start makes another one
+	Addresses []net.IP     // added to the server's certificate, besides its fixed name
+	Keep      trust.Dir    // stores that certificate; nil: each start issues a new one
 	Now       func() time.Time
 	Log       *slog.Logger
 }
@@ -90,21 +91,23 @@ type Config struct {
 type Server struct {
 	config  Config
 	routes  []route
-	present present
-	notices atomic.Pointer[http.Header] // in every answer; nil: none yet
+	streams streams
+	headers atomic.Pointer[http.Header] // added to every response; nil: none yet
 
-	refusals refusals
+	document func() ([]byte, error) // the OpenAPI document, built on first use
+
+	refusals refusalLimiter
 	denials  denials
 	outage   outage
 
 	mu          sync.Mutex       // guards certificate
-	certificate *tls.Certificate // renewed at two thirds of its life
+	certificate *tls.Certificate // renewed after two thirds of its lifetime
 
-	given    atomic.Pointer[tls.Certificate] // the site's own for its console; nil: none
-	floating atomic.Pointer[[]net.IP]        // the site's own addresses, which browsers look for in the certificate
+	consoleCert atomic.Pointer[tls.Certificate] // installed by an admin; nil: none
+	virtualIPs  atomic.Pointer[[]net.IP]        // browsers expect them in the certificate
 }
 
-// New makes a server.
+// New returns a server.
 func New(config Config) *Server {
 	if config.Now == nil {
 		config.Now = time.Now
@@ -112,64 +115,64 @@ func New(config Config) *Server {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{config: config}
-	s.floating.Store(new([]net.IP))
+	s := &Server{config: config, document: sync.OnceValues(OpenAPI)}
+	s.virtualIPs.Store(new([]net.IP))
 	s.routes = s.table()
 	return s
 }
 
-// Serve answers on listener until ctx ends, then lets running requests end for a few seconds.
+// Serve accepts connections on listener until ctx is done, then gives running requests a few seconds to finish.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
-	streams, stop := context.WithCancel(context.WithoutCancel(ctx)) // ends long requests at shutdown
+	requests, stop := context.WithCancel(context.WithoutCancel(ctx)) // cancels long requests at shutdown
 	server := &http.Server{
 		Handler: s.Handler(),
 		TLSConfig: &tls.Config{
 			MinVersion: tls.VersionTLS13, ClientAuth: tls.RequestClientCert, NextProtos: []string{"h2", "http/1.1"},
-			GetCertificate: s.choose,
+			GetCertificate: s.getCertificate,
 		},
-		ReadHeaderTimeout: leastPatience, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 32 << 10,
-		ErrorLog:    slog.NewLogLogger(quiet{s.config.Log.Handler()}, slog.LevelDebug),
-		BaseContext: func(net.Listener) context.Context { return streams },
-		ConnContext: remember,
+		ReadHeaderTimeout: clientTimeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 32 << 10,
+		ErrorLog:    slog.NewLogLogger(s.config.Log.Handler(), slog.LevelDebug),
+		BaseContext: func(net.Listener) context.Context { return requests },
+		ConnContext: withConnIdentity,
 	}
-	s.follow(streams) // the first answer has the notices already
+	s.refresh(requests) // so that the first response has the headers
 	following := make(chan struct{})
 	go func() {
 		defer close(following)
 		kinds := []string{"site", "siteconfig", "authority", trust.CertificateKind}
-		s.config.Store.Follow(streams, kinds, 0, time.Minute, s.follow)
+		s.config.Store.Follow(requests, kinds, 0, time.Minute, s.refresh)
 	}()
 	defer func() {
 		stop()
 		<-following
 	}()
-	ended := make(chan error, 1)
-	go func() { ended <- server.ServeTLS(netutil.LimitListener(listener, maxConnections), "", "") }()
+	served := make(chan error, 1)
+	go func() { served <- server.ServeTLS(netutil.LimitListener(listener, maxConnections), "", "") }()
 	select {
-	case err := <-ended:
+	case err := <-served:
 		return fmt.Errorf("cannot serve API: %w", err)
 	case <-ctx.Done():
 	}
 	stop()
-	patience, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	err := server.Shutdown(patience)
+	err := server.Shutdown(grace)
 	if err != nil {
 		server.Close()
 	}
-	if err := <-ended; !errors.Is(err, http.ErrServerClosed) {
+	if err := <-served; !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("cannot serve API: %w", err)
 	}
 	return nil
 }
 
-// own returns the server's certificate, making a new one when two thirds of its life are over.
-func (s *Server) own() (*tls.Certificate, error) {
+// serverCertificate returns the server's certificate, and renews it after two thirds of its lifetime.
+func (s *Server) serverCertificate() (*tls.Certificate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	authority, now := s.config.Authority, s.config.Now()
-	addresses := slices.Concat(s.config.Addresses, *s.floating.Load())
-	if authority.Serves(s.certificate, addresses, now) {
+	addresses := slices.Concat(s.config.Addresses, *s.virtualIPs.Load())
+	if authority.IsCurrent(s.certificate, addresses, now) {
 		return s.certificate, nil
 	}
 	if s.config.Keep == nil {
@@ -180,28 +183,28 @@ func (s *Server) own() (*tls.Certificate, error) {
 		s.certificate = certificate
 		return certificate, nil
 	}
-	certificate, err := authority.KeptServer(s.config.Keep, addresses, now)
+	certificate, err := authority.PersistentServer(s.config.Keep, addresses, now)
 	if certificate == nil {
 		return nil, err
 	}
 	if err != nil {
-		s.config.Log.Warn("browsers will warn again of this controller after its next start", "error", err)
+		s.config.Log.Warn("cannot store the server certificate; browsers will warn again after a restart", "error", err)
 	}
 	s.certificate = certificate
 	return certificate, nil
 }
 
-// Handler returns the API and the console as a handler. It needs the connection state of TLS to know callers.
+// Handler returns the handler of the API and the console. It needs the TLS connection state to authenticate callers.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	unknown := unrouted(mux)
-	// a browser shows its certificate whichever page makes it send a request
+	// A browser presents its certificate regardless of which page triggered the request.
 	protection := http.NewCrossOriginProtection()
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fail(w, api.Denied.Errorf("cannot do this: another site asked for it"))
+		fail(w, api.Denied.Errorf("cannot serve request: cross-origin requests are not allowed"))
 	}))
 	for _, r := range s.routes {
-		mux.Handle(r.method+" "+r.path, protection.Handler(s.guard(r)))
+		mux.Handle(r.method+" "+r.path, protection.Handler(s.routeHandler(r)))
 	}
 	if s.config.Registry != nil {
 		mux.Handle("/v2/", protection.Handler(s.registry()))
@@ -212,14 +215,9 @@ func (s *Server) Handler() http.Handler {
 		Log: s.config.Log,
 	}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if notices := s.notices.Load(); notices != nil {
-			maps.Copy(w.Header(), *notices)
+		if headers := s.headers.Load(); headers != nil {
+			maps.Copy(w.Header(), *headers)
 		}
 		mux.ServeHTTP(w, r)
 	})
 }
-
-// quiet drops what strangers can make net/http log, such as failed handshakes, to debug level.
-type quiet struct{ slog.Handler }
-
-// WithGroup and WithAttrs of the embedded handler suffice: ErrorLog adds neither.

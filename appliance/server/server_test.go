@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -11,7 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -158,7 +156,7 @@ func TestAccess(t *testing.T) {
 		admin:     {"admin"},
 	}
 	for _, r := range o.server.routes {
-		path := inPath.ReplaceAllString(r.path, "nothing")
+		path := pathParameter.ReplaceAllString(r.path, "nothing")
 		for caller := range o.callers {
 			w := o.call(caller, r.method, path, "{}")
 			refused := w.Code == http.StatusForbidden || w.Code == http.StatusGone && caller == "removed" &&
@@ -201,7 +199,7 @@ func TestFormerHostsHaveNoAccess(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range o.server.routes {
-		if w := o.call("removed", r.method, inPath.ReplaceAllString(r.path, "x"), "{}"); r.access == node &&
+		if w := o.call("removed", r.method, pathParameter.ReplaceAllString(r.path, "x"), "{}"); r.access == node &&
 			w.Code != http.StatusGone {
 			t.Errorf("%s %s: %d %s", r.method, r.path, w.Code, w.Body)
 		}
@@ -234,7 +232,7 @@ func TestFormerHostsHaveNoAccess(t *testing.T) {
 	for _, want := range []bool{false, true} {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/node/adopt", nil)
 		r.TLS = o.callers["h1"]
-		if is, err := o.server.showsRetired(&call{ctx: t.Context(), request: r}); is != want || err != nil {
+		if is, err := o.server.usesRetiredCA(&call{ctx: t.Context(), request: r}); is != want || err != nil {
 			t.Errorf("signed by a retired authority: %t, %v, want %t", is, err, want)
 		}
 		if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
@@ -333,49 +331,12 @@ func TestControllersAreNamed(t *testing.T) {
 
 func (o *office) wantControllers(want string) {
 	o.t.Helper()
-	o.server.follow(o.t.Context())
+	o.server.refresh(o.t.Context())
 	for _, path := range []string{"/v1/site", "/v1/hosts", "/v1/nothing", "/v2/"} {
 		w := o.call("nobody", http.MethodGet, path, "")
 		if got := w.Header().Get(api.ControllersHeader); got != want {
 			o.t.Errorf("%s, answered with %d, names %q, want %q", path, w.Code, got, want)
 		}
-	}
-}
-
-// TestOpenAPI checks the generated document as far as its consumers depend on it: every route, no dangling reference.
-func TestOpenAPI(t *testing.T) {
-	o := newOffice(t)
-	w := o.call("nobody", "GET", "/v1/openapi.json", "")
-	var document struct {
-		OpenAPI string                                `json:"openapi"`
-		Paths   map[string]map[string]json.RawMessage `json:"paths"`
-		Parts   struct {
-			Schemas map[string]any `json:"schemas"`
-		} `json:"components"`
-	}
-	if err := json.Unmarshal(w.Body.Bytes(), &document); err != nil || document.OpenAPI != "3.1.0" {
-		t.Fatalf("%v in %s", err, w.Body)
-	}
-	ids := map[string]bool{}
-	for _, r := range o.server.routes {
-		raw := document.Paths[r.path][strings.ToLower(r.method)]
-		var operation struct {
-			ID     string `json:"operationId"`
-			Access string `json:"x-access"`
-		}
-		if err := json.Unmarshal(raw, &operation); err != nil || operation.Access != string(r.access) ||
-			ids[operation.ID] {
-			t.Errorf("%s %s is described as %s", r.method, r.path, raw)
-		}
-		ids[operation.ID] = true
-	}
-	for _, match := range regexp.MustCompile(`#/components/schemas/(\w+)`).FindAllSubmatch(w.Body.Bytes(), -1) {
-		if document.Parts.Schemas[string(match[1])] == nil {
-			t.Errorf("schema %s is referred to and not there", match[1])
-		}
-	}
-	if !bytes.Contains(w.Body.Bytes(), []byte(`"HostList"`)) || document.Parts.Schemas["Host"] == nil {
-		t.Error("no schema of hosts")
 	}
 }
 
@@ -477,14 +438,14 @@ func FuzzBody(f *testing.F) {
 				continue
 			}
 			value := reflect.New(r.in).Interface()
-			if decode(body, value, r.lenient) != nil {
+			if r.decode(body, value) != nil {
 				continue
 			}
 			again, err := json.Marshal(value)
 			if err != nil {
 				t.Fatalf("%s %s: %v", r.method, r.path, err)
 			}
-			if err := decode(again, reflect.New(r.in).Interface(), r.lenient); err != nil {
+			if err := r.decode(again, reflect.New(r.in).Interface()); err != nil {
 				t.Errorf("%s %s does not take its own %s: %v", r.method, r.path, again, err)
 			}
 		}

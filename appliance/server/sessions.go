@@ -11,13 +11,15 @@ import (
 
 func (s *Server) sessionRoutes() []route {
 	return []route{
-		on(http.MethodGet, "/v1/sessions", reader, "list sessions of browsers", s.sessions),
-		on(http.MethodPost, "/v1/sessions/{session}/end", reader, "end session", s.endSession),
+		on(http.MethodGet, "/v1/sessions", reader, "listSessionsOfBrowsers", s.sessions),
+		on(http.MethodPost, "/v1/sessions/{session}/end", reader, "endSession", s.endSession).
+			audited("end session"),
 	}
 }
 
-// whose returns the key of the operator whose sessions the caller may see and end; empty for an admin: everybody's.
-func whose(c *call) images.Digest {
+// sessionOwner returns the key of the operator whose sessions the caller may list and end. It is empty for an admin,
+// who may manage all sessions.
+func sessionOwner(c *call) images.Digest {
 	if c.role == admin {
 		return ""
 	}
@@ -25,37 +27,37 @@ func whose(c *call) images.Digest {
 }
 
 func (s *Server) sessions(c *call, _ *nothing) (*api.List[*api.Session], error) {
-	return s.config.Trust.Sessions(c.ctx, whose(c))
+	return s.config.Trust.Sessions(c.ctx, sessionOwner(c))
 }
 
-// endSession ends no session that may do more than the caller: with a link of the role reader, such as that of a
-// screen on the wall, nobody signs its owner out elsewhere.
+// endSession refuses to end a session with a higher role than the caller's. Otherwise a reader session, such as that
+// of a wall display, could sign its owner out elsewhere.
 func (s *Server) endSession(c *call, _ *nothing) (*api.Session, error) {
-	known, err := s.sessions(c, nil)
+	sessions, err := s.sessions(c, nil)
 	if err != nil {
 		return nil, err
 	}
-	for _, other := range known.Items {
+	for _, other := range sessions.Items {
 		if other.ID == c.path("session") && rank(access(other.Role)) > rank(c.role) {
 			return nil, api.Denied.Errorf("cannot end session %q: its role is %s, and yours is %s",
 				other.ID, other.Role, c.role)
 		}
 	}
-	return s.config.Trust.RevokeSession(c.ctx, c.by, whose(c), c.path("session"))
+	return s.config.Trust.RevokeSession(c.ctx, c.by, sessionOwner(c), c.path("session"))
 }
 
-// dangerous reports whether a call does what cannot be undone, or says who may do so. The console asks for a typed name
-// before most of them.
+// dangerous reports whether a call is irreversible or changes access. The console asks for a typed name before most of
+// these.
 func dangerous(r route, in any) bool {
 	switch r.method + " " + r.path {
 	case "POST /v1/hosts/{host}/approve", "DELETE /v1/hosts/{host}", "POST /v1/site/restore",
 		"PUT /v1/site/operators/{fingerprint}", "DELETE /v1/site/operators/{fingerprint}",
 		"PUT /v1/site/certificate", "DELETE /v1/site/certificate",
-		// a configuration has the SSH keys of the hosts, and the disks to wipe
+		// A configuration contains the SSH keys of the hosts and the disks to wipe.
 		"PUT /v1/site/config", "POST /v1/site/config/revisions/{revision}/restore", "PUT /v1/hosts/{host}/config":
 		return true
 	}
-	switch a := in.(type) { // of what locks a host, or switches it off
+	switch a := in.(type) { // a forced lock or shutdown
 	case *api.Administration:
 		return a.Force && !a.DryRun
 	case api.Administration:
@@ -65,25 +67,25 @@ func dangerous(r route, in any) bool {
 }
 
 // Permits implements [console.API].
-func (a consoleAPI) Permits(who *api.Session, method, path string, in any) error {
+func (a consoleAPI) Permits(session *api.Session, method, path string, in any) error {
 	for _, r := range a.s.routes {
-		if r.method == method && fits(r.path, path) {
-			return a.s.fresh(&call{session: who}, r, in)
+		if r.method == method && matchesPattern(r.path, path) {
+			return a.s.requireRecentSignIn(&call{session: session}, r, in)
 		}
 	}
-	return nil // what does not exist says so when it is called
+	return nil // the call itself reports an unknown route
 }
 
-// fits reports whether a route's path stands for this one.
-func fits(pattern, path string) bool {
+// matchesPattern reports whether path matches the pattern of a route.
+func matchesPattern(pattern, path string) bool {
 	return slices.EqualFunc(strings.Split(pattern, "/"), strings.Split(path, "/"), func(want, got string) bool {
 		return want == got || strings.HasPrefix(want, "{")
 	})
 }
 
-// fresh refuses what is dangerous to a browser that signed in long ago, such as a phone that is enrolled for months:
-// whoever finds it could do it. Callers with a certificate are not concerned.
-func (s *Server) fresh(c *call, r route, in any) error {
+// requireRecentSignIn refuses dangerous calls from an old session, such as that of a phone that stays signed in for
+// months and may be lost. It does not apply to callers with a certificate.
+func (s *Server) requireRecentSignIn(c *call, r route, in any) error {
 	if c.session == nil || c.session.Fresh(s.config.Now()) || !dangerous(r, in) {
 		return nil
 	}

@@ -5,19 +5,14 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/store"
-	"roost/images"
 )
 
 func (s *Server) siteRoutes() []route {
 	return []route{
-		on(http.MethodGet, "/v1/site", anyone, "show site", s.site).watched("site"),
-		on(http.MethodPut, "/v1/site/current", operator, "choose release for new machines", s.setCurrent),
+		on(http.MethodGet, "/v1/site", anyone, "showSite", s.site).watched("site"),
+		on(http.MethodPut, "/v1/site/current", operator, "chooseReleaseForNewMachines", s.setCurrent).
+			audited("choose release for new machines"),
 	}
-}
-
-// choice is the body of requests that name a release.
-type choice struct {
-	Release images.Digest `json:"release"`
 }
 
 func (s *Server) site(c *call, _ *nothing) (*api.Site, error) {
@@ -28,12 +23,12 @@ func (s *Server) site(c *call, _ *nothing) (*api.Site, error) {
 		}
 		return nil
 	})
-	if _, _, denied := judge(site, c, reader); err == nil && denied != nil {
+	if _, _, denied := checkRole(site, c, reader); err == nil && denied != nil {
 		site.Operators = nil
 	}
 	return site, err
 }
 
-func (s *Server) setCurrent(c *call, in *choice) (*api.Site, error) {
+func (s *Server) setCurrent(c *call, in *releaseRequest) (*api.Site, error) {
 	return s.config.Software.SetCurrent(c.ctx, c.by, in.Release)
 }

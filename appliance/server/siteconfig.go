@@ -8,30 +8,33 @@ import (
 	"roost/appliance/spec"
 )
 
-// siteConfigLimit is what a configuration of a site may take in bytes; a thousand disks of Ceph take 150 kB.
+// siteConfigLimit is the size limit of a configuration in bytes; a thousand Ceph disks take 150 kB.
 const siteConfigLimit = 1 << 20
 
 func (s *Server) siteConfigRoutes() []route {
 	get, post, put := http.MethodGet, http.MethodPost, http.MethodPut
 	configs := s.config.Configs
 	return []route{
-		on(get, "/v1/site/config", reader, "show configuration of site", s.siteConfig),
-		on(put, "/v1/site/config", operator, "configure site", submit(configs.ChangeSite)).atMost(siteConfigLimit),
-		on(post, "/v1/site/config/plan", reader, "plan configuration of site", s.planSite).atMost(siteConfigLimit),
-		on(get, "/v1/site/config/revisions", reader, "list revisions of site's configuration", list(configs.History)),
-		on(get, "/v1/site/config/revisions/{revision}", reader, "show earlier configuration of site", s.siteConfig),
-		on(post, "/v1/site/config/revisions/{revision}/plan", reader, "plan return to configuration of site",
-			s.planReturn),
-		on(post, "/v1/site/config/revisions/{revision}/restore", operator, "return to configuration of site",
-			s.returnSite),
-		on(post, "/v1/hosts/{host}/config/plan", reader, "plan configuration of host", s.planHost).
-			atMost(siteConfigLimit),
-		on(post, "/v1/hosts/{host}/config/follow/plan", reader, "plan return of host to values of site", s.planFollow),
-		on(get, "/v1/node/peers", node, "list endpoints for a network trial", s.trialPeers),
+		on(get, "/v1/site/config", reader, "showConfigurationOfSite", s.siteConfig),
+		on(put, "/v1/site/config", operator, "configureSite", submit(configs.ChangeSite)).
+			audited("configure site").maxBody(siteConfigLimit),
+		on(post, "/v1/site/config/plan", reader, "planConfigurationOfSite", s.planSite).
+			audited("plan configuration of site").maxBody(siteConfigLimit),
+		on(get, "/v1/site/config/revisions", reader, "listRevisionsOfSite'sConfiguration", list(configs.History)),
+		on(get, "/v1/site/config/revisions/{revision}", reader, "showEarlierConfigurationOfSite", s.siteConfig),
+		on(post, "/v1/site/config/revisions/{revision}/plan", reader, "planReturnToConfigurationOfSite", s.planReturn).
+			audited("plan return to configuration of site"),
+		on(post, "/v1/site/config/revisions/{revision}/restore", operator, "returnToConfigurationOfSite",
+			s.restoreRevision).audited("return to configuration of site"),
+		on(post, "/v1/hosts/{host}/config/plan", reader, "planHostConfig", s.planHost).
+			audited("plan configuration of host").maxBody(siteConfigLimit),
+		on(post, "/v1/hosts/{host}/config/follow/plan", reader, "planHostFollow", s.planFollow).
+			audited("plan removal of host overrides"),
+		on(get, "/v1/node/peers", node, "listTrialPeers", s.trialPeers),
 	}
 }
 
-// revision reads the revision in the path: 0, the one that holds, where the path has none.
+// revision returns the revision in the path, or 0 for the current one if the path has none.
 func revision(c *call) (int64, error) {
 	text := c.path("revision")
 	if text == "" {
@@ -64,7 +67,7 @@ func (s *Server) planReturn(c *call, _ *nothing) (*api.ConfigPlan, error) {
 	return s.config.Configs.PlanReturn(c.ctx, n)
 }
 
-func (s *Server) returnSite(c *call, _ *nothing) (*spec.SiteConfig, error) {
+func (s *Server) restoreRevision(c *call, _ *nothing) (*spec.SiteConfig, error) {
 	n, err := revision(c)
 	if err != nil {
 		return nil, err

@@ -11,15 +11,20 @@ import (
 func (s *Server) updateRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
 	return []route{
-		on(get, "/v1/updates", reader, "list updates", page[api.Update](s, store.Updates())).
+		on(get, "/v1/updates", reader, "listUpdates", page[api.Update](s, store.Updates())).
 			reads("after", "limit").watched("update"),
-		on(post, "/v1/updates", operator, "start update", submit(s.config.Software.Start)),
-		on(get, "/v1/updates/{update}", reader, "show update", s.update),
-		on(post, "/v1/updates/{update}/pause", operator, "pause update", act("update", s.config.Software.Pause)),
-		on(post, "/v1/updates/{update}/resume", operator, "resume update", act("update", s.config.Software.Resume)),
-		on(post, "/v1/updates/{update}/despite", operator, "continue update despite alarms",
-			change("update", s.config.Software.Continue)),
-		on(post, "/v1/updates/{update}/abort", operator, "abort update", act("update", s.config.Software.Abort)),
+		on(post, "/v1/updates", operator, "startUpdate", submit(s.config.Software.Start)).
+			audited("start update"),
+		on(get, "/v1/updates/{update}", reader, "showUpdate", s.update),
+		on(post, "/v1/updates/{update}/pause", operator, "pauseUpdate", act("update", s.config.Software.Pause)).
+			audited("pause update"),
+		on(post, "/v1/updates/{update}/resume", operator, "resumeUpdate", act("update", s.config.Software.Resume)).
+			audited("resume update"),
+		on(post, "/v1/updates/{update}/despite", operator, "continueUpdateDespiteAlarms",
+			change("update", s.config.Software.Continue)).
+			audited("continue update despite alarms"),
+		on(post, "/v1/updates/{update}/abort", operator, "abortUpdate", act("update", s.config.Software.Abort)).
+			audited("abort update"),
 	}
 }
 

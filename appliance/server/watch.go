@@ -16,21 +16,22 @@ import (
 	"roost/appliance/store"
 )
 
-const keepAlive = 15 * time.Second // between signs of life on an idle watch
+const keepAlive = 15 * time.Second // interval of keepalive comments on an idle watch
 
-// recordRoutes show what happened and what happens.
+// recordRoutes serve the audit log and the watch.
 func (s *Server) recordRoutes() []route {
 	return []route{
-		on(http.MethodGet, "/v1/audit", reader, "list audit record", page[api.Record](s, store.Records())).
+		on(http.MethodGet, "/v1/audit", reader, "listAuditRecord", page[api.Record](s, store.Records())).
 			reads("after", "limit").watched("audit"),
 		{
-			method: http.MethodGet, path: "/v1/watch", access: reader, summary: "watch changes",
-			query: []string{"kinds", "after"}, out: reflect.TypeFor[api.Event](), stream: s.watch, media: eventStream,
+			method: http.MethodGet, path: "/v1/watch", access: reader, id: "watchChanges",
+			query: []string{"kinds", "after"}, header: "Last-Event-ID",
+			out: reflect.TypeFor[api.Event](), stream: s.watch, produces: mediaEventStream,
 		},
 	}
 }
 
-// watchable returns the kinds of record that a watch may show; the others are the site's own affair.
+// watchable returns the kinds of record that a watch may expose; all others are internal.
 func (s *Server) watchable() (kinds []string) {
 	for _, r := range s.routes {
 		if r.kind != "" {
@@ -40,24 +41,24 @@ func (s *Server) watchable() (kinds []string) {
 	return kinds
 }
 
-// watch streams changes as server-sent events. The event id is the revision; Last-Event-ID (or ?after=) resumes after
-// it, and without either the stream begins now. When the history is gone it sends "resync" and goes on from now.
+// watch streams changes as server-sent events. The event ID is the revision. Last-Event-ID or ?after= resumes after
+// it; without either, the stream starts now. If the history is compacted, it sends "resync" and continues from now.
 func (s *Server) watch(c *call, w http.ResponseWriter) error {
 	kinds := s.watchable()
 	if text := c.request.URL.Query().Get("kinds"); text != "" {
-		asked := strings.Split(text, ",")
-		for _, kind := range asked {
+		requested := strings.Split(text, ",")
+		for _, kind := range requested {
 			if !slices.Contains(kinds, kind) {
 				return api.Invalid.Errorf("cannot watch %q: kinds are %s", kind, strings.Join(kinds, ", "))
 			}
 		}
-		kinds = asked
+		kinds = requested
 	}
-	after, err := s.resumption(c)
+	after, err := s.startRevision(c)
 	if err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", eventStream)
+	w.Header().Set("Content-Type", mediaEventStream)
 	w.Header().Set("Cache-Control", "no-store")
 	out := &eventWriter{w: w, control: http.NewResponseController(w)}
 	if out.comment("watching") != nil {
@@ -65,11 +66,11 @@ func (s *Server) watch(c *call, w http.ResponseWriter) error {
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
-	batches, ended := make(chan []api.Event), make(chan error, 1)
-	go func() { ended <- s.feed(ctx, after, kinds, batches) }()
+	batches, done := make(chan []api.Event), make(chan error, 1)
+	go func() { done <- s.feed(ctx, after, kinds, batches) }()
 	defer func() {
 		cancel()
-		<-ended
+		<-done
 	}()
 	tick := time.NewTicker(keepAlive)
 	defer tick.Stop()
@@ -77,8 +78,8 @@ func (s *Server) watch(c *call, w http.ResponseWriter) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case err := <-ended:
-			ended <- err
+		case err := <-done:
+			done <- err
 			return nil
 		case <-tick.C:
 			err = out.comment("alive")
@@ -86,13 +87,13 @@ func (s *Server) watch(c *call, w http.ResponseWriter) error {
 			err = out.send(events)
 		}
 		if err != nil {
-			return nil // the client is gone or too slow; it resumes where it was
+			return nil // the client is gone or too slow, and can resume
 		}
 	}
 }
 
-// resumption returns the revision after which the client wants events.
-func (s *Server) resumption(c *call) (after int64, err error) {
+// startRevision returns the revision after which the client wants events.
+func (s *Server) startRevision(c *call) (after int64, err error) {
 	text := c.request.Header.Get("Last-Event-ID")
 	if text == "" {
 		text = c.request.URL.Query().Get("after")
@@ -111,9 +112,9 @@ func (s *Server) resumption(c *call) (after int64, err error) {
 	return after, err
 }
 
-// feed hands over the wanted events, one transaction at a time, waiting for each to be taken.
+// feed sends the events of the given kinds to batches, one transaction at a time.
 func (s *Server) feed(ctx context.Context, after int64, kinds []string, batches chan<- []api.Event) error {
-	give := func(events []api.Event) error {
+	send := func(events []api.Event) error {
 		events = slices.DeleteFunc(events, func(e api.Event) bool {
 			return e.Kind != "resync" && !slices.Contains(kinds, e.Kind)
 		})
@@ -128,7 +129,7 @@ func (s *Server) feed(ctx context.Context, after int64, kinds []string, batches 
 		}
 	}
 	for {
-		err := s.config.Store.Watch(ctx, after, give)
+		err := s.config.Store.Watch(ctx, after, send)
 		if !api.Gone.In(err) {
 			if ctx.Err() == nil {
 				s.config.Log.Warn("cannot feed watch", "error", err)
@@ -142,31 +143,31 @@ func (s *Server) feed(ctx context.Context, after int64, kinds []string, batches 
 		if viewErr != nil {
 			return viewErr
 		}
-		if err := give([]api.Event{{Revision: after, Kind: "resync"}}); err != nil {
+		if err := send([]api.Event{{Revision: after, Kind: "resync"}}); err != nil {
 			return err
 		}
 	}
 }
 
-// eventWriter writes server-sent events (WHATWG HTML, section 9.2) and gives up on a client that does not read.
+// eventWriter writes server-sent events (WHATWG HTML, section 9.2), and times out if the client does not read.
 type eventWriter struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 }
 
 func (e *eventWriter) comment(text string) error {
-	e.control.SetWriteDeadline(time.Now().Add(leastPatience)) // where unsupported, TCP's own timeout is the limit
-	defer e.control.SetWriteDeadline(time.Time{})             // HTTP/2 ends a stream at it, though nothing is written
+	e.control.SetWriteDeadline(time.Now().Add(clientTimeout)) // if unsupported, the TCP timeout applies
+	defer e.control.SetWriteDeadline(time.Time{})             // HTTP/2 would reset an idle stream at the deadline
 	if _, err := fmt.Fprintf(e.w, ": %s\n\n", text); err != nil {
 		return err
 	}
 	return e.control.Flush()
 }
 
-// send writes the events of one transaction. The last alone has the id after which a client resumes: one that was cut
-// off among them gets all of them again.
+// send writes the events of one transaction. Only the last one has an ID, so a client that disconnects in between
+// receives all of them again.
 func (e *eventWriter) send(events []api.Event) error {
-	e.control.SetWriteDeadline(time.Now().Add(leastPatience))
+	e.control.SetWriteDeadline(time.Now().Add(clientTimeout))
 	defer e.control.SetWriteDeadline(time.Time{})
 	for i, event := range events {
 		data, err := json.Marshal(event)

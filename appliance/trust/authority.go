@@ -1,18 +1,18 @@
-// Package trust is who is who on a site: its authority, the identities and certificates of hosts, grants, callers and
-// operators.
+// Package trust manages the identities of a site: its certificate authorities, the certificates of hosts, grants,
+// callers, operators and console sessions.
 //
-// A site has one root certificate authority. Its key is made by `roost site init` and stays with the operator; it signs
-// an intermediate authority for a controller, and operators' certificates. A controller's intermediate signs the
-// certificates of hosts. No private key ever crosses a wire: each side makes its own and sends a request.
+// A site has one root CA. `roost site init` generates its key, which stays with the operator and signs the
+// intermediate CA of each controller and operators' certificates. A controller's intermediate CA signs the
+// certificates of hosts. No private key is ever transmitted: each side generates its own and sends a request.
 //
-// Enrolment is trust on first use, made inspectable: an unknown machine makes its key in RAM ([Key]) and shows the
-// fingerprint on its console; the operator approves that fingerprint; the answer is signed by an authority under the
-// root whose fingerprint the machine shows too, and binds node key, nonce, host id, disk, release and time
-// ([Authority.Grant], [Open]). Images can carry the root's fingerprint, which removes first use for the machine's side.
+// Enrollment is trust on first use, with verification: an unknown machine generates its key in RAM ([Key]) and shows
+// the fingerprint on its console, and the operator approves that fingerprint. The response is signed by a CA under the
+// root, whose fingerprint the machine also shows, and binds node key, nonce, host ID, disk, release and time
+// ([Authority.Grant], [Open]). An image can pin the root's fingerprint, which removes first use on the machine's side.
 // Package enrol decides which machines get a grant.
 //
 // Rejected: join tokens in kernel arguments (they travel in clear text, and ours are signed with the image); a secret
-// derived from MAC addresses (guessable); one key for node and authority (a node key lives on every worker).
+// derived from MAC addresses (guessable); one key for both node and CA (every worker has a node key).
 package trust
 
 import (
@@ -33,16 +33,16 @@ import (
 	"roost/images"
 )
 
-// Lifetimes of certificates that package certificate does not know.
+// Lifetimes of certificates, in addition to those of package certificate.
 const (
-	lifeIntermediate = 10 * 365 * 24 * time.Hour
-	lifeOperator     = 2 * 365 * 24 * time.Hour
+	intermediateLifetime = 10 * 365 * 24 * time.Hour
+	operatorLifetime     = 2 * 365 * 24 * time.Hour
 
-	lifeLeaf = certificate.LifeLeaf
-	backdate = certificate.Backdate
+	leafLifetime = certificate.LifeLeaf
+	backdate     = certificate.Backdate
 )
 
-// serverName is the DNS name in every API server certificate; package client asks for it.
+// serverName is the DNS name in every API server certificate; package client requests it.
 const serverName = "controller.roost.internal"
 
 // Authority is a certificate authority with its key: the root of a site, or the intermediate of a controller.
@@ -52,7 +52,7 @@ type Authority struct {
 	key   crypto.Signer
 }
 
-// chain returns the authority's own certificate first, and the root last; none while a root is being made.
+// chain returns the CA's own certificate first and the root last. It is empty while a root is being created.
 func (a *Authority) chain() []*x509.Certificate {
 	if certs := a.certs.Load(); certs != nil {
 		return *certs
@@ -62,7 +62,7 @@ func (a *Authority) chain() []*x509.Certificate {
 
 func (a *Authority) setChain(certs ...*x509.Certificate) { a.certs.Store(&certs) }
 
-// Fingerprint names a public key: the SHA-256 of its PKIX form.
+// Fingerprint returns the SHA-256 of a public key in PKIX form.
 func Fingerprint(public crypto.PublicKey) images.Digest {
 	der, err := x509.MarshalPKIXPublicKey(public)
 	if err != nil {
@@ -71,7 +71,7 @@ func Fingerprint(public crypto.PublicKey) images.Digest {
 	return images.DigestOf(der)
 }
 
-// Show writes a fingerprint for comparing by eye: eight groups of eight digits.
+// Show formats a fingerprint for visual comparison, as eight groups of eight digits.
 func Show(fingerprint images.Digest) string {
 	digits := fingerprint.Hex()
 	var groups []string
@@ -82,7 +82,7 @@ func Show(fingerprint images.Digest) string {
 	return strings.Join(groups, " ")
 }
 
-// NewRoot makes the self-signed root of the named site.
+// NewRoot creates the self-signed root CA of the named site.
 func NewRoot(site string, key crypto.Signer, now time.Time) (*Authority, error) {
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "Roost site " + site, Organization: []string{site}},
@@ -98,7 +98,7 @@ func NewRoot(site string, key crypto.Signer, now time.Time) (*Authority, error) 
 	return self, nil
 }
 
-// OpenAuthority takes a PEM chain (own certificate first, root last) and its key.
+// OpenAuthority returns the CA with a PEM chain (own certificate first, root last) and its key.
 func OpenAuthority(chain []byte, key crypto.Signer) (*Authority, error) {
 	certs, err := certificate.ParseChain(chain)
 	if err != nil {
@@ -108,7 +108,7 @@ func OpenAuthority(chain []byte, key crypto.Signer) (*Authority, error) {
 		return nil, errors.New("cannot open authority: no CA certificate comes first")
 	}
 	if Fingerprint(certs[0].PublicKey) != Fingerprint(key.Public()) {
-		return nil, errors.New("cannot open authority: the key is not the certificate's")
+		return nil, errors.New("cannot open authority: the key does not match the certificate")
 	}
 	root := certs[len(certs)-1]
 	if err := root.CheckSignatureFrom(root); err != nil {
@@ -131,30 +131,33 @@ func (a *Authority) Root() *x509.Certificate { return a.chain()[len(a.chain())-1
 // RootPEM returns the site's root certificate in PEM.
 func (a *Authority) RootPEM() string { return certificate.Encode(a.Root()) }
 
-// IsRoot reports whether this is the root itself, which alone can make intermediates.
+// IsRoot reports whether this is the root CA, which alone can sign intermediates.
 func (a *Authority) IsRoot() bool { return len(a.chain()) == 1 }
 
-// between returns the PEM of the chain without the root; empty for the root itself.
-func (a *Authority) between() string { return certificate.Encode(a.chain()[:len(a.chain())-1]...) }
+// intermediates returns the PEM chain without the root; it is empty for the root itself.
+func (a *Authority) intermediates() string {
+	return certificate.Encode(a.chain()[:len(a.chain())-1]...)
+}
 
-// Intermediate signs the authority of a controller.
+// Intermediate signs the CA certificate of a controller.
 func (a *Authority) Intermediate(public crypto.PublicKey, host string, now time.Time) (chain string, err error) {
 	if !a.IsRoot() {
-		return "", errors.New("cannot sign authority of controller: only the site's root can, and its key is with the operator")
+		return "", errors.New("cannot sign authority of controller: only the site's root can, and its key is with " +
+			"the operator")
 	}
 	cert, err := a.sign(&x509.Certificate{
 		Subject:               pkix.Name{CommonName: "Roost controller " + host, Organization: []string{a.site}},
 		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		URIs:     []*url.URL{a.uri("authority", host)},
-	}, public, now, lifeIntermediate)
+	}, public, now, intermediateLifetime)
 	if err != nil {
 		return "", fmt.Errorf("cannot sign authority of controller: %w", err)
 	}
 	return certificate.Encode(cert), nil
 }
 
-// Node signs the certificate of a host; the PEM chain goes down to, but not including, the root.
+// Node signs the certificate of a host. The PEM chain excludes the root.
 func (a *Authority) Node(
 	public crypto.PublicKey, host string, personality api.Personality, now time.Time,
 ) (chain string, err error) {
@@ -165,15 +168,15 @@ func (a *Authority) Node(
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		URIs:        []*url.URL{a.uri("host", host)},
-	}, public, now, lifeLeaf)
+	}, public, now, leafLifetime)
 	if err != nil {
 		return "", fmt.Errorf("cannot sign certificate of host: %w", err)
 	}
-	return certificate.Encode(cert) + a.between(), nil
+	return certificate.Encode(cert) + a.intermediates(), nil
 }
 
-// Operator signs the certificate of a person; the PEM chain goes down to, but not including, the root. It says whose
-// key it is. What they may do, and whether they may still, is in the site's record.
+// Operator signs the certificate of an operator. The PEM chain excludes the root. The certificate only identifies the
+// key's owner; the site record determines their access.
 func (a *Authority) Operator(public crypto.PublicKey, name string, now time.Time) (chain string, err error) {
 	leaf, err := a.sign(&x509.Certificate{
 		Subject: pkix.Name{
@@ -182,15 +185,15 @@ func (a *Authority) Operator(public crypto.PublicKey, name string, now time.Time
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		URIs:        []*url.URL{a.uri("operator", name)},
-	}, public, now, lifeOperator)
+	}, public, now, operatorLifetime)
 	if err != nil {
 		return "", fmt.Errorf("cannot sign operator's certificate: %w", err)
 	}
-	return certificate.Encode(leaf) + a.between(), nil
+	return certificate.Encode(leaf) + a.intermediates(), nil
 }
 
-// Server makes the certificate of an API server over a key made for it. The chain includes the root, because machines
-// that enrol know only the root's fingerprint.
+// Server generates a key and a certificate for an API server. The chain includes the root, because enrolling machines
+// have only the root's fingerprint.
 func (a *Authority) Server(addresses []net.IP, now time.Time) (*tls.Certificate, error) {
 	key, err := certificate.NewKey()
 	if err != nil {
@@ -202,7 +205,7 @@ func (a *Authority) Server(addresses []net.IP, now time.Time) (*tls.Certificate,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		DNSNames:    []string{serverName, "localhost"},
 		IPAddresses: addresses,
-	}, key.Public(), now, lifeLeaf)
+	}, key.Public(), now, leafLifetime)
 	if err != nil {
 		return nil, fmt.Errorf("cannot sign server certificate: %w", err)
 	}
@@ -217,19 +220,19 @@ func (a *Authority) uri(kind, id string) *url.URL {
 	return &url.URL{Scheme: "roost", Host: a.site, Path: "/" + kind + "/" + id}
 }
 
-// sign signs a certificate; without a chain yet it is the authority's own.
+// sign signs a certificate; it is self-signed if the CA has no chain yet.
 func (a *Authority) sign(
-	template *x509.Certificate, public crypto.PublicKey, now time.Time, life time.Duration,
+	template *x509.Certificate, public crypto.PublicKey, now time.Time, lifetime time.Duration,
 ) (*x509.Certificate, error) {
 	issuer := certificate.Issuer{Key: a.key}
 	if len(a.chain()) > 0 {
 		issuer.Certificate = a.chain()[0]
 	}
-	return issuer.Sign(template, public, now, life)
+	return issuer.Sign(template, public, now, lifetime)
 }
 
-// Service answers a request, PEM, with the certificate of a service that the host offers under its own name and
-// addresses. The API server's name is nobody else's.
+// Service signs a PEM request for a service that a host offers under its own name and addresses. The API server's name
+// is reserved.
 func (a *Authority) Service(request, host string, addresses []net.IP, now time.Time) (chain string, err error) {
 	if host == serverName {
 		return "", fmt.Errorf("cannot sign certificate of a service: the name %s is the API server's", host)
@@ -244,9 +247,9 @@ func (a *Authority) Service(request, host string, addresses []net.IP, now time.T
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		DNSNames:    []string{host},
 		IPAddresses: addresses,
-	}, public, now, a.serviceLife(now))
+	}, public, now, a.serviceLifetime(now))
 	if err != nil {
 		return "", fmt.Errorf("cannot sign certificate of a service: %w", err)
 	}
-	return certificate.Encode(cert) + a.between(), nil
+	return certificate.Encode(cert) + a.intermediates(), nil
 }

@@ -9,22 +9,23 @@ import (
 	"roost/images"
 )
 
-// Caller is who is at the other end of a TLS connection, as far as certificates tell. Whether a node or an operator is
-// still welcome is for the caller's record in the store to say.
+// Caller is the peer of a TLS connection, as identified by its certificate. Its record in the store determines whether
+// a node or operator still has access.
 type Caller struct {
-	// "": no certificate; enrolling: one nobody signed; node; operator; root: who holds the site's root key
+	// Kind is "" without a certificate, enrolling with a self-signed one, node, operator, or root for the holder of
+	// the site's root key.
 	Kind        string
-	ID          string        // host id or operator name
-	Fingerprint images.Digest // of the public key; the connection proves its possession
+	ID          string        // host ID or operator name
+	Fingerprint images.Digest // identifies the public key, whose possession the connection proves
 	Cert        *x509.Certificate
 }
 
-// Identify tells who made the connection, under the given root. A certificate that claims to be of this site but does
-// not verify is treated as no certificate, never as one of an enrolling machine with rights of its own.
+// Identify returns the peer of a connection, verified against root. A certificate that claims to belong to this site
+// but does not verify is treated as no certificate, never as that of an enrolling machine.
 //
-// Dates do not count: a machine may have been off for longer than its certificate lasts, a person away for longer, and
-// the clock here may be wrong. The site has a record of the key of each, which is what lets them in, and they renew
-// when they are back.
+// Validity dates are ignored: a machine may have been off, or an operator away, for longer than their certificate
+// lasts, and the local clock may be wrong. The site's record of the key grants access, and they renew when they
+// return.
 func Identify(state *tls.ConnectionState, root *x509.Certificate) Caller {
 	if state == nil || len(state.PeerCertificates) == 0 {
 		return Caller{}

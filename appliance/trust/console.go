@@ -13,37 +13,37 @@ import (
 	"roost/images"
 )
 
-// The site's own certificate for its console lies in the store with its key, as the secrets of components do. So every
-// controller has it, and so have backups.
+// The console certificate and its key are in the store, like the secrets of components, so every controller and every
+// backup has them.
 
-// CertificateKind is the kind of record that has it.
+// CertificateKind is the record kind of the console certificate.
 const CertificateKind = "certificate"
 
 func certificates() store.Table[api.ConsoleCertificate] {
 	return store.PerHost[api.ConsoleCertificate](CertificateKind)
 }
 
-const ofConsole = "console" // the only one in that table
+const consoleID = "console" // the only ID in that table
 
 func noCertificate() error {
 	return &api.Problem{
 		Kind:   api.NotFound,
 		Detail: "cannot find a certificate for the console: none was installed",
-		Hint:   "roost site certificate install CERTIFICATE KEY gives it one",
+		Hint:   "roost site certificate install CERTIFICATE KEY installs one",
 	}
 }
 
-// public is a certificate as people may see it.
+// public returns a copy of a certificate without its key.
 func public(c *api.ConsoleCertificate) *api.ConsoleCertificate {
 	out := *c
 	out.Key = ""
 	return &out
 }
 
-// ConsoleCertificate returns the site's own certificate for its console, without the key.
+// ConsoleCertificate returns the installed console certificate, without the key.
 func (m *Manager) ConsoleCertificate(ctx context.Context) (out *api.ConsoleCertificate, err error) {
 	err = m.store.View(ctx, func(tx *store.Tx) error {
-		c := certificates().Get(tx, ofConsole)
+		c := certificates().Get(tx, consoleID)
 		if c == nil {
 			return noCertificate()
 		}
@@ -53,7 +53,7 @@ func (m *Manager) ConsoleCertificate(ctx context.Context) (out *api.ConsoleCerti
 	return out, err
 }
 
-// InstallCertificate takes a certificate of the site's own for its console, in the place of one that may be there.
+// InstallCertificate installs a console certificate, replacing any previous one.
 func (m *Manager) InstallCertificate(
 	ctx context.Context,
 	by store.Actor,
@@ -65,7 +65,7 @@ func (m *Manager) InstallCertificate(
 			return api.Invalid.Errorf("cannot install certificate: %v", err)
 		}
 		if pair.Leaf.VerifyHostname(serverName) == nil {
-			return api.Invalid.Errorf("cannot install certificate: it is for %s, by which hosts know the site",
+			return api.Invalid.Errorf("cannot install certificate: it is for %s, which is reserved for hosts",
 				serverName)
 		}
 		c := &api.ConsoleCertificate{
@@ -73,7 +73,7 @@ func (m *Manager) InstallCertificate(
 			Expires: pair.Leaf.NotAfter.UTC(), Fingerprint: images.DigestOf(pair.Leaf.Raw), Installed: tx.Now(),
 			By: by.Name,
 		}
-		certificates().PutAs(tx, ofConsole, c)
+		certificates().PutAs(tx, consoleID, c)
 		tx.Audit(by, "install certificate of console", "site",
 			"for "+strings.Join(c.Names, ", ")+", until "+c.Expires.Format(time.DateOnly))
 		out = public(c)
@@ -82,14 +82,15 @@ func (m *Manager) InstallCertificate(
 	return out, err
 }
 
-// RemoveCertificate has the console show the certificate of the site's authority again. It returns what is gone.
+// RemoveCertificate removes the console certificate and returns it. The console then presents the certificate of the
+// site's CA again.
 func (m *Manager) RemoveCertificate(ctx context.Context, by store.Actor) (out *api.ConsoleCertificate, err error) {
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
-		c := certificates().Get(tx, ofConsole)
+		c := certificates().Get(tx, consoleID)
 		if c == nil {
 			return noCertificate()
 		}
-		certificates().Delete(tx, ofConsole)
+		certificates().Delete(tx, consoleID)
 		tx.Audit(by, "remove certificate of console", "site", "for "+strings.Join(c.Names, ", "))
 		out = public(c)
 		return nil
@@ -97,9 +98,9 @@ func (m *Manager) RemoveCertificate(ctx context.Context, by store.Actor) (out *a
 	return out, err
 }
 
-// OwnCertificate returns what the console shows to those who ask for a name of the site's own; nil if there is none.
-func OwnCertificate(tx *store.Tx) (*tls.Certificate, error) {
-	c := certificates().Get(tx, ofConsole)
+// InstalledCertificate returns the console certificate for TLS handshakes, or nil if none is installed.
+func InstalledCertificate(tx *store.Tx) (*tls.Certificate, error) {
+	c := certificates().Get(tx, consoleID)
 	if c == nil {
 		return nil, nil
 	}
@@ -107,9 +108,10 @@ func OwnCertificate(tx *store.Tx) (*tls.Certificate, error) {
 	return &pair, err
 }
 
-// nameOfConsole returns a DNS name that a browser can ask for; empty if there is none, or only a pattern.
-func nameOfConsole(tx *store.Tx) string {
-	c := certificates().Get(tx, ofConsole)
+// consoleName returns a DNS name of the console certificate, or "" if it has only wildcards, has expired, or is not
+// installed.
+func consoleName(tx *store.Tx) string {
+	c := certificates().Get(tx, consoleID)
 	if c == nil || !tx.Now().Before(c.Expires) {
 		return ""
 	}

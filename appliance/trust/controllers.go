@@ -15,11 +15,11 @@ import (
 	"roost/images"
 )
 
-// authorityRequest is the kind of document with which a machine asks for an authority; see statement.
+// authorityRequest is the document kind of a machine's request for a CA; see statement.
 const authorityRequest = "authority request"
 
-// CheckAuthorityRequest makes sure that the machine whose node key has the fingerprint asks for the authority, and
-// returns the key that is to be certified. Otherwise a site that was taken over could have any key signed.
+// CheckAuthorityRequest verifies that the request comes from the machine with this node key fingerprint, and returns
+// the key to certify. Without this check, a compromised site could have any key signed.
 func CheckAuthorityRequest(r *api.AuthorityRequest, node images.Digest) (crypto.PublicKey, error) {
 	signer, err := certificate.RequestedKey(r.Node)
 	if err != nil {
@@ -35,7 +35,7 @@ func CheckAuthorityRequest(r *api.AuthorityRequest, node images.Digest) (crypto.
 	return certificate.RequestedKey(r.Request)
 }
 
-// Controller answers the request of the machine whose node key has the fingerprint. Only the site's root can.
+// Controller signs the CA request of the machine with this node key fingerprint. Only the root CA can.
 func (a *Authority) Controller(r *api.AuthorityRequest, node images.Digest, now time.Time) (chain string, err error) {
 	public, err := CheckAuthorityRequest(r, node)
 	if err != nil {
@@ -44,8 +44,8 @@ func (a *Authority) Controller(r *api.AuthorityRequest, node images.Digest, now 
 	return a.Intermediate(public, r.Host, now)
 }
 
-// CheckIntermediate makes sure that text, PEM, is what the site's root signs for a controller: an authority over its
-// key and in its name, which can make no other authority.
+// CheckIntermediate verifies that the PEM text is a controller CA signed by the site's root: it has the controller's
+// key and name, and cannot sign further CAs.
 func (a *Authority) CheckIntermediate(text string, public crypto.PublicKey, host string) error {
 	chain, err := certificate.ParseChain([]byte(text))
 	if err != nil || len(chain) != 1 {
@@ -56,17 +56,18 @@ func (a *Authority) CheckIntermediate(text string, public crypto.PublicKey, host
 	}
 	switch c := chain[0]; {
 	case !c.IsCA || c.MaxPathLen != 0 || !c.MaxPathLenZero || c.KeyUsage&x509.KeyUsageCertSign == 0:
-		return errors.New("it is no certificate of a controller's authority")
+		return errors.New("it is not the certificate of a controller's authority")
 	case len(c.URIs) != 1 || c.URIs[0].String() != a.uri("authority", host).String():
 		return errors.New("it names another host")
 	case Fingerprint(c.PublicKey) != Fingerprint(public):
-		return errors.New("it is over another key than the machine asked for; if that has restarted, repeat the command")
+		return errors.New("it is for another key than the machine requested; if the machine has restarted, repeat " +
+			"the command")
 	}
 	return nil
 }
 
-// AddController records where a controller serves the site's API, until [Retire] is called for its host. The one that
-// runs the components' control planes comes first and keeps its URL, because that is where clients look for them.
+// AddController records the API URL of a controller, until [Retire] is called for its host. The controller that runs
+// the components' control planes comes first and keeps its URL, because clients of the components use it.
 func AddController(tx *store.Tx, host, url string) {
 	h := store.Hosts().Get(tx, host)
 	first := h != nil && h.HoldsComponents()

@@ -25,7 +25,7 @@ func (a *Authority) Grant(assignment *api.Assignment) (*api.Grant, error) {
 	return &api.Grant{Document: document, Signature: signed.Signature, Chain: signed.Chain}, nil
 }
 
-// Expect is what a machine knows about the grant it waits for.
+// Expect holds the values that a machine requires in its grant.
 type Expect struct {
 	Root  images.Digest // SHA-256 of the site's root certificate, DER, as the machine shows it on its console
 	Key   images.Digest // fingerprint of the node key
@@ -40,7 +40,7 @@ func Open(grant *api.Grant, expect Expect) (*api.Assignment, error) {
 		return nil, fmt.Errorf("cannot open grant: %w", err)
 	}
 	if assignment.Schema < 1 || assignment.Schema > 3 {
-		return nil, fmt.Errorf("cannot open grant: its schema %d is not known here", assignment.Schema)
+		return nil, fmt.Errorf("cannot open grant: its schema %d is not supported", assignment.Schema)
 	}
 	root, err := pinned(assignment.Root, expect.Root)
 	if err != nil {
@@ -54,7 +54,7 @@ func Open(grant *api.Grant, expect Expect) (*api.Assignment, error) {
 	case assignment.Fingerprint != expect.Key:
 		return nil, fmt.Errorf("cannot open grant: it is for the key %s, not this machine's", assignment.Fingerprint)
 	case assignment.Nonce != expect.Nonce:
-		return nil, errors.New("cannot open grant: it answers another boot of this machine")
+		return nil, errors.New("cannot open grant: it is for another boot of this machine")
 	}
 	if err := checkCertificate(assignment, root, expect.Key); err != nil {
 		return nil, fmt.Errorf("cannot open grant: %w", err)
@@ -62,11 +62,11 @@ func Open(grant *api.Grant, expect Expect) (*api.Assignment, error) {
 	return assignment, nil
 }
 
-// pinned parses the root and holds it against its fingerprint.
+// pinned parses the root certificate and checks its fingerprint.
 func pinned(text string, pin images.Digest) (*x509.Certificate, error) {
 	certs, err := certificate.ParseChain([]byte(text))
 	if err != nil || len(certs) != 1 {
-		return nil, errors.New("it does not show one root certificate")
+		return nil, errors.New("it does not contain exactly one root certificate")
 	}
 	if images.DigestOf(certs[0].Raw) != pin {
 		return nil, errors.New("its root certificate is not the site's")
@@ -74,17 +74,17 @@ func pinned(text string, pin images.Digest) (*x509.Certificate, error) {
 	return certs[0], nil
 }
 
-// checkCertificate makes sure that the certificate in the assignment is over the machine's key and names the host.
+// checkCertificate verifies that the certificate in the assignment has the machine's key and names the host.
 func checkCertificate(assignment *api.Assignment, root *x509.Certificate, key images.Digest) error {
 	chain, err := certificate.ParseChain([]byte(assignment.Certificate))
 	if err != nil || len(chain) == 0 {
-		return errors.New("it holds no certificate for the host")
+		return errors.New("it contains no certificate for the host")
 	}
 	if err := certificate.Verify(chain, []*x509.Certificate{root}, x509.ExtKeyUsageClientAuth, ""); err != nil {
 		return err
 	}
 	if Fingerprint(chain[0].PublicKey) != key {
-		return errors.New("its certificate is over another key")
+		return errors.New("its certificate is for another key")
 	}
 	if len(chain[0].URIs) != 1 || chain[0].URIs[0].Path != "/host/"+assignment.Host ||
 		chain[0].URIs[0].Host != assignment.Site {

@@ -27,7 +27,7 @@ import (
 	"roost/images"
 )
 
-// Key is the key pair of a machine that enrols, in RAM only, with one more for the authority it would need as a
+// Key holds the secrets of an enrolling machine, in RAM only: its node key, the CA key that it would need as a
 // controller, and the nonce of this boot.
 type Key struct {
 	Node      *ecdsa.PrivateKey
@@ -36,7 +36,7 @@ type Key struct {
 	self      tls.Certificate
 }
 
-// Enrol makes the keys of a machine that is not part of a site.
+// Enrol generates the keys of a machine that is not part of a site.
 func Enrol(now time.Time) (*Key, error) {
 	node, err := certificate.NewKey()
 	if err != nil {
@@ -51,7 +51,7 @@ func Enrol(now time.Time) (*Key, error) {
 	key := &Key{Node: node, Authority: authority, Nonce: hex.EncodeToString(nonce)}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: Fingerprint(node.Public()).Hex()},
-		NotBefore: now.Add(-backdate), NotAfter: now.Add(lifeLeaf),
+		NotBefore: now.Add(-backdate), NotAfter: now.Add(leafLifetime),
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, node.Public(), node)
 	if err != nil {
@@ -61,13 +61,13 @@ func Enrol(now time.Time) (*Key, error) {
 	return key, nil
 }
 
-// Fingerprint names the node key.
+// Fingerprint returns the fingerprint of the node key.
 func (k *Key) Fingerprint() images.Digest { return Fingerprint(k.Node.Public()) }
 
 // Certificate is the self-signed certificate that proves possession of the key while enrolling.
 func (k *Key) Certificate() (*tls.Certificate, error) { return &k.self, nil }
 
-// Requests fills in what the keys add to an enrolment.
+// Requests adds the certificate requests, the nonce and the proof to an enrollment.
 func (k *Key) Requests(e *api.Enrolment) (err error) {
 	e.Schema, e.Nonce = 1, k.Nonce
 	if e.Request, err = certificate.Request(k.Node); err != nil {
@@ -80,7 +80,8 @@ func (k *Key) Requests(e *api.Enrolment) (err error) {
 	return err
 }
 
-// Identity is what makes an installed machine the host it is. It lives on the state partition and serves both slots.
+// Identity is the keys and assignment of an installed host. It is stored on the state partition and shared by both
+// slots.
 type Identity struct {
 	Assignment *api.Assignment
 	Node       *ecdsa.PrivateKey
@@ -90,7 +91,7 @@ type Identity struct {
 	mu sync.Mutex // guards Chain once the identity is in use
 }
 
-// Dir is the directory of an identity, as package durable keeps one; its files are for root only.
+// Dir is the directory of an identity, as implemented by package durable. Only root can read its files.
 type Dir interface {
 	Read(name string) ([]byte, error)
 	Write(name string, b []byte) error
@@ -104,7 +105,7 @@ const (
 	fileCA         = "ca.crt"
 	fileCAKey      = "authority.key"
 	fileMachine    = "machine-id"
-	fileHostname   = "hostname" // with machine-id, what the initrd puts in place before systemd reads it
+	fileHostname   = "hostname" // the initrd installs it and machine-id before systemd starts
 	fileAssignment = "assignment.json"
 	fileSSH        = "ssh_host_ed25519_key"
 )
@@ -174,7 +175,7 @@ func LoadIdentity(dir Dir) (*Identity, error) {
 		return nil, fmt.Errorf("cannot load identity: %w", err)
 	}
 	if strings.TrimSpace(string(host)) != id.Assignment.Host {
-		return nil, fmt.Errorf("cannot load identity: host-id says %q, the assignment %q", host, id.Assignment.Host)
+		return nil, fmt.Errorf("cannot load identity: host-id is %q, the assignment has %q", host, id.Assignment.Host)
 	}
 	chain, err := dir.Read(fileNodeCert)
 	if err != nil {
@@ -206,17 +207,17 @@ func (id *Identity) Certificate() (*tls.Certificate, error) {
 	return out, nil
 }
 
-// Request makes a certificate request for renewal over the same key.
+// Request returns a certificate request for a renewal with the same key.
 func (id *Identity) Request() (string, error) { return certificate.Request(id.Node) }
 
 // Renew checks a renewed chain and stores it.
 func (id *Identity) Renew(dir Dir, chain string) error {
 	certs, err := certificate.ParseChain([]byte(chain))
 	if err != nil || len(certs) == 0 {
-		return errors.New("cannot renew certificate: the answer holds none")
+		return errors.New("cannot renew certificate: the response contains none")
 	}
 	if Fingerprint(certs[0].PublicKey) != Fingerprint(id.Node.Public()) {
-		return errors.New("cannot renew certificate: the answer is over another key")
+		return errors.New("cannot renew certificate: the response is for another key")
 	}
 	if err := dir.Write(fileNodeCert, []byte(chain)); err != nil {
 		return fmt.Errorf("cannot renew certificate: %w", err)
@@ -263,7 +264,7 @@ func readKey(dir Dir, name string) (*ecdsa.PrivateKey, error) {
 	return ParseKey(b)
 }
 
-// ParseKey reads a PEM private key as made by [NewKey].
+// ParseKey parses a PEM private key as written by [EncodeKey].
 func ParseKey(text []byte) (*ecdsa.PrivateKey, error) {
 	block, _ := pem.Decode(text)
 	if block == nil {
@@ -280,21 +281,21 @@ func ParseKey(text []byte) (*ecdsa.PrivateKey, error) {
 	return private, nil
 }
 
-// ParseRootKey reads the root key of a site. Its error is for people who named the wrong file.
+// ParseRootKey parses the root key of a site. Its error helps a user who named the wrong file.
 func ParseRootKey(text []byte) (*ecdsa.PrivateKey, error) {
 	key, err := ParseKey(text)
 	if err == nil {
 		return key, nil
 	}
-	what := "it is not a root key"
+	reason := "it is not a root key"
 	_, _, _, _, notPublic := ssh.ParseAuthorizedKey(text)
 	if notPublic == nil || strings.Contains(string(text), "OPENSSH PRIVATE KEY") {
-		what = "it is an SSH key, not a root key"
+		reason = "it is an SSH key, not a root key"
 	}
-	return nil, errors.New(what + "; use the root.key that roost site init made")
+	return nil, errors.New(reason + "; use the root.key that roost site init made")
 }
 
-// sshKey makes the host key of the machine's ssh server in OpenSSH's form.
+// sshKey generates the host key of the machine's SSH server in OpenSSH format.
 func sshKey(comment string) (private, public []byte, err error) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {

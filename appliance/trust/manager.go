@@ -8,18 +8,18 @@ import (
 	"roost/appliance/store"
 )
 
-// Manager keeps the site's operators, and renews the certificates of operators and hosts.
+// Manager manages the site's operators and sessions, and renews the certificates of operators and hosts.
 type Manager struct {
 	store     *store.Store
 	authority *Authority
 }
 
-// New makes a manager of the site that s records. It signs with authority.
+// New returns a manager of the site in s that signs with authority.
 func New(s *store.Store, authority *Authority) *Manager {
 	return &Manager{store: s, authority: authority}
 }
 
-// Renew signs a new certificate for a host, over the key that it has.
+// Renew signs a new certificate for a host's existing key.
 func (m *Manager) Renew(ctx context.Context, host string, request string) (chain string, err error) {
 	public, err := certificate.RequestedKey(request)
 	if err != nil {
@@ -28,7 +28,7 @@ func (m *Manager) Renew(ctx context.Context, host string, request string) (chain
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
 		h := store.Hosts().Get(tx, host)
 		if h == nil || h.Fingerprint != Fingerprint(public) {
-			return api.Denied.Errorf("cannot renew certificate: the request is over another key than the host's")
+			return api.Denied.Errorf("cannot renew certificate: the request is for another key than the host's")
 		}
 		chain, err = m.authority.Node(public, h.ID, h.Personality, tx.Now())
 		if err != nil {

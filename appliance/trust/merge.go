@@ -10,9 +10,9 @@ import (
 	"roost/images"
 )
 
-// Merge carries revocations from the site's current store into a restored one, so that nobody has more access after the
-// restore than before. It also keeps the controllers' authorities and URLs, and the console's certificate. by restores
-// the site and keeps their role, which leaves the site an admin.
+// Merge carries revocations from the site's current store into a restored one, so that no operator has more access
+// after the restore than before. It also keeps the controllers' CAs and URLs, and the console certificate. The
+// operator by, who restores the site, keeps their role, so that the site still has an admin.
 func Merge(tx, current *store.Tx, by store.Actor) (changes []api.RestoreChange) {
 	backup, now := store.Sites().Get(tx, "site"), store.Sites().Get(current, "site")
 	if backup == nil || now == nil {
@@ -34,8 +34,8 @@ func Merge(tx, current *store.Tx, by store.Actor) (changes []api.RestoreChange) 
 		}
 		authorityCertificates().Copy(tx, current, a.Fingerprint.Hex())
 	}
-	if !reflect.DeepEqual(certificates().Get(tx, ofConsole), certificates().Get(current, ofConsole)) {
-		certificates().Copy(tx, current, ofConsole) // the former one's key may be why it was replaced
+	if !reflect.DeepEqual(certificates().Get(tx, consoleID), certificates().Get(current, consoleID)) {
+		certificates().Copy(tx, current, consoleID) // it may have been replaced because its key leaked
 		changes = append(changes, api.RestoreChange{
 			Kind: "site", Name: now.Name, Action: api.RestoreKeeps, Detail: "certificate of the console",
 		})

@@ -20,21 +20,21 @@ import (
 	"roost/images"
 )
 
-// keyPrefix begins a public key in one word, which is what people send each other.
+// keyPrefix starts the one-word form of a public key, which users exchange.
 const keyPrefix = "roost-key-"
 
-// ShowKey writes a public key as one word of 54 letters: the prefix, and the compressed point (SEC 1, 2.3.3) in
+// ShowKey formats a public key as one word of 54 characters: the prefix, and the compressed point (SEC 1, 2.3.3) in
 // base64url.
 func ShowKey(key *ecdsa.PublicKey) string {
 	point, err := key.Bytes() // 4, x, y
 	if err != nil {
-		panic(err) // of a key that came from no parser and no generator
+		panic(err) // impossible for a parsed or generated key
 	}
 	x, y := point[1:1+len(point)/2], point[1+len(point)/2:]
 	return keyPrefix + base64.RawURLEncoding.EncodeToString(append([]byte{2 + y[len(y)-1]&1}, x...))
 }
 
-// ReadKey reads what [ShowKey] wrote.
+// ReadKey parses the output of [ShowKey].
 func ReadKey(text string) (*ecdsa.PublicKey, error) {
 	digits, ok := strings.CutPrefix(strings.TrimSpace(text), keyPrefix)
 	point, err := base64.RawURLEncoding.Strict().DecodeString(digits)
@@ -43,26 +43,26 @@ func ReadKey(text string) (*ecdsa.PublicKey, error) {
 	}
 	x, y := elliptic.UnmarshalCompressed(elliptic.P256(), point)
 	if x == nil {
-		return nil, fmt.Errorf("cannot read key %q: it is cut short or misspelt", text)
+		return nil, fmt.Errorf("cannot read key %q: it is truncated or mistyped", text)
 	}
-	whole := append([]byte{4}, x.FillBytes(make([]byte, 32))...)
-	return ecdsa.ParseUncompressedPublicKey(elliptic.P256(), append(whole, y.FillBytes(make([]byte, 32))...))
+	uncompressed := append([]byte{4}, x.FillBytes(make([]byte, 32))...)
+	return ecdsa.ParseUncompressedPublicKey(elliptic.P256(), append(uncompressed, y.FillBytes(make([]byte, 32))...))
 }
 
-// OperatorOf returns name and role of the operator with a key, by the site's record; none for a stranger.
+// OperatorOf returns the name and role of the operator with a key, or false if the site record has none.
 func OperatorOf(site *api.Site, key images.Digest) (name, role string, ok bool) {
 	if site == nil {
 		return "", "", false
 	}
 	text := site.Operators[key]
-	i := strings.LastIndex(text, " ") // a name may have more of them
+	i := strings.LastIndex(text, " ") // a name may contain spaces
 	if i < 0 {
 		return "", "", false
 	}
 	return text[:i], text[i+1:], true
 }
 
-// Operators lists who may use the API, by name.
+// Operators lists the operators, sorted by name.
 func (m *Manager) Operators(ctx context.Context) (*api.List[*api.Operator], error) {
 	out := &api.List[*api.Operator]{Items: []*api.Operator{}}
 	err := m.store.View(ctx, func(tx *store.Tx) error {
@@ -82,7 +82,7 @@ func (m *Manager) Operators(ctx context.Context) (*api.List[*api.Operator], erro
 	return out, err
 }
 
-// operatorRecord joins what the site's record and the operator's own say.
+// operatorRecord merges the site record's entry with the operator's own record.
 func operatorRecord(tx *store.Tx, site *api.Site, key images.Digest) *api.Operator {
 	out := store.Operators().Get(tx, key.Hex())
 	if out == nil {
@@ -92,16 +92,16 @@ func operatorRecord(tx *store.Tx, site *api.Site, key images.Digest) *api.Operat
 	return out
 }
 
-// operatorName leaves the length to its user: with a counted repetition of these classes, compiling it takes 2.5 MB
-// at every start of the program.
+// operatorName does not check the length: a counted repetition of these classes would allocate 2.5 MB at every program
+// start.
 var operatorName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@+-]*$`)
 
-// SetOperator adds the operator with a key, or gives one that is there another name or role. Of want, Name, Role, Key
-// and Replace are read. The answer has a certificate where the key was given.
+// SetOperator adds the operator with a key, or changes the name or role of an existing one. Only Name, Role, Key and
+// Replace of want are used. The result has a certificate if Key is set.
 func (m *Manager) SetOperator(
 	ctx context.Context, by store.Actor, key images.Digest, want *api.Operator,
 ) (out *api.Operator, err error) {
-	public, err := wantedOperator(key, want)
+	public, err := validateOperator(key, want)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func (m *Manager) SetOperator(
 		if !known && public == nil {
 			return api.Invalid.Errorf("cannot add operator %s: the request has no key", want.Name)
 		}
-		if err := m.clearName(tx, site, by, key, want); err != nil {
+		if err := m.claimName(tx, site, by, key, want); err != nil {
 			return err
 		}
 		action := "change operator"
@@ -147,8 +147,8 @@ func (m *Manager) SetOperator(
 	return out, err
 }
 
-// wantedOperator checks a request by itself and returns its key, if it has one.
-func wantedOperator(key images.Digest, want *api.Operator) (crypto.PublicKey, error) {
+// validateOperator validates a request independently of the site, and returns its key, if it has one.
+func validateOperator(key images.Digest, want *api.Operator) (crypto.PublicKey, error) {
 	if !operatorName.MatchString(want.Name) || utf8.RuneCountInString(want.Name) > 64 {
 		return nil, api.Invalid.Errorf(
 			"cannot use name %q for an operator: want letters, digits and . _ @ + -, at most 64",
@@ -170,14 +170,14 @@ func wantedOperator(key images.Digest, want *api.Operator) (crypto.PublicKey, er
 		return nil, api.Invalid.Errorf("cannot add operator %s: %v", want.Name, err)
 	}
 	if Fingerprint(public) != key {
-		return nil, api.Invalid.Errorf("cannot add operator %s: the key in the request does not match the fingerprint in its path", want.Name)
+		return nil, api.Invalid.Errorf("cannot add operator %s: the key in the request does not match the "+
+			"fingerprint in its path", want.Name)
 	}
 	return public, nil
 }
 
-// clearName makes sure that no other key has the name, so that the audit record and those who remove somebody mean one
-// person.
-func (m *Manager) clearName(tx *store.Tx, site *api.Site, by store.Actor, key images.Digest, want *api.Operator) error {
+// claimName ensures that no other key has the name, so that a name in the audit log or in a removal is unambiguous.
+func (m *Manager) claimName(tx *store.Tx, site *api.Site, by store.Actor, key images.Digest, want *api.Operator) error {
 	for other := range site.Operators {
 		name, role, _ := OperatorOf(site, other)
 		if other == key || name != want.Name {
@@ -187,7 +187,7 @@ func (m *Manager) clearName(tx *store.Tx, site *api.Site, by store.Actor, key im
 			return &api.Problem{
 				Kind:   api.Conflict,
 				Detail: fmt.Sprintf("cannot add operator %s: an operator with another key has this name", name),
-				Hint:   "--replace puts the new key in the place of the old one, which is refused from then on; a second computer is best added under a name of its own",
+				Hint:   "--replace revokes the old key and adds the new one; add a second computer under its own name",
 			}
 		}
 		delete(site.Operators, other)
@@ -197,13 +197,13 @@ func (m *Manager) clearName(tx *store.Tx, site *api.Site, by store.Actor, key im
 			by,
 			"remove operator",
 			"operator/"+name,
-			fmt.Sprintf("role %s, key %s; another key takes its place", role, Show(other)),
+			fmt.Sprintf("role %s, key %s; replaced by another key", role, Show(other)),
 		)
 	}
 	return nil
 }
 
-// hasAdmin refuses a site that nobody could change any more.
+// hasAdmin returns an error if the site has no admin.
 func hasAdmin(site *api.Site) error {
 	for key := range site.Operators {
 		if _, role, _ := OperatorOf(site, key); role == "admin" {
@@ -213,18 +213,18 @@ func hasAdmin(site *api.Site) error {
 	return errors.New("the site would have no admin left; add another one first")
 }
 
-// certify signs a certificate for an operator and notes its end.
+// certify signs a certificate for an operator and records its expiry.
 func (m *Manager) certify(o *api.Operator, public crypto.PublicKey, now time.Time) (string, error) {
 	chain, err := m.authority.Operator(public, o.Name, now)
 	if err != nil {
 		return "", err
 	}
-	o.Expires = now.Add(lifeOperator)
+	o.Expires = now.Add(operatorLifetime)
 	return chain, nil
 }
 
-// RemoveOperator refuses a key from now on. It returns what was known of its holder: their credentials for components
-// have ends of their own.
+// RemoveOperator revokes a key. It returns the operator's record, because their component credentials stay valid until
+// they expire.
 func (m *Manager) RemoveOperator(
 	ctx context.Context, by store.Actor, key images.Digest,
 ) (out *api.Operator, err error) {
@@ -235,7 +235,7 @@ func (m *Manager) RemoveOperator(
 			return &api.Problem{
 				Kind:   api.NotFound,
 				Detail: fmt.Sprintf("cannot remove operator: no operator has the key %s", key),
-				Hint:   "roost operator list shows who there is",
+				Hint:   "roost operator list shows all operators",
 			}
 		}
 		out = operatorRecord(tx, site, key)
@@ -252,7 +252,7 @@ func (m *Manager) RemoveOperator(
 	return out, err
 }
 
-// RenewOperator signs a new certificate for an operator over the key that they have.
+// RenewOperator signs a new certificate for an operator's existing key.
 func (m *Manager) RenewOperator(
 	ctx context.Context, by store.Actor, public crypto.PublicKey,
 ) (chain string, err error) {
@@ -273,13 +273,13 @@ func (m *Manager) RenewOperator(
 	return chain, err
 }
 
-// Issued notes what an operator got to use a component with, for the day on which they leave. Only the longest lasting
-// is kept.
-func (m *Manager) Issued(ctx context.Context, key images.Digest, c api.Credential) error {
+// RecordCredential records that an operator was issued credentials for a component, so that their removal can report
+// them. Only the latest per component is kept.
+func (m *Manager) RecordCredential(ctx context.Context, key images.Digest, c api.Credential) error {
 	_, err := m.store.Update(ctx, func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
 		if _, _, ok := OperatorOf(site, key); !ok {
-			return nil // removed a moment ago; the audit record has it
+			return nil // removed concurrently; the audit log has the request
 		}
 		o := operatorRecord(tx, site, key)
 		c.Issued = tx.Now()

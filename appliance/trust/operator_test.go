@@ -145,7 +145,7 @@ func TestWhatStaysValid(t *testing.T) {
 		{Component: "kubernetes", Expires: epoch}, {Component: "ceph"},
 		{Component: "kubernetes", Expires: epoch.Add(time.Hour)},
 	} {
-		if err := d.manager.Issued(t.Context(), bob.Fingerprint, c); err != nil {
+		if err := d.manager.RecordCredential(t.Context(), bob.Fingerprint, c); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -158,7 +158,7 @@ func TestWhatStaysValid(t *testing.T) {
 		!held[1].Expires.Equal(epoch.Add(time.Hour)) {
 		t.Errorf("he still has %+v", held)
 	}
-	if err := d.manager.Issued(t.Context(), bob.Fingerprint, api.Credential{Component: "ceph"}); err != nil {
+	if err := d.manager.RecordCredential(t.Context(), bob.Fingerprint, api.Credential{Component: "ceph"}); err != nil {
 		t.Error(err)
 	}
 	if all, err := d.manager.Operators(t.Context()); err != nil || len(all.Items) != 1 {

@@ -16,12 +16,12 @@ import (
 	"roost/images"
 )
 
-// AuthorityCertificateKind is the kind of record that holds the current certificate of a controller's authority. The
-// root key renews it over the same key, so everything that the authority has signed stays valid.
+// AuthorityCertificateKind is the record kind of the current certificate of a controller's CA. The root key renews it
+// for the same key, so everything that the CA has signed stays valid.
 const AuthorityCertificateKind = "authority-certificate"
 
-// authorityCertificates are kept by the digits of their keys' fingerprints. They are separate from [authorities], which
-// earlier releases rewrite.
+// authorityCertificates is keyed by the hexadecimal key fingerprint. It is separate from [authorities], which earlier
+// releases rewrite.
 func authorityCertificates() store.Table[authorityCertificate] {
 	return store.PerHost[authorityCertificate](AuthorityCertificateKind)
 }
@@ -32,7 +32,7 @@ type authorityCertificate struct {
 	Expires     time.Time `json:"expires"`
 }
 
-// Authorities lists the authorities of the site's controllers, by name.
+// Authorities lists the CAs of the site's controllers, sorted by name.
 func (m *Manager) Authorities(ctx context.Context) (*api.List[*api.ControllerAuthority], error) {
 	out := &api.List[*api.ControllerAuthority]{Items: []*api.ControllerAuthority{}}
 	err := m.store.View(ctx, func(tx *store.Tx) error {
@@ -101,7 +101,7 @@ func (m *Manager) putAuthority(tx *store.Tx, a *authorityRecord, text string) (*
 	return cert, err
 }
 
-// intermediate parses the certificate of a host's authority, and verifies that the root has signed it over a key.
+// intermediate parses the certificate of a host's CA, and verifies that the root has signed it for a key.
 func (a *Authority) intermediate(text, host string, key images.Digest) (*x509.Certificate, error) {
 	chain, err := certificate.ParseChain([]byte(text))
 	if err != nil || len(chain) != 1 {
@@ -118,7 +118,7 @@ func (a *Authority) intermediate(text, host string, key images.Digest) (*x509.Ce
 func (a *Authority) Resign(old *api.ControllerAuthority, now time.Time) (string, error) {
 	cert, err := a.intermediate(old.Certificate, old.Host, old.Fingerprint)
 	if err != nil {
-		return "", fmt.Errorf("cannot renew authority of %s: its present certificate: %w", old.Name, err)
+		return "", fmt.Errorf("cannot renew authority of %s: its current certificate: %w", old.Name, err)
 	}
 	return a.Intermediate(cert.PublicKey, old.Host, now)
 }
@@ -158,7 +158,7 @@ func (m *Manager) LoadAuthority(ctx context.Context) error {
 	a := m.authority
 	return m.store.Recall(ctx, func(tx *store.Tx) error {
 		stored := authorityCertificates().Get(tx, a.Fingerprint().Hex())
-		if stored == nil || a.IsRoot() || stored.Certificate == a.between() {
+		if stored == nil || a.IsRoot() || stored.Certificate == a.intermediates() {
 			return nil
 		}
 		cert, err := a.intermediate(stored.Certificate, a.Host(), a.Fingerprint())
@@ -170,8 +170,8 @@ func (m *Manager) LoadAuthority(ctx context.Context) error {
 	})
 }
 
-// serviceLife returns the lifetime of a service's certificate. It ends with the authority's, so that the service gets
-// the renewed chain in time; but it lasts some days, or it would be renewed without pause.
-func (a *Authority) serviceLife(now time.Time) time.Duration {
-	return min(lifeLeaf, max(a.chain()[0].NotAfter.Sub(now), 3*24*time.Hour))
+// serviceLifetime returns the lifetime of a service's certificate. It ends with the CA's, so that the service gets the
+// renewed chain in time; but it is at least three days, to avoid continuous renewal.
+func (a *Authority) serviceLifetime(now time.Time) time.Duration {
+	return min(leafLifetime, max(a.chain()[0].NotAfter.Sub(now), 3*24*time.Hour))
 }

@@ -9,23 +9,23 @@ import (
 	"roost/images"
 )
 
-// authorityRecord is what a site knows of the authority that a controller has or had.
+// authorityRecord is the site's record of a current or former controller CA.
 type authorityRecord struct {
 	Schema      int           `json:"schema"` // 1
 	Fingerprint images.Digest `json:"fingerprint"`
-	Host        string        `json:"host"`          // id; empty: not known here
-	URL         string        `json:"url,omitempty"` // of that host's API; empty: not known here
+	Host        string        `json:"host"`          // host ID; empty: unknown
+	URL         string        `json:"url,omitempty"` // API URL of the host; empty: unknown
 	Retired     time.Time     `json:"retired,omitzero"`
 }
 
-// authorities are kept by the digits of their fingerprints. They are not part of the site's record: a release that
-// does not know of them would lose them when it writes that.
+// authorities is keyed by the hexadecimal fingerprint. It is not part of the site record, because an earlier release
+// would drop it when rewriting that.
 func authorities() store.Table[authorityRecord] { return store.PerHost[authorityRecord]("authority") }
 
-// Fingerprint names the key of the authority.
+// Fingerprint returns the fingerprint of the CA's key.
 func (a *Authority) Fingerprint() images.Digest { return Fingerprint(a.chain()[0].PublicKey) }
 
-// Host returns the id of the controller whose authority it is; empty for the root.
+// Host returns the ID of the CA's controller, or "" for the root.
 func (a *Authority) Host() string {
 	if len(a.chain()[0].URIs) == 0 {
 		return ""
@@ -33,9 +33,8 @@ func (a *Authority) Host() string {
 	return strings.TrimPrefix(a.chain()[0].URIs[0].Path, "/authority/")
 }
 
-// Retired lists the authorities of controllers that left the site or were installed anew, by fingerprint. Their disks
-// still hold a key that the root vouched for: whoever is told of them believes no controller that shows one. None ever
-// comes back.
+// Retired lists the CA fingerprints of controllers that left the site or were reinstalled. Their disks still contain a
+// key that the root has signed, so clients reject any controller that presents one. Retirement is permanent.
 func Retired(tx *store.Tx) (out []images.Digest) {
 	for _, a := range authorities().List(tx) {
 		if !a.Retired.IsZero() {
@@ -45,8 +44,8 @@ func Retired(tx *store.Tx) (out []images.Digest) {
 	return out
 }
 
-// Appoint records the authority of a controller. One that the host had before is retired, and so are those that are
-// given. An authority that is retired itself changes nothing.
+// RegisterAuthority records the CA of a controller. It retires the host's previous CA and the given ones. It does
+// nothing if the CA itself is retired.
 func Appoint(tx *store.Tx, host string, authority images.Digest, retired []images.Digest) {
 	if slices.Contains(Retired(tx), authority) {
 		return
@@ -78,7 +77,7 @@ func retire(tx *store.Tx, a *authorityRecord) {
 		"of host "+a.Host)
 }
 
-// Retire ends the authority of a host that leaves the site. The URL of its API leaves the site's record.
+// Retire retires the CA of a host that leaves the site, and removes its API URL from the site record.
 func Retire(tx *store.Tx, host string) {
 	for _, a := range authorities().List(tx) {
 		if a.Host == host {
@@ -88,8 +87,8 @@ func Retire(tx *store.Tx, host string) {
 	}
 }
 
-// Succeed records the authority that a seed makes for a first controller, and returns those that it made before: a
-// site has one first controller, so whoever had them is that no longer.
+// ReplaceAuthorities records the CA that a seed signs for a first controller, and retires and returns those that it
+// signed before, because a site has only one first controller.
 func Succeed(tx *store.Tx, host string, authority images.Digest) (former []images.Digest) {
 	for _, a := range authorities().List(tx) {
 		if a.Fingerprint != authority {

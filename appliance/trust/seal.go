@@ -8,15 +8,15 @@ import (
 	"fmt"
 )
 
-// Seal encrypts a short secret (RFC 9180) for the holder of a key: a host, or who has the site's root key. The purpose
-// keeps what is sealed for one from being opened for another.
+// Seal encrypts a short secret (RFC 9180) for the holder of a key: a host, or the owner of the site's root key. The
+// purpose provides domain separation.
 //
-// The keys of a site sign, too. Using one key on P-256 for both is sound (Degabriele and others, "On the Joint Security
-// of Encryption and Signature in EMV", 2012).
+// The keys of a site are also used for signing. Using one P-256 key for both is sound (Degabriele et al., "On the
+// Joint Security of Encryption and Signature in EMV", 2012).
 func Seal(purpose string, secret []byte, to crypto.PublicKey) ([]byte, error) {
 	public, ok := to.(*ecdsa.PublicKey)
 	if !ok {
-		return nil, errors.New("cannot seal a secret: the key of its receiver is not an ECDSA key")
+		return nil, errors.New("cannot seal a secret: the key of its recipient is not an ECDSA key")
 	}
 	point, err := public.ECDH()
 	if err != nil {
@@ -33,7 +33,7 @@ func Seal(purpose string, secret []byte, to crypto.PublicKey) ([]byte, error) {
 	return sealed, nil
 }
 
-// Unseal opens what [Seal] made for this key.
+// Unseal decrypts what [Seal] encrypted for this key.
 func Unseal(purpose string, sealed []byte, own *ecdsa.PrivateKey) ([]byte, error) {
 	scalar, err := own.ECDH()
 	if err != nil {

@@ -13,40 +13,40 @@ import (
 	"roost/appliance/certificate"
 )
 
-// fileServer holds the certificate of an API server and its key: together, so that they always fit.
+// fileServer contains both the certificate and the key of an API server, so that they always match.
 const fileServer = "server.pem"
 
-// KeptServer is [Authority.Server] for programs that restart. It returns the certificate that dir keeps for as long as
-// that serves, for people told their browsers to accept this one. Else it makes a new one and keeps that. A new
-// certificate that cannot be kept comes with an error, and serves all the same.
-func (a *Authority) KeptServer(dir Dir, addresses []net.IP, now time.Time) (*tls.Certificate, error) {
-	kept, err := dir.Read(fileServer)
+// PersistentServer is like [Authority.Server], but reuses the certificate in dir while it is current, because users
+// have configured their browsers to accept it. Otherwise it issues and stores a new one. If storing fails, it returns
+// the usable certificate together with an error.
+func (a *Authority) PersistentServer(dir Dir, addresses []net.IP, now time.Time) (*tls.Certificate, error) {
+	stored, err := dir.Read(fileServer)
 	if err == nil {
-		if out, err := tls.X509KeyPair(kept, kept); err == nil && a.Serves(&out, addresses, now) {
+		if out, err := tls.X509KeyPair(stored, stored); err == nil && a.IsCurrent(&out, addresses, now) {
 			return &out, nil
 		}
 	}
-	out, makes := a.Server(addresses, now)
-	if makes != nil {
-		return nil, makes
+	out, issueErr := a.Server(addresses, now)
+	if issueErr != nil {
+		return nil, issueErr
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return out, fmt.Errorf("cannot read the server's certificate: %w", err)
 	}
-	text, err := EncodeKey(out.PrivateKey.(*ecdsa.PrivateKey)) // as Server made it
+	text, err := EncodeKey(out.PrivateKey.(*ecdsa.PrivateKey)) // Server generates ECDSA keys
 	if err == nil {
 		text = append(text, certificate.Encode(out.Leaf)+certificate.Encode(a.chain()...)...)
 		err = dir.Write(fileServer, text)
 	}
 	if err != nil {
-		return out, fmt.Errorf("cannot keep the server's certificate: %w", err)
+		return out, fmt.Errorf("cannot store the server's certificate: %w", err)
 	}
 	return out, nil
 }
 
-// Serves reports whether a server's certificate is of this authority, is for all of the addresses and needs no renewal.
-// It may name more: a controller holds some of its addresses only at times.
-func (a *Authority) Serves(server *tls.Certificate, addresses []net.IP, now time.Time) bool {
+// IsCurrent reports whether a server certificate was issued by this CA, covers all of the addresses and needs no
+// renewal. It may cover more, because a controller holds its virtual IPs only while it is active.
+func (a *Authority) IsCurrent(server *tls.Certificate, addresses []net.IP, now time.Time) bool {
 	if server == nil || len(server.Certificate) != 1+len(a.chain()) {
 		return false
 	}

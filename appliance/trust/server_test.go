@@ -45,7 +45,7 @@ func TestKeptServer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := &memory{files: map[string][]byte{}, left: -1}
-			before, err := own.KeptServer(dir, []net.IP{first, second}, epoch)
+			before, err := own.PersistentServer(dir, []net.IP{first, second}, epoch)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -53,7 +53,7 @@ func TestKeptServer(t *testing.T) {
 				dir.files["server.pem"] = dir.files["server.pem"][:300]
 			}
 			for range 2 { // what is made is kept
-				after, err := test.by.KeptServer(dir, test.addresses, epoch.Add(test.later))
+				after, err := test.by.PersistentServer(dir, test.addresses, epoch.Add(test.later))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -76,8 +76,8 @@ func TestServerWithoutDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, err := root.KeptServer(fullDisk{}, nil, epoch)
-	if !errors.Is(err, errFull) || server == nil || !root.Serves(server, nil, epoch) {
+	server, err := root.PersistentServer(fullDisk{}, nil, epoch)
+	if !errors.Is(err, errFull) || server == nil || !root.IsCurrent(server, nil, epoch) {
 		t.Errorf("%v, %v", server, err)
 	}
 }

@@ -12,13 +12,13 @@ import (
 	"roost/appliance/certificate"
 )
 
-// Signature says that an authority of a site vouches for a document.
+// Signature is the signature of a site's CA on a document.
 type Signature struct {
 	Signature []byte `json:"signature"` // ASN.1 ECDSA over SHA-256 of the kind and the document
 	Chain     string `json:"chain"`     // PEM: the signing CA first, up to but without the root
 }
 
-// statement is what is signed. The kind keeps a signature on one document from being one on any other.
+// statement returns the digest to sign. The kind provides domain separation between types of document.
 func statement(kind string, document []byte) []byte {
 	digest := sha256.Sum256(append([]byte("roost "+kind+" v1\n"), document...))
 	return digest[:]
@@ -30,11 +30,11 @@ func (a *Authority) Sign(kind string, document []byte) (*Signature, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot sign %s: %w", kind, err)
 	}
-	return &Signature{Signature: signature, Chain: a.between()}, nil
+	return &Signature{Signature: signature, Chain: a.intermediates()}, nil
 }
 
-// Verify checks the signature under root, whatever the dates: the clock here may be wrong, and so may have been that of
-// the authority.
+// Verify checks the signature against root. It ignores validity dates, because the local clock or the CA's may be
+// wrong.
 func (s *Signature) Verify(kind string, document []byte, root *x509.Certificate) error {
 	signer, err := s.signer(root)
 	if err != nil {

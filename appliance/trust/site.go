@@ -74,13 +74,13 @@ func (s *Selector) Matches(h *api.Host) bool {
 	if s.MAC == "" && s.Serial == "" && s.Fingerprint == "" {
 		return s.Any
 	}
-	mac, _ := net.ParseMAC(s.MAC) // valid, or not given
+	mac, _ := net.ParseMAC(s.MAC) // validated, or empty
 	return (s.MAC == "" || slices.Contains(h.MACs, mac.String())) &&
 		(s.Serial == "" || s.Serial == h.Serial) &&
 		(s.Fingerprint == "" || s.Fingerprint == h.Fingerprint)
 }
 
-// ParseSite reads site.yaml. Unknown fields are errors, so that a misspelt selector does not select anything.
+// ParseSite parses site.yaml. Unknown fields are errors, so that a misspelled selector does not match every machine.
 func ParseSite(text []byte) (*SiteFile, error) {
 	out := &SiteFile{}
 	if err := document.Read(text, out); err != nil {
@@ -90,7 +90,7 @@ func ParseSite(text []byte) (*SiteFile, error) {
 	return out, out.validate()
 }
 
-// trimKeys takes off SSH keys what stands around them in a file, such as the carriage return of Windows.
+// trimKeys removes white space around SSH keys, such as the carriage return of Windows.
 func (f *SiteFile) trimKeys() {
 	for i, key := range f.Config.AuthorizedKeys {
 		f.Config.AuthorizedKeys[i] = strings.TrimSpace(key)
@@ -104,8 +104,7 @@ func (f *SiteFile) checkName() error {
 	return nil
 }
 
-// checkAddresses refuses the addresses of a network itself and of its broadcasts, which no machine can have (RFC 3021
-// has none of them in a /31).
+// checkAddresses refuses network and broadcast addresses, which no machine can have. A /31 has neither (RFC 3021).
 func (f *SiteFile) checkAddresses() error {
 	for _, i := range f.Config.Interfaces {
 		for _, text := range i.Addresses {
@@ -115,15 +114,9 @@ func (f *SiteFile) checkAddresses() error {
 			}
 			four := p.Addr().As4()
 			host := binary.BigEndian.Uint32(four[:]) & (1<<(32-p.Bits()) - 1)
-			if what := map[uint32]string{
-				0: "the network itself", 1<<(32-p.Bits()) - 1: "its broadcasts",
-			}[host]; what != "" {
-				return fmt.Errorf(
-					"cannot use address %s: in %s it stands for %s; give the machine another one",
-					p.Addr(),
-					p.Masked(),
-					what,
-				)
+			if kind := map[uint32]string{0: "network", 1<<(32-p.Bits()) - 1: "broadcast"}[host]; kind != "" {
+				return fmt.Errorf("cannot use address %s: it is the %s address of %s; give the machine another one",
+					p.Addr(), kind, p.Masked())
 			}
 		}
 	}
@@ -158,16 +151,12 @@ func (f *SiteFile) validate() error {
 	if k := f.Config.Kubernetes; k != nil {
 		for _, r := range k.Registries {
 			if r.Username != "" {
-				return fmt.Errorf(
-					"cannot use site file of %s: everybody may read it; give %s its username and password with roost host config, "+
-						"once the first controller runs",
-					f.Name,
-					r.Name,
-				)
+				return fmt.Errorf("cannot use site file of %s: it is public; give %s its username and password with "+
+					"roost host config, once the first controller runs", f.Name, r.Name)
 			}
 		}
 	}
-	if err := f.hasController(); err != nil {
+	if err := f.checkController(); err != nil {
 		return err
 	}
 	s := f.First
@@ -175,16 +164,18 @@ func (f *SiteFile) validate() error {
 		return fmt.Errorf("cannot use site file of %s: first: %q is not a MAC address", f.Name, s.MAC)
 	}
 	if s.MAC == "" && s.Serial == "" && s.Fingerprint == "" && !s.Any {
-		return fmt.Errorf("cannot use site file of %s: first names no machine; give its mac, serial or fingerprint, or any: true", f.Name)
+		return fmt.Errorf("cannot use site file of %s: first names no machine; give its mac, serial or fingerprint, "+
+			"or any: true", f.Name)
 	}
 	if s.Personality != "" && !api.Personality(s.Personality).RunsControlPlane() {
-		return fmt.Errorf("cannot use site file of %s: the first machine must be controller or all-in-one, not %q", f.Name, s.Personality)
+		return fmt.Errorf("cannot use site file of %s: the first machine must be controller or all-in-one, not %q",
+			f.Name, s.Personality)
 	}
 	return nil
 }
 
-// hasController holds the address at which everybody looks for the first controller against those that it is given.
-func (f *SiteFile) hasController() error {
+// checkController checks that the controller's URL uses one of its configured addresses.
+func (f *SiteFile) checkController() error {
 	u, err := url.Parse(f.Controller)
 	if err != nil {
 		return err
@@ -195,7 +186,8 @@ func (f *SiteFile) hasController() error {
 	if name != nil || dynamic || f.Config.Has(u.Hostname()) {
 		return nil
 	}
-	return fmt.Errorf("cannot use site file of %s: the controller is to be found at %s, which none of its interfaces has (config)", f.Name, u.Hostname())
+	return fmt.Errorf("cannot use site file of %s: the controller's address is %s, which none of its interfaces has "+
+		"(config)", f.Name, u.Hostname())
 }
 
 // Encode writes site.yaml.
@@ -216,7 +208,7 @@ func (f *SiteFile) Encode() ([]byte, error) {
 	return out, nil
 }
 
-// block turns JSON's flow style into the block style people write.
+// block converts JSON's flow style to YAML's block style.
 func block(node *yaml.Node) {
 	node.Style &^= yaml.FlowStyle | yaml.DoubleQuotedStyle
 	if node.Kind == yaml.ScalarNode && strings.Contains(node.Value, "\n") {
@@ -227,18 +219,18 @@ func block(node *yaml.Node) {
 	}
 }
 
-// Secrets are what `roost site init` makes and only the operator keeps.
+// Secrets are the keys that `roost site init` generates and only the operator keeps.
 type Secrets struct {
 	RootKey             []byte // PEM
 	OperatorKey         []byte // PEM
 	OperatorCertificate string // PEM
 }
 
-// NewSite makes the keys and certificates of a site and completes file with them: Root, and the first administrator
-// under the given name.
+// NewSite generates the keys and certificates of a site. It sets Root in file, and adds the first admin under the
+// given name.
 func NewSite(file *SiteFile, operator string, now time.Time) (*Secrets, error) {
 	file.trimKeys()
-	if err := file.checkName(); err != nil { // certificates have it in them
+	if err := file.checkName(); err != nil { // the certificates contain it
 		return nil, err
 	}
 	rootKey, err := certificate.NewKey()
@@ -274,7 +266,7 @@ func NewSite(file *SiteFile, operator string, now time.Time) (*Secrets, error) {
 	return secrets, nil
 }
 
-// RootFingerprint returns the SHA-256 of a PEM root certificate's DER, by which machines know the site.
+// RootFingerprint returns the SHA-256 of a PEM root certificate's DER, by which machines identify the site.
 func RootFingerprint(root string) (images.Digest, error) {
 	certs, err := certificate.ParseChain([]byte(root))
 	if err != nil || len(certs) != 1 {

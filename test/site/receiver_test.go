@@ -73,7 +73,7 @@ func TestReceivers(t *testing.T) {
 		l.expects(works, want, "hunter", command.Receiver(),
 			append([]string{"add", "--secret-file", secret}, args...)...)
 	}
-	add(false, "its secret would be readable", "x", "ntfy", hook.URL)
+	add(false, "its secret would be sent in clear text", "x", "ntfy", hook.URL)
 	add(false, "leave out --heartbeat", "x", "ntfy", "https://ntfy.example/x", "--heartbeat")
 	_, refused := l.run(command.Receiver(), "add", "x", "slack", hook.URL, "--heartbeat")
 	if usage := new(cli.UsageError); !errors.As(refused, &usage) {

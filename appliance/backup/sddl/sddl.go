@@ -1,7 +1,7 @@
-// Package sddl stands in for the parser of Windows security descriptors that go-smb2 imports.
+// Package sddl is a stub for the parser of Windows security descriptors that go-smb2 imports.
 //
 // The real module is under the LGPL, which would put conditions on every program that links it statically. Roost reads
-// and sets no permissions on a share, so this has only what go-smb2 mentions.
+// and sets no permissions on a share, so this has only the declarations that go-smb2 references.
 package sddl
 
 import "errors"

@@ -90,9 +90,9 @@ func TestReportsTakeTheCheapWay(t *testing.T) {
 		const long = 20 * time.Second
 		r := newReporter(t)
 		r.expect(t, "prompt", func() {}, 0, 1)
-		r.expect(t, "a cut connection", func() { r.cut.Store(true) }, briefLimit, 2)
+		r.expect(t, "a cut connection", func() { r.cut.Store(true) }, http1Timeout, 2)
 		r.expect(t, "after it", func() {}, 0, 1)
-		r.expect(t, "a slow controller", func() { r.takes = long }, briefLimit+long, 1, 2)
+		r.expect(t, "a slow controller", func() { r.takes = long }, http1Timeout+long, 1, 2)
 		r.expect(t, "still slow", func() {}, long, 2)
 		r.expect(t, "no longer", func() { r.takes = 0 }, 0, 2)
 		r.expect(t, "prompt again", func() {}, 0, 1)

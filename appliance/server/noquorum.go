@@ -12,22 +12,23 @@ import (
 	"roost/appliance/trust"
 )
 
-// always makes a route answer without quorum, from this controller's copy of the store. Routes by which operators read
-// records do so without it.
-func (r route) always() route {
-	r.recalls = true
+// allowStale serves a route without quorum, from this controller's copy of the store. Routes by which operators read
+// records are served that way by default.
+func (r route) allowStale() route {
+	r.stale = true
 	return r
 }
 
-// servesStale reports whether a call is answered without quorum. Access is then checked against the same stale copy,
-// so what only admins may read is left out.
+// servesStale reports whether a call is served without quorum. Access is then checked against the same stale copy, so
+// admin-only reads are excluded.
 func (r route) servesStale(c *call) bool {
 	reads := r.method == http.MethodGet && r.stream == nil && r.access != admin
-	return r.recalls || reads && c.caller.Kind == "operator"
+	return r.stale || reads && c.caller.Kind == "operator"
 }
 
-// direct returns nil if this controller serves a call, else who does. Without quorum it serves what it can.
-func (s *Server) direct(c *call, r route) error {
+// checkController returns nil if this controller serves the call, and otherwise a problem that names the active
+// controller. Without quorum, it serves stale reads.
+func (s *Server) checkController(c *call, r route) error {
 	if r.servesStale(c) {
 		lost, stale := s.lostQuorum(c.ctx), new(atomic.Bool)
 		stale.Store(lost)
@@ -37,19 +38,19 @@ func (s *Server) direct(c *call, r route) error {
 		}
 	}
 	if r.active || r.method != http.MethodGet {
-		return s.refer(c)
+		return s.requireActive(c)
 	}
 	return nil
 }
 
-// markStale marks a response that is made of this controller's own copy.
+// markStale marks a response that comes from this controller's local copy of the store.
 func (s *Server) markStale(c *call, w http.ResponseWriter) {
 	if s.config.Store.Stale(c.ctx) {
 		w.Header().Set(api.StaleHeader, "true")
 	}
 }
 
-// staleSessions keeps browsers signed in without quorum. To sign in needs quorum, for it uses up a ticket.
+// staleSessions keeps browsers signed in without quorum. Signing in still needs quorum, because it consumes a ticket.
 type staleSessions struct {
 	*trust.Manager
 	server *Server
@@ -61,7 +62,7 @@ func (s staleSessions) Session(ctx context.Context, secret string) (*api.Session
 	return s.Manager.Session(s.server.config.Store.AllowStale(ctx, stale), secret)
 }
 
-// nameMembers adds to the members of the store what their records say. Without quorum, their status has only ids.
+// nameMembers completes the store's members from their records. Without quorum, their status has only IDs.
 func nameMembers(tx *store.Tx, members []api.Vote) {
 	for i := range members {
 		m := &members[i]
@@ -76,8 +77,8 @@ func nameMembers(tx *store.Tx, members []api.Vote) {
 	}
 }
 
-// unstored adds to the last page of alarms what this controller knows and the store does not.
-func (s *Server) unstored(c *call, l fault.List, out *api.List[*api.Alarm]) error {
+// appendUnstored adds the alarms that exist only in this controller's memory to the last page of a list.
+func (s *Server) appendUnstored(c *call, l fault.List, out *api.List[*api.Alarm]) error {
 	if out.Next != "" {
 		return nil
 	}
@@ -89,8 +90,8 @@ func (s *Server) unstored(c *call, l fault.List, out *api.List[*api.Alarm]) erro
 
 func (s *Server) withUnstored(tx *store.Tx, l fault.List, alarms []*api.Alarm) []*api.Alarm {
 	for _, a := range s.config.Faults.Unstored(tx, l) {
-		known := store.Alarms().Get(tx, a.ID)
-		if known != nil && (known.State == api.Standing || known.State == a.State) {
+		stored := store.Alarms().Get(tx, a.ID)
+		if stored != nil && (stored.State == api.Standing || stored.State == a.State) {
 			continue
 		}
 		alarms = append(slices.DeleteFunc(alarms, func(other *api.Alarm) bool { return other.ID == a.ID }), a)
@@ -98,7 +99,7 @@ func (s *Server) withUnstored(tx *store.Tx, l fault.List, alarms []*api.Alarm) [
 	return alarms
 }
 
-// findAlarm is [fault.Find] that also finds an active alarm which is not stored, by its id or kind.
+// findAlarm is like [fault.Find], but also finds an active alarm that is not stored, by its ID or kind.
 func (s *Server) findAlarm(tx *store.Tx, ref string) (*api.Alarm, error) {
 	for _, a := range s.withUnstored(tx, fault.List{}, nil) {
 		if a.ID == ref || a.Kind == ref {

@@ -37,23 +37,23 @@ func TestResources(t *testing.T) {
 		{"one of each", "0", pages(t, "2Mi=512", "1Gi=2"), machine, ""},
 		{"beyond a gap", "0,4-5", pages(t, "1Gi=2@0", "1Gi=2@2"), machine, ""},
 		{"a machine that says nothing", "0-63", pages(t, "1Gi=4096@7"), &Inventory{}, ""},
-		{"no list", "x", nil, machine, "no number of a processor"},
-		{"without 0", "1", nil, machine, "0 must be among them"},
-		{"missing processor", "0,6", nil, machine, "no processor 6"},
+		{"no list", "x", nil, machine, "not a CPU number"},
+		{"without 0", "1", nil, machine, "include CPU 0"},
+		{"missing processor", "0,6", nil, machine, "no CPU 6"},
 		{"all processors", "0", nil, small, "all that the machine has"},
 		{"size", "", pages(t, "4Mi=1"), machine, `size "4Mi"`},
 		{"no page", "", pages(t, "2Mi=0"), machine, "want 1 to"},
 		{"too many pages", "", pages(t, "2Mi=999999999"), machine, "want 1 to"},
 		{"twice", "", pages(t, "2Mi=1", "2Mi=2"), machine, "twice"},
 		{"on a node and everywhere", "", pages(t, "2Mi=1@0", "2Mi=2"), machine, "twice"},
-		{"node below zero", "", pages(t, "2Mi=1@-1"), machine, "there is none"},
+		{"node below zero", "", pages(t, "2Mi=1@-1"), machine, "no such node"},
 		{"missing node", "", pages(t, "2Mi=1@1"), machine, "no such node"},
 		{
 			"more than a node", "", pages(t, "1Gi=4@0", "2Mi=1@0"), machine,
-			"4098 MiB of huge pages aside on NUMA node 0",
+			"4098 MiB of huge pages on NUMA node 0",
 		},
 		{"more than the platform leaves", "", pages(t, "1Gi=6", "2Mi=1"), machine, "the platform needs 2048"},
-		{"no pages of a gibibyte", "", pages(t, "1Gi=1"), small, "none of this size"},
+		{"no pages of a gibibyte", "", pages(t, "1Gi=1"), small, "does not support this size"},
 	} {
 		r := spec.Resources{Processors: spec.Processors{Platform: test.platform}, HugePages: test.pages}
 		err := Invalid.Wrap(r.Validate())
@@ -75,8 +75,8 @@ func TestShares(t *testing.T) {
 		platform, machines spec.CPUs
 		want               string // of the error; empty: it fits
 	}{
-		{"0", "", ""}, {"0", "2-3", ""}, {"", "2-3", "the platform runs there too"}, {"0-1", "1-3", "1 is there twice"},
-		{"0", "3-4", "no processor 4"}, {"0", "x", "no number"},
+		{"0", "", ""}, {"0", "2-3", ""}, {"", "2-3", "for the platform too"}, {"0-1", "1-3", "1 is listed twice"},
+		{"0", "3-4", "no CPU 4"}, {"0", "x", "not a CPU number"},
 	} {
 		r := spec.Resources{Processors: spec.Processors{Platform: test.platform, Machines: test.machines}}
 		err := Invalid.Wrap(r.Validate())

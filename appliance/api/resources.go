@@ -6,10 +6,10 @@ import (
 	"roost/appliance/spec"
 )
 
-// Fits checks valid resources against this hardware. The platform needs some of the memory, in bytes. What the
-// inventory does not tell is not checked.
+// Fits checks valid resource settings against this hardware; platform is the memory that the platform needs, in bytes.
+// Anything that the inventory does not report is not checked.
 func (i *Inventory) Fits(r *spec.Resources, platform int64) error {
-	if err := i.fitsProcessors(&r.Processors); err != nil {
+	if err := i.fitsCPUs(&r.Processors); err != nil {
 		return err
 	}
 	var total int64
@@ -21,7 +21,7 @@ func (i *Inventory) Fits(r *spec.Resources, platform int64) error {
 		}
 		if flags := i.CPU.Flags; h.Size == "1Gi" && i.CPU.Architecture == "amd64" && len(flags) > 0 &&
 			!slices.Contains(flags, "pdpe1gb") {
-			return Invalid.Errorf("cannot set huge pages of 1Gi aside: the processor has none of this size")
+			return Invalid.Errorf("cannot reserve huge pages of 1Gi: the CPU does not support this size")
 		}
 		bytes := size * int64(h.Count)
 		total += bytes
@@ -30,21 +30,22 @@ func (i *Inventory) Fits(r *spec.Resources, platform int64) error {
 		}
 		n := slices.IndexFunc(i.NUMA, func(n NUMANode) bool { return n.ID == *h.Node })
 		if n < 0 {
-			return Invalid.Errorf("cannot set huge pages of %s aside%s: the machine has no such node",
+			return Invalid.Errorf("cannot reserve huge pages of %s%s: the machine has no such node",
 				h.Size, h.Where())
 		}
 		if onNode[*h.Node] += bytes; onNode[*h.Node] > i.NUMA[n].Memory {
-			return Invalid.Errorf("cannot set %d MiB of huge pages aside%s: it has %d MiB",
+			return Invalid.Errorf("cannot reserve %d MiB of huge pages%s: it has %d MiB",
 				onNode[*h.Node]>>20, h.Where(), i.NUMA[n].Memory>>20)
 		}
 	}
 	if total > 0 && i.Memory > 0 && total+platform > i.Memory {
-		return Invalid.Errorf("cannot set %d MiB of huge pages aside: the machine has %d MiB, of which the platform needs %d", total>>20, i.Memory>>20, platform>>20)
+		return Invalid.Errorf("cannot reserve %d MiB of huge pages: the machine has %d MiB, of which the platform "+
+			"needs %d", total>>20, i.Memory>>20, platform>>20)
 	}
 	return nil
 }
 
-func (i *Inventory) fitsProcessors(p *spec.Processors) error {
+func (i *Inventory) fitsCPUs(p *spec.Processors) error {
 	if p.Platform == "" || i.CPU.Threads == 0 {
 		return nil
 	}
@@ -56,7 +57,7 @@ func (i *Inventory) fitsProcessors(p *spec.Processors) error {
 	for n := range i.CPU.Threads {
 		have[n] = true
 	}
-	for _, node := range i.NUMA { // says which there are where their numbers have gaps
+	for _, node := range i.NUMA { // CPU numbers can have gaps
 		if numbers, err := spec.CPUs(node.CPUs).Numbers(); err == nil {
 			for _, n := range numbers {
 				have[n] = true
@@ -65,19 +66,19 @@ func (i *Inventory) fitsProcessors(p *spec.Processors) error {
 	}
 	for _, n := range list {
 		if !have[n] {
-			return Invalid.Errorf("cannot give the platform processors %q: the machine has no processor %d",
+			return Invalid.Errorf("cannot reserve CPUs %q for the platform: the machine has no CPU %d",
 				string(p.Platform), n)
 		}
 	}
-	machines, _ := p.Machines.Numbers() // none, or valid
+	machines, _ := p.Machines.Numbers() // empty or already validated
 	for _, n := range machines {
 		if !have[n] {
-			return Invalid.Errorf("cannot give virtual machines processors %q: the machine has no processor %d",
+			return Invalid.Errorf("cannot reserve CPUs %q for VMs: the machine has no CPU %d",
 				string(p.Machines), n)
 		}
 	}
 	if len(list) >= i.CPU.Threads {
-		return Invalid.Errorf("cannot give the platform processors %q: these are all that the machine has",
+		return Invalid.Errorf("cannot reserve CPUs %q for the platform: these are all that the machine has",
 			string(p.Platform))
 	}
 	return nil

@@ -10,18 +10,17 @@ import (
 	"roost/images"
 )
 
-// idOf returns the id of a session by its name in the store: enough of it to find it, and nothing of its secret.
+// idOf returns the ID of a session from its key in the store. The ID reveals nothing of the secret.
 func idOf(name string) string { return name[:min(16, len(name))] }
 
-// Sessions lists the sessions of browsers, the last begun first: those of the operator with a key, or all if that is
-// empty.
-func (m *Manager) Sessions(ctx context.Context, of images.Digest) (*api.List[*api.Session], error) {
+// Sessions lists the sessions of the operator with a key, or of all operators if that is empty, newest first.
+func (m *Manager) Sessions(ctx context.Context, owner images.Digest) (*api.List[*api.Session], error) {
 	out := &api.List[*api.Session]{Items: []*api.Session{}}
 	err := m.store.View(ctx, func(tx *store.Tx) error {
 		out.Revision = tx.Revision()
 		for _, name := range sessions().IDs(tx) {
 			s := valid(tx, sessions().Get(tx, name))
-			if s == nil || of != "" && s.Key != of {
+			if s == nil || owner != "" && s.Key != owner {
 				continue
 			}
 			s.ID, s.Home = idOf(name), ""
@@ -33,17 +32,17 @@ func (m *Manager) Sessions(ctx context.Context, of images.Digest) (*api.List[*ap
 	return out, err
 }
 
-// RevokeSession ends the session with an id, if it is one of the operator with a key, or of anybody if that is empty.
+// RevokeSession ends the session with an ID, if it belongs to the operator with a key or that key is empty.
 func (m *Manager) RevokeSession(
 	ctx context.Context,
 	by store.Actor,
-	of images.Digest,
+	owner images.Digest,
 	id string,
 ) (out *api.Session, err error) {
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
 		for _, name := range sessions().IDs(tx) {
 			s := valid(tx, sessions().Get(tx, name))
-			if idOf(name) != id || s == nil || of != "" && s.Key != of {
+			if idOf(name) != id || s == nil || owner != "" && s.Key != owner {
 				continue
 			}
 			sessions().Delete(tx, name)
@@ -62,11 +61,11 @@ func (m *Manager) RevokeSession(
 // EndSession ends the session with a secret, if there is one.
 func (m *Manager) EndSession(ctx context.Context, secret string) error {
 	_, err := m.store.Update(ctx, func(tx *store.Tx) error {
-		s := sessions().Get(tx, nameOf(secret))
+		s := sessions().Get(tx, hashSecret(secret))
 		if s == nil {
 			return nil
 		}
-		sessions().Delete(tx, nameOf(secret))
+		sessions().Delete(tx, hashSecret(secret))
 		if s = valid(tx, s); s != nil {
 			by := store.Actor{Name: "operator/" + s.Operator, Source: s.Source}
 			tx.AuditAccess(by, "sign out of console", by.Name, "")
@@ -76,16 +75,16 @@ func (m *Manager) EndSession(ctx context.Context, secret string) error {
 	return err
 }
 
-// ProlongSession has the session with a secret last [api.LifeSession] from now on.
+// ExtendSession extends the session with a secret to [api.SessionLifetime] from now.
 func (m *Manager) ProlongSession(ctx context.Context, secret string) (*api.Session, error) {
 	return m.changeSession(ctx, secret, "stay signed in to console", func(tx *store.Tx, s *api.Session) error {
 		end := tx.Now().Add(api.LifeSession)
-		if longest := s.Longest(); end.After(longest) {
-			end = longest
+		if limit := s.Longest(); end.After(limit) {
+			end = limit
 		}
 		if !end.After(s.Expires) {
-			problem := api.Denied.Errorf("cannot stay signed in: this session has lasted as long as one may")
-			problem.Hint = "open a new link; roost console makes one"
+			problem := api.Denied.Errorf("cannot stay signed in: this session has reached its maximum lifetime")
+			problem.Hint = "open a new link; roost console creates one"
 			return problem
 		}
 		s.Expires = end
@@ -93,16 +92,16 @@ func (m *Manager) ProlongSession(ctx context.Context, secret string) (*api.Sessi
 	})
 }
 
-// MoveSession lets the session with a secret go on from another address, if the browser shows the second secret, too.
+// MoveSession moves the session with a secret to another address, if the browser also presents the second secret.
 func (m *Manager) MoveSession(ctx context.Context, secret, proof, source string) (*api.Session, error) {
-	return m.changeSession(ctx, secret,
-		"go on in console from another address", func(_ *store.Tx, s *api.Session) error {
-			if s.Home == "" || !hmac.Equal([]byte(home(s, secret)), []byte(proof)) {
-				return errNoSession
-			}
-			s.Source = source
-			return nil
-		})
+	const action = "go on in console from another address" // frozen: stored audit action
+	return m.changeSession(ctx, secret, action, func(_ *store.Tx, s *api.Session) error {
+		if s.Home == "" || !hmac.Equal([]byte(roamingProof(s, secret)), []byte(proof)) {
+			return errNoSession
+		}
+		s.Source = source
+		return nil
+	})
 }
 
 func (m *Manager) changeSession(
@@ -111,13 +110,13 @@ func (m *Manager) changeSession(
 	change func(*store.Tx, *api.Session) error,
 ) (s *api.Session, err error) {
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
-		if s = valid(tx, sessions().Get(tx, nameOf(secret))); s == nil {
+		if s = valid(tx, sessions().Get(tx, hashSecret(secret))); s == nil {
 			return errNoSession
 		}
 		if err := change(tx, s); err != nil {
 			return err
 		}
-		sessions().PutAs(tx, nameOf(secret), s)
+		sessions().PutAs(tx, hashSecret(secret), s)
 		by := store.Actor{Name: "operator/" + s.Operator, Source: s.Source}
 		tx.AuditAccess(by, action, by.Name, "")
 		return nil

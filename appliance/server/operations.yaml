@@ -1,0 +1,507 @@
+# The prose of the OpenAPI document. Methods, paths, roles and body types come from the route table, and schema
+# descriptions from Go comments. Texts are CommonMark. TestOpenAPI fails if this file and the route table disagree.
+
+description: |
+  The REST API of a Roost site. Every controller serves it on port 7443, over TLS 1.3.
+
+  Callers authenticate with a TLS client certificate; `roost operator export` writes the files. The `x-access` field of
+  an operation names the least role that may call it: `reader`, `operator` or `admin`. The values `node`, `former` and
+  `enrolling` mark operations for hosts, and `anyone` needs no certificate.
+
+  Errors are RFC 9457 problem documents. Only the active controller accepts changes; a standby controller responds with
+  421 and the URL of the active one. An unknown field in a request body is an error. An unknown query parameter is
+  ignored, and reported in a `Warning` header.
+
+  Responses can have three headers of Roost's own. `Roost-Controllers` lists the URLs of all controllers and of the site
+  addresses. `Roost-Retired` lists the fingerprints of controller CAs that must no longer be trusted. `Roost-Stale` is
+  `true` if the controller has no quorum and responds from its local copy of the store.
+
+tags:
+  - {name: Site, description: "The site record, the status of its controllers, and switchover."}
+  - {name: Hosts, description: "Hosts from discovery to removal: approval, health, hardware, logs, lock and restart."}
+  - {name: Configuration, description: "The site configuration, its revisions, and the overrides of each host."}
+  - {name: Updates, description: "Releases in the site's depot, and their rollout to hosts."}
+  - {name: Alarms, description: "Alarms, their catalog, and the receivers that are notified of them."}
+  - {name: Monitoring, description: "The event log, the audit log, the stream of changes, and Prometheus metrics."}
+  - {name: Access, description: "Operators, console sessions, certificates, and credentials for components."}
+  - {name: Backup, description: Backup and restore of the site's store.}
+  - {name: Node, description: "Operations that hosts call on their controller. Operators cannot use them."}
+
+# Parameters by name. An operation can override the description, or define a parameter of its own.
+parameters:
+  host:
+    description: >-
+      The name or ID of the host. A MAC address, serial number or IP address also works if it is unique, as do the first
+      six or more characters of the ID or key fingerprint.
+  alarm:
+    description: The ID of the alarm, a unique prefix of it, or the kind or custom name of the only such active alarm.
+  update: {description: "The ID of the update, or `latest`."}
+  revision: {type: integer, description: A revision of the site configuration.}
+  fingerprint: {description: "The fingerprint of the operator's public key: `sha256:` and 64 hexadecimal digits."}
+  receiver: {description: "The name of the receiver: lowercase letters, digits and inner hyphens."}
+  session: {description: The ID of the session.}
+  component: {description: "The name of the component, such as `kubernetes`, `ceph` or `openstack`."}
+  reading: {description: The ID of the journal request.}
+  after: {description: "The `next` value of the previous page. Omit it for the first page."}
+  limit: {type: integer, description: "The maximum number of items, from 1 to 2000. The default is 500."}
+  force: {type: boolean, description: Proceed even if the site would lose its quorum.}
+  wait: {type: integer, description: "How many seconds to wait for a result, at most 60. The default is 0."}
+  Last-Event-ID: {description: "The ID of the last event received. It takes precedence over `after`."}
+  Roost-Backup-Key:
+    description: >-
+      The key of the backup, if this controller cannot decrypt it with its own key. `roost site restore` derives it from
+      the site's root key.
+
+# Operations by ID. Of a request body, the server reads the fields in "reads" (all, if that is absent) and needs those
+# in "requires"; the others are marked readOnly. A dot names a field of a nested object.
+operations:
+  showSite:
+    tag: Site
+    summary: Show the site
+    description: Returns the name, root certificate and controllers of the site. Only operators get `operators`.
+  showStatusOfSite:
+    tag: Site
+    summary: Show the status of the site
+    description: Returns the members of the store, the state of backups, and the single points of failure.
+  handOverSite:
+    tag: Site
+    summary: Switch over to another controller
+    description: Makes a standby controller the active one. The site chooses it unless `host` is set.
+    reads: [host, check]
+  describeThisAPI:
+    tag: Site
+    summary: Get the OpenAPI document
+    description: Returns this description of the API, as the controller's release implements it.
+
+  listHosts:
+    tag: Hosts
+    summary: List hosts
+    description: Returns one page of hosts, including machines that wait for approval.
+  showHost:
+    tag: Hosts
+    summary: Show a host
+    description: Returns the state, software and components of a host.
+  showHealthOfHost:
+    tag: Hosts
+    summary: Show the health of a host
+    description: Returns everything that needs attention on a host, with the next step for each finding.
+  showHardwareOfHost:
+    tag: Hosts
+    summary: Show the hardware of a host
+    description: Returns the inventory that the host reported last.
+  approveHost:
+    tag: Hosts
+    summary: Approve a host
+    description: >-
+      Admits a discovered machine, which then installs the release on its disk. `personality` is required, except to
+      readmit a host after a restore. A further controller also needs `authority`, which is signed with the site's root
+      key; `roost host approve` does that.
+    reads: [personality, name, fingerprint, release, disk, wipe, vote, resources, authority]
+  showTheAuthorityThatAMachineAsksForAsAController:
+    tag: Hosts
+    summary: Show the CA request of a machine
+    description: Returns the certificate request that the root key must sign before the machine can become a controller.
+  lockHost:
+    tag: Hosts
+    summary: Lock a host
+    description: >-
+      Drains the workloads of a host. The host becomes `locked` when they have left, or at once with `force`. With
+      `dryRun`, only the prechecks run.
+    reads: [force, dryRun]
+  unlockHost:
+    tag: Hosts
+    summary: Unlock a host
+    description: Lets a host run workloads again. It also cancels a lock that is still draining.
+    reads: [force, dryRun]
+  restartHost:
+    tag: Hosts
+    summary: Restart a host
+    description: Requests one graceful restart. The host waits for running work unless `now` is set.
+    reads: [now]
+  shutDownHost:
+    tag: Hosts
+    summary: Shut down a host
+    description: Stops all services in order and powers the host off. With `dryRun`, only the prechecks run.
+  readJournalOfHost:
+    tag: Hosts
+    summary: Read the journal of a host
+    description: >-
+      Streams journal entries, oldest first. With `follow`, the response stays open for new entries. The audit log
+      records the request.
+  forgetHost:
+    tag: Hosts
+    summary: Remove a host
+    description: Deletes the host's record. Its certificate gives no access afterwards.
+
+  showConfigurationOfSite:
+    tag: Configuration
+    summary: Show the site configuration
+    description: Returns the current revision, without passwords.
+  configureSite:
+    tag: Configuration
+    summary: Replace the site configuration
+    description: >-
+      Stores a new revision and applies it to the hosts. Send the entire configuration: an omitted setting is unset. If
+      `revision` is set and is not the current one, the response is 409.
+  planConfigurationOfSite:
+    tag: Configuration
+    summary: Preview a site configuration
+    description: Returns the changes, restarts and warnings that the configuration would cause. It changes nothing.
+  listRevisionsOfSite'sConfiguration:
+    tag: Configuration
+    summary: List revisions of the site configuration
+    description: Returns the retained revisions, newest first.
+  showEarlierConfigurationOfSite:
+    tag: Configuration
+    summary: Show a revision of the site configuration
+    description: Returns a retained revision, without passwords.
+  planReturnToConfigurationOfSite:
+    tag: Configuration
+    summary: Preview the restore of a revision
+    description: Returns the changes, restarts and warnings that restoring the revision would cause. It changes nothing.
+  returnToConfigurationOfSite:
+    tag: Configuration
+    summary: Restore a revision of the site configuration
+    description: Stores the settings of an earlier revision as a new revision.
+  showConfigurationOfHost:
+    tag: Configuration
+    summary: Show the configuration of a host
+    description: Returns the desired configuration of a host, without passwords.
+  configureHost:
+    tag: Configuration
+    summary: Replace the configuration of a host
+    description: >-
+      Send the entire configuration. Settings that differ from the site configuration become overrides of the host. If
+      `revision` is set and is not the current one, the response is 409.
+  planHostConfig:
+    tag: Configuration
+    summary: Preview the configuration of a host
+    description: Returns the changes, restarts and warnings that the configuration would cause. It changes nothing.
+  letHostFollowItsSite:
+    tag: Configuration
+    summary: Remove overrides of a host
+    description: Resets the named settings of a host to the values of the site configuration.
+    requires: [fields]
+  planHostFollow:
+    tag: Configuration
+    summary: Preview the removal of overrides
+    description: Returns the changes, restarts and warnings that removing the overrides would cause. It changes nothing.
+    requires: [fields]
+
+  listTheReleasesInTheSite'sDepot:
+    tag: Updates
+    summary: List releases
+    description: >-
+      Returns the releases in the site's depot, newest version first. Releases are uploaded to the OCI registry at
+      `/v2/`, which this document does not describe.
+  chooseReleaseForNewMachines:
+    tag: Updates
+    summary: Set the default release
+    description: Sets the release that newly approved machines install. It does not update existing hosts.
+    requires: [release]
+  pruneReleases:
+    tag: Updates
+    summary: Delete unused releases
+    description: >-
+      Keeps every release that a host runs, can roll back to or is about to install, the newest of each name, and those
+      uploaded within the last day.
+    reads: [keep, dry]
+  listUpdates:
+    tag: Updates
+    summary: List updates
+    description: Returns one page of the retained updates, oldest first.
+  startUpdate:
+    tag: Updates
+    summary: Start an update
+    description: >-
+      Rolls a release out to the hosts. Name the release by `digest`, or by `name` and `version`. Only one update can be
+      running or paused at a time. With `dryRun`, the response is the plan and nothing changes.
+    reads: [release.digest, release.name, release.version, release.architecture, release.components, parallelism, only,
+      force, despite, changeRecipe, dryRun]
+    requires: [release]
+  showUpdate:
+    tag: Updates
+    summary: Show an update
+    description: Returns the state of an update and the progress of each host.
+  pauseUpdate:
+    tag: Updates
+    summary: Pause an update
+    description: Keeps further hosts from starting. Hosts that have started finish.
+  resumeUpdate:
+    tag: Updates
+    summary: Resume an update
+    description: Continues a paused update. A failed host is retried if its failure was cleared, and skipped otherwise.
+  continueUpdateDespiteAlarms:
+    tag: Updates
+    summary: Override alarms that block an update
+    description: Lets the update ignore alarms of the given kinds. A paused update stays paused.
+    requires: [kinds]
+  abortUpdate:
+    tag: Updates
+    summary: Abort an update
+    description: Ends an update. A host in its trial boot finishes the trial; the others keep their current release.
+  rollBackHost:
+    tag: Updates
+    summary: Roll back a host
+    description: Restarts a host into the release in its other slot.
+  clearFailuresOfHost:
+    tag: Updates
+    summary: Clear the failed releases of a host
+    description: Lets a host retry a release that failed on it, or all such releases if `release` is omitted.
+
+  listAlarms:
+    tag: Alarms
+    summary: List alarms
+    description: Returns one page of alarms. By default these are the active ones that need attention.
+    parameters:
+      all: {type: boolean, description: "Also list pending, shelved, consequent and recently cleared alarms."}
+      severity: {enum: [warning, minor, major, critical], description: List only alarms of at least this severity.}
+      state:
+        enum: [pending, standing, ended] # frozen: JSON values
+        description: "List only pending, active (`standing`) or cleared (`ended`) alarms." # frozen: JSON values
+      entity: {description: "List only alarms on this entity or its parts, such as `host/worker-0` or `ceph`."}
+  sumUpAlarmsAndListTheMostSevereFirst:
+    tag: Alarms
+    summary: Summarize alarms
+    description: Returns counts of all alarms and one page of them, the most severe first.
+    parameters:
+      match:
+        description: >-
+          A filter such as `host:worker-0 -kind:link-slow since:2d`. The keys are `host`, `kind`, `severity`, `by`,
+          `cause` and `since`. A term without a key searches the texts, and a leading minus negates a term.
+      show:
+        enum: [shelved, ended, all]
+        description: List shelved, cleared or all active alarms instead of those that need attention.
+      from: {type: integer, description: The number of alarms to skip.}
+      limit: {type: integer, description: "The maximum number of alarms, from 0 to 2000. The default is 100."}
+  showAlarm:
+    tag: Alarms
+    summary: Show an alarm
+    description: Returns one alarm with its cause and consequences.
+  raiseAlarm:
+    tag: Alarms
+    summary: Raise a custom alarm
+    description: Raises an alarm, or changes the one with this name and host. It stays active until it is cleared.
+    requires: [name, text]
+  acknowledgeAlarm:
+    tag: Alarms
+    summary: Acknowledge an alarm
+    description: Records that the caller is handling the alarm. This lasts until the alarm escalates or is raised again.
+    reads: [note]
+  shelveAlarm:
+    tag: Alarms
+    summary: Shelve an alarm
+    description: >-
+      Hides an alarm for up to 30 days, or until it becomes critical. A critical alarm cannot be shelved, and a shelved
+      alarm still blocks updates.
+    reads: [until, note]
+    requires: [until]
+  unshelveAlarm:
+    tag: Alarms
+    summary: Unshelve an alarm
+    description: Shows a shelved alarm again.
+  clearAlarmThatAnOperatorRaised:
+    tag: Alarms
+    summary: Clear an alarm
+    description: Clears an alarm that an operator raised, or one that reports a past event. Others clear by themselves.
+  listKindsOfAlarm:
+    tag: Alarms
+    summary: List alarm kinds
+    description: Returns the alarm catalog, with the site's threshold overrides applied.
+  listReceivers:
+    tag: Alarms
+    summary: List receivers
+    description: Returns all alarm receivers and their delivery status, without URLs and secrets.
+  setReceiver:
+    tag: Alarms
+    summary: Add or replace a receiver
+    description: >-
+      Creates the receiver or replaces its settings. A new receiver needs `url`. If `url` is omitted and the type is
+      unchanged, the stored URL and secret are kept.
+    reads: [type, url, secret, authority, severity, heartbeat, user, to, from, trap, delays]
+    requires: [type]
+  removeReceiver:
+    tag: Alarms
+    summary: Remove a receiver
+    description: Stops notifications to the receiver, and returns its last settings.
+  testReceiver:
+    tag: Alarms
+    summary: Test a receiver
+    description: Sends a test notification now. The request fails if the receiver does not accept it.
+
+  listEventsAndTheAuditRecordNewestFirst:
+    tag: Monitoring
+    summary: List events
+    description: >-
+      Returns one page of the event log merged with the audit log, newest first. With a filter, a page can be empty and
+      still have a `next` value.
+    parameters:
+      before: {description: "The `next` value of the previous page. Omit it for the first page."}
+      since: {description: "List only events from this time on, in RFC 3339 format."}
+      host: {description: "List only events of the host with this name or ID. It cannot be combined with `entity`."}
+      entity: {description: "List only events of this entity or its parts, such as `host/worker-0` or `ceph`."}
+      match:
+        description: >-
+          A filter such as `host:worker-0 -change:cleared since:2d`. The keys are `host`, `kind`, `severity`, `by`,
+          `change` and `since`. A term without a key searches the texts, and a leading minus negates a term.
+  writeToTheEventLog:
+    tag: Monitoring
+    summary: Log an event
+    description: Adds an operator's message to the event log.
+    reads: [host, severity, title, text]
+    requires: [text]
+  listAuditRecord:
+    tag: Monitoring
+    summary: List audit records
+    description: Returns one page of the audit log, oldest first. It includes refused changes.
+  watchChanges:
+    tag: Monitoring
+    summary: Watch changes
+    description: >-
+      Streams changes of stored objects as server-sent events. The event type is the kind of the object, and the event
+      ID is the store revision. An event of type `resync` means that changes were lost: list the objects again.
+    parameters:
+      kinds:
+        description: >-
+          A comma-separated list of `site`, `host`, `inventory`, `alarm`, `event`, `update` and `audit`. The default is
+          all of them.
+      after: {type: integer, description: "Start after this revision, such as that of a list. The default is now."}
+  readMetrics:
+    tag: Monitoring
+    summary: Get metrics
+    description: Returns the metrics of the site in the Prometheus text format. Any controller serves them.
+
+  listOperators:
+    tag: Access
+    summary: List operators
+    description: Returns all operators with their roles and the component credentials that they were issued.
+  setOperator:
+    tag: Access
+    summary: Add or change an operator
+    description: >-
+      Adds the operator with this key, or changes the name or role of an existing one. A new operator needs `key`; the
+      response then contains a certificate. The site always keeps at least one admin.
+    reads: [name, role, key, replace]
+    requires: [name, role]
+  removeOperator:
+    tag: Access
+    summary: Remove an operator
+    description: >-
+      Revokes the key at once, and ends its sessions and open streams. Credentials for components stay valid until they
+      expire; the response lists them.
+  renewOwnCertificate:
+    tag: Access
+    summary: Renew the caller's certificate
+    description: Issues a new certificate for the key of the connection.
+  letABrowserSignInToTheConsole:
+    tag: Access
+    summary: Create a sign-in ticket
+    description: Returns a ticket with which one browser can sign in at `/enter/TICKET` within five minutes.
+    reads: [role, device]
+  listSessionsOfBrowsers:
+    tag: Access
+    summary: List console sessions
+    description: Returns the caller's sessions. An admin gets those of all operators.
+  endSession:
+    tag: Access
+    summary: End a console session
+    description: Signs a browser out. Only an admin can end the session of another operator.
+  showCertificateOfConsole:
+    tag: Access
+    summary: Show the console certificate
+    description: Returns the certificate that was installed for the web console, without its key.
+  installCertificateOfConsole:
+    tag: Access
+    summary: Install a console certificate
+    description: Controllers present this certificate to clients that request one of its DNS names.
+    reads: [chain, key]
+    requires: [chain, key]
+  removeCertificateOfConsole:
+    tag: Access
+    summary: Remove the console certificate
+    description: Controllers then present only certificates of the site's own CA.
+  listControllerAuthorities:
+    tag: Access
+    summary: List controller CAs
+    description: Returns the intermediate CA of each controller, with its expiry.
+  renewControllerAuthority:
+    tag: Access
+    summary: Renew a controller CA
+    description: Stores a new certificate for a controller's CA. It must be signed with the site's root key.
+    parameters:
+      fingerprint: {description: "The fingerprint of the CA's public key: `sha256:` and 64 hexadecimal digits."}
+    reads: [certificate]
+    requires: [certificate]
+  getAccessToComponent:
+    tag: Access
+    summary: Get credentials for a component
+    description: Issues credentials for Kubernetes, Ceph or OpenStack. Their rights follow from the caller's role.
+
+  backUpSite:
+    tag: Backup
+    summary: Download a backup
+    description: Creates an encrypted backup of the site's store and returns it.
+  planSiteRestore:
+    tag: Backup
+    summary: Preview a restore
+    description: Returns what restoring the uploaded backup would change. It changes nothing.
+  restoreSite:
+    tag: Backup
+    summary: Restore a backup
+    description: >-
+      Backs up the current store, replaces it with the uploaded backup, and restarts the control plane. It is refused
+      while the controller's release is on trial.
+
+  reportAnUnknownMachine:
+    tag: Node
+    summary: Request enrollment
+    description: Records a machine as discovered. Repeating the request only updates its facts.
+  waitForTheGrant:
+    tag: Node
+    summary: Wait for approval
+    description: Returns the signed grant once an operator has approved the machine.
+  reportTheHost'sStatusAndGetItsOrders:
+    tag: Node
+    summary: Send a heartbeat
+    description: Reports the observed state of the host, and returns its desired state.
+  askARestoredSiteToTakeThisHostBack:
+    tag: Node
+    summary: Request readmission
+    description: Records a host that is newer than the restored backup. It has no access until an operator approves it.
+  renewCertificate:
+    tag: Node
+    summary: Renew the host's certificate
+    description: Issues a new certificate for the host's key.
+    requires: [request]
+  askForAPlaceAmongTheSite'sControllers:
+    tag: Node
+    summary: Join the store
+    description: Adds a controller or witness to the store as a member, or renews its member certificate.
+  fetchBackupToBeginWith:
+    tag: Node
+    summary: Download the initial backup
+    description: Returns the backup from which a seed's new controller starts, encrypted for the host's key.
+  listTrialPeers:
+    tag: Node
+    summary: List peers for a network trial
+    description: Returns the endpoints of other online hosts, against which a host verifies new network settings.
+  joinComponent:
+    tag: Node
+    summary: Join a component
+    description: Issues the credentials with which the host runs its part of a component.
+  reportWhatTheHostFindsWrong:
+    tag: Node
+    summary: Report conditions
+    description: Replaces the set of conditions of each source in the request. A host may report only on itself.
+  reportWhatProgramsOnTheHostLogged:
+    tag: Node
+    summary: Report events
+    description: Adds messages of local programs to the event log. Duplicates are ignored.
+  waitForAReaderOfTheJournal:
+    tag: Node
+    summary: Wait for a journal request
+    description: Returns the next request of an operator to read this host's journal.
+  sendJournal:
+    tag: Node
+    summary: Send journal entries
+    description: Streams the entries for a journal request, one JSON object per line.
