@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +22,10 @@ func TestMain(m *testing.M) {
 
 // TestScript runs the scripts in test/script. Each is also a page of the manual: what one noun of the command does.
 func TestScript(t *testing.T) {
+	manual, err := filepath.Abs("docs")
+	if err != nil {
+		t.Fatal(err)
+	}
 	testscript.Run(t, testscript.Params{
 		Dir:  "test/script",
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"controller": serveSite},
@@ -29,6 +34,7 @@ func TestScript(t *testing.T) {
 				e.Vars,
 				"ADDRESS="+ownLoopback(t),
 				"HOME="+e.WorkDir,
+				"MANUAL="+manual,
 				"XDG_CONFIG_HOME="+e.WorkDir+"/config",
 				"XDG_STATE_HOME="+e.WorkDir+"/state",
 				"ROOST_CACHE="+e.WorkDir+"/cache",

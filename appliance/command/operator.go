@@ -20,6 +20,7 @@ func Operator() *cobra.Command {
 		operatorRenewCommand(),
 		operatorRemoveCommand(),
 		operatorKeyCommand(),
+		operatorExportCommand(),
 	)
 }
 
