@@ -33,8 +33,8 @@ func TestProgramsCheck(t *testing.T) {
 		{builder.RemoteCache{From: "registry.test/team/programs", To: dir}, ""},
 		{builder.RemoteCache{From: "a:b"}, "cannot parse depot reference"},
 		{builder.RemoteCache{To: "a:b"}, "cannot parse depot reference"},
-		{builder.RemoteCache{To: file}, "name a directory or a registry"},
-		{builder.RemoteCache{To: "archive:" + filepath.Join(dir, "new")}, "name a directory or a registry"},
+		{builder.RemoteCache{To: file}, "use a directory or a registry"},
+		{builder.RemoteCache{To: "archive:" + filepath.Join(dir, "new")}, "use a directory or a registry"},
 	} {
 		err := test.programs.Check()
 		if test.want == "" && err != nil || test.want != "" && (err == nil ||

@@ -216,7 +216,7 @@ func TestVendorChanges(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(w.dir, "vendor.gpg"), []byte("no key"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	expect("no key", relock(), "small.yaml:6:5: the key of archive vendor cannot be used")
+	expect("no key", relock(), "small.yaml:6:5: cannot use the key of archive vendor")
 }
 
 // TestVendorURL locks a package of which the recipe states no digest: it stays the one that was locked until an
