@@ -137,11 +137,11 @@ func TestRefuse(t *testing.T) {
 		file []byte
 		want string
 	}{
-		{"empty", nil, "cut short"},
-		{"cut short", file[:len(file)-1], "cut short"},
-		{"cut in half", file[:len(file)/2], "cut short"},
+		{"empty", nil, "truncated"},
+		{"cut short", file[:len(file)-1], "truncated"},
+		{"cut in half", file[:len(file)/2], "truncated"},
 		{"no backup", []byte(strings.Repeat("no backup\n", 100)), "no backup"},
-		{"of another site", other.backup(t), "it is of another site: two"},
+		{"of another site", other.backup(t), "it belongs to another site: two"},
 		{"of a newer release", bytes.Replace(file, []byte(`"level": 1`), []byte(`"level": 9`), 1), "damaged"},
 	} {
 		if _, err := s.open(test.file); err == nil || !strings.Contains(err.Error(), test.want) {

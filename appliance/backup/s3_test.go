@@ -61,7 +61,7 @@ func TestUploadIsAcknowledged(t *testing.T) {
 		{trouble: "not that of an S3 service"},
 		{body: page, trouble: "not that of an S3 service"},
 		{tag: `W/"25-x"`, body: page, trouble: "not that of an S3 service"},
-		{tag: other, trouble: "other content"},
+		{tag: other, trouble: "different content"},
 		{tag: other, encryption: "aws:kms"},
 		{tag: `"opaque-1"`},
 		{trouble: "not that of an S3 service"},

@@ -61,8 +61,8 @@ func TestUsable(t *testing.T) {
 		"another's key":       {chain, root, another, "10.0.0.2", now, "private key does not match"},
 		"another site's":      {chain, Encode(other.Certificate), key, "10.0.0.2", now, "unknown authority"},
 		"another address":     {chain, root, key, "10.0.0.3", now, "10.0.0.3"},
-		"in its last third":   {chain, root, key, "10.0.0.2", now.AddDate(0, 0, 61), "to be renewed"},
-		"after its end":       {chain, root, key, "10.0.0.2", now.AddDate(1, 0, 0), "to be renewed"},
+		"in its last third":   {chain, root, key, "10.0.0.2", now.AddDate(0, 0, 61), "must be renewed"},
+		"after its end":       {chain, root, key, "10.0.0.2", now.AddDate(1, 0, 0), "must be renewed"},
 		"without authority":   {chain, "", key, "10.0.0.2", now, "unknown authority"},
 		"authority not a PEM": {chain, "x", key, "10.0.0.2", now, "authority's certificate"},
 	} {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestPair: who brings a certificate that browsers would refuse is told what to mend.
+// TestPair: the error for a certificate that browsers would refuse explains what to fix.
 func TestPair(t *testing.T) {
 	now := time.Now()
 	root := authority(t, "root", now)
@@ -54,18 +54,18 @@ func TestPair(t *testing.T) {
 		"good":                    {good + next, string(key), ""},
 		"with its root":           {good + next + last, string(key), ""},
 		"alone":                   {good, string(key), ""},
-		"key of another":          {good + next, string(other), "does not fit the certificate of console.example.org"},
+		"key of another":          {good + next, string(other), "does not match the certificate of console.example.org"},
 		"upside down":             {next + good, string(key), "must come first, and is number 2"},
 		"with a gap":              {good + last, string(key), "has a gap: its certificate number 2"},
-		"ended":                   {leaf(-time.Hour, nil), string(key), "ended on"},
-		"ends soon":               {leaf(time.Hour, nil), string(key), "ends in less than a day"},
-		"without a name":          {leaf(LifeLeaf, nameless), string(key), "names no DNS name"},
+		"ended":                   {leaf(-time.Hour, nil), string(key), "expired on"},
+		"ends soon":               {leaf(time.Hour, nil), string(key), "expires in less than a day"},
+		"without a name":          {leaf(LifeLeaf, nameless), string(key), "has no DNS name"},
 		"of a client":             {leaf(LifeLeaf, client), string(key), "not for servers"},
-		"files exchanged":         {string(key), good, "file of the certificate cannot be read"},
-		"certificate twice":       {good, good, "holds no private key"},
-		"no certificate":          {"", string(key), "holds none"},
+		"files exchanged":         {string(key), good, "certificate file cannot be read"},
+		"certificate twice":       {good, good, "contains no PEM private key"},
+		"no certificate":          {"", string(key), "contains no PEM certificate"},
 		"key behind a password":   {good, locked, "openssl pkey"},
-		"key that is cut in half": {good, string(key[:80]), "holds no private key"},
+		"key that is cut in half": {good, string(key[:80]), "contains no PEM private key"},
 	} {
 		pair, err := Pair([]byte(test.chain), []byte(test.key), now)
 		if test.says == "" && (err != nil || pair.Leaf.DNSNames[0] != "console.example.org") ||

@@ -145,8 +145,8 @@ func TestControllerRefused(t *testing.T) {
 		"of another host": {
 			"controller", sign(c.root, func(r *api.AuthorityRequest) { r.Host = "c0" }), "names another host",
 		},
-		"over another key":       {"controller", wrongKey, "over another key"},
-		"of a host":              {"controller", worker, "no certificate of a controller's authority"},
+		"over another key":       {"controller", wrongKey, "for another key"},
+		"of a host":              {"controller", worker, "not the certificate of a controller's authority"},
 		"not PEM":                {"controller", "x", "not one certificate"},
 		"for an all-in-one host": {"all-in-one", sign(c.root, nil), "only the first controller"},
 	} {

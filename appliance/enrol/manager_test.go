@@ -189,11 +189,11 @@ func TestApproveResources(t *testing.T) {
 		{name: "none", threads: 1, own: &spec.Resources{}},
 		{
 			name: "too many", threads: 2, own: &spec.Resources{Processors: spec.Processors{Platform: "0,2"}},
-			refused: "no processor 2",
+			refused: "no CPU 2",
 		},
 		{
 			name: "no list", threads: 2, own: &spec.Resources{Processors: spec.Processors{Platform: "all"}},
-			refused: "no number of a processor",
+			refused: "not a CPU number",
 		},
 		{
 			name: "pages of the platform's", threads: 4,
