@@ -25,7 +25,8 @@ case "$verb $2" in
 esac
 `
 
-// TestOrphanedVolumes removes deleted volumes that no clone needs, and what they were clones of, and leaves all else alone.
+// TestOrphanedVolumes removes deleted volumes that no clone needs, and what they were clones of, and leaves all else
+// alone.
 func TestOrphanedVolumes(t *testing.T) {
 	name := func(n string) string { return "volume-00000000-0000-4000-8000-00000000000" + n }
 	before := map[string]string{
