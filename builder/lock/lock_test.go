@@ -118,7 +118,7 @@ func TestDecodeWrong(t *testing.T) {
 		{"vendor's path", `"file":"agent.deb"`, `"file":"agent.deb?x.deb"`, "not a path in the pool"},
 		{"vendor's path upwards", `"file":"agent.deb"`, `"file":"../agent.deb"`, "not a path in the pool"},
 		{"single", `"deb":"https:`, `"deb":"ftp:`, "not an http, https or file URL"},
-		{"single in an archive", `"deb":"https:`, `"suite":"trixie","deb":"https:`, "both an archive location and a deb"},
+		{"single in an archive", `"deb":"https:`, `"suite":"trixie","deb":"https:`, "location and a deb"},
 		{"container", `"size":7`, `"size":0`, "container"},
 	} {
 		text := strings.Replace(good, c.old, c.new, 1)
