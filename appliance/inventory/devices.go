@@ -12,8 +12,8 @@ import (
 	"roost/appliance/api"
 )
 
-// nics lists interfaces with hardware of their own behind them. Bridges, bonds and tunnels have none; virtual
-// functions, and the ends that a card's switch has for them, come and go, with an address made up each time.
+// nics lists the physical network interfaces. It omits bridges, bonds and tunnels, and also virtual functions and
+// their representors, which come and go with a new random address each time.
 func (r reader) nics() []api.NIC {
 	out := []api.NIC{}
 	addresses := interfaceAddresses(r.root)
@@ -22,11 +22,11 @@ func (r reader) nics() []api.NIC {
 		if !r.exists(base+"device") || r.text(base+"type") != "1" { // ARPHRD_ETHER
 			continue
 		}
-		port := r.text(base + "phys_port_name") // of such an end: pf0vf1, pf0sf1 (devlink-port(7))
+		port := r.text(base + "phys_port_name") // representors are named like pf0vf1 or pf0sf1 (devlink-port(7))
 		if r.exists(base+"device/physfn") || strings.Contains(port, "vf") || strings.Contains(port, "sf") {
 			continue
 		}
-		address := r.text(base + "bonding_slave/perm_hwaddr") // a port of a bond shows the bond's as its own
+		address := r.text(base + "bonding_slave/perm_hwaddr") // a bond member's address file shows the bond's address
 		if address == "" {
 			address = r.text(base + "address")
 		}
@@ -55,8 +55,8 @@ func (r reader) resolve(name string) string {
 	return where
 }
 
-// interfaceAddresses asks the kernel, for the running machine only. Deprecated addresses are left out: those of the
-// site move between its controllers.
+// interfaceAddresses returns the addresses by interface; it works only for the running machine. It omits deprecated
+// addresses, because the site's virtual IPs move between controllers.
 func interfaceAddresses(root string) map[string][]string {
 	out := map[string][]string{}
 	if root != "/" {
@@ -67,7 +67,7 @@ func interfaceAddresses(root string) map[string][]string {
 		return out
 	}
 	list, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
-	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // some changed meanwhile
+	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // addresses changed during the dump
 		return out
 	}
 	for _, i := range interfaces {
@@ -80,7 +80,7 @@ func interfaceAddresses(root string) map[string][]string {
 	return out
 }
 
-// devices lists PCI functions. Bridges are the machine's own plumbing and left out.
+// devices lists the PCI functions, except bridges.
 func (r reader) devices() (out []api.Device) {
 	const base = "sys/bus/pci/devices/"
 	for _, address := range r.names(base) {

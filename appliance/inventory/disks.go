@@ -11,17 +11,17 @@ import (
 	"roost/appliance/api"
 )
 
-// disks lists whole block devices that data could live on, each once.
+// disks lists the block devices that can store data, without partitions or duplicate paths.
 func (r reader) disks() []api.Disk {
 	out := []api.Disk{}
 	links := r.links()
 	for _, name := range r.names("sys/block") {
 		base := "sys/block/" + name + "/"
-		where, err := filepath.EvalSymlinks(r.path("sys/block/" + name))
-		if err != nil || !r.isDisk(name, where) {
+		sysPath, err := filepath.EvalSymlinks(r.path("sys/block/" + name))
+		if err != nil || !r.isDisk(name, sysPath) {
 			continue
 		}
-		sectors := r.number(base + "size") // always of 512 bytes (block/genhd.c)
+		sectors := r.number(base + "size") // always 512-byte sectors (block/genhd.c)
 		if sectors <= 0 {
 			continue
 		}
@@ -30,10 +30,10 @@ func (r reader) disks() []api.Disk {
 			Names:  links[name],
 			Size:   sectors * 512,
 			Sector: int(r.number(base + "queue/logical_block_size")),
-			Model:  r.first(base+"device/model", base+"device/name"), // the latter of eMMC
+			Model:  r.first(base+"device/model", base+"device/name"), // eMMC uses name
 			Serial: r.serial(base),
 			WWN:    r.first(base+"wwid", base+"device/wwid"),
-			Bus:    bus(name, where),
+			Bus:    bus(name, sysPath),
 
 			Rotational: r.number(base+"queue/rotational") == 1,
 			Removable:  r.number(base+"removable") == 1 || r.text(base+"device/type") == "SD",
@@ -42,8 +42,8 @@ func (r reader) disks() []api.Disk {
 		if disk.Sector == 0 {
 			disk.Sector = 512
 		}
-		if i := slices.IndexFunc(out, func(other api.Disk) bool { return samePorts(&disk, &other) }); i >= 0 &&
-			r.text(base+"device/vendor") != "ATA" { // these have one port, and some makers give many the same name
+		if i := slices.IndexFunc(out, func(other api.Disk) bool { return sameDisk(&disk, &other) }); i >= 0 &&
+			r.text(base+"device/vendor") != "ATA" { // ATA disks have one port, and some vendors reuse WWNs
 			out[i].Names = append(out[i].Names, disk.Names...)
 			continue
 		}
@@ -55,52 +55,51 @@ func (r reader) disks() []api.Disk {
 	return out
 }
 
-// samePorts reports whether two disks of the kernel are one: a SAS disk has two ports, a disk in a storage network as
-// many as there are ways to it.
-func samePorts(a, b *api.Disk) bool {
+// sameDisk reports whether two block devices are paths to one disk, as with a dual-ported SAS disk or a SAN.
+func sameDisk(a, b *api.Disk) bool {
 	return (a.Bus == "scsi" || a.Remote()) && a.Bus == b.Bus && a.WWN != "" && a.WWN == b.WWN && a.Serial == b.Serial &&
 		a.Model == b.Model && a.Size == b.Size
 }
 
-// isDisk tells disks from all else that the kernel calls a block device.
-func (r reader) isDisk(name, where string) bool {
+// isDisk distinguishes disks from other block devices.
+func (r reader) isDisk(name, sysPath string) bool {
 	// A hidden device is one path to an NVMe disk that could have several; it has no device node.
-	return r.number("sys/block/"+name+"/hidden") != 1 && isHardware(name, where)
+	return r.number("sys/block/"+name+"/hidden") != 1 && isHardware(name, sysPath)
 }
 
-// OnDisk reports whether a block device is a disk of the machine below root, a partition of one, or mapped onto one.
-// Loop devices and network volumes are not.
+// OnDisk reports whether a block device is a local disk of the machine at root, a partition of one, or mapped onto
+// one. Loop devices and network volumes are not.
 func OnDisk(root, device string) bool {
 	r, dir := reader{filepath.Join("/", root)}, "sys/class/block/"+device
-	where, err := filepath.EvalSymlinks(r.path(dir))
-	if err != nil { // it was removed, and its file system is still mounted
+	sysPath, err := filepath.EvalSymlinks(r.path(dir))
+	if err != nil { // the device was removed while its file system is still mounted
 		named := func(prefix string) bool { return strings.HasPrefix(device, prefix) }
 		return !slices.ContainsFunc([]string{"loop", "rbd", "nbd", "dm-"}, named)
 	}
 	if r.exists(dir + "/partition") {
-		return OnDisk(root, filepath.Base(filepath.Dir(where)))
+		return OnDisk(root, filepath.Base(filepath.Dir(sysPath)))
 	}
 	below := r.names(dir + "/slaves")
-	return isHardware(device, where) || slices.ContainsFunc(below, func(d string) bool { return OnDisk(root, d) })
+	return isHardware(device, sysPath) || slices.ContainsFunc(below, func(d string) bool { return OnDisk(root, d) })
 }
 
-// isHardware reports whether the block device with a name and a path in sysfs is a disk, or a path to one.
-func isHardware(name, where string) bool {
+// isHardware reports whether a block device is a disk or a path to one.
+func isHardware(name, sysPath string) bool {
 	switch {
-	case strings.Contains(where, "/devices/virtual/"):
-		return strings.Contains(where, "/nvme-subsystem/") && !fabric(where) // that disk itself
-	case strings.Contains(where, "/devices/rbd/"), strings.Contains(where, "/devices/platform/host"):
-		return false // volumes over the network, which come and go with pods and virtual machines
+	case strings.Contains(sysPath, "/devices/virtual/"):
+		return strings.Contains(sysPath, "/nvme-subsystem/") && !isFabric(sysPath) // the multipath NVMe device
+	case strings.Contains(sysPath, "/devices/rbd/"), strings.Contains(sysPath, "/devices/platform/host"):
+		return false // network volumes of pods and VMs
 	case strings.HasPrefix(name, "sr"), strings.HasPrefix(name, "fd"), strings.HasPrefix(name, "mtdblock"):
 		return false
 	}
 	emmc, ok := strings.CutPrefix(name, "mmcblk")
-	// mmcblk0boot0 and the like are areas of mmcblk0, for its firmware
+	// mmcblk0boot0 and similar devices are firmware areas of mmcblk0.
 	return !ok || !strings.ContainsFunc(emmc, unicode.IsLetter)
 }
 
-// fabric reports whether an NVMe disk is reached over a network. Beside it are links to its controllers.
-func fabric(disk string) bool {
+// isFabric reports whether an NVMe disk is attached over a network. Its sysfs parent has links to its controllers.
+func isFabric(disk string) bool {
 	links, err := filepath.Glob(filepath.Join(filepath.Dir(disk), "nvme*"))
 	return err == nil && slices.ContainsFunc(links, func(link string) bool {
 		controller, err := filepath.EvalSymlinks(link)
@@ -108,8 +107,8 @@ func fabric(disk string) bool {
 	})
 }
 
-// serial returns a disk's serial number. SCSI and SATA disks have it in a page of vital product data alone, virtio
-// ones beside.
+// serial returns a disk's serial number. SCSI and SATA disks have it only in a VPD page; virtio disks have it in the
+// block device's directory.
 func (r reader) serial(base string) string {
 	if s := r.first(base+"device/serial", base+"serial"); s != "" {
 		return s
@@ -121,8 +120,8 @@ func (r reader) serial(base string) string {
 	return unitSerial(page)
 }
 
-// unitSerial reads the page "Unit Serial Number" (SPC-5, section 7.7.18): four bytes of header, the last two of them
-// the length of the text that follows.
+// unitSerial parses the Unit Serial Number VPD page (SPC-5, section 7.7.18). The last two of its four header bytes are
+// the length of the text.
 func unitSerial(page []byte) string {
 	if len(page) < 4 || page[1] != 0x80 {
 		return ""
@@ -138,15 +137,15 @@ func unitSerial(page []byte) string {
 	return strings.TrimSpace(strings.Map(printable, string(text)))
 }
 
-func bus(name, where string) string {
+func bus(name, sysPath string) string {
 	switch {
 	case strings.HasPrefix(name, "nvme"):
 		return "nvme"
-	case strings.Contains(where, "/usb"):
+	case strings.Contains(sysPath, "/usb"):
 		return "usb"
 	case strings.HasPrefix(name, "vd"):
 		return "virtio"
-	case strings.Contains(where, "/ata"):
+	case strings.Contains(sysPath, "/ata"):
 		return "sata"
 	case strings.HasPrefix(name, "mmcblk"):
 		return "mmc"
@@ -154,9 +153,9 @@ func bus(name, where string) string {
 		return "xen"
 	case strings.HasPrefix(name, "pmem"):
 		return "pmem"
-	case strings.Contains(where, "/rport-"):
+	case strings.Contains(sysPath, "/rport-"):
 		return "fc"
-	case strings.Contains(where, "/session"):
+	case strings.Contains(sysPath, "/session"):
 		return "iscsi"
 	case strings.HasPrefix(name, "sd"):
 		return "scsi"
@@ -164,7 +163,7 @@ func bus(name, where string) string {
 	return ""
 }
 
-// links returns the names that udev gave to each disk, by the kernel's name, those by its identity first.
+// links returns the udev symlinks of each disk, keyed by kernel name, with by-id before by-path.
 func (r reader) links() map[string][]string {
 	out := map[string][]string{}
 	for _, dir := range []string{"dev/disk/by-id", "dev/disk/by-path"} {
@@ -180,19 +179,18 @@ func (r reader) links() map[string][]string {
 	return out
 }
 
-// identify picks the name by which a disk is found again, whatever the order in which drivers find them: one by its
-// World Wide Name before others. A name that another disk claims too is none: udev gives it to either. There are
-// makers who write one World Wide Name into a whole batch, or none, and RAID controllers that give all their volumes
-// one serial number.
+// identify picks a stable name for a disk that does not depend on the probe order, preferring its WWN. It avoids names
+// that another disk shares, because udev assigns those to either disk. Some vendors give an entire batch one WWN, or
+// none, and some RAID controllers give all volumes one serial number.
 func identify(disk *api.Disk, all []api.Disk) {
-	var worldwide, serial string // what it shares
+	var wwn, serial string // values shared with another disk
 	for i := range all {
 		other := &all[i]
 		if other.Path == disk.Path {
 			continue
 		}
 		if disk.WWN != "" && disk.WWN == other.WWN {
-			_, worldwide, _ = strings.Cut(disk.WWN, ".")
+			_, wwn, _ = strings.Cut(disk.WWN, ".")
 		}
 		if disk.Model == other.Model && disk.Serial == other.Serial {
 			serial = disk.Serial
@@ -203,7 +201,7 @@ func identify(disk *api.Disk, all []api.Disk) {
 		switch {
 		case strings.HasPrefix(name, "/dev/disk/by-path/"):
 			return 2
-		case worldwide != "" && strings.Contains(name, worldwide):
+		case wwn != "" && strings.Contains(name, wwn):
 			return shared
 		case strings.Contains(name, "/wwn-"), strings.Contains(name, "/nvme-eui."):
 			return 0

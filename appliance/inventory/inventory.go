@@ -1,14 +1,14 @@
-// Package inventory reads what hardware a machine has.
+// Package inventory discovers the hardware of a machine.
 //
-// It reads sysfs, procfs and the SMBIOS strings that the kernel shows, in Go, with no other program: a discovery image
-// then needs no lshw, dmidecode or ethtool, and reading takes milliseconds. The root directory is a parameter, so tests
-// read recorded trees.
+// It reads sysfs, procfs and the kernel's SMBIOS strings and runs no other program, so a discovery image needs no
+// lshw, dmidecode or ethtool, and discovery takes milliseconds. The root directory is a parameter, so tests can use
+// recorded trees.
 //
-// Promises: a fact the machine does not tell stays empty; one unreadable file does not lose the rest; the order of all
-// lists is fixed, so two readings of one machine compare equal.
+// Promises: an unavailable value stays empty; one unreadable file does not affect the rest; all lists have a fixed
+// order, so two inventories of one machine compare equal.
 //
-// Rejected: ghw (it runs programs, and pulls a plist and a WMI decoder), parsing /sys/firmware/dmi/tables ourselves
-// (the kernel's /sys/class/dmi has what we show).
+// Rejected: ghw (it runs programs, and depends on plist and WMI decoders); parsing /sys/firmware/dmi/tables
+// (/sys/class/dmi has all that is needed).
 package inventory
 
 import (
@@ -22,17 +22,17 @@ import (
 	"roost/appliance/api"
 )
 
-// reader reads one tree.
+// reader reads the /sys and /proc trees below root.
 type reader struct{ root string }
 
-// Read returns the hardware of the machine whose file system begins at root. It does not fail: what cannot be read is
-// not reported, and a machine without /sys is a machine without hardware.
+// Read returns the hardware of the machine whose file system is at root. It never fails: unreadable values are
+// omitted, and without /sys the inventory is empty.
 func Read(root string) *api.Inventory {
 	r := reader{root: root}
 	out := &api.Inventory{Schema: 1, Disks: []api.Disk{}, NICs: []api.NIC{}}
 	r.system(out)
 	r.firmware(out)
-	r.processors(out)
+	r.cpus(out)
 	out.Memory = r.meminfo("proc/meminfo", "MemTotal")
 	out.NUMA = r.nodes()
 	out.Disks = r.disks()
@@ -49,7 +49,7 @@ func Read(root string) *api.Inventory {
 
 func (r reader) path(name string) string { return filepath.Join(r.root, name) }
 
-// text returns the first line of a small file, without the blanks around it; empty when it cannot be read.
+// text returns the trimmed first line of a small file, or "" if it cannot be read.
 func (r reader) text(name string) string {
 	b, err := os.ReadFile(r.path(name))
 	if err != nil {
@@ -59,7 +59,7 @@ func (r reader) text(name string) string {
 	return strings.TrimSpace(strings.ToValidUTF8(line, ""))
 }
 
-// first returns the text of the first file that has one.
+// first returns the first non-empty text among the files.
 func (r reader) first(names ...string) string {
 	for _, name := range names {
 		if text := r.text(name); text != "" {
@@ -77,7 +77,7 @@ func (r reader) number(name string) int64 {
 	return n
 }
 
-// node is the NUMA node of a device, -1 when it has none.
+// node returns the NUMA node of a device, or -1 if it has none.
 func (r reader) node(name string) int {
 	n, err := strconv.Atoi(r.text(name))
 	if err != nil {
@@ -91,7 +91,7 @@ func (r reader) exists(name string) bool {
 	return err == nil
 }
 
-// names lists a directory in order.
+// names returns the sorted entries of a directory.
 func (r reader) names(dir string) []string {
 	entries, err := os.ReadDir(r.path(dir))
 	if err != nil {
@@ -104,7 +104,7 @@ func (r reader) names(dir string) []string {
 	return out
 }
 
-// target is the last part of what a symbolic link points to.
+// target returns the base name of a symbolic link's target.
 func (r reader) target(link string) string {
 	to, err := os.Readlink(r.path(link))
 	if err != nil {
@@ -113,10 +113,10 @@ func (r reader) target(link string) string {
 	return filepath.Base(to)
 }
 
-// system reads SMBIOS strings. Vendors leave placeholders in them; those are no information.
+// system reads the SMBIOS strings, ignoring vendors' placeholders.
 func (r reader) system(out *api.Inventory) {
 	dmi := func(name string) string {
-		if s := r.text("sys/class/dmi/id/" + name); !filler(s) {
+		if s := r.text("sys/class/dmi/id/" + name); !isPlaceholder(s) {
 			return s
 		}
 		return ""
@@ -164,18 +164,18 @@ func (r reader) firmware(out *api.Inventory) {
 	}
 }
 
-// interesting returns the processor flags that decide what workloads a host can take.
-func interesting() []string {
+// relevantFlags returns the CPU flags that determine which workloads a host can run.
+func relevantFlags() []string {
 	return []string{
 		"vmx", "svm", "avx2", "avx512f", "amx_tile", "aes", "sha_ni", "pdpe1gb", "1gb", "constant_tsc", "nonstop_tsc",
 		"sgx", "sev_snp", "tdx_host_platform", "hypervisor",
 	}
 }
 
-func (r reader) processors(out *api.Inventory) {
+func (r reader) cpus(out *api.Inventory) {
 	b, err := os.ReadFile(r.path("proc/cpuinfo"))
 	c := &out.CPU
-	c.Architecture = runtime.GOARCH // Debian's names for those we build are Go's
+	c.Architecture = runtime.GOARCH // Debian and Go use the same names for the supported architectures
 	if err != nil {
 		return
 	}
@@ -185,9 +185,9 @@ func (r reader) processors(out *api.Inventory) {
 		key, value, _ := strings.Cut(line, ":")
 		value = strings.TrimSpace(value)
 		switch strings.TrimSpace(key) {
-		case "processor":
+		case "processor": // frozen: key in /proc/cpuinfo
 			c.Threads++
-			core = value // where the kernel tells no cores, each thread is one
+			core = value // without a core id, each thread counts as a core
 		case "model name":
 			c.Model = value
 		case "microcode":
@@ -213,7 +213,7 @@ func (r reader) processors(out *api.Inventory) {
 func flags(line string) []string {
 	have := strings.Fields(line)
 	out := []string{}
-	for _, flag := range interesting() {
+	for _, flag := range relevantFlags() {
 		if slices.Contains(have, flag) {
 			out = append(out, flag)
 		}

@@ -125,12 +125,12 @@ func TestFiller(t *testing.T) {
 		"00000000", "XXXXXXXX", "0123456789",
 		"123456789", "..............", "Chassis Serial Number", "éééé", "12345", "BSN12345678901234567",
 		"SYS-1234567890", "All Series", "*"} {
-		if !filler(text) {
+		if !isPlaceholder(text) {
 			t.Errorf("%q is taken for real", text)
 		}
 	}
 	for _, text := range []string{"1", "A", "CH-0042", "12", "ProLiant DL380", "S1234567", "7777B"} {
-		if filler(text) {
+		if isPlaceholder(text) {
 			t.Errorf("%q is not taken for real", text)
 		}
 	}

@@ -21,46 +21,47 @@ import (
 )
 
 const (
-	poll       = 50 * time.Second // that a question to the site stays open
-	pause      = 5 * time.Second  // before a site that does not answer is asked again
-	older      = time.Minute      // likewise, where the controller's release does not know the question
-	readers    = 4                // journals that are read at once
-	heldBytes  = 16 << 20         // of lines that are held to be turned round
-	longestRow = 4 << 20          // bytes of an entry
+	pollTimeout              = 50 * time.Second // duration of one long poll
+	retryInterval            = 5 * time.Second  // after a failed poll
+	unsupportedRetryInterval = time.Minute      // if the controller's release does not support the request
+	maxReaders               = 4                // concurrent reads
+	maxBuffered              = 16 << 20         // of lines buffered to reverse their order
+	maxEntrySize             = 4 << 20          // bytes
 )
 
-// Site is what a host asks its controller; client.Client is one. It has a connection of its own: a reader who pauses
-// holds up what else is sent on the same one.
+// Site is the agent's client for the controller. client.Client implements it. It needs its own connection, because a
+// stalled reader would block other requests on a shared one.
 type Site interface {
-	// AwaitJournal returns what somebody wants to read, or nil when nobody asked in that time.
+	// AwaitJournal waits up to d for a read request, and returns nil if there is none.
 	AwaitJournal(ctx context.Context, d time.Duration) (*api.JournalRequest, error)
-	// SendJournal sends lines until they end, or the reader has gone.
+	// SendJournal streams lines until they end or the reader disconnects.
 	SendJournal(ctx context.Context, id string, lines io.Reader) error
-	// Close gives up the connections, so that the next is made anew and with the newest certificate.
+	// Close closes the connections, so that the next request reconnects with the latest certificate.
 	Close()
 }
 
-// Agent is the half on the host.
+// Agent is the host side: it serves read requests from the local journal.
 type Agent struct {
 	Site Site
-	// starts journalctl and returns its output, which fails as the program does; nil: that of the machine
+	// Start runs journalctl and returns its output, whose Read fails if the program does. The default runs the real
+	// one.
 	Start func(ctx context.Context, args ...string) (io.ReadCloser, error)
 	Log   *slog.Logger
 
-	mu      sync.Mutex // guards the fields below
-	epoch   int64      // of the last orders
-	reports int        // since then
-	leave   func()     // ends the open question; nil before the first
+	mu         sync.Mutex // guards the fields below
+	epoch      int64      // of the last orders
+	reports    int        // reports since the last orders
+	cancelPoll func()     // cancels the current poll; nil before the first
 }
 
-// Run answers until ctx ends.
+// Run serves read requests until ctx is canceled.
 func (a *Agent) Run(ctx context.Context) error {
 	if a.Start == nil {
 		a.Start = journalctl
 	}
 	var group sync.WaitGroup
 	defer group.Wait()
-	room := make(chan struct{}, readers)
+	slots := make(chan struct{}, maxReaders)
 	for ctx.Err() == nil {
 		request, err := a.await(ctx)
 		if err != nil {
@@ -69,14 +70,14 @@ func (a *Agent) Run(ctx context.Context) error {
 		switch {
 		case errors.Is(err, errBroken):
 		case api.NotFound.In(err):
-			linux.Sleep(ctx, older)
+			linux.Sleep(ctx, unsupportedRetryInterval)
 		case err != nil:
-			linux.Sleep(ctx, pause) // that the site does not answer, others log
+			linux.Sleep(ctx, retryInterval) // the heartbeat already logs an unreachable site
 		case request != nil:
-			room <- struct{}{}
+			slots <- struct{}{}
 			group.Go(func() {
-				defer func() { <-room }()
-				if err := a.answer(ctx, request); err != nil && ctx.Err() == nil {
+				defer func() { <-slots }()
+				if err := a.serve(ctx, request); err != nil && ctx.Err() == nil {
 					a.Log.Warn("cannot send the journal", "error", err)
 				}
 			})
@@ -85,16 +86,16 @@ func (a *Agent) Run(ctx context.Context) error {
 	return nil
 }
 
-// answer sends what was asked for.
-func (a *Agent) answer(ctx context.Context, request *api.JournalRequest) error {
+// serve streams the lines that a request selects.
+func (a *Agent) serve(ctx context.Context, request *api.JournalRequest) error {
 	ctx, cancel := context.WithCancel(ctx)
 	lines, out := io.Pipe()
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		w := &writer{out: out, least: request.Query.Priority}
+		w := &writer{out: out, minPriority: request.Query.Priority}
 		if err := a.read(ctx, &request.Query, w); err != nil && ctx.Err() == nil && !errors.Is(err, io.ErrClosedPipe) {
-			_ = w.write(&api.JournalLine{Cut: err.Error()}) // SendJournal tells when nobody reads
+			_ = w.write(&api.JournalLine{Cut: err.Error()}) // SendJournal reports a missing reader
 		}
 		out.Close()
 	}()
@@ -105,11 +106,11 @@ func (a *Agent) answer(ctx context.Context, request *api.JournalRequest) error {
 	return err
 }
 
-// writer writes the lines that are grave enough, and knows the newest entry that there was.
+// writer writes journal lines, and holds the minimum priority and the cursor of the newest entry.
 type writer struct {
-	out    io.Writer
-	least  string
-	cursor string
+	out         io.Writer
+	minPriority string
+	cursor      string
 }
 
 func (w *writer) write(line *api.JournalLine) error {
@@ -121,7 +122,7 @@ func (w *writer) write(line *api.JournalLine) error {
 	return err
 }
 
-// read writes the lines that are there, and then those that come where they are wanted.
+// read writes the existing lines and then, if the query follows the journal, new ones.
 func (a *Agent) read(ctx context.Context, q *api.JournalQuery, w *writer) error {
 	filter, err := arguments(q)
 	if err != nil {
@@ -133,7 +134,7 @@ func (a *Agent) read(ctx context.Context, q *api.JournalQuery, w *writer) error 
 	} else {
 		err = a.each(ctx, filter, func(line *api.JournalLine, cursor string) error {
 			w.cursor = cursor
-			if !grave(line, w.least) {
+			if !meetsPriority(line, w.minPriority) {
 				return nil
 			}
 			return w.write(line)
@@ -148,7 +149,7 @@ func (a *Agent) read(ctx context.Context, q *api.JournalQuery, w *writer) error 
 		from = "--since=@" + strconv.FormatInt(begin.Unix(), 10)
 	}
 	return a.each(ctx, append(filter, "--follow", "--no-tail", from), func(line *api.JournalLine, _ string) error {
-		if !grave(line, w.least) {
+		if !meetsPriority(line, w.minPriority) {
 			return nil
 		}
 		return w.write(line)
@@ -157,7 +158,7 @@ func (a *Agent) read(ctx context.Context, q *api.JournalQuery, w *writer) error 
 
 var errEnough = errors.New("enough")
 
-// last writes the last n lines. They are found from the end, for a journal may have gigabytes.
+// last writes the last n lines. It reads backward, because a journal may be gigabytes long.
 func (a *Agent) last(ctx context.Context, n int, filter []string, w *writer) error {
 	var found []*api.JournalLine
 	size := 0
@@ -165,11 +166,11 @@ func (a *Agent) last(ctx context.Context, n int, filter []string, w *writer) err
 		if w.cursor == "" {
 			w.cursor = cursor
 		}
-		if !grave(line, w.least) {
+		if !meetsPriority(line, w.minPriority) {
 			return nil
 		}
 		found = append(found, line)
-		if size += len(line.Message); len(found) == n || size > heldBytes {
+		if size += len(line.Message); len(found) == n || size > maxBuffered {
 			return errEnough
 		}
 		return nil
@@ -198,7 +199,7 @@ func (a *Agent) each(ctx context.Context, args []string, f func(line *api.Journa
 		out.Close()
 	}()
 	rows := bufio.NewScanner(out)
-	rows.Buffer(make([]byte, 0, 64<<10), longestRow)
+	rows.Buffer(make([]byte, 0, 64<<10), maxEntrySize)
 	for rows.Scan() {
 		if len(bytes.TrimSpace(rows.Bytes())) == 0 {
 			continue
@@ -214,7 +215,8 @@ func (a *Agent) each(ctx context.Context, args []string, f func(line *api.Journa
 	return rows.Err()
 }
 
-// arguments are those of journalctl for a query. Priorities are judged here.
+// arguments returns the journalctl arguments for a query. Priority is not among them, because the agent derives it
+// from the text.
 func arguments(q *api.JournalQuery) ([]string, error) {
 	args := []string{"--output=json", "--all", "--no-pager", "--quiet", "--output-fields=" + strings.Join([]string{
 		"MESSAGE", "PRIORITY", "SYSLOG_IDENTIFIER", "SYSLOG_PID", "UNIT", "_COMM", "_PID", "_SYSTEMD_UNIT",
@@ -223,7 +225,8 @@ func arguments(q *api.JournalQuery) ([]string, error) {
 		args = append(args, "--since=@"+strconv.FormatInt(q.Since.Unix(), 10))
 	}
 	units := q.Units
-	switch name, _, _ := strings.Cut(q.Component, "-"); name { // openstack-controller and its like are one here
+	// openstack-controller and similar names select their family
+	switch name, _, _ := strings.Cut(q.Component, "-"); name {
 	case "":
 	case "kernel":
 		return append(args, "_TRANSPORT=kernel"), nil
@@ -245,7 +248,7 @@ func arguments(q *api.JournalQuery) ([]string, error) {
 	return args, nil
 }
 
-// journalctl starts the program of that name.
+// journalctl starts journalctl and returns its output.
 func journalctl(ctx context.Context, args ...string) (io.ReadCloser, error) {
 	command := exec.CommandContext(ctx, "journalctl", args...)
 	out, in := io.Pipe()
@@ -257,12 +260,12 @@ func journalctl(ctx context.Context, args ...string) (io.ReadCloser, error) {
 	}
 	go func() {
 		err := command.Wait()
-		said := strings.TrimSpace(errs.String())
-		if strings.HasSuffix(said, "No data available") { // of the units that were named: so there are no lines
+		stderr := strings.TrimSpace(errs.String())
+		if strings.HasSuffix(stderr, "No data available") { // no entries match the units
 			err = nil
 		}
 		if err != nil {
-			err = fmt.Errorf("cannot read the journal: %w: %s", err, said)
+			err = fmt.Errorf("cannot read the journal: %w: %s", err, stderr)
 		}
 		in.CloseWithError(err)
 	}()

@@ -1,20 +1,20 @@
-// Package journal lets operators read the journals of hosts that they cannot log in to.
+// Package journal lets operators read the journals of hosts without logging in to them.
 //
-// Hosts call their controller, never the other way round. So each host always has a question open ([Agent]): does
-// anybody want to read my journal? The controller answers it when an operator asks ([Manager]), the host sends the
-// lines in a request of its own, and the controller passes them on as they come. Nothing of them is kept.
+// Hosts connect to their controller, never the reverse, so each host keeps a long poll open ([Agent]). When an
+// operator requests a journal, the controller responds to that poll ([Manager]). The host streams the lines in a
+// separate request, and the controller relays them without storing them.
 //
-// Promises: what is read is bounded in size and time, and the reader is told where it was cut; the host ends its part
-// as soon as the reader is gone; every reading is in the audit record, or without quorum in the controller's journal.
+// Promises: a read is limited in size and duration, and the reader is notified if it is truncated. The host stops as
+// soon as the reader disconnects. Every read is recorded in the audit log or, without quorum, in the controller's
+// journal.
 //
-// Journals are for operators, not for readers: programs write passwords, tokens and what their users do into them.
+// Reading journals requires the operator role, because programs log passwords, tokens and user activity.
 //
-// Many programs write to their standard output, and all of that has the journal's priority info. Their own text says
-// better how grave a line is, and counts (see [gravity]). So errors of OpenStack, Kubernetes and the like are found
-// by priority, in journals that were written before, too.
+// Many programs log to standard output, which the journal records with priority info. For such lines the log level in
+// the text takes precedence (see [priorityOf]). Errors of OpenStack, Kubernetes and others can therefore be found by
+// priority, even in older journals.
 //
-// Rejected: orders in the answer to a report (a reader would wait for the next one, up to 5 seconds each time); a
-// listener on every host (another door to guard); systemd-journal-gatewayd (a listener, without roles); a reader of
-// journal files in Go (none follows the format's changes); oslo.log's handler for the journal (for OpenStack alone, and
-// only from the next release on).
+// Rejected: requests in the heartbeat response (a reader would wait up to 5 seconds each time); a listener on every
+// host (another endpoint to secure); systemd-journal-gatewayd (a listener, and without roles); a Go reader of journal
+// files (none keeps up with the format); oslo.log's journal handler (only for OpenStack, and only for future entries).
 package journal

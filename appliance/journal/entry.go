@@ -11,7 +11,7 @@ import (
 	"roost/appliance/api"
 )
 
-// parse reads an entry as journalctl writes it with --output=json (systemd.journal-fields(7)), and returns its cursor.
+// parse parses an entry of journalctl --output=json (systemd.journal-fields(7)), and also returns its cursor.
 func parse(text []byte) (line api.JournalLine, cursor string, err error) {
 	entry := map[string]json.RawMessage{}
 	if err := json.Unmarshal(text, &entry); err != nil {
@@ -27,7 +27,7 @@ func parse(text []byte) (line api.JournalLine, cursor string, err error) {
 	}
 	line.Message = field(entry["MESSAGE"])
 	line.Source = first("SYSLOG_IDENTIFIER", "_COMM")
-	line.Unit = first("UNIT", "_SYSTEMD_UNIT") // systemd itself writes about others
+	line.Unit = first("UNIT", "_SYSTEMD_UNIT") // systemd sets UNIT when it logs about another unit
 	line.PID, _ = strconv.Atoi(first("_PID", "SYSLOG_PID"))
 	if µs, err := strconv.ParseInt(first("__REALTIME_TIMESTAMP"), 10, 64); err == nil {
 		line.Time = time.UnixMicro(µs).UTC()
@@ -37,14 +37,14 @@ func parse(text []byte) (line api.JournalLine, cursor string, err error) {
 	if n, err := strconv.Atoi(first("PRIORITY")); err == nil && n >= 0 && n < len(names) {
 		line.Priority = names[n]
 	}
-	if told, ok := gravity(line.Message); ok && line.Priority == "info" {
-		line.Priority = told
+	if level, ok := priorityOf(line.Message); ok && line.Priority == "info" {
+		line.Priority = level
 	}
 	return line, first("__CURSOR"), nil
 }
 
-// field returns the text of a field: a string, an array of bytes when it is not UTF-8, an array of values when there
-// are several, or null when it is too long.
+// field returns the text of a field, which is a string, an array of bytes if it is not UTF-8, an array of values if
+// there are several, or null if it is too long.
 func field(raw json.RawMessage) string {
 	var s string
 	if len(raw) == 0 || json.Unmarshal(raw, &s) == nil {
@@ -65,8 +65,8 @@ func field(raw json.RawMessage) string {
 	return ""
 }
 
-// grave reports whether a line is as grave as is wanted.
-func grave(line *api.JournalLine, least string) bool {
+// meetsPriority reports whether a line has at least the given priority.
+func meetsPriority(line *api.JournalLine, minPriority string) bool {
 	names := api.Priorities()
-	return least == "" || slices.Index(names, line.Priority) <= slices.Index(names, least)
+	return minPriority == "" || slices.Index(names, line.Priority) <= slices.Index(names, minPriority)
 }

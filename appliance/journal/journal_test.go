@@ -17,8 +17,8 @@ import (
 	"roost/appliance/store"
 )
 
-// TestGravity: lines as the programs of our images write them.
-func TestGravity(t *testing.T) {
+// TestPriority: lines as the programs of our images write them.
+func TestPriority(t *testing.T) {
 	for line, want := range map[string]string{
 		"2026-12-20 10:00:00.123 1234 ERROR nova.scheduler.client [None req-1] No valid host was found": "err",
 		"2026-12-20 10:00:00.123 1234 INFO nova.compute.manager [-] all is well, no ERROR here":         "info",
@@ -36,7 +36,7 @@ func TestGravity(t *testing.T) {
 		"ERROR is a word":                                                                               "",
 		"":                                                                                              "",
 	} {
-		if got, _ := gravity(line); got != want {
+		if got, _ := priorityOf(line); got != want {
 			t.Errorf("%s: %q, want %q", line, got, want)
 		}
 	}
@@ -191,7 +191,7 @@ func TestRead(t *testing.T) {
 		t.Errorf("followed with %q", last)
 	}
 	if text, err = read(api.JournalQuery{}, 0); err != nil || !strings.Contains(text, "entry 0\"") ||
-		!strings.Contains(text, `{"cut":"the site passes on`) {
+		!strings.Contains(text, `{"cut":"the size limit`) {
 		t.Errorf("all of it: %v\n%s", err, text)
 	}
 	if text, err = read(api.JournalQuery{Component: "ship"}, 0); err != nil ||
@@ -217,7 +217,7 @@ func TestRead(t *testing.T) {
 func TestNobodyAnswers(t *testing.T) {
 	m := site(t, Limits{Host: time.Millisecond})
 	for host, want := range map[string]string{
-		"worker-1": "it is offline", "worker-0": "the host does not ask whether anybody wants to",
+		"worker-1": "it is offline", "worker-0": "the host is not polling for journal requests",
 		"worker-2": "cannot find host",
 	} {
 		err := m.Read(t.Context(), store.Actor{Name: "operator/ann"}, host, &api.JournalQuery{}, nil)

@@ -16,39 +16,39 @@ import (
 	"roost/appliance/store"
 )
 
-// Limits of what one reader gets.
+// Limits bounds a single read.
 type Limits struct {
 	Bytes  int           // 64 MiB when zero
-	Time   time.Duration // to read what is there; 15 minutes when zero
-	Follow time.Duration // for who follows the journal; 12 hours when zero
-	Host   time.Duration // for the host to take the request, and to begin its answer; 10 seconds when zero
+	Time   time.Duration // for reading existing lines; 15 minutes when zero
+	Follow time.Duration // for following the journal; 12 hours when zero
+	Host   time.Duration // for the host to accept the request, and again to start sending; 10 seconds when zero
 }
 
-// Manager is the half on the site.
+// Manager is the controller side: it relays journals from hosts to operators.
 type Manager struct {
 	store  *store.Store
 	limits Limits
 
 	mu       sync.Mutex               // guards the fields below
-	asked    map[string]chan *reading // by host; a request goes from hand to hand
-	readings map[string]*reading      // by id
+	queues   map[string]chan *session // unbuffered, by host ID
+	sessions map[string]*session      // by request ID
 }
 
-// reading is one operator who reads.
-type reading struct {
+// session is one read in progress.
+type session struct {
 	api.JournalRequest
-	host  string
-	gone  context.Context // ends with the reader
-	begun chan struct{}
-	once  sync.Once
-	lines chan []byte // as the host sends them; closed at the end
-	err   error       // of the host's part; read after lines is closed
+	host      string
+	readerCtx context.Context // canceled when the reader disconnects
+	started   chan struct{}
+	once      sync.Once
+	lines     chan []byte // from the host; closed at the end
+	err       error       // error of the host's stream; valid after lines is closed
 }
 
-// most is how many journals are read at once on a site.
-const most = 64
+// maxSessions is the number of concurrent reads on a site.
+const maxSessions = 64
 
-// New makes a manager.
+// New returns a manager.
 func New(s *store.Store, limits Limits) *Manager {
 	if limits.Bytes == 0 {
 		limits.Bytes = 64 << 20
@@ -61,11 +61,11 @@ func New(s *store.Store, limits Limits) *Manager {
 			*d.limit = d.value
 		}
 	}
-	return &Manager{store: s, limits: limits, asked: map[string]chan *reading{}, readings: map[string]*reading{}}
+	return &Manager{store: s, limits: limits, queues: map[string]chan *session{}, sessions: map[string]*session{}}
 }
 
-// Read asks a host for lines of its journal and hands them over, each a [api.JournalLine] as JSON, with its line feed.
-// more says whether the next one is here already. It returns an error only when nothing was handed over.
+// Read requests journal lines from a host and calls each with every line, an [api.JournalLine] in JSON with a trailing
+// newline. more is true if the next line is already available. Read returns an error only if it has delivered no line.
 func (m *Manager) Read(
 	ctx context.Context, by store.Actor, ref string, q *api.JournalQuery, each func(line []byte, more bool) error,
 ) error {
@@ -82,21 +82,22 @@ func (m *Manager) Read(
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	r := &reading{
-		JournalRequest: api.JournalRequest{ID: rand.Text(), Query: *q}, host: h.ID, gone: ctx,
-		begun: make(chan struct{}), lines: make(chan []byte),
+	r := &session{
+		JournalRequest: api.JournalRequest{ID: rand.Text(), Query: *q}, host: h.ID, readerCtx: ctx,
+		started: make(chan struct{}), lines: make(chan []byte),
 	}
-	if err := m.enter(r); err != nil {
+	if err := m.register(r); err != nil {
 		return err
 	}
-	defer m.leave(r)
-	if err := m.hand(ctx, r, h); err != nil {
+	defer m.unregister(r)
+	if err := m.dispatch(ctx, r, h); err != nil {
 		return err
 	}
-	return m.pass(ctx, r, limit, each)
+	return m.relay(ctx, r, limit, each)
 }
 
-// permit finds the host, says why it cannot answer, and notes who reads. Without quorum nothing can be noted.
+// permit resolves the host, checks that it can respond, and audits the read. Without quorum the audit record cannot be
+// stored.
 func (m *Manager) permit(
 	ctx context.Context, by store.Actor, ref string, q *api.JournalQuery,
 ) (h *api.Host, err error) {
@@ -108,14 +109,14 @@ func (m *Manager) permit(
 		switch {
 		case h.Phase != api.InService:
 			return api.Conflict.Errorf("cannot read the journal of host %s: it is %s", h.Name, h.Phase)
-		case h.Availability == api.Offline && !stale: // else it may be back
+		case h.Availability == api.Offline && !stale: // a stale record may be out of date
 			return api.Conflict.Errorf("cannot read the journal of host %s: it is offline, %s", h.Name, h.Reason)
 		}
-		what := strings.Join(q.Units, " ") + q.Component
-		if what == "" {
-			what = "all"
+		subject := strings.Join(q.Units, " ") + q.Component
+		if subject == "" {
+			subject = "all"
 		}
-		tx.AuditAccess(by, "read journal of host", "host/"+h.ID, "name "+h.Name+", "+what)
+		tx.AuditAccess(by, "read journal of host", "host/"+h.ID, "name "+h.Name+", "+subject)
 		return nil
 	}
 	if stale {
@@ -126,72 +127,72 @@ func (m *Manager) permit(
 	return h, err
 }
 
-func (m *Manager) enter(r *reading) error {
+func (m *Manager) register(r *session) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.readings) >= most {
-		return api.Busy.Errorf("cannot read journal: %d are read at this moment", most)
+	if len(m.sessions) >= maxSessions {
+		return api.Busy.Errorf("cannot read journal: %d reads are already in progress", maxSessions)
 	}
-	m.readings[r.ID] = r
+	m.sessions[r.ID] = r
 	return nil
 }
 
-func (m *Manager) leave(r *reading) {
+func (m *Manager) unregister(r *session) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(m.readings, r.ID)
+	delete(m.sessions, r.ID)
 }
 
-// door is where requests for a host change hands.
-func (m *Manager) door(host string) chan *reading {
+// queue returns the channel that passes requests to a host's long poll.
+func (m *Manager) queue(host string) chan *session {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.asked[host] == nil {
-		m.asked[host] = make(chan *reading)
+	if m.queues[host] == nil {
+		m.queues[host] = make(chan *session)
 	}
-	return m.asked[host]
+	return m.queues[host]
 }
 
-// hand gives the request to the host and waits for the answer to begin.
-func (m *Manager) hand(ctx context.Context, r *reading, h *api.Host) error {
-	patience := time.NewTimer(m.limits.Host)
-	defer patience.Stop()
+// dispatch passes the request to the host and waits for it to start sending.
+func (m *Manager) dispatch(ctx context.Context, r *session, h *api.Host) error {
+	timeout := time.NewTimer(m.limits.Host)
+	defer timeout.Stop()
 	select {
-	case m.door(h.ID) <- r:
+	case m.queue(h.ID) <- r:
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-patience.C:
+	case <-timeout.C:
 		if m.store.Stale(ctx) {
 			return api.Conflict.Errorf("cannot read the journal of host %s: it is not connected to this controller",
 				h.Name)
 		}
 		return &api.Problem{
 			Kind:   api.Conflict,
-			Detail: "cannot read the journal of host " + h.Name + ": the host does not ask whether anybody wants to",
-			Hint:   "an older release does not; one that has just started will in a minute",
+			Detail: "cannot read the journal of host " + h.Name + ": the host is not polling for journal requests",
+			Hint:   "its release may be too old; if it has just started, try again in a minute",
 		}
 	}
-	patience.Reset(m.limits.Host)
+	timeout.Reset(m.limits.Host)
 	select {
-	case <-r.begun:
+	case <-r.started:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-patience.C:
-		return api.Conflict.Errorf("cannot read the journal of host %s: it does not answer", h.Name)
+	case <-timeout.C:
+		return api.Conflict.Errorf("cannot read the journal of host %s: it does not respond", h.Name)
 	}
 }
 
-// pass hands lines over until they end, or a limit is reached.
-func (m *Manager) pass(ctx context.Context, r *reading, limit time.Duration, each func([]byte, bool) error) error {
+// relay forwards lines until they end or a limit is reached.
+func (m *Manager) relay(ctx context.Context, r *session, limit time.Duration, each func([]byte, bool) error) error {
 	cut := func(why string) error {
 		line, err := json.Marshal(&api.JournalLine{Cut: why})
 		if err == nil {
-			_ = each(append(line, '\n'), false) // else the reader is gone
+			_ = each(append(line, '\n'), false) // fails only if the reader has disconnected
 		}
 		return err
 	}
-	room := m.limits.Bytes
+	remaining := m.limits.Bytes
 	var next []byte
 	for {
 		line, ok := next, next != nil
@@ -200,37 +201,37 @@ func (m *Manager) pass(ctx context.Context, r *reading, limit time.Duration, eac
 			case line, ok = <-r.lines:
 			case <-ctx.Done():
 				if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-					return cut(fmt.Sprintf("the site passes a journal on for %s at most", limit))
+					return cut(fmt.Sprintf("the time limit of %s was reached", limit))
 				}
-				return cut("the site's controller ends, or restarts into an update")
+				return cut("the controller is stopping or restarting for an update")
 			}
 		}
 		if !ok {
 			if r.err != nil {
-				return cut("the host's answer broke off: " + r.err.Error())
+				return cut("the host's stream was interrupted: " + r.err.Error())
 			}
 			return nil
 		}
-		if room -= len(line); room < 0 {
-			return cut(fmt.Sprintf("the site passes on %d MB at most; ask for fewer lines", m.limits.Bytes>>20))
+		if remaining -= len(line); remaining < 0 {
+			return cut(fmt.Sprintf("the size limit of %d MB was reached; request fewer lines", m.limits.Bytes>>20))
 		}
 		next = nil
 		select {
-		case next = <-r.lines: // nil at the end, which is then seen again
+		case next = <-r.lines: // nil if closed, which the next receive detects
 		default:
 		}
 		if err := each(line, next != nil); err != nil {
-			return nil // the reader is gone
+			return nil // the reader has disconnected
 		}
 	}
 }
 
-// Await gives a host the next request for its journal; nil when there is none in that time.
+// Await waits up to d for the next request for a host's journal, and returns nil if there is none.
 func (m *Manager) Await(ctx context.Context, host string, d time.Duration) *api.JournalRequest {
 	timer := time.NewTimer(store.Gather(time.Now(), d))
 	defer timer.Stop()
 	select {
-	case r := <-m.door(host):
+	case r := <-m.queue(host):
 		return &r.JournalRequest
 	case <-ctx.Done():
 	case <-timer.C:
@@ -238,26 +239,26 @@ func (m *Manager) Await(ctx context.Context, host string, d time.Duration) *api.
 	return nil
 }
 
-// Take passes on what a host sends. It returns when that ends; stop is called when the reader is gone before, and must
-// have lines fail.
+// Receive relays the lines that a host sends, and returns when they end. If the reader disconnects first, it calls
+// stop, which must make reading from lines fail.
 func (m *Manager) Take(ctx context.Context, host, id string, lines io.Reader, stop func()) error {
 	m.mu.Lock()
-	r := m.readings[id]
+	r := m.sessions[id]
 	m.mu.Unlock()
 	first := false
 	if r != nil && r.host == host {
 		r.once.Do(func() { first = true })
 	}
 	if !first {
-		return api.Gone.Errorf("cannot take journal: nobody waits for it any more")
+		return api.Gone.Errorf("cannot accept journal: the reader has disconnected")
 	}
-	defer context.AfterFunc(r.gone, stop)()
+	defer context.AfterFunc(r.readerCtx, stop)()
 	defer context.AfterFunc(ctx, stop)()
 	defer close(r.lines)
-	close(r.begun)
+	close(r.started)
 	in := bufio.NewReaderSize(lines, 64<<10)
 	for {
-		line, err := whole(in)
+		line, err := readLine(in)
 		if err != nil && err != io.EOF {
 			r.err = err
 			return nil
@@ -265,7 +266,7 @@ func (m *Manager) Take(ctx context.Context, host, id string, lines io.Reader, st
 		if len(line) > 0 {
 			select {
 			case r.lines <- line:
-			case <-r.gone.Done():
+			case <-r.readerCtx.Done():
 				return nil
 			}
 		}
@@ -275,16 +276,16 @@ func (m *Manager) Take(ctx context.Context, host, id string, lines io.Reader, st
 	}
 }
 
-// whole reads a line with its line feed. What has none is half a line, and left out.
-func whole(in *bufio.Reader) (line []byte, err error) {
+// readLine reads one line including its newline. It discards an incomplete last line.
+func readLine(in *bufio.Reader) (line []byte, err error) {
 	for {
 		part, err := in.ReadSlice('\n')
 		line = append(line, part...)
 		switch {
-		case err == bufio.ErrBufferFull && len(line) < longestRow:
+		case err == bufio.ErrBufferFull && len(line) < maxEntrySize:
 			continue
 		case err == bufio.ErrBufferFull:
-			return nil, fmt.Errorf("a line has more than %d MB", longestRow>>20)
+			return nil, fmt.Errorf("a line has more than %d MB", maxEntrySize>>20)
 		case err != nil:
 			return nil, err
 		}

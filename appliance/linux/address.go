@@ -8,12 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Addresses returns the addresses of this machine at which others can reach it, without prefix lengths. Deprecated
-// ones are not among them (RFC 4862 section 5.5.4): an old prefix of the network, or an address of the site that this
-// machine holds for now.
+// Addresses returns the machine's global unicast addresses, without prefix lengths. It omits deprecated ones (RFC
+// 4862, section 5.5.4), which include old network prefixes and the site's virtual IPs.
 func (m Machine) Addresses() []string {
 	list, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
-	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // some changed meanwhile
+	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // addresses changed during the dump
 		return nil
 	}
 	var out []string

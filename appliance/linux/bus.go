@@ -7,8 +7,8 @@ import (
 	"github.com/coreos/go-systemd/v22/dbus"
 )
 
-// Bus keeps a connection to systemd between the queries of health checks. Connecting costs far more than a query,
-// and wakes every other client of the bus. The zero value is ready to use; a nil Bus connects for each query.
+// Bus caches a connection to systemd between health check queries. Connecting costs far more than a query, and wakes
+// every other client of the bus. The zero value is ready to use; a nil Bus connects for each query.
 type Bus struct {
 	idle atomic.Pointer[dbus.Conn]
 }
@@ -30,7 +30,7 @@ func (b *Bus) get(ctx context.Context) (*dbus.Conn, error) {
 	return bus(lasting)
 }
 
-// put keeps the connection for the next query, unless this one was cancelled: the connection may hang.
+// put caches the connection for the next query. After a canceled query it closes it, because it may be hung.
 func (b *Bus) put(ctx context.Context, conn *dbus.Conn) {
 	if b == nil || ctx.Err() != nil || !b.idle.CompareAndSwap(nil, conn) {
 		conn.Close()

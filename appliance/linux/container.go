@@ -6,19 +6,18 @@ import (
 	"roost/appliance/api"
 )
 
-// Contained reports whether this machine is a container of the lab: real systemd on a root image, but the kernel and
-// the hardware of the computer that the lab runs on. It keeps its state in [ContainerState], and has the disk of
-// package labdisk.
+// Contained reports whether this machine is a lab container: real systemd on a root image, with the kernel and
+// hardware of the lab's host. It keeps its state in [ContainerState] and uses the simulated disk of package labdisk.
 func (b *Boot) Contained() bool { return b.Origin == "container" }
 
-// ContainerState is what a container has for a disk to be installed to.
+// ContainerState is the directory that a container uses as its install disk.
 const ContainerState = "/var"
 
-// ErrContainer begins every refusal of what a container cannot do.
+// ErrContainer is wrapped by every error for an operation that a container does not support.
 var ErrContainer = errors.New("this machine is a container of the lab")
 
-// Describe puts what the lab gave a container in the place of what it sees of the computer below: two containers of one
-// computer would else claim the same hardware, and offer its disks to be installed to.
+// Describe replaces the detected hardware of a container with the hardware that the lab assigned to it. Otherwise all
+// containers on one computer would claim the same identity and offer its real disks as install targets.
 func (b *Boot) Describe(i *api.Inventory) {
 	if !b.Contained() || b.Hardware == nil {
 		return

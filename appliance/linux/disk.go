@@ -17,8 +17,8 @@ type Disk struct {
 // Size returns the size of the device in bytes.
 func (d *Disk) Size() int64 { return d.size }
 
-// OpenDisk opens a block device: to be read, also while it is used; to be written, only while nobody else does, no
-// mounted file system and no partition of it (O_EXCL, open(2)).
+// OpenDisk opens a block device. Reading is allowed while the device is in use. Writing is exclusive (O_EXCL in
+// open(2)): it fails if the device or one of its partitions is mounted or claimed.
 func (m Machine) OpenDisk(path string, write bool) (*Disk, error) {
 	flags := os.O_RDONLY
 	if write {

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ResizePartition tells the kernel the new size in bytes of a partition, which the partition table already has.
-// Partitions in use can grow. Offset and size are in bytes; where the kernel knows them, nothing is done.
+// ResizePartition updates the kernel's view of a partition after the partition table has changed. A partition can grow
+// while it is in use. offset and size are in bytes; if the kernel already has this size, it does nothing.
 func (m Machine) ResizePartition(disk string, number int, offset, size int64) error {
 	name := filepath.Base(disk)
 	for _, separator := range []string{"", "p"} {
@@ -43,9 +43,9 @@ func (m Machine) ResizePartition(disk string, number int, offset, size int64) er
 	return nil
 }
 
-// GrowExt4 makes an ext4 file system, mounted or not, as large as size bytes, and reports whether it was smaller. It
-// never shrinks one. Growing a mounted file system is a row of journaled steps of the kernel: a power cut leaves it
-// whole, of a size in between.
+// GrowExt4 grows a mounted or unmounted ext4 file system to size bytes, and reports whether it was smaller. It never
+// shrinks one. An online resize is a series of journaled steps, so a power loss leaves a consistent file system of an
+// intermediate size.
 func (m Machine) GrowExt4(ctx context.Context, node string, size int64) (bool, error) {
 	have, block, err := ext4Size(m.path(node))
 	if err != nil {
@@ -63,7 +63,7 @@ func (m Machine) GrowExt4(ctx context.Context, node string, size int64) (bool, e
 	return true, nil
 }
 
-// ext4Size reads the size of a file system, and of its blocks, in bytes (Linux,
+// ext4Size returns the size and block size of a file system in bytes (Linux,
 // Documentation/filesystems/ext4/super.rst).
 func ext4Size(path string) (size, block int64, err error) {
 	f, err := os.Open(path)
@@ -79,7 +79,7 @@ func ext4Size(path string) (size, block int64, err error) {
 }
 
 func parseExt4(super []byte) (size, block int64, err error) {
-	const bits64 = 0x80 // of the incompatible features
+	const bits64 = 0x80 // INCOMPAT_64BIT
 	if len(super) < 1024 || binary.LittleEndian.Uint16(super[56:]) != 0xef53 {
 		return 0, 0, fmt.Errorf("no ext4")
 	}

@@ -12,9 +12,9 @@ import (
 	"strings"
 )
 
-// Journal returns the last n lines of a boot's journal, oldest first, and the id of that boot. boot is the kernel's
-// boot id; empty means the last boot before this one that left a journal. The journal has no reader in Go that follows
-// its format's changes, so journalctl is asked.
+// Journal returns the last n lines of a boot's journal, oldest first, and the ID of that boot. boot is the kernel's
+// boot ID, or "" for the most recent earlier boot that has a journal. It runs journalctl, because no Go reader keeps
+// up with the journal's file format.
 func (m Machine) Journal(ctx context.Context, boot string, n int) (lines []string, id string, err error) {
 	if boot == "" {
 		boot = "-1"
@@ -31,8 +31,8 @@ func (m Machine) Journal(ctx context.Context, boot string, n int) (lines []strin
 	return parseJournal(bytes.NewReader(out))
 }
 
-// parseJournal reads journalctl's JSON, one entry a line (systemd.journal-fields(7)). MESSAGE is a string, an array of
-// bytes when it is not UTF-8, or null when it is too long.
+// parseJournal parses journalctl's JSON output, one entry per line (systemd.journal-fields(7)). MESSAGE is a string,
+// an array of bytes if it is not UTF-8, or null if it is too long.
 func parseJournal(r io.Reader) (lines []string, id string, err error) {
 	scanner := bufio.NewScanner(r)
 	scanner.Buffer(make([]byte, 0, 64<<10), 16<<20)

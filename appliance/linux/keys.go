@@ -22,7 +22,7 @@ func ReleaseKeys(root string) ([]*ecdsa.PublicKey, error) {
 	return release.ParseKeys(b)
 }
 
-// ImageComponents returns what the running release is made of.
+// ImageComponents returns the components of the running release.
 func ImageComponents(root string) (list []images.Component, err error) {
 	b, err := os.ReadFile(filepath.Join("/", root, images.ComponentsPath))
 	if errors.Is(err, os.ErrNotExist) {
@@ -37,7 +37,8 @@ func ImageComponents(root string) (list []images.Component, err error) {
 	return list, nil
 }
 
-// SitePins returns the fingerprints of site roots that the running image trusts; none: the first one shown is believed.
+// SitePins returns the fingerprints of the site root CAs that the running image trusts. With no pins, the host trusts
+// the first root that it sees.
 func SitePins(root string) (pins []images.Digest, err error) {
 	b, err := os.ReadFile(filepath.Join("/", root, sitePinsFile))
 	if errors.Is(err, os.ErrNotExist) {

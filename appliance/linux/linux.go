@@ -1,11 +1,11 @@
-// Package linux is the running machine: its boot, its units, its journal, and the way to restart it.
+// Package linux provides access to the running machine: its boot record, systemd units, journal and reboots.
 //
-// It is the only door from the control plane to the operating system. Each consumer declares the few methods it needs
-// as an interface; [Machine] has them all. systemd is the executor, reached over D-Bus; nothing here supervises a
-// process.
+// It is the control plane's interface to the operating system. Each consumer declares an interface with the few
+// methods that it needs, and [Machine] implements them all. Processes are supervised by systemd, which this package
+// calls over D-Bus.
 //
-// Rejected: calling systemctl (its output is for people, and it costs a process each time); a home-made reboot (systemd
-// ends services in order and syncs; the kernel's own is the last resort).
+// Rejected: running systemctl (its output is meant for humans, and each call costs a process); a custom reboot
+// sequence (systemd stops services in order and syncs; reboot(2) is only the last resort).
 package linux
 
 import (
@@ -22,7 +22,7 @@ import (
 	"roost/images"
 )
 
-// Machine is the machine below Root, which is / except in tests.
+// Machine is the machine whose file system is at Root, which is / except in tests.
 type Machine struct {
 	Root string
 	Bus  *Bus // optional
@@ -32,12 +32,13 @@ func (m Machine) path(elem ...string) string {
 	return filepath.Join(append([]string{"/", m.Root}, elem...)...)
 }
 
-// Boot is how this boot came about, as the initrd wrote it to /run/roost/boot.json. It is information, not authority.
+// Boot describes the current boot, as the initrd recorded it in /run/roost/boot.json. It is informational and must not
+// be used for authorization.
 type Boot struct {
 	Origin   string `json:"origin"` // disk, network, iso or container
 	RootHash string `json:"rootHash"`
 	Trial    bool   `json:"trial"`
-	// when the initrd's program started, and when systemd did, in ms since the kernel started
+	// Began and Ended are the start times of the initrd's program and of systemd, in ms since the kernel started.
 	Began      int64         `json:"began"`
 	Ended      int64         `json:"ended"`
 	Disk       string        `json:"disk"`
@@ -51,10 +52,10 @@ type Boot struct {
 		Controller    string        `json:"controller"`
 		CAFingerprint images.Digest `json:"caFingerprint"`
 	} `json:"site"`
-	Hardware *api.Inventory `json:"hardware"` // of a container, as the lab made it
+	Hardware *api.Inventory `json:"hardware"` // the hardware that the lab assigned to a container
 }
 
-// Boot reads the record of this boot.
+// Boot reads the record of the current boot.
 func (m Machine) Boot() (*Boot, error) {
 	b, err := os.ReadFile(m.path("run/roost/boot.json"))
 	if err != nil {
@@ -78,13 +79,13 @@ func parseBoot(b []byte) (*Boot, error) {
 
 // Image identifies the running release.
 type Image struct {
-	Name    string         `json:"name"` // of the recipe
+	Name    string         `json:"name"` // recipe name
 	Version images.Version `json:"version"`
 }
 
 func (i Image) String() string { return i.Name + " " + string(i.Version) }
 
-// Image reads the stamp that the builder put into the running image.
+// Image reads the release stamp that the builder put into the running image.
 func (m Machine) Image() (i Image, err error) {
 	b, err := os.ReadFile(m.path("usr/lib/roost/release.json"))
 	if err == nil {
@@ -96,7 +97,7 @@ func (m Machine) Image() (i Image, err error) {
 	return i, nil
 }
 
-// BootID returns the kernel's id of this boot, in the form the journal uses: 32 hexadecimal digits.
+// BootID returns the kernel's boot ID in the journal's format: 32 hexadecimal digits.
 func (m Machine) BootID() (string, error) {
 	b, err := os.ReadFile(m.path("proc/sys/kernel/random/boot_id"))
 	if err != nil {
@@ -105,8 +106,7 @@ func (m Machine) BootID() (string, error) {
 	return strings.ReplaceAll(strings.TrimSpace(string(b)), "-", ""), nil
 }
 
-// Uptime returns the time since the first process started: a container has the kernel of a computer that may have run
-// for long.
+// Uptime returns the time since process 1 started. The kernel's uptime would be wrong in a container.
 func (m Machine) Uptime() (time.Duration, error) {
 	b, err := os.ReadFile(m.path("proc/uptime"))
 	if err != nil {
@@ -117,15 +117,15 @@ func (m Machine) Uptime() (time.Duration, error) {
 	if err != nil {
 		return 0, fmt.Errorf("cannot read uptime: %w", err)
 	}
-	since, err := m.firstProcess()
+	since, err := m.initStart()
 	if err != nil {
 		return 0, fmt.Errorf("cannot read uptime: %w", err)
 	}
 	return time.Duration(seconds*float64(time.Second)) - since, nil
 }
 
-// firstProcess returns when process 1 started, since the kernel did (proc_pid_stat(5), field 22).
-func (m Machine) firstProcess() (time.Duration, error) {
+// initStart returns the start time of process 1, relative to the kernel's start.
+func (m Machine) initStart() (time.Duration, error) {
 	b, err := os.ReadFile(m.path("proc/1/stat"))
 	if err != nil {
 		return 0, err
@@ -162,8 +162,7 @@ func (m Machine) SecureBoot() string {
 	return "disabled"
 }
 
-// Pstore returns the records that the kernel left in persistent storage when it died, by the path of each. They are
-// looked for where systemd-pstore moves them, and where the kernel shows them.
+// Pstore returns the kernel's crash records by path. It reads both the archive of systemd-pstore and /sys/fs/pstore.
 func (m Machine) Pstore() (map[string]string, error) {
 	out := map[string]string{}
 	for _, pattern := range []string{
@@ -172,7 +171,7 @@ func (m Machine) Pstore() (map[string]string, error) {
 	} {
 		found, err := filepath.Glob(m.path(pattern))
 		if err != nil {
-			return nil, fmt.Errorf("cannot look for crash records: %w", err)
+			return nil, fmt.Errorf("cannot list crash records: %w", err)
 		}
 		for _, file := range found {
 			b, err := os.ReadFile(file)
@@ -184,7 +183,7 @@ func (m Machine) Pstore() (map[string]string, error) {
 	return out, nil
 }
 
-// tail returns the last whole lines of text that fit into n bytes.
+// tail returns the last complete lines of text that fit into n bytes.
 func tail(text string, n int) string {
 	if len(text) <= n {
 		return text

@@ -12,48 +12,47 @@ import (
 )
 
 const (
-	rebootPatience = 30 * time.Second // for the order to be taken, and then for each way that is less kind
-	// delayLimit is what logind gives the programs that delay a restart (InhibitDelayMaxSec, 3 min 15 s in the image),
-	// and a moment more. What logind has not begun by then it will not begin.
+	rebootTimeout = 30 * time.Second // for each reboot method before the next, more forceful one
+	// delayLimit is logind's limit for delay inhibitors (InhibitDelayMaxSec, 3 min 15 s in the image) plus a margin.
+	// If logind has not started the shutdown by then, it never will.
 	delayLimit = 3*time.Minute + 45*time.Second
 )
 
-// Reboot restarts the machine in order. logind is asked first: it tells the programs that hold a delay lock, and waits
-// for them within its limit. The kubelet is one; so pods end with all that they need still there, storage and network
-// among it. Then systemd ends the units in order, the journal is closed, /var is unmounted.
+// Reboot restarts the machine gracefully. It asks logind first, which notifies the holders of delay inhibitors and
+// waits for them up to its limit. The kubelet is one of them, so pods terminate while storage and network are still
+// available. Then systemd stops the units in order, closes the journal and unmounts /var.
 //
-// It returns when systemd has taken the order, or ctx has ended, most likely because this very restart ends the
-// daemon. Nothing that hangs holds a restart up for good: where logind does not take the order, or has done nothing
-// with it when its time is up, systemd gets it; the image gives reboot.target a limit, beyond which systemd goes on by
-// force. Only where systemd does not take the order is it told to skip its units, and where it does nothing the kernel
-// restarts after a sync.
+// Reboot returns when systemd has accepted the job, or when ctx is canceled, usually because the reboot itself stops
+// the daemon. No hung process can block it indefinitely. If logind rejects the request or does not act in time,
+// systemd is asked directly, and the image sets a timeout on reboot.target after which systemd forces the reboot. If
+// systemd rejects the job, it is signaled to skip its units. If that has no effect, Reboot syncs and calls reboot(2).
 //
-// It may be called again, also while a restart that somebody else asked for is under way.
-func (m Machine) Reboot(ctx context.Context) error { return toReboot().run(ctx) }
+// It is safe to call again, also during a reboot that another process requested.
+func (m Machine) Reboot(ctx context.Context) error { return rebootSequence().run(ctx) }
 
-// PowerOff switches the machine off, in the same order and with the same limits as [Machine.Reboot].
-func (m Machine) PowerOff(ctx context.Context) error { return toPowerOff().run(ctx) }
+// PowerOff powers the machine off, with the same sequence and timeouts as [Machine.Reboot].
+func (m Machine) PowerOff(ctx context.Context) error { return powerOffSequence().run(ctx) }
 
-const sigrtmin = 34 // glibc's; the two below are its own
+const sigrtmin = 34 // glibc's SIGRTMIN; it reserves 32 and 33
 
-func toReboot() restart {
-	return restart{
-		patience: rebootPatience,
-		delay:    delayLimit,
-		ask:      func(ctx context.Context) error { return askLogind(ctx, "Reboot") },
-		order:    func(ctx context.Context) error { return orderTarget(ctx, "reboot.target") },
-		force:    forceReboot,
-		kernel:   kernelReboot,
+func rebootSequence() shutdownSequence {
+	return shutdownSequence{
+		timeout: rebootTimeout,
+		delay:   delayLimit,
+		logind:  func(ctx context.Context) error { return callLogind(ctx, "Reboot") },
+		systemd: func(ctx context.Context) error { return startTarget(ctx, "reboot.target") },
+		force:   forceReboot,
+		kernel:  kernelReboot,
 	}
 }
 
-func toPowerOff() restart {
-	return restart{
-		patience: rebootPatience,
-		delay:    delayLimit,
-		ask:      func(ctx context.Context) error { return askLogind(ctx, "PowerOff") },
-		order:    func(ctx context.Context) error { return orderTarget(ctx, "poweroff.target") },
-		force:    func() error { return syscall.Kill(1, sigrtmin+14) }, // as forceReboot
+func powerOffSequence() shutdownSequence {
+	return shutdownSequence{
+		timeout: rebootTimeout,
+		delay:   delayLimit,
+		logind:  func(ctx context.Context) error { return callLogind(ctx, "PowerOff") },
+		systemd: func(ctx context.Context) error { return startTarget(ctx, "poweroff.target") },
+		force:   func() error { return syscall.Kill(1, sigrtmin+14) }, // as forceReboot
 		kernel: func() error {
 			unix.Sync()
 			return unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF)
@@ -61,44 +60,44 @@ func toPowerOff() restart {
 	}
 }
 
-// restart is the ways to restart, the kindest first.
-type restart struct {
-	patience time.Duration
-	delay    time.Duration               // for logind, once it has taken the order
-	ask      func(context.Context) error // logind tells all who delay it, then orders
-	order    func(context.Context) error // systemd takes a job
-	force    func() error                // systemd kills what runs and unmounts
-	kernel   func() error                // does not return on success
+// shutdownSequence lists the methods to reboot or power off, from the most graceful to the most forceful.
+type shutdownSequence struct {
+	timeout time.Duration
+	delay   time.Duration               // how long to wait after logind accepts the request
+	logind  func(context.Context) error // logind notifies the inhibitors, then starts the target
+	systemd func(context.Context) error // systemd starts the target
+	force   func() error                // systemd kills all processes and unmounts
+	kernel  func() error                // does not return on success
 }
 
-func (r restart) run(ctx context.Context) error {
-	asked := r.within(ctx, r.ask)
-	if asked == nil {
-		asked = fmt.Errorf("logind did not end this boot within %s", r.delay)
+func (r shutdownSequence) run(ctx context.Context) error {
+	logindErr := r.withTimeout(ctx, r.logind)
+	if logindErr == nil {
+		logindErr = fmt.Errorf("logind did not shut down within %s", r.delay)
 		pause(ctx, r.delay)
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	err := r.within(ctx, r.order)
+	err := r.withTimeout(ctx, r.systemd)
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	forced := r.force()
-	if forced == nil && !pause(ctx, r.patience) {
+	forceErr := r.force()
+	if forceErr == nil && !pause(ctx, r.timeout) {
 		return ctx.Err()
 	}
 	if kernel := r.kernel(); kernel != nil {
-		return fmt.Errorf("cannot end this boot: %w", errors.Join(asked, err, forced, kernel))
+		return fmt.Errorf("cannot shut down: %w", errors.Join(logindErr, err, forceErr, kernel))
 	}
 	return nil
 }
 
-func (r restart) within(ctx context.Context, do func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, r.patience)
+func (r shutdownSequence) withTimeout(ctx context.Context, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
 	return do(ctx)
 }
@@ -113,11 +112,11 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// underWay is logind's error where somebody asked for a restart or a shutdown before (bus-common-errors.h of systemd).
-const underWay = "org.freedesktop.login1.OperationInProgress"
+// operationInProgress is logind's error if a reboot or shutdown was already requested (systemd's bus-common-errors.h).
+const operationInProgress = "org.freedesktop.login1.OperationInProgress"
 
-// askLogind calls a method of logind (org.freedesktop.login1(5)), which answers before it waits for anybody.
-func askLogind(ctx context.Context, method string) error {
+// callLogind calls a method of logind (org.freedesktop.login1(5)), which responds before it waits for inhibitors.
+func callLogind(ctx context.Context, method string) error {
 	conn, err := godbus.ConnectSystemBus(godbus.WithContext(ctx))
 	if err != nil {
 		return fmt.Errorf("cannot reach logind: %w", err)
@@ -126,14 +125,14 @@ func askLogind(ctx context.Context, method string) error {
 	err = conn.Object("org.freedesktop.login1", "/org/freedesktop/login1").
 		CallWithContext(ctx, "org.freedesktop.login1.Manager."+method, 0, false).Err
 	var refused godbus.Error
-	if err == nil || errors.As(err, &refused) && refused.Name == underWay {
+	if err == nil || errors.As(err, &refused) && refused.Name == operationInProgress {
 		return nil
 	}
 	return fmt.Errorf("logind refuses %s: %w", method, err)
 }
 
-// GoingDown reports whether a restart or a shutdown has been ordered, from the moment that logind tells those who delay
-// it.
+// ShuttingDown reports whether a reboot or shutdown is in progress, from the moment that logind notifies the
+// inhibitors.
 func (m Machine) GoingDown(ctx context.Context) (bool, error) {
 	conn, err := godbus.ConnectSystemBus(godbus.WithContext(ctx))
 	if err != nil {
@@ -144,24 +143,24 @@ func (m Machine) GoingDown(ctx context.Context) (bool, error) {
 	err = conn.Object("org.freedesktop.login1", "/org/freedesktop/login1").
 		StoreProperty("org.freedesktop.login1.Manager.PreparingForShutdown", &down)
 	if err != nil {
-		return false, fmt.Errorf("logind does not tell whether the machine goes down: %w", err)
+		return false, fmt.Errorf("cannot read the shutdown state from logind: %w", err)
 	}
 	return down, nil
 }
 
-func orderTarget(ctx context.Context, target string) error {
+func startTarget(ctx context.Context, target string) error {
 	conn, err := bus(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	if _, err := conn.StartUnitContext(ctx, target, "replace-irreversibly", nil); err != nil {
-		return fmt.Errorf("systemd does not start %s: %w", target, err)
+		return fmt.Errorf("cannot start %s: %w", target, err)
 	}
 	return nil
 }
 
-// forceReboot needs no bus: SIGRTMIN+15 has systemd reboot without ending units first (systemd(1)).
+// forceReboot sends SIGRTMIN+15, which makes systemd reboot without stopping units (systemd(1)). It needs no bus.
 func forceReboot() error {
 	return syscall.Kill(1, sigrtmin+15)
 }
@@ -171,11 +170,11 @@ func kernelReboot() error {
 	return unix.Reboot(unix.LINUX_REBOOT_CMD_RESTART)
 }
 
-// RebootEarly restarts a machine whose units have not started yet, and that has no bus.
+// RebootEarly restarts a machine early in boot, before units and D-Bus have started.
 func (m Machine) RebootEarly() error {
 	if err := forceReboot(); err != nil {
 		return fmt.Errorf("cannot reboot: %w", errors.Join(err, kernelReboot()))
 	}
-	time.Sleep(rebootPatience) // systemd ends this program meanwhile
+	time.Sleep(rebootTimeout) // systemd kills this process in the meantime
 	return fmt.Errorf("cannot reboot: %w", kernelReboot())
 }

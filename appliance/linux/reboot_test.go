@@ -42,11 +42,11 @@ func TestRebootIsAsKindAsCanBe(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var did []string
 				note := func(what string, err error) error { did = append(did, what); return err }
-				r := restart{patience: patience, delay: delay,
-					ask:    func(ctx context.Context) error { return note("ask", test.ask(ctx)) },
-					order:  func(ctx context.Context) error { return note("order", test.order(ctx)) },
-					force:  func() error { return note("force", test.force) },
-					kernel: func() error { return note("kernel", nil) },
+				r := shutdownSequence{timeout: patience, delay: delay,
+					logind:  func(ctx context.Context) error { return note("ask", test.ask(ctx)) },
+					systemd: func(ctx context.Context) error { return note("order", test.order(ctx)) },
+					force:   func() error { return note("force", test.force) },
+					kernel:  func() error { return note("kernel", nil) },
 				}
 				start := time.Now()
 				if err := r.run(t.Context()); err != nil {
@@ -64,17 +64,17 @@ func TestRebootIsAsKindAsCanBe(t *testing.T) {
 // which it may wait. Going on then would cut off everything that still ends in order.
 func TestRebootThatEndsTheDaemonIsNotForced(t *testing.T) {
 	refuse := func(context.Context) error { return errors.New("refused") }
-	for name, change := range map[string]func(*restart, func()){
-		"logind delays the restart": func(r *restart, end func()) {
-			r.ask = func(context.Context) error { time.AfterFunc(time.Second, end); return nil }
+	for name, change := range map[string]func(*shutdownSequence, func()){
+		"logind delays the restart": func(r *shutdownSequence, end func()) {
+			r.logind = func(context.Context) error { time.AfterFunc(time.Second, end); return nil }
 		},
-		"the bus goes while it is used": func(r *restart, end func()) {
-			r.ask = func(ctx context.Context) error { end(); return ctx.Err() }
+		"the bus goes while it is used": func(r *shutdownSequence, end func()) {
+			r.logind = func(ctx context.Context) error { end(); return ctx.Err() }
 		},
-		"systemd takes a second order": func(r *restart, end func()) {
-			r.order = func(ctx context.Context) error { end(); return ctx.Err() }
+		"systemd takes a second order": func(r *shutdownSequence, end func()) {
+			r.systemd = func(ctx context.Context) error { end(); return ctx.Err() }
 		},
-		"force is awaited": func(r *restart, end func()) {
+		"force is awaited": func(r *shutdownSequence, end func()) {
 			r.force = func() error { time.AfterFunc(time.Second, end); return nil }
 		},
 	} {
@@ -83,13 +83,13 @@ func TestRebootThatEndsTheDaemonIsNotForced(t *testing.T) {
 				ctx, end := context.WithCancel(t.Context())
 				defer end()
 				forced := func() error { t.Error("forced"); return nil }
-				r := restart{
-					patience: time.Minute,
-					delay:    4 * time.Minute,
-					ask:      refuse,
-					order:    refuse,
-					force:    forced,
-					kernel:   forced,
+				r := shutdownSequence{
+					timeout: time.Minute,
+					delay:   4 * time.Minute,
+					logind:  refuse,
+					systemd: refuse,
+					force:   forced,
+					kernel:  forced,
 				}
 				change(&r, end)
 				if err := r.run(ctx); !errors.Is(err, context.Canceled) {
@@ -104,12 +104,12 @@ func TestRebootTellsAllThatFailed(t *testing.T) {
 	fail := func(what string) func(context.Context) error {
 		return func(context.Context) error { return errors.New(what) }
 	}
-	r := restart{
-		patience: time.Minute,
-		ask:      fail("zero"),
-		order:    fail("one"),
-		force:    func() error { return errors.New("two") },
-		kernel:   func() error { return errors.New("three") },
+	r := shutdownSequence{
+		timeout: time.Minute,
+		logind:  fail("zero"),
+		systemd: fail("one"),
+		force:   func() error { return errors.New("two") },
+		kernel:  func() error { return errors.New("three") },
 	}
 	err := r.run(t.Context())
 	for _, part := range []string{"zero", "one", "two", "three"} {

@@ -8,17 +8,17 @@ import (
 	"path/filepath"
 )
 
-// Replace writes a file in one piece, and makes its directory. The file is for this boot: it does not survive a power
-// cut, for which package durable is there. Nobody who may not read it ever can: it has its mode, and what adjust gives
-// it, before its text.
+// Replace atomically replaces a file, creating its directory if necessary. It does not sync, so the file may not
+// survive a power loss; use package durable for that. The mode and the adjust functions are applied before the content
+// is written, so the content is never exposed with wrong permissions.
 func Replace(path string, text []byte, mode fs.FileMode, adjust ...func(*os.File) error) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("cannot write %s: %w", path, err)
 	}
 	next := path + ".new"
-	err := os.Remove(next) // what a crash left must not lend its mode to this text
+	err := os.Remove(next) // a leftover from a crash may have another mode
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = fill(next, text,
+		err = create(next, text,
 			append([]func(*os.File) error{func(f *os.File) error { return f.Chmod(mode) }}, adjust...))
 	}
 	if err == nil {
@@ -30,7 +30,7 @@ func Replace(path string, text []byte, mode fs.FileMode, adjust ...func(*os.File
 	return nil
 }
 
-func fill(path string, text []byte, adjust []func(*os.File) error) error {
+func create(path string, text []byte, adjust []func(*os.File) error) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err

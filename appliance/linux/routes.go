@@ -16,14 +16,15 @@ import (
 // Neither the kernel nor iproute2 assigns it.
 const podRoutes = 82
 
-// SetPodRoutes makes the machine reach IPv4 networks through these gateways, and removes the routes of earlier calls
-// that are no longer wanted. Routes that somebody else made stay, also for the same network. A route that cannot be set
-// does not keep the others from it.
+// SetPodRoutes routes each IPv4 network through its gateway, and removes the routes of earlier calls that are not in
+// via. Routes from other sources are left alone, even for the same network. A failing route does not prevent the
+// others.
 func (m Machine) SetPodRoutes(via map[netip.Prefix]netip.Addr) error {
 	have, err := netlink.RouteListFiltered(
 		netlink.FAMILY_V4, &netlink.Route{Protocol: podRoutes}, netlink.RT_FILTER_PROTOCOL,
 	)
-	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // some changed meanwhile; the next call sees them
+	// routes changed during the dump; the next call catches up
+	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
 		return fmt.Errorf("cannot list routes: %w", err)
 	}
 	var failures []error

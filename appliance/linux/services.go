@@ -11,7 +11,7 @@ import (
 	"github.com/coreos/go-systemd/v22/dbus"
 )
 
-// UnitStarted returns when the main process of a service started; the zero time when none runs.
+// UnitStarted returns when the main process of a service started, or the zero time if it is not running.
 func (m Machine) UnitStarted(ctx context.Context, unit string) (time.Time, error) {
 	conn, err := m.Bus.get(ctx)
 	if err != nil {
@@ -29,7 +29,7 @@ func (m Machine) UnitStarted(ctx context.Context, unit string) (time.Time, error
 	return time.UnixMicro(int64(micros)), nil
 }
 
-// Restarts returns how often systemd has restarted a service by itself since somebody started it.
+// Restarts returns the number of automatic restarts of a service since it was last started explicitly.
 func (m Machine) Restarts(ctx context.Context, unit string) (int, error) {
 	conn, err := m.Bus.get(ctx)
 	if err != nil {
@@ -44,7 +44,7 @@ func (m Machine) Restarts(ctx context.Context, unit string) (int, error) {
 	return int(n), nil
 }
 
-// StartUnit lets systemd read its units again and asks it to start one anew. It does not wait until the unit is up.
+// StartUnit reloads systemd's unit files and starts or restarts a unit. It does not wait for the job.
 func (m Machine) StartUnit(ctx context.Context, unit string) error {
 	conn, err := bus(ctx)
 	if err != nil {
@@ -52,7 +52,7 @@ func (m Machine) StartUnit(ctx context.Context, unit string) error {
 	}
 	defer conn.Close()
 	if err := conn.ReloadContext(ctx); err != nil {
-		return fmt.Errorf("cannot let systemd read its units: %w", err)
+		return fmt.Errorf("cannot reload systemd units: %w", err)
 	}
 	if err := conn.ResetFailedUnitContext(ctx, unit); err != nil && !strings.Contains(err.Error(), "not loaded") {
 		return fmt.Errorf("cannot start %s: %w", unit, err)
@@ -63,7 +63,7 @@ func (m Machine) StartUnit(ctx context.Context, unit string) error {
 	return nil
 }
 
-// ReloadUnits has systemd read its unit files again. It works before there is a system bus.
+// ReloadUnits reloads systemd's unit files. It works before the system bus has started.
 func (m Machine) ReloadUnits(ctx context.Context) error {
 	conn, err := dbus.NewSystemdConnectionContext(ctx)
 	if err != nil {
@@ -71,12 +71,12 @@ func (m Machine) ReloadUnits(ctx context.Context) error {
 	}
 	defer conn.Close()
 	if err := conn.ReloadContext(ctx); err != nil {
-		return fmt.Errorf("cannot let systemd read its units: %w", err)
+		return fmt.Errorf("cannot reload systemd units: %w", err)
 	}
 	return nil
 }
 
-// RunUnit lets systemd read its units again, starts a unit that runs to its end, and waits for that.
+// RunUnit reloads systemd's unit files, starts a oneshot unit and waits for it to finish.
 func (m Machine) RunUnit(ctx context.Context, unit string) error {
 	conn, err := bus(ctx)
 	if err != nil {
@@ -84,7 +84,7 @@ func (m Machine) RunUnit(ctx context.Context, unit string) error {
 	}
 	defer conn.Close()
 	if err := conn.ReloadContext(ctx); err != nil {
-		return fmt.Errorf("cannot let systemd read its units: %w", err)
+		return fmt.Errorf("cannot reload systemd units: %w", err)
 	}
 	ended := make(chan string, 1)
 	if _, err := conn.StartUnitContext(ctx, unit, "replace", ended); err != nil {
@@ -93,12 +93,12 @@ func (m Machine) RunUnit(ctx context.Context, unit string) error {
 	return await(ctx, ended, "run "+unit)
 }
 
-// await returns when a job of systemd has ended, or ctx has.
-func await(ctx context.Context, ended <-chan string, what string) error {
+// await waits for the result of a systemd job, or until ctx is canceled.
+func await(ctx context.Context, ended <-chan string, action string) error {
 	select {
 	case result := <-ended:
 		if result != "done" {
-			return fmt.Errorf("cannot %s: the job ended as %s; the unit's journal says why", what, result)
+			return fmt.Errorf("cannot %s: the job ended as %s; see the unit's journal", action, result)
 		}
 		return nil
 	case <-ctx.Done():
@@ -106,7 +106,7 @@ func await(ctx context.Context, ended <-chan string, what string) error {
 	}
 }
 
-// StopUnit stops a unit and waits until it has ended. A unit that systemd does not know is stopped.
+// StopUnit stops a unit and waits for the job. A unit that is not loaded counts as stopped.
 func (m Machine) StopUnit(ctx context.Context, unit string) error {
 	conn, err := bus(ctx)
 	if err != nil {
@@ -123,12 +123,12 @@ func (m Machine) StopUnit(ctx context.Context, unit string) error {
 	return await(ctx, ended, "stop "+unit)
 }
 
-// Load runs a program of nftables, all of it in one transaction.
+// Load applies an nftables script in one transaction.
 func (m Machine) Load(ctx context.Context, program string) error {
 	return m.pipe(ctx, program, "nft", "-f", "-")
 }
 
-// HasTable returns nil when a table of nftables, named by family and name, is there.
+// HasTable returns nil if an nftables table, given as "FAMILY NAME", exists.
 func (m Machine) HasTable(ctx context.Context, table string) error {
 	return m.pipe(ctx, "", "nft", append([]string{"list", "table"}, strings.Fields(table)...)...)
 }
@@ -138,7 +138,7 @@ func (m Machine) pipe(ctx context.Context, input, name string, args ...string) e
 	return err
 }
 
-// Run runs a program of the image to its end, with input on its standard input, and returns what it printed.
+// Run runs a program with input as its standard input, and returns its standard output.
 func (m Machine) Run(ctx context.Context, input []byte, name string, args ...string) ([]byte, error) {
 	command := exec.CommandContext(ctx, name, args...)
 	command.Stdin = bytes.NewReader(input)

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bus connects to systemd's private bus where root may, else to the system bus.
+// bus connects to systemd, through the system bus or, as root, its private socket.
 func bus(ctx context.Context) (*dbus.Conn, error) {
 	conn, err := dbus.NewWithContext(ctx)
 	if err != nil {
@@ -25,7 +25,7 @@ func bus(ctx context.Context) (*dbus.Conn, error) {
 	return conn, nil
 }
 
-// UnitState returns the active state of a unit: active, inactive, failed, activating …
+// UnitState returns the active state of a unit, such as active, inactive, failed or activating.
 func (m Machine) UnitState(ctx context.Context, unit string) (string, error) {
 	conn, err := m.Bus.get(ctx)
 	if err != nil {
@@ -40,10 +40,10 @@ func (m Machine) UnitState(ctx context.Context, unit string) (string, error) {
 	return state, nil
 }
 
-// FailedUnits returns the names of units that failed, sorted.
+// FailedUnits returns the sorted names of the failed units.
 func (m Machine) FailedUnits(ctx context.Context) ([]string, error) { return m.unitsIn(ctx, "failed") }
 
-// RestartingUnits returns the names of services that wait for systemd to start them again, sorted.
+// RestartingUnits returns the sorted names of the services that are waiting for an automatic restart.
 func (m Machine) RestartingUnits(ctx context.Context) ([]string, error) {
 	return m.unitsIn(ctx, "auto-restart", "auto-restart-queued")
 }
@@ -66,8 +66,8 @@ func (m Machine) unitsIn(ctx context.Context, states ...string) ([]string, error
 	return names, nil
 }
 
-// RunConfined runs a program to its end as a transient unit of an unprivileged, throw-away user who can write nothing,
-// and returns an error unless it exits 0. Its output goes to the journal.
+// RunConfined runs a program as a transient unit with a dynamic user and a read-only file system. It returns an error
+// unless the program exits with status 0. The output goes to the journal.
 func (m Machine) RunConfined(ctx context.Context, name string, argv []string, limit time.Duration) error {
 	if len(argv) == 0 {
 		return errors.New("cannot run program: none is named")
@@ -103,7 +103,7 @@ func (m Machine) RunConfined(ctx context.Context, name string, argv []string, li
 	}
 }
 
-// Reload asks a unit to read its configuration again, or starts it anew where it cannot.
+// Reload reloads a unit, or restarts it if it does not support reloading.
 func (m Machine) Reload(ctx context.Context, unit string) error {
 	conn, err := bus(ctx)
 	if err != nil {
@@ -125,7 +125,7 @@ func (m Machine) Reload(ctx context.Context, unit string) error {
 	}
 }
 
-// Notify tells systemd that the daemon is ready, and what it does, in one line.
+// Notify sends systemd the daemon's readiness and a one-line status.
 func (m Machine) Notify(ready bool, status string) error {
 	state := "STATUS=" + status
 	if ready {
@@ -137,8 +137,8 @@ func (m Machine) Notify(ready bool, status string) error {
 	return nil
 }
 
-// Watchdog feeds systemd's watchdog at a third of its interval for as long as alive holds, until ctx ends. Without a
-// watchdog it only waits.
+// Watchdog pings systemd's watchdog at a third of its interval while alive returns true, until ctx is canceled. If the
+// watchdog is disabled, it only waits for ctx.
 func (m Machine) Watchdog(ctx context.Context, alive func() bool) error {
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil || interval == 0 {
@@ -161,11 +161,11 @@ func (m Machine) Watchdog(ctx context.Context, alive func() bool) error {
 	}
 }
 
-// Console writes a line to the machine's console, for whoever stands before it.
+// Console writes a line to the machine's console.
 func (m Machine) Console(line string) {
 	f, err := os.OpenFile(m.path("dev/console"), os.O_WRONLY|unix.O_NOCTTY, 0)
 	if err != nil {
-		return // a machine without a console has nobody before it
+		return // the machine has no console
 	}
 	defer f.Close()
 	fmt.Fprintln(f, line)

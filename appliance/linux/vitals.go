@@ -21,7 +21,7 @@ func (m Machine) ResidentOf(process int) (int64, error) {
 // Memory returns the memory of the machine in bytes.
 func (m Machine) Memory() (int64, error) { return m.kilobytes("proc/meminfo", "MemTotal") }
 
-// MemoryUsed returns the memory in bytes that is not available for programs, caches that can be dropped not counted.
+// MemoryUsed returns the memory in bytes that is unavailable to programs. Reclaimable caches do not count.
 func (m Machine) MemoryUsed() (int64, error) {
 	total, err := m.Memory()
 	if err != nil {
@@ -47,13 +47,13 @@ func (m Machine) kilobytes(file, name string) (int64, error) {
 	return 0, fmt.Errorf("cannot read %s: /%s does not tell", name, file)
 }
 
-// BootTimes are moments of this boot as systemd knows them (org.freedesktop.systemd1(5)), in milliseconds. The first
-// two are before the kernel's start, the others after it; 0 is unknown, or not yet.
+// BootTimes holds systemd's boot timestamps in milliseconds (org.freedesktop.systemd1(5)). Firmware and Loader count
+// back from the kernel's start, and the others forward from it. 0 means unknown or not reached yet.
 type BootTimes struct {
 	Firmware, Loader, Userspace, Finish int64
 }
 
-// BootTimes asks systemd for them.
+// BootTimes reads the boot timestamps from systemd.
 func (m Machine) BootTimes(ctx context.Context) (t BootTimes, err error) {
 	conn, err := bus(ctx)
 	if err != nil {
@@ -65,17 +65,17 @@ func (m Machine) BootTimes(ctx context.Context) (t BootTimes, err error) {
 	} {
 		value, err := conn.GetManagerProperty(name + "TimestampMonotonic")
 		if err != nil {
-			return t, fmt.Errorf("cannot ask systemd for boot times: %w", err)
+			return t, fmt.Errorf("cannot read boot times from systemd: %w", err)
 		}
 		if *field, err = microseconds(value); err != nil {
-			return t, fmt.Errorf("cannot ask systemd for boot times: %w", err)
+			return t, fmt.Errorf("cannot read boot times from systemd: %w", err)
 		}
 		*field /= 1000
 	}
 	return t, nil
 }
 
-// microseconds reads a 64-bit number in D-Bus's text form, "@t 123".
+// microseconds parses a 64-bit number in D-Bus text format, such as "@t 123".
 func microseconds(value string) (int64, error) {
 	return strconv.ParseInt(strings.TrimPrefix(value, "@t "), 10, 64)
 }

@@ -7,33 +7,32 @@ import (
 	"time"
 )
 
-// Time limits of the daemon's loops. A part that needs longer for one action announces it.
+// Deadlines of the daemon's loops. A part that needs longer for one action sets its own.
 const (
-	RoundLimit  = 5 * time.Minute  // of a loop that runs every minute or more often
-	UpdateLimit = 30 * time.Minute // of one action of an update, counted anew with each block written
+	RoundLimit  = 5 * time.Minute  // for a loop that runs at least once a minute
+	UpdateLimit = 30 * time.Minute // for one update action; reset with each block written
 )
 
-// Watchdog knows whether the daemon makes progress. Each part announces when it will report again; a part that does not
-// is stuck, and then systemd's watchdog is fed no more: the daemon is ended with a dump of what it waited for, and
-// started anew.
+// Watchdog tracks whether the daemon is making progress. Each part sets a deadline for its next report. If one misses
+// it, the daemon stops pinging systemd's watchdog, and systemd kills it with a goroutine dump and restarts it.
 //
-// It must not be fed by the clock: a loop that hangs in a call, or two that wait for each other, leave the clock
-// running.
+// A plain timer would not do: it keeps running while a loop hangs in a call or two loops deadlock.
 type Watchdog struct {
 	now func() time.Time
 	log *slog.Logger
 
 	mu    sync.Mutex // guards the fields below
 	due   map[string]time.Time
-	stuck bool // and logged
+	stuck bool // already logged
 }
 
+// NewWatchdog returns a watchdog that reads the time from now.
 func NewWatchdog(now func() time.Time, log *slog.Logger) *Watchdog {
 	return &Watchdog{now: now, log: log, due: map[string]time.Time{}}
 }
 
-// Part returns what a part calls whenever it gets on: it will do so again within the given time; 0 means that it waits
-// for something to do, or ended. A nil Watchdog returns a function that does nothing.
+// Part returns a function that a part calls whenever it makes progress, with the time until its next call. 0 means
+// that the part is idle or has ended. On a nil Watchdog the function does nothing.
 func (p *Watchdog) Part(name string) func(within time.Duration) {
 	if p == nil {
 		return func(time.Duration) {}
@@ -49,13 +48,13 @@ func (p *Watchdog) Part(name string) func(within time.Duration) {
 	}
 }
 
-// Loop returns what a part that comes round by itself calls in each round.
+// Loop returns a function that a periodic part calls in each iteration.
 func (p *Watchdog) Loop(name string) func() {
 	expect := p.Part(name)
 	return func() { expect(RoundLimit) }
 }
 
-// Alive reports whether every part is in time.
+// Alive reports whether every part has met its deadline.
 func (p *Watchdog) Alive() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

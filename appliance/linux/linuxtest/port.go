@@ -1,4 +1,4 @@
-// Package linuxtest gives tests resources of the machine that other tests cannot take from them.
+// Package linuxtest reserves machine resources for a test, so that concurrent tests cannot take them.
 package linuxtest
 
 import (
@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Port returns a TCP address of the loopback at which the test may listen later, any number of times. Until the test
-// ends the kernel gives the port to nobody else who asks for a free one; connections are refused while nobody listens.
+// Port reserves a loopback TCP address on which the test may listen any number of times. Until the test ends, the
+// kernel does not assign the port to another socket. Connections are refused while there is no listener.
 func Port(t testing.TB) string {
 	t.Helper()
 	check := func(err error) {
@@ -21,7 +21,7 @@ func Port(t testing.TB) string {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	check(err)
 	t.Cleanup(func() { unix.Close(fd) })
-	check(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)) // as listeners of Go have it
+	check(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)) // Go's listeners set it too
 	check(unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
 	own, err := unix.Getsockname(fd)
 	check(err)

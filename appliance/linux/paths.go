@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// Directories and files of Roost on a machine, below its root.
+// Roost's directories and files, relative to the machine's root.
 const (
 	StateDir    = "var/lib/roost"
 	IdentityDir = StateDir + "/identity"
@@ -16,28 +16,28 @@ const (
 	sitePinsFile    = "usr/lib/roost/trust/sites"
 )
 
-// Files that an installer leaves for the daemon.
+// Files that the installer writes for the daemon.
 const (
 	ConfigFile = "config.json" // in StateDir: the last committed configuration
 	GatesFile  = "gates.json"  // in StateDir: the health gates of the first release
-	// FoundFile lies in ControlDir where an installer made a controller, until its site is on record. Without it a
-	// missing store is a lost one.
+	// BootstrapFile is created in ControlDir when a controller is installed, and removed once its site is stored.
+	// Without it, a missing store is treated as lost.
 	FoundFile = "found"
 )
 
-// Exists reports whether a path names something.
+// Exists reports whether path exists.
 func Exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }
 
-// ReadOnly is a directory that the daemon may be writing to meanwhile.
+// ReadOnly gives read-only access to a state directory that the daemon may be writing to.
 type ReadOnly string
 
-// Read returns a file.
+// Read returns the content of a file.
 func (dir ReadOnly) Read(name string) ([]byte, error) {
 	return os.ReadFile(filepath.Join(string(dir), name))
 }
 
-// Write refuses.
+// Write returns [errors.ErrUnsupported].
 func (dir ReadOnly) Write(string, []byte) error { return errors.ErrUnsupported }

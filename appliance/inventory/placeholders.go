@@ -6,8 +6,8 @@ import (
 	"unicode"
 )
 
-// fillers are what makers leave in SMBIOS where a value should be, in small letters and without what is between words.
-func fillers() []string {
+// placeholders returns the dummy values that vendors leave in SMBIOS, in lower case and without separators.
+func placeholders() []string {
 	return []string{
 		"allseries", "assettag", "baseboardassettag", "baseboardserialnumber", "chassisassettag",
 		"chassisserialnumber", "default", "defaultstring", "empty", "eval", "filledbyoem", "invalid", "na",
@@ -19,25 +19,26 @@ func fillers() []string {
 	}
 }
 
-// filler reports whether a text of SMBIOS is no information: one of the usual words however it is written, one
-// character over and over, or digits counted up, perhaps after the name of what they should be.
-func filler(text string) bool {
+// isPlaceholder reports whether an SMBIOS string is a dummy value: a known placeholder in any spelling, one repeated
+// character, or a run of ascending digits with an optional prefix.
+func isPlaceholder(text string) bool {
 	plain := strings.Map(func(r rune) rune {
 		if unicode.IsLetter(r) || unicode.IsDigit(r) {
 			return unicode.ToLower(r)
 		}
 		return -1
 	}, text)
-	if plain == "" || slices.Contains(fillers(), plain) {
+	if plain == "" || slices.Contains(placeholders(), plain) {
 		return true
 	}
 	same := strings.Trim(plain, string([]rune(plain)[:1])) == ""
 	if same && (len(plain) > 3 || plain[0] == '0' || plain[0] == 'x') {
 		return true
 	}
-	const up = "012345678901234567890"
+	const ascending = "012345678901234567890"
 	digits := strings.TrimLeftFunc(plain, unicode.IsLetter)
-	// serial number of the board, asset tag, …
-	what := []string{"", "sn", "bsn", "csn", "psn", "ssn", "atn", "mb", "sys"}
-	return len(digits) >= 5 && strings.Contains(up, digits) && slices.Contains(what, strings.TrimSuffix(plain, digits))
+	// Abbreviations for board serial number, asset tag and so on.
+	prefixes := []string{"", "sn", "bsn", "csn", "psn", "ssn", "atn", "mb", "sys"}
+	return len(digits) >= 5 && strings.Contains(ascending, digits) &&
+		slices.Contains(prefixes, strings.TrimSuffix(plain, digits))
 }
