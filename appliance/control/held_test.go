@@ -124,7 +124,7 @@ func TestUpdateWaitsForStorage(t *testing.T) {
 		t.Fatal(err)
 	}
 	reason := "held back by ceph-damaged on ceph: 2 placement groups are damaged; see ceph health detail, " +
-		"or go on with roost update resume --despite ceph-damaged"
+		"or continue with roost update resume --despite ceph-damaged"
 	if u := o.says(damaged); u.Reason != reason || states(u) != "w1 waiting, w2 waiting, c0 waiting" {
 		t.Fatalf("%s: %s", states(u), u.Reason)
 	}

@@ -42,30 +42,31 @@ type Files interface {
 
 // Agent passes the site's orders to the update engine of this host, and reports the engine's status.
 //
-// Each order has an id, and the agent acts on each id once, even if it crashes: the result stands until the site sends
-// a new order. A release that failed is therefore never retried in a loop, whatever the site sends.
+// Each order has an ID, and the agent acts once on each ID, even across crashes. The result remains until the site
+// sends a new order, so a failed release is never retried in a loop.
 type Agent struct {
 	Engine   Engine
 	Files    Files
 	RootHash string                           // of the running root image
 	Slot     string                           // slot with the running root image: a or b
 	Records  func() ([]slot.Installed, error) // contents of the slots
-	Kept     func() (*snapshot.Record, error) // state that was kept before the last update; nil: none is kept
+	Kept     func() (*snapshot.Record, error) // state snapshot from before the last update; may be nil
 	Begin    func() error                     // called before each update; may be nil
 	Timeout  time.Duration                    // to find and verify a release, which delays reports; 10 s when zero
 	Log      *slog.Logger
 
-	mu      sync.Mutex // guards the fields below
-	journal journal
-	trouble string // why an order could not be carried out yet; retried with the next report
+	mu        sync.Mutex // guards the fields below
+	journal   journal
+	lastError string // why an order could not be carried out yet; retried with the next report
 }
 
 // journal is the agent's persistent state.
 type journal struct {
-	Attempted string        `json:"attempted,omitempty"`
-	Refused   string        `json:"refused,omitempty"`  // why the attempt was refused
-	Rollback  string        `json:"rollback,omitempty"` // last rollback acted on
-	Failures  []api.Failure `json:"failures,omitempty"` // evidence, kept when the engine continues with another release
+	Attempted string `json:"attempted,omitempty"`
+	Refused   string `json:"refused,omitempty"`  // why the attempt was refused
+	Rollback  string `json:"rollback,omitempty"` // last rollback acted on
+	// evidence, retained after the engine moves to another release
+	Failures []api.Failure `json:"failures,omitempty"`
 }
 
 // Load reads the agent's persistent state.
@@ -99,19 +100,18 @@ func (a *Agent) save() error {
 // Report adds the releases on this host and the progress of its update.
 func (a *Agent) Report(_ context.Context, r *api.Report) (err error) {
 	r.Supports = append(r.Supports, api.RecipeChanges, api.EncryptedKubernetes)
-	r.Software, err = a.facts()
+	r.Software, err = a.status()
 	return err
 }
 
-// Apply starts the update or rollback that the site wants. It returns as soon as the engine has accepted or refused
-// it.
+// Apply starts the update or rollback in the orders. It returns as soon as the engine has accepted or refused it.
 func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.trouble = ""
+	a.lastError = ""
 	for _, release := range orders.Cleared {
 		if err := a.Engine.Clear(release); err != nil {
-			a.trouble = err.Error()
+			a.lastError = err.Error()
 			return nil
 		}
 		a.journal.Failures = slices.DeleteFunc(a.journal.Failures, func(f api.Failure) bool {
@@ -144,8 +144,8 @@ func (a *Agent) attempt(ctx context.Context, orders *api.Orders) error {
 		}
 	}
 	timeout := cmp.Or(a.Timeout, 10*time.Second)
-	late := fmt.Errorf("the site's registry did not answer within %s", timeout)
-	limited, cancel := context.WithTimeoutCause(ctx, timeout, late)
+	errTimeout := fmt.Errorf("the site's registry did not answer within %s", timeout)
+	limited, cancel := context.WithTimeoutCause(ctx, timeout, errTimeout)
 	defer cancel()
 	var err error
 	if reference := orders.Wanted.Name + "@" + string(orders.Wanted.Digest); orders.ChangeRecipe {
@@ -153,8 +153,8 @@ func (a *Agent) attempt(ctx context.Context, orders *api.Orders) error {
 	} else {
 		err = a.Engine.Update(limited, reference, orders.Force)
 	}
-	if err != nil && !refusal(err) {
-		a.trouble = err.Error()
+	if err != nil && !isRefusal(err) {
+		a.lastError = err.Error()
 		a.Log.Warn("cannot start update yet, retrying", "release", orders.Wanted.Version, "error", err)
 		return nil
 	}
@@ -166,7 +166,7 @@ func (a *Agent) attempt(ctx context.Context, orders *api.Orders) error {
 	return a.save()
 }
 
-func refusal(err error) bool {
+func isRefusal(err error) bool {
 	for _, known := range []error{
 		updater.ErrFailedBefore, updater.ErrOlder, updater.ErrRebuilt, updater.ErrFloor, updater.ErrArchitecture,
 		updater.ErrName, updater.ErrDoesNotFit, snapshot.ErrNoRoom, ErrUntrusted,
@@ -181,12 +181,12 @@ func refusal(err error) bool {
 // ErrUntrusted means that a release is not signed by a key that this host trusts. Retrying does not help.
 var ErrUntrusted = errors.New("the release is not signed by a trusted key")
 
-// facts returns the state of the software on this host.
-func (a *Agent) facts() (api.Software, error) {
+// status returns the software status of this host.
+func (a *Agent) status() (api.Software, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	state := a.Engine.Status()
-	if err := a.remember(&state); err != nil {
+	if err := a.saveFailure(&state); err != nil {
 		return api.Software{}, err
 	}
 	records, err := a.Records()
@@ -210,8 +210,8 @@ func (a *Agent) facts() (api.Software, error) {
 	if a.journal.Refused != "" && !state.Phase.Busy() {
 		out.Phase, out.Error = api.UpdateRefused, a.journal.Refused
 	}
-	if a.trouble != "" {
-		out.Error = a.trouble
+	if a.lastError != "" {
+		out.Error = a.lastError
 	}
 	return out, nil
 }
@@ -230,9 +230,9 @@ func (a *Agent) installed(state *updater.State, records []slot.Installed) (runni
 			running = describe(r)
 		}
 	}
-	kept := []updater.Phase{updater.Trial, updater.Healthy, updater.Committed}
-	back := state.From != nil && slices.Contains(kept, state.Phase)
-	if back && (running == nil || state.From.Manifest != running.Digest) {
+	withFallback := []updater.Phase{updater.Trial, updater.Healthy, updater.Committed}
+	canRollBack := state.From != nil && slices.Contains(withFallback, state.Phase)
+	if canRollBack && (running == nil || state.From.Manifest != running.Digest) {
 		fallback = describe(*state.From)
 	}
 	return running, fallback
@@ -242,7 +242,7 @@ func describe(i slot.Installed) *api.Release {
 	return &api.Release{Digest: i.Manifest, Name: i.Name, Version: i.Version, RootHash: i.RootHash}
 }
 
-// keptState describes the kept state for the API. It returns nil if nothing was kept yet.
+// keptState converts a state snapshot record to its API form. It returns nil if there is no snapshot yet.
 func keptState(r *snapshot.Record) *api.KeptState {
 	if r == nil || r.At.IsZero() && r.Trouble == "" {
 		return nil
@@ -257,8 +257,8 @@ func keptState(r *snapshot.Record) *api.KeptState {
 	return out
 }
 
-// remember stores the evidence of a failed release, because the engine keeps only that of the last.
-func (a *Agent) remember(state *updater.State) error {
+// saveFailure stores the evidence of a failed release, because the engine retains only the most recent.
+func (a *Agent) saveFailure(state *updater.State) error {
 	if state.Phase != updater.RolledBack || state.Left == nil || state.Target == nil || state.Left.Detail == "" {
 		return nil
 	}
@@ -299,7 +299,7 @@ func failure(state *updater.State) api.Failure {
 	return out
 }
 
-// failures lists the releases that the engine refuses, with the evidence if it is still there.
+// failures lists the releases that the engine refuses, with their evidence if it is still available.
 func (a *Agent) failures(state *updater.State) (out []api.Failure) {
 	for _, r := range state.Refused {
 		f := api.Failure{Release: r.Manifest, Version: r.Version, Reason: string(r.Cause), Time: r.At}

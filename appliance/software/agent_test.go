@@ -89,7 +89,7 @@ func apply(t *testing.T, a *Agent, o *api.Orders) {
 
 func facts(t *testing.T, a *Agent) api.Software {
 	t.Helper()
-	f, err := a.facts()
+	f, err := a.status()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func want(attempt string) *api.Orders {
 	return &api.Orders{Target: api.Target{Wanted: &api.Release{Name: "edge", Digest: "sha256:two"}, Attempt: attempt}}
 }
 
-func TestEachWishOnce(t *testing.T) {
+func TestEachOrderOnce(t *testing.T) {
 	e, files := &engine{}, &memory{files: map[string][]byte{}}
 	a := newAgent(t, e, files)
 	apply(t, a, want("1"))
@@ -131,7 +131,7 @@ func TestEachWishOnce(t *testing.T) {
 	}
 }
 
-func TestRefusalAnswersTheWish(t *testing.T) {
+func TestRefusalIsFinal(t *testing.T) {
 	e := &engine{answer: updater.ErrDoesNotFit}
 	a := newAgent(t, e, &memory{files: map[string][]byte{}})
 	apply(t, a, want("1"))

@@ -8,18 +8,18 @@ import (
 	"roost/appliance/api"
 )
 
-// Controllers says how the controllers of a site are. The zero value is a site that has one.
+// Controllers is the state of a site's controllers. The zero value is a single-controller site.
 type Controllers struct {
-	Active string          // id of the host
-	Votes  map[string]bool // ids of the hosts whose stores vote: whether they keep up
+	Active string          // host ID of the active controller
+	Votes  map[string]bool // by host ID of each voter, whether it is healthy and caught up
 }
 
-// turn decides about a controller whose turn it is. The active one waits for the others; then it hands over to one of
-// them and goes last, so that the site can be changed all the time. blocked says for whose vote the update has to wait.
+// turn decides whether a controller may be updated now. The active controller goes last, after a switchover to
+// successor, so that the site stays writable throughout. blocked is the reason for waiting, if any.
 func (c Controllers) turn(
 	u *api.Update, h *api.Host, hosts map[string]*api.Host,
 ) (now bool, successor, blocked string) {
-	if blocked = c.needs(h, hosts); blocked != "" {
+	if blocked = c.quorumBlocker(h, hosts); blocked != "" {
 		return false, "", blocked
 	}
 	if h.ID != c.Active {
@@ -31,16 +31,16 @@ func (c Controllers) turn(
 			return false, "", ""
 		}
 	}
-	followers := c.followers(hosts)
-	if len(followers) == 0 {
+	successors := c.successors(hosts)
+	if len(successors) == 0 {
 		return true, "", ""
 	}
-	updated := slices.IndexFunc(followers, func(id string) bool { return hosts[id] != nil && runs(hosts[id], u) })
-	return false, followers[max(updated, 0)], "the active controller hands over before it is updated"
+	updated := slices.IndexFunc(successors, func(id string) bool { return hosts[id] != nil && runs(hosts[id], u) })
+	return false, successors[max(updated, 0)], "the active controller hands over before it is updated"
 }
 
-// needs says for whose vote a host has to wait that votes itself; empty when it may be away.
-func (c Controllers) needs(h *api.Host, hosts map[string]*api.Host) string {
+// quorumBlocker returns why a voter must wait to preserve quorum, or "" if it may go down.
+func (c Controllers) quorumBlocker(h *api.Host, hosts map[string]*api.Host) string {
 	missing := c.missing(h.ID)
 	if len(missing) == 0 {
 		return ""
@@ -51,15 +51,15 @@ func (c Controllers) needs(h *api.Host, hosts map[string]*api.Host) string {
 		}
 	}
 	return fmt.Sprintf(
-		"waiting for the store of %s: without it and that of %s the site has no majority", strings.Join(missing, ", "),
+		"waiting for the store of %s: without it and that of %s the site has no quorum", strings.Join(missing, ", "),
 		h.Name,
 	)
 }
 
-// restless says for which other host one has to wait that votes or could: that one may restart at any moment, for
-// after an update was aborted it finishes its trial, and an operator may have it roll back or restart. Empty: for none.
-func (c Controllers) restless(h *api.Host, hosts map[string]*api.Host) string {
-	who, why := "", ""
+// restartBlocker returns why h must wait for another controller or voter that may restart at any moment, or "". Such a
+// host may be finishing its trial after an aborted update, or have a pending rollback or restart.
+func (c Controllers) restartBlocker(h *api.Host, hosts map[string]*api.Host) string {
+	blocker, why := "", ""
 	for _, other := range hosts {
 		role := "controller "
 		if !other.Personality.RunsControlPlane() {
@@ -68,26 +68,26 @@ func (c Controllers) restless(h *api.Host, hosts map[string]*api.Host) string {
 		busy := other.Software.Updating() || other.Software.Rollback != ""
 		matters := other != h && (role == "controller " || c.votes(other.ID)) && other.Availability != api.Offline
 		switch name := role + other.Name; {
-		case !matters || name < who:
+		case !matters || name < blocker:
 		case busy:
-			who, why = name, "still ends an earlier update or rollback"
+			blocker, why = name, "is still finishing an earlier update or rollback"
 		case other.Restart != nil:
-			who, why = name, "is about to restart or shut down"
+			blocker, why = name, "is about to restart or shut down"
 		}
 	}
-	if who == "" {
+	if blocker == "" {
 		return ""
 	}
-	return "waiting for " + who + ", which " + why
+	return "waiting for " + blocker + ", which " + why
 }
 
-// missing returns the voters that would have to keep up before a host may be away; none when it may.
+// missing returns the unhealthy voters that must recover before a host may go down. It is empty if quorum is safe.
 func (c Controllers) missing(host string) (out []string) {
 	if len(c.Votes) < 2 || !c.votes(host) {
 		return nil
 	}
-	for id, well := range c.Votes {
-		if id != host && !well {
+	for id, healthy := range c.Votes {
+		if id != host && !healthy {
 			out = append(out, id)
 		}
 	}
@@ -103,10 +103,10 @@ func (c Controllers) votes(host string) bool {
 	return votes
 }
 
-// followers returns the voters that could take over, in the order of their ids. A witness cannot.
-func (c Controllers) followers(hosts map[string]*api.Host) (out []string) {
-	for id, well := range c.Votes {
-		if h := hosts[id]; id != c.Active && well && (h == nil || h.Personality.RunsControlPlane()) {
+// successors returns the sorted IDs of the healthy voters that could become active. A witness cannot.
+func (c Controllers) successors(hosts map[string]*api.Host) (out []string) {
+	for id, healthy := range c.Votes {
+		if h := hosts[id]; id != c.Active && healthy && (h == nil || h.Personality.RunsControlPlane()) {
 			out = append(out, id)
 		}
 	}

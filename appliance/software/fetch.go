@@ -22,7 +22,8 @@ type Fetcher struct {
 	Registry  string            // base URL
 	Transport http.RoundTripper // with the host's certificate
 	Keys      []*ecdsa.PublicKey
-	Retry     depot.Options // Stall, Retries and Pause for a slow registry; zero: the defaults of package depot
+	// Stall, Retries and Pause for a slow registry; zero selects the defaults of package depot
+	Retry depot.Options
 }
 
 // Open finds the release and verifies its signature. The update engine checks whether the release is new enough, fits,

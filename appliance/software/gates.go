@@ -12,25 +12,25 @@ import (
 	"roost/updater"
 )
 
-// system is the running machine as gates see it; linux.Machine implements it.
+// system is the part of linux.Machine that health gates use.
 type system interface {
 	UnitState(ctx context.Context, unit string) (string, error)
 	FailedUnits(ctx context.Context) ([]string, error)
 	RunConfined(ctx context.Context, name string, argv []string, limit time.Duration) error
 }
 
-const gateLimit = 60 * time.Second // for one program
+const gateTimeout = 60 * time.Second // for one gate program
 
-// Gates are the health checks of a release on this machine.
+// Gates runs the health gates of a release on this machine.
 type Gates struct {
 	System     system
-	Controller func(context.Context) error // nil if the controller answers
-	Component  func(name string) error     // nil if the component is ready, or not wanted on this host
-	Serves     func(name string) bool      // whether a component that is not ready still works; nil: none does
+	Controller func(context.Context) error // returns nil if the controller responds
+	Component  func(name string) error     // returns nil if the component is ready or not configured on this host
+	Serves     func(name string) bool      // whether a component that is not ready is still in service; may be nil
 
 	mu     sync.Mutex // guards the fields below
 	names  string
-	held   bool
+	passed bool
 	serves bool
 	reason string
 	failed []api.Finding
@@ -69,34 +69,34 @@ func (g *Gates) check(ctx context.Context, gate images.Gate) error {
 	case "component":
 		return g.Component(gate.Name)
 	case "program":
-		return g.System.RunConfined(ctx, gate.Name, gate.Exec, gateLimit)
+		return g.System.RunConfined(ctx, gate.Name, gate.Exec, gateTimeout)
 	}
 	return fmt.Errorf("gate kind %q is unknown to this release", gate.Kind)
 }
 
-// Healthy reports whether all gates pass. If not, it also reports whether the machine still does its work, and the
-// reason: the first gate that keeps it from working, else the first that failed. The result is cached for 15 s,
-// because gates can be programs and the site asks every few seconds.
+// Healthy reports whether all gates pass. If not, it also reports whether the machine is still in service, and a
+// reason: the first gate that takes it out of service, or else the first that failed. A passing result is cached for
+// 15 s, because gates can be programs and the heartbeat runs every few seconds.
 func (g *Gates) Healthy(ctx context.Context, gates []images.Gate, now time.Time) (healthy, serves bool, reason string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	names := fmt.Sprint(gates)
-	if names == g.names && g.held && now.Sub(g.at) < 15*time.Second {
-		return g.held, g.serves, g.reason
+	if names == g.names && g.passed && now.Sub(g.at) < 15*time.Second {
+		return g.passed, g.serves, g.reason
 	}
-	g.names, g.held, g.serves, g.reason, g.failed, g.at = names, true, true, "", nil, now
+	g.names, g.passed, g.serves, g.reason, g.failed, g.at = names, true, true, "", nil, now
 	for i, result := range g.Check(ctx, gates) {
 		if result.Held {
 			continue
 		}
 		g.failed = append(g.failed, api.Finding{Kind: api.GateFinding, Name: result.Name, Problem: result.Output})
 		serves := gates[i].Kind == "component" && g.Serves != nil && g.Serves(gates[i].Name)
-		if g.held || g.serves && !serves {
+		if g.passed || g.serves && !serves {
 			g.reason = "health gate " + result.Name + " failed: " + result.Output
 		}
-		g.held, g.serves = false, g.serves && serves
+		g.passed, g.serves = false, g.serves && serves
 	}
-	return g.held, g.serves && !g.held, g.reason
+	return g.passed, g.serves && !g.passed, g.reason
 }
 
 // Failed returns the gates that failed when [Gates.Healthy] last ran them.

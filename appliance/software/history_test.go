@@ -154,7 +154,7 @@ func TestEvidenceInUpdateIsShort(t *testing.T) {
 			},
 		}
 	}
-	next, _, _ := step(u, surroundings{hosts: hosts}, func(*api.HostUpdate) (bool, time.Duration) { return false, 0 })
+	next, _, _ := step(u, siteState{hosts: hosts}, func(*api.HostUpdate) (bool, time.Duration) { return false, 0 })
 	s := past(t, 0)
 	if _, err := s.Update(t.Context(), func(tx *store.Tx) error {
 		next.ID = tx.NextID()

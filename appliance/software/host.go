@@ -21,27 +21,27 @@ type Host struct {
 	RootHash string
 	Vars     boot.Variables
 	State    Files
-	Kept     time.Duration               // time that this boot took to copy the components' state
-	Ready    func(context.Context) error // returns when the update engine may restart the host; nil: at any time
+	Kept     time.Duration               // time that this boot spent on the snapshot of component state
+	Ready    func(context.Context) error // blocks until the update engine may restart the host; may be nil
 }
 
-// crashFile stores what distinguishes the evidence of a failed boot from older records.
+// crashFile stores the markers that distinguish the evidence of a failed boot from older records.
 const crashFile = "crash.json"
 
-type crashNotes struct {
+type crashMarkers struct {
 	Known []string `json:"known"`          // crash records that existed when the update started
-	From  string   `json:"from,omitempty"` // id of the last boot that the engine ended by a restart
+	From  string   `json:"from,omitempty"` // ID of the last boot that ended with a planned restart
 }
 
-func (h *Host) notes() (n crashNotes) {
+func (h *Host) loadMarkers() (n crashMarkers) {
 	b, err := h.State.Read(crashFile)
 	if err != nil || json.Unmarshal(b, &n) != nil {
-		return crashNotes{} // then old records count as new, which is better than none
+		return crashMarkers{} // old records then count as new, which is better than no evidence
 	}
 	return n
 }
 
-func (h *Host) note(n crashNotes) error {
+func (h *Host) saveMarkers(n crashMarkers) error {
 	b, err := json.Marshal(n)
 	if err == nil {
 		err = h.State.Write(crashFile, b)
@@ -58,10 +58,10 @@ func (h *Host) Begin() error {
 	if err != nil {
 		return err
 	}
-	return h.note(crashNotes{Known: slices.Sorted(maps.Keys(records))})
+	return h.saveMarkers(crashMarkers{Known: slices.Sorted(maps.Keys(records))})
 }
 
-// Facts returns what the update engine needs to know about the current boot.
+// Facts returns the update engine's view of the current boot.
 func (h *Host) Facts(context.Context) (updater.Facts, error) {
 	id, err := h.Machine.BootID()
 	if err != nil {
@@ -75,7 +75,7 @@ func (h *Host) Facts(context.Context) (updater.Facts, error) {
 	if err != nil {
 		return updater.Facts{}, err
 	}
-	uptime -= h.Kept // copying does not count against the time limit of gates
+	uptime -= h.Kept // the snapshot does not count against the gates' time limit
 	return updater.Facts{
 		Boot: id, Uptime: uptime, Architecture: runtime.GOARCH, RootHash: h.RootHash, Started: started,
 	}, nil
@@ -86,17 +86,17 @@ func (h *Host) Facts(context.Context) (updater.Facts, error) {
 func (h *Host) Evidence(ctx context.Context, bootID string) (found updater.Found, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	notes := h.notes()
+	markers := h.loadMarkers()
 	log, id, err := h.Machine.Journal(ctx, bootID, 60)
 	switch {
 	case err != nil:
 		found.Log = []string{"no journal: " + err.Error()}
-	case bootID != "" || id != notes.From: // else the failed boot left no journal, and this is the one before it
+	case bootID != "" || id != markers.From: // otherwise the failed boot left no journal, and this is an earlier one
 		found.Log = log
 	}
 	records, err := h.Machine.Pstore()
 	for _, name := range slices.Sorted(maps.Keys(records)) {
-		if !slices.Contains(notes.Known, name) {
+		if !slices.Contains(markers.Known, name) {
 			found.Pstore = append(found.Pstore, records[name])
 		}
 	}
@@ -115,18 +115,18 @@ func (h *Host) Reboot(ctx context.Context) error {
 
 // Restart restarts the machine at once, and records that this boot ended as planned.
 func (h *Host) Restart(ctx context.Context) error {
-	return errors.Join(h.planned(), h.Machine.Reboot(ctx))
+	return errors.Join(h.markPlanned(), h.Machine.Reboot(ctx))
 }
 
 // PowerOff switches the machine off, and records that this boot ended as planned.
 func (h *Host) PowerOff(ctx context.Context) error {
-	return errors.Join(h.planned(), h.Machine.PowerOff(ctx))
+	return errors.Join(h.markPlanned(), h.Machine.PowerOff(ctx))
 }
 
-func (h *Host) planned() error {
-	notes := h.notes()
+func (h *Host) markPlanned() error {
+	markers := h.loadMarkers()
 	if id, err := h.Machine.BootID(); err == nil {
-		notes.From = id
+		markers.From = id
 	}
-	return h.note(notes)
+	return h.saveMarkers(markers)
 }

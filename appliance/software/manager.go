@@ -1,24 +1,24 @@
-// Package software rolls releases over the hosts of a site, and drives the update engine on a host.
+// Package software rolls releases out to the hosts of a site, and drives the update engine on each host.
 //
 // On the controller, [Manager] turns an operator's request into a target release for one host after another: workers
-// first, the controller last, so that the site's API stays available as long as possible. The manager never connects
-// to a host. It writes the target into the store, reads the status that the host reports, and decides the next targets
-// in [step], a pure function of both. A controller that restarts, for example to update itself, continues from the
-// records.
+// first and controllers last, so that the site's API stays available as long as possible. The manager never connects
+// to a host. It writes targets to the store, reads the status that hosts report, and computes the next targets in
+// [step], a pure function of both. A controller that restarts, for example to update itself, resumes from the records.
 //
-// Alarms say which hosts begin last, and when none may begin: package hold decides, and the update's reason says so.
+// Alarms can defer a host to the end or block the rollout. Package hold decides that, and the update's reason reports
+// it.
 //
 // Promises: at most one update is running or paused. If a host fails, the update is paused, the evidence is recorded,
 // and no further host starts; healthy hosts are not rolled back. The cost of [Manager.Ensure] does not grow with the
 // number of past updates.
 //
-// The site's releases are records, and each controller has them all: [Manager.Arrived] records what was pushed, and
-// [Mirror] keeps the depot of each controller as the records want it. A push is done when a second controller has the
-// release.
+// Releases are records in the store, and every controller has a copy of each. [Manager.Arrived] records a pushed
+// release, and [Mirror] reconciles each controller's depot with the records. A push completes when a second controller
+// has the release.
 //
-// Rejected: a plan that is computed once and then executed, because hosts join, leave and fail meanwhile; automatic
-// retries of a failed host, because the engine has already retried what can succeed, and a failed gate needs an
-// operator.
+// Rejected: a plan that is computed once and then executed, because hosts join, leave and fail during a rollout;
+// automatic retries of a failed host, because the engine has already retried what can succeed, and a failed gate needs
+// an operator.
 package software
 
 import (
@@ -40,41 +40,43 @@ type Depot interface {
 	Releases(ctx context.Context) ([]api.Release, error)
 }
 
-// Config of a manager. Store and Depot are required.
+// Config configures a [Manager]. Store and Depot are required.
 type Config struct {
 	Store *store.Store
-	Depot Depot         // of this controller
-	Site  Depot         // the releases that can be chosen, see [Mirror.Release]; nil: those of Depot
-	Limit time.Duration // that one host may go without progress; 1 h when zero
-	// Now measures how long a host takes, so it must not jump. nil: time.Now, whose differences are monotonic.
+	Depot Depot         // this controller's depot
+	Site  Depot         // releases that can be selected, see [Mirror.Release]; defaults to Depot
+	Limit time.Duration // how long a host may make no progress; 1 h when zero
+	// Now is the clock for Limit; it must not jump. The default is time.Now.
 	Now func() time.Time
 	Log *slog.Logger
 
-	// Safeguard backs the site up before an update starts; an error keeps it from starting. Nil: there is no backup.
+	// Safeguard backs up the site before an update; an error prevents the update. It may be nil.
 	Safeguard func(context.Context) error
 
-	// Controllers says how the site's controllers are; nil: there is one. Handover makes another one the active one.
+	// Controllers returns the state of the site's controllers; it is nil on a single-controller site. Handover makes
+	// another controller active.
 	Controllers func(context.Context) Controllers
 	Handover    func(ctx context.Context, host string) error
 
-	// Peers are the other controllers, of which one must have a release before its push is done. Nil: there are none.
+	// Peers reaches the other controllers, one of which must replicate a release before its push completes. It may be
+	// nil.
 	Peers *Peers
 
-	// Choosing is held while a release is selected and while releases are deleted, so that a selected release is not
-	// deleted. Others that select releases hold it, too; nil: there are none.
+	// Choosing is held while releases are selected or deleted, so that a selected release is not deleted. Other
+	// managers that select releases share it. It may be nil.
 	Choosing sync.Locker
 }
 
-// Manager rolls releases over hosts.
+// Manager rolls releases out to hosts.
 type Manager struct {
 	config Config
 
-	mu    sync.Mutex           // guards the fields below
-	began map[string]beginning // by host id
-	prune time.Time            // next time to prune the depot, by Now
+	mu       sync.Mutex              // guards the fields below
+	progress map[string]progressMark // by host ID
+	prune    time.Time               // next time to prune the depot, by Now
 }
 
-// New makes a manager.
+// New returns a manager.
 func New(config Config) *Manager {
 	if config.Limit == 0 {
 		config.Limit = time.Hour
@@ -91,7 +93,7 @@ func New(config Config) *Manager {
 	if config.Choosing == nil {
 		config.Choosing = &sync.Mutex{}
 	}
-	return &Manager{config: config, began: map[string]beginning{}}
+	return &Manager{config: config, progress: map[string]progressMark{}}
 }
 
 // Ensure advances the running update based on the hosts' reports.
@@ -112,7 +114,7 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		if update == nil {
 			return nil
 		}
-		site := look(tx, update.Despite)
+		site := readSite(tx, update.Despite)
 		site.controllers = controllers
 		var next *api.Update
 		var targets []target
@@ -137,14 +139,14 @@ func (m *Manager) controllers(ctx context.Context) Controllers {
 	return m.config.Controllers(ctx)
 }
 
-// look reads what an update depends on. Alarms of the kinds in despite count for nothing.
-func look(tx *store.Tx, despite []string) surroundings {
+// readSite reads the state that an update depends on. It ignores alarms of the kinds in despite.
+func readSite(tx *store.Tx, despite []string) siteState {
 	all := store.Hosts().Scan(tx)
 	hosts := make(map[string]*api.Host, len(all))
 	for _, h := range all {
 		hosts[h.ID] = h
 	}
-	return surroundings{hosts: hosts, holds: hold.Of(store.Alarms().Scan(tx), all, despite), now: tx.Now()}
+	return siteState{hosts: hosts, holds: hold.Of(store.Alarms().Scan(tx), all, despite), now: tx.Now()}
 }
 
 // assign writes the targets of hosts into the store.
@@ -171,14 +173,14 @@ func withdrawn(h *api.Host) api.Target {
 	return t
 }
 
-// record logs a change of an update's state. Once all hosts of its recipe run the release, new machines install it,
-// too, unless they get another recipe that hosts of the site still run.
+// record audits a change of an update's state. Once all hosts of its recipe run the release, it becomes the release
+// for new machines, unless those install another recipe that hosts of the site still run.
 func (m *Manager) record(tx *store.Tx, before, after *api.Update) {
 	if before.State == after.State && before.PausedBy == after.PausedBy {
 		return
 	}
 	tx.Audit(store.Actor{Name: "manager/software"}, "update is "+string(after.State), "update/"+after.ID, after.Reason)
-	if after.State == api.Done && len(after.Only) == 0 && everywhere(after) && !currentIsLeftOut(tx, after) {
+	if after.State == api.Done && len(after.Only) == 0 && allDone(after) && !currentIsLeftOut(tx, after) {
 		store.SetCurrent(tx, after.Release.Digest)
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"roost/appliance/store"
 )
 
-// Merge carries the releases and the history of updates from the site's current store into a restored one: a restore
-// changes neither the depot nor what hosts run. The release for new machines returns to that of the backup only if the
-// site still has that one, and no host runs the present choice.
+// Merge copies the releases and the update history from the site's current store into a restored one, because a
+// restore changes neither the depot nor the hosts' software. The release for new machines reverts to the backup's
+// choice only if the site still has that release and no host runs the current choice.
 func Merge(ctx context.Context, restored *store.Store, current *store.Tx) (changes []api.RestoreChange, err error) {
 	if err := restored.Replace(ctx, current, "release"); err != nil {
 		return nil, err

@@ -16,32 +16,32 @@ import (
 	"roost/images/release"
 )
 
-// young is how long a release may lack its record: that of a push comes a moment after the release.
-const young = 10 * time.Minute
+// recordGrace is how long a release may exist without a record. A push writes the record just after the release.
+const recordGrace = 10 * time.Minute
 
-// MirrorConfig configures a mirror. Room, Now and Log may be nil.
+// MirrorConfig configures a [Mirror]. CheckSpace, Now and Log may be nil.
 type MirrorConfig struct {
 	Store   *store.Store
-	Depot   Depot        // of this controller; it must be [Prunable]
-	To      *depot.Depot // the same, to write into
+	Depot   Depot        // this controller's depot; it must be [Prunable]
+	To      *depot.Depot // the same depot, for writing
 	Peers   *Peers
-	Trusted func(release.Bundle) error // judges releases as at a push
-	Room    func() error               // why nothing may be fetched now; nil: there is room
+	Trusted func(release.Bundle) error // verifies a release as a push does
+	Room    func() error               // returns an error if there is no space to fetch releases
 	Now     func() time.Time
 	Log     *slog.Logger
 }
 
-// Mirror keeps the depot of one controller as the site's records of releases want it, so that the site has its releases
-// whichever controller is lost. Each controller runs one; it never writes to the store.
+// Mirror reconciles one controller's depot with the site's release records, so that the site keeps its releases after
+// the loss of any controller. Every controller runs one. It never writes to the store.
 type Mirror struct {
 	config MirrorConfig
 	swept  time.Time // by Now
 
-	mu      sync.Mutex // guards trouble
-	trouble error
+	mu      sync.Mutex // guards lastErr
+	lastErr error
 }
 
-// NewMirror makes a mirror.
+// NewMirror returns a mirror.
 func NewMirror(config MirrorConfig) *Mirror {
 	if config.Room == nil {
 		config.Room = func() error { return nil }
@@ -55,7 +55,7 @@ func NewMirror(config MirrorConfig) *Mirror {
 	return &Mirror{config: config, swept: config.Now()}
 }
 
-// Run keeps the depot up to date until ctx ends.
+// Run keeps the depot up to date until ctx is canceled.
 func (m *Mirror) Run(ctx context.Context) error {
 	m.config.Store.Follow(ctx, []string{"release", "site"}, time.Second, time.Minute, func(ctx context.Context) {
 		if err := m.Ensure(ctx); err != nil && ctx.Err() == nil {
@@ -65,20 +65,20 @@ func (m *Mirror) Run(ctx context.Context) error {
 	return nil
 }
 
-// Trouble returns why this controller lacks releases that the site has, nil when it has all.
+// Err returns why this controller is missing releases of the site, or nil if it has all.
 func (m *Mirror) Trouble() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.trouble
+	return m.lastErr
 }
 
-// Ensure removes releases that were withdrawn, and fetches those that are missing. What an earlier attempt left of one
-// is not fetched again. The depot of a site's only controller stays as it is.
+// Ensure removes withdrawn releases and fetches missing ones, resuming earlier partial downloads. It leaves the depot
+// of a single-controller site unchanged.
 func (m *Mirror) Ensure(ctx context.Context) error {
 	err := m.ensure(ctx)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.trouble = err
+	m.lastErr = err
 	return err
 }
 
@@ -99,14 +99,14 @@ func (m *Mirror) ensure(ctx context.Context) error {
 	}
 	failures := []error{m.drop(ctx, have, wanted, inUse)}
 	for _, r := range wanted {
-		if !holds(have, r.Digest) {
+		if !containsRelease(have, r.Digest) {
 			failures = append(failures, m.fetch(ctx, others, r))
 		}
 	}
 	return errors.Join(failures...)
 }
 
-// drop removes releases without a record that nobody uses.
+// drop removes unused releases that have no record.
 func (m *Mirror) drop(
 	ctx context.Context, have []api.Release, wanted []*store.Release, inUse map[images.Digest]string,
 ) error {
@@ -122,13 +122,13 @@ func (m *Mirror) drop(
 		if err != nil {
 			return err
 		}
-		if now.Sub(arrived) < young {
+		if now.Sub(arrived) < recordGrace {
 			continue
 		}
 		if err := own.Remove(ctx, h.Digest); err != nil {
 			return err
 		}
-		m.config.Log.Info("a release that was withdrawn is removed here, too", "release", h.Name, "version", h.Version)
+		m.config.Log.Info("removed a withdrawn release", "release", h.Name, "version", h.Version)
 		dropped = true
 	}
 	if !dropped && now.Sub(m.swept) < pruneAge {
@@ -144,11 +144,11 @@ func (m *Mirror) fetch(ctx context.Context, others []string, r *store.Release) e
 	failures := []error{}
 	for _, controller := range others {
 		if err := m.config.Room(); err != nil {
-			return fmt.Errorf("release %s %s is not fetched for now: %w", r.Name, r.Version, err)
+			return fmt.Errorf("cannot fetch release %s %s for now: %w", r.Name, r.Version, err)
 		}
 		err := m.copy(ctx, controller, r)
 		if err == nil {
-			m.config.Log.Info("a release was fetched from another controller", "release", r.Name, "version", r.Version,
+			m.config.Log.Info("fetched a release from another controller", "release", r.Name, "version", r.Version,
 				"from", controller)
 			return nil
 		}
@@ -157,7 +157,7 @@ func (m *Mirror) fetch(ctx context.Context, others []string, r *store.Release) e
 	return fmt.Errorf("cannot fetch release %s %s: %w", r.Name, r.Version, errors.Join(failures...))
 }
 
-// open finds a release at another controller and checks its signature. The caller closes the depot.
+// open finds a release on another controller and verifies its signature. The caller closes the depot.
 func (m *Mirror) open(ctx context.Context, controller string, r *store.Release) (*depot.Release, *depot.Depot, error) {
 	from, err := m.config.Peers.open(ctx, controller, r.Name)
 	if err != nil {
@@ -173,18 +173,18 @@ func (m *Mirror) open(ctx context.Context, controller string, r *store.Release) 
 	return found, from, nil
 }
 
-// copy copies a release from one controller. It pauses when the disk runs short of room.
+// copy copies a release from one controller. It stops if disk space runs low.
 func (m *Mirror) copy(ctx context.Context, controller string, r *store.Release) error {
 	found, from, err := m.open(ctx, controller, r)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	limited, pause := context.WithCancelCause(ctx)
-	defer pause(nil)
+	limited, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	_, err = depot.Copy(limited, found, m.config.To, depot.CopyOptions{Replace: true, Progress: func(depot.Progress) {
 		if err := m.config.Room(); err != nil {
-			pause(err)
+			cancel(err)
 		}
 	}})
 	if cause := context.Cause(limited); err != nil && cause != nil {

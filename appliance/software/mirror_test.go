@@ -134,7 +134,7 @@ func newPair(t *testing.T) *pair {
 	p.site(t, &api.Site{Controllers: urls})
 	retry := depot.Options{Stall: 5 * time.Second, Retries: 1, Pause: time.Millisecond}
 	p.manager = New(Config{
-		Store: p.records, Depot: p.first, Peers: &Peers{Self: urls[0], Retry: retry, Patience: time.Minute},
+		Store: p.records, Depot: p.first, Peers: &Peers{Self: urls[0], Retry: retry, ReplicaTimeout: time.Minute},
 	})
 	p.mirror = NewMirror(MirrorConfig{
 		Store: p.records, Depot: p.second, To: p.second.Depot, Peers: &Peers{Self: urls[1], Retry: retry},
@@ -239,7 +239,7 @@ func TestPushReachesTwoControllers(t *testing.T) {
 // TestPushToOneControllerAlone has nobody fetch what is pushed: the push must not be called done.
 func TestPushToOneControllerAlone(t *testing.T) {
 	p := newPair(t)
-	p.manager.config.Peers.Patience = time.Millisecond
+	p.manager.config.Peers.ReplicaTimeout = time.Millisecond
 	site, err := depot.Open(t.Context(), "docker://"+strings.TrimPrefix(p.url, "http://"), depot.Options{Retries: 1})
 	if err != nil {
 		t.Fatal(err)

@@ -14,16 +14,16 @@ import (
 	"roost/images/depot"
 )
 
-// Peers reaches the depots of the site's other controllers.
+// Peers is a client for the depots of the site's other controllers.
 type Peers struct {
-	Self      string            // URL of this controller, as the site's record has it
+	Self      string            // this controller's URL, as in the site record
 	Transport http.RoundTripper // with the certificate of this controller's host
-	Retry     depot.Options     // Stall, Retries and Pause; zero: a controller that is away is given up after seconds
-	// how long a push waits for a second controller before its client has to ask again; 0: 20 s
-	Patience time.Duration
+	Retry     depot.Options     // Stall, Retries and Pause; by default an unreachable controller fails within seconds
+	// ReplicaTimeout is how long a push waits for a second controller before the client must retry; 20 s when zero.
+	ReplicaTimeout time.Duration
 }
 
-// others returns the URLs of the other controllers. Nil peers have none.
+// others returns the URLs of the other controllers. A nil *Peers has none.
 func (p *Peers) others(tx *store.Tx) []string {
 	site := store.Sites().Get(tx, "site")
 	if p == nil || site == nil {
@@ -32,7 +32,7 @@ func (p *Peers) others(tx *store.Tx) []string {
 	return slices.DeleteFunc(slices.Clone(site.Controllers), func(c string) bool { return c == p.Self })
 }
 
-// open opens the releases of one name at a controller.
+// open opens a controller's repository for one release name.
 func (p *Peers) open(ctx context.Context, controller, name string) (*depot.Depot, error) {
 	base, err := url.Parse(controller)
 	if err != nil {
@@ -44,7 +44,7 @@ func (p *Peers) open(ctx context.Context, controller, name string) (*depot.Depot
 	})
 }
 
-// get returns a release at a controller, or [depot.ErrNotFound] unless all of it is there: its tag comes last.
+// get returns a controller's copy of a release, or [depot.ErrNotFound] unless it is complete; the tag is written last.
 func (p *Peers) get(ctx context.Context, from *depot.Depot, r *store.Release) (*depot.Release, error) {
 	found, err := from.Get(ctx, string(r.Version))
 	if err == nil && found.Manifest.Digest != r.Digest {
@@ -53,7 +53,7 @@ func (p *Peers) get(ctx context.Context, from *depot.Depot, r *store.Release) (*
 	return found, err
 }
 
-// has reports whether a controller has a release. An error means that the controller cannot be asked.
+// has reports whether a controller has a release. An error means that the controller is unreachable.
 func (p *Peers) has(ctx context.Context, controller string, r *store.Release) (bool, error) {
 	from, err := p.open(ctx, controller, r.Name)
 	if err != nil {

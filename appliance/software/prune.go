@@ -54,7 +54,7 @@ func (m *Manager) Prune(ctx context.Context, by store.Actor, want *api.Prune) (*
 	return out, m.recordPrune(ctx, by, out)
 }
 
-// removeSpare deletes releases, or only lists them if p.Dry is set. Selecting a release waits until it returns.
+// removeSpare deletes unused releases, or only lists them if p.Dry is set. It blocks the selection of releases.
 func (m *Manager) removeSpare(ctx context.Context, depot Prunable, p *api.Prune) error {
 	m.config.Choosing.Lock()
 	defer m.config.Choosing.Unlock()
@@ -95,14 +95,14 @@ func (m *Manager) Withdraw(ctx context.Context, release images.Digest, remove fu
 	if err != nil {
 		return err
 	}
-	if who := used[release]; who != "" {
+	if reason := used[release]; reason != "" {
 		return &api.Problem{
 			Kind:   api.Conflict,
-			Detail: "cannot remove release " + string(release) + ": " + who,
+			Detail: "cannot remove release " + string(release) + ": " + reason,
 			Hint:   "to delete unused releases, run roost release prune",
 		}
 	}
-	// The record goes first: other controllers remove what has none.
+	// Delete the record first: other controllers remove releases that have none.
 	if err := m.withdraw(ctx, release); err != nil {
 		return err
 	}
@@ -169,9 +169,9 @@ func spare(releases []api.Release, used map[images.Digest]string, keep int) (out
 	return out
 }
 
-// Tidy deletes old updates, records which releases the site has, and prunes the site's depot once a day.
+// Tidy deletes old updates, updates the release records, and prunes the site's depot once a day.
 func (m *Manager) Tidy(ctx context.Context) error {
-	err := errors.Join(m.forget(ctx), m.takeStock(ctx), m.noteDecrypts(ctx))
+	err := errors.Join(m.trimUpdates(ctx), m.syncRecords(ctx), m.recordDecryption(ctx))
 	if _, ok := m.config.Depot.(Prunable); !ok || !m.pruneDue(m.config.Now()) {
 		return err
 	}

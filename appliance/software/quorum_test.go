@@ -46,7 +46,7 @@ func TestUpdateWaitsForRequestedRestart(t *testing.T) {
 		"w": {ID: "w", Name: "w", Personality: "worker", HostStatus: api.HostStatus{Restart: &api.Restart{}}},
 	}
 	c := Controllers{Votes: map[string]bool{"a": true, "b": true, "w": true}}
-	if why := c.restless(hosts["a"], hosts); !strings.Contains(why, "witness w, which is about to restart") {
+	if why := c.restartBlocker(hosts["a"], hosts); !strings.Contains(why, "witness w, which is about to restart") {
 		t.Errorf("the update waits for %q", why)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"roost/appliance/store"
 )
 
-// otherRecipe reports whether a host runs another recipe than that of a release.
+// otherRecipe reports whether a host runs a different recipe than the release.
 func otherRecipe(h *api.Host, release *api.Release) bool {
 	return h.Software.Running != nil && h.Software.Running.Name != release.Name
 }
@@ -21,11 +21,12 @@ func byRecipe(
 		switch {
 		case !otherRecipe(h, release):
 		case want.ChangeRecipe:
-			if err := mayChange(h, release); err != nil {
+			if err := checkRecipeChange(h, release); err != nil {
 				return nil, nil, err
 			}
 		case len(want.Only) > 0:
-			return nil, nil, needsOrder(fmt.Sprintf("host %s runs %s, not", h.Name, h.Software.Running.Name), release)
+			why := fmt.Sprintf("host %s runs %s, not", h.Name, h.Software.Running.Name)
+			return nil, nil, errRecipeChange(why, release)
 		default:
 			leftOut = append(leftOut, api.LeftOut{Host: h.ID, Name: h.Name, Recipe: h.Software.Running.Name})
 			continue
@@ -33,12 +34,12 @@ func byRecipe(
 		included = append(included, h)
 	}
 	if len(included) == 0 {
-		return nil, nil, needsOrder("no host runs", release)
+		return nil, nil, errRecipeChange("no host runs", release)
 	}
 	return included, leftOut, nil
 }
 
-func needsOrder(why string, release *api.Release) error {
+func errRecipeChange(why string, release *api.Release) error {
 	return &api.Problem{
 		Kind:   api.Conflict,
 		Detail: fmt.Sprintf("cannot start update: %s the recipe %s", why, release.Name),
@@ -46,8 +47,9 @@ func needsOrder(why string, release *api.Release) error {
 	}
 }
 
-// mayChange refuses a change of recipe that a host cannot make, or that would remove a component that it runs.
-func mayChange(h *api.Host, release *api.Release) error {
+// checkRecipeChange rejects a recipe change that a host does not support, or that would remove a component that it
+// runs.
+func checkRecipeChange(h *api.Host, release *api.Release) error {
 	running := h.Software.Running
 	if !slices.Contains(h.Supports, api.RecipeChanges) {
 		return &api.Problem{

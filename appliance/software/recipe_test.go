@@ -129,7 +129,7 @@ func TestUpdateOfOneRecipe(t *testing.T) {
 				}
 			})
 		}
-		if u.State != api.Done || !everywhere(u) || changed != c.changed || site.Current != c.current {
+		if u.State != api.Done || !allDone(u) || changed != c.changed || site.Current != c.current {
 			t.Errorf("%+v: %s (%s), changed %q, current %s", c, u.State, summary(u), changed, site.Current)
 		}
 	}

@@ -23,14 +23,14 @@ func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (
 	defer m.config.Choosing.Unlock()
 	release, err := m.find(ctx, want.Release)
 	if err == nil {
-		err = valid(want)
+		err = validate(want)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if m.config.Safeguard != nil {
 		if err := m.config.Safeguard(ctx); err != nil {
-			return nil, api.Conflict.Errorf("cannot start update: the site cannot be saved before it: %v", err)
+			return nil, api.Conflict.Errorf("cannot start update: cannot back up the site first: %v", err)
 		}
 	}
 	var update *api.Update
@@ -54,21 +54,21 @@ func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (
 	if err != nil {
 		return nil, err
 	}
-	if err := m.forget(ctx); err != nil {
+	if err := m.trimUpdates(ctx); err != nil {
 		m.config.Log.Warn("cannot delete old updates", "error", err) // Tidy tries again
 	}
 	return update, nil
 }
 
-// plan returns the update that would start, with a note at each host that it would wait for or update last. The release
-// may be one that the site does not have yet, if the request describes it.
+// plan returns the update that would start, with a note on each host that would block it or be updated last. The
+// release need not be in the depot if the request describes it.
 func (m *Manager) plan(ctx context.Context, want *api.Update) (update *api.Update, err error) {
 	release, err := m.find(ctx, want.Release)
 	if api.NotFound.In(err) && want.Release.Architecture != "" {
 		release, err = &want.Release, nil
 	}
 	if err == nil {
-		err = valid(want)
+		err = validate(want)
 	}
 	if err != nil {
 		return nil, err
@@ -79,26 +79,26 @@ func (m *Manager) plan(ctx context.Context, want *api.Update) (update *api.Updat
 			return err
 		}
 		update.DryRun = true
-		site := look(tx, want.Despite)
+		site := readSite(tx, want.Despite)
 		for i := range update.Hosts {
-			update.Hosts[i].Note = meets(update, site.hosts[update.Hosts[i].Host], site)
+			update.Hosts[i].Note = precheck(update, site.hosts[update.Hosts[i].Host], site)
 		}
 		return nil
 	})
 	return update, err
 }
 
-// meets says what an update would meet on a host; empty: nothing.
-func meets(u *api.Update, h *api.Host, site surroundings) string {
+// precheck returns the blocker or warning for a host in an update, or "".
+func precheck(u *api.Update, h *api.Host, site siteState) string {
 	held := site.holds.On(h)
 	switch {
 	case leavesBehind(u.Despite, h):
 		return "skipped: " + leftBehind
-	case held.Stops() || isAway(h):
-		return waitsFor(h, held)
+	case held.Stops() || isUnreachable(h):
+		return waitReason(h, held)
 	case held != nil:
 		return fmt.Sprintf("updated last, because of %s", held)
-	case unwell(h):
+	case isUnhealthy(h):
 		return fmt.Sprintf("updated last, because it is %s: %s", h.Availability, h.Reason)
 	case otherRecipe(h, &u.Release):
 		return "changes its recipe from " + h.Software.Running.Name
@@ -106,17 +106,17 @@ func meets(u *api.Update, h *api.Host, site surroundings) string {
 	return ""
 }
 
-// valid checks what can be checked without the site.
-func valid(want *api.Update) error {
+// validate checks the parts of a request that do not depend on the site's state.
+func validate(want *api.Update) error {
 	if want.Parallelism < 0 || want.Parallelism > api.MaxParallelism {
 		return api.Invalid.Errorf("cannot start update: parallelism %d is not between 1 and %d",
 			want.Parallelism, api.MaxParallelism)
 	}
-	return holding(want.Despite)
+	return checkDespite(want.Despite)
 }
 
-// holding refuses kinds of alarms that hold back no update: one that is misspelt must not pass as overridden.
-func holding(kinds []string) error {
+// checkDespite rejects alarm kinds that never block an update, so that a misspelled kind is not silently accepted.
+func checkDespite(kinds []string) error {
 	for _, id := range kinds {
 		kind, known := catalogue.Get(id)
 		if !known {
@@ -129,7 +129,7 @@ func holding(kinds []string) error {
 	return nil
 }
 
-// propose returns the update that a request means, if it may start now. active is the id of the active controller.
+// propose builds the update for a request, if it may start now. active is the ID of the active controller.
 func propose(tx *store.Tx, want *api.Update, release *api.Release, active string) (*api.Update, error) {
 	if other := current(tx); other != nil {
 		return nil, &api.Problem{
@@ -148,7 +148,7 @@ func propose(tx *store.Tx, want *api.Update, release *api.Release, active string
 	if err != nil {
 		return nil, err
 	}
-	if err := admissible(tx, hosts, release, want.Force); err != nil {
+	if err := checkRelease(tx, hosts, release, want.Force); err != nil {
 		return nil, err
 	}
 	update := &api.Update{
@@ -184,7 +184,7 @@ func (m *Manager) find(ctx context.Context, want api.Release) (*api.Release, err
 			Kind: api.NotFound,
 			Detail: fmt.Sprintf("cannot start update: release %s %s is not in the site's depot",
 				want.Name, want.Version),
-			Hint: "push it with roost release push, or give the depot that has it; roost release list shows what the site has",
+			Hint: "push it with roost release push, or name the depot that has it; roost release list shows the site's releases",
 		}
 	case 1:
 		return &found[0], nil
@@ -229,8 +229,8 @@ func choose(tx *store.Tx, only []string, active string) (hosts []*api.Host, err 
 	return hosts, nil
 }
 
-// admissible refuses a release that one of these hosts could not run, before any of them is changed.
-func admissible(tx *store.Tx, hosts []*api.Host, release *api.Release, force bool) error {
+// checkRelease rejects a release that any of the hosts could not run, before any of them is changed.
+func checkRelease(tx *store.Tx, hosts []*api.Host, release *api.Release, force bool) error {
 	same := 0
 	for _, h := range hosts {
 		running, hardware := h.Software.Running, store.Inventories().Get(tx, h.ID)
@@ -286,7 +286,7 @@ func refusals(h *api.Host) (out []images.Digest) {
 	return out
 }
 
-// Find returns the update with an id; the id latest stands for the newest.
+// Find returns the update with the given ID. The ID "latest" selects the newest.
 func Find(tx *store.Tx, id string) (*api.Update, error) {
 	if id == "latest" {
 		if u := store.Updates().Last(tx); u != nil {

@@ -7,8 +7,8 @@ import (
 	"roost/appliance/store"
 )
 
-// Restored prepares a restored store. Hosts may have changed their release since the backup: they keep the one they
-// run, and an update that was running is aborted.
+// Restored prepares a restored store. Hosts may have changed their release since the backup, so it withdraws all
+// targets and aborts an update that was in progress.
 func Restored(ctx context.Context, s *store.Store, by store.Actor) error {
 	var update *api.Update
 	var hosts []string

@@ -14,12 +14,12 @@ import (
 	"roost/images/depot"
 )
 
-// askLimit is how long other controllers have to describe the releases that this one has not fetched yet.
-const askLimit = 5 * time.Second
+// peerTimeout limits queries to other controllers for releases that this one has not fetched yet.
+const peerTimeout = 5 * time.Second
 
-// Release implements [Depot] for the whole site. A controller can take over before it has fetched a release, which
-// takes minutes on a slow link. The release can be chosen meanwhile: another controller describes it, and hosts ask for
-// it again until it is here.
+// Release implements [Depot] for the entire site. A controller can become active before it has fetched a release,
+// which takes minutes on a slow link. The release can still be selected: another controller describes it, and hosts
+// retry until it has arrived.
 func (m *Mirror) Release(ctx context.Context, digest images.Digest) (*api.Release, *images.Needs, error) {
 	own, needs, missing := m.config.Depot.Release(ctx, digest)
 	if !api.NotFound.In(missing) {
@@ -33,16 +33,16 @@ func (m *Mirror) Release(ctx context.Context, digest images.Digest) (*api.Releas
 	if i < 0 || len(others) == 0 {
 		return nil, nil, missing
 	}
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	found, err := m.ask(ctx, others, recorded[i])
+	found, err := m.queryPeers(ctx, others, recorded[i])
 	if err != nil {
 		return nil, nil, unavailable(recorded[i], err)
 	}
 	return Describe(found), &found.Document.Needs, nil
 }
 
-// Releases implements [Depot] for the whole site. It leaves out releases that no controller within reach has.
+// Releases implements [Depot] for the entire site. It omits releases that no reachable controller has.
 func (m *Mirror) Releases(ctx context.Context) ([]api.Release, error) {
 	out, err := m.config.Depot.Releases(ctx)
 	if err != nil {
@@ -52,14 +52,14 @@ func (m *Mirror) Releases(ctx context.Context) ([]api.Release, error) {
 	if err != nil || len(others) == 0 {
 		return out, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	for _, r := range recorded {
-		if holds(out, r.Digest) {
+		if containsRelease(out, r.Digest) {
 			continue
 		}
-		if found, err := m.ask(ctx, others, r); err == nil {
-			// It takes the place of a build that it has replaced, as it will in the depot.
+		if found, err := m.queryPeers(ctx, others, r); err == nil {
+			// It supersedes an earlier build of the same version, as it will in the depot.
 			replaced := func(own api.Release) bool { return own.Name == r.Name && own.Version == r.Version }
 			out = append(slices.DeleteFunc(out, replaced), *Describe(found))
 		}
@@ -67,7 +67,7 @@ func (m *Mirror) Releases(ctx context.Context) ([]api.Release, error) {
 	return out, nil
 }
 
-// records returns the URLs of the other controllers, and the releases that the site has.
+// records returns the URLs of the other controllers and the site's release records.
 func (m *Mirror) records(ctx context.Context) (others []string, recorded []*store.Release, err error) {
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		others, recorded = m.config.Peers.others(tx), store.Releases().Scan(tx)
@@ -76,29 +76,29 @@ func (m *Mirror) records(ctx context.Context) (others []string, recorded []*stor
 	return others, recorded, err
 }
 
-// ask returns the description of a release from the first controller that answers with it. It asks all at once, since
-// one of them has usually just been lost. The parts of the result cannot be read.
-func (m *Mirror) ask(ctx context.Context, others []string, r *store.Release) (*depot.Release, error) {
-	type answer struct {
+// queryPeers returns a release's description from the first controller that has it. It queries all in parallel,
+// because one of them has usually just failed. The parts of the result cannot be read.
+func (m *Mirror) queryPeers(ctx context.Context, others []string, r *store.Release) (*depot.Release, error) {
+	type result struct {
 		found *depot.Release
 		err   error
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan answer)
+	results := make(chan result)
 	for _, controller := range others {
 		go func() {
 			found, from, err := m.open(ctx, controller, r)
 			if err == nil {
 				err = from.Close()
 			}
-			answers <- answer{found, err}
+			results <- result{found, err}
 		}()
 	}
 	var found *depot.Release
 	var failures []error
 	for range others {
-		a := <-answers
+		a := <-results
 		if a.err != nil {
 			failures = append(failures, a.err)
 			continue
@@ -112,21 +112,21 @@ func (m *Mirror) ask(ctx context.Context, others []string, r *store.Release) (*d
 	return found, nil
 }
 
-// unavailable explains why a release that is on record cannot be used.
+// unavailable returns the error for a recorded release that no reachable controller has.
 func unavailable(r *store.Release, cause error) error {
 	return &api.Problem{
 		Kind: api.NotFound,
-		Detail: fmt.Sprintf("cannot use release %s %s: no controller that answers has it: %s",
+		Detail: fmt.Sprintf("cannot use release %s %s: no reachable controller has it: %s",
 			r.Name, r.Version, strings.ReplaceAll(cause.Error(), "\n", "; ")),
-		Hint: "bring back the controllers that roost site status calls silent, or push it again with roost release push",
+		Hint: "restore the unreachable controllers (see roost site status), or push it again with roost release push",
 	}
 }
 
-func holds(releases []api.Release, digest images.Digest) bool {
+func containsRelease(releases []api.Release, digest images.Digest) bool {
 	return slices.ContainsFunc(releases, func(r api.Release) bool { return r.Digest == digest })
 }
 
-// Describe returns a release of a depot as the API shows it.
+// Describe converts a depot release to its API form.
 func Describe(r *depot.Release) *api.Release {
 	d := r.Document
 	out := &api.Release{

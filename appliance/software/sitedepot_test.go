@@ -57,14 +57,14 @@ func TestReleaseThatNobodyHas(t *testing.T) {
 		}
 	}
 	good, foreign := p.place(t, "1", p.key), p.place(t, "2", releasetest.Key(t))
-	refused(foreign, "edge 2: no controller that answers has it")
+	refused(foreign, "edge 2: no reachable controller has it")
 	refused(images.DigestOf([]byte("never pushed")), "not in the depot")
 	if list, err := p.mirror.Releases(t.Context()); err != nil || len(list) != 1 || list[0].Digest != good {
 		t.Errorf("listed: %+v, %v; want only the release with a good signature", list, err)
 	}
 
 	down.Store(true)
-	refused(good, "bring back the controllers")
+	refused(good, "restore the unreachable controllers")
 	if list, err := p.mirror.Releases(t.Context()); err != nil || len(list) != 0 {
 		t.Errorf("listed while its controller is away: %+v, %v", list, err)
 	}

@@ -23,22 +23,22 @@ const (
 // target changes the target release of a host.
 type target struct {
 	host   string
-	update bool // to the update's release; false: the host keeps its current one
+	update bool // set the update's release; if false, the host keeps its current one
 }
 
-// surroundings are what an update depends on.
-type surroundings struct {
+// siteState is the state of the site that an update depends on.
+type siteState struct {
 	hosts       map[string]*api.Host
 	controllers Controllers
-	holds       *hold.Holds // of the alarms of the site; nil: nothing is wrong
+	holds       *hold.Holds // blocking alarms; may be nil
 	now         time.Time
 }
 
-// step advances an update, based on the current state of its hosts. It returns the new update and the targets to
-// write. Called again after the targets were written, with the same facts, it returns the same update and no targets.
-// overdue reports whether a host exceeded its time limit, and the limit. successor is the controller that has to take
-// over before the update can go on; empty: none.
-func step(u *api.Update, site surroundings, overdue overdueFunc) (_ *api.Update, _ []target, successor string) {
+// step advances an update based on the current state of its hosts. It returns the new update and the targets to write.
+// It is idempotent: with the targets written and the same state, it returns the same update and no targets. overdue
+// reports whether a host exceeded its time limit, and the limit. successor, if set, is the controller that must become
+// active before the update can continue.
+func step(u *api.Update, site siteState, overdue overdueFunc) (_ *api.Update, _ []target, successor string) {
 	next := *u
 	next.Hosts = slices.Clone(u.Hosts)
 	var targets []target
@@ -65,11 +65,11 @@ func step(u *api.Update, site surroundings, overdue overdueFunc) (_ *api.Update,
 	switch {
 	case finished(&next):
 		next.State, next.Finished, next.Reason = api.Done, site.now, ""
-		if !everywhere(&next) {
+		if !allDone(&next) {
 			next.Reason = summary(&next)
 		}
 	default:
-		next.Reason = blocked // the update continues by itself when that host is back
+		next.Reason = blocked // the update continues automatically once the blocker is gone
 	}
 	return &next, targets, successor
 }
@@ -88,45 +88,45 @@ func observe(
 		hu.State, hu.Finished = skipped, now
 		return nil, ""
 	}
-	if h.Software.Attempt == "" { // it had one since it started, and only a rollback removes it
+	if h.Software.Attempt == "" { // set when the host started; only a rollback removes it
 		hu.State, hu.Finished, hu.Note = skipped, now, "rolled back on request"
 		return nil, ""
 	}
-	answered := h.Software.Attempted == h.Software.Attempt
-	// A download that starts over is no progress until it gets further than before.
-	if answered && (h.Software.Written > hu.Written || h.Software.Progress > hu.Progress) {
+	attempted := h.Software.Attempted == h.Software.Attempt
+	// A restarted download counts as progress only once it exceeds its previous maximum.
+	if attempted && (h.Software.Written > hu.Written || h.Software.Progress > hu.Progress) {
 		hu.Written, hu.Progressed = max(hu.Written, h.Software.Written), now
 	}
 	hu.Phase, hu.Progress, hu.Note = h.Software.Phase, h.Software.Progress, ""
 	refused := slices.IndexFunc(h.Software.Failures, func(f api.Failure) bool {
 		return f.Release == u.Release.Digest && !slices.Contains(h.Software.Cleared, f.Release)
 	})
-	late, limit := overdue(hu)
+	timedOut, limit := overdue(hu)
 	switch {
-	case answered && refused >= 0 && !h.Software.Phase.RollingBack():
+	case attempted && refused >= 0 && !h.Software.Phase.RollingBack():
 		failure := h.Software.Failures[refused]
-		failure.Log = ending(failure.Log, mostLog)
+		failure.Log = lastLines(failure.Log, maxLog)
 		hu.Failure = &failure
 		fault = fmt.Sprintf("%[2]s failed on host %[1]s: %[3]s%[4]s",
 			h.Name, u.Release.Version, failure.Reason, stillRuns(h))
-	case runs(h, u) && !h.Software.Trial && (h.Availability == api.Available || hu.Ailing && unwell(h)):
+	case runs(h, u) && !h.Software.Trial && (h.Availability == api.Available || hu.Ailing && isUnhealthy(h)):
 		hu.State, hu.Finished, hu.Phase, hu.Progress = done, now, api.UpdateCommitted, 100
 		return []target{{hu.Host, false}}, ""
-	case answered && (h.Software.Phase == api.UpdateRefused || h.Software.Phase == api.UpdateFailed):
+	case attempted && (h.Software.Phase == api.UpdateRefused || h.Software.Phase == api.UpdateFailed):
 		hu.Failure = &api.Failure{
 			Release: u.Release.Digest, Version: u.Release.Version, Reason: h.Software.Error, Time: now,
 		}
 		fault = fmt.Sprintf("host %s cannot install %s: %s%s",
 			h.Name, u.Release.Version, h.Software.Error, stillRuns(h))
-	case late:
-		why := fmt.Sprintf("no progress for %s, last phase %s", limit, orNone(string(hu.Phase)))
-		if !answered && h.Software.Error != "" {
+	case timedOut:
+		why := fmt.Sprintf("no progress for %s, last phase %s", limit, orUnknown(string(hu.Phase)))
+		if !attempted && h.Software.Error != "" {
 			why = fmt.Sprintf("not started after %s: %s", limit, h.Software.Error)
 		}
 		hu.Failure = &api.Failure{Release: u.Release.Digest, Version: u.Release.Version, Reason: why, Time: now}
 		fault = fmt.Sprintf("host %s: %s", h.Name, why)
 	default:
-		if !answered {
+		if !attempted {
 			hu.Note = h.Software.Error
 		} else if h.Software.Phase == api.UpdateArmed {
 			hu.Note = h.Reason // why it has not restarted yet
@@ -137,21 +137,21 @@ func observe(
 	return []target{{hu.Host, false}}, fault
 }
 
-// mostLog is how many bytes of a failed boot's journal an update includes; the host's record has all of it. An update
-// is one object in the store, and up to 64 of its hosts may fail together.
-const mostLog = 8 << 10
+// maxLog is the number of bytes of a failed boot's journal that an update includes; the host's record has all of it.
+// An update is one object in the store, and up to 64 of its hosts may fail together.
+const maxLog = 8 << 10
 
-// ending returns the last lines that fit into most bytes.
-func ending(lines []string, most int) []string {
+// lastLines returns the last lines that fit into limit bytes of JSON.
+func lastLines(lines []string, limit int) []string {
 	for i := len(lines) - 1; i >= 0; i-- {
-		if most -= len(lines[i]) + 3; most < 0 { // quotes and comma
+		if limit -= len(lines[i]) + 3; limit < 0 { // quotes and comma
 			return lines[i+1:]
 		}
 	}
 	return lines
 }
 
-// stillRuns says which release a host runs after a failed update.
+// stillRuns returns a suffix that names the release that a host runs after a failed update.
 func stillRuns(h *api.Host) string {
 	if h.Software.Running == nil {
 		return ""
@@ -159,15 +159,15 @@ func stillRuns(h *api.Host) string {
 	return "; it runs " + string(h.Software.Running.Version)
 }
 
-// start starts waiting hosts, healthy ones first. An unhealthy host, or one with an alarm, starts alone, when no other
-// can: the release may repair it, and the update engine requires only those gates that passed before. blocked says what
-// the update is waiting for.
-func start(u *api.Update, site surroundings) (targets []target, successor, blocked string) {
+// start starts waiting hosts, healthy ones first. A host that is unhealthy or has an alarm starts alone, when no other
+// can: the release may fix it, and the update engine requires only the gates that passed before. blocked is the reason
+// for waiting, if any.
+func start(u *api.Update, site siteState) (targets []target, successor, blocked string) {
 	targets, successor, blocked, last := startHealthy(u, site)
 	if last == nil || count(u, running) > 0 {
 		return targets, successor, blocked
 	}
-	return []target{begin(last, unwell(site.hosts[last.Host]), site.now)}, "", ""
+	return []target{begin(last, isUnhealthy(site.hosts[last.Host]), site.now)}, "", ""
 }
 
 func begin(hu *api.HostUpdate, unhealthy bool, now time.Time) target {
@@ -176,10 +176,10 @@ func begin(hu *api.HostUpdate, unhealthy bool, now time.Time) target {
 	return target{hu.Host, true}
 }
 
-// startHealthy starts healthy hosts, up to the update's parallelism. Controllers wait for all others and go one by
-// one, the active one last. last is the first host that would have started if nothing were wrong with it.
+// startHealthy starts healthy hosts, up to the update's parallelism. Controllers wait for all other hosts and go one
+// by one, the active one last. last is the first host that was deferred only for being unhealthy or having an alarm.
 func startHealthy(
-	u *api.Update, site surroundings,
+	u *api.Update, site siteState,
 ) (targets []target, successor, blocked string, last *api.HostUpdate) {
 	hosts := site.hosts
 	for i := range u.Hosts {
@@ -197,7 +197,8 @@ func startHealthy(
 			hu.Phase, hu.Progress = api.UpdateCommitted, 100
 			continue
 		}
-		if count(u, running) >= room(u, h, hosts) || h.Personality.RunsControlPlane() && others(u, hosts) {
+		if count(u, running) >= maxParallel(u, h, hosts) ||
+			h.Personality.RunsControlPlane() && workersRemain(u, hosts) {
 			return targets, "", blocked, last
 		}
 		if leavesBehind(u.Despite, h) {
@@ -206,7 +207,7 @@ func startHealthy(
 		}
 		held := site.holds.On(h)
 		if h.Personality.RunsControlPlane() && !held.Stops() {
-			if other := site.controllers.restless(h, hosts); other != "" {
+			if other := site.controllers.restartBlocker(h, hosts); other != "" {
 				return targets, "", other, nil
 			}
 			ready, successor, why := site.controllers.turn(u, h, hosts)
@@ -217,17 +218,17 @@ func startHealthy(
 				continue
 			}
 		}
-		needs := site.controllers.needs(h, hosts)
-		if needs == "" && !h.Personality.RunsControlPlane() && site.controllers.votes(h.ID) {
-			needs = site.controllers.restless(h, hosts)
+		blocker := site.controllers.quorumBlocker(h, hosts)
+		if blocker == "" && !h.Personality.RunsControlPlane() && site.controllers.votes(h.ID) {
+			blocker = site.controllers.restartBlocker(h, hosts)
 		}
-		if needs != "" {
-			blocked = cmp.Or(blocked, needs)
+		if blocker != "" {
+			blocked = cmp.Or(blocked, blocker)
 			continue
 		}
 		if h.Availability != api.Available || h.Software.Trial || held.Stops() {
-			blocked = cmp.Or(blocked, waitsFor(h, held))
-			if last == nil && unwell(h) && !h.Software.Trial && !held.Stops() {
+			blocked = cmp.Or(blocked, waitReason(h, held))
+			if last == nil && isUnhealthy(h) && !h.Software.Trial && !held.Stops() {
 				last = hu
 			}
 			if h.Personality.RunsControlPlane() {
@@ -244,19 +245,19 @@ func startHealthy(
 	return targets, "", blocked, last
 }
 
-// waitsFor says why a host does not begin, and what to do.
-func waitsFor(h *api.Host, held *hold.Hold) string {
+// waitReason explains why a host does not start, and how to proceed.
+func waitReason(h *api.Host, held *hold.Hold) string {
 	without := ""
 	if h.Availability == api.Offline {
-		without = "; or go on without the host with roost update resume --despite " + offlineKind
+		without = "; or continue without the host with roost update resume --despite " + offlineKind
 	}
 	switch {
 	case !held.Stops():
-		return fmt.Sprintf("waiting for host %s, which is %s%s", h.Name, orNone(string(h.Availability)), without)
-	case isAway(h):
+		return fmt.Sprintf("waiting for host %s, which is %s%s", h.Name, orUnknown(string(h.Availability)), without)
+	case isUnreachable(h):
 		return fmt.Sprintf("held back by %s%s", held, without)
 	}
-	return fmt.Sprintf("held back by %s, or go on with roost update resume --despite %s", held, held.Alarm.Kind)
+	return fmt.Sprintf("held back by %s, or continue with roost update resume --despite %s", held, held.Alarm.Kind)
 }
 
 const (
@@ -269,25 +270,25 @@ func leavesBehind(despite []string, h *api.Host) bool {
 	return h.Availability == api.Offline && slices.Contains(despite, offlineKind)
 }
 
-// isAway reports whether nobody can update a host now.
-func isAway(h *api.Host) bool { return h.Availability != api.Available && !unwell(h) }
+// isUnreachable reports whether a host is in a state in which it cannot be updated.
+func isUnreachable(h *api.Host) bool { return h.Availability != api.Available && !isUnhealthy(h) }
 
-// unwell reports whether a host is up, but a gate of its release fails.
-func unwell(h *api.Host) bool {
+// isUnhealthy reports whether a host is up but fails a health gate of its release.
+func isUnhealthy(h *api.Host) bool {
 	return h.Availability == api.Failed || h.Availability == api.Degraded ||
 		h.Availability == api.Starting && slices.ContainsFunc(h.Findings, api.Finding.WaitsOnTrial)
 }
 
-// room returns how many hosts may be updating at the same time, including h.
-func room(u *api.Update, h *api.Host, hosts map[string]*api.Host) int {
+// maxParallel returns how many hosts may be updating at the same time, including h.
+func maxParallel(u *api.Update, h *api.Host, hosts map[string]*api.Host) int {
 	if h.Personality.RunsControlPlane() {
 		return 1
 	}
 	return max(1, u.Parallelism)
 }
 
-// others reports whether hosts other than controllers are still waiting or being updated.
-func others(u *api.Update, hosts map[string]*api.Host) bool {
+// workersRemain reports whether hosts other than controllers are still waiting or being updated.
+func workersRemain(u *api.Update, hosts map[string]*api.Host) bool {
 	return slices.ContainsFunc(u.Hosts, func(hu api.HostUpdate) bool {
 		h := hosts[hu.Host]
 		return h != nil && !h.Personality.RunsControlPlane() && (hu.State == waiting || hu.State == running)
@@ -309,7 +310,7 @@ func count(u *api.Update, state string) (n int) {
 
 func finished(u *api.Update) bool { return count(u, waiting)+count(u, running)+count(u, failed) == 0 }
 
-func everywhere(u *api.Update) bool { return count(u, done) == len(u.Hosts) }
+func allDone(u *api.Update) bool { return count(u, done) == len(u.Hosts) }
 
 func summary(u *api.Update) string {
 	var parts []string
@@ -321,7 +322,7 @@ func summary(u *api.Update) string {
 	return strings.Join(parts, ", ")
 }
 
-func orNone(s string) string {
+func orUnknown(s string) string {
 	if s == "" {
 		return "unknown"
 	}

@@ -183,9 +183,9 @@ func (s *script) fact(t *testing.T, d *datadriven.TestData) {
 	}
 }
 
-func (s *script) surroundings() surroundings {
+func (s *script) surroundings() siteState {
 	all := slices.Collect(maps.Values(s.hosts))
-	return surroundings{
+	return siteState{
 		hosts: s.hosts, controllers: s.controllers, holds: hold.Of(s.alarms, all, s.update.Despite), now: s.now,
 	}
 }

@@ -1,8 +1,8 @@
 package software
 
-// TakeOver begins anew to measure how long hosts take: another controller has led the update until now.
+// TakeOver resets the hosts' progress timers. It is called when this controller becomes active.
 func (m *Manager) TakeOver() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	clear(m.began)
+	clear(m.progress)
 }

@@ -17,7 +17,7 @@ func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, forc
 		case h.Phase != api.InService:
 			return t, api.Conflict.Errorf("cannot roll back host %s: it is %s", h.Name, h.Phase)
 		case h.Software.Fallback == nil:
-			return t, api.Conflict.Errorf("cannot roll back host %s: its other slot holds no bootable release", h.Name)
+			return t, api.Conflict.Errorf("cannot roll back host %s: its other slot has no bootable release", h.Name)
 		case h.Software.Rollback != "":
 			return t, api.Conflict.Errorf("cannot roll back host %s: a rollback is already requested", h.Name)
 		case u != nil && u.State == api.Running:

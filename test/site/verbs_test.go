@@ -123,7 +123,7 @@ func TestRefusedOnTheCommandLine(t *testing.T) {
 		},
 		{
 			[]string{"host", "rollback", "worker-0"},
-			[]string{"cannot roll back host worker-0: its other slot holds no bootable release"},
+			[]string{"cannot roll back host worker-0: its other slot has no bootable release"},
 		},
 		{[]string{"release", "push", depot, "--release", "3.0"}, nil},
 		{[]string{"update", "start", depot + ":edge:9.9"}, []string{"cannot read release 9.9 in ", "not in the depot"}},

@@ -9,7 +9,7 @@ import (
 	"roost/appliance/store"
 )
 
-// Pause keeps further hosts from starting. Hosts that have started finish.
+// Pause prevents further hosts from starting. Hosts that have already started finish.
 func (m *Manager) Pause(ctx context.Context, by store.Actor, id string) (*api.Update, error) {
 	return m.change(ctx, by, id, "pause update", func(_ *store.Tx, u *api.Update) error {
 		if u.State != api.Running {
@@ -41,13 +41,13 @@ func (m *Manager) Resume(ctx context.Context, by store.Actor, id string) (*api.U
 	})
 }
 
-// Continue has an update go on despite alarms of some kinds. One that is paused stays so.
+// Continue lets an update proceed despite alarms of the given kinds. A paused update stays paused.
 func (m *Manager) Continue(ctx context.Context, by store.Actor, id string, want *api.Despite) (*api.Update, error) {
-	if err := holding(want.Kinds); err != nil {
+	if err := checkDespite(want.Kinds); err != nil {
 		return nil, err
 	}
 	if len(want.Kinds) == 0 {
-		return nil, api.Invalid.Errorf("cannot continue update %s: want kinds of alarms", id)
+		return nil, api.Invalid.Errorf("cannot continue update %s: want at least one alarm kind", id)
 	}
 	action := "continue update despite " + strings.Join(want.Kinds, ", ")
 	return m.change(ctx, by, id, action, func(tx *store.Tx, u *api.Update) error {

@@ -13,17 +13,16 @@ import (
 
 type actorKey struct{}
 
-// WithActor returns a context that says who pushes a release.
+// WithActor returns a context that identifies the actor who pushes a release.
 func WithActor(ctx context.Context, by store.Actor) context.Context {
 	return context.WithValue(ctx, actorKey{}, by)
 }
 
-// Arrived records a release that was pushed to the depot. Where other controllers can be reached, it returns once one
-// of them has fetched the release, and fails when that takes longer: until then the release can be lost with this
-// controller.
+// Pushed records a release that was pushed to the depot. If other controllers are reachable, it waits until one has
+// replicated the release and fails on timeout, because until then the release would be lost with this controller.
 func (m *Manager) Arrived(ctx context.Context, digest images.Digest) error {
 	if _, own := m.config.Depot.(Prunable); !own {
-		return nil // an operator's depot, which the site does not keep
+		return nil // an operator's depot, which the site does not manage
 	}
 	release, _, err := m.config.Depot.Release(ctx, digest)
 	if err != nil {
@@ -33,17 +32,17 @@ func (m *Manager) Arrived(ctx context.Context, digest images.Digest) error {
 	var others []string
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		by, _ := ctx.Value(actorKey{}).(store.Actor)
-		recorded, others = m.enter(tx, release, by), m.config.Peers.others(tx)
+		recorded, others = m.register(tx, release, by), m.config.Peers.others(tx)
 		return nil
 	})
 	if err != nil || len(others) == 0 {
 		return err
 	}
-	return m.shared(ctx, recorded, others)
+	return m.awaitReplica(ctx, recorded, others)
 }
 
-// enter writes the record of a release. It replaces that of another release with the same name and version.
-func (m *Manager) enter(tx *store.Tx, r *api.Release, by store.Actor) *store.Release {
+// register stores the record of a release, replacing any other with the same name and version.
+func (m *Manager) register(tx *store.Tx, r *api.Release, by store.Actor) *store.Release {
 	if known := store.Releases().Get(tx, string(r.Digest)); known != nil {
 		return known
 	}
@@ -60,15 +59,15 @@ func (m *Manager) enter(tx *store.Tx, r *api.Release, by store.Actor) *store.Rel
 	return out
 }
 
-// shared waits until a second controller has a release.
-func (m *Manager) shared(ctx context.Context, r *store.Release, others []string) error {
-	deadline := time.Now().Add(cmp.Or(m.config.Peers.Patience, 20*time.Second))
+// awaitReplica waits until a second controller has a release.
+func (m *Manager) awaitReplica(ctx context.Context, r *store.Release, others []string) error {
+	deadline := time.Now().Add(cmp.Or(m.config.Peers.ReplicaTimeout, 20*time.Second))
 	for {
 		reached := 0
 		for _, controller := range others {
 			has, err := m.config.Peers.has(ctx, controller, r)
 			if has {
-				return m.found(ctx, r.Digest, controller)
+				return m.recordReplicas(ctx, r.Digest, controller)
 			}
 			if err == nil {
 				reached++
@@ -79,8 +78,8 @@ func (m *Manager) shared(ctx context.Context, r *store.Release, others []string)
 			return ctx.Err()
 		case time.Now().Before(deadline):
 		case reached == 0:
-			m.config.Log.Warn("a release is on this controller alone, for no other can be reached", "release", r.Name,
-				"version", r.Version)
+			m.config.Log.Warn("release is not replicated: no other controller is reachable",
+				"release", r.Name, "version", r.Version)
 			return nil
 		default:
 			return api.Busy.Errorf("release %s %s is on one controller only so far; the others are still fetching it", r.Name, r.Version)
@@ -92,8 +91,8 @@ func (m *Manager) shared(ctx context.Context, r *store.Release, others []string)
 	}
 }
 
-// found records that controllers have a release.
-func (m *Manager) found(ctx context.Context, digest images.Digest, controllers ...string) error {
+// recordReplicas records that the controllers have a release.
+func (m *Manager) recordReplicas(ctx context.Context, digest images.Digest, controllers ...string) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		r := store.Releases().Get(tx, string(digest))
 		if r == nil {
@@ -124,9 +123,9 @@ func (m *Manager) withdraw(ctx context.Context, digest images.Digest) error {
 	return err
 }
 
-// takeStock brings the records of releases up to date. The depot of a site's only controller decides what the site has:
-// it may be older than the records. Where there are several controllers, [Manager.CountCopies] asks them.
-func (m *Manager) takeStock(ctx context.Context) error {
+// syncRecords updates the release records from the depot. On a single-controller site the depot is authoritative,
+// because it may predate the records. With several controllers, [Manager.CountCopies] queries them instead.
+func (m *Manager) syncRecords(ctx context.Context) error {
 	if _, own := m.config.Depot.(Prunable); !own {
 		return nil
 	}
@@ -139,33 +138,34 @@ func (m *Manager) takeStock(ctx context.Context) error {
 	if err != nil || len(others) > 0 {
 		return err
 	}
-	m.config.Choosing.Lock() // or a release that is being withdrawn could be recorded again
+	m.config.Choosing.Lock() // prevents re-recording a release that is being withdrawn
 	defer m.config.Choosing.Unlock()
 	releases, err := m.config.Depot.Releases(ctx)
-	if err != nil || same(known, releases) {
+	if err != nil || sameReleases(known, releases) {
 		return err
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, r := range store.Releases().Scan(tx) {
-			if !holds(releases, r.Digest) {
+			if !containsRelease(releases, r.Digest) {
 				store.Releases().Delete(tx, string(r.Digest))
 			}
 		}
 		for i := range releases {
-			m.enter(tx, &releases[i], store.Actor{})
+			m.register(tx, &releases[i], store.Actor{})
 		}
 		return nil
 	})
 	return err
 }
 
-func same(known []*store.Release, releases []api.Release) bool {
+func sameReleases(known []*store.Release, releases []api.Release) bool {
 	return len(known) == len(releases) && !slices.ContainsFunc(releases, func(a api.Release) bool {
 		return !slices.ContainsFunc(known, func(r *store.Release) bool { return r.Digest == a.Digest })
 	})
 }
 
-// CountCopies asks controllers for the releases that they were not seen to have. While all have all, it asks nobody.
+// CountCopies queries the other controllers for the releases that they are not yet recorded as having. It sends no
+// requests once every release is fully replicated.
 func (m *Manager) CountCopies(ctx context.Context) error {
 	var others []string
 	var known []*store.Release
@@ -183,10 +183,10 @@ func (m *Manager) CountCopies(ctx context.Context) error {
 			}
 			has, err := m.config.Peers.has(ctx, controller, r)
 			if err != nil {
-				break // it is away
+				break // the controller is unreachable
 			}
 			if has {
-				if err := m.found(ctx, r.Digest, controller); err != nil {
+				if err := m.recordReplicas(ctx, r.Digest, controller); err != nil {
 					return err
 				}
 			}

@@ -9,10 +9,10 @@ import (
 	"roost/appliance/store"
 )
 
-// noteDecrypts records which releases of controllers can read encrypted records. When a host has left a release, nobody
-// can tell any more.
-func (m *Manager) noteDecrypts(ctx context.Context) error {
-	note := func(tx *store.Tx) error {
+// recordDecryption records which running releases of controllers can read encrypted records. This cannot be determined
+// after a host has moved to another release.
+func (m *Manager) recordDecryption(ctx context.Context) error {
+	record := func(tx *store.Tx) error {
 		for _, h := range store.Hosts().Scan(tx) {
 			if h.PublicKey == nil || h.Software.Running == nil {
 				continue
@@ -29,32 +29,32 @@ func (m *Manager) noteDecrypts(ctx context.Context) error {
 	due := false
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		defer func() { due = tx.Changed() }()
-		return note(tx)
+		return record(tx)
 	})
 	if err != nil || !due {
 		return err
 	}
-	_, err = m.config.Store.Update(ctx, note)
+	_, err = m.config.Store.Update(ctx, record)
 	return err
 }
 
-// unreadable returns why a host cannot return to a release: its control plane would find records that it cannot read.
-// The caller says what was asked for.
+// unreadable returns a problem if a host cannot go back to a release because its control plane could not read the
+// encrypted records. The caller prefixes the requested action.
 func unreadable(tx *store.Tx, h *api.Host, to *api.Release) *api.Problem {
 	if !tx.Encrypted() || !h.Personality.RunsControlPlane() {
 		return nil
 	}
-	what := "records"
+	data := "records"
 	if r := store.Releases().Get(tx, string(to.Digest)); r != nil && r.Decrypts {
 		if r.DecryptsKubernetes || !tx.GuestEncrypted() {
 			return nil
 		}
-		what = "Kubernetes objects"
+		data = "Kubernetes objects"
 	}
 	return &api.Problem{
 		Kind: api.Conflict,
 		Detail: fmt.Sprintf("the site's %s were encrypted for its witness, and %s %s is not known to read them",
-			what, to.Name, to.Version),
+			data, to.Name, to.Version),
 		Hint: "install a later release on it with roost update start --only " + h.Name,
 	}
 }
