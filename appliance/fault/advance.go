@@ -9,18 +9,19 @@ import (
 	"roost/appliance/fault/catalogue"
 )
 
-// custom is the kind of alarms that programs and people raise, in their own words.
+// custom is the kind of the free-text alarms that programs and operators raise.
 const custom = "custom"
 
 const (
-	remembered = 24 * time.Hour // an alarm after its end
+	clearedRetention = 24 * time.Hour // how long a cleared alarm is kept
 
-	// An alarm that is raised so often within this time is unstable, and ends when it was quiet for as long.
-	unstableSpells = 5
-	unstableTime   = time.Hour
+	// An alarm that is raised flapThreshold times within flapWindow is unstable (flapping). It clears only after its
+	// condition has been absent for flapWindow.
+	flapThreshold = 5
+	flapWindow    = time.Hour
 )
 
-// Changes of an alarm that the event log tells of.
+// Alarm changes that the event log records.
 const (
 	raised       = "raised"
 	worse        = "worse"
@@ -32,15 +33,16 @@ const (
 	unshelved    = "unshelved"
 )
 
-// advance returns what time makes of an alarm that has been as it is for age, and the change to tell of; empty: none.
-// It returns the alarm itself if nothing changes, and nil when it is to be forgotten.
+// advance applies the time-based transition that is due for an alarm that has been in its state for age. It returns
+// the new alarm and the change to log, if any. It returns a itself if nothing changes, and nil if the alarm is to be
+// deleted.
 func advance(a *api.Alarm, kind catalogue.Kind, age time.Duration, now time.Time) (next *api.Alarm, change string) {
 	copied := *a
 	next = &copied
 	switch {
-	case a.State == api.Ended && age >= remembered:
+	case a.State == api.Ended && age >= clearedRetention:
 		return nil, ""
-	case a.State == api.Standing && kind.Off != "": // nobody wants to hear of it, though it may still be there
+	case a.State == api.Standing && kind.Off != "": // the kind is disabled; the condition may persist
 		next.State, next.Cleared, next.Quiet, next.Unstable = api.Pending, now, time.Time{}, false
 		if !a.Quiet.IsZero() {
 			next.State = api.Ended
@@ -49,13 +51,13 @@ func advance(a *api.Alarm, kind catalogue.Kind, age time.Duration, now time.Time
 	case a.State == api.Pending && kind.Off == "" && age >= time.Duration(kind.After):
 		next.State, next.Cleared = api.Standing, time.Time{}
 		change = raised
-		if count(next, now); next.Spells >= unstableSpells {
+		if countOccurrence(next, now); next.Spells >= flapThreshold {
 			next.Unstable, change = true, unstable
 		}
-	case a.State == api.Standing && !a.Quiet.IsZero() && !kind.Manual && age >= quietTime(a, kind):
+	case a.State == api.Standing && !a.Quiet.IsZero() && !kind.Manual && age >= clearDelay(a, kind):
 		next.State, next.Cleared, next.Quiet, next.Unstable = api.Ended, a.Quiet, time.Time{}, false
 		return next, cleared
-	case worsens(a, kind) && age >= time.Duration(kind.Worse.After):
+	case escalates(a, kind) && age >= time.Duration(kind.Worse.After):
 		next.Severity, next.Changed, change = api.Severity(kind.Worse.Severity), now, worse
 		next.Aged, next.Acknowledged = next.Severity, nil
 		if next.Severity == api.Critical {
@@ -73,19 +75,19 @@ func advance(a *api.Alarm, kind catalogue.Kind, age time.Duration, now time.Time
 	return next, change
 }
 
-// worsens reports whether an alarm becomes worse when it has stood for long enough.
-func worsens(a *api.Alarm, kind catalogue.Kind) bool {
+// escalates reports whether an alarm's severity rises once it has been active for long enough.
+func escalates(a *api.Alarm, kind catalogue.Kind) bool {
 	return a.State == api.Standing && a.Quiet.IsZero() && kind.Worse != nil && kind.Worse.After > 0 &&
 		a.Severity.Rank() < api.Severity(kind.Worse.Severity).Rank()
 }
 
 const forever = time.Duration(math.MaxInt64)
 
-// lasts returns the age up to which advance leaves an alarm as it is.
-func lasts(a *api.Alarm, kind catalogue.Kind) time.Duration {
+// transitionAge returns the age at which advance next changes an alarm.
+func transitionAge(a *api.Alarm, kind catalogue.Kind) time.Duration {
 	switch {
 	case a.State == api.Ended:
-		return remembered
+		return clearedRetention
 	case kind.Off != "" && a.State == api.Pending:
 		return forever
 	case kind.Off != "":
@@ -94,46 +96,47 @@ func lasts(a *api.Alarm, kind catalogue.Kind) time.Duration {
 		return time.Duration(kind.After)
 	case a.Severity.Rank() != a.Logged.Rank():
 		return 0
-	case worsens(a, kind):
+	case escalates(a, kind):
 		return time.Duration(kind.Worse.After)
 	case a.Quiet.IsZero() || kind.Manual:
 		return forever
 	}
-	return quietTime(a, kind)
+	return clearDelay(a, kind)
 }
 
-// quietTime returns how long the condition of an alarm must be gone for the alarm to end.
-func quietTime(a *api.Alarm, kind catalogue.Kind) time.Duration {
+// clearDelay returns how long a condition must be absent before its alarm clears.
+func clearDelay(a *api.Alarm, kind catalogue.Kind) time.Duration {
 	if a.Unstable {
-		return max(time.Duration(kind.Quiet), unstableTime)
+		return max(time.Duration(kind.Quiet), flapWindow)
 	}
 	return time.Duration(kind.Quiet)
 }
 
-// count counts how often an alarm is raised.
-func count(a *api.Alarm, now time.Time) {
-	if since := now.Sub(a.Counted); since > unstableTime || since < 0 {
+// countOccurrence counts one occurrence of an alarm for flap detection.
+func countOccurrence(a *api.Alarm, now time.Time) {
+	if since := now.Sub(a.Counted); since > flapWindow || since < 0 {
 		a.Spells, a.Counted = 0, now
 	}
 	a.Spells++
 }
 
-// describe adds to an alarm what the catalogue says of its kind.
+// describe copies the title, remedy and impact of the alarm's kind into the alarm.
 func describe(a *api.Alarm, kind catalogue.Kind) {
 	severity := catalogue.Severity(a.Severity)
-	a.Title, a.Service, a.Holds = kind.Title, disturbs(a, kind), string(kind.HoldsAt(severity))
+	a.Title, a.Service, a.Holds = kind.Title, affectsService(a, kind), string(kind.HoldsAt(severity))
 	if a.Remedy = ""; len(kind.Remedy) > 0 {
 		a.Remedy = kind.Remedy[0].Do
 	}
 	a.Title, a.Remedy = cmp.Or(a.OwnTitle, a.Title), cmp.Or(a.OwnRemedy, a.Remedy)
 }
 
-// disturbs reports whether users notice an alarm.
-func disturbs(a *api.Alarm, kind catalogue.Kind) bool {
-	return !a.Redundant && kind.Disturbs(catalogue.Severity(a.Severity))
+// affectsService reports whether an alarm is service-affecting.
+func affectsService(a *api.Alarm, kind catalogue.Kind) bool {
+	return !a.Redundant && kind.AffectsService(catalogue.Severity(a.Severity))
 }
 
-// kindOf returns the kind of an alarm. A host may know more kinds than the controller, until that is updated.
+// kindOf returns the kind with the given ID. Unknown kinds, which a host with a newer release may report, are treated
+// as custom.
 func kindOf(id string) catalogue.Kind {
 	if kind, known := catalogue.Get(id); known {
 		return kind
@@ -142,8 +145,8 @@ func kindOf(id string) catalogue.Kind {
 	return kind
 }
 
-// entered returns when an alarm became what it is, as far as a delay depends on it.
-func entered(a *api.Alarm) time.Time {
+// stateSince returns when an alarm entered its current state. Delays are measured from that time.
+func stateSince(a *api.Alarm) time.Time {
 	switch {
 	case a.State == api.Ended:
 		return a.Cleared
@@ -153,28 +156,28 @@ func entered(a *api.Alarm) time.Time {
 	return a.Raised
 }
 
-// ages measures by a clock that does not jump how long alarms have been as they are.
-type ages map[string]phase
+// ages tracks, on the monotonic clock, how long each alarm has been in its state.
+type ages map[string]stateEntry
 
-type phase struct {
+type stateEntry struct {
 	state   api.State
-	entered time.Time // as the record has it
-	began   time.Time // by the clock that does not jump
+	entered time.Time // as stored in the alarm
+	began   time.Time // on the monotonic clock
 }
 
-// of returns the age of an alarm at steady, which is now by the clock that does not jump. Of an alarm that is new to
-// it, the record's own time counts.
-func (g ages) of(a *api.Alarm, steady, now time.Time) time.Duration {
+// of returns the age of an alarm. monotonic is the current monotonic time. For an alarm seen for the first time, the
+// age is derived from the stored time.
+func (g ages) of(a *api.Alarm, monotonic, now time.Time) time.Duration {
 	p, known := g[a.ID]
-	if at := entered(a); !known || p.state != a.State || !p.entered.Equal(at) {
-		p = phase{a.State, at, steady.Add(-max(0, now.Sub(at)))}
+	if at := stateSince(a); !known || p.state != a.State || !p.entered.Equal(at) {
+		p = stateEntry{a.State, at, monotonic.Add(-max(0, now.Sub(at)))}
 		g[a.ID] = p
 	}
-	return steady.Sub(p.began)
+	return monotonic.Sub(p.began)
 }
 
-// forget drops what is not among the alarms any more.
-func (g ages) forget(alarms []*api.Alarm) {
+// prune removes the entries of alarms that no longer exist.
+func (g ages) prune(alarms []*api.Alarm) {
 	if len(g) <= len(alarms) {
 		return
 	}

@@ -80,7 +80,7 @@ func TestAgesDoNotJump(t *testing.T) {
 			t.Errorf("after %s it is %s old, want %s", test.steady, got, test.want)
 		}
 	}
-	g.forget(nil)
+	g.prune(nil)
 	if len(g) != 0 {
 		t.Error("alarms that are no more take memory")
 	}
@@ -96,10 +96,10 @@ func TestExpired(t *testing.T) {
 		told              string
 		least, most, want int
 	}{
-		{endless, 10, 1000, 111}, // all that is 90 days old
-		{endless, 150, 1000, 50},
-		{endless, 10, 20, 180},
-		{endless, 1000, 2000, 0},
+		{lastID, 10, 1000, 111}, // all that is 90 days old
+		{lastID, 150, 1000, 50},
+		{lastID, 10, 20, 180},
+		{lastID, 1000, 2000, 0},
 		{ids[30], 10, 1000, 31}, // a receiver was not told of the others
 		{"", 10, 1000, 0},
 		{"", 10, 150, 50}, // there is no room for them

@@ -17,58 +17,59 @@ import (
 )
 
 const (
-	burst      = 20 * time.Millisecond // changes within this time are sent together
-	quickSends = 10                    // one after the other; then there is one each second
-	wholeEvery = time.Minute           // all is sent again, should the site have lost some of it
-	sendLimit  = 30 * time.Second
-	resend     = 2 * time.Second // to a site that did not answer
-	older      = time.Minute     // likewise, where the controller's release does not know the request
+	batchWindow              = 20 * time.Millisecond // changes within this window are sent together
+	sendBurst                = 10                    // requests sent without delay; after that, one per second
+	resyncInterval           = time.Minute           // interval of full resyncs, in case the site lost state
+	sendTimeout              = 30 * time.Second
+	retryInterval            = 2 * time.Second // after a failed request
+	unsupportedRetryInterval = time.Minute     // if the controller's release does not support the request
 
-	// Sources are known to have ended only when all others had the time to look.
-	firstLook = 10 * time.Minute
+	// startupGrace is the time that all sources get to report once. Until then the agent does not send the list of its
+	// sources, from which the site infers that others are gone.
+	startupGrace = 10 * time.Minute
 
-	mostBytes = 1 << 20 // of the texts of one source, and about as much of one request
+	maxBytes = 1 << 20 // of one source's conditions, and roughly of one request
 )
 
-// Site is where a host sends what it finds wrong; client.Client is one.
+// Site receives the conditions of a host. client.Client implements it.
 type Site interface {
 	SendAlarms(ctx context.Context, alarms api.HostAlarms) error
 }
 
-// Agent is the half on a host. It keeps what each source there finds wrong, and sees to it that the site knows the
-// same. It is also a part of the host's heartbeat, which tells when another controller became active.
+// Agent is the host side of fault management. It holds the current conditions of each source on the host and keeps the
+// site in sync with them. It also takes part in the heartbeat, through which it detects a failover.
 type Agent struct {
 	site    Site
 	log     *slog.Logger
 	run     string
-	changed chan struct{} // holds a token when there may be something to send
+	changed chan struct{} // signaled when there may be something to send
 
-	mu      sync.Mutex // guards the fields below
-	sources map[string]*source
-	began   time.Time
-	whole   time.Time // when everything was last to be sent
-	serial  int64
-	epoch   int64 // of the controller that answered last
+	mu       sync.Mutex // guards the fields below
+	sources  map[string]*source
+	began    time.Time
+	resynced time.Time // when the last full resync started
+	serial   int64
+	epoch    int64 // of the controller that responded last
 }
 
-// source is one that settles its conditions.
+// source is the state of one producer of conditions, such as a probe.
 type source struct {
-	wrong   []api.Condition
-	version int64 // grows with each change
-	sent    int64 // version that the site has
+	conditions []api.Condition
+	version    int64 // incremented on each change
+	sent       int64 // last version that the site acknowledged
 }
 
-// NewAgent makes an agent. Its sources may settle before it runs.
+// NewAgent returns an agent. Sources may report before it runs.
 func NewAgent(site Site, log *slog.Logger) *Agent {
 	now := time.Now()
 	return &Agent{
 		site: site, log: log, run: rand.Text(), changed: make(chan struct{}, 1), sources: map[string]*source{},
-		began: now, whole: now,
+		began: now, resynced: now,
 	}
 }
 
-// Expect says that a source is there, though it cannot tell yet what is wrong. What it said before this agent began
-// stands until then.
+// Expect registers a source that cannot report yet. The alarms that it raised before the agent started remain active
+// until it does.
 func (a *Agent) Expect(name string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -77,67 +78,67 @@ func (a *Agent) Expect(name string) {
 	}
 }
 
-// Settle takes everything that source finds wrong now; what it does not say any more is over. Each source calls it
-// every time it looks. It never blocks and never fails: the site gets the newest state as soon as it can be reached.
-func (a *Agent) Settle(name string, wrong []api.Condition) {
-	wrong = bounded(wrong)
+// Reconcile replaces the conditions of a source; conditions that are no longer listed clear. A source calls it after
+// every check. It never blocks or fails: the latest state is sent as soon as the site is reachable.
+func (a *Agent) Settle(name string, conditions []api.Condition) {
+	conditions = bounded(conditions)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.sources[name]
 	if s == nil {
 		s = &source{}
 		a.sources[name] = s
-	} else if s.version > 0 && !isNews(s.wrong, wrong) {
-		s.wrong = wrong // goes with the next whole set
+	} else if s.version > 0 && !isSignificant(s.conditions, conditions) {
+		s.conditions = conditions // sent with the next full resync
 		return
 	}
-	s.wrong = wrong
+	s.conditions = conditions
 	s.version++
-	a.nudge()
+	a.signal()
 }
 
-// Wrong returns everything that the sources find wrong.
+// Conditions returns the current conditions of all sources.
 func (a *Agent) Wrong() (all []api.Condition) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, s := range a.sources {
-		all = append(all, s.wrong...)
+		all = append(all, s.conditions...)
 	}
 	return bounded(all)
 }
 
-func (a *Agent) nudge() {
+func (a *Agent) signal() {
 	select {
 	case a.changed <- struct{}{}:
 	default:
 	}
 }
 
-// bounded returns conditions in a fixed order, the most severe first, without those that are too much to send.
-func bounded(wrong []api.Condition) []api.Condition {
-	wrong = slices.Clone(wrong)
-	slices.SortFunc(wrong, func(a, b api.Condition) int {
+// bounded sorts conditions, most severe first, and truncates them to maxBytes.
+func bounded(conditions []api.Condition) []api.Condition {
+	conditions = slices.Clone(conditions)
+	slices.SortFunc(conditions, func(a, b api.Condition) int {
 		return cmp.Or(
 			cmp.Compare(b.Severity.Rank(), a.Severity.Rank()), strings.Compare(a.Kind, b.Kind),
 			strings.Compare(a.Entity, b.Entity),
 		)
 	})
 	size := 0
-	for i := range wrong {
-		if size += sizeOf(&wrong[i]); size > mostBytes {
-			return wrong[:i]
+	for i := range conditions {
+		if size += sizeOf(&conditions[i]); size > maxBytes {
+			return conditions[:i]
 		}
 	}
-	return wrong
+	return conditions
 }
 
 func sizeOf(c *api.Condition) int {
 	return 100 + len(c.Kind) + len(c.Entity) + len(c.Text) + len(c.Next)
 }
 
-// isNews reports whether the site must know at once. Other numbers in a text can wait: a busy processor has new ones
-// every time.
-func isNews(before, now []api.Condition) bool {
+// isSignificant reports whether a change must be sent at once. A change of only the numbers in a text can wait,
+// because values such as CPU usage differ on every check.
+func isSignificant(before, now []api.Condition) bool {
 	return !slices.EqualFunc(before, now, func(a, b api.Condition) bool {
 		if a.Kind != custom {
 			a.Text, b.Text = withoutDigits(a.Text), withoutDigits(b.Text)
@@ -156,66 +157,66 @@ func withoutDigits(text string) string {
 	}, text)
 }
 
-// Report says that the host tells by itself what is wrong with it.
+// Report advertises that the host reports its own alarms.
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	r.Supports = append(r.Supports, api.Alarms)
 	return nil
 }
 
-// Apply sends everything again when another controller has become active, and else now and then: right after a report
-// the controller is awake anyway.
+// Apply starts a full resync after a failover, and periodically. Doing so right after a heartbeat avoids an extra
+// wakeup of the controller.
 func (a *Agent) Apply(_ context.Context, o *api.Orders) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if o.Epoch != a.epoch || time.Since(a.whole) >= wholeEvery {
-		a.epoch, a.whole = o.Epoch, time.Now()
-		a.forget()
+	if o.Epoch != a.epoch || time.Since(a.resynced) >= resyncInterval {
+		a.epoch, a.resynced = o.Epoch, time.Now()
+		a.resync()
 	}
 	return nil
 }
 
-// forget has everything sent again.
-func (a *Agent) forget() {
+// resync marks all sources as unsent.
+func (a *Agent) resync() {
 	for _, s := range a.sources {
 		s.sent = 0
 	}
-	a.nudge()
+	a.signal()
 }
 
-// Run sends what changes until ctx ends.
+// Run sends changes to the site until ctx is canceled.
 func (a *Agent) Run(ctx context.Context) error {
-	pace := rate.NewLimiter(rate.Every(time.Second), quickSends)
+	limiter := rate.NewLimiter(rate.Every(time.Second), sendBurst)
 	var failed error
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 		case <-a.changed:
-			pause(ctx, burst)
-			if pace.Wait(ctx) != nil {
+			pause(ctx, batchWindow)
+			if limiter.Wait(ctx) != nil {
 				continue // ctx ended
 			}
 			err := a.send(ctx)
 			switch {
 			case ctx.Err() != nil:
 			case err != nil && failed == nil:
-				a.log.Warn("cannot tell the site what is wrong here; it will be told later", "error", err)
+				a.log.Warn("cannot send alarms to the site; retrying", "error", err)
 			case err == nil && failed != nil:
-				a.log.Info("the site knows again what is wrong here")
+				a.log.Info("sending alarms to the site works again")
 			}
 			if failed = err; err != nil {
-				a.nudge()
-				pause(ctx, patience(err))
+				a.signal()
+				pause(ctx, retryDelay(err))
 			}
 		}
 	}
 	return nil
 }
 
-func patience(err error) time.Duration {
+func retryDelay(err error) time.Duration {
 	if api.NotFound.In(err) {
-		return older
+		return unsupportedRetryInterval
 	}
-	return resend
+	return retryInterval
 }
 
 func pause(ctx context.Context, d time.Duration) {
@@ -225,8 +226,8 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// send sends all that the site does not know, in as many requests as it takes. Each source goes once: one that changes
-// meanwhile waits for the next call, or it could keep the site busy without a pause.
+// send sends all unsent sources, in as many requests as needed. Each source is sent at most once per call, so that one
+// that changes constantly cannot bypass the rate limit.
 func (a *Agent) send(ctx context.Context) error {
 	done := map[string]bool{}
 	for {
@@ -234,7 +235,7 @@ func (a *Agent) send(ctx context.Context) error {
 		if len(versions) == 0 {
 			return nil
 		}
-		limited, cancel := context.WithTimeout(ctx, sendLimit)
+		limited, cancel := context.WithTimeout(ctx, sendTimeout)
 		err := a.site.SendAlarms(limited, request)
 		cancel()
 		if err != nil {
@@ -248,7 +249,7 @@ func (a *Agent) send(ctx context.Context) error {
 	}
 }
 
-// next returns what is to be sent now of the sources that are not done, and which version of each source that is.
+// next builds the next request from the unsent sources that are not in done, and returns the version of each.
 func (a *Agent) next(done map[string]bool) (request api.HostAlarms, versions map[string]int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -256,7 +257,7 @@ func (a *Agent) next(done map[string]bool) (request api.HostAlarms, versions map
 	request = api.HostAlarms{Schema: 1, Run: a.run, Serial: a.serial, Now: time.Now()}
 	versions = map[string]int64{}
 	names := slices.Sorted(maps.Keys(a.sources))
-	if time.Since(a.began) >= firstLook {
+	if time.Since(a.began) >= startupGrace {
 		request.Names = names
 	}
 	size := 0
@@ -265,14 +266,14 @@ func (a *Agent) next(done map[string]bool) (request api.HostAlarms, versions map
 		if s.sent == s.version || done[name] {
 			continue
 		}
-		for i := range s.wrong {
-			size += sizeOf(&s.wrong[i])
+		for i := range s.conditions {
+			size += sizeOf(&s.conditions[i])
 		}
-		if len(versions) > 0 && size > mostBytes {
+		if len(versions) > 0 && size > maxBytes {
 			break
 		}
 		versions[name] = s.version
-		request.Sources = append(request.Sources, api.AlarmSource{Name: name, Wrong: s.wrong})
+		request.Sources = append(request.Sources, api.AlarmSource{Name: name, Wrong: s.conditions})
 	}
 	return request, versions
 }

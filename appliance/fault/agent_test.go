@@ -102,23 +102,23 @@ func TestAgentSendsChanges(t *testing.T) {
 		for percent := range 5 {
 			agent.Settle("probe", full(85+percent))
 		}
-		expect("a burst", burst, 1, "89 % used")
+		expect("a burst", batchWindow, 1, "89 % used")
 		agent.Settle("probe", full(91))
 		expect("another number", time.Second, 0, "89 % used")
-		expect("a minute later", wholeEvery, 0, "89 % used")
+		expect("a minute later", resyncInterval, 0, "89 % used")
 		answered(0)
-		expect("with the next report", 2*burst, 1, "91 % used")
+		expect("with the next report", 2*batchWindow, 1, "91 % used")
 		site.set(errors.New("away"))
 		agent.Settle("probe", nil)
 		expect("the site is away", 9*time.Second, 5, "91 % used")
 		site.set(nil)
-		expect("it is back", 2*resend, 1)
+		expect("it is back", 2*retryInterval, 1)
 		agent.Settle("probe", full(86))
-		expect("a change", burst, 1, "86 % used")
+		expect("a change", batchWindow, 1, "86 % used")
 		answered(2)
-		expect("another controller", burst, 1, "86 % used")
+		expect("another controller", batchWindow, 1, "86 % used")
 		answered(2)
-		expect("the same controller", burst, 0, "86 % used")
+		expect("the same controller", batchWindow, 0, "86 % used")
 	})
 }
 
@@ -128,7 +128,7 @@ func TestAgentExpects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agent := NewAgent(nil, slog.New(slog.DiscardHandler))
 		agent.Expect("kubernetes")
-		time.Sleep(firstLook)
+		time.Sleep(startupGrace)
 		if request, _ := agent.next(nil); fmt.Sprint(request.Names) != "[kubernetes]" || len(request.Sources) > 0 {
 			t.Errorf("before it speaks: %+v", request)
 		}
@@ -151,7 +151,7 @@ func TestAgentSparesSite(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		time.Sleep(2 * time.Second)
-		const most = 62 + quickSends + 2 // one a second, the first ones at once, and all anew after a minute
+		const most = 62 + sendBurst + 2 // one a second, the first ones at once, and all anew after a minute
 		if n, texts := site.told("storm"); n > most || fmt.Sprint(texts) != "[59999]" {
 			t.Errorf("the site got %d requests in a minute, and knows %q", n, texts)
 		}
@@ -172,7 +172,7 @@ func TestAgentSplits(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			agent.Settle(name, many)
 		}
-		time.Sleep(burst)
+		time.Sleep(batchWindow)
 		n, _ := site.told("a")
 		for _, name := range []string{"a", "b", "c"} {
 			if wrong := site.wrong[name]; len(wrong) < 1000 || len(wrong) == len(many) ||

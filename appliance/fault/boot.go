@@ -9,85 +9,90 @@ import (
 	"roost/appliance/api"
 )
 
-// BootServer is how the boot server of the active controller stands.
+// BootServer is the status of the active controller's boot server.
 type BootServer struct {
-	Host     string               // id of the controller
-	Trouble  error                // why new machines are not served; nil: they are, or are not to be
-	Rivals   []Rival              // other DHCP servers, where the addresses are the site's own; nil: not looked for yet
-	Free     map[string]int       // addresses that are left, by interface; nil: not known
-	Repeated map[string]time.Time // when the fifth last boot of a machine began, by MAC address; nil: not known
-	FromDisk map[string]time.Time // when an installed machine last tried to boot from the network, likewise
+	Host    string // host ID of the controller
+	Trouble error  // why new machines are not served; nil if they are, or the server is disabled
+	// other DHCP servers on networks where the site assigns addresses; nil if not checked yet
+	Rivals   []Rival
+	Free     map[string]int       // free addresses by interface; nil if unknown
+	Repeated map[string]time.Time // start of each machine's fifth most recent boot, by MAC address; nil if unknown
+	// last network boot attempt of each installed machine, by MAC address; nil if unknown
+	FromDisk map[string]time.Time
 }
 
-// Rival is a DHCP server that answers beside the site's own.
+// DHCPConflict is another DHCP server that responds on a network that the site serves.
 type Rival struct {
 	Interface string
 	Address   netip.Addr
 }
 
-const repeatTime = 30 * time.Minute // in which a machine boots five times
+const dhcpConflict = "boot-rival" // frozen: alarm kind
 
-// boots finds what keeps new machines from the site.
-func (f *findings) boots() {
+const bootLoopWindow = 30 * time.Minute // five network boots within this window are a boot loop
+
+// boots reports conditions that prevent new machines from booting.
+func (f *collector) boots() {
 	b := f.facts.Boots
 	at := slices.IndexFunc(f.facts.Hosts, func(h *api.Host) bool { return h.ID == b.Host })
 	if at < 0 {
 		return
 	}
 	name, entity := f.facts.Hosts[at].Name, "host/"+b.Host
-	fill := names{"HOST": name}
-	f.knows(fromBoots, "boot-server-down")
+	fill := placeholders{"HOST": name}
+	f.owns(fromBoots, "boot-server-down")
 	if b.Trouble != nil {
 		f.add(fromBoots, "boot-server-down", entity, fill, name+": "+b.Trouble.Error())
 	}
 	if b.Free != nil {
-		f.knows(fromLeases, "boot-addresses-short")
+		f.owns(fromLeases, "boot-addresses-short")
 	}
 	for nic, free := range b.Free {
 		f.measure(fromLeases, "boot-addresses-short", entity+"/link/"+nic, fill, float64(free),
 			fmt.Sprintf("%s: %d addresses are left for new machines on %s", name, free, nic))
 	}
 	if b.Rivals != nil {
-		f.knows(fromRivals, "boot-rival")
+		f.owns(fromDHCPConflicts, dhcpConflict)
 	}
 	for _, r := range b.Rivals {
-		f.add(fromRivals, "boot-rival", entity+"/link/"+r.Interface, fill,
-			fmt.Sprintf("%s: the DHCP server %s answers on %s, too", name, r.Address, r.Interface))
+		f.add(fromDHCPConflicts, dhcpConflict, entity+"/link/"+r.Interface, fill,
+			fmt.Sprintf("%s: another DHCP server, %s, responds on %s", name, r.Address, r.Interface))
 	}
-	f.repeated()
+	f.bootLoops()
 	f.refusedBoots()
 }
 
-// refusedBoots finds hosts that tried to boot from the network and did not return, as after a disk was replaced.
-func (f *findings) refusedBoots() {
+// refusedBoots reports hosts that tried a network boot and have not reported since, for example after a disk
+// replacement.
+func (f *collector) refusedBoots() {
 	if f.facts.Boots.FromDisk == nil {
 		return
 	}
-	f.knows(fromMachines, "boot-refused")
+	f.owns(fromMachines, "boot-refused")
 	for _, h := range f.facts.Hosts {
 		if h.Phase != api.InService || h.Availability != api.Offline {
 			continue
 		}
 		tried := func(mac string) bool { return f.facts.Boots.FromDisk[mac].After(h.LastSeen) }
 		if i := slices.IndexFunc(h.MACs, tried); i >= 0 {
-			f.add(fromMachines, "boot-refused", "machine/"+h.MACs[i], names{"HOST": h.Name},
+			f.add(fromMachines, "boot-refused", "machine/"+h.MACs[i], placeholders{"HOST": h.Name},
 				h.Name+" tried to boot from the network and has not reported since; if its disk was replaced, "+
 					"run roost host forget "+h.Name)
 		}
 	}
 }
 
-// repeated finds machines that start from the network again and again, and never become known to the site.
-func (f *findings) repeated() {
+// bootLoops reports machines that boot from the network repeatedly without ever enrolling.
+func (f *collector) bootLoops() {
 	if f.facts.Boots.Repeated == nil {
 		return
 	}
-	f.knows(fromMachines, "boot-repeated")
+	f.owns(fromMachines, "boot-repeated")
 	for mac, since := range f.facts.Boots.Repeated {
 		known := slices.ContainsFunc(f.facts.Hosts, func(h *api.Host) bool { return slices.Contains(h.MACs, mac) })
-		if !known && f.facts.Time.Sub(since) <= repeatTime {
+		if !known && f.facts.Time.Sub(since) <= bootLoopWindow {
 			f.add(fromMachines, "boot-repeated", "machine/"+mac, nil,
-				"the machine "+mac+" started from the network five times within half an hour, and never reported")
+				"machine "+mac+" booted from the network five times in 30 minutes and never reported")
 		}
 	}
 }

@@ -8,22 +8,23 @@ import (
 	"roost/appliance/api"
 )
 
-// causes finds the root cause of an alarm: a host that is switched off shows as one alarm, not as those of its disks
-// and services. That depends on all alarms, so it is computed when they are read.
+// causes finds the root cause of an alarm, so that a powered-off host appears as one alarm and not as one for each of
+// its disks and services. The result depends on all alarms, so it is computed on read.
 type causes struct {
 	alarms map[causeKey][]*api.Alarm
-	hosts  map[string]*api.Host // by id
+	hosts  map[string]*api.Host // by ID
 }
 
-// causeKey is a kind, and the host that an alarm is on, or one of these.
+// causeKey indexes alarms by kind and host. The host is a host ID, anyHost or noHost.
 type causeKey struct{ kind, host string }
 
 const (
-	anywhere = ""  // all alarms of a kind
-	nowhere  = "/" // those that are on no host
+	anyHost = ""  // all alarms of a kind
+	noHost  = "/" // alarms that are not on a host
 )
 
-// Explain sets the cause of each active alarm. A host that is not among hosts can cause any alarm of the site.
+// Explain sets the cause of each active alarm. A host that is missing from hosts is assumed to be a possible cause of
+// any site-wide alarm.
 func Explain(alarms []*api.Alarm, hosts ...*api.Host) {
 	causes := causesAmong(alarms, hosts)
 	for _, a := range alarms {
@@ -37,7 +38,7 @@ func causesAmong(alarms []*api.Alarm, hosts []*api.Host) causes {
 		if a.State != api.Standing || len(kindOf(a.Kind).Consequences) == 0 {
 			continue
 		}
-		for _, host := range []string{anywhere, hostOf(a.Entity)} {
+		for _, host := range []string{anyHost, hostOf(a.Entity)} {
 			key := causeKey{a.Kind, host}
 			found.alarms[key] = append(found.alarms[key], a)
 		}
@@ -50,20 +51,20 @@ func causesAmong(alarms []*api.Alarm, hosts []*api.Host) causes {
 	return found
 }
 
-// of returns the id of the alarm that an active one follows from; empty if there is none.
+// of returns the ID of the alarm that causes an active alarm, or "" if there is none.
 func (c causes) of(a *api.Alarm) string {
 	if a.State != api.Standing || len(c.alarms) == 0 {
 		return ""
 	}
-	hosts := []string{hostOf(a.Entity), nowhere}
-	if hosts[0] == nowhere {
-		hosts = []string{anywhere}
+	hosts := []string{hostOf(a.Entity), noHost}
+	if hosts[0] == noHost {
+		hosts = []string{anyHost}
 	}
 	for _, kind := range kindOf(a.Kind).Causes {
 		for _, host := range hosts {
 			for _, cause := range c.alarms[causeKey{kind, host}] {
-				if maySuppress(cause, a) && agree(a.Entity, cause.Entity) &&
-					(host != anywhere || dependsOn(a, c.hosts[hostOf(cause.Entity)])) {
+				if maySuppress(cause, a) && compatible(a.Entity, cause.Entity) &&
+					(host != anyHost || dependsOn(a, c.hosts[hostOf(cause.Entity)])) {
 					return cause.ID
 				}
 			}
@@ -77,15 +78,15 @@ func (c causes) of(a *api.Alarm) string {
 	return ""
 }
 
-// maySuppress reports whether an operator who sees only cause misses nothing of a. That is not so if a is more severe,
-// or began after cause had recovered or was shelved.
+// maySuppress reports whether cause may hide a. It may not if a is more severe, or was raised after cause had
+// recovered or been shelved.
 func maySuppress(cause, a *api.Alarm) bool {
 	recovered := !cause.Quiet.IsZero() && a.Raised.After(cause.Quiet)
 	shelved := cause.Shelved != nil && a.Raised.After(cause.Shelved.Time)
 	return cause.Severity.Rank() >= a.Severity.Rank() && !recovered && !shelved
 }
 
-// dependsOn reports whether a fault of a host can cause an alarm that is about no host. h is nil if it is unknown.
+// dependsOn reports whether a fault of host h can cause a site-wide alarm. h is nil if the host is unknown.
 func dependsOn(a *api.Alarm, h *api.Host) bool {
 	if h == nil {
 		return true
@@ -102,27 +103,27 @@ func dependsOn(a *api.Alarm, h *api.Host) bool {
 	}
 }
 
-// peerOf returns the other host that an alarm is about, which may have the cause.
+// peerOf returns the peer host that an entity refers to. The cause may be an alarm on that host.
 func peerOf(entity string) string {
 	if _, other, is := strings.Cut(entity, "/peer/"); is {
 		return other
 	}
-	return "/peer/" // no host
+	return "/peer/" // matches no host
 }
 
 func hostOf(entity string) string {
 	rest, of := strings.CutPrefix(entity, "host/")
 	if !of {
-		return nowhere
+		return noHost
 	}
 	host, _, _ := strings.Cut(rest, "/")
 	return host
 }
 
-// agree reports whether two entities are the same host, disk and so on, as far as both name one.
-func agree(a, b string) bool {
-	for kind, id := range named(a) {
-		for other, theirs := range named(b) {
+// compatible reports whether two entities refer to the same host, disk and so on, wherever both name one.
+func compatible(a, b string) bool {
+	for kind, id := range entityParts(a) {
+		for other, theirs := range entityParts(b) {
 			if kind == other && id != theirs {
 				return false
 			}
@@ -131,12 +132,13 @@ func agree(a, b string) bool {
 	return true
 }
 
-// named goes through what an entity names: host a and disk x of host/a/disk/x, pod b/y of kubernetes/pod/b/y.
-func named(entity string) iter.Seq2[string, string] {
+// entityParts yields the type and ID of each part of an entity: (host, a) and (disk, x) for host/a/disk/x, or (pod,
+// b/y) for kubernetes/pod/b/y.
+func entityParts(entity string) iter.Seq2[string, string] {
 	return func(yield func(kind, id string) bool) {
 		root, rest, _ := strings.Cut(entity, "/")
 		switch root {
-		case "site", "kubernetes", "ceph", "openstack": // there is one of each
+		case "site", "kubernetes", "ceph", "openstack": // singletons have no ID
 		default:
 			id, part, _ := strings.Cut(rest, "/")
 			if !yield(root, id) {

@@ -127,9 +127,9 @@ func wronglyHidden(a, cause *api.Alarm) string {
 		return "the cause was shelved before"
 	case !cause.Quiet.IsZero() && cause.Quiet.Before(a.Raised):
 		return "the cause had recovered before"
-	case host != nowhere && other != nowhere && host != other:
+	case host != noHost && other != noHost && host != other:
 		return "the cause is on another host"
-	case host == nowhere && other == "bare" && kind.Entity != "update" && kind.Entity != "site/service":
+	case host == noHost && other == "bare" && kind.Entity != "update" && kind.Entity != "site/service":
 		return "it does not depend on that host"
 	}
 	return ""

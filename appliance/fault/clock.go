@@ -6,11 +6,11 @@ import (
 	"roost/appliance/api"
 )
 
-// skew is how far the clocks of two controllers may differ before a stored time counts as one of the future.
+// skew is the tolerated difference between controller clocks. A stored time further ahead is treated as in the future.
 const skew = time.Minute
 
-// rewind replaces the times of the future in an alarm, left by a clock that was set back since, with now. A shelf keeps
-// its length. Raised stays, because receivers identify an occurrence by it; see [api.Alarm.Began].
+// rewind resets to now the future times that remain in an alarm after the clock was set back. The shelving duration is
+// preserved. Raised is unchanged, because receivers identify an occurrence by it; see [api.Alarm.Began].
 func rewind(a *api.Alarm, now time.Time) {
 	if s := a.Shelved; s != nil && s.Time.After(now) {
 		s.Time, s.Until = now, now.Add(s.Until.Sub(s.Time))
@@ -26,7 +26,7 @@ func rewind(a *api.Alarm, now time.Time) {
 	}
 }
 
-// isFuture reports whether rewind has something to correct.
+// isFuture reports whether the alarm has a time that rewind must correct.
 func isFuture(a *api.Alarm, now time.Time) bool {
 	limit := now.Add(skew)
 	return a.Changed.After(limit) || a.Quiet.After(limit) || a.Cleared.After(limit) ||

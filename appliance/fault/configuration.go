@@ -7,10 +7,10 @@ import (
 	"roost/appliance/store"
 )
 
-// revisions returns the revision of the configuration that each host is to use.
+// revisions returns the desired configuration revision of each host, by host ID.
 func revisions(tx *store.Tx) map[string]int64 {
 	ids, configs := store.Configs().IDs(tx), store.Configs().Scan(tx)
-	if len(ids) != len(configs) { // one cannot be read, which fails the transaction
+	if len(ids) != len(configs) { // a record is unreadable, which fails the transaction
 		return nil
 	}
 	out := make(map[string]int64, len(ids))
@@ -20,22 +20,23 @@ func revisions(tx *store.Tx) map[string]int64 {
 	return out
 }
 
-// configuration finds a host that does not use the configuration that it is to have, or not all of it. One that is
-// offline cannot have got it, and of one that has not reported since an earlier release it is not known.
-func (f *findings) configuration(h *api.Host) {
+// configuration reports a host that has not applied its desired configuration, or only in part. It raises no new alarm
+// for an offline host, which cannot have received it, or for a host that reports no revision because its last report
+// came from an earlier release.
+func (f *collector) configuration(h *api.Host) {
 	const kind = "host-configuration-refused"
 	entity := "host/" + h.ID
 	wanted, known := f.facts.Configs[h.ID]
 	if !known || h.ConfigError == "" && (h.Config == 0 || h.Config == wanted) ||
-		h.Availability == api.Offline && f.facts.Have[kind+" "+entity] == "" {
+		h.Availability == api.Offline && f.facts.Current[kind+" "+entity] == "" {
 		return
 	}
-	text := fmt.Sprintf("%s: it does not use revision %d of its configuration", h.Name, wanted)
+	text := fmt.Sprintf("%s: configuration revision %d is not applied", h.Name, wanted)
 	switch {
 	case h.ConfigError != "":
 		text += ": " + h.ConfigError
-	case h.Reason != "": // earlier releases report the error only as a part of this
-		text += "; its status: " + h.Reason
+	case h.Reason != "": // earlier releases report the error only in Reason
+		text += "; host status: " + h.Reason
 	}
-	f.add(fromRecords, kind, entity, names{"HOST": h.Name}, text)
+	f.add(fromRecords, kind, entity, placeholders{"HOST": h.Name}, text)
 }

@@ -8,60 +8,62 @@ import (
 	"roost/appliance/api"
 )
 
-// Contact is what the requests of a host show beside what it reports.
+// Contact is the information that the controller derives from a host's requests, in addition to its reports.
 type Contact struct {
-	Expires time.Time      // end of the certificate that it uses
-	Apart   *time.Duration // by which its clock is ahead of the controller's; nil: not known yet
+	Expires time.Time      // expiry of its client certificate
+	Apart   *time.Duration // how far its clock is ahead of the controller's; nil if unknown
 
-	Owner, Clone string // two machines that run as this host, of which Owner receives the orders; empty: there is one
+	// Owner and Clone identify two machines that use this host's identity. Owner receives the orders. Both are empty
+	// if there is no clone.
+	Owner, Clone string
 }
 
-// contacts finds hosts whose certificates are not renewed, and those whose clocks are wrong. Of a host that has not
-// reported to this controller it says nothing.
-func (f *findings) contacts() {
+// contacts reports expiring certificates, cloned hosts and clock offsets. It skips hosts that have not reported to
+// this controller.
+func (f *collector) contacts() {
 	for _, h := range f.facts.Hosts {
 		c, known := f.facts.Contacts[h.ID]
 		if !known {
 			continue
 		}
-		f.wrong[Scope{fromCertificates, "host/" + h.ID}] = nil
+		f.conditions[Scope{fromCertificates, "host/" + h.ID}] = nil
 		if h.Phase == api.InService {
 			f.certificate(h, c.Expires)
 		}
-		if c.Clone != "" { // the source of its certificate, so that a controller of an older release clears it too
-			f.add(fromCertificates, "host-cloned", "host/"+h.ID, names{"HOST": h.Name}, fmt.Sprintf(
+		if c.Clone != "" { // uses the certificate source, so that an older controller also clears it
+			f.add(fromCertificates, "host-cloned", "host/"+h.ID, placeholders{"HOST": h.Name}, fmt.Sprintf(
 				"%s: two machines run as this host; one (%s) receives its orders, the other (%s) is refused",
 				h.Name, c.Owner, c.Clone))
 		}
 		if c.Apart != nil {
-			f.wrong[Scope{fromClocks, "host/" + h.ID}] = nil
+			f.conditions[Scope{fromClocks, "host/" + h.ID}] = nil
 			f.clock(h, *c.Apart)
 		}
 	}
 }
 
-func (f *findings) certificate(h *api.Host, expires time.Time) {
-	entity, fill := "host/"+h.ID, names{"HOST": h.Name}
+func (f *collector) certificate(h *api.Host, expires time.Time) {
+	entity, fill := "host/"+h.ID, placeholders{"HOST": h.Name}
 	day := expires.UTC().Format(time.DateOnly)
 	if !f.facts.Time.Before(expires) {
-		f.add(fromCertificates, "certificate-expired", entity, fill, h.Name+": its certificate ended on "+day).
+		f.add(fromCertificates, "certificate-expired", entity, fill, h.Name+": its certificate expired on "+day).
 			Since = expires
 		return
 	}
 	f.measure(
 		fromCertificates, "certificate-late", entity, fill, f.daysUntil(expires),
-		h.Name+": its certificate ends on "+day+
+		h.Name+": its certificate expires on "+day+
 			" and should have been renewed",
 	)
 }
 
-func (f *findings) clock(h *api.Host, apart time.Duration) {
-	seconds, direction := apart.Seconds(), "ahead of"
+func (f *collector) clock(h *api.Host, offset time.Duration) {
+	seconds, direction := offset.Seconds(), "ahead of"
 	if seconds < 0 {
 		direction = "behind"
 	}
 	f.measure(
-		fromClocks, "clock-apart", "host/"+h.ID, names{"HOST": h.Name}, math.Abs(seconds),
+		fromClocks, "clock-apart", "host/"+h.ID, placeholders{"HOST": h.Name}, math.Abs(seconds),
 		fmt.Sprintf("%s: its clock is %.1f s %s the controller's", h.Name, math.Abs(seconds), direction),
 	)
 }

@@ -1,31 +1,31 @@
-// Package fault keeps the list of what is wrong on a site: since when, what follows from it, and the command that
-// helps.
+// Package fault manages the alarms of a site: each has a start time, an impact and a command that helps to fix it.
 //
-// An alarm is something that is wrong now and that a person can do something about. Nobody sets or clears one: each
-// source says all that is wrong in its field, and [store.Tx.Settle] compares that with what stands, in the transaction
-// of the change that is the cause. What the site's records show is found here: [Facts.Conditions] is a function from
-// records to conditions, and [Manager.Ensure] settles them after each change.
+// An alarm is a current problem that an operator can act on. Alarms are level-triggered: each source reports its
+// complete set of conditions, and [store.Tx.Settle] reconciles that set with the stored alarms in the same transaction
+// as the change that caused it. This package derives conditions from the site's records: [Facts.Conditions] is a pure
+// function from records to conditions, and [Manager.Ensure] reconciles them after each change.
 //
-// What only a host can see is settled there with [Agent.Settle], and sent to [Manager.Hear] as it changes. A host
-// speaks of itself and of the components that it runs. Programs on it raise alarms in words of their own (package
-// local), and so do operators ([Manager.Raise]); these are the only ones that somebody clears.
+// Conditions that only a host can detect go to [Agent.Reconcile], which sends changes to [Manager.Ingest]. A host may
+// report only on itself and on the components that it runs. Programs on a host (package local) and operators
+// ([Manager.Raise]) can raise custom alarms, which are the only ones that are cleared explicitly.
 //
-// Time does the rest. A condition becomes an alarm when it has lasted, and the alarm ends when the condition has been
-// gone for a while; both delays are in the catalogue. They are measured by a clock that does not jump. A restarted
-// controller goes on from the times in the records.
+// The remaining transitions are time-based. A condition becomes an active alarm after a raise delay, and the alarm
+// clears after the condition has been absent for a clear delay. The catalogue defines both delays, and they are
+// measured on the monotonic clock. A restarted controller resumes from the stored times.
 //
-// What the parts of the active controller know is among the [Facts], too: who is refused, whose certificate ends, what
-// the boot server meets. Each controller also looks at its own copy of the store. When that cannot be written,
-// [Manager.Keep] has in memory what is wrong, people see it in [Manager.Unstored], and the event log has it later.
+// [Facts] also includes the in-memory state of the active controller: denied requests, certificate expiry and the
+// status of the boot server. In addition, each controller checks its own store member. While the store is not
+// writable, [Manager.Buffer] holds those conditions in memory, [Manager.Unstored] shows them to operators, and they
+// are written to the event log later.
 //
-// Promises: an alarm and the event that tells of it are committed together, so that none is lost or told twice. A
-// source that is silent clears nothing. Alarms and events take a quarter of the store at most: where there is no room,
-// the least important alarms are counted, and the oldest events dropped. While nothing changes and nothing is due,
-// alarms cost nothing, however many stand.
+// Promises: an alarm and its event are committed together, so no event is lost or duplicated. A source that stops
+// reporting clears nothing. Alarms and events use at most a quarter of the store; beyond that, the least important
+// alarms are only counted and the oldest events are dropped. While nothing changes and no transition is due, alarms
+// cost no CPU time, however many are active.
 //
-// Suppression hides no news: an alarm follows only from a cause that the catalogue names, that is at least as severe,
-// and that had neither recovered nor been shelved when it began. A custom alarm follows from nothing.
+// Suppression never hides new information: a cause must be listed in the catalogue, be at least as severe, and have
+// neither recovered nor been shelved when the alarm was raised. Custom alarms are never suppressed.
 //
-// Rejected: timers for each alarm, which a restart loses; a graph of dependencies between objects: which kind follows
-// from which is in the catalogue, and a host or a disk in common decides the rest.
+// Rejected: a timer for each alarm, which a restart would lose; a dependency graph of objects, because the catalogue
+// already relates kinds and a common host or disk determines the rest.
 package fault

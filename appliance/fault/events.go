@@ -9,63 +9,63 @@ import (
 	"roost/appliance/store"
 )
 
-// The event log has so many entries at least, if there were as many, and at most. Between these, those are dropped that
-// are old, and that all receivers of alarms were told of.
+// Retention of the event log. The newest minEvents are always kept, and never more than maxEvents. In between, an
+// event is dropped once it is older than eventRetention and has been delivered to all receivers.
 const (
-	leastEvents = 20_000
-	mostEvents  = 50_000
-	eventLife   = 90 * 24 * time.Hour
+	minEvents      = 20_000
+	maxEvents      = 50_000
+	eventRetention = 90 * 24 * time.Hour
 
-	trimEvery = time.Hour
-	trimAfter = 1000 // events
+	trimInterval = time.Hour
+	trimAfter    = 1000 // events
 )
 
-// Events are the entries of the event log. Their ids sort by time.
+// Events returns the table of the event log. Its IDs sort by time.
 func Events() store.Table[api.Entry] { return store.PerHost[api.Entry]("event") }
 
-// tell adds a change of an alarm to the event log; mark is that of a person, or nil.
-func tell(tx *store.Tx, a *api.Alarm, change string, mark *api.Mark) {
+// logChange appends an alarm change to the event log. mark is the operator's mark, or nil.
+func logChange(tx *store.Tx, a *api.Alarm, change string, mark *api.Mark) {
 	e := api.Entry{
 		Schema: 1, ID: tx.NextID(), Time: tx.Now(), Change: change, Alarm: a.ID, Condition: a.Condition, Title: a.Title,
 		Raised: a.Raised,
 	}
-	e.OwnTitle, e.OwnRemedy = "", "" // the alarm has them
+	e.OwnTitle, e.OwnRemedy = "", "" // stored in the alarm only
 	if mark != nil {
 		e.By, e.Note = mark.By, mark.Note
 	}
 	Events().PutAs(tx, e.ID, &e)
 }
 
-// trim drops old events, once in a while.
-func (m *Manager) trim(ctx context.Context, steady time.Time) error {
-	if !m.trimmed.IsZero() && steady.Sub(m.trimmed) < trimEvery && m.told.Load() < trimAfter {
+// trim drops expired events every trimInterval, or after trimAfter new events.
+func (m *Manager) trim(ctx context.Context, monotonic time.Time) error {
+	if !m.trimmed.IsZero() && monotonic.Sub(m.trimmed) < trimInterval && m.untrimmed.Load() < trimAfter {
 		return nil
 	}
-	m.trimmed = steady
-	m.told.Store(0)
+	m.trimmed = monotonic
+	m.untrimmed.Store(0)
 	var old []string
-	told := endless
+	delivered := lastID
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		if m.config.Told != nil {
-			told = m.config.Told(tx)
+			delivered = m.config.Told(tx)
 		}
-		old = expired(Events().IDs(tx), told, tx.Now(), leastEvents, mostEvents)
+		old = expired(Events().IDs(tx), delivered, tx.Now(), minEvents, maxEvents)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	return m.drop(ctx, old, told)
+	return m.drop(ctx, old, delivered)
 }
 
-const endless = "~" // sorts behind all ids
+const lastID = "~" // sorts after all IDs
 
-// drop deletes events. Of those that some receiver was not told of, it counts the alarms.
-func (m *Manager) drop(ctx context.Context, ids []string, told string) error {
+// drop deletes events. Those after delivered are summarized in a [Merged] record.
+func (m *Manager) drop(ctx context.Context, ids []string, delivered string) error {
 	return m.config.Store.Each(ctx, ids, func(tx *store.Tx, id string) error {
-		if id > told {
+		if id > delivered {
 			count := merged().Get(tx, "receivers")
-			if count == nil || count.Last <= told {
+			if count == nil || count.Last <= delivered {
 				count = &Merged{Schema: 1}
 			}
 			count.add(id, Events().Get(tx, id))
@@ -76,11 +76,10 @@ func (m *Manager) drop(ctx context.Context, ids []string, told string) error {
 	})
 }
 
-// Merged stands for alarms that were over when the log had to drop their events, though some receiver was not told of
-// them yet.
+// Merged summarizes cleared alarms whose events were dropped before every receiver had been notified.
 type Merged struct {
 	Schema int          `json:"schema"` // 1
-	Last   string       `json:"last"`   // id of the last event that was dropped
+	Last   string       `json:"last"`   // ID of the last dropped event
 	Alarms int          `json:"alarms"`
 	Worst  api.Severity `json:"worst,omitempty"`
 	Since  time.Time    `json:"since,omitzero"`
@@ -89,7 +88,7 @@ type Merged struct {
 
 func merged() store.Table[Merged] { return store.PerHost[Merged]("merged") }
 
-// MergedAfter returns what a receiver missed that was told of all up to an event; nil if that is nothing.
+// MergedAfter returns the summary of what a receiver missed after the given event, or nil if it missed nothing.
 func MergedAfter(tx *store.Tx, event string) *Merged {
 	if m := merged().Get(tx, "receivers"); m != nil && m.Last > event && m.Alarms > 0 {
 		return m
@@ -110,13 +109,13 @@ func (m *Merged) add(id string, e *api.Entry) {
 	}
 }
 
-// expired returns the ids of events to drop, of all in the order of time. An id begins with the time in nanoseconds.
-// Receivers were told of all up to told.
-func expired(ids []string, told string, now time.Time, least, most int) []string {
-	drop := max(0, len(ids)-most)
-	for drop < len(ids)-least && ids[drop] <= told {
+// expired returns the IDs of the events to drop. ids is sorted, and each ID starts with the time in nanoseconds.
+// delivered is the last event that all receivers have received.
+func expired(ids []string, delivered string, now time.Time, minCount, maxCount int) []string {
+	drop := max(0, len(ids)-maxCount)
+	for drop < len(ids)-minCount && ids[drop] <= delivered {
 		moment, err := strconv.ParseInt(ids[drop][:min(16, len(ids[drop]))], 16, 64)
-		if err == nil && now.Sub(time.Unix(0, moment)) < eventLife {
+		if err == nil && now.Sub(time.Unix(0, moment)) < eventRetention {
 			break
 		}
 		drop++

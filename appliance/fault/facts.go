@@ -14,92 +14,93 @@ import (
 	"roost/images"
 )
 
-// Facts are what the site's records and its controller know.
+// Facts is the input of [Facts.Conditions]: the site's records and the state of the active controller.
 type Facts struct {
 	Time      time.Time
 	Site      *api.Site
 	Hosts     []*api.Host
 	Operators []*api.Operator
-	Update    *api.Update       // the last one; nil: none yet
-	Store     *api.StoreStatus  // nil: not known at this moment
-	Backup    *api.BackupStatus // nil: not known at this moment
-	Configs   map[string]int64  // revision that each host is to use, by id
+	Update    *api.Update       // most recent update; nil if there is none
+	Store     *api.StoreStatus  // nil if currently unknown
+	Backup    *api.BackupStatus // nil if currently unknown
+	Configs   map[string]int64  // desired configuration revision, by host ID
 
-	// What the controller knows beside the records. nil: not known at this moment, or not asked for
-	Contacts map[string]Contact // of the hosts that reported to this controller, by id
+	// In-memory state of the controller. Each field is nil if it is unknown or was not requested.
+	Contacts map[string]Contact // hosts that reported to this controller, by ID
 	Depot    *Depot
 	Boots    *BootServer
-	Refused  map[string]int // requests within the last ten minutes, by the address that they came from
-	Console  *time.Time     // end of the certificate that was installed for the console; zero: there is none
+	Refused  map[string]int // denied requests in the last ten minutes, by client address
+	Console  *time.Time     // expiry of the installed console certificate; zero if there is none
 
 	Authorities []*api.ControllerAuthority
 
-	Kept []Kept // what the site could not store when it began
+	Buffered []Buffered // conditions that could not be stored when they began
 
-	kinds *Kinds // as the site and its hosts judge them
+	kinds *Kinds // with the overrides of the site and its hosts
 
-	problems map[string][]string // of stored configurations, by entity
+	problems map[string][]string // validation errors of stored configurations, by entity
 
-	Have map[string]api.Severity // of alarms that stand, by kind and entity: a value close to a limit changes nothing
+	// Current is the severity of each current alarm, by kind and entity. It provides hysteresis at thresholds.
+	Current map[string]api.Severity
 }
 
-// Sources of what the site itself finds. Each of them says nothing while its facts are unknown. None has a space: see
-// [Scope.String].
+// Sources of the conditions that the controller detects. A source reports nothing while its facts are unknown. The
+// names are stored, and must not contain a space; see [Scope.String].
 const (
-	fromRecords      = "records"
-	fromStore        = "store"
-	fromMemory       = "memory"
-	fromBackups      = "backups"
-	fromCertificates = "certificates"
-	fromClocks       = "clocks"
-	fromDepot        = "depot"
-	fromBoots        = "boots"
-	fromLeases       = "leases"
-	fromRivals       = "rivals"
-	fromMachines     = "machines"
-	fromAccess       = "access"
-	fromConsole      = "console"
+	fromRecords       = "records"
+	fromStore         = "store"
+	fromMemory        = "memory"
+	fromBackups       = "backups"
+	fromCertificates  = "certificates"
+	fromClocks        = "clocks"
+	fromDepot         = "depot"
+	fromBoots         = "boots"
+	fromLeases        = "leases"
+	fromDHCPConflicts = "rivals" // frozen: stored in alarms
+	fromMachines      = "machines"
+	fromAccess        = "access"
+	fromConsole       = "console"
 )
 
-// Scope is what one source can speak of: an entity with a record, and all below it.
+// Scope is the unit of reconciliation: one source, and one root entity with everything below it.
 type Scope struct{ Source, Root string }
 
-// findings are conditions by their scope. A scope without conditions is one where all is well.
-type findings struct {
-	facts *Facts
-	wrong map[Scope][]api.Condition
-	known map[string]string // kind: who knows all conditions of it
+// collector gathers conditions by scope. An empty scope clears its alarms.
+type collector struct {
+	facts      *Facts
+	conditions map[Scope][]api.Condition
+	owners     map[string]string // by kind, the source that reports all conditions of that kind
 }
 
-// Conditions returns everything that is wrong by these facts.
+// Conditions returns all conditions that follow from the facts.
 func (f *Facts) Conditions() map[Scope][]api.Condition {
-	found := findings{f, map[Scope][]api.Condition{}, map[string]string{}}
+	found := collector{f, map[Scope][]api.Condition{}, map[string]string{}}
 	for _, h := range f.Hosts {
-		found.wrong[Scope{fromRecords, "host/" + h.ID}] = nil
+		found.conditions[Scope{fromRecords, "host/" + h.ID}] = nil
 		found.host(h)
 	}
-	found.wrong[Scope{fromRecords, "site"}] = nil
+	found.conditions[Scope{fromRecords, "site"}] = nil
 	found.site()
 	found.invalidConfigurations()
 	found.operators()
 	found.update()
 	found.contacts()
 	if f.Store != nil {
-		found.wrong[Scope{fromStore, "site"}] = nil
+		found.conditions[Scope{fromStore, "site"}] = nil
 		found.controllers()
 	}
 	if f.Backup != nil {
-		found.wrong[Scope{fromBackups, "site"}] = nil
+		found.conditions[Scope{fromBackups, "site"}] = nil
 		found.backups()
 	}
-	found.others()
+	found.controllerState()
 	found.finish()
-	return found.wrong
+	return found.conditions
 }
 
-// others finds what the parts of the controller show, as far as they are known.
-func (f *findings) others() {
-	f.kept()
+// controllerState collects the conditions of the controller's in-memory state, where it is known.
+func (f *collector) controllerState() {
+	f.buffered()
 	if f.facts.Depot != nil {
 		f.depot()
 	}
@@ -114,37 +115,36 @@ func (f *findings) others() {
 	}
 }
 
-// knows says that a source has all conditions of a kind: those that it does not find again are over.
-func (f *findings) knows(source, kind string) { f.known[kind] = source }
+// owns declares that source reports all conditions of a kind, so that those it does not report again clear.
+func (f *collector) owns(source, kind string) { f.owners[kind] = source }
 
-// finish adds the scopes of what is over.
-func (f *findings) finish() {
-	for key := range f.facts.Have {
+// finish adds an empty scope for each alarm of an owned kind that was not reported again.
+func (f *collector) finish() {
+	for key := range f.facts.Current {
 		kind, entity, _ := strings.Cut(key, " ")
-		if source := f.known[kind]; source != "" {
+		if source := f.owners[kind]; source != "" {
 			c := api.Condition{Entity: entity}
 			at := Scope{source, c.Root()}
-			if _, spoken := f.wrong[at]; !spoken {
-				f.wrong[at] = nil
+			if _, reported := f.conditions[at]; !reported {
+				f.conditions[at] = nil
 			}
 		}
 	}
 }
 
-// names are what the words in capitals in the commands of the catalogue stand for.
-type names map[string]string
+// placeholders maps the upper-case placeholders in the catalogue's commands to their values.
+type placeholders map[string]string
 
-// add adds a condition, with the severity and the command that the catalogue has for its kind, and returns it for
-// corrections.
-func (f *findings) add(source, kind, entity string, fill names, text string) *api.Condition {
+// add adds a condition with the severity and command of its kind, and returns it so that the caller can adjust it.
+func (f *collector) add(source, kind, entity string, fill placeholders, text string) *api.Condition {
 	c := f.facts.kinds.Condition(kind, entity, fill, text)
 	at := Scope{source, c.Root()}
-	f.wrong[at] = append(f.wrong[at], c)
-	return &f.wrong[at][len(f.wrong[at])-1]
+	f.conditions[at] = append(f.conditions[at], c)
+	return &f.conditions[at][len(f.conditions[at])-1]
 }
 
-// NewCondition returns a condition with the severity and the command that the catalogue has for its kind. fill has what
-// the words in capitals in the command stand for.
+// NewCondition returns a condition with the severity and command that the catalogue defines for its kind. fill has the
+// values of the command's upper-case placeholders.
 func NewCondition(kind, entity string, fill map[string]string, text string) api.Condition {
 	k := kindOf(kind)
 	c := api.Condition{Kind: kind, Entity: entity, Severity: api.Severity(k.Severity), Text: text}
@@ -157,46 +157,46 @@ func NewCondition(kind, entity string, fill map[string]string, text string) api.
 	return c
 }
 
-// measure adds a condition if a value is beyond the limit of its kind.
-func (f *findings) measure(source, kind, entity string, fill names, value float64, text string) {
-	if c, is := f.facts.kinds.Measure(kind, entity, fill, value, f.facts.Have[kind+" "+entity], text); is {
+// measure adds a condition if a value crosses the threshold of its kind.
+func (f *collector) measure(source, kind, entity string, fill placeholders, value float64, text string) {
+	if c, is := f.facts.kinds.Measure(kind, entity, fill, value, f.facts.Current[kind+" "+entity], text); is {
 		f.add(source, kind, entity, fill, text).Severity = c.Severity
 	}
 }
 
-// site finds what only several records show, or the site's own.
-func (f *findings) site() {
+// site collects the conditions of the site record, and those that span several records.
+func (f *collector) site() {
 	f.releases()
 	site := f.facts.Site
 	if site == nil {
 		return
 	}
-	admins := map[string]bool{} // a person may have several keys
-	for _, words := range site.Operators {
-		if name, role, _ := strings.Cut(words, " "); role == "admin" {
+	admins := map[string]bool{} // an operator may have several keys
+	for _, operator := range site.Operators {
+		if name, role, _ := strings.Cut(operator, " "); role == "admin" {
 			admins[name] = true
 		}
 	}
 	if len(admins) == 1 {
 		for name := range admins {
 			f.add(fromRecords, "administrator-single", "site", nil,
-				"only one person, "+name+", may administer the site")
+				name+" is the only administrator of the site")
 		}
 	}
-	end, whose := endOf(site.Root), "the site's own authority"
+	end, subject := expiryOf(site.Root), "the site's root CA"
 	for _, a := range f.facts.Authorities {
 		if !a.Expires.IsZero() && (end.IsZero() || a.Expires.Before(end)) {
-			end, whose = a.Expires, "the authority of controller "+a.Name
+			end, subject = a.Expires, "the CA of controller "+a.Name
 		}
 	}
 	if !end.IsZero() {
 		f.measure(fromRecords, "authority-expiring", "site", nil, f.daysUntil(end),
-			whose+" ends on "+end.UTC().Format(time.DateOnly))
+			subject+" expires on "+end.UTC().Format(time.DateOnly))
 	}
 }
 
-// endOf returns when a certificate in PEM ends; zero if it is unreadable.
-func endOf(certificate string) time.Time {
+// expiryOf returns the expiry of a PEM certificate, or the zero time if it cannot be parsed.
+func expiryOf(certificate string) time.Time {
 	if block, _ := pem.Decode([]byte(certificate)); block != nil {
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 			return c.NotAfter
@@ -205,14 +205,14 @@ func endOf(certificate string) time.Time {
 	return time.Time{}
 }
 
-func (f *findings) daysUntil(end time.Time) float64 { return end.Sub(f.facts.Time).Hours() / 24 }
+func (f *collector) daysUntil(end time.Time) float64 { return end.Sub(f.facts.Time).Hours() / 24 }
 
-// releases finds hosts that were left behind by an update.
-func (f *findings) releases() {
-	if u := f.facts.Update; u != nil && u.State != api.Done && u.PausedBy == "" { // a pause may be forgotten
+// releases reports hosts that run different versions of a recipe while no update is in progress.
+func (f *collector) releases() {
+	if u := f.facts.Update; u != nil && u.State != api.Done && u.PausedBy == "" { // an operator may forget to resume
 		return
 	}
-	versions := map[string][]images.Version{} // of each release, by its name
+	versions := map[string][]images.Version{} // by release name
 	for _, h := range f.facts.Hosts {
 		if r := h.Software.Running; r != nil && h.Phase == api.InService &&
 			!slices.Contains(versions[r.Name], r.Version) {
@@ -229,68 +229,70 @@ func (f *findings) releases() {
 	}
 }
 
-func (f *findings) operators() {
+func (f *collector) operators() {
 	for _, o := range f.facts.Operators {
 		entity := "operator/" + o.Fingerprint.Hex()
-		f.wrong[Scope{fromRecords, entity}] = nil
+		f.conditions[Scope{fromRecords, entity}] = nil
 		if o.Expires.IsZero() {
 			continue
 		}
-		f.measure(fromRecords, "operator-certificate-expiring", entity, names{"OPERATOR": o.Name},
+		f.measure(fromRecords, "operator-certificate-expiring", entity, placeholders{"OPERATOR": o.Name},
 			f.daysUntil(o.Expires),
-			"the certificate of "+o.Name+" ends on "+o.Expires.UTC().Format(time.DateOnly))
+			"the certificate of "+o.Name+" expires on "+o.Expires.UTC().Format(time.DateOnly))
 	}
 }
 
-func (f *findings) update() {
+func (f *collector) update() {
 	u := f.facts.Update
 	if u == nil {
 		return
 	}
-	entity, fill := "update/"+u.ID, names{"UPDATE": u.ID}
-	f.wrong[Scope{fromRecords, entity}] = nil
+	entity, fill := "update/"+u.ID, placeholders{"UPDATE": u.ID}
+	f.conditions[Scope{fromRecords, entity}] = nil
 	to := "the update to " + u.Release.Name + " " + string(u.Release.Version)
 	switch {
 	case u.State == api.Paused && u.PausedBy == "":
 		f.add(fromRecords, "update-paused", entity, fill, to+" is paused: "+u.Reason)
 	case u.State == api.Running && u.Reason != "":
-		f.add(fromRecords, "update-waiting", entity, fill, to+" waits: "+u.Reason)
+		f.add(fromRecords, "update-waiting", entity, fill, to+" is waiting: "+u.Reason)
 	}
 }
 
-// controllers finds votes that are missing. A site of one or two controllers has none to spare, which is no fault.
-func (f *findings) controllers() {
+// controllers reports unreachable voters. A site with one or two controllers has no redundancy by design, which is not
+// a fault.
+func (f *collector) controllers() {
 	status := f.facts.Store
-	var silent []string
+	var unreachable []string
 	for _, m := range status.Members {
 		if m.State == api.Voter && !m.Silent.IsZero() {
-			silent = append(silent, m.Name)
+			unreachable = append(unreachable, m.Name)
 		}
 	}
-	if status.Fragile && len(silent) > 0 {
-		f.add(fromStore, "quorum-at-risk", "site", nil, strings.Join(silent, ", ")+" does not answer: "+status.Reason)
+	if status.Fragile && len(unreachable) > 0 {
+		f.add(fromStore, "quorum-at-risk", "site", nil,
+			"cannot reach "+strings.Join(unreachable, ", ")+": "+status.Reason)
 	}
 }
 
-// backups finds that there is no recent copy of the site. Where copies are to leave the site, only those that did so
-// count: the others are lost with the controllers.
-func (f *findings) backups() {
+// backups reports a missing or old backup. If an off-site target is configured, only backups that reached it count,
+// because the others would be lost with the controllers.
+func (f *collector) backups() {
 	b := f.facts.Backup
-	newest, where, trouble := b.Newest, "", b.Trouble
+	newest, where, failure := b.Newest, "", b.Trouble
 	if b.Target != "" || b.TargetTrouble != "" {
-		newest, where, trouble = time.Time{}, " outside of the site", cmp.Or(b.TargetTrouble, b.Trouble)
+		newest, where, failure = time.Time{}, " off-site", cmp.Or(b.TargetTrouble, b.Trouble)
 		if b.Outside != nil {
 			newest = b.Outside.Time
 		}
 	}
-	text := "the last backup" + where + " is of " + newest.UTC().Format(time.DateOnly)
-	if trouble != "" {
-		text += ": " + trouble
+	text := "the last" + where + " backup is from " + newest.UTC().Format(time.DateOnly)
+	if failure != "" {
+		text += ": " + failure
 	}
 	switch {
 	case !newest.IsZero():
 		f.measure(fromBackups, "backup-old", "site", nil, -f.daysUntil(newest), text)
-	case trouble != "": // else the first one is made within an hour
-		f.add(fromBackups, "backup-old", "site", nil, "there is no backup"+where+" yet: "+trouble)
+	case failure != "": // otherwise the first backup follows within an hour
+		f.add(fromBackups, "backup-old", "site", nil, "there is no"+where+" backup yet: "+failure)
 	}
 }

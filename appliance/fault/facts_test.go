@@ -35,7 +35,7 @@ func TestConditions(t *testing.T) {
 		{"a component starts", starts(2*time.Minute, "kubernetes"), nil},
 		{"another check fails, too", starts(2*time.Minute, "kubernetes", "units"),
 			[]string{"major host-unhealthy host/a: roost host health worker-0"}},
-		{"a component starts for ever", starts(startTime, "kubernetes"),
+		{"a component starts for ever", starts(startGrace, "kubernetes"),
 			[]string{"major host-unhealthy host/a: roost host health worker-0"}},
 		{"it began to start by a clock that was years ahead", starts(-years, "kubernetes"),
 			[]string{"major host-unhealthy host/a: roost host health worker-0"}},

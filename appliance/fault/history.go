@@ -11,32 +11,33 @@ import (
 	"roost/appliance/store"
 )
 
-// History is the event log and the audit record in one list, the newest line first.
+// History is a query on the event log and the audit log, merged into one list with the newest entry first.
 type History struct {
-	Since  time.Time // zero: as far back as there are lines
-	Entity string    // only lines about it and what is below it, and what it did: host/worker-0; empty: all
+	Since time.Time // zero means no limit
+	// only entries about or by this entity and those below it, such as host/worker-0; empty means all
+	Entity string
 	Filter api.Filter
 }
 
-// What one page looks through at most, so that a filter that finds nothing takes no long time.
+// One page scans at most maxScans batches of scanBatch entries, so that a filter without matches returns quickly.
 const (
-	historyRead  = 500
-	historyReads = 10
+	scanBatch = 500
+	maxScans  = 10
 )
 
-// Page returns at most limit lines whose ids sort before before, and the id to continue from, if there may be more. It
-// can be shorter than limit though there are more.
+// Page returns up to limit entries with IDs below before, and the ID to continue from if there may be more. A page can
+// be shorter than limit even if more entries follow.
 func (h History) Page(tx *store.Tx, before string, limit int) (items []*api.Entry, next string) {
 	since := ""
 	if !h.Since.IsZero() {
 		since = tx.Moment(h.Since)
 	}
 	names := namesOf(tx)
-	entity, size := names.path(h.Entity), historyRead
+	entity, size := names.path(h.Entity), scanBatch
 	if entity == "" && h.Filter.Empty() && limit > 0 {
-		size = min(size, limit+16) // some lines are left out
+		size = min(size, limit+16) // allow for skipped entries
 	}
-	for range historyReads {
+	for range maxScans {
 		lines := newest(tx, before, since, size)
 		for _, e := range lines {
 			before = e.ID
@@ -61,35 +62,36 @@ func (h History) Page(tx *store.Tx, before string, limit int) (items []*api.Entr
 	return items, before
 }
 
-// predates reports whether a line is older than Since although its id is not. Ids only grow, so after a clock that was
-// ahead they are of the future. A Since of the future is taken from such an id, by a client that follows the log.
+// predates reports whether an entry is older than Since although its ID is not. IDs only increase, so they lie in the
+// future after the clock was ahead. A client that follows the log derives a future Since from such an ID.
 func (h History) predates(e *api.Entry, tx *store.Tx) bool {
 	return e.Time.Before(h.Since) && !h.Since.After(tx.Now()) && e.ID > tx.Moment(tx.Now().Add(skew))
 }
 
-// isAlsoEvent reports whether the event log tells of an act in the audit record, too.
+// isAlsoEvent reports whether an audit action also has an entry in the event log.
 func isAlsoEvent(action string) bool {
 	return slices.Contains([]string{"acknowledge alarm", "shelve alarm", "unshelve alarm", "log event"}, action)
 }
 
-// newest returns the newest lines before an id, at most size.
+// newest returns up to size of the newest entries with IDs below before.
 func newest(tx *store.Tx, before, since string, size int) []*api.Entry {
 	lines := Events().Before(tx, before, since, size)
 	for _, r := range store.Records().Before(tx, before, since, size) {
-		lines = append(lines, lineOf(r))
+		lines = append(lines, auditEntry(r))
 	}
 	slices.SortFunc(lines, func(a, b *api.Entry) int { return strings.Compare(b.ID, a.ID) })
 	return lines[:min(len(lines), size)]
 }
 
-// A push puts seven manifests into the registry. The event log shows the one with the version; roost audit has all.
+// A push stores seven manifests in the registry. The event log shows only the tagged one; roost audit shows all.
 const putManifest = "put manifest"
 
-// lineOf returns a line of the audit record as one of the event log.
-func lineOf(r *api.Record) *api.Entry {
+// auditEntry converts an audit record to an event log entry.
+func auditEntry(r *api.Record) *api.Entry {
 	e := &api.Entry{Schema: 1, ID: r.ID, Time: r.Time, Change: r.Action, By: r.Actor}
 	e.Entity, e.Text = r.Subject, r.Detail
-	if path, refused := strings.CutPrefix(r.Subject, "hosts/"); refused { // the path of a request
+	// a denied request has its URL path as the subject
+	if path, refused := strings.CutPrefix(r.Subject, "hosts/"); refused {
 		host, _, _ := strings.Cut(path, "/")
 		e.Entity = "host/" + host
 	}
@@ -103,7 +105,7 @@ func lineOf(r *api.Record) *api.Entry {
 	return e
 }
 
-// rootNames are what people call hosts and operators, by their paths.
+// rootNames maps the entity paths of hosts and operators to their display names.
 type rootNames map[string]string
 
 func namesOf(tx *store.Tx) rootNames {
@@ -120,13 +122,13 @@ func namesOf(tx *store.Tx) rootNames {
 	return names
 }
 
-// of returns an entity as people call it.
+// of returns the display name of an entity.
 func (n rootNames) of(entity string) string {
 	root := (&api.Condition{Entity: entity}).Root()
 	return cmp.Or(n[root], root) + strings.TrimPrefix(entity, root)
 }
 
-// path returns the entity that a path with the name of a host means.
+// path replaces a host name in an entity path with the host's ID.
 func (n rootNames) path(entity string) string {
 	root := (&api.Condition{Entity: entity}).Root()
 	name, of := strings.CutPrefix(root, "host/")
@@ -143,14 +145,14 @@ func (n rootNames) path(entity string) string {
 
 var hostID = regexp.MustCompile(`(host/)?[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 
-// fill adds the names of what a line is about and of a host that acted, and replaces ids of hosts in its text.
+// fill sets the display names of an entry's entity and actor, and replaces host IDs in its text with names.
 func (n rootNames) fill(e *api.Entry) {
 	e.Entity = n.path(e.Entity)
 	e.Name = n.of(e.Entity)
 	if strings.HasPrefix(e.By, "host/") {
 		e.ByName = n[e.By]
 	}
-	if e.Kind == "" { // a line of the audit record
+	if e.Kind == "" { // an audit record
 		e.Text = hostID.ReplaceAllStringFunc(e.Text, func(id string) string {
 			return cmp.Or(n["host/"+strings.TrimPrefix(id, "host/")], id)
 		})

@@ -10,9 +10,10 @@ import (
 	"roost/appliance/api"
 )
 
-// host finds what the record of one host shows. What an offline host reported last still holds: silence clears nothing.
-func (f *findings) host(h *api.Host) {
-	entity, fill := "host/"+h.ID, names{"HOST": h.Name}
+// host collects the conditions of one host record. The last report of an offline host remains in effect, so going
+// offline clears nothing.
+func (f *collector) host(h *api.Host) {
+	entity, fill := "host/"+h.ID, placeholders{"HOST": h.Name}
 	add := func(kind, part, text string) *api.Condition {
 		return f.add(fromRecords, kind, entity+part, fill, h.Name+": "+text)
 	}
@@ -25,37 +26,37 @@ func (f *findings) host(h *api.Host) {
 	}
 	f.presence(h)
 	if h.Administrative == api.Locked {
-		c := add("host-locked-long", "", "it is locked")
+		c := add("host-locked-long", "", "locked")
 		if h.Lock != nil {
 			c.Text += " by " + h.Lock.By
 			c.Since = h.Lock.Time
 		}
 	}
 	for _, c := range h.Components {
-		if kind := notReady(c.Name); c.State == api.Failed && kind != "" && !f.failsWithAnother(h, c) {
+		if kind := notReady(c.Name); c.State == api.Failed && kind != "" && !f.failsWithControlPlane(h, c) {
 			add(kind, "", fmt.Sprintf("%s fails at step %s: %s", c.Name, c.Step, c.Reason)).Since = c.Since
 		}
 	}
-	tells := slices.Contains(h.Supports, api.Alarms) // by itself what it finds
+	reportsAlarms := slices.Contains(h.Supports, api.Alarms)
 	for _, finding := range h.Findings {
-		if !tells {
+		if !reportsAlarms {
 			f.finding(h, finding)
 		}
 	}
-	if !tells && h.Memory > 0 && h.Vitals != nil && h.Vitals.Used > 0 {
+	if !reportsAlarms && h.Memory > 0 && h.Vitals != nil && h.Vitals.Used > 0 {
 		free := 100 - 100*float64(h.Vitals.Used)/float64(h.Memory)
 		f.measure(fromRecords, "memory-short", entity, fill, free,
-			fmt.Sprintf("%s: %.0f %% of its memory is available", h.Name, free))
+			fmt.Sprintf("%s: %.0f %% of memory is available", h.Name, free))
 	}
 	if h.SecureBoot == "disabled" || h.SecureBoot == "setup" {
-		add("secure-boot-off", "", "it started without Secure Boot")
+		add("secure-boot-off", "", "booted without Secure Boot")
 	}
 	f.restarts(h)
 	f.configuration(h)
 	f.software(h)
 }
 
-// notReady returns the kind of alarm for a component that fails; empty if there is none.
+// notReady returns the alarm kind for a failed component, or "" if there is none.
 func notReady(component string) string {
 	switch family, _, _ := strings.Cut(component, "-"); family {
 	case "kubernetes":
@@ -68,38 +69,38 @@ func notReady(component string) string {
 	return ""
 }
 
-// presence finds hosts that are away or unhealthy, unless somebody wanted it.
-func (f *findings) presence(h *api.Host) {
-	entity, fill := "host/"+h.ID, names{"HOST": h.Name}
+// presence reports a host that is offline or unhealthy, unless an operator caused that.
+func (f *collector) presence(h *api.Host) {
+	entity, fill := "host/"+h.ID, placeholders{"HOST": h.Name}
 	switch {
 	case h.Restart != nil && h.Restart.Off, h.Availability == api.Offline && isOffOnPurpose(h):
 	case h.Availability == api.Offline && isRestarting(h):
 		outage(f.add(fromRecords, "host-restart-late", entity, fill, h.Name+": "+h.Reason), h)
 	case h.Availability == api.Offline:
-		c := f.add(fromRecords, "host-offline", entity, fill, h.Name+": "+cmp.Or(h.Reason, "it does not report"))
+		c := f.add(fromRecords, "host-offline", entity, fill, h.Name+": "+cmp.Or(h.Reason, "no heartbeat"))
 		outage(c, h)
-		if h.HoldsComponents() && len(h.Components) > 0 { // their control planes run nowhere else
+		if h.HoldsComponents() && len(h.Components) > 0 { // the components' control planes run only on this host
 			c.Severity = api.Critical
 		}
 	case h.Availability != api.Available && f.waitsFor(h) != nil:
-	case slices.Contains([]api.State{api.Failed, api.Degraded, api.Starting}, h.Availability) && !f.starts(h):
+	case slices.Contains([]api.State{api.Failed, api.Degraded, api.Starting}, h.Availability) && !f.starting(h):
 		f.add(fromRecords, "host-unhealthy", entity, fill, h.Name+": "+cmp.Or(h.Reason, "a health check fails"))
 	}
 }
 
-// startTime is how long a component may take to start before the health check of its host counts.
-const startTime = 15 * time.Minute
+// startGrace is how long a component may take to start before its failing health gate raises an alarm.
+const startGrace = 15 * time.Minute
 
-// starts reports whether all health checks that a host fails are of components that start, as after each restart. One
-// that gets stuck there fails, which is another state.
-func (f *findings) starts(h *api.Host) bool {
+// starting reports whether all failing health gates of a host belong to components that are still starting, as after
+// every restart. A component that gets stuck changes to the failed state.
+func (f *collector) starting(h *api.Host) bool {
 	waits := false
 	for _, finding := range h.Findings {
 		if finding.Kind != api.GateFinding {
 			continue
 		}
 		c := h.Component(finding.Name)
-		if c == nil || c.State == api.Failed || f.facts.Time.Sub(c.Since).Abs() >= startTime {
+		if c == nil || c.State == api.Failed || f.facts.Time.Sub(c.Since).Abs() >= startGrace {
 			return false
 		}
 		waits = true
@@ -107,38 +108,38 @@ func (f *findings) starts(h *api.Host) bool {
 	return waits
 }
 
-// isRestarting reports whether a host is away because it was told to restart, or changes its release.
+// isRestarting reports whether a host is expected to be down for a requested restart or a release change.
 func isRestarting(h *api.Host) bool {
 	return h.Restart != nil || h.Software.Switching()
 }
 
-// installation finds approved machines that do not get on.
-func (f *findings) installation(h *api.Host) {
-	entity, fill := "host/"+h.ID, names{"HOST": h.Name}
+// installation reports an approved machine whose installation is not progressing.
+func (f *collector) installation(h *api.Host) {
+	entity, fill := "host/"+h.ID, placeholders{"HOST": h.Name}
 	switch {
 	case h.Phase == api.Approved && h.Approval != nil:
 		c := f.add(fromRecords, "host-installation-stuck", entity, fill,
-			h.Name+": it was approved and has not begun its installation")
+			h.Name+": approved, but the installation has not started")
 		c.Since = h.Approval.Time
 	case (h.Phase == api.Installing || h.Phase == api.Installed) && h.Availability == api.Offline:
 		f.add(fromRecords, "host-installation-stuck", entity, fill, h.Name+": "+h.Reason).Since = h.LastSeen
 	}
 }
 
-// finding finds what a host reported of its units and disks. Failed health checks are in its state.
-func (f *findings) finding(h *api.Host, found api.Finding) {
+// finding converts a unit or disk finding to a condition. Failed health gates are covered by the host's availability.
+func (f *collector) finding(h *api.Host, found api.Finding) {
 	entity, text := "host/"+h.ID, h.Name+": "+found.Name+": "+found.Problem
 	device, isDevice := strings.CutPrefix(found.Name, "/dev/")
 	switch {
 	case found.Kind == api.UnitFinding:
 		f.add(fromRecords, "service-failed", entity+"/service/"+found.Name,
-			names{"HOST": h.Name, "SERVICE": found.Name}, text)
+			placeholders{"HOST": h.Name, "SERVICE": found.Name}, text)
 	case found.Kind == api.DiskFinding && isDevice:
-		f.add(fromRecords, "disk-errors", entity+"/disk/"+device, names{"HOST": h.Name}, text)
+		f.add(fromRecords, "disk-errors", entity+"/disk/"+device, placeholders{"HOST": h.Name}, text)
 	case found.Kind == api.DiskFinding:
 		c := f.add(
-			fromRecords, "filesystem-full", entity+"/filesystem/"+strings.Trim(found.Name, "/"), names{"HOST": h.Name},
-			text,
+			fromRecords, "filesystem-full", entity+"/filesystem/"+strings.Trim(found.Name, "/"),
+			placeholders{"HOST": h.Name}, text,
 		)
 		if strings.Contains(found.Problem, "95 %") {
 			c.Severity = api.Critical
@@ -146,18 +147,18 @@ func (f *findings) finding(h *api.Host, found api.Finding) {
 	}
 }
 
-// forDebugging is how the names of recipes end that have programs to look closely at a machine with.
-const forDebugging = "-debug"
+// debugSuffix ends the names of recipes that include debugging tools.
+const debugSuffix = "-debug"
 
-// software finds what is wrong with the releases of a host.
-func (f *findings) software(h *api.Host) {
-	entity, fill, s := "host/"+h.ID, names{"HOST": h.Name}, &h.Software
-	holds := s.Running
+// software collects the conditions of a host's releases.
+func (f *collector) software(h *api.Host) {
+	entity, fill, s := "host/"+h.ID, placeholders{"HOST": h.Name}, &h.Software
+	committed := s.Running
 	if s.Trial {
-		holds = s.Fallback
+		committed = s.Fallback
 	}
 	for _, failure := range s.Failures {
-		if holds != nil && holds.Version.Compare(failure.Version) > 0 {
+		if committed != nil && committed.Version.Compare(failure.Version) > 0 {
 			continue
 		}
 		f.add(fromRecords, "release-refused", entity+"/release/"+failure.Release.Hex(), fill,
@@ -166,11 +167,11 @@ func (f *findings) software(h *api.Host) {
 	if s.Kept != nil && s.Kept.Trouble != "" {
 		f.add(fromRecords, "state-copy-failed", entity, fill, h.Name+": "+s.Kept.Trouble).Since = s.Kept.Time
 	}
-	if s.Running != nil && strings.HasSuffix(s.Running.Name, forDebugging) {
-		f.add(fromRecords, "release-for-development", entity, fill, h.Name+": it runs release "+s.Running.Name)
+	if s.Running != nil && strings.HasSuffix(s.Running.Name, debugSuffix) {
+		f.add(fromRecords, "release-for-development", entity, fill, h.Name+": runs release "+s.Running.Name)
 	}
 	if s.Phase == api.UpdateCommitted && s.Fallback == nil && !s.Trial {
 		f.add(fromRecords, "fallback-missing", entity, fill,
-			h.Name+": its other system slot holds nothing that can start")
+			h.Name+": the other slot has no bootable release")
 	}
 }

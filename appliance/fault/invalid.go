@@ -10,11 +10,11 @@ import (
 	"roost/appliance/store"
 )
 
-// configProblems returns the stored values that a change would now be refused for, by entity. What hosts inherit is
-// listed once, for the site.
+// configProblems returns, by entity, the stored values that current validation would reject. Problems that hosts
+// inherit are listed once, for the site.
 func configProblems(tx *store.Tx) map[string][]string {
 	ids, configs := store.Configs().IDs(tx), store.Configs().Scan(tx)
-	if len(ids) != len(configs) { // one cannot be read, which fails the transaction
+	if len(ids) != len(configs) { // a record is unreadable, which fails the transaction
 		return nil
 	}
 	out, owners := map[string][]string{}, map[netip.Addr][]string{}
@@ -30,7 +30,7 @@ func configProblems(tx *store.Tx) map[string][]string {
 	for i, stored := range configs {
 		c := *stored
 		if slices.Equal(c.AuthorizedKeys, siteKeys) {
-			c.AuthorizedKeys = nil // they are not parsed again for each host
+			c.AuthorizedKeys = nil // avoid parsing them again for each host
 		}
 		problems := slices.DeleteFunc(c.Problems(), func(p string) bool { return slices.Contains(out["site"], p) })
 		for _, address := range c.UniqueAddresses() {
@@ -44,8 +44,8 @@ func configProblems(tx *store.Tx) map[string][]string {
 	return out
 }
 
-// invalidConfigurations finds the site and the hosts whose stored configuration has values that cannot work.
-func (f *findings) invalidConfigurations() {
+// invalidConfigurations reports the site and the hosts whose stored configuration has invalid values.
+func (f *collector) invalidConfigurations() {
 	add := func(kind, entity, name string) {
 		problems := f.facts.problems[entity]
 		if len(problems) == 0 {
@@ -55,7 +55,7 @@ func (f *findings) invalidConfigurations() {
 		if len(problems) > 1 {
 			text += fmt.Sprintf(" (and %d more)", len(problems)-1)
 		}
-		f.add(fromRecords, kind, entity, names{"HOST": name}, text)
+		f.add(fromRecords, kind, entity, placeholders{"HOST": name}, text)
 	}
 	add("site-configuration-invalid", "site", "the site's configuration")
 	for _, h := range f.facts.Hosts {

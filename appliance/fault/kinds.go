@@ -9,13 +9,13 @@ import (
 	"roost/appliance/store"
 )
 
-// Kinds are the kinds of alarms as the site and its hosts judge them. A nil one is the catalogue.
+// Kinds is the catalogue with the overrides of the site and its hosts. A nil *Kinds has no overrides.
 type Kinds struct {
 	site  spec.Alarms
-	hosts map[string]spec.Alarms // by entity of the host; each has the site's, and what it has differently
+	hosts map[string]spec.Alarms // by host entity; each includes the site's overrides
 }
 
-// ReadKinds reads what the configurations say of alarms.
+// ReadKinds reads the alarm overrides from the stored configurations.
 func ReadKinds(tx *store.Tx) *Kinds {
 	out := &Kinds{hosts: map[string]spec.Alarms{}}
 	if last := store.SiteRevisions().Last(tx); last != nil {
@@ -33,8 +33,8 @@ func ReadKinds(tx *store.Tx) *Kinds {
 	return out
 }
 
-// Of returns the kind of an alarm about an entity. A host may know more kinds than the controller, until that is
-// updated.
+// Of returns a kind with the overrides that apply to an entity. Unknown kinds, which a host with a newer release may
+// report, are treated as custom.
 func (k *Kinds) Of(id, entity string) catalogue.Kind {
 	var alarms spec.Alarms
 	if k != nil {
@@ -51,20 +51,20 @@ func (k *Kinds) Of(id, entity string) catalogue.Kind {
 	return kindOf(id)
 }
 
-// Condition returns a condition with the severity and the command that its kind has. fill has what the words in
-// capitals in the command stand for.
+// Condition returns a condition with the effective severity and the command of its kind. fill has the values of the
+// command's upper-case placeholders.
 func (k *Kinds) Condition(kind, entity string, fill map[string]string, text string) api.Condition {
 	c := NewCondition(kind, entity, fill, text)
 	c.Severity = api.Severity(k.Of(kind, entity).Severity)
 	return c
 }
 
-// Measure returns the condition of a value that is beyond the limit of its kind, and false if it is not. have is the
-// severity that the value had before, so that one close to a limit does not come and go.
+// Measure returns a condition and true if value crosses the threshold of its kind. previous is the last severity,
+// which provides hysteresis.
 func (k *Kinds) Measure(
-	kind, entity string, fill map[string]string, value float64, have api.Severity, text string,
-) (c api.Condition, is bool) {
-	severity := k.Of(kind, entity).Judge(value, catalogue.Severity(have))
+	kind, entity string, fill map[string]string, value float64, previous api.Severity, text string,
+) (c api.Condition, exceeded bool) {
+	severity := k.Of(kind, entity).Judge(value, catalogue.Severity(previous))
 	if severity == "" {
 		return c, false
 	}
@@ -73,8 +73,7 @@ func (k *Kinds) Measure(
 	return c, true
 }
 
-// Learn has later rounds judge by these kinds. If they are others than before, all alarms are judged anew. It waits for
-// nothing.
+// SetKinds sets the overrides for later rounds. If they changed, all alarms are evaluated again. It does not block.
 func (m *Manager) Learn(next *Kinds) {
 	if !reflect.DeepEqual(m.kinds.Load(), next) {
 		m.kinds.Store(next)

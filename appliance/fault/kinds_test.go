@@ -123,7 +123,7 @@ func TestAge(t *testing.T) {
 		r.update(func(tx *store.Tx) { tx.Settle("host/a/clock", "host/a", wrong) })
 	}
 	clock := api.Condition{Kind: "clock-unsynchronised", Entity: "host/a", Severity: api.Minor,
-		Text: "no time server answers"}
+		Text: "no time server responds"}
 	severity := func(want api.Severity) {
 		t.Helper()
 		if got := r.list(false); len(got) != 1 || got[0].Severity != want {

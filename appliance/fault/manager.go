@@ -16,43 +16,44 @@ import (
 	"roost/appliance/store"
 )
 
-// Config of a manager. Only Store is needed.
+// Config configures a [Manager]. Only Store is required.
 type Config struct {
 	Store *store.Store
-	// Votes tells who keeps the store, and Backups which copies there are of it. nil: nobody knows
+	// Votes returns the status of the store's members, and Backups that of the backups. If nil, the status is unknown.
 	Votes   func(context.Context) (*api.StoreStatus, error)
 	Backups func(context.Context) (*api.SiteStatus, error)
-	// Learn adds what else the parts of the controller know now; nil: nothing
+	// Collect adds the controller's in-memory state to the facts. It may be nil.
 	Learn func(context.Context, *Facts)
-	// Told returns the event up to which all receivers of alarms were told. nil: there are none
+	// Delivered returns the ID of the last event that all receivers have received. It is nil if there are no
+	// receivers.
 	Told func(*store.Tx) string
-	// Steady measures delays, so it must not jump. nil: time.Now, whose differences are monotonic
-	Steady func() time.Time
-	Log    *slog.Logger
+	// Monotonic is the clock that measures delays; it must not jump. The default is time.Now.
+	Monotonic func() time.Time
+	Log       *slog.Logger
 }
 
-// Manager keeps the list of what is wrong.
+// Manager maintains the site's alarms and event log.
 type Manager struct {
-	config Config
-	turns  turns
-	kept   kept
+	config     Config
+	sequencers sequencers
+	buffer     buffer
 
-	mu      sync.Mutex // guards the fields below
-	ages    ages
-	alarms  []*api.Alarm // of the last round
-	judged  *Kinds       // by which they were reviewed
-	due     time.Time    // when time asks for something again, unless they change
-	dueWall time.Time    // the same moment by the site's clock
-	trimmed time.Time    // when old events were last dropped
+	mu            sync.Mutex // guards the fields below
+	ages          ages
+	alarms        []*api.Alarm // as of the last review
+	reviewedKinds *Kinds       // used in the last review
+	due           time.Time    // next time-based transition, on the monotonic clock
+	dueWall       time.Time    // the same moment on the wall clock
+	trimmed       time.Time    // when old events were last dropped
 
-	told  atomic.Int64          // events since then
-	kinds atomic.Pointer[Kinds] // as the configurations had them last
+	untrimmed atomic.Int64          // events logged since trimmed
+	kinds     atomic.Pointer[Kinds] // latest overrides
 }
 
-// New makes a manager.
+// New returns a manager.
 func New(config Config) *Manager {
-	if config.Steady == nil {
-		config.Steady = time.Now
+	if config.Monotonic == nil {
+		config.Monotonic = time.Now
 	}
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
@@ -60,7 +61,7 @@ func New(config Config) *Manager {
 	return &Manager{config: config, ages: ages{}}
 }
 
-// TakeOver begins anew to measure delays, from the times in the records. Until now another controller did it.
+// TakeOver resets the delay timers to the stored times. It is called when this controller becomes active.
 func (m *Manager) TakeOver() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -68,18 +69,18 @@ func (m *Manager) TakeOver() {
 	m.alarms, m.due = nil, time.Time{}
 }
 
-// Ensure settles what the records show with the alarms that stand.
+// Ensure reconciles the stored alarms with the conditions that follow from the site's records.
 func (m *Manager) Ensure(ctx context.Context) error {
-	facts := m.ask(ctx)
-	var wrong map[Scope][]api.Condition
+	facts := m.gatherFacts(ctx)
+	var byScope map[Scope][]api.Condition
 	var orphans []string
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		alarms := store.Alarms().Scan(tx)
 		facts.read(tx, alarms)
 		orphans = orphansAmong(alarms, facts.Hosts)
-		wrong = facts.Conditions()
-		known := cover(wrong, alarms, facts)
-		maps.DeleteFunc(wrong, func(at Scope, conditions []api.Condition) bool {
+		byScope = facts.Conditions()
+		known := addStaleScopes(byScope, alarms, facts)
+		maps.DeleteFunc(byScope, func(at Scope, conditions []api.Condition) bool {
 			return !known[at] && len(conditions) == 0
 		})
 		return nil
@@ -88,22 +89,22 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		return err
 	}
 	m.Learn(facts.kinds)
-	if err := m.settle(ctx, wrong); err != nil {
+	if err := m.reconcile(ctx, byScope); err != nil {
 		return err
 	}
 	return m.config.Store.Each(ctx, orphans, func(tx *store.Tx, id string) error {
 		a := store.Alarms().Get(tx, id)
 		if a != nil && a.State == api.Standing && store.Hosts().Get(tx, hostOf(a.Entity)) == nil {
-			end(tx, a, nil)
+			clearNow(tx, a, nil)
 		}
 		return nil
 	})
 }
 
-// orphansAmong returns the ids of the active alarms of forgotten hosts. These end without delay: the fault cannot
-// return, and another host may get the name.
+// orphansAmong returns the IDs of the active alarms of removed hosts. They clear without delay, because the fault
+// cannot recur and another host may reuse the name.
 func orphansAmong(alarms []*api.Alarm, hosts []*api.Host) (ids []string) {
-	known := map[string]bool{nowhere: true}
+	known := map[string]bool{noHost: true}
 	for _, h := range hosts {
 		known[h.ID] = true
 	}
@@ -115,13 +116,13 @@ func orphansAmong(alarms []*api.Alarm, hosts []*api.Host) (ids []string) {
 	return ids
 }
 
-// settle settles each scope. One that is more than a transaction holds takes several rounds.
-func (m *Manager) settle(ctx context.Context, wrong map[Scope][]api.Condition) error {
+// reconcile reconciles each scope. A scope that exceeds one transaction takes several rounds.
+func (m *Manager) reconcile(ctx context.Context, byScope map[Scope][]api.Condition) error {
 	for range 16 {
 		var changed []string
 		err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 			changed = nil
-			for at, conditions := range wrong {
+			for at, conditions := range byScope {
 				if tx.Settle(at.Source, at.Root, conditions) {
 					changed = append(changed, at.String())
 				}
@@ -135,15 +136,15 @@ func (m *Manager) settle(ctx context.Context, wrong map[Scope][]api.Condition) e
 		more := map[Scope][]api.Condition{}
 		err = m.config.Store.Each(ctx, changed, func(tx *store.Tx, name string) error {
 			at := scopeOf(name)
-			if tx.Settle(at.Source, at.Root, wrong[at]) {
-				more[at] = wrong[at]
+			if tx.Settle(at.Source, at.Root, byScope[at]) {
+				more[at] = byScope[at]
 			}
 			return nil
 		})
 		if err != nil {
 			return err
 		}
-		wrong = more
+		byScope = more
 	}
 	return nil
 }
@@ -155,21 +156,21 @@ func scopeOf(name string) Scope {
 	return Scope{source, root}
 }
 
-// ask gets the facts that are not in the store. Those that nobody can tell now stay unknown, and clear nothing.
-func (m *Manager) ask(ctx context.Context) *Facts {
-	facts := &Facts{Kept: m.lasting()}
+// gatherFacts collects the facts that are not in the store. Unavailable facts stay unknown and clear no alarms.
+func (m *Manager) gatherFacts(ctx context.Context) *Facts {
+	facts := &Facts{Buffered: m.activeBuffered()}
 	if m.config.Votes != nil {
 		if status, err := m.config.Votes(ctx); err == nil {
 			facts.Store = status
 		} else if ctx.Err() == nil {
-			m.config.Log.Warn("cannot tell who keeps the store", "error", err)
+			m.config.Log.Warn("cannot read the status of the store's members", "error", err)
 		}
 	}
 	if m.config.Backups != nil {
 		if status, err := m.config.Backups(ctx); err == nil {
 			facts.Backup = &status.Backup
 		} else if ctx.Err() == nil {
-			m.config.Log.Warn("cannot tell which backups there are", "error", err)
+			m.config.Log.Warn("cannot read the backup status", "error", err)
 		}
 	}
 	if m.config.Learn != nil {
@@ -178,33 +179,34 @@ func (m *Manager) ask(ctx context.Context) *Facts {
 	return facts
 }
 
-// read adds what the records hold.
+// read adds the facts from the store.
 func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 	f.Time, f.Site, f.kinds = tx.Now(), store.Sites().Get(tx, "site"), ReadKinds(tx)
 	f.Hosts, f.Operators, f.Update = store.Hosts().Scan(tx), store.Operators().Scan(tx), store.Updates().Last(tx)
 	f.Configs, f.problems = revisions(tx), configProblems(tx)
-	f.Have = map[string]api.Severity{}
+	f.Current = map[string]api.Severity{}
 	for _, a := range alarms {
-		own := len(a.Also) > 0 || !strings.HasPrefix(a.Source, "host/") // others are judged where they are found
+		own := len(a.Also) > 0 || !strings.HasPrefix(a.Source, "host/") // hosts apply thresholds to their own alarms
 		if own && a.State != api.Ended && a.Quiet.IsZero() {
-			f.Have[a.Kind+" "+a.Entity] = a.Severity
+			f.Current[a.Kind+" "+a.Entity] = a.Severity
 		}
 	}
 }
 
-// cover adds the scopes of alarms about what is no longer there: a forgotten host, an operator who left, the update
-// before. Likewise those of hosts that tell of none any more. It returns the scopes that have alarms.
-func cover(wrong map[Scope][]api.Condition, alarms []*api.Alarm, facts *Facts) map[Scope]bool {
-	hosts, mute, known := map[string]bool{}, map[string]bool{}, map[Scope]bool{}
+// addStaleScopes adds empty scopes for alarms whose entity no longer exists (a removed host or operator, or an earlier
+// update) and for hosts that no longer report alarms. It returns the scopes that have alarms.
+func addStaleScopes(byScope map[Scope][]api.Condition, alarms []*api.Alarm, facts *Facts) map[Scope]bool {
+	hosts, unsupported, known := map[string]bool{}, map[string]bool{}, map[Scope]bool{}
 	for _, h := range facts.Hosts {
 		hosts["host/"+h.ID] = true
-		// after it went back to a release that knows no alarms
-		mute["host/"+h.ID] = len(h.Supports) > 0 && !slices.Contains(h.Supports, api.Alarms)
+		// The host was rolled back to a release without alarm support.
+		unsupported["host/"+h.ID] = len(h.Supports) > 0 && !slices.Contains(h.Supports, api.Alarms)
 	}
 	var last Scope
 	for _, a := range alarms {
 		root := a.Root()
-		if last.Source == a.Source && last.Root == root && len(a.Also) == 0 { // those of one root follow each other
+		// alarms with the same root are adjacent
+		if last.Source == a.Source && last.Root == root && len(a.Also) == 0 {
 			continue
 		}
 		last = Scope{a.Source, root}
@@ -215,28 +217,28 @@ func cover(wrong map[Scope][]api.Condition, alarms []*api.Alarm, facts *Facts) m
 			}
 			known[at] = true
 			by := api.Condition{Entity: source}
-			over := isForgotten(root, hosts) || isForgotten(source, hosts) || mute[by.Root()]
-			if _, covered := wrong[at]; !covered && (source == fromRecords || over) {
-				wrong[at] = nil
+			stale := isForgotten(root, hosts) || isForgotten(source, hosts) || unsupported[by.Root()]
+			if _, covered := byScope[at]; !covered && (source == fromRecords || stale) {
+				byScope[at] = nil
 			}
 		}
 	}
 	return known
 }
 
-// Advance does what time asks for: it makes alarms of conditions that last, ends alarms, tells of both in the event
-// log, and drops old events.
+// Advance applies the time-based transitions that are due: it raises and clears alarms, logs these changes, and drops
+// expired events.
 func (m *Manager) Advance(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	steady, kinds := m.config.Steady(), m.kinds.Load()
+	monotonic, kinds := m.config.Monotonic(), m.kinds.Load()
 	var due map[string]aged
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		if kinds == nil { // this controller has just started
 			kinds = ReadKinds(tx)
 			m.Learn(kinds)
 		}
-		due = m.review(store.Alarms().Scan(tx), kinds, steady, tx.Now())
+		due = m.review(store.Alarms().Scan(tx), kinds, monotonic, tx.Now())
 		return nil
 	})
 	if err != nil {
@@ -244,17 +246,17 @@ func (m *Manager) Advance(ctx context.Context) error {
 	}
 	err = m.config.Store.Each(ctx, slices.Sorted(maps.Keys(due)), func(tx *store.Tx, id string) error {
 		a := store.Alarms().Get(tx, id)
-		if a == nil || a.Revision != due[id].revision { // it has changed meanwhile, which leads to the next round
+		if a == nil || a.Revision != due[id].revision { // changed since the review, which triggers another round
 			return nil
 		}
 		step(tx, a, kinds.Of(a.Kind, a.Entity), due[id].age)
 		return nil
 	})
-	m.told.Add(int64(len(due)))
-	return errors.Join(err, m.trim(ctx, steady))
+	m.untrimmed.Add(int64(len(due)))
+	return errors.Join(err, m.trim(ctx, monotonic))
 }
 
-// step writes the next change that time makes to an alarm. The write leads to another round, for further ones.
+// step writes the next time-based transition of an alarm. The write triggers another round for further transitions.
 func step(tx *store.Tx, a *api.Alarm, kind catalogue.Kind, age time.Duration) {
 	next, change := advance(a, kind, age, tx.Now())
 	switch {
@@ -273,28 +275,28 @@ func step(tx *store.Tx, a *api.Alarm, kind catalogue.Kind, age time.Duration) {
 	}
 	store.Alarms().Put(tx, next)
 	if change != "" {
-		tell(tx, next, change, nil)
+		logChange(tx, next, change, nil)
 	}
 }
 
-// aged is how old a revision of an alarm is.
+// aged is the age of one revision of an alarm.
 type aged struct {
 	revision int64
 	age      time.Duration
 }
 
-// review returns, by their ids, the alarms of which time makes something else now. It looks at none as long as they are
-// the same, none is due, and the site's clock was not set.
-func (m *Manager) review(alarms []*api.Alarm, kinds *Kinds, steady, now time.Time) map[string]aged {
-	idle := steady.Before(m.due) && (m.due.Sub(steady)-m.dueWall.Sub(now)).Abs() < skew
-	if len(alarms) == 0 && len(m.ages) == 0 || same(alarms, m.alarms) && kinds == m.judged && idle {
+// review returns the alarms that have a transition due, by ID. It skips the scan if the alarms are unchanged, nothing
+// is due, and the wall clock has not been set.
+func (m *Manager) review(alarms []*api.Alarm, kinds *Kinds, monotonic, now time.Time) map[string]aged {
+	idle := monotonic.Before(m.due) && (m.due.Sub(monotonic)-m.dueWall.Sub(now)).Abs() < skew
+	if len(alarms) == 0 && len(m.ages) == 0 || same(alarms, m.alarms) && kinds == m.reviewedKinds && idle {
 		return nil
 	}
-	m.ages.forget(alarms)
+	m.ages.prune(alarms)
 	due, wait := map[string]aged{}, time.Hour
 	for _, a := range alarms {
-		age := m.ages.of(a, steady, now)
-		left := min(lasts(a, kinds.Of(a.Kind, a.Entity))-age, shelvedFor(a, now))
+		age := m.ages.of(a, monotonic, now)
+		left := min(transitionAge(a, kinds.Of(a.Kind, a.Entity))-age, shelvedFor(a, now))
 		if isFuture(a, now) {
 			left = 0
 		}
@@ -303,9 +305,9 @@ func (m *Manager) review(alarms []*api.Alarm, kinds *Kinds, steady, now time.Tim
 		}
 		wait = min(wait, left)
 	}
-	m.alarms, m.judged, m.due, m.dueWall = alarms, kinds, steady.Add(wait), now.Add(wait)
+	m.alarms, m.reviewedKinds, m.due, m.dueWall = alarms, kinds, monotonic.Add(wait), now.Add(wait)
 	return due
 }
 
-// same reports whether nothing has changed between two calls of [store.Table.Scan].
+// same reports whether two results of [store.Table.Scan] are the same cached slice, and so unchanged.
 func same(a, b []*api.Alarm) bool { return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0] }

@@ -35,7 +35,7 @@ func newRig(t *testing.T) *rig {
 }
 
 func (r *rig) restart() {
-	r.manager = New(Config{Store: r.store, Steady: func() time.Time { return r.steady }})
+	r.manager = New(Config{Store: r.store, Monotonic: func() time.Time { return r.steady }})
 }
 
 func (r *rig) update(f func(tx *store.Tx)) {
@@ -230,7 +230,7 @@ func TestBudget(t *testing.T) {
 			t.Fatalf("%d alarms and %d events, want one of each", len(alarm), len(event))
 		}
 		const quarter = 512 << 20 / 4
-		if all := 20_000*size(alarm[0]) + mostEvents*size(event[0]); all > quarter {
+		if all := 20_000*size(alarm[0]) + maxEvents*size(event[0]); all > quarter {
 			t.Errorf("they take %d bytes, at most %d: an alarm %d, an event %d",
 				all, quarter, size(alarm[0]), size(event[0]))
 		}

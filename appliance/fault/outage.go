@@ -7,15 +7,15 @@ import (
 	"roost/appliance/api"
 )
 
-// outage completes the condition of an offline host with the services that are down with it.
+// outage adds the affected services to the condition of an offline host.
 func outage(c *api.Condition, h *api.Host) {
-	c.Since = silentSince(h)
+	c.Since = offlineSince(h)
 	var down []string
 	for _, component := range h.Components {
 		down = append(down, serviceOf(component, h.HoldsComponents()))
 	}
 	if len(down) > 0 {
-		c.Text += "; down with it: " + strings.Join(down, ", ")
+		c.Text += "; also down: " + strings.Join(down, ", ")
 	}
 	if h.Personality.RunsControlPlane() {
 		c.Text += "; the site has one controller fewer"
@@ -23,9 +23,10 @@ func outage(c *api.Condition, h *api.Host) {
 	c.Redundant = len(down) == 0 && (h.Personality == "controller" || h.Personality == "witness")
 }
 
-// silentSince returns when an offline host fell silent. LastSeen is stored every 30 s, so a failover loses the last
-// reports; the time in the host's reason, that of the failover, is then closer. After a long outage it is not.
-func silentSince(h *api.Host) time.Time {
+// offlineSince returns when a host went offline. LastSeen is stored only every 30 s, so a failover loses the last
+// heartbeats. The time of the failover, which is in the host's reason, is then more accurate, except after a long
+// outage.
+func offlineSince(h *api.Host) time.Time {
 	since, err := time.Parse(time.RFC3339, strings.TrimPrefix(h.Reason, api.NoReportSince))
 	if err == nil && since.After(h.LastSeen) && since.Sub(h.LastSeen) <= time.Minute {
 		return since
@@ -33,7 +34,8 @@ func silentSince(h *api.Host) time.Time {
 	return h.LastSeen
 }
 
-// serviceOf names what is lost with a component of a host; central: the host runs the control planes.
+// serviceOf describes the service that is lost with a host's component. central is true if the host runs the
+// components' control planes.
 func serviceOf(c api.Component, central bool) string {
 	switch {
 	case c.Name == "kubernetes" && central:
@@ -52,9 +54,9 @@ func serviceOf(c api.Component, central bool) string {
 	return c.Name
 }
 
-// waitsFor returns the host whose control planes are why h fails its gates, if an alarm on that host reports it. One
-// that was switched off on purpose has no alarm.
-func (f *findings) waitsFor(h *api.Host) *api.Host {
+// waitsFor returns the control plane host that causes h to fail its health gates, provided that an alarm on that host
+// reports the problem. A host that was powered off on purpose has no alarm.
+func (f *collector) waitsFor(h *api.Host) *api.Host {
 	other := h.WaitsFor(h.Findings, f.facts.Hosts)
 	if other == nil || other.Availability == api.Offline && isOffOnPurpose(other) {
 		return nil
@@ -62,8 +64,8 @@ func (f *findings) waitsFor(h *api.Host) *api.Host {
 	return other
 }
 
-// failsWithAnother reports whether a component failed only after the host of its control plane went offline.
-func (f *findings) failsWithAnother(h *api.Host, c api.Component) bool {
+// failsWithControlPlane reports whether a component failed only after its control plane host went offline.
+func (f *collector) failsWithControlPlane(h *api.Host, c api.Component) bool {
 	other := f.waitsFor(h)
 	return other != nil && other.Availability == api.Offline && c.Since.After(other.LastSeen)
 }

@@ -28,7 +28,7 @@ func TestOfflineHostNamesWhatIsDown(t *testing.T) {
 	r.after(time.Hour)
 	got := r.list(false)
 	if len(got) != 1 || got[0].Severity != api.Critical || !got[0].Service ||
-		!strings.Contains(got[0].Text, "down with it: the Kubernetes API and ingress, all Ceph storage") ||
+		!strings.Contains(got[0].Text, "also down: the Kubernetes API and ingress, all Ceph storage") ||
 		!slices.Equal(got[0].Consequences, []string{"ceph-silent"}) {
 		t.Fatalf("%d alarms, the first is %+v", len(got), got[0])
 	}
@@ -77,7 +77,7 @@ func TestConfigurationErrorIsInTheAlarm(t *testing.T) {
 			ConfigStatus: api.ConfigStatus{Config: 6, ConfigError: "it cut this host off"},
 			HostStatus:   api.HostStatus{Reason: "locked by ann"},
 		},
-		"; its status: it is invalid": {
+		"; host status: it is invalid": {
 			ConfigStatus: api.ConfigStatus{Config: 6},
 			HostStatus:   api.HostStatus{Reason: "it is invalid"},
 		}, // an earlier release

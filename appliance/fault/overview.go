@@ -7,13 +7,14 @@ import (
 	"roost/appliance/store"
 )
 
-// Outline returns all alarms with what it takes to count and sort them, and a function that adds names and texts to
-// the few that an overview shows. The alarms are shared. Most need no copy, which would take longer than the page.
+// Outline returns all alarms with the fields needed to count and sort them, and a function that fills in the names and
+// texts of the few that an overview shows. The alarms are shared and must not be modified: copying them all would take
+// longer than rendering the page.
 func Outline(tx *store.Tx) (alarms []*api.Alarm, complete func(*api.Overview)) {
 	all := read(tx)
 	alarms = make([]*api.Alarm, len(all.alarms))
 	for i, a := range all.alarms {
-		if alarms[i] = a; a.Cause != all.causes.of(a) || a.Service != disturbs(a, kindOf(a.Kind)) {
+		if alarms[i] = a; a.Cause != all.causes.of(a) || a.Service != affectsService(a, kindOf(a.Kind)) {
 			alarms[i] = all.show(a)
 		}
 	}
@@ -30,13 +31,13 @@ func Outline(tx *store.Tx) (alarms []*api.Alarm, complete func(*api.Overview)) {
 	}
 }
 
-// Reasons returns, by host id, the problem of the most severe alarm of each host that has a major or critical one.
-// Alarms that are shelved, or whose fault is gone, do not count.
+// Reasons returns, by host ID, the text of each host's most severe alarm, if it is major or critical. It ignores
+// alarms that are shelved or whose condition is gone.
 func Reasons(tx *store.Tx) map[string]string {
 	worst := map[string]*api.Alarm{}
 	for _, a := range store.Alarms().Scan(tx) {
 		id := hostOf(a.Entity)
-		counts := a.State == api.Standing && a.Quiet.IsZero() && a.Shelved == nil && id != nowhere
+		counts := a.State == api.Standing && a.Quiet.IsZero() && a.Shelved == nil && id != noHost
 		if rank := a.Severity.Rank(); counts && rank >= api.Major.Rank() &&
 			(worst[id] == nil || rank > worst[id].Severity.Rank()) {
 			worst[id] = a

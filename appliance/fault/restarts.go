@@ -8,19 +8,20 @@ import (
 )
 
 const (
-	manyBoots = 3 // within bootsTime
-	bootsTime = time.Hour
+	restartThreshold = 3 // unplanned restarts within restartWindow
+	restartWindow    = time.Hour
 )
 
-// restarts finds a host that restarts again and again although nobody asks for it.
-func (f *findings) restarts(h *api.Host) {
+// restarts reports a host with repeated unplanned restarts.
+func (f *collector) restarts(h *api.Host) {
 	n := len(h.Boots)
-	if n < manyBoots {
+	if n < restartThreshold {
 		return
 	}
-	if age := f.facts.Time.Sub(h.Boots[n-manyBoots]); age > bootsTime || age < -skew { // the clock was set back
+	// the clock was set back
+	if age := f.facts.Time.Sub(h.Boots[n-restartThreshold]); age > restartWindow || age < -skew {
 		return
 	}
-	f.add(fromRecords, "host-restarts", "host/"+h.ID, names{"HOST": h.Name},
-		fmt.Sprintf("%s: it restarted %d times within an hour, and nobody asked for it", h.Name, manyBoots))
+	f.add(fromRecords, "host-restarts", "host/"+h.ID, placeholders{"HOST": h.Name},
+		fmt.Sprintf("%s: restarted unexpectedly %d times within an hour", h.Name, restartThreshold))
 }

@@ -90,7 +90,7 @@ func TestReceivers(t *testing.T) {
 	}
 	l.expects(false, `cannot find receiver "nobody"`, "", command.Receiver(), "test", "nobody")
 	hook.Close()
-	fails := "cannot deliver a message to receiver on-call at " + hook.URL
+	fails := "cannot deliver a notification to receiver on-call at " + hook.URL
 	l.expects(false, fails, "hunter", command.Receiver(), "test", "on-call")
 	l.expects(true, "on-call", "", command.Receiver(), "remove", "on-call")
 	l.expects(true, "No alarm receivers are configured", "on-call", command.Receiver(), "list")

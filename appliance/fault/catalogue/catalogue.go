@@ -14,7 +14,7 @@ import (
 //go:embed kinds/*.yaml
 var files embed.FS
 
-// source returns the files of all areas as one document, in the order of their names.
+// source concatenates the files of all areas, sorted by name, into one document.
 func source() []byte {
 	var text []byte
 	areas, _ := files.ReadDir("kinds") // embedded files are always readable
@@ -28,12 +28,12 @@ func source() []byte {
 var embedded = sync.OnceValue(func() []Kind {
 	kinds, err := Parse(source())
 	if err != nil {
-		panic(err) // the tests have read these files
+		panic(err) // the tests parse these files
 	}
 	return kinds
 })
 
-// All returns every kind, area by area. What the kinds point to is shared: do not change it.
+// All returns every kind, ordered by area. Pointers and slices in the kinds are shared and must not be modified.
 func All() []Kind { return slices.Clone(embedded()) }
 
 var byID = sync.OnceValue(func() map[string]Kind {
@@ -44,13 +44,13 @@ var byID = sync.OnceValue(func() map[string]Kind {
 	return kinds
 })
 
-// Get returns the kind with an id.
+// Get returns the kind with the given ID.
 func Get(id string) (Kind, bool) {
 	k, known := byID()[id]
 	return k, known
 }
 
-const quiet = Duration(60e9) // unless a kind says otherwise
+const defaultQuiet = Duration(60e9) // default clear delay
 
 // Parse reads and validates a catalogue.
 func Parse(text []byte) ([]Kind, error) {
@@ -68,7 +68,7 @@ func Parse(text []byte) ([]Kind, error) {
 		for _, k := range area.Kinds {
 			k.Area = area.Area
 			if k.Quiet == 0 {
-				k.Quiet = quiet
+				k.Quiet = defaultQuiet
 			}
 			kinds = append(kinds, k)
 		}
@@ -80,18 +80,18 @@ func Parse(text []byte) ([]Kind, error) {
 	return kinds, nil
 }
 
-// relate adds to each kind the causes that cover it, and its consequences.
+// relate adds the covering kinds to each kind's causes, and derives its consequences.
 func relate(kinds []Kind) {
-	written := map[string][]string{}
+	explicit := map[string][]string{}
 	for _, k := range kinds {
-		written[k.ID] = k.Causes
+		explicit[k.ID] = k.Causes
 	}
 	for i := range kinds {
 		k := &kinds[i]
 		k.ownCauses, k.Causes = k.Causes, slices.Clone(k.Causes)
 		for _, cause := range kinds {
-			// What is written wins: an expired certificate takes a host offline, not the other way round.
-			if cause.covers(k) && !slices.Contains(k.Causes, cause.ID) && !follows(written, cause.ID, k.ID) {
+			// An explicit cause wins: an expired certificate takes a host offline, not the reverse.
+			if cause.covers(k) && !slices.Contains(k.Causes, cause.ID) && !causedBy(explicit, cause.ID, k.ID) {
 				k.Causes = append(k.Causes, cause.ID)
 			}
 		}
@@ -112,18 +112,18 @@ func relate(kinds []Kind) {
 	}
 }
 
-// covers reports whether a kind causes other without being named by it.
+// covers reports whether k is an implicit cause of other.
 func (k Kind) covers(other *Kind) bool { return !other.Independent && k.encloses(other) }
 
-// encloses reports whether a covering kind is about the entity of other, or that is a part of it. Of two kinds that
-// cover the same entity, neither encloses the other.
+// encloses reports whether k is a covering kind whose entity equals or contains that of other. Two covering kinds with
+// the same entity do not enclose each other.
 func (k Kind) encloses(other *Kind) bool {
 	same := k.Entity == other.Entity && !other.Covers
 	return k.Covers && k.ID != other.ID && (same || strings.HasPrefix(other.Entity, k.Entity+"/"))
 }
 
-// follows reports whether a kind follows from another, directly or not.
-func follows(causes map[string][]string, id, from string) bool {
+// causedBy reports whether kind id is a direct or indirect consequence of kind from.
+func causedBy(causes map[string][]string, id, from string) bool {
 	seen := map[string]bool{}
 	open := []string{id}
 	for len(open) > 0 {

@@ -83,7 +83,7 @@ func TestCauses(t *testing.T) {
 func TestValidate(t *testing.T) {
 	for name, test := range map[string]struct{ old, with, want string }{
 		"an id twice": {
-			"id: disk-missing", "id: disk-failing", "alarm disk-failing: there are two of this id",
+			"id: disk-missing", "id: disk-failing", "alarm disk-failing: duplicate id",
 		},
 		"a number as id":    {"id: disk-missing", "id: 100.110", "want an id of words"},
 		"an unknown field":  {"covers:", "cover:", "field cover not found"},
@@ -190,13 +190,14 @@ func TestJudge(t *testing.T) {
 
 func TestLevels(t *testing.T) {
 	full, _ := Get("ceph-full")
-	if full.Disturbs(Major) || !full.Disturbs(Critical) || full.HoldsAt(Major) != "" ||
+	if full.AffectsService(Major) || !full.AffectsService(Critical) || full.HoldsAt(Major) != "" ||
 		full.HoldsAt(Critical) != HoldAll {
 		t.Error("full storage stops service and updates at another severity than critical")
 	}
 	worn, _ := Get("disk-worn")
 	single, _ := Get("administrator-single")
-	if worn.Disturbs(Minor) || worn.HoldsAt(Minor) != "" || worn.Always() || !full.Always() || !single.Always() {
+	if worn.AffectsService(Minor) || worn.HoldsAt(Minor) != "" ||
+		worn.Mandatory() || !full.Mandatory() || !single.Mandatory() {
 		t.Error("a worn disk counts like full storage")
 	}
 }

@@ -1,15 +1,15 @@
-// Package catalogue holds every kind of alarm that a site can raise: what it means, what to do, when it counts, and
-// what it keeps from updates. The texts are in kinds, one file for each area; the console, the manual and roost alarm
-// explain are generated from them. The fields are those of [Kind]; quiet is 1m where it is left out.
+// Package catalogue defines every kind of alarm: its meaning, its remedy, its thresholds and delays, and its effect on
+// updates. The definitions are in the directory kinds, one file for each area, with the fields of [Kind]; quiet
+// defaults to 1m. The console, the reference manual and roost alarm explain are generated from them.
 //
-// Texts are read at night, by somebody who did not build this. Write short sentences, and commands that exist. The
-// first step must make sense alone: messages show only that one.
+// Write for an on-call operator who did not build the site: use short sentences and commands that exist. The first
+// step of a remedy must make sense alone, because notifications show only that step.
 //
-// Block as few updates as possible, because a release may be the fix. Use holds: all only where another restart could
-// take the last copy of something, and holds: host where the host could not install a release, or not start again.
+// Block as few updates as possible, because a release may be the fix. Use holds: all only if another restart could
+// remove the last replica of something, and holds: host only if the host could not install a release or boot again.
 //
-// A kind is never renamed, because stored alarms and the receivers of messages refer to it by its id.
+// Never rename a kind: stored alarms and receivers refer to its ID.
 //
-// Causes point one way: a kind names what it can follow from, and its consequences are derived. A list of consequences
-// beside the list of causes would contradict it sooner or later.
+// A kind lists only its causes, and its consequences are derived. Two hand-written lists would eventually contradict
+// each other.
 package catalogue

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// access is the command that gets access to a component for its own program.
+// access maps each component's client to the command that provides its credentials.
 var access = map[string]string{
 	"ceph":      "roost ceph access",
 	"kubectl":   "roost kubernetes kubeconfig",
 	"openstack": "roost openstack credentials",
 }
 
-// Access returns the verb that gets access for the programs in the remedy. It is empty if none is needed.
+// Access returns the command that provides credentials for the clients in the remedy, or "" if none is needed.
 func (k Kind) Access() string {
 	for _, step := range k.Remedy {
 		program, _, _ := strings.Cut(step.Run, " ")
@@ -25,7 +25,7 @@ func (k Kind) Access() string {
 	return ""
 }
 
-// Explain returns all about a kind as text for a terminal of 80 columns.
+// Explain returns the full description of a kind, formatted for 80 columns.
 func (k Kind) Explain() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s (%s)\n\n%s\nWhat to do:\n", k.Title, k.ID, wrap(k.Means+" "+k.Effect, 0))
@@ -47,62 +47,42 @@ func (k Kind) Explain() string {
 	return b.String()
 }
 
-// Markdown returns a page about all kinds, area by area.
-func Markdown(kinds []Kind) string {
-	var b strings.Builder
-	b.WriteString("# Alarms\n\nWhat each alarm means, and what to do. `roost alarm explain ALARM` shows the same.\n")
-	area := ""
-	for _, k := range kinds {
-		if k.Area != area {
-			area = k.Area
-			fmt.Fprintf(&b, "\n## %s\n", area)
-		}
-		fmt.Fprintf(&b, "\n### %s\n\n`%s`\n\n%s %s\n\n", k.Title, k.ID, k.Means, k.Effect)
-		for i, step := range k.Remedy {
-			fmt.Fprintf(&b, "%d. %s\n", i+1, step.Do)
-			if step.Run != "" {
-				fmt.Fprintf(&b, "\n       %s\n", step.Run)
-			}
-		}
-		if command := k.Access(); command != "" {
-			fmt.Fprintf(&b, "\nFor credentials, see `%s --help`.\n", command)
-		}
-		b.WriteString("\n")
-		for _, fact := range k.facts() {
-			fmt.Fprintf(&b, "- %s: %s\n", fact.name, fact.text)
-		}
-	}
-	return b.String()
-}
+// Labels of the facts that list related kinds.
+const (
+	causedByLabel   = "Can be due to"
+	causesLabel     = "Can cause"
+	neverHidesLabel = "Never hides"
+)
 
+// fact is one labeled property of a kind.
 type fact struct{ name, text string }
 
 func (k Kind) facts() []fact {
 	facts := []fact{{"About", entities[k.Entity]}, {"Severity", k.Levels()}, {"Raised", "at once"}}
 	if k.After > 0 {
-		facts[2].text = "after " + k.After.words()
+		facts[2].text = "after " + k.After.describe()
 	}
-	ends := fact{"Ends", "when the fault has been gone for " + k.Quiet.words()}
+	ends := fact{"Clears", "when the condition has been absent for " + k.Quiet.describe()}
 	if k.Ends != "" {
 		ends.text = "when " + k.Ends
 	}
 	if k.Manual {
 		ends.text = "when you clear it"
 	}
-	facts = append(facts, ends, fact{"Users notice", from("yes", "no", k.Service, k.Severity)})
+	facts = append(facts, ends, fact{"Affects users", from("yes", "no", k.Service, k.Severity)})
 	facts = append(facts, fact{"Updates", k.Updates()})
 	if len(k.ownCauses) > 0 {
-		facts = append(facts, fact{"Can be due to", strings.Join(k.ownCauses, ", ")})
+		facts = append(facts, fact{causedByLabel, strings.Join(k.ownCauses, ", ")})
 	}
 	var causes []string
 	if k.Covers {
 		causes = []string{"all other alarms about the same " + k.Entity[strings.LastIndex(k.Entity, "/")+1:]}
 	}
 	if causes = append(causes, k.otherConsequences...); len(causes) > 0 {
-		facts = append(facts, fact{"Can cause", strings.Join(causes, ", ")})
+		facts = append(facts, fact{causesLabel, strings.Join(causes, ", ")})
 	}
 	if len(k.uncovered) > 0 {
-		facts = append(facts, fact{"Never hides", strings.Join(k.uncovered, ", ")})
+		facts = append(facts, fact{neverHidesLabel, strings.Join(k.uncovered, ", ")})
 	}
 	if k.Off != "" {
 		facts = append(facts, fact{"Switched off", k.Off})
@@ -113,7 +93,8 @@ func (k Kind) facts() []fact {
 	return facts
 }
 
-// from returns yes, with the severity from which on it is so, unless that is the first one.
+// from returns no if since is empty. Otherwise it returns yes, qualified by since unless the initial severity already
+// reaches it.
 func from(yes, no string, since, first Severity) string {
 	switch {
 	case since == "":
@@ -124,7 +105,7 @@ func from(yes, no string, since, first Severity) string {
 	return fmt.Sprintf("%s, once it is %s", yes, since)
 }
 
-// Updates says what an alarm keeps from updates.
+// Updates describes how the alarm affects updates.
 func (k Kind) Updates() string {
 	since := k.HoldsFrom
 	if since == "" {
@@ -140,19 +121,19 @@ func (k Kind) Updates() string {
 	case HoldHost:
 		return from("this host is not updated", "", since, first)
 	case HoldAll:
-		return from("no further "+amongs[k.Among]+" is updated", "", since, first)
+		return from("no further "+holdGroups[k.Among]+" is updated", "", since, first)
 	}
 	return "not affected"
 }
 
-// Levels says which severities an alarm can have, and when.
+// Levels describes the severities of the alarm and when each applies.
 func (k Kind) Levels() string {
 	if k.Severity == "" {
 		return "as reported"
 	}
 	text := string(k.Severity)
 	if k.Limit != nil {
-		text += " (" + k.Limit.words(k.Limit.Value) + " " + k.Limit.Unit + ")"
+		text += " (" + k.Limit.describe(k.Limit.Value) + " " + k.Limit.Unit + ")"
 	}
 	if k.Worse == nil {
 		return text
@@ -160,21 +141,21 @@ func (k Kind) Levels() string {
 	reason := "if " + k.Worse.When
 	switch {
 	case k.Worse.Limit != 0:
-		reason = k.Limit.words(k.Worse.Limit)
+		reason = k.Limit.describe(k.Worse.Limit)
 	case k.Worse.After > 0:
-		reason = "after " + k.Worse.After.words()
+		reason = "after " + k.Worse.After.describe()
 	}
 	return fmt.Sprintf("%s, %s (%s)", text, k.Worse.Severity, reason)
 }
 
-func (l *Limit) words(value float64) string {
+func (l *Limit) describe(value float64) string {
 	if l.Below {
 		return fmt.Sprintf("at most %g", value)
 	}
 	return fmt.Sprintf("at least %g", value)
 }
 
-func (d Duration) words() string {
+func (d Duration) describe() string {
 	for _, unit := range []struct {
 		length time.Duration
 		name   string
@@ -189,7 +170,7 @@ func (d Duration) words() string {
 	return d.String()
 }
 
-// wrap breaks a text into lines of up to 80 columns, and indents all but the first.
+// wrap wraps a text at 80 columns and indents all lines but the first.
 func wrap(text string, indent int) string {
 	margin := strings.Repeat(" ", indent)
 	printer := comment.Printer{TextPrefix: margin, TextWidth: 80 - indent}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Severity says when a person must act. It is empty where nothing is wrong, or where the source of an alarm decides.
+// Severity is the urgency of an alarm. It is empty if there is no condition, or if the alarm's source sets it.
 type Severity string
 
 // Severities, from the lowest to the highest.
@@ -14,20 +14,20 @@ const (
 	Warning  Severity = "warning"  // at the next visit
 	Minor    Severity = "minor"    // this week
 	Major    Severity = "major"    // today
-	Critical Severity = "critical" // now, also at night
+	Critical Severity = "critical" // immediately, even at night
 )
 
 var severities = []Severity{"", Warning, Minor, Major, Critical}
 
-// AtLeast reports whether a severity is other or higher.
+// AtLeast reports whether s is at least as severe as other.
 func (s Severity) AtLeast(other Severity) bool {
 	return slices.Index(severities, s) >= slices.Index(severities, other)
 }
 
-// Hold says what an alarm keeps from updates.
+// Hold is the scope of updates that an alarm blocks.
 type Hold string
 
-// Holds, from the weakest to the strongest. An empty one keeps nothing back.
+// Holds, from the weakest to the strongest. The empty Hold blocks nothing.
 const (
 	HoldLast Hold = "last" // the host is updated last, and alone
 	HoldHost Hold = "host" // the host is not updated
@@ -65,86 +65,91 @@ type Kind struct {
 	ID     string `json:"id" yaml:"id"`
 	Area   string `json:"area" yaml:"-"`
 	Title  string `json:"title" yaml:"title"`
-	Entity string `json:"entity" yaml:"entity"` // what an alarm is about: host/disk is a disk of a host
+	Entity string `json:"entity" yaml:"entity"` // type of the affected entity; host/disk is a disk of a host
 
-	// Severity is the lowest that an alarm has. It is empty if the source of each alarm decides.
+	// Severity is the initial severity. It is empty if the source of each alarm sets it.
 	Severity Severity `json:"severity,omitempty" yaml:"severity"`
-	Worse    *Worse   `json:"worse,omitempty" yaml:"worse"` // nil: it does not become worse
-	Limit    *Limit   `json:"limit,omitempty" yaml:"limit"` // nil: nothing is measured
+	Worse    *Worse   `json:"worse,omitempty" yaml:"worse"` // escalation; nil if there is none
+	Limit    *Limit   `json:"limit,omitempty" yaml:"limit"` // threshold; nil if no value is measured
 
 	Means  string `json:"means" yaml:"means"`
 	Effect string `json:"effect" yaml:"effect"`
-	Remedy []Step `json:"remedy" yaml:"remedy"` // the first step can stand alone, in messages and tables
+	Remedy []Step `json:"remedy" yaml:"remedy"` // notifications and tables show only the first step
 
-	// After is how long the fault lasts before it is an alarm, and Quiet how long it is gone before the alarm has
-	// ended.
+	// After is the raise delay: how long the condition must last before the alarm is active. Quiet is the clear delay:
+	// how long it must be absent before the alarm clears.
 	After Duration `json:"after,omitempty" yaml:"after"`
 	Quiet Duration `json:"quiet" yaml:"quiet"`
-	Ends  string   `json:"ends,omitempty" yaml:"ends"` // when, where that is not plain; a clause: the disk is replaced
+	// Ends states when the alarm clears, if that is not obvious. It is a clause, such as "the disk is replaced".
+	Ends string `json:"ends,omitempty" yaml:"ends"`
 
-	Service   Severity `json:"service,omitempty" yaml:"service"` // from which on users notice it; empty: they do not
+	// Service is the severity from which the alarm affects users. It is empty if it never does.
+	Service   Severity `json:"service,omitempty" yaml:"service"`
 	Holds     Hold     `json:"holds,omitempty" yaml:"holds"`
-	HoldsFrom Severity `json:"holdsFrom,omitempty" yaml:"holdsFrom"` // empty: it always does
-	// Among narrows down which hosts HoldAll holds back: Controllers, or those that run the component of this name.
+	HoldsFrom Severity `json:"holdsFrom,omitempty" yaml:"holdsFrom"` // minimum severity for Holds; empty means any
+	// Among limits HoldAll to Controllers, or to the hosts that run the named component.
 	Among string `json:"among,omitempty" yaml:"among"`
 
-	// Causes are the kinds that an alarm can follow from. It follows from an alarm of these if both are about the same
-	// host, disk and so on, as far as both name one. If it is more severe than its cause, people must hear of both.
+	// Causes lists the kinds that can cause this one. An alarm of such a kind suppresses it if both refer to the same
+	// host, disk and so on, wherever both name one. A cause never suppresses a more severe alarm.
 	Causes       []string `json:"causes,omitempty" yaml:"causes"`
 	Consequences []string `json:"consequences,omitempty" yaml:"-"`
-	Covers       bool     `json:"covers,omitempty" yaml:"covers"` // it causes all alarms about its entity and its parts
-	// Independent exempts a kind from Covers: it can be why its host is offline, or its meaning is unknown to Roost.
+	// Covers makes the kind a cause of all alarms on its entity and the entity's parts.
+	Covers bool `json:"covers,omitempty" yaml:"covers"`
+	// Independent exempts a kind from Covers, because it can be the reason for an offline host, or is user-defined.
 	Independent bool `json:"independent,omitempty" yaml:"independent"`
-	// Central marks a fault of a component's control plane. No alarm of a host that does not run it is a cause.
+	// Central marks a fault of a component's control plane. Only alarms of the host that runs it can be causes.
 	Central bool `json:"central,omitempty" yaml:"central"`
 
-	Off string `json:"off,omitempty" yaml:"-"` // why the site or the host does not want to hear of it; empty: it does
+	// the reason for which the site or host disabled the kind; empty if enabled
+	Off string `json:"off,omitempty" yaml:"-"`
 
-	Manual  bool `json:"manual,omitempty" yaml:"manual"`   // only a person ends it, because it tells of one past event
-	Planned bool `json:"planned,omitempty" yaml:"planned"` // nothing raises it yet
+	Manual  bool `json:"manual,omitempty" yaml:"manual"`   // it reports a past event, so only an operator clears it
+	Planned bool `json:"planned,omitempty" yaml:"planned"` // no source raises it yet
 
-	// What people read leaves out that a host which is offline causes every other alarm about it.
+	// For display. These omit the implicit causes, such as an offline host causing every other alarm on that host.
 	ownCauses, otherConsequences, uncovered []string
 }
 
-// Worse is when an alarm gets a higher severity. Exactly one of Limit, After and When is set.
+// Worse defines when an alarm escalates to a higher severity. Exactly one of Limit, After and When is set.
 type Worse struct {
 	Severity Severity `json:"severity" yaml:"severity"`
-	Limit    float64  `json:"limit,omitempty" yaml:"limit"` // of the measured value
+	Limit    float64  `json:"limit,omitempty" yaml:"limit"` // second threshold of the measured value
 	After    Duration `json:"after,omitempty" yaml:"after"` // since the alarm was raised
-	When     string   `json:"when,omitempty" yaml:"when"`   // a clause: no other host can do its work
+	When     string   `json:"when,omitempty" yaml:"when"`   // a clause, such as "no other host can do its work"
 }
 
-// Limit is the measured value from which a kind is raised.
+// Limit is the threshold of the measured value at which an alarm is raised.
 type Limit struct {
 	Value  float64 `json:"value" yaml:"value"`
-	Margin float64 `json:"margin,omitempty" yaml:"margin"` // by which the value must return over the limit
-	Below  bool    `json:"below,omitempty" yaml:"below"`   // low values are bad, not high ones
-	Unit   string  `json:"unit" yaml:"unit"`               // what is measured: % used
+	Margin float64 `json:"margin,omitempty" yaml:"margin"` // hysteresis: how far the value must recover
+	Below  bool    `json:"below,omitempty" yaml:"below"`   // low values are bad instead of high ones
+	Unit   string  `json:"unit" yaml:"unit"`               // such as "% used"
 }
 
-// Step is one thing to do.
+// Step is one step of a remedy.
 type Step struct {
 	Do  string `json:"do" yaml:"do"`
-	Run string `json:"run,omitempty" yaml:"run"` // the command for it; words in capitals are placeholders
+	Run string `json:"run,omitempty" yaml:"run"` // optional command; upper-case words are placeholders
 }
 
-// Judge returns the severity for a measured value; have is that of the value before, so that a value close to a limit
-// does not raise and clear an alarm in turn. Of a kind without a Limit, it returns have.
-func (k Kind) Judge(value float64, have Severity) Severity {
+// Evaluate returns the severity for a measured value. previous is the last severity, which provides hysteresis at the
+// thresholds. For a kind without a Limit, it returns previous.
+func (k Kind) Judge(value float64, previous Severity) Severity {
 	if k.Limit == nil {
-		return have
+		return previous
 	}
-	if k.Worse != nil && k.Worse.Limit != 0 && k.Limit.passed(k.Worse.Limit, value, have.AtLeast(k.Worse.Severity)) {
+	if k.Worse != nil && k.Worse.Limit != 0 &&
+		k.Limit.crossed(k.Worse.Limit, value, previous.AtLeast(k.Worse.Severity)) {
 		return k.Worse.Severity
 	}
-	if k.Limit.passed(k.Limit.Value, value, have != "") {
+	if k.Limit.crossed(k.Limit.Value, value, previous != "") {
 		return k.Severity
 	}
 	return ""
 }
 
-func (l *Limit) passed(limit, value float64, already bool) bool {
+func (l *Limit) crossed(limit, value float64, already bool) bool {
 	margin := 0.0
 	if already {
 		margin = l.Margin
@@ -155,10 +160,10 @@ func (l *Limit) passed(limit, value float64, already bool) bool {
 	return value >= limit-margin
 }
 
-// Disturbs reports whether users notice an alarm of this severity.
-func (k Kind) Disturbs(s Severity) bool { return k.Service != "" && s.AtLeast(k.Service) }
+// AffectsService reports whether an alarm of this severity affects users.
+func (k Kind) AffectsService(s Severity) bool { return k.Service != "" && s.AtLeast(k.Service) }
 
-// HoldsAt returns what an alarm of this severity keeps from updates.
+// HoldsAt returns the scope of updates that an alarm of this severity blocks.
 func (k Kind) HoldsAt(s Severity) Hold {
 	if !s.AtLeast(k.HoldsFrom) {
 		return ""
@@ -166,15 +171,15 @@ func (k Kind) HoldsAt(s Severity) Hold {
 	return k.Holds
 }
 
-// Always reports whether the kind cannot be switched off: whatever can become critical, and everything about security.
-func (k Kind) Always() bool {
+// Mandatory reports whether the kind cannot be disabled, because it can be critical or concerns security.
+func (k Kind) Mandatory() bool {
 	return k.Severity == Critical || k.Worse != nil && k.Worse.Severity == Critical || k.Area == security
 }
 
 const security = "Security"
 
-// Fill returns the command with placeholders replaced: HOST by values["HOST"]. A value that a shell would not take as
-// one plain word is left out, because names can come from outside.
+// Fill returns the command with each placeholder replaced by its entry in values. Values can come from outside, so one
+// that is not a single plain shell word is not substituted.
 func (s Step) Fill(values map[string]string) string {
 	words := strings.Fields(s.Run)
 	for i, word := range words {
@@ -185,7 +190,7 @@ func (s Step) Fill(values map[string]string) string {
 	return strings.Join(words, " ")
 }
 
-// Advises reports whether a command is one of the kind's own, with its placeholders filled.
+// Advises reports whether command is one of the kind's commands with its placeholders filled.
 func (k Kind) Advises(command string) bool {
 	words := strings.Fields(command)
 	return slices.ContainsFunc(k.Remedy, func(s Step) bool {
@@ -196,7 +201,7 @@ func (k Kind) Advises(command string) bool {
 	})
 }
 
-// isPlain also refuses what a command would take as a flag.
+// isPlain reports whether value is a single shell word without metacharacters that cannot be mistaken for a flag.
 func isPlain(value string) bool {
 	const punctuation = "-._:/@+"
 	for i, r := range value {

@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// entities are what alarms are about.
+// entities describes each type of entity that an alarm can refer to.
 var entities = map[string]string{
 	"site":              "the site",
 	"site/service":      "a service that runs on several hosts",
-	"address":           "an address that somebody uses the site from",
+	"address":           "the address of an API client",
 	"host":              "a host",
 	"host/clock":        "a precision clock of a host",
 	"host/component":    "a component on a host",
@@ -23,7 +23,7 @@ var entities = map[string]string{
 	"host/link":         "a network interface of a host",
 	"host/module":       "a memory module of a host",
 	"host/peer":         "the connection between two hosts",
-	"host/program":      "whatever a program on a host names",
+	"host/program":      "a program on a host, or a subject that an operator chooses",
 	"host/release":      "a release on a host",
 	"host/sensor":       "a sensor of a host",
 	"host/service":      "a service on a host",
@@ -37,18 +37,18 @@ var entities = map[string]string{
 	"ceph":              "the Ceph cluster",
 	"kubernetes":        "the Kubernetes cluster",
 	"kubernetes/pod":    "a pod",
-	"kubernetes/volume": "a volume of Kubernetes",
+	"kubernetes/volume": "a Kubernetes volume",
 	"openstack":         "OpenStack",
 	"openstack/group":   "a group of virtual machines",
 	"openstack/machine": "a virtual machine",
-	"openstack/network": "a network of OpenStack",
-	"openstack/service": "a service of OpenStack",
+	"openstack/network": "an OpenStack network",
+	"openstack/service": "an OpenStack service",
 }
 
-// amongs are the hosts that an alarm can hold back together.
-var amongs = map[string]string{"": "host", "ceph": "host with Ceph", Controllers: "controller"}
+// holdGroups describes each value of Kind.Among.
+var holdGroups = map[string]string{"": "host", "ceph": "host with Ceph", Controllers: "controller"}
 
-// placeholders are the words in capitals that commands may hold.
+// placeholders is the set of upper-case words that commands may contain.
 var placeholders = map[string]bool{
 	"CERTIFICATE": true, "CLAIM": true, "DEPOT": true, "FILE": true, "GROUP": true, "HOST": true, "KEY": true,
 	"NAME":      true,
@@ -60,14 +60,14 @@ var (
 	placeholder = regexp.MustCompile(`[A-Z]{2,}`)
 )
 
-// Validate returns everything that is wrong with a catalogue. Whether the commands in it exist, only the program that
-// has them can tell.
+// Validate returns all errors in a catalogue. It does not check that the commands exist, which only the command-line
+// package can do.
 func Validate(kinds []Kind) error {
-	var wrong []error
+	var errs []error
 	ids, causes := map[string]bool{}, map[string][]string{}
 	for _, k := range kinds {
 		if ids[k.ID] {
-			wrong = append(wrong, fmt.Errorf("alarm %s: there are two of this id", k.ID))
+			errs = append(errs, fmt.Errorf("alarm %s: duplicate id", k.ID))
 		}
 		ids[k.ID], causes[k.ID] = true, k.Causes
 	}
@@ -78,19 +78,19 @@ func Validate(kinds []Kind) error {
 				problems = append(problems, fmt.Sprintf("its cause %s does not exist", cause))
 			}
 		}
-		if follows(causes, k.ID, k.ID) {
+		if causedBy(causes, k.ID, k.ID) {
 			problems = append(problems, "it is among its own causes")
 		}
 		for _, problem := range problems {
-			wrong = append(wrong, fmt.Errorf("alarm %s: %s", k.ID, problem))
+			errs = append(errs, fmt.Errorf("alarm %s: %s", k.ID, problem))
 		}
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }
 
 func (k Kind) checkNames() (problems []string) {
 	if !idPattern.MatchString(k.ID) {
-		problems = append(problems, "want an id of words in small letters with hyphens between them")
+		problems = append(problems, "want an id of lower-case words separated by hyphens")
 	}
 	if entities[k.Entity] == "" {
 		problems = append(problems, fmt.Sprintf("its entity %q is unknown", k.Entity))
@@ -120,7 +120,7 @@ func (k Kind) checkLevels() (problems []string) {
 	if !slices.Contains([]Hold{"", HoldLast, HoldHost, HoldAll}, k.Holds) || k.HoldsFrom != "" && k.Holds == "" {
 		problems = append(problems, fmt.Sprintf("it cannot hold back %q: want last, host or all", k.Holds))
 	}
-	if k.Among != "" && (k.Holds != HoldAll || amongs[k.Among] == "") {
+	if k.Among != "" && (k.Holds != HoldAll || holdGroups[k.Among] == "") {
 		problems = append(problems,
 			fmt.Sprintf("it cannot hold back hosts among %q: want all, and ceph or controllers", k.Among))
 	}
@@ -154,46 +154,46 @@ func (k Kind) checkLevels() (problems []string) {
 	return problems
 }
 
-// checkReach is for the catalogue. A site may give a kind a lower severity than that from which users would notice it.
+// checkReach applies only to the catalogue. An override may lower a severity below the one that affects users.
 func (k Kind) checkReach() (problems []string) {
 	highest := k.Severity
 	if k.Worse != nil {
 		highest = k.Worse.Severity
 	}
 	if k.Severity != "" && !(highest.AtLeast(k.Service) && highest.AtLeast(k.HoldsFrom)) {
-		problems = append(problems, "it never reaches the severity from which users notice it, or it holds back updates")
+		problems = append(problems, "it never reaches the severity given in service or holdsFrom")
 	}
 	return problems
 }
 
-// Words that a title and a sentence may have, so that a tired person can read them once.
+// Word limits that keep titles and sentences easy to read.
 const (
 	titleWords    = 7
 	sentenceWords = 20
 )
 
 func (k Kind) checkTexts() (problems []string) {
-	say := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
+	report := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
 	if n := len(strings.Fields(k.Title)); n == 0 || n > titleWords || strings.HasSuffix(k.Title, ".") {
-		say("want a title of up to %d words without a full stop, not %q", titleWords, k.Title)
+		report("want a title of up to %d words without a full stop, not %q", titleWords, k.Title)
 	}
 	texts := []string{k.Means, k.Effect}
 	if strings.HasSuffix(k.Ends, ".") || k.Worse != nil && strings.HasSuffix(k.Worse.When, ".") {
-		say("ends and when are clauses, without a full stop")
+		report("ends and when are clauses, without a full stop")
 	}
 	for _, step := range k.Remedy {
 		texts = append(texts, step.Do)
 		if strings.Contains(step.Do, ". ") {
-			say("a step is one sentence, not %q", step.Do)
+			report("a step is one sentence, not %q", step.Do)
 		}
 	}
 	for _, text := range texts {
 		if text == "" || !strings.HasSuffix(text, ".") || text != strings.Join(strings.Fields(text), " ") {
-			say("want sentences that end with a full stop, and single spaces, not %q", text)
+			report("want sentences that end with a full stop, and single spaces, not %q", text)
 		}
 		for sentence := range strings.SplitSeq(text, ". ") {
 			if n := len(strings.Fields(sentence)); n > sentenceWords {
-				say("a sentence has %d words, at most %d: %s", n, sentenceWords, sentence)
+				report("a sentence has %d words, at most %d: %s", n, sentenceWords, sentence)
 			}
 		}
 	}

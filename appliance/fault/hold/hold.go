@@ -1,11 +1,11 @@
-// Package hold says what alarms keep from updates and restarts, and why, in one sentence.
+// Package hold determines which alarms block updates and restarts, and explains each block in one sentence.
 //
-// The catalogue has for each kind how much it holds back. Three rules keep a site from being stuck with a release that
-// could mend it: an alarm holds a host back only while its condition is there; one that holds all hosts does so only
-// where another host depends on what this one has; and it never keeps the host that it is about from the release. So a
-// site with one host can be updated whatever is wrong, as long as that host can install a release at all.
+// The catalogue defines the scope that each kind blocks. Three rules ensure that a site can always get a release that
+// might fix it: an alarm blocks a host only while its condition is present; an alarm that blocks all hosts does so
+// only if another host depends on the one to be restarted; and such an alarm never blocks the host that it is about. A
+// single-host site can therefore always be updated, as long as the host can install a release at all.
 //
-// The managers of hosts and of updates both ask here, and so do commands that tell beforehand what an update will meet.
+// The host and software managers use this package, as do the commands that preview an update.
 package hold
 
 import (
@@ -17,30 +17,30 @@ import (
 	"roost/appliance/fault/catalogue"
 )
 
-// Holds is what the alarms of a site hold back at one moment. A nil one holds nothing back.
+// Holds is the set of blocking alarms of a site at one moment. A nil *Holds blocks nothing.
 type Holds struct {
 	list  []Hold
 	hosts []*api.Host
 }
 
-// Hold is one alarm, and what it holds back.
+// Hold is a blocking alarm and its scope.
 type Hold struct {
 	Alarm *api.Alarm
 	Scope catalogue.Hold
-	Where string // what the alarm is about, by the name of its host
+	Where string // the alarm's entity, with the host's name instead of its ID
 
 	among string
 }
 
-// Of returns the holds of a site with these alarms and hosts, but for alarms of the kinds in despite. An alarm counts
-// although somebody acknowledged or shelved it. One that holds all hosts counts from its first moment: the next host
-// must not restart in the minutes before a lost copy is an alarm.
+// Of returns the holds for a site's alarms and hosts, ignoring the kinds in despite. Acknowledged and shelved alarms
+// still count. An alarm that blocks all hosts counts while it is still pending, because the next host must not restart
+// during the raise delay of a lost replica.
 func Of(alarms []*api.Alarm, hosts []*api.Host, despite []string) *Holds {
 	out := &Holds{hosts: hosts}
 	for _, a := range alarms {
 		kind, known := catalogue.Get(a.Kind)
 		gone := a.State == api.Ended || !a.Quiet.IsZero()
-		aboutUpdates := strings.HasPrefix(a.Entity, "update/") // those have a state of their own
+		aboutUpdates := strings.HasPrefix(a.Entity, "update/") // updates have their own state
 		if !known || gone || aboutUpdates || slices.Contains(despite, a.Kind) {
 			continue
 		}
@@ -62,7 +62,7 @@ func (l *Holds) where(a *api.Alarm) string {
 	return a.Entity
 }
 
-// On returns the strongest hold on a host; nil: it may begin.
+// On returns the strongest hold on a host, or nil if the host may start.
 func (l *Holds) On(h *api.Host) (strongest *Hold) {
 	if l == nil {
 		return nil
@@ -82,12 +82,12 @@ func (l *Holds) applies(hold *Hold, h *api.Host) bool {
 		return own
 	}
 	return !own && serves(h, hold.among) && slices.ContainsFunc(l.hosts, func(other *api.Host) bool {
-		return other.ID != h.ID && other.Phase == api.InService && shares(other, hold.among)
+		return other.ID != h.ID && other.Phase == api.InService && inGroup(other, hold.among)
 	})
 }
 
-// shares reports whether a host is one of those among which an alarm holds all back.
-func shares(h *api.Host, among string) bool {
+// inGroup reports whether a host is in the group that a site-wide hold applies to.
+func inGroup(h *api.Host, among string) bool {
 	switch among {
 	case "":
 		return true
@@ -97,24 +97,24 @@ func shares(h *api.Host, among string) bool {
 	return h.Component(among) != nil
 }
 
-// serves reports whether others lose something while a host restarts. A component that has failed has nothing to lose,
-// and the release may be what mends it.
+// serves reports whether other hosts lose a service while this one restarts. A failed component provides none, and the
+// release may fix it.
 func serves(h *api.Host, among string) bool {
 	c := h.Component(among)
-	return shares(h, among) && (c == nil || c.State != api.Failed || c.Serves)
+	return inGroup(h, among) && (c == nil || c.State != api.Failed || c.Serves)
 }
 
 func (h *Hold) rank() int {
 	return slices.Index([]catalogue.Hold{catalogue.HoldLast, catalogue.HoldHost, catalogue.HoldAll}, h.Scope)
 }
 
-// Stops reports whether a host does not begin at all. Otherwise it begins last, and alone.
+// Stops reports whether the hold blocks the host entirely. Otherwise the host is updated last and alone.
 func (h *Hold) Stops() bool { return h != nil && h.Scope != catalogue.HoldLast }
 
-// HoldsAll reports whether the host may have the last copy of something that others need.
+// HoldsAll reports whether the host may have the last replica of something that others need.
 func (h *Hold) HoldsAll() bool { return h != nil && h.Scope == catalogue.HoldAll }
 
-// String names the alarm, what it is about, what is wrong, and the command that helps.
+// String returns the alarm's kind, entity, text and suggested command.
 func (h *Hold) String() string {
 	host, _, _ := strings.Cut(h.Where, "/")
 	text := strings.TrimPrefix(h.Alarm.Text, host+": ")

@@ -28,7 +28,7 @@ func alarm(kind, entity string, severity api.Severity) *api.Alarm {
 	}
 }
 
-// TestSingleHost: whatever is wrong, the only host of a site can install the release that may mend it, unless it could
+// TestSingleHost: whatever is wrong, the only host of a site can install the release that may fix it, unless it could
 // install none, or would not come back. The same is so where every host has the same fault.
 func TestSingleHost(t *testing.T) {
 	cannot := []string{

@@ -15,15 +15,15 @@ import (
 	"roost/appliance/api"
 )
 
-// caller is the program at the other end of a connection, as the kernel knows it.
+// caller is the peer of a connection, identified by its socket credentials.
 type caller struct {
-	name  string // of its set of alarms, unless it names another one
-	user  string
-	root  bool
-	ended bool // before it was heard, so nobody knows its unit
+	name   string // default name of its set of alarms
+	user   string
+	root   bool
+	exited bool // the process exited before it was identified, so its unit is unknown
 }
 
-// callerOf returns who writes, and an error if that one may not.
+// callerOf identifies the peer of a connection. It returns an error if the peer is not authorized.
 func callerOf(conn *net.UnixConn, root string) (*caller, error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -34,31 +34,31 @@ func callerOf(conn *net.UnixConn, root string) (*caller, error) {
 		peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
 	})
 	if err = errors.Join(closed, err); err != nil {
-		return &caller{}, fmt.Errorf("cannot tell who writes: %w", err)
+		return &caller{}, fmt.Errorf("cannot identify the caller: %w", err)
 	}
-	who, err := judge(peer.Uid, unitOf(root, int(peer.Pid)))
+	peerCaller, err := authorize(peer.Uid, unitOf(root, int(peer.Pid)))
 	_, gone := os.Stat(filepath.Join(root, "proc", strconv.Itoa(int(peer.Pid))))
-	who.ended = gone != nil
-	return who, err
+	peerCaller.exited = gone != nil
+	return peerCaller, err
 }
 
-// Accounts of services have ids below the first one of people, and those that systemd makes for a service alone a range
-// of their own (systemd, "Users, Groups, UIDs and GIDs").
+// System accounts have UIDs below firstRegularUID, and systemd's dynamic users have a range of their own (systemd,
+// "Users, Groups, UIDs and GIDs").
 const (
-	firstPerson  = 1000
-	firstDynamic = 61184
-	lastDynamic  = 65519
+	firstRegularUID = 1000
+	firstDynamicUID = 61184
+	lastDynamicUID  = 65519
 )
 
-// judge says who may write, and under which name: a unit's, or a user's where there is none.
-func judge(uid uint32, unit string) (*caller, error) {
+// authorize checks that a user may send notices, and names the caller after its unit or, without one, its user.
+func authorize(uid uint32, unit string) (*caller, error) {
 	name := strconv.Itoa(int(uid))
 	if u, err := user.LookupId(name); err == nil {
 		name = u.Username
 	}
-	if uid >= firstPerson && (uid < firstDynamic || uid > lastDynamic) {
-		return &caller{name: name}, api.Denied.Errorf("cannot take this from user %s: only root and services may "+
-			"write here; operators use roost alarm on their own computer", name)
+	if uid >= firstRegularUID && (uid < firstDynamicUID || uid > lastDynamicUID) {
+		return &caller{name: name}, api.Denied.Errorf("cannot accept a notice from user %s: only root and services "+
+			"may use this socket; operators run roost alarm on their own computer", name)
 	}
 	c := &caller{name: name, user: name, root: uid == 0}
 	if unit != "" {
@@ -67,8 +67,7 @@ func judge(uid uint32, unit string) (*caller, error) {
 	return c, nil
 }
 
-// unitOf returns the name of the service that a process belongs to, without its ending; empty if it is of none, or has
-// ended.
+// unitOf returns the service of a process without the .service suffix, or "" if it has none or has exited.
 func unitOf(root string, pid int) string {
 	text, err := os.ReadFile(filepath.Join(root, "proc", strconv.Itoa(pid), "cgroup"))
 	if err != nil {
@@ -76,14 +75,15 @@ func unitOf(root string, pid int) string {
 	}
 	_, group, _ := strings.Cut(string(text), "::") // 0::/system.slice/cron.service
 	for part := range strings.SplitSeq(strings.TrimSpace(group), "/") {
-		if name, isService := strings.CutSuffix(part, ".service"); isService { // what is below it, its users can name
-			return strings.ReplaceAll(name, `\`, "_") // systemd escapes some signs with it
+		// the service controls the names below this
+		if name, isService := strings.CutSuffix(part, ".service"); isService {
+			return strings.ReplaceAll(name, `\`, "_") // systemd's escape character
 		}
 	}
 	return ""
 }
 
-// program returns whose alarms a notice is about.
+// program returns the name of the set of alarms that a notice refers to.
 func (c *caller) program(n *api.Notice) string {
 	switch {
 	case n.Program == "":

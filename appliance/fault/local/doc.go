@@ -1,7 +1,7 @@
-// Package local lets any program on a host raise and clear alarms, log what happened, and ask what is wrong.
+// Package local lets programs on a host raise and clear alarms, log events and list the host's conditions.
 //
-// A program connects to the socket [api.NoticeSocket] and writes an [api.Notice]: lines of KEY=VALUE and an empty one,
-// as sd_notify has them. A shell script uses roost alarm, a Go program client.Notify, and C needs no library:
+// A program connects to the socket [api.NoticeSocket] and writes an [api.Notice]: KEY=VALUE lines as in sd_notify,
+// followed by an empty line. Shell scripts use roost alarm, Go programs use client.Notify, and C needs no library:
 //
 //	int fd = socket(AF_UNIX, SOCK_STREAM, 0);
 //	struct sockaddr_un at = {AF_UNIX, "/run/roost/alarm"};
@@ -9,20 +9,21 @@
 //		dprintf(fd, "RAISE=backup-failed\nTEXT=status %d\n\n", status);
 //	close(fd);
 //
-// The kernel says who the caller is. Root and services may write, other users may not. Each program has a set of alarms
-// of its own: that of a service has the name of its unit, that of any other program the name of its user. Root can name
-// another one.
+// Callers are identified by their socket credentials. Root and services are authorized; other users are not. Each
+// program has its own set of alarms, named after its unit, or after its user if it is not a service. Root can choose
+// any name.
 //
-// Promises: what was answered with OK is in a journal in memory that outlives the daemon, and a few seconds later at
-// most, mostly at once, on the disk. An alarm that changes often is sent as it is in the end. No message is dropped for
-// another one: beyond [burstOfLog] of a program at once, and then one each minute, they are counted, and the last one
-// is kept. Nobody waits for the disk or the site, and a program that does not read its answers gets none.
+// Promises: a notice that is answered with OK is in a journal on tmpfs, which survives a restart of the daemon, and
+// reaches the disk at once or within a few seconds. A rapidly changing alarm is sent in its final state. A log message
+// never displaces a queued one: after a burst of [programLogBurst] messages a program is limited to one per minute,
+// and the
+// excess is counted with only the latest kept. Callers never wait for the disk or the site, and a caller that does not
+// read its responses stops getting them.
 //
-// systemd holds the socket (recipes/parts/roostd.yaml), so that notices wait there while the daemon restarts. Whoever
-// has ended before they are read is known by its user only, not by its unit; what it raised ends when a unit of this
-// user clears an alarm of the same name. A daemon that gets no socket from systemd makes one.
+// The socket is activated by systemd (recipes/parts/roostd.yaml), so notices queue there while the daemon restarts. A
+// process that exits before its notices are read is identified only by its user; its alarms clear when a unit of that
+// user clears an alarm of the same name. Without socket activation the daemon creates the socket itself.
 //
-// Rejected: datagrams, which get no answer; HTTP and JSON, which a shell script and a C program cannot write without
-// help; a file on the disk that each notice is appended to, for a disk that is busy holds up whoever writes, and one of
-// flash wears out.
+// Rejected: datagrams, which get no response; HTTP and JSON, which shell scripts and C programs cannot write without
+// help; appending each notice to a file on disk, because a busy disk would block the caller and flash wears out.
 package local

@@ -12,31 +12,31 @@ import (
 )
 
 const (
-	longestJournal = 4 << 20 // bytes; then it is written anew
-	retryJournal   = 10 * time.Second
+	maxJournal   = 4 << 20 // bytes; a larger journal is compacted
+	journalRetry = 10 * time.Second
 
-	leap = 1_000_000 // far more than the messages that are sent before the disk has them
+	serialGap = 1_000_000 // far more than the messages that can be sent before they are saved to disk
 )
 
-// journal is a file in memory that every change is appended to before a notice is answered. With it a daemon that was
-// killed knows all that its predecessor had accepted.
+// journal is a file on tmpfs to which every change is appended before the notice is answered. After a crash, the
+// daemon recovers from it everything that it had accepted.
 type journal struct {
 	path string
 	log  *slog.Logger
 
-	file *os.File // nil: it cannot be written for now; then the disk has what there is
+	file *os.File // nil while it cannot be written; the copy on disk is then authoritative
 	size int
-	next time.Time // when it is tried again
+	next time.Time // time of the next attempt to write it
 }
 
-// add appends a change of a book, whose lock is held.
-func (j *journal) add(b *book, c *change) {
+// add appends a change. The caller holds b.mu.
+func (j *journal) add(b *state, c *change) {
 	if j.file == nil && time.Now().Before(j.next) {
 		return
 	}
 	var err error
-	if j.file == nil || j.size > longestJournal {
-		err = j.renew(b)
+	if j.file == nil || j.size > maxJournal {
+		err = j.compact(b)
 	} else {
 		var line []byte
 		if line, err = json.Marshal(c); err == nil {
@@ -46,17 +46,17 @@ func (j *journal) add(b *book, c *change) {
 		}
 	}
 	if err != nil {
-		j.log.Warn("what programs report is kept on the disk only", "error", err)
+		j.log.Warn("cannot write the notice journal; saving to disk only", "error", err)
 		j.close()
-		os.Remove(j.path) // a part of the truth would be taken for all of it
-		j.next = time.Now().Add(retryJournal)
+		os.Remove(j.path) // an incomplete journal would be mistaken for a complete one
+		j.next = time.Now().Add(journalRetry)
 	}
 }
 
-// renew replaces the file by one that has just what makes the book.
-func (j *journal) renew(b *book) error {
+// compact replaces the file with the minimal changes that rebuild the state.
+func (j *journal) compact(b *state) error {
 	changes, _ := b.changes()
-	text, err := lines(changes)
+	text, err := encodeChanges(changes)
 	if err != nil {
 		return err
 	}
@@ -75,13 +75,13 @@ func (j *journal) renew(b *book) error {
 
 func (j *journal) close() {
 	if j.file != nil {
-		j.file.Close() // it is in memory: nothing can be left to write
+		j.file.Close() // on tmpfs, so no write can be pending
 		j.file = nil
 	}
 }
 
-// lines returns changes as they are in a journal.
-func lines(changes []change) ([]byte, error) {
+// encodeChanges encodes changes in the journal's format, one JSON object per line.
+func encodeChanges(changes []change) ([]byte, error) {
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	for _, c := range changes {
@@ -92,8 +92,8 @@ func lines(changes []change) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// read repeats the changes of a journal. A line that is not whole is passed over: its notice was not answered.
-func (b *book) read(text []byte, now time.Time) (damaged int) {
+// replay applies the changes of a journal. It skips incomplete lines, whose notices were never answered.
+func (b *state) replay(text []byte, now time.Time) (damaged int) {
 	lines := bufio.NewScanner(bytes.NewReader(text))
 	lines.Buffer(nil, len(text)+1)
 	for lines.Scan() {
@@ -110,23 +110,22 @@ func (b *book) read(text []byte, now time.Time) (damaged int) {
 	return damaged
 }
 
-// open returns the book of the daemon before: from its journal in memory, or after a restart of the machine from the
-// disk.
-func open(path string, disk Files, log *slog.Logger) *book {
-	b, fromDisk := newBook(), false
+// open recovers the state of the previous daemon: from the journal on tmpfs or, after a reboot, from disk.
+func open(path string, disk Files, log *slog.Logger) *state {
+	b, fromDisk := newState(), false
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		fromDisk = true
 		text, err = disk.Read(savedFile)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		log.Warn("cannot read what programs reported before", "error", err)
+		log.Warn("cannot read saved notices", "error", err)
 	}
-	if damaged := b.read(text, time.Now()); damaged > 0 {
-		log.Warn("some of what programs reported before is damaged", "lines", damaged)
+	if damaged := b.replay(text, time.Now()); damaged > 0 {
+		log.Warn("skipping damaged saved notices", "lines", damaged)
 	}
-	if fromDisk { // the site may have messages that came after it
-		b.serial += leap
+	if fromDisk { // the site may have received messages that were not saved
+		b.serial += serialGap
 	}
 	b.journal = &journal{path: path, log: log}
 	b.journal.add(b, &change{})

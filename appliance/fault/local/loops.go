@@ -12,56 +12,56 @@ import (
 )
 
 const (
-	// Changes within a burst are passed on together. In a storm that would be all the daemon does, and each notice
-	// waits for it.
-	burst        = 10 * time.Millisecond
-	settleEvery  = time.Second / 4
-	quickSettles = 10
+	// Changes within batchWindow are published together, and publishing is rate-limited. Otherwise an alarm storm
+	// would occupy the daemon and delay every notice.
+	batchWindow     = 10 * time.Millisecond
+	publishInterval = time.Second / 4
+	publishBurst    = 10
 
-	resend    = 2 * time.Second // to a site that did not answer
-	older     = time.Minute     // likewise, where the controller's release does not know the request
-	sendLimit = 30 * time.Second
-	mostSent  = 200 // messages at once
+	retryInterval            = 2 * time.Second // after a failed request
+	unsupportedRetryInterval = time.Minute     // if the controller's release does not support the request
+	sendTimeout              = 30 * time.Second
+	maxSend                  = 200 // messages per request
 
-	// The disk has each change at once. In a storm it is written so often.
-	saveEvery  = 5 * time.Second
-	quickSaves = 5
-	resave     = 30 * time.Second // after one that failed
+	// Changes are saved to disk at once, but at most every saveInterval during a storm.
+	saveInterval = 5 * time.Second
+	saveBurst    = 5
+	saveRetry    = 30 * time.Second // after a failed save
 )
 
 const custom = "custom" // the kind of alarms that programs raise
 
-// pass settles what programs raised, and ends what has expired.
-func (s *Server) pass(ctx context.Context) {
-	pace := rate.NewLimiter(rate.Every(settleEvery), quickSettles)
+// publish passes the programs' alarms to the fault agent, and clears expired ones.
+func (s *Server) publish(ctx context.Context) {
+	limiter := rate.NewLimiter(rate.Every(publishInterval), publishBurst)
 	for ctx.Err() == nil {
-		next := s.book.review(time.Now())
+		next := s.state.review(time.Now())
 		s.config.Settle("programs", s.conditions(time.Now()))
 		select {
 		case <-ctx.Done():
 		case <-time.After(next):
-			nudge(s.kept)
-			nudge(s.logged)
+			wake(s.changed)
+			wake(s.logged)
 		case <-s.raised:
-			pause(ctx, burst)
-			if pace.Wait(ctx) != nil {
+			pause(ctx, batchWindow)
+			if limiter.Wait(ctx) != nil {
 				return // ctx ended
 			}
 		}
 	}
 }
 
-// conditions returns what stands.
+// conditions returns the current alarms of all programs.
 func (s *Server) conditions(now time.Time) []api.Condition {
 	kind, _ := catalogue.Get(custom)
 	fill := map[string]string{"HOST": s.config.Name}
 	entity := "host/" + s.config.Host + "/program/"
 	var all []api.Condition
-	for _, n := range s.book.list("") {
+	for _, n := range s.state.list("") {
 		c := api.Condition{
 			Kind: kind.ID, Entity: entity + n.Program + "/" + n.Name, Severity: n.Severity, Text: n.Text,
 			OwnTitle:  n.Title,
-			OwnRemedy: n.Remedy, Since: now.Add(n.Since.Sub(now)), // by a clock that was set since
+			OwnRemedy: n.Remedy, Since: now.Add(n.Since.Sub(now)), // corrects for a clock that was set since
 		}
 		for _, step := range kind.Remedy {
 			if step.Run != "" {
@@ -70,48 +70,48 @@ func (s *Server) conditions(now time.Time) []api.Condition {
 		}
 		all = append(all, c)
 	}
-	for _, program := range s.book.crowded() {
+	for _, program := range s.state.overLimit() {
 		all = append(all, api.Condition{
 			Kind: "alarms-merged", Entity: entity + program, Severity: api.Warning,
-			Text: fmt.Sprintf("%s raises more than %d alarms, and the others are refused", program, mostOfProgram),
+			Text: fmt.Sprintf("%s raises more than %d alarms; the excess is rejected", program, maxProgramAlarms),
 		})
 	}
 	return all
 }
 
-// save writes the book to the disk as it changes.
+// save writes the state to disk whenever it changes.
 func (s *Server) save(ctx context.Context) {
-	pace := rate.NewLimiter(rate.Every(saveEvery), quickSaves)
+	limiter := rate.NewLimiter(rate.Every(saveInterval), saveBurst)
 	failed := false
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.kept:
+		case <-s.changed:
 		}
-		if pace.Wait(ctx) != nil {
+		if limiter.Wait(ctx) != nil {
 			return
 		}
 		err := s.write()
 		if err != nil && !failed {
-			s.config.Log.Warn("what programs report would not outlive a power cut now", "error", err)
+			s.config.Log.Warn("cannot save notices; a power loss would discard them", "error", err)
 		}
 		if failed = err != nil; failed {
-			nudge(s.kept)
-			pause(ctx, resave)
+			wake(s.changed)
+			pause(ctx, saveRetry)
 		}
 	}
 }
 
-// write writes the book to the disk, unless that has it.
+// write writes the state to disk if it has changed.
 func (s *Server) write() error {
-	s.book.mu.Lock()
-	changes, version := s.book.changes()
-	s.book.mu.Unlock()
+	s.state.mu.Lock()
+	changes, version := s.state.changes()
+	s.state.mu.Unlock()
 	if version == s.saved {
 		return nil
 	}
-	text, err := lines(changes)
+	text, err := encodeChanges(changes)
 	if err != nil {
 		return err
 	}
@@ -121,33 +121,33 @@ func (s *Server) write() error {
 	return err
 }
 
-// send sends messages to the site, the oldest first.
+// send sends log messages to the site, oldest first.
 func (s *Server) send(ctx context.Context) {
 	for ctx.Err() == nil {
-		spool, messages := s.book.unsent(mostSent)
+		spool, messages := s.state.unsent(maxSend)
 		if len(messages) == 0 {
 			select {
 			case <-ctx.Done():
 			case <-s.logged:
-				pause(ctx, burst)
+				pause(ctx, batchWindow)
 			}
 			continue
 		}
 		now := time.Now()
 		for i := range messages {
-			messages[i].Time = now.Add(messages[i].Time.Sub(now)) // by a clock that was set since
+			messages[i].Time = now.Add(messages[i].Time.Sub(now)) // corrects for a clock that was set since
 		}
-		limited, cancel := context.WithTimeout(ctx, sendLimit)
+		limited, cancel := context.WithTimeout(ctx, sendTimeout)
 		err := s.config.Site.SendLog(limited, api.HostLog{Schema: 1, Spool: spool, Now: now, Messages: messages})
 		cancel()
 		switch {
 		case err == nil:
-			s.book.sent(messages[len(messages)-1].Serial)
-			nudge(s.kept)
+			s.state.sent(messages[len(messages)-1].Serial)
+			wake(s.changed)
 		case api.NotFound.In(err):
-			pause(ctx, older)
-		default: // that the site does not answer, others log
-			pause(ctx, resend)
+			pause(ctx, unsupportedRetryInterval)
+		default: // the heartbeat already logs an unreachable site
+			pause(ctx, retryInterval)
 		}
 	}
 }

@@ -20,9 +20,9 @@ const (
 	savedFile   = "notices.jsonl"
 	journalFile = "run/roost/notices.jsonl"
 
-	connectionsOfCaller = 32                    // that may stay open
-	visit               = 2 * time.Second       // for further ones: many wait when the daemon was away
-	leaving             = 20 * time.Millisecond // at the end, for what was written already
+	maxCallerConnections    = 32                    // long-lived connections per caller
+	excessConnectionTimeout = 2 * time.Second       // for further connections; many may queue while the daemon is down
+	drainTimeout            = 20 * time.Millisecond // at shutdown, to read what was already written
 )
 
 // Files stores small files so that they survive a power loss; *durable.Dir implements it.
@@ -31,21 +31,21 @@ type Files interface {
 	Write(name string, b []byte) error
 }
 
-// Site is where messages go; client.Client is one.
+// Site receives log messages. client.Client implements it.
 type Site interface {
 	SendLog(ctx context.Context, log api.HostLog) error
 }
 
-// Config of a server. All is needed.
+// Config configures a [Server]. All fields are required.
 type Config struct {
-	Root string // / on a machine
-	Host string // id
-	Name string // of the host
+	Root string // root directory; / except in tests
+	Host string // host ID
+	Name string // host name
 	Disk Files
 	Site Site
-	// Settle and Wrong are those of fault.Agent: what programs raised goes there, and all that is wrong on the host
-	// comes from there
-	Settle func(source string, wrong []api.Condition)
+	// Reconcile and Conditions are the methods of fault.Agent. Reconcile receives the programs' alarms, and Conditions
+	// returns all conditions of the host.
+	Settle func(source string, conditions []api.Condition)
 	Wrong  func() []api.Condition
 	Log    *slog.Logger
 }
@@ -53,42 +53,42 @@ type Config struct {
 // Server serves the socket of one host.
 type Server struct {
 	config   Config
-	book     *book
-	listener net.Listener // nil: there is none
+	state    *state
+	listener net.Listener // nil if listening failed
 
-	raised, kept, logged chan struct{} // hold a token when there may be something to pass on, to save and to send
+	raised, changed, logged chan struct{} // wake the publish, save and send loops
 
-	saved int64 // version of the book that the disk has; of the one goroutine that saves
+	saved int64 // version of the state on disk; used only by the goroutine that saves
 
 	mu      sync.Mutex     // guards callers
 	callers map[string]int // connections by name
 }
 
-// New makes a server that goes on from where the one before it ended. Programs can write from now on, and are answered
-// when it runs. Where it cannot listen, what they reported before is passed on all the same.
+// New returns a server with the state of the previous one. Programs can connect at once, and are answered when it
+// runs. If it cannot listen, it still publishes the recovered state.
 func New(config Config) *Server {
 	s := &Server{
-		config: config, book: open(filepath.Join(config.Root, journalFile), config.Disk, config.Log),
+		config: config, state: open(filepath.Join(config.Root, journalFile), config.Disk, config.Log),
 		callers: map[string]int{},
-		raised:  make(chan struct{}, 1), kept: make(chan struct{}, 1), logged: make(chan struct{}, 1),
+		raised:  make(chan struct{}, 1), changed: make(chan struct{}, 1), logged: make(chan struct{}, 1),
 	}
 	var err error
 	if s.listener, err = listen(filepath.Join(config.Root, api.NoticeSocket)); err != nil {
-		config.Log.Error("programs of this host cannot report anything", "error", err)
+		config.Log.Error("cannot listen on the alarm socket; local programs cannot raise alarms", "error", err)
 	}
 	return s
 }
 
-// Run serves until ctx ends.
+// Run serves until ctx is canceled.
 func (s *Server) Run(ctx context.Context) error {
 	var loops, connections sync.WaitGroup
-	loops.Go(func() { s.pass(ctx) })
+	loops.Go(func() { s.publish(ctx) })
 	loops.Go(func() { s.save(ctx) })
 	loops.Go(func() { s.send(ctx) })
 	if s.listener != nil {
 		defer context.AfterFunc(ctx, func() { s.listener.Close() })()
 		s.accept(ctx, &connections)
-		s.listener.Close() // or its file could be removed after the next server has made it anew
+		s.listener.Close() // a later close could unlink the next server's socket
 	}
 	<-ctx.Done()
 	connections.Wait()
@@ -96,7 +96,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return s.write()
 }
 
-// listen takes over the socket that systemd holds, or makes one.
+// listen returns the socket passed by systemd, or creates one.
 func listen(path string) (net.Listener, error) {
 	held, err := activation.Listeners()
 	if err == nil && len(held) == 1 && held[0] != nil {
@@ -109,19 +109,19 @@ func listen(path string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return listener, os.Chmod(path, 0o666) // the kernel says who writes
+	return listener, os.Chmod(path, 0o666) // callers are authorized by their credentials
 }
 
 func (s *Server) accept(ctx context.Context, connections *sync.WaitGroup) {
 	for ctx.Err() == nil {
 		conn, err := s.listener.Accept()
 		if err != nil {
-			pause(ctx, time.Second/10) // until there are file descriptors again, or ctx has ended
+			pause(ctx, time.Second/10) // until file descriptors are available again
 			continue
 		}
 		connections.Go(func() {
 			defer conn.Close()
-			defer context.AfterFunc(ctx, func() { conn.SetReadDeadline(time.Now().Add(leaving)) })()
+			defer context.AfterFunc(ctx, func() { conn.SetReadDeadline(time.Now().Add(drainTimeout)) })()
 			if unix, ok := conn.(*net.UnixConn); ok {
 				s.serve(unix)
 			}
@@ -129,16 +129,16 @@ func (s *Server) accept(ctx context.Context, connections *sync.WaitGroup) {
 	}
 }
 
-// serve answers the notices of one connection. A caller that may not write is told so for each: if the connection were
-// closed, the next write would end a program that does not expect that.
+// serve handles the notices of one connection. An unauthorized caller gets an error for each notice; closing the
+// connection instead would kill it with SIGPIPE.
 func (s *Server) serve(conn *net.UnixConn) {
-	who, refusal := callerOf(conn, s.config.Root)
-	if s.enter(who.name, 1) {
-		defer s.enter(who.name, -1)
+	from, refusal := callerOf(conn, s.config.Root)
+	if s.countConnection(from.name, 1) {
+		defer s.countConnection(from.name, -1)
 	} else {
-		defer time.AfterFunc(visit, func() { conn.SetReadDeadline(time.Now()) }).Stop()
+		defer time.AfterFunc(excessConnectionTimeout, func() { conn.SetReadDeadline(time.Now()) }).Stop()
 	}
-	t := newTalk(conn)
+	t := newNoticeConn(conn)
 	for {
 		n, err := t.next()
 		switch {
@@ -148,42 +148,42 @@ func (s *Server) serve(conn *net.UnixConn) {
 		case refusal != nil:
 			err = refusal
 		case err == nil && n.Verb == api.Ask:
-			t.tell(s.list(who, n))
+			t.writeList(s.list(from, n))
 		case err == nil:
-			err = s.take(who, n)
+			err = s.handle(from, n)
 		}
-		t.answer(err)
+		t.respond(err)
 	}
 }
 
-// enter counts connections, and reports whether one more may stay.
-func (s *Server) enter(name string, more int) bool {
+// countConnection adds delta to a caller's connection count. It returns false if that would exceed the limit.
+func (s *Server) countConnection(name string, delta int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if more > 0 && s.callers[name] >= connectionsOfCaller {
+	if delta > 0 && s.callers[name] >= maxCallerConnections {
 		return false
 	}
-	if s.callers[name] += more; s.callers[name] == 0 {
+	if s.callers[name] += delta; s.callers[name] == 0 {
 		delete(s.callers, name)
 	}
 	return true
 }
 
-func (s *Server) take(who *caller, n *api.Notice) error {
-	if n.Program == "" && who.name != who.user {
-		s.book.adopt(who.user, n)
+func (s *Server) handle(from *caller, n *api.Notice) error {
+	if n.Program == "" && from.name != from.user {
+		s.state.adopt(from.user, n)
 	}
-	err := s.book.take(who.program(n), n, time.Now())
-	if n.Program == "" && who.ended && err == nil {
-		s.book.orphan(who.name, n)
+	err := s.state.handle(from.program(n), n, time.Now())
+	if n.Program == "" && from.exited && err == nil {
+		s.state.orphan(from.name, n)
 	}
-	for _, c := range []chan struct{}{s.raised, s.kept, s.logged} {
-		nudge(c)
+	for _, c := range []chan struct{}{s.raised, s.changed, s.logged} {
+		wake(c)
 	}
 	return err
 }
 
-func nudge(c chan struct{}) {
+func wake(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
@@ -197,12 +197,12 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// list returns the alarms that a program asks for: its own, or all that is wrong on this host.
-func (s *Server) list(who *caller, n *api.Notice) []api.Notice {
+// list returns the caller's own alarms or, on request, all conditions of the host.
+func (s *Server) list(from *caller, n *api.Notice) []api.Notice {
 	if n.Name != api.Everything {
-		return s.book.list(who.program(n))
+		return s.state.list(from.program(n))
 	}
-	all := s.book.list("")
+	all := s.state.list("")
 	for _, c := range s.config.Wrong() {
 		if c.Kind != custom {
 			all = append(all, api.Notice{

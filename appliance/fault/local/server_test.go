@@ -61,7 +61,7 @@ func (h *host) Read(name string) ([]byte, error) {
 func (h *host) Write(name string, b []byte) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	defer nudge(h.news)
+	defer wake(h.news)
 	if h.full {
 		return errors.New("no space left on device")
 	}
@@ -72,7 +72,7 @@ func (h *host) Write(name string, b []byte) error {
 func (h *host) SendLog(_ context.Context, in api.HostLog) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	defer nudge(h.news)
+	defer wake(h.news)
 	if h.away {
 		return errors.New("away")
 	}
@@ -87,7 +87,7 @@ func (h *host) SendLog(_ context.Context, in api.HostLog) error {
 func (h *host) settle(_ string, wrong []api.Condition) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	defer nudge(h.news)
+	defer wake(h.news)
 	h.wrong = wrong
 }
 
@@ -273,11 +273,11 @@ func TestStorm(t *testing.T) {
 		quiet := slices.ContainsFunc(h.wrong, func(c api.Condition) bool {
 			return strings.HasSuffix(c.Entity, "other/quiet")
 		})
-		return merged && quiet && len(h.wrong) == mostOfProgram+2
+		return merged && quiet && len(h.wrong) == maxProgramAlarms+2
 	})
-	h.await("messages", func() bool { return len(h.messages) >= burstOfLog })
-	if len(h.messages) != burstOfLog {
-		t.Errorf("the site gets %d messages, want %d", len(h.messages), burstOfLog)
+	h.await("messages", func() bool { return len(h.messages) >= programLogBurst })
+	if len(h.messages) != programLogBurst {
+		t.Errorf("the site gets %d messages, want %d", len(h.messages), programLogBurst)
 	}
 }
 
@@ -285,7 +285,7 @@ func TestStorm(t *testing.T) {
 func TestCrowd(t *testing.T) {
 	h := newHost(t)
 	var all []net.Conn
-	for i := range connectionsOfCaller + 20 {
+	for i := range maxCallerConnections + 20 {
 		conn, err := net.Dial("unix", h.local.Socket)
 		if err != nil {
 			t.Fatal(err)
@@ -303,19 +303,19 @@ func TestCrowd(t *testing.T) {
 
 // TestMerged: what is too much is counted, and the newest and the gravest are kept.
 func TestMerged(t *testing.T) {
-	b, now := newBook(), time.Now()
-	for i := range burstOfLog + 50 {
+	b, now := newState(), time.Now()
+	for i := range programLogBurst + 50 {
 		n := &api.Notice{Verb: api.Log, Text: fmt.Sprint(i)}
-		if i == burstOfLog+10 {
+		if i == programLogBurst+10 {
 			n.Severity = api.Critical
 		}
-		if err := b.take("p", n, now); err != nil {
+		if err := b.handle("p", n, now); err != nil {
 			t.Fatal(err)
 		}
 	}
-	b.review(now.Add(pauseOfLog))
-	_, all := b.unsent(mostUnsent)
-	if last := all[len(all)-1]; len(all) != burstOfLog+1 || last.More != 49 || last.Text != "149" ||
+	b.review(now.Add(programLogInterval))
+	_, all := b.unsent(maxUnsent)
+	if last := all[len(all)-1]; len(all) != programLogBurst+1 || last.More != 49 || last.Text != "149" ||
 		last.Severity != api.Critical {
 		t.Errorf("there are %d messages, the last one is %+v", len(all), last)
 	}
@@ -337,7 +337,7 @@ func TestJudge(t *testing.T) {
 		{1000, "user@1000", "", ""},
 		{65534, "", "", ""},
 	} {
-		who, err := judge(test.uid, test.unit)
+		who, err := authorize(test.uid, test.unit)
 		got := ""
 		if err == nil {
 			got = who.program(&api.Notice{Program: test.program})

@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	alertsEvery = time.Minute     // as Prometheus does
-	alertLife   = 5 * time.Minute // of an alert that is not sent again
-	alertsAtMax = 500             // in one request
+	alertInterval = time.Minute     // resend interval, as in Prometheus
+	alertTTL      = 5 * time.Minute // an alert expires unless it is sent again within this time
+	maxAlerts     = 500             // per request
 
-	leastSkew = 5 * time.Second // the header Date cannot show a smaller difference between two clocks
+	minSkew = 5 * time.Second // the smallest clock difference that the Date header can show reliably
 )
 
-// alert is one in the form of Alertmanager's interface, version 2. Its times are those of the site's clock.
+// alert is an alert in Alertmanager's API v2. Its times are on the site's clock.
 type alert struct {
 	Labels      map[string]string `json:"labels"`
 	Annotations map[string]string `json:"annotations"`
@@ -36,7 +36,7 @@ func (a alert) key() string { return fmt.Sprintf("%q", a.Labels) }
 
 // alertOf returns the alert of an active or cleared alarm.
 func alertOf(a *api.Alarm, site string, now time.Time) alert {
-	ends := now.Add(alertLife)
+	ends := now.Add(alertTTL)
 	if a.State == api.Ended {
 		ends = earlier(a.Cleared, now)
 	}
@@ -51,11 +51,11 @@ func alertOf(a *api.Alarm, site string, now time.Time) alert {
 	}
 }
 
-// alerts returns the active alarms, and those that cleared since the receiver took alerts last. Alertmanager wants all
-// of them again and again, and does itself what [delivery.next] does for others.
-func alerts(r *api.Receiver, m *moment, site string, since time.Time) (out []alert) {
-	p := plan{receiver: r, moment: m}
-	since = earlier(since, m.now).Add(-alertLife)
+// alerts returns the active alarms and those that cleared since the last successful send. Alertmanager expects the
+// full set repeatedly, and does its own grouping and deduplication, which [delivery.next] does for other receivers.
+func alerts(r *api.Receiver, m *siteState, site string, since time.Time) (out []alert) {
+	p := plan{receiver: r, state: m}
+	since = earlier(since, m.now).Add(-alertTTL)
 	for _, a := range m.alarms {
 		if (a.State == api.Standing || a.State == api.Ended && a.Cleared.After(since)) && p.visible(a) {
 			out = append(out, alertOf(a, site, m.now))
@@ -65,18 +65,18 @@ func alerts(r *api.Receiver, m *moment, site string, since time.Time) (out []ale
 	return out
 }
 
-// watchdog returns the alert that fires for as long as the site is alive. It is not named Watchdog, for a route of
-// that name would take it for the heartbeat of the Prometheus beside it.
+// watchdog returns the alert that fires while the site is alive. It is not named Watchdog, because a route for that
+// name would mistake it for the heartbeat of Prometheus.
 func watchdog(site string, now time.Time) alert {
 	return alert{
 		Labels:      map[string]string{"alertname": "roost-heartbeat", "severity": "none", "site": site},
 		Annotations: map[string]string{"summary": "Site " + site + " is alive"},
-		StartsAt:    now.UTC(), EndsAt: now.Add(alertLife).UTC(),
+		StartsAt:    now.UTC(), EndsAt: now.Add(alertTTL).UTC(),
 	}
 }
 
-// resolveMissing adds to list the end of each firing alert that is no longer in it, such as that of an alarm's former
-// severity. It also returns the alerts that fire from now on.
+// resolveMissing appends a resolved copy of each firing alert that is no longer in list, such as the alert for an
+// alarm's previous severity. It also returns the alerts that are firing now.
 func resolveMissing(list, firing []alert, now time.Time) (all, fire []alert) {
 	listed := map[string]bool{}
 	for _, a := range list {
@@ -93,30 +93,30 @@ func resolveMissing(list, firing []alert, now time.Time) (all, fire []alert) {
 	return list, fire
 }
 
-// trial returns an alert that tests a receiver, and is over in a minute.
-func trial(n *api.Notification) alert {
+// testAlert returns an alert that tests a receiver and expires after a minute.
+func testAlert(n *api.Notification) alert {
 	return alert{
 		Labels:      map[string]string{"alertname": "roost-test", "severity": string(api.Warning), "site": n.Site},
 		Annotations: map[string]string{"summary": subject(n)}, StartsAt: n.Time, EndsAt: n.Time.Add(time.Minute),
 	}
 }
 
-// alert sends alerts that were made at now. Alertmanager judges their times by its own clock, so they are shifted to
-// that; the response to an empty list shows it.
+// alert sends alerts that were created at now. Alertmanager evaluates their times on its own clock, so they are
+// shifted to that clock, which is read from the response to an empty request.
 func (m *Manager) alert(ctx context.Context, r *api.Receiver, list []alert, now time.Time) error {
-	ctx, cancel := context.WithTimeout(ctx, sendLimit)
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	got, err := m.callAlerts(ctx, r, http.MethodPost, "", []byte("[]"))
 	if err != nil {
 		return err
 	}
-	if date, err := http.ParseTime(got.header.Get("Date")); err == nil && date.Sub(now).Abs() >= leastSkew {
+	if date, err := http.ParseTime(got.header.Get("Date")); err == nil && date.Sub(now).Abs() >= minSkew {
 		list = slices.Clone(list)
 		for i, a := range list {
 			list[i].StartsAt, list[i].EndsAt = date.Add(a.StartsAt.Sub(now)), date.Add(a.EndsAt.Sub(now))
 		}
 	}
-	for part := range slices.Chunk(list, alertsAtMax) {
+	for part := range slices.Chunk(list, maxAlerts) {
 		body, err := json.Marshal(part)
 		if err != nil {
 			return err
@@ -128,9 +128,9 @@ func (m *Manager) alert(ctx context.Context, r *api.Receiver, list []alert, now 
 	return nil
 }
 
-// stillFiring returns those of a site's alerts that Alertmanager has not resolved.
+// stillFiring returns the alerts in list that Alertmanager has not resolved.
 func (m *Manager) stillFiring(ctx context.Context, r *api.Receiver, site string, list []alert) ([]alert, error) {
-	ctx, cancel := context.WithTimeout(ctx, sendLimit)
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	got, err := m.callAlerts(ctx, r, http.MethodGet, "?filter="+url.QueryEscape(fmt.Sprintf("site=%q", site)), nil)
 	if err != nil {

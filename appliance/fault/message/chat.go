@@ -11,25 +11,25 @@ import (
 )
 
 const (
-	longestChat = 2000 // bytes: Discord refuses more characters, Rocket.Chat more than 5000
-	longestPush = 4095 // bytes: of more, ntfy makes a file, or refuses it
+	maxChat = 2000 // bytes; Discord's limit is 2000 characters and Rocket.Chat's 5000
+	maxPush = 4095 // bytes; ntfy turns a longer message into an attachment, or rejects it
 )
 
-// chat sends a message in the form that Slack takes, and Mattermost, Rocket.Chat and Discord (at its URL with /slack)
-// as well.
+// chat sends a notification in Slack's format, which Mattermost, Rocket.Chat and Discord (at its /slack URL) also
+// accept.
 func (m *Manager) chat(ctx context.Context, r *api.Receiver, n *api.Notification) error {
-	plain := strings.NewReplacer( // else a text could mention everybody, a group or a user
+	escape := strings.NewReplacer( // prevents a text from mentioning a channel, a group or a user
 		"&", "&amp;", "<", "&lt;", ">", "&gt;", "@", "@\u200b",
 	)
-	title := plain.Replace(subject(n)) + "\n"
-	body, err := json.Marshal(map[string]any{"text": title + brief(n, longestChat-len(title), plain), "mrkdwn": false})
+	title := escape.Replace(subject(n)) + "\n"
+	body, err := json.Marshal(map[string]any{"text": title + brief(n, maxChat-len(title), escape), "mrkdwn": false})
 	if err != nil {
 		return err
 	}
 	return m.call(ctx, r, http.MethodPost, http.Header{"Content-Type": {"application/json"}}, body)
 }
 
-// push sends a message in the form that ntfy takes, which rings telephones.
+// push sends a push notification in ntfy's format.
 func (m *Manager) push(ctx context.Context, r *api.Receiver, n *api.Notification) error {
 	priority := "default"
 	if n.Alarm != nil && n.Change != cleared {
@@ -42,10 +42,10 @@ func (m *Manager) push(ctx context.Context, r *api.Receiver, n *api.Notification
 	}
 	header := http.Header{"Title": {mime.QEncoding.Encode("utf-8", subject(n))}, "Priority": {priority}}
 	authorize(header, r)
-	return m.call(ctx, r, http.MethodPost, header, []byte(brief(n, longestPush, strings.NewReplacer())))
+	return m.call(ctx, r, http.MethodPost, header, []byte(brief(n, maxPush, strings.NewReplacer())))
 }
 
-// authorize proves who asks: by user and password, or by a token.
+// authorize adds basic authentication or a bearer token to a request.
 func authorize(header http.Header, r *api.Receiver) {
 	switch {
 	case r.User != "":

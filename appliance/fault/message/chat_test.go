@@ -43,7 +43,7 @@ func many() *api.Notification {
 	long := disk
 	long.Text, long.Remedy = strings.Repeat("ü&", 160), strings.Repeat("<", 500)
 	n := &api.Notification{ID: "1", Site: "harbour", Change: raised, Alarm: &disk, More: 30}
-	for range mostListed - 1 {
+	for range maxListed - 1 {
 		n.Others = append(n.Others, long)
 	}
 	return n
@@ -76,7 +76,7 @@ func TestSlack(t *testing.T) {
 		t.Error("Slack would read the text as markup")
 	}
 	text = read(many())
-	if len(text) > longestChat || !strings.Contains(text, disk.Text) || !strings.Contains(text, "not shown here: 30.") {
+	if len(text) > maxChat || !strings.Contains(text, disk.Text) || !strings.Contains(text, "not shown here: 30.") {
 		t.Errorf("31 alarms are told in %d bytes: %s", len(text), text)
 	}
 }
@@ -103,7 +103,7 @@ func TestNtfy(t *testing.T) {
 	}
 	text := asked(t, api.Receiver{Type: api.Ntfy}, many()).body
 	isWhole := strings.Contains(text, disk.Text) && strings.Contains(text, "not shown here: ")
-	if len(text) > longestPush || !utf8.ValidString(text) || !isWhole {
+	if len(text) > maxPush || !utf8.ValidString(text) || !isWhole {
 		t.Errorf("31 alarms are told in %d bytes: %s", len(text), text)
 	}
 }

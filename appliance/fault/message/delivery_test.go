@@ -89,8 +89,8 @@ func (s *scene) after(d time.Duration) (got []string) {
 	return got
 }
 
-func (s *scene) moment() *moment {
-	m := &moment{now: s.now, alarms: map[string]*api.Alarm{}, serviced: s.serviced}
+func (s *scene) moment() *siteState {
+	m := &siteState{now: s.now, alarms: map[string]*api.Alarm{}, inMaintenance: s.serviced}
 	var all []*api.Alarm
 	for id, a := range s.alarms {
 		copied := *a
@@ -189,7 +189,7 @@ func TestMerged(t *testing.T) {
 	s.delivery.Summary = s.now
 	s.away = false
 	s.want(time.Hour, "0s raised alarms-merged")
-	if text := body(s.got[0]); !strings.Contains(text, "3 alarms came and went") {
+	if text := body(s.got[0]); !strings.Contains(text, "3 alarms were raised and cleared") {
 		t.Errorf("it hears %q", text)
 	}
 	s.raise("disk-failing", "host/a/disk/1", api.Major)

@@ -1,24 +1,28 @@
-// Package message tells people outside the site what is wrong on it, and that the site is alive.
+// Package message sends alarm notifications and heartbeats to receivers outside the site.
 //
-// The event log is the queue. Each receiver has a record of how far it was told: a place in the log, the standing
-// alarms that it knows, and the message that is on its way. [delivery.next] decides from that record, the log, the
-// alarms and the clock what the receiver gets next; it is a pure function. [Manager.Run] writes the message into the
-// record, sends it until it arrives, and writes that it did.
+// The event log is the queue. Each receiver has a delivery record with a cursor into the log, the active alarms that
+// it has been sent, and the notification in flight. [delivery.next] is a pure function of that record, the log, the
+// alarms and the time; it decides what to send next. [Manager.Run] stores the notification in the record, retries
+// until it is delivered, and then records the delivery.
 //
-// Promises: each alarm that lasts reaches each receiver at least once, whatever restarts in between, and however long
-// the receiver was away: the log keeps its events for it, and when that is full, the receiver learns how many alarms
-// it missed. The same id means the same message. Consequences of another alarm, and what is over before anybody had
-// to act, send nothing. A receiver that is slow or wrong delays no other one. An address that a mail relay refuses
-// keeps no letter from the others of its receiver: an alarm names it, and what it missed is not sent to it later,
-// unless the relay only put it off; then it is tried for an hour, as long as this controller is active.
-// A message that a receiver rejects blocks no later one: it is sent without the texts of its alarms, and if that is
-// rejected too, it is dropped as soon as the receiver accepts the next. A controller without quorum reports that, and
-// nothing else ([Outage]).
-// What a receiver's URL and secret hold is in no answer, log, or error.
+// Promises:
+//   - Every alarm that outlasts its delay reaches every receiver at least once, across restarts and receiver outages
+//     of any length. The log retains the events for it; if the log overflows, the receiver gets the number of missed
+//     alarms.
+//   - Notifications with the same ID have the same content.
+//   - Suppressed alarms, and alarms that clear within the receiver's delay, are not sent.
+//   - A slow or broken receiver does not delay others.
+//   - If a mail relay rejects one address, the receiver's other addresses still get the email, and an alarm names the
+//     address. The email is not sent to it again, unless the rejection was temporary; then this controller retries for
+//     an hour, as long as it is active.
+//   - A rejected notification does not block later ones. It is sent again without the alarm texts; if that is also
+//     rejected, it is dropped as soon as the receiver accepts the next one.
+//   - A controller without quorum reports only the loss of quorum ([Outage]).
+//   - A receiver's URL and secret never appear in a response, log or error.
 //
-// Receivers are records of their own. In the site's configuration, whose revisions are kept, the secret of a receiver
-// would outlive it.
+// Receivers are separate records. In the site configuration, whose revisions are retained, a secret would outlive its
+// receiver.
 //
-// Rejected: a queue of messages for each receiver, which grows while one is away, and then tells of what is long over;
-// labels and routing trees, which Alertmanager has.
+// Rejected: a queue for each receiver, which grows during an outage and then delivers stale notifications; labels and
+// routing trees, which Alertmanager provides.
 package message

@@ -10,28 +10,28 @@ import (
 	"roost/appliance/store"
 )
 
-// history is what the event log tells after the place up to which a receiver was told.
+// history is the part of the event log after a receiver's cursor, indexed by alarm.
 type history struct {
 	ids    []string // of all events
-	alarms map[string]*course
+	alarms map[string]*timeline
 	kinds  *fault.Kinds
 }
 
-// course is what became of one alarm.
-type course struct {
-	event string // that raised it; empty: that was before, or it is over
+// timeline is the history of one alarm.
+type timeline struct {
+	event string // ID of the event that raised it; empty if that is before the cursor, or the alarm has cleared
 	since time.Time
-	worse time.Time // when it got worse; zero: it did not
+	worse time.Time // when it escalated; zero if it did not
 	worst api.Severity
-	past  []spell
+	past  []occurrence
 }
 
-// spell is an alarm that is over.
-type spell struct {
-	event string // that raised it; empty: it was raised before
-	end   *api.Entry
-	worst api.Severity
-	stood time.Duration // as long as something was wrong; negative if the clock was set back
+// occurrence is a past occurrence of an alarm.
+type occurrence struct {
+	event    string // ID of the event that raised it; empty if that is before the cursor
+	end      *api.Entry
+	worst    api.Severity
+	duration time.Duration // how long the condition was present; negative if the clock was set back
 }
 
 func read(entries []*api.Entry, kinds *fault.Kinds) (h history) {
@@ -48,11 +48,11 @@ func (h *history) add(e *api.Entry) {
 		return
 	}
 	if h.alarms == nil {
-		h.alarms = map[string]*course{}
+		h.alarms = map[string]*timeline{}
 	}
 	c := h.alarms[e.Alarm]
 	if c == nil {
-		c = &course{}
+		c = &timeline{}
 		h.alarms[e.Alarm] = c
 	}
 	switch e.Change {
@@ -61,25 +61,25 @@ func (h *history) add(e *api.Entry) {
 	case "worse":
 		c.worse, c.worst = e.Time, e.Severity
 	case "cleared":
-		stood := e.Time.Sub(c.since)
-		if stood > 0 {
-			stood = max(0, stood-time.Duration(h.kinds.Of(e.Kind, e.Entity).Quiet))
+		duration := e.Time.Sub(c.since)
+		if duration > 0 {
+			duration = max(0, duration-time.Duration(h.kinds.Of(e.Kind, e.Entity).Quiet))
 		}
-		c.past = append(c.past, spell{c.event, e, c.worst, stood})
+		c.past = append(c.past, occurrence{c.event, e, c.worst, duration})
 		c.event, c.since, c.worse, c.worst = "", time.Time{}, time.Time{}, ""
 	}
 }
 
-// of returns what became of an alarm.
-func (h *history) of(alarm string) course {
+// of returns the timeline of an alarm.
+func (h *history) of(alarm string) timeline {
 	if c := h.alarms[alarm]; c != nil {
 		return *c
 	}
-	return course{}
+	return timeline{}
 }
 
-// end returns the event that ended an alarm which was raised at a time; nil: the log does not tell.
-func (c course) end(raised time.Time) *api.Entry {
+// end returns the event that cleared the occurrence raised at the given time, or nil if the log has none.
+func (c timeline) end(raised time.Time) *api.Entry {
 	for _, s := range c.past {
 		if s.end.Raised.Equal(raised) {
 			return s.end
@@ -88,13 +88,13 @@ func (c course) end(raised time.Time) *api.Entry {
 	return nil
 }
 
-// tail is the part of the event log that some receiver was not told of yet.
+// tail caches the part of the event log that at least one receiver has not processed.
 type tail struct {
-	from    string // event before the first one
+	from    string // ID of the event before the first entry
 	entries []*api.Entry
 }
 
-// read reads what is new. Everything after from is needed from now on.
+// read appends new events and drops those up to from.
 func (t *tail) read(tx *store.Tx, from string) {
 	if from < t.from {
 		*t = tail{from: from}
@@ -115,5 +115,5 @@ func (t *tail) after(event string) []*api.Entry {
 	if found {
 		i++
 	}
-	return slices.Clone(t.entries[i:]) // so that what is before can be freed
+	return slices.Clone(t.entries[i:]) // lets earlier entries be freed
 }

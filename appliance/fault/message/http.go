@@ -25,24 +25,24 @@ import (
 )
 
 const (
-	connectLimit = 10 * time.Second
-	sendLimit    = 30 * time.Second
-	longestBody  = 8 << 20           // bytes of a response that are read
-	signature    = "Roost-Signature" // header of a webhook: sha256= and the HMAC of the body in hexadecimal digits
+	connectTimeout  = 10 * time.Second
+	sendTimeout     = 30 * time.Second
+	maxResponse     = 8 << 20           // bytes read from a response
+	signatureHeader = "Roost-Signature" // webhook header: "sha256=" and the hexadecimal HMAC of the body
 )
 
-// elsewhere refuses addresses that mean this controller itself or only its neighbours, such as the metadata service
-// of a cloud: what answers there believes that the site's own programs ask. Private networks are where many receivers
-// are.
-func elsewhere(address netip.Addr) error {
-	own, err := net.InterfaceAddrs() // they change, as when this controller becomes active
+// requireRemote rejects this controller's own addresses and link-local ones, such as a cloud's metadata service,
+// because services there trust requests from the site's own programs. Private networks are allowed: many receivers are
+// in them.
+func requireRemote(address netip.Addr) error {
+	own, err := net.InterfaceAddrs() // not cached: they change, for example on failover
 	if err != nil {
-		return fmt.Errorf("cannot tell whether %s is the address of another machine: %w", address, err)
+		return fmt.Errorf("cannot check whether %s is the address of another machine: %w", address, err)
 	}
-	return foreign(address, own)
+	return checkRemote(address, own)
 }
 
-func foreign(address netip.Addr, own []net.Addr) error {
+func checkRemote(address netip.Addr, own []net.Addr) error {
 	address = address.Unmap().WithZone("")
 	isOwn := slices.ContainsFunc(own, func(a net.Addr) bool {
 		prefix, err := netip.ParsePrefix(a.String())
@@ -55,9 +55,9 @@ func foreign(address netip.Addr, own []net.Addr) error {
 	return nil
 }
 
-// dialer connects to receivers. It judges each address that a name stands for when it connects.
+// dialer returns a dialer for receivers. It checks each resolved address at connect time.
 func (m *Manager) dialer() *net.Dialer {
-	return &net.Dialer{Timeout: connectLimit, Control: func(_, address string, _ syscall.RawConn) error {
+	return &net.Dialer{Timeout: connectTimeout, Control: func(_, address string, _ syscall.RawConn) error {
 		at, err := netip.ParseAddrPort(address)
 		if err != nil {
 			return err
@@ -66,8 +66,8 @@ func (m *Manager) dialer() *net.Dialer {
 	}}
 }
 
-// trusting returns how to know a receiver: by public authorities and its own one.
-func trusting(r *api.Receiver) (*tls.Config, error) {
+// tlsConfig returns a TLS configuration that trusts the public CAs and the receiver's own CA.
+func tlsConfig(r *api.Receiver) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if r.Authority == "" {
 		return config, nil
@@ -81,47 +81,47 @@ func trusting(r *api.Receiver) (*tls.Config, error) {
 	return config, nil
 }
 
-// call sends one request to a receiver, and fails unless it accepts that.
+// call sends one request to a receiver and returns an error unless it is accepted.
 func (m *Manager) call(ctx context.Context, r *api.Receiver, method string, header http.Header, body []byte) error {
 	_, err := m.request(ctx, r, method, header, body)
 	return err
 }
 
-// response is that of a receiver which accepted a request.
+// response is a receiver's response to an accepted request.
 type response struct {
 	header http.Header
 	body   []byte
 }
 
-// statusError is the response of a receiver that did not accept a request.
+// statusError is a receiver's response to a request that it did not accept.
 type statusError struct {
 	code       int
-	retryAfter time.Duration // 0: it names no time
+	retryAfter time.Duration // 0 if the response has none
 }
 
 func (e *statusError) Error() string {
 	if e.code/100 == 3 {
-		return fmt.Sprintf("it answers %d, a redirect; give the URL to which it leads", e.code)
+		return fmt.Sprintf("it responds with a redirect (%d); use the URL that it redirects to", e.code)
 	}
-	return fmt.Sprintf("it answers %d %s", e.code, http.StatusText(e.code))
+	return fmt.Sprintf("it responds with %d %s", e.code, http.StatusText(e.code))
 }
 
-// retryAfter parses the header of that name (RFC 9110, section 10.2.3). A date counts from the receiver's own clock.
-// The result is at most an hour, so that a wrong value silences no receiver.
+// retryAfter parses the Retry-After header (RFC 9110, section 10.2.3). A date is relative to the receiver's own clock.
+// The result is capped at an hour, so that a bad value cannot silence a receiver.
 func retryAfter(header http.Header) time.Duration {
 	text := header.Get("Retry-After")
 	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
-		return min(time.Duration(seconds)*time.Second, rarely)
+		return min(time.Duration(seconds)*time.Second, longBackoff)
 	}
 	at, err := http.ParseTime(text)
 	now, undated := http.ParseTime(header.Get("Date"))
 	if err != nil || undated != nil {
 		return 0
 	}
-	return min(max(at.Sub(now), 0), rarely)
+	return min(max(at.Sub(now), 0), longBackoff)
 }
 
-// request is call with the response. No error holds the URL or what the receiver says.
+// request is like call, but returns the response. Its errors contain neither the URL nor the response body.
 func (m *Manager) request(
 	ctx context.Context, r *api.Receiver, method string, header http.Header, body []byte,
 ) (*response, error) {
@@ -133,42 +133,41 @@ func (m *Manager) request(
 		request.Header[name] = values
 	}
 	request.Header.Set("User-Agent", "Roost")
-	conf, err := trusting(r)
+	conf, err := tlsConfig(r)
 	if err != nil {
 		return nil, err
 	}
 	client := http.Client{
 		Transport: &http.Transport{
-			DialContext: m.dialer().DialContext, TLSClientConfig: conf, TLSHandshakeTimeout: connectLimit,
+			DialContext: m.dialer().DialContext, TLSClientConfig: conf, TLSHandshakeTimeout: connectTimeout,
 			DisableKeepAlives: true, ForceAttemptHTTP2: true, MaxResponseHeaderBytes: 64 << 10,
 		},
-		// another place than the one that an administrator chose would get the message, and whatever proves who sends
-		// it
+		// A redirect would send the notification and its credentials to a destination that no administrator chose.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	got, err := client.Do(request)
-	var asked *url.Error
-	if errors.As(err, &asked) {
-		err = asked.Err // without the URL
+	var urlErr *url.Error
+	if errors.As(err, &urlErr) {
+		err = urlErr.Err // without the URL
 	}
 	if err != nil {
 		return nil, err
 	}
 	defer got.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(got.Body, longestBody)) // the status counts, also if the body is cut short
+	text, _ := io.ReadAll(io.LimitReader(got.Body, maxResponse)) // the status counts even if the body is truncated
 	if got.StatusCode/100 != 2 {
 		return nil, &statusError{got.StatusCode, retryAfter(got.Header)}
 	}
 	switch string(bytes.TrimSpace(text)) { // https://healthchecks.io/docs/http_api/
 	case "OK (not found)":
-		return nil, errors.New("it knows no check at this URL; give the URL of a check that exists")
+		return nil, errors.New("it has no check at this URL; use the URL of an existing check")
 	case "OK (rate limited)":
 		return nil, &statusError{code: http.StatusTooManyRequests}
 	}
 	return &response{got.Header, text}, nil
 }
 
-// webhook sends a message as JSON, signed with the receiver's secret.
+// webhook posts a notification as JSON, signed with the receiver's secret.
 func (m *Manager) webhook(ctx context.Context, r *api.Receiver, message *api.Notification) error {
 	body, err := json.Marshal(message)
 	if err != nil {
@@ -178,16 +177,16 @@ func (m *Manager) webhook(ctx context.Context, r *api.Receiver, message *api.Not
 	if r.Secret != "" {
 		mac := hmac.New(sha256.New, []byte(r.Secret))
 		mac.Write(body)
-		header.Set(signature, "sha256="+hex.EncodeToString(mac.Sum(nil)))
+		header.Set(signatureHeader, "sha256="+hex.EncodeToString(mac.Sum(nil)))
 	}
 	return m.call(ctx, r, http.MethodPost, header, body)
 }
 
-// send sends a message once, whatever the receiver does with it.
+// send makes one attempt to send a notification.
 func (m *Manager) send(ctx context.Context, r *api.Receiver, n *api.Notification) error {
-	ctx, cancel := context.WithTimeout(ctx, sendLimit)
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	err := errors.New("this release knows no receiver of type " + r.Type)
+	err := errors.New("this release does not support receivers of type " + r.Type)
 	switch r.Type {
 	case api.Webhook:
 		err = m.webhook(ctx, r, n)
@@ -195,8 +194,8 @@ func (m *Manager) send(ctx context.Context, r *api.Receiver, n *api.Notification
 		err = m.call(ctx, r, http.MethodGet, nil, nil)
 	case api.Mail:
 		err = m.mail(ctx, r, n)
-	case api.Alertmanager: // of messages, it gets only tests
-		err = m.alert(ctx, r, []alert{trial(n)}, n.Time)
+	case api.Alertmanager: // only test notifications take this path
+		err = m.alert(ctx, r, []alert{testAlert(n)}, n.Time)
 	case api.SNMP:
 		err = m.snmp(ctx, r, n)
 	case api.Slack:
@@ -205,7 +204,7 @@ func (m *Manager) send(ctx context.Context, r *api.Receiver, n *api.Notification
 		err = m.push(ctx, r, n)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("it does not answer within %s", sendLimit)
+		return fmt.Errorf("it does not respond within %s", sendTimeout)
 	}
 	return err
 }

@@ -15,21 +15,21 @@ import (
 	"roost/appliance/api"
 )
 
-// mail hands a message to a mail relay. A second copy has the same Message-ID, by which mail programs drop it. The
-// error is a [partial] if only some of the receiver's addresses get it.
+// mail submits a notification to a mail relay. A retry has the same Message-ID, so mail clients discard duplicates.
+// The error is a [partialError] if only some addresses were accepted.
 func (m *Manager) mail(ctx context.Context, r *api.Receiver, n *api.Notification) error {
 	relay, err := url.Parse(r.URL)
 	if err != nil {
 		return errors.New("its URL is malformed")
 	}
-	conf, err := trusting(r)
+	conf, err := tlsConfig(r)
 	if err != nil {
 		return err
 	}
 	conf.ServerName = relay.Hostname()
 	dialer, port, policy := m.dialer(), 587, mail.TLSMandatory
 	dial := dialer.DialContext
-	if relay.Scheme == "smtps" { // the library finds a connection that is encrypted already
+	if relay.Scheme == "smtps" { // the library detects that the connection is already encrypted
 		port, policy, dial = 465, mail.TLSOpportunistic, (&tls.Dialer{NetDialer: dialer, Config: conf}).DialContext
 	}
 	if text := relay.Port(); text != "" {
@@ -39,7 +39,7 @@ func (m *Manager) mail(ctx context.Context, r *api.Receiver, n *api.Notification
 	}
 	options := []mail.Option{
 		mail.WithPort(port), mail.WithTLSPolicy(policy), mail.WithTLSConfig(conf), mail.WithDialContextFunc(dial),
-		mail.WithTimeout(sendLimit), mail.WithHELO(domain(n)),
+		mail.WithTimeout(sendTimeout), mail.WithHELO(domain(n)),
 	}
 	if r.User != "" {
 		// The connection is always encrypted. Relays often offer other mechanisms that their backend cannot check.
@@ -51,11 +51,11 @@ func (m *Manager) mail(ctx context.Context, r *api.Receiver, n *api.Notification
 		return err
 	}
 	submit := func(to ...string) error {
-		email, err := write(r, n, to...)
+		email, err := compose(r, n, to...)
 		if err != nil {
 			return err
 		}
-		// The relay has it after its reply to the data, however the session ends (RFC 5321, section 6.1).
+		// The relay owns the email once it has acknowledged DATA, however the session ends (RFC 5321, section 6.1).
 		if err := client.DialAndSendWithContext(ctx, email); !email.IsDelivered() {
 			return cmp.Or(email.SendError(), err)
 		}
@@ -64,14 +64,14 @@ func (m *Manager) mail(ctx context.Context, r *api.Receiver, n *api.Notification
 	if err = submit(r.To...); len(r.To) == 1 || !refused(err) {
 		return err
 	}
-	return submitEach(r.To, submit) // a relay that refuses one address of an email gives it to nobody
+	return submitEach(r.To, submit) // one rejected address fails the email for all
 }
 
-// domain names the site to relays, some of which hang up on "localhost".
+// domain returns the site's name for HELO. Some relays reject "localhost".
 func domain(n *api.Notification) string { return cmp.Or(n.Site, "site") + ".roost.internal" }
 
-// write writes a letter with a message to some addresses.
-func write(r *api.Receiver, n *api.Notification, to ...string) (*mail.Msg, error) {
+// compose builds the email for a notification.
+func compose(r *api.Receiver, n *api.Notification, to ...string) (*mail.Msg, error) {
 	out := mail.NewMsg()
 	if err := errors.Join(out.From(cmp.Or(r.From, r.To[0])), out.To(to...)); err != nil {
 		return nil, err
@@ -79,52 +79,52 @@ func write(r *api.Receiver, n *api.Notification, to ...string) (*mail.Msg, error
 	out.Subject(subject(n))
 	out.SetDateWithValue(n.Time)
 	out.SetMessageIDWithValue(n.ID + "@" + domain(n))
-	out.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: no absence notice answers it
+	out.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: suppresses out-of-office replies
 	out.SetBodyString(mail.TypeTextPlain, body(n))
 	return out, nil
 }
 
-// partial is the error of a message that some of its addresses got, and others did not.
-type partial struct {
+// partialError reports that an email was accepted for only some of its addresses.
+type partialError struct {
 	refused []string
-	later   []string // those of them for which the relay may take it later
-	answer  string   // of the relay to the last of them
+	later   []string // refused addresses whose rejection is temporary
+	reply   string   // the relay's last rejection
 }
 
-func (p *partial) Error() string {
+func (p *partialError) Error() string {
 	list := strings.Join(p.refused, ", ")
-	return fmt.Sprintf("it refuses %s, and the other addresses get letters: %s", list, p.answer)
+	return fmt.Sprintf("it rejects %s, but accepts the other addresses: %s", list, p.reply)
 }
 
-// refused reports whether a relay did not accept an address.
+// refused reports whether a relay rejected a recipient address.
 func refused(err error) bool {
 	var failed *mail.SendError
 	return errors.As(err, &failed) && failed.Reason == mail.ErrSMTPRcptTo
 }
 
-// temporary reports whether a relay may accept later what it refuses now.
+// temporary reports whether a relay's rejection is temporary.
 func temporary(err error) bool {
 	var failed *mail.SendError
 	return errors.As(err, &failed) && failed.IsTemp()
 }
 
-// submitEach sends one email to each address. Once one has arrived the error is a [partial], so that it is not sent
-// again.
+// submitEach sends a separate email to each address. If at least one is accepted, the error is a [partialError], which
+// prevents a full retry.
 func submitEach(addresses []string, submit func(to ...string) error) (last error) {
-	some := &partial{}
+	result := &partialError{}
 	for _, to := range addresses {
 		err := submit(to)
 		if err == nil {
 			continue
 		}
-		if last, some.refused = err, append(some.refused, to); temporary(err) || !refused(err) && !rejected(err) {
-			some.later = append(some.later, to)
+		if last, result.refused = err, append(result.refused, to); temporary(err) || !refused(err) && !rejected(err) {
+			result.later = append(result.later, to)
 		}
 		text, _, _ := strings.Cut(err.Error(), ", affected recipient(s)")
-		some.answer = strings.TrimPrefix(text, mail.ErrSMTPRcptTo.String()+": ")
+		result.reply = strings.TrimPrefix(text, mail.ErrSMTPRcptTo.String()+": ")
 	}
-	if len(some.refused) == 0 || len(some.refused) == len(addresses) {
+	if len(result.refused) == 0 || len(result.refused) == len(addresses) {
 		return last
 	}
-	return some
+	return result
 }

@@ -227,7 +227,7 @@ func TestMailToSome(t *testing.T) {
 		t.Fatal(err)
 	}
 	said := list.Items[0].Problem
-	if !strings.HasPrefix(said, "it refuses b@elsewhere.example, ") || !strings.Contains(said, "Relay access denied") ||
+	if !strings.HasPrefix(said, "it rejects b@elsewhere.example, ") || !strings.Contains(said, "Relay access denied") ||
 		list.Items[0].Delivered.IsZero() || !list.Items[0].Waits.IsZero() {
 		t.Errorf("the receiver is listed as %+v", list.Items[0])
 	}

@@ -16,65 +16,66 @@ import (
 )
 
 const (
-	beatEvery = 5 * time.Minute
-	beatAgain = 30 * time.Second // after one that failed
+	heartbeatInterval = 5 * time.Minute
+	heartbeatRetry    = 30 * time.Second // after a failed heartbeat
 
-	// Pauses between attempts double up to leastOften. After a day they are an hour long.
-	firstPause = 5 * time.Second
-	leastOften = 10 * time.Minute
-	rarely     = time.Hour
-	aDay       = 24 * time.Hour
+	// The backoff doubles from minBackoff to maxBackoff. After a day of failures it is longBackoff.
+	minBackoff  = 5 * time.Second
+	maxBackoff  = 10 * time.Minute
+	longBackoff = time.Hour
+	day         = 24 * time.Hour
 )
 
-// Config of a manager. Only Store is needed.
+// Config configures a [Manager]. Only Store is required.
 type Config struct {
 	Store *store.Store
-	Zone  *time.Location // of the daily summary; nil: that of this machine
-	// Allow judges an address before a connection is made to it; nil: every address of another machine is good
+	Zone  *time.Location // time zone of the daily summary; the default is local time
+	// Allow checks an address before connecting to it. The default allows any address of another machine.
 	Allow func(netip.Addr) error
-	Now   func() time.Time // measures pauses; nil: time.Now, whose differences are monotonic
+	Now   func() time.Time // clock for backoff; the default is time.Now
 	Log   *slog.Logger
 }
 
-// Manager keeps the list of receivers, and tells them.
+// Manager maintains the receivers and sends them notifications.
 type Manager struct {
 	config  Config
 	began   time.Time
-	running sync.WaitGroup // messages that are on their way
+	running sync.WaitGroup // sends in progress
 
 	mu       sync.Mutex // guards the fields below
 	attempts map[string]*attempt
-	stuck    bool      // the store took no message
-	seen     string    // newest event when all receivers were looked at
-	again    time.Time // look at all of them then, whatever happens; by Config.Now
+	stuck    bool      // the last round could not write to the store
+	seen     string    // newest event at the last decision
+	again    time.Time // latest time for the next decision, on the clock of Config.Now
 	log      tail
-	invalid  []string // receivers whose settings need an alarm
+	invalid  []string // receivers with invalid settings that still need an alarm
 }
 
-// attempt is what this controller knows of its attempts to reach a receiver.
+// attempt is this controller's in-memory delivery state for one receiver.
 type attempt struct {
-	sending, beating bool
-	validated        bool // its settings, since this controller is active
-	failures         int
-	rejections       int       // of the message that is on its way
-	since            time.Time // of the first of these failures
-	retry            time.Time // no attempt before
-	seen             string    // newest event when alerts were sent
-	beat             time.Time // no heartbeat before
-	arrived          string    // id of the last message that arrived: it may not be noted in the store yet
-	accepted         time.Time
-	problem          string
-	late             []*late
-	firing           []alert // as an Alertmanager accepted them last
+	sending, sendingHeartbeat bool
+	validated                 bool // its settings were validated since this controller became active
+	failures                  int
+	rejections                int       // of the notification in flight
+	since                     time.Time // first of the consecutive failures
+	retry                     time.Time // time of the next attempt
+	seen                      string    // newest event when alerts were last sent
+	nextHeartbeat             time.Time // time of the next heartbeat
+	// ID of the last delivered notification, which may not be recorded in the store yet
+	arrived  string
+	accepted time.Time
+	problem  string
+	deferred []*deferredEmail
+	firing   []alert // the alerts that an Alertmanager last accepted as firing
 }
 
-// New makes a manager.
+// New returns a manager.
 func New(config Config) *Manager {
 	if config.Zone == nil {
 		config.Zone = time.Local
 	}
 	if config.Allow == nil {
-		config.Allow = elsewhere
+		config.Allow = requireRemote
 	}
 	if config.Now == nil {
 		config.Now = time.Now
@@ -85,23 +86,23 @@ func New(config Config) *Manager {
 	return &Manager{config: config, began: time.Now(), attempts: map[string]*attempt{}}
 }
 
-// Run tells receivers, until ctx ends. Only the active controller does it.
+// Run sends notifications until ctx is canceled. It runs only on the active controller.
 func (m *Manager) Run(ctx context.Context) error {
 	m.mu.Lock()
-	clear(m.attempts) // another controller did it until now
+	clear(m.attempts) // stale: another controller may have been active
 	m.seen, m.again, m.log = "", time.Time{}, tail{}
 	m.mu.Unlock()
 	defer m.running.Wait()
 	m.config.Store.Follow(ctx, []string{"event", "receiver", "delivery"}, 100*time.Millisecond,
 		time.Second, func(ctx context.Context) {
 			if err := m.round(ctx); err != nil && ctx.Err() == nil {
-				m.config.Log.Warn("cannot tell receivers of alarms, and will try again", "error", err)
+				m.config.Log.Warn("cannot process notifications; retrying", "error", err)
 			}
 		})
 	return nil
 }
 
-// forget drops what is known of attempts to reach a receiver, which is another one now.
+// forget drops the in-memory state of a receiver that was changed or removed.
 func (m *Manager) forget(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -109,29 +110,29 @@ func (m *Manager) forget(name string) {
 	m.again = time.Time{}
 }
 
-// parcel is what goes to a receiver at once: a message, or alerts.
-type parcel struct {
-	to      *api.Receiver
-	message *api.Notification
-	alerts  []alert
-	firing  []alert // those of them that are not resolved
-	late    *late   // nil: it is sent for the first time, or nobody has it
+// outgoing is one send to a receiver: a notification or a set of alerts.
+type outgoing struct {
+	to       *api.Receiver
+	message  *api.Notification
+	alerts   []alert
+	firing   []alert        // the unresolved ones among alerts
+	deferred *deferredEmail // set when retrying a deferred email
 }
 
-// round finds out what each receiver has to get, and sends it beside the round.
+// round determines what each receiver needs, and starts the sends in the background.
 func (m *Manager) round(ctx context.Context) error {
-	var waiting, beats []parcel
+	var waiting, heartbeats []outgoing
 	var decided []decision
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		waiting, beats, decided = m.look(tx)
+		waiting, heartbeats, decided = m.scan(tx)
 		return nil
 	})
-	for _, p := range beats {
-		m.running.Go(func() { m.beat(ctx, p) })
+	for _, p := range heartbeats {
+		m.running.Go(func() { m.sendHeartbeat(ctx, p) })
 	}
 	for _, p := range waiting {
-		if p.late != nil {
-			m.running.Go(func() { m.insist(ctx, p) })
+		if p.deferred != nil {
+			m.running.Go(func() { m.retryDeferred(ctx, p) })
 			continue
 		}
 		m.running.Go(func() { m.deliver(ctx, p) })
@@ -151,7 +152,7 @@ func (m *Manager) round(ctx context.Context) error {
 	return err
 }
 
-// validate raises an alarm for each receiver whose settings an earlier release accepted and this one refuses.
+// validate raises an alarm for each receiver whose settings an earlier release accepted but this one rejects.
 func (m *Manager) validate(ctx context.Context) error {
 	m.mu.Lock()
 	names := m.invalid
@@ -162,7 +163,7 @@ func (m *Manager) validate(ctx context.Context) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, name := range names {
 			if r := receivers().Get(tx, name); r != nil {
-				tx.Settle(source, entity(name), complaint(tx, r, nil))
+				tx.Settle(source, entity(name), receiverConditions(tx, r, nil))
 			}
 		}
 		return nil
@@ -175,8 +176,8 @@ func (m *Manager) validate(ctx context.Context) error {
 	return err
 }
 
-// look returns messages that wait for another attempt, what is sent whatever happens, and new decisions.
-func (m *Manager) look(tx *store.Tx) (waiting, beats []parcel, decided []decision) {
+// scan returns the notifications that are due for a retry, the heartbeats and alerts that are due, and new decisions.
+func (m *Manager) scan(tx *store.Tx) (waiting, heartbeats []outgoing, decided []decision) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var idle []decision
@@ -190,13 +191,13 @@ func (m *Manager) look(tx *store.Tx) (waiting, beats []parcel, decided []decisio
 			m.invalid = append(m.invalid, r.Name)
 		}
 		a.validated = true
-		levels := r.Type == api.Alertmanager
-		due := !now.Before(a.beat) || levels && a.seen != newest && !now.Before(a.retry)
-		if (getsHeartbeats(r) || levels) && !a.beating && !m.stuck && due {
-			a.beating, a.seen = true, newest
-			beats = append(beats, m.heartbeat(tx, r, a))
+		levelTriggered := r.Type == api.Alertmanager
+		due := !now.Before(a.nextHeartbeat) || levelTriggered && a.seen != newest && !now.Before(a.retry)
+		if (getsHeartbeats(r) || levelTriggered) && !a.sendingHeartbeat && !m.stuck && due {
+			a.sendingHeartbeat, a.seen = true, newest
+			heartbeats = append(heartbeats, m.heartbeat(tx, r, a))
 		}
-		waiting = append(waiting, a.dueLate(r, now)...)
+		waiting = append(waiting, a.dueDeferred(r, now)...)
 		if !follows(r) || a.sending {
 			continue
 		}
@@ -206,31 +207,31 @@ func (m *Manager) look(tx *store.Tx) (waiting, beats []parcel, decided []decisio
 			idle = append(idle, decision{to: r, next: *d})
 		case d != nil && !now.Before(a.retry):
 			a.sending = true
-			waiting = append(waiting, parcel{to: r, message: d.Message})
+			waiting = append(waiting, outgoing{to: r, message: d.Message})
 		}
 	}
 	if len(idle) > 0 && (newest != m.seen || !m.config.Now().Before(m.again)) {
 		m.seen = newest
 		decided = m.decide(tx, idle)
 	}
-	return waiting, beats, decided
+	return waiting, heartbeats, decided
 }
 
-// heartbeat returns the heartbeat for a receiver; for an Alertmanager, all alerts. The caller holds mu.
-func (m *Manager) heartbeat(tx *store.Tx, r *api.Receiver, a *attempt) parcel {
+// heartbeat returns the heartbeat for a receiver, or all alerts for an Alertmanager. The caller holds mu.
+func (m *Manager) heartbeat(tx *store.Tx, r *api.Receiver, a *attempt) outgoing {
 	site, now := siteName(tx), tx.Now()
-	p := parcel{to: r, message: &api.Notification{ID: tx.NextID(), Site: site, Time: now, Change: heartbeat}}
+	p := outgoing{to: r, message: &api.Notification{ID: tx.NextID(), Site: site, Time: now, Change: heartbeat}}
 	if r.Type != api.Alertmanager {
 		return p
 	}
-	p.alerts, p.firing = resolveMissing(alerts(r, m.picture(tx), site, a.accepted), a.firing, now)
+	p.alerts, p.firing = resolveMissing(alerts(r, m.readState(tx), site, a.accepted), a.firing, now)
 	if r.Heartbeat {
 		p.alerts = append(p.alerts, watchdog(site, now))
 	}
 	return p
 }
 
-// attempt returns what is known of a receiver. The caller holds mu.
+// attempt returns the in-memory state of a receiver. The caller holds mu.
 func (m *Manager) attempt(name string) *attempt {
 	a := m.attempts[name]
 	if a == nil {
@@ -240,16 +241,18 @@ func (m *Manager) attempt(name string) *attempt {
 	return a
 }
 
-// decision is what a receiver without a message on its way gets next.
+// decision is the next delivery state and notification of a receiver that has none in flight.
 type decision struct {
 	to      *api.Receiver
 	next    delivery
-	message *api.Notification // nil: nothing
+	message *api.Notification // may be nil
 }
 
-// picture returns what stands on the site now.
-func (m *Manager) picture(tx *store.Tx) *moment {
-	out := &moment{now: tx.Now().In(m.config.Zone), alarms: map[string]*api.Alarm{}, serviced: map[string]bool{}}
+// readState returns the site's current alarms and hosts.
+func (m *Manager) readState(tx *store.Tx) *siteState {
+	out := &siteState{
+		now: tx.Now().In(m.config.Zone), alarms: map[string]*api.Alarm{}, inMaintenance: map[string]bool{},
+	}
 	alarms, _ := fault.List{All: true}.Page(tx, "", 0)
 	for _, a := range alarms {
 		out.alarms[a.ID] = a
@@ -258,8 +261,8 @@ func (m *Manager) picture(tx *store.Tx) *moment {
 	out.hosts = store.Hosts().Scan(tx)
 	for _, h := range out.hosts {
 		entity, shut := "host/"+h.ID, h.Restart != nil && h.Restart.Off
-		out.serviced[entity] = h.Administrative == api.Locked || shut
-		if out.serviced[entity] && h.Availability == api.Offline {
+		out.inMaintenance[entity] = h.Administrative == api.Locked || shut
+		if out.inMaintenance[entity] && h.Availability == api.Offline {
 			a := offOnPurpose(h)
 			out.alarms[a.ID], alarms, isOff = a, append(alarms, a), true
 		}
@@ -270,8 +273,8 @@ func (m *Manager) picture(tx *store.Tx) *moment {
 	return out
 }
 
-// offOnPurpose returns the alarm that a host would have which somebody switched off to work on it. Nobody is told of
-// it, nor of what follows from it.
+// offOnPurpose returns a synthetic offline alarm for a host that an operator powered off. It is never sent, and
+// suppresses the alarms that it causes.
 func offOnPurpose(h *api.Host) *api.Alarm {
 	c := api.Condition{Kind: "host-offline", Entity: "host/" + h.ID, Severity: api.Major}
 	if h.HoldsComponents() {
@@ -280,7 +283,7 @@ func offOnPurpose(h *api.Host) *api.Alarm {
 	return &api.Alarm{ID: "off " + h.ID, Condition: c, State: api.Standing, Raised: h.LastSeen}
 }
 
-// decide returns the decisions that are to be written. The caller holds mu.
+// decide returns the decisions that must be stored. The caller holds mu.
 func (m *Manager) decide(tx *store.Tx, idle []decision) (out []decision) {
 	from := idle[0].next.Cursor
 	for _, d := range idle {
@@ -288,7 +291,7 @@ func (m *Manager) decide(tx *store.Tx, idle []decision) (out []decision) {
 	}
 	m.log.read(tx, from)
 	wait := time.Minute
-	now, kinds := m.picture(tx), fault.ReadKinds(tx)
+	now, kinds := m.readState(tx), fault.ReadKinds(tx)
 	for _, d := range idle {
 		now.log, now.merged = read(m.log.after(d.next.Cursor), kinds), fault.MergedAfter(tx, d.next.Cursor)
 		next, message, again := d.next.next(d.to, now)
@@ -301,11 +304,11 @@ func (m *Manager) decide(tx *store.Tx, idle []decision) (out []decision) {
 	return out
 }
 
-// begin writes how far a receiver is told, and begins to send its message.
+// begin stores a decision and starts sending its notification.
 func (m *Manager) begin(ctx context.Context, d decision) error {
-	isThere := false
+	exists := false
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if isThere = receivers().Get(tx, d.to.Name) != nil; !isThere {
+		if exists = receivers().Get(tx, d.to.Name) != nil; !exists {
 			return nil
 		}
 		if d.message != nil {
@@ -315,18 +318,18 @@ func (m *Manager) begin(ctx context.Context, d decision) error {
 		deliveries().PutAs(tx, d.to.Name, &d.next)
 		return nil
 	})
-	if err != nil || !isThere || d.message == nil {
+	if err != nil || !exists || d.message == nil {
 		return err
 	}
 	m.mu.Lock()
 	m.attempt(d.to.Name).sending = true
 	m.mu.Unlock()
-	m.running.Go(func() { m.deliver(ctx, parcel{to: d.to, message: d.message}) })
+	m.running.Go(func() { m.deliver(ctx, outgoing{to: d.to, message: d.message}) })
 	return nil
 }
 
-// deliver tries once to bring a message to its receiver, and notes how that went.
-func (m *Manager) deliver(ctx context.Context, p parcel) {
+// deliver makes one attempt to deliver a notification, and records the result.
+func (m *Manager) deliver(ctx context.Context, p outgoing) {
 	m.mu.Lock()
 	a := m.attempt(p.to.Name)
 	arrived, rejections := a.arrived == p.message.ID, a.rejections
@@ -336,7 +339,7 @@ func (m *Manager) deliver(ctx context.Context, p parcel) {
 		err = m.sendOrRedact(ctx, p.to, p.message, rejections)
 	}
 	dropped := false
-	if rejected(err) && rejections+1 >= mostRejections {
+	if rejected(err) && rejections+1 >= maxRejections {
 		var failure error
 		if dropped, failure = m.overtake(ctx, p, err); dropped {
 			err = failure
@@ -347,11 +350,10 @@ func (m *Manager) deliver(ctx context.Context, p parcel) {
 	case accepted(err):
 		err = m.delivered(ctx, p, err)
 	case ctx.Err() == nil:
-		m.complain(ctx, p, err)
+		m.reportFailure(ctx, p, err)
 	}
 	if err != nil && ctx.Err() == nil {
-		m.config.Log.Info("a message did not reach its receiver, and is sent again", "receiver", p.to.Name, "error",
-			err)
+		m.config.Log.Info("cannot deliver notification; retrying", "receiver", p.to.Name, "error", err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -359,17 +361,17 @@ func (m *Manager) deliver(ctx context.Context, p parcel) {
 	m.again = time.Time{}
 }
 
-// accepted reports whether a message is not to be sent again.
+// accepted reports whether a notification counts as delivered and must not be sent again.
 func accepted(err error) bool {
-	var some *partial
-	return err == nil || errors.As(err, &some) || errors.As(err, new(*degraded))
+	var partialErr *partialError
+	return err == nil || errors.As(err, &partialErr) || errors.As(err, new(*degradedError))
 }
 
-// delivered notes that a message arrived, and which addresses were refused. Until that is in the store, the message is
-// not sent again by this controller.
-func (m *Manager) delivered(ctx context.Context, p parcel, refusal error) error {
-	m.note(p.to.Name, p.message.ID, refusal)
-	m.putOff(p, refusal)
+// delivered records a delivery and any rejected addresses. Even if the write fails, this controller does not send the
+// notification again.
+func (m *Manager) delivered(ctx context.Context, p outgoing, refusal error) error {
+	m.record(p.to.Name, p.message.ID, refusal)
+	m.deferEmail(p, refusal)
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		d := deliveries().Get(tx, p.to.Name)
 		if d == nil || d.Message == nil || d.Message.ID != p.message.ID {
@@ -377,31 +379,32 @@ func (m *Manager) delivered(ctx context.Context, p parcel, refusal error) error 
 		}
 		d.Message, d.Delivered = nil, tx.Now()
 		deliveries().PutAs(tx, p.to.Name, d)
-		tx.Settle(source, entity(p.to.Name), complaint(tx, p.to, refusal))
+		tx.Settle(source, entity(p.to.Name), receiverConditions(tx, p.to, refusal))
 		return nil
 	})
 	return err
 }
 
-// note keeps what a receiver did with a message, and returns since when it takes none; zero: it does.
-func (m *Manager) note(name, message string, problem error) (since time.Time) {
+// record stores the result of an attempt in memory. It returns the time of the first consecutive failure, or zero
+// after a success.
+func (m *Manager) record(name, message string, problem error) (since time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	a := m.attempt(name)
 	if accepted(problem) {
 		a.arrived = message
 	}
-	return a.note(problem, m.config.Now())
+	return a.record(problem, m.config.Now())
 }
 
-// note records the result of an attempt and the time of the next. It returns since when attempts fail; zero: they do
-// not.
-func (a *attempt) note(problem error, now time.Time) (since time.Time) {
+// record stores the result of an attempt and schedules the next. It returns the time of the first consecutive failure,
+// or zero after a success.
+func (a *attempt) record(problem error, now time.Time) (since time.Time) {
 	if a.problem = ""; problem != nil {
 		a.problem = problem.Error()
 	}
 	if accepted(problem) {
-		a.accepted, a.failures, a.rejections, a.retry = now.UTC(), 0, 0, now.Add(firstPause)
+		a.accepted, a.failures, a.rejections, a.retry = now.UTC(), 0, 0, now.Add(minBackoff)
 		return time.Time{}
 	}
 	if a.failures == 0 {
@@ -410,13 +413,13 @@ func (a *attempt) note(problem error, now time.Time) (since time.Time) {
 	if rejected(problem) {
 		a.rejections++
 	}
-	a.retry = now.Add(max(pause(a.failures, now.Sub(a.since)), demandedPause(problem)))
+	a.retry = now.Add(max(backoff(a.failures, now.Sub(a.since)), requestedDelay(problem)))
 	a.failures++
 	return a.since
 }
 
-// demandedPause returns how long a receiver has asked to be left alone.
-func demandedPause(err error) time.Duration {
+// requestedDelay returns the delay that a receiver requested with Retry-After.
+func requestedDelay(err error) time.Duration {
 	var web *statusError
 	if errors.As(err, &web) {
 		return web.retryAfter
@@ -424,55 +427,56 @@ func demandedPause(err error) time.Duration {
 	return 0
 }
 
-// pause returns how long to wait after so many failures before, the first of them so long ago.
-func pause(failures int, since time.Duration) time.Duration {
-	if since >= aDay {
-		return rarely
+// backoff returns the delay before the next attempt, given the number of previous failures and the age of the first.
+func backoff(failures int, since time.Duration) time.Duration {
+	if since >= day {
+		return longBackoff
 	}
-	return min(leastOften, firstPause<<min(failures, 10))
+	return min(maxBackoff, minBackoff<<min(failures, 10))
 }
 
-// complaint returns what is wrong with a receiver: first the problem of its last message, then its settings.
-func complaint(tx *store.Tx, r *api.Receiver, problem error) (wrong []api.Condition) {
+// receiverConditions returns the conditions of a receiver: first the result of its last notification, then its
+// settings.
+func receiverConditions(tx *store.Tx, r *api.Receiver, problem error) (conditions []api.Condition) {
 	add := func(kind, format string, cause error) {
 		text := fmt.Sprintf(format, r.Name, r.Public().Address, cause)
 		fill := map[string]string{"NAME": r.Name}
-		wrong = append(wrong, fault.ReadKinds(tx).Condition(kind, entity(r.Name), fill, text))
+		conditions = append(conditions, fault.ReadKinds(tx).Condition(kind, entity(r.Name), fill, text))
 	}
 	if !accepted(problem) {
-		add(undelivered, "receiver %s at %s takes no messages: %v", problem)
+		add(undelivered, "receiver %s at %s does not accept notifications: %v", problem)
 	} else if problem != nil {
 		add(undelivered, "receiver %s at %s: %v", problem)
 	}
 	if err := r.CheckHeartbeat(); err != nil {
 		add("receiver-invalid", "receiver %s at %s gets alarms, but no heartbeats: %v", err)
 	}
-	return wrong
+	return conditions
 }
 
-// complain says in the list of alarms that a receiver does not take messages.
-func (m *Manager) complain(ctx context.Context, p parcel, problem error) {
-	since := m.note(p.to.Name, "", problem)
+// reportFailure raises the alarm for a receiver that does not accept notifications.
+func (m *Manager) reportFailure(ctx context.Context, p outgoing, problem error) {
+	since := m.record(p.to.Name, "", problem)
 	failing := m.config.Now().Sub(since)
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		since := earlier(tx.Now().Add(-failing), p.message.Time) // another controller may have tried before
 		if receivers().Get(tx, p.to.Name) != nil {
-			wrong := complaint(tx, p.to, problem)
-			wrong[0].Since = since
-			tx.Settle(source, entity(p.to.Name), wrong)
+			conditions := receiverConditions(tx, p.to, problem)
+			conditions[0].Since = since
+			tx.Settle(source, entity(p.to.Name), conditions)
 		}
 		return nil
 	})
 	if err != nil {
-		m.config.Log.Warn("cannot note that a receiver takes no messages", "receiver", p.to.Name, "error", err)
+		m.config.Log.Warn("cannot record a failed delivery", "receiver", p.to.Name, "error", err)
 	}
 }
 
-// beat tells a receiver that the site is alive, or all alerts.
-func (m *Manager) beat(ctx context.Context, p parcel) {
-	send, every := m.send, beatEvery
+// sendHeartbeat sends a heartbeat to a receiver, or all alerts to an Alertmanager.
+func (m *Manager) sendHeartbeat(ctx context.Context, p outgoing) {
+	send, interval := m.send, heartbeatInterval
 	if p.to.Type == api.Alertmanager {
-		every = alertsEvery
+		interval = alertInterval
 		send = func(ctx context.Context, r *api.Receiver, _ *api.Notification) error {
 			return m.alert(ctx, r, p.alerts, p.message.Time)
 		}
@@ -484,25 +488,25 @@ func (m *Manager) beat(ctx context.Context, p parcel) {
 	m.mu.Lock()
 	a := m.attempt(p.to.Name)
 	recovered := a.problem != "" || a.accepted.IsZero()
-	a.beating, a.beat = false, m.config.Now().Add(every)
+	a.sendingHeartbeat, a.nextHeartbeat = false, m.config.Now().Add(interval)
 	if !accepted(err) {
-		a.beat = m.config.Now().Add(max(beatAgain, demandedPause(err)))
+		a.nextHeartbeat = m.config.Now().Add(max(heartbeatRetry, requestedDelay(err)))
 	} else {
 		a.firing = p.firing
 	}
 	m.mu.Unlock()
 	if !accepted(err) {
-		m.complain(ctx, p, err)
+		m.reportFailure(ctx, p, err)
 		return
 	}
 	refusal := err
 	if recovered || refusal != nil {
 		_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-			tx.Settle(source, entity(p.to.Name), complaint(tx, p.to, refusal))
+			tx.Settle(source, entity(p.to.Name), receiverConditions(tx, p.to, refusal))
 			return nil
 		})
 	}
 	if err == nil {
-		m.note(p.to.Name, "", refusal)
+		m.record(p.to.Name, "", refusal)
 	}
 }

@@ -110,7 +110,7 @@ func newRig(t *testing.T) *rig {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.store.Close)
-	r.faults = fault.New(fault.Config{Store: r.store, Steady: now})
+	r.faults = fault.New(fault.Config{Store: r.store, Monotonic: now})
 	r.takeOver()
 	return r
 }
@@ -351,12 +351,12 @@ func TestSend(t *testing.T) {
 		to   api.Receiver
 		want string // empty: it arrives
 	}{
-		{"a redirect", api.Receiver{Type: api.Webhook, URL: bad.URL}, "it answers 307, a redirect"},
+		{"a redirect", api.Receiver{Type: api.Webhook, URL: bad.URL}, "it responds with a redirect (307)"},
 		{"an unknown authority", api.Receiver{Type: api.Webhook, URL: secure.URL}, "unknown authority"},
 		{"its own authority", api.Receiver{Type: api.Webhook, URL: secure.URL, Authority: own}, ""},
 		{
 			"a type of a later release", api.Receiver{Type: "pigeon", URL: secure.URL},
-			"knows no receiver of type pigeon",
+			"does not support receivers of type pigeon",
 		},
 	} {
 		err := r.messages.send(t.Context(), &test.to, &api.Notification{Change: "test"})
@@ -382,7 +382,7 @@ func TestForeign(t *testing.T) {
 		"0.0.0.0": false, "224.0.0.1": false,
 		"10.77.0.2": false, "::ffff:10.77.0.2": false, "fd00::2": false, "fd00::2%eth0": false,
 	} {
-		if err := foreign(netip.MustParseAddr(address), own); (err == nil) != want {
+		if err := checkRemote(netip.MustParseAddr(address), own); (err == nil) != want {
 			t.Errorf("%s: %v", address, err)
 		}
 	}
@@ -422,7 +422,7 @@ func TestSiteDelay(t *testing.T) {
 			Shared: spec.Shared{Alarms: alarms},
 		}})
 		log := read([]*api.Entry{&begun, &over}, fault.ReadKinds(tx))
-		if got := log.of("x").past[0].stood; got != 30*time.Second {
+		if got := log.of("x").past[0].duration; got != 30*time.Second {
 			t.Errorf("the disk was slow for %s, want 30s", got)
 		}
 		return nil
@@ -434,11 +434,11 @@ func TestSiteDelay(t *testing.T) {
 
 func TestPause(t *testing.T) {
 	for failures, want := range []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second} {
-		if got := pause(failures, time.Minute); got != want {
+		if got := backoff(failures, time.Minute); got != want {
 			t.Errorf("after %d failures the pause is %s, want %s", failures, got, want)
 		}
 	}
-	if pause(1000, time.Hour) != leastOften || pause(1000, 25*time.Hour) != rarely {
+	if backoff(1000, time.Hour) != maxBackoff || backoff(1000, 25*time.Hour) != longBackoff {
 		t.Error("a receiver that is away for long is not asked every 10 minutes, and every hour after a day")
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"roost/appliance/store"
 )
 
-// Merge prepares the receivers in a restored store, which has the current alarms and events, and returns how they
-// differ from those in the site's current store. No receiver is sent an event twice.
+// Merge prepares the receivers of a restored store, which already has the current alarms and events. It returns how
+// they differ from the receivers in the current store. No receiver is sent an event twice.
 func Merge(tx, current *store.Tx) (changes []api.RestoreChange) {
 	note := func(r *api.Receiver, action string) {
 		changes = append(changes, api.RestoreChange{

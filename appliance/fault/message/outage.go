@@ -19,45 +19,45 @@ import (
 const (
 	outageFile = "outage.json"
 
-	// Quorum must be back for this long before the alarm clears; longer if it was lost twice within an hour, so that
-	// a flapping link sends no flood.
+	// Quorum must be back for outageQuiet before the alarm clears, or for unstableQuiet if it was lost twice within an
+	// hour, so that a flapping link does not flood receivers.
 	outageQuiet   = 30 * time.Second
 	unstableQuiet = 15 * time.Minute
 
-	// How long the other controllers may take to boot: after a power failure, or when Roost restarts one on a site that
-	// has no quorum without it.
+	// restartGrace is the time that the other controllers get to boot: after a power failure, or when Roost restarts
+	// one that the quorum depends on.
 	restartGrace = 10 * time.Minute
 )
 
-// Files is a directory on this controller; durable.Dir is one.
+// Files is a directory on this controller. durable.Dir implements it.
 type Files interface {
 	Read(name string) ([]byte, error)
 	Write(name string, data []byte) error
 }
 
-// Outage notifies receivers that this controller has lost quorum, and that it has it again. Every controller has one.
+// Outage notifies receivers when this controller loses or regains quorum. Every controller has one.
 //
-// A controller cannot know whether the others are off, or form a majority without it. So it reports this one alarm
-// only: its copy of the others may be stale. It sends no heartbeat either.
+// A controller without quorum cannot determine whether the others are down or form a majority without it. It therefore
+// reports only this alarm, because its copy of the others may be stale, and sends no heartbeats.
 type Outage struct {
-	// Starting is set while the controller has had no quorum since its start. The others may still boot, so a new alarm
-	// waits; one from before the start remains active.
+	// Starting is set until the controller first has quorum. The others may still be booting, so a new alarm is
+	// delayed; an alarm from before the restart remains active.
 	Starting bool
 
 	manager    *Manager
 	controller string // name
-	files      Files  // nil: the state is in memory only
+	files      Files  // if nil, the state is not persisted
 
 	state    outageState
 	saved    string
 	loaded   bool
-	back     time.Time // since when there is quorum again; zero: there is none, or no alarm
-	cleared  time.Time // when the alarm cleared last
+	regained time.Time // when quorum returned; zero without quorum or without an alarm
+	cleared  time.Time // when the alarm last cleared
 	unstable bool
 	attempts map[string]*attempt
 }
 
-// outageState outlives a restart, so that each receiver that got the alarm gets its end.
+// outageState is persisted, so that every receiver that was sent the alarm is also notified when it clears.
 type outageState struct {
 	Schema     int                  `json:"schema"` // 1
 	Alarm      *api.Alarm           `json:"alarm,omitempty"`
@@ -72,11 +72,12 @@ func (m *Manager) Outage(controller string, files Files) *Outage {
 	}
 }
 
-// Ensure sends what is due, and waits for that. lost is the alarm about quorum; nil while this controller has quorum.
+// Ensure sends the notifications that are due and waits for the results. lost is the quorum alarm, or nil while this
+// controller has quorum.
 func (o *Outage) Ensure(ctx context.Context, lost *api.Alarm) error {
-	unread := o.load()
+	loadErr := o.load()
 	if lost == nil && (o.state.Alarm == nil || o.Starting) {
-		return unread
+		return loadErr
 	}
 	var sends []func()
 	err := o.manager.config.Store.Recall(ctx, func(tx *store.Tx) error {
@@ -85,7 +86,7 @@ func (o *Outage) Ensure(ctx context.Context, lost *api.Alarm) error {
 		}
 		return nil
 	})
-	unsaved := o.save() // a full disk must not silence the alarm
+	saveErr := o.save() // a full disk must not silence the alarm
 	var group sync.WaitGroup
 	for _, send := range sends {
 		group.Go(send)
@@ -100,10 +101,10 @@ func (o *Outage) Ensure(ctx context.Context, lost *api.Alarm) error {
 			clear(o.attempts)
 		}
 	}
-	if unsaved == nil {
-		unsaved = o.save()
+	if saveErr == nil {
+		saveErr = o.save()
 	}
-	return errors.Join(unread, err, unsaved)
+	return errors.Join(loadErr, err, saveErr)
 }
 
 // observe raises and clears the alarm.
@@ -112,33 +113,33 @@ func (o *Outage) observe(tx *store.Tx, lost *api.Alarm) {
 	active := a != nil && a.State == api.Standing
 	switch {
 	case lost != nil && active:
-		a.Quiet, o.back = time.Time{}, time.Time{}
+		a.Quiet, o.regained = time.Time{}, time.Time{}
 	case lost != nil:
 		booting := o.Starting || slices.ContainsFunc(store.Hosts().Scan(tx), fault.RestartsController)
 		if booting && tx.Now().Sub(lost.Raised) < restartGrace {
 			return
 		}
-		for _, d := range o.state.Deliveries { // a receiver that missed the last end still has the alarm
-			if had, knows := d.Known[lost.ID]; knows {
-				had.Raised = lost.Raised
-				d.Known[lost.ID] = had
+		for _, d := range o.state.Deliveries { // a receiver that missed the last clear still has the alarm open
+			if sent, ok := d.Known[lost.ID]; ok {
+				sent.Raised = lost.Raised
+				d.Known[lost.ID] = sent
 			}
 		}
 		a = new(*lost)
 		a.Text = "as seen from " + o.controller + ": " + a.Text
-		o.state.Alarm, o.back, o.unstable = a, time.Time{}, now.Sub(o.cleared) < time.Hour
+		o.state.Alarm, o.regained, o.unstable = a, time.Time{}, now.Sub(o.cleared) < time.Hour
 	case !active:
-	case o.back.IsZero():
-		a.Quiet, o.back = tx.Now(), now
-	case now.Sub(o.back) >= unstableQuiet, now.Sub(o.back) >= outageQuiet && !o.unstable:
+	case o.regained.IsZero():
+		a.Quiet, o.regained = tx.Now(), now
+	case now.Sub(o.regained) >= unstableQuiet, now.Sub(o.regained) >= outageQuiet && !o.unstable:
 		a.State, a.Cleared, a.Quiet, o.cleared = api.Ended, a.Quiet, time.Time{}, now
 	}
 }
 
-// plan returns a function for each receiver to which something is to be sent now.
+// plan returns one function for each send that is due.
 func (o *Outage) plan(ctx context.Context, tx *store.Tx) (sends []func()) {
 	alarm, now := o.state.Alarm, tx.Now()
-	only := &moment{now: now, alarms: map[string]*api.Alarm{alarm.ID: alarm}, outage: true}
+	only := &siteState{now: now, alarms: map[string]*api.Alarm{alarm.ID: alarm}, outage: true}
 	kept := map[string]*delivery{}
 	for _, r := range receivers().Scan(tx) {
 		if r.Type == api.Heartbeat || alarm.Severity.Rank() < r.Severity.Rank() {
@@ -157,7 +158,7 @@ func (o *Outage) plan(ctx context.Context, tx *store.Tx) (sends []func()) {
 			continue
 		}
 		if d.Message == nil {
-			d.Summary = now // the daily summary is that of the active controller
+			d.Summary = now // only the active controller sends the daily summary
 			next, message, _ := d.next(r, only)
 			if next.Summary, next.Message = (time.Time{}), message; message != nil {
 				message.ID, message.Site = tx.NextID(), siteName(tx)
@@ -174,39 +175,41 @@ func (o *Outage) plan(ctx context.Context, tx *store.Tx) (sends []func()) {
 
 func (o *Outage) deliver(ctx context.Context, r *api.Receiver, d *delivery, a *attempt) {
 	err := o.manager.sendOrRedact(ctx, r, d.Message, a.rejections)
-	if o.note(r, a, err); accepted(err) {
+	if o.record(r, a, err); accepted(err) {
 		d.Message = nil
 	}
 }
 
-func (o *Outage) note(r *api.Receiver, a *attempt, err error) {
-	if a.note(err, o.manager.config.Now()); err != nil {
+func (o *Outage) record(r *api.Receiver, a *attempt, err error) {
+	if a.record(err, o.manager.config.Now()); err != nil {
 		o.manager.config.Log.Warn("cannot notify a receiver about quorum", "receiver", r.Name, "error", err)
 	}
 }
 
-// planAlerts fires or resolves the alarm in an Alertmanager. Without quorum it also extends the site's alerts that
-// still fire there: they would expire, and count as resolved. Those that a majority has resolved stay so.
+// planAlerts fires or resolves the alarm in an Alertmanager. Without quorum it also extends the site's alerts that are
+// still firing there, which would otherwise expire and count as resolved. Alerts that a majority has resolved stay
+// resolved.
 func (o *Outage) planAlerts(ctx context.Context, tx *store.Tx, r *api.Receiver, d *delivery) []func() {
 	m, a, alarm := o.manager, o.attempts[r.Name], o.state.Alarm
 	now, site, ended := tx.Now(), siteName(tx), alarm.State == api.Ended
-	if ended && len(d.Known) == 0 || m.config.Now().Before(a.retry) || !ended && m.config.Now().Before(a.beat) {
+	if ended && len(d.Known) == 0 || m.config.Now().Before(a.retry) ||
+		!ended && m.config.Now().Before(a.nextHeartbeat) {
 		return nil
 	}
 	var stale []alert
 	if !ended {
-		d.Known = map[string]known{alarm.ID: {Raised: alarm.Raised, Severity: alarm.Severity}}
+		d.Known = map[string]sentAlarm{alarm.ID: {Raised: alarm.Raised, Severity: alarm.Severity}}
 	}
 	if !ended && alarm.Quiet.IsZero() {
-		_, stale = resolveMissing(alerts(r, m.picture(tx), site, now), nil, now)
+		_, stale = resolveMissing(alerts(r, m.readState(tx), site, now), nil, now)
 	}
 	return []func(){func() {
 		err := m.alert(ctx, r, []alert{alertOf(alarm, site, now)}, now)
-		if o.note(r, a, err); err != nil {
+		if o.record(r, a, err); err != nil {
 			return
 		}
-		if a.beat = m.config.Now().Add(alertsEvery); ended {
-			d.Known, a.beat = nil, time.Time{}
+		if a.nextHeartbeat = m.config.Now().Add(alertInterval); ended {
+			d.Known, a.nextHeartbeat = nil, time.Time{}
 		}
 		if len(stale) == 0 {
 			return
@@ -214,13 +217,13 @@ func (o *Outage) planAlerts(ctx context.Context, tx *store.Tx, r *api.Receiver, 
 		if stale, err = m.stillFiring(ctx, r, site, stale); err == nil {
 			err = m.alert(ctx, r, stale, now)
 		}
-		if err != nil { // no reason to send the alarm less often: a proxy may pass on POST only
+		if err != nil { // no backoff, because a proxy may allow only POST
 			m.config.Log.Warn("cannot keep alerts from expiring", "receiver", r.Name, "error", err)
 		}
 	}}
 }
 
-// load reads the state of the process before, once.
+// load reads the state of the previous process, once.
 func (o *Outage) load() error {
 	if o.loaded || o.files == nil {
 		return nil
@@ -246,7 +249,7 @@ func (o *Outage) save() error {
 	if err == nil && o.files != nil && string(text) != o.saved {
 		err = o.files.Write(outageFile, text)
 	}
-	if o.saved = string(text); err != nil { // not tried again until it changes
+	if o.saved = string(text); err != nil { // not retried until the state changes
 		return fmt.Errorf("cannot save which receivers were notified about quorum: %w", err)
 	}
 	return nil

@@ -13,89 +13,89 @@ import (
 )
 
 const (
-	gather   = 10 * time.Second // a younger alarm does not go with the message about another one
-	clearing = time.Minute      // alarms that end within it are told of together
+	minGroupAge    = 10 * time.Second // a younger alarm is not grouped with one that is due
+	clearGroupWait = time.Minute      // alarms that clear within this time are sent together
 
-	// A receiver is told of so many new alarms within burstTime. Further ones come in one message when it is over,
-	// unless they are more severe than those before.
-	mostNew   = 20
-	burstTime = 5 * time.Minute
+	// A receiver gets at most maxBurst new alarms within burstWindow. Further ones are sent in one notification when
+	// the window ends, unless they are more severe than the earlier ones.
+	maxBurst    = 20
+	burstWindow = 5 * time.Minute
 
-	mostListed = 20   // alarms in a message; of others it has the number
-	mostKnown  = 5000 // alarms that a receiver knows by name
+	maxListed = 20   // alarms listed in a notification; the rest are counted
+	maxKnown  = 5000 // alarms tracked individually per receiver
 
-	morning = 8 // hour of the daily summary
+	summaryHour = 8 // local time
 )
 
-// plan is one decision in the making.
+// plan is the working state of one call of [delivery.next].
 type plan struct {
 	delivery
 	receiver *api.Receiver
-	moment   *moment
+	state    *siteState
 	again    time.Time
-	needed   []string // events that must stay ahead of the cursor
+	needed   []string // events that the cursor must not pass
 
-	fresh, worse, over []news
+	raised, escalated, cleared []change
 }
 
-// news is an alarm that a receiver is to be told of.
-type news struct {
+// change is an alarm change that a receiver has not been sent.
+type change struct {
 	alarm *api.Alarm
 	since time.Time
 	wait  time.Duration
-	event string // from which the log is needed until then; empty: it is not
+	event string // first event that must be retained until it is sent; may be empty
 }
 
-// look finds out what the receiver does not know.
-func (p *plan) look() {
+// diff compares the site's alarms with those that the receiver has been sent.
+func (p *plan) diff() {
 	counted := map[string]bool{}
 	for _, id := range p.Counted {
 		counted[id] = true
 	}
-	for id, a := range p.moment.alarms {
+	for id, a := range p.state.alarms {
 		wait, single := p.receiver.Delay(a.Severity)
-		if p.Initial && p.moment.log.of(id).event == "" { // it is older than the receiver
+		if p.Initial && p.state.log.of(id).event == "" { // raised before the receiver was added
 			wait, single = 0, true
 		}
 		if a.State != api.Standing || counted[id] || !single || !p.visible(a) {
 			continue
 		}
-		had, course := p.Known[id], p.moment.log.of(id)
-		isNew, isWorse := had.Raised.IsZero(), had.Raised.Equal(a.Raised) && a.Severity.Rank() > had.Severity.Rank()
+		sent, timeline := p.Known[id], p.state.log.of(id)
+		isNew, isWorse := sent.Raised.IsZero(), sent.Raised.Equal(a.Raised) && a.Severity.Rank() > sent.Severity.Rank()
 		switch {
-		case !a.Quiet.IsZero() && !isManual(a.Kind): // nothing is wrong at this moment: it ends soon, or returns
+		case !a.Quiet.IsZero() && !isManual(a.Kind): // the condition is absent; the alarm will clear or recur
 			if isNew {
-				p.need(course.event)
+				p.need(timeline.event)
 			}
 		case isNew:
-			p.fresh = append(p.fresh, news{a, later(course.since, a.Raised), wait, course.event})
+			p.raised = append(p.raised, change{a, later(timeline.since, a.Raised), wait, timeline.event})
 		case isWorse && a.Severity == api.Critical:
-			p.worse = append(p.worse, news{a, later(course.worse, a.Changed), 0, ""})
+			p.escalated = append(p.escalated, change{a, later(timeline.worse, a.Changed), 0, ""})
 		case isWorse:
-			p.worse = append(p.worse, news{a, later(course.worse, a.Changed), wait, ""})
+			p.escalated = append(p.escalated, change{a, later(timeline.worse, a.Changed), wait, ""})
 		}
 	}
-	for id, had := range p.Known {
-		if !p.moment.stands(id) || !p.moment.alarms[id].Raised.Equal(had.Raised) {
-			p.over = append(p.over, p.ended(id, had.Raised))
+	for id, sent := range p.Known {
+		if !p.state.isActive(id) || !p.state.alarms[id].Raised.Equal(sent.Raised) {
+			p.cleared = append(p.cleared, p.ended(id, sent.Raised))
 		}
 	}
-	p.fresh = append(p.fresh, p.missed()...)
-	if m := p.moment.merged; m != nil && m.Worst.Rank() >= p.receiver.Severity.Rank() {
-		p.fresh = append(p.fresh, news{alarm: standIn(m), event: m.Last})
+	p.raised = append(p.raised, p.missed()...)
+	if m := p.state.merged; m != nil && m.Worst.Rank() >= p.receiver.Severity.Rank() {
+		p.raised = append(p.raised, change{alarm: mergedAlarm(m), event: m.Last})
 	}
 }
 
-// isManual reports whether alarms of a kind stand until a person ends them.
+// isManual reports whether alarms of a kind stay active until an operator clears them.
 func isManual(id string) bool {
 	kind, _ := catalogue.Get(id)
 	return kind.Manual
 }
 
-// standIn returns an alarm, without a state, that stands for others of which only the number is known.
-func standIn(m *fault.Merged) *api.Alarm {
+// mergedAlarm returns a stateless alarm that summarizes dropped alarms.
+func mergedAlarm(m *fault.Merged) *api.Alarm {
 	c := fault.NewCondition("alarms-merged", "site", nil, fmt.Sprintf(
-		"%d alarms came and went while you could not be reached, and the site does not have them any more", m.Alarms))
+		"%d alarms were raised and cleared while this receiver was unreachable; their details were dropped", m.Alarms))
 	c.Severity = m.Worst
 	kind, _ := catalogue.Get(c.Kind)
 	return &api.Alarm{ID: "merged-" + m.Last, Condition: c, Title: kind.Title, Raised: m.Since, Cleared: m.Until}
@@ -121,36 +121,36 @@ func (p *plan) need(event string) {
 	}
 }
 
-// visible reports whether people are to see a standing alarm: it is no consequence of one that is as severe, nobody has
-// put it aside, and nobody works on its host.
+// visible reports whether an active alarm should be sent: it is not suppressed by a cause that is at least as severe,
+// it is not shelved, and its host is not in maintenance.
 func (p *plan) visible(a *api.Alarm) bool {
-	cause := p.moment.alarms[a.Cause]
+	cause := p.state.alarms[a.Cause]
 	if cause != nil && cause.Severity.Rank() >= a.Severity.Rank() ||
-		a.Shelved != nil && p.moment.now.Before(a.Shelved.Until) {
+		a.Shelved != nil && p.state.now.Before(a.Shelved.Until) {
 		return false
 	}
 	return p.concerns(a, a.Severity)
 }
 
-// despiteLock are the kinds that are sent for a locked host, too. Maintenance does not explain them, or they affect
-// the entire site although a controller reports them.
+// despiteLock lists the kinds that are sent even for a locked host. Either maintenance does not explain them, or they
+// affect the entire site although a controller reports them.
 var despiteLock = []string{
 	"host-locked-long", "custom", "site-address-lost", "site-port-unavailable", "store-rolled-back",
 }
 
-// concerns reports whether a receiver hears of such alarms at all. That it was away itself, it knows. Lost quorum is
-// for [Outage] to report.
+// concerns reports whether an alarm is relevant to the receiver. A receiver is not notified of its own delivery
+// failures, and only [Outage] reports lost quorum.
 func (p *plan) concerns(a *api.Alarm, severity api.Severity) bool {
-	serviced := p.moment.serviced[a.Root()] && !slices.Contains(despiteLock, a.Kind)
+	inMaintenance := p.state.inMaintenance[a.Root()] && !slices.Contains(despiteLock, a.Kind)
 	own := a.Kind == undelivered && a.Entity == entity(p.receiver.Name)
-	return severity.Rank() >= p.receiver.Severity.Rank() && !serviced && !own &&
-		(a.Kind == fault.QuorumLost) == p.moment.outage
+	return severity.Rank() >= p.receiver.Severity.Rank() && !inMaintenance && !own &&
+		(a.Kind == fault.QuorumLost) == p.state.outage
 }
 
-// ended returns an alarm that is over, as far as that is known.
-func (p *plan) ended(id string, raised time.Time) news {
-	end := p.moment.log.of(id).end(raised)
-	out := news{alarm: &api.Alarm{ID: id, Raised: raised, Cleared: p.moment.now}, wait: clearing}
+// ended returns the change for a cleared alarm, with the details that are still available.
+func (p *plan) ended(id string, raised time.Time) change {
+	end := p.state.log.of(id).end(raised)
+	out := change{alarm: &api.Alarm{ID: id, Raised: raised, Cleared: p.state.now}, wait: clearGroupWait}
 	if end != nil {
 		out.event, out.since = end.ID, end.Time
 		out.alarm = &api.Alarm{
@@ -161,37 +161,37 @@ func (p *plan) ended(id string, raised time.Time) news {
 			out.alarm.Remedy = kind.Remedy[0].Do
 		}
 	}
-	if have := p.moment.alarms[id]; have != nil && have.State == api.Ended && have.Raised.Equal(raised) {
+	if have := p.state.alarms[id]; have != nil && have.State == api.Ended && have.Raised.Equal(raised) {
 		out.alarm = have
 	}
 	return out
 }
 
-// missed returns alarms that people had to hear of, and that ended while the receiver was away.
-func (p *plan) missed() (out []news) {
-	for id, course := range p.moment.log.alarms {
-		if p.moment.stands(id) || !p.Known[id].Raised.IsZero() {
+// missed returns the alarms that should have been sent, but cleared while the receiver was unreachable.
+func (p *plan) missed() (out []change) {
+	for id, timeline := range p.state.log.alarms {
+		if p.state.isActive(id) || !p.Known[id].Raised.IsZero() {
 			continue
 		}
-		for _, s := range slices.Backward(course.past) {
+		for _, s := range slices.Backward(timeline.past) {
 			wait, single := p.receiver.Delay(s.worst)
-			isShort := s.stood >= 0 && s.stood < wait
+			isShort := s.duration >= 0 && s.duration < wait
 			if s.event == "" || !single || isShort {
 				continue
 			}
 			a := *p.ended(id, s.end.Raised).alarm
 			a.Severity = s.worst
 			if p.concerns(&a, s.worst) {
-				out = append(out, news{&a, s.end.Time, 0, s.event})
+				out = append(out, change{&a, s.end.Time, 0, s.event})
 			}
 			break
 		}
 	}
-	return p.causes(out)
+	return p.rootCauses(out)
 }
 
-// causes leaves out alarms that followed from others at their time.
-func (p *plan) causes(list []news) (out []news) {
+// rootCauses removes the alarms that were suppressed by another while they were active.
+func (p *plan) rootCauses(list []change) (out []change) {
 	if len(list) == 0 {
 		return nil
 	}
@@ -199,19 +199,19 @@ func (p *plan) causes(list []news) (out []news) {
 	byID := map[string]*api.Alarm{}
 	add := func(a *api.Alarm) {
 		if copied := *a; byID[a.ID] == nil {
-			copied.State = api.Standing // so that it is taken for a cause
+			copied.State = api.Standing // only active alarms count as causes
 			byID[a.ID], all = &copied, append(all, &copied)
 		}
 	}
 	for _, n := range list {
 		add(n.alarm)
 	}
-	for _, a := range p.moment.alarms {
+	for _, a := range p.state.alarms {
 		if a.State != api.Pending {
 			add(a)
 		}
 	}
-	fault.Explain(all, p.moment.hosts...)
+	fault.Explain(all, p.state.hosts...)
 	for _, n := range list {
 		cause := byID[byID[n.alarm.ID].Cause]
 		if cause == nil || cause.Severity.Rank() < n.alarm.Severity.Rank() || !overlap(cause, n.alarm) {
@@ -221,19 +221,20 @@ func (p *plan) causes(list []news) (out []news) {
 	return out
 }
 
-// overlap reports whether two alarms stood at the same time. The second one is over.
+// overlap reports whether two alarms were active at the same time. b must have cleared.
 func overlap(a, b *api.Alarm) bool {
 	return a.Raised.Before(b.Cleared) && (a.Cleared.IsZero() || b.Raised.Before(a.Cleared))
 }
 
-// due splits news into those that are told of now and the others. None are, before one of them has waited for long
-// enough; then all but the youngest.
-func (p *plan) due(list []news) (now, others []news) {
+// due splits changes into those to send now and the rest. Nothing is sent until one change has waited for its delay;
+// then all but the most recent are sent together.
+func (p *plan) due(list []change) (now, others []change) {
 	isDue := false
 	for _, n := range list {
 		at := n.since.Add(n.wait)
-		if at.After(p.moment.now) && !n.since.After(p.moment.now) { // else the clock was set back
-			p.ask(at)
+		// a future start means that the clock was set back
+		if at.After(p.state.now) && !n.since.After(p.state.now) {
+			p.wakeAt(at)
 			continue
 		}
 		isDue = true
@@ -242,7 +243,7 @@ func (p *plan) due(list []news) (now, others []news) {
 		return nil, list
 	}
 	for _, n := range list {
-		if age := p.moment.now.Sub(n.since); age >= 0 && age < min(gather, n.wait) {
+		if age := p.state.now.Sub(n.since); age >= 0 && age < min(minGroupAge, n.wait) {
 			others = append(others, n)
 		} else {
 			now = append(now, n)
@@ -251,15 +252,15 @@ func (p *plan) due(list []news) (now, others []news) {
 	return now, others
 }
 
-func (p *plan) ask(at time.Time) {
+func (p *plan) wakeAt(at time.Time) {
 	if at.Before(p.again) {
 		p.again = at
 	}
 }
 
-// sorted returns the alarms of news, the most severe and oldest first.
-func sorted(list []news) []*api.Alarm {
-	slices.SortFunc(list, func(a, b news) int {
+// sorted returns the alarms of the changes by descending severity, then oldest first.
+func sorted(list []change) []*api.Alarm {
+	slices.SortFunc(list, func(a, b change) int {
 		return cmp.Or(
 			cmp.Compare(b.alarm.Severity.Rank(), a.alarm.Severity.Rank()), a.alarm.Raised.Compare(b.alarm.Raised),
 			strings.Compare(a.alarm.ID, b.alarm.ID),

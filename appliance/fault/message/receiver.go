@@ -9,26 +9,26 @@ import (
 	"roost/appliance/store"
 )
 
-// receivers are who is told of alarms, with their secrets, by name; deliveries how far each was told.
+// Tables of the receivers, including their secrets, and of their delivery state. Both are keyed by receiver name.
 func receivers() store.Table[api.Receiver] { return store.PerHost[api.Receiver]("receiver") }
 func deliveries() store.Table[delivery]    { return store.PerHost[delivery]("delivery") }
 
-const mostReceivers = 50
+const maxReceivers = 50
 
-// source says in the list of alarms that a receiver does not accept messages.
+// source is the source of alarms about receivers.
 const source = "messages"
 
-const undelivered = "messages-undelivered" // the kind of that alarm
+const undelivered = "messages-undelivered" // alarm kind for failed deliveries
 
 func entity(receiver string) string { return "receiver/" + receiver }
 
 func notFound(name string) error {
 	problem := api.NotFound.Errorf("cannot find receiver %q", name)
-	problem.Hint = "roost receiver list shows all"
+	problem.Hint = "run roost receiver list to see all receivers"
 	return problem
 }
 
-// List returns all receivers, and what became of the last message to each.
+// List returns all receivers with their delivery status.
 func (m *Manager) List(ctx context.Context) (*api.List[api.Receiver], error) {
 	out := &api.List[api.Receiver]{Items: []api.Receiver{}}
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
@@ -41,7 +41,7 @@ func (m *Manager) List(ctx context.Context) (*api.List[api.Receiver], error) {
 	return out, err
 }
 
-// public returns a receiver as people may see it.
+// public returns a receiver without its secrets and with its delivery status.
 func (m *Manager) public(tx *store.Tx, r *api.Receiver) *api.Receiver {
 	out := r.Public()
 	if d := deliveries().Get(tx, r.Name); d != nil {
@@ -64,7 +64,7 @@ func (m *Manager) public(tx *store.Tx, r *api.Receiver) *api.Receiver {
 	return out
 }
 
-// Set adds a receiver, or changes one. A new one is told of the alarms that stand.
+// Set adds or changes a receiver. A new receiver is sent the active alarms.
 func (m *Manager) Set(
 	ctx context.Context, by store.Actor, name string, want *api.Receiver,
 ) (out *api.Receiver, err error) {
@@ -77,7 +77,7 @@ func (m *Manager) Set(
 			r.Added, r.By = have.Added, have.By
 			if r.URL == "" && r.Type == have.Type {
 				r.URL = have.URL
-				if r.Secret == "" { // nobody can have it used elsewhere
+				if r.Secret == "" { // only with the same URL, so that it cannot be sent to another server
 					r.Secret = have.Secret
 				}
 			}
@@ -89,8 +89,8 @@ func (m *Manager) Set(
 		if err := r.CheckHeartbeat(); err != nil && !unchanged {
 			return api.Invalid.Errorf("cannot add receiver %s: %v", name, err)
 		}
-		if have == nil && len(receivers().IDs(tx)) >= mostReceivers {
-			return api.Conflict.Errorf("cannot add receiver %s: there are %d, which is the limit", name, mostReceivers)
+		if have == nil && len(receivers().IDs(tx)) >= maxReceivers {
+			return api.Conflict.Errorf("cannot add receiver %s: there are %d, which is the limit", name, maxReceivers)
 		}
 		receivers().PutAs(tx, name, &r)
 		if have == nil || !follows(have) || deliveries().Get(tx, name) == nil {
@@ -103,7 +103,8 @@ func (m *Manager) Set(
 		action := "add receiver"
 		if have != nil {
 			action = "change receiver"
-			tx.Settle(source, entity(name), complaint(tx, &r, nil)) // the next message shows whether it works now
+			// the next notification shows whether it works
+			tx.Settle(source, entity(name), receiverConditions(tx, &r, nil))
 		}
 		tx.Audit(by, action, entity(name), r.Type+" at "+r.Public().Address)
 		out = m.public(tx, &r)
@@ -113,7 +114,7 @@ func (m *Manager) Set(
 	return out, err
 }
 
-// Told returns the event up to which all receivers were told.
+// Delivered returns the ID of the last event that has been processed for all receivers.
 func (m *Manager) Told(tx *store.Tx) (event string) {
 	if last := fault.Events().Last(tx); last != nil {
 		event = last.ID
@@ -126,15 +127,15 @@ func (m *Manager) Told(tx *store.Tx) (event string) {
 	return event
 }
 
-// follows reports whether a receiver is told of the event log. Others get only what is so now.
+// follows reports whether a receiver follows the event log. The others get only the current state.
 func follows(r *api.Receiver) bool { return r.Type != api.Heartbeat && r.Type != api.Alertmanager }
 
-// getsHeartbeats reports whether a receiver notices when the site is silent.
+// getsHeartbeats reports whether a receiver monitors the site's heartbeat.
 func getsHeartbeats(r *api.Receiver) bool {
 	return r.Type == api.Heartbeat || r.Heartbeat && r.CheckHeartbeat() == nil
 }
 
-// Remove ends messages to a receiver. It returns what is gone.
+// Remove deletes a receiver and returns it.
 func (m *Manager) Remove(ctx context.Context, by store.Actor, name string) (out *api.Receiver, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		r := receivers().Get(tx, name)
@@ -152,7 +153,7 @@ func (m *Manager) Remove(ctx context.Context, by store.Actor, name string) (out 
 	return out, err
 }
 
-// Test sends a message to a receiver now, and fails if it does not accept that.
+// Test sends a test notification to a receiver and returns an error unless it is accepted.
 func (m *Manager) Test(ctx context.Context, by store.Actor, name string) (out *api.Receiver, err error) {
 	var r *api.Receiver
 	message := &api.Notification{Change: test}
@@ -168,21 +169,21 @@ func (m *Manager) Test(ctx context.Context, by store.Actor, name string) (out *a
 		return nil, err
 	}
 	if err := m.send(ctx, r, message); err != nil {
-		problem := api.Conflict.Errorf("cannot deliver a message to receiver %s at %s: %v",
+		problem := api.Conflict.Errorf("cannot deliver a notification to receiver %s at %s: %v",
 			name, r.Public().Address, err)
-		problem.Hint = "the controller that is active sends it; check its way there, and the receiver's URL"
+		problem.Hint = "check the receiver's URL, and that the active controller can reach it"
 		return nil, problem
 	}
-	m.note(name, "", nil)
+	m.record(name, "", nil)
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		tx.Settle(source, entity(name), complaint(tx, r, nil))
+		tx.Settle(source, entity(name), receiverConditions(tx, r, nil))
 		out = m.public(tx, r)
 		return nil
 	})
 	return out, err
 }
 
-// Status returns how many receivers there are that people read, and how many that notice when the site is silent.
+// Status counts the receivers of alarms and the heartbeat monitors.
 func (m *Manager) Status(ctx context.Context) (out *api.ReceiverStatus, err error) {
 	out = &api.ReceiverStatus{}
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {

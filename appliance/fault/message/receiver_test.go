@@ -253,7 +253,7 @@ func TestWarningEnds(t *testing.T) {
 // TestClockSteps: the site's clock was years ahead and is corrected, or falls back by years. Messages, reminders and
 // summaries go on, and no time of the receiver is in the future.
 func TestClockSteps(t *testing.T) {
-	const years = 5 * 365 * aDay
+	const years = 5 * 365 * day
 	for _, skews := range [][2]time.Duration{{years, 0}, {0, -years}} {
 		r, in := newRig(t), newService(t, nil)
 		r.skew = skews[0]

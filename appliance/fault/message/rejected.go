@@ -14,11 +14,11 @@ import (
 	"roost/appliance/store"
 )
 
-// mostRejections is how often a receiver may reject a message before its content is taken for the reason.
-const mostRejections = 3
+// maxRejections is the number of rejections after which a notification's content is assumed to be the cause.
+const maxRejections = 3
 
-// rejected reports whether a receiver may have refused a message for its content. Responses that concern the
-// credentials, the URL or the receiver's load say nothing about the message.
+// rejected reports whether a receiver may have refused a notification because of its content. Responses about
+// credentials, the URL or the receiver's load do not count.
 func rejected(err error) bool {
 	var web *statusError
 	if errors.As(err, &web) {
@@ -33,12 +33,12 @@ func rejected(err error) bool {
 		(relay.Reason == mail.ErrSMTPData || relay.Reason == mail.ErrSMTPDataClose)
 }
 
-// degraded is the error of a message that arrived without its texts, or in the place of an earlier one.
-type degraded struct{ what string }
+// degradedError reports a notification that was delivered without its texts, or in place of an earlier one.
+type degradedError struct{ reason string }
 
-func (d *degraded) Error() string { return d.what }
+func (d *degradedError) Error() string { return d.reason }
 
-// redact returns a message without the texts that hosts, programs and people wrote. It has an id of its own.
+// redact returns a copy of a notification, with its own ID, that omits the texts from hosts, programs and operators.
 func redact(n *api.Notification) *api.Notification {
 	bare := func(a api.AlarmNotice) api.AlarmNotice {
 		kind, _ := catalogue.Get(a.Kind)
@@ -56,21 +56,22 @@ func redact(n *api.Notification) *api.Notification {
 	return &out
 }
 
-// sendOrRedact sends a message, and its redacted form if this is the last of mostRejections rejections.
+// sendOrRedact sends a notification. After maxRejections rejections it sends the redacted form instead.
 func (m *Manager) sendOrRedact(ctx context.Context, r *api.Receiver, n *api.Notification, rejections int) error {
 	err := m.send(ctx, r, n)
-	if !rejected(err) || rejections+1 < mostRejections {
+	if !rejected(err) || rejections+1 < maxRejections {
 		return err
 	}
 	if failure := m.send(ctx, r, redact(n)); !accepted(failure) {
 		return failure
 	}
-	return &degraded{fmt.Sprintf("it rejected a message, and got it without the texts of its alarms: %v", err)}
+	return &degradedError{fmt.Sprintf("it rejected a notification, which was then delivered without the texts of its alarms: %v", err)}
 }
 
-// overtake sends the message that would follow one which is rejected in every form. If the receiver accepts that, the
-// rejected one is dropped, and the result is true. Otherwise the receiver rejects everything, and nothing is lost.
-func (m *Manager) overtake(ctx context.Context, p parcel, cause error) (bool, error) {
+// overtake sends the notification that follows one that is rejected in every form. If the receiver accepts it,
+// overtake drops the rejected one and returns true. Otherwise the receiver is rejecting everything, and nothing is
+// dropped.
+func (m *Manager) overtake(ctx context.Context, p outgoing, cause error) (bool, error) {
 	var next []decision
 	pending := func(tx *store.Tx) *delivery {
 		if d := deliveries().Get(tx, p.to.Name); d != nil && d.Message != nil && d.Message.ID == p.message.ID {
@@ -92,11 +93,13 @@ func (m *Manager) overtake(ctx context.Context, p parcel, cause error) (bool, er
 	if err != nil || len(next) == 0 || next[0].message == nil {
 		return false, err
 	}
-	if !accepted(m.sendOrRedact(ctx, p.to, next[0].message, mostRejections)) {
+	if !accepted(m.sendOrRedact(ctx, p.to, next[0].message, maxRejections)) {
 		return false, nil
 	}
-	lost := &degraded{fmt.Sprintf("it rejected the message %q, which was dropped: %v", subject(p.message), cause)}
-	m.note(p.to.Name, "", lost)
+	lost := &degradedError{
+		fmt.Sprintf("it rejected the notification %q, which was dropped: %v", subject(p.message), cause),
+	}
+	m.record(p.to.Name, "", lost)
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		if pending(tx) == nil {
 			return nil
@@ -104,8 +107,8 @@ func (m *Manager) overtake(ctx context.Context, p parcel, cause error) (bool, er
 		d := next[0].next
 		d.Message, d.Delivered = nil, tx.Now()
 		deliveries().PutAs(tx, p.to.Name, &d)
-		tx.Settle(source, entity(p.to.Name), complaint(tx, p.to, lost))
-		tx.Audit(store.Actor{Name: "manager/" + source}, "drop notification", entity(p.to.Name), lost.what)
+		tx.Settle(source, entity(p.to.Name), receiverConditions(tx, p.to, lost))
+		tx.Audit(store.Actor{Name: "manager/" + source}, "drop notification", entity(p.to.Name), lost.reason)
 		return nil
 	})
 	return true, err

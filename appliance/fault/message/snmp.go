@@ -14,21 +14,21 @@ import (
 )
 
 const (
-	// The module in package mib has these numbers, and says why they are those of documentation.
+	// The MIB in package mib defines these OIDs, and explains why it uses the enterprise number for documentation.
 	enterprise = ".1.3.6.1.4.1.32473.1"
 
 	upTime   = ".1.3.6.1.2.1.1.3.0"
 	trapName = ".1.3.6.1.6.3.1.1.4.1.0"
 
-	informLimit = 5 * time.Second // for the answer to one inform; it is sent three times
+	informTimeout = 5 * time.Second // per attempt; an inform is sent up to three times
 )
 
-// traps are the numbers of notifications.
+// traps maps each change to its notification number in the MIB.
 var traps = map[string]int{raised: 1, worse: 2, cleared: 3, reminder: 4, summary: 4, heartbeat: 6, test: 7}
 
-const more = 5 // alarms that a message counts and does not list
+const moreTrap = 5 // notification number for the count of unlisted alarms
 
-// snmp sends a notification for each alarm in a message: informs, which the receiver acknowledges, or traps.
+// snmp sends one SNMP notification for each alarm: an inform, which the receiver acknowledges, or a trap.
 func (m *Manager) snmp(ctx context.Context, r *api.Receiver, n *api.Notification) error {
 	target, err := url.Parse(r.URL)
 	if err != nil {
@@ -41,13 +41,13 @@ func (m *Manager) snmp(ctx context.Context, r *api.Receiver, n *api.Notification
 	client := &gosnmp.GoSNMP{
 		Target: target.Hostname(), Port: uint16(port), Transport: "udp", Version: gosnmp.Version2c,
 		Community: cmp.Or(r.Secret, "public"),
-		Context:   ctx, Timeout: informLimit, Retries: 2, MaxOids: gosnmp.MaxOids, Control: m.dialer().Control,
+		Context:   ctx, Timeout: informTimeout, Retries: 2, MaxOids: gosnmp.MaxOids, Control: m.dialer().Control,
 	}
 	if err := client.Connect(); err != nil {
 		return err
 	}
 	defer client.Conn.Close()
-	ticks := uint32(time.Since(m.began) / (10 * time.Millisecond)) // it begins anew after 497 days, as it must
+	ticks := uint32(time.Since(m.began) / (10 * time.Millisecond)) // wraps after 497 days, as TimeTicks must
 	for _, variables := range variables(n) {
 		trap := gosnmp.SnmpTrap{
 			Variables: append([]gosnmp.SnmpPDU{{Name: upTime, Type: gosnmp.TimeTicks, Value: ticks}}, variables...),
@@ -60,36 +60,36 @@ func (m *Manager) snmp(ctx context.Context, r *api.Receiver, n *api.Notification
 	return nil
 }
 
-// variables returns those of each notification that a message becomes.
+// variables returns the variable bindings of each SNMP notification for n.
 func variables(n *api.Notification) (out [][]gosnmp.SnmpPDU) {
 	about := n.Others
 	if n.Alarm != nil {
 		about = append([]api.AlarmNotice{*n.Alarm}, n.Others...)
 	}
 	for _, a := range about {
-		list := begin(traps[n.Change], n)
+		list := commonVariables(traps[n.Change], n)
 		for i, value := range []string{a.ID, a.Kind} {
 			list = append(list, text(3+i, value))
 		}
 		list = append(list, gosnmp.SnmpPDU{Name: object(5), Type: gosnmp.Integer, Value: a.Severity.Rank()})
 		for i, value := range []string{
-			a.Entity, a.Name, a.Title, a.Text, a.Remedy, moment3339(a.Raised), moment3339(a.Cleared),
+			a.Entity, a.Name, a.Title, a.Text, a.Remedy, formatTime(a.Raised), formatTime(a.Cleared),
 		} {
 			list = append(list, text(6+i, value))
 		}
 		out = append(out, list)
 	}
 	if n.Alarm == nil {
-		out = append(out, begin(traps[n.Change], n))
+		out = append(out, commonVariables(traps[n.Change], n))
 	}
 	if rest := n.More - len(n.Others); rest > 0 {
-		out = append(out,
-			append(begin(more, n), gosnmp.SnmpPDU{Name: object(13), Type: gosnmp.Gauge32, Value: uint32(rest)}))
+		count := gosnmp.SnmpPDU{Name: object(13), Type: gosnmp.Gauge32, Value: uint32(rest)}
+		out = append(out, append(commonVariables(moreTrap, n), count))
 	}
 	return out
 }
 
-func begin(trap int, n *api.Notification) []gosnmp.SnmpPDU {
+func commonVariables(trap int, n *api.Notification) []gosnmp.SnmpPDU {
 	return []gosnmp.SnmpPDU{
 		{Name: trapName, Type: gosnmp.ObjectIdentifier, Value: enterprise + ".0." + strconv.Itoa(trap)},
 		text(1, n.Site), text(2, n.ID),
@@ -102,8 +102,8 @@ func text(number int, value string) gosnmp.SnmpPDU {
 	return gosnmp.SnmpPDU{Name: object(number), Type: gosnmp.OctetString, Value: api.Legible(value, 255)}
 }
 
-// moment3339 returns a time as RFC 3339 has it; empty for none.
-func moment3339(t time.Time) string {
+// formatTime formats a time as RFC 3339, and the zero time as "".
+func formatTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}

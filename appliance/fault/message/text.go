@@ -10,7 +10,7 @@ import (
 	"roost/appliance/api"
 )
 
-// subject says in one line what a message is about.
+// subject returns the one-line subject of a notification.
 func subject(n *api.Notification) string {
 	site := "[" + n.Site + "] "
 	switch {
@@ -29,9 +29,9 @@ func subject(n *api.Notification) string {
 	case reminder:
 		line = "still " + line
 	case cleared:
-		line = "over: " + title
+		line = "cleared: " + title
 	case summary:
-		return fmt.Sprintf("%s%d things to do when there is time", site, n.More+1)
+		return fmt.Sprintf("%sdaily summary: %s", site, countAlarms(n.More+1))
 	}
 	if n.More > 0 {
 		line += fmt.Sprintf(", and %d more", n.More)
@@ -39,7 +39,7 @@ func subject(n *api.Notification) string {
 	return site + line
 }
 
-// onHost names the host of an alarm, which the text of a custom one does not; empty if it has none.
+// onHost returns " on HOST" for an alarm on a host, because the text of a custom alarm does not name it.
 func onHost(a *api.AlarmNotice) string {
 	if !strings.HasPrefix(a.Entity, "host/") || a.Name == "" || strings.HasPrefix(a.Name, "host/") {
 		return ""
@@ -48,36 +48,43 @@ func onHost(a *api.AlarmNotice) string {
 	return " on " + host
 }
 
-// body says what is wrong, for people.
+func countAlarms(n int) string {
+	if n == 1 {
+		return "1 active alarm"
+	}
+	return fmt.Sprintf("%d active alarms", n)
+}
+
+// body returns the plain-text body of a notification.
 func body(n *api.Notification) string { return brief(n, math.MaxInt, strings.NewReplacer()) }
 
-// brief is a body of at most so many bytes, as plain writes it. It counts the alarms that find no room.
-func brief(n *api.Notification, most int, plain *strings.Replacer) string {
+// brief returns a body of at most limit bytes after escaping. Alarms that do not fit are counted.
+func brief(n *api.Notification, limit int, escape *strings.Replacer) string {
 	if n.Alarm == nil {
-		return plain.Replace("Site " + n.Site + " can reach you.\n")
+		return escape.Replace("Site " + n.Site + " can reach you.\n")
 	}
-	rest := func(told int) string {
-		if told > n.More {
+	rest := func(listed int) string {
+		if listed > n.More {
 			return ""
 		}
-		line := fmt.Sprintf("\nAlarms that are not shown here: %d. All: roost alarm list --site %s\n",
-			n.More+1-told, n.Site)
-		return plain.Replace(line)
+		line := fmt.Sprintf("\nAlarms not shown here: %d. To list all: roost alarm list --site %s\n",
+			n.More+1-listed, n.Site)
+		return escape.Replace(line)
 	}
 	var text string
-	told := 0
+	listed := 0
 	for _, a := range slices.Concat([]api.AlarmNotice{*n.Alarm}, n.Others) {
-		next := plain.Replace(explain(&a))
-		if told > 0 {
+		next := escape.Replace(explain(&a))
+		if listed > 0 {
 			next = "\n" + next
 		}
-		if len(text)+len(next)+len(rest(told+1)) > most {
+		if len(text)+len(next)+len(rest(listed+1)) > limit {
 			break
 		}
 		text += next
-		told++
+		listed++
 	}
-	return text + rest(told)
+	return text + rest(listed)
 }
 
 func explain(a *api.AlarmNotice) string {
@@ -85,13 +92,13 @@ func explain(a *api.AlarmNotice) string {
 	fmt.Fprintf(&b, "%s%s (%s)\n%s\n", a.Title, onHost(a), a.Severity, a.Text)
 	since := a.Raised.UTC().Format("2006-01-02 15:04 MST")
 	if !a.Cleared.IsZero() && a.Cleared.Before(a.Raised) { // the clock was set back
-		return b.String() + "It is over.\n"
+		return b.String() + "Cleared.\n"
 	}
 	if !a.Cleared.IsZero() {
-		fmt.Fprintf(&b, "It began at %s and is over after %s.\n", since, a.Cleared.Sub(a.Raised).Round(time.Second))
+		fmt.Fprintf(&b, "Raised at %s, cleared after %s.\n", since, a.Cleared.Sub(a.Raised).Round(time.Second))
 		return b.String()
 	}
-	fmt.Fprintf(&b, "Since %s.\n", since)
+	fmt.Fprintf(&b, "Active since %s.\n", since)
 	if a.Remedy != "" {
 		fmt.Fprintf(&b, "What to do: %s\n", a.Remedy)
 	}

@@ -1,10 +1,10 @@
-// Package mib describes the notifications that SNMP receivers of alarms get. It is apart from what sends them, so that
-// the roost command can print it.
+// Package mib provides the MIB for SNMP receivers. It is separate from package message so that the roost command can
+// print it without linking the sender.
 package mib
 
 import _ "embed"
 
-// Text is the module ROOST-MIB.
+// Text is the source of the ROOST-MIB module.
 //
 //go:embed ROOST-MIB.txt
 var Text string

@@ -10,67 +10,66 @@ import (
 	"roost/appliance/linux"
 )
 
-// boots looks at how the last boot and the last life of the daemon ended, and at how the next boot will begin.
-type boots struct {
-	probes *Probes
-	began  bool
+// bootProbe checks how the previous boot and the previous run of the daemon ended, and what the firmware boots next.
+type bootProbe struct {
+	probes      *Probes
+	initialized bool
 
-	next string    // what the firmware would start instead of Roost
-	read time.Time // when that was read, which holds up some machines for milliseconds
+	next string    // boot entry that the firmware would start instead of Roost
+	read time.Time // when next was read; reading it stalls some machines for milliseconds
 }
 
 const (
-	crashTold = time.Hour // after the boot; only a person ends that alarm
+	crashReportTime = time.Hour // how long after boot a crash is reported; only an operator clears the alarm
 
-	killsWithin  = time.Hour
-	killsTooMany = 2
+	killWindow    = time.Hour
+	killThreshold = 2
 
-	running, crashes = "running", "crashes" // names in the history
+	running, crashes = "running", "crashes" // keys in history.Names
 )
 
-func (l *boots) find(_ context.Context, f *finds) {
-	if !l.began {
-		l.began = true
+func (l *bootProbe) check(_ context.Context, f *result) {
+	if !l.initialized {
+		l.initialized = true
 		f.started()
 		if !l.probes.Contained {
 			f.crashed(l.probes.Root)
 		}
 	}
-	if n, since := f.count("killed", 0, killsWithin); n >= killsTooMany {
+	if n, since := f.count("killed", 0, killWindow); n >= killThreshold {
 		f.add("daemon-stuck", "", "roostd hung or crashed at least twice within an hour, and was restarted").
 			Since = since
 	}
 	seconds, _, _ := strings.Cut(tree(l.probes.Root).text("proc/uptime"), " ")
 	up, err := strconv.ParseFloat(seconds, 64)
-	if why := f.Names["crash"]; why != "" && err == nil && up < crashTold.Seconds() {
+	if why := f.Names["crash"]; why != "" && err == nil && up < crashReportTime.Seconds() {
 		f.add("host-crashed", "", why).Since = f.now.Add(-time.Duration(up) * time.Second).Truncate(time.Minute)
 	}
-	if since := f.now.Sub(l.read); l.probes.NextBoot != nil && (since >= aDay || since < 0 || l.next != "") {
+	if since := f.now.Sub(l.read); l.probes.NextBoot != nil && (since >= day || since < 0 || l.next != "") {
 		if next, err := l.probes.NextBoot(); err == nil {
 			l.next, l.read = next, f.now
 		}
 	}
 	if l.next != "" {
-		f.add("boot-entry-lost", "", "the firmware would start \""+l.next+"\" next")
+		f.add("boot-entry-lost", "", "the firmware would boot \""+l.next+"\" next")
 	}
 }
 
-// started notes that the daemon runs, and whether the one before it in this boot was stopped in order.
-func (f *finds) started() {
+// started records that the daemon is running, and counts an unclean exit of its previous run in this boot.
+func (f *result) started() {
 	if f.Names[running] == f.Boot {
-		f.count("killed", 1, killsWithin)
+		f.count("killed", 1, killWindow)
 	}
 	f.Names[running], f.changed = f.Boot, true
 }
 
-// stopped notes that the daemon ends in order.
+// stopped records a clean exit of the daemon.
 func (h *history) stopped() { h.Names[running], h.changed = "", true }
 
-// crashed finds out whether the boot before this one ended by a crash: the kernel left a record then, or the watchdog
-// remembers.
-func (f *finds) crashed(root string) {
+// crashed detects whether the previous boot ended in a crash, from pstore records or the watchdog's boot status.
+func (f *result) crashed(root string) {
 	if f.Names["boot"] == f.Boot {
-		return // told already
+		return // already checked in this boot
 	}
 	first := f.Names["boot"] == ""
 	f.Names["boot"], f.Names["crash"], f.changed = f.Boot, "", true
@@ -83,20 +82,20 @@ func (f *finds) crashed(root string) {
 	for path, text := range records {
 		all = append(all, path)
 		if why := panicOf(text); why != "" && !first && !slices.Contains(known, path) {
-			f.Names["crash"] = "it crashed and restarted: " + why
+			f.Names["crash"] = "crashed and restarted: " + why
 		}
 	}
 	slices.Sort(all)
 	f.Names[crashes] = strings.Join(all, "\n")
 	const reset = 0x20 // WDIOF_CARDRESET of linux/watchdog.h
-	for _, file := range tree(root).names("sys/class/watchdog/*/bootstatus") {
+	for _, file := range tree(root).glob("sys/class/watchdog/*/bootstatus") {
 		if status, known := tree(root).number(file); known && status&reset != 0 && f.Names["crash"] == "" {
-			f.Names["crash"] = "it hung until the watchdog restarted it"
+			f.Names["crash"] = "hung and was reset by the watchdog"
 		}
 	}
 }
 
-// panicOf returns why the kernel gave up. After a mere warning or oops it went on.
+// panicOf returns the panic message in a kernel log. It ignores warnings and oopses, which the kernel survives.
 func panicOf(log string) string {
 	_, after, found := strings.Cut(log, "Kernel panic - not syncing: ")
 	if !found {

@@ -8,51 +8,50 @@ import (
 	"time"
 )
 
-// synchronized is touched by systemd-timesyncd(8) at each answer of a time server, of which there is one in 34
-// minutes at least.
+// systemd-timesyncd(8) touches the file synchronized on every response from a time server, which it polls at least
+// every 34 minutes.
 const (
 	timesync     = "run/systemd/timesync"
 	synchronized = timesync + "/synchronized"
 
-	answerWithin = 40 * time.Minute
-	firstAnswer  = 5 * time.Minute
+	syncTimeout      = 40 * time.Minute
+	firstSyncTimeout = 5 * time.Minute
 )
 
-// clock looks whether time servers answer. Where systemd-timesyncd does not run, as in containers, somebody else
-// keeps the time.
-func (p *Probes) clock(_ context.Context, f *finds) {
+// clock checks that a time server responds. It does nothing where systemd-timesyncd is not running, as in containers.
+func (p *Probes) clock(_ context.Context, f *result) {
 	t := tree(p.Root)
 	started, err := os.Stat(t.path(timesync))
 	if err != nil {
 		return
 	}
-	within, last := firstAnswer, started.ModTime()
+	within, last := firstSyncTimeout, started.ModTime()
 	if answered, err := os.Stat(t.path(synchronized)); err == nil {
-		within, last = answerWithin, answered.ModTime()
+		within, last = syncTimeout, answered.ModTime()
 	}
 	if f.now.Sub(last) > within {
-		f.add("clock-unsynchronised", "", "no time server answers")
+		f.add("clock-unsynchronised", "", "no time server responds")
 	}
 }
 
-// names looks whether one of the name servers answers.
-type names struct {
+// dnsProbe checks that at least one DNS server responds.
+type dnsProbe struct {
 	probes *Probes
-	ask    func(ctx context.Context, server netip.Addr) error
+	query  func(ctx context.Context, server netip.Addr) error
 }
 
-// uplinks is where systemd-resolved(8) lists the servers that it asks, those of DHCP among them.
+// uplinks is the file in which systemd-resolved(8) lists its upstream servers, including those from DHCP.
 const uplinks = "run/systemd/resolve/resolv.conf"
 
-func (l *names) find(ctx context.Context, f *finds) {
+func (l *dnsProbe) check(ctx context.Context, f *result) {
 	servers := nameServers(tree(l.probes.Root).text(uplinks))
 	for _, server := range servers {
-		if l.ask(ctx, server) == nil {
+		if l.query(ctx, server) == nil {
 			return
 		}
 	}
 	if len(servers) > 0 {
-		f.add("names-unanswered", "", "none of its name servers answers: "+joined(servers))
+		f.add("names-unanswered", "", "no DNS server responds: "+joined(servers))
 	}
 }
 
@@ -70,9 +69,9 @@ func nameServers(text string) (out []netip.Addr) {
 }
 
 func joined(list []netip.Addr) string {
-	var words []string
+	var parts []string
 	for _, a := range list {
-		words = append(words, a.String())
+		parts = append(parts, a.String())
 	}
-	return strings.Join(words, ", ")
+	return strings.Join(parts, ", ")
 }

@@ -25,7 +25,7 @@ func TestClock(t *testing.T) {
 	if err := os.Chtimes(tree(h.Root).path(timesync), h.time, h.time); err != nil {
 		t.Fatal(err)
 	}
-	silent := "minor clock-unsynchronised: worker-0: no time server answers"
+	silent := "minor clock-unsynchronised: worker-0: no time server responds"
 	h.want("just started", h.after(time.Minute, h.clock))
 	h.want("no answer yet", h.after(10*time.Minute, h.clock), silent)
 	touch(synchronized)
@@ -37,20 +37,20 @@ func TestNames(t *testing.T) {
 	h := newHost(t,
 		map[string]string{uplinks: "# comment\nnameserver 192.0.2.1\nnameserver 127.0.0.53\nnameserver fe80::1%eth0\nsearch x\n"})
 	down := map[string]bool{}
-	l := &names{probes: h.Probes, ask: func(_ context.Context, server netip.Addr) error {
+	l := &dnsProbe{probes: h.Probes, query: func(_ context.Context, server netip.Addr) error {
 		if down[server.String()] {
 			return errors.New("no answer")
 		}
 		return nil
 	}}
-	h.want("both answer", h.after(0, l.find))
+	h.want("both answer", h.after(0, l.check))
 	down["192.0.2.1"] = true
-	h.want("one answers", h.after(0, l.find))
+	h.want("one answers", h.after(0, l.check))
 	down["fe80::1%eth0"] = true
-	h.want("none answers", h.after(0, l.find),
-		"minor names-unanswered: worker-0: none of its name servers answers: 192.0.2.1, fe80::1%eth0")
+	h.want("none answers", h.after(0, l.check),
+		"minor names-unanswered: worker-0: no DNS server responds: 192.0.2.1, fe80::1%eth0")
 	h.set(map[string]string{uplinks: "# none\n"})
-	h.want("a site without names", h.after(0, l.find))
+	h.want("a site without names", h.after(0, l.check))
 }
 
 // TestAskNameServer asks a server of this test, which repeats what it hears.
@@ -69,12 +69,12 @@ func TestAskNameServer(t *testing.T) {
 	}()
 	_, port, _ := net.SplitHostPort(server.LocalAddr().String())
 	local := netip.MustParseAddr("127.0.0.2")
-	if err := askNameServer(port)(t.Context(), local); err != nil {
+	if err := queryNameServer(port)(t.Context(), local); err != nil {
 		t.Error(err)
 	}
 	server.Close()
 	<-done
-	if err := askNameServer(port)(t.Context(), local); err == nil {
+	if err := queryNameServer(port)(t.Context(), local); err == nil {
 		t.Error("a closed port answers")
 	}
 }

@@ -16,23 +16,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// conflicts listens for machines that use an address of this host. Whoever has an address tells it to the whole
-// network whenever it looks for a neighbour, so nothing needs to be sent. For IPv6 the kernel looks before it takes
-// an address.
-type conflicts struct {
-	probes *Probes
-	ears   map[string]*ear // by the interface's name
+// conflictProbe detects other machines that use one of this host's addresses. It is passive: a machine broadcasts its
+// IPv4 address in every ARP request, and for IPv6 the kernel runs duplicate address detection.
+type conflictProbe struct {
+	probes    *Probes
+	listeners map[string]*arpListener // by interface name
 }
 
-// ear hears who else says that it has one of some addresses.
-type ear struct {
+// arpListener is a socket that receives ARP packets whose sender claims one of the addresses.
+type arpListener struct {
 	socket    int
 	addresses string
 }
 
-const conflictTold = 10 * time.Minute // after it was heard last
+const conflictReportTime = 10 * time.Minute // how long a conflict is reported after the last packet
 
-func (l *conflicts) find(_ context.Context, f *finds) {
+func (l *conflictProbe) check(_ context.Context, f *result) {
 	t := tree(l.probes.Root)
 	for _, i := range t.links(l.probes.Contained) {
 		of := part("link/" + i.name)
@@ -40,35 +39,35 @@ func (l *conflicts) find(_ context.Context, f *finds) {
 			if !strings.EqualFold(w.MAC, i.mac) {
 				continue
 			}
-			for address, mac := range l.heard(i.name, w.Addresses) {
+			for address, mac := range l.claimants(i.name, w.Addresses) {
 				if !t.isOwn(mac) {
-					f.count("conflict "+address, 1, conflictTold)
+					f.count("conflict "+address, 1, conflictReportTime)
 					f.Names["conflict "+address] = mac
 				}
 			}
 			for _, a := range w.Addresses {
 				address, _, _ := strings.Cut(a, "/")
-				if n, since := f.count("conflict "+address, 0, conflictTold); n > 0 {
+				if n, since := f.count("conflict "+address, 0, conflictReportTime); n > 0 {
 					f.add("address-conflict", of, f.Names["conflict "+address]+" also uses "+address).Since = since
 				}
 			}
 		}
-		if address := refusedAddress(t.text("proc/net/if_inet6"), i.name); address != "" {
+		if address := duplicateAddress(t.text("proc/net/if_inet6"), i.name); address != "" {
 			f.add("address-conflict", of, "another machine already uses "+address)
 		}
 	}
 }
 
-func (l *conflicts) close() {
-	for _, e := range l.ears {
+func (l *conflictProbe) close() {
+	for _, e := range l.listeners {
 		unix.Close(e.socket)
 	}
 }
 
-// isOwn reports whether a MAC address is of this host, which may have several interfaces in one network.
+// isOwn reports whether a MAC address belongs to this host, which may have several interfaces on one network.
 func (t tree) isOwn(mac string) bool {
 	for _, pattern := range []string{"sys/class/net/*/address", "sys/class/net/*/bonding_slave/perm_hwaddr"} {
-		for _, file := range t.names(pattern) {
+		for _, file := range t.glob(pattern) {
 			if strings.EqualFold(t.text(file), mac) {
 				return true
 			}
@@ -77,8 +76,8 @@ func (t tree) isOwn(mac string) bool {
 	return false
 }
 
-// refusedAddress returns an address of IPv6 that the kernel does not use, because somebody else has it.
-func refusedAddress(table, link string) string {
+// duplicateAddress returns an IPv6 address of the link that failed duplicate address detection, or "".
+func duplicateAddress(table, link string) string {
 	const failed = 0x08 // IFA_F_DADFAILED of linux/if_addr.h
 	for line := range strings.Lines(table) {
 		var raw, name string
@@ -98,31 +97,31 @@ func refusedAddress(table, link string) string {
 	return ""
 }
 
-// heard returns who said since the last look that it has one of our addresses, by the address.
-func (l *conflicts) heard(link string, addresses []string) map[string]string {
+// claimants returns, by IP address, the MAC addresses that claimed one of addresses since the last check.
+func (l *conflictProbe) claimants(link string, addresses []string) map[string]string {
 	var own []netip.Addr
 	for _, a := range addresses {
 		if prefix, err := netip.ParsePrefix(a); err == nil && prefix.Addr().Is4() {
 			own = append(own, prefix.Addr())
 		}
 	}
-	e := l.ears[link]
+	e := l.listeners[link]
 	if e != nil && e.addresses != joined(own) {
 		unix.Close(e.socket)
-		delete(l.ears, link)
+		delete(l.listeners, link)
 		e = nil
 	}
 	if e == nil && len(own) > 0 {
 		socket, err := listen(link, own)
 		if err != nil {
-			l.probes.Log.Debug("cannot listen for conflicts of addresses", "link", link, "error", err)
+			l.probes.Log.Debug("cannot listen for address conflicts", "link", link, "error", err)
 			return nil
 		}
-		if l.ears == nil {
-			l.ears = map[string]*ear{}
+		if l.listeners == nil {
+			l.listeners = map[string]*arpListener{}
 		}
-		e = &ear{socket, joined(own)}
-		l.ears[link] = e
+		e = &arpListener{socket, joined(own)}
+		l.listeners[link] = e
 	}
 	if e == nil {
 		return nil
@@ -133,7 +132,7 @@ func (l *conflicts) heard(link string, addresses []string) map[string]string {
 	})
 }
 
-// claims reads packets until there are no more.
+// claims drains the socket and returns the senders' MAC addresses by IP address.
 func claims(read func([]byte) (int, error)) map[string]string {
 	out, buffer := map[string]string{}, make([]byte, 128)
 	for {
@@ -151,7 +150,7 @@ func claims(read func([]byte) (int, error)) map[string]string {
 	}
 }
 
-// listen opens a socket that gets only packets of ARP whose sender says that it has one of some addresses.
+// listen opens a socket that receives only ARP packets whose sender address is in own.
 func listen(link string, own []netip.Addr) (socket int, err error) {
 	at, err := net.InterfaceByName(link)
 	if err != nil {
@@ -174,7 +173,7 @@ func listen(link string, own []netip.Addr) (socket int, err error) {
 	for i, r := range raw {
 		filter[i] = unix.SockFilter{Code: r.Op, Jt: r.Jt, Jf: r.Jf, K: r.K}
 	}
-	// Without a protocol it gets nothing before the filter is there.
+	// With protocol 0 the socket receives nothing until the filter is attached and the socket is bound.
 	socket, err = unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return 0, err

@@ -22,10 +22,10 @@ import (
 
 func TestRefusedAddress(t *testing.T) {
 	const table = "fe800000000000005054000000000001 02 40 20 80 eno1\n20010db8000000000000000000000002 02 40 00 88 eno1\nshort\n"
-	if got := refusedAddress(table, "eno1"); got != "2001:db8::2" {
+	if got := duplicateAddress(table, "eno1"); got != "2001:db8::2" {
 		t.Errorf("refused %q", got)
 	}
-	if got := refusedAddress(table, "eno2"); got != "" {
+	if got := duplicateAddress(table, "eno2"); got != "" {
 		t.Errorf("refused %q at another interface", got)
 	}
 }
@@ -102,8 +102,8 @@ func testEvents(t *testing.T, ns netns.NsHandle) {
 func testConflict(t *testing.T, ours, theirs net.HardwareAddr) {
 	h := newHost(t, nic("ours", ours.String(), "1", nil))
 	h.config.Interfaces = []spec.Interface{{MAC: ours.String(), Addresses: []string{"192.0.2.7/24", "2001:db8::1/64"}}}
-	l := &conflicts{probes: h.Probes}
-	h.want("alone", h.after(0, l.find))
+	l := &conflictProbe{probes: h.Probes}
+	h.want("alone", h.after(0, l.check))
 	say := func(mac net.HardwareAddr, address string) {
 		t.Helper()
 		from := netip.MustParseAddr(address)
@@ -133,11 +133,11 @@ func testConflict(t *testing.T, ours, theirs net.HardwareAddr) {
 	}
 	say(theirs, "192.0.2.8")
 	say(ours, "192.0.2.7") // another interface of this host
-	h.want("neighbours", h.after(time.Minute, l.find))
+	h.want("neighbours", h.after(time.Minute, l.check))
 	say(theirs, "192.0.2.7")
-	h.want("a second one", h.after(time.Minute, l.find),
+	h.want("a second one", h.after(time.Minute, l.check),
 		"major address-conflict link/ours: worker-0: 02:00:00:00:00:02 also uses 192.0.2.7")
-	h.want("later", h.after(conflictTold, l.find))
+	h.want("later", h.after(conflictReportTime, l.check))
 }
 
 // testGateway has the kernel look for a router that is not there.
@@ -160,8 +160,8 @@ func testGateway(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := newHost(t, map[string]string{"proc/net": "-> /proc/thread-self/net"})
-	l := &gateways{probes: h.Probes, want: lookFor}
-	h.want("nobody looked for it", h.after(0, l.find))
+	l := &gatewayProbe{probes: h.Probes, resolve: resolveNeighbor}
+	h.want("nobody looked for it", h.after(0, l.check))
 	for u := range updates {
 		if u.IP.Equal(router) && u.State == netlink.NUD_FAILED {
 			break
@@ -172,7 +172,7 @@ func testGateway(t *testing.T) {
 		HardwareAddr: net.HardwareAddr{2, 0, 0, 0, 0, 9},
 	}
 	if err := errors.Join(
-		netlink.NeighSet(&known), lookFor(gateway{"ours", netip.MustParseAddr("192.0.2.2")}),
+		netlink.NeighSet(&known), resolveNeighbor(gateway{"ours", netip.MustParseAddr("192.0.2.2")}),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +183,7 @@ func testGateway(t *testing.T) {
 	}) {
 		t.Errorf("a router that was there is not looked for, or forgotten: %v, %v", list, err)
 	}
-	if got := h.after(0, l.find); !strings.Contains(got, "its gateway 192.0.2.1 does not answer") {
+	if got := h.after(0, l.check); !strings.Contains(got, "gateway 192.0.2.1 does not respond") {
 		t.Errorf("a router that is not there: %q", got)
 	}
 }

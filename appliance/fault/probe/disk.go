@@ -15,38 +15,38 @@ import (
 	"roost/appliance/spec"
 )
 
-// Trouble is what the kernel says against a disk, or against the file system on a partition.
-type Trouble struct {
+// DiskError is a problem that the kernel reports for a disk, or for the file system on a partition.
+type DiskError struct {
 	Device  string // without /dev/
 	Problem string
 }
 
-// Troubles returns file systems in which the kernel found errors, and disks that it gave up (Linux:
+// DiskErrors returns file systems with errors and disks that the kernel took offline (Linux:
 // Documentation/ABI/testing/sysfs-fs-ext4, drivers/scsi/scsi_sysfs.c). Volumes of pods and VMs are omitted.
-func Troubles(root string) (out []Trouble) {
+func DiskErrors(root string) (out []DiskError) {
 	t := tree(root)
-	for _, file := range t.names("sys/fs/ext4/*/errors_count") {
+	for _, file := range t.glob("sys/fs/ext4/*/errors_count") {
 		if n := t.text(file); n != "" && n != "0" {
-			out = append(out, Trouble{path.Base(path.Dir(file)), "its file system has errors"})
+			out = append(out, DiskError{path.Base(path.Dir(file)), "its file system has errors"})
 		}
 	}
-	for _, file := range t.names("sys/block/*/device/state") {
+	for _, file := range t.glob("sys/block/*/device/state") {
 		if state := t.text(file); state == "offline" || state == "transport-offline" || state == "dead" {
-			out = append(out, Trouble{strings.Split(file, "/")[2], "it does not answer: " + state})
+			out = append(out, DiskError{strings.Split(file, "/")[2], "it does not respond: " + state})
 		}
 	}
-	return slices.DeleteFunc(out, func(t Trouble) bool { return !inventory.OnDisk(root, t.Device) })
+	return slices.DeleteFunc(out, func(t DiskError) bool { return !inventory.OnDisk(root, t.Device) })
 }
 
-// disk is one of this host.
+// disk is a disk of this host.
 type disk struct {
 	api.Disk
-	name  string // of the kernel
-	id    part
-	guest bool // a stick or a card, which people take out when they like
+	name      string // kernel name
+	id        part
+	removable bool // a USB stick or memory card, which users may remove at any time
 }
 
-// disks returns the disks of this host. The one that it started from is no guest, whatever it is.
+// disks returns the disks of this host. The boot disk never counts as removable.
 func (p *Probes) disks() (out []disk) {
 	hardware, err := p.Hardware()
 	if err != nil {
@@ -55,17 +55,18 @@ func (p *Probes) disks() (out []disk) {
 	for _, d := range hardware.Disks {
 		name := strings.ReplaceAll(strings.TrimPrefix(d.Path, "/dev/"), "/", "!")
 		id := cmp.Or(d.Serial, d.WWN, name)
-		twin := func(o api.Disk) bool { return o.Path != d.Path && o.Serial == d.Serial }
-		if slices.ContainsFunc(hardware.Disks, twin) {
-			id = cmp.Or(d.WWN, name) // volumes of a RAID controller have the serial number of that
+		sameSerial := func(o api.Disk) bool { return o.Path != d.Path && o.Serial == d.Serial }
+		if slices.ContainsFunc(hardware.Disks, sameSerial) {
+			id = cmp.Or(d.WWN, name) // RAID volumes share the serial number of their controller
 		}
-		guest := (d.Removable || d.Bus == "usb") && d.Path != p.Disk
-		out = append(out, disk{d, name, part("disk/" + legible(id)), guest})
+		removable := (d.Removable || d.Bus == "usb") && d.Path != p.Disk
+		out = append(out, disk{d, name, part("disk/" + sanitize(id)), removable})
 	}
 	return out
 }
 
-// DiskName returns what alarms call the disk with one of its names below /dev; empty: this host does not have it.
+// DiskName returns the name that alarms use for the disk with the given path below /dev, or "" if there is no such
+// disk.
 func (p *Probes) DiskName(name string) string {
 	for _, d := range p.disks() {
 		if d.Called(name) {
@@ -82,8 +83,8 @@ func (d *disk) String() string {
 	return d.name + " (" + d.Serial + ")"
 }
 
-// holds reports whether a device of the kernel is this disk or a partition of it.
-func (d *disk) holds(device string) bool {
+// contains reports whether a kernel device is this disk or one of its partitions.
+func (d *disk) contains(device string) bool {
 	rest, is := strings.CutPrefix(device, d.name)
 	if rest == "" {
 		return is
@@ -93,19 +94,19 @@ func (d *disk) holds(device string) bool {
 	return is && err == nil && separated == (strings.TrimRight(d.name, "0123456789") != d.name)
 }
 
-// disks looks whether disks are there, and how fast.
-type disks struct {
+// diskProbe checks for missing and slow disks.
+type diskProbe struct {
 	probes *Probes
 	last   map[string]writes
 }
 
-// writes are counted by the kernel since boot (Linux: Documentation/block/stat.rst).
-type writes struct{ count, took uint64 } // the latter in ms
+// writes holds the kernel's write counters since boot (Linux: Documentation/block/stat.rst).
+type writes struct{ count, took uint64 } // took is in milliseconds
 
-// An average takes so many writes, or fewer that took as long as this.
-const enoughWrites, enoughTime = 30, 10_000 // the latter in ms
+// An average is computed only from at least minWrites writes, or from writes that took at least minWriteTime ms.
+const minWrites, minWriteTime = 30, 10_000
 
-func (l *disks) find(_ context.Context, f *finds) {
+func (l *diskProbe) check(_ context.Context, f *result) {
 	t := tree(l.probes.Root)
 	list := l.probes.disks()
 	if c := f.config.Ceph; c != nil {
@@ -116,7 +117,7 @@ func (l *disks) find(_ context.Context, f *finds) {
 	}
 	now := map[string]writes{}
 	for _, d := range list {
-		if d.guest {
+		if d.removable {
 			continue
 		}
 		w := t.writes(d.name)
@@ -126,8 +127,8 @@ func (l *disks) find(_ context.Context, f *finds) {
 	l.last = now
 }
 
-// missing finds disks that the configuration names and that are not there. They keep the name that they had.
-func (f *finds) missing(t tree, list []disk, wanted []spec.CephDisk) {
+// missing reports configured disks that are absent. Their alarms use the name that the disk last had.
+func (f *result) missing(t tree, list []disk, wanted []spec.CephDisk) {
 	for _, w := range wanted {
 		if w.Gone {
 			continue
@@ -141,8 +142,8 @@ func (f *finds) missing(t tree, list []disk, wanted []spec.CephDisk) {
 			}
 			continue
 		}
-		id := cmp.Or(f.Names[w.Path], "disk/"+legible(path.Base(w.Path)))
-		f.add("disk-missing", part(id), "the host does not find disk "+w.Path)
+		id := cmp.Or(f.Names[w.Path], "disk/"+sanitize(path.Base(w.Path)))
+		f.add("disk-missing", part(id), "disk "+w.Path+" is missing")
 	}
 }
 
@@ -156,10 +157,10 @@ func (t tree) writes(name string) (w writes) {
 	return w
 }
 
-// slow finds a disk whose writes take long. One that turns may take five times as long.
-func (f *finds) slow(d *disk, before, now writes) {
+// slow reports a disk with high write latency. The threshold is five times higher for rotational disks.
+func (f *result) slow(d *disk, before, now writes) {
 	if before.count == 0 || now.count <= before.count || now.took < before.took ||
-		now.count-before.count < enoughWrites && now.took-before.took < enoughTime {
+		now.count-before.count < minWrites && now.took-before.took < minWriteTime {
 		return
 	}
 	factor := 1.0
@@ -168,6 +169,6 @@ func (f *finds) slow(d *disk, before, now writes) {
 	}
 	average := float64(now.took-before.took) / float64(now.count-before.count)
 	f.measure("disk-slow", d.id, average/factor, 10, func(shown float64) string {
-		return fmt.Sprintf("disk %s takes about %.0f ms for a write", d, shown*factor)
+		return fmt.Sprintf("disk %s takes about %.0f ms per write", d, shown*factor)
 	})
 }

@@ -26,31 +26,31 @@ func TestDisks(t *testing.T) {
 			t.Errorf("alarms call %s %q, want %q", path, got, want)
 		}
 	}
-	l := &disks{probes: h.Probes}
+	l := &diskProbe{probes: h.Probes}
 	wrote := func(name string, count, ms int) {
 		h.set(map[string]string{"sys/block/" + name + "/stat": fmt.Sprintf("1 0 8 1 %d 0 8 %d 0 0 0\n", count, ms)})
 	}
 	wrote("sda", 1000, 1000)
 	wrote("sdb", 1000, 1000)
-	h.want("at first", h.after(0, l.find))
+	h.want("at first", h.after(0, l.check))
 
 	wrote("sda", 1100, 16_000)
 	wrote("sdb", 1100, 16_000)
-	h.want("both take 150 ms", h.after(time.Minute, l.find),
-		"minor disk-slow disk/S-1: worker-0: disk sda (S 1) takes about 150 ms for a write")
+	h.want("both take 150 ms", h.after(time.Minute, l.check),
+		"minor disk-slow disk/S-1: worker-0: disk sda (S 1) takes about 150 ms per write")
 	wrote("sda", 1101, 17_000)
 	wrote("sdb", 1200, 76_000)
-	h.want("one write tells nothing", h.after(time.Minute, l.find),
-		"minor disk-slow disk/S2: worker-0: disk sdb (S2) takes about 600 ms for a write")
+	h.want("one write tells nothing", h.after(time.Minute, l.check),
+		"minor disk-slow disk/S2: worker-0: disk sdb (S2) takes about 600 ms per write")
 
 	wrote("sda", 1104, 37_000)
 	wrote("sdb", 1201, 76_100)
-	h.want("three writes in 20 s", h.after(time.Minute, l.find),
-		"minor disk-slow disk/S-1: worker-0: disk sda (S 1) takes about 6670 ms for a write")
+	h.want("three writes in 20 s", h.after(time.Minute, l.check),
+		"minor disk-slow disk/S-1: worker-0: disk sda (S 1) takes about 6670 ms per write")
 	hardware.Disks = hardware.Disks[:1]
 	remove(t, h, "dev/sdb")
-	h.want("one is gone", h.after(time.Minute, l.find),
-		"major disk-missing disk/S2: worker-0: the host does not find disk /dev/disk/by-id/wwn-0x5")
+	h.want("one is gone", h.after(time.Minute, l.check),
+		"major disk-missing disk/S2: worker-0: disk /dev/disk/by-id/wwn-0x5 is missing")
 }
 
 func TestDiskNames(t *testing.T) {
@@ -66,7 +66,7 @@ func TestDiskNames(t *testing.T) {
 	list := h.disks()
 	var got []part
 	for _, d := range list {
-		if !d.guest {
+		if !d.removable {
 			got = append(got, d.id)
 		}
 	}
@@ -74,11 +74,11 @@ func TestDiskNames(t *testing.T) {
 		t.Errorf("got  %v\nwant %s", got, want)
 	}
 	for device, want := range map[string]bool{"sda": true, "sda4": true, "sdaa": false, "sdb1": false, "dm-0": false} {
-		if list[0].holds(device) != want {
+		if list[0].contains(device) != want {
 			t.Errorf("sda holds %s: %v", device, !want)
 		}
 	}
-	if nvme := (disk{name: "nvme0n1"}); !nvme.holds("nvme0n1p2") || nvme.holds("nvme0n12") {
+	if nvme := (disk{name: "nvme0n1"}); !nvme.contains("nvme0n1p2") || nvme.contains("nvme0n12") {
 		t.Error("a partition of nvme0n1 is confused with another namespace")
 	}
 }
@@ -105,7 +105,7 @@ func TestVolumeErrors(t *testing.T) {
 		})
 	}
 	var devices []string
-	for _, trouble := range Troubles(h.Root) {
+	for _, trouble := range DiskErrors(h.Root) {
 		devices = append(devices, trouble.Device)
 	}
 	if got, want := fmt.Sprint(devices), "[dm-1 sda sda4]"; got != want {

@@ -1,21 +1,19 @@
-// Package probe finds what is wrong with the host that it runs on: processors, memory, disks, file systems, links,
-// clock, services.
+// Package probe monitors the local host: CPUs, memory, disks, file systems, network links, clock and services.
 //
-// [Probes] has a number of looks, each with its own interval. A look reads files of /proc and /sys, or asks the
-// kernel or systemd, and says everything that is wrong in its field. What counts as wrong, and from which value on,
-// is in the catalogue; how long it must last before it is an alarm is the site's business. What a look makes of what
-// it read is a function of that alone, so that its tests are tables and made-up trees of /proc and /sys.
+// [Probes] runs a set of probes, each at its own interval. A probe reads /proc and /sys or queries the kernel or
+// systemd, and reports its complete set of conditions. The catalogue defines the conditions and their thresholds; the
+// site applies the raise delay. A probe's result depends only on what it read, so the tests use tables and synthetic
+// /proc and /sys trees.
 //
-// Promises: a look that a broken disk holds up stops no other, and is not begun a second time meanwhile; until it
-// returns, what it said before stands. Rates, such as three errors within ten minutes, go on over a restart of the
-// daemon. A number in a text changes only when the value has changed by more than a little, because each change is
-// sent to the site.
+// Promises: a probe that hangs on a broken disk blocks no other probe and is not started a second time; its previous
+// conditions remain in effect until it returns. Rates, such as three errors in ten minutes, survive a restart of the
+// daemon. A number in a text changes only when the value changes by a full step, because every change is sent to the
+// site.
 //
-// The health of disks comes from smartctl, which has a database of drives and reaches disks through USB bridges and
-// RAID controllers.
+// Disk health comes from smartctl, which has a drive database and reaches disks through USB bridges and RAID
+// controllers.
 //
-// Rejected: smartd (it sends notifications, and an alarm needs the current state); running ip or systemctl (a process
-// each time, and texts for people); node_exporter's collectors (they read everything, while ten files tell what is
-// wrong); the disks' own counters of failed commands in /sys, which also grow when a disk refuses a command that it
-// does not know.
+// Rejected: smartd (it sends notifications, but an alarm needs the current state); running ip or systemctl (a process
+// for each check, and output meant for humans); node_exporter's collectors (they read everything, where ten files are
+// enough); the per-disk counters of failed commands in /sys, which also count unsupported commands.
 package probe

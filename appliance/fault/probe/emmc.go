@@ -12,9 +12,9 @@ import (
 // Offsets in the EXT_CSD register (JESD84-B51, section 7.4).
 const preEOLInfo, lifeTimeA, lifeTimeB = 267, 268, 269
 
-// card reads the health of an eMMC device. The copy of the register in sysfs is that of the boot, so it is only the
+// card reads the health of an eMMC device. The copy of the register in sysfs dates from boot, so it is only a
 // fallback.
-func (l *healths) card(ctx context.Context, d disk) health {
+func (l *healthProbe) card(ctx context.Context, d disk) health {
 	t, dir := tree(l.probes.Root), "sys/block/"+d.name+"/device"
 	if t.text(dir, "type") != "MMC" {
 		return health{unknown: "SD cards do not report their health"}
@@ -34,8 +34,8 @@ func (l *healths) card(ctx context.Context, d disk) health {
 	return h
 }
 
-// cardHealth interprets the wear of two types of memory, in tenths from 1, and the consumption of spare blocks. A
-// device may define either without the other.
+// cardHealth interprets the lifetime estimates of the two memory types (in tenths, starting at 1) and the consumption
+// of spare blocks. A device may define either without the other.
 func cardHealth(lifeA, lifeB, preEOL uint8) (h health) {
 	const urgent = 3
 	if life := max(lifeA, lifeB); life > 0 {

@@ -17,13 +17,13 @@ import (
 	"roost/appliance/api"
 )
 
-// Space is what a file system has of blocks and of files.
+// Space is the block and inode usage of a file system.
 type Space struct {
-	Blocks, Free, Available uint64 // the last is for others than root
-	Files, FreeFiles        uint64 // Files is 0 where there can be any number
+	Blocks, Free, Available uint64 // Available excludes the blocks reserved for root
+	Files, FreeFiles        uint64 // inodes; Files is 0 if their number is unlimited
 }
 
-// Used returns how much of the space for programs is used, in percent, as df shows it.
+// Used returns the used space in percent, as df computes it.
 func (s Space) Used() float64 { return percent(s.Blocks-min(s.Free, s.Blocks), s.Available) }
 
 func percent(used, free uint64) float64 {
@@ -33,60 +33,60 @@ func percent(used, free uint64) float64 {
 	return 100 * float64(used) / float64(used+free)
 }
 
-// SpaceOf asks the file system that holds path.
+// SpaceOf returns the usage of the file system that contains path.
 func SpaceOf(path string) (Space, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(path, &s); err != nil {
-		return Space{}, fmt.Errorf("cannot tell the space of %s: %w", path, err)
+		return Space{}, fmt.Errorf("cannot read the disk usage of %s: %w", path, err)
 	}
 	return Space{s.Blocks, s.Bfree, s.Bavail, s.Files, s.Ffree}, nil
 }
 
-// filesystems looks at file systems on disks of this host.
-type filesystems struct {
+// filesystemProbe checks the file systems on this host's disks.
+type filesystemProbe struct {
 	root tree
-	ask  apart[answer]
-	// what was said last: a file system that hangs keeps it
+	stat boundedCall[filesystemStatus]
+	// before is the previous result, which is reused for a file system that hangs.
 	before []api.Condition
 }
 
 const (
-	statLimit = 2 * time.Second // for a file system to answer
+	statTimeout = 2 * time.Second
 
-	fillingFrom = 60 // percent; below there is time
-	samplePause = 15 * time.Minute
-	paceOf      = 6 * time.Hour
-	paceAtLeast = 2 * time.Hour // of samples, before they tell a pace
+	fillingFrom    = 60 // percent used below which the fill rate is ignored
+	sampleInterval = 15 * time.Minute
+	rateWindow     = 6 * time.Hour
+	minRateWindow  = 2 * time.Hour // of samples needed to compute a rate
 )
 
-// answer is what a file system says when it is asked.
-type answer struct {
+// filesystemStatus is the result of checking one file system.
+type filesystemStatus struct {
 	Space
 	stopped bool
 }
 
-func (l *filesystems) find(ctx context.Context, f *finds) {
+func (l *filesystemProbe) check(ctx context.Context, f *result) {
 	table, err := os.ReadFile(l.root.path("proc/self/mountinfo"))
 	if err != nil {
-		f.blind = true
+		f.inconclusive = true
 		return
 	}
 	for _, m := range mounts(string(table), l.root.isForeign) {
 		of := part("filesystem/" + nameOf(m.Mountpoint))
-		said, done := l.ask.do(ctx, m.Mountpoint, statLimit, func() answer {
+		status, done := l.stat.do(ctx, m.Mountpoint, statTimeout, func() filesystemStatus {
 			space, _ := SpaceOf(l.root.path(m.Mountpoint))
-			return answer{space, isStopped(m.Info) || l.root.hasErrors(m) && l.root.refuses(m)}
+			return filesystemStatus{space, isStopped(m.Info) || l.root.hasErrors(m) && l.root.rejectsIO(m)}
 		})
 		if !done {
 			f.repeat(l.before, of)
 			continue
 		}
-		if said.stopped {
+		if status.stopped {
 			f.add("filesystem-read-only", of, "the kernel stopped writing to "+m.Mountpoint)
 		}
-		f.space(of, m.Mountpoint, said.Space)
+		f.space(of, m.Mountpoint, status.Space)
 	}
-	l.before = f.wrong
+	l.before = f.conditions
 }
 
 // hasErrors reports whether the kernel found errors in a file system.
@@ -99,9 +99,10 @@ func (t tree) hasErrors(m *mounted) bool {
 	return n > 0
 }
 
-// refuses tries a file system. Linux 6.12 does not show otherwise that ext4 gave one up. It makes a file without a
-// name; where the daemon's sandbox forbids that, it reads an attribute, which fails then, too (fs/ext4/xattr.c).
-func (t tree) refuses(m *mounted) bool {
+// rejectsIO tests whether ext4 has aborted a file system, which Linux 6.12 does not expose otherwise. It creates an
+// unnamed file. Where the daemon's sandbox forbids that, it reads an extended attribute, which also fails after an
+// abort (fs/ext4/xattr.c).
+func (t tree) rejectsIO(m *mounted) bool {
 	if m.writable == "" {
 		_, err := unix.Getxattr(t.path(m.Mountpoint), "user.roost", nil)
 		return errors.Is(err, unix.EIO)
@@ -113,7 +114,7 @@ func (t tree) refuses(m *mounted) bool {
 	return errors.Is(err, unix.EROFS) || errors.Is(err, unix.EIO)
 }
 
-// nameOf names a file system by where it is mounted.
+// nameOf derives the entity name of a file system from its mount point.
 func nameOf(mountpoint string) string {
 	if name := strings.Trim(mountpoint, "/"); name != "" {
 		return name
@@ -121,16 +122,16 @@ func nameOf(mountpoint string) string {
 	return "root"
 }
 
-// mounted is a file system and where it can be reached.
+// mounted is a mounted file system.
 type mounted struct {
 	*mountinfo.Info
-	writable string // a directory where this program may write; empty: none
+	writable string // a mount point that this process may write to, if any
 }
 
 func (m *mounted) number() string { return fmt.Sprintf("%d:%d", m.Major, m.Minor) }
 
-// mounts returns the file systems that hold what programs write, each once: by the place nearest to the root, because
-// the sandbox of a service mounts parts of them again. Volumes of pods belong to their cluster.
+// mounts returns each local disk file system once, by the mount point nearest to the root, because a service's
+// sandbox bind-mounts parts of them again. Pod volumes are left to their cluster.
 func mounts(table string, foreign func(*mounted) bool) (out []*mounted) {
 	all, err := mountinfo.GetMountsFromReader(strings.NewReader(table), func(m *mountinfo.Info) (skip, stop bool) {
 		return !slices.Contains([]string{"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "bcachefs"}, m.FSType) ||
@@ -143,8 +144,8 @@ func mounts(table string, foreign func(*mounted) bool) (out []*mounted) {
 		if state := a.Mountpoint == "/var"; state || b.Mountpoint == "/var" {
 			return state
 		}
-		if whole := a.Root == "/"; whole != (b.Root == "/") {
-			return whole
+		if entire := a.Root == "/"; entire != (b.Root == "/") {
+			return entire
 		}
 		return len(a.Mountpoint) < len(b.Mountpoint)
 	}
@@ -163,15 +164,15 @@ func mounts(table string, foreign func(*mounted) bool) (out []*mounted) {
 	return slices.DeleteFunc(out, func(m *mounted) bool { return m.Mountpoint != "/var" && foreign(m) })
 }
 
-// isForeign reports whether a file system is on something that people plug in for a while, or on a file.
+// isForeign reports whether a file system is on a USB, loop or RBD device.
 func (t tree) isForeign(m *mounted) bool {
 	device, err := filepath.EvalSymlinks(t.path("sys/dev/block", m.number()))
 	return err == nil && (strings.Contains(device, "/usb") || strings.Contains(device, "/block/loop") ||
 		strings.Contains(device, "/devices/rbd/"))
 }
 
-// isStopped reports whether the kernel gave a file system up (ext4's show_options; others become read-only). One that
-// somebody mounted to be read only has that among the options of the mount, too.
+// isStopped reports whether the kernel has stopped writing to a file system (ext4's show_options; other types become
+// read-only). A deliberately read-only mount differs in that it also has "ro" in its mount options.
 func isStopped(m *mountinfo.Info) bool {
 	options := strings.Split(m.VFSOptions, ",")
 	if slices.Contains(options, "emergency_ro") || slices.Contains(options, "shutdown") {
@@ -181,8 +182,8 @@ func isStopped(m *mountinfo.Info) bool {
 	return slices.Contains(options, "ro") && (m.Mountpoint == "/var" || slices.Contains(mounted, "rw"))
 }
 
-// space finds a file system that is full, or soon will be.
-func (f *finds) space(of part, mountpoint string, s Space) {
+// space reports a file system that is full or filling up.
+func (f *result) space(of part, mountpoint string, s Space) {
 	if s.Blocks == 0 {
 		return
 	}
@@ -193,42 +194,42 @@ func (f *finds) space(of part, mountpoint string, s Space) {
 	if s.Files > 0 {
 		files := percent(s.Files-min(s.FreeFiles, s.Files), s.FreeFiles)
 		f.measure("filesystem-files", of, files, 1, func(shown float64) string {
-			return fmt.Sprintf("%s holds %.0f %% of the files that it can", mountpoint, shown)
+			return fmt.Sprintf("%s uses %.0f %% of its inodes", mountpoint, shown)
 		})
 	}
-	f.sample(string(of), used, samplePause, paceOf)
+	f.sample(string(of), used, sampleInterval, rateWindow)
 	if left := f.hoursLeft(string(of), used); used >= fillingFrom && !math.IsInf(left, 1) {
 		f.measure("filesystem-filling", of, left, 4, func(shown float64) string {
-			return fmt.Sprintf("%s will be full in about %.0f hours if this goes on", mountpoint, max(shown, 1))
+			return fmt.Sprintf("%s will be full in about %.0f hours at the current rate", mountpoint, max(shown, 1))
 		})
 	}
 }
 
-// sample remembers a value for as long as given, one in each pause.
-func (h *history) sample(name string, value float64, pause, keep time.Duration) {
+// sample records a value at most once per interval, and drops samples older than retention.
+func (h *history) sample(name string, value float64, interval, retention time.Duration) {
 	h.Values[name] = slices.DeleteFunc(h.Values[name], func(s sample) bool {
 		age := h.now.Sub(s.Time)
-		return age > keep || age < 0
+		return age > retention || age < 0
 	})
-	if list := h.Values[name]; len(list) == 0 || h.now.Sub(list[len(list)-1].Time) >= pause {
+	if list := h.Values[name]; len(list) == 0 || h.now.Sub(list[len(list)-1].Time) >= interval {
 		h.Values[name], h.changed = append(list, sample{h.now, value}), true
 	}
 }
 
-// hoursLeft returns when a share in percent will be complete at the pace of its samples. What grew long ago and rests
-// now, or jumped a moment ago, as by one large download, does not go on for ever: the slower half of the time counts.
+// hoursLeft extrapolates when a percentage reaches 100. It uses the slower half of the sampled period, so that neither
+// past growth nor a single jump, such as a large download, counts as a trend.
 func (h *history) hoursLeft(name string, used float64) float64 {
 	list := h.Values[name]
-	if len(list) < 3 || h.now.Sub(list[0].Time) < paceAtLeast {
+	if len(list) < 3 || h.now.Sub(list[0].Time) < minRateWindow {
 		return math.Inf(1)
 	}
 	first, middle := list[0], list[len(list)/2]
-	pace := func(from, to sample) float64 { return (to.Value - from.Value) / to.Time.Sub(from.Time).Hours() }
+	rate := func(from, to sample) float64 { return (to.Value - from.Value) / to.Time.Sub(from.Time).Hours() }
 	now := sample{h.now, used}
 	if !h.now.After(middle.Time) {
 		return math.Inf(1)
 	}
-	slowest := min(pace(first, middle), pace(middle, now))
+	slowest := min(rate(first, middle), rate(middle, now))
 	if slowest <= 0 {
 		return math.Inf(1)
 	}

@@ -6,12 +6,12 @@ import (
 	"roost/appliance/api"
 )
 
-// Findings returns the failed units, disks with errors and full file systems among a host's conditions, in the form
-// that clients read from the host's record.
+// Findings converts a host's conditions to the findings in its record: failed units, disks with errors and full file
+// systems.
 func Findings(conditions []api.Condition) (out []api.Finding) {
 	for _, c := range conditions {
 		_, name, _ := strings.Cut(strings.TrimPrefix(c.Entity, c.Root()+"/"), "/")
-		_, problem, _ := strings.Cut(c.Text, ": ") // after the name of the host
+		_, problem, _ := strings.Cut(c.Text, ": ") // strip the host name
 		switch c.Kind {
 		case "service-failed":
 			out = append(out, api.Finding{Kind: api.UnitFinding, Name: name, Problem: "it failed"})

@@ -15,7 +15,7 @@ func TestFindings(t *testing.T) {
 	f.add("service-restarts", "service/cron.service", "cron.service restarted")
 	f.space("filesystem/var", "/var", Space{Blocks: 100, Free: 4, Available: 4})
 	f.diskErrors([]disk{{Disk: api.Disk{Serial: "S6X"}, name: "sda", id: "disk/S6X"}}, nil,
-		[]Trouble{{"sda", "it does not answer: dead"}, {"dm-1", "its file system has errors"}})
+		[]DiskError{{"sda", "it does not respond: dead"}, {"dm-1", "its file system has errors"}})
 	var got []string
 	for _, finding := range Findings(f.end()) {
 		got = append(got, finding.Kind+" "+finding.Name)

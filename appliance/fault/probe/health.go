@@ -17,12 +17,12 @@ type health struct {
 	unknown string  // why the health cannot be read; empty if it can
 }
 
-// healths reads the health of disks.
-type healths struct {
+// healthProbe checks the health of disks.
+type healthProbe struct {
 	probes  *Probes
 	extCSD  func(device string) ([]byte, error)
-	reports apart[*smartReport]
-	cards   apart[health]
+	reports boundedCall[*smartReport]
+	cards   boundedCall[health]
 
 	last    map[part]health // of the previous check
 	standby map[part]int    // consecutive checks that found a disk in standby
@@ -33,19 +33,19 @@ const (
 	healthTimeout  = 30 * time.Second // for one disk
 
 	// A disk in standby is woken by the first check, and then once a day.
-	standbyChecks = int(aDay / healthInterval)
+	standbyChecks = int(day / healthInterval)
 )
 
-func (l *healths) find(ctx context.Context, f *finds) {
+func (l *healthProbe) check(ctx context.Context, f *result) {
 	hardware, err := l.probes.Hardware()
 	if err != nil {
-		f.blind = true
+		f.inconclusive = true
 		return
 	}
 	// Most disks of a VM are emulated, and the hypervisor monitors the real ones.
 	virtual := slices.Contains(hardware.CPU.Flags, "hypervisor")
 	next := map[part]health{}
-	for _, c := range l.check(ctx, f) {
+	for _, c := range l.checkDisks(ctx, f) {
 		if last := l.last[c.id]; c.unknown != "" { // a failing disk that stops responding is still failing
 			c.failing, c.used, c.aged = last.failing, last.used, last.aged
 		}
@@ -64,12 +64,12 @@ type checkedDisk struct {
 	health
 }
 
-// check reads the health of all local disks. The disks behind a RAID controller take the place of its volumes.
-func (l *healths) check(ctx context.Context, f *finds) (out []checkedDisk) {
+// checkDisks reads the health of all local disks. The disks behind a RAID controller replace its volumes.
+func (l *healthProbe) checkDisks(ctx context.Context, f *result) (out []checkedDisk) {
 	t, all := tree(l.probes.Root), l.probes.disks()
 	members := map[raidController][]checkedDisk{}
 	for _, d := range all {
-		if d.guest || d.Remote() || slices.Contains([]string{"virtio", "xen", "pmem"}, d.Bus) {
+		if d.removable || d.Remote() || slices.Contains([]string{"virtio", "xen", "pmem"}, d.Bus) {
 			continue
 		}
 		switch controller, isVolume := t.raidController(d); {
@@ -94,7 +94,7 @@ func (l *healths) check(ctx context.Context, f *finds) (out []checkedDisk) {
 }
 
 // smart reads the health of a disk that smartctl reaches directly or through a USB bridge.
-func (l *healths) smart(ctx context.Context, d disk) health {
+func (l *healthProbe) smart(ctx context.Context, d disk) health {
 	if l.standby == nil {
 		l.standby = map[part]int{}
 	}
@@ -116,15 +116,15 @@ func (l *healths) smart(ctx context.Context, d disk) health {
 }
 
 // health adds the conditions of one disk.
-func (f *finds) health(d *disk, h health) {
+func (f *result) health(d *disk, h health) {
 	if h.failing != "" {
 		f.add("disk-failing", d.id, "disk "+d.String()+" reports that "+h.failing)
 	}
-	before := len(f.wrong)
+	before := len(f.conditions)
 	f.measure("disk-worn", d.id, h.used, 1, func(shown float64) string {
 		return fmt.Sprintf("%.0f %% of the rated writes of disk %s are used", shown, d)
 	})
-	if h.aged != "" && len(f.wrong) == before {
+	if h.aged != "" && len(f.conditions) == before {
 		f.add("disk-worn", d.id, "attribute "+h.aged+" of disk "+d.String()+" is at its threshold").Severity = api.Minor
 	}
 	if h.unknown != "" {

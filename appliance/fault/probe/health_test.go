@@ -39,19 +39,19 @@ func TestHealth(t *testing.T) {
 	})
 	h.installSmartctl(cannedSmartctl)
 	h.setDisks(api.Disk{Path: "/dev/sda", Serial: "S1", Bus: "sata"})
-	l := &healths{probes: h.Probes}
-	h.want("SMART is enabled", h.after(0, l.find))
+	l := &healthProbe{probes: h.Probes}
+	h.want("SMART is enabled", h.after(0, l.check))
 	h.set(map[string]string{"dev/sda": smartVerdict("S1", false)})
-	h.want("a disk in standby is not woken", h.after(healthInterval, l.find))
+	h.want("a disk in standby is not woken", h.after(healthInterval, l.check))
 	l.standby["disk/S1"] += standbyChecks - 1
 	const failing = "major disk-failing disk/S1: worker-0: disk sda (S1) reports that it will fail soon"
-	h.want("after a day it is", h.after(aDay, l.find), failing)
-	h.want("in standby again", h.after(healthInterval, l.find), failing)
-	l = &healths{probes: h.Probes}
-	h.want("after a restart of the daemon", h.after(healthInterval, l.find), failing)
+	h.want("after a day it is", h.after(day, l.check), failing)
+	h.want("in standby again", h.after(healthInterval, l.check), failing)
+	l = &healthProbe{probes: h.Probes}
+	h.want("after a restart of the daemon", h.after(healthInterval, l.check), failing)
 	remove(t, h, "dev/sda")
 	remove(t, h, "dev/sda.standby")
-	h.want("no response", h.after(healthInterval, l.find), failing, "warning disk-health-unknown disk/S1: worker-0: "+
+	h.want("no response", h.after(healthInterval, l.check), failing, "warning disk-health-unknown disk/S1: worker-0: "+
 		"the health of disk sda (S1) is unknown: smartctl failed: exit status 1")
 }
 
@@ -60,11 +60,11 @@ func TestFailedCommandIsNoStandby(t *testing.T) {
 	h := newHost(t, map[string]string{"dev/sda": smartVerdict("S1", true)})
 	h.installSmartctl(cannedSmartctl)
 	h.setDisks(api.Disk{Path: "/dev/sda", Serial: "S1", Bus: "sata"})
-	l := &healths{probes: h.Probes}
-	h.want("it responds", h.after(0, l.find))
+	l := &healthProbe{probes: h.Probes}
+	h.want("it responds", h.after(0, l.check))
 	h.installSmartctl(`[[ $* == *--nocheck=* ]] || exit 2
 echo '{"smartctl": {"exit_status": 3, "messages": [{"string": "Device is in SLEEP mode, exit(3)"}]}}'; exit 3`)
-	h.want("it fails", h.after(healthInterval, l.find), "warning disk-health-unknown disk/S1: worker-0: "+
+	h.want("it fails", h.after(healthInterval, l.check), "warning disk-health-unknown disk/S1: worker-0: "+
 		"the health of disk sda (S1) is unknown: smartctl failed: exit status 2")
 }
 
@@ -78,14 +78,14 @@ func TestHealthUnknown(t *testing.T) {
 		api.Disk{Path: "/dev/sdd", Serial: "SAN", Bus: "fc"}, api.Disk{Path: "/dev/vda", Bus: "virtio"},
 		api.Disk{Path: "/dev/mmcblk1", Serial: "SD", Bus: "mmc", Removable: true},
 	)
-	l := &healths{probes: h.Probes}
-	h.want("system disk on USB", h.after(0, l.find),
+	l := &healthProbe{probes: h.Probes}
+	h.want("system disk on USB", h.after(0, l.check),
 		"warning disk-health-unknown disk/SYSTEM: worker-0: the health of disk sdb (SYSTEM) is unknown: "+noSmartctl)
 	h.Disk = "/dev/mmcblk1"
-	h.want("system disk on an SD card", h.after(0, l.find), "warning disk-health-unknown disk/SD: worker-0: "+
+	h.want("system disk on an SD card", h.after(0, l.check), "warning disk-health-unknown disk/SD: worker-0: "+
 		"the health of disk mmcblk1 (SD) is unknown: SD cards do not report their health")
 	hardware.CPU.Flags = []string{"hypervisor"}
-	h.want("virtual machine", h.after(0, l.find))
+	h.want("virtual machine", h.after(0, l.check))
 }
 
 // TestRAID checks that the disks behind a controller are read once, in place of its volumes.
@@ -116,10 +116,10 @@ func TestRAID(t *testing.T) {
 		h.installSmartctl(cannedSmartctl)
 		h.setDisks(api.Disk{Path: "/dev/sda", Bus: "scsi"}, api.Disk{Path: "/dev/sdb", Bus: "scsi"},
 			api.Disk{Path: "/dev/sdc", Serial: "JBOD", Bus: "scsi"})
-		l := &healths{probes: h.Probes}
+		l := &healthProbe{probes: h.Probes}
 		const unknown = "warning disk-health-unknown disk/%s: worker-0: the health of disk %[1]s is unknown: " +
 			"no disk behind its RAID controller responds"
-		h.want(driver+", unreachable", h.after(0, l.find), fmt.Sprintf(unknown, "sda"), fmt.Sprintf(unknown, "sdb"))
+		h.want(driver+", unreachable", h.after(0, l.check), fmt.Sprintf(unknown, "sda"), fmt.Sprintf(unknown, "sdb"))
 
 		h.set(map[string]string{
 			member(0): smartVerdict("A", true), member(1): smartVerdict("B", false),
@@ -128,12 +128,12 @@ func TestRAID(t *testing.T) {
 		})
 		failing := "major disk-failing disk/B: worker-0: disk " + test.protocol +
 			",1 behind sda (B) reports that it will fail soon"
-		h.want(driver+", a member is failing", h.after(healthInterval, l.find), failing)
+		h.want(driver+", a member is failing", h.after(healthInterval, l.check), failing)
 		remove(t, h, member(0))
-		h.want(driver+", the other is dead", h.after(healthInterval, l.find), failing,
+		h.want(driver+", the other is dead", h.after(healthInterval, l.check), failing,
 			"major disk-missing disk/sda: worker-0: only 1 of 2 disks behind the RAID controller of sda respond")
 		h.set(map[string]string{member(0): smartVerdict("C", true), member(1): smartVerdict("D", true)})
-		h.want(driver+", both are replaced", h.after(healthInterval, l.find))
+		h.want(driver+", both are replaced", h.after(healthInterval, l.check))
 	}
 }
 
@@ -148,18 +148,18 @@ func TestEMMC(t *testing.T) {
 	})
 	h.setDisks(api.Disk{Path: "/dev/mmcblk0", Bus: "mmc"})
 	register, refused := make([]byte, 512), error(nil)
-	l := &healths{probes: h.Probes, extCSD: func(string) ([]byte, error) { return register, refused }}
-	h.want("nothing is defined", h.after(0, l.find), "warning disk-health-unknown disk/mmcblk0: worker-0: "+
+	l := &healthProbe{probes: h.Probes, extCSD: func(string) ([]byte, error) { return register, refused }}
+	h.want("nothing is defined", h.after(0, l.check), "warning disk-health-unknown disk/mmcblk0: worker-0: "+
 		"the health of disk mmcblk0 is unknown: eMMC before version 5.0 does not report its health")
 	const failing = "major disk-failing disk/mmcblk0: worker-0: " +
 		"disk mmcblk0 reports that nearly all of its spare blocks are used"
 	register[267] = 3
-	h.want("urgent, without an estimate", h.after(0, l.find), failing)
+	h.want("urgent, without an estimate", h.after(0, l.check), failing)
 	copy(register[267:], []byte{2, 3, 0x0a})
-	h.want("worn since the boot", h.after(0, l.find),
+	h.want("worn since the boot", h.after(0, l.check),
 		"warning disk-worn disk/mmcblk0: worker-0: 90 % of the rated writes of disk mmcblk0 are used")
 	refused = errors.New("operation not permitted")
 	h.set(map[string]string{dir + "life_time": "0x0b 0x01", dir + "pre_eol_info": "0x03"})
-	h.want("from sysfs", h.after(0, l.find), failing,
+	h.want("from sysfs", h.after(0, l.check), failing,
 		"minor disk-worn disk/mmcblk0: worker-0: 100 % of the rated writes of disk mmcblk0 are used")
 }

@@ -11,23 +11,23 @@ import (
 	"time"
 )
 
-// history is what a look remembers, also over a restart of the daemon.
+// history is the state of one probe. It survives a restart of the daemon.
 type history struct {
-	Boot   string              `json:"boot"`             // id of the boot that the counters belong to
-	Counts map[string]uint64   `json:"counts,omitempty"` // counters as they were read last
-	Events map[string][]event  `json:"events,omitempty"`
-	Said   map[string]said     `json:"said,omitempty"`
-	Values map[string][]sample `json:"values,omitempty"`
-	Names  map[string]string   `json:"names,omitempty"` // of what can go away
+	Boot     string              `json:"boot"`             // ID of the boot that Counts belongs to
+	Counts   map[string]uint64   `json:"counts,omitempty"` // last values of counters
+	Events   map[string][]event  `json:"events,omitempty"`
+	Readings map[string]reading  `json:"said,omitempty"` // frozen: stored name
+	Values   map[string][]sample `json:"values,omitempty"`
+	Names    map[string]string   `json:"names,omitempty"` // strings, such as the names of disks that may disappear
 
-	now     time.Time // of the present look
-	changed bool      // since it was kept
-	kept    time.Time
-	writing apart[error]
-	late    bool // the last write took too long, and is under way
+	now     time.Time // time of the current run
+	changed bool      // since the last save
+	saved   time.Time
+	writing boundedCall[error]
+	late    bool // the last write timed out and is still running
 }
 
-// event is something that happened N times at about one moment.
+// event counts N occurrences at about the same time.
 type event struct {
 	Time time.Time `json:"time"`
 	N    uint64    `json:"n"`
@@ -39,23 +39,23 @@ type sample struct {
 }
 
 const (
-	keepPause = time.Minute      // between two writes of a history
-	keepLimit = 2 * time.Second  // for one
-	parts     = 20               // into which the time that events are counted in is divided
-	jump      = 10 * time.Minute // of the clock: events from further ahead are as good as unknown
+	saveInterval = time.Minute // minimum time between two saves
+	saveTimeout  = 2 * time.Second
+	buckets      = 20               // number of buckets in a counting window
+	maxClockJump = 10 * time.Minute // events further in the future than this are discarded
 )
 
-func stateFile(look string) string { return "probe-" + look + ".json" }
+func stateFile(name string) string { return "probe-" + name + ".json" }
 
-// recall returns what a look remembers. A file that cannot be read costs no more than the memory.
-func (p *Probes) recall(look string) *history {
+// load returns the saved state of a probe. If the file is unreadable, the probe starts with empty state.
+func (p *Probes) load(name string) *history {
 	h := &history{}
-	b, err := p.State.Read(stateFile(look))
+	b, err := p.State.Read(stateFile(name))
 	if err == nil {
 		err = json.Unmarshal(b, h)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		p.Log.Warn("what was measured before is lost", "of", look, "error", err)
+		p.Log.Warn("cannot load probe state; starting empty", "probe", name, "error", err)
 		*h = history{}
 	}
 	boot, _ := os.ReadFile(filepath.Join(p.Root, "proc/sys/kernel/random/boot_id"))
@@ -77,34 +77,34 @@ func (p *Probes) recall(look string) *history {
 	return h
 }
 
-// due reports whether it is time to keep what changed.
+// due reports whether there are changes and it is time to save them.
 func (h *history) due(now time.Time) bool {
-	since := now.Sub(h.kept)
-	return h.changed && (since >= keepPause || since < 0)
+	since := now.Sub(h.saved)
+	return h.changed && (since >= saveInterval || since < 0)
 }
 
-// keep writes what a look remembers. A disk that hangs does not hold the look up.
-func (p *Probes) keep(look string, h *history) {
+// save writes the state of a probe. A hung disk delays it by at most saveTimeout.
+func (p *Probes) save(name string, h *history) {
 	if !h.changed {
 		return
 	}
 	b, err := json.Marshal(h)
 	if err != nil {
-		p.Log.Warn("cannot keep what was measured", "of", look, "error", err)
+		p.Log.Warn("cannot save probe state", "probe", name, "error", err)
 		return
 	}
-	write := func() error { return p.State.Write(stateFile(look), b) }
-	err, done := h.writing.do(context.Background(), "", keepLimit, write)
+	write := func() error { return p.State.Write(stateFile(name), b) }
+	err, done := h.writing.do(context.Background(), "", saveTimeout, write)
 	if err != nil {
-		p.Log.Warn("cannot keep what was measured", "of", look, "error", err)
+		p.Log.Warn("cannot save probe state", "probe", name, "error", err)
 	}
-	h.changed = !done || h.late // else it was an older state that was written
-	h.late, h.kept = !done, p.Now()
+	h.changed = !done || h.late // a late write saved an older state
+	h.late, h.saved = !done, p.Now()
 }
 
-// grown returns by how much a counter has grown since it was read last. The first time in a boot it is 0: nobody
-// knows when it grew. One that went back was set to 0 meanwhile.
-func (h *history) grown(name string, value uint64) uint64 {
+// delta returns the increase of a counter since it was last read. The first read in a boot returns 0, because the time
+// of the increase is unknown. A decrease is treated as a counter reset.
+func (h *history) delta(name string, value uint64) uint64 {
 	before, known := h.Counts[name]
 	if !known || before != value {
 		h.Counts[name], h.changed = value, true
@@ -118,15 +118,15 @@ func (h *history) grown(name string, value uint64) uint64 {
 	return value - before
 }
 
-// count notes that something happened n times more, and returns how often it did within the last time, and since when.
-func (h *history) count(name string, n uint64, within time.Duration) (total uint64, since time.Time) {
+// count records n more occurrences, and returns the total within the window and the time of the oldest.
+func (h *history) count(name string, n uint64, window time.Duration) (total uint64, since time.Time) {
 	var recent []event
 	for _, e := range h.Events[name] {
-		if age := h.now.Sub(e.Time); age < within && age > -jump {
+		if age := h.now.Sub(e.Time); age < window && age > -maxClockJump {
 			recent = append(recent, e)
 		}
 	}
-	if last := len(recent) - 1; n > 0 && last >= 0 && h.now.Sub(recent[last].Time) < within/parts {
+	if last := len(recent) - 1; n > 0 && last >= 0 && h.now.Sub(recent[last].Time) < window/buckets {
 		recent[last].N += n
 	} else if n > 0 {
 		recent = append(recent, event{h.now, n})

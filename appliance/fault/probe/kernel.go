@@ -14,20 +14,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kernel looks at what the kernel says in its log: disks that fail to read or write, and programs that it ended.
-type kernel struct {
+// kernelProbe checks the kernel log for disk I/O errors, OOM kills and a reset hardware clock.
+type kernelProbe struct {
 	probes *Probes
-	// messages calls its argument with each record since the last call, or since boot
+	// messages calls its argument for each record since the last call, or since boot.
 	messages func(func(record string))
-	victim   string // the program that was ended last
+	victim   string // the last process that the OOM killer ended
 }
 
 const (
-	errorsWithin  = 10 * time.Minute
-	errorsTooMany = 3
+	errorWindow    = 10 * time.Minute
+	errorThreshold = 3
 
-	mostMessages = 20_000 // at one look
-	longestOne   = 8 << 10
+	maxMessages    = 20_000 // per run
+	maxMessageSize = 8 << 10
 )
 
 // kernelLog is the log of the running kernel (Linux: Documentation/ABI/testing/dev-kmsg).
@@ -36,8 +36,8 @@ type kernelLog struct {
 	file int // 0: not open
 }
 
-// read calls hear with each record since the last call, or since boot. Each read of the file returns one.
-func (l *kernelLog) read(hear func(string)) {
+// read calls handle for each record since the last call, or since boot. Each read(2) returns one record.
+func (l *kernelLog) read(handle func(string)) {
 	if l.file == 0 {
 		file, err := unix.Open(l.path, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 		if err != nil {
@@ -45,15 +45,15 @@ func (l *kernelLog) read(hear func(string)) {
 		}
 		l.file = file
 	}
-	buffer := make([]byte, longestOne)
-	for range mostMessages {
+	buffer := make([]byte, maxMessageSize)
+	for range maxMessages {
 		n, err := unix.Read(l.file, buffer)
 		switch {
-		case errors.Is(err, unix.EPIPE), errors.Is(err, unix.EINTR): // some were overwritten before they could be read
+		case errors.Is(err, unix.EPIPE), errors.Is(err, unix.EINTR): // EPIPE: unread records were overwritten
 		case err != nil || n <= 0:
 			return
 		default:
-			hear(string(buffer[:n]))
+			handle(string(buffer[:n]))
 		}
 	}
 }
@@ -64,13 +64,13 @@ func (l *kernelLog) close() {
 	}
 }
 
-// message is a record of the kernel itself.
+// message is a log record written by the kernel itself.
 type message struct {
-	number uint64 // grows by one with each
+	number uint64 // sequence number
 	text   string
 }
 
-// parseMessage reads "PRIORITY,NUMBER,MICROSECONDS,FLAGS;TEXT" and leaves out what programs wrote there.
+// parseMessage parses "PRIORITY,NUMBER,MICROSECONDS,FLAGS;TEXT". It rejects records written from user space.
 func parseMessage(record string) (m message, ok bool) {
 	head, text, ok := strings.Cut(record, ";")
 	fields := strings.SplitN(head, ",", 4)
@@ -78,7 +78,7 @@ func parseMessage(record string) (m message, ok bool) {
 		return m, false
 	}
 	priority, err := strconv.ParseUint(fields[0], 10, 32)
-	if err != nil || priority >= 8 { // the facility is above the level, and the kernel's is 0
+	if err != nil || priority >= 8 { // the facility is in the upper bits, and the kernel's is 0
 		return m, false
 	}
 	if m.number, err = strconv.ParseUint(fields[1], 10, 64); err != nil {
@@ -89,21 +89,20 @@ func parseMessage(record string) (m message, ok bool) {
 }
 
 var (
-	// block/blk-core.c, blk_print_req_error: a disk that does not know a command, or is reserved by another host, has
-	// no errors
+	// block/blk-core.c, blk_print_req_error. Unsupported commands and reservation conflicts are not disk errors.
 	diskError = regexp.MustCompile(
 		`^(?:blk_update_request: )?(?:I/O|timeout|critical medium|critical target|protection) error, ` +
 			`dev ([^,]+), sector \d+ op 0x[0-9a-f]+:\((?:READ|WRITE|FLUSH)\)`)
 	// mm/oom_kill.c, dump_oom_summary
-	ended = regexp.MustCompile(
+	oomKill = regexp.MustCompile(
 		`^oom-kill:constraint=.*,(?:global_oom|oom_memcg=/system\.slice/[^,]*),.*task=(.*),pid=\d+,uid=\d+$`)
-	// drivers/nvme/host/multipath.c, nvme_mpath_set_disk_name: one of several ways to a disk
+	// drivers/nvme/host/multipath.c, nvme_mpath_set_disk_name: one of several paths to a disk
 	nvmePath = regexp.MustCompile(`^(nvme\d+)c\d+(n\d+)$`)
 	// drivers/rtc/class.c, rtc_hctosys
 	clockSet = regexp.MustCompile(`: setting system clock to .* UTC \((-?\d+)\)$`)
 )
 
-func (l *kernel) find(_ context.Context, f *finds) {
+func (l *kernelProbe) check(_ context.Context, f *result) {
 	failures := map[string]uint64{}
 	last := f.Counts["message"]
 	l.messages(func(record string) {
@@ -115,7 +114,7 @@ func (l *kernel) find(_ context.Context, f *finds) {
 		if found := diskError.FindStringSubmatch(m.text); found != nil {
 			failures[nvmePath.ReplaceAllString(found[1], "$1$2")]++
 			f.changed = true
-		} else if found := ended.FindStringSubmatch(m.text); found != nil {
+		} else if found := oomKill.FindStringSubmatch(m.text); found != nil {
 			l.victim = found[1]
 		} else if found := clockSet.FindStringSubmatch(m.text); found != nil {
 			f.startedAt(found[1])
@@ -123,17 +122,16 @@ func (l *kernel) find(_ context.Context, f *finds) {
 	})
 	f.exhausted(tree(l.probes.Root), l.victim)
 	f.battery(tree(l.probes.Root))
-	f.diskErrors(l.probes.disks(), failures, Troubles(l.probes.Root))
+	f.diskErrors(l.probes.disks(), failures, DiskErrors(l.probes.Root))
 }
 
-// diskErrors finds disks that failed to read or write too often, by the kernel's names, or that the kernel says
-// something against.
-func (f *finds) diskErrors(list []disk, failures map[string]uint64, troubles []Trouble) {
+// diskErrors reports disks with too many I/O errors, and those in reported. failures counts errors by kernel name.
+func (f *result) diskErrors(list []disk, failures map[string]uint64, reported []DiskError) {
 	why := map[part]string{}
-	for _, t := range troubles {
-		id, name := part("disk/"+legible(t.Device)), t.Device
-		if i := slices.IndexFunc(list, func(d disk) bool { return d.holds(t.Device) }); i >= 0 {
-			if list[i].guest {
+	for _, t := range reported {
+		id, name := part("disk/"+sanitize(t.Device)), t.Device
+		if i := slices.IndexFunc(list, func(d disk) bool { return d.contains(t.Device) }); i >= 0 {
+			if list[i].removable {
 				continue
 			}
 			id, name = list[i].id, list[i].String()
@@ -141,12 +139,12 @@ func (f *finds) diskErrors(list []disk, failures map[string]uint64, troubles []T
 		why[id] = "disk " + name + ": " + t.Problem
 	}
 	for _, d := range list {
-		if d.guest || d.Remote() {
-			continue // a way to a remote one that waits refuses to read
+		if d.removable || d.Remote() {
+			continue // a standby path to a remote disk rejects reads
 		}
-		if n, _ := f.count("disk "+string(d.id), failures[d.name], errorsWithin); n >= errorsTooMany {
+		if n, _ := f.count("disk "+string(d.id), failures[d.name], errorWindow); n >= errorThreshold {
 			why[d.id] = fmt.Sprintf(
-				"disk %s failed to read or write at least %d times within 10 minutes", &d, errorsTooMany)
+				"disk %s failed to read or write at least %d times within 10 minutes", &d, errorThreshold)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(why)) {
@@ -154,50 +152,49 @@ func (f *finds) diskErrors(list []disk, failures map[string]uint64, troubles []T
 	}
 }
 
-// exhausted finds programs that the kernel ended for lack of memory. A pod or a virtual machine that reached its own
-// limit is none: the host had memory left.
-func (f *finds) exhausted(t tree, victim string) {
-	ended := f.grown("ended", t.pairs("proc/vmstat")["oom_kill"])
+// exhausted reports OOM kills. It ignores pods and VMs that reached their own limit, because the host still had
+// memory.
+func (f *result) exhausted(t tree, victim string) {
+	kills := f.delta("ended", t.pairs("proc/vmstat")["oom_kill"])
 	for _, slice := range []string{"kubepods.slice", "machine.slice"} {
 		events := t.pairs("sys/fs/cgroup", slice, "memory.events")
-		own, limits := f.grown(slice, events["oom_kill"]), f.grown(slice+" limit", events["oom"])
+		own, limits := f.delta(slice, events["oom_kill"]), f.delta(slice+" limit", events["oom"])
 		if limits > 0 {
-			ended -= min(own, ended)
+			kills -= min(own, kills)
 		}
 	}
-	if n, since := f.count("ended", ended, tellFor); n > 0 {
+	if n, since := f.count("ended", kills, oomReportTime); n > 0 {
 		if victim == "" {
-			victim = "a program"
+			victim = "a process"
 		}
-		f.add("memory-exhausted", "", "the kernel ended "+victim+" for lack of memory").Since = since
+		f.add("memory-exhausted", "", "out of memory: the kernel killed "+victim).Since = since
 	}
 }
 
-// tellFor is how long something that happened once is told, so that the site hears of it although the connection was
-// cut.
-const tellFor = 10 * time.Minute
+// oomReportTime is how long an OOM kill is reported, so that the site receives it even after a loss of connectivity.
+const oomReportTime = 10 * time.Minute
 
-// aliveName is when this host ran last, as far as its own clock tells.
-const aliveName, alivePause = "alive", 6 * time.Hour
+// aliveKey is the key in history.Names of the last time that the host was running, by its own clock.
+const aliveKey, aliveInterval = "alive", 6 * time.Hour
 
-// startedAt notes whether the hardware's clock was more than a day behind when the kernel took the time from it.
-func (f *finds) startedAt(seconds string) {
+// startedAt records whether the hardware clock was more than a day behind when the kernel read it at boot.
+func (f *result) startedAt(seconds string) {
 	at, err := strconv.ParseInt(seconds, 10, 64)
-	alive, unknown := time.Parse(time.RFC3339, f.Names[aliveName])
-	if err == nil && unknown == nil && time.Unix(at, 0).Before(alive.Add(-aDay)) {
+	alive, unknown := time.Parse(time.RFC3339, f.Names[aliveKey])
+	if err == nil && unknown == nil && time.Unix(at, 0).Before(alive.Add(-day)) {
 		f.Counts["battery"], f.changed = 1, true
 	}
 }
 
-// battery finds a clock that lost the time while the host was off. It remembers the present time only where that is
-// not behind, or a time server told it.
-func (f *finds) battery(t tree) {
-	alive, err := time.Parse(time.RFC3339, f.Names[aliveName])
+// battery reports a hardware clock that lost the time while the host was off. It records the current time only if that
+// is not earlier than the recorded one, or comes from a time server.
+func (f *result) battery(t tree) {
+	alive, err := time.Parse(time.RFC3339, f.Names[aliveKey])
 	since := f.now.Sub(alive)
-	if err != nil || since >= alivePause || since < 0 && t.exists(synchronized) {
-		f.Names[aliveName], f.changed = f.now.UTC().Format(time.RFC3339), true
+	if err != nil || since >= aliveInterval || since < 0 && t.exists(synchronized) {
+		f.Names[aliveKey], f.changed = f.now.UTC().Format(time.RFC3339), true
 	}
 	if f.Counts["battery"] == 1 {
-		f.add("clock-battery", "", "its clock was more than a day behind when it started")
+		f.add("clock-battery", "", "the hardware clock was more than a day behind at boot")
 	}
 }

@@ -36,69 +36,69 @@ func TestLinks(t *testing.T) {
 		"sys/class/net/veth1/carrier": "0",
 		"sys/class/net/lo/type":       "772", "proc/net/route": "Iface\tDestination\neno1\t00000000\t010200C0\n",
 	})
-	l := &links{probes: h.Probes}
-	h.want("a free socket", h.after(0, l.find))
+	l := &linkProbe{probes: h.Probes}
+	h.want("a free socket", h.after(0, l.check))
 	h.set(map[string]string{"sys/class/net/eno1/carrier": "0", "proc/net/route": "Iface\tDestination\n"})
-	h.want("the only cable is out", h.after(time.Minute, l.find),
-		"critical link-down link/eno1: worker-0: eno1 (52:54:00:00:00:01) has no signal")
+	h.want("the only cable is out", h.after(time.Minute, l.check),
+		"critical link-down link/eno1: worker-0: eno1 (52:54:00:00:00:01) has no carrier")
 	h.set(map[string]string{"sys/class/net/eno1/carrier": "1"})
 	h.config.Interfaces = []spec.Interface{{MAC: "52:54:00:00:00:01"}, {MAC: "52:54:00:00:00:02"}}
-	h.want("a second one is configured", h.after(time.Minute, l.find),
-		"major link-down link/eno2: worker-0: eno2 (52:54:00:00:00:02) has no signal")
+	h.want("a second one is configured", h.after(time.Minute, l.check),
+		"major link-down link/eno2: worker-0: eno2 (52:54:00:00:00:02) has no carrier")
 	h.set(map[string]string{"sys/class/net/eno2/carrier": "1", "sys/class/net/eno2/speed": "-1"})
-	h.want("all is well", h.after(time.Minute, l.find))
+	h.want("all is well", h.after(time.Minute, l.check))
 }
 
 func TestLinkUnstable(t *testing.T) {
 	h := newHost(t, nic("eno1", "52:54:00:00:00:01", "1", nil))
 	h.config.Interfaces = []spec.Interface{{MAC: "52:54:00:00:00:01"}}
-	l := &links{probes: h.Probes}
-	h.want("once at boot", h.after(0, l.find))
+	l := &linkProbe{probes: h.Probes}
+	h.want("once at boot", h.after(0, l.check))
 	losses := func(n int) { h.set(map[string]string{"sys/class/net/eno1/carrier_down_count": fmt.Sprint(n)}) }
 	losses(5)
-	h.want("four times", h.after(time.Minute, l.find))
+	h.want("four times", h.after(time.Minute, l.check))
 	losses(6)
-	h.want("five times", h.after(time.Minute, l.find),
-		"minor link-unstable link/eno1: worker-0: eno1 lost its signal at least 5 times within 10 minutes")
-	h.want("quiet", h.after(10*time.Minute, l.find))
+	h.want("five times", h.after(time.Minute, l.check),
+		"minor link-unstable link/eno1: worker-0: eno1 lost carrier at least 5 times within 10 minutes")
+	h.want("quiet", h.after(10*time.Minute, l.check))
 	losses(8)
-	h.want("now and then", h.after(time.Hour, l.find))
+	h.want("now and then", h.after(time.Hour, l.check))
 }
 
 func TestLinkSlow(t *testing.T) {
 	h := newHost(t, nic("eno1", "52:54:00:00:00:01", "1", nil))
 	h.config.Interfaces = []spec.Interface{{MAC: "52:54:00:00:00:01"}}
-	l := &links{probes: h.Probes}
-	h.want("as ever", h.after(0, l.find))
+	l := &linkProbe{probes: h.Probes}
+	h.want("as ever", h.after(0, l.check))
 	h.set(map[string]string{"sys/class/net/eno1/speed": "100"})
-	slow := "warning link-slow link/eno1: worker-0: eno1 runs at 100 Mbit/s, and was at 1000 before"
-	h.want("slower", h.after(24*time.Hour, l.find), slow)
-	h.want("still slower", h.after(5*24*time.Hour, l.find), slow)
-	h.want("for a week", h.after(3*24*time.Hour, l.find))
+	slow := "warning link-slow link/eno1: worker-0: eno1 runs at 100 Mbit/s, down from 1000"
+	h.want("slower", h.after(24*time.Hour, l.check), slow)
+	h.want("still slower", h.after(5*24*time.Hour, l.check), slow)
+	h.want("for a week", h.after(3*24*time.Hour, l.check))
 }
 
 func TestLinkErrors(t *testing.T) {
 	h := newHost(t, nic("eno1", "52:54:00:00:00:01", "1", nil))
 	h.config.Interfaces = []spec.Interface{{MAC: "52:54:00:00:00:01"}}
-	l := &links{probes: h.Probes}
+	l := &linkProbe{probes: h.Probes}
 	receive := func(packets, damaged int) {
 		h.set(map[string]string{
 			"sys/class/net/eno1/statistics/rx_packets":    fmt.Sprint(packets),
 			"sys/class/net/eno1/statistics/rx_crc_errors": fmt.Sprint(damaged),
 		})
 	}
-	h.want("at first", h.after(0, l.find))
+	h.want("at first", h.after(0, l.check))
 	receive(2000, 3)
-	h.want("too few packets to tell", h.after(time.Minute, l.find))
+	h.want("too few packets to tell", h.after(time.Minute, l.check))
 	receive(41_000, 20)
-	bad := "minor link-errors link/eno1: worker-0: about 5 of 10,000 packets reach eno1 damaged"
-	h.want("a bad cable", h.after(time.Minute, l.find), bad)
+	bad := "minor link-errors link/eno1: worker-0: about 5 of 10,000 packets received on eno1 have errors"
+	h.want("a bad cable", h.after(time.Minute, l.check), bad)
 	receive(41_100, 20)
-	h.want("a quiet minute", h.after(time.Minute, l.find), bad)
+	h.want("a quiet minute", h.after(time.Minute, l.check), bad)
 	receive(99_000, 20)
-	h.want("a new cable", h.after(time.Minute, l.find))
+	h.want("a new cable", h.after(time.Minute, l.check))
 	receive(0, 0)
-	h.want("the driver began anew", h.after(time.Minute, l.find))
+	h.want("the driver began anew", h.after(time.Minute, l.check))
 }
 
 // TestContainerLinks: the interfaces of a container have no hardware behind them.
@@ -107,29 +107,29 @@ func TestContainerLinks(t *testing.T) {
 	maps.DeleteFunc(files, func(name, _ string) bool { return name == "sys/class/net/host0/device/vendor" })
 	h := newHost(t, files)
 	h.config.Interfaces = []spec.Interface{{MAC: "52:54:00:00:00:01"}}
-	l := &links{probes: h.Probes}
-	h.want("on a machine", h.after(0, l.find))
+	l := &linkProbe{probes: h.Probes}
+	h.want("on a machine", h.after(0, l.check))
 	h.Contained = true
-	h.want("in a container", h.after(0, l.find),
-		"critical link-down link/host0: worker-0: host0 (52:54:00:00:00:01) has no signal")
+	h.want("in a container", h.after(0, l.check),
+		"critical link-down link/host0: worker-0: host0 (52:54:00:00:00:01) has no carrier")
 }
 
 // TestPodLinks: nothing stays of the interfaces of pods that are gone.
 func TestPodLinks(t *testing.T) {
 	h := newHost(t, nic("host0", "52:54:00:00:00:01", "1", nil))
 	h.Contained = true
-	l := &links{probes: h.Probes}
+	l := &linkProbe{probes: h.Probes}
 	var size int
 	for n := range 10 {
 		pod := fmt.Sprintf("cali%d", n)
 		h.set(nic(pod, fmt.Sprintf("ee:ee:ee:ee:ee:%02x", n), "1", nil))
 		h.set(map[string]string{"proc/net/route": "Iface\tDestination\nhost0\t0\n" + pod + "\t0\n"})
-		h.want("a pod runs", h.after(time.Minute, l.find))
+		h.want("a pod runs", h.after(time.Minute, l.check))
 		if err := os.RemoveAll(filepath.Join(h.Root, "sys/class/net", pod)); err != nil {
 			t.Fatal(err)
 		}
-		h.want("a pod is gone", h.after(time.Minute, l.find))
-		if now := len(h.past.Counts) + len(h.past.Values) + len(l.judged); n == 0 {
+		h.want("a pod is gone", h.after(time.Minute, l.check))
+		if now := len(h.past.Counts) + len(h.past.Values) + len(l.traffic); n == 0 {
 			size = now
 		} else if now != size {
 			t.Fatalf("after %d pods %d values are remembered, after one %d", n+1, now, size)
@@ -149,11 +149,11 @@ func TestSharedMAC(t *testing.T) {
 		"proc/net/route":              "Iface\tDestination\neth0\t0\nenP1s1\t0\nlan1\t0\n",
 	})
 	h.config.Interfaces = []spec.Interface{{MAC: mac}}
-	l := &links{probes: h.Probes}
+	l := &linkProbe{probes: h.Probes}
 	for range 6 {
-		h.want("constant counters", h.after(time.Minute, l.find))
+		h.want("constant counters", h.after(time.Minute, l.check))
 	}
 	h.set(map[string]string{"sys/class/net/lan1/carrier_down_count": "8"})
-	h.want("one interface flaps", h.after(time.Minute, l.find),
-		"minor link-unstable link/lan1: worker-0: lan1 lost its signal at least 5 times within 10 minutes")
+	h.want("one interface flaps", h.after(time.Minute, l.check),
+		"minor link-unstable link/lan1: worker-0: lan1 lost carrier at least 5 times within 10 minutes")
 }

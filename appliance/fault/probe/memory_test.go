@@ -12,11 +12,11 @@ func TestMemoryShort(t *testing.T) {
 		"plenty": {"MemTotal: 8000000 kB\nMemAvailable: 4000000 kB\n", ""},
 		"short": {
 			"MemTotal: 8000000 kB\nMemAvailable: 640000 kB\n",
-			"major memory-short: worker-0: 8 % of its memory is available",
+			"major memory-short: worker-0: 8 % of memory is available",
 		},
 		"nearly none": {
 			"MemTotal: 8000000 kB\nMemAvailable: 160000 kB\n",
-			"critical memory-short: worker-0: 2 % of its memory is available",
+			"critical memory-short: worker-0: 2 % of memory is available",
 		},
 		"huge pages": {"MemTotal: 64000000 kB\nMemAvailable: 4000000 kB\nHugetlb: 56000000 kB\n", ""},
 		"a terabyte": {"MemTotal: 1056000000 kB\nMemAvailable: 50000000 kB\n", ""},
@@ -52,7 +52,7 @@ func TestMemoryErrors(t *testing.T) {
 		"minor memory-errors module/mc0-dimm3: worker-0: memory module CPU0/DIMM A1 had about 100 errors within a day, all corrected")
 	h.set(map[string]string{dimm + "dimm_ue_count": "1\n"})
 	h.want("one that was not corrected", h.after(time.Hour, h.memory),
-		"critical memory-errors module/mc0-dimm3: worker-0: memory module CPU0/DIMM A1 returned wrong data that could not be corrected")
+		"critical memory-errors module/mc0-dimm3: worker-0: memory module CPU0/DIMM A1 had an uncorrectable error")
 	h.want("a day later", h.after(25*time.Hour, h.memory))
 }
 
@@ -67,7 +67,7 @@ func TestHugePages(t *testing.T) {
 	h.want("all are there", h.after(0, h.memory))
 	h.config.HugePages[1].Count = 4
 	h.want("one is missing", h.after(0, h.memory),
-		"minor memory-pages-missing: worker-0: it has 3 of 4 huge pages of 1Gi on NUMA node 1")
+		"minor memory-pages-missing: worker-0: only 3 of 4 huge pages of 1Gi on NUMA node 1 are allocated")
 }
 
 // TestUnattributedMemoryErrors checks the errors that EDAC counts only for the memory controller.
@@ -78,7 +78,7 @@ func TestUnattributedMemoryErrors(t *testing.T) {
 		edac + "mc1/ce_noinfo_count": "0", edac + "mc1/ue_noinfo_count": "1",
 	})
 	uncorrected := "critical memory-errors module/mc1: worker-0: " +
-		"a module of memory controller mc1 returned wrong data that could not be corrected"
+		"a module of memory controller mc1 had an uncorrectable error"
 	h.want("before the daemon started", h.after(0, h.memory), uncorrected)
 	h.set(map[string]string{edac + "mc0/ce_noinfo_count": "200"})
 	h.want("corrected errors", h.after(time.Hour, h.memory), uncorrected, "minor memory-errors module/mc0: worker-0: "+

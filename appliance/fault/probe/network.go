@@ -15,8 +15,9 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// askNameServer asks a server for those of the root, which each knows or refuses to tell. Any answer will do.
-func askNameServer(port string) func(context.Context, netip.Addr) error {
+// queryNameServer returns a function that queries a DNS server for the root's NS records. Any response counts,
+// including a refusal.
+func queryNameServer(port string) func(context.Context, netip.Addr) error {
 	return func(ctx context.Context, server netip.Addr) error {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
@@ -47,43 +48,42 @@ func askNameServer(port string) func(context.Context, netip.Addr) error {
 	}
 }
 
-// gateways looks whether the routers that lead out of the site answer. The kernel finds out when it is told that
-// somebody wants to send there; no packet of ours is needed.
-type gateways struct {
-	probes *Probes
-	want   func(gateway) error
+// gatewayProbe checks that the default gateways respond. It has the kernel resolve them by ARP, and sends no packets
+// itself.
+type gatewayProbe struct {
+	probes  *Probes
+	resolve func(gateway) error
 }
 
-// gateway is a router of IPv4.
+// gateway is an IPv4 next hop.
 type gateway struct {
 	link    string
 	address netip.Addr
 }
 
-func (l *gateways) find(_ context.Context, f *finds) {
+func (l *gatewayProbe) check(_ context.Context, f *result) {
 	t := tree(l.probes.Root)
 	all := parseGateways(t.text("proc/net/route"))
-	neighbours := t.text("proc/net/arp")
-	var silent []netip.Addr
+	neighbors := t.text("proc/net/arp")
+	var unreachable []netip.Addr
 	for _, g := range all {
-		state := stateOf(neighbours, g)
-		if state == "0x0" { // the kernel looked for it in vain
-			silent = append(silent, g.address)
+		state := stateOf(neighbors, g)
+		if state == "0x0" { // resolution failed
+			unreachable = append(unreachable, g.address)
 		}
 		if state == "0x6" {
-			continue // somebody wrote it there, and the kernel would forget it
+			continue // a static entry, which resolving would replace
 		}
-		if err := l.want(g); err != nil {
-			l.probes.Log.Debug("cannot have the gateway looked for", "error", err)
+		if err := l.resolve(g); err != nil {
+			l.probes.Log.Debug("cannot resolve gateway", "error", err)
 		}
 	}
-	if len(silent) > 0 && len(silent) == len(all) {
-		f.add("gateway-unreachable", "", "its gateway "+joined(silent)+" does not answer")
+	if len(unreachable) > 0 && len(unreachable) == len(all) {
+		f.add("gateway-unreachable", "", "gateway "+joined(unreachable)+" does not respond")
 	}
 }
 
-// parseGateways reads the default routes of /proc/net/route, whose addresses are hexadecimal in the order of the
-// processor.
+// parseGateways returns the default routes in /proc/net/route, whose addresses are hexadecimal in host byte order.
 func parseGateways(table string) (out []gateway) {
 	for line := range strings.Lines(table) {
 		fields := strings.Fields(line) // interface, destination, gateway, flags, counts, metric, mask
@@ -103,7 +103,7 @@ func parseGateways(table string) (out []gateway) {
 	return out
 }
 
-// stateOf returns the flags that the kernel has for a router; empty: it was not looked for.
+// stateOf returns the flags of a next hop in the ARP table, or "" if it has no entry.
 func stateOf(table string, g gateway) string {
 	for line := range strings.Lines(table) {
 		fields := strings.Fields(line) // address, type, flags, MAC address, mask, interface (proc_net_arp(5))
@@ -114,21 +114,21 @@ func stateOf(table string, g gateway) string {
 	return ""
 }
 
-// lookFor has the kernel ask whether a neighbour is there.
-func lookFor(g gateway) error {
+// resolveNeighbor makes the kernel resolve or revalidate a neighbor.
+func resolveNeighbor(g gateway) error {
 	link, err := net.InterfaceByName(g.link)
 	if err != nil {
 		return err
 	}
 	if len(link.HardwareAddr) == 0 {
-		return nil // a tunnel has no neighbours
+		return nil // a tunnel has no neighbors
 	}
 	err = netlink.NeighSet(&netlink.Neigh{
 		LinkIndex: link.Index, Family: netlink.FAMILY_V4, IP: g.address.AsSlice(), Flags: netlink.NTF_USE,
-		HardwareAddr: make(net.HardwareAddr, len(link.HardwareAddr)), // has to be there, and is not used
+		HardwareAddr: make(net.HardwareAddr, len(link.HardwareAddr)), // required, but unused
 	})
 	if err != nil {
-		return fmt.Errorf("cannot look for %s at %s: %w", g.address, g.link, err)
+		return fmt.Errorf("cannot resolve %s on %s: %w", g.address, g.link, err)
 	}
 	return nil
 }

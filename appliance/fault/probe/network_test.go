@@ -19,26 +19,26 @@ const (
 func TestGateways(t *testing.T) {
 	h := newHost(t, map[string]string{"proc/net/route": routes, "proc/net/arp": neighbours})
 	var looked []gateway
-	l := &gateways{probes: h.Probes, want: func(g gateway) error { looked = append(looked, g); return nil }}
-	h.want("not looked for yet", h.after(0, l.find))
+	l := &gatewayProbe{probes: h.Probes, resolve: func(g gateway) error { looked = append(looked, g); return nil }}
+	h.want("not looked for yet", h.after(0, l.check))
 	if len(looked) != 1 || looked[0].address.String() != "192.0.2.1" || looked[0].link != "eno1" {
 		t.Errorf("looked for %v", looked)
 	}
 	h.set(map[string]string{"proc/net/arp": neighbours + answers})
-	h.want("it answers", h.after(0, l.find))
+	h.want("it answers", h.after(0, l.check))
 	h.set(map[string]string{"proc/net/arp": neighbours + silent})
-	h.want("it is silent", h.after(0, l.find),
-		"major gateway-unreachable: worker-0: its gateway 192.0.2.1 does not answer")
+	h.want("it is silent", h.after(0, l.check),
+		"major gateway-unreachable: worker-0: gateway 192.0.2.1 does not respond")
 	looked = nil
 	h.set(map[string]string{"proc/net/arp": strings.Replace(neighbours+answers, "0x2", "0x6", 1)})
-	h.want("it was written there", h.after(0, l.find))
+	h.want("it was written there", h.after(0, l.check))
 	if len(looked) > 0 {
 		t.Errorf("looked for %v", looked)
 	}
 	h.set(map[string]string{"proc/net/route": routes + second, "proc/net/arp": neighbours + silent})
-	h.want("there is a second one", h.after(0, l.find))
+	h.want("there is a second one", h.after(0, l.check))
 	h.set(map[string]string{"proc/net/route": ""})
-	h.want("a site without a way out", h.after(0, l.find))
+	h.want("a site without a way out", h.after(0, l.check))
 }
 
 func FuzzGateways(f *testing.F) {

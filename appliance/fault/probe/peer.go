@@ -10,41 +10,41 @@ import (
 	"roost/appliance/api"
 )
 
-// peers looks whether other hosts of the site answer that are in the same networks. The site names those that it
-// hears from itself.
-type peers struct {
-	probes *Probes
-	want   func(gateway) error // has the kernel look for a neighbour
+// peerProbe checks that other hosts on the same subnets respond. The controller selects the peers among the hosts that
+// are reporting to it.
+type peerProbe struct {
+	probes  *Probes
+	resolve func(gateway) error // makes the kernel resolve a neighbor
 }
 
-const peersKnown = 30 * time.Second // after the site named them
+const peersTTL = 30 * time.Second // how long the list of peers is valid
 
-// Report is that of the part of the host by which the site names peers.
+// Report adds nothing. Probes takes part in the heartbeat only to receive its peers.
 func (p *Probes) Report(context.Context, *api.Report) error { return nil }
 
-// Apply takes over the peers that the site names.
+// Apply stores the peers from the orders.
 func (p *Probes) Apply(_ context.Context, orders *api.Orders) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.peers, p.named = orders.Peers, p.Now()
+	p.peers, p.peersUpdated = orders.Peers, p.Now()
 	return nil
 }
 
-// near returns the peers, if the site was heard a moment ago: else this host is what is cut off.
-func (p *Probes) near() []api.Peer {
+// currentPeers returns the peers if orders arrived recently. Otherwise this host is the one that is cut off.
+func (p *Probes) currentPeers() []api.Peer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if since := p.Now().Sub(p.named); since > peersKnown || since < 0 {
+	if since := p.Now().Sub(p.peersUpdated); since > peersTTL || since < 0 {
 		return nil
 	}
 	return p.peers
 }
 
-func (l *peers) find(_ context.Context, f *finds) {
+func (l *peerProbe) check(_ context.Context, f *result) {
 	t := tree(l.probes.Root)
-	own, neighbours := f.networks(t.links(l.probes.Contained)), t.text("proc/net/arp")
-	for _, peer := range l.probes.near() {
-		var silent []netip.Addr
+	own, neighbors := f.networks(t.links(l.probes.Contained)), t.text("proc/net/arp")
+	for _, peer := range l.probes.currentPeers() {
+		var unreachable []netip.Addr
 		for _, text := range peer.Addresses {
 			address, err := netip.ParseAddr(text)
 			i := slices.IndexFunc(own, func(n network) bool { return n.Contains(address) })
@@ -52,33 +52,33 @@ func (l *peers) find(_ context.Context, f *finds) {
 				continue
 			}
 			to := gateway{own[i].link, address}
-			switch stateOf(neighbours, to) {
-			case "0x0": // the kernel looked for it in vain
-				silent = append(silent, address)
+			switch stateOf(neighbors, to) {
+			case "0x0": // resolution failed
+				unreachable = append(unreachable, address)
 			case "0x6":
-				continue // somebody wrote it there, and the kernel would forget it
+				continue // a static entry, which resolving would replace
 			}
-			if err := l.want(to); err != nil {
-				l.probes.Log.Debug("cannot have a host looked for", "error", err)
+			if err := l.resolve(to); err != nil {
+				l.probes.Log.Debug("cannot resolve peer", "error", err)
 			}
 		}
-		if len(silent) > 0 {
-			f.add("peer-unreachable", part("peer/"+peer.Host), "it does not reach "+peer.Name+" at "+joined(silent))
+		if len(unreachable) > 0 {
+			f.add("peer-unreachable", part("peer/"+peer.Host), "cannot reach "+peer.Name+" at "+joined(unreachable))
 		}
 	}
 }
 
-// network is one that an interface with a signal leads to.
+// network is a subnet on an interface with carrier.
 type network struct {
 	netip.Prefix
 	link string
 }
 
-// networks returns those of the addresses that this host is configured to have.
-func (f *finds) networks(links []link) (out []network) {
+// networks returns the subnets of the host's configured addresses.
+func (f *result) networks(links []link) (out []network) {
 	for _, w := range f.config.Interfaces {
 		for _, l := range links {
-			if !l.signal || !strings.EqualFold(w.MAC, l.mac) {
+			if !l.carrier || !strings.EqualFold(w.MAC, l.mac) {
 				continue
 			}
 			for _, a := range w.Addresses {

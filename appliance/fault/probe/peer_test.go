@@ -14,7 +14,7 @@ func TestPeers(t *testing.T) {
 	h := newHost(t, nic("eno1", "52:54:00:00:00:01", "1", nil))
 	h.config.Interfaces = []spec.Interface{{MAC: "52:54:00:00:00:01", Addresses: []string{"192.0.2.5/24"}}}
 	looked := 0
-	l := &peers{probes: h.Probes, want: func(g gateway) error {
+	l := &peerProbe{probes: h.Probes, resolve: func(g gateway) error {
 		if looked++; g.link != "eno1" || g.address.String() != "192.0.2.1" {
 			t.Errorf("looked for %v", g)
 		}
@@ -28,18 +28,18 @@ func TestPeers(t *testing.T) {
 		}
 	}
 	h.set(map[string]string{"proc/net/arp": neighbours + silent})
-	h.want("the site names no host", h.after(0, l.find))
+	h.want("the site names no host", h.after(0, l.check))
 	name()
-	cut := "major peer-unreachable peer/h2: worker-0: it does not reach worker-1 at 192.0.2.1"
-	h.want("a host is silent", h.after(0, l.find), cut)
-	h.want("the site is silent, too", h.after(time.Minute, l.find))
+	cut := "major peer-unreachable peer/h2: worker-0: cannot reach worker-1 at 192.0.2.1"
+	h.want("a host is silent", h.after(0, l.check), cut)
+	h.want("the site is silent, too", h.after(time.Minute, l.check))
 	name()
 	h.set(map[string]string{"proc/net/arp": neighbours + answers})
-	h.want("it answers", h.after(0, l.find))
+	h.want("it answers", h.after(0, l.check))
 	h.set(map[string]string{"proc/net/arp": strings.Replace(neighbours+answers, "0x2", "0x6", 1)})
-	h.want("somebody wrote its address there", h.after(0, l.find))
+	h.want("somebody wrote its address there", h.after(0, l.check))
 	h.set(map[string]string{"proc/net/arp": neighbours + silent, "sys/class/net/eno1/carrier": "0"})
-	h.want("the cable is out", h.after(0, l.find))
+	h.want("the cable is out", h.after(0, l.check))
 	if looked != 2 {
 		t.Errorf("it was looked for %d times", looked)
 	}

@@ -10,109 +10,111 @@ import (
 	"roost/appliance/spec"
 )
 
-// Probes looks for what is wrong with this host.
+// Probes runs all probes of a host.
 type Probes struct {
-	Root string // / on a machine
-	ID   string // of the host
-	Disk string // that the host started from: /dev/sda
-	// The machine is a container: its kernel, its processors and its disks are another computer's.
+	Root string // root directory; / except in tests
+	ID   string // host ID
+	Disk string // boot disk, such as /dev/sda
+	// Contained is true in a container, whose kernel, CPUs and disks belong to another machine.
 	Contained bool
 
 	Config   func() (*spec.Config, error)   // the committed configuration
 	Hardware func() (*api.Inventory, error) // disks and their names
-	Units    Units                          // systemd; nil: there is none
-	State    State                          // what must last over a restart of the daemon
-	NextBoot func() (string, error)         // what would start instead of Roost; nil: unknown
-	Settle   func(string, []api.Condition)  // takes everything that one look finds wrong now
+	Units    Units                          // systemd; nil if it is not running
+	State    State                          // persists probe state across restarts of the daemon
+	NextBoot func() (string, error)         // the entry that would boot instead of Roost; may be nil
+	Settle   func(string, []api.Condition)  // receives the complete set of conditions of one probe
 	Now      func() time.Time
 	Log      *slog.Logger
 
-	mu        sync.Mutex // guards the fields below
-	committed *spec.Config
-	read      time.Time // when that was
-	reading   apart[*spec.Config]
-	peers     []api.Peer // as the site named them last
-	named     time.Time
+	mu           sync.Mutex // guards the fields below
+	committed    *spec.Config
+	read         time.Time // when committed was read
+	reading      boundedCall[*spec.Config]
+	peers        []api.Peer // from the last orders
+	peersUpdated time.Time
 }
 
-// Units is what systemd knows of services; linux.Machine has it.
+// Units queries systemd. linux.Machine implements it.
 type Units interface {
 	FailedUnits(ctx context.Context) ([]string, error)
-	// RestartingUnits returns the services that wait to be started again.
+	// RestartingUnits returns the services that are waiting for an automatic restart.
 	RestartingUnits(ctx context.Context) ([]string, error)
-	// Restarts returns how often systemd has restarted a service since somebody started it.
+	// Restarts returns the number of automatic restarts of a service since it was last started explicitly.
 	Restarts(ctx context.Context, unit string) (int, error)
 }
 
-// State keeps small files; durable.Dir is one.
+// State stores small files. durable.Dir implements it.
 type State interface {
 	Read(name string) ([]byte, error)
 	Write(name string, data []byte) error
 }
 
-// look is one field that is looked at by itself.
-type look struct {
-	name  string // the source of its conditions
-	every time.Duration
-	// find adds what is wrong to f. What cannot be read is not wrong.
-	find func(ctx context.Context, f *finds)
-	wake <-chan struct{} // looks before its time; nil: never
-	end  func(*history)  // is called when the daemon ends in order; nil: nothing
+// probe is one periodic check.
+type probe struct {
+	name     string // the source of its conditions
+	interval time.Duration
+	// check adds its conditions to f. Unreadable input is not a condition.
+	check func(ctx context.Context, f *result)
+	wake  <-chan struct{} // triggers an early run; may be nil
+	end   func(*history)  // called on a clean exit of the daemon; may be nil
 }
 
-// Run looks until ctx ends.
+// Run runs the probes until ctx is canceled.
 func (p *Probes) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	defer group.Wait()
 	changed := p.linkEvents(ctx, &group)
-	for _, l := range p.looks() {
+	for _, l := range p.all() {
 		if l.name == "links" {
 			l.wake = changed
 		}
-		group.Go(func() { p.repeat(ctx, l) })
+		group.Go(func() { p.loop(ctx, l) })
 	}
 	return nil
 }
 
-func (p *Probes) looks() []look {
+func (p *Probes) all() []probe {
 	t := tree(p.Root)
-	heard := &conflicts{probes: p}
-	l := []look{
-		{name: "filesystems", every: 30 * time.Second, find: (&filesystems{root: t}).find},
-		{name: "disks", every: 30 * time.Second, find: (&disks{probes: p}).find},
-		{name: "memory", every: 15 * time.Second, find: p.memory},
-		{name: "processors", every: time.Minute, find: (&processors{probes: p}).find},
-		{name: "links", every: time.Minute, find: (&links{probes: p}).find},
-		{name: "addresses", every: 30 * time.Second, find: heard.find, end: func(*history) { heard.close() }},
-		{name: "gateways", every: 30 * time.Second, find: (&gateways{probes: p, want: lookFor}).find},
-		{name: "peers", every: 30 * time.Second, find: (&peers{probes: p, want: lookFor}).find},
-		{name: "names", every: 2 * time.Minute, find: (&names{probes: p, ask: askNameServer("53")}).find},
-		{name: "clock", every: time.Minute, find: p.clock},
-		{name: "services", every: 10 * time.Second, find: (&services{probes: p}).find},
-		{name: "files", every: time.Minute, find: openFiles(t)},
-		{name: "boot", every: 10 * time.Minute, find: (&boots{probes: p}).find, end: (*history).stopped},
+	conflicts := &conflictProbe{probes: p}
+	gateways := &gatewayProbe{probes: p, resolve: resolveNeighbor}
+	l := []probe{
+		{name: "filesystems", interval: 30 * time.Second, check: (&filesystemProbe{root: t}).check},
+		{name: "disks", interval: 30 * time.Second, check: (&diskProbe{probes: p}).check},
+		{name: "memory", interval: 15 * time.Second, check: p.memory},
+		{name: "processors", interval: time.Minute, check: (&cpuProbe{probes: p}).check}, // frozen: stored source name
+		{name: "links", interval: time.Minute, check: (&linkProbe{probes: p}).check},
+		{name: "addresses", interval: 30 * time.Second, check: conflicts.check,
+			end: func(*history) { conflicts.close() }},
+		{name: "gateways", interval: 30 * time.Second, check: gateways.check},
+		{name: "peers", interval: 30 * time.Second, check: (&peerProbe{probes: p, resolve: resolveNeighbor}).check},
+		{name: "names", interval: 2 * time.Minute, check: (&dnsProbe{probes: p, query: queryNameServer("53")}).check},
+		{name: "clock", interval: time.Minute, check: p.clock},
+		{name: "services", interval: 10 * time.Second, check: (&serviceProbe{probes: p}).check},
+		{name: "files", interval: time.Minute, check: openFiles(t)},
+		{name: "boot", interval: 10 * time.Minute, check: (&bootProbe{probes: p}).check, end: (*history).stopped},
 	}
 	if !p.Contained {
 		log := &kernelLog{path: t.path("dev/kmsg")}
-		says := &kernel{probes: p, messages: log.read}
+		kernel := &kernelProbe{probes: p, messages: log.read}
 		l = append(l,
-			look{name: "kernel", every: 10 * time.Second, find: says.find, end: func(*history) { log.close() }},
-			look{name: "health", every: healthInterval, find: (&healths{probes: p, extCSD: readExtCSD}).find},
-			look{name: "slot", every: time.Minute, find: slotLook(t.path("dev/mapper/control"))},
+			probe{name: "kernel", interval: 10 * time.Second, check: kernel.check, end: func(*history) { log.close() }},
+			probe{name: "health", interval: healthInterval, check: (&healthProbe{probes: p, extCSD: readExtCSD}).check},
+			probe{name: "slot", interval: time.Minute, check: slotCheck(t.path("dev/mapper/control"))},
 		)
 	}
 	return l
 }
 
-// config returns the committed configuration as it was within the last minute; an empty one if there is none. It
-// waits for no disk that hangs.
+// config returns the committed configuration, cached for a minute, or an empty one if there is none. It does not block
+// on a hung disk.
 func (p *Probes) config() *spec.Config {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if since := p.Now().Sub(p.read); p.committed != nil && since <= time.Minute && since >= 0 {
 		return p.committed
 	}
-	c, done := p.reading.do(context.Background(), "", configLimit, func() *spec.Config {
+	c, done := p.reading.do(context.Background(), "", configTimeout, func() *spec.Config {
 		c, err := p.Config()
 		if err != nil {
 			return nil
@@ -129,44 +131,44 @@ func (p *Probes) config() *spec.Config {
 	return p.committed
 }
 
-const configLimit = 2 * time.Second // for it to be read
+const configTimeout = 2 * time.Second
 
-// repeat looks, settles and waits. While a look hangs, this waits for it, and begins no other.
-func (p *Probes) repeat(ctx context.Context, l look) {
-	past := p.recall(l.name)
-	var own apart[*finds]
+// loop runs one probe periodically and reports its results. While a run hangs, no other run of that probe starts.
+func (p *Probes) loop(ctx context.Context, l probe) {
+	past := p.load(l.name)
+	var own boundedCall[*result]
 	for {
-		f, done := own.do(ctx, "", 0, func() *finds {
+		f, done := own.do(ctx, "", 0, func() *result {
 			f := p.begin(past)
-			l.find(ctx, f)
+			l.check(ctx, f)
 			f.end()
 			return f
 		})
-		if !done && !own.ends(lastLook) {
-			return // what it remembers is in its hands
+		if !done && !own.drain(shutdownGrace) {
+			return // the hung run still owns the state, so it cannot be saved
 		}
 		if ctx.Err() != nil {
 			break
 		}
-		if !f.blind {
-			p.Settle(l.name, f.wrong)
+		if !f.inconclusive {
+			p.Settle(l.name, f.conditions)
 		}
 		if past.due(p.Now()) {
-			p.keep(l.name, past)
+			p.save(l.name, past)
 		}
-		if !await(ctx, l.every, l.wake) {
+		if !await(ctx, l.interval, l.wake) {
 			break
 		}
 	}
 	if l.end != nil {
 		l.end(past)
 	}
-	p.keep(l.name, past)
+	p.save(l.name, past)
 }
 
-const lastLook = time.Second // to end, when the daemon does
+const shutdownGrace = time.Second // for a running probe to finish at shutdown
 
-// await reports false when ctx ended before the time was over, or something woke.
+// await waits for d or a signal on wake. It returns false if ctx is canceled first.
 func await(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -179,20 +181,20 @@ func await(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	return true
 }
 
-// apart makes calls that a broken device can hold up for ever, so that the caller goes on.
-type apart[T any] struct {
-	running map[string]chan T // by the name of the device
+// boundedCall runs calls that a broken device can block indefinitely, without blocking the caller.
+type boundedCall[T any] struct {
+	running map[string]chan T // by device name
 }
 
-// do returns what call returns. It reports false when ctx ends before, or limit, if there is one; the call then goes
-// on alone, and the next do for this name waits for it instead of making another.
-func (a *apart[T]) do(ctx context.Context, name string, limit time.Duration, call func() T) (out T, done bool) {
-	answer := a.running[name]
-	if answer == nil {
-		answer = make(chan T, 1)
-		go func() { answer <- call() }()
+// do returns the result of call. It returns false if ctx is canceled first, or a nonzero limit expires. The call then
+// continues in the background, and the next do with the same name waits for it instead of starting another.
+func (a *boundedCall[T]) do(ctx context.Context, name string, limit time.Duration, call func() T) (out T, done bool) {
+	outcome := a.running[name]
+	if outcome == nil {
+		outcome = make(chan T, 1)
+		go func() { outcome <- call() }()
 	} else {
-		limit = min(limit, time.Millisecond) // it has had its time
+		limit = min(limit, time.Millisecond) // it has already timed out once
 	}
 	if limit > 0 {
 		var cancel context.CancelFunc
@@ -200,24 +202,24 @@ func (a *apart[T]) do(ctx context.Context, name string, limit time.Duration, cal
 		defer cancel()
 	}
 	select {
-	case out = <-answer:
+	case out = <-outcome:
 		delete(a.running, name)
 		return out, true
 	case <-ctx.Done():
 		if a.running == nil {
 			a.running = map[string]chan T{}
 		}
-		a.running[name] = answer
+		a.running[name] = outcome
 		return out, false
 	}
 }
 
-// ends reports whether all calls return within a time.
-func (a *apart[T]) ends(within time.Duration) bool {
-	limit := time.After(within)
-	for name, answer := range a.running {
+// drain reports whether all background calls return within the timeout.
+func (a *boundedCall[T]) drain(timeout time.Duration) bool {
+	limit := time.After(timeout)
+	for name, outcome := range a.running {
 		select {
-		case <-answer:
+		case <-outcome:
 			delete(a.running, name)
 		case <-limit:
 			return false

@@ -57,7 +57,7 @@ func newHost(t *testing.T, files map[string]string) *host {
 		Log:      slog.New(slog.DiscardHandler),
 	}
 	h.set(files)
-	h.past = h.recall("test")
+	h.past = h.load("test")
 	return h
 }
 
@@ -82,7 +82,7 @@ func (h *host) set(files map[string]string) {
 }
 
 // after returns what a look finds after a time, a line for each condition: severity, kind, part of the host, text.
-func (h *host) after(d time.Duration, find func(context.Context, *finds)) string {
+func (h *host) after(d time.Duration, find func(context.Context, *result)) string {
 	h.t.Helper()
 	h.time = h.time.Add(d)
 	f := h.begin(h.past)
@@ -135,11 +135,11 @@ func TestHanging(t *testing.T) {
 		release := make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
 		var group sync.WaitGroup
-		for _, l := range []look{
-			{name: "good", every: time.Second, find: func(context.Context, *finds) {}},
-			{name: "hanging", every: time.Second, find: func(context.Context, *finds) { begun.Add(1); <-release }},
+		for _, l := range []probe{
+			{name: "good", interval: time.Second, check: func(context.Context, *result) {}},
+			{name: "hanging", interval: time.Second, check: func(context.Context, *result) { begun.Add(1); <-release }},
 		} {
-			group.Go(func() { h.repeat(ctx, l) })
+			group.Go(func() { h.loop(ctx, l) })
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
@@ -157,7 +157,7 @@ func TestHanging(t *testing.T) {
 // TestApart: a device that hangs is asked once, and answers when it returns.
 func TestApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var a apart[int]
+		var a boundedCall[int]
 		var calls atomic.Int64
 		release := make(chan struct{})
 		hang := func() int { n := calls.Add(1); <-release; return int(n) }
@@ -184,17 +184,17 @@ func TestApart(t *testing.T) {
 // TestRestart: rates and limits go on over a restart of the daemon, and counters begin anew with the machine.
 func TestRestart(t *testing.T) {
 	h := newHost(t, map[string]string{"proc/sys/kernel/random/boot_id": "one\n"})
-	begin := func() *finds { h.past = h.recall("x"); return h.begin(h.past) }
+	begin := func() *result { h.past = h.load("x"); return h.begin(h.past) }
 	f := begin()
-	f.grown("errors", 5)
+	f.delta("errors", 5)
 	f.count("errors", 2, time.Hour)
 	f.measure("filesystem-full", "filesystem/var", 86, 1, func(float64) string { return "" })
 	f.end()
-	h.keep("x", h.past)
+	h.save("x", h.past)
 
 	h.time = h.time.Add(time.Minute)
 	f = begin()
-	if n := f.grown("errors", 6); n != 1 {
+	if n := f.delta("errors", 6); n != 1 {
 		t.Errorf("a counter grew by %d over a restart of the daemon", n)
 	}
 	if n, since := f.count("errors", 1, time.Hour); n != 3 || !since.Equal(h.time.Add(-time.Minute)) {
@@ -204,10 +204,10 @@ func TestRestart(t *testing.T) {
 	if len(f.end()) != 1 {
 		t.Error("a value close to its limit ended an alarm at a restart")
 	}
-	h.keep("x", h.past)
+	h.save("x", h.past)
 
 	h.set(map[string]string{"proc/sys/kernel/random/boot_id": "two\n"})
-	if n := begin().grown("errors", 9); n != 0 {
+	if n := begin().delta("errors", 9); n != 0 {
 		t.Errorf("a counter grew by %d over a restart of the machine", n)
 	}
 	if err := h.State.Write(stateFile("x"), []byte("{")); err != nil {
@@ -251,9 +251,9 @@ func TestBlind(t *testing.T) {
 		defer cancel()
 		looks, settled := 0, 0
 		h.Settle = func(_ string, wrong []api.Condition) { settled += len(wrong) }
-		h.repeat(ctx, look{name: "x", every: time.Second, find: func(_ context.Context, f *finds) {
+		h.loop(ctx, probe{name: "x", interval: time.Second, check: func(_ context.Context, f *result) {
 			looks++
-			if f.blind = looks%2 == 0; !f.blind {
+			if f.inconclusive = looks%2 == 0; !f.inconclusive {
 				f.measure("filesystem-full", "filesystem/var", 99-float64(looks), 1,
 					func(float64) string { return "" })
 			}
@@ -287,8 +287,8 @@ func TestSlowState(t *testing.T) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			h.repeat(ctx, look{name: "x", every: time.Second, find: func(_ context.Context, f *finds) {
-				f.grown("looks", looks.Add(1))
+			h.loop(ctx, probe{name: "x", interval: time.Second, check: func(_ context.Context, f *result) {
+				f.delta("looks", looks.Add(1))
 			}})
 		}()
 		time.Sleep(10 * time.Minute)
@@ -300,7 +300,7 @@ func TestSlowState(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		cancel()
 		<-ended
-		if kept := h.recall("x").Counts["looks"]; kept != looks.Load() {
+		if kept := h.load("x").Counts["looks"]; kept != looks.Load() {
 			t.Errorf("%d of %d looks are remembered", kept, looks.Load())
 		}
 	})

@@ -37,11 +37,11 @@ func (t tree) raidController(d disk) (c raidController, isVolume bool) {
 }
 
 // members reads the health of the disks behind a controller, except those that the host also sees directly.
-func (l *healths) members(ctx context.Context, c raidController, volume disk, direct []disk) (out []checkedDisk) {
+func (l *healthProbe) members(ctx context.Context, c raidController, volume disk, direct []disk) (out []checkedDisk) {
 	add := func(device, deviceType string) (responds bool) {
 		r := l.query(ctx, device, "--device="+deviceType)
 		serial := strings.TrimSpace(r.Serial)
-		id := part("disk/" + legible(serial))
+		id := part("disk/" + sanitize(serial))
 		listed := slices.ContainsFunc(direct, func(d disk) bool { return d.Serial == serial }) ||
 			slices.ContainsFunc(out, func(d checkedDisk) bool { return d.id == id }) // by its other SAS port
 		if serial != "" && r.DeviceType.SCSI == 0 && !listed {
@@ -61,7 +61,7 @@ func (l *healths) members(ctx context.Context, c raidController, volume disk, di
 	}
 	// smartctl opens the device for writing. On a block device, udev would then read the partition table again.
 	device := volume.Path
-	if generic := t.names("sys/block/" + volume.name + "/device/scsi_generic/*"); len(generic) > 0 {
+	if generic := t.glob("sys/block/" + volume.name + "/device/scsi_generic/*"); len(generic) > 0 {
 		device = "/dev/" + path.Base(generic[0])
 	}
 	// smartctl cannot list these disks. Their numbers are consecutive, but a failed disk leaves a gap.
@@ -75,7 +75,7 @@ func (l *healths) members(ctx context.Context, c raidController, volume disk, di
 }
 
 // lostMembers adds a condition if fewer disks respond behind a controller than earlier in this boot.
-func (f *finds) lostMembers(c raidController, volume *disk, responding int) {
+func (f *result) lostMembers(c raidController, volume *disk, responding int) {
 	key := fmt.Sprintf("members %d", c.host)
 	switch most := int(f.Counts[key]); {
 	case responding > most:

@@ -11,31 +11,31 @@ import (
 	"time"
 )
 
-// services looks at the units of systemd.
-type services struct {
+// serviceProbe checks for failed and restarting systemd units.
+type serviceProbe struct {
 	probes *Probes
 	groups map[string]uint64 // inode of each service's control group
 }
 
 const (
-	restartsWithin  = 10 * time.Minute
-	restartsTooMany = 3
+	restartWindow    = 10 * time.Minute
+	restartThreshold = 3
 
-	systemd = "sys/fs/cgroup/system.slice"
+	systemSlice = "sys/fs/cgroup/system.slice"
 )
 
-func (l *services) find(ctx context.Context, f *finds) {
+func (l *serviceProbe) check(ctx context.Context, f *result) {
 	if l.probes.Units == nil {
 		return
 	}
 	failed, err := l.probes.Units.FailedUnits(ctx)
-	var waiting []string // these have no control group, and one that crashes at its start hardly ever has
+	var waiting []string // these have no control group; a service that crashes at startup rarely has one
 	if err == nil {
 		waiting, err = l.probes.Units.RestartingUnits(ctx)
 	}
 	if err != nil {
-		f.blind = true
-		l.probes.Log.Debug("cannot look for failed services", "error", err)
+		f.inconclusive = true
+		l.probes.Log.Debug("cannot list failed services", "error", err)
 		return
 	}
 	for _, unit := range failed {
@@ -50,12 +50,12 @@ func (l *services) find(ctx context.Context, f *finds) {
 	f.restarts()
 }
 
-// restarted notes how often a service was restarted since somebody started it. Most never are, and many live for a
-// moment only: of these nothing is kept. What happened before the first look may be long ago.
-func (f *finds) restarted(unit string, n uint64, first bool) {
+// restarted records the restart count of a service. Nothing is stored for a count of 0, which covers most services and
+// all short-lived ones. Restarts before the first run may be old, so they are not counted.
+func (f *result) restarted(unit string, n uint64, first bool) {
 	before, known := f.Counts[unit]
 	if n > before && (known || !first) {
-		f.count(unit, n-before, restartsWithin)
+		f.count(unit, n-before, restartWindow)
 	}
 	if n == 0 {
 		delete(f.Counts, unit)
@@ -65,11 +65,11 @@ func (f *finds) restarted(unit string, n uint64, first bool) {
 	f.changed = f.changed || n != before
 }
 
-// changed returns the services that have another control group than at the last look, or none: systemd makes a new
-// one for each start. Asking it for each service each time would cost far more.
-func (l *services) changed(t tree) (units []string) {
+// changed returns the services whose control group was replaced or removed since the last run; systemd creates a new
+// one for each start. This is much cheaper than querying every service on every run.
+func (l *serviceProbe) changed(t tree) (units []string) {
 	now := map[string]uint64{}
-	entries, _ := os.ReadDir(t.path(systemd))
+	entries, _ := os.ReadDir(t.path(systemSlice))
 	for _, e := range entries {
 		if !strings.HasSuffix(e.Name(), ".service") {
 			continue
@@ -94,39 +94,39 @@ func (l *services) changed(t tree) (units []string) {
 	return units
 }
 
-// restarts finds services that restarted too often lately.
-func (f *finds) restarts() {
+// restarts reports services that have restarted too often recently.
+func (f *result) restarts() {
 	for unit := range f.Events {
-		if n, since := f.count(unit, 0, restartsWithin); n >= restartsTooMany {
+		if n, since := f.count(unit, 0, restartWindow); n >= restartThreshold {
 			f.add("service-restarts", part("service/"+unit),
-				fmt.Sprintf("%s restarted at least %d times within 10 minutes", unit, restartsTooMany)).Since = since
+				fmt.Sprintf("%s restarted at least %d times within 10 minutes", unit, restartThreshold)).Since = since
 		}
 	}
 }
 
-// openFiles finds services one of whose programs has nearly as many files open as it may have.
-func openFiles(t tree) func(context.Context, *finds) {
-	return func(_ context.Context, f *finds) {
-		for _, group := range t.names(systemd + "/*.service/cgroup.procs") {
+// openFiles returns a check for services with a process that is close to its open file limit.
+func openFiles(t tree) func(context.Context, *result) {
+	return func(_ context.Context, f *result) {
+		for _, group := range t.glob(systemSlice + "/*.service/cgroup.procs") {
 			unit, worst := path.Base(path.Dir(group)), 0.0
 			for _, process := range strings.Fields(t.text(group)) {
 				worst = max(worst, t.filesOf(process))
 			}
 			f.measure("service-files-short", part("service/"+unit), worst, 5, func(shown float64) string {
-				return fmt.Sprintf("%s has %.0f %% of the files open that it may have", unit, shown)
+				return fmt.Sprintf("%s uses %.0f %% of its open file limit", unit, shown)
 			})
 		}
 	}
 }
 
-// few files are enough to run into no limit: systemd's own is 1024.
-const fewFiles = 512
+// minFiles is the number of open files below which the limit is not read. systemd's default limit is 1024.
+const minFiles = 512
 
-// filesOf returns the share of files in percent that a process has open of those that it may have. The kernel tells
-// their number as the size of the directory (since Linux 6.2).
+// filesOf returns the open files of a process as a percentage of its limit. Since Linux 6.2, the size of the fd
+// directory is their number.
 func (t tree) filesOf(process string) float64 {
 	info, err := os.Stat(t.path("proc", process, "fd"))
-	if err != nil || info.Size() < fewFiles {
+	if err != nil || info.Size() < minFiles {
 		return 0
 	}
 	for line := range strings.Lines(t.text("proc", process, "limits")) {

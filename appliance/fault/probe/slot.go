@@ -10,20 +10,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// slotLook looks at the running slot: the kernel compares each block that it reads with its signed hash.
-func slotLook(control string) func(context.Context, *finds) {
-	return func(_ context.Context, f *finds) {
+// slotCheck returns a check of the running slot. dm-verity verifies every block that is read against its signed hash.
+func slotCheck(control string) func(context.Context, *result) {
+	return func(_ context.Context, f *result) {
 		status, err := mapperStatus(control, "root")
 		if err == nil && isDamaged(status) {
-			f.add("slot-damaged", "slot/running", "the system slot that runs no longer holds exactly what was signed")
+			f.add("slot-damaged", "slot/running", "the running slot no longer matches its signed hash")
 		}
 	}
 }
 
-// isDamaged reads the state of a verity target: V or C (Linux: Documentation/admin-guide/device-mapper/verity.rst).
+// isDamaged parses the status of a verity target: V (valid) or C (corrupted). See Linux:
+// Documentation/admin-guide/device-mapper/verity.rst.
 func isDamaged(status string) bool { return strings.HasPrefix(status, "C") }
 
-// mapperStatus asks the device mapper for the state of a device of one target (linux/dm-ioctl.h).
+// mapperStatus returns the status of a device-mapper device that has a single verity target (linux/dm-ioctl.h).
 func mapperStatus(control, name string) (string, error) {
 	f, err := os.OpenFile(control, os.O_RDWR, 0)
 	if err != nil {

@@ -60,7 +60,7 @@ type smartReport struct {
 type smartAttribute struct {
 	ID         int
 	Name       string
-	Value      float64 // normalised
+	Value      float64 // normalized
 	WhenFailed string  `json:"when_failed"`
 	Flags      struct{ Prefailure bool }
 	Raw        struct{ Value float64 }
@@ -74,7 +74,7 @@ type nvmeLog struct {
 }
 
 // query reads the SMART data of a device. Like smartd, it enables SMART where that is disabled.
-func (l *healths) query(ctx context.Context, device string, options ...string) *smartReport {
+func (l *healthProbe) query(ctx context.Context, device string, options ...string) *smartReport {
 	args := slices.Concat([]string{"--info", "--health", "--attributes", "--log=ssd"}, options,
 		[]string{tree(l.probes.Root).path(device)})
 	report := l.smartctl(ctx, args...)
@@ -87,7 +87,7 @@ func (l *healths) query(ctx context.Context, device string, options ...string) *
 
 // smartctl runs smartctl. A process that a disk blocks in the kernel cannot be killed, and is not started again
 // until it has exited.
-func (l *healths) smartctl(ctx context.Context, args ...string) *smartReport {
+func (l *healthProbe) smartctl(ctx context.Context, args ...string) *smartReport {
 	name := strings.Join(slices.DeleteFunc(slices.Clone(args), func(a string) bool { return a == skipStandby }), " ")
 	timeout := &smartReport{failure: "it does not respond"}
 	report, done := l.reports.do(ctx, name, healthTimeout, func() *smartReport {
@@ -189,7 +189,7 @@ func (r *smartReport) wear() float64 {
 	}
 	used := r.SCSIUsed
 	for _, a := range r.Attributes.Table {
-		if left := a.lifeLeft(); left >= 1 { // 0 is not a valid normalised value
+		if left := a.lifeLeft(); left >= 1 { // 0 is not a valid normalized value
 			used = max(used, 100-left)
 		}
 	}

@@ -148,9 +148,9 @@ func TestSMARTAttributes(t *testing.T) {
 		h := newHost(t, map[string]string{"dev/sda": test.disk.dialogue()})
 		h.installSmartctl(`exec '` + smartctl + `' "${@:1:$#-1}" - <"${!#}"`)
 		h.setDisks(api.Disk{Path: "/dev/sda", Serial: "S1", Bus: "sata"})
-		l := &healths{probes: h.Probes}
-		h.want(name, h.after(0, l.find), lines(test.want)...)
-		h.want(name+", with the check for standby", h.after(healthInterval, l.find), lines(test.want)...)
+		l := &healthProbe{probes: h.Probes}
+		h.want(name, h.after(0, l.check), lines(test.want)...)
+		h.want(name+", with the check for standby", h.after(healthInterval, l.check), lines(test.want)...)
 	}
 }
 

@@ -212,7 +212,7 @@ func (s *site) siteFaults() []siteFault {
 			mend: roost("receiver", "remove", "office"),
 		},
 		{
-			kind: "host-installation-stuck", on: missing, says: "has not begun its installation",
+			kind: "host-installation-stuck", on: missing, says: "the installation has not started",
 			put:  func(ctx context.Context) error { return s.approveDead(ctx, missing) },
 			mend: roost("host", "forget", missing),
 		},

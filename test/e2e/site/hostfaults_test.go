@@ -27,7 +27,7 @@ func (s *site) hostFaults() []siteFault {
 	const unit = "worker-0/service/"
 	return []siteFault{
 		{
-			kind: "gateway-unreachable", on: "worker-0", says: "its gateway 192.0.2.1 does not answer",
+			kind: "gateway-unreachable", on: "worker-0", says: "gateway 192.0.2.1 does not respond",
 			put: in(looseLink), mend: in("ip link delete loose"),
 			// the kernel is asked at one look, has the answer at the next, and forgets it with the signal
 			looks: 90 * time.Second,
@@ -46,14 +46,14 @@ func (s *site) hostFaults() []siteFault {
 			mend: in("systemctl stop restless"), looks: 10 * time.Second, lasts: 10 * time.Minute,
 		},
 		{
-			kind: "service-files-short", on: unit + "greedy.service", says: "of the files open",
+			kind: "service-files-short", on: unit + "greedy.service", says: "of its open file limit",
 			put: in(`
 mkdir -p /run/many; cd /run/many; touch $(seq 570)
 systemd-run --unit=greedy -p LimitNOFILE=600 -p WorkingDirectory=/run/many sh -c 'exec tail -f $(seq 570)'`),
 			mend: in("systemctl stop greedy; rm -r /run/many"), looks: time.Minute,
 		},
 		{
-			kind: "clock-unsynchronised", on: "worker-0", says: "no time server answers",
+			kind: "clock-unsynchronised", on: "worker-0", says: "no time server responds",
 			put: in(silentClock), mend: in("rm -r /run/systemd/timesync"), looks: time.Minute,
 		},
 		{

@@ -102,7 +102,7 @@ func (s *site) kernelFaults(root shell) []siteFault {
 			put: in("fallocate -l 52M /var/disk1/large"), mend: in("rm /var/disk1/large"),
 		},
 		{
-			kind: "filesystem-files", on: files + "1", says: "of the files that it can", looks: half,
+			kind: "filesystem-files", on: files + "1", says: "of its inodes", looks: half,
 			put: in("cd /var/disk1; touch $(seq 240)"), mend: in("cd /var/disk1; rm $(seq 240)"),
 		},
 		{
@@ -112,16 +112,17 @@ func (s *site) kernelFaults(root shell) []siteFault {
 		},
 		{kind: "filesystem-read-only", on: files + "2", says: "stopped writing", looks: half},
 		{
-			kind: "memory-exhausted", on: "worker-0", says: "the kernel ended tail", looks: 10 * time.Second,
+			kind: "memory-exhausted", on: "worker-0", says: "the kernel killed tail", looks: 10 * time.Second,
 			put: in("! systemd-run --wait --collect -p MemoryMax=16M tail /dev/zero"), lasts: 10 * time.Minute,
 		},
 		{
-			kind: "memory-short", on: "worker-0", says: "of its memory is available", looks: 15 * time.Second,
+			kind: "memory-short", on: "worker-0", says: "of memory is available", looks: 15 * time.Second,
 			put: in(`mkdir /run/hog; mount -t tmpfs -o size=100% hog /run/hog
 fallocate -l $(awk '/MemAvailable/ {print $2 - 140000}' /proc/meminfo)K /run/hog/all`),
 			mend: in("rm /run/hog/all"),
 		},
-		{kind: "link-down", on: "worker-0/link/spare", says: "has no signal", put: carrier(false), mend: carrier(true)},
+		{kind: "link-down", on: "worker-0/link/spare", says: "has no carrier",
+			put: carrier(false), mend: carrier(true)},
 	}
 }
 
@@ -153,7 +154,7 @@ func (s *site) systemFaults(root shell) []siteFault {
 		},
 		{
 			// a whole minute counts
-			kind: "cpu-busy", on: "worker-0", says: "of its processors", looks: 2 * time.Minute,
+			kind: "cpu-busy", on: "worker-0", says: "of their CPUs", looks: 2 * time.Minute,
 			put:  in("systemd-run --unit=busy -p CPUWeight=1 sh -c 'while :; do :; done'"),
 			mend: in("systemctl stop busy"),
 		},

@@ -4,14 +4,14 @@
       title: Host is offline
       entity: host
       severity: major
-      worse: {severity: critical, when: no other host can do its work}
+      worse: {severity: critical, when: no other host can take over its services}
       after: 30s
-      means: The host stopped reporting, and no restart is planned.
-      effect: Whatever runs only on this host is down.
+      means: The host has stopped sending heartbeats, and no restart is planned.
+      effect: Workloads and services that run only on this host are down.
       remedy:
-        - do: Check that the host has power and a network cable.
-        - do: If it is on, read what its screen says.
-        - do: See whether other hosts fell silent at the same time, which points to the network.
+        - do: Check the host's power and network cable.
+        - do: If the host is powered on, check its console for errors.
+        - do: Check whether other hosts went offline at the same time, which indicates a network problem.
           run: roost host list -o wide
       service: major
       holds: host
@@ -23,10 +23,10 @@
       severity: major
       after: 10m
       means: The host restarted for an installation, an update or a rollback, and has not reported since.
-      effect: Whatever runs only on this host is down.
+      effect: Workloads and services that run only on this host are down.
       remedy:
-        - do: Read what the host's screen says, then switch it off and on once.
-        - do: When it is back, find out what delayed it.
+        - do: Check the host's console for errors, then power-cycle it once.
+        - do: When the host is back, find out what delayed it.
           run: roost host health HOST
       service: major
       holds: host
@@ -37,12 +37,12 @@
       entity: host
       severity: major
       after: 1m
-      means: The host reports, but one of its health checks fails.
-      effect: A part of the host does not work. The name of the check says which.
+      means: The host is online, but one of its health checks fails.
+      effect: The service that this check covers is not working on the host.
       remedy:
-        - do: Look up which check fails, and the next command for it.
+        - do: Show the failing check and the suggested command.
           run: roost host health HOST
-        - do: Read the latest warnings of the host.
+        - do: Read the host's recent warnings.
           run: roost host logs HOST --priority warning
       service: major
       holds: last
@@ -53,14 +53,14 @@
       entity: host
       severity: major
       quiet: 6h
-      means: The host started three times within an hour, and nobody asked for it.
-      effect: Services on this host stop each time.
+      means: The host restarted unexpectedly three times within an hour.
+      effect: Every restart interrupts the services on this host.
       remedy:
-        - do: Lock the host, which moves pods away and stops virtual machines until you unlock it.
+        - do: Lock the host, which evicts its pods and stops its VMs until you unlock it.
           run: roost host lock HOST --wait
-        - do: Read what the kernel wrote last.
+        - do: Read the recent kernel log.
           run: roost host logs HOST --component kernel --since 2h
-        - do: If you find no reason there, check the power supply, then the memory.
+        - do: If the log shows no cause, check the power supply, then the memory.
       service: major
       holds: last
       independent: true
@@ -70,42 +70,42 @@
       entity: host
       severity: minor
       manual: true
-      means: The system stopped with a kernel panic, or hung until the watchdog restarted it.
-      effect: The host works again. What ran on it was interrupted.
+      means: The kernel panicked, or the host hung until the watchdog reset it.
+      effect: The host is running again, but its workloads were interrupted.
       remedy:
-        - do: Save an archive of the logs for whoever maintains the release.
+        - do: Collect a support bundle for the maintainer of the release.
           run: roost support
-        - do: If it crashes again, go back to the release before.
+        - do: If the host crashes again, roll back to the previous release.
           run: roost host rollback HOST --wait
-        - do: Clear this alarm, which does not end by itself.
+        - do: Clear this alarm, because it does not clear automatically.
           run: roost alarm clear host-crashed
       causes: [memory-errors, cpu-throttled]
       independent: true
 
     - id: host-installation-stuck
-      title: Installation does not progress
+      title: Installation is stalled
       entity: host
       severity: major
       after: 30m
-      means: You approved this machine, but its installation has made no progress for a while.
+      means: The machine was approved, but its installation is not progressing.
       effect: The machine is not in service yet. No other host is affected.
       remedy:
-        - do: Read what the machine's screen says.
-        - do: If that does not help, start the machine from the network again.
+        - do: Check the machine's console for errors.
+        - do: If that does not help, boot the machine from the network again.
 
     - id: host-configuration-refused
       title: Host rejected its new configuration
       entity: host
       severity: major
       after: 5m
-      means: The host could not apply its newest configuration, or lost its connection and went back.
-      effect: The host works with its previous configuration.
+      means: The host could not apply its latest configuration, or lost connectivity and rolled it back.
+      effect: The host runs with its previous configuration.
       remedy:
-        - do: Look for the mistake in the host's configuration.
+        - do: Check the host's configuration for mistakes.
           run: roost host config HOST
-        - do: Read why the host rejected it.
+        - do: Read the log to see why the host rejected it.
           run: roost host logs HOST --component roost --since 1h
-        - do: If all hosts got the change, correct it for the whole site.
+        - do: If the change applies to all hosts, correct it in the site's configuration.
           run: roost site config --edit
       holds: last
 
@@ -113,8 +113,8 @@
       title: Host's configuration has an invalid value
       entity: host
       severity: minor
-      means: The host's configuration has a value that cannot work, or the address of another host.
-      effect: The host runs, but what depends on this value fails.
+      means: The host's configuration has an invalid value, or an address that another host also has.
+      effect: The host runs, but features that depend on this value fail.
       remedy:
         - do: Correct or remove the value that the alarm names.
           run: roost host config HOST --edit
@@ -125,23 +125,23 @@
       title: Site's configuration has an invalid value
       entity: site
       severity: minor
-      means: The site's configuration has a value that cannot work, such as a truncated SSH key.
-      effect: The hosts run, but what depends on this value fails.
+      means: The site's configuration has an invalid value, such as a truncated SSH key.
+      effect: The hosts run, but features that depend on this value fail.
       remedy:
         - do: Correct or remove the value that the alarm names.
           run: roost site config --edit
 
     - id: host-locked-long
-      title: Host has been locked for long
+      title: Host is still locked
       entity: host
       severity: warning
       after: 8h
-      means: Somebody locked this host to work on it, and may have forgotten it.
-      effect: No pods or virtual machines run on this host.
+      means: An operator locked this host for maintenance and may have forgotten to unlock it.
+      effect: No pods or VMs run on this host.
       remedy:
-        - do: Unlock the host if nobody works on it.
+        - do: Unlock the host if the maintenance is finished.
           run: roost host unlock HOST
-        - do: Look up who locked it.
+        - do: Find the operator who locked it in the audit log.
           run: roost audit
       service: warning
 
@@ -150,10 +150,10 @@
       entity: host
       severity: major
       means: Two running machines have the same hardware identity, but different keys.
-      effect: One of them may be a copy, or pretend to be the other.
-      ends: you forget one of them, or one has been silent for a day
+      effect: One of them may be a copy or an impostor.
+      ends: you forget one of them, or one has been offline for a day
       remedy:
-        - do: Compare the fingerprint on each machine's screen with the one that the site knows.
+        - do: Compare the fingerprint on each machine's console with the one in the host list.
           run: roost host list -o wide
         - do: Forget the machine whose fingerprint is wrong.
           run: roost host forget HOST
@@ -164,11 +164,11 @@
       entity: host
       severity: major
       quiet: 5m
-      means: Two machines report with this host's key, because its disk was copied or its virtual machine was cloned.
+      means: Two machines report with this host's key, because its disk was copied or its VM was cloned.
       effect: Only one of them receives orders. Both may use the host's addresses and run its workloads.
-      ends: one of the machines is switched off
+      ends: one of the machines is powered off
       remedy:
-        - do: Switch off the machine that is refused, and wipe its disk.
-        - do: To add that machine to the site, start it from the network and approve it as a new host.
+        - do: Power off the machine that is refused, and wipe its disk.
+        - do: To add that machine to the site, boot it from the network and approve it as a new host.
         - do: If the copy is out of your control, revoke the key by forgetting the host, then install it again.
       holds: last

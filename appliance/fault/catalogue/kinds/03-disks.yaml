@@ -5,11 +5,11 @@
       entity: host/disk
       severity: major
       means: The disk reports that it will fail soon, or that it has unreadable sectors.
-      effect: It still works. When it stops, what is only on this disk is lost.
+      effect: The disk still works. When it fails, data that has no other copy is lost.
       ends: the disk is replaced
       remedy:
         - do: Order a disk of at least the same size today.
-        - do: Save a backup of the site.
+        - do: Back up the site.
           run: roost site backup FILE
         - do: Shut the host down before you replace the disk.
           run: roost host shutdown HOST --wait
@@ -23,10 +23,10 @@
       limit: {value: 90, unit: "% of the rated writes used"}
       worse: {severity: minor, limit: 100}
       means: The disk has used most of its rated writes, or reached another limit of its design life.
-      effect: It works, but becomes less reliable from now on.
+      effect: The disk works, but becomes less reliable.
       ends: the disk is replaced
       remedy:
-        - do: Plan a new disk for the next visit.
+        - do: Plan to replace the disk at the next visit.
 
     - id: disk-health-unknown
       title: Disk health is unknown
@@ -47,12 +47,12 @@
       severity: major
       quiet: 24h
       means: The disk failed to read or write at least three times within ten minutes.
-      effect: Data on this disk may be damaged.
+      effect: Data on this disk may be corrupted.
       remedy:
-        - do: Check at the next visit that the disk and its cable sit firmly.
-        - do: Read which errors there were.
+        - do: At the next visit, check that the disk and its cable are firmly seated.
+        - do: Read the errors in the kernel log.
           run: roost host logs HOST --component kernel --priority warning
-        - do: If errors come back, replace the disk.
+        - do: If the errors recur, replace the disk.
       holds: last
 
     - id: disk-missing
@@ -60,12 +60,12 @@
       entity: host/disk
       severity: major
       after: 1m
-      means: The host does not find a configured disk, or a disk behind a RAID controller stopped responding.
-      effect: Services that need this disk do not work, or have lost a copy of their data.
+      means: A configured disk is absent, or a disk behind a RAID controller has stopped responding.
+      effect: Services that need this disk fail, or have lost a replica of their data.
       remedy:
-        - do: Push the disk in again.
-        - do: If it stays away, replace it.
-        - do: If it was a disk of Ceph, set gone to true in its entry of the configuration.
+        - do: Reseat the disk.
+        - do: If it is still missing, replace it.
+        - do: If Ceph used the disk, set gone to true in its configuration entry.
           run: roost site config --edit
       service: major
       holds: last
@@ -79,40 +79,40 @@
       limit: {value: 100, margin: 50, unit: ms for an average write}
       after: 10m
       quiet: 10m
-      means: Writing to this disk takes much longer than usual.
+      means: The write latency of this disk is high.
       effect: Everything that stores data on this disk is slow.
       remedy:
-        - do: Move some of the work to another host.
-        - do: See whether the disk has errors, too.
+        - do: Move some workloads to another host.
+        - do: Check the kernel log for disk errors.
           run: roost host logs HOST --component kernel --priority warning
       causes: [disk-errors]
 
     - id: disk-locked
-      title: Encrypted disk cannot be opened
+      title: Encrypted disk cannot be unlocked
       entity: host/disk
       severity: critical
       after: 1m
-      means: The host did not get the key of this disk, which the site keeps.
-      effect: The data on this disk cannot be reached. It is not lost.
+      means: The host could not get this disk's key from the site.
+      effect: The data on this disk is unavailable, but not lost.
       remedy:
         - do: Do not wipe the disk.
-        - do: Check that the site's controllers work, because they have the key.
+        - do: Check that the controllers are available, because they store the key.
           run: roost site status
-        - do: Read why the disk was not opened.
+        - do: Read the log to see why the disk was not unlocked.
           run: roost host logs HOST --component ceph --priority warning
       service: critical
       holds: last
       causes: [quorum-lost, store-damaged]
 
     - id: slot-damaged
-      title: System slot is damaged
+      title: System slot is corrupted
       entity: host/slot
       severity: major
-      means: A system slot of the disk no longer holds exactly what was signed.
-      effect: The host refuses to use the damaged part, and may not start from this slot.
-      ends: the slot was written anew
+      means: The content of a system slot no longer matches its signed hash.
+      effect: Reads of the corrupted blocks fail, and the host may not boot from this slot.
+      ends: the slot has been rewritten
       remedy:
-        - do: Install another release on this host, which writes the slot anew.
+        - do: Install another release on this host, which rewrites the slot.
           run: roost update start RELEASE --only HOST
         - do: If it happens again, replace the disk.
       causes: [disk-failing, disk-errors]

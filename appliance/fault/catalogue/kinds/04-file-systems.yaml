@@ -9,36 +9,36 @@
       after: 1m
       quiet: 5m
       means: A file system has little space left.
-      effect: When it is full, services on this host can no longer save anything.
+      effect: When it is full, services on this host cannot write data.
       remedy:
-        - do: Delete or move files that nobody needs.
-        - do: Find out what writes so much.
+        - do: Delete or move unneeded files.
+        - do: Find the service that is writing the data.
           run: roost host logs HOST --priority warning
       service: critical
       holds: last
 
     - id: filesystem-filling
-      title: File system will be full tomorrow
+      title: File system is filling up
       entity: host/filesystem
       severity: warning
       limit: {value: 24, margin: 24, below: true, unit: hours until it is full}
-      means: More than 60 % is used, and the rest will not last a day if this goes on.
-      effect: Nothing has stopped yet.
+      means: More than 60 % is used, and at the current rate it will be full within a day.
+      effect: Nothing is affected yet.
       remedy:
-        - do: Find out now what writes so much.
+        - do: Find the service that is writing the data.
           run: roost host logs HOST --since 6h
       causes: [filesystem-full]
 
     - id: filesystem-files
-      title: File system has too many files
+      title: File system is low on inodes
       entity: host/filesystem
       severity: major
-      limit: {value: 95, margin: 5, unit: "% of the possible number of files"}
+      limit: {value: 95, margin: 5, unit: "% of the inodes used"}
       worse: {severity: critical, limit: 98}
-      means: The file system can hold only a certain number of files, and is close to it.
-      effect: Soon no new file can be made, although there is space.
+      means: The file system is close to its maximum number of files.
+      effect: Creating files will soon fail, even if there is free space.
       remedy:
-        - do: Delete small files in large numbers, usually old logs or caches.
+        - do: Delete large sets of small files, typically old logs or caches.
       service: critical
       holds: last
 
@@ -46,10 +46,10 @@
       title: File system became read-only
       entity: host/filesystem
       severity: critical
-      means: The kernel found an error in a file system, and stopped writing to it.
-      effect: Services on this host cannot save anything.
+      means: The kernel detected an error in a file system and stopped writing to it.
+      effect: Services on this host cannot write data.
       remedy:
-        - do: Copy what you need from this host to another place.
+        - do: Copy any data that you need off this host.
         - do: Restart the host once, which checks and repairs the file system.
           run: roost host restart HOST --wait
         - do: If it happens again, replace the disk.

@@ -1,17 +1,17 @@
 - area: Network
   kinds:
     - id: link-down
-      title: Network cable has no signal
+      title: Network link is down
       entity: host/link
       severity: major
-      worse: {severity: critical, when: the host has no other way to the site}
+      worse: {severity: critical, when: the host has no other link}
       after: 10s
       quiet: 30s
-      means: A network interface that the host needs has lost its signal.
-      effect: Whatever uses this interface is cut off.
+      means: A network interface that the host needs has no carrier.
+      effect: All traffic on this interface is interrupted.
       remedy:
-        - do: Unplug the cable at both ends, and plug it in again.
-        - do: Try another cable, then another port of the switch.
+        - do: Reseat the cable at both ends.
+        - do: Try another cable, then another switch port.
       service: major
       holds: last
       covers: true
@@ -26,62 +26,62 @@
       remedy:
         - do: If the interface was replaced, enter the new MAC address under interfaces and provisioning.
           run: roost host config HOST --edit
-        - do: If it was not, reseat or replace the network adapter.
+        - do: Otherwise, reseat or replace the NIC.
       holds: last
 
     - id: link-unstable
-      title: Network cable keeps losing its signal
+      title: Network link is flapping
       entity: host/link
       severity: minor
       quiet: 30m
-      means: The signal was lost five times within ten minutes.
-      effect: Connections break off and begin anew.
+      means: The interface lost carrier five times within ten minutes.
+      effect: Connections are interrupted repeatedly.
       remedy:
-        - do: Replace the cable, or push its plug in until it clicks.
+        - do: Reseat or replace the cable.
       holds: last
 
     - id: link-slow
-      title: Network is slower than before
+      title: Network link speed has dropped
       entity: host/link
       severity: warning
       after: 5m
-      means: The interface runs at a lower speed than in the last seven days.
-      effect: Copies, backups and storage take longer.
+      means: The interface runs at a lower speed than it did within the last seven days.
+      effect: Transfers, backups and storage are slower.
       remedy:
-        - do: Replace the cable, because a damaged one often still works slowly.
+        - do: Replace the cable, because a damaged one often negotiates a lower speed.
 
     - id: link-errors
-      title: Network damages packets
+      title: Network link has receive errors
       entity: host/link
       severity: minor
-      limit: {value: 1, margin: 0.9, unit: "of 10,000 packets damaged"}
+      limit: {value: 1, margin: 0.9, unit: "errors per 10,000 packets"}
       after: 10m
       quiet: 1h
-      means: Many packets arrive damaged, and have to be sent again.
+      means: Many packets arrive with CRC or frame errors and must be retransmitted.
       effect: Connections are slow.
       remedy:
-        - do: Replace the cable or the optical module, then try another port of the switch.
+        - do: Replace the cable or the transceiver, then try another switch port.
 
     - id: bond-degraded
-      title: One of several cables is down
+      title: Bond is degraded
       entity: host/link
       severity: major
       after: 10s
       quiet: 30s
-      means: Several cables share one connection, and one of them has no signal.
-      effect: The connection works. When the other cable fails, it is lost.
+      means: One member of a bond has no carrier.
+      effect: The bond still works, but has lost redundancy.
       remedy:
-        - do: Replace the cable that has no signal before the other one fails.
+        - do: Repair the failed link before the remaining one fails.
       holds: last
       planned: true
 
     - id: address-conflict
-      title: Another machine uses this address
+      title: IP address conflict
       entity: host/link
       severity: major
       quiet: 10m
-      means: Another machine in the network answers for an address of this host.
-      effect: Some connections to this host end at the other machine.
+      means: Another machine on the network uses one of this host's IP addresses.
+      effect: Some connections to this host reach the other machine instead.
       remedy:
         - do: Find the machine with the MAC address shown, and give it another IP address.
       service: major
@@ -89,15 +89,15 @@
       independent: true
 
     - id: gateway-unreachable
-      title: Gateway does not answer
+      title: Gateway is unreachable
       entity: host
       severity: major
       after: 2m
-      means: The host cannot reach its router.
-      effect: The site works inside, but nothing outside of it can be reached.
+      means: The host cannot reach its default gateway.
+      effect: Traffic within the site works, but external networks are unreachable.
       remedy:
         - do: Check the router and its cable.
-        - do: Check that the gateway in the host's configuration is right.
+        - do: Check the gateway address in the host's configuration.
           run: roost host config HOST
       service: major
       causes: [link-down]
@@ -107,23 +107,23 @@
       entity: host/peer
       severity: major
       after: 1m
-      means: Both hosts reach the controller, but not one another.
-      effect: Storage and services that run on both hosts fail.
+      means: Both hosts reach the controller, but not each other.
+      effect: Storage and services that span both hosts fail.
       remedy:
-        - do: Look for a wrong VLAN at the switch, or a firewall rule between the two hosts.
+        - do: Check for a wrong VLAN on the switch, or a firewall rule between the two hosts.
       service: major
       holds: last
       causes: [link-down]
 
     - id: names-unanswered
-      title: No name server answers
+      title: No DNS server responds
       entity: host
       severity: minor
       after: 10m
       quiet: 5m
-      means: The host cannot reach any of its name servers.
-      effect: Names of machines outside of the site cannot be found.
+      means: The host cannot reach any of its DNS servers.
+      effect: External names cannot be resolved.
       remedy:
-        - do: Check the name servers (dns) in the site's configuration.
+        - do: Check the DNS servers (dns) in the site's configuration.
           run: roost site config
       causes: [gateway-unreachable, link-down]

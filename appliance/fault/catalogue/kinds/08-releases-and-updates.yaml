@@ -7,9 +7,9 @@
       means: A host failed, so the update stopped before the next one.
       effect: Some hosts still run the old release.
       remedy:
-        - do: Read which host failed, and why.
+        - do: Show the failed host and the reason.
           run: roost update status UPDATE
-        - do: Resume the update when the reason is gone.
+        - do: After fixing the cause, resume the update.
           run: roost update resume UPDATE
         - do: Or abort the update, which leaves the other hosts on the old release.
           run: roost update abort UPDATE
@@ -17,16 +17,16 @@
       causes: [host-offline, host-restart-late]
 
     - id: update-waiting
-      title: Update waits for a host
+      title: Update is waiting for a host
       entity: update
       severity: minor
       after: 30m
-      means: The update cannot continue, because one host is not ready for it.
+      means: The update cannot continue because a host is not ready.
       effect: Some hosts still run the old release.
       remedy:
-        - do: Look up which host it waits for, and why.
+        - do: Show the blocking host and the reason.
           run: roost update status UPDATE
-        - do: If that host stays away, abort the update and start it for the others.
+        - do: If that host remains unavailable, abort the update and start it for the other hosts.
           run: roost update abort UPDATE
       causes:
         - host-offline
@@ -38,14 +38,14 @@
         - kubernetes-drain-blocked
 
     - id: release-refused
-      title: Host went back to its old release
+      title: Host rolled back a failed release
       entity: host/release
       severity: minor
-      means: The host tried a new release, found a fault and returned to the old one.
-      effect: The host works. It does not try this release again by itself.
+      means: A new release failed its trial boot, and the host rolled back to the previous one.
+      effect: The host works. It does not retry this release automatically.
       ends: you allow another attempt, or the host runs a newer release
       remedy:
-        - do: Read what failed before you let the host try again.
+        - do: Read the failure before you allow another attempt.
           run: roost host health HOST
         - do: Allow another attempt.
           run: roost host clear HOST
@@ -55,48 +55,48 @@
       entity: site
       severity: warning
       after: 24h
-      means: No update runs, but the hosts do not all have the same release.
-      effect: Everything works. Faults are harder to find on hosts that differ.
+      means: The hosts run different versions, and no update is in progress.
+      effect: Everything works, but mixed versions make problems harder to diagnose.
       remedy:
-        - do: Look up which hosts differ.
+        - do: List the release of each host.
           run: roost host list
-        - do: Update them to the newest release.
+        - do: Update all hosts to the latest release.
           run: roost update start RELEASE
       causes: [host-offline, release-refused, update-paused]
 
     - id: fallback-missing
-      title: No release to go back to
+      title: No fallback release
       entity: host
       severity: minor
       after: 24h
-      means: The other system slot of this host holds nothing that can start.
-      effect: The host works. If its release fails, it cannot return to another one.
+      means: The other system slot of this host has no bootable release.
+      effect: The host works, but cannot roll back if its release fails.
       remedy:
         - do: Update this host to another release, which fills the other slot.
           run: roost update start RELEASE --only HOST
 
     - id: boot-entry-lost
-      title: Host may not start by itself
+      title: Host may not boot unattended
       entity: host
       severity: major
-      means: The firmware would start something other than Roost after a power cut.
-      effect: The host works until it is switched off.
+      means: After a power loss, the firmware would boot an entry other than Roost.
+      effect: The host works until it is powered off.
       remedy:
-        - do: Do not switch this host off unless somebody can reach its screen.
+        - do: Do not power this host off unless you have access to its console.
         - do: At the next visit, put Roost first in the firmware's boot order.
       holds: host
       independent: true
 
     - id: state-copy-failed
-      title: Data was not copied before an update
+      title: State snapshot failed before an update
       entity: host
       severity: minor
-      means: Before it tries a release, the host copies the data of its services. That failed.
-      effect: If the host goes back to its old release, it loses what was written since.
-      ends: the next copy succeeds
+      means: The host could not take a snapshot of its components' state before a trial boot.
+      effect: If the host rolls back, it loses data that was written since.
+      ends: the next snapshot succeeds
       remedy:
-        - do: Free some space on the host.
-        - do: Read why the copy failed.
+        - do: Free some disk space on the host.
+        - do: Read the log to see why the snapshot failed.
           run: roost host logs HOST --component roost --priority warning
       causes: [filesystem-full, filesystem-read-only]
 
@@ -105,10 +105,10 @@
       entity: release
       severity: major
       after: 2m
-      means: The site's depot holds a release that is damaged, or has no valid signature.
-      effect: No host installs it.
+      means: The site's depot has a release that is corrupted or has no valid signature.
+      effect: Hosts refuse to install it.
       remedy:
-        - do: Ask who put this release there.
+        - do: Find the operator who pushed this release in the audit log.
           run: roost audit
         - do: Replace it with a signed build of the same version.
           run: roost release push DEPOT --replace
@@ -118,8 +118,8 @@
       entity: site
       severity: minor
       worse: {severity: major, when: the next release does not fit}
-      means: The site's depot has less room than two releases need.
-      effect: Soon no new release can be copied to the site.
+      means: The site's depot has less free space than two releases need.
+      effect: Pushing a new release will soon fail.
       remedy:
         - do: Delete releases that no host uses.
           run: roost release prune --keep 1
@@ -130,7 +130,7 @@
       entity: host
       severity: warning
       means: The boot loader is older than the release, and firmware updates may block it.
-      effect: The host works. After a firmware update it may not start.
+      effect: The host works, but may not boot after a firmware update.
       remedy:
         - do: Do not update the firmware of this host before its boot loader.
       planned: true

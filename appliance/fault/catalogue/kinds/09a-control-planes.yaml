@@ -15,12 +15,12 @@
       causes: [store-damaged, filesystem-full, filesystem-read-only]
 
     - id: site-address-lost
-      title: Site's floating address is not held
+      title: Site address is not assigned
       entity: host
       severity: major
       after: 10s
-      means: Another machine has the site's floating address, or the active controller has no interface in its network.
-      effect: Clients of that address reach nothing, or the wrong machine.
+      means: Another machine uses the site address (virtual IP), or the active controller has no interface in its subnet.
+      effect: Clients of that address cannot connect, or reach the wrong machine.
       remedy:
         - do: Give the other machine another address, or correct addresses in the site's configuration.
           run: roost site config --edit
@@ -28,27 +28,27 @@
       causes: [control-plane-down]
 
     - id: site-port-unavailable
-      title: Port of the floating address is closed
+      title: Port on site address is unavailable
       entity: host
       severity: major
       after: 30s
       means: The active controller cannot listen on a port that it forwards to Kubernetes, Ceph or OpenStack.
-      effect: That service does not answer at the site's floating address. It still does at the first controller.
+      effect: That service is unreachable at the site address. It is still reachable at the first controller.
       remedy:
         - do: Read the log, and stop the program that occupies the port.
           run: roost host logs HOST --unit roost-control.service --priority warning
-        - do: Until then, make another controller the active one.
+        - do: In the meantime, switch over to another controller.
           run: roost site handover
       service: major
       causes: [control-plane-down]
 
     - id: store-disk-full
-      title: Controller's disk is short of space
+      title: Controller is low on disk space
       entity: host
       severity: major
       after: 1m
-      means: The file system of the site's store has too little free space.
-      effect: This controller takes no further release. When the disk is full, its store stops.
+      means: The file system that holds the site's store has too little free space.
+      effect: This controller accepts no more releases. When the disk is full, its store stops.
       remedy:
         - do: Delete releases that no host uses.
           run: roost release prune --keep 1
@@ -59,18 +59,18 @@
       entity: host
       severity: minor
       after: 15m
-      means: This controller cannot copy all releases of the site from the other controllers.
+      means: This controller cannot replicate all of the site's releases from the other controllers.
       effect: If it becomes the active controller, hosts wait for those releases.
       remedy:
-        - do: Read why the copy fails.
+        - do: Read the log to see why replication fails.
           run: roost host logs HOST --unit roost-control.service --priority warning
       causes: [store-disk-full, filesystem-full, control-plane-down]
 
     - id: store-rolled-back
-      title: Damaged store was restored automatically
+      title: Corrupted store was restored automatically
       entity: host
       severity: major
-      means: The controller could not read the site's store, and restored its newest backup.
+      means: The controller could not read the site's store, and restored its latest backup.
       effect: Changes after that backup are lost.
       ends: a day has passed
       remedy:

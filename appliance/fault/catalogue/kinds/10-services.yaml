@@ -5,12 +5,12 @@
       entity: host/service
       severity: major
       after: 1m
-      means: A service of this host stopped with an error, and does not restart by itself.
-      effect: Whatever this service provides is missing on this host.
+      means: A service on this host exited with an error and is not restarted automatically.
+      effect: The functions of this service are unavailable on this host.
       remedy:
-        - do: Read the last lines of the service, which say why.
+        - do: Read the service's log to find the cause.
           run: roost host logs HOST --unit SERVICE
-        - do: If the reason is gone, restart the host.
+        - do: After fixing the cause, restart the host.
           run: roost host restart HOST --wait
       service: major
       holds: last
@@ -22,9 +22,9 @@
       severity: minor
       quiet: 1h
       means: A service failed and restarted three times within ten minutes.
-      effect: It recovers by itself, but is away for moments.
+      effect: The service recovers automatically, but is briefly unavailable each time.
       remedy:
-        - do: Read the last lines of the service, which say why.
+        - do: Read the service's log to find the cause.
           run: roost host logs HOST --unit SERVICE
       causes: [service-failed, memory-exhausted, filesystem-full]
 
@@ -32,40 +32,40 @@
       title: Service has too many open files
       entity: host/service
       severity: minor
-      limit: {value: 90, margin: 10, unit: "% of the files that it may open"}
+      limit: {value: 90, margin: 10, unit: "% of its open file limit"}
       worse: {severity: major, limit: 98}
-      means: The service has nearly as many files and connections open as it may have.
-      effect: Soon it will refuse new connections.
+      means: The service is close to its limit of open files and connections.
+      effect: It will soon refuse new connections.
       remedy:
-        - do: Restart the host at a quiet moment, which restarts the service.
+        - do: Restart the host at a convenient time, which restarts the service.
           run: roost host restart HOST --wait
-        - do: Tell whoever maintains the service, because it probably has a fault.
+        - do: Report the problem to the service's maintainer, because it is probably a leak.
       service: major
 
     - id: service-alone
-      title: Service has no second host
+      title: Service has lost redundancy
       entity: site/service
       severity: major
       after: 1m
-      means: The service should run on two hosts, but one of them is away.
-      effect: It works. If the other host fails, it stops.
+      means: The service should run on two hosts, but one of them is unavailable.
+      effect: The service works, but stops if the remaining host fails.
       remedy:
-        - do: Bring the second host back before the first one fails.
+        - do: Restore the second host before the remaining one fails.
           run: roost host list
       holds: all
       causes: [host-offline, host-restart-late, service-failed]
       planned: true
 
     - id: messages-undelivered
-      title: Alarms cannot be delivered
+      title: Notifications cannot be delivered
       entity: receiver
       severity: minor
       worse: {severity: major, after: 24h}
       after: 15m
-      means: A receiver of alarms does not accept messages, or a mail relay refuses one of its addresses.
-      effect: Nobody learns of new alarms this way. Messages wait, and only those that the receiver rejects are lost.
+      means: A receiver does not accept notifications, or a mail relay rejects one of its addresses.
+      effect: This receiver misses new alarms. Notifications are queued, and only those that it rejects are lost.
       remedy:
-        - do: Check that the receiver works, and that its address is right.
+        - do: Check that the receiver is running and that its address is correct.
           run: roost receiver test NAME
       causes: [gateway-unreachable, names-unanswered]
 
@@ -73,20 +73,20 @@
       title: Receiver has an invalid setting
       entity: receiver
       severity: minor
-      means: An earlier release accepted a setting of this receiver that cannot work, such as heartbeats to a chat.
+      means: An earlier release accepted an invalid setting for this receiver, such as heartbeats to a chat.
       effect: The receiver gets alarms, but the setting is ignored.
       remedy:
         - do: Add the receiver again under the same name, without that setting.
           run: roost receiver list
 
     - id: log-receiver-lost
-      title: Log server does not answer
+      title: Log server is unreachable
       entity: host
       severity: minor
       after: 15m
       means: The host cannot send its logs to the log server.
-      effect: The host keeps its logs until its space for them is full.
+      effect: The host buffers its logs until its log space is full.
       remedy:
-        - do: Check that the log server works, and that its address is right.
+        - do: Check that the log server is running and that its address is correct.
       causes: [gateway-unreachable, names-unanswered]
       planned: true

@@ -5,42 +5,42 @@
       entity: host
       severity: major
       after: 5m
-      means: Kubernetes fails at the same step again and again on this host.
-      effect: No pods run on this host. On a controller, the whole cluster may be down.
+      means: Kubernetes repeatedly fails at the same startup step on this host.
+      effect: No pods run on this host. If it is a controller, the entire cluster may be down.
       remedy:
-        - do: Read which step fails, and why.
+        - do: Show the failing step and the reason.
           run: roost host health HOST
-        - do: Read the warnings of Kubernetes.
+        - do: Read the Kubernetes warnings.
           run: roost host logs HOST --component kubernetes --priority warning
       service: major
       holds: last
       causes: [quorum-lost, store-full, filesystem-full, filesystem-read-only, disk-missing]
 
     - id: kubernetes-silent
-      title: Kubernetes does not answer
+      title: Kubernetes API is down
       entity: kubernetes
       severity: critical
       after: 1m
-      means: The API server of the cluster does not answer.
-      effect: Running pods go on. Nothing can be deployed, and failed pods are not replaced.
+      means: The cluster's API server does not respond.
+      effect: Running pods continue. Nothing can be deployed, and failed pods are not replaced.
       remedy:
         - do: Check that the first controller is available.
           run: roost host list
-        - do: Read the warnings of the API server there.
+        - do: Read the API server's warnings on that controller.
           run: roost host logs HOST --unit kube-apiserver.service --priority warning
       service: critical
       causes: [quorum-lost, store-full, store-damaged, host-offline, host-restart-late, kubernetes-not-ready]
       central: true
 
     - id: kubernetes-node-lost
-      title: Kubernetes lost a node
+      title: Kubernetes node is not ready
       entity: host
       severity: major
       after: 1m
-      means: The host is online, but the cluster has not heard from it.
-      effect: The cluster starts the pods of this host elsewhere, if there is another host.
+      means: The host is online, but its kubelet has stopped reporting to the cluster.
+      effect: The cluster reschedules this host's pods if another host is available.
       remedy:
-        - do: Read why the node does not report.
+        - do: Read the kubelet's log to see why it does not report.
           run: roost host logs HOST --unit kubelet.service --priority warning
         - do: If that does not help, restart the host.
           run: roost host restart HOST --wait
@@ -49,48 +49,48 @@
       causes: [kubernetes-silent, kubernetes-not-ready, memory-short]
 
     - id: kubernetes-node-short
-      title: Node turns pods away
+      title: Node is under resource pressure
       entity: host
       severity: minor
       after: 5m
       quiet: 10m
-      means: The node has too little memory or disk space, or too many processes.
-      effect: No new pods start on this host, and some are moved away.
+      means: The node is low on memory, disk space or process IDs.
+      effect: No new pods start on this host, and some are evicted.
       remedy:
-        - do: Look up what the node is short of.
+        - do: Check the node's conditions to see which resource is low.
           run: kubectl describe node HOST
-        - do: Delete pods that nobody needs, or free what is short.
+        - do: Delete unneeded pods, or free that resource.
       service: minor
       causes: [memory-short, filesystem-full, filesystem-files]
 
     - id: kubernetes-node-closed
-      title: Node takes no new pods
+      title: Node is cordoned
       entity: host
       severity: warning
       after: 8h
-      means: Somebody closed this node for new pods (cordon), and no update runs.
-      effect: The other hosts carry the load of this one.
+      means: An operator cordoned this node, and no update is in progress.
+      effect: New pods are scheduled on the other hosts.
       remedy:
-        - do: Open the node again, unless somebody knows why it is closed.
+        - do: Uncordon the node, unless it is still cordoned on purpose.
           run: kubectl uncordon HOST
       service: warning
       causes: [host-locked-long]
 
     - id: kubernetes-pod-failing
-      title: Pod does not run
+      title: Pod is failing
       entity: kubernetes/pod
       severity: minor
-      worse: {severity: major, when: it belongs to the cluster itself (kube-system)}
+      worse: {severity: major, when: it is a system pod (kube-system)}
       after: 5m
       quiet: 10m
-      means: Pods of this application cannot start, end again and again, or do not get ready.
-      effect: The application in this pod does not work, or has fewer copies than it should.
+      means: Pods of this application cannot start, crash repeatedly, or do not become ready.
+      effect: The application is down, or has fewer replicas than desired.
       remedy:
-        - do: Read why the pod does not run.
+        - do: Check the pod's status and events.
           run: kubectl describe pod POD --namespace NAMESPACE
-        - do: Read its last lines before it ended.
+        - do: Read the log of its previous container.
           run: kubectl logs POD --namespace NAMESPACE --previous
-        - do: If the application is not yours, tell its owner.
+        - do: If the application is not yours, notify its owner.
       service: minor
       causes:
         - host-offline
@@ -102,31 +102,31 @@
         - ceph-stopped
 
     - id: kubernetes-names-silent
-      title: Names in the cluster are not found
+      title: Cluster DNS is down
       entity: kubernetes
       severity: major
       after: 1m
-      means: The name server of the cluster (CoreDNS) does not answer.
-      effect: Most applications in the cluster fail, because they do not find each other.
+      means: The cluster's DNS server (CoreDNS) does not respond.
+      effect: Most applications in the cluster fail, because they cannot resolve service names.
       remedy:
-        - do: Restart the name server.
+        - do: Restart CoreDNS.
           run: kubectl rollout restart deployment coredns --namespace kube-system
-        - do: If that does not help, read its last lines.
+        - do: If that does not help, read its log.
           run: kubectl logs deployment/coredns --namespace kube-system
       service: major
       causes: [kubernetes-silent, kubernetes-node-lost, host-offline]
 
     - id: kubernetes-drain-blocked
-      title: Pod does not leave a host
+      title: Node drain is blocked
       entity: host
       severity: minor
       after: 10m
-      means: The host is to restart or to be locked, but a pod must not stop now.
-      effect: The host waits. The pod works.
+      means: The host must be drained for a restart or a lock, but a pod cannot be evicted.
+      effect: The restart or lock is delayed. The pod keeps running.
       remedy:
-        - do: Look up which pod it is, and ask its owner to allow one copy fewer.
+        - do: Identify the pod, and ask its owner to relax its disruption budget.
           run: roost host show HOST
-        - do: Or lock the host at once, which interrupts the application.
+        - do: Or force the lock, which interrupts the application.
           run: roost host lock HOST --force
 
     - id: kubernetes-volume-full
@@ -136,19 +136,19 @@
       limit: {value: 85, margin: 5, unit: "% used"}
       worse: {severity: critical, limit: 97}
       after: 5m
-      means: A volume of an application has little space left.
-      effect: When it is full, the application can no longer save anything.
+      means: An application's volume has little space left.
+      effect: When it is full, the application cannot write data.
       remedy:
-        - do: Ask the owner of the application to delete data, or to request a larger volume.
+        - do: Ask the application's owner to delete data or request a larger volume.
           run: kubectl describe persistentvolumeclaim CLAIM --namespace NAMESPACE
       service: critical
 
     - id: kubernetes-pod-security-off
-      title: Pods may take over their hosts
+      title: Pod Security is not enforced
       entity: kubernetes
       severity: warning
-      means: The cluster is older than the setting kubernetes.podSecurity, and enforces no Pod Security level.
-      effect: Everything works. Anybody with the role operator can become root on every host.
+      means: The cluster predates the setting kubernetes.podSecurity, and enforces no Pod Security level.
+      effect: Everything works, but any user with the operator role can become root on every host.
       remedy:
         - do: As an admin, set kubernetes.podSecurity to baseline, or to privileged to accept the risk.
           run: roost site config --edit
@@ -156,13 +156,13 @@
           run: kubectl label ns NAMESPACE pod-security.kubernetes.io/enforce=privileged
 
     - id: kubernetes-unencrypted
-      title: Witness can read Kubernetes
+      title: Witness can read Kubernetes objects
       entity: kubernetes
       severity: warning
       after: 5m
-      means: The witness has a copy of the objects of Kubernetes in which only Secrets are encrypted.
-      effect: Everything works. Root on the witness can read ConfigMaps, the environment of pods and custom resources.
+      means: The witness has a replica of the Kubernetes objects in which only Secrets are encrypted.
+      effect: Everything works. Root on the witness can read ConfigMaps, pod environments and custom resources.
       remedy:
         - do: Set kubernetes.encryptForWitness to true, after which controllers cannot roll back to older releases.
           run: roost site config --edit
-        - do: Or wait for the next update, after which the site encrypts the objects by itself.
+        - do: Or wait for the next update, after which the site encrypts the objects automatically.

@@ -5,26 +5,26 @@
       entity: host
       severity: major
       after: 5m
-      means: Ceph fails at the same step again and again on this host.
-      effect: Data on the disks of this host cannot be reached.
+      means: Ceph repeatedly fails at the same startup step on this host.
+      effect: Data on this host's disks is unavailable.
       remedy:
-        - do: Read which step fails, and why.
+        - do: Show the failing step and the reason.
           run: roost host health HOST
-        - do: Read the warnings of Ceph.
+        - do: Read the Ceph warnings.
           run: roost host logs HOST --component ceph --priority warning
       service: major
       holds: last
       causes: [filesystem-full, filesystem-read-only, disk-missing, disk-locked]
 
     - id: ceph-silent
-      title: Ceph does not answer
+      title: Ceph is not responding
       entity: ceph
       severity: critical
       after: 1m
-      means: The monitor, which keeps the map of the storage, does not answer.
-      effect: Programs that use stored data may go on for a while. Others cannot reach theirs.
+      means: The Ceph monitor, which maintains the cluster map, does not respond.
+      effect: Connected clients may continue for a while. New clients cannot access their data.
       remedy:
-        - do: Read the warnings of Ceph on the first controller.
+        - do: Read the Ceph warnings on the first controller.
           run: roost host logs HOST --component ceph --priority warning
         - do: If that does not help, restart this controller.
           run: roost host restart HOST --wait
@@ -35,14 +35,14 @@
       central: true
 
     - id: ceph-stopped
-      title: Stored data cannot be reached
+      title: Ceph data is unavailable
       entity: ceph
       severity: critical
       after: 1m
-      means: Too many disks are away, so Ceph cannot read or write some of its data.
-      effect: Applications and virtual machines that need this data hang.
+      means: Too many OSDs are down, so Ceph cannot read or write some of its data.
+      effect: Applications and VMs that need this data hang.
       remedy:
-        - do: Bring back the hosts and disks that are away.
+        - do: Bring the unavailable hosts and disks back online.
           run: ceph osd tree
         - do: Do not wipe or remove any disk now.
       service: critical
@@ -51,33 +51,33 @@
       causes: [host-offline, host-restart-late, disk-missing, disk-locked, ceph-disk-down, ceph-not-ready]
 
     - id: ceph-copies-missing
-      title: Stored data has too few copies
+      title: Ceph data is degraded
       entity: ceph
       severity: major
       after: 10m
-      means: Some data has fewer copies than it should have.
+      means: Some data has fewer replicas than configured.
       effect: Everything works. If another disk fails, data may be lost.
       remedy:
-        - do: Wait while Ceph makes new copies, and watch that the number falls.
+        - do: Wait for Ceph to recover, and check that the number of degraded objects decreases.
           run: ceph status
-        - do: If it does not fall for an hour, replace the disk that is away.
+        - do: If it does not decrease for an hour, replace the missing disk.
       holds: all
       among: ceph
       causes: [host-offline, host-restart-late, disk-missing, disk-locked, ceph-disk-down, ceph-not-ready]
 
     - id: ceph-disk-down
-      title: Disk of Ceph is down
+      title: Ceph OSD is down
       entity: host/disk
       severity: major
       after: 5m
       quiet: 5m
-      means: The service of one storage disk does not run.
-      effect: Everything works, with one copy of the data fewer.
+      means: The OSD of one storage disk is not running.
+      effect: Everything works, but the data has one replica fewer.
       remedy:
-        - do: Push the disk in again.
-        - do: Read why its service does not run.
+        - do: Reseat the disk.
+        - do: Read the log to see why the OSD is not running.
           run: roost host logs HOST --component ceph --priority err
-        - do: If the disk is dead, replace it, and set gone to true in its entry of the configuration.
+        - do: If the disk has failed, replace it and set gone to true in its configuration entry.
           run: roost site config --edit
       holds: last
       causes: [ceph-not-ready, disk-locked]
@@ -88,12 +88,12 @@
       severity: major
       limit: {value: 85, margin: 5, unit: "% used on the fullest disk"}
       worse: {severity: critical, limit: 95}
-      means: At least one disk of Ceph has little space left.
-      effect: At 95 %, all writing stops.
+      means: At least one Ceph disk has little space left.
+      effect: All writes stop at 95 %.
       remedy:
-        - do: Delete data that nobody needs, or add a disk today.
+        - do: Delete unneeded data, or add a disk today.
           run: ceph df
-        - do: To add a disk, name it in the site's configuration.
+        - do: To add a disk, list it in the site's configuration.
           run: roost site config --edit
       service: critical
       holds: all
@@ -101,14 +101,14 @@
       holdsFrom: critical
 
     - id: ceph-monitor-down
-      title: Monitor of Ceph is down
+      title: Ceph monitor is down
       entity: host
       severity: major
       after: 1m
-      means: One of several monitors, which keep the map of the storage, does not answer.
+      means: One of several Ceph monitors does not respond.
       effect: Everything works. If more monitors fail, storage stops.
       remedy:
-        - do: Bring this host back before you restart another one.
+        - do: Restore this host before you restart another one.
           run: roost host health HOST
       holds: all
       among: ceph
@@ -116,16 +116,16 @@
       planned: true
 
     - id: ceph-damaged
-      title: Stored data is damaged
+      title: Ceph data is inconsistent
       entity: ceph
       severity: major
-      worse: {severity: critical, when: no whole copy is left of some data}
-      means: Ceph compared its copies, and some of them differ.
-      effect: Ceph uses the good copies. What has none cannot be read.
-      ends: the data was repaired and checked again
+      worse: {severity: critical, when: some data has no intact replica}
+      means: A scrub found replicas that differ.
+      effect: Ceph uses the intact replicas. Data without one cannot be read.
+      ends: the data has been repaired and scrubbed again
       remedy:
         - do: Do not delete anything.
-        - do: Look up which placement groups are damaged.
+        - do: List the inconsistent placement groups.
           run: ceph health detail
         - do: Repair each of them.
           run: ceph pg repair GROUP
@@ -141,10 +141,10 @@
       severity: minor
       after: 5m
       quiet: 15m
-      means: Some requests to Ceph wait longer than 30 seconds.
-      effect: Applications and virtual machines are slow, or stop for moments.
+      means: Some Ceph requests take longer than 30 seconds.
+      effect: Applications and VMs are slow, or stall briefly.
       remedy:
-        - do: Look up which disk is slow, because one slows down all others.
+        - do: Identify the slow disk, because it slows down all others.
           run: ceph health detail
       service: minor
       causes: [disk-slow, disk-errors, disk-failing, link-errors, link-slow, ceph-copies-missing, ceph-stopped]
@@ -154,26 +154,26 @@
       entity: ceph
       severity: critical
       after: 1m
-      means: No server of the shared file system (CephFS) is active.
+      means: The shared file system (CephFS) has no active metadata server.
       effect: Programs that use shared files hang. The files are safe.
       remedy:
-        - do: Bring back the host that served the file system.
+        - do: Restore the host that served the file system.
           run: ceph fs status
-        - do: If it is online, read the warnings of Ceph there.
+        - do: If it is online, read its Ceph warnings.
           run: roost host logs HOST --component ceph --priority warning
       service: critical
       causes: [host-offline, host-restart-late, ceph-not-ready, ceph-silent, ceph-stopped]
       central: true
 
     - id: ceph-objects-down
-      title: S3 storage does not answer
+      title: S3 gateway is down
       entity: ceph
       severity: major
       after: 1m
-      means: The gateway through which programs use S3 does not answer.
-      effect: Programs cannot read or write objects. The objects are safe.
+      means: The S3 gateway does not respond.
+      effect: Clients cannot read or write objects. The objects are safe.
       remedy:
-        - do: Read the warnings of Ceph on the first controller.
+        - do: Read the Ceph warnings on the first controller.
           run: roost host logs HOST --component ceph --priority warning
         - do: If that does not help, restart this controller.
           run: roost host restart HOST --wait
@@ -185,11 +185,11 @@
       title: Ceph reports a problem
       entity: ceph
       severity: minor
-      worse: {severity: critical, when: Ceph calls it an error}
+      worse: {severity: critical, when: Ceph reports it as an error}
       after: 15m
-      means: Ceph warns of something for which there is no other alarm.
-      effect: The alarm quotes the warning, which says what may happen.
+      means: Ceph reports a health warning that no other alarm covers.
+      effect: The impact depends on the warning, which the alarm quotes.
       remedy:
-        - do: Read what Ceph says, and look its words up in Ceph's manual.
+        - do: Show the health details, and look them up in the Ceph documentation.
           run: ceph health detail
       service: critical

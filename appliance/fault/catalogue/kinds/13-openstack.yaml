@@ -5,27 +5,27 @@
       entity: host
       severity: major
       after: 5m
-      means: OpenStack fails at the same step again and again on this host.
-      effect: Virtual machines of this host may be down, and new ones do not start.
+      means: OpenStack repeatedly fails at the same startup step on this host.
+      effect: VMs on this host may be down, and new ones do not start.
       remedy:
-        - do: Read which step fails, and why.
+        - do: Show the failing step and the reason.
           run: roost host health HOST
-        - do: Read the warnings of OpenStack.
+        - do: Read the OpenStack warnings.
           run: roost host logs HOST --component openstack --priority warning
       service: major
       holds: last
       causes: [ceph-stopped, ceph-not-ready, filesystem-full, filesystem-read-only, openstack-database-down]
 
     - id: openstack-silent
-      title: OpenStack does not answer
+      title: OpenStack API is down
       entity: openstack/service
       severity: major
-      worse: {severity: critical, when: nobody can sign in (Keystone)}
+      worse: {severity: critical, when: authentication (Keystone) is down}
       after: 1m
-      means: The API of one of OpenStack's services does not answer.
-      effect: Running virtual machines go on. Changes that need this service fail.
+      means: The API of an OpenStack service does not respond.
+      effect: Running VMs continue. Operations that need this service fail.
       remedy:
-        - do: Read the warnings of OpenStack on the first controller.
+        - do: Read the OpenStack warnings on the first controller.
           run: roost host logs HOST --component openstack --priority warning
         - do: If that does not help, restart this controller.
           run: roost host restart HOST --wait
@@ -34,16 +34,16 @@
       central: true
 
     - id: openstack-database-down
-      title: OpenStack's database is down
+      title: OpenStack database is down
       entity: openstack
       severity: critical
       after: 30s
-      means: The database, in which all services keep their records, does not answer.
-      effect: Running virtual machines go on. Nothing can be changed in OpenStack.
+      means: The database that all OpenStack services use does not respond.
+      effect: Running VMs continue. No changes are possible in OpenStack.
       remedy:
         - do: Check that the controller's disk is not full.
           run: roost host health HOST
-        - do: Read the last lines of the database.
+        - do: Read the database's log.
           run: roost host logs HOST --unit openstack-database.service
         - do: If that does not help, restart this controller.
           run: roost host restart HOST --wait
@@ -52,15 +52,15 @@
       central: true
 
     - id: openstack-queue-stuck
-      title: OpenStack's services do not hear each other
+      title: OpenStack message queue is stuck
       entity: openstack
       severity: major
       after: 5m
       quiet: 5m
-      means: Messages between OpenStack's services wait, and nobody reads them.
-      effect: Running virtual machines go on. New ones do not start.
+      means: Messages between OpenStack services are queued and not consumed.
+      effect: Running VMs continue. New ones do not start.
       remedy:
-        - do: Read the last lines of the message queue.
+        - do: Read the message queue's log.
           run: roost host logs HOST --unit openstack-queue.service
         - do: If that does not help, restart this controller.
           run: roost host restart HOST --wait
@@ -69,14 +69,14 @@
       central: true
 
     - id: hypervisor-down
-      title: Host starts no virtual machines
+      title: Compute service is down
       entity: host
       severity: major
       after: 1m
-      means: The host is online, but OpenStack's compute service there does not answer.
-      effect: Running virtual machines go on. They cannot be changed, and new ones do not start here.
+      means: The host is online, but its OpenStack compute service does not respond.
+      effect: Running VMs continue. They cannot be changed, and new ones do not start on this host.
       remedy:
-        - do: Read the last lines of the compute service.
+        - do: Read the compute service's log.
           run: roost host logs HOST --unit openstack-nova-compute.service
         - do: If that does not help, restart the host.
           run: roost host restart HOST --wait
@@ -85,14 +85,14 @@
       causes: [openstack-not-ready, openstack-queue-stuck, openstack-database-down]
 
     - id: network-agent-down
-      title: Virtual networks are not updated
+      title: Network agent is down
       entity: host
       severity: major
       after: 1m
-      means: The service that sets up virtual networks on this host does not answer.
-      effect: Existing connections go on. New virtual machines get no network here.
+      means: The agent that configures virtual networks on this host does not respond.
+      effect: Existing connections continue. New VMs on this host get no network.
       remedy:
-        - do: Read its last lines before you change anything.
+        - do: Read the agent's log before you change anything.
           run: roost host logs HOST --unit openstack-ovn-controller.service
         - do: If that does not help, restart the host.
           run: roost host restart HOST --wait
@@ -101,12 +101,12 @@
       causes: [openstack-not-ready]
 
     - id: provider-network-cut
-      title: Virtual machines lost an outside network
+      title: Provider network is down
       entity: openstack/network
       severity: major
       after: 1m
-      means: No host has a working cable to a physical network that virtual machines use.
-      effect: These virtual machines cannot be reached from outside.
+      means: No host has a working link to a physical network that VMs use.
+      effect: These VMs are unreachable from outside.
       remedy:
         - do: Check the cables and the VLAN of this network.
           run: openstack network show NAME
@@ -118,12 +118,12 @@
       entity: openstack/machine
       severity: major
       after: 1m
-      means: The virtual machine failed or stopped, and nobody asked for it.
-      effect: Whatever runs in this virtual machine is down.
+      means: The VM failed or stopped unexpectedly.
+      effect: The services in this VM are down.
       remedy:
-        - do: Start it again.
+        - do: Start the VM again.
           run: openstack server start SERVER
-        - do: If it fails again, read the reason.
+        - do: If it fails again, show its fault.
           run: openstack server show SERVER
       service: major
       causes: [host-offline, host-restart-late, hypervisor-down, ceph-stopped, memory-exhausted]
@@ -133,51 +133,51 @@
       entity: openstack/machine
       severity: critical
       after: 5m
-      means: The host of this virtual machine is offline, and no other host could start it.
-      effect: Whatever runs in this virtual machine is down.
+      means: The VM's host is offline, and no other host could start it.
+      effect: The services in this VM are down.
       remedy:
-        - do: Bring its host back, or free memory on another host.
+        - do: Restore its host, or free memory on another host.
           run: roost host list
       service: critical
       causes: [host-offline, host-restart-late]
       planned: true
 
     - id: machine-change-long
-      title: Change of a virtual machine takes long
+      title: Virtual machine operation is slow
       entity: openstack/machine
       severity: minor
       after: 15m
-      means: The virtual machine is being started, moved, resized or rebuilt, and does not get ready.
-      effect: It may be slow or away until the change ends.
+      means: A start, migration, resize or rebuild of the VM has not finished.
+      effect: The VM may be slow or unavailable until the operation ends.
       remedy:
-        - do: Look up how far the change is.
+        - do: Check the progress of the operation.
           run: openstack server migration list --server SERVER
-        - do: Wait as long as data still moves, and abort the change when it does not.
+        - do: Wait while data is being transferred, and abort the operation if it stalls.
       causes: [openstack-queue-stuck, hypervisor-down, ceph-slow, ceph-stopped, link-slow]
 
     - id: machine-unconfirmed
-      title: Change of a virtual machine needs confirmation
+      title: Virtual machine resize needs confirmation
       entity: openstack/machine
       severity: warning
       after: 24h
-      means: The virtual machine was resized or moved, and OpenStack waits for your answer.
-      effect: It works, but takes up space on two hosts.
+      means: The VM was resized or migrated, and OpenStack is waiting for confirmation.
+      effect: The VM works, but uses resources on two hosts.
       remedy:
-        - do: Check that the virtual machine works, then confirm the change.
+        - do: Check that the VM works, then confirm the change.
           run: openstack server resize confirm SERVER
-        - do: Or undo the change.
+        - do: Or revert the change.
           run: openstack server resize revert SERVER
 
     - id: machines-together
-      title: Virtual machines share one host
+      title: Anti-affinity is violated
       entity: openstack/group
       severity: minor
       after: 10m
-      means: These virtual machines should run on different hosts, but run on the same one.
-      effect: They work. If the host fails, all of them are down.
+      means: These VMs should run on different hosts, but run on the same one.
+      effect: The VMs work, but one host failure would stop them all.
       remedy:
-        - do: Look up which virtual machines belong to the group.
+        - do: List the VMs in the server group.
           run: openstack server group show GROUP
-        - do: Move one of them when another host has room.
+        - do: Migrate one of them when another host has capacity.
           run: openstack server migrate SERVER --live-migration
       causes: [host-offline]

@@ -1,48 +1,48 @@
 - area: Boot server
   kinds:
     - id: boot-server-down
-      title: New machines cannot start from the network
+      title: Boot server is down
       entity: host
       severity: minor
       after: 5m
-      means: A part of the boot server ended, or another program uses its port.
-      effect: Hosts in service do not need it. New machines cannot be added.
+      means: A service of the boot server has stopped, or another program uses its port.
+      effect: New machines cannot boot from the network. Hosts in service are not affected.
       remedy:
-        - do: Read which part failed, and which port it needs.
+        - do: Read the log to see which service failed and which port it needs.
           run: roost host logs HOST --unit roost-control.service --priority warning
 
-    - id: boot-rival
-      title: Another DHCP server answers
+    - id: boot-rival # frozen: alarm kind
+      title: Another DHCP server is responding
       entity: host/link
       severity: major
       quiet: 30m
-      means: Another DHCP server answers in the network in which Roost serves new machines.
-      effect: New machines may get wrong addresses, and not find the site.
+      means: Another DHCP server responds on the provisioning network.
+      effect: New machines may get wrong addresses and fail to find the site.
       remedy:
-        - do: Switch the other DHCP server off.
+        - do: Disable the other DHCP server.
         - do: If you need it, set pxe to proxy in the controller's configuration.
           run: roost host config HOST --file FILE
 
     - id: boot-addresses-short
-      title: Few addresses are left for new machines
+      title: DHCP range is almost exhausted
       entity: host/link
       severity: minor
       limit: {value: 2, margin: 7, below: true, unit: free addresses}
-      means: The boot server has handed out nearly all of its addresses.
-      effect: Hosts in service are not affected. Soon new machines get no address.
+      means: The boot server has leased nearly all of its addresses.
+      effect: New machines will soon get no address. Hosts in service are not affected.
       remedy:
         - do: Set a larger range in the controller's configuration.
           run: roost host config HOST --file FILE
 
     - id: boot-repeated
-      title: New machine fails to start
+      title: New machine fails to boot
       entity: machine
       severity: minor
       quiet: 2h
-      means: A machine started from the network five times within 30 minutes, but never reported.
+      means: A machine booted from the network five times within 30 minutes, but never reported.
       effect: It cannot be added to the site.
       remedy:
-        - do: Read what the machine's screen says.
+        - do: Check the machine's console for errors.
         - do: Check that Secure Boot has your keys, and that the network comes first in the boot order.
 
     - id: boot-refused
@@ -51,9 +51,9 @@
       severity: minor
       after: 5m
       means: A host in service tried to boot from the network and has not reported since. Its disk may be blank or broken.
-      effect: The site never installs a host again by itself, so the machine stays down.
+      effect: The site never reinstalls a host automatically, so the machine stays down.
       ends: the host reports again, or you forget it
       remedy:
-        - do: If its disk was replaced, forget the host, then start the machine again and approve it.
+        - do: If its disk was replaced, forget the host, then boot the machine again and approve it.
           run: roost host forget HOST
-        - do: Otherwise check its disk, and the boot order of its firmware.
+        - do: Otherwise, check its disk and the firmware's boot order.

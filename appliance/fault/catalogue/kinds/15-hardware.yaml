@@ -1,50 +1,50 @@
 - area: Hardware
   kinds:
     - id: bmc-unreachable
-      title: Remote power control does not answer
+      title: BMC is unreachable
       entity: host
       severity: warning
-      worse: {severity: major, when: the site needs it to switch the host off}
+      worse: {severity: major, when: the site needs it to power the host off}
       after: 10m
       quiet: 5m
-      means: The management controller of this host does not answer.
-      effect: The host works. It cannot be switched on or off from afar.
+      means: The host's baseboard management controller (BMC) does not respond.
+      effect: The host works, but cannot be powered on or off remotely.
       remedy:
-        - do: Check the management controller's own network cable and password.
+        - do: Check the BMC's network cable and password.
       planned: true
 
     - id: bmc-refused
-      title: Host cannot be switched from afar
+      title: Remote power control failed
       entity: host
       severity: major
-      means: The management controller did not switch the host on or off within a minute.
-      effect: Nobody knows for sure whether the host is off.
+      means: The BMC did not power the host on or off within a minute.
+      effect: The host's power state is unknown.
       remedy:
-        - do: Ask somebody on site to press the button of the host.
+        - do: Ask on-site staff to press the host's power button.
       causes: [bmc-unreachable]
       planned: true
 
     - id: sensors-unreadable
-      title: Sensors give no values
+      title: Sensors are unreadable
       entity: host
       severity: minor
       after: 30m
-      means: The host cannot read its sensors for temperature, fans and power.
-      effect: The host works. A fault of its hardware would go unnoticed.
+      means: The host cannot read its temperature, fan and power sensors.
+      effect: The host works, but a hardware fault would go unnoticed.
       remedy:
-        - do: Restart the management controller of the host.
+        - do: Restart the host's BMC.
       causes: [bmc-unreachable]
       planned: true
 
     - id: sensor-out-of-range
-      title: Sensor reports a bad value
+      title: Sensor value is out of range
       entity: host/sensor
       after: 2m
       quiet: 10m
-      means: A temperature, voltage or current is outside of the limits that the hardware sets.
-      effect: The host may switch itself off.
+      means: A temperature, voltage or current is outside the hardware's limits.
+      effect: The host may power itself off.
       remedy:
-        - do: Check fans, dust and the temperature of the room, because heat is the usual reason.
+        - do: Check the fans, dust and room temperature, because heat is the usual cause.
       service: critical
       holds: last
       causes: [fan-failed, power-supply-failed]
@@ -56,8 +56,8 @@
       severity: major
       after: 1m
       quiet: 10m
-      means: A fan stands still, or turns too slowly.
-      effect: The host works, but may become too hot.
+      means: A fan has stopped or is running too slowly.
+      effect: The host works, but may overheat.
       remedy:
         - do: Replace the fan this week, and keep the room cool until then.
       holds: last
@@ -69,8 +69,8 @@
       severity: major
       after: 30s
       quiet: 5m
-      means: One of the host's power supplies gives no power.
-      effect: The host works. If the other one fails, it is off.
+      means: One of the host's power supplies delivers no power.
+      effect: The host works, but loses power if the other supply fails.
       remedy:
         - do: Check the cable and the fuse of this power supply, then replace it.
       planned: true

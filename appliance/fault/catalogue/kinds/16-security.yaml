@@ -4,37 +4,37 @@
       title: Secure Boot is off
       entity: host
       severity: minor
-      means: The host started without Secure Boot, although its release expects it.
-      effect: The firmware does not check what it starts.
-      ends: the host starts with Secure Boot
+      means: The host booted without Secure Boot, although its release expects it.
+      effect: The firmware does not verify the boot image.
+      ends: the host boots with Secure Boot
       remedy:
-        - do: Switch Secure Boot on in the firmware at the next visit.
+        - do: Enable Secure Boot in the firmware at the next visit.
 
     - id: boot-measurement-changed
-      title: Host started differently than before
+      title: Boot measurements have changed
       entity: host
       severity: major
       manual: true
-      means: The firmware measured something new at the start, and no update explains it.
-      effect: Somebody may have changed the firmware or the hardware.
+      means: The firmware's boot measurements changed, and no update explains it.
+      effect: The firmware or the hardware may have been tampered with.
       remedy:
-        - do: Ask whether somebody changed firmware or hardware.
-        - do: If nobody did, lock the host, and treat its keys as stolen.
+        - do: Find out whether the firmware or hardware was changed on purpose.
+        - do: If not, lock the host and treat its keys as compromised.
           run: roost host lock HOST --wait
       holds: host
       planned: true
 
     - id: access-refused-often
-      title: Many refused sign-ins from one address
+      title: Many denied requests from one address
       entity: address
       severity: minor
       quiet: 1h
-      means: A controller refused this address 20 times within ten minutes.
-      effect: Nobody got in. Somebody may be trying to.
+      means: A controller denied 20 requests from this address within ten minutes.
+      effect: No access was granted, but this may be an intrusion attempt.
       remedy:
-        - do: Find out whose address it is.
+        - do: Identify the client at this address.
           run: roost audit
-        - do: If nobody knows it, block it at the router.
+        - do: If the client is unknown, block the address at the router.
 
     - id: access-restored
       title: Restore may have reopened access
@@ -50,26 +50,26 @@
           run: roost host list
         - do: Check the authorized keys in the site's configuration.
           run: roost site config
-        - do: Clear this alarm, which does not end by itself.
+        - do: Clear this alarm, because it does not clear automatically.
           run: roost alarm clear access-restored
 
     - id: administrator-single
-      title: Only one person can administer the site
+      title: Site has only one administrator
       entity: site
       severity: warning
-      means: The site has only one operator with the role admin.
-      effect: If this person loses their key, you need the site's root key to get in.
+      means: Only one operator has the admin role.
+      effect: If that operator loses their key, you need the site's root key to regain access.
       remedy:
         - do: Add a second administrator.
           run: roost operator add NAME --role admin
 
     - id: release-for-development
-      title: Host runs a release for debugging
+      title: Host runs a debug release
       entity: host
       severity: warning
       after: 24h
-      means: This release was made to find faults, and gives more access than others.
-      effect: Whoever reaches the host can do more there than they should.
+      means: This release is meant for debugging, and allows more access than a normal one.
+      effect: Users who can reach the host have more privileges than they should.
       remedy:
         - do: Return to a normal release when you are done.
           run: roost update start RELEASE --only HOST

@@ -3,21 +3,21 @@
     - id: custom
       title: Program reports a problem
       entity: host/program
-      means: A program that is not part of Roost raised this alarm.
-      effect: The alarm quotes the program, which says what may happen.
+      means: An operator, or a program that is not part of Roost, raised this alarm.
+      effect: The impact depends on the problem, which the alarm's text describes.
       remedy:
-        - do: Follow the instructions of the program, if the alarm has any.
-        - do: If it has none, read the latest warnings of the host.
+        - do: Follow the instructions in the alarm, if it has any.
+        - do: If it has none, read the host's recent warnings.
           run: roost host logs HOST --priority warning
       independent: true
 
     - id: alarms-merged
-      title: More alarms than can be shown
+      title: Too many alarms
       entity: host
       severity: warning
-      means: One source raised more alarms than the site keeps.
-      effect: The most severe ones are shown. The others are only counted.
+      means: One source raised more alarms than the site can store.
+      effect: The most severe alarms are listed. The others are only counted.
       remedy:
-        - do: Solve the alarms that are shown, and others take their place.
+        - do: Fix the listed alarms, after which the others appear.
           run: roost alarm list --all
       independent: true

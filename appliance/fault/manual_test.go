@@ -81,7 +81,7 @@ func TestNoRoomForPeople(t *testing.T) {
 func TestCustomAlarmsAreFoundByName(t *testing.T) {
 	r := newRig(t)
 	r.put(worker("a"))
-	remarks := []api.Remark{{Name: "leak", Host: "worker-a"}, {Name: "leak"}, {Name: "door", Host: "worker-a"}}
+	remarks := []api.Remark{{Name: "leak", Host: "worker-a"}, {Name: "leak"}, {Name: "gate", Host: "worker-a"}}
 	for _, remark := range remarks {
 		remark.Text, remark.Severity = "look", api.Major
 		if _, err := r.manager.Raise(t.Context(), ann, &remark); err != nil {
@@ -89,7 +89,7 @@ func TestCustomAlarmsAreFoundByName(t *testing.T) {
 		}
 	}
 	r.after(time.Second)
-	if _, err := r.manager.Acknowledge(t.Context(), ann, "door", &api.Mark{}); err != nil {
+	if _, err := r.manager.Acknowledge(t.Context(), ann, "gate", &api.Mark{}); err != nil {
 		t.Error(err)
 	}
 	if _, err := r.manager.Clear(t.Context(), ann, "leak"); !api.Conflict.In(err) {
@@ -100,11 +100,11 @@ func TestCustomAlarmsAreFoundByName(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if got := r.list(false); len(got) != 1 || got[0].Label() != "door" {
-		t.Errorf("%d alarms remain, want only door", len(got))
+	if got := r.list(false); len(got) != 1 || got[0].Label() != "gate" {
+		t.Errorf("%d alarms remain, want only gate", len(got))
 	}
 	r.update(func(tx *store.Tx) {
-		if got := Reasons(tx); len(got) != 1 || got["a"] != "door: look" {
+		if got := Reasons(tx); len(got) != 1 || got["a"] != "gate: look" {
 			t.Errorf("the reasons of hosts are %q", got)
 		}
 	})

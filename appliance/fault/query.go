@@ -12,20 +12,20 @@ import (
 )
 
 const (
-	longestNote    = 500 // bytes
-	longestShelved = 30 * 24 * time.Hour
+	maxNote       = 500 // bytes
+	maxShelveTime = 30 * 24 * time.Hour
 )
 
-// List is the alarms as people read them, with their names and causes. It lists those that stand, follow from no other
-// and are not shelved; with All also the others, conditions that do not count yet, and what ended within the last day.
+// List is a query for alarms in display form, with names and causes. By default it selects active alarms that are
+// neither suppressed nor shelved. All adds those, pending alarms, and alarms that cleared within the last day.
 type List struct {
 	All      bool
-	State    api.State    // only those in this state; empty: see All
-	Severity api.Severity // only those that are at least so severe
-	Entity   string       // only those on it and below it: host/worker-0, ceph
+	State    api.State    // only alarms in this state; if empty, see All
+	Severity api.Severity // minimum severity
+	Entity   string       // only alarms on or below this entity, such as host/worker-0 or ceph
 }
 
-// Page returns at most limit alarms (0: no limit) whose ids sort after after, and the id to continue from if there are
+// Page returns up to limit alarms (0 means no limit) with IDs above after, and the ID to continue from if there are
 // more.
 func (l List) Page(tx *store.Tx, after string, limit int) (items []*api.Alarm, next string) {
 	all := read(tx)
@@ -43,7 +43,7 @@ func (l List) Page(tx *store.Tx, after string, limit int) (items []*api.Alarm, n
 	return items, ""
 }
 
-func (l List) matches(a *api.Alarm, all *reading, now time.Time) bool {
+func (l List) matches(a *api.Alarm, all *snapshot, now time.Time) bool {
 	switch {
 	case l.State != "" && a.State != l.State, l.State == "" && !l.All && a.State != api.Standing:
 		return false
@@ -55,27 +55,27 @@ func (l List) matches(a *api.Alarm, all *reading, now time.Time) bool {
 	return l.All || (a.Shelved == nil || !now.Before(a.Shelved.Until)) && all.causes.of(a) == ""
 }
 
-// isWithin reports whether a path is another one or below it.
+// isWithin reports whether path equals other or is below it.
 func isWithin(path, other string) bool {
 	rest, begins := strings.CutPrefix(path, other)
 	return begins && (rest == "" || rest[0] == '/')
 }
 
-// reading is what it takes to show an alarm.
-type reading struct {
-	alarms []*api.Alarm // in the order of their ids, and shared
+// snapshot is the data needed to display alarms.
+type snapshot struct {
+	alarms []*api.Alarm // sorted by ID; shared with the store's cache
 	names  rootNames
 	causes causes
-	hidden map[string][]string // the kinds that follow from each alarm, by its id; nil: not computed yet
+	hidden map[string][]string // kinds that each alarm suppresses, by alarm ID; computed lazily
 }
 
-func read(tx *store.Tx) *reading {
+func read(tx *store.Tx) *snapshot {
 	alarms := store.Alarms().Scan(tx)
-	return &reading{alarms: alarms, names: namesOf(tx), causes: causesAmong(alarms, store.Hosts().Scan(tx))}
+	return &snapshot{alarms: alarms, names: namesOf(tx), causes: causesAmong(alarms, store.Hosts().Scan(tx))}
 }
 
-// show returns an alarm with all that people read.
-func (r *reading) show(a *api.Alarm) *api.Alarm {
+// show returns a copy of an alarm with its display fields set.
+func (r *snapshot) show(a *api.Alarm) *api.Alarm {
 	out := *a
 	describe(&out, kindOf(a.Kind))
 	out.Name, out.Cause = r.names.of(a.Entity), r.causes.of(a)
@@ -85,8 +85,8 @@ func (r *reading) show(a *api.Alarm) *api.Alarm {
 	return &out
 }
 
-// consequences returns the sorted kinds of the alarms that follow from one, directly or not.
-func (r *reading) consequences(id string) []string {
+// consequences returns the sorted kinds of the alarms that an alarm causes, directly or indirectly.
+func (r *snapshot) consequences(id string) []string {
 	if r.hidden != nil {
 		return r.hidden[id]
 	}
@@ -105,14 +105,14 @@ func (r *reading) consequences(id string) []string {
 	return r.hidden[id]
 }
 
-// Find returns the alarm that ref names: its id, a unique prefix of that, or the kind or custom name of the only active
-// alarm that has it. HOST/ or site/ before it limits the search to the alarms there.
+// Find returns the alarm that ref identifies: an ID, a unique ID prefix, or the kind or custom name of a single active
+// alarm. A HOST/ or site/ prefix limits the search.
 func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 	all := read(tx)
 	name, within := ref, ""
-	if place, rest, limited := strings.Cut(ref, "/"); limited {
-		if name, within = rest, place; place != "site" {
-			h, err := store.FindHost(tx, place)
+	if prefix, rest, limited := strings.Cut(ref, "/"); limited {
+		if name, within = rest, prefix; prefix != "site" {
+			h, err := store.FindHost(tx, prefix)
 			if err != nil {
 				return nil, err
 			}
@@ -127,7 +127,7 @@ func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 		if a.ID == name {
 			return all.show(a), nil
 		}
-		// A custom alarm is pending for a moment, in which a script may already clear it.
+		// A custom alarm is briefly pending, and a script may clear it during that time.
 		active := a.State == api.Standing || a.State == api.Pending && a.Kind == custom
 		if active && (a.Kind == name || a.Label() == name) || len(name) >= 4 && strings.HasPrefix(a.ID, name) {
 			found = append(found, a)
@@ -136,7 +136,7 @@ func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 	switch len(found) {
 	case 0:
 		problem := api.NotFound.Errorf("cannot find alarm %q: no active alarm has this id, kind or name", ref)
-		problem.Hint = "roost alarm list --all shows all"
+		problem.Hint = "run roost alarm list --all to see all alarms"
 		return nil, problem
 	case 1:
 		return all.show(found[0]), nil
@@ -149,7 +149,8 @@ func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 		len(found), ref, name, strings.Join(ids, ", "))
 }
 
-// Acknowledge notes that somebody is on an alarm. That holds until it gets worse, or is raised again.
+// Acknowledge records that an operator is working on an alarm. The mark is removed when the alarm escalates or is
+// raised again.
 func (m *Manager) Acknowledge(ctx context.Context, by store.Actor, ref string, in *api.Mark) (*api.Alarm, error) {
 	return m.mark(ctx, by, ref, acknowledged, in, func(a *api.Alarm, mark *api.Mark) error {
 		mark.Until, a.Acknowledged = time.Time{}, mark
@@ -157,16 +158,16 @@ func (m *Manager) Acknowledge(ctx context.Context, by store.Actor, ref string, i
 	})
 }
 
-// Shelve takes an alarm out of sight until a time, or until it becomes critical. It still holds back updates.
+// Shelve hides an alarm until a given time, or until it becomes critical. A shelved alarm still blocks updates.
 func (m *Manager) Shelve(ctx context.Context, by store.Actor, ref string, in *api.Mark) (*api.Alarm, error) {
 	return m.mark(ctx, by, ref, shelved, in, func(a *api.Alarm, mark *api.Mark) error {
 		switch left := mark.Until.Sub(mark.Time); {
-		case left <= 0 || left > longestShelved:
+		case left <= 0 || left > maxShelveTime:
 			return api.Invalid.Errorf("cannot shelve alarm %s: want a time within the next 30 days; the site's clock "+
 				"is at %s", a.ID, mark.Time.UTC().Format(time.RFC3339))
 		case a.Severity == api.Critical:
 			problem := api.Conflict.Errorf("cannot shelve alarm %s: it is critical", a.ID)
-			problem.Hint = "roost alarm acknowledge tells others that you are on it"
+			problem.Hint = "use roost alarm acknowledge to show that you are working on it"
 			return problem
 		}
 		mark.Until, a.Shelved = mark.Until.UTC(), mark
@@ -185,8 +186,8 @@ func (m *Manager) Unshelve(ctx context.Context, by store.Actor, ref string) (*ap
 func (m *Manager) mark(
 	ctx context.Context, by store.Actor, ref, change string, in *api.Mark, do func(*api.Alarm, *api.Mark) error,
 ) (out *api.Alarm, err error) {
-	if len(in.Note) > longestNote {
-		return nil, api.Invalid.Errorf("cannot keep a note of %d bytes: want at most %d", len(in.Note), longestNote)
+	if len(in.Note) > maxNote {
+		return nil, api.Invalid.Errorf("cannot store a note of %d bytes: want at most %d", len(in.Note), maxNote)
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		found, err := Find(tx, ref)
@@ -194,7 +195,7 @@ func (m *Manager) mark(
 			return err
 		}
 		if found.State == api.Ended {
-			return api.Conflict.Errorf("cannot change alarm %s: it has ended", found.ID)
+			return api.Conflict.Errorf("cannot change alarm %s: it has cleared", found.ID)
 		}
 		a := store.Alarms().Get(tx, found.ID)
 		mark := &api.Mark{By: by.Name, Time: tx.Now(), Until: in.Until, Note: in.Note}
@@ -202,7 +203,7 @@ func (m *Manager) mark(
 			return err
 		}
 		store.Alarms().Put(tx, a)
-		tell(tx, a, change, mark)
+		logChange(tx, a, change, mark)
 		tx.Audit(by, strings.TrimSuffix(change, "d")+" alarm", "alarm/"+a.ID, a.Kind+" on "+found.Name)
 		found.Acknowledged, found.Shelved, found.Revision = a.Acknowledged, a.Shelved, 0
 		out = found

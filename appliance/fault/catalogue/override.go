@@ -15,22 +15,22 @@ import (
 	"roost/images/spelling"
 )
 
-// Of returns the kind with an id as a site or a host judges it. A change that this catalogue does not take is left out:
-// it was written with that of another release.
+// Of returns a kind with the overrides of a site or host applied. An invalid override is ignored, because it was
+// written for another release's catalogue.
 func Of(alarms spec.Alarms, id string) (Kind, bool) {
 	kind, known := Get(id)
-	change, changed := alarms[id]
+	override, changed := alarms[id]
 	if !known || !changed {
 		return kind, known
 	}
-	if other, err := kind.With(change); err == nil {
+	if other, err := kind.With(override); err == nil {
 		return other, true
 	}
 	return kind, true
 }
 
-// Check returns the first thing that is wrong with the alarms of a configuration. What stood there before may stay,
-// although this catalogue would refuse it.
+// Check returns the first error in a configuration's alarm overrides. Overrides that are unchanged from before are
+// accepted even if this catalogue would reject them.
 func Check(alarms, before spec.Alarms) error {
 	for _, id := range slices.Sorted(maps.Keys(alarms)) {
 		if old, known := before[id]; known && reflect.DeepEqual(old, alarms[id]) {
@@ -47,7 +47,7 @@ func Check(alarms, before spec.Alarms) error {
 	return nil
 }
 
-// Unknown returns the error for an id that no kind has.
+// Unknown returns the error for an unknown kind, with a spelling suggestion.
 func Unknown(id string) error {
 	var ids []string
 	for _, k := range embedded() {
@@ -59,22 +59,24 @@ func Unknown(id string) error {
 	return fmt.Errorf("there is no alarm %q; roost alarm kinds lists all", id)
 }
 
-// Longest delays that a change may ask for: an alarm that comes later is none.
+// Limits of overrides. A longer delay would make an alarm useless.
 const (
-	longestAfter = 24 * time.Hour
-	longestQuiet = 7 * 24 * time.Hour
-	longestOff   = 500 // bytes of the reason
+	maxAfter     = 24 * time.Hour
+	maxQuiet     = 7 * 24 * time.Hour
+	maxOffReason = 500 // bytes of the reason
 )
 
-// With returns the kind as a change makes it.
-func (k Kind) With(change spec.AlarmKind) (Kind, error) {
+// With returns the kind with an override applied.
+func (k Kind) With(override spec.AlarmKind) (Kind, error) {
 	next := k
-	err := cmp.Or(next.off(change.Off), next.limits(change.Limit, change.Worse), next.raise(change.Severity))
+	err := cmp.Or(
+		next.disable(override.Off), next.setLimits(override.Limit, override.Worse), next.setSeverity(override.Severity),
+	)
 	if err == nil {
-		next.After, err = delay("after", change.After, next.After, 0, longestAfter)
+		next.After, err = delay("after", override.After, next.After, 0, maxAfter)
 	}
 	if err == nil {
-		next.Quiet, err = delay("quiet", change.Quiet, next.Quiet, time.Second, longestQuiet)
+		next.Quiet, err = delay("quiet", override.Quiet, next.Quiet, time.Second, maxQuiet)
 	}
 	if err != nil {
 		return k, err
@@ -85,32 +87,32 @@ func (k Kind) With(change spec.AlarmKind) (Kind, error) {
 	return next, nil
 }
 
-func (k *Kind) off(reason string) error {
+func (k *Kind) disable(reason string) error {
 	switch {
 	case reason == "":
 		return nil
-	case k.Always():
+	case k.Mandatory():
 		return errors.New("it cannot be switched off (off), because it can be critical or is about security; " +
 			"roost alarm shelve hides one alarm for a while")
-	case len(reason) > longestOff || strings.TrimSpace(reason) == "" ||
+	case len(reason) > maxOffReason || strings.TrimSpace(reason) == "" ||
 		strings.ContainsFunc(reason, func(r rune) bool { return r < ' ' }):
-		return fmt.Errorf("off is the reason why it is switched off: want one line of up to %d bytes", longestOff)
+		return fmt.Errorf("off gives the reason for switching it off: want one line of up to %d bytes", maxOffReason)
 	}
 	k.Off = reason
 	return nil
 }
 
-func (k *Kind) limits(first, worse *float64) error {
+func (k *Kind) setLimits(first, worse *float64) error {
 	if first == nil && worse == nil {
 		return nil
 	}
 	if k.Limit == nil {
-		return errors.New("nothing is measured for it, so it has no limit; set after, quiet or severity")
+		return errors.New("it measures no value, so it has no limit; set after, quiet or severity")
 	}
 	limit := *k.Limit
 	for _, given := range []*float64{first, worse} {
 		if given != nil && !limit.possible(*given) {
-			return fmt.Errorf("%g is no limit for it: want %s", *given, limit.accepted())
+			return fmt.Errorf("%g is not a valid limit: want %s", *given, limit.accepted())
 		}
 	}
 	if first != nil {
@@ -118,45 +120,45 @@ func (k *Kind) limits(first, worse *float64) error {
 	}
 	if worse != nil {
 		if k.Worse == nil || k.Worse.Limit == 0 {
-			return errors.New("it does not become worse by a measured value; leave out worse")
+			return errors.New("it has no second threshold; remove worse")
 		}
 		higher := *k.Worse
 		higher.Limit, k.Worse = *worse, &higher
 	}
 	if w := k.Worse; w != nil && w.Limit != 0 && (w.Limit == limit.Value || w.Limit < limit.Value != limit.Below) {
-		return fmt.Errorf("it is %s from %g on, which is not beyond its first limit, %g; set both limit and worse",
+		return fmt.Errorf("it becomes %s at %g, which is not beyond its first limit, %g; set both limit and worse",
 			w.Severity, w.Limit, limit.Value)
 	}
-	limit.Margin = min(limit.Margin, limit.room()/2)
+	limit.Margin = min(limit.Margin, limit.headroom()/2)
 	k.Limit = &limit
 	return nil
 }
 
-func (l *Limit) isShare() bool { return strings.HasPrefix(l.Unit, "%") }
+func (l *Limit) isPercentage() bool { return strings.HasPrefix(l.Unit, "%") }
 
 func (l *Limit) possible(value float64) bool {
-	return value > 0 && !math.IsInf(value, 0) && (!l.isShare() || value < 100 || value == 100 && !l.Below)
+	return value > 0 && !math.IsInf(value, 0) && (!l.isPercentage() || value < 100 || value == 100 && !l.Below)
 }
 
 func (l *Limit) accepted() string {
-	if l.isShare() {
+	if l.isPercentage() {
 		return "more than 0 and up to 100 " + l.Unit
 	}
 	return "more than 0 " + l.Unit
 }
 
-// room is how far the value can return over the limit.
-func (l *Limit) room() float64 {
+// headroom returns how far the value can move back from the threshold.
+func (l *Limit) headroom() float64 {
 	switch {
 	case !l.Below:
 		return l.Value
-	case l.isShare():
+	case l.isPercentage():
 		return 100 - l.Value
 	}
 	return math.Inf(1)
 }
 
-func (k *Kind) raise(severity string) error {
+func (k *Kind) setSeverity(severity string) error {
 	s := Severity(severity)
 	switch {
 	case s == "":
@@ -164,7 +166,7 @@ func (k *Kind) raise(severity string) error {
 	case !slices.Contains(severities, s):
 		return fmt.Errorf("severity is %q: want warning, minor, major or critical", severity)
 	case k.Severity == "":
-		return errors.New("whoever raises it decides about its severity; leave out severity")
+		return errors.New("its source sets the severity; remove severity")
 	}
 	k.Severity = s
 	if k.Worse != nil && s.AtLeast(k.Worse.Severity) {
@@ -173,14 +175,14 @@ func (k *Kind) raise(severity string) error {
 	return nil
 }
 
-func delay(field, text string, now Duration, least, most time.Duration) (Duration, error) {
+func delay(field, text string, current Duration, minimum, maximum time.Duration) (Duration, error) {
 	if text == "" {
-		return now, nil
+		return current, nil
 	}
 	d, err := time.ParseDuration(text)
-	if err != nil || d < least || d > most {
-		return now, fmt.Errorf("%s is %q: want a duration from %s to %s, for example 5m",
-			field, text, Duration(least), Duration(most))
+	if err != nil || d < minimum || d > maximum {
+		return current, fmt.Errorf("%s is %q: want a duration from %s to %s, for example 5m",
+			field, text, Duration(minimum), Duration(maximum))
 	}
 	return Duration(d), nil
 }

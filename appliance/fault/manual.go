@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	fromPeople     = "people" // the source of alarms that operators raise
-	mostFromPeople = 100      // on one host
+	fromOperators     = "people" // source of the alarms that operators raise
+	maxOperatorAlarms = 100      // per host
 )
 
-// place returns the entity that a remark is about, and its name.
-func place(tx *store.Tx, host string) (entity, name string, err error) {
+// remarkEntity returns the entity and the display name for an operator's remark about a host, or about the site if
+// host is empty. The path element "person" is stored and cannot change.
+func remarkEntity(tx *store.Tx, host string) (entity, name string, err error) {
 	if host == "" {
 		return "site/person", "the site", nil
 	}
@@ -26,14 +27,14 @@ func place(tx *store.Tx, host string) (entity, name string, err error) {
 	return "host/" + h.ID + "/person", h.Name, nil
 }
 
-// Raise raises an alarm for an operator, or changes it. It stands until somebody clears it.
+// Raise raises or updates an operator's alarm. It stays active until an operator clears it.
 func (m *Manager) Raise(ctx context.Context, by store.Actor, in *api.Remark) (out *api.Alarm, err error) {
 	n := in.Notice(api.Raise)
 	if err := n.Validate(); err != nil {
 		return nil, err
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		entity, about, err := place(tx, in.Host)
+		entity, about, err := remarkEntity(tx, in.Host)
 		if err != nil {
 			return err
 		}
@@ -41,12 +42,12 @@ func (m *Manager) Raise(ctx context.Context, by store.Actor, in *api.Remark) (ou
 			Kind: custom, Entity: entity + "/" + n.Name, Severity: n.Severity, Text: n.Text, OwnRemedy: n.Remedy,
 			OwnTitle: cmp.Or(n.Title, "Operator reports a problem"),
 		}
-		all := append(raisedByPeople(tx, &c), c)
-		if len(all) > mostFromPeople {
-			return api.Conflict.Errorf("cannot raise alarm %s: people raised %d on %s already; clear some",
-				n.Name, mostFromPeople, about)
+		all := append(operatorAlarms(tx, &c), c)
+		if len(all) > maxOperatorAlarms {
+			return api.Conflict.Errorf("cannot raise alarm %s: operators already raised %d on %s; clear some first",
+				n.Name, maxOperatorAlarms, about)
 		}
-		tx.Settle(fromPeople, c.Root(), all)
+		tx.Settle(fromOperators, c.Root(), all)
 		known := read(tx)
 		for _, a := range known.alarms {
 			if a.Kind == custom && a.Entity == c.Entity {
@@ -54,8 +55,8 @@ func (m *Manager) Raise(ctx context.Context, by store.Actor, in *api.Remark) (ou
 			}
 		}
 		if out == nil {
-			problem := api.Conflict.Errorf("cannot raise alarm %s: the site has as many alarms as it can keep", n.Name)
-			problem.Hint = "one that is critical may still have room"
+			problem := api.Conflict.Errorf("cannot raise alarm %s: the site has reached its alarm limit", n.Name)
+			problem.Hint = "a critical alarm may still be accepted"
 			return problem
 		}
 		tx.Audit(by, "raise alarm", "alarm/"+out.ID, n.Name+" on "+about+": "+n.Text)
@@ -64,10 +65,10 @@ func (m *Manager) Raise(ctx context.Context, by store.Actor, in *api.Remark) (ou
 	return out, err
 }
 
-// raisedByPeople returns the alarms of people that stand beside c.
-func raisedByPeople(tx *store.Tx, c *api.Condition) (others []api.Condition) {
+// operatorAlarms returns the other current operator alarms with the same root as c.
+func operatorAlarms(tx *store.Tx, c *api.Condition) (others []api.Condition) {
 	for _, a := range store.Alarms().Scan(tx) {
-		if a.Source == fromPeople && a.Root() == c.Root() && a.Entity != c.Entity && a.State != api.Ended &&
+		if a.Source == fromOperators && a.Root() == c.Root() && a.Entity != c.Entity && a.State != api.Ended &&
 			a.Quiet.IsZero() {
 			others = append(others, a.Condition)
 		}
@@ -75,7 +76,7 @@ func raisedByPeople(tx *store.Tx, c *api.Condition) (others []api.Condition) {
 	return others
 }
 
-// Clear ends an alarm that an operator raised, or that tells of one past event.
+// Clear clears an alarm that an operator raised, or one that reports a past event.
 func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string) (out *api.Alarm, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		a, err := Find(tx, ref)
@@ -83,19 +84,19 @@ func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string) (out *a
 			return err
 		}
 		past := kindOf(a.Kind).Manual && a.State == api.Standing
-		if a.Source != fromPeople && !past {
-			problem := api.Conflict.Errorf("cannot clear alarm %s on %s: it stands as long as its cause",
+		if a.Source != fromOperators && !past {
+			problem := api.Conflict.Errorf("cannot clear alarm %s on %s: it stays active until its cause is fixed",
 				a.Kind, a.Name)
-			problem.Hint = "roost alarm acknowledge tells others that you are on it"
+			problem.Hint = "use roost alarm acknowledge to show that you are working on it"
 			if a.Kind == custom {
-				problem.Hint = "the program that raised it clears it; so does roost alarm clear on that host"
+				problem.Hint = "the program that raised it must clear it, or run roost alarm clear on that host"
 			}
 			return problem
 		}
 		if a.State == api.Standing {
-			end(tx, store.Alarms().Get(tx, a.ID), &api.Mark{By: by.Name})
+			clearNow(tx, store.Alarms().Get(tx, a.ID), &api.Mark{By: by.Name})
 		} else {
-			tx.Settle(fromPeople, a.Root(), raisedByPeople(tx, &a.Condition))
+			tx.Settle(fromOperators, a.Root(), operatorAlarms(tx, &a.Condition))
 		}
 		tx.Audit(by, "clear alarm", "alarm/"+a.ID, a.Name)
 		out = a
@@ -104,25 +105,25 @@ func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string) (out *a
 	return out, err
 }
 
-// end ends an alarm without delay; mark is that of an operator, or nil. If its kind reports one past event, the source
-// may report that for a while, which [store.Tx.Settle] ignores because Quiet is set.
-func end(tx *store.Tx, a *api.Alarm, mark *api.Mark) {
+// clearNow clears an alarm without delay. mark is the operator's mark, or nil. If the kind reports a past event, the
+// source may keep reporting it for a while; [store.Tx.Settle] ignores that because Quiet is set.
+func clearNow(tx *store.Tx, a *api.Alarm, mark *api.Mark) {
 	a.State, a.Cleared, a.Quiet, a.Unstable = api.Ended, tx.Now(), time.Time{}, false
 	if kindOf(a.Kind).Manual {
 		a.Quiet = tx.Now()
 	}
 	store.Alarms().Put(tx, a)
-	tell(tx, a, cleared, mark)
+	logChange(tx, a, cleared, mark)
 }
 
-// Note writes what an operator did or saw to the event log.
+// Note writes an operator's note to the event log.
 func (m *Manager) Note(ctx context.Context, by store.Actor, in *api.Remark) (out *api.Entry, err error) {
 	n := in.Notice(api.Log)
 	if err := n.Validate(); err != nil {
 		return nil, err
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		entity, about, err := place(tx, in.Host)
+		entity, about, err := remarkEntity(tx, in.Host)
 		if err != nil {
 			return err
 		}

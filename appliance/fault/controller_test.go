@@ -72,7 +72,7 @@ func TestRecords(t *testing.T) {
 		{"a host that refused its configuration is shut down", func(f *Facts, h *api.Host) {
 			f.Configs, h.Config = map[string]int64{"a": 7}, 5
 			h.Availability, h.Restart = api.Offline, &api.Restart{Off: true}
-			f.Have = map[string]api.Severity{"host-configuration-refused host/a": api.Major}
+			f.Current = map[string]api.Severity{"host-configuration-refused host/a": api.Major}
 		}, []string{"major host-configuration-refused host/a: roost host config worker-0"}},
 		{"a host runs a release for debugging", func(_ *Facts, h *api.Host) { h.Software.Running.Name = "edge-debug" },
 			[]string{"warning release-for-development host/a: roost update start RELEASE --only worker-0"}},
@@ -122,7 +122,7 @@ func TestLearned(t *testing.T) {
 		{"another DHCP server answers", func(f *Facts, _ *api.Host) {
 			f.Boots = &BootServer{Host: "a", Rivals: []Rival{{Interface: "eth0"}}}
 		},
-			[]string{"major boot-rival host/a/link/eth0: roost host config worker-0 --file FILE"}},
+			[]string{"major " + dhcpConflict + " host/a/link/eth0: roost host config worker-0 --file FILE"}},
 		{"addresses run out", func(f *Facts, _ *api.Host) {
 			f.Boots = &BootServer{Host: "a", Free: map[string]int{"eth0": 2, "eth1": 3}}
 		},
@@ -177,7 +177,7 @@ func clock(apart time.Duration) func(*Facts, *api.Host) {
 // TestScopes: what is not known at this moment says nothing, and what is known says also what is over.
 func TestScopes(t *testing.T) {
 	over := map[string]api.Severity{
-		"boot-rival host/old/link/eth0": api.Major, "boot-repeated machine/52:54:00:00:00:02": api.Minor,
+		dhcpConflict + " host/old/link/eth0": api.Major, "boot-repeated machine/52:54:00:00:00:02": api.Minor,
 		"access-refused-often address/10.0.0.9": api.Minor, "release-untrusted release/12": api.Major,
 		"clock-apart host/a": api.Minor,
 	}
@@ -196,15 +196,17 @@ func TestScopes(t *testing.T) {
 				Contacts: map[string]Contact{"a": {Expires: start.Add(time.Hour * 9999), Apart: &apart}},
 			},
 			[]Scope{
-				{fromRivals, "host/old"}, {fromMachines, "machine/52:54:00:00:00:02"}, {fromAccess, "address/10.0.0.9"},
+				{fromDHCPConflicts, "host/old"}, {fromMachines, "machine/52:54:00:00:00:02"},
+				{fromAccess, "address/10.0.0.9"},
 				{fromDepot, "release/12"}, {fromClocks, "host/a"},
 			},
 		},
 	} {
-		test.facts.Time, test.facts.Hosts, test.facts.Have = start, hosts, over
+		test.facts.Time, test.facts.Hosts, test.facts.Current = start, hosts, over
 		said := test.facts.Conditions()
 		for _, at := range []Scope{
-			{fromRivals, "host/old"}, {fromMachines, "machine/52:54:00:00:00:02"}, {fromAccess, "address/10.0.0.9"},
+			{fromDHCPConflicts, "host/old"}, {fromMachines, "machine/52:54:00:00:00:02"},
+			{fromAccess, "address/10.0.0.9"},
 			{fromDepot, "release/12"}, {fromClocks, "host/a"},
 		} {
 			conditions, spoken := said[at]

@@ -8,7 +8,7 @@ import (
 
 func TestProcessors(t *testing.T) {
 	h := newHost(t, nil)
-	l := &processors{probes: h.Probes}
+	l := &cpuProbe{probes: h.Probes}
 	total, services := 0, 0
 	// run has four processors work for a minute: services with a share of them, and pods with the rest.
 	run := func(share float64, d time.Duration) string {
@@ -20,14 +20,14 @@ func TestProcessors(t *testing.T) {
 			),
 			"sys/fs/cgroup/system.slice/cpu.stat": fmt.Sprintf("usage_usec %d\nuser_usec 0\n", services*10_000),
 		})
-		return h.after(d, l.find)
+		return h.after(d, l.check)
 	}
 	h.want("at first", run(1, 0))
 	h.want("busy pods", run(0.3, time.Minute))
 	h.want("busy services", run(0.94, time.Minute),
-		"minor cpu-busy: worker-0: services of the platform use about 95 % of its processors")
+		"minor cpu-busy: worker-0: platform services use about 95 % of their CPUs")
 	h.want("busier", run(1, time.Minute),
-		"major cpu-busy: worker-0: services of the platform use about 100 % of its processors")
+		"major cpu-busy: worker-0: platform services use about 100 % of their CPUs")
 	h.want("at rest", run(0.1, time.Minute))
 }
 
@@ -38,10 +38,10 @@ cpu1 20 0 0 200 0 0 0 0 0 0
 cpu2 900 0 0 0 0 0 0 0 0 0
 cpu12 900 0 0 0 0 0 0 0 0 0
 `})
-	if w := tree(h.Root).work("0-1"); w != (work{busy: 41, all: 391}) {
+	if w := tree(h.Root).platformTime("0-1"); w != (cpuTime{busy: 41, all: 391}) {
 		t.Errorf("%+v", w)
 	}
-	if w := tree(h.Root).work("0,2"); w.busy != 921 {
+	if w := tree(h.Root).platformTime("0,2"); w.busy != 921 {
 		t.Errorf("%+v", w)
 	}
 }
@@ -49,14 +49,14 @@ cpu12 900 0 0 0 0 0 0 0 0 0
 func TestHeat(t *testing.T) {
 	const slowed = "sys/devices/system/cpu/cpu3/thermal_throttle/package_throttle_total_time_ms"
 	h := newHost(t, map[string]string{slowed: "90000"})
-	l := &processors{probes: h.Probes}
-	h.want("at first", h.after(0, l.find))
+	l := &cpuProbe{probes: h.Probes}
+	h.want("at first", h.after(0, l.check))
 	h.set(map[string]string{slowed: "90900"})
-	h.want("for a moment", h.after(time.Minute, l.find))
+	h.want("for a moment", h.after(time.Minute, l.check))
 	h.set(map[string]string{slowed: "120000"})
-	h.want("for half a minute", h.after(time.Minute, l.find),
-		"minor cpu-throttled: worker-0: its processors are too hot, and slowed down")
-	h.want("cool again", h.after(time.Minute, l.find))
+	h.want("for half a minute", h.after(time.Minute, l.check),
+		"minor cpu-throttled: worker-0: the CPUs are overheating and throttled")
+	h.want("cool again", h.after(time.Minute, l.check))
 }
 
 // TestThermalLimit checks CPUs that stay throttled, whose counters of throttled time do not grow.
@@ -87,8 +87,8 @@ func TestThermalLimit(t *testing.T) {
 		}
 		var want []string
 		if test.hot {
-			want = lines("minor cpu-throttled: worker-0: its processors are too hot, and slowed down")
+			want = lines("minor cpu-throttled: worker-0: the CPUs are overheating and throttled")
 		}
-		h.want(name, h.after(0, (&processors{probes: h.Probes}).find), want...)
+		h.want(name, h.after(0, (&cpuProbe{probes: h.Probes}).check), want...)
 	}
 }

@@ -51,7 +51,7 @@ func TestKept(t *testing.T) {
 	if got := r.list(false); len(got) != 1 || got[0].Kind != "quorum-lost" || !got[0].Raised.Equal(start) {
 		t.Errorf("stored are %+v; want what was lost, since it was", got)
 	}
-	pass(keptOn)
+	pass(bufferRetention)
 	r.manager.Keep(nil)
 	r.after(time.Second)
 	r.after(time.Minute)

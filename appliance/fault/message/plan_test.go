@@ -215,7 +215,7 @@ func judgeAlerts(t *testing.T, r *rig, url string, active func() string) {
 			t.Errorf("%s Alertmanager knows %q, want %q", when, got, want)
 		}
 	}
-	const critical, years = "critical ceph-stopped nothing can be read", 5 * 365 * aDay
+	const critical, years = "critical ceph-stopped nothing can be read", 5 * 365 * day
 	r.update(func(tx *store.Tx) { store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab"}) })
 	for _, skews := range [][2]time.Duration{{-time.Hour, -time.Hour}, {years, 0}, {0, -years}} {
 		r.skew = skews[0]

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// tree is a machine's file system, of which /proc and /sys are read.
+// tree is the root directory of a machine, for reading /proc and /sys.
 type tree string
 
 func (t tree) path(elem ...string) string {
 	return filepath.Join(append([]string{"/", string(t)}, elem...)...)
 }
 
-// text returns a small file without the blanks around it; empty when it cannot be read.
+// text returns the trimmed content of a small file, or "" if it cannot be read.
 func (t tree) text(elem ...string) string {
 	b, err := os.ReadFile(t.path(elem...))
 	if err != nil {
@@ -23,14 +23,14 @@ func (t tree) text(elem ...string) string {
 	return strings.TrimSpace(string(b))
 }
 
-// number returns the number that a file holds, in any base of Go's; false when there is none.
+// number parses a file as an unsigned integer with Go's base prefixes. It returns false if that fails.
 func (t tree) number(elem ...string) (uint64, bool) {
 	n, err := strconv.ParseUint(t.text(elem...), 0, 64)
 	return n, err == nil
 }
 
-// names lists what matches a pattern, without the root.
-func (t tree) names(pattern string) []string {
+// glob returns the paths that match a pattern, relative to the root.
+func (t tree) glob(pattern string) []string {
 	found, err := filepath.Glob(t.path(pattern))
 	if err != nil {
 		return nil
@@ -41,7 +41,7 @@ func (t tree) names(pattern string) []string {
 	return found
 }
 
-// pairs reads lines of a name and a number, as "oom_kill 3" or "MemTotal: 42 kB".
+// pairs parses a file of "name number" lines, such as "oom_kill 3".
 func (t tree) pairs(elem ...string) map[string]uint64 {
 	out := map[string]uint64{}
 	for line := range strings.Lines(t.text(elem...)) {

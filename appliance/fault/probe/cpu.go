@@ -9,35 +9,35 @@ import (
 	"time"
 )
 
-// processors looks at how busy the platform's processors are, and whether heat slows them down.
-type processors struct {
-	probes *Probes
-	last   work
-	slowed map[string]uint64 // ms since boot, by file
-	at     time.Time
+// cpuProbe checks the platform's CPU usage and thermal throttling.
+type cpuProbe struct {
+	probes    *Probes
+	last      cpuTime
+	throttled map[string]uint64 // throttled milliseconds since boot, by file
+	at        time.Time
 }
 
-// work is time of processors since boot, in ticks of 10 ms.
-type work struct{ busy, all uint64 }
+// cpuTime is CPU time since boot, in ticks of 10 ms.
+type cpuTime struct{ busy, all uint64 }
 
-func (l *processors) find(_ context.Context, f *finds) {
+func (l *cpuProbe) check(_ context.Context, f *result) {
 	t := tree(l.probes.Root)
-	now := t.work(string(f.config.Processors.Platform))
+	now := t.platformTime(string(f.config.Processors.Platform))
 	if before := l.last; before.all > 0 && now.all > before.all && now.busy >= before.busy {
 		share := min(100, 100*float64(now.busy-before.busy)/float64(now.all-before.all))
 		f.measure("cpu-busy", "", share, 5, func(shown float64) string {
-			return fmt.Sprintf("services of the platform use about %.0f %% of its processors", shown)
+			return fmt.Sprintf("platform services use about %.0f %% of their CPUs", shown)
 		})
 	}
 	l.last = now
 	if !l.probes.Contained {
-		l.heat(t, f)
+		l.throttling(t, f)
 	}
 }
 
-// work returns what the platform does. Where it has processors of its own, that is all that runs there; else it is
-// what its services use, because pods and virtual machines may use the rest to the full.
-func (t tree) work(platform string) (w work) {
+// platformTime returns the CPU time of the platform. If it has dedicated CPUs, that is everything that runs on them.
+// Otherwise it is the usage of the system services, because pods and VMs may use all remaining capacity.
+func (t tree) platformTime(platform string) (w cpuTime) {
 	own := map[string]bool{}
 	for part := range strings.SplitSeq(platform, ",") {
 		first, last, isRange := strings.Cut(part, "-")
@@ -73,24 +73,25 @@ func (t tree) work(platform string) (w work) {
 	return w
 }
 
-const hot = 10 // percent of the time that processors are slowed down; for moments, small machines are it all the time
+// throttledThreshold is the percentage of time throttled that raises an alarm. Small machines often throttle briefly.
+const throttledThreshold = 10
 
-// heat finds throttled CPUs. Intel's counters of throttled time grow only when throttling ends (Linux:
+// throttling reports throttled CPUs. Intel's counters of throttled time grow only when throttling ends (Linux:
 // drivers/thermal/intel/therm_throt.c), and AMD has none, so the temperature counts too.
-func (l *processors) heat(t tree, f *finds) {
+func (l *cpuProbe) throttling(t tree, f *result) {
 	now, most := map[string]uint64{}, uint64(0)
-	for _, file := range t.names("sys/devices/system/cpu/cpu*/thermal_throttle/*_throttle_total_time_ms") {
+	for _, file := range t.glob("sys/devices/system/cpu/cpu*/thermal_throttle/*_throttle_total_time_ms") {
 		n, known := t.number(file)
-		if before, had := l.slowed[file]; known && had && n > before {
+		if before, had := l.throttled[file]; known && had && n > before {
 			most = max(most, n-before)
 		}
 		now[file] = n
 	}
 	took := f.now.Sub(l.at).Milliseconds()
-	if l.slowed != nil && took > 0 && most*100 >= uint64(took)*hot || t.atThermalLimit() {
-		f.add("cpu-throttled", "", "its processors are too hot, and slowed down")
+	if l.throttled != nil && took > 0 && most*100 >= uint64(took)*throttledThreshold || t.atThermalLimit() {
+		f.add("cpu-throttled", "", "the CPUs are overheating and throttled")
 	}
-	l.slowed, l.at = now, f.now
+	l.throttled, l.at = now, f.now
 }
 
 // Temperatures in millidegrees Celsius.
@@ -102,12 +103,12 @@ const (
 // atThermalLimit reports whether a CPU is at the temperature at which it throttles (Linux:
 // Documentation/hwmon/coretemp.rst, k10temp.rst).
 func (t tree) atThermalLimit() bool {
-	for _, dir := range t.names("sys/class/hwmon/*") {
+	for _, dir := range t.glob("sys/class/hwmon/*") {
 		var inputs []string
 		var fallback uint64
 		switch t.text(dir, "name") {
 		case "coretemp":
-			inputs = t.names(dir + "/temp*_input")
+			inputs = t.glob(dir + "/temp*_input")
 		case "k10temp":
 			inputs, fallback = []string{dir + "/temp1_input"}, zenLimit
 			if t.text(dir, "temp2_label") == "Tdie" { // temp1 has an offset on these models

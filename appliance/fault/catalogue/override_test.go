@@ -68,24 +68,24 @@ func TestChange(t *testing.T) {
 // TestRefusedChange: what makes no sense is refused with the field and what to write instead.
 func TestRefusedChange(t *testing.T) {
 	for text, want := range map[string]string{
-		`{"filesystem-full": {"limit": 200}}`:            "cannot change alarm filesystem-full (alarms): 200 is no limit for it: want more than 0 and up to 100 % used",
-		`{"filesystem-full": {"limit": 96}}`:             "it is critical from 95 on, which is not beyond its first limit, 96; set both limit and worse",
-		`{"filesystem-full": {"worse": 80}}`:             "it is critical from 80 on",
+		`{"filesystem-full": {"limit": 200}}`:            "cannot change alarm filesystem-full (alarms): 200 is not a valid limit: want more than 0 and up to 100 % used",
+		`{"filesystem-full": {"limit": 96}}`:             "it becomes critical at 95, which is not beyond its first limit, 96; set both limit and worse",
+		`{"filesystem-full": {"worse": 80}}`:             "it becomes critical at 80",
 		`{"memory-short": {"worse": 50}}`:                "which is not beyond its first limit, 10",
-		`{"filesystem-full": {"limit": 0}}`:              "0 is no limit",
+		`{"filesystem-full": {"limit": 0}}`:              "0 is not a valid limit",
 		`{"filesystem-ful": {"limit": 90}}`:              `there is no alarm "filesystem-ful"; did you mean filesystem-full?`,
 		`{"tired": {"limit": 90}}`:                       "roost alarm kinds lists all",
 		`{"filesystem-full": {"off": "it is annoying"}}`: "it cannot be switched off (off)",
 		`{"administrator-single": {"off": "so what"}}`:   "it cannot be switched off (off)",
 		`{"disk-worn": {"off": " "}}`:                    "want one line",
-		`{"disk-failing": {"limit": 3}}`:                 "nothing is measured for it",
-		`{"disk-slow": {"worse": 300}}`:                  "it does not become worse by a measured value",
-		`{"memory-short": {"limit": 100}}`:               "100 is no limit",
+		`{"disk-failing": {"limit": 3}}`:                 "it measures no value",
+		`{"disk-slow": {"worse": 300}}`:                  "it has no second threshold",
+		`{"memory-short": {"limit": 100}}`:               "100 is not a valid limit",
 		`{"filesystem-full": {"after": "5"}}`:            `after is "5": want a duration from 0s to 24h, for example 5m`,
 		`{"filesystem-full": {"quiet": "0s"}}`:           `quiet is "0s"`,
 		`{"filesystem-full": {"after": "1000h"}}`:        `after is "1000h"`,
 		`{"filesystem-full": {"severity": "severe"}}`:    `severity is "severe": want warning, minor, major or critical`,
-		`{"custom": {"severity": "minor"}}`:              "whoever raises it decides",
+		`{"custom": {"severity": "minor"}}`:              "its source sets",
 	} {
 		alarms := alarmsOf(t, text)
 		err := Check(alarms, nil)
@@ -122,7 +122,7 @@ func FuzzChange(f *testing.F) {
 				if l.Below {
 					best = 1e300
 				}
-				if l.Below && l.isShare() {
+				if l.Below && l.isPercentage() {
 					best = 100
 				}
 				if kind.Judge(best, kind.Severity) != "" || kind.Judge(l.Value, "") == "" {

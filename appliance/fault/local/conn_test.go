@@ -12,7 +12,7 @@ import (
 )
 
 // connected returns both ends of a connection.
-func connected(t *testing.T) (caller net.Conn, daemon *talk) {
+func connected(t *testing.T) (caller net.Conn, daemon *noticeConn) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "s")
 	listener, err := net.Listen("unix", path)
@@ -30,7 +30,7 @@ func connected(t *testing.T) (caller net.Conn, daemon *talk) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	return caller, newTalk(conn.(*net.UnixConn))
+	return caller, newNoticeConn(conn.(*net.UnixConn))
 }
 
 // TestLateRead: what a caller wrote in time is read, however late the daemon comes to it. What it writes later is not.
@@ -57,14 +57,14 @@ func TestLateRead(t *testing.T) {
 func TestPatience(t *testing.T) {
 	caller, to := connected(t)
 	to.wait = -time.Second // it is over before the first try
-	to.answer(nil)
+	to.respond(nil)
 	to.flush()
 	if line, err := bufio.NewReader(caller).ReadString('\n'); line != "OK\n" {
 		t.Fatalf("the caller reads %q, %v", line, err)
 	}
 	for range 1 << 20 {
-		to.answer(nil)
-		if to.flush(); to.deaf {
+		to.respond(nil)
+		if to.flush(); to.writeClosed {
 			return
 		}
 	}

@@ -137,11 +137,11 @@ func TestHearLog(t *testing.T) {
 	})
 	wrongly := r.clock.Add(-time.Hour)
 	var all []api.Message
-	for i := range 2*pieceOfLog + 1 {
+	for i := range 2*logBatch + 1 {
 		all = append(all,
 			api.Message{Serial: int64(i + 1), Time: wrongly.Add(-time.Minute), Program: "backup", Text: "x"})
 	}
-	all[2*pieceOfLog].More = 7
+	all[2*logBatch].More = 7
 	for _, test := range []struct {
 		name  string
 		spool string
@@ -217,7 +217,7 @@ func TestMayAdvise(t *testing.T) {
 		"roost host logs c0\nreboot":                     false,
 		"roost host forget worker-0":                     false,
 	} {
-		if got := mayAdvise(api.Condition{Kind: "machine-failed", Next: command}); got != want {
+		if got := allowedCommand(api.Condition{Kind: "machine-failed", Next: command}); got != want {
 			t.Errorf("%q: %v", command, got)
 		}
 	}

@@ -1,0 +1,67 @@
+package fault
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+const logged = "logged" // the change of an event that belongs to no alarm
+
+// logBatch is the number of messages written in one transaction.
+const logBatch = 50
+
+// logCursor identifies the last message that the site has received from a host's programs.
+type logCursor struct {
+	Spool  string `json:"spool"`
+	Serial int64  `json:"serial"`
+}
+
+// logCursors returns the table of cursors, by host ID. A cursor is written in the same transaction as its messages, so
+// each message is logged exactly once.
+func logCursors() store.Table[logCursor] { return store.PerHost[logCursor]("host-log") }
+
+// IngestLog appends the messages of a host's programs to the event log. An entry has the time of the message, but is
+// ordered by arrival, so a client that resumes after the last entry misses none.
+func (m *Manager) HearLog(ctx context.Context, host string, batch *api.HostLog) error {
+	for messages := range slices.Chunk(batch.Messages, logBatch) {
+		_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
+			last := logCursor{Spool: batch.Spool}
+			if have := logCursors().Get(tx, host); have != nil && have.Spool == batch.Spool {
+				last = *have
+			}
+			for _, message := range messages {
+				if message.Serial <= last.Serial {
+					continue
+				}
+				last.Serial = message.Serial
+				e := entryOf(host, &message)
+				e.ID, e.Time = tx.NextID(), message.Time.Add(clockOffset(batch.Now, tx.Now())).UTC()
+				Events().PutAs(tx, e.ID, e)
+				logCursors().PutAs(tx, host, &last)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		m.untrimmed.Add(int64(len(messages)))
+	}
+	return nil
+}
+
+func entryOf(host string, message *api.Message) *api.Entry {
+	text := api.Legible(message.Text, maxNote)
+	if message.More > 0 {
+		text += fmt.Sprintf(" (and %d messages before it)", message.More)
+	}
+	return &api.Entry{
+		Schema: 1, Change: logged, Title: api.Legible(message.Title, maxNote), Condition: api.Condition{
+			Kind: custom, Entity: "host/" + host + "/program/" + api.Legible(message.Program, maxNote),
+			Severity: message.Severity, Text: text,
+		},
+	}
+}
