@@ -227,7 +227,7 @@ func (a *Approval) Validate() error {
 		return err
 	}
 	if a.Vote && a.Personality.RunsControlPlane() {
-		return Invalid.Errorf("cannot approve a controller with --vote: the site makes controllers voters automatically")
+		return Invalid.Errorf("cannot approve a controller with --vote: controllers become voters automatically")
 	}
 	if a.Resources != nil {
 		if err := a.Resources.Validate(); err != nil {

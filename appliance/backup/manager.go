@@ -61,7 +61,7 @@ type Config struct {
 	Log    *slog.Logger
 }
 
-// Manager makes backups of a site on its controller, and restores them.
+// Manager creates backups of a site on its controller, and restores them.
 type Manager struct {
 	config Config
 	dir    string
@@ -131,8 +131,8 @@ func (m *Manager) Copies() (out []Copy, err error) {
 	return out, nil
 }
 
-// Ensure makes a backup every hour and deletes old ones: it keeps the newest 24, and one a day for the 7 days before.
-// While the disk is short of space it makes none and keeps 3.
+// Ensure creates a backup every hour and deletes old ones: it keeps the newest 24, and one a day for the 7 days before.
+// While the disk is short of space it creates none and keeps 3.
 func (m *Manager) Ensure(ctx context.Context) error {
 	if err := store.Forsake(m.config.Dir, m.config.Now().Add(-replacedRetention)); err != nil {
 		return err
@@ -171,14 +171,14 @@ func (m *Manager) hasRecent(age time.Duration) bool {
 	return err == nil && found && now.Sub(c.Time) < age
 }
 
-// Safeguard makes a backup before a risky operation. If that fails, one of the last hour is enough.
+// Safeguard creates a backup before a risky operation. If that fails, one of the last hour is enough.
 func (m *Manager) Safeguard(ctx context.Context, reason string) error {
 	if m.hasRecent(time.Minute) {
 		return nil
 	}
 	err := m.Keep(ctx, reason)
 	if err != nil && m.hasRecent(interval) {
-		m.config.Log.Warn("cannot make a backup; using the last one", "error", err)
+		m.config.Log.Warn("cannot create a backup; using the last one", "error", err)
 		return nil
 	}
 	return err
@@ -230,11 +230,11 @@ func (m *Manager) Fetch(ctx context.Context, reason string) (*os.File, error) {
 		if ctx.Err() != nil {
 			return nil, err
 		}
-		m.config.Log.Warn("cannot make a backup on the disk; making it in memory", "error", err)
+		m.config.Log.Warn("cannot create a backup on disk; using memory", "error", err)
 	}
 	fd, err := unix.MemfdCreate("backup", unix.MFD_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make backup in memory: %w", err)
+		return nil, fmt.Errorf("cannot create backup in memory: %w", err)
 	}
 	file := os.NewFile(uintptr(fd), "backup")
 	if err := m.fill(ctx, file, &limitedWriter{file, memoryLimit}, reason); err != nil {
@@ -276,7 +276,7 @@ func (m *Manager) write(ctx context.Context, w io.Writer, reason string) error {
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
 		if site == nil {
-			return errors.New("cannot make backup: the site has no record yet")
+			return errors.New("cannot create backup: the site has no record yet")
 		}
 		manifest.Site, manifest.Controllers = site.Name, site.Controllers
 		if h := store.Hosts().Get(tx, m.config.Authority.Host()); h != nil {
@@ -303,7 +303,7 @@ func (m *Manager) write(ctx context.Context, w io.Writer, reason string) error {
 // temporary creates a file beside the backups, and deletes those that a crash left.
 func (m *Manager) temporary() (*os.File, error) {
 	if err := os.MkdirAll(m.dir, 0o700); err != nil {
-		return nil, diskFull(fmt.Errorf("cannot make backup: %w", err))
+		return nil, diskFull(fmt.Errorf("cannot create backup: %w", err))
 	}
 	left, err := filepath.Glob(filepath.Join(m.dir, "*"+partial))
 	if err != nil {
@@ -311,12 +311,12 @@ func (m *Manager) temporary() (*os.File, error) {
 	}
 	for _, path := range left {
 		if err := os.Remove(path); err != nil {
-			return nil, fmt.Errorf("cannot make backup: %w", err)
+			return nil, fmt.Errorf("cannot create backup: %w", err)
 		}
 	}
 	file, err := os.CreateTemp(m.dir, "*"+partial)
 	if err != nil {
-		return nil, diskFull(fmt.Errorf("cannot make backup: %w", err))
+		return nil, diskFull(fmt.Errorf("cannot create backup: %w", err))
 	}
 	return file, nil
 }

@@ -54,7 +54,7 @@ func TestPair(t *testing.T) {
 		"good":                    {good + next, string(key), ""},
 		"with its root":           {good + next + last, string(key), ""},
 		"alone":                   {good, string(key), ""},
-		"key of another":          {good + next, string(other), "does not match the certificate of console.example.org"},
+		"key of another":          {good + next, string(other), "not match the certificate of console.example.org"},
 		"upside down":             {next + good, string(key), "must come first, and is number 2"},
 		"with a gap":              {good + last, string(key), "has a gap: its certificate number 2"},
 		"ended":                   {leaf(-time.Hour, nil), string(key), "expired on"},

@@ -16,7 +16,7 @@ import (
 func NewKey() (*ecdsa.PrivateKey, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make key: %w", err)
+		return nil, fmt.Errorf("cannot generate key: %w", err)
 	}
 	return key, nil
 }
@@ -39,7 +39,7 @@ func NewRequest() (key []byte, request string, err error) {
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
-		return nil, "", fmt.Errorf("cannot make key: %w", err)
+		return nil, "", fmt.Errorf("cannot generate key: %w", err)
 	}
 	request, err = Request(private)
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), request, err

@@ -60,7 +60,7 @@ func (c *Client) transfer(
 ) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, c.URL()+path, body)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make request: %w", err)
+		return nil, fmt.Errorf("cannot create request: %w", err)
 	}
 	if body != nil {
 		request.Header.Set("Content-Type", "application/zip")

@@ -224,7 +224,7 @@ func (c *Client) callWith(ctx context.Context, httpClient *http.Client, method, 
 	}
 	request, err := http.NewRequestWithContext(ctx, method, c.URL()+path, body)
 	if err != nil {
-		return 0, fmt.Errorf("cannot make request: %w", err)
+		return 0, fmt.Errorf("cannot create request: %w", err)
 	}
 	if in != nil {
 		request.Header.Set("Content-Type", "application/json")

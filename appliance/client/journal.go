@@ -118,7 +118,7 @@ func (c *Client) SendJournal(ctx context.Context, id string, lines io.Reader) er
 func (c *Client) send(ctx context.Context, path, kind string, body io.Reader) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.URL()+path, body)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make request: %w", err)
+		return nil, fmt.Errorf("cannot create request: %w", err)
 	}
 	request.Header.Set("Content-Type", kind)
 	response, err := c.do(request)

@@ -41,7 +41,7 @@ func (c *Client) receiver(ctx context.Context, method, name, verb string, in any
 func (c *Client) Metrics(ctx context.Context, w io.Writer) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL()+"/metrics", nil)
 	if err != nil {
-		return fmt.Errorf("cannot make request: %w", err)
+		return fmt.Errorf("cannot create request: %w", err)
 	}
 	response, err := c.do(request)
 	if err != nil {

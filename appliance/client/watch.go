@@ -54,7 +54,7 @@ func (c *Client) stream(ctx context.Context, after *int64, kinds []string, each 
 	path := "/v1/watch?kinds=" + strings.Join(kinds, ",")
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL()+path, nil)
 	if err != nil {
-		return fmt.Errorf("cannot make request: %w", err)
+		return fmt.Errorf("cannot create request: %w", err)
 	}
 	request.Header.Set("Accept", "text/event-stream")
 	request.Header.Set("Last-Event-ID", strconv.FormatInt(*after, 10))

@@ -43,7 +43,8 @@ func siteMetrics() []metric {
 		{"roost_store_fragile", "", "Whether the loss of one more voter would cost the site its quorum."},
 		{"roost_store_members", "state answers",
 			"Number of members of the store; answers is true for those that are reachable."},
-		{"roost_store_stale", "", "Whether this controller has no quorum and responds from its local copy of the store."},
+		{"roost_store_stale", "",
+			"Whether this controller has no quorum and responds from its local copy of the store."},
 		{"roost_updates", "state", "Whether an update is running or paused."},
 	}
 }

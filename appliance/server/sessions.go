@@ -92,6 +92,7 @@ func (s *Server) requireRecentSignIn(c *call, r route, in any) error {
 	return &api.Problem{
 		Kind:   api.Denied,
 		Detail: "cannot do this in a browser that signed in more than 12 hours ago",
-		Hint:   "run roost console --qr, open the new link in this browser, and try again; an enrolled device stays enrolled",
+		Hint: "run roost console --qr, open the new link in this browser, and try again; " +
+			"an enrolled device stays enrolled",
 	}
 }

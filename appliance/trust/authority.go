@@ -92,7 +92,7 @@ func NewRoot(site string, key crypto.Signer, now time.Time) (*Authority, error) 
 	self := &Authority{site: site, key: key}
 	cert, err := self.sign(template, key.Public(), now, certificate.LifeRoot)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make root of site %s: %w", site, err)
+		return nil, fmt.Errorf("cannot create root of site %s: %w", site, err)
 	}
 	self.setChain(cert)
 	return self, nil

@@ -55,7 +55,7 @@ func Enrol(now time.Time) (*Key, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, node.Public(), node)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make key: %w", err)
+		return nil, fmt.Errorf("cannot generate key: %w", err)
 	}
 	key.self = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: node}
 	return key, nil
@@ -299,15 +299,15 @@ func ParseRootKey(text []byte) (*ecdsa.PrivateKey, error) {
 func sshKey(comment string) (private, public []byte, err error) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return nil, nil, fmt.Errorf("cannot make ssh host key: %w", err)
+		return nil, nil, fmt.Errorf("cannot generate SSH host key: %w", err)
 	}
 	block, err := ssh.MarshalPrivateKey(key, comment)
 	if err != nil {
-		return nil, nil, fmt.Errorf("cannot make ssh host key: %w", err)
+		return nil, nil, fmt.Errorf("cannot generate SSH host key: %w", err)
 	}
 	signer, err := ssh.NewSignerFromKey(key)
 	if err != nil {
-		return nil, nil, fmt.Errorf("cannot make ssh host key: %w", err)
+		return nil, nil, fmt.Errorf("cannot generate SSH host key: %w", err)
 	}
 	return pem.EncodeToMemory(block), ssh.MarshalAuthorizedKey(signer.PublicKey()), nil
 }

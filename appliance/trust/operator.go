@@ -39,7 +39,8 @@ func ReadKey(text string) (*ecdsa.PublicKey, error) {
 	digits, ok := strings.CutPrefix(strings.TrimSpace(text), keyPrefix)
 	point, err := base64.RawURLEncoding.Strict().DecodeString(digits)
 	if !ok || err != nil {
-		return nil, fmt.Errorf("cannot read key %q: want the word that roost operator key prints, %s…", text, keyPrefix)
+		return nil, fmt.Errorf("cannot read key %q: want the word that roost operator key prints, %s…",
+			text, keyPrefix)
 	}
 	x, y := elliptic.UnmarshalCompressed(elliptic.P256(), point)
 	if x == nil {
