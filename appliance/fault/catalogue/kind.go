@@ -62,41 +62,43 @@ func (d Duration) String() string {
 
 // Kind is one kind of alarm.
 type Kind struct {
-	ID     string `json:"id" yaml:"id"`
-	Area   string `json:"area" yaml:"-"`
-	Title  string `json:"title" yaml:"title"`
+	ID     string `json:"id" yaml:"id"`         // stable name, such as disk-failing
+	Area   string `json:"area" yaml:"-"`        // section of the catalog
+	Title  string `json:"title" yaml:"title"`   // title of its alarms
 	Entity string `json:"entity" yaml:"entity"` // type of the affected entity; host/disk is a disk of a host
 
 	// Severity is the initial severity. It is empty if the source of each alarm sets it.
 	Severity Severity `json:"severity,omitempty" yaml:"severity"`
-	Worse    *Worse   `json:"worse,omitempty" yaml:"worse"` // escalation; nil if there is none
-	Limit    *Limit   `json:"limit,omitempty" yaml:"limit"` // threshold; nil if no value is measured
+	Worse    *Worse   `json:"worse,omitempty" yaml:"worse"` // escalation, if any
+	Limit    *Limit   `json:"limit,omitempty" yaml:"limit"` // threshold, if a value is measured
 
-	Means  string `json:"means" yaml:"means"`
-	Effect string `json:"effect" yaml:"effect"`
-	Remedy []Step `json:"remedy" yaml:"remedy"` // notifications and tables show only the first step
+	Means  string `json:"means" yaml:"means"`   // meaning of the alarm
+	Effect string `json:"effect" yaml:"effect"` // impact of the fault
+	// Steps to fix the fault; notifications and tables show only the first.
+	Remedy []Step `json:"remedy" yaml:"remedy"`
 
-	// After is the raise delay: how long the condition must last before the alarm is active. Quiet is the clear delay:
-	// how long it must be absent before the alarm clears.
+	// Raise delay: how long the condition must last before the alarm is active.
 	After Duration `json:"after,omitempty" yaml:"after"`
+	// Clear delay: how long the condition must be absent before the alarm clears.
 	Quiet Duration `json:"quiet" yaml:"quiet"`
 	// Ends states when the alarm clears, if that is not obvious. It is a clause, such as "the disk is replaced".
 	Ends string `json:"ends,omitempty" yaml:"ends"`
 
 	// Service is the severity from which the alarm affects users. It is empty if it never does.
-	Service   Severity `json:"service,omitempty" yaml:"service"`
-	Holds     Hold     `json:"holds,omitempty" yaml:"holds"`
-	HoldsFrom Severity `json:"holdsFrom,omitempty" yaml:"holdsFrom"` // minimum severity for Holds; empty means any
-	// Among limits HoldAll to Controllers, or to the hosts that run the named component.
+	Service Severity `json:"service,omitempty" yaml:"service"`
+	Holds   Hold     `json:"holds,omitempty" yaml:"holds"` // effect on updates
+	// Minimum severity for that effect; empty means any.
+	HoldsFrom Severity `json:"holdsFrom,omitempty" yaml:"holdsFrom"`
+	// Limits the hold "all" to "controllers", or to the hosts that run the named component.
 	Among string `json:"among,omitempty" yaml:"among"`
 
 	// Causes lists the kinds that can cause this one. An alarm of such a kind suppresses it if both refer to the same
 	// host, disk and so on, wherever both name one. A cause never suppresses a more severe alarm.
 	Causes       []string `json:"causes,omitempty" yaml:"causes"`
-	Consequences []string `json:"consequences,omitempty" yaml:"-"`
+	Consequences []string `json:"consequences,omitempty" yaml:"-"` // kinds that this one can cause
 	// Covers makes the kind a cause of all alarms on its entity and the entity's parts.
 	Covers bool `json:"covers,omitempty" yaml:"covers"`
-	// Independent exempts a kind from Covers, because it can be the reason for an offline host, or is user-defined.
+	// Exempts the kind from covering causes, because it can be the reason for an offline host, or is user-defined.
 	Independent bool `json:"independent,omitempty" yaml:"independent"`
 	// Central marks a fault of a component's control plane. Only alarms of the host that runs it can be causes.
 	Central bool `json:"central,omitempty" yaml:"central"`
@@ -113,23 +115,23 @@ type Kind struct {
 
 // Worse defines when an alarm escalates to a higher severity. Exactly one of Limit, After and When is set.
 type Worse struct {
-	Severity Severity `json:"severity" yaml:"severity"`
+	Severity Severity `json:"severity" yaml:"severity"`     // severity after the escalation
 	Limit    float64  `json:"limit,omitempty" yaml:"limit"` // second threshold of the measured value
-	After    Duration `json:"after,omitempty" yaml:"after"` // since the alarm was raised
+	After    Duration `json:"after,omitempty" yaml:"after"` // time since the alarm was raised
 	When     string   `json:"when,omitempty" yaml:"when"`   // a clause, such as "no other host can do its work"
 }
 
 // Limit is the threshold of the measured value at which an alarm is raised.
 type Limit struct {
-	Value  float64 `json:"value" yaml:"value"`
+	Value  float64 `json:"value" yaml:"value"`             // threshold value
 	Margin float64 `json:"margin,omitempty" yaml:"margin"` // hysteresis: how far the value must recover
 	Below  bool    `json:"below,omitempty" yaml:"below"`   // low values are bad instead of high ones
-	Unit   string  `json:"unit" yaml:"unit"`               // such as "% used"
+	Unit   string  `json:"unit" yaml:"unit"`               // unit of the value, such as "% used"
 }
 
 // Step is one step of a remedy.
 type Step struct {
-	Do  string `json:"do" yaml:"do"`
+	Do  string `json:"do" yaml:"do"`             // instruction
 	Run string `json:"run,omitempty" yaml:"run"` // optional command; upper-case words are placeholders
 }
 
