@@ -20,6 +20,7 @@ import (
 	"roost/appliance/lab"
 	labcommand "roost/appliance/lab/command"
 	buildcommand "roost/builder/command"
+	"roost/builder/recipe"
 )
 
 // environment is the text of roost help environment.
@@ -81,7 +82,7 @@ func commands(stdout io.Writer) *cobra.Command {
 		command.PXE(), command.Site(), command.Operator(), command.Session(), command.Host(), command.Release(),
 		command.Update(), command.Alarm(), command.Event(), command.Receiver(), command.Kubernetes(), command.Ceph(),
 		command.OpenStack(), command.Audit(), command.Support(), command.Console(), command.Version(),
-		labcommand.Lab(),
+		command.Schema(recipe.Schema), labcommand.Lab(),
 		cli.Manual(), cli.HelpTopic("exit-codes", "Exit codes", cli.ExitCodes),
 		cli.HelpTopic("environment", "Environment variables", environment),
 	)

@@ -146,6 +146,7 @@ var mayImport = map[string][]string{
 		"appliance/seed",
 		"appliance/spec",
 		"appliance/spec/document",
+		"appliance/spec/reference",
 		"appliance/trust",
 		"images",
 		"images/depot",
@@ -187,8 +188,9 @@ var mayImport = map[string][]string{
 		"appliance/api", "appliance/client", "appliance/fault/catalogue", "appliance/linux", "appliance/spec",
 		"appliance/store", "images",
 	},
-	"appliance/console": {"appliance/api", "appliance/spec/document", "appliance/fault/hold", "appliance/spec",
-		"images"},
+	"appliance/console": {
+		"appliance/api", "appliance/fault/hold", "appliance/spec", "appliance/spec/document", "images", "images/schema",
+	},
 	"appliance/control": {
 		"appliance/api",
 		"appliance/backup",
@@ -222,7 +224,14 @@ var mayImport = map[string][]string{
 		"images/release",
 		"pxe",
 	},
-	"appliance/spec/document":  {"images/spelling"},
+	"appliance/spec/document": {"images/spelling"},
+	"appliance/spec/reference": {
+		"appliance/fault/catalogue", // for the test of the examples
+		"appliance/spec",
+		"appliance/spec/document",
+		"appliance/trust",
+		"images/schema",
+	},
 	"appliance/control/leases": {"appliance/store", "pxe/lease"},
 	"appliance/control/member": {
 		"appliance/api", "appliance/certificate", "appliance/config", "appliance/host", "appliance/linux",

@@ -13,6 +13,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/spec"
+	"roost/appliance/spec/reference"
 )
 
 // hostConfigCommand shows and replaces a host's configuration.
@@ -33,8 +34,8 @@ func hostConfigCommand() *cobra.Command {
 			"host rolls it back after 3 minutes.\n\n" +
 			"Values that differ from roost site config are overrides, which persist when the site configuration " +
 			"changes. Use --follow to reset fields to the site's values.\n\n" +
-			"Fields: " + strings.Join(fieldsOf[spec.Config](), ", ") +
-			". Omit fields that the host does not need.",
+			"The top-level fields follow; omit those that the host does not need. Run roost schema host-config " +
+			"for the nested ones.\n\n" + reference.HostConfigHelp(),
 		Example: "  roost host config controller-0 --edit\n" +
 			"  roost host config controller-0 > config.yaml\n" +
 			"  roost host config controller-0 --file config.yaml --dry-run\n" +

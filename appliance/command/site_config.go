@@ -3,13 +3,13 @@ package command
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/spec"
+	"roost/appliance/spec/reference"
 )
 
 // siteConfigCommand shows and replaces the configuration that all hosts of a site share.
@@ -26,7 +26,8 @@ func siteConfigCommand() *cobra.Command {
 			"If any host cannot apply a change, the entire change is rejected. If the file has a revision and the " +
 			"configuration has changed since, the file is rejected. A file without a revision skips this check. " +
 			"Until the first change, the site configuration is that of the site's controller.\n\n" +
-			"Fields: " + strings.Join(fieldsOf[spec.SiteConfig](), ", ") + ".",
+			"The top-level fields follow. Run roost schema site-config for the nested ones.\n\n" +
+			reference.SiteConfigHelp(),
 		Example: "  roost site config > site-config.yaml\n" +
 			"  roost site config --file site-config.yaml --dry-run\n" +
 			"  roost site config --edit",

@@ -11,18 +11,18 @@ func TestSiteAddresses(t *testing.T) {
 		{"10.77.0.100/24", ""},
 		{"10.77.0.100/24 fd00:77::100/64", ""},
 		{"10.77.0.0/31", ""}, // RFC 3021
-		{"10.77.0.100", "want one with prefix length, for example 10.77.0.100/24"},
-		{"fe80::1%eth0/64", "want one with prefix length"},
-		{"https://10.77.0.100", "want one with prefix length"},
-		{"10.77.0.100/32", "want the prefix length of the controllers' network"},
-		{"10.77.0.0/24", "it names the network 10.77.0.0/24 itself"},
-		{"10.77.0.255/24", "or all machines there"},
-		{"fd00:77::/64", "it names the network fd00:77::/64 itself"},
-		{"127.0.0.1/8", "hosts cannot be reached there"},
-		{"fe80::1/64", "hosts cannot be reached there"},
-		{"::ffff:10.77.0.100/120", "hosts cannot be reached there"},
-		{"10.77.0.100/24 10.77.0.101/24", "10.77.0.100/24 is one already; want at most one of IPv4 and one of IPv6"},
-		{"fd00::1/64 fd00::2/64", "fd00::1/64 is one already"},
+		{"10.77.0.100", "want an address with prefix length, for example 10.77.0.100/24"},
+		{"fe80::1%eth0/64", "want an address with prefix length"},
+		{"https://10.77.0.100", "want an address with prefix length"},
+		{"10.77.0.100/32", "want the prefix length of the controllers' subnet"},
+		{"10.77.0.0/24", "network or broadcast address of 10.77.0.0/24"},
+		{"10.77.0.255/24", "network or broadcast address"},
+		{"fd00:77::/64", "network or broadcast address of fd00:77::/64"},
+		{"127.0.0.1/8", "not a global unicast address"},
+		{"fe80::1/64", "not a global unicast address"},
+		{"::ffff:10.77.0.100/120", "not a global unicast address"},
+		{"10.77.0.100/24 10.77.0.101/24", "10.77.0.100/24 is already set; want at most one IPv4 and one IPv6"},
+		{"fd00::1/64 fd00::2/64", "fd00::1/64 is already set"},
 	} {
 		site := &SiteConfig{Addresses: strings.Fields(test.addresses)}
 		err := site.Validate()
@@ -32,7 +32,7 @@ func TestSiteAddresses(t *testing.T) {
 	}
 }
 
-func TestSpares(t *testing.T) {
+func TestSiteAddressesUnused(t *testing.T) {
 	host := &Config{
 		Hostname: "controller-0", Provisioning: "52:54:00:00:00:01", PXE: "dhcp", Range: "10.77.0.100-10.77.0.199",
 		Interfaces: []Interface{{
@@ -42,11 +42,11 @@ func TestSpares(t *testing.T) {
 	for address, want := range map[string]string{
 		"10.77.0.50/24":    "",
 		"fd00:77::50/64":   "",
-		"10.77.0.2/24":     "host controller-0 has it as its own",
-		"fd00:77:0::2/64":  "host controller-0 has it as its own",
+		"10.77.0.2/24":     "host controller-0 uses it",
+		"fd00:77:0::2/64":  "host controller-0 uses it",
 		"10.77.0.1/24":     "it is the gateway of host controller-0",
-		"10.77.0.100/24":   "host controller-0 hands out 10.77.0.100-10.77.0.199",
-		"10.77.0.199/24":   "choose an address that nobody else gets",
+		"10.77.0.100/24":   "host controller-0 has the DHCP range 10.77.0.100-10.77.0.199",
+		"10.77.0.199/24":   "choose an unused address",
 		"10.77.0.200/24":   "",
 		"fd00:77::ffff/64": "",
 	} {

@@ -20,5 +20,5 @@ type AlarmKind struct {
 	Severity string `json:"severity,omitempty" enum:"warning,minor,major,critical"`
 	// Off disables the alarm kind. The value is the reason: one line of up to 500 bytes. Security alarms and kinds
 	// that can be critical cannot be disabled.
-	Off string `json:"off,omitempty" example:"this site has no time server"`
+	Off string `json:"off,omitempty" example:"handled by another monitor"`
 }

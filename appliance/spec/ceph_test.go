@@ -20,7 +20,7 @@ func TestCeph(t *testing.T) {
 		"three disks": {Ceph{Disks: three}, ""},
 		"one disk": {
 			Ceph{Disks: disks("/dev/sdb")},
-			"cannot keep 3 copies in Ceph on 1 disks: name more disks, or say copies: 1",
+			"cannot keep 3 copies in Ceph on 1 disks: name more disks, or set copies: 1",
 		},
 		"one disk, one copy": {Ceph{Disks: disks("/dev/sdb"), Copies: 1}, ""},
 		"no disk":            {Ceph{}, "on 0 disks"},
@@ -32,9 +32,9 @@ func TestCeph(t *testing.T) {
 		"networks":       {Ceph{Disks: three, Network: "10.77.0.0/24", Cluster: "fd00::/64"}, ""},
 		"an address":     {Ceph{Disks: three, Network: "10.77.0.1/24"}, "network"},
 		"a word":         {Ceph{Disks: three, Cluster: "storage"}, "network"},
-		"twice":          {Ceph{Disks: disks("/dev/sdb", "/dev/sdc", "/dev/sdb")}, "named twice"},
+		"twice":          {Ceph{Disks: disks("/dev/sdb", "/dev/sdc", "/dev/sdb")}, "listed twice"},
 		"twice, once for one host": {
-			Ceph{Disks: append(disks("/dev/sdb", "/dev/sdc"), CephDisk{Path: "/dev/sdb", Host: "a"})}, "named twice",
+			Ceph{Disks: append(disks("/dev/sdb", "/dev/sdc"), CephDisk{Path: "/dev/sdb", Host: "a"})}, "listed twice",
 		},
 		"the same on three hosts": {
 			Ceph{
@@ -54,10 +54,10 @@ func TestCeph(t *testing.T) {
 		"a second word":          {Ceph{Disks: disks("/dev/sdb x"), Copies: 1}, "path of a device"},
 		"a specifier of systemd": {Ceph{Disks: disks("/dev/%H"), Copies: 1}, "path of a device"},
 		"gone and to be wiped": {
-			Ceph{Disks: []CephDisk{{Path: "/dev/sdb", Gone: true, Wipe: true}}, Copies: 1}, "gone, and to be wiped",
+			Ceph{Disks: []CephDisk{{Path: "/dev/sdb", Gone: true, Wipe: true}}, Copies: 1}, "gone and wipe exclude",
 		},
 		"pools":                       {Ceph{Disks: three, Pools: []string{"volumes", "vms-2", "images_3"}}, ""},
-		"a pool twice":                {Ceph{Disks: three, Pools: []string{"a", "a"}}, "named twice"},
+		"a pool twice":                {Ceph{Disks: three, Pools: []string{"a", "a"}}, "listed twice"},
 		"a pool that is an option":    {Ceph{Disks: three, Pools: []string{"--force"}}, "pool"},
 		"a pool with other rights":    {Ceph{Disks: three, Pools: []string{"a, allow *"}}, "pool"},
 		"a pool without a name":       {Ceph{Disks: three, Pools: []string{""}}, "pool"},

@@ -15,7 +15,7 @@ func TestValidateOpenStack(t *testing.T) {
 		return OpenStack{Networks: map[string]CloudNetwork{
 			"out": {Subnet: "10.1.0.0/24", External: true}, "lab": {Subnet: "10.2.0.0/24"},
 		},
-			Routers: map[string]cloudRouter{"door": r}}
+			Routers: map[string]cloudRouter{"edge": r}}
 	}
 	for name, test := range map[string]struct {
 		spec OpenStack

@@ -14,7 +14,8 @@ func (c *Config) HandsOut() (first, last netip.Addr, err error) {
 	first, firstErr := netip.ParseAddr(strings.TrimSpace(from))
 	last, lastErr := netip.ParseAddr(strings.TrimSpace(to))
 	if firstErr != nil || lastErr != nil || !first.Is4() || !last.Is4() || last.Less(first) {
-		return first, last, fmt.Errorf("cannot use DHCP range %q: want FIRST-LAST, for example 10.77.0.100-10.77.0.199", c.Range)
+		return first, last, fmt.Errorf(
+			"cannot use DHCP range %q: want FIRST-LAST, for example 10.77.0.100-10.77.0.199", c.Range)
 	}
 	return first, last, nil
 }

@@ -17,7 +17,7 @@ func TestValidateProvisioning(t *testing.T) {
 		{"", func(c *Config) { c.PXE, c.Range = "proxy", "" }},
 		{"", func(c *Config) { c.PXE, c.Range, c.Provisioning = "off", "", "" }},
 		{"", func(c *Config) { c.Interfaces = nil }}, // it gets its own address by DHCP
-		{`by "both": want dhcp, proxy or off`, func(c *Config) { c.PXE = "both" }},
+		{`mode "both" (pxe): want dhcp, proxy or off`, func(c *Config) { c.PXE = "both" }},
 		{"want the MAC address", func(c *Config) { c.Provisioning = "eth0" }},
 		{"not among interfaces", func(c *Config) { c.PXE, c.Provisioning = "proxy", "52:54:00:00:00:02" }},
 		{"names no interface", func(c *Config) { c.Provisioning = "" }},
@@ -25,9 +25,9 @@ func TestValidateProvisioning(t *testing.T) {
 		{"want FIRST-LAST", func(c *Config) { c.Range = "10.77.0.100" }},
 		{"want FIRST-LAST", func(c *Config) { c.Range = "10.77.0.199-10.77.0.100" }},
 		{"want FIRST-LAST", func(c *Config) { c.Range = "fd00::1-fd00::2" }},
-		{"10.77.0.2 among them is taken", func(c *Config) { c.Range = "10.77.0.2-10.77.0.9" }},
-		{"10.77.0.1 among them is taken", func(c *Config) { c.Range = "10.77.0.0-10.77.0.1" }},
-		{"not in the controller's network 10.77.0.0/24", func(c *Config) { c.Range = "10.77.0.250-10.77.1.5" }},
+		{"10.77.0.2, which is in use", func(c *Config) { c.Range = "10.77.0.2-10.77.0.9" }},
+		{"10.77.0.1, which is in use", func(c *Config) { c.Range = "10.77.0.0-10.77.0.1" }},
+		{"outside the controller's subnet 10.77.0.0/24", func(c *Config) { c.Range = "10.77.0.250-10.77.1.5" }},
 	} {
 		c := good
 		test.change(&c)

@@ -24,7 +24,7 @@ func TestRegistry(t *testing.T) {
 		{[]Registry{{Name: "docker.io", Mirrors: []string{"http://mirror.site"}}}, "without https://"},
 		{[]Registry{{Name: "docker.io", Mirrors: []string{"mirror.site/../x"}}}, "want HOST[:PORT][/PATH]"},
 		{[]Registry{{Name: "*"}}, "want mirrors"},
-		{[]Registry{{Name: "*", Mirrors: []string{"a.b"}, PlainHTTP: true}}, "entry of its own"},
+		{[]Registry{{Name: "*", Mirrors: []string{"a.b"}, PlainHTTP: true}}, "only mirrors"},
 		{[]Registry{{Name: "a.b", Authority: "x"}}, "certificates in PEM"},
 		{[]Registry{{Name: "a.b", Authority: "x", PlainHTTP: true}}, "leave out"},
 		{[]Registry{{Name: "a.b", Password: "secret"}}, "needs a username"},

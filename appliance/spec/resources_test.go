@@ -17,10 +17,10 @@ func TestCPUs(t *testing.T) {
 		}
 	}
 	for text, want := range map[CPUs]string{
-		"": "no number", "a": "no number", "0-": "no number", "-1": "no number", "0,,1": "no number",
-		"0 1": "no number", "+1": "no number", "0x1": "no number",
-		"0-3:1/2": "no number", "0-1\n": "no number", "8192": "no machine", "0-99999999999": "no number",
-		"3-1": "ends before", "0-3,2": "2 is there twice",
+		"": "not a CPU number", "a": "not a CPU number", "0-": "not a CPU number", "-1": "not a CPU number", "0,,1": "not a CPU number",
+		"0 1": "not a CPU number", "+1": "not a CPU number", "0x1": "not a CPU number",
+		"0-3:1/2": "not a CPU number", "0-1\n": "not a CPU number", "8192": "no machine", "0-99999999999": "not a CPU number",
+		"3-1": "ends before", "0-3,2": "2 is listed twice",
 	} {
 		if got, err := text.Numbers(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, %v", text, got, err)

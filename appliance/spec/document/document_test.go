@@ -64,17 +64,17 @@ func TestWrite(t *testing.T) {
 // TestMistakes: what is wrong is told with its line and what to write.
 func TestMistakes(t *testing.T) {
 	for text, want := range map[string]string{
-		"":              "there is nothing in it",
+		"":              "the file is empty",
 		"hostnam: w1\n": `line 1: unknown field "hostnam"; did you mean hostname?`,
 		"hostname: w1\ninterfaces:\n  - mac: x\n    adresses: [a]\n": `line 4: unknown field "adresses"; did you mean addresses?`,
-		"cloud: {colour: blue}\n":                                    `line 1: unknown field "colour"; known here are cpus`,
+		"cloud: {colour: blue}\n":                                    `line 1: unknown field "colour"; valid fields are cpus`,
 		"flavors: {big: {cpu: 4}}\n":                                 `line 1: unknown field "cpu"; did you mean cpus?`,
-		"hostname: [w1]\n":                                           "line 1: hostname is a list; want a text",
+		"hostname: [w1]\n":                                           "line 1: hostname is a list; want a string",
 		"hostname: w1\nschema: \"1\"\n":                              `line 2: schema is "1"; want a number, without quotes`,
 		"interfaces:\n  - dhcp: \"true\"\n":                          `line 2: dhcp is "true"; want true or false, without quotes`,
 		"dns: 10.0.0.1\n":                                            `line 1: dns is "10.0.0.1"; want a list`,
-		"cloud: yes\n":                                               `line 1: cloud is "yes"; want fields below it: cpus`,
-		"hostname: w1\ninterfaces:\n\t- dhcp\n":                      "line 3: found character that cannot start any token; look there for a tab",
+		"cloud: yes\n":                                               `line 1: cloud is "yes"; want a mapping: cpus`,
+		"hostname: w1\ninterfaces:\n\t- dhcp\n":                      "line 3: found character that cannot start any token; check for a tab",
 		"hostname: w1\ndns: [\"n\xfcrnberg\"]\n":                     "line 2 is not UTF-8; save the file as UTF-8",
 	} {
 		err := Read([]byte(text), &form{})
