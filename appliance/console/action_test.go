@@ -74,7 +74,7 @@ func TestRisks(t *testing.T) {
 		"", time.Minute)
 	for _, path := range []string{"/hosts/worker-0/restart", "/hosts/worker-0/rollback"} {
 		h.answers["GET /v1/alarms"] = &api.List[*api.Alarm]{}
-		if page := ask(h, path).Body.String(); strings.Contains(page, "cannot do without it") {
+		if page := ask(h, path).Body.String(); strings.Contains(page, "needs it now") {
 			t.Errorf("%s, though all is well: %s", path, page)
 		}
 		h.answers["GET /v1/alarms"] = &api.List[*api.Alarm]{Items: []*api.Alarm{down}}
@@ -84,8 +84,8 @@ func TestRisks(t *testing.T) {
 	}
 }
 
-// TestObjections: what cannot be done has no button.
-func TestObjections(t *testing.T) {
+// TestBlockers: what cannot be done has no button.
+func TestBlockers(t *testing.T) {
 	h := healthy()
 	h.answers["POST /v1/hosts/worker-0/lock"] = &api.Administered{
 		Objections: []api.Objection{{Reason: "its update is under way"}},
@@ -128,14 +128,14 @@ func TestAcknowledge(t *testing.T) {
 	}
 }
 
-// TestAsideNoMore: an alarm that was put aside until this morning stands again, and somebody can be on it.
-func TestAsideNoMore(t *testing.T) {
+// TestShelvingExpires: an alarm that was shelved until this morning is active again, and can be acknowledged.
+func TestShelvingExpires(t *testing.T) {
 	for until, aside := range map[time.Time]bool{before(time.Minute): false, today.Add(time.Minute): true} {
 		h := broken()
 		h.answers["GET /v1/alarms/a2"].(*api.Alarm).Shelved = &api.Mark{By: "operator/ben", Until: until}
 		page := ask(h, "/alarms/a2").Body.String()
-		if strings.Contains(page, "I am on it") == aside || strings.Contains(page, "ben put it aside") != aside {
-			t.Errorf("put aside until %s: %s", until, page)
+		if strings.Contains(page, ">Acknowledge<") == aside || strings.Contains(page, "ben shelved it") != aside {
+			t.Errorf("shelved until %s: %s", until, page)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func TestForget(t *testing.T) {
 	h.answers[call] = &struct{}{}
 	for _, typed := range []string{"", "worker-1"} {
 		text, status := agree(t, h, path, url.Values{"typed": {typed}})
-		if status != http.StatusBadRequest || !strings.Contains(text, "That is another name.") || len(h.calls) > 0 {
+		if status != http.StatusBadRequest || !strings.Contains(text, "The name does not match.") || len(h.calls) > 0 {
 			t.Errorf("with %q: %d, %q", typed, status, h.calls)
 		}
 	}
@@ -65,7 +65,7 @@ func TestAllTheSame(t *testing.T) {
 	h.answers[call] = &api.Administered{Objections: []api.Objection{{Reason: "it is offline", Final: true}}}
 	for _, path := range []string{path, path + "/force"} {
 		question := ask(h, path).Body.String()
-		if strings.Contains(question, `class="main"`) || strings.Contains(question, "all the same</a>") {
+		if strings.Contains(question, `class="main"`) || strings.Contains(question, "anyway</a>") {
 			t.Errorf("%s of a host that is offline: %s", path, question)
 		}
 	}
@@ -75,7 +75,7 @@ func TestAllTheSame(t *testing.T) {
 func TestSomeHosts(t *testing.T) {
 	h := healthy()
 	const path = "/releases/kubernetes-ceph:2.2.0/start"
-	if page := ask(h, path+"?some=yes").Body.String(); !strings.Contains(page, "No host is chosen.") ||
+	if page := ask(h, path+"?some=yes").Body.String(); !strings.Contains(page, "No host is selected.") ||
 		len(h.calls) > 0 {
 		t.Errorf("without a host: %q, %s", h.calls, page)
 	}

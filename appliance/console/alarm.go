@@ -6,7 +6,7 @@ import (
 	"roost/appliance/api"
 )
 
-// kind is what the catalogue says of a kind of alarm, as far as pages show it.
+// kind is the part of an alarm kind's catalog entry that pages show.
 type kind struct {
 	ID     string       `json:"id"`
 	Area   string       `json:"area"`
@@ -38,31 +38,31 @@ func (p *page) Remedy() ([]remedyStep, error) {
 	return k.Remedy, nil
 }
 
-// Clearable reports whether an operator ends the page's alarm, rather than its source.
+// Clearable reports whether the page's alarm is cleared by an operator rather than by its source.
 func (p *page) Clearable() bool {
 	a, err := p.Alarm()
 	if err != nil {
 		return false
 	}
-	k, _ := p.Kind() // the panel of the remedy shows the error
+	k, _ := p.Kind() // the remedy panel shows the error
 	return a.Source == "people" || k != nil && k.Manual && a.State == api.Standing
 }
 
-// Alarm is the one that the page is about.
+// Alarm returns the page's alarm.
 func (p *page) Alarm() (alarmView, error) {
-	a, err := get[api.Alarm](p, p.one("/v1/alarms/%s", "alarm"))
-	p.wake(a)
+	a, err := get[api.Alarm](p, p.pathFor("/v1/alarms/%s", "alarm"))
+	p.expireShelving(a)
 	return alarmView{Alarm: a}, err
 }
 
-// wake takes the mark off an alarm that was put aside until a time that has come: it stands like all others.
-func (p *page) wake(a *api.Alarm) {
+// expireShelving unshelves an alarm whose shelving period has ended.
+func (p *page) expireShelving(a *api.Alarm) {
 	if a.Shelved != nil && !p.now.Before(a.Shelved.Until) {
 		a.Shelved = nil
 	}
 }
 
-// Kind is that of the alarm; nil if the catalogue has none, as it may be for a newer host's.
+// Kind returns the kind of the page's alarm, or nil if it is not in the catalog, as may happen with a newer host.
 func (p *page) Kind() (*kind, error) {
 	a, err := p.Alarm()
 	if err != nil {
@@ -77,8 +77,8 @@ func (p *page) Kind() (*kind, error) {
 	return nil, err
 }
 
-// person returns the name of who did something: an operator, or a part of the site.
-func person(actor string) string {
+// actorName returns the display name of an actor: an operator, or a part of the site.
+func actorName(actor string) string {
 	if strings.HasPrefix(actor, "manager/") {
 		return "the site"
 	}

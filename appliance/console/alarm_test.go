@@ -24,7 +24,7 @@ func TestCriticalAlarmStaysCritical(t *testing.T) {
 		a.Acknowledged = mark
 		page := ask(h, "/?panel=needs").Body.String()
 		if !strings.Contains(page, `class="verdict critical"`) || !strings.Contains(page, `href="/alarms/a1"`) ||
-			strings.Contains(page, "can wait") || strings.Contains(page, "ben") != (mark != nil) {
+			strings.Contains(page, "other alarm") || strings.Contains(page, "ben") != (mark != nil) {
 			t.Errorf("acknowledged by %v: %s", mark, page)
 		}
 	}
@@ -51,7 +51,7 @@ func TestOfflineHostDoesNotRun(t *testing.T) {
 		host := machine("worker-0", "worker", 0)
 		host.Availability, host.Components = state, []api.Component{{Name: "ceph", State: api.Ready}}
 		page := ask(site([]*api.Host{host}, nil, nil), "/hosts/worker-0").Body.String()
-		for _, text := range []string{">runs<", ">ready<", "/restart", "/shutdown"} {
+		for _, text := range []string{">running<", ">ready<", "/restart", "/shutdown"} {
 			if strings.Contains(page, text) != (state == api.Available) {
 				t.Errorf("the page of a host that is %s is wrong about %s", state, text)
 			}

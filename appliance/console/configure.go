@@ -18,40 +18,41 @@ import (
 	"roost/appliance/spec/document"
 )
 
-// draft is a configuration of the site that somebody writes. The form carries it from page to page, so that nothing is
-// lost and nothing is kept.
+// draft is a site configuration being edited. The form carries it from page to page, so the server keeps no state.
 type draft struct {
 	Text     string // YAML
-	Revision int64  // that was read when it was begun
-	Name     string // of the one setting that the form is for; empty: it is for all
-	Setting  string // its id
-	Value    string // one item a line
+	Revision int64  // revision on which the draft is based
+	Name     string // label of the single setting being edited; empty for the entire configuration
+	Setting  string // JSON name of that setting
+	Hint     string // its description
+	Example  string // one example item
+	Value    string // its value, one item per line
 
-	Problem *api.Problem // why it cannot be applied
-	News    []string     // what others have changed since it was begun, and is in it now
+	Problem   *api.Problem // reason that it cannot be applied
+	Conflicts []string     // fields that another user changed concurrently
 
 	Differences []difference
-	Kept        []string
+	Overrides   []string
 	Restarts    []string
 	Warnings    []string
-	Later       bool   // it differs, but changes nothing on the hosts that there are
-	Seal        string // names what it does, so that nobody agrees to something else than they read
+	FutureOnly  bool   // the change affects only hosts that join later
+	Digest      string // identifies the plan, so that the user confirms exactly what was displayed
 	Changed     bool
 
 	want *spec.SiteConfig
 }
 
-// configuring is the action of applying a configuration: the page with its plan.
-func configuring() place {
-	return place{
+// configureRoute is the route of the page that shows a plan and applies it.
+func configureRoute() route {
+	return route{
 		section: "Configuration", title: "Change the configuration", verb: "roost site config --file FILE",
 		call: "/v1/site/config", method: http.MethodPut,
 	}
 }
 
-const configLimit = 4 << 20 // bytes of a form; the API takes 1 MiB, of which a form makes up to three times as much
+const configLimit = 4 << 20 // bytes; the API accepts 1 MiB, which form encoding may triple
 
-// Draft is the configuration that stands, or the part of it that the address names, to be changed.
+// Draft returns the current configuration, or the setting that the URL names, for editing.
 func (p *page) Draft() (*draft, error) {
 	if d, ok := p.Data.(*draft); ok {
 		return d, nil
@@ -60,7 +61,7 @@ func (p *page) Draft() (*draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &draft{Revision: c.Revision, Setting: p.Asked("setting")}
+	d := &draft{Revision: c.Revision, Setting: p.Query("setting")}
 	if d.Setting == "" {
 		return d, d.write(c)
 	}
@@ -72,60 +73,61 @@ func (p *page) Draft() (*draft, error) {
 	return d, nil
 }
 
-// field returns the list that the form is for, and its name; nil if there is none.
+// field returns the list that the form edits, or nil if there is none. It also sets the form's label and hint.
 func (d *draft) field(c *spec.SiteConfig) *[]string {
-	for _, s := range settings(c) {
-		if s.ID == d.Setting {
-			d.Name = s.Name
+	field := listField(c, d.Setting)
+	if field != nil {
+		s := siteSchema().Properties[d.Setting]
+		d.Name, d.Hint = s.Title, s.Description
+		if len(s.Examples) > 0 {
+			d.Example = join(values(s.Examples[0]))
 		}
 	}
-	return map[string]*[]string{
-		"dns": &c.DNS, "ntp": &c.NTP, "authorizedKeys": &c.AuthorizedKeys, "hosts": &c.Hosts, "addresses": &c.Addresses,
-	}[d.Setting]
+	return field
 }
 
 func (d *draft) write(c *spec.SiteConfig) error {
 	text := *c
-	text.Revision = 0 // the form has it
+	text.Revision = 0 // it is a separate form field
 	var b bytes.Buffer
 	err := document.Write(&b, &text)
 	d.Text = b.String()
 	return err
 }
 
-// mayConfigure returns why who signed in cannot change the configuration, before they write in vain.
+// mayConfigure returns an error if the user cannot change the configuration, so that they do not edit in vain.
 func (p *page) mayConfigure() error {
 	if !p.May("operator") {
 		return p.denied()
 	}
-	apply := configuring()
-	return p.console.config.API.Permits(p.who, apply.method, apply.call, nil)
+	apply := configureRoute()
+	return p.console.config.API.Permits(p.session, apply.method, apply.call, nil)
 }
 
-// configure takes a draft. It answers with the form while something is wrong with it, then with the page that says what
-// it does, and applies it once that was agreed to.
+// configure handles a submitted draft. It responds with the form while the draft is invalid, then with the plan, and
+// applies the draft once the plan is confirmed.
 func (c *Console) configure(w http.ResponseWriter, r *http.Request) {
-	who := c.member(w, r)
+	who := c.requireSession(w, r)
 	if who == nil {
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, configLimit)
-	p := c.page(r, who, configuring())
+	p := c.page(r, who, configureRoute())
 	if !p.May("operator") {
 		c.fail(w, r, who, p.denied())
 		return
 	}
-	d, err := p.read()
+	d, err := p.readDraft()
 	if err != nil {
 		c.fail(w, r, who, err)
 		return
 	}
 	p.Data = d
-	if err := p.mayConfigure(); err != nil { // the text waits in its form for a new link
+	if err := p.mayConfigure(); err != nil { // keep the text in the form until the user signs in again
 		d.Problem = p.problem(err)
 	}
 	if d.Problem == nil && !r.PostForm.Has("again") {
-		if err = p.weigh(d); err == nil && d.Seal == r.PostFormValue("seal") {
+		if err = p.planDraft(d); err == nil && d.Digest == r.PostFormValue("seal") {
 			if err = p.apply(d); err == nil {
 				http.Redirect(w, r, "/configuration", http.StatusSeeOther)
 				return
@@ -151,10 +153,10 @@ func (c *Console) configure(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// read takes the draft out of a form. What is wrong with its text is its problem.
-func (p *page) read() (*draft, error) {
+// readDraft parses the submitted form. An error in the text becomes the draft's Problem.
+func (p *page) readDraft() (*draft, error) {
 	if err := p.request.ParseForm(); err != nil {
-		return nil, api.Invalid.Errorf("cannot read the form: it is cut short, or too large")
+		return nil, api.Invalid.Errorf("cannot read the form: it is truncated or too large")
 	}
 	form := p.request.PostForm
 	text := strings.ReplaceAll(form.Get("text"), "\r\n", "\n")
@@ -174,25 +176,25 @@ func (p *page) read() (*draft, error) {
 	if d.field(d.want) == nil {
 		return nil, errNoSetting
 	}
-	read, err := p.revision(d.Revision)
+	base, err := p.revision(d.Revision)
 	if err != nil {
 		d.Problem = p.problem(err)
 		return d, nil
 	}
-	field := d.field(read)
+	field := d.field(base)
 	*field = nil
 	for line := range strings.Lines(d.Value) {
 		if line = strings.TrimSpace(line); line != "" {
 			*field = append(*field, line)
 		}
 	}
-	read.Revision, d.want = d.Revision, read
+	base.Revision, d.want = d.Revision, base
 	return d, nil
 }
 
-var errNoSetting = api.NotFound.Errorf("cannot find this setting; the configuration as text has all")
+var errNoSetting = api.NotFound.Errorf("cannot find this setting; edit the configuration as YAML instead")
 
-// revision returns a configuration that the site had.
+// revision returns a revision of the site configuration.
 func (p *page) revision(n int64) (*spec.SiteConfig, error) {
 	c, err := get[spec.SiteConfig](p, fmt.Sprintf("/v1/site/config/revisions/%d", n))
 	if err != nil {
@@ -202,14 +204,14 @@ func (p *page) revision(n int64) (*spec.SiteConfig, error) {
 	return &own, nil
 }
 
-// planOf asks what a configuration would change.
+// planOf returns the effects of a configuration.
 func (p *page) planOf(c *spec.SiteConfig) (*api.ConfigPlan, error) {
 	plan := &api.ConfigPlan{}
-	return plan, p.console.config.API.Call(p.ctx, p.who, http.MethodPost, "/v1/site/config/plan", c, plan)
+	return plan, p.console.config.API.Call(p.ctx, p.session, http.MethodPost, "/v1/site/config/plan", c, plan)
 }
 
-// weigh says what a draft does.
-func (p *page) weigh(d *draft) error {
+// planDraft fills in the effects of a draft.
+func (p *page) planDraft(d *draft) error {
 	plan, err := p.planOf(d.want)
 	if err != nil {
 		return err
@@ -218,43 +220,44 @@ func (p *page) weigh(d *draft) error {
 	if err != nil {
 		return err
 	}
-	d.Differences, d.Kept, d.Restarts, d.Warnings = differences(plan), kept(plan), restarts(plan), planWarnings(plan)
-	if backups := ofBackups(have.Backup, d.want.Backup); backups != nil {
+	d.Differences, d.Overrides = differences(plan), overrides(plan)
+	d.Restarts, d.Warnings = restarts(plan), planWarnings(plan)
+	if backups := backupDifference(have.Backup, d.want.Backup); backups != nil {
 		d.Differences = append(d.Differences, *backups)
 	}
-	d.Later = len(d.Differences) == 0 && !reflect.DeepEqual(fields(have), fields(d.want))
-	d.seal()
+	d.FutureOnly = len(d.Differences) == 0 && !reflect.DeepEqual(fields(have), fields(d.want))
+	d.setDigest()
 	return nil
 }
 
-// ofBackups says what changes about backups, which no host has; nil if nothing does.
-func ofBackups(have, want *spec.BackupTarget) *difference {
+// backupDifference returns the change of the backup target, which no host plan includes, or nil.
+func backupDifference(have, want *spec.BackupTarget) *difference {
 	if reflect.DeepEqual(have, want) {
 		return nil
 	}
 	out := &difference{
-		Name: "Backups", Before: ofBackup(have), After: ofBackup(want), Where: "on the controllers",
-		Means: "It holds from the next backup on. Nothing restarts.",
+		Name: "Backups", Before: summarizeBackup(have), After: summarizeBackup(want), Where: "on the controllers",
+		Effect: "Takes effect at the next backup. Nothing restarts.",
 	}
 	if slices.Equal(out.Before, out.After) {
-		out.Before, out.After = nil, []string{"Another password, or another way to the same place"}
+		out.Before, out.After = nil, []string{"Same location, with other credentials or connection settings"}
 	}
 	return out
 }
 
-func (d *draft) seal() {
-	// of texts, which does not fail
-	text, _ := json.Marshal([]any{d.Differences, d.Kept, d.Restarts, d.Warnings, d.Later, d.Revision})
+func (d *draft) setDigest() {
+	// Strings always marshal.
+	text, _ := json.Marshal([]any{d.Differences, d.Overrides, d.Restarts, d.Warnings, d.FutureOnly, d.Revision})
 	sum := sha256.Sum256(text)
-	d.Seal = hex.EncodeToString(sum[:8])
+	d.Digest = hex.EncodeToString(sum[:8])
 }
 
-// apply makes the draft the site's configuration, if that is still the one that was read.
+// apply stores the draft, unless the configuration has changed since the draft's revision.
 func (p *page) apply(d *draft) error {
-	return p.console.config.API.Call(p.ctx, p.who, http.MethodPut, "/v1/site/config", d.want, nil)
+	return p.console.config.API.Call(p.ctx, p.session, http.MethodPut, "/v1/site/config", d.want, nil)
 }
 
-// rebase takes into a draft what others have changed since it was begun, so that nothing of it is undone.
+// rebase merges concurrent changes by other users into a draft, so that it does not undo them.
 func (p *page) rebase(d *draft, conflict error) error {
 	have, err := p.Config()
 	if err != nil || have.Revision == d.Revision {
@@ -265,7 +268,7 @@ func (p *page) rebase(d *draft, conflict error) error {
 		return conflict
 	}
 	base, theirs, mine := fields(read), fields(have), fields(d.want)
-	both := combine(base, theirs, mine, "")
+	both := merge3(base, theirs, mine, "")
 	text, err := json.Marshal(mine)
 	if err != nil {
 		return err
@@ -276,13 +279,13 @@ func (p *page) rebase(d *draft, conflict error) error {
 	}
 	d.Revision, d.want.Revision = have.Revision, have.Revision
 	for _, name := range both {
-		news := "You both changed " + fieldName(name) + ". Yours stands here; the next page shows theirs beside it."
-		d.News = append(d.News, news)
+		d.Conflicts = append(d.Conflicts,
+			"You both changed "+fieldName(name)+". Your value is kept here; the next page compares the two.")
 	}
 	d.Problem = &api.Problem{
 		Kind: api.Conflict, Status: http.StatusConflict,
-		Detail: "somebody else has changed the configuration since you began, and nothing of yours was applied",
-		Hint:   "their changes are kept; look at yours once more",
+		Detail: "another user has changed the configuration since you began; your changes were not applied",
+		Hint:   "their changes are kept; review yours and submit again",
 	}
 	if field := d.field(d.want); field != nil {
 		d.Value = strings.Join(*field, "\n")
@@ -299,8 +302,8 @@ func fields(c *spec.SiteConfig) (out map[string]any) {
 	return out
 }
 
-// combine changes mine where it is as in base and theirs is not, and returns the names of what both changed.
-func combine(base, theirs, mine map[string]any, above string) (both []string) {
+// merge3 is a three-way merge into mine. It returns the fields that both sides changed.
+func merge3(base, theirs, mine map[string]any, prefix string) (both []string) {
 	names := map[string]bool{}
 	for _, m := range []map[string]any{base, theirs, mine} {
 		for name := range m {
@@ -319,48 +322,48 @@ func combine(base, theirs, mine map[string]any, above string) (both []string) {
 			}
 		case isGroup && wasGroup:
 			from, _ := b.(map[string]any)
-			both = append(both, combine(from, other, below, above+name+".")...)
+			both = append(both, merge3(from, other, below, prefix+name+".")...)
 		default:
-			both = append(both, above+name)
+			both = append(both, prefix+name)
 		}
 	}
 	slices.Sort(both)
 	return both
 }
 
-// returningTo says what an earlier configuration of the site changes.
-func returningTo(p *page) (*effect, error) {
+// restoreEffect describes the restore of an earlier revision of the site configuration.
+func restoreEffect(p *page) (*effect, error) {
 	var plan api.ConfigPlan
-	path := p.one("/v1/site/config/revisions/%s/plan", "revision")
-	if err := p.console.config.API.Call(p.ctx, p.who, http.MethodPost, path, nil, &plan); err != nil {
+	path := p.pathFor("/v1/site/config/revisions/%s/plan", "revision")
+	if err := p.console.config.API.Call(p.ctx, p.session, http.MethodPost, path, nil, &plan); err != nil {
 		return nil, err
 	}
 	have, err := p.Config()
 	if err != nil {
 		return nil, err
 	}
-	want, err := get[spec.SiteConfig](p, p.one("/v1/site/config/revisions/%s", "revision"))
+	want, err := get[spec.SiteConfig](p, p.pathFor("/v1/site/config/revisions/%s", "revision"))
 	if err != nil {
 		return nil, err
 	}
 	e := &effect{
-		Doubts: planWarnings(&plan), Stops: restarts(&plan), Stays: kept(&plan),
-		Undo: fmt.Sprintf("Return to revision %d, which holds now.", plan.Revision),
+		Warnings: planWarnings(&plan), Stops: restarts(&plan), Stays: overrides(&plan),
+		Undo: fmt.Sprintf("Restore revision %d, the current one.", plan.Revision),
 	}
 	for _, d := range differences(&plan) {
 		before, after := join(orElse(d.Before, "not set")), join(orElse(d.After, "not set"))
-		e.Happens = append(e.Happens,
-			fmt.Sprintf("%s %s: %s instead of %s. %s", d.Name, d.Where, after, before, d.Means))
+		e.Effects = append(e.Effects,
+			fmt.Sprintf("%s %s: %s instead of %s. %s", d.Name, d.Where, after, before, d.Effect))
 	}
-	if backups := ofBackups(have.Backup, want.Backup); backups != nil {
-		text := "Backups, from the next one on: " + join(backups.After)
+	if backups := backupDifference(have.Backup, want.Backup); backups != nil {
+		text := "Backups, starting with the next: " + join(backups.After)
 		if len(backups.Before) > 0 {
 			text += ". Until now: " + join(backups.Before)
 		}
-		e.Happens = append(e.Happens, text)
+		e.Effects = append(e.Effects, text)
 	}
-	if len(e.Happens) == 0 {
-		e.Happens = []string{"nothing changes on any host"}
+	if len(e.Effects) == 0 {
+		e.Effects = []string{"nothing changes on any host"}
 	}
 	return e, nil
 }

@@ -68,7 +68,7 @@ func TestConfigure(t *testing.T) {
 	page := w.Body.String()
 	for _, want := range []string{
 		"on all hosts", "<ins>10.0.0.7</ins>", "The time service restarts.",
-		"worker-0 has values of its own, and keeps them: Name servers",
+		"worker-0 keeps its overrides: Name servers",
 	} {
 		if w.Code != http.StatusOK || !strings.Contains(page, want) {
 			t.Errorf("%d: there is no %q in %s", w.Code, want, page)
@@ -232,7 +232,7 @@ func TestReturnChangesBackups(t *testing.T) {
 	h.answers["GET /v1/site/config"] = have
 	h.answers["POST /v1/site/config/revisions/9/plan"] = &api.ConfigPlan{Revision: 14}
 	page := ask(h, "/configuration/9/restore").Body.String()
-	if !strings.Contains(page, "are lost with them. Until now: Go to /mnt/elsewhere.") {
+	if !strings.Contains(page, "and lost with them. Until now: Sent to /mnt/elsewhere.") {
 		t.Errorf("the page is %s", page)
 	}
 }

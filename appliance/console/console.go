@@ -1,22 +1,22 @@
-// Package console is the site's web console: pages that a controller serves beside its API.
+// Package console is the site's web console, which a controller serves beside its API.
 //
-// It has no powers of its own. Whatever a page shows or a button does is a call of the site's API as the person who
-// signed in, on the same way as any other call, so checks, limits and the audit record exist once. At the foot of
-// each page stands the command that does the same.
+// It has no privileges of its own. Every page and button calls the site's API as the signed-in user, through the same
+// handlers as any other client, so authorization, limits and the audit log exist once. The footer of each page shows
+// the equivalent command.
 //
-// People sign in with a link that roost console makes for them. Their browser keeps a session until its end, or until
-// they leave the site (package trust). Pages warn before the end, and go on by themselves in another network.
+// Users sign in with a link from roost console. A session lasts until it expires or the operator is removed (package
+// trust). Pages warn before it expires, and move it automatically when the browser changes networks.
 //
-// An action says first what it means. Where something is lost that does not come back, the name of the host is to be
-// typed. A change of the site's configuration shows its plan, and keeps what others have changed meanwhile.
+// An action shows its effects first. A destructive one requires typing the host name. A change of the site
+// configuration shows its plan, and preserves concurrent changes by other users.
 //
-// Promises: every page works without scripts, loads nothing from elsewhere, and shows as text whatever machines say
-// of themselves. With scripts, a panel of a page fetches itself when something of its kind has changed. If one panel
-// cannot be made, it says why, and the others are there.
+// Promises: every page works without scripts, loads nothing from other origins, and escapes all data that machines
+// report. With scripts, a panel reloads when a record of its kind changes. If one panel fails, it shows the error and
+// the others still render.
 //
-// Pages are templates of html/template, which escapes by context. Components with generated code were rejected: they
-// bring a generator and its library, and escape no better. Scripts are htmx (static/htmx.min.js, version 4.0.1),
-// which exchanges panels and keeps focus and selection, and small ones of our own beside it.
+// Pages use html/template, which escapes by context. Components with generated code were rejected: they need a
+// generator and its library, and escape no better. The scripts are htmx (static/htmx.min.js, version 4.0.1), which
+// swaps panels while preserving focus and selection, and a few small ones of our own.
 package console
 
 import (
@@ -35,37 +35,37 @@ import (
 //go:embed pages/*.html
 var pages embed.FS
 
-// API is the site's own API, called in this process for a person who signed in.
+// API is the site's API, called in process on behalf of a signed-in user.
 type API interface {
-	// Call sends in as JSON, if it is not nil, and decodes the answer into out. Errors of the API are of type
+	// Call sends in as JSON, unless it is nil, and decodes the response into out. API errors have the type
 	// api.Problem.
 	Call(ctx context.Context, who *api.Session, method, path string, in, out any) error
-	// Permits returns why a call is refused in this session, as far as that depends on when it began. It does nothing.
+	// Permits returns an error if the session is too old for a call. It has no side effects.
 	Permits(who *api.Session, method, path string, in any) error
-	// Follow tells of changes after a revision, or from now on if that is 0, until tell fails or ctx ends.
-	Follow(ctx context.Context, after int64, tell func([]api.Event) error) error
+	// Follow calls send with the changes after a revision, or from now on if it is 0, until send fails or ctx ends.
+	Follow(ctx context.Context, after int64, send func([]api.Event) error) error
 }
 
-// Sessions are those of browsers, begun with a ticket and known by a secret. Errors of kind denied say that there is
-// none.
+// Sessions manages browser sessions, which begin with a ticket and are identified by a secret. An error of kind Denied
+// means that there is no such session.
 type Sessions interface {
-	Ticket(ctx context.Context, ticket string) (*api.Session, error) // leaves the ticket as it is
-	// of from, Source and Agent are read; the session with the former secret ends
+	Ticket(ctx context.Context, ticket string) (*api.Session, error) // does not consume the ticket
+	// BeginSession reads Source and Agent of from, and ends the session with the former secret.
 	BeginSession(
 		ctx context.Context, ticket, former string, from *api.Session,
 	) (secret string, s *api.Session, err error)
 	Session(ctx context.Context, secret string) (*api.Session, error)
 	ProlongSession(ctx context.Context, secret string) (*api.Session, error)
-	// proof is the session's Home, which its pages were given
+	// MoveSession changes the source address. proof is the session's Home token, which its pages received.
 	MoveSession(ctx context.Context, secret, proof, source string) (*api.Session, error)
 	EndSession(ctx context.Context, secret string) error
 }
 
-// Config of a console. All but Log are needed.
+// Config configures a [Console]. All fields but Log are required.
 type Config struct {
 	API      API
 	Sessions Sessions
-	Unknown  http.Handler // answers programs that ask for what is not there
+	Unknown  http.Handler // serves unknown paths for clients other than browsers
 	Now      func() time.Time
 	Log      *slog.Logger
 }
@@ -77,31 +77,32 @@ type Console struct {
 	templates *template.Template
 	mux       *http.ServeMux
 
-	protection *http.CrossOriginProtection // from what other sites make a browser send
+	protection *http.CrossOriginProtection // against cross-site request forgery
 }
 
-// New makes a console.
+// New returns a console.
 func New(config Config) *Console {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
 	c := &Console{config: config, files: readFiles(), mux: http.NewServeMux()}
 	c.protection = http.NewCrossOriginProtection()
-	c.templates = template.Must(template.New("").Funcs(words(c.files.build, config.Now)).ParseFS(pages, "pages/*.html"))
-	for _, p := range places() {
+	funcs := templateFuncs(c.files.build, config.Now)
+	c.templates = template.Must(template.New("").Funcs(funcs).ParseFS(pages, "pages/*.html"))
+	for _, p := range routes() {
 		c.mux.Handle("GET "+p.path, c.show(p))
 	}
 	for _, a := range actions() {
-		c.mux.Handle("POST "+a.path, c.do(a))
+		c.mux.Handle("POST "+a.path, c.perform(a))
 		if a.effect != nil {
-			c.mux.Handle("GET "+a.path, c.ask(a))
+			c.mux.Handle("GET "+a.path, c.confirm(a))
 		}
 	}
 	c.mux.HandleFunc("POST /configuration/edit", c.configure)
-	c.mux.HandleFunc("GET /enter/{ticket}", c.door)
-	c.mux.HandleFunc("POST /enter/{ticket}", c.enter)
-	c.mux.HandleFunc("POST /leave", c.leave)
-	c.mux.HandleFunc("POST /stay", c.stay)
+	c.mux.HandleFunc("GET /enter/{ticket}", c.confirmSignIn)
+	c.mux.HandleFunc("POST /enter/{ticket}", c.signIn)
+	c.mux.HandleFunc("POST /leave", c.signOut)
+	c.mux.HandleFunc("POST /stay", c.extend)
 	c.mux.HandleFunc("POST /move", c.move)
 	c.mux.HandleFunc("POST /sessions/{session}/end", c.revoke)
 	c.mux.HandleFunc("GET /live", c.live)
@@ -121,7 +122,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
 	if err := c.protection.Check(r); err != nil {
-		c.fail(w, r, nil, api.Denied.Errorf("cannot do this: another site asked for it"))
+		c.fail(w, r, nil, api.Denied.Errorf("cannot accept a cross-site request"))
 		return
 	}
 	c.mux.ServeHTTP(w, r)
@@ -134,15 +135,15 @@ func (c *Console) unknown(w http.ResponseWriter, r *http.Request) {
 	}
 	who, err := c.session(r)
 	if err != nil {
-		who = nil // then the page has no navigation
+		who = nil // the page then has no navigation
 	}
 	c.fail(w, r, who, api.NotFound.Errorf("cannot find the page %s", r.URL.Path))
 }
 
-// fail answers with a page that says what is wrong.
+// fail responds with an error page.
 func (c *Console) fail(w http.ResponseWriter, r *http.Request, who *api.Session, err error) {
-	keepsPanel(w, r)
-	p := c.page(r, who, place{title: "Error"})
+	preservePanel(w, r)
+	p := c.page(r, who, route{title: "Error"})
 	problem := p.problem(err)
 	status := problem.Status
 	if status == 0 {
@@ -151,7 +152,7 @@ func (c *Console) fail(w http.ResponseWriter, r *http.Request, who *api.Session,
 	c.write(w, r, status, p.with(problem), "error.html")
 }
 
-// statusOf returns the HTTP status for errors of the console itself; those of the API come with theirs.
+// statusOf returns the HTTP status for the console's own errors; API errors carry theirs.
 func statusOf(kind api.Kind) int {
 	switch kind {
 	case api.NotFound:
@@ -166,14 +167,14 @@ func statusOf(kind api.Kind) int {
 	return http.StatusInternalServerError
 }
 
-// problem returns an error as people read it. What the API did not say itself goes to the log.
+// problem converts an error for display. Internal errors are logged instead of shown.
 func (p *page) problem(err error) *api.Problem {
 	var out *api.Problem
 	if errors.As(err, &out) {
 		return out
 	}
 	if p.ctx.Err() == nil {
-		p.console.config.Log.Error("cannot make page", "page", p.request.Pattern, "error", err)
+		p.console.config.Log.Error("cannot render page", "page", p.request.Pattern, "error", err)
 	}
-	return &api.Problem{Detail: "cannot show this: internal error", Hint: "the controller's journal says more"}
+	return &api.Problem{Detail: "cannot show this: internal error", Hint: "see the controller's journal"}
 }

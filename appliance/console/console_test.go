@@ -38,7 +38,7 @@ func TestSizes(t *testing.T) {
 		t.Errorf("the Site page has %d bytes, at most %d", n, site)
 	}
 	sum := 0
-	for name, text := range readFiles().small {
+	for name, text := range readFiles().gzipped {
 		if name != "LICENCES.txt" { // no page loads it
 			sum += len(text)
 		}
@@ -63,9 +63,9 @@ func TestVerdict(t *testing.T) {
 	unknown := healthy()
 	unknown.answers["GET /v1/alarms"] = errors.New("no answer")
 	for want, h := range map[string]*harbour{
-		"All is well.": healthy(), "worker-0 is offline.": site([]*api.Host{off}, nil, nil), "": unknown,
-		"Users notice a fault. 5 things need you.": broken(),
-		"Users notice a fault.":                    site([]*api.Host{off}, []*api.Alarm{known}, nil),
+		"The site is healthy.": healthy(), "worker-0 is offline.": site([]*api.Host{off}, nil, nil), "": unknown,
+		"A fault affects users. 5 items need attention.": broken(),
+		"A fault affects users.":                         site([]*api.Host{off}, []*api.Alarm{known}, nil),
 	} {
 		if got := verdict(h); got != want {
 			t.Errorf("the verdict is %q, want %q", got, want)
@@ -225,7 +225,7 @@ func TestUnknownPages(t *testing.T) {
 func TestHtmx(t *testing.T) {
 	// dist/htmx.min.js of htmx.org 4.0.1
 	const want = "a0abb04f2f45a1f89d1d4844023245537e5e6014c87b144553e0607b4cc32130"
-	sum := sha256.Sum256(readFiles().whole["htmx.min.js"])
+	sum := sha256.Sum256(readFiles().plain["htmx.min.js"])
 	if got := hex.EncodeToString(sum[:]); got != want {
 		t.Errorf("htmx.min.js has the digest %s, want %s", got, want)
 	}

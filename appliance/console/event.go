@@ -7,69 +7,69 @@ import (
 	"roost/appliance/api"
 )
 
-// day is what happened on one.
+// day holds the events of one day.
 type day struct {
 	Name  string
 	Lines []line
 }
 
-// line is one thing that happened.
+// line is one event.
 type line struct {
 	*api.Entry
-	When  string // with as much of the date as is needed
-	Sign  sign
-	What  string
-	About string
-	Who   string // empty: nobody's act
+	When    string // time, with as much of the date as is needed
+	Badge   badge
+	Summary string
+	Subject string
+	Actor   string // may be empty
 }
 
-// history is one page of what happened, the newest first.
+// history is one page of events, the newest first.
 type history struct {
-	turn
-	Search string // empty: everything was asked for
+	pagination
+	Search string // the filter; may be empty
 	Days   []day
 }
 
-// happened says in words what a line of the log tells. An act has the sign of who did it.
-func happened(e *api.Entry) line {
-	out := line{Entry: e, What: e.Title, About: where(e.Name), Who: cmp.Or(e.ByName, person(e.By))}
+// eventLine formats a log entry. The badge of an audit entry names its actor.
+func eventLine(e *api.Entry) line {
+	out := line{Entry: e, Summary: e.Title, Subject: entityName(e.Name), Actor: cmp.Or(e.ByName, actorName(e.By))}
 	switch {
 	case e.Change == "logged" && e.Severity == "":
-		out.Sign, out.What = quiet("logged"), e.Text
+		out.Badge, out.Summary = quiet("logged"), e.Text
 	case e.Change == "logged":
-		out.Sign, out.What = severe(e.Severity, string(e.Severity)), e.Text
+		out.Badge, out.Summary = severe(e.Severity, string(e.Severity)), e.Text
 	case e.Alarm == "" && e.Result != "":
-		out.Sign, out.What = severe(api.Warning, "refused"), e.Change
+		out.Badge, out.Summary = severe(api.Warning, "refused"), api.AuditLabel(e.Change)
 	case e.Alarm == "":
-		out.Sign, out.What, out.Who = sign{"quiet", "user", out.Who}, e.Change, ""
+		out.Badge, out.Summary, out.Actor = badge{"quiet", "user", out.Actor}, api.AuditLabel(e.Change), ""
 		if kind, _, _ := strings.Cut(e.Entity, "/"); kind == "site" || kind == "update" ||
 			kind == "operator" && e.Entity == e.By || kind == "release" && e.Text != "" {
-			out.About = "" // an id, or what the line says anyway
+			out.Subject = "" // an ID, or redundant
 		}
 	case e.Change == "cleared":
-		out.Sign = good("over")
+		out.Badge = good("cleared")
 	case e.By != "":
-		out.Sign = quiet(e.Change)
+		out.Badge = quiet(e.Change)
 	case e.Change == "raised":
-		out.Sign = severe(e.Severity, string(e.Severity))
+		out.Badge = severe(e.Severity, string(e.Severity))
 	default:
-		out.Sign = severe(e.Severity, e.Change)
+		out.Badge = severe(e.Severity, e.Change)
 	}
-	if out.What = cmp.Or(out.What, e.Kind); out.Who == out.About { // a host did it itself
-		out.Who = ""
+	if out.Summary = cmp.Or(out.Summary, e.Kind); out.Actor == out.Subject { // a host acted on itself
+		out.Actor = ""
 	}
 	return out
 }
 
-// Detail is what there is to say beside the title.
+// Detail returns the text to show below the summary.
 func (l line) Detail() string {
-	if text := cmp.Or(l.Note, l.Text); text != l.What {
+	if text := cmp.Or(l.Note, l.Text); text != l.Summary {
 		return text
 	}
 	return ""
 }
 
-// Latest are the last lines of the log, for the Site page.
+// Latest returns the last events, for the Site page.
 func (p *page) Latest() ([]line, error) {
 	entries, err := get[api.List[*api.Entry]](p, "/v1/events?limit=5")
 	if err != nil {
@@ -77,8 +77,8 @@ func (p *page) Latest() ([]line, error) {
 	}
 	var out []line
 	for _, e := range entries.Items {
-		shown := happened(e)
-		shown.When = moment(e.Time, p.now)
+		shown := eventLine(e)
+		shown.When = shortTime(e.Time, p.now)
 		out = append(out, shown)
 	}
 	return out, nil

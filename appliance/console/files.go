@@ -15,16 +15,15 @@ import (
 //go:embed static
 var static embed.FS
 
-// files are styles, scripts and icons. Their addresses name the build, so browsers keep them for as long as they
-// like.
+// files serves styles, scripts and icons. Their URLs include the build, so browsers can cache them indefinitely.
 type files struct {
-	build string // names the content of all files and pages
-	whole map[string][]byte
-	small map[string][]byte // gzip
+	build   string // digest of all files and pages
+	plain   map[string][]byte
+	gzipped map[string][]byte
 }
 
 func readFiles() *files {
-	f := &files{whole: map[string][]byte{}, small: map[string][]byte{}}
+	f := &files{plain: map[string][]byte{}, gzipped: map[string][]byte{}}
 	sum := sha256.New()
 	for _, tree := range []fs.FS{static, pages} {
 		err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
@@ -38,12 +37,12 @@ func readFiles() *files {
 			sum.Write([]byte(name))
 			sum.Write(text)
 			if served, ok := strings.CutPrefix(name, "static/"); ok {
-				f.whole[served], f.small[served] = text, compress(text, gzip.BestCompression)
+				f.plain[served], f.gzipped[served] = text, compress(text, gzip.BestCompression)
 			}
 			return nil
 		})
 		if err != nil {
-			panic(err) // they are in this program
+			panic(err) // they are embedded
 		}
 	}
 	f.build = hex.EncodeToString(sum.Sum(nil)[:6])
@@ -52,21 +51,20 @@ func readFiles() *files {
 
 func compress(text []byte, level int) []byte {
 	var b bytes.Buffer
-	w, _ := gzip.NewWriterLevel(&b, level) // a level that exists
-	w.Write(text)                          // to memory, which does not fail
+	w, _ := gzip.NewWriterLevel(&b, level) // the level is valid
+	w.Write(text)                          // writing to memory cannot fail
 	w.Close()
 	return b.Bytes()
 }
 
-func takesGzip(r *http.Request) bool {
+func acceptsGzip(r *http.Request) bool {
 	return strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")
 }
 
-// ServeHTTP serves /static/BUILD/NAME. A page of another build asks for files that were other ones: it gets those of
-// today, which it may not keep.
+// ServeHTTP serves /static/BUILD/NAME. A request for another build gets the current file, which must not be cached.
 func (f *files) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	build, name, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/static/"), "/")
-	text, ok := f.whole[name]
+	text, ok := f.plain[name]
 	if !ok {
 		http.NotFound(w, r)
 		return
@@ -79,9 +77,9 @@ func (f *files) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		".txt": "text/plain; charset=utf-8",
 	}[path.Ext(name)])
 	w.Header().Set("Vary", "Accept-Encoding")
-	if takesGzip(r) {
+	if acceptsGzip(r) {
 		w.Header().Set("Content-Encoding", "gzip")
-		text = f.small[name]
+		text = f.gzipped[name]
 	}
 	w.Write(text)
 }

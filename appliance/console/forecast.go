@@ -7,7 +7,7 @@ import (
 	"roost/appliance/api"
 )
 
-// TimeLeft says how long the running update still needs; empty: not known.
+// TimeLeft returns the estimated remaining time of the running update, or "" if it is unknown.
 func (p *page) TimeLeft() (string, error) {
 	u, err := p.Update()
 	if u == nil {
@@ -24,12 +24,12 @@ func (p *page) TimeLeft() (string, error) {
 	return "about " + span(max(time.Minute, left.Round(time.Minute))) + " left", nil
 }
 
-// timeLeft assumes that each host takes the median time of those that are done. Nothing is known before the first is
-// done, while the update waits, or once a host has taken twice that time.
+// timeLeft assumes that each host takes the median time of the finished ones. There is no estimate before the first
+// has finished, while the update waits, or once a host has taken twice that time.
 func timeLeft(u *api.Update, controllers map[string]bool, now time.Time) (left time.Duration, known bool) {
 	var took []time.Duration
 	for _, h := range u.Hosts {
-		if h.State == "done" && h.Finished.After(h.Started) { // otherwise it ran the release before
+		if h.State == "done" && h.Finished.After(h.Started) { // otherwise it already ran the release
 			took = append(took, h.Finished.Sub(h.Started))
 		}
 	}
@@ -37,16 +37,16 @@ func timeLeft(u *api.Update, controllers map[string]bool, now time.Time) (left t
 		return 0, false
 	}
 	slices.Sort(took)
-	usual := took[len(took)/2]
-	lanes := make([]time.Duration, max(1, u.Parallelism)) // workers go side by side, then controllers one by one
+	median := took[len(took)/2]
+	lanes := make([]time.Duration, max(1, u.Parallelism)) // workers run in parallel, then controllers one by one
 	for _, h := range u.Hosts {
-		needs := usual
+		needs := median
 		if h.State == "running" {
 			needs -= max(0, now.Sub(h.Started))
 		}
 		switch {
 		case h.State != "running" && h.State != "waiting":
-		case needs < -usual:
+		case needs < -median:
 			return 0, false
 		case controllers[h.Host]:
 			left += max(0, needs)
@@ -57,7 +57,7 @@ func timeLeft(u *api.Update, controllers map[string]bool, now time.Time) (left t
 	return left + slices.Max(lanes), true
 }
 
-// Interruption says that the running update will take the console away; empty: it will not.
+// Interruption returns a notice if the running update will interrupt the console, or "".
 func (p *page) Interruption() (string, error) {
 	u, err := p.Update()
 	if u == nil {
@@ -73,15 +73,15 @@ func interruption(u *api.Update, hosts []hostView) string {
 		switch {
 		case !controllers[h.Host] || h.State != "waiting" && h.State != "running":
 		case len(controllers) == 1:
-			return "While " + h.Name + " restarts, this page stops. It comes back by itself."
+			return "While " + h.Name + " restarts, this page disconnects. It reconnects automatically."
 		default:
-			return "When the controller that serves this page restarts, the page stops. It comes back by itself."
+			return "This page disconnects while its controller restarts. It reconnects automatically."
 		}
 	}
 	return ""
 }
 
-// controllersAmong returns the ids of the controllers.
+// controllersAmong returns the IDs of the controllers.
 func controllersAmong(hosts []hostView) map[string]bool {
 	ids := map[string]bool{}
 	for _, h := range hosts {

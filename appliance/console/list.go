@@ -9,32 +9,32 @@ import (
 	"roost/appliance/api"
 )
 
-// Long lists are shown in pages of so many. What is chosen from them, and the place in them, stand in the address.
+// perPage is the page size of long lists. The filter and the position are in the URL.
 const perPage = 100
 
-// hostKeys are those of the words that choose hosts.
+// hostKeys are the filter keys of the host list.
 var hostKeys = []string{"host", "state", "release", "personality"}
 
-// turn leads to the neighbours of a page.
-type turn struct {
-	Newer, Older string // addresses; empty: there is none
-	Range        string // which part of how many this is; empty: all, or not known
+// pagination links to the adjacent pages.
+type pagination struct {
+	Newer, Older string // URLs; empty if there is no such page
+	Range        string // such as "1 to 100 of 250"; empty if complete or unknown
 }
 
-// Asked is a value that the page was asked for with a form.
-func (p *page) Asked(name string) string { return p.request.URL.Query().Get(name) }
+// Query returns a query parameter of the request.
+func (p *page) Query(name string) string { return p.request.URL.Query().Get(name) }
 
-// Search is what was typed to choose from a list. Addresses of older releases name a host by itself.
+// Search returns the filter text. URLs of earlier releases have a separate host parameter.
 func (p *page) Search() string {
-	text := strings.TrimSpace(p.Asked("q"))
-	if host := strings.TrimSpace(p.Asked("host")); host != "" {
+	text := strings.TrimSpace(p.Query("q"))
+	if host := strings.TrimSpace(p.Query("host")); host != "" {
 		text = strings.TrimSpace("host:" + host + " " + text)
 	}
 	return text
 }
 
-// address is that of this page with other values; an empty one is left out.
-func (p *page) address(values ...string) string {
+// urlWith returns this page's URL with the given parameters replaced. An empty value removes the parameter.
+func (p *page) urlWith(values ...string) string {
 	query := p.request.URL.Query()
 	query.Del("panel")
 	for i := 0; i < len(values); i += 2 {
@@ -48,19 +48,19 @@ func (p *page) address(values ...string) string {
 	return p.request.URL.Path + "?" + query.Encode()
 }
 
-// from is the number of lines before this page.
+// from returns the offset of this page.
 func (p *page) from() int {
-	n, _ := strconv.Atoi(p.Asked("from")) // what is no number means the beginning
+	n, _ := strconv.Atoi(p.Query("from")) // an invalid number means 0
 	return max(0, n)
 }
 
-// numbered leads to the neighbours of a page in a list whose length is known.
-func (p *page) numbered(from, shown, all int) (t turn) {
+// paginate returns the links for a list of known length.
+func (p *page) paginate(from, shown, all int) (t pagination) {
 	if from > 0 {
-		t.Newer = p.address("from", strings.TrimPrefix(strconv.Itoa(max(0, from-perPage)), "0"))
+		t.Newer = p.urlWith("from", strings.TrimPrefix(strconv.Itoa(max(0, from-perPage)), "0"))
 	}
 	if from+shown < all {
-		t.Older = p.address("from", strconv.Itoa(from+shown))
+		t.Older = p.urlWith("from", strconv.Itoa(from+shown))
 	}
 	if shown > 0 && shown < all {
 		t.Range = fmt.Sprintf("%d to %d of %d", from+1, from+shown, all)
@@ -68,53 +68,53 @@ func (p *page) numbered(from, shown, all int) (t turn) {
 	return t
 }
 
-// Offers are words that people may want, while they type.
-func (p *page) Offers() []string {
-	offers := []string{"since:1h", "since:1d"}
-	switch p.place.template {
+// Suggestions returns completions for the filter field.
+func (p *page) Suggestions() []string {
+	suggestions := []string{"since:1h", "since:1d"}
+	switch p.route.template {
 	case "hosts":
-		offers = []string{"state:offline", "-state:available"}
+		suggestions = []string{"state:offline", "-state:available"}
 	case "alarms":
-		offers = append(offers, "severity:critical", "severity:major", "-severity:minor")
+		suggestions = append(suggestions, "severity:critical", "severity:major", "-severity:minor")
 	}
 	hosts, err := p.Hosts()
 	if err != nil {
-		return offers
+		return suggestions
 	}
 	for _, h := range hosts[:min(perPage, len(hosts))] {
-		offers = append(offers, "host:"+h.Name)
+		suggestions = append(suggestions, "host:"+h.Name)
 	}
-	return offers
+	return suggestions
 }
 
-// Example shows how a filter looks.
+// Example returns an example filter.
 func (p *page) Example() string {
 	return map[string]string{
 		"hosts": "state:offline -host:worker-0", "alarms": "host:worker-0 -kind:disk-slow",
 		"events": "host:worker-0 since:2d",
-	}[p.place.template]
+	}[p.route.template]
 }
 
-// overview asks for what the alarms mean together, and a page of them.
+// overview fetches the alarm summary and one page of alarms.
 func (p *page) overview(query url.Values) (*api.Overview, error) {
 	out, err := get[api.Overview](p, "/v1/alarm-overview?"+query.Encode())
 	if err == nil {
 		p.seen(out.Revision)
 	}
 	for _, a := range out.Items {
-		p.wake(a)
+		p.expireShelving(a)
 	}
 	return out, err
 }
 
-// Overview is what the alarms mean together. On the Alarms page, it is the one with those that the address asks for.
+// Overview returns the alarm summary. On the Alarms page, it includes the alarms that the URL selects.
 func (p *page) Overview() (*api.Overview, error) {
 	query := url.Values{"limit": {"20"}}
-	if p.place.template != "alarms" {
+	if p.route.template != "alarms" {
 		return p.overview(query)
 	}
-	query = url.Values{"limit": {strconv.Itoa(perPage)}, "from": {strconv.Itoa(p.from())}, "show": {p.Asked("show")}}
-	if _, err := api.ParseFilter(p.Search(), p.now, api.AlarmKeys); err == nil { // else the list says what is wrong
+	query = url.Values{"limit": {strconv.Itoa(perPage)}, "from": {strconv.Itoa(p.from())}, "show": {p.Query("show")}}
+	if _, err := api.ParseFilter(p.Search(), p.now, api.AlarmKeys); err == nil { // otherwise the list shows the error
 		query.Set("match", p.Search())
 	}
 	return p.overview(query)
@@ -123,20 +123,20 @@ func (p *page) Overview() (*api.Overview, error) {
 // alarmPage is one page of the alarms.
 type alarmPage struct {
 	*api.Overview
-	turn
+	pagination
 	Groups []group
 	Show   string
 	Alarms []alarmView
 }
 
-// group leads to some of the alarms.
+// group is a tab of the alarm list.
 type group struct {
 	Name, Path string
 	N          int
-	Here       bool
+	Current    bool
 }
 
-// AlarmPage is the one that the address asks for.
+// AlarmPage returns the page that the URL selects.
 func (p *page) AlarmPage() (*alarmPage, error) {
 	if _, err := api.ParseFilter(p.Search(), p.now, api.AlarmKeys); err != nil {
 		return nil, err
@@ -145,24 +145,24 @@ func (p *page) AlarmPage() (*alarmPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &alarmPage{Overview: all, turn: p.numbered(all.From, len(all.Items), all.Found), Show: p.Asked("show")}
+	out := &alarmPage{Overview: all, pagination: p.paginate(all.From, len(all.Items), all.Found), Show: p.Query("show")}
 	out.Alarms = views(all)
-	standing := 0
+	active := 0
 	for _, n := range all.Standing {
-		standing += n
+		active += n
 	}
 	for _, g := range []group{
-		{Name: "Standing", N: standing}, {"Put aside", api.ShowShelved, all.Shelved, false},
-		{"Ended today", api.ShowEnded, all.Ended, false},
+		{Name: "Active", N: active}, {"Shelved", api.ShowShelved, all.Shelved, false},
+		{"Cleared today", api.ShowEnded, all.Ended, false},
 	} {
-		g.Here = g.Path == out.Show
-		g.Path = p.address("show", g.Path, "from", "")
+		g.Current = g.Path == out.Show
+		g.Path = p.urlWith("show", g.Path, "from", "")
 		out.Groups = append(out.Groups, g)
 	}
 	return out, nil
 }
 
-// views are the alarms of an overview with what pages say of them.
+// views returns the alarms of an overview for display.
 func views(o *api.Overview) (out []alarmView) {
 	for _, a := range o.Items {
 		out = append(out, alarmView{a, o.Follow[a.ID]})
@@ -170,8 +170,8 @@ func views(o *api.Overview) (out []alarmView) {
 	return out
 }
 
-// Standing are the alarms that stand, the most severe first, and a thousand at most.
-func (p *page) Standing() ([]alarmView, error) {
+// activeAlarms returns up to 1000 active alarms, the most severe first.
+func (p *page) activeAlarms() ([]alarmView, error) {
 	all, err := p.overview(url.Values{"show": {api.ShowAll}, "limit": {"1000"}})
 	if err != nil {
 		return nil, err
@@ -179,23 +179,23 @@ func (p *page) Standing() ([]alarmView, error) {
 	return views(all), nil
 }
 
-// alarmsOn are those that stand and are about a host or its parts.
+// alarmsOn returns the active alarms on a host and its parts.
 func (p *page) alarmsOn(host string) []alarmView {
 	all, err := p.overview(url.Values{"show": {api.ShowAll}, "match": {"host:" + host}, "limit": {"20"}})
 	if err != nil {
-		return nil // the host is shown without
+		return nil // show the host without alarms
 	}
 	return views(all)
 }
 
 // hostPage is one page of the hosts.
 type hostPage struct {
-	turn
+	pagination
 	Hosts []hostView
-	All   int // hosts of the site
+	All   int // number of hosts in the site
 }
 
-// HostPage is the one that the address asks for.
+// HostPage returns the page that the URL selects.
 func (p *page) HostPage() (*hostPage, error) {
 	filter, err := api.ParseFilter(p.Search(), p.now, hostKeys)
 	if err != nil {
@@ -212,10 +212,10 @@ func (p *page) HostPage() (*hostPage, error) {
 		}
 	}
 	from, shown := api.Leaf(found, p.from(), perPage)
-	return &hostPage{p.numbered(from, len(shown), len(found)), shown, len(hosts)}, nil
+	return &hostPage{p.paginate(from, len(shown), len(found)), shown, len(hosts)}, nil
 }
 
-// value is what a word of a filter is compared with.
+// value returns the text that a filter key matches against.
 func (h hostView) value(key string) string {
 	state := h.State().Word
 	switch key {
@@ -235,13 +235,13 @@ func (h hostView) value(key string) string {
 	return strings.Join([]string{h.Name, state, h.Running(), string(h.Personality), h.Serial, h.Product}, " ")
 }
 
-// Events are the lines of the event log and the audit record.
+// Events returns a page of the event log and the audit log.
 func (p *page) Events() (*history, error) {
 	query := url.Values{"limit": {strconv.Itoa(perPage)}}
 	if text := p.Search(); text != "" {
 		query.Set("match", text)
 	}
-	here := p.Asked("before")
+	here := p.Query("before")
 	if here != "" {
 		query.Set("before", here)
 	}
@@ -251,25 +251,25 @@ func (p *page) Events() (*history, error) {
 	}
 	p.seen(entries.Revision)
 	out := &history{Search: p.Search(), Days: days(entries.Items)}
-	// The log can be read backwards only, so the address keeps where the newer pages began.
-	trail := strings.FieldsFunc(p.Asked("newer"), func(r rune) bool { return r == '.' })
+	// The log can only be read backward, so the URL carries the cursors of the newer pages.
+	trail := strings.FieldsFunc(p.Query("newer"), func(r rune) bool { return r == '.' })
 	if here != "" {
 		last, rest := "", trail
 		if n := len(trail); n > 0 {
 			last, rest = trail[n-1], trail[:n-1]
 		}
-		out.Newer = p.address("before", last, "newer", strings.Join(rest, "."))
+		out.Newer = p.urlWith("before", last, "newer", strings.Join(rest, "."))
 		trail = append(trail, here)
 	}
 	if entries.Next != "" {
-		const most = 50 // pages; before them is the first one
-		trail = trail[max(0, len(trail)-most):]
-		out.Older = p.address("before", entries.Next, "newer", strings.Join(trail, "."))
+		const maxTrail = 50 // beyond that, the link returns to the first page
+		trail = trail[max(0, len(trail)-maxTrail):]
+		out.Older = p.urlWith("before", entries.Next, "newer", strings.Join(trail, "."))
 	}
 	return out, nil
 }
 
-// days puts lines, of which the newest is the first, below their days.
+// days groups entries, the newest first, by day.
 func days(entries []*api.Entry) (out []day) {
 	for _, e := range entries {
 		name := e.Time.Local().Format("Monday, 2 January 2006")
@@ -277,7 +277,7 @@ func days(entries []*api.Entry) (out []day) {
 			out = append(out, day{Name: name})
 		}
 		today := &out[len(out)-1]
-		shown := happened(e)
+		shown := eventLine(e)
 		shown.When = e.Time.Local().Format("15:04")
 		today.Lines = append(today.Lines, shown)
 	}
@@ -286,11 +286,11 @@ func days(entries []*api.Entry) (out []day) {
 
 // count is a number of alarms of one severity.
 type count struct {
-	N    int
-	Sign sign
+	N     int
+	Badge badge
 }
 
-// Counts are the alarms that need attention by severity, the most severe first.
+// Counts returns the number of active alarms by severity, the most severe first.
 func (p *page) Counts() (out []count, err error) {
 	all, err := p.Overview()
 	if err != nil {

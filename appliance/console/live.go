@@ -13,35 +13,35 @@ import (
 )
 
 const (
-	alive = 10 * time.Second // between signs of life, each of which looks whether the session still holds
-	slow  = 10 * time.Second // for a browser to take an event
+	keepaliveInterval = 10 * time.Second // between keepalives, each of which also checks the session
+	writeTimeout      = 10 * time.Second // for a browser to receive an event
 )
 
-// live tells a page what has changed, by kind only: server-sent events (WHATWG HTML, section 9.2) of these names.
+// live streams the kinds of changed records to a page, as server-sent events (WHATWG HTML, section 9.2):
 //
-//	hello    the build that serves, and the time
-//	change   the kinds of what has changed; "all" after a gap
+//	hello    the server's build and the time
+//	change   the kinds of changed records; "all" after a gap
 //	alive    the time
-//	leaving  this controller stops or restarts
-//	moved    the browser comes from another address than its session
+//	leaving  this controller is stopping or restarting
+//	moved    the browser's address differs from its session's
 //	over     the session has ended
 func (c *Console) live(w http.ResponseWriter, r *http.Request) {
-	after, _ := strconv.ParseInt(r.URL.Query().Get("after"), 10, 64) // what is no revision means from now on
+	after, _ := strconv.ParseInt(r.URL.Query().Get("after"), 10, 64) // an invalid revision means from now on
 	w.Header().Set("Content-Type", "text/event-stream")
 	control := http.NewResponseController(w)
 	send := func(event, data string) error {
-		control.SetWriteDeadline(time.Now().Add(slow)) // where unsupported, TCP's own timeout is the limit
-		defer control.SetWriteDeadline(time.Time{})    // HTTP/2 ends a stream at it, though nothing is written
+		control.SetWriteDeadline(time.Now().Add(writeTimeout)) // where unsupported, TCP's own timeout is the limit
+		defer control.SetWriteDeadline(time.Time{})            // HTTP/2 resets the stream at the deadline, even if idle
 		if _, err := fmt.Fprintf(w, "event: %s\ndata: %s\n\n", event, data); err != nil {
 			return err
 		}
 		return control.Flush()
 	}
 	clock := func() string { return c.config.Now().Local().Format("15:04:05") }
-	if who, moved, err := c.visitor(r); err != nil {
-		return // the browser comes back by itself
+	if who, moved, err := c.authenticate(r); err != nil {
+		return // the browser reconnects
 	} else if who == nil {
-		send(gone(moved), clock())
+		send(noSessionEvent(moved), clock())
 		return
 	}
 	if send("hello", c.files.build+" "+clock()) != nil {
@@ -67,7 +67,7 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 		cancel()
 		<-done
 	}()
-	tick := time.NewTicker(alive)
+	tick := time.NewTicker(keepaliveInterval)
 	defer tick.Stop()
 	for {
 		var err error
@@ -75,16 +75,16 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 		case kinds := <-changes:
 			err = send("change", kinds)
 		case <-tick.C:
-			if who, moved, unknown := c.visitor(r); unknown == nil && who == nil {
-				send(gone(moved), clock())
+			if who, moved, unknown := c.authenticate(r); unknown == nil && who == nil {
+				send(noSessionEvent(moved), clock())
 				return
 			}
 			err = send("alive", clock())
 		case <-done:
 			if ctx.Err() != nil {
-				send("leaving", clock()) // a browser that has left does not hear it
+				send("leaving", clock()) // lost if the browser has disconnected
 			}
-			return // the browser comes back by itself
+			return // the browser reconnects
 		}
 		if err != nil {
 			return
@@ -92,8 +92,8 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// gone returns the event for a browser without a session here.
-func gone(moved bool) string {
+// noSessionEvent returns the event for a browser without a valid session.
+func noSessionEvent(moved bool) string {
 	if moved {
 		return "moved"
 	}

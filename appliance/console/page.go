@@ -15,19 +15,19 @@ import (
 	"roost/appliance/api"
 )
 
-// place is a page with an address of its own.
-type place struct {
+// route is a page with its own URL.
+type route struct {
 	path     string // pattern of [http.ServeMux]
-	section  string // of the navigation
-	title    string // empty: the name in the address
+	section  string // section of the navigation
+	title    string // empty: the name in the URL
 	template string
-	verb     string // roost command that shows the same; {host} and the like are filled in
-	call     string // likewise the path of the API
-	method   string // of the call; empty: GET
+	verb     string // equivalent roost command, with placeholders such as {host}
+	call     string // equivalent API path, with the same placeholders
+	method   string // API method; empty: GET
 }
 
-func places() []place {
-	return []place{
+func routes() []route {
+	return []route{
 		{"/{$}", "Site", "Site", "site", "roost alarm list", "/v1/alarms", ""},
 		{"/hosts", "Hosts", "Hosts", "hosts", "roost host list", "/v1/hosts", ""},
 		{"/hosts/{host}", "Hosts", "", "host", "roost host show {host}", "/v1/hosts/{host}", ""},
@@ -50,7 +50,7 @@ func places() []place {
 	}
 }
 
-// sections are the navigation, in its order.
+// sections returns the navigation, in order.
 func sections() []section {
 	return []section{
 		{"Site", "/"}, {"Hosts", "/hosts"}, {"Services", "/services"}, {"Alarms", "/alarms"}, {"Events", "/events"},
@@ -60,10 +60,10 @@ func sections() []section {
 
 type section struct{ Name, Path string }
 
-// Verbs are the commands that pages name for what they show and do, each with the place of a name in it.
+// Verbs returns all commands that pages display, with their placeholders.
 func Verbs() (verbs []string) {
-	verbs = append(verbs, configuring().verb)
-	for _, p := range places() {
+	verbs = append(verbs, configureRoute().verb)
+	for _, p := range routes() {
 		if p.verb != "" {
 			verbs = append(verbs, p.verb)
 		}
@@ -76,40 +76,40 @@ func Verbs() (verbs []string) {
 	for _, step := range firstSteps()[1:] {
 		verbs = append(verbs, step.Run)
 	}
-	for _, ways := range accesses() {
-		for _, way := range ways {
-			if way.Run != "" {
-				verbs = append(verbs, way.Run)
+	for _, steps := range accessSteps() {
+		for _, step := range steps {
+			if step.Run != "" {
+				verbs = append(verbs, step.Run)
 			}
 		}
 	}
 	return verbs
 }
 
-// page is what templates see: one request of a person. Its methods call the API when a template asks for them, so a
-// panel that is made alone costs no more than it shows.
+// page is the template data for one request. Its methods call the API on demand, so rendering a single panel fetches
+// only the data that it shows.
 type page struct {
 	console *Console
-	ctx     context.Context // of the request, which the page does not outlive
+	ctx     context.Context // the request's; the page does not outlive it
 	request *http.Request
-	who     *api.Session
+	session *api.Session
 	now     time.Time
-	place   place
-	answers map[string]any // of the API by path, and what was made of them by name
-	oldest  *int64         // revision among the lists in answers; 0: there are none
+	route   route
+	cache   map[string]any // API responses by path, and derived values by name
+	oldest  *int64         // lowest revision of the cached lists; 0 if there are none
 
-	Data any // of a template that is about one thing
+	Data any // data for a specific template
 }
 
-func (c *Console) page(r *http.Request, who *api.Session, at place) *page {
+func (c *Console) page(r *http.Request, who *api.Session, at route) *page {
 	return &page{
 		console: c,
 		ctx:     r.Context(),
 		request: r,
-		who:     who,
+		session: who,
 		now:     c.config.Now(),
-		place:   at,
-		answers: map[string]any{},
+		route:   at,
+		cache:   map[string]any{},
 		oldest:  new(int64),
 	}
 }
@@ -121,9 +121,9 @@ func (p *page) with(data any) *page {
 }
 
 // show serves a page, or with ?panel=NAME one panel of it.
-func (c *Console) show(at place) http.Handler {
+func (c *Console) show(at route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		who := c.member(w, r)
+		who := c.requireSession(w, r)
 		if who == nil {
 			return
 		}
@@ -136,7 +136,7 @@ func (c *Console) show(at place) http.Handler {
 			c.send(w, r, http.StatusOK, []byte(p.Panel(name)))
 			return
 		}
-		if err := p.subject(); err != nil {
+		if err := p.loadSubject(); err != nil {
 			c.fail(w, r, who, err)
 			return
 		}
@@ -144,14 +144,14 @@ func (c *Console) show(at place) http.Handler {
 	})
 }
 
-// write makes an answer of a template in memory, so that no page ends in its middle.
+// write renders a template into memory first, so that an error cannot truncate the page.
 func (c *Console) write(w http.ResponseWriter, r *http.Request, status int, p *page, template string) {
 	var b bytes.Buffer
 	if err := c.templates.ExecuteTemplate(&b, template, p); err != nil {
 		if p.ctx.Err() == nil {
-			c.config.Log.Error("cannot make page", "page", r.Pattern, "error", err)
+			c.config.Log.Error("cannot render page", "page", r.Pattern, "error", err)
 		}
-		const text = "cannot show this page: internal error; the controller's journal says more"
+		const text = "cannot show this page: internal error; see the controller's journal"
 		http.Error(w, text, http.StatusInternalServerError)
 		return
 	}
@@ -162,16 +162,16 @@ func (c *Console) send(w http.ResponseWriter, r *http.Request, status int, text 
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Vary", "Accept-Encoding")
-	if takesGzip(r) {
+	if acceptsGzip(r) {
 		h.Set("Content-Encoding", "gzip")
 		text = compress(text, 5)
 	}
 	h.Set("Content-Length", strconv.Itoa(len(text)))
 	w.WriteHeader(status)
-	w.Write(text) // the browser is gone if this fails
+	w.Write(text) // fails only if the browser has disconnected
 }
 
-// panels are the parts of pages that fetch themselves, with the kinds of record whose changes they show.
+// panels maps each self-reloading part of a page to the kinds of records that it shows.
 func panels() map[string]string {
 	return map[string]string{
 		"status":        "alarm update host",
@@ -206,11 +206,11 @@ func panels() map[string]string {
 	}
 }
 
-// Panel makes one panel. If it cannot be made, it says why.
+// Panel renders one panel, or its error.
 func (p *page) Panel(name string) template.HTML {
 	full := name
 	if name != "status" {
-		full = p.place.template + "/" + name
+		full = p.route.template + "/" + name
 	}
 	var b bytes.Buffer
 	if err := p.console.templates.ExecuteTemplate(&b, full, p); err != nil {
@@ -225,7 +225,7 @@ func (p *page) Panel(name string) template.HTML {
 		Name, Label, From, Kinds string
 		Body                     template.HTML
 	}{Name: name, From: p.request.URL.Path + "?" + query.Encode(), Kinds: panels()[full]}
-	frame.Body = template.HTML(b.String()) // a template made it
+	frame.Body = template.HTML(b.String()) // already escaped by a template
 	if name == "status" {
 		frame.Label = "Status"
 	}
@@ -236,27 +236,27 @@ func (p *page) Panel(name string) template.HTML {
 	return template.HTML(out.String())
 }
 
-// subject reads what the page is about, so that one that does not exist is an error of the whole page.
-func (p *page) subject() error {
-	switch p.place.template {
+// loadSubject loads the page's object, so that a missing one fails the entire page.
+func (p *page) loadSubject() error {
+	switch p.route.template {
 	case "host":
 		h, err := p.Host()
 		if err != nil {
 			return err
 		}
-		p.place.title = h.Name
+		p.route.title = h.Name
 	case "alarm":
 		a, err := p.Alarm()
 		if err != nil {
 			return err
 		}
-		p.place.title = cmp.Or(a.Title, a.Kind)
+		p.route.title = cmp.Or(a.Title, a.Kind)
 	case "service":
 		s, err := p.Service()
 		if err != nil {
 			return err
 		}
-		p.place.title = s.Name
+		p.route.title = s.Name
 	case "edit":
 		if err := p.mayConfigure(); err != nil {
 			return err
@@ -267,36 +267,36 @@ func (p *page) subject() error {
 	return nil
 }
 
-// get asks the API once in a request.
+// get calls the API at most once per request and path.
 func get[T any](p *page, path string) (*T, error) {
 	return once(p, path, func() (*T, error) {
 		out := new(T)
-		return out, p.console.config.API.Call(p.ctx, p.who, http.MethodGet, path, nil, out)
+		return out, p.console.config.API.Call(p.ctx, p.session, http.MethodGet, path, nil, out)
 	})
 }
 
-// once works something out for the first of the panels that show it.
+// once computes a value for the first panel that needs it, and caches it for the others.
 func once[T any](p *page, name string, work func() (T, error)) (T, error) {
 	type answer struct {
 		value T
 		err   error
 	}
-	if known, ok := p.answers[name].(answer); ok {
+	if known, ok := p.cache[name].(answer); ok {
 		return known.value, known.err
 	}
 	value, err := work()
-	p.answers[name] = answer{value, err}
+	p.cache[name] = answer{value, err}
 	return value, err
 }
 
-// seen notes from which revision on the page must follow changes.
+// seen records the revision from which the page must watch for changes.
 func (p *page) seen(revision int64) {
 	if revision > 0 && (*p.oldest == 0 || revision < *p.oldest) {
 		*p.oldest = revision
 	}
 }
 
-// list returns all objects of a list that the API gives in pages.
+// list returns all objects of a paginated API list.
 func list[T any](p *page, path string) (items []T, err error) {
 	query, after := "?", ""
 	if strings.Contains(path, "?") {
@@ -315,51 +315,51 @@ func list[T any](p *page, path string) (items []T, err error) {
 	}
 }
 
-// The following are for the frame.
+// The following methods serve the page frame.
 
-// Title is that of the browser's window.
-func (p *page) Title() string { return p.place.title }
+// Title returns the window title.
+func (p *page) Title() string { return p.route.title }
 
-// Path is that of the page.
+// Path returns the path of the page.
 func (p *page) Path() string { return p.request.URL.EscapedPath() }
 
-// Again is the address at which another controller shows this page; for a form that has none, that of its site.
-func (p *page) Again() string {
-	look := p.request.Clone(p.ctx)
-	look.Method = http.MethodGet
-	if _, pattern := p.console.mux.Handler(look); pattern == "/" {
+// RetryPath returns the URL at which another controller shows this page, or "/" for a form that cannot be fetched.
+func (p *page) RetryPath() string {
+	get := p.request.Clone(p.ctx)
+	get.Method = http.MethodGet
+	if _, pattern := p.console.mux.Handler(get); pattern == "/" {
 		return "/"
 	}
 	return p.request.URL.RequestURI()
 }
 
-// Section is where the page belongs in the navigation.
-func (p *page) Section() string { return p.place.section }
+// Section returns the page's section of the navigation.
+func (p *page) Section() string { return p.route.section }
 
-// Sections are the navigation.
+// Sections returns the navigation.
 func (p *page) Sections() []section { return sections() }
 
-// Build names the files and pages of this program.
+// Build returns the digest of the embedded files and pages.
 func (p *page) Build() string { return p.console.files.build }
 
-// Who signed in; nil if nobody did.
-func (p *page) Who() *api.Session { return p.who }
+// Session returns the user's session, or nil if not signed in.
+func (p *page) Session() *api.Session { return p.session }
 
-// Clock is the time at the site.
+// Clock returns the local time at the site.
 func (p *page) Clock() string { return p.now.Local().Format("15:04:05") }
 
-// Now is the time at which the page was made, for scripts.
+// Now returns the time at which the page was rendered, for scripts.
 func (p *page) Now() string { return p.now.UTC().Format(time.RFC3339Nano) }
 
-// Revision is that from which a page follows changes.
+// Revision returns the revision from which the page watches for changes.
 func (p *page) Revision() int64 { return *p.oldest }
 
-// Zone is that of all times on the page.
+// Zone returns the time zone of all times on the page.
 func (p *page) Zone() string { return p.now.Local().Format("MST") }
 
-// SiteName is that of the site; empty if it has none yet.
+// SiteName returns the name of the site, or "" if it has none yet.
 func (p *page) SiteName() string {
-	if p.who == nil {
+	if p.session == nil {
 		return ""
 	}
 	site, err := get[api.Site](p, "/v1/site")
@@ -369,16 +369,16 @@ func (p *page) SiteName() string {
 	return site.Name
 }
 
-// Verb is the roost command that shows the same.
-func (p *page) Verb() string { return p.fill(p.place.verb, same) }
+// Verb returns the equivalent roost command.
+func (p *page) Verb() string { return p.fill(p.route.verb, identity) }
 
-// Call is the same in the API.
+// Call returns the equivalent API call.
 func (p *page) Call() string {
-	return cmp.Or(p.place.method, http.MethodGet) + " " + p.fill(p.place.call, escape)
+	return cmp.Or(p.route.method, http.MethodGet) + " " + p.fill(p.route.call, escape)
 }
 
-func same(text string) string   { return text }
-func escape(text string) string { return url.PathEscape(text) }
+func identity(text string) string { return text }
+func escape(text string) string   { return url.PathEscape(text) }
 
 func (p *page) fill(text string, escape func(string) string) string {
 	for _, name := range []string{"host", "service", "alarm", "update", "release", "revision"} {
@@ -387,7 +387,7 @@ func (p *page) fill(text string, escape func(string) string) string {
 	return text
 }
 
-// one returns a path of the API with the name that the page's address has.
-func (p *page) one(format, name string) string {
+// pathFor formats an API path with a path value of the request.
+func (p *page) pathFor(format, name string) string {
 	return fmt.Sprintf(format, url.PathEscape(p.request.PathValue(name)))
 }

@@ -10,26 +10,26 @@ import (
 	"roost/appliance/api"
 )
 
-// service is a part of the site's cloud, such as Kubernetes, over all hosts that run it.
+// service is a component such as Kubernetes, across all hosts that run it.
 type service struct {
 	ID, Name string
-	State    sign
-	Sentence string // what the state means
+	State    badge
+	Sentence string // explanation of the state
 	Parts    []part
-	Alarms   []alarmView // that stand and are about it
+	Alarms   []alarmView // its active alarms
 }
 
-// part is what one host does for a service.
+// part is the role of one host in a service.
 type part struct {
-	Host  hostView
-	Does  string
-	State sign
-	Note  string // where its bring-up stands, and why; empty: it is ready
-	works bool
-	off   bool // somebody wanted it so
+	Host    hostView
+	Role    string
+	State   badge
+	Note    string // startup progress and its reason; empty if ready
+	serving bool
+	off     bool // shut down on request
 }
 
-// Services are the parts of the cloud, by name.
+// Services returns the site's services, sorted by name.
 func (p *page) Services() ([]service, error) { return once(p, "services", p.sortServices) }
 
 func (p *page) sortServices() ([]service, error) {
@@ -50,45 +50,45 @@ func (p *page) sortServices() ([]service, error) {
 	}
 	out := make([]service, 0, len(parts))
 	for id, list := range parts {
-		s := service{ID: id, Name: called(id), Parts: list, Alarms: alarms[called(id)]}
-		s.judge()
+		s := service{ID: id, Name: displayName(id), Parts: list, Alarms: alarms[displayName(id)]}
+		s.summarize()
 		out = append(out, s)
 	}
 	slices.SortFunc(out, func(a, b service) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
 }
 
-// serviceOf returns the id of the service that a component is of: openstack of openstack-compute.
+// serviceOf returns the ID of a component's service, such as openstack for openstack-compute.
 func serviceOf(component string) string {
 	id, _, _ := strings.Cut(component, "-")
 	return id
 }
 
 func newPart(h hostView, c api.Component) part {
-	out := part{Host: h, Does: duty(h, c.Name), works: c.State == api.Ready || c.Serves}
+	out := part{Host: h, Role: roleOf(h, c.Name), serving: c.State == api.Ready || c.Serves}
 	switch {
 	case h.Availability == api.Offline:
-		out.State, out.works, out.off = h.State(), false, h.isOff()
+		out.State, out.serving, out.off = h.State(), false, h.isOff()
 		return out
 	case c.State == api.Ready:
 		out.State = good("ready")
 		return out
 	case c.State == api.Failed && !c.Serves:
-		out.State = severe(api.Major, "does not start")
+		out.State = severe(api.Major, "failed")
 	case c.Serves:
-		out.State = severe(api.Minor, "works in part")
+		out.State = severe(api.Minor, "degraded")
 	default:
-		out.State = busy("starts")
+		out.State = busy("starting")
 	}
-	out.Note = fmt.Sprintf("step %d of %d, %s", min(c.Done+1, c.Steps), c.Steps, cmp.Or(c.Step, "not known"))
+	out.Note = fmt.Sprintf("step %d of %d, %s", min(c.Done+1, c.Steps), c.Steps, cmp.Or(c.Step, "unknown"))
 	if c.Reason != "" {
 		out.Note += ": " + c.Reason
 	}
 	return out
 }
 
-// duty is what a component does on a host.
-func duty(h hostView, component string) string {
+// roleOf returns the role of a component on a host.
+func roleOf(h hostView, component string) string {
 	control := h.HoldsComponents()
 	switch {
 	case component == "kubernetes" && control:
@@ -98,18 +98,18 @@ func duty(h hostView, component string) string {
 	case component == "ceph" && control:
 		return "monitor and manager"
 	case component == "ceph":
-		return "disks"
+		return "OSDs"
 	case component == "openstack-controller":
 		return "control plane"
 	case component == "openstack-compute":
-		return "virtual machines"
+		return "VMs"
 	}
 	return component
 }
 
-// serviceAlarms returns what stands and nobody put aside, by the area of its kind in the catalogue.
+// serviceAlarms returns the active, unshelved alarms by the catalog area of their kind.
 func (p *page) serviceAlarms() (map[string][]alarmView, error) {
-	alarms, err := p.Standing()
+	alarms, err := p.activeAlarms()
 	if err != nil {
 		return nil, err
 	}
@@ -130,52 +130,52 @@ func (p *page) serviceAlarms() (map[string][]alarmView, error) {
 		}
 		area := areas[a.Kind]
 		if _, component, ok := strings.Cut(a.Entity, "/component/"); ok {
-			area = called(serviceOf(component))
+			area = displayName(serviceOf(component))
 		}
 		out[area] = append(out[area], a)
 	}
 	return out, nil
 }
 
-// judge sums up the parts and the alarms.
-func (s *service) judge() {
-	works, starts := 0, true
+// summarize derives the state from the parts and the alarms.
+func (s *service) summarize() {
+	serving, starting := 0, true
 	var rest []string
 	hosts := map[string]bool{}
 	for _, p := range s.Parts {
 		switch {
-		case p.works:
-			works++
+		case p.serving:
+			serving++
 			hosts[p.Host.ID] = true
 		case !p.off:
 			rest = append(rest, p.Host.Name)
-			starts = starts && p.State.Class == "busy"
+			starting = starting && p.State.Class == "busy"
 		}
 	}
-	others := some(slices.Compact(rest))
+	others := listHosts(slices.Compact(rest))
 	all := plural(len(hosts), "host")
-	disturbed := slices.ContainsFunc(s.Alarms, func(a alarmView) bool { return a.Service })
+	impaired := slices.ContainsFunc(s.Alarms, func(a alarmView) bool { return a.Service })
 	switch {
-	case disturbed:
-		s.State, s.Sentence = severe(api.Critical, "disturbed"), "Users notice a fault of "+s.Name+"."
-	case works == 0 && len(rest) > 0 && starts:
-		s.State, s.Sentence = busy("starts"), s.Name+" is being started."
-	case works == 0:
-		s.State, s.Sentence = severe(api.Critical, "does not work"), s.Name+" works on no host."
-	case len(rest) > 0 && starts:
-		s.State, s.Sentence = busy("starts"), s.Name+" works, and is being started on "+others+"."
+	case impaired:
+		s.State, s.Sentence = severe(api.Critical, "impaired"), "A fault in "+s.Name+" affects users."
+	case serving == 0 && len(rest) > 0 && starting:
+		s.State, s.Sentence = busy("starting"), s.Name+" is starting."
+	case serving == 0:
+		s.State, s.Sentence = severe(api.Critical, "down"), s.Name+" is not running on any host."
+	case len(rest) > 0 && starting:
+		s.State, s.Sentence = busy("starting"), s.Name+" is running, and is starting on "+others+"."
 	case len(rest) > 0:
-		s.State, s.Sentence = severe(api.Major, "works in part"), s.Name+" works, but not on "+others+"."
+		s.State, s.Sentence = severe(api.Major, "degraded"), s.Name+" is running, but not on "+others+"."
 	case len(s.Alarms) > 0:
 		s.State = severe(s.Alarms[0].Severity, plural(len(s.Alarms), "alarm"))
-		s.Sentence = s.Name + " works on " + all + ", but something is wrong."
+		s.Sentence = s.Name + " is running on " + all + ", with active alarms."
 	default:
-		s.State, s.Sentence = good("works"), s.Name+" works on "+all+"."
+		s.State, s.Sentence = good("running"), s.Name+" is running on "+all+"."
 	}
 }
 
-// some returns names as a sentence has them, or their number if they are many.
-func some(hosts []string) string {
+// listHosts joins host names for a sentence, or returns their number if there are many.
+func listHosts(hosts []string) string {
 	switch n := len(hosts); {
 	case n > 4:
 		return plural(n, "host")
@@ -185,7 +185,7 @@ func some(hosts []string) string {
 	return join(hosts)
 }
 
-// Service is the one that the page is about.
+// Service returns the page's service.
 func (p *page) Service() (*service, error) {
 	services, err := p.Services()
 	if err != nil {
@@ -200,31 +200,31 @@ func (p *page) Service() (*service, error) {
 	return nil, api.NotFound.Errorf("cannot find the service %q: no host of this site runs it", id)
 }
 
-// way is a step on the way to using a service: a command, or a page of its own.
-type way struct{ What, Run, Link string }
+// instruction is one step for the user, with a command or a link.
+type instruction struct{ Text, Run, Link string }
 
-// accesses say by service how people get to use it from their own computers.
-func accesses() map[string][]way {
-	return map[string][]way{
+// accessSteps returns, by service, the steps to use it from the user's computer.
+func accessSteps() map[string][]instruction {
+	return map[string][]instruction{
 		"kubernetes": {
-			{"Get a kubeconfig. It is good for a day, and may do what your role may:",
+			{"Get a kubeconfig. It is valid for a day, with the rights of your role:",
 				"roost kubernetes kubeconfig {site}.kubeconfig", ""},
-			{"Look at the cluster:", "kubectl --kubeconfig {site}.kubeconfig get nodes", ""},
+			{"List the nodes:", "kubectl --kubeconfig {site}.kubeconfig get nodes", ""},
 		},
 		"ceph": {
-			{"Get the settings and keys for ceph, rados, rbd and S3 clients. They have no end, so keep them safe:",
+			{"Get the settings and keys for ceph, rados, rbd and S3 clients. They do not expire, so keep them safe:",
 				"roost ceph access {site}-ceph", ""},
 		},
 		"openstack": {
 			{"Get clouds.yaml and openrc with the rights of your role:", "roost openstack credentials {site}", ""},
-			{"Go into that directory, and look at the machines:", "openstack --os-cloud {site} server list", ""},
+			{"Change to that directory and list the VMs:", "openstack --os-cloud {site} server list", ""},
 			{"Or open the dashboard. The user and the password are in openrc:", "", "https://{controller}/"},
 		},
 	}
 }
 
-// Access says how to use the service that the page is about.
-func (p *page) Access() ([]way, error) {
+// Access returns the steps to use the page's service.
+func (p *page) Access() ([]instruction, error) {
 	site, err := get[api.Site](p, "/v1/site")
 	if err != nil {
 		return nil, err
@@ -236,10 +236,10 @@ func (p *page) Access() ([]way, error) {
 		}
 	}
 	names := strings.NewReplacer("{site}", site.Name, "{controller}", controller)
-	var out []way
-	for _, w := range accesses()[p.request.PathValue("service")] {
+	var out []instruction
+	for _, w := range accessSteps()[p.request.PathValue("service")] {
 		if w.Link == "" || controller != "" {
-			out = append(out, way{w.What, names.Replace(w.Run), names.Replace(w.Link)})
+			out = append(out, instruction{w.Text, names.Replace(w.Run), names.Replace(w.Link)})
 		}
 	}
 	return out, nil

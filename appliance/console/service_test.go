@@ -22,26 +22,26 @@ func TestServices(t *testing.T) {
 		return about(func(w *api.Host) { w.Availability, w.Restart = api.Offline, by })
 	}
 	for want, h := range map[string]*harbour{
-		"Ceph works on 2 hosts.":           about(func(*api.Host) {}),
-		"Ceph works, but not on worker-0.": about(func(w *api.Host) { w.Components[1] = failed }),
-		"Ceph works, and is being started on worker-0": about(func(w *api.Host) {
+		"Ceph is running on 2 hosts.":           about(func(*api.Host) {}),
+		"Ceph is running, but not on worker-0.": about(func(w *api.Host) { w.Components[1] = failed }),
+		"Ceph is running, and is starting on worker-0": about(func(w *api.Host) {
 			w.Components[1].State = api.Starting
 		}),
-		"Ceph works on 1 host.":            about(func(w *api.Host) { w.Components = w.Components[:1] }),
-		"Step 3 of 9, disks: no such disk": about(func(w *api.Host) { w.Components[1] = serves }),
-		"offline":                          off(nil),
-		"switched off":                     off(&api.Restart{Off: true, By: "operator/anna"}),
-		"Ceph works, but not on worker-1.": broken(),
-		"Ceph has too few copies":          broken(),
-		"another alarm":                    broken(),
-		"roost ceph access harbour-ceph":   healthy(),
+		"Ceph is running on 1 host.":            about(func(w *api.Host) { w.Components = w.Components[:1] }),
+		"Step 3 of 9, disks: no such disk":      about(func(w *api.Host) { w.Components[1] = serves }),
+		"offline":                               off(nil),
+		"powered off":                           off(&api.Restart{Off: true, By: "operator/anna"}),
+		"Ceph is running, but not on worker-1.": broken(),
+		"Ceph has too few copies":               broken(),
+		"another alarm":                         broken(),
+		"roost ceph access harbour-ceph":        healthy(),
 	} {
 		if page := ask(h, "/services/ceph").Body.String(); !strings.Contains(page, want) {
 			t.Errorf("there is no %q in %s", want, page)
 		}
 	}
 	page := ask(off(&api.Restart{Off: true}), "/services/ceph").Body.String()
-	if !strings.Contains(page, "Ceph works on 1 host.") {
+	if !strings.Contains(page, "Ceph is running on 1 host.") {
 		t.Errorf("a host that was switched off is a fault: %s", page)
 	}
 	cloud := about(func(w *api.Host) { w.Components[0].Name = "openstack-controller" })

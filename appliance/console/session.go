@@ -10,13 +10,13 @@ import (
 	"roost/appliance/api"
 )
 
-// cookie holds the secret of a session. Its prefix has browsers take it from this address alone, over HTTPS only.
+// cookie holds the session secret. Its prefix makes browsers accept it only from this host and only over HTTPS.
 const cookie = "__Host-roost"
 
-// visitor returns whose browser asks; nil if nobody signed in with it, or the session has ended. A session is good
-// only for the address from which it is used, for the reason that package trust gives: moved reports that there is one
-// at another address. It fails if the site cannot say so now.
-func (c *Console) visitor(r *http.Request) (who *api.Session, moved bool, err error) {
+// authenticate returns the request's session, or nil if the browser is not signed in or the session has ended. A
+// session is bound to one source address, for the reason given in package trust; moved reports that it exists for
+// another address. It fails if the site cannot check the session now.
+func (c *Console) authenticate(r *http.Request) (who *api.Session, moved bool, err error) {
 	secret, err := r.Cookie(cookie)
 	if err != nil {
 		return nil, false, nil
@@ -33,9 +33,9 @@ func (c *Console) visitor(r *http.Request) (who *api.Session, moved bool, err er
 	return who, false, nil
 }
 
-// session is [Console.visitor] for those to whom a session elsewhere is none.
+// session is [Console.authenticate] for callers that treat a moved session as none.
 func (c *Console) session(r *http.Request) (*api.Session, error) {
-	who, _, err := c.visitor(r)
+	who, _, err := c.authenticate(r)
 	return who, err
 }
 
@@ -44,9 +44,9 @@ func source(r *http.Request) string {
 	return host
 }
 
-// member returns who signed in, or tells how to do so and returns nil.
-func (c *Console) member(w http.ResponseWriter, r *http.Request) *api.Session {
-	who, moved, err := c.visitor(r)
+// requireSession returns the request's session. Without one, it writes the sign-in page and returns nil.
+func (c *Console) requireSession(w http.ResponseWriter, r *http.Request) *api.Session {
+	who, moved, err := c.authenticate(r)
 	if err != nil {
 		c.fail(w, r, nil, err)
 		return nil
@@ -54,23 +54,23 @@ func (c *Console) member(w http.ResponseWriter, r *http.Request) *api.Session {
 	if who != nil {
 		return who
 	}
-	if keepsPanel(w, r) {
-		w.WriteHeader(http.StatusUnauthorized) // console.js asks what has become of the session
+	if preservePanel(w, r) {
+		w.WriteHeader(http.StatusUnauthorized) // console.js then checks the session
 		return nil
 	}
 	if moved {
-		p := c.page(r, nil, place{title: "Another network"})
+		p := c.page(r, nil, route{title: "Another network"})
 		c.write(w, r, http.StatusUnauthorized, p.with(r.Method == http.MethodGet), "moved.html")
 		return nil
 	}
-	p := c.page(r, nil, place{title: "Sign in"})
+	p := c.page(r, nil, route{title: "Sign in"})
 	c.write(w, r, http.StatusUnauthorized, p, "signin.html")
 	return nil
 }
 
-// keepsPanel reports whether a panel asks. It then keeps what it shows, for a page does not fit into it, and to load
-// the whole page anew would lose what somebody types there.
-func keepsPanel(w http.ResponseWriter, r *http.Request) bool {
+// preservePanel reports whether the request is for a panel, and if so keeps the panel's content. A full page does not
+// fit into a panel, and a reload would lose the user's input.
+func preservePanel(w http.ResponseWriter, r *http.Request) bool {
 	if r.Header.Get("HX-Request") == "" {
 		return false
 	}
@@ -78,80 +78,80 @@ func keepsPanel(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-// door asks who brings a ticket whether to go in. It does not take the ticket: what looks at links must not use it
-// up.
-func (c *Console) door(w http.ResponseWriter, r *http.Request) {
+// confirmSignIn asks the user to confirm signing in. It does not consume the ticket, because link previewers fetch
+// URLs.
+func (c *Console) confirmSignIn(w http.ResponseWriter, r *http.Request) {
 	s, err := c.config.Sessions.Ticket(r.Context(), r.PathValue("ticket"))
 	switch {
 	case api.Denied.In(err):
-		c.closed(w, r)
+		c.rejectTicket(w, r)
 		return
 	case err != nil:
 		c.fail(w, r, nil, err)
 		return
 	}
-	p := c.page(r, nil, place{title: "Sign in"})
+	p := c.page(r, nil, route{title: "Sign in"})
 	c.write(w, r, http.StatusOK, p.with(s), "enter.html")
 }
 
-func (c *Console) closed(w http.ResponseWriter, r *http.Request) {
+func (c *Console) rejectTicket(w http.ResponseWriter, r *http.Request) {
 	c.fail(w, r, nil, &api.Problem{
 		Kind: api.Denied, Detail: "cannot sign in: this link has been used, or is older than 5 minutes",
-		Hint: "roost console makes a new one",
+		Hint: "run roost console for a new one",
 	})
 }
 
-// enter takes the ticket and begins a session.
-func (c *Console) enter(w http.ResponseWriter, r *http.Request) {
+// signIn consumes the ticket and begins a session.
+func (c *Console) signIn(w http.ResponseWriter, r *http.Request) {
 	former := ""
-	if old, err := r.Cookie(cookie); err == nil { // the browser forgets it, so nobody could end it any more
+	if old, err := r.Cookie(cookie); err == nil { // end it now: the browser is about to lose its secret
 		former = old.Value
 	}
 	from := &api.Session{Source: source(r), Agent: r.UserAgent()}
 	secret, s, err := c.config.Sessions.BeginSession(r.Context(), r.PathValue("ticket"), former, from)
 	switch {
 	case api.Denied.In(err):
-		c.closed(w, r)
+		c.rejectTicket(w, r)
 		return
 	case err != nil:
 		c.fail(w, r, nil, err)
 		return
 	}
-	keep(w, secret, int(s.Expires.Sub(s.Begun).Seconds()))
+	setCookie(w, secret, int(s.Expires.Sub(s.Begun).Seconds()))
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }
 
-// stay has the session last longer. Scripts ask for it beside the page, and get the new end.
-func (c *Console) stay(w http.ResponseWriter, r *http.Request) {
-	if c.member(w, r) == nil {
+// extend extends the session. Scripts call it in the background and receive the new expiry.
+func (c *Console) extend(w http.ResponseWriter, r *http.Request) {
+	if c.requireSession(w, r) == nil {
 		return
 	}
 	secret, err := r.Cookie(cookie)
 	if err != nil {
-		return // there was one a moment ago
+		return // requireSession just found it
 	}
 	s, err := c.config.Sessions.ProlongSession(r.Context(), secret.Value)
 	if err != nil {
 		c.fail(w, r, nil, err)
 		return
 	}
-	keep(w, secret.Value, int(s.Expires.Sub(c.config.Now()).Seconds()))
+	setCookie(w, secret.Value, int(s.Expires.Sub(c.config.Now()).Seconds()))
 	if strings.Contains(r.Header.Get("Accept"), "text/html") {
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Write([]byte(s.Expires.UTC().Format(time.RFC3339))) // the browser is gone if this fails
+	w.Write([]byte(s.Expires.UTC().Format(time.RFC3339))) // fails only if the browser has disconnected
 }
 
-// move lets a browser go on from another address, if it shows that its session was not copied.
+// move binds the session to the browser's new address, if the browser proves that the cookie was not copied.
 func (c *Console) move(w http.ResponseWriter, r *http.Request) {
 	secret, err := r.Cookie(cookie)
 	if err == nil {
 		r.Body = http.MaxBytesReader(w, r.Body, 1<<10)
 		_, err = c.config.Sessions.MoveSession(r.Context(), secret.Value, r.PostFormValue("home"), source(r))
 	} else {
-		err = api.Denied.Errorf("cannot go on: nobody has signed in with this browser")
+		err = api.Denied.Errorf("not signed in")
 	}
 	if err != nil {
 		c.fail(w, r, nil, err)
@@ -160,15 +160,15 @@ func (c *Console) move(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// leave ends the session. Only the active controller can do that; the browser forgets it in any case.
-func (c *Console) leave(w http.ResponseWriter, r *http.Request) {
-	keep(w, "", -1)
+// signOut ends the session. Only the active controller can do that, but the cookie is deleted in any case.
+func (c *Console) signOut(w http.ResponseWriter, r *http.Request) {
+	setCookie(w, "", -1)
 	if secret, err := r.Cookie(cookie); err == nil {
 		if err := c.config.Sessions.EndSession(r.Context(), secret.Value); err != nil {
 			c.config.Log.Warn("cannot end a session of the console", "error", err)
 			c.fail(w, r, nil, &api.Problem{
 				Kind: api.Busy, Detail: "this browser is signed out, but the site could not end its session",
-				Hint: "the session ends by itself; roost session end does it at once",
+				Hint: "the session expires later; roost session end ends it now",
 			})
 			return
 		}
@@ -178,7 +178,7 @@ func (c *Console) leave(w http.ResponseWriter, r *http.Request) {
 
 // revoke ends any session that the page /access shows.
 func (c *Console) revoke(w http.ResponseWriter, r *http.Request) {
-	who := c.member(w, r)
+	who := c.requireSession(w, r)
 	if who == nil {
 		return
 	}
@@ -190,22 +190,22 @@ func (c *Console) revoke(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, "/access", http.StatusSeeOther)
 }
 
-// Browsers are the sessions that who signed in may see.
+// Browsers returns the sessions that the user may see.
 func (p *page) Browsers() ([]api.Session, error) {
 	out, err := get[api.List[api.Session]](p, "/v1/sessions")
 	return out.Items, err
 }
 
-// endsSoon is how long before the end of a session pages say so by themselves. Scripts do it 2 minutes before.
-const endsSoon = 10 * time.Minute
+// expiryWarning is the remaining lifetime below which pages render a warning. Scripts show it 2 minutes before.
+const expiryWarning = 10 * time.Minute
 
-// Ending reports whether the session ends while somebody reads this page.
-func (p *page) Ending() bool { return p.who.Expires.Sub(p.now) < endsSoon }
+// Ending reports whether the session expires soon.
+func (p *page) Ending() bool { return p.session.Expires.Sub(p.now) < expiryWarning }
 
-// MayStay reports whether the session can be prolonged.
-func (p *page) MayStay() bool { return p.who.Expires.Before(p.who.Longest()) }
+// CanExtend reports whether the session can be extended.
+func (p *page) CanExtend() bool { return p.session.Expires.Before(p.session.Longest()) }
 
-func keep(w http.ResponseWriter, secret string, seconds int) {
+func setCookie(w http.ResponseWriter, secret string, seconds int) {
 	http.SetCookie(w, &http.Cookie{
 		Name: cookie, Value: secret, Path: "/", MaxAge: seconds,
 		Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,

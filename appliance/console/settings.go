@@ -3,26 +3,30 @@ package console
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
+	"roost/images/schema"
 )
 
-// setting is a section of the site's configuration, in words.
+// setting is a section of the site configuration, summarized for display.
 type setting struct {
 	ID, Name string
 	Lines    []string
-	Short    bool // it is a list of lines, which has a form of its own
+	IsList   bool // a list of strings, which has its own form
 }
 
-// Config is the site's configuration.
+// Config returns the site configuration.
 func (p *page) Config() (*spec.SiteConfig, error) { return get[spec.SiteConfig](p, "/v1/site/config") }
 
-// Settings are the sections of the site's configuration.
+// Settings returns the sections of the site configuration.
 func (p *page) Settings() ([]setting, error) {
 	c, err := p.Config()
 	if err != nil {
@@ -31,23 +35,74 @@ func (p *page) Settings() ([]setting, error) {
 	return settings(c), nil
 }
 
+// siteSchema supplies the labels and hints of the settings. It is built on first use.
+var siteSchema = sync.OnceValue(func() *schema.Schema {
+	options := schema.Options{Sources: []fs.FS{spec.Sources()}}
+	s, err := schema.Document(reflect.TypeFor[spec.SiteConfig](), "", options)
+	if err != nil {
+		panic(err) // the input is compiled in, and tested
+	}
+	return s
+})
+
+// listField returns the top-level list of strings with the given JSON name, or nil.
+func listField(c *spec.SiteConfig, name string) *[]string {
+	config := reflect.ValueOf(c).Elem()
+	for _, f := range reflect.VisibleFields(config.Type()) {
+		if tag, _, _ := strings.Cut(f.Tag.Get("json"), ","); tag == name {
+			list, _ := config.FieldByIndex(f.Index).Addr().Interface().(*[]string)
+			return list
+		}
+	}
+	return nil
+}
+
+// settings returns a section for each setting with a title, the lists first. A new setting needs no code here unless
+// it should have a custom summary.
 func settings(c *spec.SiteConfig) []setting {
-	keys := []string{}
+	var lists, others []setting
+	custom, all := summaries(c), fields(c)
+	for _, name := range siteSchema().PropertyOrder {
+		s := setting{ID: name, Name: siteSchema().Properties[name].Title, Lines: custom[name]}
+		if s.Lines == nil {
+			s.Lines = orElse(values(all[name]), "None")
+		}
+		switch s.IsList = listField(c, name) != nil; {
+		case s.Name == "":
+		case s.IsList:
+			lists = append(lists, s)
+		default:
+			others = append(others, s)
+		}
+	}
+	return append(lists, others...)
+}
+
+// summaries returns the custom summaries of settings, by JSON name.
+func summaries(c *spec.SiteConfig) map[string][]string {
+	var keys, hugePages, memory []string
 	for _, key := range c.AuthorizedKeys {
 		keys = append(keys, keyName(key))
 	}
-	return []setting{
-		{"dns", "Name servers", orElse(c.DNS, "None set: hosts use those that the network names"), true},
-		{"ntp", "Time servers", orElse(c.NTP, "None set: hosts use those that the network names"), true},
-		{"authorizedKeys", "SSH keys of the user admin", orElse(keys, "None: nobody can log in over SSH"), true},
-		{"hosts", "Names that hosts know without a name server", orElse(c.Hosts, "None"), true},
-		{"addresses", "Addresses of the site", orElse(c.Addresses, "None: each controller has its own only"), true},
-		{"kubernetes", "Kubernetes", ofKubernetes(c.Kubernetes), false},
-		{"ceph", "Ceph", ofCeph(c.Ceph), false},
-		{"openstack", "OpenStack", ofOpenStack(c.OpenStack), false},
-		{"processors", "Processors and memory", ofResources(&c.Resources), false},
-		{"backup", "Backups", ofBackup(c.Backup), false},
-		{"alarms", "Alarms", ofAlarms(c.Alarms), false},
+	for _, h := range c.HugePages {
+		hugePages = append(hugePages, fmt.Sprintf("%d pages of %s%s", h.Count, h.Size, h.Where()))
+	}
+	if c.Memory.Machines > 0 {
+		memory = []string{fmt.Sprintf("%d MiB for VMs", c.Memory.Machines)}
+	}
+	return map[string][]string{
+		"dns":            orElse(c.DNS, "None set: hosts use those offered by DHCP"),
+		"ntp":            orElse(c.NTP, "None set: hosts use those offered by DHCP"),
+		"authorizedKeys": orElse(keys, "None: SSH login is disabled"),
+		"addresses":      orElse(c.Addresses, "None: each controller has only its own"),
+		"kubernetes":     summarizeKubernetes(c.Kubernetes),
+		"ceph":           summarizeCeph(c.Ceph),
+		"openstack":      summarizeOpenStack(c.OpenStack),
+		"processors":     summarizeCPUs(&c.Resources), // frozen: JSON name
+		"hugePages":      hugePages,
+		"memory":         orElse(memory, "Split evenly between VMs and pods"),
+		"backup":         summarizeBackup(c.Backup),
+		"alarms":         summarizeAlarms(c.Alarms),
 	}
 }
 
@@ -58,7 +113,7 @@ func orElse(lines []string, none string) []string {
 	return lines
 }
 
-// keyName shortens an SSH key to its type and its comment, which says whose it is.
+// keyName shortens an SSH key to its type and its comment, which names the owner.
 func keyName(key string) string {
 	words := strings.Fields(key)
 	if len(words) < 3 {
@@ -67,7 +122,7 @@ func keyName(key string) string {
 	return words[0] + " " + strings.Join(words[2:], " ")
 }
 
-func ofKubernetes(k *spec.Kubernetes) []string {
+func summarizeKubernetes(k *spec.Kubernetes) []string {
 	if k == nil {
 		return []string{"Off"}
 	}
@@ -80,7 +135,7 @@ func ofKubernetes(k *spec.Kubernetes) []string {
 		out = append(out, "Pod Security level "+k.PodSecurity)
 	}
 	if k.OIDC != nil {
-		out = append(out, "People sign in at "+k.OIDC.Issuer)
+		out = append(out, "OIDC issuer "+k.OIDC.Issuer)
 	}
 	if k.Kubelet != nil && k.Kubelet.MaxPods > 0 {
 		out = append(out, "At most "+plural(k.Kubelet.MaxPods, "pod")+" on a host")
@@ -88,7 +143,7 @@ func ofKubernetes(k *spec.Kubernetes) []string {
 	return out
 }
 
-func ofCeph(c *spec.Ceph) []string {
+func summarizeCeph(c *spec.Ceph) []string {
 	if c == nil {
 		return []string{"Off"}
 	}
@@ -97,15 +152,15 @@ func ofCeph(c *spec.Ceph) []string {
 		fmt.Sprintf("%d copies on %s", full.Copies, plural(len(c.Disks), "disk")), "Pools " + join(full.Pools),
 	}
 	if c.Files {
-		out = append(out, "A file system")
+		out = append(out, "CephFS")
 	}
 	if c.Objects {
-		out = append(out, "An S3 gateway")
+		out = append(out, "S3 gateway")
 	}
 	return out
 }
 
-func ofOpenStack(o *spec.OpenStack) []string {
+func summarizeOpenStack(o *spec.OpenStack) []string {
 	if o == nil {
 		return []string{"Off"}
 	}
@@ -124,50 +179,44 @@ func ofOpenStack(o *spec.OpenStack) []string {
 	return out
 }
 
-func ofResources(r *spec.Resources) (out []string) {
+func summarizeCPUs(r *spec.Resources) (out []string) {
 	if r.Processors.Platform != "" {
-		out = append(out, "Processors "+string(r.Processors.Platform)+" are the platform's")
+		out = append(out, "Platform: "+string(r.Processors.Platform))
 	}
 	if r.Processors.Machines != "" {
-		out = append(out, "Processors "+string(r.Processors.Machines)+" are the virtual machines'")
-	}
-	for _, h := range r.HugePages {
-		out = append(out, fmt.Sprintf("%d huge pages of %s%s", h.Count, h.Size, h.Where()))
-	}
-	if r.Memory.Machines > 0 {
-		out = append(out, fmt.Sprintf("%d MiB of memory for virtual machines", r.Memory.Machines))
+		out = append(out, "VMs: "+string(r.Processors.Machines))
 	}
 	return orElse(out, "Shared by all")
 }
 
-func ofBackup(b *spec.BackupTarget) []string {
+func summarizeBackup(b *spec.BackupTarget) []string {
 	if b == nil {
-		return []string{"Stay on the controllers, and are lost with them"}
+		return []string{"Stored only on the controllers, and lost with them"}
 	}
-	return []string{"Go to " + b.String()}
+	return []string{"Sent to " + b.String()}
 }
 
-func ofAlarms(alarms spec.Alarms) []string {
+func summarizeAlarms(alarms spec.Alarms) []string {
 	if len(alarms) == 0 {
-		return []string{"As the catalogue says"}
+		return []string{"Catalog defaults"}
 	}
-	return []string{"Judged differently: " + join(slices.Sorted(maps.Keys(alarms)))}
+	return []string{"Threshold overrides: " + join(slices.Sorted(maps.Keys(alarms)))}
 }
 
-// Kept says in what hosts differ from the site.
-func (p *page) Kept() ([]string, error) {
+// Overrides lists the settings in which hosts differ from the site.
+func (p *page) Overrides() ([]string, error) {
 	c, err := p.Config()
 	if err != nil {
 		return nil, err
 	}
 	plan, err := p.planOf(c)
 	if api.Misdirected.In(err) {
-		return []string{"The active controller knows it; this one does not."}, nil
+		return []string{"Only the active controller can list overrides."}, nil
 	}
-	return kept(plan), err
+	return overrides(plan), err
 }
 
-func kept(plan *api.ConfigPlan) (out []string) {
+func overrides(plan *api.ConfigPlan) (out []string) {
 	for _, h := range plan.Hosts {
 		var own, removed []string
 		for _, field := range h.Own {
@@ -178,10 +227,10 @@ func kept(plan *api.ConfigPlan) (out []string) {
 			}
 		}
 		if len(own) > 0 {
-			out = append(out, h.Name+" has values of its own, and keeps them: "+join(own))
+			out = append(out, h.Name+" keeps its overrides: "+join(own))
 		}
 		if len(removed) > 0 {
-			out = append(out, h.Name+" has these values of the site removed: "+join(removed))
+			out = append(out, h.Name+" unsets these site settings: "+join(removed))
 		}
 	}
 	return out
@@ -196,7 +245,7 @@ func restarts(plan *api.ConfigPlan) (out []string) {
 		return lines
 	})
 	for _, line := range lines {
-		out = append(out, "On "+some(hosts[line])+": "+line)
+		out = append(out, "On "+listHosts(hosts[line])+": "+line)
 	}
 	return out
 }
@@ -206,12 +255,12 @@ func planWarnings(plan *api.ConfigPlan) []string {
 	out := slices.Clone(plan.Warnings)
 	lines, hosts := plan.ByHosts(func(h *api.HostConfigPlan) []string { return h.Warnings })
 	for _, line := range lines {
-		out = append(out, "On "+some(hosts[line])+": "+line)
+		out = append(out, "On "+listHosts(hosts[line])+": "+line)
 	}
 	return out
 }
 
-// Revisions are the configurations that the site had, the newest first.
+// Revisions returns the history of the site configuration, the newest first.
 func (p *page) Revisions() ([]spec.SiteRevision, error) {
 	revisions, err := get[api.List[spec.SiteRevision]](p, "/v1/site/config/revisions")
 	if err != nil {
@@ -220,12 +269,12 @@ func (p *page) Revisions() ([]spec.SiteRevision, error) {
 	return revisions.Items, nil
 }
 
-// difference is what a change of the configuration does, and where.
+// difference is one change of the configuration, with the hosts that it affects.
 type difference struct {
 	Name          string
 	Before, After []string
 	Where         string
-	Means         string
+	Effect        string
 }
 
 // differences returns each change of a plan once, with the hosts that have it.
@@ -241,16 +290,16 @@ func differences(plan *api.ConfigPlan) (out []difference) {
 		for _, c := range h.Changes {
 			hosts := where[at(c)]
 			if hosts == nil {
-				continue // it is there already
+				continue // already listed
 			}
 			delete(where, at(c))
 			d := difference{
-				Name: fieldName(c.Field), Before: values(c.Before), After: values(c.After), Means: meaning(c),
+				Name: fieldName(c.Field), Before: values(c.Before), After: values(c.After), Effect: changeEffect(c),
 			}
-			if slices.Equal(d.Before, d.After) { // no password is shown
+			if slices.Equal(d.Before, d.After) { // passwords are hidden
 				d.Before, d.After = nil, append(d.After, "with another password")
 			}
-			if d.Where = "on " + some(hosts); len(hosts) == len(plan.Hosts) && len(hosts) > 1 {
+			if d.Where = "on " + listHosts(hosts); len(hosts) == len(plan.Hosts) && len(hosts) > 1 {
 				d.Where = "on all hosts"
 			}
 			out = append(out, d)
@@ -259,25 +308,23 @@ func differences(plan *api.ConfigPlan) (out []difference) {
 	return out
 }
 
-// fieldName returns the name of a field as the page of the configuration has it: Kubernetes, kubelet maxPods.
+// fieldName returns the display name of a field, such as "Kubernetes, kubelet maxPods".
 func fieldName(field string) string {
 	top, rest, _ := strings.Cut(field, ".")
-	name := map[string]string{
-		"siteAddresses": "Addresses of the site", "hugePages": "Huge pages", "memory": "Memory",
-		"processors": "Processors",
-	}[top]
-	for _, s := range settings(&spec.SiteConfig{}) {
-		if s.ID == top && name == "" {
-			name = s.Name
-		}
+	name := top
+	if top == "siteAddresses" { // a host's copy of the site's setting
+		top = "addresses"
 	}
-	if name = cmp.Or(name, top); rest != "" {
+	if s := siteSchema().Properties[top]; s != nil {
+		name = cmp.Or(s.Title, name)
+	}
+	if rest != "" {
 		name += ", " + strings.ReplaceAll(rest, ".", " ")
 	}
 	return name
 }
 
-// values returns a value of a field, each item of a list by itself.
+// values formats the value of a field, with one string for each item of a list.
 func values(value any) (out []string) {
 	switch value := value.(type) {
 	case nil:
@@ -292,8 +339,8 @@ func values(value any) (out []string) {
 		for _, name := range slices.Sorted(maps.Keys(value)) {
 			parts = append(parts, name+" "+join(values(value[name])))
 		}
-		out = []string{cmp.Or(join(parts), "as by itself")}
-	case float64: // a number of JSON
+		out = []string{cmp.Or(join(parts), "defaults")}
+	case float64: // a JSON number
 		out = []string{strconv.FormatFloat(value, 'f', -1, 64)}
 	default:
 		out = []string{fmt.Sprint(value)}
@@ -301,29 +348,29 @@ func values(value any) (out []string) {
 	return out
 }
 
-// meaning says what a host does when a field changes. A configuration never restarts a host.
-func meaning(c api.FieldChange) string {
+// changeEffect describes what a host does when a field changes. A configuration change never restarts a host.
+func changeEffect(c api.FieldChange) string {
 	top, rest, _ := strings.Cut(c.Field, ".")
-	service := called(top)
+	service := displayName(top)
 	switch top {
 	case "kubernetes", "ceph", "openstack":
 		switch {
 		case rest == "" && c.Before == nil:
-			return service + " is started there."
+			return service + " starts there."
 		case rest == "" && c.After == nil:
-			return service + " stops there, with all that runs in it."
+			return service + " stops there, with all its workloads."
 		}
-		return service + " applies it there, within seconds."
+		return service + " applies it within seconds."
 	case "siteAddresses":
-		return "The active controller answers at these addresses, and at no others of the site, within seconds."
+		return "The active controller switches to these site addresses within seconds."
 	case "dns":
 		return "The resolver reads it within seconds."
 	case "ntp":
 		return "The time service restarts."
-	case "processors", "hugePages":
-		return "It holds from the next restart of the host on. No host restarts by itself."
+	case "processors", "hugePages": // frozen: JSON name
+		return "Takes effect when the host restarts. No host restarts automatically."
 	case "authorizedKeys":
-		return "It holds from the next login on."
+		return "Takes effect at the next login."
 	}
-	return "It holds within seconds."
+	return "Takes effect within seconds."
 }

@@ -9,16 +9,16 @@ import (
 	"roost/appliance/api"
 )
 
-// alarmView is an alarm with what pages say of it.
+// alarmView is an alarm with the derived values that pages show.
 type alarmView struct {
 	*api.Alarm
-	Follow int // alarms that follow from it
+	Consequences int // number of alarms that it causes
 }
 
-// Sign is that of its severity.
-func (a alarmView) Sign() sign { return severe(a.Severity, string(a.Severity)) }
+// Badge returns the badge for its severity.
+func (a alarmView) Badge() badge { return severe(a.Severity, string(a.Severity)) }
 
-// Update is the one that runs or waits for a decision; nil if none does.
+// Update returns the running or paused update, or nil.
 func (p *page) Update() (*updateView, error) {
 	u, err := get[api.Update](p, "/v1/updates/latest")
 	switch {
@@ -32,13 +32,13 @@ func (p *page) Update() (*updateView, error) {
 	return &updateView{u}, nil
 }
 
-// updateView is an update with what pages say of it.
+// updateView is an update with the derived values that pages show.
 type updateView struct{ *api.Update }
 
-// Stopped reports whether the update waits for a decision because a host failed.
+// Stopped reports whether the update is paused because a host failed.
 func (u updateView) Stopped() bool { return u.State == api.Paused && u.PausedBy == "" }
 
-// Done is the number of hosts that are through.
+// Done returns the number of finished hosts.
 func (u updateView) Done() (n int) {
 	for _, h := range u.Hosts {
 		if h.State == "done" {
@@ -48,28 +48,28 @@ func (u updateView) Done() (n int) {
 	return n
 }
 
-// Now is what happens at this moment.
-func (u updateView) Now() string {
+// Activity describes the steps in progress.
+func (u updateView) Activity() string {
 	var parts []string
 	for _, h := range u.Hosts {
 		if h.State == "running" {
-			parts = append(parts, strings.TrimSpace(h.Name+" "+phase(h.Phase, h.Progress)))
+			parts = append(parts, strings.TrimSpace(h.Name+" "+phaseLabel(h.Phase, h.Progress)))
 		}
 	}
 	return strings.Join(parts, ", ")
 }
 
-// needs is what a person should look at, on the Site page.
-type needs struct {
-	Verdict         sign
-	Urgent          []alarmView // the first of those that are critical, or major and not acknowledged
-	Pressing, Later int         // how many alarms there are in all
-	Joining         []hostView
-	Stopped         *updateView
+// summary holds the items on the Site page that need attention.
+type summary struct {
+	Headline                badge
+	Urgent                  []alarmView // the first alarms that are critical, or major and unacknowledged
+	UrgentCount, OtherCount int         // numbers of urgent and of other alarms
+	Joining                 []hostView
+	Stopped                 *updateView
 }
 
-// Needs says whether all is well, and if not, what needs a person.
-func (p *page) Needs() (*needs, error) {
+// Summary returns the overall state of the site and the items that need attention.
+func (p *page) Summary() (*summary, error) {
 	alarms, err := p.Overview()
 	if err != nil {
 		return nil, err
@@ -82,25 +82,25 @@ func (p *page) Needs() (*needs, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &needs{Pressing: alarms.Urgent + alarms.AcknowledgedCritical}
-	out.Later = -out.Pressing
+	out := &summary{UrgentCount: alarms.Urgent + alarms.AcknowledgedCritical}
+	out.OtherCount = -out.UrgentCount
 	for _, n := range alarms.Standing {
-		out.Later += n
+		out.OtherCount += n
 	}
 	for _, a := range views(alarms) {
 		urgent := a.Severity == api.Critical || a.Severity == api.Major && a.Acknowledged == nil
-		if urgent && len(out.Urgent) < fewAlarms {
+		if urgent && len(out.Urgent) < maxSiteAlarms {
 			out.Urgent = append(out.Urgent, a)
 		}
 	}
-	ailing := ""
+	down := ""
 	for _, h := range hosts {
 		switch {
 		case h.Phase == api.Discovered:
 			out.Joining = append(out.Joining, h)
 		case h.Phase == api.InService && (h.Availability == api.Offline || h.Availability == api.Failed):
-			if ailing = h.Name + " is " + string(h.Availability) + "."; h.isOff() {
-				ailing = h.Name + " is switched off."
+			if down = h.Name + " is " + string(h.Availability) + "."; h.isOff() {
+				down = h.Name + " is powered off."
 			}
 		}
 	}
@@ -111,71 +111,71 @@ func (p *page) Needs() (*needs, error) {
 	if out.Stopped != nil {
 		n++
 	}
-	task := plural(n, "thing") + " need you."
+	task := plural(n, "item") + " need attention."
 	if n == 1 {
-		task = "1 thing needs you."
+		task = "1 item needs attention."
 	}
 	switch critical := alarms.Standing[api.Critical]; {
-	case alarms.Service && n == 0: // somebody is on it
-		out.Verdict = severe(api.Critical, "Users notice a fault.")
+	case alarms.Service && n == 0: // already acknowledged
+		out.Headline = severe(api.Critical, "A fault affects users.")
 	case alarms.Service:
-		out.Verdict = severe(api.Critical, "Users notice a fault. "+task)
+		out.Headline = severe(api.Critical, "A fault affects users. "+task)
 	case critical > 0 && n == 0:
-		out.Verdict = severe(api.Critical, plural(critical, "critical alarm")+", acknowledged.")
+		out.Headline = severe(api.Critical, plural(critical, "critical alarm")+", acknowledged.")
 	case critical > 0:
-		out.Verdict = severe(api.Critical, plural(critical, "critical alarm")+". "+task)
+		out.Headline = severe(api.Critical, plural(critical, "critical alarm")+". "+task)
 	case n > 0:
-		out.Verdict = asks("Services run. " + task)
-	case ailing != "": // no alarm counts it yet
-		out.Verdict = severe(api.Minor, ailing)
-	case out.Later > 0:
-		out.Verdict = good("Services run. Nothing is urgent.")
+		out.Headline = pending("Services are running. " + task)
+	case down != "": // no alarm is raised yet
+		out.Headline = severe(api.Minor, down)
+	case out.OtherCount > 0:
+		out.Headline = good("Services are running. Nothing is urgent.")
 	default:
-		out.Verdict = good("All is well.")
+		out.Headline = good("The site is healthy.")
 	}
 	return out, nil
 }
 
-// The Site page shows so many of each.
+// Maximum numbers of items on the Site page.
 const (
-	fewAlarms = 5
-	fewHosts  = 12
+	maxSiteAlarms = 5
+	maxSiteHosts  = 12
 )
 
-// Few are the hosts for the Site page: where there are many, those that are not well come first.
-func (p *page) Few() ([]hostView, error) {
+// TopHosts returns the hosts for the Site page. If there are too many, unhealthy ones come first.
+func (p *page) TopHosts() ([]hostView, error) {
 	hosts, err := p.Hosts()
-	if err != nil || len(hosts) <= fewHosts {
+	if err != nil || len(hosts) <= maxSiteHosts {
 		return hosts, err
 	}
 	hosts = slices.Clone(hosts)
 	slices.SortStableFunc(hosts, func(a, b hostView) int { return cmp.Compare(urgency(a), urgency(b)) })
-	return hosts[:fewHosts], nil
+	return hosts[:maxSiteHosts], nil
 }
 
-// urgency is small for what a person should look at first.
+// urgency ranks a host; lower is more urgent.
 func urgency(h hostView) int {
-	order := []string{"critical", "major", "asks", "minor", "busy", "quiet"}
+	order := []string{"critical", "major", "pending", "minor", "busy", "quiet"}
 	if i := slices.Index(order, h.State().Class); i >= 0 {
 		return i
 	}
 	return len(order)
 }
 
-// firstSteps are for who has just made a site.
-func firstSteps() []way {
-	return []way{
-		{What: "Add a machine: let it start from the network. It appears here within 2 minutes, and asks to join."},
+// firstSteps returns the recommended steps for a new site.
+func firstSteps() []instruction {
+	return []instruction{
+		{Text: "Add a machine: boot it from the network. It appears here for approval within 2 minutes."},
 		{
-			What: "Have alarms sent to you, for nobody looks at this page at night.",
+			Text: "Add an alarm receiver, so that you are notified of faults.",
 			Run:  "roost receiver add on-call webhook https://alarms.example.org/roost --secret-file key",
 		},
-		{What: "Keep a backup in another place.", Run: "roost site backup {site}.backup"},
+		{Text: "Store a backup off site.", Run: "roost site backup {site}.backup"},
 	}
 }
 
-// Steps are what to do next on a site of a day and of one host; none later.
-func (p *page) Steps() (steps []way) {
+// Steps returns the first steps while the site has one host and is less than a day old.
+func (p *page) Steps() (steps []instruction) {
 	hosts, err := p.Hosts()
 	if err != nil || len(hosts) > 1 || len(hosts) == 1 && p.now.Sub(hosts[0].FirstSeen) > 24*time.Hour {
 		return nil

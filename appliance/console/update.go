@@ -8,51 +8,51 @@ import (
 	"roost/appliance/api"
 )
 
-// phase says in words what the update engine does on a host.
-func phase(name api.UpdatePhase, percent int) string {
+// phaseLabel describes the update phase of a host.
+func phaseLabel(name api.UpdatePhase, percent int) string {
 	switch name {
 	case "", api.UpdateIdle:
-		return "fetches the release"
+		return "fetching the release"
 	case api.UpdateFetched:
-		return fmt.Sprintf("writes the release, %d %%", percent)
+		return fmt.Sprintf("writing the release, %d %%", percent)
 	case api.UpdateWritten, api.UpdateVerified:
-		return "checks what it wrote"
+		return "verifying the release"
 	case api.UpdateArmed:
-		return "restarts"
+		return "restarting"
 	case api.UpdateTrial, api.UpdateHealthy:
-		return "tries the release"
+		return "in trial boot"
 	case api.UpdateCommitted:
-		return "runs the release"
+		return "committed"
 	case api.UpdateRollingBack, api.UpdateReturned:
-		return "goes back"
+		return "rolling back"
 	case api.UpdateRolledBack:
-		return "went back"
+		return "rolled back"
 	}
 	return string(name)
 }
 
-// step is the sign of a host in an update.
-func step(h api.HostUpdate) sign {
+// updateBadge returns the badge of a host in an update.
+func updateBadge(h api.HostUpdate) badge {
 	switch h.State {
 	case "done":
 		return good("done")
 	case "running":
-		return busy(phase(h.Phase, h.Progress))
+		return busy(phaseLabel(h.Phase, h.Progress))
 	case "failed":
-		return severe(api.Major, "did not hold it")
+		return severe(api.Major, "failed")
 	case "skipped":
-		return quiet("left out")
+		return quiet("skipped")
 	}
-	return quiet("waits")
+	return quiet("waiting")
 }
 
-// OneUpdate is the one that the page is about.
-func (p *page) OneUpdate() (*updateView, error) {
-	u, err := get[api.Update](p, p.one("/v1/updates/%s", "update"))
+// selectedUpdate returns the update that the URL names.
+func (p *page) selectedUpdate() (*updateView, error) {
+	u, err := get[api.Update](p, p.pathFor("/v1/updates/%s", "update"))
 	return &updateView{u}, err
 }
 
-// Past are the updates that have ended, the newest first.
+// Past returns the finished updates, the newest first.
 func (p *page) Past() ([]updateView, error) {
 	updates, err := list[*api.Update](p, "/v1/updates")
 	if err != nil {
@@ -67,15 +67,15 @@ func (p *page) Past() ([]updateView, error) {
 	return out, nil
 }
 
-// Result is how the update ended.
-func (u updateView) Result() sign {
+// Result returns the outcome of the update.
+func (u updateView) Result() badge {
 	if n := u.Done(); n < len(u.Hosts) {
 		return severe(api.Minor, fmt.Sprintf("%d of %s", n, plural(len(u.Hosts), "host")))
 	}
 	return good(plural(len(u.Hosts), "host"))
 }
 
-// Took is how long it lasted.
+// Took returns the duration of the update.
 func (u updateView) Took() string {
 	if u.Finished.IsZero() {
 		return ""
@@ -83,15 +83,15 @@ func (u updateView) Took() string {
 	return span(u.Finished.Sub(u.Started))
 }
 
-// shelved is a release in the site's depot.
-type shelved struct {
+// releaseView is a release in the site's depot.
+type releaseView struct {
 	api.Release
-	On   int  // hosts that run it
-	Free bool // the site can be updated to it now
+	HostCount int  // number of hosts that run it
+	Eligible  bool // the site can be updated to it now
 }
 
-// Releases are those in the site's depot, the newest first.
-func (p *page) Releases() ([]shelved, error) {
+// Releases returns the releases in the site's depot, the newest first.
+func (p *page) Releases() ([]releaseView, error) {
 	releases, err := list[api.Release](p, "/v1/releases")
 	if err != nil {
 		return nil, err
@@ -104,32 +104,33 @@ func (p *page) Releases() ([]shelved, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out []shelved
+	var out []releaseView
 	for _, r := range releases {
-		s := shelved{Release: r}
+		s := releaseView{Release: r}
 		older, others := false, 0
 		for _, h := range hosts {
 			switch running := h.Software.Running; {
 			case h.Phase != api.InService || running == nil:
 			case running.Digest == r.Digest:
-				s.On++
+				s.HostCount++
 			case running.Name == r.Name:
 				others++
 				older = older || r.Version.Compare(running.Version) < 0
 			}
 		}
-		s.Free = update == nil && others > 0 && !older
+		s.Eligible = update == nil && others > 0 && !older
 		out = append(out, s)
 	}
 	return out, nil
 }
 
-// Kernel is the kernel of a release that a host runs; empty: not known. Hosts do not report it, but the depot has it.
+// Kernel returns the kernel version of a host's release, or "" if it is unknown. Hosts do not report it, but the depot
+// has it.
 func (p *page) Kernel(running *api.Release) string {
 	if running == nil {
 		return ""
 	}
-	releases, _ := list[api.Release](p, "/v1/releases") // the host is shown without
+	releases, _ := list[api.Release](p, "/v1/releases") // on error, show the host without it
 	if i := slices.IndexFunc(releases, func(r api.Release) bool { return r.Digest == running.Digest }); i >= 0 {
 		return releases[i].Kernel
 	}

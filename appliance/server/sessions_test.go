@@ -164,7 +164,7 @@ func TestPhoneMoves(t *testing.T) {
 		t.Fatal("the page does not say how to come back")
 	}
 	away := from("10.9.9.9", "GET", "/", nil)
-	if text := away.Body.String(); away.Code != http.StatusUnauthorized || !strings.Contains(text, "another network") ||
+	if text := away.Body.String(); away.Code != http.StatusUnauthorized || !strings.Contains(text, "changed network") ||
 		strings.Contains(text, "operator") || strings.Contains(text, home[1]) {
 		t.Errorf("in another network: %d %s", away.Code, text)
 	}

@@ -52,9 +52,9 @@ func TestConsoleOfARealSite(t *testing.T) {
 	site, _, _ := strings.Cut(link.URL, "/enter/")
 	for path, want := range map[string]string{
 		"/": "worker-0", "/hosts": "worker-0", "/hosts/worker-0": "Slot A", "/alarms": "Alarms", "/events": "worker-0",
-		"/updates": "1.1", "/hosts/worker-0/restart": "Stops", "/hosts/worker-0/lock": "Happens",
-		"/hosts/worker-0/forget": "Is lost", "/hosts/worker-0/shutdown": "Happens", "/services": "Services",
-		"/configuration": "Time servers", "/configuration/edit": "schema: 1", "/access": "this one",
+		"/updates": "1.1", "/hosts/worker-0/restart": "Stops", "/hosts/worker-0/lock": "Effects",
+		"/hosts/worker-0/forget": "Lost", "/hosts/worker-0/shutdown": "Effects", "/services": "Services",
+		"/configuration": "Time servers", "/configuration/edit": "schema: 1", "/access": "this browser",
 	} {
 		answer, err := browser.Get(site + path)
 		if err != nil {

@@ -12,8 +12,8 @@ import (
 //go:embed axe.min.js
 var axe string // axe-core, MPL-2.0
 
-// Inspect loads a page, and looks at it on a small light screen and a large dark one: screen readers must understand
-// it, no panel has failed, and nothing sticks out.
+// Inspect loads a page and checks it on a small light screen and a large dark one: it must be accessible, no panel may
+// have failed, and nothing may overflow.
 func (b *Tab) Inspect(path string) {
 	b.t.Helper()
 	b.Visit(path)
@@ -22,7 +22,7 @@ func (b *Tab) Inspect(path string) {
 		b.t.Errorf("%s: %s", path, failed)
 	}
 	for _, element := range Eval[[]string](b, unreachable) {
-		b.t.Errorf("%s: no key leads to %s", path, element)
+		b.t.Errorf("%s: the keyboard cannot reach %s", path, element)
 	}
 	for scheme, width := range map[string]int64{"light": 320, "dark": 1280} {
 		where := fmt.Sprintf("%s, %s, %d pixels", path, scheme, width)
@@ -42,7 +42,7 @@ const unreachable = `[...document.querySelectorAll('a, button, summary, select, 
 const violations = `axe.run({runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice']})
 	.then(r => r.violations.flatMap(v => v.nodes.map(n => v.id + ': ' + n.html + ' ' + n.failureSummary)))`
 
-// Photograph saves pictures of the page at three widths, light and dark.
+// Photograph saves screenshots of the page at three widths, light and dark.
 func (b *Tab) Photograph(dir, name string) {
 	for _, width := range []int64{360, 800, 1280} {
 		for _, scheme := range []string{"light", "dark"} {

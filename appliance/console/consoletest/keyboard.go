@@ -8,8 +8,8 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// Focus presses Tab until the text or label of the focused element begins with label. The focus must be visible on
-// the way.
+// Focus presses Tab until the text or label of the focused element begins with label. The focus must be visible at
+// every step.
 func (b *Tab) Focus(label string) {
 	b.t.Helper()
 	for range 100 {
@@ -22,14 +22,14 @@ func (b *Tab) Focus(label string) {
 			return
 		}
 	}
-	b.t.Fatalf("no key leads to %q; the page shows %s", label, Eval[string](b, `document.body.innerText`))
+	b.t.Fatalf("the keyboard cannot reach %q; the page shows %s", label, Eval[string](b, `document.body.innerText`))
 }
 
 const focused = `(e => e === document.body ? {} : {
 	Label: (e.labels?.[0] ?? e).textContent.trim(), Outline: getComputedStyle(e).outlineStyle,
 })(document.activeElement)`
 
-// Press follows links and presses buttons by keys alone, and waits for the page that each leads to.
+// Press follows links and presses buttons using only the keyboard, and waits for each resulting page.
 func (b *Tab) Press(labels ...string) {
 	b.t.Helper()
 	for _, label := range labels {
@@ -37,14 +37,14 @@ func (b *Tab) Press(labels ...string) {
 		Eval[bool](b, `window.left = document.activeElement.tagName !== 'SUMMARY'`)
 		b.Do(chromedp.KeyEvent(kb.Enter))
 		b.Within(time.Minute, `!window.left && document.readyState === 'complete'`)
-		if Eval[bool](b, `!document.querySelector('main') || !!document.querySelector('.failed, .door .circle-x')`) {
+		if Eval[bool](b, `!document.querySelector('main') || !!document.querySelector('.failed, .notice .circle-x')`) {
 			b.Clean(label)
 			b.t.Fatalf("%q leads to an error: %s", label, Eval[string](b, `document.body.innerText`))
 		}
 	}
 }
 
-// Type replaces the text of a field by keys alone.
+// Type replaces the text of a field using only the keyboard.
 func (b *Tab) Type(label, text string) {
 	b.t.Helper()
 	b.Focus(label)

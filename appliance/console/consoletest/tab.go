@@ -1,4 +1,4 @@
-// Package consoletest drives the web console in a real Chromium, for tests against made-up and real sites.
+// Package consoletest drives the web console in Chromium, for tests against fake and real sites.
 package consoletest
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// Browser returns the context of a Chromium that reaches one address only, and keeps its files below home.
+// Browser returns the context of a Chromium that can reach only one address and stores its files below home.
 func Browser(t *testing.T, address, home string, more ...chromedp.ExecAllocatorOption) context.Context {
 	t.Helper()
 	program := ""
@@ -45,17 +45,18 @@ func Browser(t *testing.T, address, home string, more ...chromedp.ExecAllocatorO
 	if err := chromedp.Do(ctx); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { // a signal would reach only the script that Debian starts Chromium with
+	t.Cleanup(func() { // a signal would reach only Debian's wrapper script
 		limited, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 		if err := chromedp.Cancel(limited); err != nil {
-			t.Logf("the browser does not end in order: %v", err)
+			t.Logf("cannot stop the browser gracefully: %v", err)
 		}
 	})
 	return ctx
 }
 
-// Tab is a page of the browser, with what it complained about and whom it asked. Its methods fail the test.
+// Tab is a browser tab that records console messages and requests to other origins. Its methods fail the test on
+// error.
 type Tab struct {
 	Context context.Context // for chromedp
 	Close   func()
@@ -67,12 +68,12 @@ type Tab struct {
 	messages []string
 }
 
-// Open returns a new tab for the site with a URL.
+// Open returns a new tab for the site at the given URL.
 func Open(t *testing.T, browser context.Context, site string) *Tab {
 	t.Helper()
 	ctx, leave := chromedp.NewContext(browser)
 	t.Cleanup(leave)
-	ctx, cancel := context.WithTimeout(ctx, time.Hour) // installations and updates of a real site fit
+	ctx, cancel := context.WithTimeout(ctx, time.Hour) // long enough to install and update a real site
 	t.Cleanup(cancel)
 	b := &Tab{Context: ctx, Close: leave, t: t, site: site}
 	if err := chromedp.Listen(ctx, b.listen); err != nil {
@@ -92,7 +93,7 @@ func (b *Tab) listen(event any) {
 		message = fmt.Sprintf("%s: %s %s", e.Entry.Level, e.Entry.Text, e.Entry.URL)
 	case *network.EventRequestWillBeSent:
 		if !strings.HasPrefix(e.Request.URL, b.site+"/") {
-			message = "asked another site: " + e.Request.URL
+			message = "request to another origin: " + e.Request.URL
 		}
 	}
 	if message != "" {
@@ -102,7 +103,7 @@ func (b *Tab) listen(event any) {
 	}
 }
 
-// Clean fails if the page complained, or asked somebody else, since the last time.
+// Clean fails the test if the page has logged a message or contacted another origin since the last call.
 func (b *Tab) Clean(where string) {
 	b.t.Helper()
 	b.mu.Lock()
@@ -113,14 +114,14 @@ func (b *Tab) Clean(where string) {
 	b.messages = nil
 }
 
-// Forget drops what the page has complained about.
+// Forget discards the recorded messages.
 func (b *Tab) Forget() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.messages = nil
 }
 
-// Do takes steps.
+// Do runs browser actions.
 func (b *Tab) Do(steps ...chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
 	if err := chromedp.Do(b.Context, steps...); err != nil {
@@ -138,7 +139,7 @@ func Eval[T any](b *Tab, script string) T {
 	return out
 }
 
-// Size sets the width of the window, and whether it is dark.
+// Size sets the window width and the color scheme.
 func (b *Tab) Size(width int64, scheme string) {
 	b.t.Helper()
 	b.Do(chromedp.EmulateViewport(width, 900), chromedp.Func(func(ctx context.Context, _ *chromedp.Target) error {
@@ -149,7 +150,7 @@ func (b *Tab) Size(width int64, scheme string) {
 	}))
 }
 
-// Within waits until a script's expression is true, on the page that is there then.
+// Within waits until a JavaScript expression is true, across page loads.
 func (b *Tab) Within(limit time.Duration, expression string) time.Duration {
 	b.t.Helper()
 	began := time.Now()
@@ -158,7 +159,7 @@ func (b *Tab) Within(limit time.Duration, expression string) time.Duration {
 		if err == nil && ok {
 			return time.Since(began)
 		}
-		if time.Since(began) > limit { // an error may be that of a page that is being left
+		if time.Since(began) > limit { // errors are expected during navigation
 			b.t.Fatalf(
 				"not within %s: %s, %v; the page shows %s",
 				limit,
@@ -182,7 +183,7 @@ func (b *Tab) Shows(limit time.Duration, text string) time.Duration {
 	return b.Within(limit, fmt.Sprintf(`document.body.innerText.includes(%q)`, text))
 }
 
-// DisableScripts keeps pages from running their scripts. [Eval] still works.
+// DisableScripts disables the scripts of pages. [Eval] still works.
 func (b *Tab) DisableScripts() {
 	b.t.Helper()
 	b.Do(chromedp.Func(func(ctx context.Context, _ *chromedp.Target) error {

@@ -1,12 +1,12 @@
-// What pages do beyond showing themselves: follow the site, say when it cannot be reached, keep times true, and copy
+// Live behavior of pages: watch the site for changes, show the connection state, update relative times, and copy
 // commands.
 'use strict';
 
-const quiet = 25_000; // milliseconds without a sign of life until the page says so
-const stale = 13_000; // until it opens another stream; the controller sends a sign every 10 s
+const quiet = 25_000; // milliseconds without a keepalive until the page shows a warning
+const stale = 13_000; // until it reconnects; the controller sends a keepalive every 10 s
 const build = document.querySelector('meta[name=build]').content;
-const since = document.getElementById('end').dataset.revision; // changes before it are on the page
-let heard = Date.now(), opened = 0, clock = '', stream, first = true, leaving = false, wait = 500;
+const since = document.getElementById('end').dataset.revision; // the page includes all changes before it
+let lastSeen = Date.now(), opened = 0, clock = '', stream, first = true, leaving = false, wait = 500;
 
 function mark(text, state) {
   const live = document.getElementById('live');
@@ -17,26 +17,26 @@ function mark(text, state) {
 
 function show() {
   if (leaving) {
-    const gone = Math.round((Date.now() - heard) / 1000);
-    mark(gone < 360 ? `The controller restarts, ${gone} s. This page comes back by itself.`
-      : `The controller has been away since ${clock}. Look at its power and screen, or try: roost host list`, 'off');
-  } else if (Date.now() - heard > quiet) {
-    mark(`No connection since ${clock}. You see what was known then. Trying again; if this lasts, reload.`, 'off');
+    const gone = Math.round((Date.now() - lastSeen) / 1000);
+    mark(gone < 360 ? `The controller is restarting, ${gone} s. This page reconnects automatically.`
+      : `The controller has been unreachable since ${clock}. Check its power and console, or try: roost host list`, 'off');
+  } else if (Date.now() - lastSeen > quiet) {
+    mark(`No connection since ${clock}. This page may be outdated. Retrying; reload if this persists.`, 'off');
   } else if (clock) {
     mark('live ' + clock, 'on');
   }
 }
 
 function alive(time) {
-  heard = Date.now();
+  lastSeen = Date.now();
   clock = time;
   leaving = false;
   show();
 }
 
-// typing reports whether a form holds what nobody has sent: text, or a choice.
+// typing reports whether a form has unsubmitted input.
 function typing() {
-  if (document.querySelector('form[data-draft]')) return true; // it was sent, but is not applied
+  if (document.querySelector('form[data-draft]')) return true; // submitted, but not applied
   return [...document.querySelectorAll('main input[name], main textarea, main select')].some(f => {
     if (f.options) return f.selectedIndex !== Math.max(0, [...f.options].findIndex(o => o.defaultSelected));
     return f.type === 'checkbox' ? f.checked !== f.defaultChecked : f.value !== f.defaultValue;
@@ -61,9 +61,9 @@ function follow() {
     wait = 500;
     alive(time);
     if (served !== build && sessionStorage.getItem('build') !== served && !typing()) {
-      sessionStorage.setItem('build', served); // once, should another controller serve another build
+      sessionStorage.setItem('build', served); // reload only once: controllers may serve different builds
       location.reload();
-    } else if (again) { // what was missed is not known
+    } else if (again) { // changes may have been missed
       refresh(['all']);
     }
   });
@@ -71,13 +71,13 @@ function follow() {
   stream.addEventListener('change', e => refresh(e.data.split(' ')));
   stream.addEventListener('moved', async () => {
     stream.close();
-    if (await goOn()) setTimeout(follow, 500);
+    if (await moveSession()) setTimeout(follow, 500);
     else if (!typing()) location.reload();
   });
   stream.addEventListener('over', () => { stream.close(); if (!typing()) location.reload(); });
-  stream.addEventListener('leaving', () => { leaving = true; heard = Date.now(); show(); });
+  stream.addEventListener('leaving', () => { leaving = true; lastSeen = Date.now(); show(); });
   stream.onerror = () => {
-    if (stream.readyState !== EventSource.CLOSED) return; // the browser tries again by itself
+    if (stream.readyState !== EventSource.CLOSED) return; // the browser reconnects
     setTimeout(follow, wait * (0.7 + 0.6 * Math.random()));
     wait = Math.min(2 * wait, 15_000);
   };
@@ -90,11 +90,11 @@ function span(seconds) {
   return `${Math.floor(seconds / 86400)} days`;
 }
 
-// The browser's clock may be wrong: what counts is how long the page has stood.
+// The browser's clock may be wrong, so times are relative to the server's clock at page load.
 function tick() {
   show();
-  if (stream.readyState === EventSource.OPEN && Date.now() - Math.max(heard, opened) > stale) {
-    stream.close(); // a controller that loses its power, or the floating address, closes no connection
+  if (stream.readyState === EventSource.OPEN && Date.now() - Math.max(lastSeen, opened) > stale) {
+    stream.close(); // a controller that loses power or the virtual IP does not close its connections
     follow();
   }
   for (const time of document.querySelectorAll('time[data-ago], time[data-for]')) {
@@ -106,7 +106,7 @@ function tick() {
 
 function offerCopy(root) {
   if (!navigator.clipboard) return;
-  for (const code of root.querySelectorAll('footer code, .cards code, .note code, .door pre code')) {
+  for (const code of root.querySelectorAll('footer code, .cards code, .note code, .notice pre code')) {
     if (code.nextElementSibling?.matches('.copy')) continue;
     const button = document.createElement('button');
     button.className = 'copy';
@@ -127,7 +127,7 @@ offerCopy(document);
 document.addEventListener('htmx:after:swap', () => offerCopy(document));
 document.addEventListener('htmx:response:error', e => {
   if (e.detail.ctx.response.status !== 401 || stream.readyState === EventSource.CLOSED) return;
-  stream.close(); // the next one says whether the session has ended, or the browser is in another network
+  stream.close(); // the next stream reports whether the session has ended or the browser has changed networks
   setTimeout(follow, wait);
 });
 document.addEventListener('click', e => {

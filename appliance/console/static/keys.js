@@ -1,12 +1,12 @@
-// Keys of one letter. The Help page can switch them off.
+// Single-key shortcuts. The Help page can disable them.
 'use strict';
 
 {
-  const places = {
+  const pages = {
     s: '/', h: '/hosts', v: '/services', a: '/alarms', e: '/events', u: '/updates', c: '/configuration',
   };
   const typing = 'input:not([type=checkbox]), textarea, select';
-  let going = 0; // when g was pressed
+  let prefixAt = 0; // time when g was pressed
 
   const find = () => {
     const field = document.getElementById('q');
@@ -17,15 +17,15 @@
     field.focus();
     field.select();
   };
-  const wanted = () => {
-    try { return localStorage.getItem('keys') !== 'off'; } catch { return true; } // a browser that keeps nothing
+  const enabled = () => {
+    try { return localStorage.getItem('keys') !== 'off'; } catch { return true; } // storage is disabled
   };
 
   document.addEventListener('keydown', e => {
-    if (e.ctrlKey || e.metaKey || e.altKey || e.target.closest?.(typing) || !wanted()) return;
-    const place = Date.now() - going < 2000 ? places[e.key] : undefined;
-    going = e.key === 'g' ? Date.now() : 0;
-    if (place) location.href = place;
+    if (e.ctrlKey || e.metaKey || e.altKey || e.target.closest?.(typing) || !enabled()) return;
+    const page = Date.now() - prefixAt < 2000 ? pages[e.key] : undefined;
+    prefixAt = e.key === 'g' ? Date.now() : 0;
+    if (page) location.href = page;
     else if (e.key === '/') find();
     else if (e.key === '?') location.href = '/help';
     else if (e.key === 'c') document.querySelector('footer .copy')?.click();
@@ -37,7 +37,7 @@
   const choice = document.getElementById('keys');
   if (choice) {
     choice.closest('p').hidden = false;
-    choice.checked = wanted();
+    choice.checked = enabled();
     choice.addEventListener('change', () => {
       try { localStorage.setItem('keys', choice.checked ? 'on' : 'off'); } catch { choice.checked = true; }
     });

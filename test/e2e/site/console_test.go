@@ -107,10 +107,10 @@ func (o *operator) approve(ctx context.Context) error {
 	if err := o.Worker.PowerOn(ctx); err != nil {
 		return err
 	}
-	o.tab.Shows(patience(), "Look at new-")
-	o.tab.Press("Look at new-", "Let it join")
+	o.tab.Shows(patience(), "Review new-")
+	o.tab.Press("Review new-", "Approve")
 	o.tab.Type("Name", "worker-0")
-	o.tab.Press("Let new-")
+	o.tab.Press("Approve new-")
 	_, err := o.AwaitHost(ctx, "worker-0", e2e.Serving)
 	return err
 }
@@ -139,11 +139,11 @@ func (o *operator) handleAlarm(ctx context.Context) error {
 	if !consoletest.Eval[bool](o.tab, `document.activeElement.value === 'ticket 4411' && !document.images.length`) {
 		return errors.New("the page lost the focus or the typed text, or took a title for markup")
 	}
-	o.tab.Press("I am on it")
+	o.tab.Press("Acknowledge")
 	o.tab.Shows(patience(), ": ticket 4411")
-	o.tab.Press("Put aside for 8 hours")
-	o.tab.Shows(patience(), "put it aside until")
-	o.tab.Press("Show it again")
+	o.tab.Press("Shelve for 8 hours")
+	o.tab.Shows(patience(), "shelved it until")
+	o.tab.Press("Unshelve")
 	return nil
 }
 
@@ -151,11 +151,11 @@ func (o *operator) configure(ctx context.Context) error {
 	const await = "%s grep -q till.example /etc/hosts; do sleep 0.2; done"
 	o.tab.Visit("/configuration/edit?setting=hosts")
 	o.tab.Type("One on each line", "10.77.0.9 till.example")
-	o.tab.Press("Show what changes", "Apply")
+	o.tab.Press("Preview changes", "Apply")
 	if err := o.Script(ctx, o.Worker, fmt.Sprintf(await, "until")); err != nil {
 		return err
 	}
-	o.tab.Press("Return to it", "Return to revision")
+	o.tab.Press("Restore", "Restore revision")
 	return o.Script(ctx, o.Worker, fmt.Sprintf(await, "while"))
 }
 
@@ -167,7 +167,7 @@ func (o *operator) inspect(ctx context.Context) error {
 		"/": "worker-0", "/hosts": "worker-0", "/hosts/worker-0": "Linux 6.", "/services": "Services",
 		"/alarms": markup,
 		o.alarm:   markup, "/events": "Push release", "/updates": "edge 2.0.0", "/configuration": floatingAddress,
-		"/configuration/edit": "as YAML", "/releases/edge:2.0.0/start": "this page stops",
+		"/configuration/edit": "as YAML", "/releases/edge:2.0.0/start": "this page disconnects",
 		"/hosts/worker-0/forget": "type worker-0", "/access": "admin", "/help": "Filters",
 	}
 	for path := range pages {
@@ -203,12 +203,12 @@ func (o *operator) pauseUpdate(ctx context.Context) error {
 		return err
 	}
 	o.tab.Within(patience(), `document.querySelector('#running tbody .good') !== null`)
-	o.tab.Press("End the update")
-	o.tab.Shows(patience(), "controller-0 keeps the release that it runs")
-	o.tab.Press("End the update", "Hosts", "worker-0", "Go back to 1.0.0", "Roll worker-0 back")
-	o.tab.Shows(patience(), "Let it try")
+	o.tab.Press("Abort the update")
+	o.tab.Shows(patience(), "controller-0 keeps its current release")
+	o.tab.Press("Abort the update", "Hosts", "worker-0", "Roll back to 1.0.0", "Roll back worker-0")
+	o.tab.Shows(patience(), "Allow a retry")
 	_, err := o.AwaitHost(ctx, "worker-0", o.Runs("1"))
-	o.tab.Press("Let it try")
+	o.tab.Press("Allow a retry")
 	o.tab.Clean("until the first restart of the controller")
 	return err
 }
@@ -216,8 +216,8 @@ func (o *operator) pauseUpdate(ctx context.Context) error {
 func (o *operator) updateController(ctx context.Context) error {
 	o.tab.Visit("/releases/edge:2.0.0/start?host=controller-0")
 	o.tab.Press("Update to edge 2.0.0")
-	o.tab.Shows(patience(), "While controller-0 restarts, this page stops")
-	o.tab.Shows(patience(), "The controller restarts")
+	o.tab.Shows(patience(), "While controller-0 restarts, this page disconnects")
+	o.tab.Shows(patience(), "The controller is restarting")
 	o.tab.Shows(patience(), "No update is running")
 	o.tab.Within(patience(), isLive)
 	o.tab.Forget() // that the controller was away
@@ -243,7 +243,7 @@ func (o *operator) administer(ctx context.Context) error {
 		return err
 	}
 	o.tab.Press("More", "Forget")
-	o.tab.Type("To go on, type", "worker-0")
+	o.tab.Type("To confirm, type", "worker-0")
 	o.tab.Press("Forget worker-0")
 	o.tab.Within(patience(), `location.pathname === '/hosts' && !document.querySelector('a[href$=worker-0]')`)
 	o.tab.Clean("after the restart of the controller")
@@ -270,8 +270,8 @@ func (o *operator) failOver(ctx context.Context) error {
 	}
 	o.tab.Shows(patience(), "1 door is open")
 	o.Figure("from the loss of its controller to a live page", e2e.Since(start))
-	o.tab.Press("Door is open", "I am on it")
-	o.tab.Shows(patience(), "admin is on it")
+	o.tab.Press("Door is open", "Acknowledge")
+	o.tab.Shows(patience(), "admin acknowledged it")
 	if err := o.MachineOf(name).PowerOn(ctx); err != nil {
 		return err
 	}

@@ -7,22 +7,21 @@ import (
 	"time"
 )
 
-// words are the functions of templates.
-func words(build string, now func() time.Time) template.FuncMap {
+// templateFuncs returns the functions for templates.
+func templateFuncs(build string, now func() time.Time) template.FuncMap {
 	return template.FuncMap{
 		"icon": func(name string) template.HTML {
 			const form = `<svg class="icon %s" aria-hidden="true"><use href="/static/%s/icons.svg#%[1]s"/></svg>`
-			return template.HTML(
-				fmt.Sprintf(form, template.HTMLEscapeString(name), build),
-			) // names stand in templates and in sign
+			// Icon names are constants in templates and badges.
+			return template.HTML(fmt.Sprintf(form, template.HTMLEscapeString(name), build))
 		},
-		"file":   func(name string) string { return "/static/" + build + "/" + name },
-		"ago":    func(t time.Time) template.HTML { return clock(t, now(), "%s ago", "ago") },
-		"since":  func(t time.Time) template.HTML { return clock(t, now(), "for %s", "for") },
-		"at":     func(t time.Time) string { return moment(t, now()) },
-		"bytes":  func(n int64) string { return size(n, 1024, []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}) },
-		"disk":   func(n int64) string { return size(n, 1000, []string{"B", "kB", "MB", "GB", "TB", "PB"}) },
-		"called": called, "serviceOf": serviceOf, "person": person, "step": step,
+		"file":        func(name string) string { return "/static/" + build + "/" + name },
+		"ago":         func(t time.Time) template.HTML { return relativeTime(t, now(), "%s ago", "ago") },
+		"since":       func(t time.Time) template.HTML { return relativeTime(t, now(), "for %s", "for") },
+		"at":          func(t time.Time) string { return shortTime(t, now()) },
+		"bytes":       func(n int64) string { return size(n, 1024, []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}) },
+		"disk":        func(n int64) string { return size(n, 1000, []string{"B", "kB", "MB", "GB", "TB", "PB"}) },
+		"displayName": displayName, "serviceOf": serviceOf, "actor": actorName, "updateBadge": updateBadge,
 		"first": func(n int, alarms []alarmView) []alarmView { return alarms[:min(n, len(alarms))] },
 		"list":  func(parts ...any) []any { return parts },
 		"took": func(from, to time.Time) string {
@@ -31,14 +30,14 @@ func words(build string, now func() time.Time) template.FuncMap {
 			}
 			return span(to.Sub(from))
 		},
-		"join": join, "place": where, "sentence": sentence, "capital": capital, "plural": plural,
+		"join": join, "entity": entityName, "sentence": sentence, "capital": capital, "plural": plural,
 	}
 }
 
-// clock returns how long ago a time is; scripts keep it true while the page stands.
-func clock(t, now time.Time, form, kind string) template.HTML {
+// relativeTime renders the time since t. Scripts keep it current while the page is open.
+func relativeTime(t, now time.Time, form, kind string) template.HTML {
 	if t.IsZero() {
-		return "not known"
+		return "unknown"
 	}
 	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%s" data-%s>`+form+`</time>`,
 		t.UTC().Format(time.RFC3339), t.Local().Format("2 January 2006, 15:04:05 MST"), kind, span(now.Sub(t))))
@@ -57,12 +56,12 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%d days", int(d/(24*time.Hour)))
 }
 
-// moment returns a time with as much of its date as is needed.
-func moment(t, now time.Time) string {
+// shortTime formats a time with as much of its date as is needed.
+func shortTime(t, now time.Time) string {
 	t, now = t.Local(), now.Local()
 	switch {
 	case t.IsZero():
-		return "not known"
+		return "unknown"
 	case t.Format(time.DateOnly) == now.Format(time.DateOnly):
 		return t.Format("15:04")
 	case t.Year() == now.Year():
@@ -71,11 +70,10 @@ func moment(t, now time.Time) string {
 	return t.Format("2 Jan 2006")
 }
 
-// size returns bytes as people say them: memory in powers of 1024, and disks in powers of 1000, as it is printed on
-// them.
+// size formats bytes: memory in powers of 1024, and disks in powers of 1000, as on their labels.
 func size(n int64, step float64, units []string) string {
 	if n <= 0 {
-		return "not known"
+		return "unknown"
 	}
 	value := float64(n)
 	for value >= step && len(units) > 1 {
@@ -87,8 +85,8 @@ func size(n int64, step float64, units []string) string {
 	return fmt.Sprintf("%.0f %s", value, units[0])
 }
 
-// where returns what an alarm is about: worker-0, disk S6X of worker-0/disk/S6X.
-func where(name string) string {
+// entityName formats an alarm's entity: worker-0/disk/S6X becomes "worker-0, disk S6X".
+func entityName(name string) string {
 	host, rest, ok := strings.Cut(name, "/")
 	if !ok {
 		return name
@@ -96,15 +94,15 @@ func where(name string) string {
 	return host + ", " + strings.ReplaceAll(rest, "/", " ")
 }
 
-// capital returns a text that begins with a capital, unless that is a name such as worker-0.
+// capital capitalizes a text, unless it begins with a name such as worker-0.
 func capital(text string) string {
 	if word, _, _ := strings.Cut(text, " "); text == "" || strings.ContainsAny(word, "0123456789-_./") {
 		return text
 	}
-	return strings.ToUpper(text[:1]) + text[1:] // other letters than those of ASCII stay as they are
+	return strings.ToUpper(text[:1]) + text[1:] // non-ASCII letters are unchanged
 }
 
-// sentence returns a text that begins like [capital]'s and ends with a full stop.
+// sentence capitalizes a text like [capital] and ends it with a period.
 func sentence(text string) string {
 	text = strings.TrimSpace(text)
 	if text != "" && !strings.ContainsAny(text[len(text)-1:], ".!?:") {

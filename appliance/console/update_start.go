@@ -10,8 +10,7 @@ import (
 	"roost/images"
 )
 
-// rollout is an update to the release NAME:VERSION that the page's address names, of the hosts that it names, or of
-// all.
+// rollout returns the request for an update to the release NAME:VERSION in the URL, on the hosts in the URL or on all.
 func rollout(p *page, dry bool) *api.Update {
 	name, version, _ := strings.Cut(p.request.PathValue("release"), ":")
 	return &api.Update{
@@ -20,40 +19,41 @@ func rollout(p *page, dry bool) *api.Update {
 	}
 }
 
-func starting(p *page) (*effect, error) {
+func startEffect(p *page) (*effect, error) {
 	var plan api.Update
 	want := rollout(p, true)
 	if p.request.URL.Query().Has("some") && len(want.Only) == 0 {
-		return &effect{Against: []string{"no host is chosen"}}, nil
+		return &effect{Blockers: []string{"no host is selected"}}, nil
 	}
-	err := p.console.config.API.Call(p.ctx, p.who, http.MethodPost, "/v1/updates", want, &plan)
+	err := p.console.config.API.Call(p.ctx, p.session, http.MethodPost, "/v1/updates", want, &plan)
 	if problem := (*api.Problem)(nil); api.Conflict.In(err) && errors.As(err, &problem) {
-		return &effect{Against: slices.DeleteFunc([]string{problem.Detail, problem.Hint}, empty)}, nil // others may do
+		// other hosts may be eligible
+		return &effect{Blockers: slices.DeleteFunc([]string{problem.Detail, problem.Hint}, empty)}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
 	if len(want.Only) > 0 {
-		p.place.verb = "roost update start {release} --only " + strings.Join(want.Only, ",")
+		p.route.verb = "roost update start {release} --only " + strings.Join(want.Only, ",")
 	}
 	hosts, err := p.Hosts()
 	if err != nil {
 		return nil, err
 	}
 	e := &effect{
-		Undo: "End the update at any time. Hosts that are done can be rolled back, each by itself.",
+		Undo: "Abort the update at any time. Updated hosts can be rolled back individually.",
 	}
 	for _, planned := range plan.Hosts {
 		text := planned.Name + " restarts"
 		if planned.Note != "" {
 			text += ": " + planned.Note
 		}
-		e.Happens = append(e.Happens, text)
+		e.Effects = append(e.Effects, text)
 		for _, h := range hosts {
 			if h.ID != planned.Host {
 				continue
 			}
-			stop := (&effect{}).stopping(h)
+			stop := (&effect{}).addRestartImpact(h)
 			for _, what := range stop.Stops {
 				e.Stops = append(e.Stops, h.Name+": "+what)
 			}
@@ -63,24 +63,24 @@ func starting(p *page) (*effect, error) {
 		}
 	}
 	if len(plan.LeftOut) > 0 {
-		e.Happens = append(e.Happens, "hosts that run another recipe are left out: "+plan.LeftOutNames())
+		e.Effects = append(e.Effects, "hosts that run another recipe are skipped: "+plan.LeftOutNames())
 	}
-	e.Happens = append(e.Happens, "a host that does not hold the release goes back by itself, and the update stops")
+	e.Effects = append(e.Effects, "a host that fails its health checks rolls back automatically, and the update stops")
 	if text := interruption(&plan, hosts); text != "" {
-		e.Happens = append(e.Happens, text)
+		e.Effects = append(e.Effects, text)
 	}
 	return e, nil
 }
 
 func empty(text string) bool { return text == "" }
 
-// choice is a host that an update may be of.
+// choice is a host that can be selected for an update.
 type choice struct {
 	Name, Runs string
 	Chosen     bool
 }
 
-// Choices are the hosts that an update can have, with those chosen that the page's address names.
+// Choices returns the hosts that can be updated, with those in the URL selected.
 func (p *page) Choices() ([]choice, error) {
 	hosts, err := p.Hosts()
 	if err != nil {
