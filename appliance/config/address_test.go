@@ -58,7 +58,7 @@ func TestSiteAddresses(t *testing.T) {
 		{"c", "", func(c *spec.Config) { c.SiteAddresses, c.DNS = nil, []string{"10.77.0.9"} }}, // an older command
 		{"c", "siteAddresses belong to the site", func(c *spec.Config) { c.SiteAddresses = []string{"10.77.0.51/24"} }},
 		{"w", "siteAddresses belong to the site", func(c *spec.Config) { c.SiteAddresses = addresses }},
-		{"w", "host w has it as its own", func(c *spec.Config) {
+		{"w", "host w uses it", func(c *spec.Config) {
 			c.Interfaces = nic("52:54:00:00:00:02", "10.77.0.50/24")
 		}},
 	} {
@@ -74,9 +74,9 @@ func TestSiteAddresses(t *testing.T) {
 	}
 
 	for address, want := range map[string]string{
-		"10.77.0.3/24": "host w has it as its own",
-		"10.77.0.0/24": "names the network",
-		"nowhere":      "want one with prefix length",
+		"10.77.0.3/24": "host w uses it",
+		"10.77.0.0/24": "network or broadcast address",
+		"nowhere":      "want an address with prefix length",
 	} {
 		_, err := o.change(func(c *spec.SiteConfig) { c.Addresses = []string{address} })
 		if err == nil || !strings.Contains(err.Error(), want) {

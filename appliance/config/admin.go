@@ -9,7 +9,7 @@ import (
 	"roost/appliance/store"
 )
 
-// requireAdmin refuses a change of components by which an operator could get the rights of an admin.
+// requireAdmin refuses a change of the components that could give an operator admin rights.
 func requireAdmin(tx *store.Tx, by store.Actor, have, next spec.Components) error {
 	setting := cmp.Or(have.Kubernetes.AdminOnly(next.Kubernetes), have.OpenStack.AdminOnly(next.OpenStack))
 	site := store.Sites().Get(tx, "site")

@@ -13,103 +13,103 @@ import (
 	"roost/appliance/spec"
 )
 
-// Files keeps small files through power loss; *durable.Dir is one.
+// Files stores small files durably; *durable.Dir implements it.
 type Files interface {
 	Read(name string) ([]byte, error)
 	Write(name string, b []byte) error
 }
 
-// Agent commits the configuration that the site wants of this host, tries its network out, and applies it. The last
-// committed one is kept for the next boot, and the one before it for a release that cannot use the last.
+// Agent commits and applies this host's desired configuration, and puts a changed network on trial. It stores the last
+// committed configuration for the next boot, and the previous one for a release that cannot use the last.
 type Agent struct {
-	State   Files                                     // keeps the configurations
+	State   Files                                     // stores the configurations
 	Rename  func(hostname string) error               // changes the name in the host's identity
 	Changed func(context.Context, *spec.Config) error // applies a configuration to the running machine
-	Network Network                                   // nil: an answer of the site confirms a network
-	// Settle takes the conditions that raise alarms; it is called only if there is a Network.
-	Settle func(source string, wrong []api.Condition)
-	Host   string // id
+	Network Network                                   // nil: any response from the site confirms a network
+	// Reconcile receives the complete set of conditions of a source. It is called only if Network is set.
+	Settle func(source string, conditions []api.Condition)
+	Host   string // host ID
 	Log    *slog.Logger
 
-	revision int64     // of the configuration in use
-	fault    error     // why the newest one is not in use, or not in full
-	refused  int64     // revision of the one that made the site unreachable
-	trial    *trial    // of a network; nil when it is known to reach the site
-	heard    time.Time // from the site
+	revision     int64     // revision in use
+	lastErr      error     // error with the newest configuration, which is then unused or only partly applied
+	refused      int64     // revision that made the site unreachable
+	trial        *trial    // nil once the network is confirmed
+	lastResponse time.Time // time of the last response from the site
 
-	applied  *spec.Config // last, before any fallback
-	since    time.Time    // when that was, or when the daemon started
-	fallback *spec.Config // that is in use instead, because a NIC is missing; nil: none
+	applied   *spec.Config // last applied configuration, without any fallback
+	appliedAt time.Time    // time when it was applied, or when the daemon started
+	fallback  *spec.Config // used instead of applied while a NIC is missing; may be nil
 }
 
-// Load reads which configuration this host has. The site sends its own when that is another.
+// Load reads the committed configuration. The site sends its own if the revision differs.
 func (a *Agent) Load() {
 	c, err := Committed(a.State.Read)
 	if err == nil && c == nil {
 		err = errors.New("this host has no configuration yet")
 	}
-	a.note(err)
+	a.setError(err)
 	if c != nil {
-		a.revision, a.applied, a.since = c.Revision, c, time.Now()
+		a.revision, a.applied, a.appliedAt = c.Revision, c, time.Now()
 		a.resume()
 	}
 }
 
-// note keeps what is wrong with the newest configuration, nil when nothing is. The site shows it as the host's reason.
-// The daemon does not end for it: it would meet the same configuration at its next start.
-func (a *Agent) note(err error) {
-	if err != nil && (a.fault == nil || a.fault.Error() != err.Error()) {
+// setError records the error with the newest configuration, or nil. The site shows it as the host's reason. The daemon
+// does not exit, because it would find the same configuration at its next start.
+func (a *Agent) setError(err error) {
+	if err != nil && (a.lastErr == nil || a.lastErr.Error() != err.Error()) {
 		a.Log.Error("cannot use a configuration", "error", err)
 	}
-	a.fault = err
+	a.lastErr = err
 }
 
-// Report tells which configuration is in use, and what is wrong with the newest.
+// Report adds the revision in use and any error with the newest configuration.
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	r.Config = a.revision
-	if a.fault != nil {
-		r.ConfigError = a.fault.Error()
+	if a.lastErr != nil {
+		r.ConfigError = a.lastErr.Error()
 		r.AddReason(r.ConfigError)
 	}
 	return nil
 }
 
-// Apply takes another configuration. One that cannot be used changes nothing: the host keeps the one that it has, and
-// the site is told.
+// Apply commits and applies a new configuration. If it is invalid, the host keeps its current one and reports the
+// error.
 func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
-	a.heard = time.Now()
+	a.lastResponse = time.Now()
 	next := orders.Config
-	if next == nil || a.refused != 0 && next.Revision == a.refused { // the site knows why it was refused
+	if next == nil || a.refused != 0 && next.Revision == a.refused { // the reason was already reported
 		return nil
 	}
 	err := next.Validate()
 	if err == nil {
 		err = a.commit(ctx, next)
 	} else {
-		err = fmt.Errorf("cannot use configuration %d: %w; the one before it stays", next.Revision, err)
+		err = fmt.Errorf("cannot use configuration %d: %w; keeping the previous one", next.Revision, err)
 	}
-	a.note(err)
+	a.setError(err)
 	return nil
 }
 
-// commit keeps a configuration for the next boot and applies it now.
+// commit stores a configuration for the next boot and applies it now.
 func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
-	former, err := usable(a.State.Read, lastFile)
+	previous, err := load(a.State.Read, lastFile)
 	if a.trial != nil {
-		former = a.trial.former // the one between was not seen to reach the site
+		previous = a.trial.previous // the configuration on trial was never confirmed
 	}
-	if err == nil && former != nil {
-		if err := a.keep(formerFile, former); err != nil {
+	if err == nil && previous != nil {
+		if err := a.save(previousFile, previous); err != nil {
 			return err
 		}
 	}
-	t := newTrial(next, former)
-	record := &last{Config: *next, Trial: t != nil}
+	t := newTrial(next, previous)
+	record := &committed{Config: *next, Trial: t != nil}
 	if t != nil && a.Network != nil {
-		t.peers = a.Network.Peers(ctx) // while the former network still works
+		t.peers = a.Network.Peers(ctx) // while the previous network still works
 		record.Peers = t.peers
 	}
-	if err := a.keep(lastFile, record); err != nil {
+	if err := a.save(lastFile, record); err != nil {
 		return err
 	}
 	if err := a.Rename(next.Hostname); err != nil {
@@ -120,13 +120,13 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 	return a.apply(ctx, next)
 }
 
-// apply makes the running machine use a configuration.
+// apply applies a configuration to the running machine.
 func (a *Agent) apply(ctx context.Context, c *spec.Config) error {
 	if a.Changed == nil {
 		return nil
 	}
 	nics, before := a.nics(), a.applied
-	a.applied, a.since = c, time.Now()
+	a.applied, a.appliedAt = c, time.Now()
 	if a.fallback != nil {
 		a.fallback = withFallback(c, nics)
 	}
@@ -141,7 +141,7 @@ func (a *Agent) apply(ctx context.Context, c *spec.Config) error {
 	return nil
 }
 
-func (a *Agent) keep(name string, c any) error {
+func (a *Agent) save(name string, c any) error {
 	b, err := json.MarshalIndent(c, "", "  ")
 	if err == nil {
 		err = a.State.Write(name, append(b, '\n'))

@@ -42,11 +42,11 @@ func agent(state memory, changed func(context.Context, *spec.Config) error) *Age
 // order has the site want a configuration of a host.
 func (a *Agent) order(t *testing.T, c *spec.Config) {
 	t.Helper()
-	heard := a.heard
+	heard := a.lastResponse
 	if err := a.Apply(t.Context(), &api.Orders{Config: c}); err != nil {
 		t.Fatal(err)
 	}
-	a.heard = heard
+	a.lastResponse = heard
 }
 
 // TestAgentKeepsItsConfiguration sends a host configurations that it cannot use: it works on with the last good one and
@@ -80,7 +80,7 @@ func TestAgentKeepsItsConfiguration(t *testing.T) {
 		if err != nil || node.revision != test.holds || stored.Revision != test.holds {
 			t.Errorf("after %d: goes by %d, stored %+v, %v", test.config.Revision, node.revision, stored, err)
 		}
-		if got := node.fault; (got == nil) != (test.fault == "") ||
+		if got := node.lastErr; (got == nil) != (test.fault == "") ||
 			got != nil && !strings.Contains(got.Error(), test.fault) {
 			t.Errorf("after %d the site hears %v, want %q", test.config.Revision, got, test.fault)
 		}
@@ -91,8 +91,9 @@ func TestAgentKeepsItsConfiguration(t *testing.T) {
 	state[lastFile] = `{"schema":1,"revision":6,"hostname":"a b"}` // of a release that took more
 	next := agent(state, nil)
 	next.Load()
-	if next.revision != 4 || next.fault == nil || !strings.HasSuffix(next.fault.Error(), "the one before it stays") {
-		t.Errorf("started anew: goes by %d, says %v", next.revision, next.fault)
+	if next.revision != 4 || next.lastErr == nil ||
+		!strings.HasSuffix(next.lastErr.Error(), "keeping the previous one") {
+		t.Errorf("started anew: goes by %d, says %v", next.revision, next.lastErr)
 	}
 }
 
@@ -133,7 +134,7 @@ func TestNetworkOnTrial(t *testing.T) {
 				if !down && slices.ContainsFunc(test.works, func(i int) bool {
 					return reflect.DeepEqual(has, network(i))
 				}) {
-					n.heard = time.Now()
+					n.lastResponse = time.Now()
 					if n.revision != wanted.Revision {
 						n.order(t, wanted)
 					}
@@ -148,18 +149,18 @@ func TestNetworkOnTrial(t *testing.T) {
 				beat(time.Since(began) < test.down)
 			}
 			if n.revision != test.holds || !reflect.DeepEqual(has, network(int(test.holds))) || n.trial != nil ||
-				(n.fault != nil) != (test.holds == 1) {
-				t.Errorf("%s: goes by %d with %v, on trial: %v, says %v", test.name, n.revision, has, n.trial, n.fault)
+				(n.lastErr != nil) != (test.holds == 1) {
+				t.Errorf("%s: uses %d with %v, trial: %v, error: %v", test.name, n.revision, has, n.trial, n.lastErr)
 			}
-			if again := start(); again.revision != n.revision || fmt.Sprint(again.fault) != fmt.Sprint(n.fault) {
-				t.Errorf("%s: started anew it goes by %d and says %v", test.name, again.revision, again.fault)
+			if again := start(); again.revision != n.revision || fmt.Sprint(again.lastErr) != fmt.Sprint(n.lastErr) {
+				t.Errorf("%s: started anew it goes by %d and says %v", test.name, again.revision, again.lastErr)
 			}
 			wanted = &spec.Config{Revision: 3, Hostname: "w1", Interfaces: network(test.works[0])}
 			for range 10 {
 				beat(false)
 			}
-			if n.revision != 3 || n.fault != nil || n.trial != nil {
-				t.Errorf("%s, then another one: goes by %d, says %v", test.name, n.revision, n.fault)
+			if n.revision != 3 || n.lastErr != nil || n.trial != nil {
+				t.Errorf("%s, then another one: goes by %d, says %v", test.name, n.revision, n.lastErr)
 			}
 		})
 	}

@@ -44,7 +44,7 @@ func TestBackupTarget(t *testing.T) {
 	}
 	for want, change := range map[string]func(*spec.BackupTarget){
 		"want password":             func(b *spec.BackupTarget) { b.S3.Endpoint = "https://elsewhere.example" },
-		"either a directory or s3":  func(b *spec.BackupTarget) { b.Directory = "/mnt" },
+		"exactly one of directory":  func(b *spec.BackupTarget) { b.Directory = "/mnt" },
 		"not the name of a bucket":  func(b *spec.BackupTarget) { b.S3.Bucket = "A/B" },
 		"the endpoint of s3 is not": func(b *spec.BackupTarget) { b.S3.Endpoint, b.S3.Password = "s3.example", "x" },
 		"want a prefix of letters":  func(b *spec.BackupTarget) { b.S3.Prefix = "../" },

@@ -11,37 +11,37 @@ import (
 	"roost/appliance/spec"
 )
 
-// Files of the state with the last committed configuration, and with the one before it.
+// State files with the last committed configuration and the previous one.
 const (
-	lastFile   = linux.ConfigFile
-	formerFile = "config.former.json"
+	lastFile     = linux.ConfigFile
+	previousFile = "config.former.json"
 )
 
-// last is the last committed configuration as it is stored.
-type last struct {
+// committed is the stored form of the last committed configuration.
+type committed struct {
 	spec.Config
-	Trial   bool  `json:"trial,omitempty"`   // its network was not seen to reach the site
-	Refused int64 `json:"refused,omitempty"` // revision after it that made the site unreachable
+	Trial   bool  `json:"trial,omitempty"`   // its network is not confirmed yet
+	Refused int64 `json:"refused,omitempty"` // later revision that made the site unreachable
 
-	Peers []netip.AddrPort `json:"peers,omitempty"` // against which the network is tried
-	Cause string           `json:"cause,omitempty"` // why the refused one failed its trial; empty: the site was silent
+	Peers []netip.AddrPort `json:"peers,omitempty"` // peers against which the network is verified
+	Cause string           `json:"cause,omitempty"` // reason for Refused; empty: the site did not respond
 }
 
-// Committed returns the configuration that this machine uses: the last committed one or, where the running release
-// cannot use that, the one before. It is nil when there is none. The error says why it is not the last.
+// Committed returns the configuration that this machine uses: the last committed one or, if the running release cannot
+// use that, the previous one. It returns nil if there is none. The error explains why the last one is not used.
 func Committed(read func(name string) ([]byte, error)) (*spec.Config, error) {
-	c, err := usable(read, lastFile)
+	c, err := load(read, lastFile)
 	if err == nil {
 		return c, nil
 	}
-	if former, other := usable(read, formerFile); other == nil && former != nil {
-		return former, fmt.Errorf("%w; the one before it stays", err)
+	if previous, prevErr := load(read, previousFile); prevErr == nil && previous != nil {
+		return previous, fmt.Errorf("%w; keeping the previous one", err)
 	}
 	return nil, err
 }
 
-// usable reads a configuration; nil when there is none.
-func usable(read func(name string) ([]byte, error), name string) (*spec.Config, error) {
+// load reads and validates a configuration. It returns nil if there is none.
+func load(read func(name string) ([]byte, error), name string) (*spec.Config, error) {
 	b, err := read(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

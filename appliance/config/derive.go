@@ -14,14 +14,14 @@ import (
 	"roost/appliance/spec"
 )
 
-// document is a configuration as JSON has it, without schema, revision and nulls. Groups of fields are documents, too.
+// document is a configuration as generic JSON, without schema, revision and nulls. Nested objects are documents too.
 type document = map[string]any
 
-// toDocument takes a [spec.Config] or a [spec.SiteConfig].
+// toDocument converts a [spec.Config] or a [spec.SiteConfig].
 func toDocument(config any) document {
 	b, err := json.Marshal(config)
 	if err != nil {
-		panic(err) // they are plain structures
+		panic(err) // plain structs always marshal
 	}
 	out := parse(b)
 	delete(out, "schema")
@@ -30,16 +30,16 @@ func toDocument(config any) document {
 	return out
 }
 
-// shared returns what hosts have of their site's configuration.
-func shared(site *spec.SiteConfig) document {
+// sharedSettings returns the part of a site configuration that hosts inherit.
+func sharedSettings(site *spec.SiteConfig) document {
 	out := toDocument(site)
 	delete(out, "backup")
 	delete(out, "addresses")
 	return out
 }
 
-// variable returns what may differ on a host: all but the addresses of its site.
-func variable(host *spec.Config) document {
+// hostSettings returns the part of a host's configuration that may differ from the site's: all but the site addresses.
+func hostSettings(host *spec.Config) document {
 	out := toDocument(host)
 	delete(out, "siteAddresses")
 	return out
@@ -65,8 +65,8 @@ func dropNulls(d document) {
 	}
 }
 
-// differ returns the merge patch (RFC 7386) that makes one document of another.
-func differ(from, to document) document {
+// diff returns the merge patch (RFC 7386) that turns from into to.
+func diff(from, to document) document {
 	patch := document{}
 	for name := range from {
 		if _, ok := to[name]; !ok {
@@ -78,8 +78,8 @@ func differ(from, to document) document {
 		before, wasGroup := from[name].(document)
 		switch {
 		case isGroup && wasGroup:
-			if below := differ(before, group); len(below) > 0 {
-				patch[name] = below
+			if nested := diff(before, group); len(nested) > 0 {
+				patch[name] = nested
 			}
 		case !reflect.DeepEqual(from[name], value):
 			patch[name] = value
@@ -109,26 +109,26 @@ func merge(onto, patch document) document {
 	return out
 }
 
-// unknownBefore are the fields that the first released version does not know. It leaves them out of every
-// configuration that it writes.
-var unknownBefore = []string{
+// unknownToFirstRelease are the fields that the first release does not support. It drops them from every configuration
+// that it writes.
+var unknownToFirstRelease = []string{
 	"kubernetes.registries", "kubernetes.kubelet", "kubernetes.oidc", "kubernetes.audit", "siteAddresses", "alarms",
 	"vote", "kubernetes.podSecurity", "kubernetes.encryptForWitness",
 }
 
-// takeIn returns what differs from the site's configuration on a host for which an earlier release wrote one. In
-// fields that the release does not know, that is what was known to differ before.
-func takeIn(site, have, known document) document {
-	patch := differ(site, have)
-	for _, field := range unknownBefore {
-		patch = keep(patch, site, have, known, field)
+// importOverrides returns the overrides of a host whose configuration an earlier release wrote. For fields that the
+// release does not support, the recorded overrides are kept.
+func importOverrides(site, have, recorded document) document {
+	patch := diff(site, have)
+	for _, field := range unknownToFirstRelease {
+		patch = keepOverride(patch, site, have, recorded, field)
 	}
 	return patch
 }
 
-// keep returns a patch with one field as it is known, unless the host has it.
-func keep(patch, site, have, known document, field string) document {
-	name, below, deeper := strings.Cut(field, ".")
+// keepOverride returns patch with the recorded override of one field, unless the host's configuration sets that field.
+func keepOverride(patch, site, have, recorded document, field string) document {
+	name, rest, deeper := strings.Cut(field, ".")
 	if _, written := have[name]; written != deeper {
 		return patch
 	}
@@ -138,7 +138,7 @@ func keep(patch, site, have, known document, field string) document {
 	}
 	if !deeper {
 		delete(out, name)
-		if own, ok := known[name]; ok {
+		if own, ok := recorded[name]; ok {
 			out[name] = own
 		}
 		return out
@@ -147,15 +147,15 @@ func keep(patch, site, have, known document, field string) document {
 		below, _ := d[name].(document)
 		return below
 	}
-	differs := keep(group(patch), group(site), group(have), group(known), below)
+	differs := keepOverride(group(patch), group(site), group(have), group(recorded), rest)
 	if out[name] = differs; len(differs) == 0 && site[name] != nil {
 		delete(out, name)
 	}
 	return out
 }
 
-// rebase returns a host's patch over one configuration of the site as it is over the next one. A component that the
-// site gives up ends on hosts that have it in their own way, too: what is left of it there would be half a component.
+// rebase adapts a host's patch to the next site configuration. A component that the site removes is also removed from
+// hosts that override it, because the overrides alone would be an incomplete component.
 func rebase(patch document, from, to *spec.SiteConfig) document {
 	out := maps.Clone(patch)
 	for _, component := range []struct {
@@ -173,10 +173,10 @@ func rebase(patch document, from, to *spec.SiteConfig) document {
 	return out
 }
 
-// derive returns the configuration of a host: the site's with what differs there. Only controllers have the addresses
-// of the site.
+// derive returns a host's configuration: the site's with the host's overrides applied. Only controllers get the site
+// addresses.
 func derive(site *spec.SiteConfig, patch document, controller bool) (*spec.Config, error) {
-	text, err := json.Marshal(merge(shared(site), patch))
+	text, err := json.Marshal(merge(sharedSettings(site), patch))
 	if err != nil {
 		return nil, err
 	}
@@ -191,17 +191,17 @@ func derive(site *spec.SiteConfig, patch document, controller bool) (*spec.Confi
 	return out, nil
 }
 
-// digest tells whether a host's record is the one that was derived.
+// digest identifies a configuration, to detect changes by other writers. It does not depend on the order of fields.
 func digest(c *spec.Config) string {
-	text, err := json.Marshal(toDocument(c)) // with sorted names
+	text, err := json.Marshal(toDocument(c)) // sorts the keys
 	if err != nil {
-		panic(err) // it was JSON just now
+		panic(err) // it was decoded from JSON
 	}
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])
 }
 
-// changes lists the fields that have another value in one document than in another.
+// changes lists the fields that differ between two documents.
 func changes(before, after document) []api.FieldChange {
 	return compare("", before, after)
 }
@@ -220,38 +220,38 @@ func compare(path string, before, after document) (out []api.FieldChange) {
 		case name == "password":
 			out = append(out, api.FieldChange{Field: path + name, Before: "(previous)", After: "(new)"})
 		default:
-			out = append(out, api.FieldChange{Field: path + name, Before: public(was), After: public(is)})
+			out = append(out, api.FieldChange{Field: path + name, Before: redact(was), After: redact(is)})
 		}
 	}
 	return out
 }
 
-// public returns a value without the passwords in it.
-func public(value any) any {
+// redact returns a value without its passwords.
+func redact(value any) any {
 	switch value := value.(type) {
 	case document:
 		out := document{}
 		for name, below := range value {
 			if name != "password" {
-				out[name] = public(below)
+				out[name] = redact(below)
 			}
 		}
 		return out
 	case []any:
 		out := make([]any, len(value))
 		for i, item := range value {
-			out[i] = public(item)
+			out[i] = redact(item)
 		}
 		return out
 	}
 	return value
 }
 
-// hostOnly are the fields that a site's configuration does not have.
+// hostOnly are the fields that exist only in a host's configuration.
 var hostOnly = []string{"hostname", "interfaces", "provisioning", "pxe", "range", "vote"}
 
-// own lists the fields in which a patch gives a host a value of its own, beside those that only hosts have.
-func own(patch, site document) (fields []string) {
+// overriddenFields lists the site's fields that a patch overrides.
+func overriddenFields(patch, site document) (fields []string) {
 	for _, name := range slices.Sorted(maps.Keys(patch)) {
 		if !slices.Contains(hostOnly, name) {
 			fields = append(fields, leaves(name, patch[name], site[name])...)
@@ -275,7 +275,7 @@ func leaves(path string, value, site any) (fields []string) {
 	return fields
 }
 
-// without returns a patch that leaves a field, or a group of fields, as the site has it.
+// without returns the patch without its override of a field or object.
 func without(patch document, field string) document {
 	out := maps.Clone(patch)
 	for name, value := range patch {

@@ -78,13 +78,13 @@ func TestDerive(t *testing.T) {
 		want.Hostname = "w"
 		test.want(want)
 
-		patch := rebase(differ(toDocument(from), toDocument(have)), from, to)
+		patch := rebase(diff(toDocument(from), toDocument(have)), from, to)
 		got, err := derive(to, patch, false)
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v; want %+v", test.name, got, err, want)
 			continue
 		}
-		if list := strings.Join(own(patch, toDocument(to)), " "); list != test.own {
+		if list := strings.Join(overriddenFields(patch, toDocument(to)), " "); list != test.own {
 			t.Errorf("%s: the host has its own %q, want %q", test.name, list, test.own)
 		}
 		var fields []string
@@ -127,12 +127,12 @@ func TestTakeIn(t *testing.T) {
 			`{"dns":["a"],"kubernetes":{"domain":"d","oidc":{"client":"x"}}}`, `{"kubernetes":{"oidc":{"client":"x"}}}`,
 		},
 	} {
-		patch := takeIn(parse([]byte(site)), parse([]byte(test.wrote)), parse([]byte(test.known)))
+		patch := importOverrides(parse([]byte(site)), parse([]byte(test.wrote)), parse([]byte(test.known)))
 		if got, err := json.Marshal(patch); err != nil || string(got) != test.want {
 			t.Errorf("%s: got %s, %v; want %s", test.name, got, err, test.want)
 		}
 	}
-	alone := takeIn(document{}, parse([]byte(`{"kubernetes":{}}`)), nil)
+	alone := importOverrides(document{}, parse([]byte(`{"kubernetes":{}}`)), nil)
 	if got, err := json.Marshal(alone); err != nil || string(got) != `{"kubernetes":{}}` {
 		t.Errorf("Kubernetes on one host only: %s, %v", got, err)
 	}
@@ -150,7 +150,7 @@ func TestUnknownBefore(t *testing.T) {
 	}
 	first := fields("testdata/first.json") // every field that it has
 	for _, field := range fields("../api/testdata/Config.json") {
-		if !slices.Contains(first, field) && !slices.ContainsFunc(unknownBefore, func(unknown string) bool {
+		if !slices.Contains(first, field) && !slices.ContainsFunc(unknownToFirstRelease, func(unknown string) bool {
 			return strings.HasPrefix(field+".", unknown+".")
 		}) {
 			t.Errorf("%s came after the first released version: add it to unknownBefore", field)
@@ -230,14 +230,14 @@ func FuzzPatch(f *testing.F) {
 		from, to := parse([]byte(one)), parse([]byte(other))
 		dropNulls(from)
 		dropNulls(to)
-		patch := differ(from, to)
+		patch := diff(from, to)
 		if got := merge(from, patch); !reflect.DeepEqual(got, to) {
 			t.Errorf("%s and %v make %v, want %s", one, patch, got, other)
 		}
 		if len(patch) > 0 == reflect.DeepEqual(from, to) {
 			t.Errorf("%s and %s differ by %v", one, other, patch)
 		}
-		for _, field := range own(patch, from) {
+		for _, field := range overriddenFields(patch, from) {
 			if slices.Contains(hostOnly, field) {
 				t.Errorf("%s is a matter of hosts", field)
 			}

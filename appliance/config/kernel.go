@@ -28,17 +28,17 @@ import (
 // Kernel is the [Network] of this machine.
 type Kernel struct {
 	Site       *client.Client
-	Controller bool // this host is one
-	Contained  bool // its NICs are veth pairs
+	Controller bool // this host is a controller
+	Contained  bool // this host is a container, whose NICs are veth pairs
 }
 
-// The limits of a verification add up to less than the silence after which a host is offline.
+// The timeouts of a verification add up to less than the time after which a host is marked offline.
 const (
 	siteTimeout  = 12 * time.Second
 	peersTimeout = 8 * time.Second
 	replyTimeout = time.Second
 	pings        = 3
-	parallel     = 64 // peers
+	parallel     = 64 // peers probed concurrently
 )
 
 // NICs implements [Network].
@@ -90,11 +90,11 @@ func (k *Kernel) Peers(ctx context.Context) []netip.AddrPort {
 	return peers
 }
 
-// Verify implements [Network]. The exchange with the site is not enough in three cases:
-//   - TCP uses the smaller MTU of its two ends, so a larger MTU shows only toward peers that have it too.
-//   - The active controller answers itself over the loopback interface, so it has to reach another host.
+// Verify implements [Network]. A response from the site is not sufficient in three cases:
+//   - TCP uses the smaller MTU of its two ends, so a larger MTU is exercised only by peers that have it too.
+//   - The active controller reaches itself over the loopback interface, so it has to reach another host.
 //   - Operators reach a controller through its gateway, which the hosts of the site do not need.
-func (k *Kernel) Verify(ctx context.Context, former, next *spec.Config, peers []netip.AddrPort) error {
+func (k *Kernel) Verify(ctx context.Context, previous, next *spec.Config, peers []netip.AddrPort) error {
 	limited, cancel := context.WithTimeout(ctx, siteTimeout)
 	defer cancel()
 	controller, err := k.Site.CheckPath(limited)
@@ -110,13 +110,13 @@ func (k *Kernel) Verify(ctx context.Context, former, next *spec.Config, peers []
 	group, limited := errgroup.WithContext(limited)
 	group.SetLimit(parallel)
 	for _, i := range next.Interfaces {
-		if gateway, err := netip.ParseAddr(i.Gateway); err == nil && k.Controller && reroutes(former, i) {
+		if gateway, err := netip.ParseAddr(i.Gateway); err == nil && k.Controller && reroutes(previous, i) {
 			group.Go(func() error { return checkGateway(limited, gateway) })
 		}
 	}
 	local := func(p netip.AddrPort) bool { return slices.Contains(own, p.Addr()) }
 	peers = slices.DeleteFunc(slices.Clone(peers), local)
-	active, resized := slices.Contains(own, controller), mtusDiffer(former, next) || mtusDiffer(next, former)
+	active, resized := slices.Contains(own, controller), mtusDiffer(previous, next) || mtusDiffer(next, previous)
 	if !active && !resized {
 		peers = nil
 	}
@@ -143,10 +143,10 @@ func (k *Kernel) Verify(ctx context.Context, former, next *spec.Config, peers []
 	return ctx.Err()
 }
 
-// reroutes reports whether an interface has another gateway or other addresses than before. Otherwise a gateway that
-// does not answer, as on an isolated site, says nothing about the change.
-func reroutes(former *spec.Config, i spec.Interface) bool {
-	old := interfaceOf(former, i.MAC)
+// reroutes reports whether the gateway or the addresses of an interface have changed. If not, an unresponsive gateway,
+// as on an isolated site, is not caused by the change.
+func reroutes(previous *spec.Config, i spec.Interface) bool {
+	old := interfaceOf(previous, i.MAC)
 	return old == nil || old.Gateway != i.Gateway || old.DHCP != i.DHCP || !slices.Equal(old.Addresses, i.Addresses)
 }
 
@@ -168,8 +168,8 @@ func localAddresses() (list []netip.Addr, err error) {
 	return list, err
 }
 
-// connect opens a TCP connection, and returns the payload of an echo request that is as large as the segments on which
-// both ends have agreed. A peer that refuses the connection is reachable, with an unknown size of zero.
+// connect opens a TCP connection and returns the ICMP payload size that matches the negotiated segment size. A peer
+// that refuses the connection is reachable, and the size is then 0.
 func connect(ctx context.Context, peer netip.AddrPort) (size int, reachable bool) {
 	conn, err := (&net.Dialer{Timeout: 2 * replyTimeout}).DialContext(ctx, "tcp", peer.String())
 	if err != nil {
@@ -192,7 +192,7 @@ func connect(ctx context.Context, peer netip.AddrPort) (size int, reachable bool
 	return size, true
 }
 
-// ping reports whether an address returns an ICMP echo request with a payload of the given size.
+// ping reports whether an address answers an ICMP echo request with a payload of the given size.
 func ping(ctx context.Context, address netip.Addr, size int) bool {
 	network, request, reply := "ip4:1", icmp.Type(ipv4.ICMPTypeEcho), icmp.Type(ipv4.ICMPTypeEchoReply)
 	if address.Is6() {
@@ -211,7 +211,7 @@ func ping(ctx context.Context, address netip.Addr, size int) bool {
 		for _, err := conn.Write(packet); err == nil; {
 			var n int
 			n, _, err = conn.ReadFrom(buffer)
-			if answer, wrong := icmp.ParseMessage(reply.Protocol(), buffer[:n]); wrong == nil && answer.Type == reply {
+			if answer, bad := icmp.ParseMessage(reply.Protocol(), buffer[:n]); bad == nil && answer.Type == reply {
 				if body, ok := answer.Body.(*icmp.Echo); ok && body.ID == echo.ID && len(body.Data) == size {
 					return true
 				}
@@ -221,13 +221,13 @@ func ping(ctx context.Context, address netip.Addr, size int) bool {
 	return false
 }
 
-// checkGateway accepts a router that answers ARP or neighbour discovery: many ignore echo requests.
+// checkGateway accepts a router that answers ARP or neighbor discovery, because many ignore echo requests.
 func checkGateway(ctx context.Context, gateway netip.Addr) error {
-	if gateway.Is6() && gateway.IsLinkLocalUnicast() || ping(ctx, gateway, 0) { // the former needs a zone
+	if gateway.Is6() && gateway.IsLinkLocalUnicast() || ping(ctx, gateway, 0) { // link-local needs a zone
 		return nil
 	}
-	neighbours, _ := netlink.NeighList(0, netlink.FAMILY_ALL) // an interrupted list fails this attempt at most
-	if slices.ContainsFunc(neighbours, func(n netlink.Neigh) bool {
+	neighbors, _ := netlink.NeighList(0, netlink.FAMILY_ALL) // an interrupted list fails this attempt at most
+	if slices.ContainsFunc(neighbors, func(n netlink.Neigh) bool {
 		return n.IP.Equal(gateway.AsSlice()) && len(n.HardwareAddr) > 0 && n.State&netlink.NUD_FAILED == 0
 	}) {
 		return nil

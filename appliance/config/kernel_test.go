@@ -266,8 +266,8 @@ func TestNetworkd(t *testing.T) {
 	w.await("link show eth0", "mtu 9000")
 	a.order(t, &spec.Config{Revision: 2, Hostname: "w", Interfaces: static(1, "10.77.0.3/24")})
 	w.await("address", "10.77.0.3/24")
-	if link := w.ip("link show eth0"); a.fault != nil || !strings.Contains(link, "mtu 1450") {
-		t.Errorf("%v: %s", a.fault, link)
+	if link := w.ip("link show eth0"); a.lastErr != nil || !strings.Contains(link, "mtu 1450") {
+		t.Errorf("%v: %s", a.lastErr, link)
 	}
 }
 
@@ -282,7 +282,7 @@ func TestReplacedNIC(t *testing.T) {
 	a := w.networkd()
 	a.order(t, &spec.Config{Revision: 1, Hostname: "w", Interfaces: static(9, "10.77.0.3/24")})
 	w.await("link show eth0", "LOWER_UP")
-	a.since = a.since.Add(-fallbackDelay)
+	a.appliedAt = a.appliedAt.Add(-fallbackDelay)
 	a.Review(t.Context())
 	w.await("address", "10.77.0.130/24")
 	w.await("address", "10.77.0.3/24")

@@ -12,20 +12,21 @@ import (
 	"roost/appliance/store"
 )
 
-// Config says what a manager works on.
+// Config configures a [Manager].
 type Config struct {
 	Store   *store.Store
-	Host    string       // id of the controller; empty where there is none yet, as on a seed
-	Founded *spec.Config // as the controller was installed
-	Log     *slog.Logger // nil: silent
+	Host    string       // host ID of this controller; empty if there is none yet, as on a seed
+	Founded *spec.Config // configuration with which the controller was installed
+	Log     *slog.Logger // nil: discard
 
-	// Restarts lists the units of components that restart on a host between two configurations; nil: none do.
+	// Restarts lists the component units that a configuration change restarts on a host. It may be nil.
 	Restarts func(h *api.Host, before, after *spec.Config) []api.ConfigRestart
 }
 
 // Manager derives the configurations of hosts from the site's.
 type Manager struct{ config Config }
 
+// New returns a manager.
 func New(config Config) *Manager {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
@@ -36,8 +37,8 @@ func New(config Config) *Manager {
 	return &Manager{config}
 }
 
-// Ensure brings the configuration of every host up to the site's. It changes nothing before the site has one of its
-// own.
+// Ensure reconciles every host's configuration with the site's. It does nothing until the site configuration is first
+// changed.
 func (m *Manager) Ensure(ctx context.Context) error {
 	var due []string
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
@@ -47,7 +48,7 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		ids := append(store.Configs().IDs(tx), store.Differences().IDs(tx)...)
 		slices.Sort(ids)
 		for _, id := range slices.Compact(ids) {
-			if changed, err := m.settle(tx, id); changed || err != nil {
+			if changed, err := m.reconcile(tx, id); changed || err != nil {
 				due = append(due, id)
 			}
 		}
@@ -57,40 +58,40 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		return err
 	}
 	return m.config.Store.Each(ctx, due, func(tx *store.Tx, id string) error {
-		_, err := m.settle(tx, id)
+		_, err := m.reconcile(tx, id)
 		return err
 	})
 }
 
-// settle derives one host's configuration where that is due, and reports whether it wrote anything.
-func (m *Manager) settle(tx *store.Tx, id string) (changed bool, err error) {
-	site, have, known := store.SiteRevisions().Last(tx), store.Configs().Get(tx, id), store.Differences().Get(tx, id)
+// reconcile derives one host's configuration if it is outdated, and reports whether it wrote anything.
+func (m *Manager) reconcile(tx *store.Tx, id string) (changed bool, err error) {
+	site, have, recorded := store.SiteRevisions().Last(tx), store.Configs().Get(tx, id), store.Differences().Get(tx, id)
 	switch {
 	case site == nil:
 		return false, nil
-	case have == nil && known != nil: // the host has left, maybe while a release ran that knows no differences
+	case have == nil && recorded != nil: // the host was removed, possibly by a release without overrides
 		store.Differences().Delete(tx, id)
 		return true, nil
 	case have == nil:
 		return false, nil
-	case known != nil && known.Site == site.Revision && known.Derived == digest(have):
+	case recorded != nil && recorded.Site == site.Revision && recorded.Derived == digest(have):
 		return false, nil
 	}
-	patch, next, err := m.next(tx, id, have, site.Config)
+	patch, next, err := m.deriveHost(tx, id, have, site.Config)
 	if err != nil {
-		return false, fmt.Errorf("cannot bring host %s up to the site's configuration: %w", have.Hostname, err)
+		return false, fmt.Errorf("cannot apply the site configuration to host %s: %w", have.Hostname, err)
 	}
 	put(tx, id, have, next, site.Revision, patch)
 	return true, nil
 }
 
-// next returns what a host has under a configuration of the site, and what differs there from that one.
-func (m *Manager) next(
+// deriveHost returns a host's overrides and resulting configuration under a site configuration.
+func (m *Manager) deriveHost(
 	tx *store.Tx, id string, have *spec.Config, site *spec.SiteConfig,
 ) (patch document, next *spec.Config, err error) {
-	from, patch := m.difference(tx, id, have)
+	from, patch := m.overrides(tx, id, have)
 	patch = rebase(patch, from, site)
-	if next, err = derive(site, patch, controls(tx, id)); err != nil {
+	if next, err = derive(site, patch, isController(tx, id)); err != nil {
 		return nil, nil, err
 	}
 	if !same(next, have) {
@@ -99,48 +100,48 @@ func (m *Manager) next(
 	return patch, next, err
 }
 
-// controls reports whether a host is a controller of the site.
-func controls(tx *store.Tx, id string) bool {
+// isController reports whether a host is a controller of the site.
+func isController(tx *store.Tx, id string) bool {
 	h := store.Hosts().Get(tx, id)
 	return h != nil && h.Personality.RunsControlPlane()
 }
 
-// difference returns what a host has differently, and the configuration of the site from which it differs so.
+// overrides returns the site configuration on which a host's is based, and the host's patch over it.
 //
-// A record that was not derived by a manager was written by an admission, or by a release that knows no configuration
-// of the site. All of it stays, unless it is as the site had it: such fields follow the site.
-func (m *Manager) difference(tx *store.Tx, id string, have *spec.Config) (*spec.SiteConfig, document) {
-	known := store.Differences().Get(tx, id)
+// A record that no manager derived was written at enrollment, or by a release without site configurations. Its values
+// become overrides, except those equal to the site's, which follow the site.
+func (m *Manager) overrides(tx *store.Tx, id string, have *spec.Config) (*spec.SiteConfig, document) {
+	recorded := store.Differences().Get(tx, id)
 	var from *spec.SiteRevision
-	if known != nil {
-		from = store.SiteRevisions().Get(tx, spec.RevisionID(known.Site))
+	if recorded != nil {
+		from = store.SiteRevisions().Get(tx, spec.RevisionID(recorded.Site))
 	} else {
-		from = standing(tx, have.Revision)
+		from = revisionAt(tx, have.Revision)
 	}
-	if from == nil { // before the first revision, or after one that is no longer kept
+	if from == nil { // before the first revision, or after a pruned one
 		from = m.site(tx)
 	}
-	site, now := shared(from.Config), variable(have)
+	site, now := sharedSettings(from.Config), hostSettings(have)
 	switch {
-	case known == nil && from.By == taker: // as it is, whatever it lacks
-		return from.Config, differ(site, now)
-	case known == nil:
-		return from.Config, takeIn(site, now, nil)
-	case known.Derived == digest(have):
-		return from.Config, parse(known.Patch)
+	case recorded == nil && from.By == initialAuthor: // omitted fields are overrides too
+		return from.Config, diff(site, now)
+	case recorded == nil:
+		return from.Config, importOverrides(site, now, nil)
+	case recorded.Derived == digest(have):
+		return from.Config, parse(recorded.Patch)
 	}
-	return from.Config, takeIn(site, now, parse(known.Patch))
+	return from.Config, importOverrides(site, now, parse(recorded.Patch))
 }
 
-// standing returns the site's configuration that held at a revision of the store, or the first one; nil when there is
-// none.
-func standing(tx *store.Tx, revision int64) *spec.SiteRevision {
+// revisionAt returns the site configuration that was current at a store revision, or else the oldest one. It returns
+// nil if there is none.
+func revisionAt(tx *store.Tx, revision int64) *spec.SiteRevision {
 	ids := store.SiteRevisions().IDs(tx)
 	if len(ids) == 0 {
 		return nil
 	}
 	at, found := slices.BinarySearch(ids, spec.RevisionID(revision))
-	if revision == 0 { // written in this very transaction
+	if revision == 0 { // written in this transaction
 		at = len(ids)
 	}
 	if !found {
@@ -149,23 +150,23 @@ func standing(tx *store.Tx, revision int64) *spec.SiteRevision {
 	return store.SiteRevisions().Get(tx, ids[min(max(at, 0), len(ids)-1)])
 }
 
-// put writes a host's configuration, when it is another one, and what differs in it from the site's.
+// put writes a host's overrides and, if it changed, its configuration.
 func put(tx *store.Tx, id string, have, next *spec.Config, site int64, patch document) {
 	if !same(next, have) {
 		store.Configs().PutAs(tx, id, next)
 	}
 	text, err := json.Marshal(patch)
 	if err != nil {
-		panic(err) // it was JSON just now
+		panic(err) // it was decoded from JSON
 	}
 	store.Differences().PutAs(tx, id, &spec.Difference{Schema: 1, Site: site, Patch: text, Derived: digest(next)})
 }
 
-// taker is who wrote the first revision of the site's configuration, which was taken from the controller.
-const taker = "manager/config"
+// initialAuthor is the author of the first site revision, which is taken from the controller.
+const initialAuthor = "manager/config"
 
-// site returns the site's configuration. Until an operator writes one, it is the first controller's. It is nil where
-// there is no controller.
+// site returns the current site configuration. Until an operator writes one, it is taken from the first controller. It
+// returns nil if there is no controller.
 func (m *Manager) site(tx *store.Tx) *spec.SiteRevision {
 	if last := store.SiteRevisions().Last(tx); last != nil {
 		return last
@@ -174,7 +175,7 @@ func (m *Manager) site(tx *store.Tx) *spec.SiteRevision {
 	if self == nil {
 		return nil
 	}
-	if self.Later { // every controller must derive the same, or a change that follows a read would be refused
+	if self.Later { // all controllers must agree, or a change based on another's revision would be refused
 		hosts := store.Hosts().Scan(tx)
 		if first := slices.IndexFunc(hosts, (*api.Host).HoldsComponents); first >= 0 {
 			self = hosts[first]
@@ -185,24 +186,24 @@ func (m *Manager) site(tx *store.Tx) *spec.SiteRevision {
 		return nil
 	}
 	return &spec.SiteRevision{
-		Schema: 1, Revision: have.Revision, Time: tx.Now(), By: taker, Note: "taken from host " + self.Name,
-		Config: common(have, m.config.Founded, self.Name),
+		Schema: 1, Revision: have.Revision, Time: tx.Now(), By: initialAuthor, Note: "taken from host " + self.Name,
+		Config: initialSite(have, m.config.Founded, self.Name),
 	}
 }
 
-// common returns what the controller's configuration says for all hosts. Processors, huge pages and memory are as the
-// site was founded with, for those of the controller may have been changed for its own hardware. So are disks that
-// are named for no host: one that was added since is the controller's, and may hold something elsewhere.
-func common(now, founded *spec.Config, controller string) *spec.SiteConfig {
+// initialSite returns the site configuration implied by the controller's. CPUs, huge pages and memory come from the
+// installation, because the controller's may since have been tuned for its hardware. Likewise, a disk without a host
+// that was added since is assigned to the controller: the same path may contain data on other hosts.
+func initialSite(now, initial *spec.Config, controller string) *spec.SiteConfig {
 	out := now.Site()
-	out.Resources = founded.Resources
+	out.Resources = initial.Resources
 	if out.Ceph == nil {
 		return out
 	}
 	ceph := *out.Ceph
 	ceph.Disks = slices.Clone(ceph.Disks)
 	for i, d := range ceph.Disks {
-		if d.Host == "" && (founded.Ceph == nil || !slices.Contains(founded.Ceph.Disks, d)) {
+		if d.Host == "" && (initial.Ceph == nil || !slices.Contains(initial.Ceph.Disks, d)) {
 			ceph.Disks[i].Host = controller
 		}
 	}
@@ -210,8 +211,7 @@ func common(now, founded *spec.Config, controller string) *spec.SiteConfig {
 	return out
 }
 
-// Components returns the configuration with which the components of the site run: that of the controller, which is the
-// site's and what differs there.
+// Components returns the configuration for the site's components: the controller's, including its overrides.
 func (m *Manager) Components(tx *store.Tx) *spec.Config {
 	if m.config.Host != "" {
 		if have := store.Configs().Get(tx, m.config.Host); have != nil {
@@ -221,7 +221,7 @@ func (m *Manager) Components(tx *store.Tx) *spec.Config {
 	return m.config.Founded
 }
 
-// BackupTarget returns where the site's configuration has backups go; nil: nowhere.
+// BackupTarget returns the off-site destination of backups, or nil.
 func (m *Manager) BackupTarget(tx *store.Tx) *spec.BackupTarget {
 	if last := store.SiteRevisions().Last(tx); last != nil {
 		return last.Config.Backup
@@ -229,10 +229,11 @@ func (m *Manager) BackupTarget(tx *store.Tx) *spec.BackupTarget {
 	return nil
 }
 
-// Admit returns the first configuration of a host: the site's of today. The admission completes and stores it.
+// Admit returns the initial configuration of a new host, from the current site configuration. The caller completes and
+// stores it.
 func (m *Manager) Admit(tx *store.Tx, host string) *spec.Config {
 	if store.Differences().Get(tx, host) != nil {
-		store.Differences().Delete(tx, host) // from its time before
+		store.Differences().Delete(tx, host) // left from a previous enrollment
 	}
 	site := m.site(tx)
 	if site == nil {

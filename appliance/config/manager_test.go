@@ -168,7 +168,7 @@ func TestRefusedSite(t *testing.T) {
 		"another revision": {func(c *spec.SiteConfig) {
 			c.Revision, c.DNS = 1, servers("10.0.0.1")
 		}, "changed meanwhile"},
-		"another network": {func(c *spec.SiteConfig) { c.Kubernetes.Pods = "10.32.0.0/16" }, "it was made with"},
+		"another network": {func(c *spec.SiteConfig) { c.Kubernetes.Pods = "10.32.0.0/16" }, "it was created with"},
 		"no password": {func(c *spec.SiteConfig) {
 			c.Kubernetes.Registries = []spec.Registry{{Name: "a.b", Username: "u"}}
 		}, "want the password"},
@@ -184,7 +184,7 @@ func TestRefusedSite(t *testing.T) {
 		"c": {}, "w": {Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:02", Addresses: []string{"10.96.0.2/24"}}}},
 	})
 	_, err := o.change(func(c *spec.SiteConfig) { c.Kubernetes = &spec.Kubernetes{} })
-	if !api.Invalid.In(err) || !strings.Contains(err.Error(), "host w ") {
+	if !api.Invalid.In(err) || !strings.Contains(err.Error(), "host w:") {
 		t.Errorf("a host in the network of services: %v", err)
 	}
 	history, err := o.History(t.Context())
@@ -234,7 +234,7 @@ func TestCommon(t *testing.T) {
 	want.DNS = now.DNS
 	mine.Host = "controller-0"
 	want.Ceph = &spec.Ceph{Objects: true, Disks: []spec.CephDisk{shared, mine, named}}
-	if got := common(now, founded, "controller-0"); !reflect.DeepEqual(got, want) {
+	if got := initialSite(now, founded, "controller-0"); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

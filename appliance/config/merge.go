@@ -9,33 +9,33 @@ import (
 	"roost/appliance/store"
 )
 
-// Merge prepares the configurations in a restored store, which is the manager's, and returns how they differ from those
-// in the site's current store. The history of revisions is kept: the backup's configuration becomes the newest one. SSH
-// keys that were removed since the backup stay removed.
+// Merge prepares the configurations in a restored store, which is the manager's, and returns how they differ from
+// those in the site's current store. The revision history is kept, and the backup's configuration becomes the newest
+// revision. SSH keys removed since the backup stay removed.
 func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) (out []api.RestoreChange, err error) {
 	now, name := m.site(current), store.Sites().Get(current, "site").Name
-	m.derive(ctx) // against the backup's revisions, before the later ones are imported
+	m.deriveAll(ctx) // against the backup's revisions, before the later ones are imported
 	if err := m.mergeSite(ctx, current, by); err != nil {
 		return nil, err
 	}
-	m.derive(ctx)
+	m.deriveAll(ctx)
 	if err := m.keepHostKeys(ctx, current); err != nil {
 		return nil, err
 	}
-	m.derive(ctx)
-	note := func(kind, name string, before, after any) {
+	m.deriveAll(ctx)
+	record := func(kind, name string, before, after any) {
 		if fields := changes(toDocument(before), toDocument(after)); len(fields) > 0 {
 			out = append(out, api.RestoreChange{Kind: kind, Name: name, Action: api.RestoreChanges, Fields: fields})
 		}
 	}
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		if next := m.site(tx); now != nil && next != nil {
-			note("site", name, now.Config, next.Config)
+			record("site", name, now.Config, next.Config)
 		}
 		for _, h := range store.Hosts().List(tx) {
 			before, after := store.Configs().Get(current, h.ID), store.Configs().Get(tx, h.ID)
 			if before != nil && after != nil {
-				note("host", h.Name, before, after)
+				record("host", h.Name, before, after)
 			}
 		}
 		return nil
@@ -43,8 +43,8 @@ func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) 
 	return out, err
 }
 
-// derive updates the configurations of hosts. One that is invalid must not block a restore.
-func (m *Manager) derive(ctx context.Context) {
+// deriveAll updates the configurations of all hosts. An invalid one must not block a restore.
+func (m *Manager) deriveAll(ctx context.Context) {
 	if err := m.Ensure(ctx); err != nil {
 		m.config.Log.Warn("cannot derive the configuration of a restored host", "error", err)
 	}
@@ -62,7 +62,7 @@ func (m *Manager) mergeSite(ctx context.Context, current *store.Tx, by store.Act
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		last, next := store.SiteRevisions().Last(tx), *backup.Config
-		if last == nil { // hosts have only their own configurations
+		if last == nil { // there is no site configuration yet
 			return nil
 		}
 		if now := m.site(current); now != nil {
@@ -97,8 +97,8 @@ func (m *Manager) keepHostKeys(ctx context.Context, current *store.Tx) error {
 	})
 }
 
-// unrevoked returns the backup's SSH keys, or the current ones if one of the former was removed. Their intersection is
-// empty after a rotation, and would lock everybody out.
+// unrevoked returns the backup's SSH keys, or the current ones if any of the backup's was removed. The intersection
+// would be empty after a rotation and lock all users out.
 func unrevoked(backup, current []string) []string {
 	if slices.ContainsFunc(backup, func(key string) bool { return !slices.Contains(current, key) }) {
 		return current

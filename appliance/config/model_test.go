@@ -86,7 +86,7 @@ func TestHistories(t *testing.T) {
 		case 0:
 			did = "the site changes, and the process ends"
 			site[field] = value
-			err = o.write(t.Context(), ann, "", given(site.config()))
+			err = o.write(t.Context(), ann, "", replacingSite(site.config()))
 		case 1:
 			did = "the site changes"
 			site[field] = value

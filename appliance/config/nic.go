@@ -22,21 +22,21 @@ type Network interface {
 	SetMTU(nic NIC, mtu int) error
 	// Peers returns a TCP endpoint for each address of the other hosts that are online.
 	Peers(ctx context.Context) []netip.AddrPort
-	// Verify checks that the network of next, which has replaced that of former, carries the site's traffic.
-	Verify(ctx context.Context, former, next *spec.Config, peers []netip.AddrPort) error
+	// Verify checks that the network of next, which replaced that of previous, carries the site's traffic.
+	Verify(ctx context.Context, previous, next *spec.Config, peers []netip.AddrPort) error
 }
 
 // NIC is a wired network interface.
 type NIC struct {
 	Index   int
-	MAC     string // the permanent one
+	MAC     string // permanent MAC address
 	MTU     int
 	Carrier bool
-	Port    bool           // of a bridge or a bond
-	Site    []netip.Prefix // the subnets of its addresses that contain a controller
+	Port    bool           // it is a port of a bridge or bond
+	Site    []netip.Prefix // its subnets that contain a controller
 }
 
-// nics returns nil if they are unknown.
+// nics returns the host's NICs, or nil if they are unknown.
 func (a *Agent) nics() []NIC {
 	if a.Network == nil {
 		return nil
@@ -62,8 +62,8 @@ func configuredMTU(c *spec.Config, nic NIC) int {
 	return 0
 }
 
-// recordMTUs stores and returns the original MTU of each NIC that has a configured one, now or in the next
-// configuration. before may be nil.
+// recordMTUs stores and returns the original MTU of each NIC whose MTU is configured in before or next. before may be
+// nil.
 func (a *Agent) recordMTUs(before, next *spec.Config, nics []NIC) (map[string]int, error) {
 	var stored map[string]int
 	if b, err := a.State.Read(mtuFile); err != nil || json.Unmarshal(b, &stored) != nil {
@@ -74,7 +74,7 @@ func (a *Agent) recordMTUs(before, next *spec.Config, nics []NIC) (map[string]in
 	for _, nic := range nics {
 		switch {
 		case original[nic.MAC] != 0:
-		case before != nil && configuredMTU(before, nic) != 0: // since the installation, or by an earlier release
+		case before != nil && configuredMTU(before, nic) != 0: // set at installation, or by an earlier release
 			original[nic.MAC] = ethernetMTU
 		case configuredMTU(next, nic) != 0:
 			original[nic.MAC] = nic.MTU
@@ -83,10 +83,10 @@ func (a *Agent) recordMTUs(before, next *spec.Config, nics []NIC) (map[string]in
 	if maps.Equal(original, stored) {
 		return original, nil
 	}
-	return original, a.keep(mtuFile, original)
+	return original, a.save(mtuFile, original)
 }
 
-// restoreMTUs gives the NICs for which a configuration sets no MTU their original one.
+// restoreMTUs restores the original MTU of the NICs for which c sets none.
 func (a *Agent) restoreMTUs(original map[string]int, c *spec.Config, nics []NIC) error {
 	var errs []error
 	recorded := len(original)
@@ -100,13 +100,13 @@ func (a *Agent) restoreMTUs(original map[string]int, c *spec.Config, nics []NIC)
 		}
 	}
 	if len(original) != recorded {
-		errs = append(errs, a.keep(mtuFile, original))
+		errs = append(errs, a.save(mtuFile, original))
 	}
 	return errors.Join(errs...)
 }
 
-// fallbackDelay is how long the site must be silent before a host with a missing NIC uses its other ones. Drivers take
-// some seconds to find their NICs at boot.
+// fallbackDelay is how long the site must be unreachable before a host with a missing NIC uses its other ones. Drivers
+// take some seconds to detect their NICs at boot.
 const fallbackDelay = 30 * time.Second
 
 // reviewNICs raises an alarm for each configured NIC that is missing, and starts, adjusts or ends the fallback.
@@ -115,26 +115,26 @@ func (a *Agent) reviewNICs(ctx context.Context) {
 	if len(nics) == 0 {
 		return
 	}
-	silent := min(time.Since(a.since), time.Since(a.heard)) >= fallbackDelay
+	unreachable := min(time.Since(a.appliedAt), time.Since(a.lastResponse)) >= fallbackDelay
 	wanted := withFallback(a.applied, nics)
-	if (silent || wanted == nil) && !reflect.DeepEqual(wanted, a.fallback) {
+	if (unreachable || wanted == nil) && !reflect.DeepEqual(wanted, a.fallback) {
 		a.Log.Warn("the network interfaces have changed", "fallback", wanted != nil)
 		a.fallback = wanted
 		if err := a.apply(ctx, a.applied); err != nil {
-			a.note(err)
+			a.setError(err)
 		}
 	}
-	var wrong []api.Condition
+	var conditions []api.Condition
 	for _, i := range missing(a.applied, nics) {
-		wrong = append(wrong, a.missingAlarm(canonicalMAC(i.MAC), nics))
+		conditions = append(conditions, a.missingAlarm(canonicalMAC(i.MAC), nics))
 	}
-	a.Settle("interfaces", wrong)
+	a.Settle("interfaces", conditions)
 }
 
 func (a *Agent) missingAlarm(mac string, nics []NIC) api.Condition {
 	kind, _ := catalogue.Of(a.applied.Alarms, "interface-missing")
 	text := fmt.Sprintf("%s: interface %s of its configuration is missing", a.applied.Hostname, mac)
-	for _, nic := range spare(a.applied, nics) {
+	for _, nic := range unusedNICs(a.applied, nics) {
 		if a.fallback != nil && nic.Carrier {
 			text += "; it uses " + nic.MAC + " instead"
 		}
@@ -152,8 +152,8 @@ func missing(c *spec.Config, nics []NIC) []spec.Interface {
 	})
 }
 
-// spare returns the NICs that have no use. The host must have no address in a network of virtual machines.
-func spare(c *spec.Config, nics []NIC) []NIC {
+// unusedNICs returns the NICs that are free for a fallback. The host must not get an address on a VM network.
+func unusedNICs(c *spec.Config, nics []NIC) []NIC {
 	physical := map[string]bool{}
 	if c.OpenStack != nil {
 		for _, mac := range c.OpenStack.Physical {
@@ -165,8 +165,8 @@ func spare(c *spec.Config, nics []NIC) []NIC {
 	})
 }
 
-// onSiteNetwork reports whether a configured NIC is connected to a subnet of the controllers, in which no missing
-// interface has an address. A silent site is then not the fault of the missing ones.
+// onSiteNetwork reports whether a configured NIC is connected to a subnet of the controllers in which no missing
+// interface has an address. The missing NICs are then not the reason that the site is unreachable.
 func onSiteNetwork(c *spec.Config, nics []NIC, gone []spec.Interface) (connected bool) {
 	for _, nic := range nics {
 		if !nic.Carrier || interfaceOf(c, nic.MAC) == nil {
@@ -184,12 +184,12 @@ func onSiteNetwork(c *spec.Config, nics []NIC, gone []spec.Interface) (connected
 	return connected
 }
 
-// withFallback returns the configuration for a machine that is missing a NIC; nil if it needs none. Every spare NIC
-// uses DHCP. Where one NIC is missing and one spare has a carrier, that one also gets the static addresses: a
-// controller must have its address, and may itself be the only DHCP server. It takes none that another machine answers
-// for, because the disk may be a copy of one that still runs.
+// withFallback returns the configuration for a machine with a missing NIC, or nil if it needs none. Every unused NIC
+// uses DHCP. If one NIC is missing and exactly one unused NIC has a carrier, that one also gets the static addresses:
+// a controller needs its address, and may itself be the only DHCP server. Duplicate address detection is enabled,
+// because the disk may be a clone of a running host.
 func withFallback(c *spec.Config, nics []NIC) *spec.Config {
-	gone, spares := missing(c, nics), spare(c, nics)
+	gone, spares := missing(c, nics), unusedNICs(c, nics)
 	if len(gone) == 0 || len(nics) == 0 || onSiteNetwork(c, nics, gone) {
 		return nil
 	}

@@ -58,7 +58,7 @@ func (m *machine) start() {
 func (m *machine) run(d time.Duration, answers bool) {
 	for range d / (5 * time.Second) {
 		if time.Sleep(5 * time.Second); answers {
-			m.heard = time.Now()
+			m.lastResponse = time.Now()
 		}
 		m.Review(m.t.Context())
 	}
@@ -81,9 +81,9 @@ func TestWrongMTU(t *testing.T) {
 				m.start()
 			}
 			m.run(4*time.Minute, true)
-			if m.start(); m.revision != 1 || m.nics[0].MTU != 1450 || m.fault == nil ||
-				!strings.Contains(m.fault.Error(), "configuration 2 was rolled back: too large") {
-				t.Errorf("revision %d, MTU %d, reason %v", m.revision, m.nics[0].MTU, m.fault)
+			if m.start(); m.revision != 1 || m.nics[0].MTU != 1450 || m.lastErr == nil ||
+				!strings.Contains(m.lastErr.Error(), "configuration 2 was rolled back: too large") {
+				t.Errorf("revision %d, MTU %d, reason %v", m.revision, m.nics[0].MTU, m.lastErr)
 			}
 			order(3, 1400)
 			if m.run(time.Minute, true); m.trial != nil || m.nics[0].MTU != 1400 {
@@ -106,8 +106,8 @@ func TestRollbackOfProvisioning(t *testing.T) {
 			c.Provisioning, c.PXE = c.Interfaces[0].MAC, "proxy"
 			m.order(t, c)
 		}
-		if m.run(4*time.Minute, false); m.fault != nil || m.has.Provisioning != "52:54:00:00:00:01" {
-			t.Errorf("it has %+v: %v", m.has, m.fault)
+		if m.run(4*time.Minute, false); m.lastErr != nil || m.has.Provisioning != "52:54:00:00:00:01" {
+			t.Errorf("it has %+v: %v", m.has, m.lastErr)
 		}
 	})
 }

@@ -13,11 +13,13 @@ import (
 	"roost/appliance/store"
 )
 
-// planHost describes what a host does when it gets the next configuration. patch is what differs in that from site.
+// planHost describes the effects of the next configuration on a host. patch holds its overrides of site.
 func (m *Manager) planHost(h *api.Host, have, next *spec.Config, patch, site document) api.HostConfigPlan {
 	before, after := toDocument(have), toDocument(next)
 	keyInterfaces(before, after)
-	plan := api.HostConfigPlan{ID: h.ID, Name: h.Name, Changes: changes(before, after), Own: own(patch, site)}
+	plan := api.HostConfigPlan{
+		ID: h.ID, Name: h.Name, Changes: changes(before, after), Own: overriddenFields(patch, site),
+	}
 	for _, field := range plan.Own {
 		if lookup(after, field) == nil {
 			plan.Removed = append(plan.Removed, field)
@@ -43,13 +45,13 @@ func (m *Manager) planHost(h *api.Host, have, next *spec.Config, patch, site doc
 	warn(!network && h.Config != have.Revision && strings.Contains(cmp.Or(h.ConfigError, h.Reason), rolledBack),
 		"The host rolled back its interfaces and will try them again; correct them first with roost host config.")
 	warn(len(have.AuthorizedKeys) > 0 && len(next.AuthorizedKeys) == 0,
-		"No SSH key remains: nobody can log in, not even to recover a site without quorum.")
+		"No SSH key remains: SSH login is impossible, even to recover a site without quorum.")
 	warn(!reflect.DeepEqual(resources(&have.Resources), resources(&next.Resources)),
-		"Processors and huge pages change at the next boot; restart the host with roost host restart.")
+		"CPUs and huge pages change at the next boot; restart the host with roost host restart.")
 	return plan
 }
 
-// lookup returns the value of a field with the groups that it is in; nil if it is not set.
+// lookup returns the value at a dotted path, or nil if it is not set.
 func lookup(d document, field string) any {
 	name, below, deeper := strings.Cut(field, ".")
 	if group, ok := d[name].(document); ok && deeper {
@@ -58,8 +60,8 @@ func lookup(d document, field string) any {
 	return d[field]
 }
 
-// keyInterfaces turns the lists of interfaces into groups by MAC address, so that a plan names each value that changes.
-// Lists that differ only in their order stay.
+// keyInterfaces turns the lists of interfaces into objects keyed by MAC address, so that a plan names each changed
+// value. Lists that differ only in order are left unchanged.
 func keyInterfaces(before, after document) {
 	keyed := func(d document) document {
 		out := document{}
@@ -88,7 +90,7 @@ func systemRestarts(have, next *spec.Config) (list []api.ConfigRestart) {
 	return list
 }
 
-// siteChanges lists what changes in the site's configuration and on no host.
+// siteChanges lists the changes of the site configuration that affect no host.
 func siteChanges(have, next *spec.SiteConfig) []api.FieldChange {
 	if reflect.DeepEqual(have.Backup, next.Backup) {
 		return nil
@@ -97,7 +99,7 @@ func siteChanges(have, next *spec.SiteConfig) []api.FieldChange {
 	return []api.FieldChange{{Field: "backup", Before: before, After: after}}
 }
 
-// addressWarnings lists what is doubtful about a change of the site's addresses.
+// addressWarnings lists the risks of a change of the site addresses.
 func addressWarnings(tx *store.Tx, hosts []member, have, next *spec.SiteConfig) (warnings []string) {
 	for _, text := range have.Addresses {
 		address, _, _ := strings.Cut(text, "/")
@@ -143,8 +145,8 @@ func parseAddresses(list []string) (out []netip.Addr) {
 	return out
 }
 
-// subnetWarnings lists where the changed interfaces of a host disagree with others in the same subnet. These are no
-// errors: a site changes its prefix length, gateway or MTU one host after the other.
+// subnetWarnings lists where a host's changed interfaces disagree with others in the same subnet. These are not
+// errors, because a site changes its prefix length, gateway or MTU one host at a time.
 func subnetWarnings(hosts []member, h *api.Host, have, next *spec.Config) (warnings []string) {
 	var findings []string
 	where := map[string][]string{}

@@ -9,13 +9,13 @@ import (
 
 // File is one generated file.
 type File struct {
-	Path string // below /
+	Path string // relative to /
 	Mode uint32
 	Text string
 }
 
-// Render returns the files of a valid configuration. The zero configuration, that of a machine in discovery, asks for
-// addresses by DHCP on every wired interface.
+// Render returns the files of a valid configuration. The zero configuration, used in discovery, enables DHCP on every
+// wired interface.
 func Render(c *spec.Config) []File {
 	hostname := c.Hostname
 	if hostname == "" {
@@ -25,8 +25,8 @@ func Render(c *spec.Config) []File {
 		{"etc/hostname", 0o644, hostname + "\n"},
 		{"etc/hosts", 0o644, hosts(hostname, c.Hosts)},
 		// replaces the image's own
-		{"etc/systemd/network/90-roost-default.network", 0o644, fallback(len(c.Interfaces) == 0)},
-		// where the image's sshd looks
+		{"etc/systemd/network/90-roost-default.network", 0o644, defaultNetwork(len(c.Interfaces) == 0)},
+		// the path that the image's sshd reads
 		{"etc/ssh/authorized_keys.d/admin", 0o644, lines(c.AuthorizedKeys)},
 	}
 	for n, i := range c.Interfaces {
@@ -44,11 +44,11 @@ func Render(c *spec.Config) []File {
 	return append(files, resources(&c.Resources)...)
 }
 
-// service is a unit of the operating system that reads generated files.
+// service is a system unit that reads generated files.
 type service struct {
 	unit, dir  string
-	action     string // that makes it read them
-	interrupts string // while it takes in new files
+	action     string // reload or restart
+	interrupts string // functions that the action interrupts
 }
 
 const networkd = "systemd-networkd.service"
@@ -57,13 +57,13 @@ func services() []service {
 	return []service{
 		{networkd, "etc/systemd/network/", "reload", "connections over the interfaces that change, for some seconds"},
 		{"systemd-resolved.service", "etc/systemd/resolved.conf.d/", "reload", "name lookups, for a moment"},
-		{"systemd-timesyncd.service", "etc/systemd/timesyncd.conf.d/", "restart", "time synchronisation, for a moment"},
+		{"systemd-timesyncd.service", "etc/systemd/timesyncd.conf.d/", "restart", "time synchronization, for a moment"},
 	}
 }
 
-// optional returns patterns of network files that not every configuration has. Those that [Render] does not return are
-// removed.
-func optional() []string {
+// optionalFiles returns the patterns of network files that not every configuration has. Matches that [Render] does not
+// return are removed.
+func optionalFiles() []string {
 	return []string{
 		"etc/systemd/network/10-roost-*.network", "etc/systemd/resolved.conf.d/roost.conf",
 		"etc/systemd/timesyncd.conf.d/roost.conf",
@@ -81,21 +81,21 @@ func hosts(hostname string, more []string) string {
 	return "127.0.0.1 localhost\n127.0.1.1 " + hostname + "\n::1 localhost ip6-localhost ip6-loopback\n" + lines(more)
 }
 
-// fallback is for interfaces that nothing else configures: by DHCP, or, where the configuration names interfaces, not
-// at all.
-func fallback(dhcp bool) string {
+// defaultNetwork configures all remaining interfaces: with DHCP, or without addresses if the configuration lists
+// interfaces.
+func defaultNetwork(dhcp bool) string {
 	if !dhcp {
 		return "[Match]\nKind=!*\nType=ether\n\n[Network]\nLinkLocalAddressing=no\n\n[Link]\nRequiredForOnline=no\n"
 	}
 	return "[Match]\nKind=!*\nType=ether\n\n[Network]\nDHCP=yes\nLLDP=yes\n\n" + dhcpSection
 }
 
-// The boot firmware and the initrd ask with the MAC address as client id; asking with the same keeps the lease.
+// The boot firmware and the initrd use the MAC address as client ID; using the same one keeps the lease.
 const dhcpSection = "[DHCPv4]\nClientIdentifier=mac\n"
 
-// keepSiteAddress has systemd-networkd leave addresses alone that others set for a limited time, as the control plane
-// does those of the site. On an interface with DHCP it would also keep leases after their end; there, the control plane
-// puts its addresses back.
+// keepSiteAddress makes systemd-networkd keep foreign addresses with a limited lifetime, such as the site addresses
+// that the control plane adds. On a DHCP interface it would also keep expired leases, so it is not set there and the
+// control plane adds its addresses again.
 const keepSiteAddress = "KeepConfiguration=dhcp\n"
 
 func network(i *spec.Interface, siteAddresses []string) string {
@@ -108,7 +108,7 @@ func network(i *spec.Interface, siteAddresses []string) string {
 	if i.DHCP {
 		b.WriteString("DHCP=yes\n")
 	}
-	var sections string // that follow [Network]
+	var sections string // sections after [Network]
 	for _, a := range i.Addresses {
 		if i.Tentative {
 			sections += fmt.Sprintf("\n[Address]\nAddress=%s\nDuplicateAddressDetection=both\n", a)

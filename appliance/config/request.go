@@ -14,7 +14,7 @@ import (
 	"roost/appliance/store"
 )
 
-// Show returns the wanted configuration of a host, without passwords.
+// Show returns the desired configuration of a host, without passwords.
 func (m *Manager) Show(ctx context.Context, host string) (c *spec.Config, err error) {
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		_, c, err = find(tx, host)
@@ -26,43 +26,42 @@ func (m *Manager) Show(ctx context.Context, host string) (c *spec.Config, err er
 	return c.Public(), nil
 }
 
-// Change wants another configuration of a host. One that was made from an older revision than the one that stands is
-// refused, unless it names none, or says what that one says already. Where it differs from the site's configuration,
-// the host has values of its own from now on.
+// Change replaces the configuration of a host. A configuration based on an outdated revision is refused, unless it has
+// no revision or changes nothing. Values that differ from the site configuration become overrides.
 func (m *Manager) Change(ctx context.Context, by store.Actor, host string, want *spec.Config) (*spec.Config, error) {
 	return m.change(ctx, by, host, keepingQuorum(replacing(want)))
 }
 
-// ForceChange is [Manager.Change] even if the site may lose its quorum by it.
+// ForceChange is [Manager.Change] without the quorum check.
 func (m *Manager) ForceChange(
 	ctx context.Context, by store.Actor, host string, want *spec.Config,
 ) (*spec.Config, error) {
 	return m.change(ctx, by, host, replacing(want))
 }
 
-// Plan returns what [Manager.Change] would do, and refuses what [Manager.ForceChange] would refuse.
+// Plan returns the effects of [Manager.Change], or the error that [Manager.ForceChange] would return.
 func (m *Manager) Plan(ctx context.Context, host string, want *spec.Config) (*api.ConfigPlan, error) {
 	return m.planChange(ctx, host, replacing(want))
 }
 
-// Follow gives up a host's own values of some fields for those of its site.
+// Follow removes a host's overrides of the given fields, so that they follow the site configuration.
 func (m *Manager) Follow(ctx context.Context, by store.Actor, host string, fields []string) (*spec.Config, error) {
 	return m.change(ctx, by, host, m.following(fields))
 }
 
-// PlanFollow returns what [Manager.Follow] would do, and refuses what that would refuse.
+// PlanFollow returns the effects of [Manager.Follow], or the error that it would return.
 func (m *Manager) PlanFollow(ctx context.Context, host string, fields []string) (*api.ConfigPlan, error) {
 	return m.planChange(ctx, host, m.following(fields))
 }
 
-// hostSource returns the wanted configuration of a host, with passwords.
+// hostSource returns the desired configuration of a host, with passwords.
 type hostSource func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error)
 
 func replacing(want *spec.Config) hostSource {
 	return func(_ *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
 		wanted := *want
 		wanted.Hostname = cmp.Or(wanted.Hostname, have.Hostname)
-		if wanted.SiteAddresses == nil { // a command of an earlier release does not know them
+		if wanted.SiteAddresses == nil { // clients of earlier releases omit them
 			wanted.SiteAddresses = have.SiteAddresses
 		}
 		kept, err := wanted.KeepPasswords(have)
@@ -71,14 +70,14 @@ func replacing(want *spec.Config) hostSource {
 		}
 		if want.Revision != 0 && want.Revision != have.Revision {
 			return nil, api.Conflict.Errorf(
-				"cannot configure host %s: its configuration was changed meanwhile; take the new one and change that", h.Name)
+				"cannot configure host %s: its configuration was changed meanwhile; fetch it again and repeat the change", h.Name)
 		}
 		if err != nil {
 			return nil, api.Invalid.Wrap(err)
 		}
 		if kept.Hostname != have.Hostname {
 			return nil, api.Invalid.Errorf(
-				"cannot configure host %s: it cannot be given another name (%q)", h.Name, kept.Hostname)
+				"cannot configure host %s: it cannot be renamed to %q", h.Name, kept.Hostname)
 		}
 		if !slices.Equal(kept.SiteAddresses, have.SiteAddresses) {
 			return nil, api.Invalid.Errorf("cannot configure host %s: siteAddresses belong to the site; "+
@@ -91,20 +90,20 @@ func replacing(want *spec.Config) hostSource {
 func (m *Manager) following(fields []string) hostSource {
 	return func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
 		if len(fields) == 0 {
-			return nil, api.Invalid.Errorf("cannot let host %s follow its site: want fields, or all", h.Name)
+			return nil, api.Invalid.Errorf("cannot remove overrides of host %s: want field names, or all", h.Name)
 		}
 		site := m.site(tx)
 		if site == nil {
 			return nil, errNoSite
 		}
-		_, patch := m.difference(tx, h.ID, have)
+		_, patch := m.overrides(tx, h.ID, have)
 		for _, field := range fields {
 			top, _, _ := strings.Cut(field, ".")
 			switch {
 			case field == "all":
 				maps.DeleteFunc(patch, func(name string, _ any) bool { return !slices.Contains(hostOnly, name) })
 			case !slices.Contains(sharedFields(), top):
-				return nil, api.Invalid.Errorf("cannot let host %s follow its site in %s: want all, or some of %s",
+				return nil, api.Invalid.Errorf("cannot remove override of host %s for %s: want all, or some of %s",
 					h.Name, field, strings.Join(sharedFields(), ", "))
 			default:
 				patch = without(patch, field)
@@ -112,20 +111,20 @@ func (m *Manager) following(fields []string) hostSource {
 		}
 		next, err := derive(site.Config, patch, h.Personality.RunsControlPlane())
 		if err == nil && store.SiteRevisions().Last(tx) != nil {
-			put(tx, h.ID, have, have, site.Revision, patch) // where it had the site's value already, too
+			put(tx, h.ID, have, have, site.Revision, patch) // even if the value already equaled the site's
 		}
 		return next, err
 	}
 }
 
-// proposeChange returns a host's present configuration and the wanted one, if the host can have that.
+// proposeChange validates a change and returns the host's current and next configurations.
 func (m *Manager) proposeChange(
 	tx *store.Tx, host string, want hostSource,
 ) (h *api.Host, have, next *spec.Config, err error) {
 	if h, have, err = find(tx, host); err != nil {
 		return nil, nil, nil, err
 	}
-	if changed, err := m.settle(tx, h.ID); changed && err == nil {
+	if changed, err := m.reconcile(tx, h.ID); changed && err == nil {
 		have = store.Configs().Get(tx, h.ID)
 	}
 	wanted, err := want(tx, h, have)
@@ -140,7 +139,7 @@ func (m *Manager) proposeChange(
 	if current := m.site(tx); current != nil {
 		site = current.Config
 	}
-	if err := fits(tx, h, have, next, site); err != nil {
+	if err := checkChange(tx, h, have, next, site); err != nil {
 		return nil, nil, nil, err
 	}
 	if err := next.CheckSiteAddressesUnused(site.Addresses); err != nil {
@@ -155,11 +154,11 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 		if err != nil {
 			return err
 		}
-		site := shared(next.Site()) // where there is no site, nothing differs from it
+		site := sharedSettings(next.Site()) // without a site configuration there are no overrides
 		if current := m.site(tx); current != nil {
-			site = shared(current.Config)
+			site = sharedSettings(current.Config)
 		}
-		plan := m.planHost(h, have, next, differ(site, variable(next)), site)
+		plan := m.planHost(h, have, next, diff(site, hostSettings(next)), site)
 		plan.Warnings = slices.Concat(plan.Warnings, subnetWarnings(members(tx), h, have, next), next.Problems())
 		if risk := h.QuorumRisk(store.Hosts().Scan(tx), store.Votes().Scan(tx)); risk != "" && risksVote(have, next) {
 			plan.Warnings = append(plan.Warnings, "needs --force: without this host "+risk)
@@ -170,7 +169,7 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 	return out, err
 }
 
-// change gives a host the configuration that want returns, if the host can have it.
+// change validates and stores the configuration that want returns.
 func (m *Manager) change(ctx context.Context, by store.Actor, host string, want hostSource) (*spec.Config, error) {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		h, have, next, err := m.proposeChange(tx, host, want)
@@ -182,7 +181,7 @@ func (m *Manager) change(ctx context.Context, by store.Actor, host string, want 
 		}
 		store.Configs().PutAs(tx, h.ID, next)
 		if site := store.SiteRevisions().Last(tx); site != nil {
-			put(tx, h.ID, next, next, site.Revision, differ(shared(site.Config), variable(next)))
+			put(tx, h.ID, next, next, site.Revision, diff(sharedSettings(site.Config), hostSettings(next)))
 		}
 		tx.Audit(by, "configure host", "host/"+h.ID, "name "+h.Name)
 		return nil
@@ -193,9 +192,9 @@ func (m *Manager) change(ctx context.Context, by store.Actor, host string, want 
 	return m.Show(ctx, host)
 }
 
-// fits refuses a configuration that a host cannot have in the place of the one that it has. The values of the site's
-// configuration have been checked already.
-func fits(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.SiteConfig) error {
+// checkChange returns an error if a host cannot change from have to next. The values of the site configuration have
+// already been checked.
+func checkChange(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.SiteConfig) error {
 	if err := next.Validate(); err != nil {
 		return api.Invalid.Wrap(err)
 	}
@@ -205,26 +204,25 @@ func fits(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.SiteCon
 	if err := catalogue.Check(next.Alarms, have.Alarms); err != nil {
 		return api.Invalid.Wrap(err)
 	}
-	if err := reachable(tx, h, have, next); err != nil {
+	if err := checkReachable(tx, h, have, next); err != nil {
 		return err
 	}
-	if err := mayVote(tx, h, have, next); err != nil {
+	if err := checkWitness(tx, h, have, next); err != nil {
 		return err
 	}
-	return keepsKubernetes(have.Kubernetes, next.Kubernetes)
+	return checkKubernetesChange(have.Kubernetes, next.Kubernetes)
 }
 
-// same reports whether two configurations differ in nothing but their revisions.
+// same reports whether two configurations are equal, ignoring their revisions.
 func same[T spec.Config | spec.SiteConfig](a, b *T) bool {
 	return reflect.DeepEqual(toDocument(a), toDocument(b))
 }
 
-// leastMemory is what a release needs unless its recipe asks for more.
-const leastMemory = 2 << 30
+// minMemory is the memory in bytes that a release needs unless its recipe requires more.
+const minMemory = 2 << 30
 
-// reachable refuses changes after which the host would not be heard of again, and could not be given another
-// configuration.
-func reachable(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
+// checkReachable refuses changes that would make the host unreachable, and so impossible to reconfigure.
+func checkReachable(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 	if err := checkKeepsEndpoint(tx, h, have, next); err != nil {
 		return err
 	}
@@ -239,16 +237,16 @@ func reachable(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 		return api.Invalid.Errorf("cannot configure host %s: %v", h.Name, err)
 	}
 	if !reflect.DeepEqual(next.Resources, have.Resources) {
-		if err := machine.Fits(&next.Resources, leastMemory); err != nil {
+		if err := machine.Fits(&next.Resources, minMemory); err != nil {
 			return api.Invalid.Errorf("cannot configure host %s: %v", h.Name, err)
 		}
 	}
 	return nil
 }
 
-// keepsKubernetes refuses what a cluster that is there cannot follow: its nodes, its services and the names in its
-// certificates stay as they were made.
-func keepsKubernetes(have, want *spec.Kubernetes) error {
+// checkKubernetesChange refuses changes that an existing cluster cannot follow: its nodes, services and certificate
+// names are fixed at creation.
+func checkKubernetesChange(have, want *spec.Kubernetes) error {
 	if have == nil || want == nil {
 		return nil
 	}
@@ -256,7 +254,7 @@ func keepsKubernetes(have, want *spec.Kubernetes) error {
 	if k.Pods == next.Pods && k.Services == next.Services && k.Domain == next.Domain {
 		return nil
 	}
-	return api.Invalid.Errorf("cannot change the networks or the domain of Kubernetes: it was made with pods %s, services %s and domain %s", k.Pods, k.Services, k.Domain)
+	return api.Invalid.Errorf("cannot change the networks or the domain of Kubernetes: it was created with pods %s, services %s and domain %s", k.Pods, k.Services, k.Domain)
 }
 
 func find(tx *store.Tx, host string) (*api.Host, *spec.Config, error) {
@@ -266,7 +264,7 @@ func find(tx *store.Tx, host string) (*api.Host, *spec.Config, error) {
 	}
 	c := store.Configs().Get(tx, h.ID)
 	if c == nil {
-		return nil, nil, api.NotFound.Errorf("cannot find configuration of host %s: it has not been admitted", h.Name)
+		return nil, nil, api.NotFound.Errorf("cannot find configuration of host %s: it has not been approved", h.Name)
 	}
 	return h, c, nil
 }

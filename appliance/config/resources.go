@@ -8,16 +8,16 @@ import (
 	"roost/appliance/spec"
 )
 
-// Where systemd has its own division of the machine. Kubernetes' pods and virtual machines are in slices of their own,
-// which have every processor, and so is what an operator starts with systemd-run --slice.
+// Paths for confining systemd's own slices. Pods, VMs and anything that an operator starts with systemd-run --slice
+// are in other slices, which may use every CPU.
 const (
 	unitDir  = "etc/systemd/system/"
 	dropIn   = ".d/50-roost.conf"
-	tmpfiles = "etc/tmpfiles.d/roost.conf" // after the image's own
+	tmpfiles = "etc/tmpfiles.d/roost.conf" // sorts after the image's own
 )
 
-// resources returns the files that share processors and memory out, for systemd and systemd-tmpfiles to act on at every
-// start. A line that fails, fails alone: not every interrupt can be moved, and a container has none of these files.
+// resources returns the files with which systemd and systemd-tmpfiles assign CPUs and memory at every boot. Each line
+// may fail independently: not every interrupt can be moved, and a container has none of the kernel's files.
 func resources(r *spec.Resources) (files []File) {
 	var b strings.Builder
 	set := func(path, value string) { fmt.Fprintf(&b, "w- %s - - - - %s\n", path, value) }
@@ -28,13 +28,13 @@ func resources(r *spec.Resources) (files []File) {
 			files = append(files,
 				File{unitDir + unit.name + dropIn, 0o644, "[" + unit.section + "]\nAllowedCPUs=" + cpus + "\n"})
 		}
-		list, _ := r.Processors.Platform.Numbers() // they are valid
+		list, _ := r.Processors.Platform.Numbers() // already validated
 		set("/proc/irq/default_smp_affinity", mask(list))
 		set("/proc/irq/*/smp_affinity_list", cpus)
 		set("/sys/devices/virtual/workqueue/cpumask", mask(list))
 	}
 	for _, h := range r.HugePages {
-		size, _ := h.Bytes() // likewise
+		size, _ := h.Bytes() // already validated
 		dir := "/sys/kernel/mm/hugepages"
 		if h.Node != nil {
 			dir = fmt.Sprintf("/sys/devices/system/node/node%d/hugepages", *h.Node)
@@ -47,8 +47,7 @@ func resources(r *spec.Resources) (files []File) {
 	return files
 }
 
-// mask writes sorted processors as the kernel does (cpuset(7), mask format): words of 32 bits in hexadecimal, the
-// highest first.
+// mask formats sorted CPUs in the mask format of cpuset(7): 32-bit hexadecimal words, the highest first.
 func mask(cpus []int) string {
 	words := make([]uint32, cpus[len(cpus)-1]/32+1)
 	for _, n := range cpus {

@@ -14,15 +14,14 @@ import (
 	"roost/appliance/store"
 )
 
-// keptRevisions of the site's configuration are enough to go back, and few enough to be read at once.
+// keptRevisions is the length of the site configuration's history: enough to roll back, and few enough for one read.
 const keptRevisions = 50
 
 const deriveTimeout = time.Minute
 
 var errNoSite = api.NotFound.Errorf("cannot find configuration of the site: it has no controller yet")
 
-// ShowSite returns the site's configuration, or an earlier revision of it, without passwords. Revision 0 is the one
-// that holds.
+// ShowSite returns a revision of the site configuration, without passwords. Revision 0 means the current one.
 func (m *Manager) ShowSite(ctx context.Context, revision int64) (*spec.SiteConfig, error) {
 	var out *spec.SiteConfig
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
@@ -36,7 +35,7 @@ func (m *Manager) ShowSite(ctx context.Context, revision int64) (*spec.SiteConfi
 	return out, err
 }
 
-// History returns the revisions of the site's configuration that are kept, the newest first.
+// History returns the retained revisions of the site configuration, the newest first.
 func (m *Manager) History(ctx context.Context) (*api.List[spec.SiteRevision], error) {
 	out := &api.List[spec.SiteRevision]{Items: []spec.SiteRevision{}}
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
@@ -55,32 +54,31 @@ func (m *Manager) History(ctx context.Context) (*api.List[spec.SiteRevision], er
 	return out, err
 }
 
-// PlanSite tells what another configuration of the site would change, and refuses one that [Manager.ChangeSite] would
-// refuse.
+// PlanSite returns the effects of [Manager.ChangeSite], or the error that it would return.
 func (m *Manager) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.ConfigPlan, error) {
-	return m.plan(ctx, given(want))
+	return m.plan(ctx, replacingSite(want))
 }
 
-// PlanReturn tells what a return to an earlier revision of the site's configuration would change.
+// PlanRestore returns the effects of restoring an earlier revision of the site configuration.
 func (m *Manager) PlanReturn(ctx context.Context, revision int64) (*api.ConfigPlan, error) {
-	return m.plan(ctx, m.earlier(revision))
+	return m.plan(ctx, m.restoringSite(revision))
 }
 
-// ChangeSite wants another configuration of the site. As with that of a host, one that was made from an older
-// revision than the one that stands is refused, unless it names none or changes nothing.
+// ChangeSite replaces the site configuration. As for a host, a configuration based on an outdated revision is refused,
+// unless it has no revision or changes nothing.
 func (m *Manager) ChangeSite(ctx context.Context, by store.Actor, want *spec.SiteConfig) (*spec.SiteConfig, error) {
-	return m.changeSite(ctx, by, "", given(want))
+	return m.changeSite(ctx, by, "", replacingSite(want))
 }
 
-// Return makes an earlier revision of the site's configuration the newest one.
+// Restore makes an earlier revision of the site configuration the current one.
 func (m *Manager) Return(ctx context.Context, by store.Actor, revision int64) (*spec.SiteConfig, error) {
-	return m.changeSite(ctx, by, fmt.Sprintf("returns to revision %d", revision), m.earlier(revision))
+	return m.changeSite(ctx, by, fmt.Sprintf("restores revision %d", revision), m.restoringSite(revision))
 }
 
-// source returns the wanted configuration of the site, with passwords.
-type source func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error)
+// siteSource returns the desired site configuration, with passwords.
+type siteSource func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error)
 
-func given(want *spec.SiteConfig) source {
+func replacingSite(want *spec.SiteConfig) siteSource {
 	return func(_ *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
 		kept, err := want.KeepPasswords(have.Config)
 		if err == nil && same(kept, have.Config) {
@@ -88,7 +86,7 @@ func given(want *spec.SiteConfig) source {
 		}
 		if want.Revision != 0 && want.Revision != have.Revision {
 			return nil, api.Conflict.Errorf(
-				"cannot configure site: its configuration was changed meanwhile; take the new one and change that")
+				"cannot configure site: its configuration was changed meanwhile; fetch it again and repeat the change")
 		}
 		if err == nil {
 			err = kept.Host().Validate()
@@ -100,7 +98,7 @@ func given(want *spec.SiteConfig) source {
 	}
 }
 
-func (m *Manager) earlier(revision int64) source {
+func (m *Manager) restoringSite(revision int64) siteSource {
 	return func(tx *store.Tx, _ *spec.SiteRevision) (*spec.SiteConfig, error) {
 		found, err := m.revision(tx, revision)
 		if err != nil {
@@ -122,10 +120,10 @@ func (m *Manager) revision(tx *store.Tx, revision int64) (*spec.SiteRevision, er
 		return found, nil
 	}
 	return nil, api.NotFound.Errorf(
-		"cannot find revision %d of the site's configuration; roost site config history lists those that are kept", revision)
+		"cannot find revision %d of the site's configuration; roost site config history lists the retained ones", revision)
 }
 
-func (m *Manager) plan(ctx context.Context, want source) (out *api.ConfigPlan, err error) {
+func (m *Manager) plan(ctx context.Context, want siteSource) (out *api.ConfigPlan, err error) {
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		_, _, out, err = m.propose(tx, want)
 		return err
@@ -133,21 +131,23 @@ func (m *Manager) plan(ctx context.Context, want source) (out *api.ConfigPlan, e
 	return out, err
 }
 
-func (m *Manager) changeSite(ctx context.Context, by store.Actor, note string, want source) (*spec.SiteConfig, error) {
+func (m *Manager) changeSite(
+	ctx context.Context, by store.Actor, note string, want siteSource,
+) (*spec.SiteConfig, error) {
 	if err := m.write(ctx, by, note, want); err != nil {
 		return nil, err
 	}
 	// The change is committed: hosts get it whether or not the client still waits.
 	deriving, cancel := context.WithTimeout(context.WithoutCancel(ctx), deriveTimeout)
 	defer cancel()
-	if err := m.Ensure(deriving); err != nil { // the control plane tries again
+	if err := m.Ensure(deriving); err != nil { // the control plane retries
 		m.config.Log.Error("cannot derive configurations of hosts", "error", err)
 	}
 	return m.ShowSite(ctx, 0)
 }
 
-// write makes a configuration the newest revision of the site's. No host has it yet.
-func (m *Manager) write(ctx context.Context, by store.Actor, note string, want source) error {
+// write stores a new revision of the site configuration, without updating the hosts.
+func (m *Manager) write(ctx context.Context, by store.Actor, note string, want siteSource) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		have, next, _, err := m.propose(tx, want)
 		if err != nil || same(next, have.Config) {
@@ -156,7 +156,7 @@ func (m *Manager) write(ctx context.Context, by store.Actor, note string, want s
 		if err := requireAdmin(tx, by, have.Config.Components, next.Components); err != nil {
 			return err
 		}
-		if have.Config.Kubernetes != nil && next.Kubernetes == nil { // hosts lose their own settings, too
+		if have.Config.Kubernetes != nil && next.Kubernetes == nil { // this also removes the hosts' overrides
 			for _, c := range store.Configs().List(tx) {
 				if err := requireAdmin(tx, by, c.Components, spec.Components{}); err != nil {
 					return err
@@ -165,13 +165,13 @@ func (m *Manager) write(ctx context.Context, by store.Actor, note string, want s
 		}
 		kept := store.SiteRevisions().IDs(tx)
 		if len(kept) == 0 {
-			store.SiteRevisions().Put(tx, have) // what was taken from the controller stands from now on
+			store.SiteRevisions().Put(tx, have) // keep the initial configuration in the history
 		}
 		for len(kept) >= keptRevisions {
 			store.SiteRevisions().Delete(tx, kept[0])
 			kept = kept[1:]
 		}
-		revision := tx.Revision() + 1 // that of this transaction, for none comes between
+		revision := tx.Revision() + 1 // the revision of this transaction, since transactions are serialized
 		store.SiteRevisions().Put(tx, &spec.SiteRevision{
 			Schema: 1, Revision: revision, Time: tx.Now(), By: by.Name, Note: note, Config: next,
 		})
@@ -181,9 +181,10 @@ func (m *Manager) write(ctx context.Context, by store.Actor, note string, want s
 	return err
 }
 
-// propose holds a wanted configuration of the site against every host, and fails when one of them cannot have what it
-// would get.
-func (m *Manager) propose(tx *store.Tx, want source) (*spec.SiteRevision, *spec.SiteConfig, *api.ConfigPlan, error) {
+// propose validates a desired site configuration, and fails if the result would be invalid for any host.
+func (m *Manager) propose(
+	tx *store.Tx, want siteSource,
+) (*spec.SiteRevision, *spec.SiteConfig, *api.ConfigPlan, error) {
 	have := m.site(tx)
 	if have == nil {
 		return nil, nil, nil, errNoSite
@@ -213,13 +214,13 @@ func (m *Manager) propose(tx *store.Tx, want source) (*spec.SiteRevision, *spec.
 		if err := next.Validate(); err != nil {
 			return nil, nil, nil, api.Invalid.Wrap(err)
 		}
-		if err := keepsKubernetes(have.Config.Kubernetes, next.Kubernetes); err != nil {
+		if err := checkKubernetesChange(have.Config.Kubernetes, next.Kubernetes); err != nil {
 			return nil, nil, nil, err
 		}
 		if err := checkSiteAddressesFree(hosts, have.Config, &next); err != nil {
 			return nil, nil, nil, err
 		}
-		err = keepsDisks(have.Config.Ceph, next.Ceph, len(plan.Hosts))
+		err = checkWipe(have.Config.Ceph, next.Ceph, len(plan.Hosts))
 	}
 	plan.Changes = siteChanges(have.Config, &next)
 	plan.Warnings = append(addressWarnings(tx, hosts, have.Config, &next), next.Problems()...)
@@ -229,25 +230,25 @@ func (m *Manager) propose(tx *store.Tx, want source) (*spec.SiteRevision, *spec.
 func (m *Manager) proposeHost(
 	tx *store.Tx, h *api.Host, have *spec.Config, site *spec.SiteConfig,
 ) (*api.HostConfigPlan, error) {
-	from, patch := m.difference(tx, h.ID, have)
+	from, patch := m.overrides(tx, h.ID, have)
 	patch = rebase(patch, from, site)
 	next, err := derive(site, patch, h.Personality.RunsControlPlane())
 	if err != nil {
 		return nil, err
 	}
 	if !same(next, have) {
-		if err := fits(tx, h, have, next, site); err != nil {
-			return nil, api.Invalid.Errorf("cannot configure site: host %s cannot follow: %v", h.Name, err)
+		if err := checkChange(tx, h, have, next, site); err != nil {
+			return nil, api.Invalid.Errorf("cannot configure site: invalid for host %s: %v", h.Name, err)
 		}
 	}
 	if err := next.CheckSiteAddressesUnused(site.Addresses); err != nil {
 		return nil, api.Invalid.Wrap(err)
 	}
-	return new(m.planHost(h, have, next, patch, shared(site))), nil
+	return new(m.planHost(h, have, next, patch, sharedSettings(site))), nil
 }
 
-// keepsDisks refuses to wipe a disk on every host of the site by one line, which may be meant for one host.
-func keepsDisks(have, want *spec.Ceph, hosts int) error {
+// checkWipe refuses an entry that would wipe a disk on every host of the site, since it may be meant for one host.
+func checkWipe(have, want *spec.Ceph, hosts int) error {
 	if want == nil || hosts < 2 {
 		return nil
 	}
@@ -260,7 +261,7 @@ func keepsDisks(have, want *spec.Ceph, hosts int) error {
 	return nil
 }
 
-// sharedFields are the names that the site's configuration may hold at its top.
+// sharedFields returns the top-level field names of the site configuration.
 func sharedFields() (names []string) {
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[spec.SiteConfig]()) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")

@@ -18,9 +18,8 @@ import (
 	"roost/images"
 )
 
-// writeTemplates writes the files that components of the image declare with values of the machine and its site in them.
-// A file whose values this machine does not have is left out and logged: whatever needs it does not start, everything
-// else does.
+// writeTemplates renders the image's templates with the values of the machine and its site. A template with a missing
+// value is skipped and logged, so only the services that need it fail to start.
 func writeTemplates(root string, c *spec.Config, site map[string]string, log *slog.Logger) error {
 	values := templateValues(c)
 	maps.Copy(values, site)
@@ -31,7 +30,7 @@ func writeTemplates(root string, c *spec.Config, site map[string]string, log *sl
 	})
 }
 
-// templateValues are those of [images.TemplateNames] that a configuration has.
+// templateValues returns the values for [images.TemplateNames] that come from a configuration.
 func templateValues(c *spec.Config) map[string]string {
 	values := map[string]string{
 		"hostname": cmp.Or(c.Hostname, "roost"), "nameservers": strings.Join(c.DNS, ","),
@@ -47,7 +46,7 @@ func templateValues(c *spec.Config) map[string]string {
 	return values
 }
 
-// eachTemplate visits the templates of the image, with the path that each is for.
+// eachTemplate calls visit with each template of the image and its target path.
 func eachTemplate(root string, visit func(from, target string)) error {
 	dir := filepath.Join(root, images.TemplatesPath)
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
@@ -65,8 +64,8 @@ func eachTemplate(root string, visit func(from, target string)) error {
 	return nil
 }
 
-// writeTemplate writes one file with the owner and mode that its template has. One that is so already is left alone, so
-// that a path unit can tell when a program must read it again.
+// writeTemplate writes one file with the owner and mode of its template. An unchanged file is not rewritten, so that a
+// path unit triggers only on real changes.
 func writeTemplate(from, to string, values map[string]string) error {
 	text, err := os.ReadFile(from)
 	if err != nil {
@@ -89,7 +88,7 @@ func writeTemplate(from, to string, values map[string]string) error {
 	}
 	owner, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
-		return errors.New("the file system tells no owner")
+		return errors.New("the file system reports no owner")
 	}
 	return linux.Replace(to, []byte(filled), info.Mode().Perm(), func(f *os.File) error {
 		return f.Chown(int(owner.Uid), int(owner.Gid))

@@ -13,7 +13,8 @@ import (
 	"roost/appliance/store"
 )
 
-// refuseAdded returns an error for the problems that are not among the stored ones, which must not block a change.
+// refuseAdded returns an error for problems that are not among the stored ones. Stored problems must not block a
+// change.
 func refuseAdded(problems []string, stored ...[]string) error {
 	tolerated := slices.Concat(stored...)
 	added := slices.DeleteFunc(problems, func(p string) bool { return slices.Contains(tolerated, p) })
@@ -26,10 +27,10 @@ func refuseAdded(problems []string, stored ...[]string) error {
 // member is a host with its configuration.
 type member struct {
 	*api.Host
-	config *spec.Config // nil: not admitted
+	config *spec.Config // nil: not approved
 }
 
-// members returns all hosts in the order of their names.
+// members returns all hosts, sorted by name.
 func members(tx *store.Tx) (list []member) {
 	for _, h := range store.Hosts().Scan(tx) {
 		list = append(list, member{h, store.Configs().Get(tx, h.ID)})
@@ -38,8 +39,8 @@ func members(tx *store.Tx) (list []member) {
 	return list
 }
 
-// uses reports whether the host has an address, by its configuration or by its last report. The lease of a worker that
-// is offline may have expired, and does not count.
+// uses reports whether the host has an address, according to its configuration or its last report. The lease of an
+// offline worker may have expired, and does not count.
 func (m member) uses(address netip.Addr) bool {
 	current := m.Availability != api.Offline || m.Personality.RunsControlPlane()
 	return m.config != nil && m.config.Has(address.String()) ||
@@ -87,14 +88,14 @@ func checkSiteAddressesFree(hosts []member, have, next *spec.SiteConfig) error {
 			continue
 		}
 		if n := slices.IndexFunc(hosts, func(m member) bool { return m.uses(prefix.Addr()) }); n >= 0 {
-			return api.Invalid.Errorf("cannot use %s as address of the site (addresses): host %s has it; "+
+			return api.Invalid.Errorf("cannot use %s as site address (addresses): host %s has it; "+
 				"choose a free address", prefix.Addr(), hosts[n].Name)
 		}
 	}
 	return nil
 }
 
-// endpointOf returns the address at which a member of the store is registered; empty for other hosts.
+// endpointOf returns the address of a store member's peer URL, or "" for other hosts.
 func endpointOf(tx *store.Tx, id string) string {
 	if vote := store.Votes().Get(tx, id); vote != nil {
 		return hostOf(vote.Peer)
@@ -110,8 +111,8 @@ func hostOf(address string) string {
 	return u.Hostname()
 }
 
-// checkKeepsEndpoint refuses to take from a controller the address at which hosts connect to it. A host that has the
-// address of another controller by mistake may give it up.
+// checkKeepsEndpoint refuses to remove the address at which hosts connect to a controller. A host that has another
+// controller's address by mistake may remove it.
 func checkKeepsEndpoint(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 	site := store.Sites().Get(tx, "site")
 	if site == nil {
@@ -127,13 +128,13 @@ func checkKeepsEndpoint(tx *store.Tx, h *api.Host, have, next *spec.Config) erro
 				!h.Personality.RunsControlPlane() && other.uses(netip.MustParseAddr(address)))
 		})
 		if !foreign {
-			return api.Invalid.Errorf("cannot configure host %s: it must keep the address %s, at which all hosts look for their site", h.Name, address)
+			return api.Invalid.Errorf("cannot configure host %s: it must keep the address %s, at which all hosts connect to their site", h.Name, address)
 		}
 	}
 	return nil
 }
 
-// canonicalMAC returns a MAC address as the kernel writes it.
+// canonicalMAC returns a MAC address in the kernel's format.
 func canonicalMAC(text string) string {
 	if mac, err := net.ParseMAC(text); err == nil {
 		return mac.String()

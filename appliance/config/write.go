@@ -12,14 +12,14 @@ import (
 	"roost/appliance/spec"
 )
 
-// Write writes the files of a configuration below root, those of the image's components among them. The values are what
-// templates of the image may hold beside those of the configuration: id, site, controller.
+// Write writes the files of a configuration below root, including the image's templates. values are the template
+// values that do not come from the configuration: id, site and controller.
 func Write(root string, c *spec.Config, values map[string]string, log *slog.Logger) error {
 	return errors.Join(writeFiles(root, c), writeTemplates(root, c, values, log))
 }
 
-// Update writes the files of a configuration on a running machine, and returns the units that have to read them again.
-// systemd-networkd is always among them: it reconfigures only the interfaces whose files were replaced.
+// Update writes the files of a configuration on a running machine, and returns the units that must reread them.
+// systemd-networkd is always included: it reconfigures only the interfaces whose files were replaced.
 func Update(root string, c *spec.Config, values map[string]string, log *slog.Logger) (units []string, err error) {
 	before := map[string]string{}
 	for _, s := range services() {
@@ -42,7 +42,7 @@ func dropInOf(root string, s service) string {
 	return string(text)
 }
 
-// writeFiles replaces the files that differ: some of the image, and those that the initrd wrote, cannot be written to.
+// writeFiles replaces the files that differ, because some from the image or the initrd cannot be written in place.
 // /etc is volatile, so an interrupted write is repeated at the next boot.
 func writeFiles(root string, c *spec.Config) error {
 	if err := c.Validate(); err != nil {
@@ -59,7 +59,7 @@ func writeFiles(root string, c *spec.Config) error {
 			return err
 		}
 	}
-	return removeFormer(root, wanted)
+	return removeObsolete(root, wanted)
 }
 
 func isWritten(path string, file File) bool {
@@ -71,9 +71,9 @@ func isWritten(path string, file File) bool {
 	return err == nil && string(text) == file.Text
 }
 
-// removeFormer removes network files of the configuration before that this one does not have.
-func removeFormer(root string, wanted map[string]bool) error {
-	for _, pattern := range optional() {
+// removeObsolete removes the network files of the previous configuration that are no longer wanted.
+func removeObsolete(root string, wanted map[string]bool) error {
+	for _, pattern := range optionalFiles() {
 		found, err := filepath.Glob(filepath.Join(root, pattern))
 		for _, path := range found {
 			if !wanted[path] {
@@ -81,7 +81,7 @@ func removeFormer(root string, wanted map[string]bool) error {
 			}
 		}
 		if err != nil {
-			return fmt.Errorf("cannot remove files of the configuration before: %w", err)
+			return fmt.Errorf("cannot remove files of the previous configuration: %w", err)
 		}
 	}
 	return nil

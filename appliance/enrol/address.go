@@ -8,7 +8,7 @@ import (
 	"roost/appliance/store"
 )
 
-// checkAddresses refuses to let a new host keep an address that the site or another host is configured with.
+// checkAddresses refuses a static address of a new host that the site or another host already uses.
 func checkAddresses(tx *store.Tx, config *spec.Config, others []*api.Host) error {
 	for _, address := range config.UniqueAddresses() {
 		owner := ""

@@ -33,11 +33,11 @@ func (d *desk) adoptAs(who enrol.Former, mac string, change func(*api.Adoption))
 func TestFormerHostsWait(t *testing.T) {
 	d := newDesk(t, func(c *enrol.Config) { c.Limits = enrol.Limits{Share: 2, Burst: 8} })
 	for name, change := range map[string]func(*api.Adoption){
-		"cannot use personality": func(a *api.Adoption) { a.Personality = "king" },
-		"cannot take controller": func(a *api.Adoption) { a.Personality = "controller" },
-		"want a-z, 0-9":          func(a *api.Adoption) { a.Name = "../x" },
-		"reports no network":     func(a *api.Adoption) { a.Report.Inventory = nil },
-		"facts are larger than": func(a *api.Adoption) {
+		"cannot use personality":    func(a *api.Adoption) { a.Personality = "king" },
+		"cannot readmit controller": func(a *api.Adoption) { a.Personality = "controller" },
+		"want a-z, 0-9":             func(a *api.Adoption) { a.Name = "../x" },
+		"reports no network":        func(a *api.Adoption) { a.Report.Inventory = nil },
+		"request is larger than": func(a *api.Adoption) {
 			a.Report.Inventory.System.Serial = strings.Repeat("x", 200<<10)
 		},
 		"cannot use name server": func(a *api.Adoption) { a.Config.DNS = []string{"x"} },

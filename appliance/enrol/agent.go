@@ -16,38 +16,38 @@ import (
 )
 
 const (
-	restartPause = 5 * time.Minute  // before a machine that found no site restarts to look again
-	roundLimit   = 5 * time.Minute  // for one attempt to report, without waiting and installing
-	installLimit = 30 * time.Minute // for one stage of an installation that reports no progress
+	restartDelay   = 5 * time.Minute  // before a machine that found no site reboots to retry
+	attemptTimeout = 5 * time.Minute  // for one enrollment attempt, excluding the wait and the installation
+	installTimeout = 30 * time.Minute // for one stage of an installation that reports no progress
 )
 
-// Agent runs on a machine that is not part of a site: it reports the machine, waits for approval and installs what the
-// site grants.
+// Agent runs on a machine that is not part of a site. It enrolls the machine, waits for approval and installs the
+// granted release.
 type Agent struct {
 	Boot      *linux.Boot
 	BootID    string
 	Pins      []images.Digest // fingerprints of site roots that the image trusts; empty: trust on first use
 	Inventory func() (*api.Inventory, error)
-	Vitals    func(context.Context) *api.Vitals // nil outside of a machine
-	Install   Install                           // called again after it failed
+	Vitals    func(context.Context) *api.Vitals // nil in tests
+	Install   Install                           // called again after a failure
 	Reboot    func(context.Context) error
 	Console   func(line string)
-	Dial      func(*client.Config) // changes how the site is reached; nil outside of tests
-	Timeout   time.Duration        // of one request that waits for the grant; 25 s when zero
-	Pause     time.Duration        // before a retry, doubled up to a minute; 2 s when zero
-	Expect    func(time.Duration)  // called at each step with the time until the next one is due; nil: nobody asks
+	Dial      func(*client.Config) // adjusts the client configuration; nil outside of tests
+	Timeout   time.Duration        // for one long poll for the grant; 25 s if zero
+	Pause     time.Duration        // initial retry delay, doubled up to a minute; 2 s if zero
+	Expect    func(time.Duration)  // watchdog: called at each step with the time until the next; may be nil
 	Now       func() time.Time
 	Log       *slog.Logger
 }
 
-// Install writes the granted release and the identity to the machine's disk. advice is what an operator should know of
-// an installation that succeeded.
+// Install writes the granted release and the identity to the machine's disk. advice is a warning for the operator
+// after a successful installation.
 type Install func(
 	ctx context.Context, key *trust.Key, a *api.Assignment, site *client.Client, progress func(done, total int64),
 ) (advice string, err error)
 
-// Run returns when the machine goes down to start from its disk, or ctx ends. It shows every failure on the console and
-// tries again: there is nobody else to do it.
+// Run returns when the machine reboots from its disk, or when ctx ends. It runs unattended, so it prints every failure
+// on the console and retries.
 func (a *Agent) Run(ctx context.Context) error {
 	if a.Timeout == 0 {
 		a.Timeout = 25 * time.Second
@@ -62,13 +62,13 @@ func (a *Agent) Run(ctx context.Context) error {
 		return a.restartLater(ctx, "no boot server of a site answered on any network of this machine "+
 			"(a site ignores its own hosts: to install one again, run roost host forget first)")
 	}
-	key, err := a.greet()
+	key, err := a.generateKey()
 	if err != nil {
 		return a.restartLater(ctx, err.Error())
 	}
 	pause := a.Pause
 	for {
-		a.Expect(roundLimit)
+		a.Expect(attemptTimeout)
 		err := a.join(ctx, key)
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
@@ -85,20 +85,20 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 }
 
-// restartLater restarts a machine that found no site, or none that it trusts: the initrd looks for one at every boot.
+// restartLater reboots a machine that found no trusted site, because the initrd searches for one at every boot.
 func (a *Agent) restartLater(ctx context.Context, why string) error {
 	a.Console("roost: " + why)
-	a.Console(fmt.Sprintf("roost: connect it to the network of its site; it restarts in %s to look again",
-		restartPause))
-	a.Expect(restartPause + roundLimit)
-	if !linux.Sleep(ctx, restartPause) {
+	a.Console(fmt.Sprintf("roost: connect it to the network of its site; it restarts in %s to retry",
+		restartDelay))
+	a.Expect(restartDelay + attemptTimeout)
+	if !linux.Sleep(ctx, restartDelay) {
 		return ctx.Err()
 	}
 	return a.Reboot(ctx)
 }
 
-// greet makes the machine's key and shows the fingerprints that an operator compares.
-func (a *Agent) greet() (*trust.Key, error) {
+// generateKey generates the machine's key and prints the fingerprints for an operator to compare.
+func (a *Agent) generateKey() (*trust.Key, error) {
 	site := a.Boot.Site
 	if _, err := images.ParseDigest(string(site.CAFingerprint)); err != nil {
 		return nil, fmt.Errorf("cannot trust site %s: %w", site.Name, err)
@@ -118,7 +118,7 @@ func (a *Agent) greet() (*trust.Key, error) {
 	return key, nil
 }
 
-// join reports the machine, waits for approval and installs; it returns nil when the machine is going down.
+// join enrolls the machine, waits for approval and installs it. It returns nil when the machine is rebooting.
 func (a *Agent) join(ctx context.Context, key *trust.Key) error {
 	pin := a.Boot.Site.CAFingerprint
 	site, err := a.connect(client.Config{URL: a.Boot.Site.Controller, Pin: pin, Certificate: key.Certificate})
@@ -157,23 +157,23 @@ func (a *Agent) report(ctx context.Context, site *client.Client, key *trust.Key)
 	if err != nil {
 		return nil, err
 	}
-	enrolment := api.Enrolment{
+	enrollment := api.Enrolment{
 		Origin: a.Boot.Origin, Release: a.Boot.Release, BootMAC: a.Boot.MAC, Address: a.Boot.Address, BootID: a.BootID,
 		SecureBoot: inventory.Firmware.SecureBoot, Inventory: *inventory,
 	}
 	if a.Vitals != nil {
-		enrolment.Vitals = a.Vitals(ctx)
+		enrollment.Vitals = a.Vitals(ctx)
 	}
-	if err := key.Requests(&enrolment); err != nil {
+	if err := key.Requests(&enrollment); err != nil {
 		return nil, err
 	}
-	return site.Enrol(ctx, enrolment)
+	return site.Enrol(ctx, enrollment)
 }
 
-// await polls for the grant as long as the site knows the machine.
+// await polls for the grant for as long as the site has a record of the machine.
 func (a *Agent) await(ctx context.Context, site *client.Client) (*api.Grant, error) {
 	for {
-		a.Expect(a.Timeout + roundLimit)
+		a.Expect(a.Timeout + attemptTimeout)
 		grant, err := site.AwaitGrant(ctx, a.Timeout)
 		if err != nil || grant != nil {
 			return grant, err
@@ -181,7 +181,7 @@ func (a *Agent) await(ctx context.Context, site *client.Client) (*api.Grant, err
 	}
 }
 
-// install installs the machine and reports the progress, with the certificate of the grant.
+// install installs the machine and reports its progress, using the certificate from the grant.
 func (a *Agent) install(ctx context.Context, key *trust.Key, assignment *api.Assignment) error {
 	id := &trust.Identity{Assignment: assignment, Node: key.Node, Chain: assignment.Certificate}
 	site, err := a.connect(client.Config{
@@ -202,9 +202,9 @@ func (a *Agent) install(ctx context.Context, key *trust.Key, assignment *api.Ass
 		reporter.run(reporting)
 	}()
 	shown := int64(0)
-	a.Expect(installLimit)
+	a.Expect(installTimeout)
 	advice, err := a.Install(ctx, key, assignment, site, func(done, total int64) {
-		a.Expect(installLimit)
+		a.Expect(installTimeout)
 		reporter.set(done, total)
 		if tenth := done * 10 / max(total, 1); tenth > shown {
 			shown = tenth
@@ -214,7 +214,7 @@ func (a *Agent) install(ctx context.Context, key *trust.Key, assignment *api.Ass
 	stop()
 	<-stopped
 	if err != nil {
-		// if this fails, too, the site learns of it at the next enrolment
+		// If this report fails too, the next enrollment reveals the failure.
 		reporter.report(ctx, api.Installing, 0, err.Error())
 		return err
 	}
@@ -225,7 +225,7 @@ func (a *Agent) install(ctx context.Context, key *trust.Key, assignment *api.Ass
 		reason += "; " + advice
 	}
 	if err := reporter.report(ctx, api.Installed, 100, reason); err != nil {
-		a.Log.Warn("cannot tell the site that the installation is done", "error", err)
+		a.Log.Warn("cannot report the completed installation", "error", err)
 	}
 	return a.Reboot(ctx)
 }

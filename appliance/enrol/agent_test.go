@@ -47,7 +47,7 @@ func TestPins(t *testing.T) {
 		var console []string
 		a := booted(t, atSite(test.root), &console)
 		a.Pins = test.pins
-		_, err := a.greet()
+		_, err := a.generateKey()
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v, want %q", test.name, err, test.want)
 		}
@@ -66,7 +66,7 @@ func TestNoSiteRestartsLater(t *testing.T) {
 			a := booted(t, record, &console)
 			a.Pins = []images.Digest{images.DigestOf([]byte("root"))}
 			a.Reboot = func(context.Context) error { restarted = time.Now(); return nil }
-			if err := a.Run(t.Context()); err != nil || restarted.Sub(began) != restartPause {
+			if err := a.Run(t.Context()); err != nil || restarted.Sub(began) != restartDelay {
 				t.Errorf("restarted after %s, %v", restarted.Sub(began), err)
 			}
 			if len(console) != 2 || !strings.Contains(console[0], why) {

@@ -25,28 +25,28 @@ func (m *Manager) approveAutomatically(ctx context.Context, host *api.Host, inve
 	}
 	approved, err := m.Approve(ctx, store.Actor{Name: "manager/trust"}, host.ID, approval)
 	m.mu.Lock()
-	delete(m.again, host.ID)
+	delete(m.retry, host.ID)
 	if err != nil {
-		m.again[host.ID] = true
+		m.retry[host.ID] = true
 	}
 	m.mu.Unlock()
 	if err != nil {
-		reason := "waits for approval: " + err.Error()
+		reason := "waiting for approval: " + err.Error()
 		if reason == host.Reason {
 			return nil // recorded already
 		}
 		m.config.Log.Error("cannot approve machine automatically", "host", host.ID, "error", err)
-		return m.explain(ctx, host, reason)
+		return m.setReason(ctx, host, reason)
 	}
 	*host = *approved
 	return nil
 }
 
-// reconsider retries an automatic approval that failed. The obstacle is often temporary: the machine restarted so
-// quickly that its former record still seemed alive.
-func (m *Manager) reconsider(ctx context.Context, id string) error {
+// retryApproval retries a failed automatic approval. The cause is often temporary: the machine rebooted so quickly
+// that its previous record still seemed alive.
+func (m *Manager) retryApproval(ctx context.Context, id string) error {
 	m.mu.Lock()
-	again := m.again[id]
+	again := m.retry[id]
 	m.mu.Unlock()
 	if !again {
 		return nil
@@ -63,8 +63,8 @@ func (m *Manager) reconsider(ctx context.Context, id string) error {
 	return m.approveAutomatically(ctx, host, inventory)
 }
 
-// explain records why a machine waits.
-func (m *Manager) explain(ctx context.Context, host *api.Host, reason string) error {
+// setReason records why a machine is waiting.
+func (m *Manager) setReason(ctx context.Context, host *api.Host, reason string) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		if h := store.Hosts().Get(tx, host.ID); h != nil && h.Phase == api.Discovered {
 			h.Reason = reason
@@ -76,32 +76,35 @@ func (m *Manager) explain(ctx context.Context, host *api.Host, reason string) er
 	return err
 }
 
-// Approve admits the machine that ref names, and signs the grant that the machine waits for.
+// Approve admits the machine that ref names, and signs the grant that it is waiting for.
 func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, approval *api.Approval) (*api.Host, error) {
 	former, err := m.isFormer(ctx, ref)
 	if err != nil {
 		return nil, err
 	}
 	if former {
-		return m.takeBack(ctx, by, ref, approval)
+		return m.readmit(ctx, by, ref, approval)
 	}
 	if err := approval.Validate(); err != nil {
 		return nil, err
 	}
-	// Problems of the request are reported before those of the release.
-	err = m.config.Store.View(ctx, func(tx *store.Tx) error { _, err := m.judge(tx, by, ref, approval); return err })
+	// Report errors in the request before errors with the release.
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		_, err := m.checkApproval(tx, by, ref, approval)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
 	m.config.Choosing.Lock()
 	defer m.config.Choosing.Unlock()
-	release, needs, err := m.choose(ctx, approval)
+	release, needs, err := m.chooseRelease(ctx, approval)
 	if err != nil {
 		return nil, err
 	}
 	var host *api.Host
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		found, err := m.judge(tx, by, ref, approval)
+		found, err := m.checkApproval(tx, by, ref, approval)
 		if err != nil {
 			return err
 		}
@@ -109,7 +112,7 @@ func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, appro
 		if err := m.assign(tx, h, found.others, approval, by, release, needs); err != nil {
 			return err
 		}
-		found.settle(tx, by)
+		found.save(tx, by)
 		tx.Audit(by, "approve host", "host/"+h.ID,
 			fmt.Sprintf("name %s, personality %s, key %s, disk %s, release %s %s",
 				h.Name, h.Personality, trust.Show(h.Fingerprint), h.Disk, release.Name, release.Version))
@@ -123,57 +126,58 @@ func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, appro
 	return host, nil
 }
 
-// judgement is what an approval finds. The machine may be approved.
-type judgement struct {
+// candidate is a machine that passed the checks for approval.
+type candidate struct {
 	host     *api.Host
-	replaced []*api.Host // former records of the same hardware
-	others   []*api.Host // all that stay
+	replaced []*api.Host // previous records of the same hardware
+	others   []*api.Host // all other hosts that remain
 }
 
-func (m *Manager) judge(tx *store.Tx, by store.Actor, ref string, approval *api.Approval) (*judgement, error) {
+func (m *Manager) checkApproval(tx *store.Tx, by store.Actor, ref string, approval *api.Approval) (*candidate, error) {
 	h, err := store.FindHost(tx, ref)
 	if err != nil {
 		return nil, err
 	}
 	hosts := store.Hosts().Scan(tx)
-	rivals, live, c := rivalsOf(h, hosts), m.liveIn(hosts, tx.Now()), claim{uuid: properUUID(h.UUID), macs: h.MACs}
+	conflicts, live := conflictsOf(h, hosts), m.liveIn(hosts, tx.Now())
+	c := claim{uuid: uniqueUUID(h.UUID), macs: h.MACs}
 	if inventory := store.Inventories().Get(tx, h.ID); inventory != nil {
 		c = claimOf(h.Fingerprint, inventory)
 	}
-	out := &judgement{host: h}
+	out := &candidate{host: h}
 	for _, other := range hosts {
 		switch {
 		case other.ID == h.ID:
-		case slices.Contains(rivals, other) && !live(other.ID) && same(c, other):
+		case slices.Contains(conflicts, other) && !live(other.ID) && sameHardware(c, other):
 			out.replaced = append(out.replaced, other)
 		default:
 			out.others = append(out.others, other)
 		}
 	}
-	return out, approvable(h, c, approval, rivals, live, strings.HasPrefix(by.Name, "operator/"))
+	return out, checkApprovable(h, c, approval, conflicts, live, strings.HasPrefix(by.Name, "operator/"))
 }
 
-// settle stores the approved host, in place of its former records.
-func (j *judgement) settle(tx *store.Tx, by store.Actor) {
-	for _, former := range j.replaced {
+// save stores the approved host and removes its previous records.
+func (c *candidate) save(tx *store.Tx, by store.Actor) {
+	for _, former := range c.replaced {
 		forget(tx, former)
-		tx.Audit(by, "forget host", "host/"+former.ID, "replaced by host/"+j.host.ID)
+		tx.Audit(by, "forget host", "host/"+former.ID, "replaced by host/"+c.host.ID)
 	}
-	j.host.Rivals = nil
-	store.Hosts().Put(tx, j.host)
+	c.host.Rivals = nil
+	store.Hosts().Put(tx, c.host)
 }
 
-func rivalsOf(h *api.Host, hosts []*api.Host) (rivals []*api.Host) {
+func conflictsOf(h *api.Host, hosts []*api.Host) (conflicts []*api.Host) {
 	for _, other := range hosts {
 		if slices.Contains(h.Rivals, other.ID) {
-			rivals = append(rivals, other)
+			conflicts = append(conflicts, other)
 		}
 	}
-	return rivals
+	return conflicts
 }
 
-// choose finds the release to install.
-func (m *Manager) choose(ctx context.Context, approval *api.Approval) (*api.Release, *images.Needs, error) {
+// chooseRelease returns the release to install.
+func (m *Manager) chooseRelease(ctx context.Context, approval *api.Approval) (*api.Release, *images.Needs, error) {
 	digest := approval.Release
 	if digest == "" {
 		err := m.config.Store.View(ctx, func(tx *store.Tx) error {
@@ -196,15 +200,15 @@ func (m *Manager) choose(ctx context.Context, approval *api.Approval) (*api.Rele
 	return m.config.Depot.Release(ctx, digest)
 }
 
-// assign makes the grant for h and marks it approved. others are all other hosts that stay.
+// assign creates the grant for h and marks it approved. others are all other hosts that remain.
 func (m *Manager) assign(
 	tx *store.Tx, h *api.Host, others []*api.Host, a *api.Approval, by store.Actor,
 	release *api.Release, needs *images.Needs,
 ) error {
 	site := store.Sites().Get(tx, "site")
-	enrolment, inventory := enrolments().Get(tx, h.ID), store.Inventories().Get(tx, h.ID)
-	if site == nil || enrolment == nil || inventory == nil {
-		return api.Conflict.Errorf("cannot approve host %s: its enrolment is incomplete", h.Name)
+	enrollment, inventory := enrollments().Get(tx, h.ID), store.Inventories().Get(tx, h.ID)
+	if site == nil || enrollment == nil || inventory == nil {
+		return api.Conflict.Errorf("cannot approve host %s: its enrollment is incomplete", h.Name)
 	}
 	switch {
 	case inventory.Firmware.Kind == "bios":
@@ -221,7 +225,7 @@ func (m *Manager) assign(
 	h.Later = false
 	if a.Personality.RunsControlPlane() && !m.config.Authority.IsRoot() {
 		h.Later = slices.ContainsFunc(others, (*api.Host).HoldsComponents)
-		if err := m.checkController(h, a, enrolment); err != nil {
+		if err := m.checkController(h, a, enrollment); err != nil {
 			return err
 		}
 	}
@@ -238,11 +242,11 @@ func (m *Manager) assign(
 	stored.By, stored.Time, stored.Fingerprint = by.Name, tx.Now(), h.Fingerprint
 	stored.Release, stored.Disk = release.Digest, disk
 	h.Approval, h.Personality, h.Disk = &stored, a.Personality, disk
-	h.Phase, h.Reason = api.Approved, "fetches its grant"
+	h.Phase, h.Reason = api.Approved, "enrolling"
 	config := m.configure(tx, h)
 	config.Vote = a.Vote
 	if (a.Personality.RunsControlPlane() || a.Personality.Witnesses(config)) && !m.config.Authority.IsRoot() {
-		settle(config, store.Configs().Get(tx, m.config.Authority.Host()), h)
+		configureVoter(config, store.Configs().Get(tx, m.config.Authority.Host()), h)
 	}
 	if a.Resources != nil {
 		config.Resources = *a.Resources
@@ -257,11 +261,11 @@ func (m *Manager) assign(
 		return &api.Problem{
 			Kind:   api.Invalid,
 			Detail: fmt.Sprintf("cannot approve host %s: %v", h.Name, err),
-			Hint:   "give it its own resources with --platform-cpus and --huge-pages; an empty --platform-cpus gives it none",
+			Hint:   "override its resources with --platform-cpus and --huge-pages; an empty --platform-cpus reserves none",
 		}
 	}
 	store.FirstConfig(tx, h.ID, config)
-	grant, err := m.grant(tx, h, enrolment, site, release, config)
+	grant, err := m.grant(tx, h, enrollment, site, release, config)
 	if err != nil {
 		return err
 	}
@@ -298,9 +302,9 @@ func (m *Manager) grant(
 	switch {
 	case !h.Personality.RunsControlPlane():
 	case a.IsRoot():
-		err = m.found(tx, out, e, site)
+		err = m.grantFirstController(tx, out, e, site)
 	default:
-		err = m.join(tx, out, e, site, h)
+		err = m.grantJoiningController(tx, out, e, site, h)
 	}
 	if err != nil {
 		return nil, err

@@ -9,15 +9,15 @@ import (
 	"roost/images"
 )
 
-// Await returns the grant for the key, waiting for it up to d; nil when there is none yet.
+// Await waits up to d for the grant for key. It returns nil if there is none yet.
 func (m *Manager) Await(ctx context.Context, key images.Digest, d time.Duration) (*api.Grant, error) {
-	host, err := m.holder(ctx, key)
+	host, err := m.hostByKey(ctx, key)
 	if err != nil {
 		return nil, err
 	}
-	m.arrive(host)
-	defer m.leave(host)
-	if err := m.reconsider(ctx, host); err != nil {
+	m.beginPoll(host)
+	defer m.endPoll(host)
+	if err := m.retryApproval(ctx, host); err != nil {
 		return nil, err
 	}
 	timer := time.NewTimer(d)
@@ -40,23 +40,23 @@ func (m *Manager) Await(ctx context.Context, key images.Digest, d time.Duration)
 	}
 }
 
-func (m *Manager) arrive(id string) {
+func (m *Manager) beginPoll(id string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.polls[id]++
 }
 
-func (m *Manager) leave(id string) {
+func (m *Manager) endPoll(id string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.polls[id]--; m.polls[id] == 0 {
 		delete(m.polls, id)
 	}
-	m.heard[id] = m.config.Now()
+	m.lastSeen[id] = m.config.Now()
 }
 
-// holder finds the host with the key.
-func (m *Manager) holder(ctx context.Context, key images.Digest) (id string, err error) {
+// hostByKey returns the ID of the host with the key.
+func (m *Manager) hostByKey(ctx context.Context, key images.Digest) (id string, err error) {
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		for _, h := range store.Hosts().Scan(tx) {
 			if h.Fingerprint == key {
@@ -81,7 +81,7 @@ func (m *Manager) granted(ctx context.Context, host string, key images.Digest) (
 }
 
 func unknownKey() error {
-	return api.Gone.Errorf("cannot wait for a grant: no machine with this key is known; enrol again")
+	return api.Gone.Errorf("cannot wait for a grant: no machine with this key is known; enroll again")
 }
 
 func (m *Manager) wakeAll() {

@@ -13,8 +13,8 @@ import (
 	"roost/updater/slot"
 )
 
-// installContainer installs a container of the lab. Its root image is replaced unless it is the granted release
-// already. The files are written one by one, and all of them again after a crash.
+// installContainer installs a lab container. It replaces the root image unless that is already the granted release.
+// The files are written one by one, and all of them again after a crash.
 func (i *Installer) installContainer(ctx context.Context, source *updater.Source, files []install.File) error {
 	r := &source.Release
 	if r.RootHash != i.Boot.RootHash {

@@ -13,17 +13,18 @@ import (
 	"roost/appliance/trust"
 )
 
-// AuthorityRequest returns what the root key has to sign before the machine that ref names can become a controller.
+// AuthorityRequest returns the request that the root key must sign before the machine that ref names can become a
+// controller.
 func (m *Manager) AuthorityRequest(ctx context.Context, ref string) (out *api.AuthorityRequest, err error) {
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		h, err := store.FindHost(tx, ref)
 		if err != nil {
 			return err
 		}
-		e := enrolments().Get(tx, h.ID)
+		e := enrollments().Get(tx, h.ID)
 		switch {
 		case h.Phase != api.Discovered || e == nil:
-			return api.Conflict.Errorf("cannot make host %s a controller: it does not wait for approval", h.Name)
+			return api.Conflict.Errorf("cannot make host %s a controller: it is not waiting for approval", h.Name)
 		case len(e.Proof) == 0:
 			return &api.Problem{
 				Kind: api.Conflict,
@@ -53,7 +54,7 @@ func (m *Manager) checkController(h *api.Host, a *api.Approval, e *api.Enrolment
 			Kind: api.Invalid,
 			Detail: fmt.Sprintf("cannot approve host %s as %s: the site's root key must sign the authority of a controller",
 				h.Name, a.Personality),
-			Hint: "add --root-key FILE to roost host approve; the file is the root.key that roost site init made",
+			Hint: "add --root-key FILE to roost host approve; the file is the root.key that roost site init created",
 		}
 	}
 	key, err := certificate.RequestedKey(e.Authority)
@@ -68,8 +69,8 @@ func (m *Manager) checkController(h *api.Host, a *api.Approval, e *api.Enrolment
 	return nil
 }
 
-// found makes the grant that of a site's first controller.
-func (m *Manager) found(tx *store.Tx, out *api.Assignment, e *api.Enrolment, site *api.Site) error {
+// grantFirstController completes the grant for the first controller of a site.
+func (m *Manager) grantFirstController(tx *store.Tx, out *api.Assignment, e *api.Enrolment, site *api.Site) error {
 	key, err := certificate.RequestedKey(e.Authority)
 	if err != nil {
 		return api.Invalid.Errorf("cannot approve host %s as controller: request for an authority: %v", out.Name, err)
@@ -88,10 +89,10 @@ func (m *Manager) found(tx *store.Tx, out *api.Assignment, e *api.Enrolment, sit
 	return nil
 }
 
-// settle lets a further controller serve new machines as the active one does, whose configuration is given. Where the
-// site itself hands out addresses, controllers and witnesses keep theirs: without their votes, nobody could give them
-// another.
-func settle(config, active *spec.Config, h *api.Host) {
+// configureVoter copies the active controller's network boot settings to an additional controller. If the site serves
+// DHCP, controllers and witnesses also keep their leases as static addresses, because DHCP needs their votes for
+// quorum.
+func configureVoter(config, active *spec.Config, h *api.Host) {
 	if active == nil || active.Provisioning == "" || h.BootMAC == "" {
 		return
 	}
@@ -103,13 +104,15 @@ func settle(config, active *spec.Config, h *api.Host) {
 	}
 }
 
-// join makes the grant that of a controller which joins those that the site has. Its authority was checked.
-func (m *Manager) join(tx *store.Tx, out *api.Assignment, e *api.Enrolment, site *api.Site, h *api.Host) error {
+// grantJoiningController completes the grant for an additional controller, whose authority has been checked.
+func (m *Manager) grantJoiningController(
+	tx *store.Tx, out *api.Assignment, e *api.Enrolment, site *api.Site, h *api.Host,
+) error {
 	key, err := certificate.RequestedKey(e.Authority)
 	if err != nil {
 		return err
 	}
-	if len(site.Controllers) == 1 { // from now on it matters whose URL it is
+	if len(site.Controllers) == 1 { // the URL now needs an owner
 		trust.AddController(tx, m.config.Authority.Host(), site.Controllers[0])
 	}
 	trust.Appoint(tx, h.ID, trust.Fingerprint(key), nil)
@@ -120,22 +123,22 @@ func (m *Manager) join(tx *store.Tx, out *api.Assignment, e *api.Enrolment, site
 // Forget removes a host from the site. Its certificate still verifies, but without a record it gives no access.
 func (m *Manager) Forget(ctx context.Context, by store.Actor, ref string) error {
 	var host *api.Host
-	judge := func(tx *store.Tx) (err error) {
+	check := func(tx *store.Tx) (err error) {
 		if host, err = store.FindHost(tx, ref); err != nil {
 			return err
 		}
-		return m.forgettable(tx, host)
+		return m.checkForget(tx, host)
 	}
-	if err := m.config.Store.View(ctx, judge); err != nil {
+	if err := m.config.Store.View(ctx, check); err != nil {
 		return err
 	}
-	if m.config.Removable != nil { // any host may have a vote
+	if m.config.Removable != nil { // any host may be a voter
 		if err := m.config.Removable(ctx, host.ID); err != nil {
 			return err
 		}
 	}
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if err := judge(tx); err != nil {
+		if err := check(tx); err != nil {
 			return err
 		}
 		forget(tx, host)
@@ -149,8 +152,8 @@ func (m *Manager) Forget(ctx context.Context, by store.Actor, ref string) error 
 	return nil
 }
 
-// forgettable refuses to remove a controller that the site needs.
-func (m *Manager) forgettable(tx *store.Tx, h *api.Host) error {
+// checkForget refuses to remove a controller that the site needs.
+func (m *Manager) checkForget(tx *store.Tx, h *api.Host) error {
 	if !h.Personality.RunsControlPlane() || h.Phase != api.InService {
 		return nil
 	}
@@ -179,7 +182,7 @@ func (m *Manager) forgettable(tx *store.Tx, h *api.Host) error {
 	return nil
 }
 
-// componentsOf names the components that a host's configuration wants.
+// componentsOf returns the names of the components that a host's configuration enables.
 func componentsOf(c *spec.Config) (names []string) {
 	if c == nil {
 		return nil
@@ -196,7 +199,7 @@ func componentsOf(c *spec.Config) (names []string) {
 	return names
 }
 
-// Found records the first controller, which the seed admitted, unless it is on record.
+// Bootstrap records the first controller, which the seed approved, unless it is already recorded.
 func Found(tx *store.Tx, controller *api.Host, config *spec.Config) {
 	if store.Hosts().Get(tx, controller.ID) != nil {
 		return
@@ -210,16 +213,16 @@ func Found(tx *store.Tx, controller *api.Host, config *spec.Config) {
 	tx.Audit(store.Actor{Name: "manager/site"}, "found controller", "host/"+controller.ID, "name "+controller.Name)
 }
 
-// Succeed records a controller in place of those that a restored site had. It has their configuration, but the network
-// and the resources of its own hardware when it is another machine. If there were several, that is the configuration of
-// the one that ran the components' control planes. A later controller cannot run those, and so replaces none.
+// ReplaceControllers records a controller in place of those in a restored site. It inherits their configuration, but
+// keeps its own network and resources if it is a different machine. Of several, it inherits from the one that ran the
+// components' control planes. A controller that joined later cannot run those, and so replaces none.
 func Succeed(tx *store.Tx, controller *api.Host, config *spec.Config) {
 	if controller.Later || store.Hosts().Get(tx, controller.ID) != nil {
 		Found(tx, controller, config)
 		return
 	}
 	formers := store.Hosts().List(tx)
-	slices.SortStableFunc(formers, func(a, b *api.Host) int { return holds(a) - holds(b) })
+	slices.SortStableFunc(formers, func(a, b *api.Host) int { return componentRank(a) - componentRank(b) })
 	for _, former := range formers {
 		if !former.Personality.RunsControlPlane() && former.Name != controller.Name {
 			continue
@@ -233,8 +236,8 @@ func Succeed(tx *store.Tx, controller *api.Host, config *spec.Config) {
 	Found(tx, controller, config)
 }
 
-// holds sorts the controller that runs the components' control planes after the others.
-func holds(h *api.Host) int {
+// componentRank sorts the controller that runs the components' control planes last.
+func componentRank(h *api.Host) int {
 	if h.HoldsComponents() {
 		return 1
 	}
@@ -244,7 +247,7 @@ func holds(h *api.Host) int {
 func inherit(had, own *spec.Config) *spec.Config {
 	out := *had
 	out.Revision = 0
-	if own != nil && own.Provisioning != had.Provisioning { // a MAC address
+	if own != nil && own.Provisioning != had.Provisioning { // a different MAC address
 		out.Hostname, out.Interfaces, out.Provisioning = own.Hostname, own.Interfaces, own.Provisioning
 		out.PXE, out.Range, out.Resources = own.PXE, own.Range, own.Resources
 	}

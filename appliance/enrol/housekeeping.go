@@ -11,8 +11,8 @@ import (
 	"roost/appliance/trust"
 )
 
-// Ensure removes machines that left long ago, marks silent ones offline, and trims what strangers can make grow. A
-// failure in one part, or with one host, does not stop the others.
+// Ensure removes expired machines, marks unresponsive ones offline, and trims the data that unauthenticated clients
+// can create. A failure in one step, or with one host, does not stop the others.
 func (m *Manager) Ensure(ctx context.Context) error {
 	m.forgetSources(m.config.Now())
 	return errors.Join(
@@ -52,7 +52,7 @@ func (m *Manager) reviewHosts(ctx context.Context) error {
 				store.Actor{Name: "manager/trust"},
 				"expire host",
 				"host/"+h.ID,
-				"not heard of since "+h.LastSeen.Format(time.RFC3339),
+				"last seen at "+h.LastSeen.Format(time.RFC3339),
 			)
 		case next != nil:
 			store.Hosts().Put(tx, next)
@@ -61,31 +61,31 @@ func (m *Manager) reviewHosts(ctx context.Context) error {
 	})
 }
 
-// review reports whether the record of h has expired, or returns it with what has to change; nil: nothing has. known
-// has the ids of all hosts.
+// review reports whether the record of h has expired. Otherwise it returns the updated record, or nil if nothing
+// changes. known holds the IDs of all hosts.
 func (m *Manager) review(h *api.Host, known map[string]bool, wall time.Time) (expired bool, next *api.Host) {
-	tidy := *h
-	tidy.Rivals = slices.DeleteFunc(slices.Clone(h.Rivals), func(id string) bool { return !known[id] })
-	changed := len(tidy.Rivals) != len(h.Rivals)
+	updated := *h
+	updated.Rivals = slices.DeleteFunc(slices.Clone(h.Rivals), func(id string) bool { return !known[id] })
+	changed := len(updated.Rivals) != len(h.Rivals)
 	if (h.Phase == api.Discovered || h.Phase == api.Approved) && !m.live(h, wall) {
-		if m.quiet(h, wall) > m.config.Limits.Expiry {
+		if m.sinceSeen(h, wall) > m.config.Limits.Expiry {
 			return true, nil
 		}
 		if h.Availability != api.Offline {
-			tidy.Availability, tidy.Reason = api.Offline, "the machine has left"
+			updated.Availability, updated.Reason = api.Offline, "the machine stopped responding"
 			changed = true
 		}
 	}
 	if !changed {
 		return false, nil
 	}
-	return false, &tidy
+	return false, &updated
 }
 
 func remove(tx *store.Tx, host string) {
 	trust.Retire(tx, host)
 	store.Forget(tx, host)
-	enrolments().Delete(tx, host)
+	enrollments().Delete(tx, host)
 	grants().Delete(tx, host)
 	adoptions().Delete(tx, host)
 }

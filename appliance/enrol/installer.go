@@ -23,15 +23,15 @@ import (
 	"roost/updater/slot"
 )
 
-// Installer installs this machine: it writes the granted release to the disk, and to the state partition what the first
-// boot from there needs.
+// Installer installs this machine. It writes the granted release to the disk, and the files for the first boot to the
+// state partition.
 type Installer struct {
 	Root      string // / on a machine
 	Boot      *linux.Boot
 	Inventory func() (*api.Inventory, error)
 	// Fetch opens the release that the site granted.
 	Fetch func(ctx context.Context, a *api.Assignment, site *client.Client) (*updater.Source, error)
-	// Backup fetches the backup that a controller starts with when it replaces a lost one, and says where it belongs.
+	// Backup fetches the backup for a controller that replaces a lost one, and returns its destination path.
 	Backup func(ctx context.Context, a *api.Assignment, site *client.Client) (path string, content []byte, err error)
 	Log    *slog.Logger
 }
@@ -50,14 +50,14 @@ func (i *Installer) Install(
 		return "", err
 	}
 	if source.Close != nil {
-		defer source.Close() // all that was read from it was checked
+		defer source.Close() // everything read from it was verified
 	}
 	files, err := filesOf(key, a, &source.Release)
 	if err != nil {
 		return "", err
 	}
 	if a.Restore {
-		var first fileList // a machine without an identity, which comes last, is not installed
+		var first fileList // the identity must come last, because it marks the installation as complete
 		path, content, err := i.Backup(ctx, a, site)
 		if err != nil {
 			return "", err
@@ -115,9 +115,9 @@ func (i *Installer) installDisk(
 	return advice, errors.Join(err, closer.Close())
 }
 
-// remedy tells an operator what to do about a disk that is not blank.
+// remedy returns the next step for a disk that is not blank.
 func remedy(a *api.Assignment) string {
-	if a.Authority != "" { // the seed admitted it, by the site file
+	if a.Authority != "" { // the seed approved it, from the site file
 		return "set wipe: true for the first machine in the site file to erase the disk, or name another one there; " +
 			"then restart the seed and the machine"
 	}
@@ -128,8 +128,8 @@ func remedy(a *api.Assignment) string {
 	)
 }
 
-// sector is the logical sector size in bytes of the disk that has the two names. The kernel may have more names of its
-// own for a disk than the inventory: one for each way to it.
+// sector returns the logical sector size in bytes of the disk with either name. With multipath, the kernel may have
+// more names for a disk than the inventory.
 func (i *Installer) sector(name, path string) int {
 	inventory, err := i.Inventory()
 	if err == nil {
@@ -142,8 +142,8 @@ func (i *Installer) sector(name, path string) int {
 	return 0
 }
 
-// filesOf returns what the first boot finds in its state. The identity comes last: without it a machine is not
-// installed.
+// filesOf returns the state files for the first boot. The identity comes last, because it marks the installation as
+// complete.
 func filesOf(key *trust.Key, a *api.Assignment, r *images.Release) ([]install.File, error) {
 	var files fileList
 	for _, file := range []struct {
@@ -179,7 +179,7 @@ type identityFiles struct {
 	list *fileList
 }
 
-// Read finds nothing: a new identity is written, not read.
+// Read always fails: a new identity is only written.
 func (f *identityFiles) Read(string) ([]byte, error) { return nil, fs.ErrNotExist }
 
 // Write adds a file to the list.

@@ -1,16 +1,16 @@
-// Package enrol makes machines hosts of a site: [Manager] admits them, [Agent] runs on the machine.
+// Package enrol enrolls machines as hosts of a site. [Manager] admits them, and [Agent] runs on the machine.
 //
-// A machine that is not part of a site reports its hardware and waits. An operator, or the selector of a seed, approves
-// it with a personality, a disk and a release. The answer is a grant, signed by package trust; the machine verifies it,
-// has [Installer] write the release and its identity to the disk, and reboots as a host.
+// A machine that is not part of a site reports its hardware and waits. An operator, or the selector of a seed,
+// approves it with a personality, a disk and a release. The response is a grant, signed by package trust. The machine
+// verifies it, writes the release and its identity to the disk with [Installer], and reboots as a host.
 //
-// A host that was admitted after the backup from which its site was restored shows its certificate and its
-// configuration ([Manager.Adopt]). It waits in the same way, and an approval takes it back as it is. One that an
-// operator removed can ask only if the site was restored since.
+// A host that was approved after the backup from which its site was restored presents its certificate and its
+// configuration ([Manager.Adopt]). It waits in the same way, and an approval readmits it unchanged. A host that an
+// operator removed can request readmission only if the site was restored since.
 //
-// Promises: strangers cannot fill the store, take all places or erase the audit record ([Limits]); the record of an
-// approved machine never goes over to another key; a machine that claims the hardware of another one is admitted only
-// after a person has compared fingerprints; an installation that was interrupted begins anew.
+// Promises: unauthenticated clients cannot fill the store, crowd out other machines or erase the audit log ([Limits]);
+// the record of an approved machine is never transferred to another key; a machine that claims another's hardware is
+// admitted only after an operator has compared fingerprints; an interrupted installation starts again.
 package enrol
 
 import (
@@ -26,48 +26,49 @@ import (
 	"roost/images"
 )
 
-// Limits bound what unknown machines can cost a site. The zero value of a field means its default.
+// Limits bound the resources that unknown machines can consume. A zero field selects the stated default.
 type Limits struct {
-	Waiting      int           // machines that wait for approval; 1000
-	Share        int           // of these, from one source address; 128
-	Rate         float64       // enrolments per second and source address; 4
-	Burst        int           // of these at once; 32
-	OfflineAfter time.Duration // without a request of the machine; 60 s
-	Expiry       time.Duration // without a request of the machine, until its record is removed; 24 h
-	Records      int           // audit lines of operators and managers to keep; 10000
-	// audit lines to keep of hosts, as many of unknown machines, and of refused requests; 2000
+	Waiting      int           // machines waiting for approval; 1000
+	Share        int           // waiting machines per source address; 128
+	Rate         float64       // enrollments per second and source address; 4
+	Burst        int           // burst size for Rate; 32
+	OfflineAfter time.Duration // time without a request until a machine is offline; 60 s
+	Expiry       time.Duration // time without a request until its record is removed; 24 h
+	Records      int           // audit records to keep of operators and managers; 10000
+	// Others is the number of audit records to keep each of hosts, unknown machines and refused requests; 2000.
 	Others int
 }
 
-// Depot says what a release needs; the depot of the site implements it.
+// Depot looks up releases and their requirements; the site's depot implements it.
 type Depot interface {
 	// Release finds a release by manifest digest.
 	Release(ctx context.Context, digest images.Digest) (*api.Release, *images.Needs, error)
 }
 
-// Auto approves a machine without a person, as the selector of a seed does. It returns nil to leave that to an
+// Auto approves a machine automatically, as the selector of a seed does. It returns nil to leave the decision to an
 // operator.
 type Auto func(host *api.Host, inventory *api.Inventory) *api.Approval
 
-// Config of a manager. Store, Authority, Depot and Registry are needed.
+// Config configures a [Manager]. Store, Authority, Depot and Registry are required.
 type Config struct {
 	Store     *store.Store
 	Authority *trust.Authority
 	Depot     Depot
 	Registry  string // base URL of the registry that machines install from
-	// first configuration of a host, by its id, that is approved in tx; nil: DHCP everywhere
+	// Configure returns the initial configuration of a host that is approved in tx. If nil, all interfaces use DHCP.
 	Configure func(tx *store.Tx, host string) *spec.Config
 	Auto      Auto // nil: operators approve
-	Restore   bool // controllers begin with a backup of the site
-	// Removable returns why the site cannot do without the vote of a controller, given the id of its host. Hosts that
-	// have no vote are removable. Nil: all are.
+	Restore   bool // controllers start from a backup of the site
+	// Removable returns an error if the quorum needs the vote of the host with the given ID. If nil, all hosts are
+	// removable.
 	Removable func(ctx context.Context, host string) error
 	Limits    Limits
-	// measures elapsed time only, so it must not jump; nil: time.Now
+	// Now measures only elapsed time, so it must not jump. If nil, it is time.Now.
 	Now func() time.Time
 	Log *slog.Logger
 
-	// Choosing is held during an approval, so that the chosen release is not deleted meanwhile. Nil: none ever is.
+	// ReleaseLock is held during an approval, so that the chosen release is not deleted meanwhile. It may be nil if
+	// releases are never deleted.
 	Choosing sync.Locker
 }
 
@@ -75,15 +76,15 @@ type Config struct {
 type Manager struct {
 	config Config
 
-	mu     sync.Mutex           // guards the fields below
-	heard  map[string]time.Time // host id: when last heard of, by Now
-	polls  map[string]int       // host id: requests that wait for its grant right now
-	wake   chan struct{}        // closed and replaced when a grant was made or a host forgotten
-	source map[string]*bucket   // by source address
-	again  map[string]bool      // host id: its automatic approval failed, and is tried again while it waits
+	mu       sync.Mutex           // guards the fields below
+	lastSeen map[string]time.Time // time of the last request, by host ID
+	polls    map[string]int       // number of open polls for the grant, by host ID
+	wake     chan struct{}        // closed and replaced when a grant is created or a host is removed
+	buckets  map[string]*bucket   // rate limits by source address
+	retry    map[string]bool      // IDs of waiting hosts whose automatic approval failed and is retried
 }
 
-// New makes a manager.
+// New returns a manager.
 func New(config Config) *Manager {
 	if config.Now == nil {
 		config.Now = time.Now
@@ -103,8 +104,8 @@ func New(config Config) *Manager {
 	defaultTo(&l.OfflineAfter, time.Minute)
 	defaultTo(&l.Records, 10000)
 	defaultTo(&l.Others, 2000)
-	return &Manager{config: config, heard: map[string]time.Time{}, polls: map[string]int{},
-		wake: make(chan struct{}), source: map[string]*bucket{}, again: map[string]bool{}}
+	return &Manager{config: config, lastSeen: map[string]time.Time{}, polls: map[string]int{},
+		wake: make(chan struct{}), buckets: map[string]*bucket{}, retry: map[string]bool{}}
 }
 
 func defaultTo[T comparable](field *T, value T) {
@@ -114,5 +115,5 @@ func defaultTo[T comparable](field *T, value T) {
 	}
 }
 
-func enrolments() store.Table[api.Enrolment] { return store.PerHost[api.Enrolment]("enrolment") }
-func grants() store.Table[api.Grant]         { return store.PerHost[api.Grant]("grant") }
+func enrollments() store.Table[api.Enrolment] { return store.PerHost[api.Enrolment]("enrolment") }
+func grants() store.Table[api.Grant]          { return store.PerHost[api.Grant]("grant") }

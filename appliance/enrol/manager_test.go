@@ -184,7 +184,7 @@ func TestApproveResources(t *testing.T) {
 		refused string
 	}{
 		{name: "the site's", threads: 4, want: "0-1"},
-		{name: "the site's are all it has", threads: 2, refused: "all that the machine has (give it its own resources"},
+		{name: "the site's are all it has", threads: 2, refused: "all that the machine has (override its resources"},
 		{name: "its own", threads: 2, own: &spec.Resources{Processors: spec.Processors{Platform: "0"}}, want: "0"},
 		{name: "none", threads: 1, own: &spec.Resources{}},
 		{
@@ -315,7 +315,7 @@ func TestApproveGone(t *testing.T) {
 	d := newDesk(t, nil)
 	_, h := d.enrol(uuidA, macA)
 	d.now = d.now.Add(2 * time.Minute)
-	if _, err := d.approve(h.ID, api.Approval{}); !api.Gone.In(err) || !strings.Contains(err.Error(), "left") {
+	if _, err := d.approve(h.ID, api.Approval{}); !api.Gone.In(err) || !strings.Contains(err.Error(), "responding") {
 		t.Errorf("approval of a machine that left: %v", err)
 	}
 	if err := d.manager.Ensure(t.Context()); err != nil {
@@ -344,8 +344,8 @@ func TestApproveGone(t *testing.T) {
 	}
 }
 
-// TestRivals has two live machines claim one identity.
-func TestRivals(t *testing.T) {
+// TestConflicts has two live machines claim one identity.
+func TestConflicts(t *testing.T) {
 	d := newDesk(t, nil)
 	key, first := d.enrol(uuidA, macA)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -9,9 +9,9 @@ import (
 	"roost/appliance/store"
 )
 
-// Merge carries the facts about hosts from the site's current store into a restored one: removed hosts and replaced
-// keys stay revoked, the controllers stay those that the site has now, and hosts keep their state. Only their
-// configuration comes from the backup. Other hosts that were admitted since ask to be taken back.
+// Merge copies the facts about hosts from the site's current store into a restored one. Removed hosts and replaced
+// keys stay revoked, the current controllers remain, and hosts keep their state. Only their configuration comes from
+// the backup. Other hosts that were approved since the backup request readmission.
 func Merge(ctx context.Context, restored *store.Store, current *store.Tx) (changes []api.RestoreChange, err error) {
 	if err := restored.Import(ctx, current, removalKind); err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func Merge(ctx context.Context, restored *store.Store, current *store.Tx) (chang
 	}
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
-	results := map[string]api.RestoreChange{} // by id: a transaction may run twice
+	results := map[string]api.RestoreChange{} // keyed by ID, because a transaction may run twice
 	err = restored.Each(ctx, ids, func(tx *store.Tx, id string) error {
 		results[id] = m.merge(tx, id)
 		return nil
@@ -53,7 +53,7 @@ func isDiscovered(h *api.Host) bool { return h.Phase == api.Discovered }
 type merger struct {
 	current  *store.Tx
 	admitted []*api.Host  // in the current store
-	first    *spec.Config // of the backup's first controller; may be nil
+	first    *spec.Config // configuration of the backup's first controller; may be nil
 }
 
 // merge merges one host. The action of the result is empty if there is nothing to report.
@@ -83,14 +83,14 @@ func (m *merger) merge(tx *store.Tx, id string) api.RestoreChange {
 	}
 	store.Hosts().Copy(tx, m.current, id)
 	store.Inventories().Copy(tx, m.current, id)
-	enrolments().Copy(tx, m.current, id)
+	enrollments().Copy(tx, m.current, id)
 	grants().Copy(tx, m.current, id)
 	adoptions().Delete(tx, id)
 	return out
 }
 
-// absent decides about a host of the backup that is not admitted now. It returns only if nobody removed it, as after an
-// earlier restore from an older backup.
+// absent handles a host of the backup that is not in the current site. It returns only if no operator removed it, as
+// after an earlier restore from an older backup.
 func (m *merger) absent(tx *store.Tx, h *api.Host) (action, detail string) {
 	removed := removals().Get(tx, h.ID)
 	switch {

@@ -32,7 +32,7 @@ func FuzzEnrolment(f *testing.F) {
 		if json.Unmarshal(b, e) != nil {
 			return
 		}
-		if checkEnrolment(e, key.Fingerprint()) != nil {
+		if checkEnrollment(e, key.Fingerprint()) != nil {
 			return
 		}
 		public, err := certificate.RequestedKey(e.Request)

@@ -10,7 +10,7 @@ import (
 	"roost/appliance/client"
 )
 
-// progressReporter tells the site every few seconds how far an installation is.
+// progressReporter reports the progress of an installation to the site every few seconds.
 type progressReporter struct {
 	site    *client.Client
 	bootID  string
@@ -47,7 +47,7 @@ func (p *progressReporter) run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		err := p.report(ctx, api.Installing, int(p.percent.Load()), "writes its disk")
+		err := p.report(ctx, api.Installing, int(p.percent.Load()), "writing disk")
 		if err != nil && ctx.Err() == nil {
 			p.log.Warn("cannot report progress", "error", err)
 		}

@@ -1,8 +1,9 @@
 package enrol
 
-// TakeOver forgets when machines were last heard of: until now they spoke to another controller.
+// TakeOver resets the last-seen times after a failover or switchover, because machines were contacting another
+// controller.
 func (m *Manager) TakeOver() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	clear(m.heard)
+	clear(m.lastSeen)
 }

@@ -9,15 +9,15 @@ import (
 	"roost/appliance/store"
 )
 
-// Lock asks a host to run no loads. The host is locked once they have left, or at once if forced.
+// Lock requests that a host run no workloads. The host is locked once it is drained, or immediately if forced.
 func (m *Manager) Lock(
 	ctx context.Context, by store.Actor, ref string, want *api.Administration,
 ) (*api.Administered, error) {
 	return m.administer(ctx, by, ref, want, administration{
-		verb:    "lock",
-		against: againstLock,
-		done:    func(h *api.Host) bool { return h.Lock != nil && (h.Lock.Force || !want.Force) },
-		do: func(tx *store.Tx, h *api.Host) {
+		verb:     "lock",
+		precheck: precheckLock,
+		done:     func(h *api.Host) bool { return h.Lock != nil && (h.Lock.Force || !want.Force) },
+		apply: func(tx *store.Tx, h *api.Host) {
 			lock := api.Lock{ID: tx.NextID(), By: by.Name, Time: tx.Now()}
 			if h.Lock != nil {
 				lock = *h.Lock
@@ -26,21 +26,21 @@ func (m *Manager) Lock(
 				h.Administrative = api.Locked
 			}
 			h.Lock = &lock
-			h.Reason = explain(h, "")
+			h.Reason = lockReason(h, "")
 		},
 	})
 }
 
-// Unlock lets loads run on a host again. It also takes back a lock whose loads have not left yet.
+// Unlock allows workloads on a host again. It also cancels a lock that is still draining.
 func (m *Manager) Unlock(
 	ctx context.Context, by store.Actor, ref string, want *api.Administration,
 ) (*api.Administered, error) {
 	return m.administer(ctx, by, ref, want, administration{
-		verb:    "unlock",
-		against: notInService,
-		done:    func(h *api.Host) bool { return h.Lock == nil && h.Administrative == api.Unlocked },
-		do: func(_ *store.Tx, h *api.Host) {
-			if h.Lock != nil && h.Reason == explain(h, "") {
+		verb:     "unlock",
+		precheck: checkInService,
+		done:     func(h *api.Host) bool { return h.Lock == nil && h.Administrative == api.Unlocked },
+		apply: func(_ *store.Tx, h *api.Host) {
+			if h.Lock != nil && h.Reason == lockReason(h, "") {
 				h.Reason = ""
 			}
 			h.Lock, h.Administrative = nil, api.Unlocked
@@ -48,15 +48,15 @@ func (m *Manager) Unlock(
 	})
 }
 
-// Shutdown asks a host to stop everything in order and to switch itself off.
+// Shutdown requests a graceful shutdown and power-off of a host.
 func (m *Manager) Shutdown(
 	ctx context.Context, by store.Actor, ref string, want *api.Administration,
 ) (*api.Administered, error) {
 	return m.administer(ctx, by, ref, want, administration{
-		verb:    "shut down",
-		against: againstShutdown,
-		done:    func(h *api.Host) bool { return isOff(h) && (h.Restart.Now || !want.Now) },
-		do: func(tx *store.Tx, h *api.Host) {
+		verb:     "shut down",
+		precheck: precheckShutdown,
+		done:     func(h *api.Host) bool { return isOff(h) && (h.Restart.Now || !want.Now) },
+		apply: func(tx *store.Tx, h *api.Host) {
 			next := api.Restart{ID: tx.NextID(), Now: want.Now, Off: true, By: by.Name, Time: tx.Now()}
 			if isOff(h) {
 				next.ID = h.Restart.ID
@@ -66,21 +66,21 @@ func (m *Manager) Shutdown(
 	})
 }
 
-// isOff reports whether a host was asked to shut down, and has not been switched on since.
+// isOff reports whether a host was requested to shut down and has not been powered on since.
 func isOff(h *api.Host) bool { return h.Restart != nil && h.Restart.Off }
 
-// administration is one of the requests above.
+// administration is a lock, unlock or shutdown request.
 type administration struct {
-	verb    string
-	against func(h *api.Host, site surroundings) []api.Objection
-	done    func(*api.Host) bool // the host has this request already
-	do      func(*store.Tx, *api.Host)
+	verb     string
+	precheck func(h *api.Host, site siteState) []api.Objection
+	done     func(*api.Host) bool // reports whether the request is already in effect
+	apply    func(*store.Tx, *api.Host)
 }
 
 func (m *Manager) administer(
 	ctx context.Context, by store.Actor, ref string, want *api.Administration, a administration,
 ) (out *api.Administered, err error) {
-	look := func(tx *store.Tx) error {
+	check := func(tx *store.Tx) error {
 		h, err := store.FindHost(tx, ref)
 		if err != nil {
 			return err
@@ -88,26 +88,26 @@ func (m *Manager) administer(
 		out = &api.Administered{Host: h}
 		if !a.done(h) {
 			all := store.Hosts().Scan(tx)
-			out.Objections = a.against(h,
-				surroundings{all, store.Votes().Scan(tx), hold.Of(store.Alarms().Scan(tx), all, nil)})
+			out.Objections = a.precheck(h,
+				siteState{all, store.Votes().Scan(tx), hold.Of(store.Alarms().Scan(tx), all, nil)})
 		}
 		return nil
 	}
 	if want.DryRun {
-		return out, m.config.Store.View(ctx, look)
+		return out, m.config.Store.View(ctx, check)
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if err := look(tx); err != nil {
+		if err := check(tx); err != nil {
 			return err
 		}
 		h := out.Host
 		if a.done(h) {
 			return nil
 		}
-		if err := refusal(a.verb, h.Name, out.Objections, want.Force); err != nil {
+		if err := blockerError(a.verb, h.Name, out.Objections, want.Force); err != nil {
 			return err
 		}
-		a.do(tx, h)
+		a.apply(tx, h)
 		store.Observe(tx, h, nil)
 		detail := "name " + h.Name
 		if len(out.Objections) > 0 {
@@ -119,10 +119,10 @@ func (m *Manager) administer(
 	return out, err
 }
 
-// refusal returns the error for objections that are not overridden.
-func refusal(verb, host string, objections []api.Objection, force bool) error {
+// blockerError returns the error for blockers that are not overridden.
+func blockerError(verb, host string, blockers []api.Objection, force bool) error {
 	var final []api.Objection
-	for _, o := range objections {
+	for _, o := range blockers {
 		if o.Final {
 			final = append(final, o)
 		}
@@ -130,8 +130,8 @@ func refusal(verb, host string, objections []api.Objection, force bool) error {
 	switch {
 	case len(final) > 0:
 		return api.Conflict.Errorf("cannot %s host %s: %s", verb, host, reasons(final))
-	case len(objections) > 0 && !force:
-		problem := api.Conflict.Errorf("cannot %s host %s: %s", verb, host, reasons(objections))
+	case len(blockers) > 0 && !force:
+		problem := api.Conflict.Errorf("cannot %s host %s: %s", verb, host, reasons(blockers))
 		problem.Hint = "--force overrides this"
 		return problem
 	}

@@ -100,7 +100,7 @@ func TestShutDownIsNoFault(t *testing.T) {
 		t.Errorf("%s: %s", h.Availability, h.Reason)
 	}
 	if _, err := w.Restart(t.Context(), ann, "h000", &api.Restart{}, false); err == nil ||
-		!strings.Contains(err.Error(), "switch it on") {
+		!strings.Contains(err.Error(), "power it on") {
 		t.Errorf("restart of a host that is off: %v", err)
 	}
 	w.modern("h000", func(r *api.Report) { r.BootID, r.Restarted = "b2", orders.Shutdown.ID })
@@ -109,7 +109,7 @@ func TestShutDownIsNoFault(t *testing.T) {
 	}
 }
 
-func TestObjections(t *testing.T) {
+func TestBlockers(t *testing.T) {
 	site := func(n int, change func(*api.Host)) []*api.Host {
 		var list []*api.Host
 		for i := range n {
@@ -123,10 +123,10 @@ func TestObjections(t *testing.T) {
 		return list
 	}
 	const (
-		alone = "no other host can run its loads meanwhile: 3 pods"
+		alone = "no other host can run its workloads meanwhile: 3 pods"
 		sole  = "it is the site's only controller; nothing can be changed until somebody switches it on"
-		only  = "it has the only vote of the site's controllers; nothing can be changed until somebody switches it on"
-		data  = "nobody could reach all data in Ceph until it is back"
+		only  = "it is the only voter of the site's controllers; nothing can be changed until somebody switches it on"
+		data  = "all data in Ceph would be unavailable until it is back"
 	)
 	none := func(*api.Host) {}
 	for name, test := range map[string]struct {
@@ -146,28 +146,28 @@ func TestObjections(t *testing.T) {
 			h.Stop = &api.Stop{Unreachable: []string{"all data in Ceph"}}
 		}, "", data, nil},
 		"during its update": {3, func(h *api.Host) { h.Software.Phase = "written" },
-			"its update is under way (written)", "its update is under way (written)", nil},
+			"its update is in progress (written)", "its update is in progress (written)", nil},
 		"offline": {3, func(h *api.Host) {
 			h.Availability, h.Reason = api.Offline, "no report"
 		}, "", "it is offline: no report", nil},
-		"waits for approval": {3, func(h *api.Host) { h.Phase = api.Discovered },
+		"waiting for approval": {3, func(h *api.Host) { h.Phase = api.Discovered },
 			"it is discovered, not in service", "it is discovered, not in service", nil},
 	} {
 		hosts := site(test.hosts, test.change)
-		around := surroundings{hosts: hosts}
+		around := siteState{hosts: hosts}
 		for i, state := range test.votes {
 			around.votes = append(around.votes, &api.Vote{Host: hosts[i].ID, State: state})
 		}
-		if got := reasons(againstLock(hosts[0], around)); got != test.lock {
+		if got := reasons(precheckLock(hosts[0], around)); got != test.lock {
 			t.Errorf("%s: lock: %s", name, got)
 		}
-		if got := reasons(againstShutdown(hosts[0], around)); got != test.shutdown {
+		if got := reasons(precheckShutdown(hosts[0], around)); got != test.shutdown {
 			t.Errorf("%s: shutdown: %s", name, got)
 		}
 	}
 	soft, firm := []api.Objection{{Reason: "x"}}, []api.Objection{{Reason: "x"}, {Reason: "y", Final: true}}
-	if refusal("lock", "h", soft, true) != nil || refusal("lock", "h", soft, false) == nil ||
-		refusal("lock", "h", firm, true) == nil {
+	if blockerError("lock", "h", soft, true) != nil || blockerError("lock", "h", soft, false) == nil ||
+		blockerError("lock", "h", firm, true) == nil {
 		t.Error("--force overrides what can be overridden, and nothing else")
 	}
 }

@@ -10,18 +10,20 @@ import (
 	"roost/appliance/trust"
 )
 
-// errWaits is why a host gets no orders while it waits to be taken back.
-var errWaits = errors.New("the site was restored from a backup that does not know this host")
+// errAwaitingReadmission is the reason that a host gets no orders until an operator readmits it.
+var errAwaitingReadmission = errors.New("the site was restored from a backup that does not include this host")
 
-// comeBack asks the site to take this host back. refused is why it did not accept a report. The error says what is
-// missing.
-func (a *Agent) comeBack(ctx context.Context, report *api.Report, inventory *api.Inventory, refused error) error {
+// requestReadmission asks the site to readmit this host. refused is the error with which the site rejected a report.
+// The returned error names the next step.
+func (a *Agent) requestReadmission(
+	ctx context.Context, report *api.Report, inventory *api.Inventory, refused error,
+) error {
 	if a.Identity == nil || a.Config == nil {
 		return refused
 	}
 	config, err := a.Config()
 	if config == nil {
-		return fmt.Errorf("%w; and this host cannot ask to be taken back without a configuration: %v", refused, err)
+		return fmt.Errorf("%w; and this host cannot request readmission without a configuration: %v", refused, err)
 	}
 	own := a.Identity.Assignment
 	adoption := api.Adoption{
@@ -32,11 +34,11 @@ func (a *Agent) comeBack(ctx context.Context, report *api.Report, inventory *api
 	waiting, err := a.Site.Adopt(ctx, adoption)
 	switch {
 	case api.Gone.In(err) || api.NotFound.In(err):
-		// removed on purpose, or the site runs a release that takes none back
+		// An operator removed the host, or the site's release does not support readmission.
 		return refused
 	case err != nil:
 		return err
 	}
-	return fmt.Errorf("%w; take it back with roost host approve %s --fingerprint %s", errWaits, waiting.Name,
-		trust.Fingerprint(a.Identity.Node.Public()).Hex())
+	return fmt.Errorf("%w; readmit it with roost host approve %s --fingerprint %s", errAwaitingReadmission,
+		waiting.Name, trust.Fingerprint(a.Identity.Node.Public()).Hex())
 }

@@ -14,12 +14,12 @@ import (
 	"roost/appliance/trust"
 )
 
-// Part is a manager's half on a host. It exchanges data with its half on the site through reports and the orders that
-// answer them.
+// Part is the host side of a manager. It exchanges data with the site side through reports and the orders that answer
+// them.
 type Part interface {
 	// Report fills in this part's fields of the report. After an error, no report is sent.
 	Report(ctx context.Context, r *api.Report) error
-	// Apply acts on this part's fields of the orders, which may arrive any number of times, and returns soon.
+	// Apply acts on this part's fields of the orders. It must be idempotent and return quickly.
 	Apply(ctx context.Context, o *api.Orders) error
 }
 
@@ -49,40 +49,42 @@ type Agent struct {
 	Site     *client.Client
 	Parts    []Part
 	Hardware func() (*api.Inventory, error)
-	Beat     time.Duration // interval of reports until the site sets another; 5 s when zero
+	Beat     time.Duration // heartbeat interval until the site sets another; 5 s if zero
 	Alive    func()        // called before every report, for a watchdog; may be nil
-	Epochs   *Epochs       // nil: every controller is obeyed
+	Epochs   *Epochs       // nil: accept orders from every controller
 	Log      *slog.Logger
 
-	// what the host tells a restored site that does not know it; nil: it does not ask to be taken back
+	// Identity and Config are needed to request readmission to a restored site. If either is nil, the host does not
+	// request it.
 	Identity *trust.Identity
-	Config   func() (*spec.Config, error) // the committed one
+	Config   func() (*spec.Config, error) // returns the committed configuration
 
 	reported *api.Inventory
 }
 
 const (
-	// factsLimit is how long the parts, including health gates, may take to report. It is shorter than the silence
-	// after which a host is offline: a gate that hangs for longer counts as failed, and the host still gets its orders.
-	factsLimit    = 20 * time.Second
-	exchangeLimit = 30 * time.Second
-	shortestBeat  = 50 * time.Millisecond
-	usualBeat     = 5 * time.Second
-	// secondTry follows the first report that gets no answer: its connection may have led to a controller that is gone.
-	secondTry = 250 * time.Millisecond
+	// collectTimeout is how long the parts, including health gates, may take to report. It is shorter than the time
+	// after which a host is offline: a gate that hangs counts as failed, and the host still gets its orders.
+	collectTimeout  = 20 * time.Second
+	exchangeTimeout = 30 * time.Second
+	minInterval     = 50 * time.Millisecond
+	defaultInterval = 5 * time.Second
+	// quickRetry is the delay after the first unanswered report, whose connection may have been to a failed
+	// controller.
+	quickRetry = 250 * time.Millisecond
 )
 
 // Run sends heartbeats until ctx ends. If the site is unreachable, the host continues to work as configured.
 func (a *Agent) Run(ctx context.Context) error {
 	if a.Beat == 0 {
-		a.Beat = usualBeat
+		a.Beat = defaultInterval
 	}
-	silent, waits := false, false
+	failing, waiting := false, false
 	for {
 		if a.Alive != nil {
 			a.Alive()
 		}
-		next, err := a.beat(ctx)
+		next, err := a.heartbeat(ctx)
 		for _, part := range a.Parts {
 			if r, ok := part.(Reviewer); ok {
 				r.Review(ctx)
@@ -91,28 +93,29 @@ func (a *Agent) Run(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err != nil && (!silent || !waits && errors.Is(err, errWaits)): // the latter tells people what to do
+		// the latter names the operator's next step
+		case err != nil && (!failing || !waiting && errors.Is(err, errAwaitingReadmission)):
 			a.Log.Warn("cannot report to the controller", "error", err)
-		case err == nil && silent:
-			a.Log.Info("reports to the controller again")
+		case err == nil && failing:
+			a.Log.Info("reporting to the controller again")
 		}
-		if !silent && errors.As(err, &unanswered{}) {
-			next = min(next, secondTry)
+		if !failing && errors.As(err, &unanswered{}) {
+			next = min(next, quickRetry)
 		}
-		silent, waits = err != nil, errors.Is(err, errWaits)
+		failing, waiting = err != nil, errors.Is(err, errAwaitingReadmission)
 		if !linux.Sleep(ctx, next) {
 			return nil
 		}
 	}
 }
 
-// unanswered is why a report got no answer.
+// unanswered wraps the error of a report that got no response.
 type unanswered struct{ error }
 
 func (u unanswered) Unwrap() error { return u.error }
 
-// beat sends one report and applies the answer. It returns the time until the next report.
-func (a *Agent) beat(ctx context.Context) (next time.Duration, err error) {
+// heartbeat sends one report and applies the response. It returns the time until the next report.
+func (a *Agent) heartbeat(ctx context.Context) (next time.Duration, err error) {
 	report, err := a.report(ctx)
 	if err != nil {
 		return a.Beat, err
@@ -124,7 +127,7 @@ func (a *Agent) beat(ctx context.Context) (next time.Duration, err error) {
 	if !reflect.DeepEqual(inventory, a.reported) {
 		report.Inventory = inventory
 	}
-	ctx, cancel := context.WithTimeout(ctx, exchangeLimit)
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	report.Time = time.Now().UTC()
 	orders, err := a.Site.Report(ctx, *report)
@@ -132,10 +135,10 @@ func (a *Agent) beat(ctx context.Context) (next time.Duration, err error) {
 		return a.Beat, unanswered{err}
 	}
 	if api.Conflict.In(err) {
-		a.reported = nil // another machine runs as this host, and the site tells them apart by their hardware
+		a.reported = nil // another machine runs as this host, and the site distinguishes them by hardware
 	}
 	if api.Gone.In(err) {
-		err = a.comeBack(ctx, report, inventory, err)
+		err = a.requestReadmission(ctx, report, inventory, err)
 	}
 	if err != nil {
 		return a.Beat, err
@@ -148,7 +151,7 @@ func (a *Agent) beat(ctx context.Context) (next time.Duration, err error) {
 		return a.Beat, err
 	}
 	a.reported = inventory
-	next = max(time.Duration(orders.Beat)*time.Millisecond, shortestBeat)
+	next = max(time.Duration(orders.Beat)*time.Millisecond, minInterval)
 	for _, part := range a.Parts { // a failed part does not keep others from applying theirs
 		err = errors.Join(err, part.Apply(ctx, orders))
 	}
@@ -156,7 +159,7 @@ func (a *Agent) beat(ctx context.Context) (next time.Duration, err error) {
 }
 
 func (a *Agent) report(ctx context.Context) (*api.Report, error) {
-	ctx, cancel := context.WithTimeout(ctx, factsLimit)
+	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
 	defer cancel()
 	report := &api.Report{Schema: 1, Phase: api.InService}
 	for _, part := range a.Parts {

@@ -44,7 +44,7 @@ func TestHangingGateIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		called := 0
 		a := unreachable(t, &called, Facts(func(ctx context.Context, _ *api.Report) error { <-ctx.Done(); return nil }))
-		if _, err := a.beat(t.Context()); called == 0 {
+		if _, err := a.heartbeat(t.Context()); called == 0 {
 			t.Errorf("the site is not told: %v", err)
 		}
 	})
@@ -87,14 +87,15 @@ func TestSecondTry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		called, start := 0, time.Now()
 		var reports []time.Duration
-		ctx, cancel := context.WithTimeout(t.Context(), 2*usualBeat)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*defaultInterval)
 		defer cancel()
 		a := unreachable(t, &called, Facts(func(context.Context, *api.Report) error {
 			reports = append(reports, time.Since(start))
 			return nil
 		}))
 		err := a.Run(ctx)
-		if want := []time.Duration{0, secondTry, secondTry + usualBeat}; err != nil || !slices.Equal(reports, want) {
+		want := []time.Duration{0, quickRetry, quickRetry + defaultInterval}
+		if err != nil || !slices.Equal(reports, want) {
 			t.Errorf("reports after %v, want %v: %v", reports, want, err)
 		}
 	})

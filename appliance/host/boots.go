@@ -8,11 +8,12 @@ import (
 
 const bootsKept = 3
 
-// unplanned returns the last restarts of a host that nobody asked for, with the one that its report shows. On a locked
-// host somebody is at work.
-func unplanned(h *api.Host, r *api.Report, now time.Time) []time.Time {
-	known := h.Phase == api.InService && h.BootID != "" && r.BootID != "" && r.BootID != h.BootID
-	if !known || h.Restart != nil || h.Administrative == api.Locked || changes(&h.Software) || changes(&r.Software) {
+// unplannedBoots returns the times of a host's last unrequested restarts, including one that the report reveals.
+// Restarts of a locked host are maintenance and do not count.
+func unplannedBoots(h *api.Host, r *api.Report, now time.Time) []time.Time {
+	rebooted := h.Phase == api.InService && h.BootID != "" && r.BootID != "" && r.BootID != h.BootID
+	planned := h.Restart != nil || h.Administrative == api.Locked || inUpdate(&h.Software) || inUpdate(&r.Software)
+	if !rebooted || planned {
 		return h.Boots
 	}
 	boots := append([]time.Time{}, h.Boots...)
@@ -20,7 +21,7 @@ func unplanned(h *api.Host, r *api.Report, now time.Time) []time.Time {
 	return boots[max(0, len(boots)-bootsKept):]
 }
 
-// changes reports whether a host restarts into another release, or has just done so.
-func changes(s *api.Software) bool {
+// inUpdate reports whether a host is restarting into another release, or has just done so.
+func inUpdate(s *api.Software) bool {
 	return s.Trial || s.Switching()
 }

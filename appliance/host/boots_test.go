@@ -27,7 +27,7 @@ func TestUnplannedRestarts(t *testing.T) {
 			HostReport: api.HostReport{Healthy: true, BootID: "b2", Origin: "disk"},
 		}
 		test.change(h, r)
-		if next := absorb(h, r, noon); next != nil {
+		if next := applyReport(h, r, noon); next != nil {
 			h = next
 		}
 		if len(h.Boots) != test.want {
@@ -36,7 +36,7 @@ func TestUnplannedRestarts(t *testing.T) {
 	}
 	h := joined()
 	for n, boot := range []string{"b2", "b3", "b4", "b5"} {
-		h = absorb(h, &api.Report{
+		h = applyReport(h, &api.Report{
 			Phase:      api.InService,
 			HostReport: api.HostReport{BootID: boot},
 		}, noon.Add(time.Duration(n)*time.Minute))

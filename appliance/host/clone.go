@@ -9,24 +9,25 @@ import (
 	"roost/appliance/api"
 )
 
-// Every machine that runs a copy of a host's disk has the host's key, so only the boot ID tells them apart. One of them
-// owns the host: its reports are stored and answered. The reports of the others are refused while the owner is alive.
+// Every machine that runs a copy of a host's disk has the host's key, so only the boot ID distinguishes them. One of
+// them owns the host: its reports are stored and answered. Reports from the others are refused while the owner is
+// alive.
 
 const (
 	// cloneTakeover is how long the owner must be silent before a known clone replaces it. A reboot takes less.
 	cloneTakeover = 15 * time.Minute
-	// missedBeats is the same for a machine that is not known to be a clone: the disk may just have been moved.
-	missedBeats = 3
-	formerKept  = 4
+	// missedHeartbeats is the same for a machine that is not known to be a clone: the disk may just have been moved.
+	missedHeartbeats = 3
+	formerKept       = 4
 )
 
 // machine is one boot of a machine that reports as a host.
 type machine struct {
 	boot     string
-	hardware string // for people
+	hardware string // description for messages
 }
 
-// machines are those that report as one host.
+// machines tracks the machines that report as one host.
 type machines struct {
 	owner  machine
 	former []machine // previous owners, the oldest first
@@ -39,7 +40,7 @@ type conflict struct {
 	refused    machine
 	refusedAt  time.Time
 	ownerSince bool // the owner has reported since the first refusal
-	cloned     bool // and the other machine after that, so both are running
+	cloned     bool // the other machine reported after that, so both are running
 }
 
 // admit returns an error if a report does not come from the machine that owns the host.
@@ -51,7 +52,7 @@ func (m *Manager) admit(h *api.Host, r *api.Report) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contacts[h.ID]
-	timeout := min(missedBeats*m.config.Beat, m.config.Offline)
+	timeout := min(missedHeartbeats*m.config.Beat, m.config.Offline)
 	if now.Sub(c.refusedAt) > m.config.Offline {
 		c.conflict = conflict{}
 	}
@@ -71,7 +72,7 @@ func (m *Manager) admit(h *api.Host, r *api.Report) error {
 		c.owner.hardware, h.Name)
 }
 
-// admit reports whether the sender of a report is or becomes the owner. alive says that the owner still reports.
+// admit reports whether the sender of a report is or becomes the owner. alive is true if the owner still reports.
 func (s *machines) admit(h *api.Host, r *api.Report, alive bool, now time.Time) bool {
 	if s.owner.boot == "" {
 		s.owner = machine{h.BootID, describeHardware(h)}
@@ -80,13 +81,13 @@ func (s *machines) admit(h *api.Host, r *api.Report, alive bool, now time.Time) 
 		s.ownerSince = !s.refusedAt.IsZero()
 		return true
 	}
-	// A boot that was replaced never returns, unless it is that of another machine.
+	// A replaced boot ID never returns, unless it belongs to another machine.
 	before := slices.IndexFunc(s.former, func(m machine) bool { return m.boot == r.BootID })
 	sender, another, original := machine{r.BootID, s.owner.hardware}, before >= 0, false
 	if another {
 		sender = s.former[before]
 	}
-	if r.Inventory != nil { // as in each report until one is accepted
+	if r.Inventory != nil { // included in each report until one is accepted
 		var reported api.Host
 		r.Inventory.Describe(&reported)
 		sender.hardware = describeHardware(&reported)

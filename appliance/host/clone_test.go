@@ -34,8 +34,8 @@ func newClonedHost(t *testing.T) *watchtower {
 // beats lets each machine report once per heartbeat, for a duration.
 func (w *watchtower) beats(d time.Duration, senders ...*sender) {
 	w.t.Helper()
-	for range d / usualBeat {
-		w.pass(usualBeat)
+	for range d / defaultInterval {
+		w.pass(defaultInterval)
 		for _, s := range senders {
 			r := &api.Report{
 				Schema: 1, Phase: api.InService,
@@ -101,7 +101,7 @@ func TestClone(t *testing.T) {
 func TestCloneStartsFirst(t *testing.T) {
 	w := newClonedHost(t)
 	original, clone := &sender{boot: "a", mac: originalMAC}, &sender{boot: "b", mac: cloneMAC}
-	w.beats(missedBeats*usualBeat, clone)
+	w.beats(missedHeartbeats*defaultInterval, clone)
 	w.wantOwner("the disk was moved", clone, nil)
 	w.beats(time.Minute, original, clone)
 	w.wantOwner("it was a copy", original, clone)
@@ -112,7 +112,7 @@ func TestIdenticalClone(t *testing.T) {
 	w := newClonedHost(t)
 	first, second := &sender{boot: "a", mac: originalMAC}, &sender{boot: "b", mac: originalMAC}
 	w.beats(time.Minute, first)
-	w.beats(usualBeat, second, first, second)
+	w.beats(defaultInterval, second, first, second)
 	w.wantOwner("one report of the previous boot arrives late", second, nil)
 	w.beats(time.Minute, second, first)
 	w.wantOwner("both are running", second, first)

@@ -14,28 +14,27 @@ import (
 	"roost/images"
 )
 
-// Connect returns a client of this host's site, authenticated by the host's certificate. What the site says of its
-// controllers, and of retired ones, which the client must no longer trust, is stored in dir, the directory of the
-// identity; if dir is nil, it is not stored. Changes are applied to the client's configuration last.
+// Connect returns a client for this host's site, authenticated by the host's certificate. It stores the site's lists
+// of current and retired controllers in dir, the identity directory, unless dir is nil. changes are applied to the
+// client's configuration last.
 func Connect(id *trust.Identity, dir trust.Dir, changes ...func(*client.Config)) (*client.Client, error) {
 	if len(id.Assignment.Controllers) == 0 {
 		return nil, fmt.Errorf("cannot reach site %s: no controller is known", id.Assignment.Site)
 	}
-	config := siteOf(id, dir)
-	config.Silence = usualBeat + usualBeat/10 // the reports show that the connection works
+	config := clientConfig(id, dir)
+	config.Silence = defaultInterval + defaultInterval/10 // heartbeats show that the connection works
 	for _, change := range changes {
 		change(&config)
 	}
 	return client.New(config)
 }
 
-// ConnectEach returns a transport for requests to one or the other of the site's controllers, authenticated in the same
-// way.
+// ConnectEach returns a transport for requests to individual controllers, authenticated in the same way.
 func ConnectEach(id *trust.Identity, dir trust.Dir) (http.RoundTripper, error) {
-	return client.Direct(siteOf(id, dir))
+	return client.Direct(clientConfig(id, dir))
 }
 
-func siteOf(id *trust.Identity, dir trust.Dir) client.Config {
+func clientConfig(id *trust.Identity, dir trust.Dir) client.Config {
 	a := id.Assignment
 	config := client.Config{
 		URL:         strings.Join(a.Controllers[:min(1, len(a.Controllers))], ""),
@@ -53,7 +52,8 @@ func siteOf(id *trust.Identity, dir trust.Dir) client.Config {
 // controllersFile lists the URLs of the site's controllers.
 const controllersFile = "controllers.json"
 
-// controllers returns the list in controllersFile, or else what this host was installed with, and how to store another.
+// controllers returns the list in controllersFile, or else the one from the installation, and a function that stores a
+// new list.
 func controllers(dir trust.Dir, installed []string) (urls []string, keep func([]string) error) {
 	b, err := dir.Read(controllersFile)
 	if err != nil || json.Unmarshal(b, &urls) != nil || len(urls) == 0 { // the site sends the list again
@@ -96,7 +96,7 @@ func retired(dir trust.Dir) *client.Retired {
 // Renewal is the [Part] that renews the host's certificate when the site asks for it.
 type Renewal struct {
 	Identity *trust.Identity
-	Dir      trust.Dir // of the identity
+	Dir      trust.Dir // identity directory
 	Site     *client.Client
 	Log      *slog.Logger
 }

@@ -63,7 +63,7 @@ func TestFirstControllerGone(t *testing.T) {
 	}
 	beat := func(a *Agent, want int) {
 		t.Helper()
-		if _, err := a.beat(t.Context()); err != nil {
+		if _, err := a.heartbeat(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got := <-reports; got != want {

@@ -7,40 +7,42 @@ import (
 	"roost/appliance/api"
 )
 
-// Contact is what the last requests of a host show beside what it reports.
+// Contact holds the facts that the site observes about a host's last requests, as opposed to those that it reports.
 type Contact struct {
-	Expires time.Time // end of the certificate that it uses
-	// Apart is by how much its clock is ahead of this controller's, negative if it is behind. nil: it does not say
+	Expires time.Time // expiry of the host's certificate
+	// ClockOffset is how far the host's clock is ahead of this controller's, negative if behind; nil if unknown.
 	Apart *time.Duration
-	// Owner and Clone describe two machines that run as this host. Only Owner receives orders. Empty: there is one
+	// Owner and Clone describe two machines that run as this host; both are empty if there is only one. Only Owner
+	// receives orders.
 	Owner, Clone string
 }
 
-// clockSamples is how many reports tell the difference of two clocks. A request takes its time, and now and then a long
-// one, so the fastest of them counts.
+// clockSamples is the number of reports from which the clock offset is estimated. Latency varies, so the fastest one
+// is used.
 const clockSamples = 8
 
-// Meet notes until when the certificate of a reporting host is valid, and when it sent its report by its own clock.
+// RecordContact records the certificate expiry of a reporting host, and the send time of the report by the host's
+// clock.
 func (m *Manager) Meet(id string, expires time.Time, report *api.Report) {
 	now := m.config.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := contact{expires: expires, machines: m.contacts[id].machines}
 	if !report.Time.IsZero() {
-		c.late = append(slices.Clone(m.contacts[id].late), now.Sub(report.Time))
-		c.late = c.late[max(0, len(c.late)-clockSamples):]
+		c.delays = append(slices.Clone(m.contacts[id].delays), now.Sub(report.Time))
+		c.delays = c.delays[max(0, len(c.delays)-clockSamples):]
 	}
 	m.contacts[id] = c
 }
 
-// contact is what a [Contact] is worked out from.
+// contact is the raw data of a [Contact].
 type contact struct {
 	machines
 	expires time.Time
-	late    []time.Duration // from when the host says that it sent a report until it came, the oldest first
+	delays  []time.Duration // arrival time minus reported send time, the oldest first
 }
 
-// Contacts returns what is known of the hosts that reported to this controller since it became the active one.
+// Contacts returns the contacts of the hosts that have reported to this controller since it became active.
 func (m *Manager) Contacts() map[string]Contact {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -53,9 +55,9 @@ func (m *Manager) Contacts() map[string]Contact {
 		if c.cloned && m.config.Now().Sub(c.refusedAt) <= m.config.Offline {
 			next.Owner, next.Clone = c.owner.hardware, c.refused.hardware
 		}
-		if len(c.late) == clockSamples {
-			apart := -slices.Min(c.late)
-			next.Apart = &apart
+		if len(c.delays) == clockSamples {
+			offset := -slices.Min(c.delays)
+			next.Apart = &offset
 		}
 		out[id] = next
 	}

@@ -5,9 +5,9 @@ import (
 	"roost/appliance/store"
 )
 
-// excuse returns the report of a host that is degraded rather than failed, if its gates fail only because the control
-// planes of its components are down on another host. Any other report is returned as it is.
-func excuse(tx *store.Tx, h *api.Host, r *api.Report) *api.Report {
+// degradeIfWaiting marks a report as degraded rather than failed if its gates fail only because the components'
+// control planes are down on another host. Any other report is returned unchanged.
+func degradeIfWaiting(tx *store.Tx, h *api.Host, r *api.Report) *api.Report {
 	if r.Healthy || r.Serves {
 		return r
 	}
@@ -15,7 +15,7 @@ func excuse(tx *store.Tx, h *api.Host, r *api.Report) *api.Report {
 	if other == nil {
 		return r
 	}
-	excused := *r
-	excused.Serves, excused.Reason = true, "waits for the control planes on "+other.Name+": "+r.Reason
-	return &excused
+	degraded := *r
+	degraded.Serves, degraded.Reason = true, "waiting for the control planes on "+other.Name+": "+r.Reason
+	return &degraded
 }

@@ -11,7 +11,7 @@ import (
 	"roost/images/durable"
 )
 
-// A host obeys no controller of an earlier epoch, after its own restart neither. One that says none is of a release
+// A host rejects a controller with an earlier epoch, even after a restart. One without an epoch runs a release
 // before.
 func TestEpochsOnlyGrow(t *testing.T) {
 	dir, err := durable.Open(t.TempDir(), 0o600)
@@ -20,21 +20,21 @@ func TestEpochsOnlyGrow(t *testing.T) {
 	}
 	e := &Epochs{Dir: dir}
 	for _, step := range []struct {
-		epoch   int64
-		obeyed  bool
-		restart bool
+		epoch    int64
+		accepted bool
+		restart  bool
 	}{
-		{epoch: 3, obeyed: true},
+		{epoch: 3, accepted: true},
 		{epoch: 2},
-		{epoch: 0, obeyed: true},
-		{epoch: 1_000_003, obeyed: true},
+		{epoch: 0, accepted: true},
+		{epoch: 1_000_003, accepted: true},
 		{epoch: 4, restart: true},
-		{epoch: 1_000_004, obeyed: true},
+		{epoch: 1_000_004, accepted: true},
 	} {
 		if step.restart {
 			e = &Epochs{Dir: dir}
 		}
-		if err := e.accept(step.epoch); (err == nil) != step.obeyed {
+		if err := e.accept(step.epoch); (err == nil) != step.accepted {
 			t.Errorf("epoch %d: %v", step.epoch, err)
 		}
 	}
@@ -69,7 +69,7 @@ func TestStaleEpochTriesNextController(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 3 {
-		_, err = a.beat(t.Context())
+		_, err = a.heartbeat(t.Context())
 	}
 	if err != nil || site.URL() != current.URL {
 		t.Errorf("the host reports to %s: %v", site.URL(), err)

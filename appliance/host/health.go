@@ -9,14 +9,15 @@ import (
 	"roost/appliance/api"
 )
 
-// Health returns what needs attention on a host, the most severe first, with the next step for each. alarms are those
-// on the host and its parts. Where the host's record has the details of an alarm, these are listed in its place.
+// Health returns the problems of a host, the most severe first, each with its next step. alarms are those on the host
+// and its parts. If the host's record has details for an alarm, they replace the alarm in the list.
 func Health(h *api.Host, alarms []*api.Alarm) *api.Health {
 	alarms = slices.DeleteFunc(slices.Clone(alarms), func(a *api.Alarm) bool { return a.State == api.Ended })
 	out := &api.Health{Host: h.Name, Availability: h.Availability, Findings: []api.Finding{}}
 	detailed := map[string]bool{}
 	for _, d := range details(h) {
-		if at := slices.IndexFunc(alarms, func(a *api.Alarm) bool { return slices.Contains(d.of, a.Kind) }); at >= 0 {
+		at := slices.IndexFunc(alarms, func(a *api.Alarm) bool { return slices.Contains(d.kinds, a.Kind) })
+		if at >= 0 {
 			d.Alarm, d.Severity, detailed[alarms[at].Kind] = alarms[at].ID, alarms[at].Severity, true
 		}
 		out.Findings = append(out.Findings, d.Finding)
@@ -47,7 +48,7 @@ func findingOf(h *api.Host, a *api.Alarm) api.Finding {
 		f.Next = "roost alarm explain " + a.Kind
 	}
 	if !a.Quiet.IsZero() {
-		f.Problem += " (not observed any more)"
+		f.Problem += " (no longer observed)"
 	}
 	switch part, name, _ := strings.Cut(strings.TrimPrefix(a.Entity, a.Root()+"/"), "/"); part {
 	case "service":
@@ -67,20 +68,20 @@ func findingOf(h *api.Host, a *api.Alarm) api.Finding {
 	return f
 }
 
-// detail is a finding from the host's record, and the kinds of alarms that it can stand for.
+// detail is a finding from the host's record, with the alarm kinds that it can replace.
 type detail struct {
 	api.Finding
-	of []string
+	kinds []string
 }
 
 func details(h *api.Host) (out []detail) {
-	add := func(kind, name, problem, next string, of ...string) {
-		out = append(out, detail{api.Finding{Kind: kind, Name: name, Problem: problem, Next: next}, of})
+	add := func(kind, name, problem, next string, kinds ...string) {
+		out = append(out, detail{api.Finding{Kind: kind, Name: name, Problem: problem, Next: next}, kinds})
 	}
 	if h.Availability == api.Offline {
-		next := "see that it is on and connected; it returns by itself"
+		next := "check its power and network; it rejoins automatically"
 		if isOff(h) {
-			next = "switch it on"
+			next = "power it on"
 		}
 		add(api.HostFinding, h.Name, h.Reason, next, "host-offline", "host-restart-late")
 		return out // the remainder of the record is outdated
@@ -102,7 +103,7 @@ func details(h *api.Host) (out []detail) {
 		}
 	}
 	for _, f := range h.Software.Failures {
-		add(api.ReleaseFinding, string(f.Version), f.Reason, "roost host clear "+h.Name+" lets it be tried again",
+		add(api.ReleaseFinding, string(f.Version), f.Reason, "roost host clear "+h.Name+" allows a retry",
 			"release-refused")
 	}
 	if h.Software.Error != "" {

@@ -16,7 +16,7 @@ func TestHealth(t *testing.T) {
 		"off": {func(h *api.Host) {
 			h.Availability, h.Reason, h.Restart = api.Offline, "shut down by ann", &api.Restart{Off: true}
 			h.Components = []api.Component{{Name: "ceph", State: api.Failed}}
-		}, []api.Finding{{Kind: "host", Name: "w1", Problem: "shut down by ann", Next: "switch it on"}}},
+		}, []api.Finding{{Kind: "host", Name: "w1", Problem: "shut down by ann", Next: "power it on"}}},
 		"several": {func(h *api.Host) {
 			h.Components = []api.Component{
 				{Name: "ceph", State: api.Ready},
@@ -35,7 +35,7 @@ func TestHealth(t *testing.T) {
 				Next: "roost host logs w1 --component openstack",
 			},
 			{Kind: "gate", Name: "network", Problem: "no route", Next: "roost host logs w1 --priority warning"},
-			{Kind: "release", Name: "2.0", Problem: "panic", Next: "roost host clear w1 lets it be tried again"},
+			{Kind: "release", Name: "2.0", Problem: "panic", Next: "roost host clear w1 allows a retry"},
 		}},
 		"an earlier release": {func(h *api.Host) { h.Availability, h.Reason = api.Failed, "health gate x failed" },
 			[]api.Finding{

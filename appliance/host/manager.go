@@ -1,24 +1,24 @@
 // Package host tracks the hosts in service: [Agent] sends a host's heartbeats, and [Manager] derives the host's states
 // from them.
 //
-// A host reports its status every few seconds, and the answer holds the state that the site wants. The host opens the
-// connection, so the site never has to reach a host behind a firewall. States are those of ITU-T X.731. The manager
-// owns a host's operational and availability states from the first report with the host's own certificate; before
-// that, package enrol owns them.
+// A host reports its status every few seconds, and the response holds its desired state. The host opens the
+// connection, so the site never has to reach a host behind a firewall. The states are those of ITU-T X.731. The
+// manager owns a host's operational and availability states from the first report with the host's own certificate;
+// before that, package enrol owns them.
 //
-// The answer also says when the next report is due. That is on a whole second of the controller's clock, so that many
-// hosts wake it once.
+// The response also schedules the next report, aligned to a second of the controller's clock so that many hosts cause
+// one wakeup.
 //
-// Promises: a report that changes anything is stored before it is answered. A host that is silent for longer than the
-// limit is marked offline within a second, regardless of the number of hosts and of changes of the controller's clock.
-// After a restart, the controller waits one full limit before it marks any host offline. If most hosts fall silent
-// together, each says so: the network has failed, not they. A silent host is left alone, and taken back when it
-// reports.
+// Promises: a report that changes anything is stored before it is answered. A host that misses its heartbeats for
+// longer than the timeout is marked offline within a second, regardless of the number of hosts and of changes of the
+// controller's clock. After a restart, the controller waits one full timeout before it marks any host offline. If most
+// hosts stop reporting together, their reasons name a network fault as the likely cause. An offline host is not
+// fenced, and rejoins when it reports.
 //
-// An operator can lock a host, restart it, or shut it down. [Manager] keeps the request and tells what is to be said
-// against it; [Locks] and [Restarts] act on it on the host, through restarts of either side.
+// An operator can lock a host, restart it, or shut it down. [Manager] runs the prechecks and stores the request;
+// [Locks] and [Restarts] carry it out on the host, across restarts of either side.
 //
-// Rejected: pushing orders to hosts, which needs a listener on every host and tells less about whether the host is
+// Rejected: pushing orders to hosts, which needs a listener on every host and is weaker evidence that the host is
 // alive; writing every heartbeat to the store, which would be most of its load with 200 hosts.
 package host
 
@@ -36,12 +36,12 @@ import (
 	"roost/appliance/store"
 )
 
-// Config of a manager. Store is needed.
+// Config configures a [Manager]. Store is required.
 type Config struct {
 	Store   *store.Store
-	Beat    time.Duration // interval of reports; 5 s when zero
-	Offline time.Duration // silence after which a host is offline; 6 beats when zero
-	// Now measures how long a host has been silent, so it must not jump. nil: time.Now, whose differences are
+	Beat    time.Duration // heartbeat interval; 5 s if zero
+	Offline time.Duration // time without a heartbeat after which a host is offline; 6 intervals if zero
+	// Now measures the time since a host's last report, so it must not jump. If nil, it is time.Now, which is
 	// monotonic.
 	Now func() time.Time
 	Log *slog.Logger
@@ -54,22 +54,22 @@ type Manager struct {
 
 	mu       sync.Mutex // guards the fields below
 	started  time.Time
-	heard    map[string]heard   // by host id
-	contacts map[string]contact // likewise
-	noted    time.Time          // when LastSeen was last written to the store
-	outage   *outage            // of which hosts show the reason
+	reports  map[string]lastReport // by host ID
+	contacts map[string]contact    // by host ID
+	flushed  time.Time             // time when LastSeen was last written to the store
+	outage   *outage               // the outage that the hosts' reasons describe
 }
 
-// heard is the last report of a host.
-type heard struct {
+// lastReport is the last report of a host.
+type lastReport struct {
 	at     time.Time
 	vitals *api.Vitals
 }
 
-// New makes a manager.
+// New returns a manager.
 func New(config Config) *Manager {
 	if config.Beat == 0 {
-		config.Beat = usualBeat
+		config.Beat = defaultInterval
 	}
 	if config.Offline == 0 {
 		config.Offline = 6 * config.Beat
@@ -80,10 +80,12 @@ func New(config Config) *Manager {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Manager{config: config, started: config.Now(), heard: map[string]heard{}, contacts: map[string]contact{}}
+	return &Manager{
+		config: config, started: config.Now(), reports: map[string]lastReport{}, contacts: map[string]contact{},
+	}
 }
 
-// Ensure marks silent hosts as offline, and records when the others last reported.
+// Ensure marks hosts without heartbeats as offline, and records when the others were last seen.
 func (m *Manager) Ensure(ctx context.Context) error {
 	now := m.config.Now()
 	var changed []string
@@ -99,7 +101,7 @@ func (m *Manager) Ensure(ctx context.Context) error {
 			if review(h, quiet, m.config.Offline, tx.Now()) != nil {
 				changed = append(changed, h.ID)
 			}
-			if quiet > m.config.Offline && !isExpected(h) && m.isNews(h) {
+			if quiet > m.config.Offline && !isExpected(h) && m.wasOnline(h) {
 				silent = append(silent, silence{h.ID, m.last(h.ID)})
 			}
 		}
@@ -108,9 +110,9 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	together := m.note(findOutage(silent, installed, m.config.Offline), silent)
-	if together != nil {
-		changed = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(changed, maps.Keys(together.hosts)))))
+	newOutage := m.recordOutage(findOutage(silent, installed, m.config.Offline), silent)
+	if newOutage != nil {
+		changed = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(changed, maps.Keys(newOutage.hosts)))))
 	}
 	err = m.config.Store.Each(ctx, changed, func(tx *store.Tx, id string) error {
 		h := store.Hosts().Get(tx, id)
@@ -118,30 +120,30 @@ func (m *Manager) Ensure(ctx context.Context) error {
 			return nil
 		}
 		next := review(h, now.Sub(m.last(id)), m.config.Offline, tx.Now())
-		if together != nil && together.hosts[id] && (next != nil || h.Availability == api.Offline) {
+		if newOutage != nil && newOutage.hosts[id] && (next != nil || h.Availability == api.Offline) {
 			next = cmp.Or(next, h)
-			next.Reason = together.reason(tx.Now(), now.Sub(together.since))
+			next.Reason = newOutage.reason(tx.Now(), now.Sub(newOutage.since))
 		}
 		if next != nil {
 			store.Observe(tx, next, nil)
 		}
 		return nil
 	})
-	return errors.Join(err, m.see(ctx, now, known))
+	return errors.Join(err, m.flushLastSeen(ctx, now, known))
 }
 
-// isNews reports whether a silent host reported to this manager, or was online when the manager started. It is unknown
-// when others fell silent.
-func (m *Manager) isNews(h *api.Host) bool {
+// wasOnline reports whether a silent host reported to this manager, or was online when the manager started. For other
+// hosts, the time of the last report is unknown.
+func (m *Manager) wasOnline(h *api.Host) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_, ok := m.heard[h.ID]
+	_, ok := m.reports[h.ID]
 	return ok || h.Availability != api.Offline
 }
 
-// note remembers an outage, and returns it if its hosts do not show it yet. Hosts that return do not change the reason
-// of the others.
-func (m *Manager) note(found *outage, silent []silence) *outage {
+// recordOutage records an outage, and returns it if the reasons of its hosts must be updated. Hosts that return do not
+// change the reason of the others.
+func (m *Manager) recordOutage(found *outage, silent []silence) *outage {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.outage != nil && !slices.ContainsFunc(silent, func(s silence) bool { return m.outage.hosts[s.host] }) {
@@ -154,22 +156,22 @@ func (m *Manager) note(found *outage, silent []silence) *outage {
 	return found
 }
 
-// see writes LastSeen of all hosts every 30 s, and forgets hosts that left the site.
-func (m *Manager) see(ctx context.Context, now time.Time, known map[string]bool) error {
-	fresh := map[string]heard{}
+// flushLastSeen writes LastSeen of all hosts every 30 s, and drops the state of removed hosts.
+func (m *Manager) flushLastSeen(ctx context.Context, now time.Time, known map[string]bool) error {
+	fresh := map[string]lastReport{}
 	m.mu.Lock()
-	due := now.Sub(m.noted) >= coarse
+	due := now.Sub(m.flushed) >= lastSeenInterval
 	if due {
-		for id, last := range m.heard {
+		for id, last := range m.reports {
 			switch {
-			case !known[id] && now.Sub(last.at) > coarse:
-				delete(m.heard, id)
+			case !known[id] && now.Sub(last.at) > lastSeenInterval:
+				delete(m.reports, id)
 				delete(m.contacts, id)
-			case known[id] && last.at.After(m.noted):
+			case known[id] && last.at.After(m.flushed):
 				fresh[id] = last
 			}
 		}
-		m.noted = now
+		m.flushed = now
 	}
 	m.mu.Unlock()
 	var listed *store.Tx
@@ -190,14 +192,14 @@ func (m *Manager) see(ctx context.Context, now time.Time, known map[string]bool)
 func (m *Manager) last(id string) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if last, ok := m.heard[id]; ok {
+	if last, ok := m.reports[id]; ok {
 		return last.at
 	}
 	return m.started
 }
 
-func (m *Manager) hear(id string, vitals *api.Vitals) {
+func (m *Manager) markSeen(id string, vitals *api.Vitals) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.heard[id] = heard{m.config.Now(), vitals}
+	m.reports[id] = lastReport{m.config.Now(), vitals}
 }

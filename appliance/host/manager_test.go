@@ -159,7 +159,7 @@ func TestIdleSiteWritesLittle(t *testing.T) {
 		w.ensure()
 	}
 	h := w.host("h000")
-	if w.wall.Sub(h.LastSeen) > coarse || h.Vitals.Used < r.Vitals.Used-7 {
+	if w.wall.Sub(h.LastSeen) > lastSeenInterval || h.Vitals.Used < r.Vitals.Used-7 {
 		t.Errorf("last seen at %s, now it is %s; vitals %d of %d", h.LastSeen, w.wall, h.Vitals.Used, r.Vitals.Used)
 	}
 	if len(h.Software.Failures) != 3 || len(h.Software.Failures[2].Log) != 200 {

@@ -14,14 +14,14 @@ type silence struct {
 	last time.Time
 }
 
-// outage is a number of hosts that fell silent together.
+// outage is a group of hosts that stopped reporting together.
 type outage struct {
 	hosts map[string]bool
-	since time.Time // of the first
+	since time.Time // last report of the first host
 }
 
-// findOutage returns the largest group of hosts that fell silent within limit. It is nil unless these are three or
-// more, and more than half of all hosts: then the network between them and the controller has most likely failed.
+// findOutage returns the largest group of hosts that stopped reporting within limit of each other. It returns nil
+// unless they are at least three and more than half of all hosts, in which case a network fault is the likely cause.
 func findOutage(silent []silence, all int, limit time.Duration) *outage {
 	slices.SortFunc(silent, func(a, b silence) int { return a.last.Compare(b.last) })
 	first, count := 0, 0
@@ -43,14 +43,15 @@ func findOutage(silent []silence, all int, limit time.Duration) *outage {
 	return out
 }
 
-// reason returns why each of the hosts is offline; age is how long ago the first fell silent.
+// reason returns the reason for each host of the outage; age is the time since it began.
 func (o *outage) reason(now time.Time, age time.Duration) string {
 	n := len(o.hosts)
 	return fmt.Sprintf("silent with %d others since %s: a network fault is more likely than %d broken hosts",
 		n-1, now.Add(-age).UTC().Format(time.RFC3339), n)
 }
 
-// isExpected reports whether a host is silent because somebody asked for it, or because it is changing its release.
+// isExpected reports whether a host is expected not to report: it is not in service, or is restarting on request or
+// for an update.
 func isExpected(h *api.Host) bool {
 	return h.Phase != api.InService || h.Restart != nil || h.Software.Switching()
 }

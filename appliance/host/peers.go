@@ -12,45 +12,45 @@ import (
 )
 
 const (
-	mostPeers  = 3
-	peersEvery = 5 * time.Second
+	maxPeers    = 3
+	ringRefresh = 5 * time.Second
 )
 
-// ring has the hosts that others are to reach, in the order of their ids. It is made anew every few seconds: if each
-// report looked through all hosts, that would take a controller of many hosts all its time.
+// ring holds the hosts that others probe, sorted by ID. It is rebuilt every few seconds, because scanning all hosts on
+// each report would overload the controller of a large site.
 type ring struct {
-	mu   sync.Mutex // guards the fields below
-	made time.Time
-	all  []api.Peer
+	mu    sync.Mutex // guards the fields below
+	built time.Time
+	all   []api.Peer
 }
 
-// near returns some hosts that another one is to reach: those that follow it by id. A network that keeps one host from
-// the others shows at each of them.
-func (r *ring) near(tx *store.Tx, id string, now time.Time) (out []api.Peer) {
+// successors returns the hosts that a host should probe: the next ones by ID. A partition that isolates one host is
+// then detected by each of its predecessors.
+func (r *ring) successors(tx *store.Tx, id string, now time.Time) (out []api.Peer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.made.IsZero() || now.Sub(r.made) >= peersEvery {
-		r.made, r.all = now, peers(tx)
+	if r.built.IsZero() || now.Sub(r.built) >= ringRefresh {
+		r.built, r.all = now, peers(tx)
 	}
 	others := len(r.all)
 	byHost := func(p api.Peer, id string) int { return strings.Compare(p.Host, id) }
-	first, among := slices.BinarySearchFunc(r.all, id, byHost)
-	if among {
+	first, found := slices.BinarySearchFunc(r.all, id, byHost)
+	if found {
 		first, others = first+1, others-1
 	}
-	for i := range min(others, mostPeers) {
+	for i := range min(others, maxPeers) {
 		out = append(out, r.all[(first+i)%len(r.all)])
 	}
 	return out
 }
 
-// peers returns all hosts that are well, with the addresses that they are configured to have.
+// peers returns all steady hosts with their configured addresses.
 func peers(tx *store.Tx) (out []api.Peer) {
 	configs := map[string]*spec.Config{}
 	for _, c := range store.Configs().Scan(tx) {
 		configs[c.Hostname] = c
 	}
-	for _, h := range store.Hosts().Scan(tx) { // in the order of their ids
+	for _, h := range store.Hosts().Scan(tx) { // sorted by ID
 		c := configs[h.Name]
 		if !isSteady(h) || c == nil || c.Revision != h.Config {
 			continue
@@ -69,8 +69,8 @@ func peers(tx *store.Tx) (out []api.Peer) {
 	return out
 }
 
-// isSteady reports whether a host is up, and nobody is about to change that.
+// isSteady reports whether a host is up, with no lock, restart or update pending.
 func isSteady(h *api.Host) bool {
 	isUp := h.Phase == api.InService && (h.Availability == api.Available || h.Availability == api.Degraded)
-	return isUp && h.Administrative == api.Unlocked && h.Lock == nil && h.Restart == nil && !changes(&h.Software)
+	return isUp && h.Administrative == api.Unlocked && h.Lock == nil && h.Restart == nil && !inUpdate(&h.Software)
 }

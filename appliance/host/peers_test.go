@@ -74,6 +74,6 @@ func TestPeers(t *testing.T) {
 		t.Fatal(err)
 	}
 	look(map[string]string{"h001": "10.0.0.2 10.0.0.4"}) // not all hosts are read for each report
-	w.pass(peersEvery)
+	w.pass(ringRefresh)
 	look(map[string]string{"h001": "10.0.0.4", "h002": "10.0.0.4 10.0.0.1"})
 }

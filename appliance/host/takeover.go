@@ -1,10 +1,11 @@
 package host
 
-// TakeOver begins anew to measure how long hosts are silent. Until now they reported to another controller.
+// TakeOver resets the heartbeat timers after a failover or switchover, because hosts were reporting to another
+// controller.
 func (m *Manager) TakeOver() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	clear(m.heard)
+	clear(m.reports)
 	clear(m.contacts)
-	m.started, m.noted = m.config.Now(), m.config.Now()
+	m.started, m.flushed = m.config.Now(), m.config.Now()
 }

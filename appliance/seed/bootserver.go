@@ -19,18 +19,18 @@ import (
 	"roost/pxe"
 )
 
-// BootServer is a boot server on an operator's machine. With a seed it also takes the report of a site's first
-// controller and admits it; without, it only serves a release.
+// BootServer is a boot server on an operator's computer. With a seed, it also enrolls and approves the first
+// controller of a site; without one, it only serves a release.
 type BootServer struct {
-	PXE     pxe.Config    // Interfaces, Leases, Ports and OnEvent are taken from it
+	PXE     pxe.Config    // only Interfaces, Leases, Ports and OnEvent are used
 	Depot   string        // OCI layout directory
-	Release images.Digest // every machine gets it
+	Release images.Digest // served to every machine
 	Seed    *Config       // Depot, Release and Address are filled in
 	Log     *slog.Logger
 }
 
-// Run serves until ctx ends. With a seed it returns nil, too, once the site's first controller has taken over: both
-// would give out the same addresses.
+// Run serves until ctx ends. With a seed, it also returns nil once the site's first controller has taken over, because
+// both would lease the same addresses.
 func (b *BootServer) Run(ctx context.Context) error {
 	if b.Seed == nil {
 		d, err := depot.Open(ctx, "oci:"+b.Depot, depot.Options{})
@@ -48,19 +48,20 @@ func (b *BootServer) Run(ctx context.Context) error {
 	seed.Depot, seed.Release, seed.Log = b.Depot, b.Release, b.Log
 	seed.Address = net.JoinHostPort(address.String(), control.Port)
 	if seed.Site.Controller == "https://"+seed.Address {
-		return fmt.Errorf("cannot seed site %s: this computer has %s, the address that its first controller is to have", seed.Site.Name, address)
+		return fmt.Errorf("cannot seed site %s: this computer has %s, the address of its first controller",
+			seed.Site.Name, address)
 	}
 	fingerprint, err := trust.RootFingerprint(seed.Site.Root)
 	if err != nil {
 		return err
 	}
 	if seed.Restore != "" {
-		if err := isGone(ctx, seed.Site, seed.Restore, seed.Address); err != nil {
+		if err := checkSiteDown(ctx, seed.Site, seed.Restore, seed.Address); err != nil {
 			return err
 		}
 		if b.Log != nil {
-			b.Log.Warn("operators and hosts that were removed after the backup get access again; " +
-				"when the controller runs, its alarm access-restored names them")
+			b.Log.Warn("operators and hosts that were removed after the backup regain access; " +
+				"the alarm access-restored lists them once the controller runs")
 		}
 	}
 	b.PXE.Site = pxe.Site{
@@ -87,8 +88,8 @@ func (b *BootServer) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// AwaitController returns when the first controller of a site answers, or ctx ends. Nobody else can answer in its
-// place: only it has a certificate under the site's root.
+// AwaitController returns when the first controller of a site responds, or when ctx ends. It cannot be impersonated:
+// only it has a certificate under the site's root.
 func AwaitController(ctx context.Context, site *trust.SiteFile) error {
 	controller, err := client.New(client.Config{URL: site.Controller, Root: []byte(site.Root)})
 	if err != nil {
@@ -115,7 +116,7 @@ func (b *BootServer) serve(ctx context.Context, assigner pxe.Assigner, shelf pxe
 	return server.Run(ctx)
 }
 
-// ownAddress is the address at which machines on the first interface reach this computer.
+// ownAddress returns the address at which machines on the first interface reach this computer.
 func ownAddress(interfaces []pxe.Interface) (net.IP, error) {
 	for _, i := range interfaces {
 		if i.Address.IsValid() {

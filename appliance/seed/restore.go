@@ -27,9 +27,9 @@ import (
 	"roost/images"
 )
 
-// openBackup checks the backup of a seed. It returns a function that writes it for the new controller, and the
-// directory in which the seed remembers that one: it must not take it for the lost one, whose name it gets. The file
-// stays open until the process ends.
+// openBackup verifies the backup for a seed. It returns a function that writes it for the new controller, and a
+// separate state directory, so that the seed does not confuse the new controller with the lost one of the same name.
+// The file stays open until the process ends.
 func openBackup(
 	ctx context.Context, config Config, root *trust.Authority,
 ) (handover func(io.Writer, crypto.PublicKey) error, dir string, err error) {
@@ -56,7 +56,7 @@ func openBackup(
 	}
 	if !slices.Contains(b.Controllers, config.Site.Controller) {
 		return nil, "", fmt.Errorf(
-			"cannot restore site %s: its hosts look for the controller at %s, not at %s; "+
+			"cannot restore site %s: its hosts connect to the controller at %s, not at %s; "+
 				"correct controller and config in the site file",
 			config.Site.Name, strings.Join(b.Controllers, " "), config.Site.Controller,
 		)
@@ -72,7 +72,7 @@ func openBackup(
 	replacement := images.DigestOf(append(machine, b.Digest...)).Hex()
 	handover = func(w io.Writer, to crypto.PublicKey) error {
 		// hours may have passed since the first check
-		if err := isGone(ctx, config.Site, config.Restore, config.Address); err != nil {
+		if err := checkSiteDown(ctx, config.Site, config.Restore, config.Address); err != nil {
 			return err
 		}
 		return b.Pass(w, key, root, to)
@@ -80,12 +80,13 @@ func openBackup(
 	return handover, filepath.Join(config.Dir, "restore-"+replacement[:12]), nil
 }
 
-const answerLimit = 3 * time.Second
+const probeTimeout = 3 * time.Second
 
-// isGone returns an error while any controller of the site answers: a restore would make a second site. It tries the
-// addresses in the site file, in the backup at path, and in this user's context, which also has those of controllers
-// that joined after the backup. The seed itself answers at self, HOST:PORT, which may be a lost controller's address.
-func isGone(ctx context.Context, site *trust.SiteFile, path, self string) error {
+// checkSiteDown returns an error if any controller of the site responds, because a restore would create a second site.
+// It probes the addresses in the site file, in the backup at path, and in the user's context, which includes
+// controllers that joined after the backup. self is the seed's own HOST:PORT, which may be a lost controller's
+// address.
+func checkSiteDown(ctx context.Context, site *trust.SiteFile, path, self string) error {
 	roots, err := certificate.ParseChain([]byte(site.Root))
 	if err != nil || len(roots) != 1 {
 		return fmt.Errorf("cannot use root of site %s: want one PEM certificate", site.Name)
@@ -114,22 +115,22 @@ func isGone(ctx context.Context, site *trust.SiteFile, path, self string) error 
 	}
 	return fmt.Errorf("cannot replace the controller of site %s: it still runs at %s. Replace a lost controller with "+
 		"roost host forget and roost host approve, after roostd control alone if the site has no quorum; "+
-		"or use roost site restore; or switch all controllers off for good and try again",
+		"or use roost site restore; or power all controllers off permanently and try again",
 		site.Name, strings.Join(urls, ", "))
 }
 
-// answers reports whether a controller under the site's root listens at a URL. The TLS handshake decides, because one
-// without quorum answers requests late, or with an error.
+// answers reports whether a controller under the site's root listens at a URL. It uses only the TLS handshake, because
+// a controller without quorum answers requests late or with an error.
 func answers(ctx context.Context, address string, roots []*x509.Certificate) bool {
 	u, err := url.Parse(address)
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	dialer := tls.Dialer{Config: &tls.Config{
 		MinVersion: tls.VersionTLS13, ServerName: client.ServerName, InsecureSkipVerify: true,
-		VerifyConnection: func(state tls.ConnectionState) error { // whatever the dates
+		VerifyConnection: func(state tls.ConnectionState) error { // ignores validity periods
 			return certificate.Verify(state.PeerCertificates, roots, x509.ExtKeyUsageServerAuth, client.ServerName)
 		},
 	}}

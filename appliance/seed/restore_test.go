@@ -60,11 +60,11 @@ func TestRestoreProbesEveryController(t *testing.T) {
 	own := &client.Context{Site: "lab", URL: stranger.URL, Controllers: []string{joined.URL}, Root: site.Root}
 	check(own.Save(path))
 	for _, running := range []*httptest.Server{second, joined} {
-		err := isGone(t.Context(), site, file.Name(), self)
+		err := checkSiteDown(t.Context(), site, file.Name(), self)
 		if err == nil || !strings.Contains(err.Error(), running.URL) {
 			t.Errorf("while %s runs: %v", running.URL, err)
 		}
 		running.Close()
 	}
-	check(isGone(t.Context(), site, file.Name(), self))
+	check(checkSiteDown(t.Context(), site, file.Name(), self))
 }

@@ -1,8 +1,8 @@
 // Package seed is the boot server on an operator's computer.
 //
-// [BootServer] offers a release to machines that boot from the network. With a [Config] it also makes the first
-// controller of a site: it runs a control plane that holds the site's root key and admits the one machine that the site
-// file selects, and it ends when that controller answers. The root key never leaves the operator's computer.
+// [BootServer] offers a release to machines that boot from the network. With a [Config], it also bootstraps the first
+// controller of a site: it runs a control plane that holds the site's root key and approves the one machine that the
+// site file selects, and it exits when that controller responds. The root key never leaves the operator's computer.
 package seed
 
 import (
@@ -23,22 +23,22 @@ import (
 	"roost/images"
 )
 
-// Config is which site to seed, and how.
+// Config configures the seed of a site.
 type Config struct {
 	Site    *trust.SiteFile
-	RootKey crypto.Signer // the site's root; used here, sent nowhere
-	Dir     string        // remembers which machine was admitted, across restarts
+	RootKey crypto.Signer // the site's root key; never transmitted
+	Dir     string        // state directory, which records the approved machine across restarts
 	Depot   string        // OCI layout directory with the release
-	Release images.Digest // that the first controller gets
+	Release images.Digest // release for the first controller
 	Address string        // HOST:PORT at which machines reach this server
-	Restore string        // backup that the controller starts with; empty: the site is new
+	Restore string        // path of a backup to restore; empty for a new site
 	Limits  enrol.Limits
 	Now     func() time.Time
 	Log     *slog.Logger
 }
 
-// OpenSeed opens the control plane that makes a site's first controller: it takes any machine's report and admits the
-// one that the site file selects. Operators can look at it as at a controller.
+// Open opens the control plane that bootstraps a site's first controller. It enrolls any machine and approves the one
+// that the site file selects. Operators can query it like a controller.
 func Open(ctx context.Context, config Config) (*control.Control, error) {
 	root, err := trust.OpenAuthority([]byte(config.Site.Root), config.RootKey)
 	if err != nil {
@@ -61,7 +61,7 @@ func Open(ctx context.Context, config Config) (*control.Control, error) {
 		Addresses: []net.IP{net.ParseIP(address)}, Now: config.Now, Log: config.Log,
 		Handover: handover,
 		Enrol: enrol.Config{
-			Limits: config.Limits, Restore: handover != nil, Auto: admits(&config.Site.First),
+			Limits: config.Limits, Restore: handover != nil, Auto: autoApprove(&config.Site.First),
 			Configure: func(*store.Tx, string) *spec.Config {
 				first := config.Site.Config
 				return &first
@@ -84,8 +84,9 @@ func siteRecord(file *trust.SiteFile) api.Site {
 	return site
 }
 
-// admits approves the machine that the selector names. Its name is taken once, so a second machine that matches waits.
-func admits(s *trust.Selector) enrol.Auto {
+// autoApprove approves the machine that the selector matches. A host name can be used only once, so a second match
+// keeps waiting.
+func autoApprove(s *trust.Selector) enrol.Auto {
 	return func(h *api.Host, _ *api.Inventory) *api.Approval {
 		if !s.Matches(h) {
 			return nil

@@ -12,19 +12,19 @@ import (
 	"roost/pxe"
 )
 
-// Serving is how an interface is to be served.
+// Serving configures network boot on one interface.
 type Serving struct {
 	Mode   string // dhcp, proxy or off
-	Range  string // with dhcp, addresses to hand out: FIRST-LAST
+	Range  string // with dhcp, the addresses to lease: FIRST-LAST
 	Router string // with dhcp, default gateway of the machines; may be empty
 }
 
-// BootInterfaces reads what to serve: NIC=dhcp:FIRST-LAST or NIC=dhcp:FIRST-LAST:ROUTER, NIC=proxy, NIC=off, or the
-// name alone, which is served as usual says. What usual leaves out follows from the site, if there is one: it is served
-// as its controller will serve it, on the interface that is in its network.
-func BootInterfaces(texts []string, usual Serving, site *trust.SiteFile) ([]pxe.Interface, error) {
+// BootInterfaces parses the interfaces to serve: NIC=dhcp:FIRST-LAST, NIC=dhcp:FIRST-LAST:ROUTER, NIC=proxy, NIC=off,
+// or only a name, which uses defaults. If there is a site file, its controller's settings complete defaults, and the
+// default interface is the one in the controller's subnet.
+func BootInterfaces(texts []string, defaults Serving, site *trust.SiteFile) ([]pxe.Interface, error) {
 	if site != nil {
-		usual = usual.as(&site.Config)
+		defaults = defaults.withDefaults(&site.Config)
 		if len(texts) == 0 {
 			name, err := interfaceToward(site.Controller)
 			if err != nil {
@@ -33,24 +33,24 @@ func BootInterfaces(texts []string, usual Serving, site *trust.SiteFile) ([]pxe.
 			texts = []string{name}
 		}
 	}
-	if usual.Mode == "" {
-		usual.Mode = "dhcp"
+	if defaults.Mode == "" {
+		defaults.Mode = "dhcp"
 	}
 	var out []pxe.Interface
 	sharing := ""
 	for _, text := range texts {
 		name, how, own := strings.Cut(text, "=")
-		s := usual
+		s := defaults
 		if own {
 			parts := append(strings.SplitN(how, ":", 3), "", "")
 			s = Serving{parts[0], parts[1], parts[2]}
 		} else if s.Mode == "dhcp" {
 			if sharing != "" {
-				return nil, fmt.Errorf("cannot hand out the same addresses on %s and %s: say for each how to serve it, for example -i %s=dhcp:10.77.0.100-10.77.0.199 -i %s=proxy", sharing, name, sharing, name)
+				return nil, fmt.Errorf("cannot lease the same addresses on %s and %s: set a mode for each, for example -i %s=dhcp:10.77.0.100-10.77.0.199 -i %s=proxy", sharing, name, sharing, name)
 			}
 			sharing = name
 		}
-		i, err := s.on(name)
+		i, err := s.forInterface(name)
 		if err != nil {
 			return nil, err
 		}
@@ -59,12 +59,12 @@ func BootInterfaces(texts []string, usual Serving, site *trust.SiteFile) ([]pxe.
 	return out, nil
 }
 
-// as fills in how a site's controller serves.
-func (s Serving) as(c *spec.Config) Serving {
+// withDefaults fills empty fields from the configuration of a site's controller.
+func (s Serving) withDefaults(c *spec.Config) Serving {
 	if s.Mode == "" {
 		s.Mode = c.PXE
 		if s.Mode == "off" {
-			// somebody else gives addresses there, but the first controller has to be booted all the same
+			// Another server provides DHCP there, but the first controller must still boot.
 			s.Mode = "proxy"
 		}
 	}
@@ -79,7 +79,7 @@ func (s Serving) as(c *spec.Config) Serving {
 	return s
 }
 
-func (s Serving) on(name string) (*pxe.Interface, error) {
+func (s Serving) forInterface(name string) (*pxe.Interface, error) {
 	i := &pxe.Interface{Name: name}
 	switch s.Mode {
 	case "dhcp":
@@ -92,17 +92,17 @@ func (s Serving) on(name string) (*pxe.Interface, error) {
 	}
 	var err error
 	if i.Network.First, i.Network.Last, err = (&spec.Config{Range: s.Range}).HandsOut(); err != nil {
-		return nil, fmt.Errorf("cannot serve %s: %w; give them with --range or with the interface: -i %s=dhcp:FIRST-LAST", name, err, name)
+		return nil, fmt.Errorf("cannot serve %s: %w; set it with --range or with the interface: -i %s=dhcp:FIRST-LAST", name, err, name)
 	}
 	if s.Router != "" {
 		if i.Network.Router, err = netip.ParseAddr(s.Router); err != nil {
-			return nil, fmt.Errorf("cannot serve %s: %q is no address of a router", name, s.Router)
+			return nil, fmt.Errorf("cannot serve %s: %q is not a router address", name, s.Router)
 		}
 	}
 	return i, nil
 }
 
-// interfaceToward finds the interface by which this computer is in one network with a controller.
+// interfaceToward returns this computer's interface in the subnet of a controller.
 func interfaceToward(controller string) (string, error) {
 	u, err := url.Parse(controller)
 	if err != nil {
@@ -127,7 +127,7 @@ func interfaceToward(controller string) (string, error) {
 	return "", fmt.Errorf("cannot find an interface to serve on: this computer has no address in the network of the controller, %s; give it one, or name the interface with -i", u.Hostname())
 }
 
-// DescribeServing describes the served interfaces for people.
+// DescribeServing describes the served interfaces for the operator.
 func DescribeServing(interfaces []pxe.Interface) string {
 	var all []string
 	for _, i := range interfaces {
@@ -135,7 +135,7 @@ func DescribeServing(interfaces []pxe.Interface) string {
 		if i.Mode == pxe.Own {
 			how = fmt.Sprintf("dhcp %s-%s", i.Network.First, i.Network.Last)
 			if i.Network.Router.IsValid() {
-				how += " by " + i.Network.Router.String()
+				how += " via " + i.Network.Router.String()
 			}
 		}
 		all = append(all, i.Name+" ("+how+")")

@@ -24,15 +24,15 @@ func TestBootInterfaces(t *testing.T) {
 		{"a b=proxy", Serving{Mode: "dhcp", Range: "10.0.0.1-10.0.0.9"}, nil, "a (dhcp 10.0.0.1-10.0.0.9), b (proxy)"},
 		{
 			"a=dhcp:10.0.0.1-10.0.0.9 b=dhcp:10.1.0.1-10.1.0.9:10.1.0.254 c=off", Serving{}, nil,
-			"a (dhcp 10.0.0.1-10.0.0.9), b (dhcp 10.1.0.1-10.1.0.9 by 10.1.0.254), c (off)",
+			"a (dhcp 10.0.0.1-10.0.0.9), b (dhcp 10.1.0.1-10.1.0.9 via 10.1.0.254), c (off)",
 		},
 		{"a b", Serving{Mode: "proxy"}, nil, "a (proxy), b (proxy)"},
 		{"a b", Serving{Range: "10.0.0.1-10.0.0.9"}, nil, "the same addresses on a and b"},
 		{"a=", Serving{}, nil, `mode ""`},
-		{"", Serving{}, site("dhcp", "127.0.0.100-127.0.0.199"), "lo (dhcp 127.0.0.100-127.0.0.199 by 127.0.0.9)"},
+		{"", Serving{}, site("dhcp", "127.0.0.100-127.0.0.199"), "lo (dhcp 127.0.0.100-127.0.0.199 via 127.0.0.9)"},
 		{
 			"a", Serving{Range: "127.0.0.1-127.0.0.9"}, site("dhcp", "127.0.0.100-127.0.0.199"),
-			"a (dhcp 127.0.0.1-127.0.0.9 by 127.0.0.9)",
+			"a (dhcp 127.0.0.1-127.0.0.9 via 127.0.0.9)",
 		},
 		{"", Serving{}, site("proxy", ""), "lo (proxy)"},
 		{"", Serving{}, site("off", ""), "lo (proxy)"},

@@ -117,7 +117,7 @@ func TestAdministration(t *testing.T) {
 
 	// A lock waits for the pod, says so, needs --force where no other host takes the pod, and can be taken back.
 	pods.set("pod a/web is ending")
-	s.expects([]string{"no other host can run its loads meanwhile: 1 pods", "--force overrides this"}, "host", "lock",
+	s.expects([]string{"no other host can run its workloads meanwhile: 1 pods", "--force overrides this"}, "host", "lock",
 		"worker-0")
 	s.prints([]string{"must leave", "1 pods", "needs --force"}, "host", "lock", "worker-0", "--dry-run")
 	s.prints([]string{"overridden by --force: no other host", "worker-0", "locked"}, "host", "lock", "worker-0",
@@ -141,7 +141,7 @@ func TestAdministration(t *testing.T) {
 	s.archives(t)
 
 	s.prints([]string{"shut down by ann"}, "host", "shutdown", "worker-0", "--force", "--wait=10m")
-	s.expects([]string{"cannot restart host worker-0: it is shut down; switch it on"}, "host", "restart", "worker-0")
+	s.expects([]string{"cannot restart host worker-0: it is shut down; power it on"}, "host", "restart", "worker-0")
 	close(switchedOn)
 	l.await("worker-0", func(h *api.Host) bool { return serving(h) && h.Restart == nil && h.Reason == "" })
 }

@@ -268,7 +268,7 @@ func (s *refusing) refuseApprovals(arm *depot.Release) {
 	}
 	approval.Disk = ""
 	_, err := s.admin.Approve(s.ctx, host.ID, approval)
-	says(t, err, "the machine has left", "it was last heard of at", "boot it from the network again")
+	says(t, err, "the machine stopped responding", "last seen at", "boot it from the network again")
 }
 
 // paused waits until the update pauses, checks that the reason says what happened and what the host runs, and aborts.

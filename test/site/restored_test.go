@@ -203,7 +203,7 @@ func TestRestoredOnBlankMachine(t *testing.T) {
 	moved := *l.file
 	moved.Controller = "https://10.9.9.9:7443"
 	config.Site = &moved
-	if _, err := seed.Open(ctx, config); err == nil || !strings.Contains(err.Error(), "look for the controller at") {
+	if _, err := seed.Open(ctx, config); err == nil || !strings.Contains(err.Error(), "connect to the controller at") {
 		t.Errorf("a site file with another address: %v", err)
 	}
 	config.Site = l.file

@@ -215,7 +215,7 @@ func (s *site) approveAbsent(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.Refused(ctx, []string{"the machine has left", "it was last heard of at", "boot it from the network again"},
+	return s.Refused(ctx, []string{"machine stopped responding", "last seen at", "boot it from the network again"},
 		"host", "approve", h.Name, "--personality", "worker", "--as", "worker-1")
 }
 

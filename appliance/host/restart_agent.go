@@ -19,38 +19,37 @@ import (
 const (
 	// waitLimit is how long a planned restart waits for running work. Then the host restarts anyway: an update that
 	// never ends is worse, and the work is designed to survive a power loss.
-	waitLimit = 30 * time.Minute
-	waitLook  = 10 * time.Second // interval of checks
+	waitLimit    = 30 * time.Minute
+	pollInterval = 10 * time.Second // interval of checks
 )
 
 // restartFile stores the last restart that an operator requested.
 const restartFile = "restart.json"
 
-// restartNote is a requested restart or shutdown, written before it begins. It is complete when the boot id has
+// restartRecord is a requested restart or shutdown, persisted before it begins. It is complete when the boot ID has
 // changed.
-type restartNote struct {
+type restartRecord struct {
 	ID   string    `json:"id"`
-	Boot string    `json:"boot"` // id of the boot to end
+	Boot string    `json:"boot"` // ID of the boot to end
 	Time time.Time `json:"time"`
 	Now  bool      `json:"now,omitempty"`
 	Off  bool      `json:"off,omitempty"`
 }
 
-// Restarts is the [Part] for planned restarts of this host: into a release on trial, for a requested rollback, or on
-// an operator's request, who may also have it shut down. Before each it asks what the host is doing, and waits for
-// running work for a limited time.
+// Restarts is the [Part] for planned restarts of this host: for a trial boot, for a rollback, or on an operator's
+// request, which may also be a shutdown. Before each, it waits a limited time for running work.
 type Restarts struct {
-	Ask      func(context.Context) api.Stop // consequences of a restart now
+	Ask      func(context.Context) api.Stop // returns the impact of a restart now
 	Reboot   func(context.Context) error    // returns an error if the machine does not go down
 	PowerOff func(context.Context) error    // likewise; nil: the host does not support shutdown requests
 	Files    Files
-	Boot     string // id of this boot
+	Boot     string // ID of this boot
 	Log      *slog.Logger
 
-	mu     sync.Mutex // guards the fields below
-	note   restartNote
-	waits  string        // what a restart is waiting for; empty: no restart is waiting
-	change chan struct{} // closed and replaced with each new note
+	mu         sync.Mutex // guards the fields below
+	record     restartRecord
+	waitReason string        // reason that a restart is waiting; empty if none is
+	change     chan struct{} // closed and replaced with each new record
 }
 
 // Load reads the last request.
@@ -61,7 +60,7 @@ func (r *Restarts) Load() error {
 		return nil
 	}
 	if err == nil {
-		err = json.Unmarshal(b, &r.note)
+		err = json.Unmarshal(b, &r.record)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot read %s: %w", restartFile, err)
@@ -74,18 +73,18 @@ func (r *Restarts) Apply(_ context.Context, orders *api.Orders) error {
 	want := cmp.Or(orders.Restart, orders.Shutdown)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if want == nil || want.ID == r.note.ID && want.Now == r.note.Now {
+	if want == nil || want.ID == r.record.ID && want.Now == r.record.Now {
 		return nil
 	}
-	next := restartNote{
+	next := restartRecord{
 		ID:   want.ID,
 		Boot: r.Boot,
 		Time: time.Now().UTC().Truncate(time.Second),
 		Now:  want.Now,
 		Off:  orders.Restart == nil,
 	}
-	if want.ID == r.note.ID { // the same request, now without waiting
-		next.Boot, next.Time = r.note.Boot, r.note.Time
+	if want.ID == r.record.ID { // the same request, now without waiting
+		next.Boot, next.Time = r.record.Boot, r.record.Time
 	}
 	b, err := json.Marshal(next)
 	if err == nil {
@@ -94,35 +93,35 @@ func (r *Restarts) Apply(_ context.Context, orders *api.Orders) error {
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", restartFile, err)
 	}
-	r.note = next
+	r.record = next
 	close(r.change)
 	r.change = make(chan struct{})
 	return nil
 }
 
 // pending returns the requested restart, if it is not complete, and a channel that is closed at the next request.
-func (r *Restarts) pending() (*restartNote, <-chan struct{}) {
+func (r *Restarts) pending() (*restartRecord, <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.note.ID == "" || r.note.Boot != r.Boot {
+	if r.record.ID == "" || r.record.Boot != r.Boot {
 		return nil, r.change
 	}
-	note := r.note
-	return &note, r.change
+	record := r.record
+	return &record, r.change
 }
 
-// Report adds the id of the last completed request, and what a restart is waiting for.
+// Report adds the ID of the last completed request, and the reason that a restart is waiting.
 func (r *Restarts) Report(_ context.Context, report *api.Report) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.note.Boot != r.Boot {
-		report.Restarted = r.note.ID
+	if r.record.Boot != r.Boot {
+		report.Restarted = r.record.ID
 	}
 	if r.PowerOff != nil {
 		report.Supports = append(report.Supports, api.Shutdowns)
 	}
-	if r.waits != "" {
-		report.AddReason(r.waits)
+	if r.waitReason != "" {
+		report.AddReason(r.waitReason)
 	}
 	return nil
 }
@@ -130,26 +129,26 @@ func (r *Restarts) Report(_ context.Context, report *api.Report) error {
 // Run restarts the host whenever an operator requests it, until ctx ends.
 func (r *Restarts) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		note, changed := r.pending()
-		if note == nil {
+		record, changed := r.pending()
+		if record == nil {
 			select {
 			case <-ctx.Done():
 			case <-changed:
 			}
 			continue
 		}
-		if r.Await(ctx, note.Time, func() {}) != nil {
+		if r.Await(ctx, record.Time, func() {}) != nil {
 			return nil
 		}
-		r.Log.Info("restarting or shutting down on request", "id", note.ID, "off", note.Off)
+		r.Log.Info("restarting or shutting down on request", "id", record.ID, "off", record.Off)
 		end := r.Reboot
-		if note.Off && r.PowerOff != nil {
+		if record.Off && r.PowerOff != nil {
 			end = r.PowerOff
 		}
 		if err := end(ctx); err != nil && ctx.Err() == nil {
-			r.Log.Error("cannot end this boot, retrying", "error", err)
+			r.Log.Error("cannot restart or shut down, retrying", "error", err)
 		}
-		linux.Sleep(ctx, waitLook)
+		linux.Sleep(ctx, pollInterval)
 	}
 	return nil
 }
@@ -157,11 +156,11 @@ func (r *Restarts) Run(ctx context.Context) error {
 // Await returns when a restart that was requested at the time since may begin, or with the error of ctx. It calls
 // alive regularly.
 func (r *Restarts) Await(ctx context.Context, since time.Time, alive func()) error {
-	defer r.wait("")
+	defer r.setWaitReason("")
 	for ctx.Err() == nil {
 		alive()
-		note, changed := r.pending()
-		forced := note != nil && note.Now
+		record, changed := r.pending()
+		forced := record != nil && record.Now
 		answer := r.Ask(ctx)
 		may, why := mayRestart(answer, since, time.Now(), forced)
 		if may {
@@ -170,8 +169,8 @@ func (r *Restarts) Await(ctx context.Context, since time.Time, alive func()) err
 			}
 			return ctx.Err()
 		}
-		r.wait(why)
-		timer := time.NewTimer(waitLook)
+		r.setWaitReason(why)
+		timer := time.NewTimer(pollInterval)
 		select {
 		case <-ctx.Done():
 		case <-timer.C:
@@ -182,16 +181,16 @@ func (r *Restarts) Await(ctx context.Context, since time.Time, alive func()) err
 	return ctx.Err()
 }
 
-func (r *Restarts) wait(why string) {
+func (r *Restarts) setWaitReason(why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if why != "" && why != r.waits {
+	if why != "" && why != r.waitReason {
 		r.Log.Info("restart is waiting", "for", why)
 	}
-	r.waits = why
+	r.waitReason = why
 }
 
-// mayRestart decides whether a restart that was requested at the time since may begin, and what it is waiting for.
+// mayRestart reports whether a restart that was requested at the time since may begin, and the reason for waiting.
 func mayRestart(answer api.Stop, since, now time.Time, forced bool) (bool, string) {
 	if len(answer.Wait) == 0 {
 		return true, ""

@@ -171,13 +171,13 @@ func TestFalseClaimsLeaveNothing(t *testing.T) {
 		d.enrol(uuid, macA)
 	}
 	if n := len(d.host("victim").Rivals); n == 0 || n > 8 {
-		t.Errorf("the host has %d rivals after 100 false claims", n)
+		t.Errorf("the host has %d conflicts after 100 false claims", n)
 	}
 	d.now = d.now.Add(25 * time.Hour)
 	d.ensure()
 	d.ensure() // the first round saw the claims that it removed
-	if rivals := d.host("victim").Rivals; len(rivals) != 0 {
-		t.Errorf("the host keeps rivals that nobody knows any more: %v", rivals)
+	if conflicts := d.host("victim").Rivals; len(conflicts) != 0 {
+		t.Errorf("the host keeps conflicts with removed hosts: %v", conflicts)
 	}
 }
 

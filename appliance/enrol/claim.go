@@ -9,7 +9,7 @@ import (
 	"roost/images"
 )
 
-// claim is what a machine says it is when it enrols: its key, and what should tell its hardware from all other.
+// claim is the identity that an enrolling machine presents: its key and its hardware identifiers.
 type claim struct {
 	key  images.Digest
 	uuid string
@@ -17,35 +17,34 @@ type claim struct {
 }
 
 func claimOf(key images.Digest, i *api.Inventory) claim {
-	return claim{key: key, uuid: properUUID(i.System.UUID), macs: ownMACs(i)}
+	return claim{key: key, uuid: uniqueUUID(i.System.UUID), macs: ownMACs(i)}
 }
 
-// same reports whether the claim is for the hardware of h: a MAC in common and no other UUID.
-func same(c claim, h *api.Host) bool {
-	if uuid := properUUID(h.UUID); c.uuid != "" && uuid != "" && !sameUUID(c.uuid, uuid) {
+// sameHardware reports whether the claim is for the hardware of h: a common MAC address and no conflicting UUID.
+func sameHardware(c claim, h *api.Host) bool {
+	if uuid := uniqueUUID(h.UUID); c.uuid != "" && uuid != "" && !sameUUID(c.uuid, uuid) {
 		return false
 	}
 	return slices.ContainsFunc(c.macs, func(mac string) bool { return slices.Contains(h.MACs, mac) })
 }
 
-// shares reports whether the claim has something with h that should be unique in the world.
-func shares(c claim, h *api.Host) bool {
-	if c.uuid != "" && sameUUID(c.uuid, properUUID(h.UUID)) {
+// sharesIdentifier reports whether the claim and h have a UUID or MAC address in common.
+func sharesIdentifier(c claim, h *api.Host) bool {
+	if c.uuid != "" && sameUUID(c.uuid, uniqueUUID(h.UUID)) {
 		return true
 	}
 	return slices.ContainsFunc(c.macs, func(mac string) bool { return slices.Contains(h.MACs, mac) })
 }
 
-// ownMACs returns the addresses that tell the machine from others. Those of USB cards do not: management controllers
-// of one make show their host a card with one address in every server, adapters of docks go from machine to machine,
-// and some have an address that all units of their make share. They count only where the machine has nothing better,
-// and then not those that no manufacturer assigned.
+// ownMACs returns the MAC addresses that identify the machine. Those of USB NICs do not: a vendor's BMCs expose a NIC
+// with the same address in every server, dock adapters move between machines, and some models share one address. They
+// are used only if the machine has no others, and then only if they are not locally administered.
 func ownMACs(i *api.Inventory) []string {
 	var own, usb []string
 	for _, nic := range i.NICs {
 		mac := strings.ToLower(nic.MAC)
 		switch {
-		case !properMAC(mac):
+		case !isUniqueMAC(mac):
 		case !onUSB(nic):
 			own = append(own, mac)
 		case !locallyAdministered(mac):
@@ -59,8 +58,7 @@ func ownMACs(i *api.Inventory) []string {
 	return slices.Compact(own)
 }
 
-// onUSB reports whether a card is on USB, by its bus address (the kernel writes 1-14:1.0) or, without one, by its
-// driver.
+// onUSB reports whether a NIC is on USB, by its bus address (such as 1-14:1.0) or else by its driver.
 func onUSB(nic api.NIC) bool {
 	port, configuration, found := strings.Cut(nic.Bus, ":")
 	if bus, _, dash := strings.Cut(port, "-"); found && dash && digits(bus) && strings.Contains(configuration, ".") {
@@ -72,38 +70,39 @@ func onUSB(nic api.NIC) bool {
 
 func digits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// locallyAdministered reports whether the address is not one that a manufacturer was given (IEEE 802, bit 1 of the
-// first byte). Virtual machines have such addresses, and theirs do tell them apart.
+// locallyAdministered reports whether the address was not assigned by a manufacturer (IEEE 802, bit 1 of the first
+// byte). VMs have such addresses, and theirs are unique.
 func locallyAdministered(mac string) bool {
 	address, err := net.ParseMAC(mac)
 	return err == nil && address[0]&2 != 0
 }
 
-// properMAC reports whether the address identifies one card. Group addresses do not, nor do the placeholders that cards
-// have, in whole or in their second half, when the manufacturer wrote no address.
-func properMAC(mac string) bool {
+// isUniqueMAC reports whether the address identifies one NIC. Multicast addresses do not, nor do the placeholders,
+// entire or in the second half, of NICs whose address was never programmed.
+func isUniqueMAC(mac string) bool {
 	address, err := net.ParseMAC(mac)
 	if err != nil || len(address) != 6 || address[0]&1 != 0 {
 		return false
 	}
 	text := address.String()
-	fillers := []string{
+	placeholders := []string{
 		"00:11:22:33:44:55",
 		"00:01:02:03:04:05",
 		"12:34:56:78:9a:bc",
 		"02:03:04:05:06:07",
 		"00:12:34:56:78:90",
 		"00:12:34:56:78:9a",
-		"88:88:88:88:87:88", // of the cards in Intel's chipsets
+		"88:88:88:88:87:88", // NICs in Intel chipsets
 	}
-	if half := text[len("00:00:00"):]; half == ":00:00:00" || half == ":ff:ff:ff" || slices.Contains(fillers, text) {
+	half := text[len("00:00:00"):]
+	if half == ":00:00:00" || half == ":ff:ff:ff" || slices.Contains(placeholders, text) {
 		return false
 	}
 	return strings.Trim(text, text[:1]+":") != ""
 }
 
-// properUUID returns u in lower case, or nothing when it is one that makers leave in by accident.
-func properUUID(u string) string {
+// uniqueUUID returns u in lowercase, or "" if it is a factory placeholder.
+func uniqueUUID(u string) string {
 	u = strings.ToLower(strings.TrimSpace(u))
 	digits := strings.ReplaceAll(u, "-", "")
 	if len(digits) != 32 || strings.Repeat(digits[:2], 16) == digits {
@@ -120,8 +119,7 @@ func properUUID(u string) string {
 	return u
 }
 
-// factoryUUIDs are found in boards of many makers, who do not write their own. Lists of them are kept by those who
-// manage many machines.
+// factoryUUIDs returns placeholders that many vendors ship in their boards, as known from fleet management tools.
 func factoryUUIDs() []string {
 	return []string{
 		"03000200-0400-0500-0006-000700080009",
@@ -136,13 +134,12 @@ func factoryUUIDs() []string {
 	}
 }
 
-// sameUUID compares in both byte orders. Firmware with SMBIOS before 2.6 has the first three fields with their first
-// byte first, later firmware with their last, and kernels and boards do not agree on which it is: an update of the
-// firmware may turn them.
-func sameUUID(a, b string) bool { return a == b || a == turned(b) }
+// sameUUID compares in both byte orders. The first three fields are big-endian before SMBIOS 2.6 and little-endian
+// since, and kernels and boards disagree on which applies, so a firmware update may swap them.
+func sameUUID(a, b string) bool { return a == b || a == swapUUID(b) }
 
-// turned returns the UUID in its other byte order.
-func turned(u string) string {
+// swapUUID returns the UUID in the other byte order.
+func swapUUID(u string) string {
 	if len(u) != 36 {
 		return u
 	}

@@ -9,23 +9,23 @@ import (
 	"roost/appliance/store"
 )
 
-const coarse = 30 * time.Second // LastSeen in the store lags by at most this much
+const lastSeenInterval = 30 * time.Second // LastSeen in the store lags by at most this much
 
-// Report stores a host's report and returns the state that the site wants.
+// Report stores a host's report and returns its desired state.
 func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*api.Orders, error) {
 	if report.Schema != 1 {
 		return nil, api.Invalid.Errorf("cannot accept report: unknown schema %d", report.Schema)
 	}
 	var h *api.Host
 	var config *spec.Config
-	var near []api.Peer
-	var news bool
-	// Most reports change nothing, so a transaction to write is opened only if needed.
+	var peers []api.Peer
+	var changed bool
+	// Most reports change nothing, so a write transaction is opened only if needed.
 	err := m.config.Store.Recent(ctx, func(tx *store.Tx) error {
 		if h = store.Hosts().Peek(tx, id); h != nil {
-			report = excuse(tx, h, report)
-			news = absorb(h, report, tx.Now()) != nil || report.Inventory != nil
-			near = m.ring.near(tx, id, m.config.Now())
+			report = degradeIfWaiting(tx, h, report)
+			changed = applyReport(h, report, tx.Now()) != nil || report.Inventory != nil
+			peers = m.ring.successors(tx, id, m.config.Now())
 		}
 		config = store.Configs().Peek(tx, id)
 		return nil
@@ -39,14 +39,15 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	if err := m.admit(h, report); err != nil {
 		return nil, err
 	}
-	m.hear(id, report.Vitals) // before the host is stored, or Ensure could find a host in service that never reported
-	if news {
+	// Before storing the host, or Ensure could find a host in service that never reported.
+	m.markSeen(id, report.Vitals)
+	if changed {
 		if h, err = m.store(ctx, id, report); err != nil {
 			return nil, err
 		}
 	}
 	out := orders(h, config, report, store.Gather(m.config.Now(), m.config.Beat))
-	out.Peers = near
+	out.Peers = peers
 	return out, nil
 }
 
@@ -56,7 +57,7 @@ func (m *Manager) store(ctx context.Context, id string, report *api.Report) (h *
 			return api.Gone.Errorf("cannot accept report: host %s is no longer part of this site", id)
 		}
 		before := h.Phase
-		next := absorb(h, report, tx.Now())
+		next := applyReport(h, report, tx.Now())
 		if next != nil {
 			h = next
 		}

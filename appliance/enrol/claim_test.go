@@ -14,12 +14,12 @@ func TestProperUUID(t *testing.T) {
 		"03000200-0400-0500-0006-000700080009", "00020003-0004-0005-0006-000700080009",
 		"52309712-ffff-ffff-ffff-ffffffffffff", "78563412-3412-7856-90ab-cddeefaabbcc",
 	} {
-		if got := properUUID(filler); got != "" {
+		if got := uniqueUUID(filler); got != "" {
 			t.Errorf("%q counts as %q", filler, got)
 		}
 	}
 	for _, proper := range []string{"4c4c4544-0051-3410-8051-b5c04f375931", "aaaaaaaa-0000-4000-8000-000000000001"} {
-		if properUUID(proper) != proper || !sameUUID(proper, turned(proper)) || turned(turned(proper)) != proper {
+		if uniqueUUID(proper) != proper || !sameUUID(proper, swapUUID(proper)) || swapUUID(swapUUID(proper)) != proper {
 			t.Errorf("%s does not tell a machine", proper)
 		}
 	}
@@ -64,7 +64,7 @@ func FuzzClaim(f *testing.F) {
 		i.System.UUID = uuid
 		c := claimOf("", i)
 		h := &api.Host{HostAdmission: api.HostAdmission{UUID: uuid}, HostHardware: api.HostHardware{MACs: i.MACs()}}
-		if len(c.macs) > 0 && !same(c, h) || (c.uuid != "" || len(c.macs) > 0) && !shares(c, h) {
+		if len(c.macs) > 0 && !sameHardware(c, h) || (c.uuid != "" || len(c.macs) > 0) && !sharesIdentifier(c, h) {
 			t.Errorf("a machine is not itself: %+v", c)
 		}
 	})

@@ -2,7 +2,7 @@ package enrol
 
 import "time"
 
-// bucket limits the rate of one source address.
+// bucket is the token bucket of one source address.
 type bucket struct {
 	tokens float64
 	at     time.Time
@@ -10,21 +10,21 @@ type bucket struct {
 
 const maxSources = 4096
 
-// allow takes one token of the source's bucket. When somebody invents more addresses than there are buckets, all
-// further ones share one, and those that wait for nothing make room.
+// allow takes one token from the source's bucket. At maxSources, full buckets are dropped; if none is full, further
+// addresses share one bucket.
 func (m *Manager) allow(source string, now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.source[source] == nil && len(m.source) >= maxSources {
+	if m.buckets[source] == nil && len(m.buckets) >= maxSources {
 		m.dropFull(now)
-		if len(m.source) >= maxSources {
+		if len(m.buckets) >= maxSources {
 			source = ""
 		}
 	}
-	b := m.source[source]
+	b := m.buckets[source]
 	if b == nil {
 		b = &bucket{tokens: float64(m.config.Limits.Burst), at: now}
-		m.source[source] = b
+		m.buckets[source] = b
 	}
 	b.fill(now, m.config.Limits)
 	if b.tokens < 1 {
@@ -39,11 +39,11 @@ func (b *bucket) fill(now time.Time, limits Limits) {
 	b.at = now
 }
 
-// dropFull forgets buckets that are full again: a new one would be the same.
+// dropFull removes full buckets, which are equivalent to new ones.
 func (m *Manager) dropFull(now time.Time) {
-	for source, b := range m.source {
+	for source, b := range m.buckets {
 		if b.fill(now, m.config.Limits); b.tokens >= float64(m.config.Limits.Burst) {
-			delete(m.source, source)
+			delete(m.buckets, source)
 		}
 	}
 }

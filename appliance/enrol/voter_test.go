@@ -30,7 +30,7 @@ func TestFurtherControllersServeMachines(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			active.PXE = test.pxe
 			config := &spec.Config{}
-			settle(config, active, &api.Host{
+			configureVoter(config, active, &api.Host{
 				HostAdmission: api.HostAdmission{BootMAC: mac},
 				HostStatus:    api.HostStatus{Addresses: []string{test.address}},
 			})
@@ -57,7 +57,7 @@ func TestWitnessKeepsItsAddress(t *testing.T) {
 			HostAdmission: api.HostAdmission{BootMAC: "52:54:00:00:00:01"},
 			HostStatus:    api.HostStatus{Addresses: []string{"10.0.0.12"}},
 		}
-		if settle(config, active, h); !config.Has("10.0.0.12") || config.Provisioning != "" {
+		if configureVoter(config, active, h); !config.Has("10.0.0.12") || config.Provisioning != "" {
 			t.Errorf("%s: got %+v", personality, config)
 		}
 	}

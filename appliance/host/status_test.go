@@ -62,7 +62,7 @@ func TestJoin(t *testing.T) {
 		},
 		{api.Report{Phase: api.Installing}, api.InService, api.Unlocked, api.Disabled, api.Failed},
 	} {
-		if next := absorb(h, &step.report, noon); next != nil {
+		if next := applyReport(h, &step.report, noon); next != nil {
 			h = next
 		}
 		if h.Phase != step.phase || h.Administrative != step.admin || h.Operational != step.operational ||
@@ -72,7 +72,7 @@ func TestJoin(t *testing.T) {
 	}
 	locked := joined()
 	locked.Administrative = api.Locked
-	if next := absorb(
+	if next := applyReport(
 		locked, &api.Report{Phase: api.InService, HostReport: api.HostReport{Healthy: true, BootID: "b2"}}, noon,
 	); next.Administrative != api.Locked {
 		t.Error("a report unlocked a host that an operator locked")
@@ -82,24 +82,24 @@ func TestJoin(t *testing.T) {
 func TestAbsorbWritesOnlyNews(t *testing.T) {
 	h := joined()
 	r := &api.Report{Phase: api.InService, HostReport: api.HostReport{Healthy: true, BootID: "b1", Origin: "disk"}}
-	if absorb(h, r, noon.Add(5*time.Second)) != nil {
+	if applyReport(h, r, noon.Add(5*time.Second)) != nil {
 		t.Error("an unchanged report within the half minute is written")
 	}
-	if absorb(h, r, noon.Add(time.Hour)) != nil {
+	if applyReport(h, r, noon.Add(time.Hour)) != nil {
 		t.Error("the record is written anew for the time alone")
 	}
 	r.Reason = "cannot use configuration 7"
-	if next := absorb(h, r, noon.Add(5*time.Second)); next == nil || next.Availability != api.Available ||
+	if next := applyReport(h, r, noon.Add(5*time.Second)); next == nil || next.Availability != api.Available ||
 		next.Reason != r.Reason {
 		t.Errorf("a host that serves with a fault: %+v", next)
 	}
 	r.Reason, r.Software.Progress = "", 40
-	if absorb(h, r, noon.Add(5*time.Second)) == nil {
+	if applyReport(h, r, noon.Add(5*time.Second)) == nil {
 		t.Error("news are not written")
 	}
 }
 
-func TestWishesOutliveReports(t *testing.T) {
+func TestTargetsOutliveReports(t *testing.T) {
 	bad := images.Digest("sha256:bad")
 	h := joined()
 	h.Software = api.Software{
@@ -116,7 +116,7 @@ func TestWishesOutliveReports(t *testing.T) {
 		},
 		HostReport: api.HostReport{Healthy: true},
 	}
-	next := absorb(h, r, noon)
+	next := applyReport(h, r, noon)
 	s := next.Software
 	if s.Wanted.Digest != "sha256:new" || !s.Force || s.Attempt != "7" || s.Rollback != "9" || len(s.Cleared) != 1 ||
 		s.Attempted != "6" {
@@ -128,7 +128,7 @@ func TestWishesOutliveReports(t *testing.T) {
 		t.Errorf("orders: %+v", o)
 	}
 	r.Software.Rollback, r.Software.Failures = "9", nil
-	if s = absorb(next, r, noon).Software; s.Rollback != "" || s.Cleared != nil {
+	if s = applyReport(next, r, noon).Software; s.Rollback != "" || s.Cleared != nil {
 		t.Errorf("fulfilled orders stand: %+v", s)
 	}
 }
@@ -145,7 +145,7 @@ func TestReview(t *testing.T) {
 		{"silent", func(*api.Host) {}, 21 * time.Second, true},
 		{"a date ahead of the clock", func(h *api.Host) { h.LastSeen = noon.Add(time.Hour) }, 21 * time.Second, true},
 		{"offline already", func(h *api.Host) { h.Availability = api.Offline }, time.Hour, false},
-		{"waits for approval: not ours", func(h *api.Host) { h.Phase = api.Discovered }, time.Hour, false},
+		{"waiting for approval: not ours", func(h *api.Host) { h.Phase = api.Discovered }, time.Hour, false},
 		{"installing", func(h *api.Host) { h.Phase = api.Installing }, time.Hour, true},
 	} {
 		h := joined()
@@ -180,7 +180,7 @@ func TestStarting(t *testing.T) {
 		gate        string
 		state, want api.State
 	}{{"ceph", api.Starting, api.Starting}, {"ceph", api.Failed, api.Failed}, {"network", api.Starting, api.Failed}} {
-		h := absorb(joined(), &api.Report{
+		h := applyReport(joined(), &api.Report{
 			Phase:      api.InService,
 			Components: []api.Component{{Name: "kubernetes", State: api.Starting}, {Name: "ceph", State: test.state}},
 			HostReport: api.HostReport{
@@ -198,7 +198,7 @@ func TestStarting(t *testing.T) {
 func TestControllerOnTrialIsStarting(t *testing.T) {
 	const waits = "the control plane runs for 25s; on trial it has to for 30s"
 	for problem, want := range map[string]api.State{waits: api.Starting, "connection refused": api.Failed} {
-		h := absorb(joined(), &api.Report{
+		h := applyReport(joined(), &api.Report{
 			Phase: api.InService,
 			HostReport: api.HostReport{
 				Reason:   "health gate controller failed: " + problem,

@@ -75,7 +75,7 @@ func TestRestartWaitsForALimitedTime(t *testing.T) {
 		"what it waits for ends":    {ends: 95 * time.Second, want: 100 * time.Second},
 		"it never ends":             {want: waitLimit},
 		"an operator goes on":       {force: 42 * time.Second, want: 42 * time.Second},
-		"nothing speaks against":    {ends: time.Nanosecond, want: waitLook},
+		"nothing speaks against":    {ends: time.Nanosecond, want: pollInterval},
 		"it ends after an operator": {ends: time.Hour, force: time.Minute, want: time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,13 +11,13 @@ import (
 	"roost/appliance/spec"
 )
 
-// absorb returns the host updated by its report, or nil if nothing changed.
-func absorb(h *api.Host, r *api.Report, now time.Time) *api.Host {
+// applyReport returns the host updated by its report, or nil if nothing changed.
+func applyReport(h *api.Host, r *api.Report, now time.Time) *api.Host {
 	next := *h
-	if phase(h.Phase, r.Phase) {
+	if canAdvance(h.Phase, r.Phase) {
 		next.Phase = r.Phase
 	}
-	next.Boots = unplanned(h, r, now)
+	next.Boots = unplannedBoots(h, r, now)
 	next.BootID, next.Origin, next.PublicKey = r.BootID, r.Origin, r.PublicKey
 	if r.SecureBoot != "" {
 		next.SecureBoot = r.SecureBoot
@@ -28,9 +28,9 @@ func absorb(h *api.Host, r *api.Report, now time.Time) *api.Host {
 	}
 	next.Software, next.Components, next.Findings = r.Software, r.Components, r.Findings
 	next.Software.Target = h.Software.Remaining(&r.Software) // only the site sets the target
-	restarted(&next, r)
-	states(&next, r, h.Phase != api.InService)
-	locked(&next, r)
+	updateRestart(&next, r)
+	setStates(&next, r, h.Phase != api.InService)
+	updateLock(&next, r)
 	if r.Inventory != nil {
 		r.Inventory.Describe(&next)
 	}
@@ -38,20 +38,20 @@ func absorb(h *api.Host, r *api.Report, now time.Time) *api.Host {
 		return nil
 	}
 	next.LastSeen = now
-	if r.Vitals != nil { // they change with every report, which alone is no reason to write
+	if r.Vitals != nil { // vitals change with every report, so they alone do not cause a write
 		next.Vitals = r.Vitals
 	}
 	return &next
 }
 
-// phase reports whether a host may move from one phase to another. Phases only advance.
-func phase(from, to api.Phase) bool {
+// canAdvance reports whether a host may move from one phase to another. Phases only advance.
+func canAdvance(from, to api.Phase) bool {
 	order := []api.Phase{api.Approved, api.Installing, api.Installed, api.InService}
 	return slices.Index(order, to) > slices.Index(order, from) && slices.Contains(order, from)
 }
 
-// states sets the states of a host that just reported. A host that joins is unlocked, because an operator approved it.
-func states(h *api.Host, r *api.Report, joins bool) {
+// setStates sets the states of a host that just reported. A joining host is unlocked, because an operator approved it.
+func setStates(h *api.Host, r *api.Report, joins bool) {
 	switch {
 	case h.Phase != api.InService:
 		h.Operational, h.Availability, h.Reason = api.Disabled, api.Online, r.Reason
@@ -69,7 +69,7 @@ func states(h *api.Host, r *api.Report, joins bool) {
 	h.Operational, h.Availability, h.Reason = api.Disabled, api.Failed, r.Reason
 	if r.Serves {
 		h.Operational, h.Availability = api.Enabled, api.Degraded
-	} else if onlyStarts(h) {
+	} else if isStarting(h) {
 		h.Availability = api.Starting
 		if _, wait, found := strings.Cut(r.Reason, api.ControlPlaneRuns); found {
 			h.Reason = api.ControlPlaneRuns + wait
@@ -77,9 +77,9 @@ func states(h *api.Host, r *api.Report, joins bool) {
 	}
 }
 
-// onlyStarts reports whether all gates that a host fails are of components that start or serve, or wait for a
-// control plane on trial.
-func onlyStarts(h *api.Host) (starts bool) {
+// isStarting reports whether all failing gates of a host belong to components that are starting or serving, or wait
+// for a control plane on trial.
+func isStarting(h *api.Host) (starts bool) {
 	for _, f := range h.Findings {
 		if f.Kind != api.GateFinding {
 			continue
@@ -105,9 +105,10 @@ func review(h *api.Host, quiet, limit time.Duration, now time.Time) *api.Host {
 	next.Reason = api.NoReportSince + now.Add(-quiet).UTC().Format(time.RFC3339)
 	switch {
 	case isOff(h):
-		next.Reason = "shut down by " + person(h.Restart.By)
+		next.Reason = "shut down by " + operatorName(h.Restart.By)
 	case h.Phase == api.Installed:
-		next.Reason = cmp.Or(h.Reason, "rebooting from disk") // the installer's reason says what to do if that fails
+		// the installer's reason names the next step if that fails
+		next.Reason = cmp.Or(h.Reason, "rebooting from disk")
 	case h.Software.Switching():
 		next.Reason = "rebooting into another release"
 	case h.Restart != nil:
@@ -117,16 +118,16 @@ func review(h *api.Host, quiet, limit time.Duration, now time.Time) *api.Host {
 }
 
 // orders derives the answer to a host's report.
-func orders(h *api.Host, config *spec.Config, r *api.Report, beat time.Duration) *api.Orders {
+func orders(h *api.Host, config *spec.Config, r *api.Report, interval time.Duration) *api.Orders {
 	out := &api.Orders{
 		Schema:     1,
 		Host:       h.ID,
-		Beat:       int(beat / time.Millisecond),
+		Beat:       int(interval / time.Millisecond),
 		HostOrders: api.HostOrders{Restart: h.Restart, Lock: h.Lock},
 		Target:     h.Software.Target,
 	}
 	out.Cleared = slices.Clone(out.Cleared)
-	if isOff(h) { // an earlier release would take it for a restart
+	if isOff(h) { // an earlier release would treat it as a restart
 		out.Restart, out.Shutdown = nil, h.Restart
 	}
 	if config != nil && config.Revision != r.Config {

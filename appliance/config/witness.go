@@ -10,16 +10,17 @@ import (
 	"roost/appliance/store"
 )
 
-// mayVote refuses a vote that would be missing when it is needed. The site hands out addresses only while it has a
-// majority: after a power cut that one controller does not survive, such a vote and the site would wait for each other.
-func mayVote(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
+// checkWitness refuses a witness that would be unavailable when it is needed. The site serves DHCP only while it has
+// quorum, so after a power cut that one controller does not survive, a witness with a leased address and the site
+// would wait for each other.
+func checkWitness(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 	if next.Vote && h.Personality.RunsControlPlane() {
-		return api.Invalid.Errorf("cannot configure host %s: the site gives controllers their votes; remove vote",
+		return api.Invalid.Errorf("cannot configure host %s: controllers become voters automatically; remove vote",
 			h.Name)
 	}
-	fixed := slices.ContainsFunc(next.Interfaces, func(i spec.Interface) bool { return len(i.Addresses) > 0 })
+	static := slices.ContainsFunc(next.Interfaces, func(i spec.Interface) bool { return len(i.Addresses) > 0 })
 	unchanged := have.Vote == next.Vote && reflect.DeepEqual(have.Interfaces, next.Interfaces)
-	if !h.Personality.Witnesses(next) || fixed || unchanged {
+	if !h.Personality.Witnesses(next) || static || unchanged {
 		return nil
 	}
 	for _, server := range store.Configs().List(tx) {
@@ -27,8 +28,8 @@ func mayVote(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 			if kept, leased := server.ReserveLease(h.BootMAC, address); leased {
 				return &api.Problem{
 					Kind:   api.Invalid,
-					Detail: "cannot configure host " + h.Name + ": a host that votes needs a fixed address",
-					Hint: fmt.Sprintf("let it keep the one it has, with interfaces: [{mac: %q, addresses: [%s], "+
+					Detail: "cannot configure host " + h.Name + ": a witness needs a static address",
+					Hint: fmt.Sprintf("keep its current address with interfaces: [{mac: %q, addresses: [%s], "+
 						"gateway: %q, kept: true}]", kept.MAC, kept.Addresses[0], kept.Gateway),
 				}
 			}
@@ -43,7 +44,7 @@ func risksVote(have, next *spec.Config) bool {
 	return have.Vote && !next.Vote || !sameNetwork
 }
 
-// keepingQuorum refuses a change that risks a vote which the quorum needs now.
+// keepingQuorum refuses a change that endangers a voter that the quorum currently needs.
 func keepingQuorum(want hostSource) hostSource {
 	return func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
 		next, err := want(tx, h, have)

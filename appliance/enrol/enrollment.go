@@ -16,31 +16,31 @@ import (
 	"roost/images"
 )
 
-// enrolmentLimit is how many bytes the site stores of a machine that is not approved, beside at most as many in the
-// host's record. With all places taken, half of the store stays free.
-const enrolmentLimit = 128 << 10
+// enrollmentLimit is the maximum number of bytes stored for an unapproved machine, plus at most as many in its host
+// record. With the maximum number of waiting machines, half of the store remains free.
+const enrollmentLimit = 128 << 10
 
-// Enrol records a machine that proved possession of key. Enrolling again only updates its facts.
+// Enroll records a machine that proved possession of key. Enrolling again only updates its facts.
 func (m *Manager) Enrol(ctx context.Context, key images.Digest, source string, e *api.Enrolment) (*api.Host, error) {
 	now := m.config.Now()
 	if !m.allow(source, now) {
-		return nil, api.Busy.Errorf("cannot enrol: too many requests from %s; try again in a few seconds", source)
+		return nil, api.Busy.Errorf("cannot enroll: too many requests from %s; try again in a few seconds", source)
 	}
-	if err := checkEnrolment(e, key); err != nil {
+	if err := checkEnrollment(e, key); err != nil {
 		return nil, err
 	}
 	if !shorten(e, &e.Inventory) {
-		return nil, api.Invalid.Errorf("cannot enrol: the enrolment is larger than %d bytes", enrolmentLimit)
+		return nil, api.Invalid.Errorf("cannot enroll: the request is larger than %d bytes", enrollmentLimit)
 	}
 	inventory := e.Inventory
 	c := claimOf(key, &inventory)
 	var evicted string
 	var host *api.Host
-	var installed bool // by its former record: only a person may approve it again
+	var installed bool // according to a previous record, so only an operator may approve it again
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		hosts := store.Hosts().Scan(tx)
 		installed = slices.ContainsFunc(hosts, func(h *api.Host) bool {
-			return (h.Phase == api.Installed || h.Phase == api.InService) && same(c, h)
+			return (h.Phase == api.Installed || h.Phase == api.InService) && sameHardware(c, h)
 		})
 		decision, err := admit(c, source, hosts, m.liveIn(hosts, tx.Now()), m.config.Limits)
 		if err != nil {
@@ -50,12 +50,12 @@ func (m *Manager) Enrol(ctx context.Context, key images.Digest, source string, e
 		evict(tx, evicted)
 		host = m.record(tx, decision, c)
 		describe(host, e, source, tx.Now())
-		host.Rivals = decision.rivals
+		host.Rivals = decision.conflicts
 		store.Hosts().Put(tx, host)
-		flagRivals(tx, hosts, host)
+		flagConflicts(tx, hosts, host)
 		stripped := *e
 		stripped.Inventory = api.Inventory{}
-		enrolments().PutAs(tx, host.ID, &stripped)
+		enrollments().PutAs(tx, host.ID, &stripped)
 		store.Inventories().PutAs(tx, host.ID, &inventory)
 		return nil
 	})
@@ -64,7 +64,7 @@ func (m *Manager) Enrol(ctx context.Context, key images.Digest, source string, e
 	}
 	m.Heard(host.ID)
 	if evicted != "" {
-		m.wakeAll() // it may wait for its grant
+		m.wakeAll() // the evicted machine may be waiting for its grant
 	}
 	if installed {
 		return host, nil
@@ -72,60 +72,60 @@ func (m *Manager) Enrol(ctx context.Context, key images.Digest, source string, e
 	return host, m.approveAutomatically(ctx, host, &inventory)
 }
 
-// evict removes a machine that waits, if there is one to remove.
+// evict removes a waiting machine, unless host is empty.
 func evict(tx *store.Tx, host string) {
 	if host == "" {
 		return
 	}
 	remove(tx, host)
 	tx.AuditEnrolment(
-		store.Actor{Name: "manager/trust"}, "expire host", "host/"+host, "gave its place to another machine that waits",
+		store.Actor{Name: "manager/trust"}, "expire host", "host/"+host, "evicted for another waiting machine",
 	)
 }
 
-// flagRivals adds host to the rivals of the machines that claim the same hardware.
-func flagRivals(tx *store.Tx, hosts []*api.Host, host *api.Host) {
-	for _, rival := range hosts {
-		missing := slices.Contains(host.Rivals, rival.ID) && !slices.Contains(rival.Rivals, host.ID)
-		if !missing || len(rival.Rivals) >= mostRivals {
+// flagConflicts records the conflict with host on the other machines that claim the same hardware.
+func flagConflicts(tx *store.Tx, hosts []*api.Host, host *api.Host) {
+	for _, other := range hosts {
+		missing := slices.Contains(host.Rivals, other.ID) && !slices.Contains(other.Rivals, host.ID)
+		if !missing || len(other.Rivals) >= maxConflicts {
 			continue
 		}
-		if rival = store.Hosts().Get(tx, rival.ID); rival == nil {
-			continue // evicted for this one
+		if other = store.Hosts().Get(tx, other.ID); other == nil {
+			continue // just evicted
 		}
-		rival.Rivals = append(rival.Rivals, host.ID)
-		store.Hosts().Put(tx, rival)
+		other.Rivals = append(other.Rivals, host.ID)
+		store.Hosts().Put(tx, other)
 		tx.AuditEnrolment(
 			store.Actor{Name: "manager/trust"},
-			"flag rival",
-			"host/"+rival.ID,
+			"flag rival", // frozen: audit action
+			"host/"+other.ID,
 			"host "+host.ID+" claims the same hardware with another key",
 		)
 	}
 }
 
-// shorten reports whether what a machine says of itself may be stored. If it is too long, the largest part of the
-// hardware is left out; the machine reports it again when it joins.
+// shorten reports whether a machine's facts are small enough to store. If necessary, it drops the largest parts of the
+// inventory, which the machine reports again when it joins.
 func shorten(facts any, hardware *api.Inventory) bool {
-	if size(facts) <= enrolmentLimit {
+	if size(facts) <= enrollmentLimit {
 		return true
 	}
 	hardware.PCI = nil
 	for i := range hardware.Disks {
 		hardware.Disks[i].Names = nil
 	}
-	return size(facts) <= enrolmentLimit
+	return size(facts) <= enrollmentLimit
 }
 
 func size(facts any) int {
 	b, err := json.Marshal(facts)
 	if err != nil {
-		return 0 // it came as JSON
+		return 0 // it was decoded from JSON
 	}
 	return len(b)
 }
 
-// record finds or creates the host's record, as admit decided.
+// record finds or creates the host's record, according to the decision of admit.
 func (m *Manager) record(tx *store.Tx, decision admission, c claim) *api.Host {
 	actor := store.Actor{Name: "enrolling/" + c.key.Hex()[:16]}
 	if decision.host == "" {
@@ -136,60 +136,60 @@ func (m *Manager) record(tx *store.Tx, decision admission, c claim) *api.Host {
 			HostAdmission: api.HostAdmission{Fingerprint: c.key, FirstSeen: tx.Now()},
 			HostStatus: api.HostStatus{
 				Administrative: api.Locked, Operational: api.Disabled, Availability: api.Online,
-				Reason: "waits for approval",
+				Reason: "waiting for approval",
 			},
 		}
 	}
 	h := store.Hosts().Get(tx, decision.host)
 	if decision.reset {
 		tx.Audit(actor, "rediscover host", "host/"+h.ID, "key is now "+trust.Show(c.key))
-		h.Reason, h.Fingerprint = "waits for approval", c.key
+		h.Reason, h.Fingerprint = "waiting for approval", c.key
 	}
 	if h.Phase == api.Discovered && h.Availability == api.Offline {
-		h.Reason = "waits for approval"
+		h.Reason = "waiting for approval"
 	}
 	h.Availability = api.Online
 	return h
 }
 
-// describe copies the facts of an enrolment into the host's record.
+// describe copies the facts of an enrollment into the host's record.
 func describe(h *api.Host, e *api.Enrolment, source string, now time.Time) {
 	i := &e.Inventory
 	i.Describe(h)
-	h.UUID, h.BootMAC = properUUID(i.System.UUID), strings.ToLower(e.BootMAC)
+	h.UUID, h.BootMAC = uniqueUUID(i.System.UUID), strings.ToLower(e.BootMAC)
 	h.Origin, h.BootID, h.SecureBoot = e.Origin, e.BootID, i.Firmware.SecureBoot
 	h.Vitals = e.Vitals
 	h.Addresses = []string{source}
 	h.LastSeen = now
 }
 
-// checkEnrolment refuses an invalid enrolment before anything is stored.
-func checkEnrolment(e *api.Enrolment, key images.Digest) error {
+// checkEnrollment rejects an invalid enrollment before anything is stored.
+func checkEnrollment(e *api.Enrolment, key images.Digest) error {
 	public, err := certificate.RequestedKey(e.Request)
 	if err != nil {
-		return api.Invalid.Errorf("cannot enrol: certificate request: %v", err)
+		return api.Invalid.Errorf("cannot enroll: certificate request: %v", err)
 	}
 	switch {
 	case e.Schema != 1:
-		return api.Invalid.Errorf("cannot enrol: unknown schema %d", e.Schema)
+		return api.Invalid.Errorf("cannot enroll: unknown schema %d", e.Schema)
 	case trust.Fingerprint(public) != key:
-		return api.Denied.Errorf("cannot enrol: the certificate request is not for the key of the connection")
+		return api.Denied.Errorf("cannot enroll: the certificate request is not for the key of the connection")
 	case len(e.Nonce) != 64 || strings.Trim(e.Nonce, "0123456789abcdef") != "":
-		return api.Invalid.Errorf("cannot enrol: the nonce is not 32 bytes in hexadecimal")
+		return api.Invalid.Errorf("cannot enroll: the nonce is not 32 bytes in hexadecimal")
 	case len(e.Inventory.MACs()) == 0:
-		return api.Invalid.Errorf("cannot enrol: the machine reports no network interface")
+		return api.Invalid.Errorf("cannot enroll: the machine reports no network interface")
 	case len(e.Inventory.NICs) > 512 || len(e.Inventory.Disks) > 4096 || len(e.Inventory.PCI) > 8192:
-		return api.Invalid.Errorf("cannot enrol: the inventory is larger than any machine")
+		return api.Invalid.Errorf("cannot enroll: the inventory is larger than any machine")
 	}
 	if e.Authority != "" {
 		if _, err := certificate.RequestedKey(e.Authority); err != nil {
-			return api.Invalid.Errorf("cannot enrol: request for an authority: %v", err)
+			return api.Invalid.Errorf("cannot enroll: request for an authority: %v", err)
 		}
 	}
 	if len(e.Proof) > 0 {
 		request := api.AuthorityRequest{Node: e.Request, Request: e.Authority, Proof: e.Proof}
 		if _, err := trust.CheckAuthorityRequest(&request, key); err != nil {
-			return api.Invalid.Errorf("cannot enrol: request for an authority: %v", err)
+			return api.Invalid.Errorf("cannot enroll: request for an authority: %v", err)
 		}
 	}
 	return nil

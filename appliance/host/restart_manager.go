@@ -16,7 +16,7 @@ func (m *Manager) Restart(
 		off := isOff(h)
 		switch {
 		case off && h.Availability == api.Offline:
-			return api.Conflict.Errorf("cannot restart host %s: it is shut down; switch it on", h.Name)
+			return api.Conflict.Errorf("cannot restart host %s: it is shut down; power it on", h.Name)
 		case h.Phase != api.InService:
 			return api.Conflict.Errorf("cannot restart host %s: it is %s", h.Name, h.Phase)
 		case h.Stop == nil:
@@ -40,8 +40,8 @@ func (m *Manager) Restart(
 	})
 }
 
-// restarted updates the consequences of a restart, and clears a request that the host has completed.
-func restarted(h *api.Host, r *api.Report) {
+// updateRestart records the reported impact of a restart, and clears a request that the host has completed.
+func updateRestart(h *api.Host, r *api.Report) {
 	h.Stop, h.Supports = r.Stop, r.Supports
 	// If the release does not support requests, drop it: a later release would restart the host unexpectedly.
 	if h.Restart != nil && (h.Restart.ID == r.Restarted || r.Stop == nil) {

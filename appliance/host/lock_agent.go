@@ -1,0 +1,164 @@
+package host
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"roost/appliance/api"
+)
+
+// Workloads are the pods and VMs of a host.
+type Loads interface {
+	// Drain cordons the host and evicts its workloads; if forced, it terminates them. It returns those that remain,
+	// each with the reason.
+	Drain(ctx context.Context, force bool) []string
+	// Uncordon allows workloads again. It does not undo a cordon that another client set.
+	Uncordon(ctx context.Context) error
+}
+
+const lockFile = "lock.json"
+
+// lockRecord is the lock of this host, persisted before it is drained.
+type lockRecord struct {
+	ID       string `json:"id,omitempty"` // empty: not locked
+	Force    bool   `json:"force,omitempty"`
+	Cordoned bool   `json:"cordoned,omitempty"` // the host has not been uncordoned since it was locked
+}
+
+// Locks is the [Part] that keeps this host drained while an operator has locked it, including across restarts.
+type Locks struct {
+	Loads Loads
+	Files Files
+	Look  time.Duration // interval between drains of a locked host; 5 s if zero
+	Log   *slog.Logger
+
+	mu      sync.Mutex // guards the fields below
+	record  lockRecord
+	drained string        // ID of the lock for which the host was drained in this boot
+	left    []string      // remaining workloads
+	change  chan struct{} // closed and replaced with each new record
+}
+
+// Load reads the last lock.
+func (l *Locks) Load() error {
+	l.change = make(chan struct{})
+	b, err := l.Files.Read(lockFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &l.record)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot read %s: %w", lockFile, err)
+	}
+	return nil
+}
+
+// Locked reports whether workloads must not run.
+func (l *Locks) Locked() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.record.ID != ""
+}
+
+// Report adds the lock in effect and the remaining workloads.
+func (l *Locks) Report(_ context.Context, r *api.Report) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r.Supports = append(r.Supports, api.Locks)
+	if l.record.ID != "" && l.drained == l.record.ID {
+		r.Locked, r.Left = l.drained, l.left
+	}
+	return nil
+}
+
+// Apply adopts the desired lock state from the orders.
+func (l *Locks) Apply(_ context.Context, orders *api.Orders) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next := lockRecord{Cordoned: l.record.Cordoned}
+	if orders.Lock != nil {
+		next = lockRecord{ID: orders.Lock.ID, Force: orders.Lock.Force, Cordoned: true}
+	}
+	return l.saveLocked(next)
+}
+
+// saveLocked persists a record if it changed. The caller holds the mutex.
+func (l *Locks) saveLocked(next lockRecord) error {
+	if next == l.record {
+		return nil
+	}
+	b, err := json.Marshal(next)
+	if err == nil {
+		err = l.Files.Write(lockFile, append(b, '\n'))
+	}
+	if err != nil {
+		return fmt.Errorf("cannot write %s: %w", lockFile, err)
+	}
+	l.record = next
+	close(l.change)
+	l.change = make(chan struct{})
+	return nil
+}
+
+// Run drains the host while it is locked and uncordons it afterward, until ctx ends.
+func (l *Locks) Run(ctx context.Context) error {
+	if l.Look == 0 {
+		l.Look = 5 * time.Second
+	}
+	for ctx.Err() == nil {
+		l.mu.Lock()
+		record, changed := l.record, l.change
+		l.mu.Unlock()
+		if record == (lockRecord{}) {
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			}
+			continue
+		}
+		if err := l.reconcile(ctx, record); err != nil && ctx.Err() == nil {
+			l.Log.Warn("cannot uncordon the host, retrying", "error", err)
+		}
+		within, cancel := context.WithTimeout(ctx, l.Look)
+		select {
+		case <-within.Done():
+		case <-changed:
+		}
+		cancel()
+	}
+	return nil
+}
+
+func (l *Locks) reconcile(ctx context.Context, record lockRecord) error {
+	if record.ID == "" {
+		if err := l.Loads.Uncordon(ctx); err != nil {
+			return err
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.record != record {
+			return nil // locked again meanwhile
+		}
+		return l.saveLocked(lockRecord{})
+	}
+	left := l.Loads.Drain(ctx, record.Force)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.drained != record.ID || !slices.Equal(left, l.left) {
+		l.Log.Info("the host is locked", "left", left)
+	}
+	l.drained, l.left = record.ID, left
+	return nil
+}

@@ -1,0 +1,46 @@
+package host
+
+import (
+	"fmt"
+	"strings"
+
+	"roost/appliance/api"
+)
+
+// updateLock updates the progress of a lock. Once locked, a host stays locked until an operator unlocks it.
+func updateLock(h *api.Host, r *api.Report) {
+	if h.Lock == nil {
+		return
+	}
+	if r.Locked == h.Lock.ID {
+		lock := *h.Lock
+		lock.Left = r.Left
+		h.Lock = &lock
+		if len(lock.Left) == 0 {
+			h.Administrative = api.Locked
+		}
+	}
+	h.Reason = lockReason(h, h.Reason)
+}
+
+// operatorName returns the display name of an actor.
+func operatorName(actor string) string { return strings.TrimPrefix(actor, "operator/") }
+
+// lockReason appends the state of a lock to the reason for the other states.
+func lockReason(h *api.Host, reason string) string {
+	text := "locked by " + operatorName(h.Lock.By)
+	left := strings.Join(h.Lock.Left, "; ")
+	switch {
+	case h.Administrative == api.Locked && left != "":
+		text += "; still terminating: " + left
+	case h.Administrative == api.Locked:
+	case left != "":
+		text = fmt.Sprintf("locking, %d workloads remain: %s", len(h.Lock.Left), left)
+	default:
+		text = "locking"
+	}
+	if reason != "" {
+		text = reason + "; " + text
+	}
+	return text
+}
