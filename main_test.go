@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -111,15 +110,9 @@ func conforms(line string, complete bool) error {
 	if words[0] != "roost" {
 		return fmt.Errorf("unknown program %s", words[0])
 	}
-	c, rest, err := commands(io.Discard).Find(words[1:])
-	if err != nil || !complete {
-		return err
+	if complete {
+		return parseCommand(words[1:])
 	}
-	if c.HasSubCommands() && len(rest) > 0 && !strings.HasPrefix(rest[0], "-") {
-		return fmt.Errorf("unknown verb %s", rest[0])
-	}
-	if err := c.ParseFlags(rest); err != nil {
-		return err
-	}
-	return errors.Join(c.ValidateArgs(c.Flags().Args()), c.ValidateRequiredFlags(), c.ValidateFlagGroups())
+	_, _, err := commands(io.Discard).Find(words[1:])
+	return err
 }

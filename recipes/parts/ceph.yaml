@@ -47,12 +47,12 @@ state:
   - {path: /var/lib/ceph/tmp, owner: ceph, mode: 0750, rollback: drop}
   - {path: /var/log/ceph, owner: ceph, mode: 0750}
 ports:
-  - {port: 3300, unit: "ceph-mon@.service"}
-  - {port: 6789, unit: "ceph-mon@.service"}
+  - {port: 3300, unit: "ceph-mon@.service"}       # Ceph monitor (msgr2), for all Ceph clients and daemons
+  - {port: 6789, unit: "ceph-mon@.service"}       # Ceph monitor (msgr1)
   # the first free ports, eight per OSD; also for the manager and metadata servers
-  - {port: 6800-7568, unit: "ceph-osd@.service"}
-  - {port: 7480, unit: "ceph-radosgw@.service"}
-  - {port: 9283, unit: "ceph-mgr@.service"}
+  - {port: 6800-7568, unit: "ceph-osd@.service"}  # OSDs, manager and MDS: the first free ports, eight for each disk
+  - {port: 7480, unit: "ceph-radosgw@.service"}   # S3 over TLS
+  - {port: 9283, unit: "ceph-mgr@.service"}       # Prometheus metrics of Ceph, without TLS or authentication
 sysctl:
   fs.aio-max-nr: 1048576
   kernel.pid_max: 4194304

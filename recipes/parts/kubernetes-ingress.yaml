@@ -4,5 +4,5 @@ component: {name: kubernetes-ingress, of: haproxy}
 packages:
   - haproxy
 ports:
-  - {port: 80, unit: ingress.service}
-  - {port: 443, unit: ingress.service}
+  - {port: 80, unit: ingress.service}   # Ingress, HTTP
+  - {port: 443, unit: ingress.service}  # Ingress, HTTPS

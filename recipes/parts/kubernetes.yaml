@@ -120,16 +120,16 @@ state:
   - {path: /var/log/pods, mode: 0750}
   - {path: /var/log/containers}
 ports:
-  - {port: 2379, unit: roost-control.service, local: true}    # the site's store, for the API server
-  - {port: 6443, unit: kube-apiserver.service}
-  - {port: 10248, unit: kubelet.service, local: true}
-  - {port: 10249, unit: kube-proxy.service, local: true}
-  - {port: 10250, unit: kubelet.service}
-  - {port: 10251, unit: roostd.service, local: true}    # the metrics API, for the API server
-  - {port: 10256, unit: kube-proxy.service, local: true}
-  - {port: 10257, unit: kube-controller-manager.service, local: true}
-  - {port: 10259, unit: kube-scheduler.service, local: true}
-  - {port: 32768-60999, unit: containerd.service, local: true}    # an ephemeral port, for kubectl exec
+  - {port: 2379, unit: roost-control.service, local: true}             # the site's store, for the API server
+  - {port: 6443, unit: kube-apiserver.service}                         # Kubernetes API, for nodes, pods and users
+  - {port: 10248, unit: kubelet.service, local: true}                  # kubelet health
+  - {port: 10249, unit: kube-proxy.service, local: true}               # kube-proxy metrics
+  - {port: 10250, unit: kubelet.service}                               # kubelet API, for the first controller
+  - {port: 10251, unit: roostd.service, local: true}                   # the metrics API, for the API server
+  - {port: 10256, unit: kube-proxy.service, local: true}               # kube-proxy health
+  - {port: 10257, unit: kube-controller-manager.service, local: true}  # controller manager
+  - {port: 10259, unit: kube-scheduler.service, local: true}           # scheduler
+  - {port: 32768-60999, unit: containerd.service, local: true}         # an ephemeral port, for kubectl exec
 sysctl:
   net.ipv4.ip_forward: 1
   fs.inotify.max_user_instances: 8192

@@ -50,10 +50,10 @@ files:
       HostKey /var/lib/roost/identity/ssh_host_ed25519_key
       AuthorizedKeysFile /etc/ssh/authorized_keys.d/%u
 ports:
-  - {port: 22, unit: ssh.service}
-  - {port: 53, unit: systemd-resolved.service, local: true}
-  - {port: 53, protocol: udp, unit: systemd-resolved.service, local: true}
-  - {port: 68, protocol: udp, unit: systemd-networkd.service}     # DHCP replies
-  - {port: 546, protocol: udp, unit: systemd-networkd.service}    # the same for IPv6
+  - {port: 22, unit: ssh.service}                                           # SSH
+  - {port: 53, unit: systemd-resolved.service, local: true}                 # DNS stub resolver
+  - {port: 53, protocol: udp, unit: systemd-resolved.service, local: true}  # DNS stub resolver
+  - {port: 68, protocol: udp, unit: systemd-networkd.service}               # DHCP replies
+  - {port: 546, protocol: udp, unit: systemd-networkd.service}              # DHCPv6 replies
 gates:
   - {name: ssh, kind: unit, unit: ssh.service}

@@ -60,9 +60,9 @@ state:
 users:
   - {name: openvswitch}
 ports:
-  - {port: 5900-6078, unit: openstack-libvirt.service, local: true}    # the console of each VM
-  - {port: 6079, unit: openstack-nova-novncproxy.service, local: true}
-  - {port: 6081, protocol: udp, unit: openstack-ovs-switch.service}
+  - {port: 5900-6078, unit: openstack-libvirt.service, local: true}     # the console of each VM
+  - {port: 6079, unit: openstack-nova-novncproxy.service, local: true}  # noVNC backend
+  - {port: 6081, protocol: udp, unit: openstack-ovs-switch.service}     # Geneve tunnels between hypervisors
 sysctl:
   fs.aio-max-nr: 1048576
 files:

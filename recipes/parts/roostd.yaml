@@ -225,13 +225,12 @@ units:
       [Install]
       WantedBy=multi-user.target
 ports:
-  # On controllers. All but the API are open only on a controller that serves new machines.
-  - {port: 67, protocol: udp, unit: roost-control.service}      # DHCP
-  - {port: 69, protocol: udp, unit: roost-control.service}      # TFTP
-  - {port: 4011, protocol: udp, unit: roost-control.service}    # proxyDHCP
-  - {port: 7443, unit: roost-control.service}
-  - {port: 7444, unit: roost-control.service}                   # the store, among controllers and witnesses
-  - {port: 8069, unit: roost-control.service}                   # HTTP boot
+  - {port: 67, protocol: udp, unit: roost-control.service}    # DHCP, on the active controller
+  - {port: 69, protocol: udp, unit: roost-control.service}    # TFTP, on the active controller
+  - {port: 4011, protocol: udp, unit: roost-control.service}  # proxyDHCP, on the active controller
+  - {port: 7443, unit: roost-control.service}                 # REST API, web console and depot, on controllers
+  - {port: 7444, unit: roost-control.service}                 # the store, among controllers and witnesses
+  - {port: 8069, unit: roost-control.service}                 # HTTP boot, on the active controller
 gates:
   - {name: units, kind: units}
   - {name: controller, kind: controller}
