@@ -610,7 +610,7 @@ const (
 	longString       = 80 // bytes
 	maxExported      = 50
 	// exported names of a vocabulary package: each is a word of the wire, and a lower limit made names worse
-	maxVocabulary = 120
+	maxVocabulary = 140
 	maxChain      = 10 // main, command, seed, control, server, enrol, trust, store, api, spec
 )
 

@@ -140,7 +140,7 @@ func TestRefuse(t *testing.T) {
 		{"empty", nil, "truncated"},
 		{"cut short", file[:len(file)-1], "truncated"},
 		{"cut in half", file[:len(file)/2], "truncated"},
-		{"no backup", []byte(strings.Repeat("no backup\n", 100)), "no backup"},
+		{"no backup", []byte(strings.Repeat("no backup\n", 100)), "not a site backup"},
 		{"of another site", other.backup(t), "it belongs to another site: two"},
 		{"of a newer release", bytes.Replace(file, []byte(`"level": 1`), []byte(`"level": 9`), 1), "damaged"},
 	} {

@@ -45,7 +45,7 @@ func Pair(chain, key []byte, now time.Time) (*tls.Certificate, error) {
 		return nil, fmt.Errorf("the certificate expires in less than a day, on %s; get a new one", end)
 	case now.Before(leaf.NotBefore):
 		begin := leaf.NotBefore.UTC().Format("2 January 2006 15:04 MST")
-		return nil, fmt.Errorf("the certificate is not valid before %s, and the site's time is %s",
+		return nil, fmt.Errorf("the certificate is not valid before %s, and the site's clock shows %s",
 			begin, now.UTC().Format("2 January 2006 15:04 MST"))
 	}
 	pair, err := tls.X509KeyPair(chain, key)

@@ -4,6 +4,7 @@ import (
 	"embed"
 	"fmt"
 	"io/fs"
+	"maps"
 	"reflect"
 
 	"roost/appliance/api"
@@ -20,6 +21,7 @@ var sources embed.FS
 // newSchemaGenerator returns a generator of the API's schemas. It calls fail for a struct that has no schema name.
 func newSchemaGenerator(fail func(error)) *schema.Generator {
 	names := schemaNames()
+	maps.Copy(names, specSchemaNames())
 	return schema.New(schema.Options{
 		Sources:   []fs.FS{sources, api.Sources(), spec.Sources(), catalogue.Sources()},
 		RefPrefix: schemaPrefix,
@@ -36,7 +38,6 @@ func newSchemaGenerator(fail func(error)) *schema.Generator {
 // schemaNames returns the name of each struct in the OpenAPI document; one with an empty name is inlined. Generated
 // clients have types of these names, so a released name never changes, even if the Go type is renamed.
 func schemaNames() map[reflect.Type]string {
-	var cloud spec.OpenStack
 	return map[reflect.Type]string{
 		reflect.TypeFor[certificate](): "Certificate",
 
@@ -124,6 +125,17 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.List[string]]():                   "StringList",
 		reflect.TypeFor[api.List[*api.Update]]():              "UpdateList",
 
+		reflect.TypeFor[catalogue.Kind]():  "Kind",
+		reflect.TypeFor[catalogue.Limit](): "Limit",
+		reflect.TypeFor[catalogue.Step]():  "Step",
+		reflect.TypeFor[catalogue.Worse](): "Worse",
+	}
+}
+
+// specSchemaNames is like schemaNames, for the types of package spec.
+func specSchemaNames() map[reflect.Type]string {
+	var cloud spec.OpenStack
+	return map[reflect.Type]string{
 		reflect.TypeFor[spec.AlarmKind]():     "AlarmKind",
 		reflect.TypeFor[spec.AuditResource](): "AuditResource",
 		reflect.TypeFor[spec.AuditRule]():     "AuditRule",
@@ -151,10 +163,5 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeOf(cloud.Flavors).Elem(): "CloudFlavor",
 		reflect.TypeOf(cloud.Images).Elem():  "CloudImage",
 		reflect.TypeOf(cloud.Routers).Elem(): "CloudRouter",
-
-		reflect.TypeFor[catalogue.Kind]():  "Kind",
-		reflect.TypeFor[catalogue.Limit](): "Limit",
-		reflect.TypeFor[catalogue.Step]():  "Step",
-		reflect.TypeFor[catalogue.Worse](): "Worse",
 	}
 }
