@@ -12,12 +12,15 @@
 package inventory
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/prometheus/procfs"
 
 	"roost/appliance/api"
 )
@@ -33,7 +36,7 @@ func Read(root string) *api.Inventory {
 	r.system(out)
 	r.firmware(out)
 	r.cpus(out)
-	out.Memory = r.meminfo("proc/meminfo", "MemTotal")
+	out.Memory = r.memory()
 	out.NUMA = r.nodes()
 	out.Disks = r.disks()
 	out.NICs = r.nics()
@@ -222,25 +225,26 @@ func flags(line string) []string {
 	return out
 }
 
-// meminfo returns a value of a meminfo file in bytes. Files of nodes have "Node 0 " before each key.
-func (r reader) meminfo(name, key string) int64 {
-	b, err := os.ReadFile(r.path(name))
+// memory returns the total memory in bytes.
+func (r reader) memory() int64 {
+	proc, err := procfs.NewFS(r.path("proc"))
 	if err != nil {
 		return 0
 	}
-	for _, line := range strings.Split(string(b), "\n") {
-		before, value, ok := strings.Cut(line, ":")
-		fields := strings.Fields(value)
-		if !ok || len(fields) == 0 || before != key && !strings.HasSuffix(before, " "+key) {
-			continue
-		}
-		n, err := strconv.ParseInt(fields[0], 10, 64)
-		if err != nil {
-			return 0
-		}
-		return n << 10
+	info, err := proc.Meminfo()
+	if err != nil || info.MemTotalBytes == nil {
+		return 0
 	}
-	return 0
+	return int64(*info.MemTotalBytes)
+}
+
+// nodeMemory returns the memory of a NUMA node in bytes, from the first line of its meminfo file.
+func (r reader) nodeMemory(dir string) int64 {
+	var node, kilobytes int64
+	if _, err := fmt.Sscanf(r.text(dir+"/meminfo"), "Node %d MemTotal: %d kB", &node, &kilobytes); err != nil {
+		return 0
+	}
+	return kilobytes << 10
 }
 
 func (r reader) nodes() (out []api.NUMANode) {
@@ -251,7 +255,7 @@ func (r reader) nodes() (out []api.NUMANode) {
 			continue
 		}
 		node := api.NUMANode{
-			ID: id, CPUs: r.text(base + name + "/cpulist"), Memory: r.meminfo(base+name+"/meminfo", "MemTotal"),
+			ID: id, CPUs: r.text(base + name + "/cpulist"), Memory: r.nodeMemory(base + name),
 		}
 		for _, size := range r.names(base + name + "/hugepages") {
 			kilobytes, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimPrefix(size, "hugepages-"), "kB"), 10, 64)

@@ -126,17 +126,13 @@ func (m Machine) Uptime() (time.Duration, error) {
 
 // initStart returns the start time of process 1, relative to the kernel's start.
 func (m Machine) initStart() (time.Duration, error) {
-	b, err := os.ReadFile(m.path("proc/1/stat"))
+	process, err := m.process(1)
 	if err != nil {
 		return 0, err
 	}
-	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:])) // from the third on
-	if len(fields) < 20 {
-		return 0, fmt.Errorf("proc/1/stat has %d fields", len(fields)+2)
-	}
-	const tick = 10 * time.Millisecond // USER_HZ is 100 on all architectures of ours
-	ticks, err := strconv.ParseInt(fields[19], 10, 64)
-	return time.Duration(ticks) * tick, err
+	stat, err := process.Stat()
+	const tick = 10 * time.Millisecond // USER_HZ is 100 on all supported architectures
+	return time.Duration(stat.Starttime) * tick, err
 }
 
 // SecureBoot returns the firmware's Secure Boot state: enabled, disabled, setup or unsupported.

@@ -31,7 +31,8 @@ func TestBoot(t *testing.T) {
 		"run/roost/boot.json":            `{"origin":"network","rootHash":"ab","mac":"52:54:00:00:00:01","bootServer":"http://10.77.0.1:8069","site":{"name":"lab","controller":"https://10.77.0.1:7443","caFingerprint":"sha256:aa"}}`,
 		"proc/sys/kernel/random/boot_id": "0a1b2c3d-0000-4000-8000-00000000abcd\n",
 		"proc/uptime":                    "1012.50 20.00\n",
-		"proc/1/stat":                    "1 (my ) init) S 0 1 1 0 -1 4194560 59 0 0 0 1 2 3 4 20 0 1 0 100000 175 99",
+		"proc/1/stat": "1 (my ) init) S 0 1 1 0 -1 4194560 59 0 0 0 1 2 3 4 20 0 1 0 100000 175 99" +
+			strings.Repeat(" 0", 28),
 	})
 	boot, err := m.Boot()
 	if err != nil || boot.Origin != "network" || boot.Site.CAFingerprint != "sha256:aa" {

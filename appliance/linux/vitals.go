@@ -2,49 +2,79 @@ package linux
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
 	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // Resident returns the resident memory of this process in bytes.
-func (m Machine) Resident() (int64, error) {
-	return m.kilobytes("proc/self/status", "VmRSS")
-}
+func (m Machine) Resident() (int64, error) { return m.ResidentOf(os.Getpid()) }
 
 // ResidentOf returns the resident memory of a process in bytes.
-func (m Machine) ResidentOf(process int) (int64, error) {
-	return m.kilobytes("proc/"+strconv.Itoa(process)+"/status", "VmRSS")
-}
-
-// Memory returns the memory of the machine in bytes.
-func (m Machine) Memory() (int64, error) { return m.kilobytes("proc/meminfo", "MemTotal") }
-
-// MemoryUsed returns the memory in bytes that is unavailable to programs. Reclaimable caches do not count.
-func (m Machine) MemoryUsed() (int64, error) {
-	total, err := m.Memory()
+func (m Machine) ResidentOf(pid int) (int64, error) {
+	process, err := m.process(pid)
 	if err != nil {
 		return 0, err
 	}
-	available, err := m.kilobytes("proc/meminfo", "MemAvailable")
-	return total - available, err
+	status, err := process.NewStatus()
+	if err != nil {
+		return 0, fmt.Errorf("cannot read the status of process %d: %w", pid, err)
+	}
+	return int64(status.VmRSS), nil
 }
 
-// kilobytes reads "NAME: N kB" from a file of proc(5).
-func (m Machine) kilobytes(file, name string) (int64, error) {
-	b, err := os.ReadFile(m.path(file))
+func (m Machine) process(pid int) (process procfs.Proc, err error) {
+	proc, err := procfs.NewFS(m.path("proc"))
+	if err == nil {
+		process, err = proc.Proc(pid)
+	}
 	if err != nil {
-		return 0, fmt.Errorf("cannot read %s: %w", name, err)
+		return process, fmt.Errorf("cannot find process %d: %w", pid, err)
 	}
-	for line := range strings.Lines(string(b)) {
-		fields := strings.Fields(line)
-		if len(fields) == 3 && fields[0] == name+":" && fields[2] == "kB" {
-			n, err := strconv.ParseInt(fields[1], 10, 64)
-			return n << 10, err
-		}
+	return process, nil
+}
+
+// MemoryInfo is the machine's memory in bytes (proc_meminfo(5)).
+type MemoryInfo struct {
+	Total     int64
+	Available int64 // to programs, including reclaimable caches
+	HugePages int64 // reserved for huge pages of all sizes
+}
+
+// MemoryInfo reads /proc/meminfo.
+func (m Machine) MemoryInfo() (MemoryInfo, error) {
+	var info procfs.Meminfo
+	proc, err := procfs.NewFS(m.path("proc"))
+	if err == nil {
+		info, err = proc.Meminfo()
 	}
-	return 0, fmt.Errorf("cannot read %s: /%s does not tell", name, file)
+	if err != nil {
+		return MemoryInfo{}, fmt.Errorf("cannot read memory usage: %w", err)
+	}
+	if info.MemTotalBytes == nil || info.MemAvailableBytes == nil {
+		return MemoryInfo{}, errors.New("cannot read memory usage: MemTotal or MemAvailable is missing")
+	}
+	out := MemoryInfo{Total: int64(*info.MemTotalBytes), Available: int64(*info.MemAvailableBytes)}
+	if info.HugetlbBytes != nil {
+		out.HugePages = int64(*info.HugetlbBytes)
+	}
+	return out, nil
+}
+
+// Memory returns the total memory of the machine in bytes.
+func (m Machine) Memory() (int64, error) {
+	info, err := m.MemoryInfo()
+	return info.Total, err
+}
+
+// MemoryUsed returns the memory in bytes that is unavailable to programs. Reclaimable caches do not count.
+func (m Machine) MemoryUsed() (int64, error) {
+	info, err := m.MemoryInfo()
+	return info.Total - info.Available, err
 }
 
 // BootTimes holds systemd's boot timestamps in milliseconds (org.freedesktop.systemd1(5)). Firmware and Loader count

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // cpuProbe checks the platform's CPU usage and thermal throttling.
@@ -38,39 +41,39 @@ func (l *cpuProbe) check(_ context.Context, f *result) {
 // platformTime returns the CPU time of the platform. If it has dedicated CPUs, that is everything that runs on them.
 // Otherwise it is the usage of the system services, because pods and VMs may use all remaining capacity.
 func (t tree) platformTime(platform string) (w cpuTime) {
-	own := map[string]bool{}
+	proc, err := procfs.NewFS(t.path("proc"))
+	if err != nil {
+		return w
+	}
+	stat, err := proc.Stat()
+	if err != nil {
+		return w
+	}
+	dedicated := false
 	for part := range strings.SplitSeq(platform, ",") {
 		first, last, isRange := strings.Cut(part, "-")
 		if !isRange {
 			last = first
 		}
-		from, err := strconv.Atoi(first)
-		to, bad := strconv.Atoi(last)
+		from, err := strconv.ParseInt(first, 10, 64)
+		to, bad := strconv.ParseInt(last, 10, 64)
 		for n := from; err == nil && bad == nil && n <= to; n++ {
-			own["cpu"+strconv.Itoa(n)] = true
+			w.add(stat.CPU[n])
+			dedicated = true
 		}
 	}
-	if len(own) == 0 {
-		own["cpu"] = true // the sum
-	}
-	for line := range strings.Lines(t.text("proc/stat")) {
-		fields := strings.Fields(line)
-		if len(fields) < 8 || !own[fields[0]] {
-			continue
-		}
-		// user, nice, system, idle, waiting for disks, interrupts of two kinds (proc_stat(5))
-		for i, field := range fields[1:8] {
-			n, _ := strconv.ParseUint(field, 10, 64)
-			w.all += n
-			if i != 3 && i != 4 {
-				w.busy += n
-			}
-		}
-	}
-	if own["cpu"] {
+	if !dedicated {
+		w.add(stat.CPUTotal)
 		w.busy = t.pairs("sys/fs/cgroup/system.slice/cpu.stat")["usage_usec"] / 10_000
 	}
 	return w
+}
+
+// add adds the times of one CPU, which procfs returns in seconds.
+func (w *cpuTime) add(s procfs.CPUStat) {
+	busy := s.User + s.Nice + s.System + s.IRQ + s.SoftIRQ
+	w.busy += uint64(math.Round(100 * busy))
+	w.all += uint64(math.Round(100 * (busy + s.Idle + s.Iowait)))
 }
 
 // throttledThreshold is the percentage of time throttled that raises an alarm. Small machines often throttle briefly.

@@ -119,9 +119,8 @@ func (t tree) links(contained bool) (out []link) {
 // addressed returns the interfaces that have a routable address.
 func (t tree) addressed() map[string]bool {
 	out := map[string]bool{}
-	for line := range strings.Lines(t.text("proc/net/route")) {
-		name, _, _ := strings.Cut(line, "\t")
-		out[name] = true
+	for _, route := range t.routes() {
+		out[route.Iface] = true
 	}
 	for line := range strings.Lines(t.text("proc/net/if_inet6")) {
 		if fields := strings.Fields(line); len(fields) == 6 && fields[3] == "00" { // global

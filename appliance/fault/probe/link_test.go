@@ -34,11 +34,11 @@ func TestLinks(t *testing.T) {
 	h.set(map[string]string{
 		"sys/class/net/veth1/type": "1", "sys/class/net/veth1/address": "52:54:00:00:00:02",
 		"sys/class/net/veth1/carrier": "0",
-		"sys/class/net/lo/type":       "772", "proc/net/route": "Iface\tDestination\neno1\t00000000\t010200C0\n",
+		"sys/class/net/lo/type":       "772", "proc/net/route": routesOn("eno1"),
 	})
 	l := &linkProbe{probes: h.Probes}
 	h.want("a free socket", h.after(0, l.check))
-	h.set(map[string]string{"sys/class/net/eno1/carrier": "0", "proc/net/route": "Iface\tDestination\n"})
+	h.set(map[string]string{"sys/class/net/eno1/carrier": "0", "proc/net/route": routesOn()})
 	h.want("the only cable is out", h.after(time.Minute, l.check),
 		"critical link-down link/eno1: worker-0: eno1 (52:54:00:00:00:01) has no carrier")
 	h.set(map[string]string{"sys/class/net/eno1/carrier": "1"})
@@ -123,7 +123,7 @@ func TestPodLinks(t *testing.T) {
 	for n := range 10 {
 		pod := fmt.Sprintf("cali%d", n)
 		h.set(nic(pod, fmt.Sprintf("ee:ee:ee:ee:ee:%02x", n), "1", nil))
-		h.set(map[string]string{"proc/net/route": "Iface\tDestination\nhost0\t0\n" + pod + "\t0\n"})
+		h.set(map[string]string{"proc/net/route": routesOn("host0", pod)})
 		h.want("a pod runs", h.after(time.Minute, l.check))
 		if err := os.RemoveAll(filepath.Join(h.Root, "sys/class/net", pod)); err != nil {
 			t.Fatal(err)
@@ -146,7 +146,7 @@ func TestSharedMAC(t *testing.T) {
 	h.set(nic("lan2", mac, "0", nil))
 	h.set(map[string]string{
 		"sys/class/net/enP1s1/master": "-> ../eth0",
-		"proc/net/route":              "Iface\tDestination\neth0\t0\nenP1s1\t0\nlan1\t0\n",
+		"proc/net/route":              routesOn("eth0", "enP1s1", "lan1"),
 	})
 	h.config.Interfaces = []spec.Interface{{MAC: mac}}
 	l := &linkProbe{probes: h.Probes}

@@ -9,18 +9,21 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/linux"
 	"roost/appliance/spec"
 )
 
 // maxMemory caps the total that percentages refer to, because a tenth of a terabyte is still plenty.
-const maxMemory = 64 << 20 // kB
+const maxMemory = 64 << 30 // bytes
 
 const day = 24 * time.Hour
 
 // memory checks available memory, ECC errors and huge pages.
 func (p *Probes) memory(_ context.Context, f *result) {
 	t := tree(p.Root)
-	f.available(t.pairs("proc/meminfo"))
+	if info, err := (linux.Machine{Root: p.Root}).MemoryInfo(); err == nil {
+		f.available(info)
+	}
 	if p.Contained {
 		return
 	}
@@ -29,15 +32,15 @@ func (p *Probes) memory(_ context.Context, f *result) {
 }
 
 // available reports low memory. Huge pages are reserved whether or not they are used, so the total excludes them.
-func (f *result) available(info map[string]uint64) {
-	total := min(info["MemTotal"]-min(info["Hugetlb"], info["MemTotal"]), maxMemory)
-	if total == 0 {
+func (f *result) available(info linux.MemoryInfo) {
+	total := min(info.Total-info.HugePages, maxMemory)
+	if total <= 0 {
 		return
 	}
-	available := info["MemAvailable"]
-	f.measure("memory-short", "", min(100, 100*float64(available)/float64(total)), 1, func(shown float64) string {
+	percent := min(100, 100*float64(info.Available)/float64(total))
+	f.measure("memory-short", "", percent, 1, func(shown float64) string {
 		if total == maxMemory {
-			return fmt.Sprintf("%.0f GB of memory are available", shown*maxMemory/100/(1<<20))
+			return fmt.Sprintf("%.0f GB of memory are available", shown*maxMemory/100/(1<<30))
 		}
 		return fmt.Sprintf("%.0f %% of memory is available", shown)
 	})

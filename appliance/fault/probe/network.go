@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"net"
 	"net/netip"
@@ -11,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/net/dns/dnsmessage"
 )
@@ -63,7 +63,7 @@ type gateway struct {
 
 func (l *gatewayProbe) check(_ context.Context, f *result) {
 	t := tree(l.probes.Root)
-	all := parseGateways(t.text("proc/net/route"))
+	all := defaultGateways(t.routes())
 	neighbors := t.text("proc/net/arp")
 	var unreachable []netip.Addr
 	for _, g := range all {
@@ -83,27 +83,23 @@ func (l *gatewayProbe) check(_ context.Context, f *result) {
 	}
 }
 
-// parseGateways returns the default routes in /proc/net/route, whose addresses are hexadecimal in host byte order.
-func parseGateways(table string) (out []gateway) {
-	for line := range strings.Lines(table) {
-		fields := strings.Fields(line) // interface, destination, gateway, flags, counts, metric, mask
-		if len(fields) < 8 || fields[1] != "00000000" || fields[7] != "00000000" {
+// defaultGateways returns the distinct next hops of the default routes.
+func defaultGateways(routes []procfs.NetRouteLine) (out []gateway) {
+	for _, route := range routes {
+		if route.Destination != 0 || route.Mask != 0 || route.Gateway == 0 {
 			continue
 		}
-		raw, err := hex.DecodeString(fields[2])
-		if err != nil || len(raw) != 4 || binary.BigEndian.Uint32(raw) == 0 {
-			continue
-		}
-		address := [4]byte{}
-		binary.NativeEndian.PutUint32(address[:], binary.BigEndian.Uint32(raw))
-		if g := (gateway{fields[0], netip.AddrFrom4(address)}); !slices.Contains(out, g) {
+		var address [4]byte
+		binary.NativeEndian.PutUint32(address[:], route.Gateway) // the kernel prints it in host byte order
+		if g := (gateway{route.Iface, netip.AddrFrom4(address)}); !slices.Contains(out, g) {
 			out = append(out, g)
 		}
 	}
 	return out
 }
 
-// stateOf returns the flags of a next hop in the ARP table, or "" if it has no entry.
+// stateOf returns the flags of a next hop in the ARP table, or "" if it has no entry. procfs is not used here: it
+// rejects the entire table if one hardware address is truncated, as those of InfiniBand are.
 func stateOf(table string, g gateway) string {
 	for line := range strings.Lines(table) {
 		fields := strings.Fields(line) // address, type, flags, MAC address, mask, interface (proc_net_arp(5))

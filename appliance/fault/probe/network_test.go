@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 )
@@ -41,14 +42,16 @@ func TestGateways(t *testing.T) {
 	h.want("a site without a way out", h.after(0, l.check))
 }
 
-func FuzzGateways(f *testing.F) {
-	f.Add(routes+second, neighbours+silent)
-	f.Fuzz(func(t *testing.T, routes, neighbours string) {
-		for _, g := range parseGateways(routes) {
-			if !g.address.Is4() || g.address.IsUnspecified() {
-				t.Errorf("a gateway at %s", g.address)
-			}
-			stateOf(neighbours, g)
-		}
-	})
+func FuzzNeighbors(f *testing.F) {
+	f.Add(neighbours + silent)
+	f.Fuzz(func(_ *testing.T, table string) { stateOf(table, gateway{"eno1", netip.MustParseAddr("192.0.2.1")}) })
+}
+
+// routesOn returns a routing table with one route on each interface.
+func routesOn(links ...string) string {
+	table, _, _ := strings.Cut(routes, "\n")
+	for _, name := range links {
+		table += "\n" + name + "\t000200C0\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0"
+	}
+	return table + "\n"
 }

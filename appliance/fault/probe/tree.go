@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // tree is the root directory of a machine, for reading /proc and /sys.
@@ -54,6 +56,16 @@ func (t tree) pairs(elem ...string) map[string]uint64 {
 		}
 	}
 	return out
+}
+
+// routes returns the IPv4 routing table, or nil if it cannot be read.
+func (t tree) routes() []procfs.NetRouteLine {
+	proc, err := procfs.NewFS(t.path("proc"))
+	if err != nil {
+		return nil
+	}
+	routes, _ := proc.NetRoute()
+	return routes
 }
 
 func (t tree) exists(elem ...string) bool {
