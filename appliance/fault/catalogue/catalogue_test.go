@@ -32,10 +32,13 @@ func TestCatalogue(t *testing.T) {
 	}
 }
 
-// TestPlainWords: whoever reads these texts may not know the field's abbreviations, nor anybody to call.
+// TestPlainWords checks that texts use only well-known abbreviations, and give instructions instead of referrals.
 func TestPlainWords(t *testing.T) {
 	abbreviation := regexp.MustCompile(`\b[A-Z][A-Z0-9]+\b`)
-	known := []string{"API", "DHCP", "IP", "MAC", "RAID", "S3", "SD", "SSH", "UDP", "USB", "VLAN"}
+	known := []string{
+		"API", "BMC", "CA", "CPU", "CRC", "DHCP", "DNS", "ECC", "IP", "MAC", "NIC", "OOM", "OSD", "RAID", "RTC", "S3",
+		"SD", "SSH", "UDP", "USB", "VLAN", "VM",
+	}
 	for _, k := range All() {
 		texts := []string{k.Title, k.Means, k.Effect, k.Ends}
 		for _, step := range k.Remedy {
@@ -85,7 +88,7 @@ func TestValidate(t *testing.T) {
 		"an id twice": {
 			"id: disk-missing", "id: disk-failing", "alarm disk-failing: duplicate id",
 		},
-		"a number as id":    {"id: disk-missing", "id: 100.110", "want an id of words"},
+		"a number as id":    {"id: disk-missing", "id: 100.110", "want an id of lower-case words"},
 		"an unknown field":  {"covers:", "cover:", "field cover not found"},
 		"an unknown entity": {"entity: host/disk", "entity: disk", `its entity "disk" is unknown`},
 		"an unknown cause":  {"[disk-failing]", "[disk-broken]", "its cause disk-broken does not exist"},
