@@ -149,7 +149,7 @@ func TestDamagedStore(t *testing.T) {
 		out, err := child.CombinedOutput()
 		if err == nil ||
 			!strings.Contains(
-				string(out), "told: etcd exited: failed to open database: invalid database",
+				string(out), "told: the store (etcd) exited: failed to open database: invalid database",
 			) {
 			t.Errorf("%v: %s", err, out)
 		}

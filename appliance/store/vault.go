@@ -25,9 +25,10 @@ const encrypted = "\x00\x01"
 
 // wrappedKeys holds the site key, which encrypts the records, and the progress of the encryption.
 type wrappedKeys struct {
-	Schema      int               `json:"schema"`          // 1
-	Keys        map[string][]byte `json:"keys"`            // the site key, wrapped for each recipient, by name
-	EncryptedAt int64             `json:"whole,omitempty"` // frozen: JSON name; first revision without plaintext; 0: none yet
+	Schema int               `json:"schema"` // 1
+	Keys   map[string][]byte `json:"keys"`   // the site key, wrapped for each recipient, by name
+	// revision at which no plaintext record remained; 0 until then
+	EncryptedAt int64 `json:"whole,omitempty"` // frozen: JSON name
 	// Raft index at which all members had truncated the log entries with plaintext
 	PurgedIndex uint64 `json:"turned,omitempty"`
 }

@@ -36,7 +36,7 @@ func (w fatalHook) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) 
 		}
 	}
 	if w.report != nil {
-		w.report(errors.New("etcd exited: " + message))
+		w.report(errors.New("the store (etcd) exited: " + message))
 	}
 	w.end(message)
 }

@@ -15,8 +15,8 @@ import (
 	"roost/appliance/store"
 )
 
-// TestRemovedByRestore starts one of two voters after the site was restored without it. Nobody votes for it any more, and the
-// store of the other one does not know that it ever was a member.
+// TestRemovedByRestore starts one of two voters after the site was restored without it. It gets no votes, and the other
+// store has no record of its membership.
 func TestRemovedByRestore(t *testing.T) {
 	t.Parallel()
 	n := member.NewNode(t.TempDir(), nil, slog.New(slog.DiscardHandler))

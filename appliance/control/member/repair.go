@@ -48,7 +48,7 @@ func (r Repair) Open(ctx context.Context, open func(context.Context) error) erro
 			return err
 		}
 	} else {
-		err = fmt.Errorf("%w: etcd exited at %d starts in a row", store.ErrDamaged, MaxFailedStarts)
+		err = fmt.Errorf("%w: the store (etcd) exited at %d starts in a row", store.ErrDamaged, MaxFailedStarts)
 	}
 	restored, failure := r.Restore(ctx, err.Error())
 	ResetFailedStarts(dir) // if there is no backup, an operator may repair the data before the next start
