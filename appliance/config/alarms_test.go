@@ -46,7 +46,8 @@ func TestAlarms(t *testing.T) {
 	}
 	check("after an earlier release", "w", 92, "it is replaced")
 
-	if _, err := o.change(limit(200)); !api.Invalid.In(err) || !strings.Contains(err.Error(), "200 is not a valid limit") {
+	if _, err := o.change(limit(200)); !api.Invalid.In(err) ||
+		!strings.Contains(err.Error(), "200 is not a valid limit") {
 		t.Errorf("a site with a limit of 200 %%: %v", err)
 	}
 	own = clone(o.has("w"))

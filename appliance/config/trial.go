@@ -133,7 +133,9 @@ func (a *Agent) resume() {
 	}
 	previous, err := load(a.State.Read, previousFile)
 	if stored.Trial && err == nil && previous != nil {
-		a.trial = &trial{next: &stored.Config, previous: previous, peers: stored.Peers, since: time.Now(), resumed: true}
+		a.trial = &trial{
+			next: &stored.Config, previous: previous, peers: stored.Peers, since: time.Now(), resumed: true,
+		}
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 
 // Contact is the information that the controller derives from a host's requests, in addition to its reports.
 type Contact struct {
-	Expires time.Time      // expiry of its client certificate
-	Apart   *time.Duration // how far its clock is ahead of the controller's; nil if unknown
+	Expires     time.Time      // expiry of its client certificate
+	ClockOffset *time.Duration // how far its clock is ahead of the controller's; nil if unknown
 
 	// Owner and Clone identify two machines that use this host's identity. Owner receives the orders. Both are empty
 	// if there is no clone.
@@ -35,9 +35,9 @@ func (f *collector) contacts() {
 				"%s: two machines run as this host; one (%s) receives its orders, the other (%s) is refused",
 				h.Name, c.Owner, c.Clone))
 		}
-		if c.Apart != nil {
+		if c.ClockOffset != nil {
 			f.conditions[Scope{fromClocks, "host/" + h.ID}] = nil
-			f.clock(h, *c.Apart)
+			f.clock(h, *c.ClockOffset)
 		}
 	}
 }

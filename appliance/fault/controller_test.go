@@ -171,7 +171,7 @@ func contact(c Contact) func(*Facts, *api.Host) {
 }
 
 func clock(apart time.Duration) func(*Facts, *api.Host) {
-	return contact(Contact{Expires: start.Add(90 * 24 * time.Hour), Apart: &apart})
+	return contact(Contact{Expires: start.Add(90 * 24 * time.Hour), ClockOffset: &apart})
 }
 
 // TestScopes: what is not known at this moment says nothing, and what is known says also what is over.
@@ -193,7 +193,7 @@ func TestScopes(t *testing.T) {
 			Facts{
 				Boots:   &BootServer{Host: "a", Rivals: []Rival{}, Repeated: map[string]time.Time{}},
 				Refused: map[string]int{}, Depot: &Depot{},
-				Contacts: map[string]Contact{"a": {Expires: start.Add(time.Hour * 9999), Apart: &apart}},
+				Contacts: map[string]Contact{"a": {Expires: start.Add(time.Hour * 9999), ClockOffset: &apart}},
 			},
 			[]Scope{
 				{fromDHCPConflicts, "host/old"}, {fromMachines, "machine/52:54:00:00:00:02"},

@@ -124,8 +124,8 @@ func TestBlockers(t *testing.T) {
 	}
 	const (
 		alone = "no other host can run its workloads meanwhile: 3 pods"
-		sole  = "it is the site's only controller; nothing can be changed until somebody switches it on"
-		only  = "it is the only voter of the site's controllers; nothing can be changed until somebody switches it on"
+		sole  = "it is the site's only controller; nothing can be changed until it is powered on"
+		only  = "it is the only voter among the site's controllers; nothing can be changed until it is powered on"
 		data  = "all data in Ceph would be unavailable until it is back"
 	)
 	none := func(*api.Host) {}

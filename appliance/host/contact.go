@@ -11,7 +11,7 @@ import (
 type Contact struct {
 	Expires time.Time // expiry of the host's certificate
 	// ClockOffset is how far the host's clock is ahead of this controller's, negative if behind; nil if unknown.
-	Apart *time.Duration
+	ClockOffset *time.Duration
 	// Owner and Clone describe two machines that run as this host; both are empty if there is only one. Only Owner
 	// receives orders.
 	Owner, Clone string
@@ -57,7 +57,7 @@ func (m *Manager) Contacts() map[string]Contact {
 		}
 		if len(c.delays) == clockSamples {
 			offset := -slices.Min(c.delays)
-			next.Apart = &offset
+			next.ClockOffset = &offset
 		}
 		out[id] = next
 	}

@@ -13,7 +13,7 @@ func TestClocks(t *testing.T) {
 	m := New(Config{Now: func() time.Time { return now }})
 	ends := noon.Add(30 * 24 * time.Hour)
 	for n := range clockSamples {
-		if c, known := m.Contacts()["h"]; c.Apart != nil || known != (n > 0) {
+		if c, known := m.Contacts()["h"]; c.ClockOffset != nil || known != (n > 0) {
 			t.Fatalf("after %d reports %+v is known", n, c)
 		}
 		sent := now.Add(3 * time.Second)
@@ -21,12 +21,12 @@ func TestClocks(t *testing.T) {
 		m.Meet("h", ends, &api.Report{Time: sent})
 	}
 	c := m.Contacts()["h"]
-	if c.Apart == nil || (*c.Apart-3*time.Second).Abs() > 10*time.Millisecond || !c.Expires.Equal(ends) {
-		t.Errorf("known is %+v, %v; want a clock 3 s ahead", c, c.Apart)
+	if c.ClockOffset == nil || (*c.ClockOffset-3*time.Second).Abs() > 10*time.Millisecond || !c.Expires.Equal(ends) {
+		t.Errorf("known is %+v, %v; want a clock 3 s ahead", c, c.ClockOffset)
 	}
 	m.Meet("h", ends, &api.Report{})
-	if c := m.Contacts()["h"]; c.Apart != nil {
-		t.Errorf("a host that does not tell its time is %v ahead", *c.Apart)
+	if c := m.Contacts()["h"]; c.ClockOffset != nil {
+		t.Errorf("a host that does not tell its time is %v ahead", *c.ClockOffset)
 	}
 	if m.TakeOver(); len(m.Contacts()) != 0 {
 		t.Error("what another controller may have learned since is still believed")

@@ -20,7 +20,7 @@ func TestCeph(t *testing.T) {
 		"three disks": {Ceph{Disks: three}, ""},
 		"one disk": {
 			Ceph{Disks: disks("/dev/sdb")},
-			"cannot keep 3 copies in Ceph on 1 disks: name more disks, or set copies: 1",
+			"cannot keep 3 copies in Ceph on 1 disks: list more disks, or set copies: 1",
 		},
 		"one disk, one copy": {Ceph{Disks: disks("/dev/sdb"), Copies: 1}, ""},
 		"no disk":            {Ceph{}, "on 0 disks"},

@@ -17,9 +17,9 @@ func TestCPUs(t *testing.T) {
 		}
 	}
 	for text, want := range map[CPUs]string{
-		"": "not a CPU number", "a": "not a CPU number", "0-": "not a CPU number", "-1": "not a CPU number", "0,,1": "not a CPU number",
-		"0 1": "not a CPU number", "+1": "not a CPU number", "0x1": "not a CPU number",
-		"0-3:1/2": "not a CPU number", "0-1\n": "not a CPU number", "8192": "no machine", "0-99999999999": "not a CPU number",
+		"": "not a CPU", "a": "not a CPU", "0-": "not a CPU", "-1": "not a CPU", "0,,1": "not a CPU",
+		"0 1": "not a CPU", "+1": "not a CPU", "0x1": "not a CPU",
+		"0-3:1/2": "not a CPU", "0-1\n": "not a CPU", "8192": "no machine", "0-99999999999": "not a CPU",
 		"3-1": "ends before", "0-3,2": "2 is listed twice",
 	} {
 		if got, err := text.Numbers(); err == nil || !strings.Contains(err.Error(), want) {

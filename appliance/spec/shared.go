@@ -6,9 +6,9 @@ package spec
 // A setting is declared only here. Its comment and tags supply the reference page, the JSON Schemas, the command's help
 // and the console's labels; see package schema for the tags.
 type Shared struct {
-	// DNS lists the IP addresses of name servers. If empty, hosts use those offered by DHCP.
+	// DNS is the list of name servers, as IP addresses. If empty, hosts use those offered by DHCP.
 	DNS []string `json:"dns,omitempty" title:"Name servers" example:"[10.77.0.1]"`
-	// NTP lists the names or IP addresses of time servers. If empty, hosts use those offered by DHCP.
+	// NTP is the list of time servers, as names or IP addresses. If empty, hosts use those offered by DHCP.
 	NTP []string `json:"ntp,omitempty" title:"Time servers" example:"[ntp.example]"`
 	// Hosts are additional lines for /etc/hosts: an address, then names separated by spaces.
 	Hosts []string `json:"hosts,omitempty" title:"Static host entries" example:"[10.77.0.9 registry.example]"`

@@ -22,7 +22,7 @@ import (
 	"roost/images"
 )
 
-// SiteFile is site.yaml, the public description of a new site. roost site init writes it, and the seed reads it to
+// SiteFile is the public description of a new site. roost site init writes it as site.yaml, and the seed reads it to
 // install the first controller. It contains no secrets and can be kept in version control.
 type SiteFile struct {
 	// Name is the name of the site: up to 63 of a-z, 0-9 and inner hyphens.

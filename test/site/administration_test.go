@@ -117,8 +117,8 @@ func TestAdministration(t *testing.T) {
 
 	// A lock waits for the pod, says so, needs --force where no other host takes the pod, and can be taken back.
 	pods.set("pod a/web is ending")
-	s.expects([]string{"no other host can run its workloads meanwhile: 1 pods", "--force overrides this"}, "host", "lock",
-		"worker-0")
+	s.expects([]string{"no other host can run its workloads meanwhile: 1 pods", "--force overrides this"},
+		"host", "lock", "worker-0")
 	s.prints([]string{"must leave", "1 pods", "needs --force"}, "host", "lock", "worker-0", "--dry-run")
 	s.prints([]string{"overridden by --force: no other host", "worker-0", "locked"}, "host", "lock", "worker-0",
 		"--force", "--wait=10m")
