@@ -108,7 +108,8 @@ func TestRemarks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	post("operator", "/v1/alarms/disk-failing/clear", "", http.StatusConflict, "it stays active until its cause is fixed")
+	post("operator", "/v1/alarms/disk-failing/clear", "", http.StatusConflict,
+		"it stays active until its cause is fixed")
 }
 
 // TestEvents: what became of alarms and who did what are one list, the newest first, of all or of one host.
