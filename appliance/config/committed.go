@@ -1,14 +1,12 @@
 package config
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
 
 	"roost/appliance/linux"
 	"roost/appliance/spec"
+	"roost/images/durable"
 )
 
 // State files with the last committed configuration and the previous one.
@@ -42,13 +40,10 @@ func Committed(read func(name string) ([]byte, error)) (*spec.Config, error) {
 
 // load reads and validates a configuration. It returns nil if there is none.
 func load(read func(name string) ([]byte, error), name string) (*spec.Config, error) {
-	b, err := read(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
 	c := &spec.Config{}
-	if err == nil {
-		err = json.Unmarshal(b, c)
+	found, err := durable.ReadJSON(read, name, c)
+	if !found && err == nil {
+		return nil, nil
 	}
 	if err == nil {
 		err = c.Validate()

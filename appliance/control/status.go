@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/linux"
+	"roost/images/durable"
 )
 
 const (
@@ -74,14 +74,8 @@ func (s *status) write(log *slog.Logger) {
 // readStatus returns the last status that the control plane wrote. It may have exited since.
 func readStatus(root string) (s *status, err error) {
 	s = &status{}
-	b, err := os.ReadFile(filepath.Join("/", root, controlStatusFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(b, s)
-	}
-	if err != nil {
+	path := filepath.Join("/", root, controlStatusFile)
+	if _, err := durable.ReadJSON(os.ReadFile, path, s); err != nil {
 		return s, fmt.Errorf("cannot read the state of the control plane: %w", err)
 	}
 	return s, nil

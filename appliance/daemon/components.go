@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -97,16 +96,14 @@ func writeStatus(root string, list []api.Component) error {
 
 // readStatus returns an error unless the daemon reports a component as ready, or the component is disabled.
 func readStatus(root, name string) error {
-	b, err := os.ReadFile(filepath.Join("/", root, statusFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return errors.New("the daemon has not checked it yet")
-	}
 	var list []api.Component
-	if err == nil {
-		err = json.Unmarshal(b, &list)
-	}
+	path := filepath.Join("/", root, statusFile)
+	found, err := durable.ReadJSON(os.ReadFile, path, &list)
 	if err != nil {
 		return fmt.Errorf("cannot read the state of components: %w", err)
+	}
+	if !found {
+		return errors.New("the daemon has not checked it yet")
 	}
 	for _, c := range list {
 		if c.Name == name && c.State != api.Ready {

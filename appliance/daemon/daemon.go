@@ -3,10 +3,8 @@ package daemon
 import (
 	"context"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -372,15 +370,8 @@ func (d *daemon) gatesOf(state updater.State) ([]images.Gate, error) {
 	if state.Target != nil && state.Target.RootHash == d.boot.RootHash {
 		return state.Target.Gates, nil
 	}
-	b, err := d.state.Read(linux.GatesFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
 	var gates []images.Gate
-	if err == nil {
-		err = json.Unmarshal(b, &gates)
-	}
-	if err != nil {
+	if _, err := durable.ReadJSON(d.state.Read, linux.GatesFile, &gates); err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", linux.GatesFile, err)
 	}
 	return gates, nil

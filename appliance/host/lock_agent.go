@@ -3,15 +3,14 @@ package host
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"roost/appliance/api"
+	"roost/images/durable"
 )
 
 // Workloads are the pods and VMs of a host.
@@ -49,14 +48,7 @@ type Locks struct {
 // Load reads the last lock.
 func (l *Locks) Load() error {
 	l.change = make(chan struct{})
-	b, err := l.Files.Read(lockFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &l.record)
-	}
-	if err != nil {
+	if _, err := durable.ReadJSON(l.Files.Read, lockFile, &l.record); err != nil {
 		return fmt.Errorf("cannot read %s: %w", lockFile, err)
 	}
 	return nil

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"strings"
 	"sync"
@@ -14,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/linux"
+	"roost/images/durable"
 )
 
 const (
@@ -55,14 +54,7 @@ type Restarts struct {
 // Load reads the last request.
 func (r *Restarts) Load() error {
 	r.change = make(chan struct{})
-	b, err := r.Files.Read(restartFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &r.record)
-	}
-	if err != nil {
+	if _, err := durable.ReadJSON(r.Files.Read, restartFile, &r.record); err != nil {
 		return fmt.Errorf("cannot read %s: %w", restartFile, err)
 	}
 	return nil

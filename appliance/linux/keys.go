@@ -2,7 +2,6 @@ package linux
 
 import (
 	"crypto/ecdsa"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"roost/images"
+	"roost/images/durable"
 	"roost/images/release"
 )
 
@@ -24,14 +24,8 @@ func ReleaseKeys(root string) ([]*ecdsa.PublicKey, error) {
 
 // ImageComponents returns the components of the running release.
 func ImageComponents(root string) (list []images.Component, err error) {
-	b, err := os.ReadFile(filepath.Join("/", root, images.ComponentsPath))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &list)
-	}
-	if err != nil {
+	path := filepath.Join("/", root, images.ComponentsPath)
+	if _, err := durable.ReadJSON(os.ReadFile, path, &list); err != nil {
 		return nil, fmt.Errorf("cannot read the image's components: %w", err)
 	}
 	return list, nil

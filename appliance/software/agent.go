@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"slices"
 	"sync"
@@ -14,6 +13,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/images"
+	"roost/images/durable"
 	"roost/updater"
 	"roost/updater/slot"
 	"roost/updater/snapshot"
@@ -73,14 +73,7 @@ type journal struct {
 func (a *Agent) Load() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	b, err := a.Files.Read(agentFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &a.journal)
-	}
-	if err != nil {
+	if _, err := durable.ReadJSON(a.Files.Read, agentFile, &a.journal); err != nil {
 		return fmt.Errorf("cannot read %s: %w", agentFile, err)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/linux"
+	"roost/images/durable"
 	"roost/updater"
 	"roost/updater/boot"
 )
@@ -34,8 +35,7 @@ type crashMarkers struct {
 }
 
 func (h *Host) loadMarkers() (n crashMarkers) {
-	b, err := h.State.Read(crashFile)
-	if err != nil || json.Unmarshal(b, &n) != nil {
+	if _, err := durable.ReadJSON(h.State.Read, crashFile, &n); err != nil {
 		return crashMarkers{} // old records then count as new, which is better than no evidence
 	}
 	return n

@@ -2,12 +2,11 @@ package ceph
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 
 	"roost/appliance/spec"
+	"roost/images/durable"
 )
 
 // osd is the record of an OSD, written before the OSD is created.
@@ -31,14 +30,7 @@ func (h *Host) records() (map[string]osd, error) {
 
 func (h *Host) readRecords() (map[string]osd, error) {
 	list := map[string]osd{}
-	b, err := h.Keys.Read(recordsFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return list, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &list)
-	}
-	if err != nil {
+	if _, err := durable.ReadJSON(h.Keys.Read, recordsFile, &list); err != nil {
 		return nil, fmt.Errorf("cannot read the list of OSDs: %w", err)
 	}
 	return list, nil

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,20 +15,18 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/spec"
+	"roost/images/durable"
 )
 
 // keys returns the credentials that the site issued to this host: the keys of Ceph users by name, and the cluster ID.
 func (b *reconciler) keys() (map[string]string, error) {
 	keys := map[string]string{}
-	text, err := b.Keys.Read(keysFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("the site has not issued keys of Ceph to this host yet")
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &keys)
-	}
+	found, err := durable.ReadJSON(b.Keys.Read, keysFile, &keys)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read keys of Ceph: %w", err)
+	}
+	if !found {
+		return nil, errors.New("the site has not issued keys of Ceph to this host yet")
 	}
 	return keys, nil
 }

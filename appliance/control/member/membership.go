@@ -2,9 +2,7 @@ package member
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/netip"
 	"net/url"
@@ -39,16 +37,14 @@ func Load(dir string) (*Membership, error) {
 	if err := commitStaged(dir); err != nil {
 		return nil, err
 	}
-	b, err := os.ReadFile(filepath.Join(dir, peerDir, membershipFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
 	m := &Membership{}
-	if err == nil {
-		err = json.Unmarshal(b, m)
-	}
+	path := filepath.Join(dir, peerDir, membershipFile)
+	found, err := durable.ReadJSON(os.ReadFile, path, m)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read this controller's membership: %w", err)
+	}
+	if !found {
+		return nil, nil
 	}
 	return m, nil
 }

@@ -3,12 +3,12 @@ package probe
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
+
+	"roost/images/durable"
 )
 
 // history is the state of one probe. It survives a restart of the daemon.
@@ -50,11 +50,7 @@ func stateFile(name string) string { return "probe-" + name + ".json" }
 // load returns the saved state of a probe. If the file is unreadable, the probe starts with empty state.
 func (p *Probes) load(name string) *history {
 	h := &history{}
-	b, err := p.State.Read(stateFile(name))
-	if err == nil {
-		err = json.Unmarshal(b, h)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if _, err := durable.ReadJSON(p.State.Read, stateFile(name), h); err != nil {
 		p.Log.Warn("cannot load probe state; starting empty", "probe", name, "error", err)
 		*h = history{}
 	}
