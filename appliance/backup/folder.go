@@ -131,11 +131,7 @@ func (m *Manager) inspect(in folder, name string) (*Manifest, error) {
 		return nil, err
 	}
 	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return nil, err
-	}
-	b, err := open(file, info.Size(), m.config.Authority.Root())
+	b, err := openFile(open, file, m.config.Authority.Root())
 	if err != nil {
 		return nil, err
 	}

@@ -50,15 +50,23 @@ func Look(path string, root *x509.Certificate) (*Manifest, error) {
 		return nil, err
 	}
 	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return nil, err
-	}
-	b, err := open(file, info.Size(), root)
+	b, err := openFile(open, file, root)
 	if err != nil {
 		return nil, fmt.Errorf("cannot use backup %s: %w", path, err)
 	}
 	return &b.Manifest, nil
+}
+
+// opener is [Open], or [open], which does not verify the snapshot.
+type opener func(file io.ReaderAt, size int64, root *x509.Certificate) (*Backup, error)
+
+// openFile opens the backup in a file, which must stay open while the backup is used.
+func openFile(open opener, file folderFile, root *x509.Certificate) (*Backup, error) {
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	return open(file, info.Size(), root)
 }
 
 // open checks everything but the snapshot.

@@ -225,11 +225,7 @@ func (m *Manager) repairFrom(ctx context.Context, path, reason string) (*api.Res
 		return nil, err
 	}
 	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return nil, err
-	}
-	b, err := Open(file, info.Size(), m.config.Authority.Root())
+	b, err := openFile(Open, file, m.config.Authority.Root())
 	if err != nil {
 		return nil, err
 	}

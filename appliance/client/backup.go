@@ -43,14 +43,19 @@ func (c *Client) fetch(ctx context.Context, path string, w io.Writer) error {
 
 // Restore restores the site from a backup. The key decrypts the backup; it is empty if the controller's own key does.
 func (c *Client) Restore(ctx context.Context, backup io.Reader, key string) (*api.Restoration, error) {
-	response, err := c.transfer(ctx, http.MethodPost, "/v1/site/restore", backup, key)
+	return c.postBackup(ctx, "/v1/site/restore", backup, key)
+}
+
+// postBackup uploads a backup to one of the restore routes, and decodes the response.
+func (c *Client) postBackup(ctx context.Context, path string, backup io.Reader, key string) (*api.Restoration, error) {
+	response, err := c.transfer(ctx, http.MethodPost, path, backup, key)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
 	out := &api.Restoration{}
 	if err := json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(out); err != nil {
-		return nil, fmt.Errorf("cannot read the result of the restore: %w", err)
+		return nil, fmt.Errorf("cannot read the response to the restore request: %w", err)
 	}
 	return out, nil
 }

@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 
@@ -14,19 +12,11 @@ import (
 
 // PlanRestore returns what [Client.Restore] would change, and changes nothing.
 func (c *Client) PlanRestore(ctx context.Context, backup io.Reader, key string) (*api.Restoration, error) {
-	response, err := c.transfer(ctx, http.MethodPost, "/v1/site/restore/plan", backup, key)
+	plan, err := c.postBackup(ctx, "/v1/site/restore/plan", backup, key)
 	if errors.Is(err, errTooOld) {
 		return nil, errors.New("the release of the site's controller is too old to plan a restore")
 	}
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	out := &api.Restoration{}
-	if err := json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(out); err != nil {
-		return nil, fmt.Errorf("cannot read the plan of the restore: %w", err)
-	}
-	return out, nil
+	return plan, err
 }
 
 // Authorities lists the certificate authorities of the site's controllers.
