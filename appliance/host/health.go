@@ -19,6 +19,7 @@ func Health(h *api.Host, alarms []*api.Alarm) *api.Health {
 		at := slices.IndexFunc(alarms, func(a *api.Alarm) bool { return slices.Contains(d.kinds, a.Kind) })
 		if at >= 0 {
 			d.Alarm, d.Severity, detailed[alarms[at].Kind] = alarms[at].ID, alarms[at].Severity, true
+			d.Problem += pendingSuffix(alarms[at])
 		}
 		out.Findings = append(out.Findings, d.Finding)
 	}
@@ -38,6 +39,14 @@ func Health(h *api.Host, alarms []*api.Alarm) *api.Health {
 	return out
 }
 
+// pendingSuffix marks the problem of an alarm that is not active yet, and so is missing from roost alarm list.
+func pendingSuffix(a *api.Alarm) string {
+	if a.State == api.Pending {
+		return " (alarm pending)"
+	}
+	return ""
+}
+
 // findingOf returns an alarm as a finding.
 func findingOf(h *api.Host, a *api.Alarm) api.Finding {
 	f := api.Finding{
@@ -47,6 +56,7 @@ func findingOf(h *api.Host, a *api.Alarm) api.Finding {
 	if f.Next == "" || f.Next == "roost host health "+h.Name {
 		f.Next = "roost alarm explain " + a.Kind
 	}
+	f.Problem += pendingSuffix(a)
 	if !a.Quiet.IsZero() {
 		f.Problem += " (no longer observed)"
 	}

@@ -73,8 +73,8 @@ func TestHealthListsAlarms(t *testing.T) {
 			Alarm: "id-disk-failing", Severity: api.Critical,
 		},
 		{
-			Kind: "gate", Name: "network", Problem: "no route", Next: "roost host logs w1 --priority warning",
-			Alarm: "id-host-unhealthy", Severity: api.Major,
+			Kind: "gate", Name: "network", Problem: "no route (alarm pending)",
+			Next: "roost host logs w1 --priority warning", Alarm: "id-host-unhealthy", Severity: api.Major,
 		},
 		{
 			Kind: "host", Name: "w1", Problem: "leak: bad", Next: "roost alarm explain custom", Alarm: "id-custom",
