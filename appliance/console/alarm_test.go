@@ -68,3 +68,17 @@ func TestActiveControllerIsMarked(t *testing.T) {
 		}
 	}
 }
+
+func TestCustomAlarmNames(t *testing.T) {
+	for name, want := range map[string]string{
+		"site/person/ups": "site, ups", "worker-0/person": "worker-0", "worker-0/disk/S6X": "worker-0, disk S6X",
+	} {
+		if got := entityName(name); got != want {
+			t.Errorf("%s is shown as %q, want %q", name, got, want)
+		}
+	}
+	raised := &api.Entry{Change: "raise alarm", Name: "alarm/eec8de", Condition: api.Condition{Entity: "alarm/eec8de"}}
+	if got := eventLine(raised).Subject; got != "" {
+		t.Errorf("the audit entry of a raised alarm has the subject %q, want none", got)
+	}
+}

@@ -42,7 +42,7 @@ func eventLine(e *api.Entry) line {
 		out.Badge, out.Summary = severe(api.Warning, "refused"), api.AuditLabel(e.Change)
 	case e.Alarm == "":
 		out.Badge, out.Summary, out.Actor = badge{"quiet", "user", out.Actor}, api.AuditLabel(e.Change), ""
-		if kind, _, _ := strings.Cut(e.Entity, "/"); kind == "site" || kind == "update" ||
+		if kind, _, _ := strings.Cut(e.Entity, "/"); kind == "site" || kind == "update" || kind == "alarm" ||
 			kind == "operator" && e.Entity == e.By || kind == "release" && e.Text != "" {
 			out.Subject = "" // an ID, or redundant
 		}

@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"html/template"
+	"slices"
 	"strings"
 	"time"
 )
@@ -87,11 +88,14 @@ func size(n int64, step float64, units []string) string {
 
 // entityName formats an alarm's entity: worker-0/disk/S6X becomes "worker-0, disk S6X".
 func entityName(name string) string {
-	host, rest, ok := strings.Cut(name, "/")
-	if !ok {
-		return name
+	parts := strings.Split(name, "/")
+	if len(parts) > 1 && parts[1] == "person" {
+		parts = slices.Delete(parts, 1, 2) // marks an operator's alarm or note
 	}
-	return host + ", " + strings.ReplaceAll(rest, "/", " ")
+	if len(parts) == 1 {
+		return parts[0]
+	}
+	return parts[0] + ", " + strings.Join(parts[1:], " ")
 }
 
 // capital capitalizes a text, unless it begins with a name such as worker-0.
