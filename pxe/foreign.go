@@ -7,6 +7,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"roost/images/sleep"
 	"roost/pxe/dhcp"
 )
 
@@ -18,10 +19,8 @@ const probeWait = 5 * time.Second
 func (a *service) probe() error {
 	for {
 		a.probeOnce()
-		select {
-		case <-a.ctx.Done():
+		if !sleep.For(a.ctx, a.config.Probe) {
 			return nil
-		case <-time.After(a.config.Probe):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/images/durable"
+	"roost/images/sleep"
 	"roost/pxe/dhcp"
 	"roost/pxe/lease"
 )
@@ -161,10 +162,7 @@ func (s *Server) runInterface(ctx context.Context, iface Interface, first int) e
 		if err != nil && ctx.Err() == nil && s.setErr(iface.Name, err) {
 			log.Warn("cannot serve interface; retrying", "error", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryAfter):
-		}
+		sleep.For(ctx, retryAfter)
 	}
 	return nil
 }

@@ -277,7 +277,7 @@ var mayImport = map[string][]string{
 	},
 	"appliance/initrd":    {"images/disk", "images/rootfs", "updater/boot"},
 	"appliance/inventory": {"appliance/api"},
-	"appliance/journal":   {"appliance/api", "appliance/linux", "appliance/store"},
+	"appliance/journal":   {"appliance/api", "appliance/store"},
 	"appliance/lab":       {"images/...", "appliance/api", "updater/labdisk"},
 	"appliance/lab/command": {
 		"appliance/cli", "appliance/command/depotarg", "appliance/lab", "appliance/lab/emulator", "builder",
@@ -286,25 +286,14 @@ var mayImport = map[string][]string{
 	"appliance/lab/emulator": {"appliance/lab", "builder", "builder/recipe"},
 	"appliance/linux":        {"appliance/api", "images", "images/release"},
 	"appliance/quorum": {
-		"appliance/api", "appliance/certificate", "appliance/component", "appliance/linux", "appliance/store",
+		"appliance/api", "appliance/certificate", "appliance/component", "appliance/store",
 	},
 	"appliance/roostd": {
 		"appliance/cli", "appliance/command", "appliance/control", "appliance/daemon", "appliance/linux",
 	},
 	"appliance/seed": {
-		"appliance/api",
-		"appliance/backup",
-		"appliance/certificate",
-		"appliance/client",
-		"appliance/control",
-		"appliance/enrol",
-		"appliance/linux",
-		"appliance/spec",
-		"appliance/store",
-		"appliance/trust",
-		"images",
-		"images/depot",
-		"pxe",
+		"appliance/api", "appliance/backup", "appliance/certificate", "appliance/client", "appliance/control",
+		"appliance/enrol", "appliance/spec", "appliance/store", "appliance/trust", "images", "images/depot", "pxe",
 	},
 	"appliance/server": {
 		"appliance/api",
@@ -388,6 +377,9 @@ var mayWrite = map[string]string{
 
 const module = "roost"
 
+// universal is the one package that every package may import.
+const universal = "images/sleep"
+
 // source is one Go file of ours.
 type source struct {
 	path string // from the root of the tree
@@ -457,7 +449,7 @@ func TestRooms(t *testing.T) {
 			}
 			target, ours := strings.CutPrefix(name, module+"/")
 			fake := strings.HasSuffix(s.pkg, "test")
-			if !ours || target == s.pkg || (s.test || fake) && testMay(s.pkg, target) {
+			if !ours || target == s.pkg || target == universal || (s.test || fake) && testMay(s.pkg, target) {
 				continue
 			}
 			if !slices.ContainsFunc(allowed, func(a string) bool { return covers(a, target) }) {

@@ -1,6 +1,7 @@
 package updater
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,6 +17,7 @@ import (
 
 	"roost/images"
 	"roost/images/durable"
+	"roost/images/sleep"
 	"roost/updater/boot"
 	"roost/updater/slot"
 	"roost/updater/snapshot"
@@ -394,14 +396,5 @@ func (u *Updater) expect(within time.Duration) {
 const defaultPause = 2 * time.Second
 
 func (u *Updater) pause(ctx context.Context) {
-	d := u.Pause
-	if d == 0 {
-		d = defaultPause
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
+	sleep.For(ctx, cmp.Or(u.Pause, defaultPause))
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/images/sleep"
 )
 
 // maxJournalLine exceeds the longest line that a site relays.
@@ -43,7 +44,8 @@ func (c *Client) Journal(
 	for {
 		err := c.journal(ctx, host, query, deliver)
 		var broken *interruptedError
-		if !errors.As(err, &broken) || !query.Follow || len(c.controllers.endpoints()) == 1 || !pause(ctx, maxBackoff) {
+		if !errors.As(err, &broken) || !query.Follow || len(c.controllers.endpoints()) == 1 ||
+			!sleep.For(ctx, maxBackoff) {
 			return err
 		}
 		if !newest.IsZero() {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/images/sleep"
 )
 
 const (
@@ -130,7 +131,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 			named, to = append(named, active), active
 		case active == "" && len(untried) > 0 && time.Now().After(isolated):
 			to, untried = untried[0], untried[1:]
-		case !pause(r.Context(), next):
+		case !sleep.For(r.Context(), next):
 			return response, nil
 		default:
 			next = min(2*next, maxBackoff)
@@ -181,16 +182,4 @@ func redirect(response *http.Response) (active string, misdirected bool) {
 		return "", false
 	}
 	return endpoint(p.Controller), true
-}
-
-// pause sleeps for d, and returns false if ctx is done first.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
 }

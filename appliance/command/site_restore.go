@@ -14,6 +14,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/images/sleep"
 )
 
 func siteRestoreCommand() *cobra.Command {
@@ -133,11 +134,9 @@ func awaitRestored(ctx context.Context, site *client.Client, want *api.Restorati
 		if err == nil && status.Restored != nil && status.Restored.Time.Equal(want.Time) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, 200*time.Millisecond) {
 			return fmt.Errorf("the controller accepted the backup, but has not restarted with it: %w; "+
 				"see journalctl -u roost-control.service on the controller", errors.Join(err, ctx.Err()))
-		case <-time.After(200 * time.Millisecond):
 		}
 	}
 }

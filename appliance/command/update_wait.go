@@ -12,6 +12,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/images/sleep"
 )
 
 // showUpdate prints an update. With --wait, it first waits until the update is done or paused, and returns an error if
@@ -116,10 +117,8 @@ func retryUntilResponse[T any](ctx context.Context, c *cobra.Command, request fu
 		if !warned {
 			fmt.Fprintf(c.ErrOrStderr(), "%v\nRetrying until the site responds.\n", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, time.Second) {
 			return response, ctx.Err()
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/appliance/spec"
+	"roost/images/sleep"
 )
 
 // Agent starts the components of this host and keeps them running. Each has its own reconcile loop, so a failed
@@ -142,7 +142,7 @@ func (a *Agent) reconcileLoop(ctx context.Context, c Component) {
 		} else {
 			backoff = a.Backoff
 		}
-		linux.Sleep(within, wait)
+		sleep.For(within, wait)
 		cancel()
 	}
 }

@@ -8,8 +8,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fault/catalogue"
-	"roost/appliance/linux"
 	"roost/appliance/spec"
+	"roost/images/sleep"
 )
 
 // Checked is a component with health checks. Steps show only whether it started; checks detect faults while it runs.
@@ -100,7 +100,7 @@ func (f *Faults) addError(kind string, err error) {
 func (a *Agent) runCheck(ctx context.Context, c Component, check Check) {
 	var previous []api.Condition
 	succeeded := true
-	for wait := checkInterval; linux.Sleep(ctx, wait); {
+	for wait := checkInterval; sleep.For(ctx, wait); {
 		config, _ := a.current()
 		switch {
 		case config == nil:

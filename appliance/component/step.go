@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/appliance/spec"
+	"roost/images/sleep"
 )
 
 // Step is one condition that a component needs on a host, and the action that establishes it.
@@ -137,7 +137,7 @@ func await(ctx context.Context, step Step, report func(error)) error {
 			last = err.Error()
 			report(err)
 		}
-		if !linux.Sleep(within, interval) {
+		if !sleep.For(within, interval) {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

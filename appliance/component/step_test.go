@@ -11,8 +11,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"roost/appliance/linux"
 	"roost/appliance/spec"
+	"roost/images/sleep"
 )
 
 // machine is the facts of a fake host, and what happened to it.
@@ -41,7 +41,7 @@ func (m *machine) make(name string) func(context.Context) error {
 		m.made = append(m.made, name)
 		if d := m.slow[name]; d > 0 {
 			go func() {
-				linux.Sleep(ctx, d)
+				sleep.For(ctx, d)
 				m.facts[name] = true
 			}()
 		} else if d == 0 {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/appliance/spec"
+	"roost/images/sleep"
 )
 
 // Stoppable is a component that can describe the effects of a restart of this host. Other components never delay one.
@@ -77,7 +77,7 @@ func (a *Agent) watchStop(ctx context.Context) {
 		a.mu.Lock()
 		a.stop = &result
 		a.mu.Unlock()
-		if !linux.Sleep(ctx, stopInterval) {
+		if !sleep.For(ctx, stopInterval) {
 			return
 		}
 	}

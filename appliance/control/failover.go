@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/appliance/store"
+	"roost/images/sleep"
 )
 
 // Audit actions for a change of the active controller. They also appear in the event log.
@@ -30,7 +30,7 @@ func (c *Control) logFailover(ctx context.Context) error {
 			return nil
 		}
 		c.config.Log.Warn("cannot log the failover yet", "error", err)
-		linux.Sleep(ctx, time.Second)
+		sleep.For(ctx, time.Second)
 	}
 }
 

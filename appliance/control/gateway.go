@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"roost/appliance/component/kubernetes"
-	"roost/appliance/linux"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/images/sleep"
 )
 
 // kubernetesGateway exposes the site's store to the Kubernetes API server on this controller. It starts once the
@@ -43,7 +43,7 @@ func (k *kubernetesGateway) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if err := k.serve(ctx); err != nil && ctx.Err() == nil {
 			k.log.Warn("cannot open the store to Kubernetes for now", "error", err)
-			linux.Sleep(ctx, gatewayRetry)
+			sleep.For(ctx, gatewayRetry)
 		}
 	}
 	return nil

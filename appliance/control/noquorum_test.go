@@ -17,10 +17,10 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/control/member"
 	"roost/appliance/control/member/membertest"
-	"roost/appliance/linux"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images"
+	"roost/images/sleep"
 )
 
 // TestWhoIsMissing loses one of two voters. An operator who asks the other one for the state of the site hears which,
@@ -133,7 +133,7 @@ func recordSurvivorSite(tx *store.Tx, key, hostKey *ecdsa.PrivateKey, hook strin
 
 // judgeMissing waits until an operator learns what is wrong, and checks that a stranger does not.
 func judgeMissing(t *testing.T, ann, stranger *client.Client, want string) {
-	for deadline := time.Now().Add(time.Minute); ; linux.Sleep(t.Context(), 100*time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); ; sleep.For(t.Context(), 100*time.Millisecond) {
 		alarms, _, err := ann.Alarms(t.Context(), false)
 		if i := slices.IndexFunc(alarms, func(a api.Alarm) bool { return a.Kind == "quorum-lost" }); i >= 0 {
 			a := alarms[i]
@@ -147,7 +147,7 @@ func judgeMissing(t *testing.T, ann, stranger *client.Client, want string) {
 			t.Fatalf("alarms are %+v, %v; want that most controllers are lost", alarms, err)
 		}
 	}
-	for deadline := time.Now().Add(time.Minute); ; linux.Sleep(t.Context(), 200*time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); ; sleep.For(t.Context(), 200*time.Millisecond) {
 		_, err := ann.RaiseAlarm(t.Context(), api.Remark{Name: "leak", Text: "water"})
 		if api.Kind("").In(err) {
 			t.Errorf("an operator hears %v", err)

@@ -18,6 +18,7 @@ import (
 	"roost/appliance/linux"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
+	"roost/images/sleep"
 	"roost/pxe"
 )
 
@@ -121,7 +122,7 @@ func (p *provisioner) run(ctx context.Context) error {
 		if err := p.serve(current, &desired); err != nil {
 			p.setState(nil, fmt.Errorf("new machines are not served: %w", err))
 			p.log.Warn("cannot serve new machines for now", "error", err)
-			linux.Sleep(current, provisionRetry)
+			sleep.For(current, provisionRetry)
 		}
 		stop()
 	}

@@ -12,10 +12,10 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/control/member/membertest"
-	"roost/appliance/linux"
 	"roost/appliance/software"
 	"roost/appliance/store"
 	"roost/images"
+	"roost/images/sleep"
 )
 
 // crew is a site of three controllers in this process. Their stores speak over the loopback, and their machines are
@@ -103,7 +103,7 @@ func until(t *testing.T, f func() error) {
 		if time.Now().After(deadline) {
 			t.Fatal(err)
 		}
-		linux.Sleep(t.Context(), 50*time.Millisecond)
+		sleep.For(t.Context(), 50*time.Millisecond)
 	}
 }
 
@@ -209,7 +209,7 @@ func (c *crew) change(f func(tx *store.Tx) error) {
 
 // machine lives as a host that runs what the site wants. It returns once it runs the release.
 func (c *crew) machine(host string, release images.Digest) {
-	for done := false; !done; linux.Sleep(c.t.Context(), 20*time.Millisecond) {
+	for done := false; !done; sleep.For(c.t.Context(), 20*time.Millisecond) {
 		begins := false
 		c.change(func(tx *store.Tx) error {
 			s := store.Hosts().Get(tx, host).Software

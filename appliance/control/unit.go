@@ -27,6 +27,7 @@ import (
 	"roost/appliance/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
+	"roost/images/sleep"
 )
 
 // Unit is the control plane on this host. It runs as a separate process, so that a full or damaged disk or a bug in
@@ -289,7 +290,7 @@ func (u *Unit) follow(ctx context.Context, control *Control, f *services) error 
 		if err := address.Check(ctx); err != nil {
 			return err
 		}
-		if !linux.Sleep(ctx, member.CheckInterval) {
+		if !sleep.For(ctx, member.CheckInterval) {
 			return nil
 		}
 	}

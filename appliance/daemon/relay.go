@@ -6,14 +6,14 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/control"
-	"roost/appliance/linux"
+	"roost/images/sleep"
 )
 
 const relayInterval = 2 * time.Second // each poll reads one small file
 
 // relay forwards the conditions that the local control plane has reported, even after it has exited.
 func (d *daemon) relay(ctx context.Context) error {
-	for d.isController && linux.Sleep(ctx, relayInterval) {
+	for d.isController && sleep.For(ctx, relayInterval) {
 		if conditions, err := control.Conditions(d.root); err == nil {
 			d.faults.Settle("control", conditions)
 		}

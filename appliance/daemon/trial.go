@@ -13,6 +13,7 @@ import (
 	"roost/appliance/control"
 	"roost/appliance/linux"
 	"roost/appliance/software"
+	"roost/images/sleep"
 	"roost/updater"
 )
 
@@ -37,7 +38,7 @@ func (d *daemon) liftLimit(ctx context.Context, engine *updater.Updater) error {
 			}
 			d.log.Warn("cannot remove the trial's start limit yet", "error", err)
 		}
-		if !linux.Sleep(ctx, 5*time.Second) {
+		if !sleep.For(ctx, 5*time.Second) {
 			return nil
 		}
 	}

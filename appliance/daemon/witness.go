@@ -8,7 +8,7 @@ import (
 	"roost/appliance/config"
 	"roost/appliance/control"
 	"roost/appliance/control/member"
-	"roost/appliance/linux"
+	"roost/images/sleep"
 )
 
 const witnessInterval = 5 * time.Second // between checks of the configuration
@@ -23,7 +23,7 @@ func (d *daemon) witness(ctx context.Context, personality api.Personality) error
 				d.log.Warn("cannot start the store of this witness", "error", err)
 			}
 		}
-		if !linux.Sleep(ctx, witnessInterval) {
+		if !sleep.For(ctx, witnessInterval) {
 			break
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"roost/appliance/linux"
 	"roost/appliance/trust"
 	"roost/images"
+	"roost/images/sleep"
 )
 
 const (
@@ -78,7 +79,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		if api.Gone.In(err) || api.NotFound.In(err) {
 			pause = a.Pause
 		}
-		if !linux.Sleep(ctx, pause+rand.N(pause)) {
+		if !sleep.For(ctx, pause+rand.N(pause)) {
 			return ctx.Err()
 		}
 		pause = min(2*pause, time.Minute)
@@ -91,7 +92,7 @@ func (a *Agent) restartLater(ctx context.Context, why string) error {
 	a.Console(fmt.Sprintf("roost: connect it to the network of its site; it restarts in %s to retry",
 		restartDelay))
 	a.Expect(restartDelay + attemptTimeout)
-	if !linux.Sleep(ctx, restartDelay) {
+	if !sleep.For(ctx, restartDelay) {
 		return ctx.Err()
 	}
 	return a.Reboot(ctx)

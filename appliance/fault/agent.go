@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"roost/appliance/api"
+	"roost/images/sleep"
 )
 
 const (
@@ -191,7 +192,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 		case <-a.changed:
-			pause(ctx, batchWindow)
+			sleep.For(ctx, batchWindow)
 			if limiter.Wait(ctx) != nil {
 				continue // ctx ended
 			}
@@ -205,7 +206,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			}
 			if failed = err; err != nil {
 				a.signal()
-				pause(ctx, retryDelay(err))
+				sleep.For(ctx, retryDelay(err))
 			}
 		}
 	}
@@ -217,13 +218,6 @@ func retryDelay(err error) time.Duration {
 		return unsupportedRetryInterval
 	}
 	return retryInterval
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
 
 // send sends all unsent sources, in as many requests as needed. Each source is sent at most once per call, so that one

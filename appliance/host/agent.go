@@ -9,9 +9,9 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
-	"roost/appliance/linux"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
+	"roost/images/sleep"
 )
 
 // Part is the host side of a manager. It exchanges data with the site side through reports and the orders that answer
@@ -103,7 +103,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			next = min(next, quickRetry)
 		}
 		failing, waiting = err != nil, errors.Is(err, errAwaitingReadmission)
-		if !linux.Sleep(ctx, next) {
+		if !sleep.For(ctx, next) {
 			return nil
 		}
 	}

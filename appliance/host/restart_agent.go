@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/images/durable"
+	"roost/images/sleep"
 )
 
 const (
@@ -140,7 +140,7 @@ func (r *Restarts) Run(ctx context.Context) error {
 		if err := end(ctx); err != nil && ctx.Err() == nil {
 			r.Log.Error("cannot restart or shut down, retrying", "error", err)
 		}
-		linux.Sleep(ctx, pollInterval)
+		sleep.For(ctx, pollInterval)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
+	"roost/images/sleep"
 )
 
 const (
@@ -70,9 +70,9 @@ func (a *Agent) Run(ctx context.Context) error {
 		switch {
 		case errors.Is(err, errBroken):
 		case api.NotFound.In(err):
-			linux.Sleep(ctx, unsupportedRetryInterval)
+			sleep.For(ctx, unsupportedRetryInterval)
 		case err != nil:
-			linux.Sleep(ctx, retryInterval) // the heartbeat already logs an unreachable site
+			sleep.For(ctx, retryInterval) // the heartbeat already logs an unreachable site
 		case request != nil:
 			slots <- struct{}{}
 			group.Go(func() {

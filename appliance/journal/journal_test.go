@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/appliance/store"
+	"roost/images/sleep"
 )
 
 // TestPriority: lines as the programs of our images write them.
@@ -97,7 +97,7 @@ func (m *machine) start(ctx context.Context, args ...string) (io.ReadCloser, err
 			}
 		}
 		for n := m.entries; slices.Contains(args, "--follow") && ctx.Err() == nil; n++ {
-			linux.Sleep(ctx, time.Second)
+			sleep.For(ctx, time.Second)
 			io.WriteString(in, entry(n))
 		}
 		in.Close()

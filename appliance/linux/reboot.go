@@ -9,6 +9,8 @@ import (
 
 	godbus "github.com/godbus/dbus/v5"
 	"golang.org/x/sys/unix"
+
+	"roost/images/sleep"
 )
 
 const (
@@ -74,7 +76,7 @@ func (r shutdownSequence) run(ctx context.Context) error {
 	logindErr := r.withTimeout(ctx, r.logind)
 	if logindErr == nil {
 		logindErr = fmt.Errorf("logind did not shut down within %s", r.delay)
-		pause(ctx, r.delay)
+		sleep.For(ctx, r.delay)
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -87,7 +89,7 @@ func (r shutdownSequence) run(ctx context.Context) error {
 		return ctx.Err()
 	}
 	forceErr := r.force()
-	if forceErr == nil && !pause(ctx, r.timeout) {
+	if forceErr == nil && !sleep.For(ctx, r.timeout) {
 		return ctx.Err()
 	}
 	if kernel := r.kernel(); kernel != nil {
@@ -100,16 +102,6 @@ func (r shutdownSequence) withTimeout(ctx context.Context, do func(context.Conte
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
 	return do(ctx)
-}
-
-// pause reports false when ctx ended before d was over.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 // operationInProgress is logind's error if a reboot or shutdown was already requested (systemd's bus-common-errors.h).

@@ -12,8 +12,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/certificate"
-	"roost/appliance/linux"
 	"roost/appliance/store"
+	"roost/images/sleep"
 )
 
 // town is a site whose controllers live as those on machines do, and end after changes of its members: one after each.
@@ -37,7 +37,7 @@ type resident struct {
 }
 
 func (r *resident) live(ctx context.Context) {
-	for left := r != r.town.all[0]; ctx.Err() == nil; linux.Sleep(ctx, 50*time.Millisecond) {
+	for left := r != r.town.all[0]; ctx.Err() == nil; sleep.For(ctx, 50*time.Millisecond) {
 		if left && !r.ask(ctx, "") {
 			continue
 		}
@@ -152,7 +152,7 @@ const mostEnds = 16
 func (w *town) settles(want ...string) {
 	w.t.Helper()
 	is := ""
-	for deadline := time.Now().Add(3 * time.Minute); is != strings.Join(want, ", "); linux.Sleep(
+	for deadline := time.Now().Add(3 * time.Minute); is != strings.Join(want, ", "); sleep.For(
 		w.t.Context(), 100*time.Millisecond,
 	) {
 		if time.Now().After(deadline) {

@@ -16,8 +16,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
-	"roost/appliance/linux"
 	"roost/appliance/store"
+	"roost/images/sleep"
 )
 
 // Ports of every controller.
@@ -460,7 +460,7 @@ func (m *Manager) Dissolve(ctx context.Context) error {
 func (m *Manager) removeSoon(ctx context.Context, id string) error {
 	for deadline := time.Now().Add(15 * time.Second); ; {
 		err := m.config.Store.Remove(ctx, id)
-		if !api.Busy.In(err) || time.Now().After(deadline) || !linux.Sleep(ctx, 250*time.Millisecond) {
+		if !api.Busy.In(err) || time.Now().After(deadline) || !sleep.For(ctx, 250*time.Millisecond) {
 			return err
 		}
 	}

@@ -12,10 +12,10 @@ import (
 
 	"roost/appliance/client"
 	"roost/appliance/control"
-	"roost/appliance/linux"
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/depot"
+	"roost/images/sleep"
 	"roost/pxe"
 )
 
@@ -100,7 +100,7 @@ func AwaitController(ctx context.Context, site *trust.SiteFile) error {
 		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
 		_, err := controller.Site(attempt)
 		cancel()
-		if err == nil || !linux.Sleep(ctx, time.Second) {
+		if err == nil || !sleep.For(ctx, time.Second) {
 			return nil
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/store"
 	"roost/images"
+	"roost/images/sleep"
 )
 
 type actorKey struct{}
@@ -84,10 +85,7 @@ func (m *Manager) awaitReplica(ctx context.Context, r *store.Release, others []s
 		default:
 			return api.Busy.Errorf("release %s %s is on one controller only so far; the others are still fetching it", r.Name, r.Version)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(500 * time.Millisecond):
-		}
+		sleep.For(ctx, 500*time.Millisecond)
 	}
 }
 

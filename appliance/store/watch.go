@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/images/sleep"
 )
 
 // Watch calls each for every change after the given revision, in commit order, until ctx ends or each returns an
@@ -87,10 +88,8 @@ func (s *Store) Follow(ctx context.Context, kinds []string, pause, every time.Du
 	for {
 		due := time.After(Gather(time.Now(), every))
 		each(ctx)
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 		select {
 		case <-ctx.Done():
@@ -119,10 +118,8 @@ func (s *Store) signal(ctx context.Context, kinds []string, changed chan<- struc
 			notify([]api.Event{{Kind: kinds[0]}}) // covers changes before the watch started
 			s.changes(ctx, now, notify)           // returns when ctx ends; restarted after a failure
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, time.Second) {
 			return
-		case <-time.After(time.Second):
 		}
 	}
 }

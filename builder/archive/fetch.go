@@ -19,6 +19,7 @@ import (
 
 	"roost/images"
 	"roost/images/durable"
+	"roost/images/sleep"
 )
 
 // Item identifies a file on the mirror by location, size and digest.
@@ -221,10 +222,8 @@ func (t *transfer) openPart(ctx context.Context) error {
 		if err == nil {
 			continue
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, lockPoll) {
 			return context.Cause(ctx)
-		case <-time.After(lockPoll):
 		}
 	}
 }

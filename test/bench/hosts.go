@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"roost/appliance/linux"
+	"roost/images/sleep"
 	"roost/test/simulated"
 )
 
@@ -82,7 +82,7 @@ func watch(ctx context.Context, pid int) (used usage, err error) {
 	}
 	for time.Since(begun) < watched {
 		used.resident = max(used.resident, field(status, "VmRSS")<<10)
-		if !linux.Sleep(ctx, time.Second) {
+		if !sleep.For(ctx, time.Second) {
 			return used, ctx.Err()
 		}
 	}

@@ -29,6 +29,7 @@ import (
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images/durable"
+	"roost/images/sleep"
 	"roost/test/simulated"
 )
 
@@ -238,7 +239,7 @@ func (s *site) raise(ctx context.Context, socket string) (took []time.Duration, 
 			}
 		}
 		took = append(took, time.Since(begun))
-		linux.Sleep(ctx, time.Second+time.Duration(n)*time.Millisecond)
+		sleep.For(ctx, time.Second+time.Duration(n)*time.Millisecond)
 	}
 	return took, nil
 }

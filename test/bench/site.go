@@ -26,6 +26,7 @@ import (
 	"roost/images/depot"
 	"roost/images/durable"
 	"roost/images/imagestest"
+	"roost/images/sleep"
 	"roost/test/simulated"
 )
 
@@ -45,7 +46,7 @@ func (c *controlling) run(ctx context.Context, stderr io.Writer) error {
 	for ctx.Err() == nil { // the first one opens its store again when others join
 		if err := serveSite(ctx, u, log); err != nil {
 			log.Warn("the control plane begins anew", "cause", err)
-			linux.Sleep(ctx, 100*time.Millisecond)
+			sleep.For(ctx, 100*time.Millisecond)
 		}
 	}
 	return nil
@@ -266,7 +267,7 @@ func (s *site) whole(ctx context.Context) (active string, err error) {
 		if all == nil {
 			return active, nil
 		}
-		if !linux.Sleep(ctx, 100*time.Millisecond) {
+		if !sleep.For(ctx, 100*time.Millisecond) {
 			words := ""
 			for side, c := range s.running {
 				words += "; " + side + ": " + c.words.String()

@@ -13,6 +13,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/linux"
+	"roost/images/sleep"
 )
 
 const (
@@ -28,7 +29,7 @@ func (b *bench) steady(ctx context.Context) ([]Row, error) {
 	err := b.crowd(ctx, &heard, func(s *site, _ string) error {
 		return underLoad(ctx, func() error {
 			before := heard.count()
-			for begun := time.Now(); time.Since(begun) < steadyFor && linux.Sleep(ctx, 10*time.Second); {
+			for begun := time.Now(); time.Since(begun) < steadyFor && sleep.For(ctx, 10*time.Second); {
 				for _, c := range s.running {
 					resident = max(resident, field(fmt.Sprintf("/proc/%d/status", c.cmd.Process.Pid), "VmRSS")<<10)
 				}

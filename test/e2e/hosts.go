@@ -11,7 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/lab"
-	"roost/appliance/linux"
+	"roost/images/sleep"
 )
 
 // AwaitHost watches the site until the host of that name or MAC address satisfies want.
@@ -36,7 +36,7 @@ func (s *Site) AwaitHost(ctx context.Context, name string, want func(*api.Host) 
 		if found != nil {
 			return found, nil
 		}
-		if !linux.Sleep(ctx, time.Second) {
+		if !sleep.For(ctx, time.Second) {
 			return nil, fmt.Errorf("%s is not as wanted: %w", name, last)
 		}
 	}

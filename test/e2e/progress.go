@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"roost/appliance/linux"
+	"roost/images/sleep"
 	"roost/test/scenario"
 )
 
@@ -68,7 +68,7 @@ func (s *Site) Progress(event string) { s.watchdog.observe(event) }
 // watchProgress feeds the watchdog with the consoles of all machines, until ctx ends or there is no progress.
 func (s *Site) watchProgress(ctx context.Context) error {
 	offsets := map[string]int64{}
-	for linux.Sleep(ctx, time.Second) {
+	for sleep.For(ctx, time.Second) {
 		if l := s.watched.Load(); l != nil {
 			machines, _ := l.Machines() // one may be half made or half removed: it is read a second later
 			for _, m := range machines {
@@ -120,7 +120,7 @@ func (s *Site) Eventually(ctx context.Context, check func() error) error {
 			last = err
 			s.Progress(withoutNumbers(err.Error()))
 		}
-		if !linux.Sleep(ctx, 500*time.Millisecond) {
+		if !sleep.For(ctx, 500*time.Millisecond) {
 			return last
 		}
 	}

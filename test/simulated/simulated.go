@@ -24,8 +24,8 @@ import (
 	"roost/appliance/fault"
 	"roost/appliance/host"
 	"roost/appliance/journal"
-	"roost/appliance/linux"
 	"roost/appliance/trust"
+	"roost/images/sleep"
 )
 
 // Dial connects a machine to its site.
@@ -148,7 +148,7 @@ func (s *Site) Serving(ctx context.Context, names ...string) error {
 		if n == len(names) {
 			return nil
 		}
-		if !linux.Sleep(ctx, time.Second) {
+		if !sleep.For(ctx, time.Second) {
 			return fmt.Errorf("%d of %d hosts are in service: %w", n, len(names), errors.Join(ctx.Err(), err))
 		}
 	}
@@ -227,7 +227,7 @@ func persist(ctx context.Context, f func() error) error {
 	for {
 		err := f()
 		var answer *api.Problem
-		if err == nil || errors.As(err, &answer) && answer.Kind != api.Busy || !linux.Sleep(ctx, 100*time.Millisecond) {
+		if err == nil || errors.As(err, &answer) && answer.Kind != api.Busy || !sleep.For(ctx, 100*time.Millisecond) {
 			return err
 		}
 	}

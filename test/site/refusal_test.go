@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/images"
 	"roost/images/depot"
 	"roost/images/depot/depottest"
 	"roost/images/release/releasetest"
+	"roost/images/sleep"
 	"roost/updater"
 )
 
@@ -260,7 +260,7 @@ func (s *refusing) refuseApprovals(arm *depot.Release) {
 	ctx, cancel := context.WithTimeout(s.ctx, stepLimit)
 	defer cancel()
 	approval := api.Approval{Personality: "worker", Release: good, Fingerprint: host.Fingerprint, Disk: "/dev/sdz"}
-	for linux.Sleep(ctx, 20*time.Millisecond) {
+	for sleep.For(ctx, 20*time.Millisecond) {
 		s.advance(10 * time.Second) // after which a machine that waits for approval has left
 		if _, err := s.admin.Approve(ctx, host.ID, approval); api.Gone.In(err) {
 			break

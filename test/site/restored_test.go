@@ -25,6 +25,7 @@ import (
 	"roost/appliance/linux/linuxtest"
 	"roost/appliance/seed"
 	"roost/appliance/trust"
+	"roost/images/sleep"
 	"roost/pxe"
 )
 
@@ -110,7 +111,7 @@ func (l *lab) hears(m *machine, name string) {
 		if err == nil && has != nil && slices.Equal(has.DNS, c.DNS) {
 			return
 		}
-		linux.Sleep(ctx, 20*time.Millisecond)
+		sleep.For(ctx, 20*time.Millisecond)
 	}
 	l.t.Fatalf("host %s did not take a configuration from the restored site", name)
 }
@@ -422,7 +423,7 @@ func TestBackupVerbs(t *testing.T) {
 		roost("Restored site lab as of", "restore", file, "--root-key", key)
 	}()
 	for _, err := l.admin.Status(t.Context()); err == nil; _, err = l.admin.Status(t.Context()) {
-		linux.Sleep(t.Context(), 10*time.Millisecond)
+		sleep.For(t.Context(), 10*time.Millisecond)
 	}
 	l.stop()
 	l.stop = nil

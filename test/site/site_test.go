@@ -35,6 +35,7 @@ import (
 	"roost/images/durable"
 	"roost/images/imagestest"
 	"roost/images/release/releasetest"
+	"roost/images/sleep"
 	"roost/updater"
 	"roost/updater/slot"
 )
@@ -491,7 +492,7 @@ func (l *lab) await(name string, check func(h *api.Host) bool) *api.Host {
 			revision = r
 			break
 		}
-		linux.Sleep(ctx, 20*time.Millisecond)
+		sleep.For(ctx, 20*time.Millisecond)
 	}
 	err := look()
 	if err == nil {

@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"roost/images/sleep"
 )
 
 // Firewall is the machine's packet filter.
@@ -175,10 +177,8 @@ func (e *Enforcer) enforce(ctx context.Context, t *target) {
 		if !same {
 			e.load(ctx, t, program)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, debounceDelay) {
 			return
-		case <-time.After(debounceDelay):
 		}
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"roost/images/sleep"
 )
 
 const (
@@ -66,10 +68,7 @@ func (m *MetricsServer) Run(ctx context.Context) error {
 		}
 		if ctx.Err() == nil {
 			m.log.Warn("cannot serve the metrics API; retrying", "error", err)
-			select {
-			case <-time.After(metricsRetryDelay):
-			case <-ctx.Done():
-			}
+			sleep.For(ctx, metricsRetryDelay)
 		}
 	}
 	return nil

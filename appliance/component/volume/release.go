@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"roost/images/sleep"
 )
 
 // Releaser releases the volumes of a host at shutdown.
@@ -86,10 +88,8 @@ func (r Releaser) retry(ctx context.Context, timeout time.Duration) error {
 		if time.Now().After(end) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, releaseInterval) {
 			return ctx.Err()
-		case <-time.After(releaseInterval):
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"roost/appliance/linux"
 	"roost/appliance/store"
 	"roost/appliance/trust"
+	"roost/images/sleep"
 )
 
 const joinRetry = time.Second // between join requests
@@ -113,7 +114,7 @@ func (n *Node) awaitMembership(ctx context.Context, id string, previous *Members
 			err = fmt.Errorf("%s yet: waiting for the active controller to add it", state)
 		}
 		n.Report(err)
-		if !linux.Sleep(ctx, interval) {
+		if !sleep.For(ctx, interval) {
 			return nil, ctx.Err()
 		}
 	}

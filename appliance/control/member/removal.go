@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/appliance/store"
+	"roost/images/sleep"
 )
 
 // OpenStore calls open, which waits for quorum. It cancels the call and returns [store.ErrLeft] if this node turns out
@@ -42,7 +42,7 @@ func (n *Node) WatchRemoval(ctx context.Context, s *store.Store) error {
 }
 
 func (n *Node) watchRemoval(ctx context.Context, hasLeader func(context.Context) bool) error {
-	for linux.Sleep(ctx, n.RemovalInterval) {
+	for sleep.For(ctx, n.RemovalInterval) {
 		if hasLeader(ctx) {
 			continue
 		}
@@ -70,14 +70,14 @@ func (n *Node) Rejoin(ctx context.Context, cause error) error {
 	if err := n.checkMembership(ctx); err != nil && !api.Gone.In(err) {
 		n.Log.Warn("cannot open the store, and no other controller is active", "cause", cause, "error", err)
 		n.Report(cause)
-		linux.Sleep(ctx, 5*joinRetry)
+		sleep.For(ctx, 5*joinRetry)
 		return store.ClearDamaged(n.Dir)
 	}
 	n.Log.Warn("rejoining the cluster", "cause", cause)
 	if err := store.PutAway(n.Dir, time.Now()); err != nil {
 		return err
 	}
-	if !linux.Sleep(ctx, joinRetry) { // avoids a busy loop if the granted membership is unusable
+	if !sleep.For(ctx, joinRetry) { // avoids a busy loop if the granted membership is unusable
 		return ctx.Err()
 	}
 	_, err := n.awaitMembership(ctx, "", nil)

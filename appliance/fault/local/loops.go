@@ -9,6 +9,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fault/catalogue"
+	"roost/images/sleep"
 )
 
 const (
@@ -43,7 +44,7 @@ func (s *Server) publish(ctx context.Context) {
 			wake(s.changed)
 			wake(s.logged)
 		case <-s.raised:
-			pause(ctx, batchWindow)
+			sleep.For(ctx, batchWindow)
 			if limiter.Wait(ctx) != nil {
 				return // ctx ended
 			}
@@ -98,7 +99,7 @@ func (s *Server) save(ctx context.Context) {
 		}
 		if failed = err != nil; failed {
 			wake(s.changed)
-			pause(ctx, saveRetry)
+			sleep.For(ctx, saveRetry)
 		}
 	}
 }
@@ -129,7 +130,7 @@ func (s *Server) send(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 			case <-s.logged:
-				pause(ctx, batchWindow)
+				sleep.For(ctx, batchWindow)
 			}
 			continue
 		}
@@ -145,9 +146,9 @@ func (s *Server) send(ctx context.Context) {
 			s.state.sent(messages[len(messages)-1].Serial)
 			wake(s.changed)
 		case api.NotFound.In(err):
-			pause(ctx, unsupportedRetryInterval)
+			sleep.For(ctx, unsupportedRetryInterval)
 		default: // the heartbeat already logs an unreachable site
-			pause(ctx, retryInterval)
+			sleep.For(ctx, retryInterval)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/coreos/go-systemd/v22/activation"
 
 	"roost/appliance/api"
+	"roost/images/sleep"
 )
 
 const (
@@ -116,7 +117,7 @@ func (s *Server) accept(ctx context.Context, connections *sync.WaitGroup) {
 	for ctx.Err() == nil {
 		conn, err := s.listener.Accept()
 		if err != nil {
-			pause(ctx, time.Second/10) // until file descriptors are available again
+			sleep.For(ctx, time.Second/10) // until file descriptors are available again
 			continue
 		}
 		connections.Go(func() {
@@ -187,13 +188,6 @@ func wake(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/appliance/spec"
+	"roost/images/sleep"
 )
 
 // link is a network interface as /sys/class/net shows it (Linux: Documentation/ABI/testing/sysfs-class-net).
@@ -225,7 +225,7 @@ func (p *Probes) linkEvents(ctx context.Context, group *sync.WaitGroup) <-chan s
 				p.Log.Warn("cannot subscribe to link changes; falling back to polling", "error", err)
 				return
 			}
-			linux.Sleep(ctx, resubscribeDelay)
+			sleep.For(ctx, resubscribeDelay)
 		}
 	})
 	return changed

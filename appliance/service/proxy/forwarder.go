@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"roost/images/sleep"
 )
 
 // Route forwards one port to a target. The host does not need to have the address in From yet.
@@ -130,10 +132,8 @@ func (f *Forwarder) serveWithRetry(ctx context.Context, r Route) {
 			lastLogged = err.Error()
 			f.log.Warn("a component is unreachable at the site's address", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, retryDelay) {
 			return
-		case <-time.After(retryDelay):
 		}
 	}
 }

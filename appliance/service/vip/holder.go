@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/spec"
+	"roost/images/sleep"
 )
 
 // Holder holds the site's virtual IPs while Run is running.
@@ -183,10 +184,8 @@ func (h *Holder) holdWithRetry(ctx context.Context, f *family, prefix netip.Pref
 			lastLogged = err.Error()
 			h.log.Warn("the site's address is not held", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/lab"
-	"roost/appliance/linux"
+	"roost/images/sleep"
 	"roost/test/e2e"
 	"roost/test/simulated"
 )
@@ -68,7 +68,7 @@ func (s *site) keepBusy(ctx context.Context, length time.Duration, controllers [
 		if err := errors.Join(s.churn(ctx, rounds), allOnline(ctx, hosts.Admin)); err != nil {
 			return fmt.Errorf("round %d, after %s: %w", rounds, e2e.Since(start), err)
 		}
-		if !linux.Sleep(ctx, busyRound-time.Since(began)) {
+		if !sleep.For(ctx, busyRound-time.Since(began)) {
 			return ctx.Err()
 		}
 	}

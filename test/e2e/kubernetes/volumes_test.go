@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/lab"
-	"roost/appliance/linux"
+	"roost/images/sleep"
 	"roost/test/e2e"
 )
 
@@ -129,7 +129,7 @@ func (s *site) cycleVolume(ctx context.Context) error {
 		return err
 	}
 	for s.Controller.Running() {
-		if !linux.Sleep(ctx, time.Second) {
+		if !sleep.For(ctx, time.Second) {
 			return errors.New("the machine does not shut down")
 		}
 	}

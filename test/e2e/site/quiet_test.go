@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
+	"roost/images/sleep"
 )
 
 var quietTime = flag.Duration("duration", 25*time.Minute, "how long TestQuiet leaves the site alone")
@@ -35,7 +35,7 @@ func (s *site) rest(ctx context.Context, length time.Duration) error {
 	}
 	start := time.Now()
 	s.AllowIdle(length)
-	if !linux.Sleep(ctx, length) {
+	if !sleep.For(ctx, length) {
 		return ctx.Err()
 	}
 	wrong := []error{s.falseAlarms(ctx, alarms, nil), backedUp()}

@@ -14,7 +14,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/lab"
-	"roost/appliance/linux"
+	"roost/images/sleep"
 	"roost/test/e2e"
 	"roost/test/scenario"
 )
@@ -86,7 +86,7 @@ func (s *storm) gust(ctx context.Context) error {
 		if err := s.tell(ctx, n); err != nil {
 			return err
 		}
-		linux.Sleep(ctx, 4*time.Millisecond)
+		sleep.For(ctx, 4*time.Millisecond)
 	}
 	return nil
 }

@@ -16,9 +16,9 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/certificate"
 	"roost/appliance/control/member"
-	"roost/appliance/linux"
 	"roost/appliance/store"
 	"roost/appliance/trust"
+	"roost/images/sleep"
 )
 
 // Members saves a membership on a loopback address in each directory, and returns the store configurations.
@@ -76,7 +76,7 @@ func FormCluster(t *testing.T, configs []store.Config) {
 		t.Helper()
 		err := f()
 		for deadline := time.Now().Add(time.Minute); api.Busy.In(err) && time.Now().Before(deadline); err = f() {
-			linux.Sleep(t.Context(), 50*time.Millisecond)
+			sleep.For(t.Context(), 50*time.Millisecond)
 		}
 		if err != nil {
 			t.Fatal(err)
