@@ -1,9 +1,11 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -64,7 +66,7 @@ func TestScanIsExact(t *testing.T) {
 func TestPeekIsExact(t *testing.T) {
 	s := led(t, t.TempDir())
 	defer s.Close()
-	random := rand.New(rand.NewPCG(3, 4))
+	random, errAborted := rand.New(rand.NewPCG(3, 4)), errors.New("aborted")
 	for step := range 300 {
 		id, text := fmt.Sprint(random.IntN(8)), fmt.Sprint(step)
 		changes := []func(tx *Tx){
@@ -72,25 +74,35 @@ func TestPeekIsExact(t *testing.T) {
 			func(tx *Tx) { Hosts().Delete(tx, id) },
 			func(tx *Tx) { See(tx, Sighting{Host: id, LastSeen: time.Unix(int64(step), 0).UTC()}) },
 			func(tx *Tx) { Configs().PutAs(tx, id, &spec.Config{Hostname: text}) },
+			func(tx *Tx) { Configs().Delete(tx, id) },
 			func(tx *Tx) { Alarms().Put(tx, &api.Alarm{ID: text}) },
 		}
 		var err error
 		if n := random.IntN(len(changes) + 1); n < len(changes) {
-			_, err = s.Update(t.Context(), func(tx *Tx) error { changes[n](tx); peekAll(t, tx); return nil })
+			abort := random.IntN(4) == 0
+			_, err = s.Update(t.Context(), func(tx *Tx) error {
+				changes[n](tx)
+				peekAll(t, tx)
+				if abort { // its writes must be visible to its own scans, and must not stay in the cache
+					scanAll(t, tx)
+					return errAborted
+				}
+				return nil
+			})
 		} else { // another member
 			host := clientv3.OpPut(Hosts().key(id), fmt.Sprintf(`{"id":%q,"name":%q}`, id, text))
 			_, err = s.client.Txn(t.Context()).Then(host, clientv3.OpPut(guard, "1")).Commit()
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, errAborted) {
 			t.Fatal(err)
+		}
+		if random.IntN(3) == 0 {
+			continue
 		}
 		err = s.Recent(t.Context(), func(tx *Tx) error {
 			peekAll(t, tx)
-			Configs().Scan(tx)
+			scanAll(t, tx)
 			hosts := Hosts().Scan(tx)
-			if want := Hosts().List(tx); len(hosts)+len(want) > 0 && !reflect.DeepEqual(hosts, want) {
-				t.Errorf("%d hosts in memory, %d in the engine, or others", len(hosts), len(want))
-			}
 			if len(hosts) > 0 && Hosts().Peek(tx, hosts[0].ID) != hosts[0] {
 				t.Error("a host is read twice")
 			}
@@ -100,6 +112,20 @@ func TestPeekIsExact(t *testing.T) {
 			t.Fatalf("step %d: %v", step, err)
 		}
 	}
+}
+
+// scanAll compares Scan with List, and then reorders the results in place, as callers may for these tables.
+func scanAll(t *testing.T, tx *Tx) {
+	t.Helper()
+	hosts, configs := Hosts().Scan(tx), Configs().Scan(tx)
+	if want := Hosts().List(tx); len(hosts)+len(want) > 0 && !reflect.DeepEqual(hosts, want) {
+		t.Errorf("the %d cached hosts differ from the %d in etcd", len(hosts), len(want))
+	}
+	if want := Configs().List(tx); len(configs)+len(want) > 0 && !reflect.DeepEqual(configs, want) {
+		t.Errorf("the %d cached configurations differ from the %d in etcd", len(configs), len(want))
+	}
+	slices.Reverse(hosts)
+	slices.Reverse(configs)
 }
 
 func peekAll(t *testing.T, tx *Tx) {
