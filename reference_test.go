@@ -110,7 +110,8 @@ func portsReference() ([]byte, error) {
 				return nil, fmt.Errorf("%s:%d: want a port with its purpose as a comment: %v", name, node.Line, err)
 			}
 			scope := map[bool]string{false: "network", true: "loopback"}[p.Local]
-			fmt.Fprintf(page, "| %s | %s | %s | `%s` | %s |\n", p.Port, strings.ToUpper(p.Protocol), scope, p.Unit, purpose)
+			fmt.Fprintf(page, "| %s | %s | %s | `%s` | %s |\n", p.Port, strings.ToUpper(p.Protocol), scope, p.Unit,
+				purpose)
 		}
 	}
 	return page.Bytes(), nil

@@ -24,7 +24,7 @@ import (
 )
 
 // Request specifies the recipe to build and where to publish the release.
-type Order struct {
+type Request struct {
 	Recipe  string         // file, or "roost:NAME" for a shipped one
 	Version images.Version // release version; empty means the recipe's
 	Keys    *keys.Set
@@ -36,7 +36,7 @@ type Order struct {
 }
 
 // Result is a built release.
-type Built struct {
+type Result struct {
 	Release   *images.Release  `json:"release"`
 	Digest    images.Digest    `json:"digest,omitempty"` // manifest digest; empty if the release was not published
 	Depot     string           `json:"depot,omitempty"`
@@ -46,7 +46,7 @@ type Built struct {
 
 // Build builds a release from a recipe and its lock, and publishes it. It resolves nothing: a missing or stale lock is
 // an error that names the command to run.
-func (w *Workshop) Build(ctx context.Context, o Order) (built *Built, err error) {
+func (w *Builder) Build(ctx context.Context, o Request) (built *Result, err error) {
 	if err := errors.Join(CheckDepot(o.Depot), o.Programs.Check()); err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func (w *Workshop) Build(ctx context.Context, o Order) (built *Built, err error)
 	if err != nil {
 		return nil, err
 	}
-	built = &Built{Release: artifacts.Release, Artifacts: artifacts, Contents: contentsOf(r, b.pinned, image)}
+	built = &Result{Release: artifacts.Release, Artifacts: artifacts, Contents: contentsOf(r, b.pinned, image)}
 	if o.Depot != "" {
 		built.Depot = o.Depot
 		err = w.publish(ctx, o, built)
@@ -151,7 +151,7 @@ func installed(l *lock.Lock, list []assemble.Installed) []pack.Package {
 }
 
 // publish signs the release and puts it into the depot.
-func (w *Workshop) publish(ctx context.Context, o Order, built *Built) error {
+func (w *Builder) publish(ctx context.Context, o Request, built *Result) error {
 	return w.stage("publish", o.Depot, func() (err error) {
 		defer func() {
 			if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) || errors.Is(err, depot.ErrNoSpace) {
@@ -167,18 +167,18 @@ func (w *Workshop) publish(ctx context.Context, o Order, built *Built) error {
 		a := built.Artifacts
 		publication := depot.Publication{
 			Document: a.Release, Parts: map[images.Kind]string{}, Known: map[images.Kind]images.Part{},
-			Papers: map[string][]byte{}, Signer: o.Keys.Release(),
+			Attachments: map[string][]byte{}, Signer: o.Keys.Release(),
 		}
 		for kind, f := range a.Blobs() {
 			publication.Parts[kind], publication.Known[kind] = f.Path, images.Part{Digest: f.Digest, Size: f.Size}
 		}
 		for mediaType, f := range map[string]pack.File{images.MediaTypeSBOM: a.SBOM,
 			images.MediaTypeInToto: a.Provenance} {
-			if publication.Papers[mediaType], err = os.ReadFile(f.Path); err != nil {
+			if publication.Attachments[mediaType], err = os.ReadFile(f.Path); err != nil {
 				return fmt.Errorf("cannot read %s: %w", mediaType, err)
 			}
 		}
-		if publication.Papers[images.MediaTypeContents], err = json.Marshal(built.Contents); err != nil {
+		if publication.Attachments[images.MediaTypeContents], err = json.Marshal(built.Contents); err != nil {
 			return err
 		}
 		built.Digest, err = publishTo(ctx, o.Depot, publication)

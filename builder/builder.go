@@ -31,15 +31,15 @@ import (
 
 // Builder builds releases from a cache, a mirror and the files that ship with roost. Cache and Shipped are required.
 // Mirror is needed for anything that is not cached.
-type Workshop struct {
+type Builder struct {
 	Cache        *archive.Cache
 	Mirror       archive.Mirror
 	ImageMirrors container.Mirrors // mirrors of the registries in recipes
 	Shipped      fs.FS             // recipe parts, archive keyring and ID table
 	// Module is the directory of Roost's own sources. Empty means the checkout that contains the current directory or
 	// the recipe.
-	Module  string
-	Carried *program.Embedded // Roost's own programs, used without a checkout; may be nil
+	Module   string
+	Embedded *program.Embedded // Roost's own programs, used without a checkout; may be nil
 	// Packaged holds the precompiled programs that were installed with roost. It may be nil.
 	Packaged *program.Packaged
 	Expired  bool         // accept expired package indexes
@@ -63,7 +63,7 @@ type Event struct {
 	Warning      bool          // Text is a warning for the user; Stage is empty
 }
 
-func (w *Workshop) watch(e Event) {
+func (w *Builder) watch(e Event) {
 	if w.Watch != nil {
 		w.watchMu.Lock()
 		defer w.watchMu.Unlock()
@@ -72,7 +72,7 @@ func (w *Workshop) watch(e Event) {
 }
 
 // stage runs one stage and reports its start and end.
-func (w *Workshop) stage(name, text string, run func() error) error {
+func (w *Builder) stage(name, text string, run func() error) error {
 	begin := time.Now()
 	w.watch(Event{Stage: name, Text: text, Begin: true})
 	if err := run(); err != nil {
@@ -82,7 +82,7 @@ func (w *Workshop) stage(name, text string, run func() error) error {
 	return nil
 }
 
-func (w *Workshop) source(stage string) *archive.Source {
+func (w *Builder) source(stage string) *archive.Source {
 	return &archive.Source{
 		Cache:   w.Cache,
 		Mirror:  w.Mirror,
@@ -95,7 +95,7 @@ func (w *Workshop) source(stage string) *archive.Source {
 }
 
 // Load reads a recipe.
-func (w *Workshop) Load(name string) (*recipe.Recipe, error) {
+func (w *Builder) Load(name string) (*recipe.Recipe, error) {
 	return recipe.Loader{Shipped: w.Shipped}.Load(name)
 }
 
@@ -105,7 +105,7 @@ func LockPath(recipe string) string {
 }
 
 // ReadLock reads the lock of a recipe and checks that it is not stale.
-func (w *Workshop) ReadLock(r *recipe.Recipe) (*lock.Lock, error) {
+func (w *Builder) ReadLock(r *recipe.Recipe) (*lock.Lock, error) {
 	path := LockPath(r.Source())
 	data, err := w.readFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -126,7 +126,7 @@ func (w *Workshop) ReadLock(r *recipe.Recipe) (*lock.Lock, error) {
 }
 
 // readFile reads a local or shipped file.
-func (w *Workshop) readFile(path string) ([]byte, error) {
+func (w *Builder) readFile(path string) ([]byte, error) {
 	if name, shipped := strings.CutPrefix(path, recipe.Shipped); shipped {
 		return fs.ReadFile(w.Shipped, name)
 	}
@@ -135,7 +135,7 @@ func (w *Workshop) readFile(path string) ([]byte, error) {
 
 // Resolve resolves the recipe against the current state of the archive. If keep is not nil, its packages keep their
 // versions where possible.
-func (w *Workshop) Resolve(ctx context.Context, r *recipe.Recipe, keep *lock.Lock) (*lock.Lock, error) {
+func (w *Builder) Resolve(ctx context.Context, r *recipe.Recipe, keep *lock.Lock) (*lock.Lock, error) {
 	var index *lock.Index
 	err := w.stage("index", "package indexes", func() (err error) { index, err = w.index(ctx, r, keep); return err })
 	if err != nil {
@@ -145,7 +145,7 @@ func (w *Workshop) Resolve(ctx context.Context, r *recipe.Recipe, keep *lock.Loc
 }
 
 // index fetches the verified package indexes of the recipe's suites and archives.
-func (w *Workshop) index(ctx context.Context, r *recipe.Recipe, keep *lock.Lock) (*lock.Index, error) {
+func (w *Builder) index(ctx context.Context, r *recipe.Recipe, keep *lock.Lock) (*lock.Index, error) {
 	keyring, err := w.keyring()
 	if err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func (w *Workshop) index(ctx context.Context, r *recipe.Recipe, keep *lock.Lock)
 }
 
 // keyring reads the shipped archive keys.
-func (w *Workshop) keyring() (*deb.Keyring, error) {
+func (w *Builder) keyring() (*deb.Keyring, error) {
 	names, err := fs.Glob(w.Shipped, "keys/*")
 	if err != nil || len(names) == 0 {
 		return nil, fmt.Errorf("cannot find the archive keyring among the shipped recipes: %v", err)
@@ -199,7 +199,7 @@ func (w *Workshop) keyring() (*deb.Keyring, error) {
 }
 
 // Fetch downloads every package of the lock into the cache, except local .deb files.
-func (w *Workshop) Fetch(ctx context.Context, l *lock.Lock) error {
+func (w *Builder) Fetch(ctx context.Context, l *lock.Lock) error {
 	source := w.source("fetch")
 	if err := source.Mirror.AddVendors(vendorsOf(l)); err != nil {
 		return err
@@ -217,7 +217,7 @@ func (w *Workshop) Fetch(ctx context.Context, l *lock.Lock) error {
 // Lock resolves the recipe, writes its lock next to it, and returns the changes. Without update, packages keep their
 // locked versions where possible. An unchanged lock is not rewritten. The lock of a shipped recipe is read-only: its
 // changes are returned with an error that names the next command.
-func (w *Workshop) Lock(ctx context.Context, name string, update bool) ([]lock.Change, error) {
+func (w *Builder) Lock(ctx context.Context, name string, update bool) ([]lock.Change, error) {
 	r, err := w.Load(name)
 	if err != nil {
 		return nil, err
@@ -268,7 +268,7 @@ func (w *Workshop) Lock(ctx context.Context, name string, update bool) ([]lock.C
 }
 
 // pin adds the program and container pins to next. It reuses the pins in keep whose requirements are unchanged.
-func (w *Workshop) pin(ctx context.Context, r *recipe.Recipe, next, keep *lock.Lock) (err error) {
+func (w *Builder) pin(ctx context.Context, r *recipe.Recipe, next, keep *lock.Lock) (err error) {
 	compiler, err := w.compiler("index")
 	if err != nil {
 		return err
@@ -317,7 +317,7 @@ func (w *Workshop) pin(ctx context.Context, r *recipe.Recipe, next, keep *lock.L
 }
 
 // oldLock reads the existing lock. It returns nil if the file is missing or empty.
-func (w *Workshop) oldLock(path string) (*lock.Lock, error) {
+func (w *Builder) oldLock(path string) (*lock.Lock, error) {
 	data, err := w.readFile(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 {
 		return nil, nil

@@ -196,7 +196,7 @@ func componentsFile(r *recipe.Recipe, l *lock.Lock) ([]byte, error) {
 
 // ReadContents returns the contents attached to a release, or an empty value if there are none.
 func ReadContents(ctx context.Context, r *depot.Release) (*images.Contents, error) {
-	attachments, err := r.Papers(ctx)
+	attachments, err := r.Attachments(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ import (
 
 // Copy writes a local copy of a shipped recipe and its lock, which builds without changes. The copy includes the
 // shipped parts. If file is empty, the copy gets the recipe's name in the current directory. No file is overwritten.
-func (w *Workshop) Copy(name, file string) (string, error) {
+func (w *Builder) Copy(name, file string) (string, error) {
 	loader := recipe.Loader{Shipped: w.Shipped}
 	from, err := loader.Load(name)
 	if err != nil {

@@ -95,10 +95,10 @@ func TestFullDisk(t *testing.T) {
 	t.Run("verify", func(t *testing.T) { fullTemporary(t, w, r) })
 }
 
-func fullCache(t *testing.T, w *world, want *builder.Built) {
+func fullCache(t *testing.T, w *world, want *builder.Result) {
 	dir, resize := smallDisk(t, 64<<10)
 	failed := map[string]bool{} // by what could not be done: stages overlap
-	var got *builder.Built
+	var got *builder.Result
 	disk := fullDisk{dir: dir, resize: resize, first: 64 << 10, step: 768 << 10, remedy: []string{"free some"}}
 	disk.work = func(ctx context.Context) (err error) {
 		if got, err = w.shop(t, dir).Build(ctx, w.order("")); err != nil {
@@ -133,10 +133,10 @@ func fullCache(t *testing.T, w *world, want *builder.Built) {
 	}
 }
 
-func fullDepot(t *testing.T, w *world, shop *builder.Workshop, want *builder.Built) {
+func fullDepot(t *testing.T, w *world, shop *builder.Builder, want *builder.Result) {
 	dir, resize := smallDisk(t, 16<<10)
 	depotDir := filepath.Join(dir, "depot")
-	var got *builder.Built
+	var got *builder.Result
 	disk := fullDisk{dir: dir, resize: resize, first: 16 << 10, step: 192 << 10,
 		remedy: []string{"free some space or choose another --depot, then build again"}}
 	disk.work = func(ctx context.Context) (err error) {

@@ -39,7 +39,7 @@ func TestCarriedPrograms(t *testing.T) {
 
 	installed := w.shop(t, t.TempDir())
 	installed.Module = ""
-	if installed.Carried, err = program.OpenCarried(executable); err != nil {
+	if installed.Embedded, err = program.OpenEmbedded(executable); err != nil {
 		t.Fatal(err)
 	}
 	t.Chdir(t.TempDir()) // out of this checkout

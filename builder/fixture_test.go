@@ -90,8 +90,8 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) recipe() string { return filepath.Join(w.dir, "small.yaml") }
 
-// shop is a workshop with its cache in dir that trusts the world's archive.
-func (w *world) shop(t *testing.T, dir string) *builder.Workshop {
+// shop is a builder with its cache in dir that trusts the world's archive.
+func (w *world) shop(t *testing.T, dir string) *builder.Builder {
 	t.Helper()
 	cache, err := archive.OpenCache(dir)
 	if err != nil {
@@ -107,11 +107,11 @@ func (w *world) shop(t *testing.T, dir string) *builder.Workshop {
 		t.Fatal(err)
 	}
 	shipped := fstest.MapFS{"ids.yaml": {Data: ids}, "keys/test.gpg": {Data: w.key.Public(t)}}
-	return &builder.Workshop{Cache: cache, Mirror: mirror, Shipped: shipped, Module: filepath.Join(w.dir, "source")}
+	return &builder.Builder{Cache: cache, Mirror: mirror, Shipped: shipped, Module: filepath.Join(w.dir, "source")}
 }
 
-func (w *world) order(depot string) builder.Order {
-	return builder.Order{Recipe: w.recipe(), Keys: w.set, Depot: depot}
+func (w *world) order(depot string) builder.Request {
+	return builder.Request{Recipe: w.recipe(), Keys: w.set, Depot: depot}
 }
 
 // smallDisk mounts a file system of size bytes, which resize changes.

@@ -62,7 +62,7 @@ func writeMedium(ctx context.Context, r *depot.Release, path string, write func(
 // WriteEnrolment writes an ISO image that enrolls the Secure Boot keys of a set on a machine whose firmware is in
 // Setup Mode. It uses the release's boot loader.
 func WriteEnrolment(ctx context.Context, r *depot.Release, set *keys.Set, path string) error {
-	e := media.Enrolment{Name: r.Document.Name + " keys", Created: r.Document.Created, Updates: map[string][]byte{}}
+	e := media.Enrollment{Name: r.Document.Name + " keys", Created: r.Document.Created, Updates: map[string][]byte{}}
 	var err error
 	if e.Loader, err = loaderOf(ctx, r); err != nil {
 		return err
@@ -72,7 +72,7 @@ func WriteEnrolment(ctx context.Context, r *depot.Release, set *keys.Set, path s
 			return err
 		}
 	}
-	return writeFile(path, func(f *os.File) error { return media.WriteEnrolment(f, e) })
+	return writeFile(path, func(f *os.File) error { return media.WriteEnrollment(f, e) })
 }
 
 func loaderOf(ctx context.Context, r *depot.Release) ([]byte, error) {
@@ -158,7 +158,7 @@ func Verify(
 	if err := rootfs.Verify(ctx, files[images.KindRoot], files[images.KindVerity], v.Release.RootHash); err != nil {
 		return nil, fmt.Errorf("cannot verify release: %w", err)
 	}
-	if _, err := r.Papers(ctx); err != nil {
+	if _, err := r.Attachments(ctx); err != nil {
 		return nil, fmt.Errorf("cannot verify release: %w", err)
 	}
 	return v, nil

@@ -30,7 +30,7 @@ import (
 // pipeline is one build in progress. Independent stages run concurrently: programs are compiled while packages are
 // fetched and configured, and the initrd is packed while the tree is still being assembled.
 type pipeline struct {
-	*Workshop
+	*Builder
 	recipe *recipe.Recipe
 	lock   *lock.Lock
 	// pinned is the lock plus the IDs of all accounts that packages create. It is valid from assemble on.
@@ -52,19 +52,19 @@ type pipeline struct {
 	initrd errgroup.Group // packs parts of the initrd
 }
 
-func (w *Workshop) newPipeline(r *recipe.Recipe, l *lock.Lock, set *keys.Set) (*pipeline, error) {
+func (w *Builder) newPipeline(r *recipe.Recipe, l *lock.Lock, set *keys.Set) (*pipeline, error) {
 	store, err := OpenTrees(w.Cache)
 	if err != nil {
 		return nil, err
 	}
 	module := w.Module
 	if module == "" {
-		if module, err = program.FindModule(".", filepath.Dir(r.Source())); err != nil && w.Carried.Empty() {
+		if module, err = program.FindModule(".", filepath.Dir(r.Source())); err != nil && w.Embedded.Empty() {
 			return nil, err
 		}
 	}
 	return &pipeline{
-		Workshop: w, recipe: r, lock: l, keys: set, module: module, store: store,
+		Builder: w, recipe: r, lock: l, keys: set, module: module, store: store,
 		cores:    cores.New(runtime.GOMAXPROCS(0)),
 		compiled: make(chan struct{}), programs: make([]*program.Binary, len(r.Programs)),
 		meter: &program.Meter{Report: func(done, total int) {
@@ -79,7 +79,7 @@ func (w *Workshop) newPipeline(r *recipe.Recipe, l *lock.Lock, set *keys.Set) (*
 
 // compileAll compiles the programs, and starts packing the initrd's init.
 func (b *pipeline) compileAll(ctx context.Context) (err error) {
-	if b.compiler, err = b.Workshop.compiler("compile"); err != nil {
+	if b.compiler, err = b.Builder.compiler("compile"); err != nil {
 		return err
 	}
 	b.compiler.Remote, b.compiler.Meter = b.shared, b.meter
@@ -92,7 +92,7 @@ func (b *pipeline) compileAll(ctx context.Context) (err error) {
 				Package:      initProgram,
 				Architecture: b.recipe.Architecture,
 				Cores:        b.cores,
-				Embedded:     b.Carried,
+				Embedded:     b.Embedded,
 				Meter:        b.meter,
 			}
 			b.init, err = program.Compile(compiling, b.Cache, own)
@@ -139,7 +139,7 @@ func (b *pipeline) compile(ctx context.Context, want recipe.Program) (*program.B
 		Package:      want.Package,
 		Architecture: b.recipe.Architecture,
 		Cores:        b.cores,
-		Embedded:     b.Carried,
+		Embedded:     b.Embedded,
 		Meter:        b.meter,
 	}
 	if want.Directory != "" {
@@ -162,7 +162,7 @@ func (b *pipeline) container(ctx context.Context, c recipe.Container) (string, e
 	return b.puller(r).Fetch(ctx, b.Cache, c, pin, b.Offline)
 }
 
-func (w *Workshop) puller(r *recipe.Recipe) container.Puller {
+func (w *Builder) puller(r *recipe.Recipe) container.Puller {
 	return container.Puller{Base: filepath.Dir(r.Source()), Architecture: r.Architecture,
 		Keychain: authn.DefaultKeychain, Mirrors: w.ImageMirrors}
 }

@@ -39,7 +39,7 @@ func OwnPrograms(shipped fs.FS) ([]string, error) {
 
 // PublishedPrograms returns the programs that shipped recipes build from published modules, with their names. Programs
 // that are not cached are compiled, which is slow. begin is called before each program.
-func (w *Workshop) PublishedPrograms(
+func (w *Builder) PublishedPrograms(
 	ctx context.Context,
 	begin func(name string),
 ) (programs map[*program.Binary]string, err error) {
@@ -86,7 +86,7 @@ func (w *Workshop) PublishedPrograms(
 
 // compiler returns a compiler for published modules that reports progress as stage. The caller must close its
 // toolchains.
-func (w *Workshop) compiler(stage string) (program.Compiler, error) {
+func (w *Builder) compiler(stage string) (program.Compiler, error) {
 	sums, err := fs.ReadFile(w.Shipped, "toolchains.sum")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return program.Compiler{}, fmt.Errorf("cannot read the checksums of Go toolchains: %w", err)

@@ -63,7 +63,7 @@ type programCache struct {
 
 // openProgramCache opens the depots of compiled programs. Failure to open the source depot is only a warning, because
 // the first build may be the one that creates it.
-func (w *Workshop) openProgramCache(ctx context.Context, o Order) (*programCache, error) {
+func (w *Builder) openProgramCache(ctx context.Context, o Request) (*programCache, error) {
 	s := &programCache{packaged: w.Packaged, keys: o.Programs.Keys, signer: o.Keys.Release(), log: w.log()}
 	if own, ok := s.signer.Public().(*ecdsa.PublicKey); ok {
 		s.keys = append([]*ecdsa.PublicKey{own}, s.keys...)

@@ -107,7 +107,7 @@ func (s site) build(t *testing.T) map[string]string {
 			t.Fatal(err)
 		}
 	}
-	papers, err := r.Papers(t.Context())
+	papers, err := r.Attachments(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -63,7 +63,7 @@ func originOf(p lock.Package, vendors map[string]string) *pack.Origin {
 }
 
 // standalone adds the recipe's standalone .deb files to the cache and returns their metadata.
-func (w *Workshop) standalone(ctx context.Context, r *recipe.Recipe, keep *lock.Lock) (list []deb.Package, err error) {
+func (w *Builder) standalone(ctx context.Context, r *recipe.Recipe, keep *lock.Lock) (list []deb.Package, err error) {
 	for _, want := range r.Packages {
 		if want.Deb == "" {
 			continue
@@ -91,7 +91,7 @@ func (w *Workshop) standalone(ctx context.Context, r *recipe.Recipe, keep *lock.
 
 // discover fetches the .deb at a URL and returns its digest: the one in the recipe, else the one in keep, else that of
 // the file that the URL serves now.
-func (w *Workshop) discover(ctx context.Context, want recipe.Package, keep *lock.Lock) (images.Digest, error) {
+func (w *Builder) discover(ctx context.Context, want recipe.Package, keep *lock.Lock) (images.Digest, error) {
 	if keep != nil {
 		for p := range keep.Packages() {
 			if p.Deb == want.Deb && (want.SHA256 == "" || want.SHA256 == p.SHA256) {
@@ -118,7 +118,7 @@ func (w *Workshop) discover(ctx context.Context, want recipe.Package, keep *lock
 }
 
 // describe reads the control file of a .deb in the cache.
-func (w *Workshop) describe(want recipe.Package, digest images.Digest) (p deb.Package, err error) {
+func (w *Builder) describe(want recipe.Package, digest images.Digest) (p deb.Package, err error) {
 	path, err := w.Cache.Blob(digest)
 	if err != nil {
 		return p, err
@@ -147,7 +147,7 @@ func (w *Workshop) describe(want recipe.Package, digest images.Digest) (p deb.Pa
 }
 
 // addLocalDebs adds the recipe's local .deb files to the cache.
-func (w *Workshop) addLocalDebs(r *recipe.Recipe) error {
+func (w *Builder) addLocalDebs(r *recipe.Recipe) error {
 	var errs []error
 	for _, want := range r.Packages {
 		if want.Deb != "" && !recipe.IsURL(want.Deb) {
@@ -157,7 +157,7 @@ func (w *Workshop) addLocalDebs(r *recipe.Recipe) error {
 	return errors.Join(errs...)
 }
 
-func (w *Workshop) addLocalDeb(r *recipe.Recipe, want recipe.Package) error {
+func (w *Builder) addLocalDeb(r *recipe.Recipe, want recipe.Package) error {
 	if _, err := w.Cache.Blob(want.SHA256); err == nil {
 		return nil
 	}

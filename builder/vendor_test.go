@@ -234,7 +234,7 @@ func TestVendorURL(t *testing.T) {
 			r.Packages[i].SHA256 = ""
 		}
 	}
-	resolve := func(shop *builder.Workshop, keep *lock.Lock, want string) *lock.Lock {
+	resolve := func(shop *builder.Builder, keep *lock.Lock, want string) *lock.Lock {
 		t.Helper()
 		l, err := shop.Resolve(t.Context(), r, keep)
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // log returns the logger for the stages. Warnings and errors are also sent as events, because the user must see them.
-func (w *Workshop) log() *slog.Logger {
+func (w *Builder) log() *slog.Logger {
 	w.logOnce.Do(func() {
 		next := slog.DiscardHandler
 		if w.Log != nil {

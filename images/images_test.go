@@ -208,11 +208,11 @@ func TestValidate(t *testing.T) {
 		t.Fatalf("valid release: %v", err)
 	}
 	for want, spoil := range map[string]func(r *images.Release){
-		"schema":                      func(r *images.Release) { r.Schema = 2 },
-		"name":                        func(r *images.Release) { r.Name = "Edge" },
-		"version":                     func(r *images.Release) { r.Version = "1_2" },
-		"lock":                        func(r *images.Release) { r.Lock = "" },
-		"architecture":                func(r *images.Release) { r.Architecture = "x86_64" },
+		"schema":                     func(r *images.Release) { r.Schema = 2 },
+		"name":                       func(r *images.Release) { r.Name = "Edge" },
+		"version":                    func(r *images.Release) { r.Version = "1_2" },
+		"lock":                       func(r *images.Release) { r.Lock = "" },
+		"architecture":               func(r *images.Release) { r.Architecture = "x86_64" },
 		"created: want a time after": func(r *images.Release) { r.Created = r.Created.Add(time.Millisecond) },
 		"created: want UTC": func(r *images.Release) {
 			r.Created = r.Created.In(time.FixedZone("X", 3600))

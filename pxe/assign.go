@@ -36,12 +36,12 @@ type AssignerFunc func(ctx context.Context, c Client) Verdict
 func (f AssignerFunc) Assign(ctx context.Context, c Client) Verdict { return f(ctx, c) }
 
 // AssignAll returns an Assigner that gives the same release to every machine, for example for discovery.
-func Everyone(release images.Digest) Assigner {
+func AssignAll(release images.Digest) Assigner {
 	return AssignerFunc(func(context.Context, Client) Verdict { return Verdict{Release: release} })
 }
 
 // Catalog provides the releases that can be served.
-type Shelf interface {
+type Catalog interface {
 	// Offer describes the release with this manifest digest. It is called for every request, so it must answer from
 	// memory.
 	Offer(ctx context.Context, release images.Digest) (*Offer, error)
@@ -85,7 +85,7 @@ func (s *Server) decide(ctx context.Context, c Client) (*Offer, error) {
 	if verdict.Release == "" {
 		return nil, refusal("no release is assigned to this machine")
 	}
-	offer, err := s.config.Shelf.Offer(ctx, verdict.Release)
+	offer, err := s.config.Catalog.Offer(ctx, verdict.Release)
 	if err != nil {
 		return nil, fmt.Errorf("cannot offer release %s: %w", verdict.Release, err)
 	}

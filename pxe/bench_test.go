@@ -109,7 +109,7 @@ func BenchmarkHTTP(b *testing.B) {
 	const machines, size = 32, 64 << 20
 	releases := shelf{}
 	offer, _ := releases.stock(b, "1", size)
-	r := start(b, pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release)})
+	r := start(b, pxe.Config{Catalog: releases, Assigner: pxe.AssignAll(offer.Release)})
 	plain := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		content, err := offer.Root.Open()
 		if err != nil {

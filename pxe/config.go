@@ -26,7 +26,7 @@ const (
 type Config struct {
 	Interfaces []Interface
 	Assigner   Assigner
-	Shelf      Shelf
+	Catalog    Catalog
 	Site       Site
 
 	Leases    string        // lease log directory, exclusive to this server; "" = no persistence
@@ -34,12 +34,12 @@ type Config struct {
 	Lease     time.Duration // lease time for installed hosts; 0 = 10 min
 	BootLease time.Duration // for firmware and initrd; extended during downloads; 0 = 5 min
 
-	IPXE      []byte // undionly.kpxe, for BIOS machines; nil = they are refused
-	Ports     Ports
-	Transfers int           // total concurrent TFTP transfers; 0 = 1024
-	PerHost   int           // concurrent HTTP requests per host; 0 = 8. TFTP allows half as many
-	Probe     time.Duration // interval between probes for foreign DHCP servers; 0 = 5 min
-	Patient   bool          // wait for ports that are in use instead of failing
+	IPXE         []byte // undionly.kpxe, for BIOS machines; nil = they are refused
+	Ports        Ports
+	Transfers    int           // total concurrent TFTP transfers; 0 = 1024
+	PerHost      int           // concurrent HTTP requests per host; 0 = 8. TFTP allows half as many
+	Probe        time.Duration // interval between probes for foreign DHCP servers; 0 = 5 min
+	WaitForPorts bool          // wait for ports that are in use instead of failing
 
 	OnEvent func(Event)  // called for each boot step, in order, from one goroutine; may be nil
 	Log     *slog.Logger // nil = discard
@@ -121,7 +121,7 @@ func (c *Config) fill() {
 
 // check finds configuration errors that would otherwise surface only at the first request.
 func (c *Config) check() error {
-	if c.Assigner == nil || c.Shelf == nil {
+	if c.Assigner == nil || c.Catalog == nil {
 		return errors.New("cannot serve without Assigner and Catalog")
 	}
 	if len(c.Interfaces) == 0 {

@@ -92,8 +92,8 @@ func runErrand(text string) error {
 	}}
 	offer := &pxe.Offer{Release: file.Digest, Name: "edge", Version: "1", Architecture: "amd64",
 		RootHash: strings.Repeat("ab", 32), UKI: file, Root: file, Verity: file}
-	config := pxe.Config{Interfaces: e.Interfaces, Shelf: shelf{offer.Release: offer},
-		Assigner: pxe.Everyone(offer.Release), Ports: e.Ports, Leases: e.Leases, Probe: e.Probe,
+	config := pxe.Config{Interfaces: e.Interfaces, Catalog: shelf{offer.Release: offer},
+		Assigner: pxe.AssignAll(offer.Release), Ports: e.Ports, Leases: e.Leases, Probe: e.Probe,
 		Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
 	if e.IPXE != "" {
 		if config.IPXE, err = os.ReadFile(e.IPXE); err != nil {

@@ -18,7 +18,7 @@ import (
 func TestFirmwareWithoutRelease(t *testing.T) {
 	releases := shelf{}
 	offer, _ := releases.stock(t, "1", 100_000)
-	r := start(t, pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release)})
+	r := start(t, pxe.Config{Catalog: releases, Assigner: pxe.AssignAll(offer.Release)})
 	reasons := map[iana.Arch]string{
 		iana.EFI_IA32:     "release edge 1 is for amd64, the machine's firmware is 32-bit UEFI, which cannot start a 64-bit system",
 		iana.EFI_X86_HTTP: "release edge 1 is for amd64, the machine's firmware is 32-bit UEFI, which cannot start a 64-bit system",
@@ -48,9 +48,10 @@ func TestFirmwareWithoutRelease(t *testing.T) {
 // TestFromDisk: a machine that is to start from its disk gets silence, too, and the operator is not told of a refusal.
 func TestFromDisk(t *testing.T) {
 	const why = "host controller-0 is installed and starts from its disk"
-	r := start(t, pxe.Config{Shelf: shelf{}, Assigner: pxe.AssignerFunc(func(context.Context, pxe.Client) pxe.Verdict {
-		return pxe.Verdict{Refuse: why, FromDisk: true}
-	})})
+	r := start(t, pxe.Config{Catalog: shelf{},
+		Assigner: pxe.AssignerFunc(func(context.Context, pxe.Client) pxe.Verdict {
+			return pxe.Verdict{Refuse: why, FromDisk: true}
+		})})
 	m := r.machine(1, iana.EFI_X86_64)
 	m.Tries, m.Wait = 1, time.Second
 	if _, err := m.Load(t.Context()); !errors.Is(err, pxetest.ErrIgnored) {

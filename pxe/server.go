@@ -87,7 +87,7 @@ func lockLeases(dir string) (*os.File, error) {
 }
 
 // Err returns the reasons why interfaces are not being served, or nil if all are.
-func (s *Server) Trouble() error {
+func (s *Server) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var all []error
@@ -149,7 +149,7 @@ const (
 // range.
 func (s *Server) runInterface(ctx context.Context, iface Interface, first int) error {
 	log := s.config.Log.With("interface", iface.Name)
-	for started := s.config.Patient; ctx.Err() == nil; {
+	for started := s.config.WaitForPorts; ctx.Err() == nil; {
 		binding, err := locate(iface)
 		if err == nil {
 			err = s.serve(ctx, iface, binding, first)

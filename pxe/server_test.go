@@ -219,7 +219,7 @@ func TestBootThroughAllStages(t *testing.T) {
 	releases := shelf{}
 	offer, content := releases.stock(t, "1", 300_000)
 	r := start(t, pxe.Config{
-		Shelf: releases, Assigner: pxe.Everyone(offer.Release), Leases: t.TempDir(),
+		Catalog: releases, Assigner: pxe.AssignAll(offer.Release), Leases: t.TempDir(),
 		Site: pxe.Site{Name: "north", Controller: "https://10.77.0.1:7443", CAFingerprint: "sha256:00"},
 	})
 	ctx := context.Background()
@@ -284,11 +284,12 @@ func TestOneVerdict(t *testing.T) {
 		defer mu.Unlock()
 		verdict = v
 	}
-	r := start(t, pxe.Config{Shelf: releases, Assigner: pxe.AssignerFunc(func(context.Context, pxe.Client) pxe.Verdict {
-		mu.Lock()
-		defer mu.Unlock()
-		return verdict
-	})})
+	r := start(t, pxe.Config{Catalog: releases,
+		Assigner: pxe.AssignerFunc(func(context.Context, pxe.Client) pxe.Verdict {
+			mu.Lock()
+			defer mu.Unlock()
+			return verdict
+		})})
 	ctx := context.Background()
 	b, err := r.machine(1, 7).Load(ctx)
 	if err != nil {
@@ -413,7 +414,8 @@ func TestTransferKeepsItsLease(t *testing.T) {
 		return stalled{f, gate}, err
 	}
 	r := start(t,
-		pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release), BootLease: time.Second, Leases: t.TempDir()})
+		pxe.Config{Catalog: releases, Assigner: pxe.AssignAll(offer.Release), BootLease: time.Second,
+			Leases: t.TempDir()})
 	b, err := r.machine(1, iana.EFI_X86_64_HTTP).Load(context.Background())
 	if err != nil {
 		t.Fatal(err)
@@ -456,14 +458,15 @@ func TestTroubleIsToldOnce(t *testing.T) {
 		Name: "lo", Mode: pxe.Own, Address: loopback,
 		Network: pxe.Network{First: netip.MustParseAddr("10.9.0.1"), Last: netip.MustParseAddr("10.9.0.9")},
 	}
-	r := start(t, pxe.Config{Shelf: shelf{}, Assigner: pxe.Everyone("sha256:00"), Interfaces: []pxe.Interface{wrong}})
+	r := start(t, pxe.Config{Catalog: shelf{}, Assigner: pxe.AssignAll("sha256:00"),
+		Interfaces: []pxe.Interface{wrong}})
 	for end := time.Now().Add(time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		// it is tried five times a second
-		if err := r.server.Trouble(); err != nil && !strings.Contains(err.Error(), "cannot assign 10.9.0.1 on lo") {
+		if err := r.server.Err(); err != nil && !strings.Contains(err.Error(), "cannot assign 10.9.0.1 on lo") {
 			t.Fatal(err)
 		}
 	}
-	if err := r.server.Trouble(); err == nil {
+	if err := r.server.Err(); err == nil {
 		t.Error("nothing is told")
 	}
 	if n := strings.Count(r.log.String(), "cannot serve interface; retrying"); n != 1 {
@@ -475,7 +478,7 @@ func TestTroubleIsToldOnce(t *testing.T) {
 func TestOwnAddressIsKept(t *testing.T) {
 	releases, dir := shelf{}, t.TempDir()
 	offer, _ := releases.stock(t, "1", 10_000)
-	config := pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release), Leases: dir,
+	config := pxe.Config{Catalog: releases, Assigner: pxe.AssignAll(offer.Release), Leases: dir,
 		Interfaces: []pxe.Interface{
 			{
 				Name: "lo", Mode: pxe.Own, Address: loopback,
@@ -500,7 +503,7 @@ func TestOffServesTheLink(t *testing.T) {
 	releases := shelf{}
 	offer, _ := releases.stock(t, "1", 10_000)
 	r := start(t, pxe.Config{
-		Shelf: releases, Assigner: pxe.Everyone(offer.Release),
+		Catalog: releases, Assigner: pxe.AssignAll(offer.Release),
 		Interfaces: []pxe.Interface{{Name: "lo", Mode: pxe.Off, Address: loopback}},
 	})
 	response, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/boot/%s.efi", r.ports.HTTP, offer.Release.Hex()))
@@ -521,7 +524,7 @@ func TestOffServesTheLink(t *testing.T) {
 func TestHTTPDetails(t *testing.T) {
 	releases := shelf{}
 	offer, content := releases.stock(t, "1", 100_000)
-	r := start(t, pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release)})
+	r := start(t, pxe.Config{Catalog: releases, Assigner: pxe.AssignAll(offer.Release)})
 	b, err := r.machine(1, 7).Load(context.Background())
 	if err != nil {
 		t.Fatal(err)
@@ -587,7 +590,7 @@ func TestHTTPDetails(t *testing.T) {
 func TestBIOSGetsPartsOfTheUKI(t *testing.T) {
 	releases := shelf{}
 	offer, content := releases.stock(t, "1", 100_000)
-	r := start(t, pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release), IPXE: []byte("a small loader")})
+	r := start(t, pxe.Config{Catalog: releases, Assigner: pxe.AssignAll(offer.Release), IPXE: []byte("a small loader")})
 	ctx := context.Background()
 	m := r.machine(1, iana.INTEL_X86PC)
 	b, err := m.Load(ctx)
@@ -623,7 +626,7 @@ func TestBIOSGetsPartsOfTheUKI(t *testing.T) {
 func TestLeasesSurviveRestart(t *testing.T) {
 	releases := shelf{}
 	offer, _ := releases.stock(t, "1", 10_000)
-	config := pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release), Leases: t.TempDir()}
+	config := pxe.Config{Catalog: releases, Assigner: pxe.AssignAll(offer.Release), Leases: t.TempDir()}
 	addresses := map[int]netip.Addr{}
 	for life := range 2 {
 		r := start(t, config)
@@ -666,7 +669,7 @@ func TestLeasesSurviveRestart(t *testing.T) {
 
 func TestConfigIsChecked(t *testing.T) {
 	releases := shelf{}
-	everyone := pxe.Everyone("sha256:00")
+	everyone := pxe.AssignAll("sha256:00")
 	own := pxe.Interface{
 		Name: "eth0", Mode: pxe.Own,
 		Network: pxe.Network{First: netip.MustParseAddr("10.0.0.10"), Last: netip.MustParseAddr("10.0.0.20")},
@@ -674,19 +677,19 @@ func TestConfigIsChecked(t *testing.T) {
 	with := func(change func(*pxe.Interface)) pxe.Config {
 		i := own
 		change(&i)
-		return pxe.Config{Shelf: releases, Assigner: everyone, Interfaces: []pxe.Interface{i}}
+		return pxe.Config{Catalog: releases, Assigner: everyone, Interfaces: []pxe.Interface{i}}
 	}
 	for want, config := range map[string]pxe.Config{
 		"":                       with(func(*pxe.Interface) {}),
-		"without Assigner":       {Shelf: releases, Interfaces: []pxe.Interface{own}},
-		"no interface":           {Shelf: releases, Assigner: everyone},
-		"a duplicate":            {Shelf: releases, Assigner: everyone, Interfaces: []pxe.Interface{own, own}},
+		"without Assigner":       {Catalog: releases, Interfaces: []pxe.Interface{own}},
+		"no interface":           {Catalog: releases, Assigner: everyone},
+		"a duplicate":            {Catalog: releases, Assigner: everyone, Interfaces: []pxe.Interface{own, own}},
 		"not own, proxy or off":  with(func(i *pxe.Interface) { i.Mode = "both" }),
 		"unknown policy":         with(func(i *pxe.Interface) { i.Foreign = "fight" }),
 		"not an IPv4":            with(func(i *pxe.Interface) { i.Address = netip.MustParseAddr("::1") }),
 		"needs an address range": with(func(i *pxe.Interface) { i.Network = pxe.Network{} }),
 		"needs its prefix":       with(func(i *pxe.Interface) { i.Relayed = []pxe.Network{i.Network} }),
-		"overlap another range": {Shelf: releases, Assigner: everyone,
+		"overlap another range": {Catalog: releases, Assigner: everyone,
 			Interfaces: []pxe.Interface{own, {Name: "eth1", Mode: pxe.Own,
 				Network: pxe.Network{
 					First: netip.MustParseAddr("10.0.0.20"), Last: netip.MustParseAddr("10.0.0.30"),
@@ -713,7 +716,7 @@ func TestConfigIsChecked(t *testing.T) {
 func FuzzPath(f *testing.F) {
 	releases := shelf{}
 	offer, content := releases.stock(f, "1", 2000)
-	r := start(f, pxe.Config{Shelf: releases, Assigner: pxe.Everyone(offer.Release), Leases: f.TempDir()})
+	r := start(f, pxe.Config{Catalog: releases, Assigner: pxe.AssignAll(offer.Release), Leases: f.TempDir()})
 	b, err := r.machine(0, iana.EFI_X86_64_HTTP).Load(context.Background())
 	if err != nil {
 		f.Fatal(err)

@@ -33,7 +33,7 @@ func TestThousandMachines(t *testing.T) {
 	for i, version := range []images.Version{"1", "2"} {
 		offers[i], contents[i] = releases.stock(t, version, 200_000)
 	}
-	config := pxe.Config{Shelf: releases, Leases: t.TempDir(), Transfers: machines,
+	config := pxe.Config{Catalog: releases, Leases: t.TempDir(), Transfers: machines,
 		Assigner: pxe.AssignerFunc(func(_ context.Context, c pxe.Client) pxe.Verdict {
 			return pxe.Verdict{Release: offers[c.MAC[5]&1].Release}
 		})}

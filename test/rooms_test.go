@@ -343,7 +343,7 @@ var mayWrite = map[string]string{
 	"FirstConfig":   "appliance/enrol",
 	"Inventories":   "appliance/enrol",
 	"Observe":       "appliance/host", // from the first report on
-	"See":           "appliance/host",
+	"SetLastSeen":   "appliance/host",
 	"SetTarget":     "appliance/software",
 	"SetCurrent":    "appliance/software",
 	"Updates":       "appliance/software",
@@ -352,7 +352,7 @@ var mayWrite = map[string]string{
 	"SetOperators":  "appliance/trust",
 	"SetURLs":       "appliance/trust",
 	"Operators":     "appliance/trust",
-	"Alarms":        "appliance/fault", // beside Tx.Settle, by which every manager says what is wrong
+	"Alarms":        "appliance/fault", // other managers report their conditions through Tx.Reconcile
 	"Configs":       "appliance/config",
 	"Differences":   "appliance/config",
 	"SiteRevisions": "appliance/config",

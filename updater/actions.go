@@ -27,7 +27,7 @@ func (u *Updater) Advance(ctx context.Context) (more bool, err error) {
 		e, err = u.write(ctx, state)
 	case Verify:
 		e, err = u.verify(ctx, state)
-	case Snapshot:
+	case Baseline:
 		e, err = u.check(ctx, state)
 	case Arm:
 		err = u.arm(ctx, state)
@@ -54,7 +54,7 @@ func (u *Updater) Advance(ctx context.Context) (more bool, err error) {
 		u.Log.Warn("update action failed", "action", action, "error", err)
 		e = Failure{Action: action, Reason: err.Error()}
 	case e == nil:
-		e = Did{Action: action}
+		e = Success{Action: action}
 	}
 	return true, u.report(state, e)
 }
@@ -184,8 +184,8 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 	if err != nil {
 		return err
 	}
-	if u.Kept != nil {
-		if err := u.Kept.Prepare(root(*s.From), root(s.Target.Installed)); err != nil {
+	if u.Snapshots != nil {
+		if err := u.Snapshots.Prepare(root(*s.From), root(s.Target.Installed)); err != nil {
 			return err
 		}
 	}
@@ -301,7 +301,7 @@ func (u *Updater) machine(ctx context.Context) (Machine, error) {
 			return err
 		}
 		m.Fallback = fallback(esp, state, m, list)
-		m.Room, err = esp.Available(ukiOf(m.Running))
+		m.ESPSpace, err = esp.Available(ukiOf(m.Running))
 		return err
 	})
 	return m, err

@@ -28,11 +28,11 @@ func FuzzJournal(f *testing.F) {
 	}
 	f.Add([]byte(`{"phase":"committed","from":{}}`))
 	f.Add([]byte(`{"phase":"failed","target":{"gates":[{}]},"left":{}}`))
-	machine := Machine{Boot: "b2", Architecture: "amd64", Running: installed, Fallback: &installed, Room: 1 << 40}
+	machine := Machine{Boot: "b2", Architecture: "amd64", Running: installed, Fallback: &installed, ESPSpace: 1 << 40}
 	events := []Event{
 		Request{Reference: "3", Manifest: "sha256:3", Release: images.Release{Name: "edge", Version: "3",
 			Architecture: "amd64"}, Machine: machine},
-		Rollback{machine}, Rollback{}, Clear{"sha256:2"}, Damaged{}, Found{Log: []string{"x"}}, Round{},
+		Rollback{machine}, Rollback{}, Clear{"sha256:2"}, Damaged{}, BootLogs{Log: []string{"x"}}, Round{},
 		Round{Uptime: time.Hour},
 		Started{Boot: "b2", RootHash: "r1", File: "edge_1"}, Started{Boot: "b2", RootHash: "r2", Trial: true},
 		Started{},
@@ -44,8 +44,8 @@ func FuzzJournal(f *testing.F) {
 			return
 		}
 		all := events
-		for _, action := range []Action{Write, Verify, Snapshot, Arm, Check, Commit, MarkBad, Gather, Reboot, None} {
-			all = append(all, Did{action}, Failure{Action: action, Reason: "x"})
+		for _, action := range []Action{Write, Verify, Baseline, Arm, Check, Commit, MarkBad, Gather, Reboot, None} {
+			all = append(all, Success{action}, Failure{Action: action, Reason: "x"})
 		}
 		for _, first := range all {
 			next, _, _ := Step(state, first)

@@ -41,7 +41,7 @@ func (f *firmware) Facts(ctx context.Context) (updater.Facts, error) {
 	return facts, err
 }
 
-func (f *firmware) Evidence(ctx context.Context, id string) (updater.Found, error) {
+func (f *firmware) Evidence(ctx context.Context, id string) (updater.BootLogs, error) {
 	found, err := f.machine.Evidence(ctx, id)
 	if f.silent {
 		found.Pstore = nil

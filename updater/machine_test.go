@@ -138,8 +138,9 @@ func (m *machine) on(t testing.TB, seed uint64) bool {
 	if !ok {
 		return true
 	}
-	m.updater = &updater.Updater{Journal: dir, Kept: store, Fetcher: m, Slots: m.slots, Boot: m.esp, Gates: m, Host: m,
-		Log: slog.New(slog.DiscardHandler), Pause: 1, Now: func() time.Time { return time.Unix(1_800_000_000, 0) }}
+	m.updater = &updater.Updater{Journal: dir, Snapshots: store, Fetcher: m, Slots: m.slots, Boot: m.esp, Gates: m,
+		Host: m,
+		Log:  slog.New(slog.DiscardHandler), Pause: 1, Now: func() time.Time { return time.Unix(1_800_000_000, 0) }}
 	if err := m.updater.Start(context.Background()); err != nil && !errors.Is(err, durabletest.ErrPowerCut) {
 		t.Fatal(err)
 	}
@@ -266,7 +267,7 @@ func (m *machine) Check(_ context.Context, gates []images.Gate) []updater.Result
 		if !held {
 			output = gate.Name + " is broken"
 		}
-		results = append(results, updater.Result{Name: gate.Name, Held: held, Output: output})
+		results = append(results, updater.Result{Name: gate.Name, Passed: held, Output: output})
 	}
 	m.uptime += time.Second
 	return results
@@ -283,8 +284,8 @@ func (m *machine) Facts(context.Context) (updater.Facts, error) {
 			Option: option}}, nil
 }
 
-func (m *machine) Evidence(_ context.Context, id string) (updater.Found, error) {
-	found := updater.Found{Log: []string{"last words of " + id}}
+func (m *machine) Evidence(_ context.Context, id string) (updater.BootLogs, error) {
+	found := updater.BootLogs{Log: []string{"last words of " + id}}
 	if m.behaviours["2"].outcome == boot.Reset {
 		found.Pstore = []string{"Kernel panic - not syncing"}
 	}

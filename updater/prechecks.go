@@ -81,9 +81,9 @@ func fits(r Request) error {
 		return fmt.Errorf("verity data of %d bytes into a partition of %d: %w", release.Verity.Size,
 			m.Spare.Verity, ErrDoesNotFit)
 	}
-	if need := spaceFor(release.UKI); need > m.Room {
+	if need := spaceFor(release.UKI); need > m.ESPSpace {
 		return fmt.Errorf("UKI of %d bytes needs %d on the EFI system partition, %d can be freed: %w",
-			release.UKI.Size, need, m.Room, ErrDoesNotFit)
+			release.UKI.Size, need, m.ESPSpace, ErrDoesNotFit)
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func TestNoRoomForState(t *testing.T) {
 	m := start(t)
 	m.tree.Available = 0
 	err := m.updater.Update(context.Background(), "2", false)
-	if !errors.Is(err, snapshot.ErrNoRoom) || !strings.Contains(err.Error(),
+	if !errors.Is(err, snapshot.ErrNoSpace) || !strings.Contains(err.Error(),
 		"cannot update to edge 2: the rollback snapshot of "+database) {
 		t.Errorf("got %v", err)
 	}

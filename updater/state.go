@@ -95,7 +95,7 @@ func ukiOf(i slot.Installed) boot.UKI {
 // Result is the result of one health gate.
 type Result struct {
 	Name   string `json:"name"`
-	Held   bool   `json:"held"`
+	Passed bool   `json:"held"`
 	Output string `json:"output,omitempty"` // last lines of output, for the operator
 }
 
@@ -126,7 +126,7 @@ type Machine struct {
 	Running      slot.Installed  // Manifest is empty when no record of it is left
 	Fallback     *slot.Installed // the release that a rollback would boot; nil if there is none
 	Spare        slot.Slot       // the inactive slot
-	Room         int64           // bytes available on the EFI system partition; see boot.ESP.Available
+	ESPSpace     int64           // bytes available on the EFI system partition; see boot.ESP.Available
 }
 
 // Action is the next step that the Updater must perform.
@@ -137,7 +137,7 @@ const (
 	None     Action = ""         // wait for an event
 	Write    Action = "write"    // remove UKIs of the spare slot, write the parts into it → Success
 	Verify   Action = "verify"   // verify and seal the slot → Success, Damaged
-	Snapshot Action = "baseline" // check the gates once → Round
+	Baseline Action = "baseline" // check the gates once → Round
 	Arm      Action = "arm"      // arm the UKI for a trial boot → Success
 	Reboot   Action = "reboot"   // → Started, after the reboot
 	Check    Action = "check"    // check the gates after a pause → Round

@@ -52,7 +52,7 @@ type Started struct {
 }
 
 // Success reports that an action succeeded.
-type Did struct{ Action Action }
+type Success struct{ Action Action }
 
 // Failure reports that an action failed permanently.
 type Failure struct {
@@ -70,7 +70,7 @@ type Round struct {
 }
 
 // BootLogs holds the logs of a failed boot.
-type Found struct {
+type BootLogs struct {
 	Log    []string
 	Pstore []string
 }
@@ -79,11 +79,11 @@ func (Request) event()  {}
 func (Rollback) event() {}
 func (Clear) event()    {}
 func (Started) event()  {}
-func (Did) event()      {}
+func (Success) event()  {}
 func (Failure) event()  {}
 func (Damaged) event()  {}
 func (Round) event()    {}
-func (Found) event()    {}
+func (BootLogs) event() {}
 
 // requiredStreak is the number of consecutive rounds that must pass, so that a flapping gate does not count as
 // healthy.
@@ -105,7 +105,7 @@ func Step(s State, e Event) (State, Action, error) {
 		s.Refused = slices.DeleteFunc(slices.Clone(s.Refused), func(r Refusal) bool { return r.Manifest == e.Manifest })
 	case Started:
 		s = s.started(e)
-	case Did:
+	case Success:
 		s = s.success(e)
 	case Failure:
 		s = s.failure(e)
@@ -115,7 +115,7 @@ func Step(s State, e Event) (State, Action, error) {
 		}
 	case Round:
 		s = s.round(e)
-	case Found:
+	case BootLogs:
 		s = s.bootLogs(e)
 	}
 	return s, s.next(), err
@@ -129,7 +129,7 @@ func (s State) next() Action {
 	case Written:
 		return Verify
 	case Verified:
-		return Snapshot
+		return Baseline
 	case Armed:
 		if s.Done {
 			return Reboot
@@ -234,7 +234,7 @@ func (s State) rollback(m Machine) (State, error) {
 	return next.enter(RollingBack), nil
 }
 
-func (s State) success(d Did) State {
+func (s State) success(d Success) State {
 	if d.Action != s.next() {
 		return s // stale result
 	}
@@ -326,13 +326,13 @@ func (s State) round(r Round) State {
 func (s State) failing(results []Result) []Result {
 	var failing []Result
 	for _, gate := range s.Target.Gates {
-		exempt := slices.ContainsFunc(s.Before, func(r Result) bool { return r.Name == gate.Name && !r.Held })
+		exempt := slices.ContainsFunc(s.Before, func(r Result) bool { return r.Name == gate.Name && !r.Passed })
 		if s.changesRecipe() && (gate.Kind == "unit" || gate.Kind == "program") {
 			exempt = false
 		}
 		i := slices.IndexFunc(results, func(r Result) bool { return r.Name == gate.Name })
 		switch {
-		case exempt || i >= 0 && results[i].Held:
+		case exempt || i >= 0 && results[i].Passed:
 		case i < 0:
 			failing = append(failing, Result{Name: gate.Name, Output: "no result"})
 		default:
@@ -342,7 +342,7 @@ func (s State) failing(results []Result) []Result {
 	return failing
 }
 
-func (s State) bootLogs(f Found) State {
+func (s State) bootLogs(f BootLogs) State {
 	if s.Phase != Returned || s.Left.Detail != "" {
 		return s
 	}

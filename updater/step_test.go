@@ -98,7 +98,7 @@ func event(t *testing.T, d *datadriven.TestData, s updater.State, running string
 		r.Release.Name = arg("name", "edge")
 		r.Release.Update.RollbackFloor = images.Version(arg("floor", ""))
 		r.Release.Root.Size = int64(number("size", 100))
-		r.Machine.Room = int64(number("room", 100<<20))
+		r.Machine.ESPSpace = int64(number("room", 100<<20))
 		r.Machine.Spare.RootHash = "hash of " + arg("spare", "nothing")
 		if arg("rebuilt", "") != "" {
 			r.Manifest = images.DigestOf([]byte("another build"))
@@ -119,7 +119,7 @@ func event(t *testing.T, d *datadriven.TestData, s updater.State, running string
 	case "started":
 		return startedEvent(arg, number, s)
 	case "did":
-		return updater.Did{Action: updater.Action(d.CmdArgs[0].Key)}
+		return updater.Success{Action: updater.Action(d.CmdArgs[0].Key)}
 	case "failed":
 		return updater.Failure{Action: updater.Action(d.CmdArgs[0].Key), Reason: arg("reason", "it broke")}
 	case "damaged":
@@ -129,12 +129,12 @@ func event(t *testing.T, d *datadriven.TestData, s updater.State, running string
 		broken := strings.Split(arg("broken", ""), ",")
 		for _, name := range []string{"units", "daemon"} {
 			if name != arg("without", "") {
-				r.Results = append(r.Results, updater.Result{Name: name, Held: !slices.Contains(broken, name)})
+				r.Results = append(r.Results, updater.Result{Name: name, Passed: !slices.Contains(broken, name)})
 			}
 		}
 		return r
 	case "found":
-		f := updater.Found{Log: []string{"last line"}}
+		f := updater.BootLogs{Log: []string{"last line"}}
 		if arg("pstore", "") != "" {
 			f.Pstore = []string{"Kernel panic"}
 		}
@@ -167,7 +167,7 @@ func installed(version string) slot.Installed {
 }
 
 func machineOf(running string) updater.Machine {
-	return updater.Machine{Boot: "boot-1", Architecture: "amd64", Running: installed(running), Room: 100 << 20,
+	return updater.Machine{Boot: "boot-1", Architecture: "amd64", Running: installed(running), ESPSpace: 100 << 20,
 		Spare: slot.Slot{ID: slot.B, RootHash: "hash of nothing", Root: 1000, Verity: 1000}}
 }
 
@@ -190,7 +190,7 @@ func TestLatestRefused(t *testing.T) {
 		s.Phase, s.Left = updater.Returned, &updater.Evidence{Cause: updater.CauseGate, Detail: "a gate", Boot: "b"}
 		s.Target = &updater.Target{Installed: slot.Installed{Manifest: images.Digest(fmt.Sprint(n)),
 			Version: images.Version(fmt.Sprint(n))}}
-		s, _, _ = updater.Step(s, updater.Did{Action: updater.MarkBad})
+		s, _, _ = updater.Step(s, updater.Success{Action: updater.MarkBad})
 	}
 	if n := len(s.Refused); n != 16 || s.Refused[0].Version != "24" || s.Refused[n-1].Version != "39" {
 		t.Errorf("it refuses %d: %+v", n, s.Refused)
@@ -300,18 +300,18 @@ func everyEvent(s updater.State) []updater.Event {
 	}
 	events := []updater.Event{request("2", running), updater.Rollback{Machine: withFallback},
 		updater.Clear{Manifest: manifest("2")},
-		updater.Damaged{}, updater.Found{Log: []string{"x"}}, updater.Found{Pstore: []string{"panic"}}}
+		updater.Damaged{}, updater.BootLogs{Log: []string{"x"}}, updater.BootLogs{Pstore: []string{"panic"}}}
 	reuse := request("2", running)
 	reuse.Machine.Spare.RootHash = reuse.Release.RootHash
 	same := request("2", running)
 	same.Release.RootHash = same.Machine.Running.RootHash
 	events = append(events, reuse, same)
-	for _, action := range []updater.Action{updater.Write, updater.Verify, updater.Snapshot, updater.Arm,
+	for _, action := range []updater.Action{updater.Write, updater.Verify, updater.Baseline, updater.Arm,
 		updater.Check, updater.Commit, updater.MarkBad, updater.Gather} {
-		events = append(events, updater.Did{Action: action}, updater.Failure{Action: action, Reason: "broken"})
+		events = append(events, updater.Success{Action: action}, updater.Failure{Action: action, Reason: "broken"})
 	}
-	good := []updater.Result{{Name: "units", Held: true}, {Name: "daemon", Held: true}}
-	half := []updater.Result{{Name: "units", Held: true}, {Name: "daemon"}}
+	good := []updater.Result{{Name: "units", Passed: true}, {Name: "daemon", Passed: true}}
+	half := []updater.Result{{Name: "units", Passed: true}, {Name: "daemon"}}
 	for _, results := range [][]updater.Result{good, half} {
 		events = append(events, updater.Round{Results: results, Uptime: time.Second},
 			updater.Round{Results: results, Uptime: time.Hour})

@@ -68,7 +68,7 @@ type Gates interface {
 type Host interface {
 	Facts(context.Context) (Facts, error)
 	// Evidence returns the logs of the boot with the given kernel boot ID, or of the previous boot if the ID is empty.
-	Evidence(ctx context.Context, boot string) (Found, error)
+	Evidence(ctx context.Context, boot string) (BootLogs, error)
 	Reboot(context.Context) error // returns once the reboot has started
 }
 
@@ -83,15 +83,15 @@ type Facts struct {
 
 // Updater performs the actions that Step returns. Its fields must be set before the first call and not changed.
 type Updater struct {
-	Journal *durable.Dir // holds update.json and slots.json
-	Fetcher Fetcher
-	Slots   Slots
-	Boot    Boot
-	Gates   Gates
-	Host    Host
-	Kept    *snapshot.Store // snapshots of component state; nil disables them
-	Log     *slog.Logger
-	Now     func() time.Time
+	Journal   *durable.Dir // holds update.json and slots.json
+	Fetcher   Fetcher
+	Slots     Slots
+	Boot      Boot
+	Gates     Gates
+	Host      Host
+	Snapshots *snapshot.Store // snapshots of component state; nil disables them
+	Log       *slog.Logger
+	Now       func() time.Time
 	// Expect, if set, is called whenever Run makes progress, with the deadline for the next call. 0 means that Run is
 	// idle.
 	Expect func(within time.Duration)
@@ -215,8 +215,8 @@ func (u *Updater) request(ctx context.Context, r Request) error {
 	if err != nil {
 		return fmt.Errorf("cannot update to %s: %w", reference, err)
 	}
-	if u.Kept != nil && !u.Status().Phase.Busy() && machine.Running.RootHash != source.Release.RootHash {
-		if err := u.Kept.Check(); err != nil {
+	if u.Snapshots != nil && !u.Status().Phase.Busy() && machine.Running.RootHash != source.Release.RootHash {
+		if err := u.Snapshots.Check(); err != nil {
 			return fmt.Errorf("cannot update to %s %s: %w", source.Release.Name, source.Release.Version, err)
 		}
 	}
@@ -230,8 +230,8 @@ func (u *Updater) Rollback(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot roll back: %w", err)
 	}
-	if u.Kept != nil && machine.Fallback != nil && !u.Status().Phase.Busy() {
-		if err := u.Kept.CheckRollback(root(machine.Running), root(*machine.Fallback)); err != nil {
+	if u.Snapshots != nil && machine.Fallback != nil && !u.Status().Phase.Busy() {
+		if err := u.Snapshots.CheckRollback(root(machine.Running), root(*machine.Fallback)); err != nil {
 			return fmt.Errorf("cannot roll back %s %s: %w", machine.Running.Name, machine.Running.Version, err)
 		}
 	}
@@ -351,7 +351,7 @@ func (u *Updater) Run(ctx context.Context) error {
 // a committed update when its grace period ends.
 func (u *Updater) waitIdle(ctx context.Context) bool {
 	var expired <-chan time.Time
-	if s := u.Status(); u.Kept != nil && s.Phase == Committed {
+	if s := u.Status(); u.Snapshots != nil && s.Phase == Committed {
 		// Limited to Grace, because the clock may have been ahead.
 		timer := time.NewTimer(min(s.Since.Add(snapshot.Grace).Sub(u.Now()), snapshot.Grace))
 		defer timer.Stop()
@@ -362,7 +362,7 @@ func (u *Updater) waitIdle(ctx context.Context) bool {
 		return false
 	case <-u.wake:
 	case <-expired:
-		if err := u.Kept.Forget(); err != nil {
+		if err := u.Snapshots.Forget(); err != nil {
 			u.Log.Error("cannot remove the state snapshot", "error", err)
 		}
 		select {
@@ -376,10 +376,10 @@ func (u *Updater) waitIdle(ctx context.Context) bool {
 
 // tidy removes the data that a rollback left behind.
 func (u *Updater) tidy() {
-	if u.Kept == nil {
+	if u.Snapshots == nil {
 		return
 	}
-	if err := u.Kept.Tidy(); err != nil {
+	if err := u.Snapshots.Tidy(); err != nil {
 		u.Log.Error("cannot remove leftover snapshot data", "error", err)
 	}
 }

@@ -15,7 +15,7 @@ const (
 )
 
 // AdminRequest is a request to lock, unlock or shut down a host.
-type Administration struct {
+type AdminRequest struct {
 	// Override the blockers; a forced lock does not wait for workloads to leave.
 	Force  bool `json:"force,omitempty"`
 	Now    bool `json:"now,omitempty"`    // shut down without waiting for running work
@@ -23,14 +23,14 @@ type Administration struct {
 }
 
 // AdminResult is the result of a request to lock, unlock or shut down a host.
-type Administered struct {
+type AdminResult struct {
 	Host *Host `json:"host"` // the host after the request
 	// The blockers that a dry run found, or that a forced request overrode.
-	Objections []Objection `json:"objections,omitempty"`
+	Blockers []Blocker `json:"objections,omitempty"`
 }
 
 // Blocker is a failed precheck: a reason not to lock or shut down a host.
-type Objection struct {
+type Blocker struct {
 	Reason string `json:"reason"`          // one sentence without a period
 	Final  bool   `json:"final,omitempty"` // the blocker cannot be overridden
 }

@@ -30,8 +30,8 @@ type Condition struct {
 	Text     string   `json:"text"`               // one sentence that describes the fault, without a period
 	Next     string   `json:"next,omitempty"`     // command that helps to diagnose or fix the fault
 
-	OwnTitle  string `json:"ownTitle,omitempty"`  // title of a custom alarm; it replaces that of the kind
-	OwnRemedy string `json:"ownRemedy,omitempty"` // remedy of a custom alarm; it replaces that of the kind
+	CustomTitle  string `json:"ownTitle,omitempty"`  // title of a custom alarm; it replaces that of the kind
+	CustomRemedy string `json:"ownRemedy,omitempty"` // remedy of a custom alarm; it replaces that of the kind
 
 	Redundant bool `json:"redundant,omitempty"` // other hosts cover the work, so users are unaffected
 
@@ -72,9 +72,9 @@ func (c *Condition) Digest() string {
 
 // States of an alarm.
 const (
-	Pending  State = "pending"  // the condition has not lasted long enough to be active
-	Standing State = "standing" // frozen: JSON value of an active alarm
-	Ended    State = "ended"    // cleared within the last day
+	Pending State = "pending"  // the condition has not lasted long enough to be active
+	Active  State = "standing" // frozen: JSON value of an active alarm
+	Cleared State = "ended"    // cleared within the last day
 )
 
 // Alarm is a condition that is pending, active, or was cleared within the last day, with the operators' actions on it.
@@ -86,7 +86,7 @@ type Alarm struct {
 	Condition
 	Source string `json:"source"` // source that reports the condition, such as host/ID or records
 	// Other sources of the condition; the first one takes over if the source stops reporting.
-	Also []string `json:"also,omitempty"`
+	OtherSources []string `json:"also,omitempty"`
 
 	Title   string `json:"title,omitempty"`   // title of the kind, such as "Disk is failing"
 	Remedy  string `json:"remedy,omitempty"`  // one sentence on how to fix the fault
@@ -99,18 +99,18 @@ type Alarm struct {
 	Raised  time.Time `json:"raised"`                              // start of the condition
 	Changed time.Time `json:"changed"`                             // last change of severity or text
 	// Time since which the condition is absent, or at which an operator cleared the alarm.
-	Quiet   time.Time `json:"quiet,omitzero"`
-	Cleared time.Time `json:"cleared,omitzero"` // time at which the alarm was cleared
-	Spells  int       `json:"spells,omitempty"` // how often the alarm was raised since the time in counted
-	Counted time.Time `json:"counted,omitzero"` // start of the window for flap detection
+	QuietSince   time.Time `json:"quiet,omitzero"`
+	Cleared      time.Time `json:"cleared,omitzero"` // time at which the alarm was cleared
+	Occurrences  int       `json:"spells,omitempty"` // how often the alarm was raised since the time in counted
+	CountedSince time.Time `json:"counted,omitzero"` // start of the window for flap detection
 	// The alarm is flapping, and stays active until the condition has been absent for an hour.
 	Unstable bool     `json:"unstable,omitempty"`
 	Logged   Severity `json:"logged,omitempty"` // severity in the alarm's last event
 	// Severity that the alarm reached by its age, if its source reports a lower one.
-	Aged Severity `json:"aged,omitempty"`
+	AgedSeverity Severity `json:"aged,omitempty"`
 
-	Acknowledged *Mark `json:"acknowledged,omitempty"` // set if an operator acknowledged the alarm
-	Shelved      *Mark `json:"shelved,omitempty"`      // set if an operator shelved the alarm
+	Acknowledged *Annotation `json:"acknowledged,omitempty"` // set if an operator acknowledged the alarm
+	Shelved      *Annotation `json:"shelved,omitempty"`      // set if an operator shelved the alarm
 
 	Name         string   `json:"name,omitempty"`         // display name of the host or other entity; computed on read
 	Cause        string   `json:"cause,omitempty"`        // ID of the alarm that caused this one; computed on read
@@ -128,10 +128,10 @@ func (a *Alarm) Began() time.Time {
 }
 
 // Sources returns all sources that report the alarm.
-func (a *Alarm) Sources() []string { return append([]string{a.Source}, a.Also...) }
+func (a *Alarm) Sources() []string { return append([]string{a.Source}, a.OtherSources...) }
 
 // Annotation records that an operator acknowledged or shelved an alarm.
-type Mark struct {
+type Annotation struct {
 	By    string    `json:"by,omitempty"`   // operator who acted; set by the server
 	Time  time.Time `json:"time,omitzero"`  // time of the action; set by the server
 	Until time.Time `json:"until,omitzero"` // time until which the alarm is shelved
@@ -173,8 +173,8 @@ type HostAlarms struct {
 
 // AlarmSource is the complete set of conditions of one source on a host.
 type AlarmSource struct {
-	Name  string      `json:"name"`            // name of the source
-	Wrong []Condition `json:"wrong,omitempty"` // all current conditions
+	Name       string      `json:"name"`            // name of the source
+	Conditions []Condition `json:"wrong,omitempty"` // all current conditions
 }
 
 // HostLog is a batch of messages that programs on a host logged. The site ignores duplicates.
@@ -198,7 +198,7 @@ type Message struct {
 }
 
 // ManualReport is an operator's request to raise an alarm or to log an event.
-type Remark struct {
+type ManualReport struct {
 	Host     string   `json:"host,omitempty"`     // name or ID of the affected host; the default is the site
 	Name     string   `json:"name,omitempty"`     // name of the alarm, unique on its host
 	Severity Severity `json:"severity,omitempty"` // the default is major for an alarm, and none for an event
@@ -208,6 +208,6 @@ type Remark struct {
 }
 
 // Notice returns the equivalent notice of a program, so that both are validated alike.
-func (r *Remark) Notice(verb string) *Notice {
+func (r *ManualReport) Notice(verb string) *Notice {
 	return &Notice{Verb: verb, Name: r.Name, Severity: r.Severity, Title: r.Title, Text: r.Text, Remedy: r.Remedy}
 }

@@ -6,28 +6,28 @@ import "time"
 type SiteStatus struct {
 	Site  string       `json:"site"`            // name of the site
 	Store *StoreStatus `json:"store,omitempty"` // members of the store; absent in earlier releases
-	// Single points of failure, such as "kubernetes on controller-0".
-	Single    []string        `json:"single,omitempty"`
-	Backup    BackupStatus    `json:"backup"`              // status of backups
-	Restored  *Restoration    `json:"restored,omitempty"`  // most recent restore, if any
-	Receivers *ReceiverStatus `json:"receivers,omitempty"` // number of alarm receivers; absent in earlier releases
+	// SinglePoints points of failure, such as "kubernetes on controller-0".
+	SinglePoints []string        `json:"single,omitempty"`
+	Backup       BackupStatus    `json:"backup"`              // status of backups
+	Restored     *Restoration    `json:"restored,omitempty"`  // most recent restore, if any
+	Receivers    *ReceiverStatus `json:"receivers,omitempty"` // number of alarm receivers; absent in earlier releases
 	// The responding controller has no quorum, so the status may be out of date.
 	Stale bool `json:"stale,omitempty"`
 }
 
 // BackupStatus describes the backups of a site's store.
 type BackupStatus struct {
-	Kept    int            `json:"kept"`              // number of backups on the controller
-	Newest  time.Time      `json:"newest,omitzero"`   // time of the newest backup
-	Trouble string         `json:"trouble,omitempty"` // error of the last backup, if it failed
-	Outside *OutsideBackup `json:"outside,omitempty"` // newest backup that left the controller, if any
+	Kept      int            `json:"kept"`              // number of backups on the controller
+	Newest    time.Time      `json:"newest,omitzero"`   // time of the newest backup
+	LastError string         `json:"trouble,omitempty"` // error of the last backup, if it failed
+	Offsite   *OffsiteBackup `json:"outside,omitempty"` // newest backup that left the controller, if any
 
-	Target        string `json:"target,omitempty"`        // configured backup target outside the site
-	TargetTrouble string `json:"targetTrouble,omitempty"` // error of the last upload to the target, if it failed
+	Target      string `json:"target,omitempty"`        // configured backup target outside the site
+	TargetError string `json:"targetTrouble,omitempty"` // error of the last upload to the target, if it failed
 }
 
 // OffsiteBackup is a backup that survives the loss of the controller.
-type OutsideBackup struct {
+type OffsiteBackup struct {
 	Time  time.Time `json:"time"`  // time of the backup
 	Where string    `json:"where"` // the operator who downloaded it, or the target
 }

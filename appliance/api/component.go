@@ -15,13 +15,13 @@ const (
 type Component struct {
 	Name string `json:"name"` // name of the component
 	// State of the component.
-	State  State     `json:"state" enum:"starting,ready,failed"`
-	Step   string    `json:"step,omitempty"`   // startup step that is running or failed
-	Done   int       `json:"done"`             // number of completed steps
-	Steps  int       `json:"steps"`            // total number of steps
-	Reason string    `json:"reason,omitempty"` // one sentence on why the step is not complete
-	Since  time.Time `json:"since,omitzero"`   // time of the last state change
-	Serves bool      `json:"serves,omitempty"` // the component is not ready, but still provides its service
+	State   State     `json:"state" enum:"starting,ready,failed"`
+	Step    string    `json:"step,omitempty"`   // startup step that is running or failed
+	Done    int       `json:"done"`             // number of completed steps
+	Steps   int       `json:"steps"`            // total number of steps
+	Reason  string    `json:"reason,omitempty"` // one sentence on why the step is not complete
+	Since   time.Time `json:"since,omitzero"`   // time of the last state change
+	Serving bool      `json:"serves,omitempty"` // the component is not ready, but still provides its service
 }
 
 // CredentialRequest requests certificates of a component for keys that the caller, a host or an operator, generated.

@@ -29,7 +29,7 @@ type HostConfigPlan struct {
 	Name    string        `json:"name"`              // host name
 	Changes []FieldChange `json:"changes,omitempty"` // settings that change on the host
 	// Settings that the host overrides, so that the site's value does not apply.
-	Own []string `json:"own,omitempty"`
+	Overrides []string `json:"own,omitempty"`
 
 	Removed  []string        `json:"removed,omitempty"`  // overrides that unset a value of the site
 	Restarts []ConfigRestart `json:"restarts,omitempty"` // services that the change interrupts

@@ -26,7 +26,7 @@ func (h *Host) WaitsFor(findings []Finding, hosts []*Host) *Host {
 		waits = hosts[at]
 		down := slices.ContainsFunc(waits.Components, func(c Component) bool {
 			return c.Family() == Component{Name: f.Name}.Family() &&
-				(waits.Availability == Offline || c.State != Ready && !c.Serves)
+				(waits.Availability == Offline || c.State != Ready && !c.Serving)
 		})
 		if !down || h.Component(f.Name) == nil {
 			return nil

@@ -9,7 +9,7 @@ import (
 
 // Enrollment is an unknown machine's request to join the site; it contains only public facts. The TLS connection must
 // use the same key as the certificate request.
-type Enrolment struct {
+type Enrollment struct {
 	Schema  int    `json:"schema"`  // format version, always 1
 	Request string `json:"request"` // certificate signing request of the node key, PEM
 	// Certificate signing request of a CA key, PEM; used only if the machine becomes a controller.
@@ -115,16 +115,16 @@ type HostReport struct {
 
 	Healthy bool `json:"healthy"` // all health gates pass
 	// Every failing health gate belongs to a component that is still in service.
-	Serves    bool       `json:"serves,omitempty"`
+	Serving   bool       `json:"serves,omitempty"`
 	Reason    string     `json:"reason,omitempty"`    // the failing health gate, or another problem
 	Findings  []Finding  `json:"findings,omitempty"`  // failed health gates, failed units and disk problems
 	Vitals    *Vitals    `json:"vitals,omitempty"`    // memory use and boot times
 	Inventory *Inventory `json:"inventory,omitempty"` // sent with the first heartbeat of a boot and after a change
 
-	Stop      *Stop    `json:"stop,omitempty"`      // current impact of a restart
-	Restarted string   `json:"restarted,omitempty"` // ID of the last completed restart request
-	Locked    string   `json:"locked,omitempty"`    // ID of the lock in effect
-	Left      []string `json:"left,omitempty"`      // workloads that remain on the host despite the lock
+	Stop      *RestartImpact `json:"stop,omitempty"`      // current impact of a restart
+	Restarted string         `json:"restarted,omitempty"` // ID of the last completed restart request
+	Locked    string         `json:"locked,omitempty"`    // ID of the lock in effect
+	Left      []string       `json:"left,omitempty"`      // workloads that remain on the host despite the lock
 }
 
 // AddReason appends a sentence to Reason.
@@ -147,9 +147,9 @@ type Peer struct {
 //
 // Like [Host], it has a section for each manager.
 type Orders struct {
-	Schema int    `json:"schema"` // format version, always 1
-	Host   string `json:"host"`   // host ID
-	Beat   int    `json:"beat"`   // milliseconds until the next report is due
+	Schema          int    `json:"schema"` // format version, always 1
+	Host            string `json:"host"`   // host ID
+	HeartbeatMillis int    `json:"beat"`   // milliseconds until the next report is due
 	// Epoch is the epoch of the responding controller. A host ignores orders with an epoch below the highest it has
 	// seen. Releases without epochs send 0.
 	Epoch int64 `json:"epoch,omitempty"`

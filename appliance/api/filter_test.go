@@ -12,7 +12,8 @@ func TestFilter(t *testing.T) {
 	a := &Alarm{
 		Condition: Condition{Kind: "disk-failing", Severity: Major, Text: "4 % of its spare blocks are left"},
 		Title:     "Disk is failing",
-		Name:      "worker-0/disk/S6X", Raised: now.Add(-26 * time.Hour), Acknowledged: &Mark{By: "operator/anna"},
+		Name:      "worker-0/disk/S6X", Raised: now.Add(-26 * time.Hour),
+		Acknowledged: &Annotation{By: "operator/anna"},
 	}
 	for text, want := range map[string]bool{
 		"": true, "host:worker-0": true, "host:worker": false, "host:worker*": true, "-host:worker-0": false,
@@ -58,15 +59,15 @@ func TestOversee(t *testing.T) {
 	now := time.Date(2026, 12, 20, 3, 41, 0, 0, time.UTC)
 	var alarms []*Alarm
 	for i := range 250 {
-		a := &Alarm{ID: fmt.Sprint("a", i), State: Standing, Name: fmt.Sprint("h", i%2),
+		a := &Alarm{ID: fmt.Sprint("a", i), State: Active, Name: fmt.Sprint("h", i%2),
 			Raised: now.Add(-time.Duration(i) * time.Minute)}
 		a.Severity, a.Entity = Minor, fmt.Sprint("host/", i%2, "/disk/", i)
 		alarms = append(alarms, a)
 	}
 	alarms[200].Severity, alarms[1].Cause = Critical, "a200"
-	alarms[3].Shelved, alarms[5].State = &Mark{Until: now.Add(time.Hour)}, Ended
-	all := Oversee(alarms, ShowActive, Filter{}, 0, 100, now)
-	if all.Standing[Minor] != 246 || all.Urgent != 1 || all.Shelved != 1 || all.Ended != 1 || all.Worst.ID != "a200" ||
+	alarms[3].Shelved, alarms[5].State = &Annotation{Until: now.Add(time.Hour)}, Cleared
+	all := Summarize(alarms, ShowActive, Filter{}, 0, 100, now)
+	if all.Active[Minor] != 246 || all.Urgent != 1 || all.Shelved != 1 || all.Cleared != 1 || all.Worst.ID != "a200" ||
 		all.Hosts["1"] != 124 || all.Found != 247 || len(all.Items) != 100 || all.Items[0].ID != "a200" ||
 		all.Follow["a200"] != 1 {
 		t.Errorf("the first page is %+v", all)
@@ -75,9 +76,9 @@ func TestOversee(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	last := Oversee(alarms, ShowActive, odd, 900, 100, now)
+	last := Summarize(alarms, ShowActive, odd, 900, 100, now)
 	ids := []string{last.Items[0].ID, last.Items[len(last.Items)-1].ID}
-	if last.From != 100 || last.Found != 122 || last.Standing[Minor] != 246 ||
+	if last.From != 100 || last.Found != 122 || last.Active[Minor] != 246 ||
 		!slices.Equal(ids, []string{"a207", "a249"}) {
 		t.Errorf("the last page of one host begins after %d of %d, with %q", last.From, last.Found, ids)
 	}

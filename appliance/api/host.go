@@ -59,7 +59,7 @@ func (p Personality) RunsControlPlane() bool { return p == "controller" || p == 
 
 // IsWitness reports whether a host of this personality is a voter of the store without being a controller. The
 // configuration may be nil.
-func (p Personality) Witnesses(c *spec.Config) bool {
+func (p Personality) IsWitness(c *spec.Config) bool {
 	return p == "witness" || !p.RunsControlPlane() && c != nil && c.Vote
 }
 
@@ -115,9 +115,9 @@ type HostStatus struct {
 	Findings  []Finding `json:"findings,omitempty"` // failed health gates, failed units and disk problems
 
 	// Current impact of a restart; absent if the release does not report it.
-	Stop    *Stop    `json:"stop,omitempty"`
-	Restart *Restart `json:"restart,omitempty"` // pending restart or shutdown request
-	Lock    *Lock    `json:"lock,omitempty"`    // administrative lock; absent if workloads may run
+	Stop    *RestartImpact `json:"stop,omitempty"`
+	Restart *Restart       `json:"restart,omitempty"` // pending restart or shutdown request
+	Lock    *Lock          `json:"lock,omitempty"`    // administrative lock; absent if workloads may run
 
 	Supports []string `json:"supports,omitempty"` // features of the running release, such as lock and shutdown
 
@@ -131,7 +131,7 @@ type HostAdmission struct {
 	UUID        string        `json:"uuid,omitempty"`    // SMBIOS system UUID; missing or duplicated on some boards
 	BootMAC     string        `json:"bootMAC,omitempty"` // MAC address of the boot interface
 	// IDs of live hosts that claim the same UUID or MAC address with a different key.
-	Rivals    []string  `json:"rivals,omitempty"`
+	Conflicts []string  `json:"rivals,omitempty"`
 	Disk      string    `json:"disk,omitempty"`     // install target: a /dev path or a stable ID from the inventory
 	Approval  *Approval `json:"approval,omitempty"` // most recent approval
 	FirstSeen time.Time `json:"firstSeen"`          // time of discovery
@@ -139,11 +139,11 @@ type HostAdmission struct {
 
 // HostHardware is the section of a [Host] that summarizes its [Inventory].
 type HostHardware struct {
-	Serial     string   `json:"serial,omitempty"`     // SMBIOS system serial number
-	Product    string   `json:"product,omitempty"`    // SMBIOS vendor and product name
-	MACs       []string `json:"macs"`                 // MAC addresses, lower case and sorted
-	Processors int      `json:"processors,omitempty"` // logical CPUs
-	Memory     int64    `json:"memory,omitempty"`     // memory size in bytes
+	Serial  string   `json:"serial,omitempty"`     // SMBIOS system serial number
+	Product string   `json:"product,omitempty"`    // SMBIOS vendor and product name
+	MACs    []string `json:"macs"`                 // MAC addresses, lower case and sorted
+	CPUs    int      `json:"processors,omitempty"` // logical CPUs
+	Memory  int64    `json:"memory,omitempty"`     // memory size in bytes
 	// Total size in bytes of the disks that are valid install targets.
 	Storage int64 `json:"storage,omitempty"`
 }
@@ -177,14 +177,14 @@ type Vitals struct {
 }
 
 // StateSnapshot is a copy of component state that a host took before a new release could change it.
-type KeptState struct {
+type StateSnapshot struct {
 	Before      images.Version `json:"before,omitempty"`      // release before which the snapshot was taken
 	Directories []string       `json:"directories,omitempty"` // directories that a rollback restores
 	Bytes       int64          `json:"bytes,omitempty"`       // size of the snapshot
 	Seconds     int            `json:"seconds,omitempty"`     // time that the snapshot added to the boot
 	Time        time.Time      `json:"time,omitzero"`         // time of the snapshot
 	Returned    time.Time      `json:"returned,omitzero"`     // time at which it was restored, if it was
-	Trouble     string         `json:"trouble,omitempty"`     // error in taking or restoring the snapshot
+	LastError   string         `json:"trouble,omitempty"`     // error in taking or restoring the snapshot
 }
 
 // Failure is the evidence of a release that failed on a host.

@@ -81,7 +81,7 @@ type Disk struct {
 }
 
 // HasName reports whether name is one of the disk's names.
-func (d *Disk) Called(name string) bool {
+func (d *Disk) HasName(name string) bool {
 	return name == d.Path || name == d.ID || slices.Contains(d.Names, name)
 }
 
@@ -128,7 +128,7 @@ func (i *Inventory) MACs() []string {
 func (i *Inventory) Describe(h *Host) {
 	h.Serial, h.Product = i.System.Serial, strings.TrimSpace(i.System.Vendor+" "+i.System.Product)
 	h.MACs = i.MACs()
-	h.Processors, h.Memory, h.Storage = i.CPU.Threads, i.Memory, 0
+	h.CPUs, h.Memory, h.Storage = i.CPU.Threads, i.Memory, 0
 	for _, disk := range i.Disks {
 		if stick := disk.Removable && disk.Bus == "usb"; !stick && !disk.ReadOnly && !disk.Remote() {
 			h.Storage += disk.Size

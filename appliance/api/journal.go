@@ -63,5 +63,5 @@ type JournalLine struct {
 	Priority string    `json:"priority,omitempty"` // syslog priority; parsed from the text if the program set none
 	Message  string    `json:"message,omitempty"`  // raw text, including newlines and control characters
 	// Reason why the stream was truncated; set only in the last line, which has no other field.
-	Cut string `json:"cut,omitempty"`
+	Truncated string `json:"cut,omitempty"`
 }

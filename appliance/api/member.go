@@ -4,7 +4,7 @@ import "time"
 
 // MemberRequest asks the active controller for membership in the site's store. A controller or witness repeats it
 // until it is a member, and later to renew its certificate.
-type VoteRequest struct {
+type MemberRequest struct {
 	// Format version: 1, or 2 from a witness, to which earlier releases would send unencrypted records.
 	Schema  int    `json:"schema"`
 	Request string `json:"request"` // certificate signing request for a new key of the host, PEM
@@ -30,7 +30,7 @@ const (
 )
 
 // Member is a host's membership in the site's store.
-type Vote struct {
+type Member struct {
 	Schema int    `json:"schema"` // format version, always 1
 	Host   string `json:"host"`   // host ID
 	Name   string `json:"name"`   // host name
@@ -44,15 +44,16 @@ type Vote struct {
 	State State     `json:"state,omitempty" enum:"invited,learner,voter"`
 	Since time.Time `json:"since,omitzero"` // time of the last state change
 	// Time since which the member is unreachable; absent if it is reachable.
-	Silent time.Time `json:"silent,omitzero"`
-	Reason string    `json:"reason,omitempty"` // one sentence on why it cannot join or continue
-	Anew   bool      `json:"anew,omitempty"`   // the host lost its data, and its former member is to be removed
+	UnreachableSince time.Time `json:"silent,omitzero"`
+	Reason           string    `json:"reason,omitempty"` // one sentence on why it cannot join or continue
+	// the host lost its data, and its former member is to be removed
+	DataLost bool `json:"anew,omitempty"`
 }
 
 // StoreStatus describes the members of the site's store and its fault tolerance.
 type StoreStatus struct {
-	Active  string `json:"active,omitempty"` // host ID of the active controller; absent while none is active
-	Members []Vote `json:"members"`          // members of the store; empty on a site with one controller
+	Active  string   `json:"active,omitempty"` // host ID of the active controller; absent while none is active
+	Members []Member `json:"members"`          // members of the store; empty on a site with one controller
 	// The loss of one more voter would cost the quorum: changes would fail, but hosts and workloads keep running.
 	Fragile bool   `json:"fragile"`
 	Reason  string `json:"reason,omitempty"` // one sentence on why the store is fragile

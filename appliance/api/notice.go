@@ -44,14 +44,14 @@ type Notice struct {
 
 // Verbs of a notice.
 const (
-	Raise = "RAISE"
-	Clear = "CLEAR"
-	Log   = "LOG"
-	Ask   = "LIST"
+	Raise      = "RAISE"
+	Clear      = "CLEAR"
+	Log        = "LOG"
+	ListAlarms = "LIST"
 )
 
 // AllAlarms is the name that makes LIST return all alarms of the host, not only those of the program.
-const Everything = "all"
+const AllAlarms = "all"
 
 const (
 	maxNotice = 8 << 10 // bytes
@@ -78,7 +78,7 @@ func ReadNotice(r *bufio.Reader) (*Notice, error) {
 			invalid = Invalid.Errorf("cannot read notice: it has more than %d bytes", maxNotice)
 		case line == "":
 		case !isPair:
-			invalid = Invalid.Errorf("cannot read notice: %q is not KEY=VALUE", Legible(line, 40))
+			invalid = Invalid.Errorf("cannot read notice: %q is not KEY=VALUE", Sanitize(line, 40))
 		case seen[key]:
 			invalid = Invalid.Errorf("cannot read notice: %s appears twice", key)
 		default:
@@ -121,7 +121,7 @@ func readLine(r *bufio.Reader) (line string, length int, err error) {
 
 func (n *Notice) set(key, value string) (err error) {
 	switch key {
-	case Raise, Clear, Log, Ask:
+	case Raise, Clear, Log, ListAlarms:
 		if n.Verb != "" {
 			return errors.New("it has " + n.Verb + " and " + key)
 		}
@@ -150,7 +150,7 @@ func (n *Notice) set(key, value string) (err error) {
 			err = errors.New("SINCE wants a time such as 2026-12-20T03:00:00Z")
 		}
 	default:
-		err = errors.New("the key " + Legible(key, 40) +
+		err = errors.New("the key " + Sanitize(key, 40) +
 			" is unknown; valid keys are RAISE, CLEAR, LOG, LIST, PROGRAM, SEVERITY, " +
 			"TITLE, TEXT, REMEDY and EXPIRES")
 	}
@@ -163,22 +163,22 @@ func (n *Notice) Validate() error {
 	if (n.Verb == Raise || n.Verb == "") && n.Severity == "" {
 		n.Severity = Major
 	}
-	n.Title = Legible(n.Title, maxName)
-	n.Text, n.Remedy = Legible(n.Text, maxText), Legible(n.Remedy, maxText)
+	n.Title = Sanitize(n.Title, maxName)
+	n.Text, n.Remedy = Sanitize(n.Text, maxText), Sanitize(n.Remedy, maxText)
 	switch {
 	case n.Verb == "":
 		return Invalid.Errorf("cannot read notice: it has none of RAISE, CLEAR, LOG and LIST")
 	case (n.Verb == Raise || n.Verb == Clear) && !isName(n.Name):
 		return Invalid.Errorf("cannot use alarm name %q: want at most %d letters, digits and -._:@/, such as "+
-			"backup-failed", Legible(n.Name, 40), maxName)
-	case n.Verb == Ask && n.Name != "" && n.Name != Everything:
-		return Invalid.Errorf("cannot list %q: want nothing, or all", Legible(n.Name, 40))
+			"backup-failed", Sanitize(n.Name, 40), maxName)
+	case n.Verb == ListAlarms && n.Name != "" && n.Name != AllAlarms:
+		return Invalid.Errorf("cannot list %q: want nothing, or all", Sanitize(n.Name, 40))
 	case n.Program != "" && (!isName(n.Program) || strings.Contains(n.Program, "/")):
 		return Invalid.Errorf("cannot use program name %q: want at most %d letters, digits and -._:@",
-			Legible(n.Program, 40), maxName)
+			Sanitize(n.Program, 40), maxName)
 	case n.Severity != "" && n.Severity.Rank() == 0:
 		return Invalid.Errorf("cannot use severity %q: want warning, minor, major or critical",
-			Legible(string(n.Severity), 40))
+			Sanitize(string(n.Severity), 40))
 	case (n.Verb == Raise || n.Verb == Log) && n.Text == "":
 		return Invalid.Errorf("cannot accept notice: it has no text that describes the fault or event")
 	case n.Expires < 0 || n.Expires > maxExpiry:
@@ -192,7 +192,7 @@ func (n *Notice) Encode() []byte {
 	var b bytes.Buffer
 	put := func(key, value string) {
 		if value != "" {
-			b.WriteString(key + "=" + Legible(value, maxNotice/4) + "\n")
+			b.WriteString(key + "=" + Sanitize(value, maxNotice/4) + "\n")
 		}
 	}
 	if n.Verb == Log {
@@ -216,7 +216,7 @@ func (n *Notice) Encode() []byte {
 }
 
 // Sanitize returns text as valid UTF-8 without control characters, truncated to limit bytes.
-func Legible(text string, limit int) string {
+func Sanitize(text string, limit int) string {
 	text = strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return ' '

@@ -43,7 +43,7 @@ func TestReadNotice(t *testing.T) {
 		},
 		"several, the last one without an end": {
 			text: "\n\r\nCLEAR=a\r\n\r\n\n\nLOG=moved to site B\n\nLIST=",
-			want: []*Notice{{Verb: Clear, Name: "a"}, {Verb: Log, Text: "moved to site B"}, {Verb: Ask}},
+			want: []*Notice{{Verb: Clear, Name: "a"}, {Verb: Log, Text: "moved to site B"}, {Verb: ListAlarms}},
 		},
 		"control characters": {
 			text: "LOG=a\x1b[31m\x00b\xff\n",

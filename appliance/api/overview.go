@@ -13,13 +13,13 @@ type Overview struct {
 	Revision int64 `json:"revision"` // store revision; start a watch from it
 
 	// Number of alarms that need attention, by severity: active, not shelved, and not caused by another.
-	Standing map[Severity]int `json:"standing"`
+	Active map[Severity]int `json:"standing"`
 	// Number of those that are critical or major, and not acknowledged.
 	Urgent  int            `json:"urgent"`
 	Service bool           `json:"service"`         // one of those affects users
 	Worst   *Alarm         `json:"worst,omitempty"` // most severe of those
 	Shelved int            `json:"shelved"`         // number of shelved alarms
-	Ended   int            `json:"ended"`           // number of alarms cleared within the last day
+	Cleared int            `json:"ended"`           // number of alarms cleared within the last day
 	Last    *Alarm         `json:"last,omitempty"`  // most recently cleared alarm
 	Hosts   map[string]int `json:"hosts,omitempty"` // number of active alarms by host ID
 
@@ -36,18 +36,18 @@ type Overview struct {
 const (
 	ShowActive  = "" // the active alarms that need attention
 	ShowShelved = "shelved"
-	ShowEnded   = "ended"
+	ShowCleared = "ended"
 	ShowAll     = "all" // all active alarms
 )
 
 // Summarize returns the overview of all alarms of a site. Its page has at most limit alarms of the group show that
 // match the filter, starting at index from.
-func Oversee(alarms []*Alarm, show string, filter Filter, from, limit int, now time.Time) *Overview {
-	out := &Overview{Schema: 1, Standing: map[Severity]int{}, Hosts: map[string]int{}, Items: []*Alarm{},
+func Summarize(alarms []*Alarm, show string, filter Filter, from, limit int, now time.Time) *Overview {
+	out := &Overview{Schema: 1, Active: map[Severity]int{}, Hosts: map[string]int{}, Items: []*Alarm{},
 		Follow: map[string]int{}}
 	var found []*Alarm
 	for _, a := range alarms {
-		if group := out.count(a, now); group == show || show == ShowAll && a.State == Standing {
+		if group := out.count(a, now); group == show || show == ShowAll && a.State == Active {
 			if filter.MatchesAlarm(a) {
 				found = append(found, a)
 			}
@@ -55,7 +55,7 @@ func Oversee(alarms []*Alarm, show string, filter Filter, from, limit int, now t
 	}
 	slices.SortFunc(found, compareUrgency)
 	out.Found = len(found)
-	out.From, out.Items = Leaf(found, from, limit)
+	out.From, out.Items = Paginate(found, from, limit)
 	shown := map[string]bool{}
 	for _, a := range out.Items {
 		shown[a.ID] = true
@@ -69,7 +69,7 @@ func Oversee(alarms []*Alarm, show string, filter Filter, from, limit int, now t
 }
 
 // Paginate returns the page of a list that starts at index from, or the last page if the list has become shorter.
-func Leaf[T any](items []T, from, limit int) (begin int, page []T) {
+func Paginate[T any](items []T, from, limit int) (begin int, page []T) {
 	if from >= len(items) && limit > 0 {
 		from = (len(items) - 1) / limit * limit
 	}
@@ -91,13 +91,13 @@ func compareUrgency(a, b *Alarm) int {
 // count adds an alarm to the totals and returns its group, or "-" if it has none but ShowAll.
 func (o *Overview) count(a *Alarm, now time.Time) string {
 	switch {
-	case a.State == Ended:
-		o.Ended++
+	case a.State == Cleared:
+		o.Cleared++
 		if o.Last == nil || a.Cleared.After(o.Last.Cleared) {
 			o.Last = a
 		}
-		return ShowEnded
-	case a.State != Standing:
+		return ShowCleared
+	case a.State != Active:
 		return "-"
 	}
 	if id, onHost := strings.CutPrefix(a.Root(), "host/"); onHost {
@@ -112,7 +112,7 @@ func (o *Overview) count(a *Alarm, now time.Time) string {
 		o.Shelved++
 		return ShowShelved
 	}
-	o.Standing[a.Severity]++
+	o.Active[a.Severity]++
 	o.Service = o.Service || a.Service
 	if a.Acknowledged == nil && a.Severity.Rank() >= Major.Rank() {
 		o.Urgent++

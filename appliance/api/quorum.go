@@ -9,7 +9,7 @@ import (
 // QuorumRisk returns why the site would lose its quorum without this host, or "" if it would not. A voter counts only
 // while its store is reachable and no restart of its host is pending. The only voter of a site is not reported as a
 // risk, because waiting would not help.
-func (h *Host) QuorumRisk(hosts []*Host, votes []*Vote) string {
+func (h *Host) QuorumRisk(hosts []*Host, votes []*Member) string {
 	voters, needed := 0, false
 	var missing []string
 	for _, v := range votes {
@@ -18,7 +18,7 @@ func (h *Host) QuorumRisk(hosts []*Host, votes []*Vote) string {
 		}
 		voters++
 		if v.Host == h.ID {
-			needed = v.Silent.IsZero()
+			needed = v.UnreachableSince.IsZero()
 			continue
 		}
 		other := &Host{Name: v.Name, HostStatus: HostStatus{Availability: Offline}} // forgotten, but still a member
@@ -40,7 +40,7 @@ func (h *Host) QuorumRisk(hosts []*Host, votes []*Vote) string {
 	return risk
 }
 
-func (h *Host) unavailableVoter(v *Vote) string {
+func (h *Host) unavailableVoter(v *Member) string {
 	switch {
 	case h.Restart != nil && h.Restart.Off:
 		return "is shut down"
@@ -52,14 +52,14 @@ func (h *Host) unavailableVoter(v *Vote) string {
 		return "is rolling back"
 	case h.Software.Updating():
 		return "is being updated"
-	case !v.Silent.IsZero():
+	case !v.UnreachableSince.IsZero():
 		return "has an unreachable store"
 	}
 	return ""
 }
 
 // CheckQuorum refuses a request that interrupts this host while there is a [Host.QuorumRisk].
-func (h *Host) CheckQuorum(verb string, hosts []*Host, votes []*Vote) error {
+func (h *Host) CheckQuorum(verb string, hosts []*Host, votes []*Member) error {
 	risk := h.QuorumRisk(hosts, votes)
 	if risk == "" {
 		return nil

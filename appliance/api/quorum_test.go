@@ -10,25 +10,25 @@ import (
 func TestQuorumRisk(t *testing.T) {
 	silent := time.Unix(1, 0)
 	for name, test := range map[string]struct {
-		change func(b *Host, votes []*Vote)
+		change func(b *Host, votes []*Member)
 		want   string
 	}{
-		"healthy":      {func(*Host, []*Vote) {}, ""},
-		"offline":      {func(b *Host, _ []*Vote) { b.Availability = Offline }, "would be left (b is offline)"},
-		"silent store": {func(_ *Host, v []*Vote) { v[1].Silent = silent }, "b has an unreachable store"},
-		"restart":      {func(b *Host, _ []*Vote) { b.Restart = &Restart{} }, "b is restarting"},
-		"shutdown":     {func(b *Host, _ []*Vote) { b.Restart = &Restart{Off: true} }, "b is shut down"},
-		"rollback":     {func(b *Host, _ []*Vote) { b.Software.Rollback = "1" }, "b is rolling back"},
-		"trial":        {func(b *Host, _ []*Vote) { b.Software.Trial = true }, "b is being updated"},
-		"two voters":   {func(_ *Host, v []*Vote) { v[1].State = Learner }, "1 of 2 voters"},
-		"only voter":   {func(_ *Host, v []*Vote) { v[0].State, v[1].State = Learner, Learner }, ""},
-		"no vote":      {func(b *Host, v []*Vote) { b.Availability, v[2].State = Offline, Learner }, ""},
-		"down already": {func(b *Host, v []*Vote) { b.Restart, v[2].Silent = &Restart{}, silent }, ""},
+		"healthy":      {func(*Host, []*Member) {}, ""},
+		"offline":      {func(b *Host, _ []*Member) { b.Availability = Offline }, "would be left (b is offline)"},
+		"silent store": {func(_ *Host, v []*Member) { v[1].UnreachableSince = silent }, "b has an unreachable store"},
+		"restart":      {func(b *Host, _ []*Member) { b.Restart = &Restart{} }, "b is restarting"},
+		"shutdown":     {func(b *Host, _ []*Member) { b.Restart = &Restart{Off: true} }, "b is shut down"},
+		"rollback":     {func(b *Host, _ []*Member) { b.Software.Rollback = "1" }, "b is rolling back"},
+		"trial":        {func(b *Host, _ []*Member) { b.Software.Trial = true }, "b is being updated"},
+		"two voters":   {func(_ *Host, v []*Member) { v[1].State = Learner }, "1 of 2 voters"},
+		"only voter":   {func(_ *Host, v []*Member) { v[0].State, v[1].State = Learner, Learner }, ""},
+		"no vote":      {func(b *Host, v []*Member) { b.Availability, v[2].State = Offline, Learner }, ""},
+		"down already": {func(b *Host, v []*Member) { b.Restart, v[2].UnreachableSince = &Restart{}, silent }, ""},
 	} {
 		var hosts []*Host
-		var votes []*Vote
+		var votes []*Member
 		for _, id := range []string{"a", "b", "w"} {
-			hosts, votes = append(hosts, &Host{ID: id, Name: id}), append(votes, &Vote{Host: id, State: Voter})
+			hosts, votes = append(hosts, &Host{ID: id, Name: id}), append(votes, &Member{Host: id, State: Voter})
 		}
 		test.change(hosts[1], votes)
 		if got := hosts[2].QuorumRisk(hosts, votes); !strings.Contains(got, test.want) || test.want == "" && got != "" {

@@ -58,11 +58,11 @@ type Receiver struct {
 	// summary only. Omitted severities have their defaults.
 	Delays map[Severity]string `json:"delays,omitempty"`
 
-	Added     time.Time `json:"added,omitzero"`     // time at which it was added
-	By        string    `json:"by,omitempty"`       // operator who added it
-	Delivered time.Time `json:"delivered,omitzero"` // time of the last successful delivery
-	Waits     time.Time `json:"waits,omitzero"`     // time since which a notification is pending
-	Problem   string    `json:"problem,omitempty"`  // error of the last delivery, if it failed
+	Added        time.Time `json:"added,omitzero"`     // time at which it was added
+	By           string    `json:"by,omitempty"`       // operator who added it
+	Delivered    time.Time `json:"delivered,omitzero"` // time of the last successful delivery
+	PendingSince time.Time `json:"waits,omitzero"`     // time since which a notification is pending
+	Problem      string    `json:"problem,omitempty"`  // error of the last delivery, if it failed
 }
 
 var receiverName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)

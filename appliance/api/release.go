@@ -84,7 +84,7 @@ type LeftOut struct {
 }
 
 // AlarmOverride is a request that an update ignore alarms of some kinds.
-type Despite struct {
+type AlarmOverride struct {
 	Kinds []string `json:"kinds"` // kinds of alarm to ignore
 }
 
@@ -93,14 +93,14 @@ type HostUpdate struct {
 	Host string `json:"host"` // host ID
 	Name string `json:"name"` // host name
 	// State of the host in the rollout.
-	State    string      `json:"state" enum:"waiting,running,done,failed,skipped"`
-	Phase    UpdatePhase `json:"phase,omitempty"`    // phase that the host reports
-	Progress int         `json:"progress,omitempty"` // progress of the phase in percent
-	Note     string      `json:"note,omitempty"`     // why the host is waiting or retrying
-	Failure  *Failure    `json:"failure,omitempty"`  // evidence, if the release failed
-	Ailing   bool        `json:"ailing,omitempty"`   // a health gate was already failing before the host started
-	Started  time.Time   `json:"started,omitzero"`   // start time
-	Finished time.Time   `json:"finished,omitzero"`  // end time
+	State        string      `json:"state" enum:"waiting,running,done,failed,skipped"`
+	Phase        UpdatePhase `json:"phase,omitempty"`    // phase that the host reports
+	Progress     int         `json:"progress,omitempty"` // progress of the phase in percent
+	Note         string      `json:"note,omitempty"`     // why the host is waiting or retrying
+	Failure      *Failure    `json:"failure,omitempty"`  // evidence, if the release failed
+	WasUnhealthy bool        `json:"ailing,omitempty"`   // a health gate was already failing before the host started
+	Started      time.Time   `json:"started,omitzero"`   // start time
+	Finished     time.Time   `json:"finished,omitzero"`  // end time
 
 	Written    int64     `json:"written,omitempty"`   // highest number of written bytes that the host has reported
 	Progressed time.Time `json:"progressed,omitzero"` // time at which written or progress last increased
@@ -110,7 +110,7 @@ type HostUpdate struct {
 type Prune struct {
 	// Number of newest releases of each name to keep; the default is 3.
 	Keep    int       `json:"keep,omitempty"`
-	Dry     bool      `json:"dry,omitempty"`     // delete nothing, and only list the releases
+	DryRun  bool      `json:"dry,omitempty"`     // delete nothing, and only list the releases
 	Removed []Release `json:"removed,omitempty"` // releases that were deleted, or would be
 	Freed   int64     `json:"freed,omitempty"`   // freed space in bytes
 }

@@ -9,7 +9,7 @@ import (
 // Fits checks valid resource settings against this hardware; platform is the memory that the platform needs, in bytes.
 // Anything that the inventory does not report is not checked.
 func (i *Inventory) Fits(r *spec.Resources, platform int64) error {
-	if err := i.fitsCPUs(&r.Processors); err != nil {
+	if err := i.fitsCPUs(&r.CPU); err != nil {
 		return err
 	}
 	var total int64
@@ -45,7 +45,7 @@ func (i *Inventory) Fits(r *spec.Resources, platform int64) error {
 	return nil
 }
 
-func (i *Inventory) fitsCPUs(p *spec.Processors) error {
+func (i *Inventory) fitsCPUs(p *spec.CPUAllocation) error {
 	if p.Platform == "" || i.CPU.Threads == 0 {
 		return nil
 	}

@@ -55,7 +55,7 @@ func TestResources(t *testing.T) {
 		{"more than the platform leaves", "", pages(t, "1Gi=6", "2Mi=1"), machine, "the platform needs 2048"},
 		{"no pages of a gibibyte", "", pages(t, "1Gi=1"), small, "does not support this size"},
 	} {
-		r := spec.Resources{Processors: spec.Processors{Platform: test.platform}, HugePages: test.pages}
+		r := spec.Resources{CPU: spec.CPUAllocation{Platform: test.platform}, HugePages: test.pages}
 		err := Invalid.Wrap(r.Validate())
 		if err == nil {
 			err = test.machine.Fits(&r, 2<<30)
@@ -78,7 +78,7 @@ func TestShares(t *testing.T) {
 		{"0", "", ""}, {"0", "2-3", ""}, {"", "2-3", "for the platform too"}, {"0-1", "1-3", "1 is listed twice"},
 		{"0", "3-4", "no CPU 4"}, {"0", "x", "not a CPU number"},
 	} {
-		r := spec.Resources{Processors: spec.Processors{Platform: test.platform, Machines: test.machines}}
+		r := spec.Resources{CPU: spec.CPUAllocation{Platform: test.platform, Machines: test.machines}}
 		err := Invalid.Wrap(r.Validate())
 		if err == nil {
 			err = machine.Fits(&r, 0)

@@ -4,26 +4,26 @@ import "time"
 
 // RestartImpact is the current impact of a planned restart, as the host reports it. Each text is a sentence without a
 // period.
-type Stop struct {
+type RestartImpact struct {
 	// Temporary reasons to postpone the restart; absent if the host may restart.
 	Wait  []string `json:"wait,omitempty"`
 	Stops []string `json:"stops,omitempty"` // services that are unavailable until the host is back
 	Lost  []string `json:"lost,omitempty"`  // workloads or data that do not return with the host
 	Stays []string `json:"stays,omitempty"` // services that are not affected
 
-	Loads       []string `json:"loads,omitempty"`       // workloads that move or stop when the host is locked
+	Workloads   []string `json:"loads,omitempty"`       // workloads that move or stop when the host is locked
 	Unreachable []string `json:"unreachable,omitempty"` // data that is inaccessible until the host is back
 }
 
 // Add returns the combined impact of two parts of a host.
-func (s Stop) Add(more Stop) Stop {
+func (s RestartImpact) Add(more RestartImpact) RestartImpact {
 	join := func(a, b []string) []string { return append(a[:len(a):len(a)], b...) }
-	return Stop{
+	return RestartImpact{
 		Wait:        join(s.Wait, more.Wait),
 		Stops:       join(s.Stops, more.Stops),
 		Lost:        join(s.Lost, more.Lost),
 		Stays:       join(s.Stays, more.Stays),
-		Loads:       join(s.Loads, more.Loads),
+		Workloads:   join(s.Workloads, more.Workloads),
 		Unreachable: join(s.Unreachable, more.Unreachable),
 	}
 }

@@ -29,7 +29,7 @@ type Software struct {
 	// Written is the number of bytes of the target release downloaded and unpacked, rounded down to a MiB.
 	Written int64 `json:"written,omitempty"`
 
-	Kept *KeptState `json:"kept,omitempty"` // snapshot of component state that a rollback would restore
+	Kept *StateSnapshot `json:"kept,omitempty"` // snapshot of component state that a rollback would restore
 }
 
 // Updating reports whether an update or a rollback is in progress, so that the host may restart at any moment.

@@ -9,7 +9,7 @@ import (
 
 // Lifetimes of sessions.
 const (
-	LifeSession        = 12 * time.Hour // each extension restarts it
+	SessionLifetime    = 12 * time.Hour // each extension restarts it
 	DeviceLifetime     = 90 * 24 * time.Hour
 	maxSessionLifetime = 7 * 24 * time.Hour // including all extensions
 )
@@ -26,7 +26,7 @@ type Ticket struct {
 	Name        string        `json:"name,omitempty"`   // DNS name of the installed console certificate, if any
 	Device      bool          `json:"device,omitempty"` // keep the browser signed in for 90 days
 
-	Floating string `json:"floating,omitempty"` // virtual IP of the active controller, if any
+	VirtualIP string `json:"floating,omitempty"` // virtual IP of the active controller, if any
 }
 
 // Session is a browser's authorization to act as an operator in the console.
@@ -60,10 +60,10 @@ func (s *Session) ValidAt(now time.Time) bool {
 
 // Fresh reports whether the sign-in is recent enough for irreversible actions. A lost phone or an unattended browser
 // must not be able to perform them.
-func (s *Session) Fresh(now time.Time) bool { return now.Before(s.Begun.Add(LifeSession)) }
+func (s *Session) Fresh(now time.Time) bool { return now.Before(s.Begun.Add(SessionLifetime)) }
 
 // MaxExpiry returns the time beyond which the session cannot be extended. A device must enroll again instead.
-func (s *Session) Longest() time.Time {
+func (s *Session) MaxExpiry() time.Time {
 	if s.Device {
 		return s.Expires
 	}

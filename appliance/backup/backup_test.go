@@ -117,7 +117,7 @@ func TestPass(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	if err := b.Pass(&out, key, s.root, next.Public()); err != nil {
+	if err := b.AddRecipient(&out, key, s.root, next.Public()); err != nil {
 		t.Fatal(err)
 	}
 	if b, err = s.open(out.Bytes()); err != nil {

@@ -35,8 +35,8 @@ func testSharedFolder(t *testing.T, target *spec.BackupTarget, dir string) {
 	k, namesake := keep(t), keep(t)
 	k.target, namesake.target = target, target
 	early := day.AddDate(0, -1, 0)
-	if status := namesake.round(t, early); status.TargetTrouble != "" {
-		t.Fatal(status.TargetTrouble)
+	if status := namesake.round(t, early); status.TargetError != "" {
+		t.Fatal(status.TargetError)
 	}
 	name := namesake.remoteName(early)
 	theirs, err := os.ReadFile(filepath.Join(dir, name))
@@ -116,7 +116,7 @@ func TestTargetChangesAfterRestart(t *testing.T) {
 	wrong := share
 	wrong.Password = "mistyped"
 	k.target = &spec.BackupTarget{SMB: &wrong}
-	if status := k.round(t, day); !strings.Contains(status.TargetTrouble, "cannot log in") {
+	if status := k.round(t, day); !strings.Contains(status.TargetError, "cannot log in") {
 		t.Errorf("%+v", status)
 	}
 }
@@ -157,7 +157,7 @@ func TestDamagedCopyIsNotSent(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.target = &spec.BackupTarget{Directory: dir}
-	if status := k.round(t, day); status.Outside != nil || status.TargetTrouble == "" || len(fileNames(t, dir)) > 0 {
+	if status := k.round(t, day); status.Offsite != nil || status.TargetError == "" || len(fileNames(t, dir)) > 0 {
 		t.Errorf("%+v", status)
 	}
 }
@@ -176,14 +176,14 @@ func TestHangingDirectory(t *testing.T) {
 		t.Error("the abandoned call succeeded")
 	}
 	k.target = &spec.BackupTarget{Directory: dir}
-	if status := k.round(t, day); !strings.Contains(status.TargetTrouble, "still hangs") {
+	if status := k.round(t, day); !strings.Contains(status.TargetError, "still hangs") {
 		t.Errorf("while it hangs: %+v", status)
 	}
 	close(resume)
 	for k.sender.copying.Load() {
 		time.Sleep(time.Millisecond)
 	}
-	if status := k.round(t, day.Add(sendRetry)); status.TargetTrouble != "" || status.Outside == nil {
+	if status := k.round(t, day.Add(sendRetry)); status.TargetError != "" || status.Offsite == nil {
 		t.Errorf("afterwards: %+v", status)
 	}
 }

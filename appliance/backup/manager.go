@@ -43,7 +43,7 @@ type Config struct {
 	Dir       string // directory of the site's store; backups are in its subdirectory backup
 	Name      string // name of the store's member
 	Authority *trust.Authority
-	Own       *ecdsa.PrivateKey // node key of this controller, which decrypts its backups; nil: none
+	NodeKey   *ecdsa.PrivateKey // node key of this controller, which decrypts its backups; nil: none
 	Store     *store.Store      // nil if it cannot be opened; backups can then only be restored
 	Trial     bool              // this release is on trial: the previous one must be able to open the store again
 	// Adopt assigns a restored store to this controller, before it is used.
@@ -134,12 +134,12 @@ func (m *Manager) Copies() (out []Copy, err error) {
 // Ensure creates a backup every hour and deletes old ones: it keeps the newest 24, and one a day for the 7 days before.
 // While the disk is short of space it creates none and keeps 3.
 func (m *Manager) Ensure(ctx context.Context) error {
-	if err := store.Forsake(m.config.Dir, m.config.Now().Add(-replacedRetention)); err != nil {
+	if err := store.PruneReplaced(m.config.Dir, m.config.Now().Add(-replacedRetention)); err != nil {
 		return err
 	}
 	full := m.config.Full()
 	if full == nil && !m.hasRecent(interval) {
-		if err := m.Keep(ctx, "hourly"); err != nil {
+		if err := m.Create(ctx, "hourly"); err != nil {
 			return err
 		}
 	}
@@ -176,7 +176,7 @@ func (m *Manager) Safeguard(ctx context.Context, reason string) error {
 	if m.hasRecent(time.Minute) {
 		return nil
 	}
-	err := m.Keep(ctx, reason)
+	err := m.Create(ctx, reason)
 	if err != nil && m.hasRecent(interval) {
 		m.config.Log.Warn("cannot create a backup; using the last one", "error", err)
 		return nil
@@ -185,7 +185,7 @@ func (m *Manager) Safeguard(ctx context.Context, reason string) error {
 }
 
 // Create creates a backup on the controller, with the reason in its manifest.
-func (m *Manager) Keep(ctx context.Context, reason string) error {
+func (m *Manager) Create(ctx context.Context, reason string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lastErr = diskFull(m.create(ctx, reason))
@@ -288,8 +288,8 @@ func (m *Manager) write(ctx context.Context, w io.Writer, reason string) error {
 		return err
 	}
 	var recipients []crypto.PublicKey
-	if m.config.Own != nil {
-		recipients = append(recipients, m.config.Own.Public())
+	if m.config.NodeKey != nil {
+		recipients = append(recipients, m.config.NodeKey.Public())
 	}
 	return Write(w, manifest, m.config.Authority, recipients, func(w io.Writer, manifest *Manifest) (err error) {
 		if manifest.Revision, manifest.Engine, err = m.config.Store.Snapshot(ctx, w); err != nil {
@@ -322,7 +322,7 @@ func (m *Manager) temporary() (*os.File, error) {
 }
 
 // offsite holds the newest backups that left the controller, and restorations the last restore.
-func offsite() store.Table[api.OutsideBackup] { return store.PerHost[api.OutsideBackup]("backup") }
+func offsite() store.Table[api.OffsiteBackup] { return store.PerHost[api.OffsiteBackup]("backup") }
 func restorations() store.Table[api.Restoration] {
 	return store.PerHost[api.Restoration]("restoration")
 }
@@ -337,7 +337,7 @@ const (
 // RecordDownload records that a caller downloaded a backup.
 func (m *Manager) RecordDownload(ctx context.Context, by store.Actor, at time.Time) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		offsite().PutAs(tx, fetched, &api.OutsideBackup{Time: at, Where: by.Name})
+		offsite().PutAs(tx, fetched, &api.OffsiteBackup{Time: at, Where: by.Name})
 		tx.Audit(by, "back up site", "site", "")
 		return nil
 	})
@@ -363,10 +363,10 @@ func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 	out.Backup.Kept, out.Backup.Newest = len(copies), newest.Time
 	m.mu.Lock()
 	if failure := cmp.Or(full, m.lastErr); failure != nil {
-		out.Backup.Trouble = failure.Error()
+		out.Backup.LastError = failure.Error()
 	}
 	if m.sendErr != nil {
-		out.Backup.TargetTrouble = m.sendErr.Error()
+		out.Backup.TargetError = m.sendErr.Error()
 	}
 	m.mu.Unlock()
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
@@ -376,8 +376,8 @@ func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 		out.Restored = restorations().Get(tx, last)
 		for _, id := range []string{fetched, sent} {
 			c := offsite().Get(tx, id)
-			if c != nil && !c.Time.After(now) && (out.Backup.Outside == nil || c.Time.After(out.Backup.Outside.Time)) {
-				out.Backup.Outside = c
+			if c != nil && !c.Time.After(now) && (out.Backup.Offsite == nil || c.Time.After(out.Backup.Offsite.Time)) {
+				out.Backup.Offsite = c
 			}
 		}
 		return nil

@@ -70,7 +70,7 @@ func keep(t *testing.T) *kept {
 		t.Fatal(err)
 	}
 	k.Manager = New(Config{
-		Dir: dir, Name: "c", Authority: s.controller, Own: s.node, Store: records,
+		Dir: dir, Name: "c", Authority: s.controller, NodeKey: s.node, Store: records,
 		Adopt:  func(context.Context, *store.Store, *Manifest) error { return nil },
 		Target: func(*store.Tx) *spec.BackupTarget { return k.target },
 		Full:   func() error { return k.full },
@@ -128,7 +128,7 @@ func TestRepairTakesTheLatestRecords(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if err := k.Keep(t.Context(), "hourly"); err != nil {
+		if err := k.Create(t.Context(), "hourly"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -153,7 +153,7 @@ func TestRestoreEncryptedRecords(t *testing.T) {
 	share := func(reader string) map[string]func([]byte) ([]byte, error) {
 		return map[string]func([]byte) ([]byte, error){reader: func(key []byte) ([]byte, error) { return key, nil }}
 	}
-	if err := k.config.Store.Seal(t.Context(), share("old")); err != nil {
+	if err := k.config.Store.EnableEncryption(t.Context(), share("old")); err != nil {
 		t.Fatal(err)
 	}
 	k.config.Adopt = func(ctx context.Context, restored *store.Store, m *Manifest) error {
@@ -162,7 +162,7 @@ func TestRestoreEncryptedRecords(t *testing.T) {
 		}
 		return restored.Share(ctx, share("new"))
 	}
-	if err := k.Keep(t.Context(), "hourly"); err != nil {
+	if err := k.Create(t.Context(), "hourly"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := k.Repair(t.Context(), "its data are damaged"); err != nil {
@@ -213,8 +213,8 @@ func TestSendToBucket(t *testing.T) {
 	k.copies(t)
 	k.Send(t.Context())
 	status, err := k.Status(t.Context())
-	if err != nil || !strings.Contains(status.Backup.TargetTrouble, "AccessDenied: no") ||
-		status.Backup.Outside != nil {
+	if err != nil || !strings.Contains(status.Backup.TargetError, "AccessDenied: no") ||
+		status.Backup.Offsite != nil {
 		t.Errorf("after a refusal: %+v, %v", status, err)
 	}
 	k.Send(t.Context()) // too early
@@ -228,8 +228,8 @@ func TestSendToBucket(t *testing.T) {
 		t.Errorf("what arrived: %v", err)
 	}
 	status, err = k.Status(t.Context())
-	outside := status.Backup.Outside
-	if err != nil || status.Backup.TargetTrouble != "" || outside == nil || !outside.Time.Equal(day) {
+	outside := status.Backup.Offsite
+	if err != nil || status.Backup.TargetError != "" || outside == nil || !outside.Time.Equal(day) {
 		t.Errorf("after it was sent: %+v, %v", status, err)
 	}
 	if strings.Contains(k.log.String(), "hidden-word") || !strings.Contains(k.log.String(), "AccessDenied") {
@@ -244,13 +244,13 @@ func TestSendToDirectory(t *testing.T) {
 	k.target = &spec.BackupTarget{Directory: t.TempDir()}
 	k.Send(t.Context())
 	status, err := k.Status(t.Context())
-	if err != nil || !strings.Contains(status.Backup.TargetTrouble, "on the controller's own disk") {
+	if err != nil || !strings.Contains(status.Backup.TargetError, "on the controller's own disk") {
 		t.Errorf("a directory beside the store: %+v, %v", status, err)
 	}
 	wrong := k.target
 	k.target = nil
 	k.Send(t.Context())
-	if status, err = k.Status(t.Context()); err != nil || status.Backup.TargetTrouble != "" {
+	if status, err = k.Status(t.Context()); err != nil || status.Backup.TargetError != "" {
 		t.Errorf("without %s: %+v, %v", wrong, status, err)
 	}
 	dir := mounted(t)

@@ -44,7 +44,7 @@ func Open(file io.ReaderAt, size int64, root *x509.Certificate) (*Backup, error)
 }
 
 // ReadManifest returns the manifest of a file that this controller wrote, without verifying its snapshot.
-func Look(path string, root *x509.Certificate) (*Manifest, error) {
+func ReadManifest(path string, root *x509.Certificate) (*Manifest, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -205,7 +205,7 @@ func decrypt(w io.Writer, r io.Reader, key string) error {
 }
 
 // AddRecipient writes the backup with one more recipient, signed with the CA by.
-func (b *Backup) Pass(w io.Writer, key string, by *trust.Authority, to crypto.PublicKey) error {
+func (b *Backup) AddRecipient(w io.Writer, key string, by *trust.Authority, to crypto.PublicKey) error {
 	locked, err := trust.Seal(sealPurpose, []byte(key), to)
 	if err != nil {
 		return fmt.Errorf("cannot write backup: %w", err)

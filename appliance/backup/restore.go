@@ -98,11 +98,11 @@ func (m *Manager) staging() string { return filepath.Join(m.config.Dir, "restori
 func (m *Manager) stage(
 	ctx context.Context, b *Backup, key string, by store.Actor,
 ) (restored *store.Store, out *api.Restoration, err error) {
-	if key == "" && m.config.Own == nil {
+	if key == "" && m.config.NodeKey == nil {
 		return nil, nil, ErrLocked
 	}
 	if key == "" {
-		if key, err = b.Unlock(m.config.Own); err != nil {
+		if key, err = b.Unlock(m.config.NodeKey); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -194,7 +194,7 @@ func (m *Manager) adopt(
 const siteActor = "manager/site"
 
 // IsAutomatic reports whether the site performed a restore on its own.
-func ByItself(r *api.Restoration) bool { return r != nil && r.By == siteActor }
+func IsAutomatic(r *api.Restoration) bool { return r != nil && r.By == siteActor }
 
 // Repair restores the newest usable backup on the controller.
 func (m *Manager) Repair(ctx context.Context, reason string) (*api.Restoration, error) {

@@ -25,7 +25,7 @@ func latest(copies []Copy, now time.Time) (out Copy, found bool) {
 // readRevisions reads the revisions of copies on the controller.
 func (m *Manager) readRevisions(copies []Copy) {
 	for i, c := range copies {
-		if manifest, err := Look(c.Path, m.config.Authority.Root()); err == nil {
+		if manifest, err := ReadManifest(c.Path, m.config.Authority.Root()); err == nil {
 			copies[i].revision = manifest.Revision
 		}
 	}

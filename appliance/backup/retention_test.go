@@ -71,8 +71,8 @@ func TestWrongClocks(t *testing.T) {
 			k.change(t)
 		}
 		status := k.round(t, now)
-		if !status.Newest.Equal(now) || status.Outside == nil || !status.Outside.Time.Equal(now) {
-			t.Fatalf("at %v: %+v, outside %+v", now, status, status.Outside)
+		if !status.Newest.Equal(now) || status.Offsite == nil || !status.Offsite.Time.Equal(now) {
+			t.Fatalf("at %v: %+v, outside %+v", now, status, status.Offsite)
 		}
 		made = append(made, now.Format(stamp)+suffix)
 		local, remote := fileNames(t, k.dir), fileNames(t, dir)
@@ -97,8 +97,8 @@ func TestFutureBackupHasNoAge(t *testing.T) {
 	}
 	k.full = errors.New("the disk is full")
 	status := k.round(t, day)
-	if status.Kept != 1 || !status.Newest.IsZero() || status.Outside != nil || status.Trouble != "the disk is full" {
-		t.Errorf("%+v, outside %+v", status, status.Outside)
+	if status.Kept != 1 || !status.Newest.IsZero() || status.Offsite != nil || status.LastError != "the disk is full" {
+		t.Errorf("%+v, outside %+v", status, status.Offsite)
 	}
 }
 
@@ -143,7 +143,7 @@ func TestFullDisk(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if err := k.Keep(t.Context(), "hourly"); !api.Conflict.In(err) || !strings.Contains(err.Error(), "disk is full") {
+	if err := k.Create(t.Context(), "hourly"); !api.Conflict.In(err) || !strings.Contains(err.Error(), "disk is full") {
 		t.Errorf("keeping one: %v", err)
 	}
 	if names := fileNames(t, k.dir); len(names) != 1 {

@@ -46,7 +46,7 @@ func TestLockedBucket(t *testing.T) {
 	k := keep(t)
 	k.target = bucket(t, strictS3)
 	for _, now := range []time.Time{day, day.AddDate(10, 0, 0), day.AddDate(-5, 0, 0)} {
-		if status := k.round(t, now); status.Outside == nil || !status.Outside.Time.Equal(now) {
+		if status := k.round(t, now); status.Offsite == nil || !status.Offsite.Time.Equal(now) {
 			t.Errorf("at %v: %+v", now, status)
 		}
 	}
@@ -72,8 +72,8 @@ func TestUploadIsAcknowledged(t *testing.T) {
 			io.WriteString(w, c.body)
 		})
 		status := k.round(t, day)
-		if (status.TargetTrouble == "") != (c.trouble == "") || !strings.Contains(status.TargetTrouble, c.trouble) ||
-			(status.Outside == nil) != (i < 4) {
+		if (status.TargetError == "") != (c.trouble == "") || !strings.Contains(status.TargetError, c.trouble) ||
+			(status.Offsite == nil) != (i < 4) {
 			t.Errorf("%+v: %+v", c, status)
 		}
 	}

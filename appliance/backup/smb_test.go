@@ -135,7 +135,7 @@ func TestSMBSettings(t *testing.T) {
 		change(&share)
 		k.target = &spec.BackupTarget{SMB: &share}
 		status := k.round(t, day)
-		if !strings.Contains(status.TargetTrouble, want) || status.Outside != nil {
+		if !strings.Contains(status.TargetError, want) || status.Offsite != nil {
 			t.Errorf("want %q: %+v", want, status)
 		}
 	}
@@ -146,10 +146,10 @@ func TestSMBSettings(t *testing.T) {
 	k.target = &spec.BackupTarget{SMB: &right}
 	now := day.Add(-5 * 365 * 24 * time.Hour)
 	status := k.round(t, now)
-	if status.TargetTrouble != "" || status.Outside.Where != "smb://"+right.Server+"/encrypted" {
+	if status.TargetError != "" || status.Offsite.Where != "smb://"+right.Server+"/encrypted" {
 		t.Fatalf("%+v", status)
 	}
-	if _, err := Look(filepath.Join(root, k.remoteName(now)), k.config.Authority.Root()); err != nil {
+	if _, err := ReadManifest(filepath.Join(root, k.remoteName(now)), k.config.Authority.Root()); err != nil {
 		t.Error(err)
 	}
 }
@@ -166,7 +166,7 @@ func TestSilentSMBServer(t *testing.T) {
 	})
 	k.target = &spec.BackupTarget{SMB: &spec.SMBShare{Server: address, Share: "backups", Username: "roost"}}
 	k.Send(ctx)
-	if status, err := k.Status(t.Context()); err != nil || status.Backup.Outside != nil || k.sendErr != nil {
+	if status, err := k.Status(t.Context()); err != nil || status.Backup.Offsite != nil || k.sendErr != nil {
 		t.Errorf("%+v, %v", status, err)
 	}
 }

@@ -32,7 +32,7 @@ type sender struct {
 // after an hour at the latest.
 func (m *Manager) Send(ctx context.Context) {
 	var target *spec.BackupTarget
-	var before *api.OutsideBackup
+	var before *api.OffsiteBackup
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		target, before = m.config.Target(tx), offsite().Get(tx, sent)
 		return nil
@@ -68,7 +68,7 @@ func (m *Manager) Send(ctx context.Context) {
 
 // due reports whether a copy must be sent now; before is the last one that any controller sent. A changed target is
 // tried at once, so that the operator sees whether it works.
-func (s *sender) due(target *spec.BackupTarget, c Copy, before *api.OutsideBackup, now time.Time) bool {
+func (s *sender) due(target *spec.BackupTarget, c Copy, before *api.OffsiteBackup, now time.Time) bool {
 	switch {
 	case s.target != nil && !reflect.DeepEqual(s.target, target):
 		return true
@@ -89,7 +89,7 @@ func (m *Manager) send(ctx context.Context, target *spec.BackupTarget, c Copy) e
 		return fmt.Errorf("cannot send backup to %s: %w", target, err)
 	}
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		offsite().PutAs(tx, sent, &api.OutsideBackup{Time: c.Time, Where: target.String()})
+		offsite().PutAs(tx, sent, &api.OffsiteBackup{Time: c.Time, Where: target.String()})
 		return nil
 	})
 	return err

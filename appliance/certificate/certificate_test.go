@@ -19,7 +19,7 @@ func authority(t testing.TB, name string, now time.Time) Issuer {
 	root := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, BasicConstraintsValid: true, IsCA: true, KeyUsage: x509.KeyUsageCertSign,
 	}
-	cert, err := Issuer{Key: key}.Sign(root, key.Public(), now, LifeRoot)
+	cert, err := Issuer{Key: key}.Sign(root, key.Public(), now, RootLifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestUsable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaf, err := site.Sign(&x509.Certificate{IPAddresses: []net.IP{net.IPv4(10, 0, 0, 2)}}, public, now, LifeLeaf)
+	leaf, err := site.Sign(&x509.Certificate{IPAddresses: []net.IP{net.IPv4(10, 0, 0, 2)}}, public, now, LeafLifetime)
 	if err != nil {
 		t.Fatal(err)
 	}

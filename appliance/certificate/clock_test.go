@@ -19,7 +19,7 @@ func TestCertificateFromTheFuture(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaf, err := site.Sign(&x509.Certificate{}, public, now.AddDate(10, 0, 0), LifeLeaf)
+	leaf, err := site.Sign(&x509.Certificate{}, public, now.AddDate(10, 0, 0), LeafLifetime)
 	if err != nil {
 		t.Fatal(err)
 	}

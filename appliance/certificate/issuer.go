@@ -15,8 +15,8 @@ import (
 
 // Lifetimes of certificates.
 const (
-	LifeRoot = 20 * 365 * 24 * time.Hour // self-signed CAs
-	LifeLeaf = 90 * 24 * time.Hour       // certificates that hosts renew automatically
+	RootLifetime = 20 * 365 * 24 * time.Hour // self-signed CAs
+	LeafLifetime = 90 * 24 * time.Hour       // certificates that hosts renew automatically
 
 	Backdate = 24 * time.Hour // subtracted from the start of validity, because machines boot with wrong clocks
 )
@@ -78,7 +78,7 @@ func ParseChain(text []byte) (certs []*x509.Certificate, err error) {
 }
 
 // VerifyNames returns nil if the first certificate of a PEM chain is valid for all of these addresses.
-func Names(chain []byte, addresses []string) error {
+func VerifyNames(chain []byte, addresses []string) error {
 	certs, err := ParseChain(chain)
 	if err != nil || len(certs) == 0 {
 		return errors.New("there is no readable certificate")

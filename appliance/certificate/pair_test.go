@@ -17,7 +17,7 @@ func TestPair(t *testing.T) {
 		Subject: pkix.Name{CommonName: "between"}, BasicConstraintsValid: true, IsCA: true,
 		KeyUsage: x509.KeyUsageCertSign,
 	}
-	signed, err := root.Sign(ca, between.Key.Public(), now, LifeRoot)
+	signed, err := root.Sign(ca, between.Key.Public(), now, RootLifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestPair(t *testing.T) {
 		}
 		return Encode(c)
 	}
-	good, next, last := leaf(LifeLeaf, nil), Encode(signed), Encode(root.Certificate)
+	good, next, last := leaf(LeafLifetime, nil), Encode(signed), Encode(root.Certificate)
 	locked := strings.ReplaceAll(string(key), "PRIVATE KEY", "ENCRYPTED PRIVATE KEY")
 	for name, test := range map[string]struct{ chain, key, says string }{
 		"good":                    {good + next, string(key), ""},
@@ -59,8 +59,8 @@ func TestPair(t *testing.T) {
 		"with a gap":              {good + last, string(key), "has a gap: its certificate number 2"},
 		"ended":                   {leaf(-time.Hour, nil), string(key), "expired on"},
 		"ends soon":               {leaf(time.Hour, nil), string(key), "expires in less than a day"},
-		"without a name":          {leaf(LifeLeaf, nameless), string(key), "has no DNS name"},
-		"of a client":             {leaf(LifeLeaf, client), string(key), "not for servers"},
+		"without a name":          {leaf(LeafLifetime, nameless), string(key), "has no DNS name"},
+		"of a client":             {leaf(LeafLifetime, client), string(key), "not for servers"},
 		"files exchanged":         {string(key), good, "certificate file cannot be read"},
 		"certificate twice":       {good, good, "contains no PEM private key"},
 		"no certificate":          {"", string(key), "contains no PEM certificate"},

@@ -9,24 +9,24 @@ import (
 )
 
 // Lock drains the workloads of a host.
-func (c *Client) Lock(ctx context.Context, host string, want api.Administration) (*api.Administered, error) {
+func (c *Client) Lock(ctx context.Context, host string, want api.AdminRequest) (*api.AdminResult, error) {
 	return c.administer(ctx, host, "lock", want)
 }
 
 // Unlock lets a host run workloads again.
-func (c *Client) Unlock(ctx context.Context, host string, want api.Administration) (*api.Administered, error) {
+func (c *Client) Unlock(ctx context.Context, host string, want api.AdminRequest) (*api.AdminResult, error) {
 	return c.administer(ctx, host, "unlock", want)
 }
 
 // Shutdown requests a graceful shutdown of a host.
-func (c *Client) Shutdown(ctx context.Context, host string, want api.Administration) (*api.Administered, error) {
+func (c *Client) Shutdown(ctx context.Context, host string, want api.AdminRequest) (*api.AdminResult, error) {
 	return c.administer(ctx, host, "shutdown", want)
 }
 
 func (c *Client) administer(
-	ctx context.Context, host, verb string, want api.Administration,
-) (*api.Administered, error) {
-	out := &api.Administered{}
+	ctx context.Context, host, verb string, want api.AdminRequest,
+) (*api.AdminResult, error) {
+	out := &api.AdminResult{}
 	_, err := c.call(ctx, http.MethodPost, "/v1/hosts/"+url.PathEscape(host)+"/"+verb, want, out)
 	return out, err
 }

@@ -28,12 +28,12 @@ func (c *Client) Alarm(ctx context.Context, alarm string) (*api.Alarm, error) {
 }
 
 // Acknowledge records that the caller is handling an alarm. Only the Note of mark is used.
-func (c *Client) Acknowledge(ctx context.Context, alarm string, mark api.Mark) (*api.Alarm, error) {
+func (c *Client) Acknowledge(ctx context.Context, alarm string, mark api.Annotation) (*api.Alarm, error) {
 	return c.markAlarm(ctx, alarm, "acknowledge", mark)
 }
 
 // Shelve hides an alarm. Only Until and Note of mark are used.
-func (c *Client) Shelve(ctx context.Context, alarm string, mark api.Mark) (*api.Alarm, error) {
+func (c *Client) Shelve(ctx context.Context, alarm string, mark api.Annotation) (*api.Alarm, error) {
 	return c.markAlarm(ctx, alarm, "shelve", mark)
 }
 
@@ -43,7 +43,7 @@ func (c *Client) Unshelve(ctx context.Context, alarm string) (*api.Alarm, error)
 }
 
 // RaiseAlarm raises an alarm on behalf of the caller. It stays active until an operator clears it.
-func (c *Client) RaiseAlarm(ctx context.Context, report api.Remark) (*api.Alarm, error) {
+func (c *Client) RaiseAlarm(ctx context.Context, report api.ManualReport) (*api.Alarm, error) {
 	out := &api.Alarm{}
 	_, err := c.call(ctx, http.MethodPost, "/v1/alarms", report, out)
 	return out, err
@@ -55,7 +55,7 @@ func (c *Client) ClearAlarm(ctx context.Context, alarm string) (*api.Alarm, erro
 }
 
 // LogEvent writes to the event log.
-func (c *Client) Note(ctx context.Context, report api.Remark) (*api.Entry, error) {
+func (c *Client) LogEvent(ctx context.Context, report api.ManualReport) (*api.Entry, error) {
 	out := &api.Entry{}
 	_, err := c.call(ctx, http.MethodPost, "/v1/events", report, out)
 	return out, err

@@ -61,7 +61,7 @@ type Config struct {
 	// PingAfter is how long a connection to one of several controllers may be idle before it is probed; the default is
 	// 2 s. Every probe wakes the controller, so clients that exist by the hundred wait longer. A connection to the
 	// only controller gets at least 15 s.
-	Silence time.Duration
+	PingAfter time.Duration
 }
 
 // Client talks to a site. It is safe for concurrent use.
@@ -109,7 +109,7 @@ func New(config Config) (*Client, error) {
 		tls:         conf,
 		agent:       ThisProgram().UserAgent(),
 		http: &http.Client{
-			Transport: newHTTP2Transport(controllers, config.Retired, conf, cmp.Or(config.Silence, 2*time.Second)),
+			Transport: newHTTP2Transport(controllers, config.Retired, conf, cmp.Or(config.PingAfter, 2*time.Second)),
 		},
 		plain: newHTTP1Transport(controllers, config.Retired, conf),
 	}, nil

@@ -11,7 +11,7 @@ import (
 
 // A program on a host raises an alarm, which ends by itself when the program does not raise it again the next night.
 func ExampleLocal_Tell() {
-	_, err := client.Local{}.Tell(context.Background(), api.Notice{
+	_, err := client.Local{}.Notify(context.Background(), api.Notice{
 		Verb: api.Raise, Name: "backup-failed", Text: "the backup ended with status 3", Severity: api.Minor,
 		Remedy: "Look whether the target has space.", Expires: 25 * time.Hour,
 	})

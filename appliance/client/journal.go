@@ -84,8 +84,8 @@ func (c *Client) journal(
 		if err := json.Unmarshal(lines.Bytes(), line); err != nil {
 			return fmt.Errorf("cannot read journal: %w", err)
 		}
-		if line.Cut != "" {
-			return fmt.Errorf("the journal ends here: %s", line.Cut)
+		if line.Truncated != "" {
+			return fmt.Errorf("the journal ends here: %s", line.Truncated)
 		}
 		if err := each(line); err != nil {
 			return err

@@ -29,14 +29,14 @@ type Local struct {
 func (l Local) path() string { return cmp.Or(l.Socket, os.Getenv("ROOST_SOCKET"), api.NoticeSocket) }
 
 // Available reports whether this program runs on a host of a site.
-func (l Local) IsThere() bool {
+func (l Local) Available() bool {
 	_, err := os.Stat(l.path())
 	return err == nil
 }
 
 // Notify raises or clears an alarm, logs a message, or lists alarms, which it returns as the notices that would raise
 // them. After a nil error, the daemon delivers the notice even across restarts and outages of the site.
-func (l Local) Tell(ctx context.Context, n api.Notice) ([]api.Notice, error) {
+func (l Local) Notify(ctx context.Context, n api.Notice) ([]api.Notice, error) {
 	if err := n.Validate(); err != nil {
 		return nil, err
 	}

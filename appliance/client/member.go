@@ -8,7 +8,7 @@ import (
 )
 
 // JoinStore requests membership in the site's store. It returns nil while the membership is not ready.
-func (c *Client) Vote(ctx context.Context, request api.VoteRequest) (*api.Membership, error) {
+func (c *Client) JoinStore(ctx context.Context, request api.MemberRequest) (*api.Membership, error) {
 	out := &api.Membership{}
 	status, err := c.call(ctx, http.MethodPost, "/v1/node/vote", request, out)
 	if err != nil || status == http.StatusAccepted {

@@ -11,7 +11,7 @@ import (
 
 // Enrol requests enrollment of an unknown machine. The client certificate must have the same key as the certificate
 // request.
-func (c *Client) Enrol(ctx context.Context, enrolment api.Enrolment) (*api.Host, error) {
+func (c *Client) Enrol(ctx context.Context, enrolment api.Enrollment) (*api.Host, error) {
 	host := &api.Host{}
 	_, err := c.call(ctx, http.MethodPost, "/v1/enrolment", enrolment, host)
 	return host, err

@@ -155,7 +155,8 @@ func (c *Client) ResumeUpdate(ctx context.Context, id string) (*api.Update, erro
 // ContinueUpdate lets an update ignore blocking alarms of these kinds.
 func (c *Client) ContinueUpdate(ctx context.Context, id string, kinds []string) (*api.Update, error) {
 	out := &api.Update{}
-	_, err := c.call(ctx, http.MethodPost, "/v1/updates/"+url.PathEscape(id)+"/despite", api.Despite{Kinds: kinds}, out)
+	_, err := c.call(ctx, http.MethodPost, "/v1/updates/"+url.PathEscape(id)+"/despite",
+		api.AlarmOverride{Kinds: kinds}, out)
 	return out, err
 }
 

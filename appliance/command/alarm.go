@@ -59,12 +59,13 @@ func alarmTable(alarms []api.Alarm, now time.Time) cli.Table {
 	for _, a := range alarms {
 		state := alarmState(a, now)
 		// Without the STATE column, a cleared or handled alarm would look like a new one.
-		if a.State == api.Ended || state != stateLabel(a.State) {
+		if a.State == api.Cleared || state != stateLabel(a.State) {
 			t.Wide = []string{"ENTITY", "ID"}
 		}
 		t.Rows = append(t.Rows, []string{
 			string(a.Severity), a.Label(), a.Name, state, shortDuration(now.Sub(a.Began())), a.ID,
-			cli.Printable(alarmProblem(a)), cli.Printable(cmp.Or(a.Next, a.OwnRemedy, "roost alarm explain "+a.Kind)),
+			cli.Printable(alarmProblem(a)),
+			cli.Printable(cmp.Or(a.Next, a.CustomRemedy, "roost alarm explain "+a.Kind)),
 		})
 	}
 	return t
@@ -83,15 +84,15 @@ func alarmProblem(a api.Alarm) string {
 }
 
 func stateOrder(s api.State) int {
-	return slices.Index([]api.State{api.Standing, api.Pending, api.Ended}, s)
+	return slices.Index([]api.State{api.Active, api.Pending, api.Cleared}, s)
 }
 
 // stateLabel returns the display name of an alarm state. JSON and YAML keep the stored value.
 func stateLabel(s api.State) string {
 	switch s {
-	case api.Standing:
+	case api.Active:
 		return "active"
-	case api.Ended:
+	case api.Cleared:
 		return "cleared"
 	}
 	return string(s)
@@ -100,7 +101,7 @@ func stateLabel(s api.State) string {
 // alarmState returns the STATE column, which shows why an alarm may not need attention now.
 func alarmState(a api.Alarm, now time.Time) string {
 	switch {
-	case a.State != api.Standing:
+	case a.State != api.Active:
 		return stateLabel(a.State)
 	case a.Cause != "":
 		return "caused by " + a.Cause

@@ -10,7 +10,7 @@ import (
 )
 
 func alarmAcknowledgeCommand() *cobra.Command {
-	var mark api.Mark
+	var mark api.Annotation
 	c := alarmVerb("acknowledge ALARM", "Acknowledge an alarm, to show that you are working on it",
 		func(ctx context.Context, site *client.Client, alarm string) (*api.Alarm, error) {
 			return site.Acknowledge(ctx, alarm, mark)

@@ -23,7 +23,7 @@ func alarmLogCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			n.Text = args[0]
 			return n.send(c, func(ctx context.Context, site *client.Client) error {
-				_, err := site.Note(ctx, n.remark())
+				_, err := site.LogEvent(ctx, n.remark())
 				return err
 			})
 		},

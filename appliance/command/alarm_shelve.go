@@ -13,7 +13,7 @@ import (
 )
 
 func alarmShelveCommand() *cobra.Command {
-	var mark api.Mark
+	var mark api.Annotation
 	duration := 8 * time.Hour
 	c := alarmVerb("shelve ALARM", "Hide an alarm temporarily",
 		func(ctx context.Context, site *client.Client, alarm string) (*api.Alarm, error) {

@@ -21,13 +21,13 @@ func TestAlarmTable(t *testing.T) {
 			Raised: now.Add(-age),
 		}
 	}
-	shelved := alarm(api.Major, "shelved", api.Standing, 3*time.Hour)
-	shelved.Shelved = &api.Mark{Until: now.Add(-time.Second)}
-	taken := alarm(api.Major, "taken", api.Standing, 50*time.Hour)
-	taken.Acknowledged = &api.Mark{By: "operator/ann"}
+	shelved := alarm(api.Major, "shelved", api.Active, 3*time.Hour)
+	shelved.Shelved = &api.Annotation{Until: now.Add(-time.Second)}
+	taken := alarm(api.Major, "taken", api.Active, 50*time.Hour)
+	taken.Acknowledged = &api.Annotation{By: "operator/ann"}
 	table := alarmTable([]api.Alarm{
-		alarm(api.Critical, "over", api.Ended, time.Minute), alarm(api.Minor, "small", api.Standing, 0), taken, shelved,
-		alarm(api.Critical, "large", api.Standing, 5*time.Minute),
+		alarm(api.Critical, "over", api.Cleared, time.Minute), alarm(api.Minor, "small", api.Active, 0), taken, shelved,
+		alarm(api.Critical, "large", api.Active, 5*time.Minute),
 	}, now)
 	want := [][]string{
 		{"critical", "large", "active", "5m"}, {"major", "shelved", "active", "3h"},
@@ -74,14 +74,14 @@ func TestAlarmTableNamesCustomAlarms(t *testing.T) {
 	leak := api.Alarm{
 		Condition: api.Condition{
 			Kind: "custom", Entity: "host/a/person/leak", Severity: api.Minor, Text: "water",
-			OwnRemedy: "Call facilities.",
+			CustomRemedy: "Call facilities.",
 		},
-		Name: "worker-0/person/leak", State: api.Standing, Acknowledged: &api.Mark{By: "operator/ann"},
+		Name: "worker-0/person/leak", State: api.Active, Acknowledged: &api.Annotation{By: "operator/ann"},
 		Raised: now.AddDate(5, 0, 0), Changed: now.Add(-time.Hour), // the clock was corrected an hour ago
 	}
 	off := api.Alarm{
 		Condition: api.Condition{Kind: "host-offline", Entity: "host/b", Severity: api.Major, Text: "worker-1: silent"},
-		Name:      "worker-1", State: api.Standing, Raised: now, Consequences: []string{"ceph-copies-missing"},
+		Name:      "worker-1", State: api.Active, Raised: now, Consequences: []string{"ceph-copies-missing"},
 	}
 	var out strings.Builder
 	if err := alarmTable([]api.Alarm{leak, off}, now).Print(&out, "table"); err != nil {

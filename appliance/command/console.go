@@ -85,8 +85,8 @@ func Console() *cobra.Command {
 		if ticket.Name != "" {
 			link.Named = withHost(address, ticket.Name)
 		}
-		if ticket.Floating != "" {
-			link.Floating = withHost(address, ticket.Floating)
+		if ticket.VirtualIP != "" {
+			link.Floating = withHost(address, ticket.VirtualIP)
 		}
 		if *format != "table" {
 			return cli.Table{Value: link}.Print(c.OutOrStdout(), *format)

@@ -16,7 +16,7 @@ import (
 type adminVerb struct {
 	use, short, long, example string
 
-	request  func(*client.Client, context.Context, string, api.Administration) (*api.Administered, error)
+	request  func(*client.Client, context.Context, string, api.AdminRequest) (*api.AdminResult, error)
 	force    string                     // help for --force; if empty, there is no --force or --dry-run
 	now      string                     // help for --now; if empty, there is no such flag
 	wait     string                     // help for --wait
@@ -26,7 +26,7 @@ type adminVerb struct {
 }
 
 func (a adminVerb) command() *cobra.Command {
-	var want api.Administration
+	var want api.AdminRequest
 	var wait cli.Wait
 	c := &cobra.Command{
 		Use: a.use, Short: a.short, Long: a.long, Example: a.example,
@@ -73,10 +73,10 @@ func (a adminVerb) command() *cobra.Command {
 }
 
 // impactTable lists the impact of a request and its blockers, one per row.
-func (a adminVerb) impactTable(response *api.Administered) cli.Table {
+func (a adminVerb) impactTable(response *api.AdminResult) cli.Table {
 	t := cli.Table{Head: []string{"HOST", "IMPACT", "DETAIL"}, Value: response}
 	t.Rows = a.effects(response.Host)
-	for _, o := range response.Objections {
+	for _, o := range response.Blockers {
 		label := "needs --force"
 		if o.Final {
 			label = "impossible"
@@ -90,13 +90,13 @@ func (a adminVerb) impactTable(response *api.Administered) cli.Table {
 }
 
 // printImpact prints the impact as text, and the blockers that --force overrode.
-func (a adminVerb) printImpact(w io.Writer, response *api.Administered) {
+func (a adminVerb) printImpact(w io.Writer, response *api.AdminResult) {
 	if a.effects != nil {
 		for _, row := range a.effects(response.Host) {
 			fmt.Fprintf(w, "%s: %s\n", row[1], row[2])
 		}
 	}
-	for _, o := range response.Objections {
+	for _, o := range response.Blockers {
 		fmt.Fprintf(w, "overridden by --force: %s\n", o.Reason)
 	}
 }

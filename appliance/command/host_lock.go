@@ -27,7 +27,7 @@ func hostLockCommand() *cobra.Command {
 		effects: func(h *api.Host) [][]string {
 			var rows [][]string
 			if h.Stop != nil {
-				for _, workload := range h.Stop.Loads {
+				for _, workload := range h.Stop.Workloads {
 					rows = append(rows, []string{h.Name, "must leave", workload})
 				}
 			}

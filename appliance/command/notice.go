@@ -39,11 +39,12 @@ func (n *notice) isLocal(c *cobra.Command) bool {
 	if site := c.Flags().Lookup("site"); n.host != "" || site != nil && site.Changed {
 		return false
 	}
-	return client.Local{}.IsThere() || c.Flags().Lookup("site") == nil
+	return client.Local{}.Available() || c.Flags().Lookup("site") == nil
 }
 
-func (n *notice) remark() api.Remark {
-	return api.Remark{Host: n.host, Name: n.Name, Severity: n.Severity, Title: n.Title, Text: n.Text, Remedy: n.Remedy}
+func (n *notice) remark() api.ManualReport {
+	return api.ManualReport{Host: n.host, Name: n.Name, Severity: n.Severity, Title: n.Title, Text: n.Text,
+		Remedy: n.Remedy}
 }
 
 // send sends the notice to the local daemon, or calls remote to send it to the site.
@@ -53,7 +54,7 @@ func (n *notice) send(c *cobra.Command, remote func(ctx context.Context, site *c
 		return cli.Usage(c, err)
 	}
 	if n.isLocal(c) {
-		_, err := client.Local{}.Tell(c.Context(), n.Notice)
+		_, err := client.Local{}.Notify(c.Context(), n.Notice)
 		return err
 	}
 	if n.Program != "" || n.Expires != 0 {

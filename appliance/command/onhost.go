@@ -33,7 +33,7 @@ func localAlarmListCommand() *cobra.Command {
 	}
 	format := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		all, err := client.Local{}.Tell(c.Context(), api.Notice{Verb: api.Ask, Name: api.Everything})
+		all, err := client.Local{}.Notify(c.Context(), api.Notice{Verb: api.ListAlarms, Name: api.AllAlarms})
 		if err != nil {
 			return err
 		}

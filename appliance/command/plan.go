@@ -100,7 +100,9 @@ func shortJSON(value any) string {
 // overrideLines lists the fields in which hosts override the site configuration.
 func overrideLines(plan *api.ConfigPlan) (lines []string) {
 	for _, h := range plan.Hosts {
-		own := slices.DeleteFunc(slices.Clone(h.Own), func(f string) bool { return slices.Contains(h.Removed, f) })
+		own := slices.DeleteFunc(slices.Clone(h.Overrides), func(f string) bool {
+			return slices.Contains(h.Removed, f)
+		})
 		if len(own) > 0 {
 			lines = append(lines, fmt.Sprintf("%s keeps its own %s", h.Name, strings.Join(own, ", ")))
 		}

@@ -57,8 +57,8 @@ func receiverTable(receivers []api.Receiver) cli.Table {
 			last = ago(r.Delivered)
 		}
 		problem := dash(cli.Printable(r.Problem))
-		if !r.Waits.IsZero() && r.Problem != "" {
-			problem += ", since " + ago(r.Waits)
+		if !r.PendingSince.IsZero() && r.Problem != "" {
+			problem += ", since " + ago(r.PendingSince)
 		}
 		t.Rows = append(t.Rows,
 			[]string{r.Name, r.Type, r.Address, dash(string(r.Severity)), delaysOf(&r), last, problem})

@@ -20,7 +20,7 @@ func releasePruneCommand() *cobra.Command {
 		Args: cli.Exact(0),
 	}
 	c.Flags().IntVar(&want.Keep, "keep", 3, "number of newest releases of each name to keep, even if unused")
-	c.Flags().BoolVarP(&want.Dry, "dry-run", "n", false, "only list what would be deleted")
+	c.Flags().BoolVarP(&want.DryRun, "dry-run", "n", false, "only list what would be deleted")
 	format := cli.WideFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if want.Keep < 1 {

@@ -27,7 +27,7 @@ func (r *resourceFlags) define(c *cobra.Command) {
 
 // parse returns the resources that the flags describe.
 func (r *resourceFlags) parse() (*spec.Resources, error) {
-	out := &spec.Resources{Processors: spec.Processors{Platform: spec.CPUs(r.platform)}}
+	out := &spec.Resources{CPU: spec.CPUAllocation{Platform: spec.CPUs(r.platform)}}
 	for _, text := range r.pages {
 		pages, err := spec.ParseHugePages(text)
 		if err != nil {

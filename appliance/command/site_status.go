@@ -58,18 +58,18 @@ func statusTable(sites []*api.SiteStatus) cli.Table {
 	t := cli.Table{Head: []string{"NAME", "BACKUPS", "NEWEST", "NEWEST OFF-SITE", "RESTORED TO"}, Value: sites}
 	for _, s := range sites {
 		offSite, restored := "none; run roost site backup", "-"
-		if s.Backup.Outside != nil {
-			offSite = ago(s.Backup.Outside.Time)
+		if s.Backup.Offsite != nil {
+			offSite = ago(s.Backup.Offsite.Time)
 		}
 		if s.Restored != nil {
 			restored = s.Restored.From.Local().Format(time.DateTime)
 		}
 		newest := ago(s.Backup.Newest)
-		if s.Backup.Trouble != "" {
-			newest += " (" + s.Backup.Trouble + ")"
+		if s.Backup.LastError != "" {
+			newest += " (" + s.Backup.LastError + ")"
 		}
-		if s.Backup.TargetTrouble != "" {
-			offSite += " (" + s.Backup.TargetTrouble + ")"
+		if s.Backup.TargetError != "" {
+			offSite += " (" + s.Backup.TargetError + ")"
 		}
 		t.Rows = append(t.Rows, []string{s.Site, fmt.Sprint(s.Backup.Kept), newest, offSite, restored})
 	}
@@ -108,8 +108,8 @@ func printControllers(w io.Writer, status *api.SiteStatus) error {
 				state = "witness"
 			}
 			lastSeen := "-"
-			if !m.Silent.IsZero() {
-				lastSeen = ago(m.Silent)
+			if !m.UnreachableSince.IsZero() {
+				lastSeen = ago(m.UnreachableSince)
 			}
 			t.Rows = append(t.Rows, []string{m.Name, state, cmp.Or(m.URL, "-"), lastSeen, cmp.Or(m.Reason, "-")})
 		}
@@ -127,7 +127,7 @@ func printControllers(w io.Writer, status *api.SiteStatus) error {
 	} else {
 		fmt.Fprintln(w, "The site tolerates the loss of any one controller.")
 	}
-	for _, service := range status.Single {
+	for _, service := range status.SinglePoints {
 		fmt.Fprintf(w, "Does not fail over: %s.\n", service)
 	}
 	return nil

@@ -18,17 +18,17 @@ import (
 // Agent starts the components of this host and keeps them running. Each has its own reconcile loop, so a failed
 // component does not block the others. A component that depends on another waits for it in a step.
 type Agent struct {
-	Components []Component
-	Image      []string                   // names of the components in the running release
-	Interval   time.Duration              // resync interval of a ready component; 10 s when zero
-	Backoff    time.Duration              // first retry delay, doubled up to Interval; 1 s when zero
-	Host       api.Stop                   // effects of a restart other than those on components
-	Holds      func(context.Context) bool // reports whether Host currently applies; nil: always
-	Now        func() time.Time
-	Log        *slog.Logger
+	Components  []Component
+	Image       []string                   // names of the components in the running release
+	Interval    time.Duration              // resync interval of a ready component; 10 s when zero
+	Backoff     time.Duration              // first retry delay, doubled up to Interval; 1 s when zero
+	Host        api.RestartImpact          // effects of a restart other than those on components
+	HostApplies func(context.Context) bool // reports whether Host currently applies; nil: always
+	Now         func() time.Time
+	Log         *slog.Logger
 
 	// Reconcile receives the complete set of current conditions of one source. If nil, health checks do not run.
-	Settle func(source string, conditions []api.Condition)
+	Reconcile func(source string, conditions []api.Condition)
 	// Expect registers a source that will report once its component is up. It may be nil.
 	Expect func(source string)
 
@@ -38,8 +38,8 @@ type Agent struct {
 	config *spec.Config
 	wake   chan struct{} // closed and replaced with each new configuration
 	state  map[string]api.Component
-	starts map[string]start // the last planned start of each component
-	stop   *api.Stop        // cached effects of a restart
+	starts map[string]start   // the last planned start of each component
+	stop   *api.RestartImpact // cached effects of a restart
 }
 
 // Configure replaces the configuration. Steps in progress for the previous one are canceled.
@@ -92,7 +92,7 @@ func (a *Agent) Ready(name string) error {
 func (a *Agent) Serves(name string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.state[name].Serves
+	return a.state[name].Serving
 }
 
 // Run reconciles the components and runs their health checks until ctx is canceled.
@@ -112,7 +112,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, c := range a.Components {
 		group.Go(func() error { a.reconcileLoop(ctx, c); return nil })
-		if checked, ok := c.(Checked); ok && a.Settle != nil {
+		if checked, ok := c.(Checked); ok && a.Reconcile != nil {
 			for _, check := range checked.Checks() {
 				a.expect(check)
 				group.Go(func() error { a.runCheck(ctx, c, check); return nil })

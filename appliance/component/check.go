@@ -78,7 +78,7 @@ func (f *Faults) Measure(kind, entity string, names Names, value float64, text s
 		}
 	}
 	k, _ := catalogue.Of(f.Alarms, kind)
-	if severity := k.Judge(value, have); severity != "" {
+	if severity := k.Evaluate(value, have); severity != "" {
 		f.Add(kind, entity, names, text).Severity = api.Severity(severity)
 	}
 }
@@ -150,16 +150,16 @@ func (a *Agent) publish(check Check, faults *Faults, err error) {
 	var conditions []api.Condition
 	switch {
 	case faults == nil:
-		a.Settle(check.Source, nil)
+		a.Reconcile(check.Source, nil)
 	case err == nil:
-		a.Settle(check.Source, slices.Clone(faults.list))
+		a.Reconcile(check.Source, slices.Clone(faults.list))
 	case check.ErrorKind != "":
 		failure := &Faults{Host: faults.Host, Node: faults.Node, Alarms: faults.Alarms}
 		failure.addError(check.ErrorKind, err)
 		conditions = failure.list
 	}
 	if check.ErrorKind != "" {
-		a.Settle(check.Source+errorSourceSuffix, conditions)
+		a.Reconcile(check.Source+errorSourceSuffix, conditions)
 	}
 }
 

@@ -80,7 +80,7 @@ func TestChecks(t *testing.T) {
 		got := &settled{said: map[string][]string{}}
 		var expected []string
 		a := &Agent{
-			Components: []Component{c}, Image: []string{"fake"}, Settle: got.settle, ID: "1", Node: "worker-0",
+			Components: []Component{c}, Image: []string{"fake"}, Reconcile: got.settle, ID: "1", Node: "worker-0",
 			Expect: func(source string) { expected = append(expected, source) },
 		}
 		a.Configure(&spec.Config{Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}})
@@ -131,7 +131,7 @@ func TestCertificates(t *testing.T) {
 			t.Fatal(err)
 		}
 		cert, err := certificate.Issuer{Key: key}.Sign(&x509.Certificate{}, key.Public(), now.Add(-age),
-			certificate.LifeLeaf)
+			certificate.LeafLifetime)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -40,7 +40,7 @@ func (n *SANRenewal) Steps(
 	check := func(context.Context) error {
 		chain, err := keys.Read(cert + ".crt")
 		if err == nil {
-			err = certificate.Names(chain, addresses)
+			err = certificate.VerifyNames(chain, addresses)
 		}
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -56,7 +56,7 @@ func (n *SANRenewal) Steps(
 		ctx, cancel := context.WithTimeout(ctx, sanTimeout)
 		defer cancel()
 		chain, err := reissue(ctx, cert, keys, join)
-		if err != nil || certificate.Names(chain, addresses) != nil {
+		if err != nil || certificate.VerifyNames(chain, addresses) != nil {
 			return nil // the existing certificate is valid for all other addresses
 		}
 		return keys.Write(cert+".crt", chain)

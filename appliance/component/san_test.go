@@ -78,7 +78,7 @@ func TestNaming(t *testing.T) {
 	now, away = now.Add(11*time.Minute), nil
 	signs = append(signs, "10.77.0.100", "fd00:77::100")
 	look()
-	if err := certificate.Names(keys["server.crt"], signs); err != nil || asked != 3 {
+	if err := certificate.VerifyNames(keys["server.crt"], signs); err != nil || asked != 3 {
 		t.Errorf("asked %d times: %v", asked, err)
 	}
 	now = now.Add(time.Hour)

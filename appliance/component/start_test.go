@@ -42,7 +42,7 @@ func (s *server) Steps(*spec.Config) []Step {
 func TestPlannedStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, got := &server{}, &settled{said: map[string][]string{}}
-		a := &Agent{Components: []Component{s}, Image: []string{"fake"}, Settle: got.settle, Interval: time.Second}
+		a := &Agent{Components: []Component{s}, Image: []string{"fake"}, Reconcile: got.settle, Interval: time.Second}
 		configure := func() {
 			a.Configure(&spec.Config{
 				Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}},

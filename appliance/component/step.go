@@ -160,7 +160,7 @@ type position struct {
 func progress(old api.Component, at position, now time.Time) api.Component {
 	next := api.Component{Name: old.Name, State: api.Ready, Done: at.n, Steps: len(at.steps), Since: old.Since}
 	if at.n < len(at.steps) {
-		next.State, next.Step, next.Serves = api.Starting, at.steps[at.n].Name, at.serves
+		next.State, next.Step, next.Serving = api.Starting, at.steps[at.n].Name, at.serves
 		if at.failed || old.State == api.Failed {
 			next.State = api.Failed
 		}

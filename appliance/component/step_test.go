@@ -159,7 +159,7 @@ func ensure(ctx context.Context, a *Agent, f *fake, m *machine, wanted bool) str
 	}
 	for _, s := range a.Status() {
 		fmt.Fprintf(&out, "%s %d/%d %s %s\n", s.State, s.Done, s.Steps, s.Step, s.Reason)
-		if s.Serves {
+		if s.Serving {
 			fmt.Fprintln(&out, "it serves all the same")
 		}
 	}

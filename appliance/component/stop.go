@@ -15,7 +15,7 @@ import (
 // Stop is called twice a minute and before every planned restart, and its result is stored when it changes. It must
 // therefore be cheap, and return the same text while nothing changes. Reasons to wait must be transient.
 type Stoppable interface {
-	Stop(ctx context.Context, config *spec.Config) (api.Stop, error)
+	Stop(ctx context.Context, config *spec.Config) (api.RestartImpact, error)
 }
 
 const (
@@ -25,7 +25,7 @@ const (
 
 // Stop returns the effects of a restart of this host, at most half a minute old. Before the first round they do not
 // include components.
-func (a *Agent) Stop() *api.Stop {
+func (a *Agent) Stop() *api.RestartImpact {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.stop == nil {
@@ -36,11 +36,11 @@ func (a *Agent) Stop() *api.Stop {
 
 // AskStop queries all configured components in parallel for the current effects of a restart. An unresponsive
 // component does not delay the restart: it may be the reason for it.
-func (a *Agent) AskStop(ctx context.Context) api.Stop {
+func (a *Agent) AskStop(ctx context.Context) api.RestartImpact {
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	config, _ := a.current()
-	results := make([]api.Stop, len(a.Components))
+	results := make([]api.RestartImpact, len(a.Components))
 	var group sync.WaitGroup
 	for i, c := range a.Components {
 		s, ok := c.(Stoppable)
@@ -51,14 +51,15 @@ func (a *Agent) AskStop(ctx context.Context) api.Stop {
 			result, err := s.Stop(ctx, config)
 			if err != nil {
 				a.Log.Debug("cannot determine effects of a restart", "component", c.Name(), "error", err)
-				result = api.Stop{Stops: []string{c.Name() + " (not responding, so its workloads are unknown)"}}
+				stops := c.Name() + " (not responding, so its workloads are unknown)"
+				result = api.RestartImpact{Stops: []string{stops}}
 			}
 			results[i] = result
 		})
 	}
 	group.Wait()
-	var all api.Stop
-	if a.Holds == nil || a.Holds(ctx) {
+	var all api.RestartImpact
+	if a.HostApplies == nil || a.HostApplies(ctx) {
 		all = a.Host
 	}
 	for _, result := range results {

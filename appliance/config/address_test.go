@@ -47,7 +47,7 @@ func TestSiteAddresses(t *testing.T) {
 		t.Errorf("controller has %q, worker %q", c.SiteAddresses, w.SiteAddresses)
 	}
 	plan, err = o.PlanSite(t.Context(), shown)
-	if err != nil || len(plan.Hosts[0].Own) > 0 || len(plan.Hosts[1].Own) > 0 {
+	if err != nil || len(plan.Hosts[0].Overrides) > 0 || len(plan.Hosts[1].Overrides) > 0 {
 		t.Errorf("plan %+v, %v; want no host to differ", plan, err)
 	}
 
@@ -83,7 +83,7 @@ func TestSiteAddresses(t *testing.T) {
 			t.Errorf("%s: %v, want %s", address, err, want)
 		}
 	}
-	if _, err := o.Return(t.Context(), ann, shown.Revision); err != nil {
+	if _, err := o.Restore(t.Context(), ann, shown.Revision); err != nil {
 		t.Error(err)
 	}
 	if _, err := o.change(func(c *spec.SiteConfig) { c.Addresses = nil }); err != nil ||

@@ -27,9 +27,9 @@ type Agent struct {
 	Changed func(context.Context, *spec.Config) error // applies a configuration to the running machine
 	Network Network                                   // nil: any response from the site confirms a network
 	// Reconcile receives the complete set of conditions of a source. It is called only if Network is set.
-	Settle func(source string, conditions []api.Condition)
-	Host   string // host ID
-	Log    *slog.Logger
+	Reconcile func(source string, conditions []api.Condition)
+	Host      string // host ID
+	Log       *slog.Logger
 
 	revision     int64     // revision in use
 	lastErr      error     // error with the newest configuration, which is then unused or only partly applied

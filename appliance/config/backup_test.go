@@ -34,7 +34,7 @@ func TestBackupTarget(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, h := range plan.Hosts {
-		if len(h.Own) > 0 || len(h.Changes) > 0 {
+		if len(h.Overrides) > 0 || len(h.Changes) > 0 {
 			t.Errorf("host %s: %+v", h.Name, h)
 		}
 	}
@@ -69,7 +69,7 @@ func TestBackupShare(t *testing.T) {
 		t.Fatal(err)
 	}
 	earlier, err := o.ShowSite(t.Context(), first.Revision)
-	plan, noPlan := o.PlanReturn(t.Context(), first.Revision)
+	plan, noPlan := o.PlanRestore(t.Context(), first.Revision)
 	history, noHistory := o.History(t.Context())
 	text, noText := json.Marshal([]any{first, second, earlier, plan, history})
 	if err := errors.Join(err, noPlan, noHistory, noText); err != nil {

@@ -20,7 +20,7 @@ var siteOfTests = spec.SiteConfig{
 			Kubernetes: &spec.Kubernetes{Kubelet: &spec.Kubelet{MaxPods: 60}},
 			Ceph:       &spec.Ceph{Copies: 1, Disks: []spec.CephDisk{{Path: "/dev/vdb", Host: "c"}}},
 		},
-		Resources: spec.Resources{Processors: spec.Processors{Platform: "0-1"}},
+		Resources: spec.Resources{CPU: spec.CPUAllocation{Platform: "0-1"}},
 	},
 }
 
@@ -64,9 +64,9 @@ func TestDerive(t *testing.T) {
 			func(s *spec.SiteConfig) { s.Kubernetes = nil }, func(*spec.Config) {}, "", "kubernetes",
 		},
 		{
-			"processors of its own", func(c *spec.Config) { c.Processors = spec.Processors{} },
-			func(s *spec.SiteConfig) { s.Processors.Platform = "0-3" },
-			func(c *spec.Config) { c.Processors = spec.Processors{} }, "processors", "",
+			"processors of its own", func(c *spec.Config) { c.CPU = spec.CPUAllocation{} },
+			func(s *spec.SiteConfig) { s.CPU.Platform = "0-3" },
+			func(c *spec.Config) { c.CPU = spec.CPUAllocation{} }, "processors", "",
 		},
 	} {
 		from, to := clone(&siteOfTests), clone(&siteOfTests)

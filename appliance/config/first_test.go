@@ -19,7 +19,7 @@ func TestFirstChangeAtLaterController(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	later := New(Config{Store: o.store, Host: "later", Founded: &spec.Config{}})
+	later := New(Config{Store: o.store, Host: "later", Initial: &spec.Config{}})
 	read, err := later.ShowSite(t.Context(), 0)
 	if err != nil || len(read.NTP) != 1 {
 		t.Fatalf("the later controller shows %+v, %v; want the first one's time server", read, err)

@@ -247,7 +247,7 @@ func (w *wired) networkd() *Agent {
 	})
 	w.check(syscall.Mount("sysfs", "/sys", "sysfs", syscall.MS_RDONLY, "")) // so it does not wait for udev
 	a.Network = &Kernel{Site: w.controller("peer", "10.77.0.2"), Contained: true}
-	a.Settle = func(string, []api.Condition) {}
+	a.Reconcile = func(string, []api.Condition) {}
 	return a
 }
 

@@ -16,7 +16,7 @@ import (
 type Config struct {
 	Store   *store.Store
 	Host    string       // host ID of this controller; empty if there is none yet, as on a seed
-	Founded *spec.Config // configuration with which the controller was installed
+	Initial *spec.Config // configuration with which the controller was installed
 	Log     *slog.Logger // nil: discard
 
 	// Restarts lists the component units that a configuration change restarts on a host. It may be nil.
@@ -31,8 +31,8 @@ func New(config Config) *Manager {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
-	if config.Founded == nil {
-		config.Founded = &spec.Config{}
+	if config.Initial == nil {
+		config.Initial = &spec.Config{}
 	}
 	return &Manager{config}
 }
@@ -187,7 +187,7 @@ func (m *Manager) site(tx *store.Tx) *spec.SiteRevision {
 	}
 	return &spec.SiteRevision{
 		Schema: 1, Revision: have.Revision, Time: tx.Now(), By: initialAuthor, Note: "taken from host " + self.Name,
-		Config: initialSite(have, m.config.Founded, self.Name),
+		Config: initialSite(have, m.config.Initial, self.Name),
 	}
 }
 
@@ -218,7 +218,7 @@ func (m *Manager) Components(tx *store.Tx) *spec.Config {
 			return have
 		}
 	}
-	return m.config.Founded
+	return m.config.Initial
 }
 
 // BackupTarget returns the off-site destination of backups, or nil.
@@ -237,7 +237,7 @@ func (m *Manager) Admit(tx *store.Tx, host string) *spec.Config {
 	}
 	site := m.site(tx)
 	if site == nil {
-		return m.config.Founded.Site().Host()
+		return m.config.Initial.Site().Host()
 	}
 	return site.Config.Host()
 }

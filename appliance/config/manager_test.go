@@ -27,7 +27,7 @@ func newTown(t *testing.T, hosts map[string]*spec.Config) *town {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	out := &town{t, New(Config{Store: s, Host: "c", Founded: hosts["c"]}), s}
+	out := &town{t, New(Config{Store: s, Host: "c", Initial: hosts["c"]}), s}
 	out.update(func(tx *store.Tx) {
 		store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab", Controllers: []string{"https://10.77.0.2:7443"}})
 		for id, c := range hosts {
@@ -97,8 +97,8 @@ func TestSite(t *testing.T) {
 		t.Fatalf("the site has %+v, %v", first, err)
 	}
 	plan, err := o.PlanSite(t.Context(), first)
-	if err != nil || len(plan.Hosts) != 3 || plan.Hosts[0].Own != nil ||
-		!slices.Equal(plan.Hosts[2].Own, servers("dns ntp")) {
+	if err != nil || len(plan.Hosts) != 3 || plan.Hosts[0].Overrides != nil ||
+		!slices.Equal(plan.Hosts[2].Overrides, servers("dns ntp")) {
 		t.Errorf("the plan of no change is %+v, %v", plan, err)
 	}
 
@@ -143,13 +143,13 @@ func TestSite(t *testing.T) {
 		history.Items[0].By != ann.Name {
 		t.Fatalf("history %+v, %v", history, err)
 	}
-	if _, err := o.Return(t.Context(), ann, first.Revision); err != nil {
+	if _, err := o.Restore(t.Context(), ann, first.Revision); err != nil {
 		t.Fatal(err)
 	}
 	if c := o.has("v"); !same(c, v) {
 		t.Errorf("v has %+v, had %+v", c, v)
 	}
-	if _, err := o.Return(t.Context(), ann, 1); !api.NotFound.In(err) {
+	if _, err := o.Restore(t.Context(), ann, 1); !api.NotFound.In(err) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -224,11 +224,11 @@ func TestCommon(t *testing.T) {
 			Components: spec.Components{
 				Kubernetes: &spec.Kubernetes{}, Ceph: &spec.Ceph{Disks: []spec.CephDisk{shared}},
 			},
-			Resources: spec.Resources{Processors: spec.Processors{Platform: "0"}},
+			Resources: spec.Resources{CPU: spec.CPUAllocation{Platform: "0"}},
 		},
 	}
 	now := clone(founded)
-	now.DNS, now.Processors, now.PXE = servers("10.0.0.54"), spec.Processors{Platform: "0-3"}, "off"
+	now.DNS, now.CPU, now.PXE = servers("10.0.0.54"), spec.CPUAllocation{Platform: "0-3"}, "off"
 	now.Ceph = &spec.Ceph{Objects: true, Disks: []spec.CephDisk{shared, mine, named}}
 	want := founded.Site()
 	want.DNS = now.DNS

@@ -128,7 +128,7 @@ func (a *Agent) reviewNICs(ctx context.Context) {
 	for _, i := range missing(a.applied, nics) {
 		conditions = append(conditions, a.missingAlarm(canonicalMAC(i.MAC), nics))
 	}
-	a.Settle("interfaces", conditions)
+	a.Reconcile("interfaces", conditions)
 }
 
 func (a *Agent) missingAlarm(mac string, nics []NIC) api.Condition {

@@ -50,7 +50,7 @@ func (m *machine) start() {
 		m.has = c
 		return c.Validate()
 	})
-	m.Network, m.Settle, m.Host = m, func(_ string, wrong []api.Condition) { m.alarms = wrong }, "id"
+	m.Network, m.Reconcile, m.Host = m, func(_ string, wrong []api.Condition) { m.alarms = wrong }, "id"
 	m.Load()
 }
 

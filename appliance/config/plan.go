@@ -18,9 +18,9 @@ func (m *Manager) planHost(h *api.Host, have, next *spec.Config, patch, site doc
 	before, after := toDocument(have), toDocument(next)
 	keyInterfaces(before, after)
 	plan := api.HostConfigPlan{
-		ID: h.ID, Name: h.Name, Changes: changes(before, after), Own: overriddenFields(patch, site),
+		ID: h.ID, Name: h.Name, Changes: changes(before, after), Overrides: overriddenFields(patch, site),
 	}
-	for _, field := range plan.Own {
+	for _, field := range plan.Overrides {
 		if lookup(after, field) == nil {
 			plan.Removed = append(plan.Removed, field)
 		}

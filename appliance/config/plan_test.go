@@ -45,7 +45,7 @@ func TestAddressesOfOthers(t *testing.T) {
 	o.observe("leased", func(h *api.Host) { h.Addresses = servers("10.77.0.130") })
 	o.observe("away", func(h *api.Host) { h.Addresses, h.Availability = servers("10.77.0.131"), api.Offline })
 	o.observe("w", func(h *api.Host) { h.Addresses = servers("10.77.0.132") })
-	o.update(func(tx *store.Tx) { store.Votes().PutAs(tx, "c2", &api.Vote{Peer: "https://10.77.0.218:7444"}) })
+	o.update(func(tx *store.Tx) { store.Votes().PutAs(tx, "c2", &api.Member{Peer: "https://10.77.0.218:7444"}) })
 	for address, refusal := range map[string]string{
 		"10.77.0.2/24": "host c has it", "10.77.0.2/16": "host c has it", "FD00:0::2/64": "host c has it",
 		"10.77.0.130/24": "host leased has it", "10.77.0.218/24": "host c2 has it",
@@ -100,7 +100,7 @@ func TestStoredProblems(t *testing.T) {
 	if _, err := o.change(func(c *spec.SiteConfig) { c.AuthorizedKeys = keys }); !api.Invalid.In(err) {
 		t.Errorf("a truncated key: %v", err)
 	}
-	plan, err := o.PlanReturn(t.Context(), first.Revision)
+	plan, err := o.PlanRestore(t.Context(), first.Revision)
 	if err != nil || len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], "truncated") {
 		t.Errorf("the return to a revision with that key: %+v, %v", plan, err)
 	}
@@ -139,7 +139,7 @@ func TestHostPlan(t *testing.T) {
 			"interfaces.52:54:00:00:00:02.mtu false", "ntp true",
 		}},
 		{units, {networkd, "systemd-resolved.service", "systemd-timesyncd.service", "w9000"}},
-		{got.Own, {"authorizedKeys", "dns", "ntp"}},
+		{got.Overrides, {"authorizedKeys", "dns", "ntp"}},
 		{got.Removed, {"authorizedKeys", "ntp"}},
 	} {
 		if !slices.Equal(test[0], test[1]) {

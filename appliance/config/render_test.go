@@ -58,7 +58,7 @@ func TestResources(t *testing.T) {
 		want      string
 	}{
 		{"none", spec.Resources{}, ""},
-		{"processors", spec.Resources{Processors: spec.Processors{Platform: "0-1,33"}},
+		{"processors", spec.Resources{CPU: spec.CPUAllocation{Platform: "0-1,33"}},
 			"-- etc/systemd/system/init.scope.d/50-roost.conf --\n[Scope]\nAllowedCPUs=0-1,33\n" +
 				"-- etc/systemd/system/system.slice.d/50-roost.conf --\n[Slice]\nAllowedCPUs=0-1,33\n" +
 				"-- etc/systemd/system/user.slice.d/50-roost.conf --\n[Slice]\nAllowedCPUs=0-1,33\n" +

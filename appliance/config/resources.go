@@ -21,14 +21,14 @@ const (
 func resources(r *spec.Resources) (files []File) {
 	var b strings.Builder
 	set := func(path, value string) { fmt.Fprintf(&b, "w- %s - - - - %s\n", path, value) }
-	if cpus := string(r.Processors.Platform); cpus != "" {
+	if cpus := string(r.CPU.Platform); cpus != "" {
 		for _, unit := range []struct{ name, section string }{
 			{"init.scope", "Scope"}, {"system.slice", "Slice"}, {"user.slice", "Slice"},
 		} {
 			files = append(files,
 				File{unitDir + unit.name + dropIn, 0o644, "[" + unit.section + "]\nAllowedCPUs=" + cpus + "\n"})
 		}
-		list, _ := r.Processors.Platform.Numbers() // already validated
+		list, _ := r.CPU.Platform.Numbers() // already validated
 		set("/proc/irq/default_smp_affinity", mask(list))
 		set("/proc/irq/*/smp_affinity_list", cpus)
 		set("/sys/devices/virtual/workqueue/cpumask", mask(list))

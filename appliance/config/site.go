@@ -60,7 +60,7 @@ func (m *Manager) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.Con
 }
 
 // PlanRestore returns the effects of restoring an earlier revision of the site configuration.
-func (m *Manager) PlanReturn(ctx context.Context, revision int64) (*api.ConfigPlan, error) {
+func (m *Manager) PlanRestore(ctx context.Context, revision int64) (*api.ConfigPlan, error) {
 	return m.plan(ctx, m.restoringSite(revision))
 }
 
@@ -71,7 +71,7 @@ func (m *Manager) ChangeSite(ctx context.Context, by store.Actor, want *spec.Sit
 }
 
 // Restore makes an earlier revision of the site configuration the current one.
-func (m *Manager) Return(ctx context.Context, by store.Actor, revision int64) (*spec.SiteConfig, error) {
+func (m *Manager) Restore(ctx context.Context, by store.Actor, revision int64) (*spec.SiteConfig, error) {
 	return m.changeSite(ctx, by, fmt.Sprintf("restores revision %d", revision), m.restoringSite(revision))
 }
 

@@ -20,7 +20,7 @@ func checkWitness(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 	}
 	static := slices.ContainsFunc(next.Interfaces, func(i spec.Interface) bool { return len(i.Addresses) > 0 })
 	unchanged := have.Vote == next.Vote && reflect.DeepEqual(have.Interfaces, next.Interfaces)
-	if !h.Personality.Witnesses(next) || static || unchanged {
+	if !h.Personality.IsWitness(next) || static || unchanged {
 		return nil
 	}
 	for _, server := range store.Configs().List(tx) {

@@ -14,9 +14,9 @@ import (
 func TestChangeKeepsQuorum(t *testing.T) {
 	o := newTown(t, map[string]*spec.Config{"c": {}, "w": {Vote: true, Interfaces: static(2, "10.77.0.3/24")}})
 	o.update(func(tx *store.Tx) {
-		store.Votes().PutAs(tx, "c", &api.Vote{Host: "c", State: api.Voter})
-		store.Votes().PutAs(tx, "down", &api.Vote{Host: "down", State: api.Voter, Silent: time.Unix(1, 0)})
-		store.Votes().PutAs(tx, "w", &api.Vote{Host: "w", State: api.Voter, Witness: true})
+		store.Votes().PutAs(tx, "c", &api.Member{Host: "c", State: api.Voter})
+		store.Votes().PutAs(tx, "down", &api.Member{Host: "down", State: api.Voter, UnreachableSince: time.Unix(1, 0)})
+		store.Votes().PutAs(tx, "w", &api.Member{Host: "w", State: api.Voter, Witness: true})
 	})
 	if _, err := o.Change(t.Context(), ann, "w", o.changed("w", func(c *spec.Config) {
 		c.NTP = servers("10.77.0.1")

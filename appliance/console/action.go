@@ -82,10 +82,10 @@ func actions() []action {
 		},
 		{path: "/hosts/{host}/clear", back: "/hosts/{host}", body: emptyBody},
 		{path: "/alarms/{alarm}/acknowledge", back: "/alarms/{alarm}", body: func(p *page) any {
-			return api.Mark{Note: p.request.PostFormValue("note")}
+			return api.Annotation{Note: p.request.PostFormValue("note")}
 		}},
 		{path: "/alarms/{alarm}/shelve", back: "/alarms/{alarm}", body: func(p *page) any {
-			return api.Mark{Note: p.request.PostFormValue("note"), Until: p.now.Add(8 * time.Hour)}
+			return api.Annotation{Note: p.request.PostFormValue("note"), Until: p.now.Add(8 * time.Hour)}
 		}},
 		{path: "/alarms/{alarm}/unshelve", back: "/alarms/{alarm}"},
 		{path: "/alarms/{alarm}/clear", back: "/alarms"},
@@ -342,7 +342,7 @@ func rollbackEffect(p *page, force bool) (*effect, error) {
 		},
 		Undo: "Clear the refusal with roost host clear " + h.Name + ", and update again.",
 	}
-	if snapshot := h.Software.Kept; snapshot != nil && len(snapshot.Directories) > 0 && snapshot.Trouble == "" &&
+	if snapshot := h.Software.Kept; snapshot != nil && len(snapshot.Directories) > 0 && snapshot.LastError == "" &&
 		snapshot.Returned.IsZero() {
 		e.Lost = append(e.Lost, "changes made after "+shortTime(snapshot.Time, p.now)+" in "+join(snapshot.Directories))
 	}

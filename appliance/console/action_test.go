@@ -87,8 +87,8 @@ func TestRisks(t *testing.T) {
 // TestBlockers: what cannot be done has no button.
 func TestBlockers(t *testing.T) {
 	h := healthy()
-	h.answers["POST /v1/hosts/worker-0/lock"] = &api.Administered{
-		Objections: []api.Objection{{Reason: "its update is under way"}},
+	h.answers["POST /v1/hosts/worker-0/lock"] = &api.AdminResult{
+		Blockers: []api.Blocker{{Reason: "its update is under way"}},
 	}
 	page := ask(h, "/hosts/worker-0/lock").Body.String()
 	if !strings.Contains(page, "Its update is under way.") || strings.Contains(page, "<button class=\"main\">") {
@@ -132,7 +132,7 @@ func TestAcknowledge(t *testing.T) {
 func TestShelvingExpires(t *testing.T) {
 	for until, aside := range map[time.Time]bool{before(time.Minute): false, today.Add(time.Minute): true} {
 		h := broken()
-		h.answers["GET /v1/alarms/a2"].(*api.Alarm).Shelved = &api.Mark{By: "operator/ben", Until: until}
+		h.answers["GET /v1/alarms/a2"].(*api.Alarm).Shelved = &api.Annotation{By: "operator/ben", Until: until}
 		page := ask(h, "/alarms/a2").Body.String()
 		if strings.Contains(page, ">Acknowledge<") == aside || strings.Contains(page, "ben shelved it") != aside {
 			t.Errorf("shelved until %s: %s", until, page)

@@ -9,7 +9,7 @@ import (
 )
 
 // forced returns a request that overrides blockers.
-func forced(*page) any { return api.Administration{Force: true} }
+func forced(*page) any { return api.AdminRequest{Force: true} }
 
 // typed returns the name that confirms a destructive action, and the user's input without the spaces that phones add.
 func (p *page) typed() (want, got string) {
@@ -22,14 +22,14 @@ func (p *page) typed() (want, got string) {
 // precheck adds the blockers that a dry run finds for the page's host. Blockers that can be overridden link to a page
 // of their own, on which force is true.
 func (e *effect) precheck(p *page, request string, force bool) error {
-	var answer api.Administered
+	var answer api.AdminResult
 	path := p.pathFor("/v1/hosts/%s/", "host") + request
-	dry := api.Administration{Force: force, DryRun: true} // force matters if a lock is already pending
+	dry := api.AdminRequest{Force: force, DryRun: true} // force matters if a lock is already pending
 	if err := p.console.config.API.Call(p.ctx, p.session, http.MethodPost, path, dry, &answer); err != nil {
 		return err
 	}
 	final := false
-	for _, o := range answer.Objections {
+	for _, o := range answer.Blockers {
 		final = final || o.Final
 		if force && !o.Final {
 			e.Warnings = append(e.Warnings, o.Reason)
@@ -66,7 +66,7 @@ func (e *effect) checkRisk(p *page, h hostView, request string, force bool) erro
 	if err != nil || status.Store == nil {
 		return nil // only the active controller has the status; it checks the request in any case
 	}
-	var votes []*api.Vote
+	var votes []*api.Member
 	for _, v := range status.Store.Members {
 		votes = append(votes, &v)
 	}
@@ -118,7 +118,7 @@ func (e *effect) addEvictions(h hostView) {
 		e.Stops = []string{"unknown: the release on this host does not report its workloads"}
 		return
 	}
-	for _, workload := range h.Stop.Loads {
+	for _, workload := range h.Stop.Workloads {
 		e.Stops = append(e.Stops, workload+", to be evicted")
 	}
 }

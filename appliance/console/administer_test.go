@@ -51,7 +51,7 @@ func TestForget(t *testing.T) {
 func TestAllTheSame(t *testing.T) {
 	h := healthy()
 	const path, call = "/hosts/worker-0/shutdown", "POST /v1/hosts/worker-0/shutdown"
-	h.answers[call] = &api.Administered{Objections: []api.Objection{{Reason: "no other host can run its loads"}}}
+	h.answers[call] = &api.AdminResult{Blockers: []api.Blocker{{Reason: "no other host can run its loads"}}}
 	question := ask(h, path).Body.String()
 	if strings.Contains(question, `class="main"`) || !strings.Contains(question, `href="`+path+`/force"`) {
 		t.Errorf("the question is %s", question)
@@ -62,7 +62,7 @@ func TestAllTheSame(t *testing.T) {
 		!slices.Contains(h.calls, call+` {"force":true,"dryRun":true}`) {
 		t.Errorf("%d, %q, %s", status, h.calls, question)
 	}
-	h.answers[call] = &api.Administered{Objections: []api.Objection{{Reason: "it is offline", Final: true}}}
+	h.answers[call] = &api.AdminResult{Blockers: []api.Blocker{{Reason: "it is offline", Final: true}}}
 	for _, path := range []string{path, path + "/force"} {
 		question := ask(h, path).Body.String()
 		if strings.Contains(question, `class="main"`) || strings.Contains(question, "anyway</a>") {

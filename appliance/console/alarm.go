@@ -28,8 +28,8 @@ func (p *page) Remedy() ([]remedyStep, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.OwnRemedy != "" {
-		return []remedyStep{{Do: a.OwnRemedy}}, nil
+	if a.CustomRemedy != "" {
+		return []remedyStep{{Do: a.CustomRemedy}}, nil
 	}
 	k, err := p.Kind()
 	if k == nil {
@@ -45,7 +45,7 @@ func (p *page) Clearable() bool {
 		return false
 	}
 	k, _ := p.Kind() // the remedy panel shows the error
-	return a.Source == "people" || k != nil && k.Manual && a.State == api.Standing
+	return a.Source == "people" || k != nil && k.Manual && a.State == api.Active
 }
 
 // Alarm returns the page's alarm.

@@ -14,12 +14,12 @@ import (
 func fire() (*harbour, *api.Alarm) {
 	host := machine("worker-0", "worker", 0)
 	a := alarm("a1", "custom", "Fire", api.Critical, host, "/person/fire", "smoke", "Call facilities.", time.Minute)
-	a.Source, a.OwnRemedy = "people", "Call facilities."
+	a.Source, a.CustomRemedy = "people", "Call facilities."
 	return site([]*api.Host{host}, []*api.Alarm{a}, nil), a
 }
 
 func TestCriticalAlarmStaysCritical(t *testing.T) {
-	for _, mark := range []*api.Mark{nil, {By: "operator/ben", Time: today}} {
+	for _, mark := range []*api.Annotation{nil, {By: "operator/ben", Time: today}} {
 		h, a := fire()
 		a.Acknowledged = mark
 		page := ask(h, "/?panel=needs").Body.String()

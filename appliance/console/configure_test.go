@@ -37,7 +37,7 @@ func (h *harbour) configure() {
 	}}
 	change := []api.FieldChange{{Field: "ntp", Before: []string{"10.0.0.5", "10.0.0.6"}, After: []string{"10.0.0.7"}}}
 	plan := &api.ConfigPlan{Revision: 14, Hosts: []api.HostConfigPlan{
-		{Name: "controller-0", Changes: change}, {Name: "worker-0", Changes: change, Own: []string{"dns"}},
+		{Name: "controller-0", Changes: change}, {Name: "worker-0", Changes: change, Overrides: []string{"dns"}},
 	}}
 	h.answers["POST /v1/site/config/plan"], h.answers["POST /v1/site/config/revisions/9/plan"] = plan, plan
 }

@@ -55,7 +55,7 @@ type Sessions interface {
 		ctx context.Context, ticket, former string, from *api.Session,
 	) (secret string, s *api.Session, err error)
 	Session(ctx context.Context, secret string) (*api.Session, error)
-	ProlongSession(ctx context.Context, secret string) (*api.Session, error)
+	ExtendSession(ctx context.Context, secret string) (*api.Session, error)
 	// MoveSession changes the source address. proof is the session's Home token, which its pages received.
 	MoveSession(ctx context.Context, secret, proof, source string) (*api.Session, error)
 	EndSession(ctx context.Context, secret string) error

@@ -59,7 +59,7 @@ func TestVerdict(t *testing.T) {
 	off := machine("worker-0", "worker", 0)
 	off.Availability = api.Offline
 	known := alarm("a1", "host-offline", "Host is offline", api.Critical, off, "", "it is silent", "", time.Minute)
-	known.Service, known.Acknowledged = true, &api.Mark{By: "operator/ben", Time: today}
+	known.Service, known.Acknowledged = true, &api.Annotation{By: "operator/ben", Time: today}
 	unknown := healthy()
 	unknown.answers["GET /v1/alarms"] = errors.New("no answer")
 	for want, h := range map[string]*harbour{

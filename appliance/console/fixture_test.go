@@ -76,7 +76,7 @@ func (h *harbour) overview(query string, out *api.Overview) error {
 	filter, err := api.ParseFilter(asked.Get("match"), today, api.AlarmKeys)
 	from, _ := strconv.Atoi(asked.Get("from")) // none: the first
 	limit, _ := strconv.Atoi(asked.Get("limit"))
-	*out = *api.Oversee(alarms.Items, asked.Get("show"), filter, from, limit, today)
+	*out = *api.Summarize(alarms.Items, asked.Get("show"), filter, from, limit, today)
 	return err
 }
 
@@ -162,7 +162,7 @@ func (h *harbour) session() *api.Session {
 		Operator: "anna",
 		Source:   cmp.Or(h.source, "127.0.0.1"),
 		Begun:    begun,
-		Expires:  today.Add(cmp.Or(h.left, api.LifeSession)),
+		Expires:  today.Add(cmp.Or(h.left, api.SessionLifetime)),
 		ID:       "5e55",
 		Home:     "the same browser",
 	}
@@ -189,12 +189,12 @@ func (h *harbour) Session(_ context.Context, secret string) (*api.Session, error
 	return h.session(), nil
 }
 
-func (h *harbour) ProlongSession(ctx context.Context, secret string) (*api.Session, error) {
+func (h *harbour) ExtendSession(ctx context.Context, secret string) (*api.Session, error) {
 	s, err := h.Session(ctx, secret)
 	if err == nil {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.left = api.LifeSession
+		h.left = api.SessionLifetime
 		s.Expires = today.Add(h.left)
 	}
 	return s, err
@@ -245,7 +245,7 @@ func machine(name string, personality api.Personality, used int64) *api.Host {
 			Administrative: api.Unlocked, Operational: api.Enabled, Availability: api.Available,
 			Addresses: []string{"10.77.0.11/24"}, Origin: "disk", SecureBoot: "enabled",
 			Vitals: &api.Vitals{Used: used << 30},
-			Stop: &api.Stop{
+			Stop: &api.RestartImpact{
 				Stops: []string{"14 pods on this host, until others run in their place"},
 				Stays: []string{"all volumes"},
 			},
@@ -256,7 +256,7 @@ func machine(name string, personality api.Personality, used int64) *api.Host {
 		},
 		HostHardware: api.HostHardware{
 			Serial: "7Q2F8X" + id[:1], Product: "Dell Inc. PowerEdge XR11", MACs: []string{"52:54:00:44:74:62"},
-			Processors: 32, Memory: 64 << 30, Storage: 4 << 40,
+			CPUs: 32, Memory: 64 << 30, Storage: 4 << 40,
 		},
 	}
 	return h
@@ -312,7 +312,7 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 		past.Hosts = append(past.Hosts, api.HostUpdate{Host: host.ID, Name: host.Name, State: "done"})
 		at := "GET /v1/hosts/" + host.Name
 		do := strings.Replace(at, "GET", "POST", 1)
-		h.answers[do+"/lock"], h.answers[do+"/shutdown"] = &api.Administered{Host: host}, &api.Administered{Host: host}
+		h.answers[do+"/lock"], h.answers[do+"/shutdown"] = &api.AdminResult{Host: host}, &api.AdminResult{Host: host}
 		h.answers[at] = host
 		h.answers[at+"/health"] = &api.Health{Host: host.Name, Availability: host.Availability}
 		h.answers[at+"/inventory"] = hardware()
@@ -382,7 +382,7 @@ func alarm(
 	ago time.Duration,
 ) *api.Alarm {
 	return &api.Alarm{
-		Schema: 1, ID: id, Title: title, Remedy: remedy, State: api.Standing, Raised: before(ago), Changed: before(ago),
+		Schema: 1, ID: id, Title: title, Remedy: remedy, State: api.Active, Raised: before(ago), Changed: before(ago),
 		Condition: api.Condition{
 			Kind:     kind,
 			Entity:   "host/" + host.ID + rest,
@@ -467,7 +467,7 @@ func broken() *harbour {
 		"Check the addresses of the time servers",
 		5*time.Hour,
 	)
-	clock.Acknowledged = &api.Mark{By: "operator/ben", Time: before(4 * time.Hour), Note: "firewall, ticket 4411"}
+	clock.Acknowledged = &api.Annotation{By: "operator/ben", Time: before(4 * time.Hour), Note: "firewall, ticket 4411"}
 	disk := alarm(
 		"a2",
 		"disk-failing",

@@ -91,9 +91,6 @@ func version(r *api.Release) string {
 	return strings.TrimSpace(r.Name + " " + string(r.Version))
 }
 
-// CPUCount returns the number of logical CPUs, or 0 if it is unknown.
-func (h hostView) CPUCount() int { return h.Processors }
-
 // Used returns the memory usage in percent, or 0 if it is unknown.
 func (h hostView) Used() int {
 	if h.Vitals == nil || h.Memory <= 0 {

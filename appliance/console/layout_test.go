@@ -50,7 +50,7 @@ func working() *harbour {
 		"a3", "no-time", "No time server answers", api.Minor, controller, "", "10.0.0.5 has not answered for 5 h",
 		"Check the addresses of the time servers", 5*time.Hour,
 	)
-	clock.Acknowledged = &api.Mark{By: "operator/ben", Time: before(4 * time.Hour), Note: "firewall, ticket 4411"}
+	clock.Acknowledged = &api.Annotation{By: "operator/ben", Time: before(4 * time.Hour), Note: "firewall, ticket 4411"}
 	update := &api.Update{
 		Schema: 1, ID: "18a3f2", Release: *release("2.2.0"), Parallelism: 1, State: api.Running, By: "operator/anna",
 		Started: before(14 * time.Minute), Hosts: []api.HostUpdate{

@@ -148,12 +148,12 @@ func (p *page) AlarmPage() (*alarmPage, error) {
 	out := &alarmPage{Overview: all, pagination: p.paginate(all.From, len(all.Items), all.Found), Show: p.Query("show")}
 	out.Alarms = views(all)
 	active := 0
-	for _, n := range all.Standing {
+	for _, n := range all.Active {
 		active += n
 	}
 	for _, g := range []group{
 		{Name: "Active", N: active}, {"Shelved", api.ShowShelved, all.Shelved, false},
-		{"Cleared today", api.ShowEnded, all.Ended, false},
+		{"Cleared today", api.ShowCleared, all.Cleared, false},
 	} {
 		g.Current = g.Path == out.Show
 		g.Path = p.urlWith("show", g.Path, "from", "")
@@ -211,7 +211,7 @@ func (p *page) HostPage() (*hostPage, error) {
 			found = append(found, h)
 		}
 	}
-	from, shown := api.Leaf(found, p.from(), perPage)
+	from, shown := api.Paginate(found, p.from(), perPage)
 	return &hostPage{p.paginate(from, len(shown), len(found)), shown, len(hosts)}, nil
 }
 
@@ -297,7 +297,7 @@ func (p *page) Counts() (out []count, err error) {
 		return nil, err
 	}
 	for _, s := range []api.Severity{api.Critical, api.Major, api.Minor, api.Warning} {
-		if n := all.Standing[s]; n > 0 {
+		if n := all.Active[s]; n > 0 {
 			out = append(out, count{n, severe(s, string(s))})
 		}
 	}

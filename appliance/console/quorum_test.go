@@ -16,10 +16,11 @@ func TestRestartKeepsQuorum(t *testing.T) {
 	status := &api.StoreStatus{}
 	for _, host := range h.answers["GET /v1/hosts"].(*api.List[*api.Host]).Items {
 		if host.Name == "controller-0" || host.Name == "worker-0" {
-			status.Members = append(status.Members, api.Vote{Host: host.ID, State: api.Voter})
+			status.Members = append(status.Members, api.Member{Host: host.ID, State: api.Voter})
 		}
 	}
-	status.Members = append(status.Members, api.Vote{Name: "lost", State: api.Voter, Silent: time.Unix(1, 0)})
+	status.Members = append(status.Members, api.Member{Name: "lost", State: api.Voter,
+		UnreachableSince: time.Unix(1, 0)})
 	h.answers["GET /v1/site/status"] = &api.SiteStatus{Store: status}
 	h.answers["POST /v1/hosts/worker-0/restart"] = &api.Host{}
 	const path = "/hosts/worker-0/restart"

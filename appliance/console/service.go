@@ -65,7 +65,7 @@ func serviceOf(component string) string {
 }
 
 func newPart(h hostView, c api.Component) part {
-	out := part{Host: h, Role: roleOf(h, c.Name), serving: c.State == api.Ready || c.Serves}
+	out := part{Host: h, Role: roleOf(h, c.Name), serving: c.State == api.Ready || c.Serving}
 	switch {
 	case h.Availability == api.Offline:
 		out.State, out.serving, out.off = h.State(), false, h.isOff()
@@ -73,9 +73,9 @@ func newPart(h hostView, c api.Component) part {
 	case c.State == api.Ready:
 		out.State = good("ready")
 		return out
-	case c.State == api.Failed && !c.Serves:
+	case c.State == api.Failed && !c.Serving:
 		out.State = severe(api.Major, "failed")
-	case c.Serves:
+	case c.Serving:
 		out.State = severe(api.Minor, "degraded")
 	default:
 		out.State = busy("starting")

@@ -17,7 +17,7 @@ func TestServices(t *testing.T) {
 	}
 	failed := api.Component{Name: "ceph", State: api.Failed, Step: "disks", Done: 2, Steps: 9, Reason: "no such disk"}
 	serves := failed
-	serves.Serves = true
+	serves.Serving = true
 	off := func(by *api.Restart) *harbour {
 		return about(func(w *api.Host) { w.Availability, w.Restart = api.Offline, by })
 	}

@@ -130,7 +130,7 @@ func (c *Console) extend(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return // requireSession just found it
 	}
-	s, err := c.config.Sessions.ProlongSession(r.Context(), secret.Value)
+	s, err := c.config.Sessions.ExtendSession(r.Context(), secret.Value)
 	if err != nil {
 		c.fail(w, r, nil, err)
 		return
@@ -203,7 +203,7 @@ const expiryWarning = 10 * time.Minute
 func (p *page) Ending() bool { return p.session.Expires.Sub(p.now) < expiryWarning }
 
 // CanExtend reports whether the session can be extended.
-func (p *page) CanExtend() bool { return p.session.Expires.Before(p.session.Longest()) }
+func (p *page) CanExtend() bool { return p.session.Expires.Before(p.session.MaxExpiry()) }
 
 func setCookie(w http.ResponseWriter, secret string, seconds int) {
 	http.SetCookie(w, &http.Cookie{

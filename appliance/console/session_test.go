@@ -50,7 +50,7 @@ func TestEndOfSession(t *testing.T) {
 		document.querySelector('#ending button').click(); true`)
 	b.Within(time.Minute, `document.querySelector('#ending').hidden`)
 	typed := consoletest.Eval[string](b, `document.querySelector('#q').value`)
-	if s := h.session(); s.Expires.Sub(today) != api.LifeSession || typed != "work" {
+	if s := h.session(); s.Expires.Sub(today) != api.SessionLifetime || typed != "work" {
 		t.Errorf("the session lasts until %s, and %q is typed", s.Expires, typed)
 	}
 	b.Clean("the end of a session")

@@ -180,11 +180,11 @@ func summarizeOpenStack(o *spec.OpenStack) []string {
 }
 
 func summarizeCPUs(r *spec.Resources) (out []string) {
-	if r.Processors.Platform != "" {
-		out = append(out, "Platform: "+string(r.Processors.Platform))
+	if r.CPU.Platform != "" {
+		out = append(out, "Platform: "+string(r.CPU.Platform))
 	}
-	if r.Processors.Machines != "" {
-		out = append(out, "VMs: "+string(r.Processors.Machines))
+	if r.CPU.Machines != "" {
+		out = append(out, "VMs: "+string(r.CPU.Machines))
 	}
 	return orElse(out, "Shared by all")
 }
@@ -219,7 +219,7 @@ func (p *page) Overrides() ([]string, error) {
 func overrides(plan *api.ConfigPlan) (out []string) {
 	for _, h := range plan.Hosts {
 		var own, removed []string
-		for _, field := range h.Own {
+		for _, field := range h.Overrides {
 			if slices.Contains(h.Removed, field) {
 				removed = append(removed, fieldName(field))
 			} else {

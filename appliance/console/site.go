@@ -84,7 +84,7 @@ func (p *page) Summary() (*summary, error) {
 	}
 	out := &summary{UrgentCount: alarms.Urgent + alarms.AcknowledgedCritical}
 	out.OtherCount = -out.UrgentCount
-	for _, n := range alarms.Standing {
+	for _, n := range alarms.Active {
 		out.OtherCount += n
 	}
 	for _, a := range views(alarms) {
@@ -115,7 +115,7 @@ func (p *page) Summary() (*summary, error) {
 	if n == 1 {
 		task = "1 item needs attention."
 	}
-	switch critical := alarms.Standing[api.Critical]; {
+	switch critical := alarms.Active[api.Critical]; {
 	case alarms.Service && n == 0: // already acknowledged
 		out.Headline = severe(api.Critical, "A fault affects users.")
 	case alarms.Service:

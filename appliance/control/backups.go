@@ -23,7 +23,7 @@ const memberName = "controller"
 // backups returns the backup manager. Without a store, it can only restore.
 func (c *Config) backups(s *store.Store, target func(*store.Tx) *spec.BackupTarget) *backup.Manager {
 	config := backup.Config{
-		Dir: c.Dir, Name: memberName, Authority: c.Authority, Own: c.hostKey, Store: s, Trial: c.trial,
+		Dir: c.Dir, Name: memberName, Authority: c.Authority, NodeKey: c.hostKey, Store: s, Trial: c.trial,
 		Full: c.full, Target: target,
 		Adopt: func(ctx context.Context, restored *store.Store, _ *backup.Manifest) error {
 			return c.adopt(ctx, restored, s)
@@ -52,9 +52,9 @@ func (c *Config) adopt(ctx context.Context, restored, current *store.Store) erro
 	_, err := restored.Update(ctx, func(tx *store.Tx) error {
 		tx.RaiseEpoch(c.epoch)
 		quorum.Restored(tx)
-		trust.Restored(tx)
-		enrol.Succeed(tx, c.Self, c.Config)
-		trust.Appoint(tx, c.Self.ID, c.Authority.Fingerprint(), c.retired)
+		trust.EndAllSessions(tx)
+		enrol.ReplaceControllers(tx, c.Self, c.Config)
+		trust.RegisterAuthority(tx, c.Self.ID, c.Authority.Fingerprint(), c.retired)
 		return nil
 	})
 	if err != nil || current == nil || c.dissolve == nil {

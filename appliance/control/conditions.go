@@ -23,9 +23,9 @@ func conditionOf(self *api.Assignment, kind string, err error) []api.Condition {
 func (u *Unit) conditions(control *Control, f *services, now time.Time) (all []api.Condition) {
 	self := u.Identity.Assignment
 	all = append(u.status.hangConditions(self.Host, self.Name, now), u.diskConditions()...)
-	all = append(all, conditionOf(self, "site-address-lost", f.addresses.Trouble())...)
-	all = append(all, conditionOf(self, "site-port-unavailable", f.proxy.Trouble())...)
-	all = append(all, conditionOf(self, "depot-incomplete", control.mirror.Trouble())...)
+	all = append(all, conditionOf(self, "site-address-lost", f.addresses.Err())...)
+	all = append(all, conditionOf(self, "site-port-unavailable", f.proxy.Err())...)
+	all = append(all, conditionOf(self, "depot-incomplete", control.mirror.Err())...)
 	if f.repaired != nil && !f.repaired.Time.After(now) { // if the clock was set back, the alarm would last for years
 		all = append(all, conditionOf(self, "store-rolled-back", dataLoss(f.repaired, now))...)
 	}

@@ -54,7 +54,7 @@ func TestTroubleBecomesConditions(t *testing.T) {
 		t.Fatal("the mirror works without its store")
 	}
 	until(t, func() error {
-		if f.addresses.Trouble() == nil || f.proxy.Trouble() == nil {
+		if f.addresses.Err() == nil || f.proxy.Err() == nil {
 			return errors.New("the address and the port have not failed")
 		}
 		return nil
@@ -104,8 +104,8 @@ func TestOnlyOwnedAddressesAreInherited(t *testing.T) {
 		store.Configs().PutAs(tx, "a", &spec.Config{SiteAddresses: []string{"10.77.0.50/24"}})
 	}, nil)
 	expect("a controller of an earlier release was active", func(tx *store.Tx) {
-		store.Votes().PutAs(tx, "a", &api.Vote{})
-		store.Votes().PutAs(tx, "b", &api.Vote{})
+		store.Votes().PutAs(tx, "a", &api.Member{})
+		store.Votes().PutAs(tx, "b", &api.Member{})
 	}, address)
 	written := a.record(t.Context(), nil)
 	expect("the previous controller did not hold it", func(*store.Tx) {}, nil)

@@ -68,12 +68,12 @@ type Config struct {
 	Addresses []net.IP     // for the server's certificate
 	Enrol     enrol.Config // supplies Configure (on a seed), Auto, Restore and Limits
 	// Handover writes the backup that a seed's controller starts with, encrypted for a public key. It may be nil.
-	Handover func(w io.Writer, to crypto.PublicKey) error
-	Beat     time.Duration
-	Offline  time.Duration          // time without a heartbeat after which a host is offline; 6 heartbeats if zero
-	Allow    func(netip.Addr) error // checks the addresses of alarm receivers; see [message.Config]
-	Now      func() time.Time
-	Log      *slog.Logger
+	Handover  func(w io.Writer, to crypto.PublicKey) error
+	Heartbeat time.Duration
+	Offline   time.Duration          // time without a heartbeat after which a host is offline; 6 heartbeats if zero
+	Allow     func(netip.Addr) error // checks the addresses of alarm receivers; see [message.Config]
+	Now       func() time.Time
+	Log       *slog.Logger
 
 	dissolve   func(context.Context) error // removes the other members from the cluster; nil on a seed
 	peers      *software.Peers             // the other controllers' depots; nil on a seed
@@ -151,7 +151,7 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 	if c.store, err = config.openStore(ctx); err != nil {
 		return nil, err
 	}
-	if c.store.Leads() {
+	if c.store.IsLeader() {
 		err = c.bootstrap(ctx)
 	} else {
 		err = c.checkSite(ctx)
@@ -175,7 +175,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	registry, err := depot.NewRegistry(config.Depot, depot.RegistryConfig{
 		Allow:   c.checkSpace, // package server has already authorized the request
 		Admit:   c.releases.trusted,
-		Arrived: func(ctx context.Context, release images.Digest) error { return c.software.Arrived(ctx, release) },
+		Arrived: func(ctx context.Context, release images.Digest) error { return c.software.Pushed(ctx, release) },
 		Withdraw: func(ctx context.Context, release images.Digest, remove func() error) error {
 			return c.software.Withdraw(ctx, release, remove)
 		},
@@ -195,7 +195,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 		releases = ownDepot{c.releases}
 		c.mirror = software.NewMirror(software.MirrorConfig{
 			Store: c.store, Depot: releases, To: c.depot, Peers: config.peers, Trusted: c.releases.trusted,
-			Room: config.full, Now: config.Now, Log: config.Log,
+			CheckSpace: config.full, Now: config.Now, Log: config.Log,
 		})
 		siteDepot = c.mirror
 	}
@@ -203,13 +203,13 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	if e.Configure == nil && config.Self != nil {
 		e.Configure = c.configs.Admit
 	}
-	e.Choosing = &sync.Mutex{}
+	e.ReleaseLock = &sync.Mutex{}
 	e.Store, e.Authority, e.Depot, e.Registry = c.store, config.Authority, siteDepot, config.Registry
 	e.Now, e.Log = config.Now, config.Log
 	e.Removable = c.removable
 	c.enrol = enrol.New(e)
 	c.host = host.New(host.Config{
-		Store: c.store, Beat: config.Beat, Offline: config.Offline, Now: config.Now, Log: config.Log,
+		Store: c.store, Interval: config.Heartbeat, Offline: config.Offline, Now: config.Now, Log: config.Log,
 	})
 	var safeguard func(context.Context) error
 	if config.ownsDepot {
@@ -225,7 +225,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 			Store:     c.store,
 			Depot:     releases,
 			Site:      siteDepot,
-			Choosing:  e.Choosing,
+			Choosing:  e.ReleaseLock,
 			Safeguard: safeguard,
 			Now:       config.Now,
 			Log:       config.Log,
@@ -277,14 +277,14 @@ func (c *Control) listManagers() {
 			every: time.Hour,
 		})
 		c.managers = append(c.managers, c.watchFaults()...)
-		c.Beside(c.logFailover)
+		c.RunWhileActive(c.logFailover)
 		c.local = append(c.local, c.watchStore(),
 			manager{name: "backups", reconcile: c.backups.Ensure, every: time.Minute})
 	}
 }
 
 func (c *Control) newConfigs() *config.Manager {
-	out := config.Config{Store: c.store, Founded: c.config.Config, Restarts: plannedRestarts, Log: c.config.Log}
+	out := config.Config{Store: c.store, Initial: c.config.Config, Restarts: plannedRestarts, Log: c.config.Log}
 	if c.config.Self != nil {
 		out.Host = c.config.Self.ID
 	}
@@ -331,4 +331,4 @@ func (c *Control) Close() {
 func (c *Control) Assigner() pxe.Assigner { return c.roster }
 
 // Releases returns the releases that a boot server of this site offers.
-func (c *Control) Releases() pxe.Shelf { return c.releases }
+func (c *Control) Releases() pxe.Catalog { return c.releases }

@@ -57,9 +57,9 @@ func (c *Control) encryptAll(ctx context.Context, readers recipients) error {
 	case err != nil:
 		return err
 	case !cluster:
-		return c.store.Seal(ctx, readers)
+		return c.store.EnableEncryption(ctx, readers)
 	}
-	return c.store.SealGuest(ctx, readers, kubernetes.StorePrefix, c.mayEncryptKubernetes)
+	return c.store.EnableGuestEncryption(ctx, readers, kubernetes.StorePrefix, c.mayEncryptKubernetes)
 }
 
 // ensureEncryption handles a witness that joined before Kubernetes was encrypted, either under an earlier release or
@@ -88,7 +88,7 @@ func (c *Control) ensureEncryption(ctx context.Context) error {
 	}
 	changed := false
 	reconcile := func(tx *store.Tx) error {
-		changed = tx.Settle("encryption", "kubernetes", faults.Conditions())
+		changed = tx.Reconcile("encryption", "kubernetes", faults.Conditions())
 		return nil
 	}
 	if err := c.store.View(ctx, reconcile); err != nil || !changed {
@@ -102,7 +102,7 @@ func (c *Control) replaceWitness(ctx context.Context, member string) error {
 	if err := c.enableEncryption(ctx); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(c.store.Members(ctx), func(m store.Member) bool { return !m.Answers }) {
+	if slices.ContainsFunc(c.store.Members(ctx), func(m store.Member) bool { return !m.Reachable }) {
 		return api.Busy.Errorf("waiting for all controllers and the witness to answer")
 	}
 	c.config.Log.Info("the witness rejoins to replace its copy of Kubernetes with an encrypted one")

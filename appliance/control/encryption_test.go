@@ -48,7 +48,7 @@ func witnessed(t *testing.T) (*Control, *store.Store, store.Config) {
 	config.Host, config.Witness, config.Peer.Join = "", true, map[string]string{"a": place.URL}
 	var witness *store.Store
 	until(t, func() (err error) {
-		if _, err = c.store.Invite(t.Context(), config.Name, config.Peer.URL); err == nil {
+		if _, err = c.store.AddLearner(t.Context(), config.Name, config.Peer.URL); err == nil {
 			witness, err = store.Open(t.Context(), config)
 		}
 		return err
@@ -79,12 +79,12 @@ func TestEncryptionForExistingWitness(t *testing.T) {
 			store.Configs().PutAs(tx, "a", &spec.Config{
 				Shared: spec.Shared{Components: spec.Components{Kubernetes: &k}},
 			})
-			store.Votes().PutAs(tx, "b", &api.Vote{Host: "b", Witness: true})
+			store.Votes().PutAs(tx, "b", &api.Member{Host: "b", Witness: true})
 			return nil
 		})
 		err = errors.Join(err, c.ensureEncryption(t.Context()), c.store.View(t.Context(), func(tx *store.Tx) error {
 			for _, a := range store.Alarms().List(tx) {
-				if a.State != api.Ended && a.Quiet.IsZero() {
+				if a.State != api.Cleared && a.QuietSince.IsZero() {
 					alarm = a.Text
 					scenario.SawAlarm(t, a.Kind)
 				}
@@ -117,11 +117,11 @@ func TestEncryptionForExistingWitness(t *testing.T) {
 	})
 
 	witness.Close()
-	if err := store.PutAway(config.Dir, time.Now()); err != nil {
+	if err := store.MoveAside(config.Dir, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	until(t, func() (err error) {
-		if _, err = c.store.Invite(t.Context(), config.Name, config.Peer.URL); err == nil {
+		if _, err = c.store.AddLearner(t.Context(), config.Name, config.Peer.URL); err == nil {
 			witness, err = store.Open(t.Context(), config)
 		}
 		return err

@@ -97,12 +97,12 @@ func (s *Depot) state(ctx context.Context, full func() error) (*fault.Depot, err
 
 // state returns the state of the boot server on the controller with the given host ID.
 func (p *provisioner) state(host string) *fault.BootServer {
-	out := &fault.BootServer{Host: host, Trouble: p.lastError()}
+	out := &fault.BootServer{Host: host, Err: p.lastError()}
 	p.mu.Lock()
 	server, wanted := p.server, p.server != nil || p.err != nil
 	p.mu.Unlock()
 	if !wanted {
-		out.Free, out.Repeated, out.Rivals = map[string]int{}, map[string]time.Time{}, []fault.Rival{}
+		out.Free, out.Repeated, out.Conflicts = map[string]int{}, map[string]time.Time{}, []fault.DHCPConflict{}
 		out.FromDisk = map[string]time.Time{}
 	}
 	stateful, ok := server.(interface{ State() pxe.State })
@@ -112,11 +112,11 @@ func (p *provisioner) state(host string) *fault.BootServer {
 	now := stateful.State()
 	out.Free, out.Repeated, out.FromDisk = now.Free, now.Repeated, now.FromDisk
 	if len(now.Foreign) > 0 {
-		out.Rivals = []fault.Rival{}
+		out.Conflicts = []fault.DHCPConflict{}
 	}
 	for _, nic := range slices.Sorted(maps.Keys(now.Foreign)) {
 		for _, found := range now.Foreign[nic] {
-			out.Rivals = append(out.Rivals, fault.Rival{Interface: nic, Address: found.Server})
+			out.Conflicts = append(out.Conflicts, fault.DHCPConflict{Interface: nic, Address: found.Server})
 		}
 	}
 	return out

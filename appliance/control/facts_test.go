@@ -21,7 +21,7 @@ import (
 // crowded is a boot server beside another one.
 type crowded struct{ bootStub }
 
-func (crowded) Trouble() error { return errors.New("its port is taken") }
+func (crowded) Err() error { return errors.New("its port is taken") }
 
 func (crowded) State() pxe.State {
 	return pxe.State{
@@ -39,7 +39,7 @@ func TestFactsArrive(t *testing.T) {
 	c.releases.keys = []*ecdsa.PublicKey{&releasetest.Key(t).PublicKey}
 	depottest.Publish(t, c.config.Depot, imagestest.Release("edge", "1"), releasetest.Key(t))
 	c.provisioner = &provisioner{server: crowded{}}
-	c.host.Meet("a", time.Now().Add(-time.Hour), &api.Report{})
+	c.host.RecordContact("a", time.Now().Add(-time.Hour), &api.Report{})
 	if _, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
 		h := store.Hosts().Get(tx, "a")
 		h.Phase, h.Availability = api.InService, api.Available

@@ -102,9 +102,9 @@ func (t takeover) cause() (action, cause string) {
 		return switchover, "which restarts on request"
 	case t.from.Software.Rollback != "":
 		return switchover, "which rolls back on request"
-	case t.from.Software.Phase == api.UpdateArmed || t.updating && t.member.Answers:
+	case t.from.Software.Phase == api.UpdateArmed || t.updating && t.member.Reachable:
 		return switchover, "for an update"
-	case !t.member.Answers:
+	case !t.member.Reachable:
 		return failover, "which stopped responding: it lost power or its network, or its control plane ended or hangs"
 	case t.gap == sinceStart:
 		return failover, "after a restart, as after a power failure: no controller was active when this one started"

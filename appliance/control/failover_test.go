@@ -68,7 +68,7 @@ func TestEachTakeoverIsAnEvent(t *testing.T) {
 		var p predecessor
 		until(t, func() error {
 			_, err := last.Update(t.Context(), func(tx *store.Tx) error {
-				store.See(tx, store.Sighting{Host: first, LastSeen: tx.Now().Add(-silence)})
+				store.SetLastSeen(tx, store.Sighting{Host: first, LastSeen: tx.Now().Add(-silence)})
 				return nil
 			})
 			return err
@@ -150,7 +150,7 @@ func awaitLeader(t *testing.T, stores []*store.Store) (leader *store.Store) {
 }
 
 func TestCauseOfTakeover(t *testing.T) {
-	up, down := &store.Member{Answers: true}, &store.Member{}
+	up, down := &store.Member{Reachable: true}, &store.Member{}
 	for want, evidence := range map[string]takeover{
 		"failover which is no longer a member": {from: &api.Host{}},
 		"failover which stopped responding":    {from: &api.Host{}, member: down, updating: true},

@@ -14,11 +14,11 @@ import (
 
 func (c *Control) newFaults() *fault.Manager {
 	config := fault.Config{Store: c.store, Log: c.config.Log,
-		Told: func(tx *store.Tx) string { return c.messages.Told(tx) }}
+		Delivered: func(tx *store.Tx) string { return c.messages.Delivered(tx) }}
 	if c.config.ownsDepot {
 		config.Votes = func(ctx context.Context) (*api.StoreStatus, error) { return c.quorum.Status(ctx) }
 		config.Backups = func(ctx context.Context) (*api.SiteStatus, error) { return c.backups.Status(ctx) }
-		config.Learn = (&factCollector{control: c, lastRun: map[string]time.Time{}}).collect
+		config.Collect = (&factCollector{control: c, lastRun: map[string]time.Time{}}).collect
 	}
 	return fault.New(config)
 }
@@ -26,7 +26,7 @@ func (c *Control) newFaults() *fault.Manager {
 // watchFaults returns the fault manager's two loops: one reconciles alarms with the records, and the other applies
 // timed transitions. It also registers the notification of receivers.
 func (c *Control) watchFaults() []manager {
-	c.Beside(c.messages.Run)
+	c.RunWhileActive(c.messages.Run)
 	if c.config.membership != nil {
 		c.local = append(c.local, c.watchQuorum(false))
 	}

@@ -60,7 +60,7 @@ func beController(dir string) error {
 	}
 	url := member.APIURL(place.URL)
 	c, err := Open(context.Background(), Config{
-		Dir: dir, Authority: authority, Registry: url, Site: api.Site{Name: "lab"}, existing: true, Beat: testBeat,
+		Dir: dir, Authority: authority, Registry: url, Site: api.Site{Name: "lab"}, existing: true, Heartbeat: testBeat,
 		Self:      &api.Host{Schema: 1, ID: place.Member, Name: place.Member, Personality: "controller"},
 		ownsDepot: true, hostKey: key, membership: place, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})
@@ -166,7 +166,7 @@ func foundSite(t *testing.T, places []store.Config, key images.Digest, hosts int
 				Schema: 1, ID: place.Name, Name: place.Name, Phase: api.InService, Personality: "controller",
 				HostStatus: api.HostStatus{Availability: api.Available},
 			})
-			store.Votes().PutAs(tx, place.Name, &api.Vote{Schema: 1, Host: place.Name, Name: place.Name, URL: urls[i],
+			store.Votes().PutAs(tx, place.Name, &api.Member{Schema: 1, Host: place.Name, Name: place.Name, URL: urls[i],
 				Peer: place.Peer.URL})
 		}
 		for i := range hosts {
@@ -243,7 +243,7 @@ func report(
 	}
 	defer site.Close()
 	a := &host.Agent{
-		Site: site, Beat: testBeat, Parts: []host.Part{listener{epoch}}, Log: slog.New(slog.DiscardHandler),
+		Site: site, Interval: testBeat, Parts: []host.Part{listener{epoch}}, Log: slog.New(slog.DiscardHandler),
 		Hardware: func() (*api.Inventory, error) { return &api.Inventory{}, nil },
 	}
 	if err := a.Run(ctx); err != nil {

@@ -28,7 +28,7 @@ func (c *Control) grow(ctx context.Context) error {
 		return err
 	}
 	// The request names the running member, so that it is not replaced.
-	join := &api.VoteRequest{Schema: 1, Request: csr, Member: c.store.Members(ctx)[0].ID}
+	join := &api.MemberRequest{Schema: 1, Request: csr, Member: c.store.Members(ctx)[0].ID}
 	membership, err := c.quorum.Join(ctx, c.config.Self.ID, join, address)
 	if err == nil && membership == nil {
 		err = errors.New("no membership was granted")

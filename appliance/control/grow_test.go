@@ -67,7 +67,7 @@ func TestGrow(t *testing.T) {
 	}
 	joins := func() {
 		t.Helper()
-		if place, err := c.quorum.Join(t.Context(), "b", &api.VoteRequest{Schema: 1}, "127.0.0.2"); place != nil ||
+		if place, err := c.quorum.Join(t.Context(), "b", &api.MemberRequest{Schema: 1}, "127.0.0.2"); place != nil ||
 			err != nil {
 			t.Fatalf("it gets %v, %v", place, err)
 		}

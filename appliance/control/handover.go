@@ -70,7 +70,7 @@ func checkRemoval(host string, members []store.Member, hosts []*api.Host) error 
 		if m.Learner || m.Name == host {
 			continue
 		}
-		if voters++; !m.Answers {
+		if voters++; !m.Reachable {
 			continue
 		}
 		reachable++
@@ -82,7 +82,7 @@ func checkRemoval(host string, members []store.Member, hosts []*api.Host) error 
 	}
 	switch {
 	// an unreachable voter does not help with quorum anyway
-	case 2*staying > voters || 2*reachable > voters && !members[at].Answers:
+	case 2*staying > voters || 2*reachable > voters && !members[at].Reachable:
 		return nil
 	case 2*reachable > voters:
 		return api.Conflict.Errorf("cannot remove this host while another voter restarts or is updated; try again afterwards")

@@ -67,7 +67,7 @@ func (o *storage) change(f func(tx *store.Tx)) {
 // says has the controller's Ceph report what is wrong with it, and the managers act on it. It returns the update.
 func (o *storage) says(wrong ...api.Condition) (u *api.Update) {
 	o.t.Helper()
-	o.change(func(tx *store.Tx) { tx.Settle("ceph", "ceph", wrong) })
+	o.change(func(tx *store.Tx) { tx.Reconcile("ceph", "ceph", wrong) })
 	for _, ensure := range []func(context.Context) error{
 		o.faults.Ensure, o.faults.Advance, o.updates.Ensure, o.updates.Ensure,
 	} {
@@ -131,12 +131,12 @@ func TestUpdateWaitsForStorage(t *testing.T) {
 
 	// Somebody decides to go on.
 	if _, err := o.updates.Continue(
-		t.Context(), ann, "latest", &api.Despite{Kinds: []string{"ceph-damage"}},
+		t.Context(), ann, "latest", &api.AlarmOverride{Kinds: []string{"ceph-damage"}},
 	); !api.Invalid.In(err) {
 		t.Errorf("an alarm that does not exist is overridden: %v", err)
 	}
 	if _, err := o.updates.Continue(
-		t.Context(), ann, "latest", &api.Despite{Kinds: []string{"ceph-damaged"}},
+		t.Context(), ann, "latest", &api.AlarmOverride{Kinds: []string{"ceph-damaged"}},
 	); err != nil {
 		t.Fatal(err)
 	}

@@ -80,10 +80,10 @@ func judgeSurvivor(t *testing.T, ann, stranger *client.Client) {
 	ann.OnStale(func() { warned = true })
 	status, err := ann.Status(t.Context())
 	if err != nil || !status.Stale || !warned || len(status.Store.Members) != 2 ||
-		status.Store.Members[1].Name != "controller-b" || status.Store.Members[1].Silent.IsZero() {
+		status.Store.Members[1].Name != "controller-b" || status.Store.Members[1].UnreachableSince.IsZero() {
 		t.Fatalf("%v: the status is %+v; marked as stale: %t", err, status, warned)
 	}
-	if a, err := ann.Alarm(t.Context(), "quorum-lost"); err != nil || a.State != api.Standing {
+	if a, err := ann.Alarm(t.Context(), "quorum-lost"); err != nil || a.State != api.Active {
 		t.Errorf("%v: the alarm is %+v", err, a)
 	}
 	hosts, _, err := ann.Hosts(t.Context())

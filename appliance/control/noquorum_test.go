@@ -64,7 +64,7 @@ func TestWhoIsMissing(t *testing.T) {
 		return nil
 	}
 	for _, member := range []*store.Store{s, other} {
-		if member.Leads() {
+		if member.IsLeader() {
 			if _, err := member.Update(t.Context(), record); err != nil {
 				t.Fatal(err)
 			}
@@ -137,7 +137,7 @@ func judgeMissing(t *testing.T, ann, stranger *client.Client, want string) {
 		alarms, _, err := ann.Alarms(t.Context(), false)
 		if i := slices.IndexFunc(alarms, func(a api.Alarm) bool { return a.Kind == "quorum-lost" }); i >= 0 {
 			a := alarms[i]
-			if a.Stored == nil || *a.Stored || !strings.Contains(a.Text, want) || a.State != api.Standing ||
+			if a.Stored == nil || *a.Stored || !strings.Contains(a.Text, want) || a.State != api.Active ||
 				!strings.Contains(a.Next, "switch on a controller") {
 				t.Errorf("the alarm is %+v", a)
 			}
@@ -148,7 +148,7 @@ func judgeMissing(t *testing.T, ann, stranger *client.Client, want string) {
 		}
 	}
 	for deadline := time.Now().Add(time.Minute); ; sleep.For(t.Context(), 200*time.Millisecond) {
-		_, err := ann.RaiseAlarm(t.Context(), api.Remark{Name: "leak", Text: "water"})
+		_, err := ann.RaiseAlarm(t.Context(), api.ManualReport{Name: "leak", Text: "water"})
 		if api.Kind("").In(err) {
 			t.Errorf("an operator hears %v", err)
 		}

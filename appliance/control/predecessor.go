@@ -36,7 +36,7 @@ type predecessor struct {
 func (p *predecessor) read(ctx context.Context, s *store.Store) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return s.Recall(ctx, func(tx *store.Tx) error {
+	return s.LocalView(ctx, func(tx *store.Tx) error {
 		for _, h := range store.Hosts().Scan(tx) {
 			if h.LastSeen.After(p.lastReport) {
 				p.lastReport = h.LastSeen

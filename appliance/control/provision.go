@@ -44,7 +44,7 @@ type provisioning struct {
 // bootServer abstracts pxe.Server, which needs a real network.
 type bootServer interface {
 	Run(context.Context) error
-	Trouble() error
+	Err() error
 }
 
 // ipxePath is the path in the image of the boot loader for machines with BIOS firmware.
@@ -59,7 +59,7 @@ func newProvisioner(root string, control *Control, a *api.Assignment, log *slog.
 		return nil, err
 	}
 	base := pxe.Config{
-		Assigner: control.Assigner(), Shelf: control.Releases(), Patient: true,
+		Assigner: control.Assigner(), Catalog: control.Releases(), WaitForPorts: true,
 		Site:   pxe.Site{Name: a.Site, Controller: control.config.Registry, CAFingerprint: string(fingerprint)},
 		Leases: filepath.Join(root, linux.ControlDir, "leases"), Records: leases.New(control.store, log), Log: log,
 	}
@@ -108,7 +108,7 @@ func (p *provisioner) lastError() error {
 	if p.server == nil {
 		return p.err
 	}
-	return p.server.Trouble()
+	return p.server.Err()
 }
 
 // run serves until ctx ends.
@@ -191,6 +191,6 @@ func bootInterface(c *provisioning) (*pxe.Interface, error) {
 			out.Network.Reservations[mac] = address
 		}
 	}
-	out.Network.First, out.Network.Last, err = c.HandsOut()
+	out.Network.First, out.Network.Last, err = c.DHCPRange()
 	return out, err
 }

@@ -23,7 +23,7 @@ type bootStub struct {
 	say func(string)
 }
 
-func (s bootStub) Trouble() error { return nil }
+func (s bootStub) Err() error { return nil }
 
 func (s bootStub) Run(ctx context.Context) error {
 	if s.err != nil {

@@ -21,7 +21,7 @@ func (c *Control) newQuorum() *quorum.Manager {
 			default: // already requested
 			}
 		},
-		Seal: c.enableEncryption, Share: c.share,
+		Encrypt: c.enableEncryption, Share: c.share,
 		Now: c.config.Now, Log: c.config.Log,
 	})
 }
@@ -60,11 +60,11 @@ func (c *Control) controllers(ctx context.Context) software.Controllers {
 	}
 	out := software.Controllers{Votes: map[string]bool{}}
 	for _, m := range members {
-		if m.Leads {
+		if m.IsLeader {
 			out.Active = m.Name
 		}
 		if !m.Learner {
-			out.Votes[m.Name] = m.Answers
+			out.Votes[m.Name] = m.Reachable
 		}
 	}
 	return out

@@ -40,7 +40,7 @@ func openOrRepair(ctx context.Context, config Config) (control *Control, err err
 // Repaired returns the last restore if it was an automatic repair, and nil otherwise.
 func (c *Control) Repaired(ctx context.Context) *api.Restoration {
 	status, err := c.backups.Status(ctx)
-	if err != nil || !backup.ByItself(status.Restored) {
+	if err != nil || !backup.IsAutomatic(status.Restored) {
 		return nil
 	}
 	return status.Restored

@@ -27,7 +27,7 @@ func TestNoRepairBesideLearner(t *testing.T) {
 	if c, err = Open(t.Context(), config); err != nil {
 		t.Fatal(err)
 	}
-	until(t, func() error { _, err := c.store.Invite(t.Context(), "b", places[1].Peer.URL); return err })
+	until(t, func() error { _, err := c.store.AddLearner(t.Context(), "b", places[1].Peer.URL); return err })
 	places[1].Peer.Join = map[string]string{"a": places[0].Peer.URL}
 	var learner *store.Store
 	until(t, func() (err error) { learner, err = store.Open(t.Context(), places[1]); return err })
@@ -35,7 +35,7 @@ func TestNoRepairBesideLearner(t *testing.T) {
 		if replicated, err := places[0].Replicated(); err != nil || !replicated {
 			return api.Busy.Errorf("the learner is not recorded: %v", err)
 		}
-		return c.backups.Keep(t.Context(), "hourly")
+		return c.backups.Create(t.Context(), "hourly")
 	})
 	c.Close()
 	if err := os.RemoveAll(filepath.Join(config.Dir, "etcd")); err != nil {
@@ -43,7 +43,7 @@ func TestNoRepairBesideLearner(t *testing.T) {
 	}
 	config.existing = true
 	for range member.MaxFailedStarts + 1 {
-		if _, err := openOrRepair(t.Context(), config); !errors.Is(err, store.ErrLeft) {
+		if _, err := openOrRepair(t.Context(), config); !errors.Is(err, store.ErrNotMember) {
 			t.Fatalf("beside a learner: %v", err)
 		}
 	}

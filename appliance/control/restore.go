@@ -60,7 +60,7 @@ func (c *Config) merge(
 		if err != nil {
 			return err
 		}
-		configs := config.New(config.Config{Store: restored, Host: first, Founded: c.Config, Log: c.Log})
+		configs := config.New(config.Config{Store: restored, Host: first, Initial: c.Config, Log: c.Log})
 		settings, err := configs.Merge(ctx, now, by)
 		changes = append(changes, settings...)
 		return err
@@ -115,7 +115,7 @@ func (c *Config) reportAccess(
 				fault.Discard(tx, a.ID)
 			}
 		}
-		tx.Settle("restore", "site", []api.Condition{fault.NewCondition(restoredAlarm, "site", nil, text)})
+		tx.Reconcile("restore", "site", []api.Condition{fault.NewCondition(restoredAlarm, "site", nil, text)})
 		return nil
 	})
 	sortChanges(changes)

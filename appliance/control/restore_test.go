@@ -111,7 +111,7 @@ func (r *restoreRig) addController(c Config) {
 	r.update(func(tx *store.Tx) {
 		store.Hosts().Put(tx, c.Self)
 		store.FirstConfig(tx, c.Self.ID, c.Config)
-		trust.Appoint(tx, c.Self.ID, c.Authority.Fingerprint(), nil)
+		trust.RegisterAuthority(tx, c.Self.ID, c.Authority.Fingerprint(), nil)
 		trust.AddController(tx, c.Self.ID, "https://"+c.Self.ID+".invalid")
 	})
 }
@@ -170,7 +170,7 @@ func (r *restoreRig) wantLines(got []string, want ...string) {
 func (r *restoreRig) alarm(kind string) (found *api.Alarm) {
 	r.update(func(tx *store.Tx) {
 		for _, a := range store.Alarms().List(tx) {
-			if a.Kind == kind && a.State != api.Ended && a.Quiet.IsZero() {
+			if a.Kind == kind && a.State != api.Cleared && a.QuietSince.IsZero() {
 				found = a
 			}
 		}
@@ -215,7 +215,7 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 			t.Error("the authority of the forgotten controller is valid again")
 		}
 	})
-	if _, err := r.quorum.Join(ctx, "stolen", &api.VoteRequest{Schema: 1}, "127.0.0.2"); err == nil {
+	if _, err := r.quorum.Join(ctx, "stolen", &api.MemberRequest{Schema: 1}, "127.0.0.2"); err == nil {
 		t.Error("the forgotten controller may join the store")
 	}
 	if a := r.alarm(restoredAlarm); a != nil {
@@ -345,7 +345,7 @@ func TestRestoreAtReplacedController(t *testing.T) {
 
 func TestEpochAndRevisionOnlyRise(t *testing.T) {
 	r := newRestoreRig(t)
-	r.check(r.backups.Keep(t.Context(), "hourly"))
+	r.check(r.backups.Create(t.Context(), "hourly"))
 	content := r.backUp()
 	var epoch, revision int64
 	rises := func(step string) {
@@ -385,7 +385,7 @@ func TestRepairReportsAccess(t *testing.T) {
 	r, ctx := newRestoreRig(t), t.Context()
 	r.addController(r.controller("stolen", true))
 	r.addWorkers("w")
-	r.check(r.backups.Keep(ctx, "hourly"))
+	r.check(r.backups.Create(ctx, "hourly"))
 	r.Close()
 	r.check(os.RemoveAll(filepath.Join(r.config.Dir, "etcd")))
 	config := r.config
@@ -394,7 +394,7 @@ func TestRepairReportsAccess(t *testing.T) {
 	r.check(r.faults.Ensure(ctx))
 	r.check(r.faults.Advance(ctx))
 	a := r.alarm(restoredAlarm)
-	if a == nil || a.State != api.Standing || !strings.Contains(a.Text, "bob (admin)") ||
+	if a == nil || a.State != api.Active || !strings.Contains(a.Text, "bob (admin)") ||
 		!strings.Contains(a.Text, "stolen") {
 		t.Fatalf("alarm %+v", a)
 	}

@@ -70,7 +70,10 @@ func voters(t *testing.T, places []store.Config) (stores []*store.Store) {
 	t.Helper()
 	for _, place := range places {
 		if len(stores) > 0 {
-			until(t, func() error { _, err := stores[0].Invite(t.Context(), place.Name, place.Peer.URL); return err })
+			until(t, func() error {
+				_, err := stores[0].AddLearner(t.Context(), place.Name, place.Peer.URL)
+				return err
+			})
 			place.Peer.Join = map[string]string{places[0].Name: places[0].Peer.URL}
 		}
 		until(t, func() error {

@@ -52,8 +52,8 @@ func (c *Control) bootstrap(ctx context.Context) error {
 		self := c.config.Self
 		// unless it was removed from the site
 		if self != nil && (site == nil || store.Hosts().Get(tx, self.ID) != nil) {
-			enrol.Found(tx, self, c.config.Config)
-			trust.Appoint(tx, self.ID, c.config.Authority.Fingerprint(), c.config.retired)
+			enrol.Bootstrap(tx, self, c.config.Config)
+			trust.RegisterAuthority(tx, self.ID, c.config.Authority.Fingerprint(), c.config.retired)
 		}
 		return nil
 	}
@@ -72,7 +72,7 @@ func (c *Control) checkSite(ctx context.Context) error {
 }
 
 // RunWhileActive registers tasks that run only on the active controller, alongside the managers.
-func (c *Control) Beside(run ...func(context.Context) error) {
+func (c *Control) RunWhileActive(run ...func(context.Context) error) {
 	c.whileActive = append(c.whileActive, run...)
 }
 

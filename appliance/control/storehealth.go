@@ -56,13 +56,13 @@ func (s *storeHealth) Ensure(ctx context.Context) error {
 	}
 	leaderless := c.leaderless(ctx)
 	c.server.Observe(leaderless == "")
-	if leaderless == "" && !c.store.Leads() {
+	if leaderless == "" && !c.store.IsLeader() {
 		c.predecessor.follow(now)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	kinds, revision := s.kinds, s.revision
-	readErr := c.store.Recall(ctx, func(tx *store.Tx) error {
+	readErr := c.store.LocalView(ctx, func(tx *store.Tx) error {
 		if tx.Revision() != revision {
 			kinds, revision = fault.ReadKinds(tx), tx.Revision()
 		}
@@ -70,12 +70,12 @@ func (s *storeHealth) Ensure(ctx context.Context) error {
 	})
 	if readErr == nil {
 		s.kinds, s.revision = kinds, revision
-		c.faults.Learn(kinds)
+		c.faults.SetKinds(kinds)
 	}
 	site := s.siteConditions(leaderless, epoch, now)
 	own := s.hostConditions(c.store.Used(), s.fsyncP99(now))
-	c.faults.Keep(slices.Concat(site, own))
-	if !c.store.Leads() { // the active controller raises these itself
+	c.faults.Buffer(slices.Concat(site, own))
+	if !c.store.IsLeader() { // the active controller raises these itself
 		own = append(own, s.kinds.RefusedBy(c.config.Self, c.server.Refused())...)
 	}
 	c.storeConditions.Store(&own)
@@ -160,7 +160,7 @@ func percentile99(before, after map[float64]uint64) float64 {
 
 // leaderless returns the reason why no controller is active, or "" if one is. It needs no quorum.
 func (c *Control) leaderless(ctx context.Context) string {
-	err := c.store.Refer(ctx)
+	err := c.store.CheckLeader(ctx)
 	var p *api.Problem
 	if err == nil || errors.As(err, &p) && p.Controller != "" {
 		return ""

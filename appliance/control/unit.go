@@ -122,7 +122,7 @@ func repeat(ctx context.Context, serve func(context.Context) error) error {
 }
 
 // restartCauses are the errors after which the control plane restarts within the same process.
-var restartCauses = []error{member.ErrCommitted, ErrRestored, errGrows, member.ErrAddressChanged, store.ErrLeft}
+var restartCauses = []error{member.ErrCommitted, ErrRestored, errGrows, member.ErrAddressChanged, store.ErrNotMember}
 
 // onTrial reports whether the host may still roll back to the previous release. If the update journal is unreadable,
 // it assumes so.
@@ -160,7 +160,7 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	}
 	config.epoch = host.HighestEpoch(linux.ReadOnly(filepath.Join(u.root, linux.IdentityDir)))
 	config.peers = &software.Peers{Self: config.Registry, Transport: transport}
-	marker := filepath.Join(config.Dir, linux.FoundFile)
+	marker := filepath.Join(config.Dir, linux.BootstrapFile)
 	config.Addresses, config.Keys, config.Log, config.watchdog = ownAddresses(u.machine), u.keys, u.log, u.watchdog
 	config.existing, config.trial, config.full = !linux.Exists(marker), u.onTrial(), u.reserve.err
 	config.listen = listen
@@ -174,7 +174,7 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 		u.log.Warn("starts of the store are counted across boots", "error", err)
 	}
 	control, err := openMember(ctx, node, config)
-	if errors.Is(err, store.ErrLeft) {
+	if errors.Is(err, store.ErrNotMember) {
 		return nil, errors.Join(node.Rejoin(ctx, err), err)
 	}
 	if errors.Is(err, store.ErrDamaged) {
@@ -232,7 +232,7 @@ func (u *Unit) serve(ctx context.Context) error {
 	held, repaired := control.store.Held(), control.Repaired(ctx)
 	addresses := &siteAddresses{vip.New(u.log), control.store, control.config.hostID(), u.log}
 	components := &componentProxy{Forwarder: proxy.New(u.log), control: control, image: image}
-	control.Beside(provisioner.run, withGracePeriod(ctx, addresses.run), components.Run, components.follow)
+	control.RunWhileActive(provisioner.run, withGracePeriod(ctx, addresses.run), components.Run, components.follow)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return control.Run(ctx, listener) })
 	group.Go(func() error { return gateway.run(ctx) })

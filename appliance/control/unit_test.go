@@ -79,7 +79,7 @@ func TestStopWhileJoining(t *testing.T) {
 		if served++; served == 2 {
 			cancel()
 		}
-		return errors.Join(ctx.Err(), store.ErrLeft)
+		return errors.Join(ctx.Err(), store.ErrNotMember)
 	})
 	if err != nil || served != 2 {
 		t.Errorf("after %d starts: %v", served, err)

@@ -32,7 +32,7 @@ type siteAddresses struct {
 // run holds the addresses until ctx ends, and keeps the ownership record up to date.
 func (a *siteAddresses) run(ctx context.Context) error {
 	var owned []netip.Addr
-	if err := a.store.Recall(ctx, func(tx *store.Tx) error { owned = a.inherited(tx); return nil }); err != nil {
+	if err := a.store.LocalView(ctx, func(tx *store.Tx) error { owned = a.inherited(tx); return nil }); err != nil {
 		a.log.Warn("cannot read which addresses the site owns; probing them first", "error", err)
 	}
 	a.Inherit(owned)

@@ -56,7 +56,8 @@ func (d *daemon) components(
 		return nil, nil, err
 	}
 	agent := &component.Agent{
-		Log: d.log, Settle: d.faults.Settle, Expect: d.faults.Expect, ID: id.Assignment.Host, Node: id.Assignment.Name,
+		Log: d.log, Reconcile: d.faults.Reconcile, Expect: d.faults.Expect, ID: id.Assignment.Host,
+		Node: id.Assignment.Name,
 	}
 	for _, c := range image {
 		agent.Image = append(agent.Image, c.Name)

@@ -20,7 +20,7 @@ func (d *daemon) configuration(id *trust.Identity, site *client.Client, componen
 			components.Configure(c)
 			return d.apply(ctx, c)
 		},
-		Settle: d.faults.Settle, Host: id.Assignment.Host, Log: d.log,
+		Reconcile: d.faults.Reconcile, Host: id.Assignment.Host, Log: d.log,
 	}
 	if d.root == "/" { // the running kernel's network does not belong to another root
 		agent.Network = &config.Kernel{Site: site, Controller: d.isController, Contained: d.boot.Contained()}

@@ -78,7 +78,7 @@ func TestContainerIsInstalled(t *testing.T) {
 		list[0].Manifest != source.Manifest || list[0].RootHash != "aa" {
 		t.Errorf("records: %+v, %v", list, err)
 	}
-	if !linux.Exists(filepath.Join(d.root, linux.ControlDir, linux.FoundFile)) {
+	if !linux.Exists(filepath.Join(d.root, linux.ControlDir, linux.BootstrapFile)) {
 		t.Error("the controller may not found its site")
 	}
 	a.Disk = "/dev/loop3"

@@ -219,8 +219,8 @@ func (d *daemon) serve(ctx context.Context, id *trust.Identity) error {
 	updates := &software.Agent{Engine: engine, Files: d.state, RootHash: d.boot.RootHash, Slot: RunningSlot(slots,
 		d.boot.RootHash),
 		Records: slot.Records{Dir: d.state}.List, Begin: machine.Begin, Log: d.log}
-	if engine.Kept != nil {
-		updates.Kept = engine.Kept.Record
+	if engine.Snapshots != nil {
+		updates.Kept = engine.Snapshots.Record
 	}
 	if err := updates.Load(); err != nil {
 		return err
@@ -248,7 +248,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	if err != nil {
 		return err
 	}
-	d.locks.Loads = components
+	d.locks.Workloads = components
 	p.gates.Component, p.gates.Serves = components.Ready, components.Serves
 	restarts, err := d.restarts(components, id.Assignment, p)
 	if err != nil {
@@ -256,7 +256,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	}
 	configuration := d.configuration(id, p.site, components)
 	journalClient, err := host.Connect(id, d.identity, func(c *client.Config) {
-		c.Silence, c.Sibling = journal.Silence, p.site
+		c.PingAfter, c.Sibling = journal.IdleTimeout, p.site
 	})
 	if err != nil {
 		return err
@@ -325,8 +325,8 @@ func (d *daemon) programs(id *trust.Identity, site *client.Client) *local.Server
 		name = id.Assignment.Name
 	}
 	return local.New(local.Config{
-		Root: d.root, Host: id.Assignment.Host, Name: name, Disk: d.state, Site: site, Settle: d.faults.Settle,
-		Wrong: d.faults.Wrong, Log: d.log,
+		Root: d.root, Host: id.Assignment.Host, Name: name, Disk: d.state, Site: site, Reconcile: d.faults.Reconcile,
+		Conditions: d.faults.Conditions, Log: d.log,
 	})
 }
 
@@ -352,8 +352,8 @@ func (d *daemon) health(ctx context.Context, p *parts, r *api.Report) {
 		r.AddReason(err.Error())
 		return
 	}
-	r.Healthy, r.Serves, r.Reason = p.gates.Healthy(ctx, list, time.Now())
-	r.Findings = slices.Concat(p.gates.Failed(), probe.Findings(d.faults.Wrong()))
+	r.Healthy, r.Serving, r.Reason = p.gates.Healthy(ctx, list, time.Now())
+	r.Findings = slices.Concat(p.gates.Failed(), probe.Findings(d.faults.Conditions()))
 }
 
 // reportComponents reports the components' states to the site and to local programs.

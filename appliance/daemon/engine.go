@@ -50,7 +50,7 @@ func openEngine(
 	return &updater.Updater{
 		Journal: d.state, Fetcher: fetcher, Slots: slots, Gates: gates, Log: d.log, Now: time.Now,
 		Pause: 5 * time.Second, Expect: d.watchdog.Part("updates"),
-		Boot: esp, Host: host, Kept: store,
+		Boot: esp, Host: host, Snapshots: store,
 	}, host, nil
 }
 

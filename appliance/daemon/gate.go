@@ -31,7 +31,7 @@ func PrintGates(ctx context.Context, out io.Writer) error {
 	failed := 0
 	for _, result := range gates.Check(ctx, list) {
 		word := "holds"
-		if !result.Held {
+		if !result.Passed {
 			word = "fails: " + result.Output
 			failed++
 		}

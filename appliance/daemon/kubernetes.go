@@ -28,11 +28,11 @@ func newKubernetes(env *componentEnv) (component.Component, func(context.Context
 	if !a.HoldsComponents() {
 		return host, enforcer.Run, nil
 	}
-	host.Store, host.Meter = storePort{}, kubernetes.NewMeter(env.log)
+	host.Store, host.Metrics = storePort{}, kubernetes.NewMetricsServer(env.log)
 	return host, func(ctx context.Context) error {
 		var group sync.WaitGroup
 		defer group.Wait()
-		group.Go(func() { host.Meter.Run(ctx) })
+		group.Go(func() { host.Metrics.Run(ctx) })
 		return enforcer.Run(ctx)
 	}, nil
 }

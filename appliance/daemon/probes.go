@@ -14,7 +14,8 @@ func (d *daemon) probes(host string) *probe.Probes {
 	p := &probe.Probes{
 		Root: d.root, ID: host, Disk: d.boot.Disk, Contained: d.boot.Contained(),
 		Config:   func() (*spec.Config, error) { return config.Committed(d.state.Read) },
-		Hardware: d.inventory, Units: d.machine, State: d.state, Settle: d.faults.Settle, Now: time.Now, Log: d.log,
+		Hardware: d.inventory, Units: d.machine, State: d.state, Reconcile: d.faults.Reconcile, Now: time.Now,
+		Log: d.log,
 	}
 	if d.boot.Origin == "disk" {
 		p.NextBoot = d.nextBoot

@@ -15,7 +15,7 @@ const relayInterval = 2 * time.Second // each poll reads one small file
 func (d *daemon) relay(ctx context.Context) error {
 	for d.isController && sleep.For(ctx, relayInterval) {
 		if conditions, err := control.Conditions(d.root); err == nil {
-			d.faults.Settle("control", conditions)
+			d.faults.Reconcile("control", conditions)
 		}
 	}
 	return nil
@@ -36,5 +36,5 @@ func (d *daemon) checkControl(ctx context.Context, units unitStates, self *api.A
 	if d.isController || d.isWitness.Load() {
 		conditions = append(conditions, control.UnitConditions(ctx, units, d.root, self)...)
 	}
-	d.faults.Settle("control-unit", conditions)
+	d.faults.Reconcile("control-unit", conditions)
 }

@@ -39,7 +39,7 @@ func TestCheckControl(t *testing.T) {
 		d.isWitness.Store(test.role == "witness")
 		d.checkControl(t.Context(), test.unit, &api.Assignment{Host: "a", Name: "a"})
 		var got []string
-		for _, c := range d.faults.Wrong() {
+		for _, c := range d.faults.Conditions() {
 			got = append(got, c.Kind)
 		}
 		if !slices.Equal(got, test.want) {

@@ -19,7 +19,7 @@ import (
 // gets that of discovery, with DHCP, so that it can be reached and repaired.
 func Render(ctx context.Context, log *slog.Logger) error {
 	c, err := render("/", log)
-	if c.Processors.Platform != "" {
+	if c.CPU.Platform != "" {
 		err = errors.Join(err, linux.Machine{}.ReloadUnits(ctx))
 	}
 	return err

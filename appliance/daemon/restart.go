@@ -30,10 +30,10 @@ func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (
 		return nil, err
 	}
 	if a.Personality.RunsControlPlane() {
-		agent.Host = api.Stop{
+		agent.Host = api.RestartImpact{
 			Stops: []string{"the site's control plane: its API, its updates, and the installation of machines"},
 		}
-		agent.Holds = func(ctx context.Context) bool {
+		agent.HostApplies = func(ctx context.Context) bool {
 			site, err := p.site.Site(ctx)
 			return err != nil || len(site.Controllers) < 2 // otherwise another controller takes over
 		}

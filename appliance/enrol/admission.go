@@ -35,7 +35,7 @@ func admit(c claim, source string, hosts []*api.Host, live func(id string) bool,
 		case h.Fingerprint == c.key && h.Phase == api.InService:
 			return out, api.Conflict.Errorf("cannot enroll: the key belongs to host %s, which is in service", h.Name)
 		case h.Fingerprint == c.key:
-			return admission{host: h.ID, conflicts: h.Rivals}, nil
+			return admission{host: h.ID, conflicts: h.Conflicts}, nil
 		case sameHardware(c, h) && h.Phase == api.Discovered && !h.IsFormer() && !live(h.ID) && out.host == "":
 			out.host, out.reset = h.ID, true
 		case sameHardware(c, h) || sharesIdentifier(c, h) && (h.Phase == api.InService || live(h.ID)):
@@ -177,7 +177,7 @@ func chooseDisk(inventory *api.Inventory, wanted string, need int64) (string, er
 	for i := range inventory.Disks {
 		disk := &inventory.Disks[i]
 		if wanted != "" {
-			if !disk.Called(wanted) {
+			if !disk.HasName(wanted) {
 				continue
 			}
 			if disk.Size < need {

@@ -72,7 +72,7 @@ func (m *Manager) Adopt(
 			return nil, err
 		}
 	}
-	m.Heard(former.ID)
+	m.MarkSeen(former.ID)
 	return host, nil
 }
 
@@ -152,7 +152,7 @@ func (m *Manager) adopt(
 		if slices.ContainsFunc(others, func(o *api.Host) bool { return o.Name == a.Name }) {
 			host.Name = "new-" + id[:min(len(id), 8)]
 		}
-		host.Rivals, host.LastSeen = decision.conflicts, tx.Now()
+		host.Conflicts, host.LastSeen = decision.conflicts, tx.Now()
 		store.Hosts().Put(tx, host)
 		flagConflicts(tx, others, host)
 		store.Inventories().PutAs(tx, id, a.Report.Inventory)

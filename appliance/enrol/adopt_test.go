@@ -82,7 +82,8 @@ func TestRemovedHostStaysAway(t *testing.T) {
 		t.Errorf("after it was removed: %v", err)
 	}
 	if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
-		enrol.Succeed(tx, &api.Host{Schema: 1, ID: "c0", Name: "controller-0", Personality: "controller"}, nil)
+		enrol.ReplaceControllers(tx, &api.Host{Schema: 1, ID: "c0", Name: "controller-0", Personality: "controller"},
+			nil)
 		return nil
 	}); err != nil {
 		t.Fatal(err)

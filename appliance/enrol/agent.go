@@ -158,7 +158,7 @@ func (a *Agent) report(ctx context.Context, site *client.Client, key *trust.Key)
 	if err != nil {
 		return nil, err
 	}
-	enrollment := api.Enrolment{
+	enrollment := api.Enrollment{
 		Origin: a.Boot.Origin, Release: a.Boot.Release, BootMAC: a.Boot.MAC, Address: a.Boot.Address, BootID: a.BootID,
 		SecureBoot: inventory.Firmware.SecureBoot, Inventory: *inventory,
 	}

@@ -96,8 +96,8 @@ func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, appro
 	if err != nil {
 		return nil, err
 	}
-	m.config.Choosing.Lock()
-	defer m.config.Choosing.Unlock()
+	m.config.ReleaseLock.Lock()
+	defer m.config.ReleaseLock.Unlock()
 	release, needs, err := m.chooseRelease(ctx, approval)
 	if err != nil {
 		return nil, err
@@ -163,13 +163,13 @@ func (c *candidate) save(tx *store.Tx, by store.Actor) {
 		forget(tx, former)
 		tx.Audit(by, "forget host", "host/"+former.ID, "replaced by host/"+c.host.ID)
 	}
-	c.host.Rivals = nil
+	c.host.Conflicts = nil
 	store.Hosts().Put(tx, c.host)
 }
 
 func conflictsOf(h *api.Host, hosts []*api.Host) (conflicts []*api.Host) {
 	for _, other := range hosts {
-		if slices.Contains(h.Rivals, other.ID) {
+		if slices.Contains(h.Conflicts, other.ID) {
 			conflicts = append(conflicts, other)
 		}
 	}
@@ -245,7 +245,7 @@ func (m *Manager) assign(
 	h.Phase, h.Reason = api.Approved, "enrolling"
 	config := m.configure(tx, h)
 	config.Vote = a.Vote
-	if (a.Personality.RunsControlPlane() || a.Personality.Witnesses(config)) && !m.config.Authority.IsRoot() {
+	if (a.Personality.RunsControlPlane() || a.Personality.IsWitness(config)) && !m.config.Authority.IsRoot() {
 		configureVoter(config, store.Configs().Get(tx, m.config.Authority.Host()), h)
 	}
 	if a.Resources != nil {
@@ -286,7 +286,7 @@ func (m *Manager) configure(tx *store.Tx, h *api.Host) *spec.Config {
 }
 
 func (m *Manager) grant(
-	tx *store.Tx, h *api.Host, e *api.Enrolment, site *api.Site, release *api.Release, config *spec.Config,
+	tx *store.Tx, h *api.Host, e *api.Enrollment, site *api.Site, release *api.Release, config *spec.Config,
 ) (*api.Grant, error) {
 	public, err := certificate.RequestedKey(e.Request)
 	if err != nil {

@@ -40,7 +40,7 @@ func (m *Manager) AuthorityRequest(ctx context.Context, ref string) (out *api.Au
 }
 
 // checkController decides whether h can join the site's controllers.
-func (m *Manager) checkController(h *api.Host, a *api.Approval, e *api.Enrolment) error {
+func (m *Manager) checkController(h *api.Host, a *api.Approval, e *api.Enrollment) error {
 	if h.Later && a.Personality.RunsWorkloads() {
 		return &api.Problem{
 			Kind: api.Invalid,
@@ -70,7 +70,7 @@ func (m *Manager) checkController(h *api.Host, a *api.Approval, e *api.Enrolment
 }
 
 // grantFirstController completes the grant for the first controller of a site.
-func (m *Manager) grantFirstController(tx *store.Tx, out *api.Assignment, e *api.Enrolment, site *api.Site) error {
+func (m *Manager) grantFirstController(tx *store.Tx, out *api.Assignment, e *api.Enrollment, site *api.Site) error {
 	key, err := certificate.RequestedKey(e.Authority)
 	if err != nil {
 		return api.Invalid.Errorf("cannot approve host %s as controller: request for an authority: %v", out.Name, err)
@@ -81,7 +81,7 @@ func (m *Manager) grantFirstController(tx *store.Tx, out *api.Assignment, e *api
 	if m.config.Restore {
 		out.Schema, out.Restore = 2, true
 	}
-	out.Retired = trust.Succeed(tx, out.Host, trust.Fingerprint(key))
+	out.Retired = trust.ReplaceAuthorities(tx, out.Host, trust.Fingerprint(key))
 	for fingerprint, operator := range site.Operators {
 		out.Operators = append(out.Operators, string(fingerprint)+" "+operator)
 	}
@@ -96,7 +96,7 @@ func configureVoter(config, active *spec.Config, h *api.Host) {
 	if active == nil || active.Provisioning == "" || h.BootMAC == "" {
 		return
 	}
-	if !h.Personality.Witnesses(config) {
+	if !h.Personality.IsWitness(config) {
 		config.Provisioning, config.PXE, config.Range = strings.ToLower(h.BootMAC), active.PXE, active.Range
 	}
 	if kept, leased := active.ReserveLease(h.BootMAC, sourceOf(h)); leased {
@@ -106,7 +106,7 @@ func configureVoter(config, active *spec.Config, h *api.Host) {
 
 // grantJoiningController completes the grant for an additional controller, whose authority has been checked.
 func (m *Manager) grantJoiningController(
-	tx *store.Tx, out *api.Assignment, e *api.Enrolment, site *api.Site, h *api.Host,
+	tx *store.Tx, out *api.Assignment, e *api.Enrollment, site *api.Site, h *api.Host,
 ) error {
 	key, err := certificate.RequestedKey(e.Authority)
 	if err != nil {
@@ -115,7 +115,7 @@ func (m *Manager) grantJoiningController(
 	if len(site.Controllers) == 1 { // the URL now needs an owner
 		trust.AddController(tx, m.config.Authority.Host(), site.Controllers[0])
 	}
-	trust.Appoint(tx, h.ID, trust.Fingerprint(key), nil)
+	trust.RegisterAuthority(tx, h.ID, trust.Fingerprint(key), nil)
 	out.Schema, out.JoinAuthority, out.Later = 3, h.Approval.Authority, h.Later
 	return nil
 }
@@ -200,7 +200,7 @@ func componentsOf(c *spec.Config) (names []string) {
 }
 
 // Bootstrap records the first controller, which the seed approved, unless it is already recorded.
-func Found(tx *store.Tx, controller *api.Host, config *spec.Config) {
+func Bootstrap(tx *store.Tx, controller *api.Host, config *spec.Config) {
 	if store.Hosts().Get(tx, controller.ID) != nil {
 		return
 	}
@@ -216,9 +216,9 @@ func Found(tx *store.Tx, controller *api.Host, config *spec.Config) {
 // ReplaceControllers records a controller in place of those in a restored site. It inherits their configuration, but
 // keeps its own network and resources if it is a different machine. Of several, it inherits from the one that ran the
 // components' control planes. A controller that joined later cannot run those, and so replaces none.
-func Succeed(tx *store.Tx, controller *api.Host, config *spec.Config) {
+func ReplaceControllers(tx *store.Tx, controller *api.Host, config *spec.Config) {
 	if controller.Later || store.Hosts().Get(tx, controller.ID) != nil {
-		Found(tx, controller, config)
+		Bootstrap(tx, controller, config)
 		return
 	}
 	formers := store.Hosts().List(tx)
@@ -233,7 +233,7 @@ func Succeed(tx *store.Tx, controller *api.Host, config *spec.Config) {
 		remove(tx, former.ID)
 		tx.Audit(store.Actor{Name: "manager/site"}, "forget host", "host/"+former.ID, "replaced by host/"+controller.ID)
 	}
-	Found(tx, controller, config)
+	Bootstrap(tx, controller, config)
 }
 
 // componentRank sorts the controller that runs the components' control planes last.

@@ -32,7 +32,7 @@ func newCouncil(t *testing.T) *council {
 	})
 	c.pin = images.DigestOf(root.Root().Raw)
 	c.update(func(tx *store.Tx) {
-		trust.Appoint(tx, "c0", own.Fingerprint(), nil)
+		trust.RegisterAuthority(tx, "c0", own.Fingerprint(), nil)
 		first := &api.Host{Schema: 1, ID: "c0", Name: "controller-0", Phase: api.InService, Personality: "controller"}
 		store.Hosts().Put(tx, first)
 		config := &spec.Config{Schema: 1}

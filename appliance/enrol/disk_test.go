@@ -27,7 +27,7 @@ func TestDiskChoice(t *testing.T) {
 			d := newDesk(t, nil)
 			key, e := machine(t, uuidA, macA)
 			e.Inventory.Disks = test.disks
-			h, err := d.manager.Enrol(t.Context(), key.Fingerprint(), "10.0.0.1", e)
+			h, err := d.manager.Enroll(t.Context(), key.Fingerprint(), "10.0.0.1", e)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -21,7 +21,7 @@ import (
 const enrollmentLimit = 128 << 10
 
 // Enroll records a machine that proved possession of key. Enrolling again only updates its facts.
-func (m *Manager) Enrol(ctx context.Context, key images.Digest, source string, e *api.Enrolment) (*api.Host, error) {
+func (m *Manager) Enroll(ctx context.Context, key images.Digest, source string, e *api.Enrollment) (*api.Host, error) {
 	now := m.config.Now()
 	if !m.allow(source, now) {
 		return nil, api.Busy.Errorf("cannot enroll: too many requests from %s; try again in a few seconds", source)
@@ -50,7 +50,7 @@ func (m *Manager) Enrol(ctx context.Context, key images.Digest, source string, e
 		evict(tx, evicted)
 		host = m.record(tx, decision, c)
 		describe(host, e, source, tx.Now())
-		host.Rivals = decision.conflicts
+		host.Conflicts = decision.conflicts
 		store.Hosts().Put(tx, host)
 		flagConflicts(tx, hosts, host)
 		stripped := *e
@@ -62,7 +62,7 @@ func (m *Manager) Enrol(ctx context.Context, key images.Digest, source string, e
 	if err != nil {
 		return nil, err
 	}
-	m.Heard(host.ID)
+	m.MarkSeen(host.ID)
 	if evicted != "" {
 		m.wakeAll() // the evicted machine may be waiting for its grant
 	}
@@ -86,14 +86,14 @@ func evict(tx *store.Tx, host string) {
 // flagConflicts records the conflict with host on the other machines that claim the same hardware.
 func flagConflicts(tx *store.Tx, hosts []*api.Host, host *api.Host) {
 	for _, other := range hosts {
-		missing := slices.Contains(host.Rivals, other.ID) && !slices.Contains(other.Rivals, host.ID)
-		if !missing || len(other.Rivals) >= maxConflicts {
+		missing := slices.Contains(host.Conflicts, other.ID) && !slices.Contains(other.Conflicts, host.ID)
+		if !missing || len(other.Conflicts) >= maxConflicts {
 			continue
 		}
 		if other = store.Hosts().Get(tx, other.ID); other == nil {
 			continue // just evicted
 		}
-		other.Rivals = append(other.Rivals, host.ID)
+		other.Conflicts = append(other.Conflicts, host.ID)
 		store.Hosts().Put(tx, other)
 		tx.AuditEnrolment(
 			store.Actor{Name: "manager/trust"},
@@ -153,7 +153,7 @@ func (m *Manager) record(tx *store.Tx, decision admission, c claim) *api.Host {
 }
 
 // describe copies the facts of an enrollment into the host's record.
-func describe(h *api.Host, e *api.Enrolment, source string, now time.Time) {
+func describe(h *api.Host, e *api.Enrollment, source string, now time.Time) {
 	i := &e.Inventory
 	i.Describe(h)
 	h.UUID, h.BootMAC = uniqueUUID(i.System.UUID), strings.ToLower(e.BootMAC)
@@ -164,7 +164,7 @@ func describe(h *api.Host, e *api.Enrolment, source string, now time.Time) {
 }
 
 // checkEnrollment rejects an invalid enrollment before anything is stored.
-func checkEnrollment(e *api.Enrolment, key images.Digest) error {
+func checkEnrollment(e *api.Enrollment, key images.Digest) error {
 	public, err := certificate.RequestedKey(e.Request)
 	if err != nil {
 		return api.Invalid.Errorf("cannot enroll: certificate request: %v", err)

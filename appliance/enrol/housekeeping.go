@@ -65,8 +65,8 @@ func (m *Manager) reviewHosts(ctx context.Context) error {
 // changes. known holds the IDs of all hosts.
 func (m *Manager) review(h *api.Host, known map[string]bool, wall time.Time) (expired bool, next *api.Host) {
 	updated := *h
-	updated.Rivals = slices.DeleteFunc(slices.Clone(h.Rivals), func(id string) bool { return !known[id] })
-	changed := len(updated.Rivals) != len(h.Rivals)
+	updated.Conflicts = slices.DeleteFunc(slices.Clone(h.Conflicts), func(id string) bool { return !known[id] })
+	changed := len(updated.Conflicts) != len(h.Conflicts)
 	if (h.Phase == api.Discovered || h.Phase == api.Approved) && !m.live(h, wall) {
 		if m.sinceSeen(h, wall) > m.config.Limits.Expiry {
 			return true, nil

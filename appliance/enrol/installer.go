@@ -134,7 +134,7 @@ func (i *Installer) sector(name, path string) int {
 	inventory, err := i.Inventory()
 	if err == nil {
 		for _, disk := range inventory.Disks {
-			if disk.Called(name) || disk.Path == path {
+			if disk.HasName(name) || disk.Path == path {
 				return disk.Sector
 			}
 		}
@@ -160,7 +160,7 @@ func filesOf(key *trust.Key, a *api.Assignment, r *images.Release) ([]install.Fi
 		files.add(file.path, append(b, '\n'))
 	}
 	if a.Authority != "" && !a.Restore {
-		files.add(linux.ControlDir+"/"+linux.FoundFile, nil)
+		files.add(linux.ControlDir+"/"+linux.BootstrapFile, nil)
 	}
 	err := key.Save(&identityFiles{dir: linux.IdentityDir, list: &files}, a)
 	return files, err

@@ -22,7 +22,7 @@ func (d *desk) from(source string, n int) (*trust.Key, *api.Host, error) {
 	d.t.Helper()
 	key, e := machine(d.t, "", "")
 	e.Inventory.System.UUID, e.Inventory.NICs[0].MAC = numbered(n)
-	h, err := d.manager.Enrol(d.t.Context(), key.Fingerprint(), source, e)
+	h, err := d.manager.Enroll(d.t.Context(), key.Fingerprint(), source, e)
 	return key, h, err
 }
 
@@ -137,13 +137,13 @@ func TestStrangerCannotTakeAllPlaces(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.now = d.now.Add(20 * time.Second)
-	d.manager.Heard(mine.ID)
+	d.manager.MarkSeen(mine.ID)
 	for range 30 { // the stranger's former selves are silent now, and give way first
 		if err := ask("10.0.0.66"); err != nil {
 			t.Fatal(err)
 		}
 		d.now = d.now.Add(20 * time.Second)
-		d.manager.Heard(mine.ID)
+		d.manager.MarkSeen(mine.ID)
 	}
 	if d.host(mine.ID) == nil {
 		t.Error("a machine that waits lost its place to strangers")
@@ -170,13 +170,13 @@ func TestFalseClaimsLeaveNothing(t *testing.T) {
 		uuid, _ := numbered(n)
 		d.enrol(uuid, macA)
 	}
-	if n := len(d.host("victim").Rivals); n == 0 || n > 8 {
+	if n := len(d.host("victim").Conflicts); n == 0 || n > 8 {
 		t.Errorf("the host has %d conflicts after 100 false claims", n)
 	}
 	d.now = d.now.Add(25 * time.Hour)
 	d.ensure()
 	d.ensure() // the first round saw the claims that it removed
-	if conflicts := d.host("victim").Rivals; len(conflicts) != 0 {
+	if conflicts := d.host("victim").Conflicts; len(conflicts) != 0 {
 		t.Errorf("the host keeps conflicts with removed hosts: %v", conflicts)
 	}
 }
@@ -225,7 +225,7 @@ func TestClockJumps(t *testing.T) {
 		d.ensure()
 		d.now = d.now.Add(jump)
 		now = now.Add(2 * time.Minute)
-		d.manager.Heard(b.ID)
+		d.manager.MarkSeen(b.ID)
 		d.ensure()
 		if got := d.host(h.ID); got == nil || got.Availability != api.Offline {
 			t.Errorf("%s: a machine that left two minutes ago: %+v", name, got)

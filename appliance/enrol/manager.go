@@ -69,7 +69,7 @@ type Config struct {
 
 	// ReleaseLock is held during an approval, so that the chosen release is not deleted meanwhile. It may be nil if
 	// releases are never deleted.
-	Choosing sync.Locker
+	ReleaseLock sync.Locker
 }
 
 // Manager admits machines to the site.
@@ -92,8 +92,8 @@ func New(config Config) *Manager {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
-	if config.Choosing == nil {
-		config.Choosing = &sync.Mutex{}
+	if config.ReleaseLock == nil {
+		config.ReleaseLock = &sync.Mutex{}
 	}
 	l := &config.Limits
 	defaultTo(&l.Waiting, 1000)
@@ -115,5 +115,5 @@ func defaultTo[T comparable](field *T, value T) {
 	}
 }
 
-func enrollments() store.Table[api.Enrolment] { return store.PerHost[api.Enrolment]("enrolment") }
-func grants() store.Table[api.Grant]          { return store.PerHost[api.Grant]("grant") }
+func enrollments() store.Table[api.Enrollment] { return store.PerHost[api.Enrollment]("enrolment") }
+func grants() store.Table[api.Grant]           { return store.PerHost[api.Grant]("grant") }

@@ -89,13 +89,13 @@ func newDesk(t *testing.T, change func(*enrol.Config)) *desk {
 }
 
 // machine makes an enrolment of a machine with the given UUID number and MAC.
-func machine(t *testing.T, uuid, mac string) (*trust.Key, *api.Enrolment) {
+func machine(t *testing.T, uuid, mac string) (*trust.Key, *api.Enrollment) {
 	t.Helper()
 	key, err := trust.Enrol(epoch)
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := &api.Enrolment{Origin: "network", BootMAC: mac}
+	e := &api.Enrollment{Origin: "network", BootMAC: mac}
 	e.Inventory.System.UUID = uuid
 	e.Inventory.Firmware.Kind, e.Inventory.CPU.Architecture = "uefi", "amd64"
 	e.Inventory.NICs = []api.NIC{{Name: "eth0", MAC: mac}}
@@ -111,7 +111,7 @@ func machine(t *testing.T, uuid, mac string) (*trust.Key, *api.Enrolment) {
 func (d *desk) enrol(uuid, mac string) (*trust.Key, *api.Host) {
 	d.t.Helper()
 	key, e := machine(d.t, uuid, mac)
-	h, err := d.manager.Enrol(d.t.Context(), key.Fingerprint(), "10.0.0.1", e)
+	h, err := d.manager.Enroll(d.t.Context(), key.Fingerprint(), "10.0.0.1", e)
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -172,7 +172,7 @@ func TestApproveResources(t *testing.T) {
 	d := newDesk(t, func(c *enrol.Config) {
 		c.Configure = func(*store.Tx, string) *spec.Config {
 			return &spec.Config{
-				Shared: spec.Shared{Resources: spec.Resources{Processors: spec.Processors{Platform: "0-1"}}},
+				Shared: spec.Shared{Resources: spec.Resources{CPU: spec.CPUAllocation{Platform: "0-1"}}},
 			}
 		}
 	})
@@ -185,14 +185,14 @@ func TestApproveResources(t *testing.T) {
 	}{
 		{name: "the site's", threads: 4, want: "0-1"},
 		{name: "the site's are all it has", threads: 2, refused: "all that the machine has (override its resources"},
-		{name: "its own", threads: 2, own: &spec.Resources{Processors: spec.Processors{Platform: "0"}}, want: "0"},
+		{name: "its own", threads: 2, own: &spec.Resources{CPU: spec.CPUAllocation{Platform: "0"}}, want: "0"},
 		{name: "none", threads: 1, own: &spec.Resources{}},
 		{
-			name: "too many", threads: 2, own: &spec.Resources{Processors: spec.Processors{Platform: "0,2"}},
+			name: "too many", threads: 2, own: &spec.Resources{CPU: spec.CPUAllocation{Platform: "0,2"}},
 			refused: "no CPU 2",
 		},
 		{
-			name: "no list", threads: 2, own: &spec.Resources{Processors: spec.Processors{Platform: "all"}},
+			name: "no list", threads: 2, own: &spec.Resources{CPU: spec.CPUAllocation{Platform: "all"}},
 			refused: "not a CPU number",
 		},
 		{
@@ -207,7 +207,7 @@ func TestApproveResources(t *testing.T) {
 	} {
 		key, e := machine(t, "", fmt.Sprintf("52:54:00:01:00:%02x", n))
 		e.Inventory.CPU.Threads, e.Inventory.Memory = test.threads, 4<<30
-		h, err := d.manager.Enrol(t.Context(), key.Fingerprint(), fmt.Sprintf("10.0.0.%d", n+1), e)
+		h, err := d.manager.Enroll(t.Context(), key.Fingerprint(), fmt.Sprintf("10.0.0.%d", n+1), e)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -227,7 +227,7 @@ func TestApproveResources(t *testing.T) {
 			t.Fatal(err)
 		}
 		a, err := trust.Open(grant, trust.Expect{Root: d.pin, Key: key.Fingerprint(), Nonce: key.Nonce})
-		if err != nil || a.Config.Processors.Platform != test.want {
+		if err != nil || a.Config.CPU.Platform != test.want {
 			t.Errorf("%s: got %+v, %v", test.name, a.Config.Resources, err)
 		}
 	}
@@ -301,7 +301,7 @@ func TestApproveRefuses(t *testing.T) {
 	}
 	key, e := machine(t, uuidB, macB)
 	e.Inventory.Firmware.Kind = "bios"
-	b, err := d.manager.Enrol(t.Context(), key.Fingerprint(), "10.0.0.2", e)
+	b, err := d.manager.Enroll(t.Context(), key.Fingerprint(), "10.0.0.2", e)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -327,7 +327,7 @@ func TestApproveGone(t *testing.T) {
 	// It comes back with a new key: the same record, discovered anew.
 	_, again := d.enrol(uuidA, macA)
 	if again.ID != h.ID || again.Fingerprint == h.Fingerprint || again.Availability != api.Online ||
-		len(again.Rivals) != 0 {
+		len(again.Conflicts) != 0 {
 		t.Errorf("back as %+v", again)
 	}
 	if _, err := d.approve(h.ID, api.Approval{}); err != nil {
@@ -355,7 +355,7 @@ func TestConflicts(t *testing.T) {
 		waiting <- err
 	}()
 	_, second := d.enrol(uuidA, macA)
-	if second.ID == first.ID || len(second.Rivals) != 1 || len(d.host(first.ID).Rivals) != 1 {
+	if second.ID == first.ID || len(second.Conflicts) != 1 || len(d.host(first.ID).Conflicts) != 1 {
 		t.Fatalf("a second live claimant: %+v", second)
 	}
 	if _, err := d.approve(first.ID, api.Approval{}); !api.Conflict.In(err) ||
@@ -382,7 +382,7 @@ func TestConflicts(t *testing.T) {
 	cancel()
 	// Boards that share a UUID are told apart by their MAC addresses once a person has compared.
 	_, third := d.enrol(uuidA, macB)
-	if len(third.Rivals) != 1 {
+	if len(third.Conflicts) != 1 {
 		t.Errorf("a shared UUID is not flagged: %+v", third)
 	}
 	if _, err := d.approve(third.ID, api.Approval{Fingerprint: third.Fingerprint}); err != nil {
@@ -396,36 +396,36 @@ func TestConflicts(t *testing.T) {
 func TestEnrolIsBounded(t *testing.T) {
 	d := newDesk(t, func(c *enrol.Config) { c.Limits = enrol.Limits{Waiting: 2, Burst: 6, Rate: 1} })
 	key, e := machine(t, uuidA, macA)
-	for _, bad := range []func(*api.Enrolment){
-		func(e *api.Enrolment) { e.Schema = 2 },
-		func(e *api.Enrolment) { e.Nonce = "short" },
-		func(e *api.Enrolment) { e.Inventory.NICs = nil },
-		func(e *api.Enrolment) { e.Request = "nothing" },
-		func(e *api.Enrolment) { e.Authority = e.Request[:100] },
-		func(e *api.Enrolment) { e.Inventory.System.Serial = strings.Repeat("x", 500<<10) }, // it would be kept
+	for _, bad := range []func(*api.Enrollment){
+		func(e *api.Enrollment) { e.Schema = 2 },
+		func(e *api.Enrollment) { e.Nonce = "short" },
+		func(e *api.Enrollment) { e.Inventory.NICs = nil },
+		func(e *api.Enrollment) { e.Request = "nothing" },
+		func(e *api.Enrollment) { e.Authority = e.Request[:100] },
+		func(e *api.Enrollment) { e.Inventory.System.Serial = strings.Repeat("x", 500<<10) }, // it would be kept
 	} {
 		changed := *e
 		bad(&changed)
-		if _, err := d.manager.Enrol(t.Context(), key.Fingerprint(), "10.0.0.9", &changed); !api.Invalid.In(err) {
+		if _, err := d.manager.Enroll(t.Context(), key.Fingerprint(), "10.0.0.9", &changed); !api.Invalid.In(err) {
 			t.Errorf("bad enrolment: %v", err)
 		}
 	}
 	large := *e
 	// a machine may have them; the site hears of them again when it joins
 	large.Inventory.PCI = make([]api.Device, 8192)
-	if _, err := d.manager.Enrol(t.Context(), key.Fingerprint(), "10.0.0.7", &large); err != nil {
+	if _, err := d.manager.Enroll(t.Context(), key.Fingerprint(), "10.0.0.7", &large); err != nil {
 		t.Errorf("a large machine: %v", err)
 	}
-	if _, err := d.manager.Enrol(t.Context(), key.Fingerprint(), "10.0.0.9", e); !api.Busy.In(err) {
+	if _, err := d.manager.Enroll(t.Context(), key.Fingerprint(), "10.0.0.9", e); !api.Busy.In(err) {
 		t.Errorf("the seventh at once from one address: %v", err)
 	}
 	other, _ := machine(t, uuidA, macA)
-	if _, err := d.manager.Enrol(t.Context(), other.Fingerprint(), "10.0.0.8", e); !api.Denied.In(err) {
+	if _, err := d.manager.Enroll(t.Context(), other.Fingerprint(), "10.0.0.8", e); !api.Denied.In(err) {
 		t.Errorf("a request of another key: %v", err)
 	}
 	d.enrol(uuidB, macB)
 	third, e3 := machine(t, "aaaaaaaa-0000-4000-8000-000000000003", "52:54:00:00:00:0c")
-	if _, err := d.manager.Enrol(t.Context(), third.Fingerprint(), "10.0.0.3", e3); !api.Busy.In(err) {
+	if _, err := d.manager.Enroll(t.Context(), third.Fingerprint(), "10.0.0.3", e3); !api.Busy.In(err) {
 		t.Errorf("one more than may wait: %v", err)
 	}
 }

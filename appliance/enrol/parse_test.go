@@ -16,7 +16,7 @@ func FuzzEnrolment(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	e := &api.Enrolment{}
+	e := &api.Enrollment{}
 	if err := key.Requests(e); err != nil {
 		f.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func FuzzEnrolment(f *testing.F) {
 	f.Add(good)
 	f.Add([]byte(`{"schema":1,"request":"-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----\n"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		e := &api.Enrolment{}
+		e := &api.Enrollment{}
 		if json.Unmarshal(b, e) != nil {
 			return
 		}

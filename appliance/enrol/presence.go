@@ -7,7 +7,7 @@ import (
 )
 
 // MarkSeen records that the host has just made a request.
-func (m *Manager) Heard(host string) {
+func (m *Manager) MarkSeen(host string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lastSeen[host] = m.config.Now()

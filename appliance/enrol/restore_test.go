@@ -34,7 +34,7 @@ func TestFirstStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		found := slices.ContainsFunc(files, func(f install.File) bool {
-			return strings.HasSuffix(f.Path, "/"+linux.FoundFile)
+			return strings.HasSuffix(f.Path, "/"+linux.BootstrapFile)
 		})
 		if found != test.founds {
 			t.Errorf("%s may make a store: %v", name, found)

@@ -45,7 +45,7 @@ func TestForgetRetires(t *testing.T) {
 	d := newDesk(t, nil)
 	authority := images.DigestOf([]byte("its authority"))
 	if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
-		trust.Appoint(tx, "h1", authority, nil)
+		trust.RegisterAuthority(tx, "h1", authority, nil)
 		store.Hosts().Put(tx,
 			&api.Host{Schema: 1, ID: "h1", Name: "controller-0", Phase: api.InService, Personality: "controller"})
 		return nil

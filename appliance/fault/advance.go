@@ -40,32 +40,32 @@ func advance(a *api.Alarm, kind catalogue.Kind, age time.Duration, now time.Time
 	copied := *a
 	next = &copied
 	switch {
-	case a.State == api.Ended && age >= clearedRetention:
+	case a.State == api.Cleared && age >= clearedRetention:
 		return nil, ""
-	case a.State == api.Standing && kind.Off != "": // the kind is disabled; the condition may persist
-		next.State, next.Cleared, next.Quiet, next.Unstable = api.Pending, now, time.Time{}, false
-		if !a.Quiet.IsZero() {
-			next.State = api.Ended
+	case a.State == api.Active && kind.Off != "": // the kind is disabled; the condition may persist
+		next.State, next.Cleared, next.QuietSince, next.Unstable = api.Pending, now, time.Time{}, false
+		if !a.QuietSince.IsZero() {
+			next.State = api.Cleared
 		}
 		return next, cleared
 	case a.State == api.Pending && kind.Off == "" && age >= time.Duration(kind.After):
-		next.State, next.Cleared = api.Standing, time.Time{}
+		next.State, next.Cleared = api.Active, time.Time{}
 		change = raised
-		if countOccurrence(next, now); next.Spells >= flapThreshold {
+		if countOccurrence(next, now); next.Occurrences >= flapThreshold {
 			next.Unstable, change = true, unstable
 		}
-	case a.State == api.Standing && !a.Quiet.IsZero() && !kind.Manual && age >= clearDelay(a, kind):
-		next.State, next.Cleared, next.Quiet, next.Unstable = api.Ended, a.Quiet, time.Time{}, false
+	case a.State == api.Active && !a.QuietSince.IsZero() && !kind.Manual && age >= clearDelay(a, kind):
+		next.State, next.Cleared, next.QuietSince, next.Unstable = api.Cleared, a.QuietSince, time.Time{}, false
 		return next, cleared
 	case escalates(a, kind) && age >= time.Duration(kind.Worse.After):
 		next.Severity, next.Changed, change = api.Severity(kind.Worse.Severity), now, worse
-		next.Aged, next.Acknowledged = next.Severity, nil
+		next.AgedSeverity, next.Acknowledged = next.Severity, nil
 		if next.Severity == api.Critical {
 			next.Shelved = nil
 		}
-	case a.State == api.Standing && a.Severity.Rank() > a.Logged.Rank():
+	case a.State == api.Active && a.Severity.Rank() > a.Logged.Rank():
 		change = worse
-	case a.State == api.Standing && a.Severity.Rank() < a.Logged.Rank():
+	case a.State == api.Active && a.Severity.Rank() < a.Logged.Rank():
 		change = better
 	default:
 		return a, ""
@@ -77,7 +77,7 @@ func advance(a *api.Alarm, kind catalogue.Kind, age time.Duration, now time.Time
 
 // escalates reports whether an alarm's severity rises once it has been active for long enough.
 func escalates(a *api.Alarm, kind catalogue.Kind) bool {
-	return a.State == api.Standing && a.Quiet.IsZero() && kind.Worse != nil && kind.Worse.After > 0 &&
+	return a.State == api.Active && a.QuietSince.IsZero() && kind.Worse != nil && kind.Worse.After > 0 &&
 		a.Severity.Rank() < api.Severity(kind.Worse.Severity).Rank()
 }
 
@@ -86,7 +86,7 @@ const forever = time.Duration(math.MaxInt64)
 // transitionAge returns the age at which advance next changes an alarm.
 func transitionAge(a *api.Alarm, kind catalogue.Kind) time.Duration {
 	switch {
-	case a.State == api.Ended:
+	case a.State == api.Cleared:
 		return clearedRetention
 	case kind.Off != "" && a.State == api.Pending:
 		return forever
@@ -98,7 +98,7 @@ func transitionAge(a *api.Alarm, kind catalogue.Kind) time.Duration {
 		return 0
 	case escalates(a, kind):
 		return time.Duration(kind.Worse.After)
-	case a.Quiet.IsZero() || kind.Manual:
+	case a.QuietSince.IsZero() || kind.Manual:
 		return forever
 	}
 	return clearDelay(a, kind)
@@ -114,10 +114,10 @@ func clearDelay(a *api.Alarm, kind catalogue.Kind) time.Duration {
 
 // countOccurrence counts one occurrence of an alarm for flap detection.
 func countOccurrence(a *api.Alarm, now time.Time) {
-	if since := now.Sub(a.Counted); since > flapWindow || since < 0 {
-		a.Spells, a.Counted = 0, now
+	if since := now.Sub(a.CountedSince); since > flapWindow || since < 0 {
+		a.Occurrences, a.CountedSince = 0, now
 	}
-	a.Spells++
+	a.Occurrences++
 }
 
 // describe copies the title, remedy and impact of the alarm's kind into the alarm.
@@ -127,7 +127,7 @@ func describe(a *api.Alarm, kind catalogue.Kind) {
 	if a.Remedy = ""; len(kind.Remedy) > 0 {
 		a.Remedy = kind.Remedy[0].Do
 	}
-	a.Title, a.Remedy = cmp.Or(a.OwnTitle, a.Title), cmp.Or(a.OwnRemedy, a.Remedy)
+	a.Title, a.Remedy = cmp.Or(a.CustomTitle, a.Title), cmp.Or(a.CustomRemedy, a.Remedy)
 }
 
 // affectsService reports whether an alarm is service-affecting.
@@ -148,10 +148,10 @@ func kindOf(id string) catalogue.Kind {
 // stateSince returns when an alarm entered its current state. Delays are measured from that time.
 func stateSince(a *api.Alarm) time.Time {
 	switch {
-	case a.State == api.Ended:
+	case a.State == api.Cleared:
 		return a.Cleared
-	case !a.Quiet.IsZero():
-		return a.Quiet
+	case !a.QuietSince.IsZero():
+		return a.QuietSince
 	}
 	return a.Raised
 }

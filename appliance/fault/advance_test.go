@@ -23,13 +23,13 @@ func TestAdvance(t *testing.T) {
 	manual.Manual = true
 	pending := api.Alarm{Condition: api.Condition{Severity: api.Major}, State: api.Pending, Raised: start}
 	standing := api.Alarm{
-		Condition: api.Condition{Severity: api.Major}, State: api.Standing, Raised: start, Logged: api.Major,
+		Condition: api.Condition{Severity: api.Major}, State: api.Active, Raised: start, Logged: api.Major,
 	}
 	gone, ended, often, flapping, worsened := standing, standing, pending, standing, standing
-	gone.Quiet = start
-	ended.State, ended.Cleared = api.Ended, start
-	often.Spells, often.Counted = 4, start.Add(-50*time.Minute)
-	flapping.Quiet, flapping.Unstable = start, true
+	gone.QuietSince = start
+	ended.State, ended.Cleared = api.Cleared, start
+	often.Occurrences, often.CountedSince = 4, start.Add(-50*time.Minute)
+	flapping.QuietSince, flapping.Unstable = start, true
 	worsened.Severity = api.Critical
 	for _, test := range []struct {
 		name   string
@@ -40,16 +40,16 @@ func TestAdvance(t *testing.T) {
 		change string
 	}{
 		{"a condition is young", pending, kind, 59 * time.Second, api.Pending, ""},
-		{"a condition lasts", pending, kind, time.Minute, api.Standing, "raised"},
-		{"it lasts on", standing, kind, time.Hour, api.Standing, ""},
-		{"it gets worse", worsened, kind, time.Second, api.Standing, "worse"},
-		{"it is gone for a moment", gone, kind, 4 * time.Minute, api.Standing, ""},
-		{"it is gone", gone, kind, 5 * time.Minute, api.Ended, "cleared"},
-		{"only a person ends it", gone, manual, time.Hour, api.Standing, ""},
-		{"it comes and goes", often, kind, time.Minute, api.Standing, "unstable"},
-		{"an unstable one is gone for a while", flapping, kind, 59 * time.Minute, api.Standing, ""},
-		{"an unstable one is gone", flapping, kind, time.Hour, api.Ended, "cleared"},
-		{"it ended today", ended, kind, 23 * time.Hour, api.Ended, ""},
+		{"a condition lasts", pending, kind, time.Minute, api.Active, "raised"},
+		{"it lasts on", standing, kind, time.Hour, api.Active, ""},
+		{"it gets worse", worsened, kind, time.Second, api.Active, "worse"},
+		{"it is gone for a moment", gone, kind, 4 * time.Minute, api.Active, ""},
+		{"it is gone", gone, kind, 5 * time.Minute, api.Cleared, "cleared"},
+		{"only a person ends it", gone, manual, time.Hour, api.Active, ""},
+		{"it comes and goes", often, kind, time.Minute, api.Active, "unstable"},
+		{"an unstable one is gone for a while", flapping, kind, 59 * time.Minute, api.Active, ""},
+		{"an unstable one is gone", flapping, kind, time.Hour, api.Cleared, "cleared"},
+		{"it ended today", ended, kind, 23 * time.Hour, api.Cleared, ""},
 		{"it ended yesterday", ended, kind, 24 * time.Hour, "", ""},
 	} {
 		next, change := advance(&test.alarm, test.kind, test.age, start.Add(test.age))
@@ -116,7 +116,7 @@ func TestCauses(t *testing.T) {
 	alarm := func(kind, entity string, severity api.Severity) *api.Alarm {
 		return &api.Alarm{
 			ID: kind + " " + entity, Condition: api.Condition{Kind: kind, Entity: entity, Severity: severity},
-			State: api.Standing,
+			State: api.Active,
 		}
 	}
 	offline := alarm("host-offline", "host/a", api.Major)
@@ -140,7 +140,7 @@ func TestCauses(t *testing.T) {
 	}
 	missing, unplugged := "disk-missing host/b/disk/1", "link-down host/b/link/eth0"
 	check(map[int]string{1: offline.ID, 3: offline.ID, 4: offline.ID, 5: offline.ID, 8: missing, 10: unplugged})
-	offline.State = api.Ended
+	offline.State = api.Cleared
 	check(map[int]string{4: "service-failed host/a/service/x", 8: missing, 10: unplugged})
 }
 
@@ -152,11 +152,11 @@ func TestConsequencesAreNoWorse(t *testing.T) {
 			cause, _ := catalogue.Get(id)
 			a := &api.Alarm{
 				ID: "a", Condition: api.Condition{Kind: kind.ID, Severity: api.Severity(kind.Severity)},
-				State: api.Standing,
+				State: api.Active,
 			}
 			b := &api.Alarm{
 				ID: "b", Condition: api.Condition{Kind: id, Severity: api.Severity(cause.Severity)},
-				State: api.Standing,
+				State: api.Active,
 			}
 			a.Entity, b.Entity = sample(kind.Entity), sample(cause.Entity)
 			hidden, worse := causesAmong([]*api.Alarm{a, b}, nil).of(a) != "", !cause.Severity.AtLeast(kind.Severity)

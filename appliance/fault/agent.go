@@ -81,7 +81,7 @@ func (a *Agent) Expect(name string) {
 
 // Reconcile replaces the conditions of a source; conditions that are no longer listed clear. A source calls it after
 // every check. It never blocks or fails: the latest state is sent as soon as the site is reachable.
-func (a *Agent) Settle(name string, conditions []api.Condition) {
+func (a *Agent) Reconcile(name string, conditions []api.Condition) {
 	conditions = bounded(conditions)
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -99,7 +99,7 @@ func (a *Agent) Settle(name string, conditions []api.Condition) {
 }
 
 // Conditions returns the current conditions of all sources.
-func (a *Agent) Wrong() (all []api.Condition) {
+func (a *Agent) Conditions() (all []api.Condition) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, s := range a.sources {
@@ -267,7 +267,7 @@ func (a *Agent) next(done map[string]bool) (request api.HostAlarms, versions map
 			break
 		}
 		versions[name] = s.version
-		request.Sources = append(request.Sources, api.AlarmSource{Name: name, Wrong: s.conditions})
+		request.Sources = append(request.Sources, api.AlarmSource{Name: name, Conditions: s.conditions})
 	}
 	return request, versions
 }

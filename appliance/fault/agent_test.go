@@ -32,7 +32,7 @@ func (r *remembering) SendAlarms(_ context.Context, in api.HostAlarms) error {
 		return r.err
 	}
 	for _, s := range in.Sources {
-		r.wrong[s.Name] = s.Wrong
+		r.wrong[s.Name] = s.Conditions
 	}
 	return nil
 }
@@ -100,20 +100,20 @@ func TestAgentSendsChanges(t *testing.T) {
 			}
 		}
 		for percent := range 5 {
-			agent.Settle("probe", full(85+percent))
+			agent.Reconcile("probe", full(85+percent))
 		}
 		expect("a burst", batchWindow, 1, "89 % used")
-		agent.Settle("probe", full(91))
+		agent.Reconcile("probe", full(91))
 		expect("another number", time.Second, 0, "89 % used")
 		expect("a minute later", resyncInterval, 0, "89 % used")
 		answered(0)
 		expect("with the next report", 2*batchWindow, 1, "91 % used")
 		site.set(errors.New("away"))
-		agent.Settle("probe", nil)
+		agent.Reconcile("probe", nil)
 		expect("the site is away", 9*time.Second, 5, "91 % used")
 		site.set(nil)
 		expect("it is back", 2*retryInterval, 1)
-		agent.Settle("probe", full(86))
+		agent.Reconcile("probe", full(86))
 		expect("a change", batchWindow, 1, "86 % used")
 		answered(2)
 		expect("another controller", batchWindow, 1, "86 % used")
@@ -132,7 +132,7 @@ func TestAgentExpects(t *testing.T) {
 		if request, _ := agent.next(nil); fmt.Sprint(request.Names) != "[kubernetes]" || len(request.Sources) > 0 {
 			t.Errorf("before it speaks: %+v", request)
 		}
-		agent.Settle("kubernetes", nil)
+		agent.Reconcile("kubernetes", nil)
 		agent.Expect("kubernetes")
 		if request, _ := agent.next(nil); len(request.Sources) != 1 {
 			t.Errorf("all is well: %+v", request)
@@ -146,7 +146,7 @@ func TestAgentSparesSite(t *testing.T) {
 		agent, site := running(t)
 		site.delay = 5 * time.Millisecond
 		for i := range 60_000 {
-			agent.Settle("storm",
+			agent.Reconcile("storm",
 				[]api.Condition{{Kind: "custom", Entity: fmt.Sprintf("host/a/program/x/%d", i), Text: fmt.Sprint(i)}})
 			time.Sleep(time.Millisecond)
 		}
@@ -170,7 +170,7 @@ func TestAgentSplits(t *testing.T) {
 		}
 		many[19_999].Severity = api.Critical
 		for _, name := range []string{"a", "b", "c"} {
-			agent.Settle(name, many)
+			agent.Reconcile(name, many)
 		}
 		time.Sleep(batchWindow)
 		n, _ := site.told("a")

@@ -11,18 +11,18 @@ import (
 
 // BootServer is the status of the active controller's boot server.
 type BootServer struct {
-	Host    string // host ID of the controller
-	Trouble error  // why new machines are not served; nil if they are, or the server is disabled
+	Host string // host ID of the controller
+	Err  error  // why new machines are not served; nil if they are, or the server is disabled
 	// other DHCP servers on networks where the site assigns addresses; nil if not checked yet
-	Rivals   []Rival
-	Free     map[string]int       // free addresses by interface; nil if unknown
-	Repeated map[string]time.Time // start of each machine's fifth most recent boot, by MAC address; nil if unknown
+	Conflicts []DHCPConflict
+	Free      map[string]int       // free addresses by interface; nil if unknown
+	Repeated  map[string]time.Time // start of each machine's fifth most recent boot, by MAC address; nil if unknown
 	// last network boot attempt of each installed machine, by MAC address; nil if unknown
 	FromDisk map[string]time.Time
 }
 
 // DHCPConflict is another DHCP server that responds on a network that the site serves.
-type Rival struct {
+type DHCPConflict struct {
 	Interface string
 	Address   netip.Addr
 }
@@ -41,8 +41,8 @@ func (f *collector) boots() {
 	name, entity := f.facts.Hosts[at].Name, "host/"+b.Host
 	fill := placeholders{"HOST": name}
 	f.owns(fromBoots, "boot-server-down")
-	if b.Trouble != nil {
-		f.add(fromBoots, "boot-server-down", entity, fill, name+": "+b.Trouble.Error())
+	if b.Err != nil {
+		f.add(fromBoots, "boot-server-down", entity, fill, name+": "+b.Err.Error())
 	}
 	if b.Free != nil {
 		f.owns(fromLeases, "boot-addresses-short")
@@ -51,10 +51,10 @@ func (f *collector) boots() {
 		f.measure(fromLeases, "boot-addresses-short", entity+"/link/"+nic, fill, float64(free),
 			fmt.Sprintf("%s: %d addresses are left for new machines on %s", name, free, nic))
 	}
-	if b.Rivals != nil {
+	if b.Conflicts != nil {
 		f.owns(fromDHCPConflicts, dhcpConflict)
 	}
-	for _, r := range b.Rivals {
+	for _, r := range b.Conflicts {
 		f.add(fromDHCPConflicts, dhcpConflict, entity+"/link/"+r.Interface, fill,
 			fmt.Sprintf("%s: another DHCP server, %s, responds on %s", name, r.Address, r.Interface))
 	}

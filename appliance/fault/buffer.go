@@ -27,7 +27,7 @@ const bufferRetention = 5 * time.Second
 
 // Buffer replaces this controller's conditions about the store. [Manager.Unstored] shows them at once. Site-wide
 // conditions are written as soon as the store is writable, even if they have ended by then.
-func (m *Manager) Keep(conditions []api.Condition) {
+func (m *Manager) Buffer(conditions []api.Condition) {
 	monotonic := m.config.Monotonic()
 	m.buffer.mu.Lock()
 	defer m.buffer.mu.Unlock()
@@ -96,7 +96,7 @@ func (m *Manager) Outage(now time.Time) *api.Alarm {
 	}
 	began := now.Add(-monotonic.Sub(k.began)).UTC()
 	a := &api.Alarm{
-		Schema: 1, ID: c.AlarmID(), Condition: k.Condition, Source: fromMemory, State: api.Standing, Raised: began,
+		Schema: 1, ID: c.AlarmID(), Condition: k.Condition, Source: fromMemory, State: api.Active, Raised: began,
 		Changed: began, Name: c.Entity,
 	}
 	describe(a, kindOf(a.Kind))
@@ -138,7 +138,7 @@ func (m *Manager) Unstored(tx *store.Tx, l List) (alarms []*api.Alarm) {
 			Changed: began, Stored: &stored,
 		}
 		if m.isActive(&k, monotonic) {
-			a.State = api.Standing
+			a.State = api.Active
 		}
 		if k.ended.IsZero() && l.matches(a, all, tx.Now()) {
 			alarms = append(alarms, all.show(a))

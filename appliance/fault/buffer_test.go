@@ -15,7 +15,7 @@ func TestKept(t *testing.T) {
 	r := newRig(t)
 	lost := []api.Condition{NewCondition("quorum-lost", "site", nil, "c2 and c3 cannot be reached")}
 	unstored := func(l List) (kinds []string) {
-		err := r.store.Recall(t.Context(), func(tx *store.Tx) error {
+		err := r.store.LocalView(t.Context(), func(tx *store.Tx) error {
 			for _, a := range r.manager.Unstored(tx, l) {
 				if a.Stored == nil || *a.Stored || a.Title == "" {
 					t.Errorf("the alarm is %+v", a)
@@ -30,7 +30,7 @@ func TestKept(t *testing.T) {
 		return kinds
 	}
 	pass := func(d time.Duration) { r.steady, r.clock = r.steady.Add(d), r.clock.Add(d) }
-	r.manager.Keep(lost)
+	r.manager.Buffer(lost)
 	if got := unstored(List{}); got != nil {
 		t.Errorf("%q stand at once", got)
 	}
@@ -38,12 +38,12 @@ func TestKept(t *testing.T) {
 		t.Errorf("%q are there at once", got)
 	}
 	pass(5 * time.Second)
-	r.manager.Keep(lost)
+	r.manager.Buffer(lost)
 	if got := unstored(List{}); !slices.Equal(got, []string{"standing quorum-lost"}) {
 		t.Errorf("%q stand 5 s later", got)
 	}
 	pass(time.Minute)
-	r.manager.Keep(nil) // the others are back
+	r.manager.Buffer(nil) // the others are back
 	if got := unstored(List{All: true}); got != nil {
 		t.Errorf("%q are there when it is over", got)
 	}
@@ -52,7 +52,7 @@ func TestKept(t *testing.T) {
 		t.Errorf("stored are %+v; want what was lost, since it was", got)
 	}
 	pass(bufferRetention)
-	r.manager.Keep(nil)
+	r.manager.Buffer(nil)
 	r.after(time.Second)
 	r.after(time.Minute)
 	if got, want := r.events(), []string{"raised quorum-lost", "cleared quorum-lost"}; !slices.Equal(got, want) {
@@ -63,9 +63,9 @@ func TestKept(t *testing.T) {
 // TestTakeoverIsNoFault: while another controller takes over there is none for a moment, which is forgotten.
 func TestTakeoverIsNoFault(t *testing.T) {
 	r := newRig(t)
-	r.manager.Keep([]api.Condition{NewCondition("quorum-lost", "site", nil, "no controller is active")})
+	r.manager.Buffer([]api.Condition{NewCondition("quorum-lost", "site", nil, "no controller is active")})
 	r.after(2 * time.Second)
-	r.manager.Keep(nil)
+	r.manager.Buffer(nil)
 	r.after(10 * time.Second)
 	if got := r.list(true); len(got) != 0 || len(r.events()) != 0 {
 		t.Errorf("%s is there after a takeover", got[0].Kind)

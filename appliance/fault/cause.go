@@ -35,7 +35,7 @@ func Explain(alarms []*api.Alarm, hosts ...*api.Host) {
 func causesAmong(alarms []*api.Alarm, hosts []*api.Host) causes {
 	found := causes{map[causeKey][]*api.Alarm{}, map[string]*api.Host{}}
 	for _, a := range alarms {
-		if a.State != api.Standing || len(kindOf(a.Kind).Consequences) == 0 {
+		if a.State != api.Active || len(kindOf(a.Kind).Consequences) == 0 {
 			continue
 		}
 		for _, host := range []string{anyHost, hostOf(a.Entity)} {
@@ -53,7 +53,7 @@ func causesAmong(alarms []*api.Alarm, hosts []*api.Host) causes {
 
 // of returns the ID of the alarm that causes an active alarm, or "" if there is none.
 func (c causes) of(a *api.Alarm) string {
-	if a.State != api.Standing || len(c.alarms) == 0 {
+	if a.State != api.Active || len(c.alarms) == 0 {
 		return ""
 	}
 	hosts := []string{hostOf(a.Entity), noHost}
@@ -81,7 +81,7 @@ func (c causes) of(a *api.Alarm) string {
 // maySuppress reports whether cause may hide a. It may not if a is more severe, or was raised after cause had
 // recovered or been shelved.
 func maySuppress(cause, a *api.Alarm) bool {
-	recovered := !cause.Quiet.IsZero() && a.Raised.After(cause.Quiet)
+	recovered := !cause.QuietSince.IsZero() && a.Raised.After(cause.QuietSince)
 	shelved := cause.Shelved != nil && a.Raised.After(cause.Shelved.Time)
 	return cause.Severity.Rank() >= a.Severity.Rank() && !recovered && !shelved
 }

@@ -27,7 +27,7 @@ func cloud() []*api.Host {
 func active(kind, entity string, severity api.Severity) *api.Alarm {
 	return &api.Alarm{
 		ID: kind + " " + entity, Condition: api.Condition{Kind: kind, Entity: entity, Severity: severity},
-		State: api.Standing, Raised: start,
+		State: api.Active, Raised: start,
 	}
 }
 
@@ -102,11 +102,11 @@ func randomAlarm(random *rand.Rand) *api.Alarm {
 	case 0:
 		a.State = api.Pending
 	case 1:
-		a.State = api.Ended
+		a.State = api.Cleared
 	case 2:
-		a.Quiet = a.Raised.Add(time.Minute)
+		a.QuietSince = a.Raised.Add(time.Minute)
 	case 3:
-		a.Shelved = &api.Mark{Time: a.Raised.Add(time.Minute)}
+		a.Shelved = &api.Annotation{Time: a.Raised.Add(time.Minute)}
 	}
 	return a
 }
@@ -119,13 +119,13 @@ func wronglyHidden(a, cause *api.Alarm) string {
 		return "it is a custom alarm"
 	case !slices.Contains(kind.Causes, cause.Kind):
 		return "the catalogue names no such cause"
-	case cause.State != api.Standing:
+	case cause.State != api.Active:
 		return "the cause is not active"
 	case cause.Severity.Rank() < a.Severity.Rank():
 		return "the cause is less severe"
 	case cause.Shelved != nil && cause.Shelved.Time.Before(a.Raised):
 		return "the cause was shelved before"
-	case !cause.Quiet.IsZero() && cause.Quiet.Before(a.Raised):
+	case !cause.QuietSince.IsZero() && cause.QuietSince.Before(a.Raised):
 		return "the cause had recovered before"
 	case host != noHost && other != noHost && host != other:
 		return "the cause is on another host"

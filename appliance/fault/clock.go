@@ -15,7 +15,7 @@ func rewind(a *api.Alarm, now time.Time) {
 	if s := a.Shelved; s != nil && s.Time.After(now) {
 		s.Time, s.Until = now, now.Add(s.Until.Sub(s.Time))
 	}
-	times := []*time.Time{&a.Changed, &a.Quiet, &a.Cleared}
+	times := []*time.Time{&a.Changed, &a.QuietSince, &a.Cleared}
 	if a.Acknowledged != nil {
 		times = append(times, &a.Acknowledged.Time)
 	}
@@ -29,7 +29,7 @@ func rewind(a *api.Alarm, now time.Time) {
 // isFuture reports whether the alarm has a time that rewind must correct.
 func isFuture(a *api.Alarm, now time.Time) bool {
 	limit := now.Add(skew)
-	return a.Changed.After(limit) || a.Quiet.After(limit) || a.Cleared.After(limit) ||
+	return a.Changed.After(limit) || a.QuietSince.After(limit) || a.Cleared.After(limit) ||
 		a.Acknowledged != nil && a.Acknowledged.Time.After(limit) || a.Shelved != nil && a.Shelved.Time.After(limit)
 }
 

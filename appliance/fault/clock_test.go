@@ -36,7 +36,7 @@ func (r *rig) put(h *api.Host) { r.update(func(tx *store.Tx) { store.Hosts().Put
 // report lets host a report one major condition.
 func (r *rig) report(kind string, since time.Time) {
 	r.update(func(tx *store.Tx) {
-		tx.Settle("host/a/x", "host/a",
+		tx.Reconcile("host/a/x", "host/a",
 			[]api.Condition{{Kind: kind, Entity: "host/a", Severity: api.Major, Since: since}})
 	})
 	r.after(time.Second)
@@ -48,9 +48,10 @@ var ann = store.Actor{Name: "operator/ann"}
 func TestShelfEndsAfterClockWasSetBack(t *testing.T) {
 	withClocks(t, func(t *testing.T, r *rig, setBack func()) {
 		r.report("disk-failing", time.Time{})
-		_, err := r.manager.Acknowledge(t.Context(), ann, "disk-failing", &api.Mark{})
+		_, err := r.manager.Acknowledge(t.Context(), ann, "disk-failing", &api.Annotation{})
 		if err == nil {
-			_, err = r.manager.Shelve(t.Context(), ann, "disk-failing", &api.Mark{Until: r.clock.Add(30 * time.Minute)})
+			_, err = r.manager.Shelve(t.Context(), ann, "disk-failing",
+				&api.Annotation{Until: r.clock.Add(30 * time.Minute)})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -114,7 +115,7 @@ func TestEventsSinceAfterClockWasSetBack(t *testing.T) {
 		for _, text := range []string{"yesterday", "today"} {
 			r.after(24 * time.Hour)
 			var err error
-			if last, err = r.manager.Note(t.Context(), ann, &api.Remark{Text: text}); err != nil {
+			if last, err = r.manager.Note(t.Context(), ann, &api.ManualReport{Text: text}); err != nil {
 				t.Fatal(err)
 			}
 		}

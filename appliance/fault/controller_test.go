@@ -19,7 +19,7 @@ func TestRecords(t *testing.T) {
 		{"a host is locked", func(_ *Facts, h *api.Host) {
 			h.Administrative, h.Lock = api.Locked, &api.Lock{By: "operator/ann", Time: start}
 		}, []string{"warning host-locked-long host/a: roost host unlock worker-0"}},
-		{"two machines are one host", func(_ *Facts, h *api.Host) { h.Rivals = []string{"b"} },
+		{"two machines are one host", func(_ *Facts, h *api.Host) { h.Conflicts = []string{"b"} },
 			[]string{"major host-identity-conflict host/a: roost host list -o wide"}},
 		{"Secure Boot is off", func(_ *Facts, h *api.Host) { h.SecureBoot = "disabled" },
 			[]string{"minor secure-boot-off host/a: "}},
@@ -36,7 +36,7 @@ func TestRecords(t *testing.T) {
 		{"a host cannot go back", func(_ *Facts, h *api.Host) { h.Software.Phase = "committed" },
 			[]string{"minor fallback-missing host/a: roost update start RELEASE --only worker-0"}},
 		{"data were not copied", func(_ *Facts, h *api.Host) {
-			h.Software.Kept = &api.KeptState{Trouble: "the disk is full"}
+			h.Software.Kept = &api.StateSnapshot{LastError: "the disk is full"}
 		},
 			[]string{"minor state-copy-failed host/a: roost host logs worker-0 --component roost --priority warning"}},
 		{"an update waits", func(f *Facts, _ *api.Host) {
@@ -116,11 +116,11 @@ func TestLearned(t *testing.T) {
 		},
 			[]string{"major depot-full site: roost release prune --keep 1"}},
 		{"the boot server cannot serve", func(f *Facts, _ *api.Host) {
-			f.Boots = &BootServer{Host: "a", Trouble: errors.New("port 67 is taken")}
+			f.Boots = &BootServer{Host: "a", Err: errors.New("port 67 is taken")}
 		},
 			[]string{"minor boot-server-down host/a: roost host logs worker-0 --unit roost-control.service --priority warning"}},
 		{"another DHCP server answers", func(f *Facts, _ *api.Host) {
-			f.Boots = &BootServer{Host: "a", Rivals: []Rival{{Interface: "eth0"}}}
+			f.Boots = &BootServer{Host: "a", Conflicts: []DHCPConflict{{Interface: "eth0"}}}
 		},
 			[]string{"major " + dhcpConflict + " host/a/link/eth0: roost host config worker-0 --file FILE"}},
 		{"addresses run out", func(f *Facts, _ *api.Host) {
@@ -191,7 +191,7 @@ func TestScopes(t *testing.T) {
 		"the boot server has just started": {Facts{Boots: &BootServer{Host: "a"}}, nil},
 		"all is known": {
 			Facts{
-				Boots:   &BootServer{Host: "a", Rivals: []Rival{}, Repeated: map[string]time.Time{}},
+				Boots:   &BootServer{Host: "a", Conflicts: []DHCPConflict{}, Repeated: map[string]time.Time{}},
 				Refused: map[string]int{}, Depot: &Depot{},
 				Contacts: map[string]Contact{"a": {Expires: start.Add(time.Hour * 9999), ClockOffset: &apart}},
 			},

@@ -1,9 +1,9 @@
 // Package fault manages the alarms of a site: each has a start time, an impact and a command that helps to fix it.
 //
 // An alarm is a current problem that an operator can act on. Alarms are level-triggered: each source reports its
-// complete set of conditions, and [store.Tx.Settle] reconciles that set with the stored alarms in the same transaction
-// as the change that caused it. This package derives conditions from the site's records: [Facts.Conditions] is a pure
-// function from records to conditions, and [Manager.Ensure] reconciles them after each change.
+// complete set of conditions, and [store.Tx.Reconcile] reconciles that set with the stored alarms in the same
+// transaction as the change that caused it. This package derives conditions from the site's records: [Facts.Conditions]
+// is a pure function from records to conditions, and [Manager.Ensure] reconciles them after each change.
 //
 // Conditions that only a host can detect go to [Agent.Reconcile], which sends changes to [Manager.Ingest]. A host may
 // report only on itself and on the components that it runs. Programs on a host (package local) and operators

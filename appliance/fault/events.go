@@ -24,12 +24,12 @@ const (
 func Events() store.Table[api.Entry] { return store.PerHost[api.Entry]("event") }
 
 // logChange appends an alarm change to the event log. mark is the operator's mark, or nil.
-func logChange(tx *store.Tx, a *api.Alarm, change string, mark *api.Mark) {
+func logChange(tx *store.Tx, a *api.Alarm, change string, mark *api.Annotation) {
 	e := api.Entry{
 		Schema: 1, ID: tx.NextID(), Time: tx.Now(), Change: change, Alarm: a.ID, Condition: a.Condition, Title: a.Title,
 		Raised: a.Raised,
 	}
-	e.OwnTitle, e.OwnRemedy = "", "" // stored in the alarm only
+	e.CustomTitle, e.CustomRemedy = "", "" // stored in the alarm only
 	if mark != nil {
 		e.By, e.Note = mark.By, mark.Note
 	}
@@ -46,8 +46,8 @@ func (m *Manager) trim(ctx context.Context, monotonic time.Time) error {
 	var old []string
 	delivered := lastID
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		if m.config.Told != nil {
-			delivered = m.config.Told(tx)
+		if m.config.Delivered != nil {
+			delivered = m.config.Delivered(tx)
 		}
 		old = expired(Events().IDs(tx), delivered, tx.Now(), minEvents, maxEvents)
 		return nil

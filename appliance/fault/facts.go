@@ -264,7 +264,7 @@ func (f *collector) controllers() {
 	status := f.facts.Store
 	var unreachable []string
 	for _, m := range status.Members {
-		if m.State == api.Voter && !m.Silent.IsZero() {
+		if m.State == api.Voter && !m.UnreachableSince.IsZero() {
 			unreachable = append(unreachable, m.Name)
 		}
 	}
@@ -278,11 +278,11 @@ func (f *collector) controllers() {
 // because the others would be lost with the controllers.
 func (f *collector) backups() {
 	b := f.facts.Backup
-	newest, where, failure := b.Newest, "", b.Trouble
-	if b.Target != "" || b.TargetTrouble != "" {
-		newest, where, failure = time.Time{}, " off-site", cmp.Or(b.TargetTrouble, b.Trouble)
-		if b.Outside != nil {
-			newest = b.Outside.Time
+	newest, where, failure := b.Newest, "", b.LastError
+	if b.Target != "" || b.TargetError != "" {
+		newest, where, failure = time.Time{}, " off-site", cmp.Or(b.TargetError, b.LastError)
+		if b.Offsite != nil {
+			newest = b.Offsite.Time
 		}
 	}
 	text := "the last" + where + " backup is from " + newest.UTC().Format(time.DateOnly)

@@ -91,7 +91,7 @@ func TestConditions(t *testing.T) {
 		}, []string{"warning operator-certificate-expiring operator/1: roost operator renew"}},
 		{"a vote is silent", func(f *Facts, _ *api.Host) {
 			f.Store = &api.StoreStatus{
-				Fragile: true, Members: []api.Vote{{Name: "c1", State: api.Voter, Silent: start}},
+				Fragile: true, Members: []api.Member{{Name: "c1", State: api.Voter, UnreachableSince: start}},
 			}
 		}, []string{"major quorum-at-risk site: roost site status"}},
 		{
@@ -103,31 +103,31 @@ func TestConditions(t *testing.T) {
 		},
 			[]string{"major backup-old site: roost site backup FILE"}},
 		{"no backup can be made", func(f *Facts, _ *api.Host) {
-			f.Backup = &api.BackupStatus{Trouble: "the disk is full"}
+			f.Backup = &api.BackupStatus{LastError: "the disk is full"}
 		},
 			[]string{"minor backup-old site: roost site backup FILE"}},
 		{"the first backup is not made yet", func(f *Facts, _ *api.Host) { f.Backup = &api.BackupStatus{} }, nil},
 		{"no backup leaves the site any more", func(f *Facts, _ *api.Host) {
 			f.Backup = &api.BackupStatus{
-				Newest: start, TargetTrouble: "it refuses",
-				Outside: &api.OutsideBackup{Time: start.Add(-8 * 24 * time.Hour)},
+				Newest: start, TargetError: "it refuses",
+				Offsite: &api.OffsiteBackup{Time: start.Add(-8 * 24 * time.Hour)},
 			}
 		}, []string{"minor backup-old site: roost site backup FILE"}},
 		{"the target neither fails nor receives backups", func(f *Facts, _ *api.Host) {
 			f.Backup = &api.BackupStatus{
 				Newest: start, Target: "smb://nas/backups",
-				Outside: &api.OutsideBackup{Time: start.Add(-8 * 24 * time.Hour)},
+				Offsite: &api.OffsiteBackup{Time: start.Add(-8 * 24 * time.Hour)},
 			}
 		}, []string{"minor backup-old site: roost site backup FILE"}},
 		{"the first backup is on its way to the target", func(f *Facts, _ *api.Host) {
 			f.Backup = &api.BackupStatus{Newest: start, Target: "smb://nas/backups"}
 		}, nil},
 		{"no backup ever left the site", func(f *Facts, _ *api.Host) {
-			f.Backup = &api.BackupStatus{Newest: start, TargetTrouble: "it refuses"}
+			f.Backup = &api.BackupStatus{Newest: start, TargetError: "it refuses"}
 		}, []string{"minor backup-old site: roost site backup FILE"}},
 		{"one backup did not leave the site", func(f *Facts, _ *api.Host) {
-			f.Backup = &api.BackupStatus{Newest: start, TargetTrouble: "it refuses",
-				Outside: &api.OutsideBackup{Time: start.Add(-time.Hour)}}
+			f.Backup = &api.BackupStatus{Newest: start, TargetError: "it refuses",
+				Offsite: &api.OffsiteBackup{Time: start.Add(-time.Hour)}}
 		}, nil},
 	})
 }

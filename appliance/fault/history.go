@@ -30,7 +30,7 @@ const (
 func (h History) Page(tx *store.Tx, before string, limit int) (items []*api.Entry, next string) {
 	since := ""
 	if !h.Since.IsZero() {
-		since = tx.Moment(h.Since)
+		since = tx.IDPrefix(h.Since)
 	}
 	names := namesOf(tx)
 	entity, size := names.path(h.Entity), scanBatch
@@ -65,7 +65,7 @@ func (h History) Page(tx *store.Tx, before string, limit int) (items []*api.Entr
 // predates reports whether an entry is older than Since although its ID is not. IDs only increase, so they lie in the
 // future after the clock was ahead. A client that follows the log derives a future Since from such an ID.
 func (h History) predates(e *api.Entry, tx *store.Tx) bool {
-	return e.Time.Before(h.Since) && !h.Since.After(tx.Now()) && e.ID > tx.Moment(tx.Now().Add(skew))
+	return e.Time.Before(h.Since) && !h.Since.After(tx.Now()) && e.ID > tx.IDPrefix(tx.Now().Add(skew))
 }
 
 // isAlsoEvent reports whether an audit action also has an entry in the event log.

@@ -17,8 +17,9 @@ func (f *collector) host(h *api.Host) {
 	add := func(kind, part, text string) *api.Condition {
 		return f.add(fromRecords, kind, entity+part, fill, h.Name+": "+text)
 	}
-	if len(h.Rivals) > 0 {
-		add("host-identity-conflict", "", fmt.Sprintf("%d other machines claim its UUID or MAC address", len(h.Rivals)))
+	if len(h.Conflicts) > 0 {
+		add("host-identity-conflict", "", fmt.Sprintf("%d other machines claim its UUID or MAC address",
+			len(h.Conflicts)))
 	}
 	if h.Phase != api.InService {
 		f.installation(h)
@@ -164,8 +165,8 @@ func (f *collector) software(h *api.Host) {
 		f.add(fromRecords, "release-refused", entity+"/release/"+failure.Release.Hex(), fill,
 			fmt.Sprintf("%s: release %s failed: %s", h.Name, failure.Version, failure.Reason)).Since = failure.Time
 	}
-	if s.Kept != nil && s.Kept.Trouble != "" {
-		f.add(fromRecords, "state-copy-failed", entity, fill, h.Name+": "+s.Kept.Trouble).Since = s.Kept.Time
+	if s.Kept != nil && s.Kept.LastError != "" {
+		f.add(fromRecords, "state-copy-failed", entity, fill, h.Name+": "+s.Kept.LastError).Since = s.Kept.Time
 	}
 	if s.Running != nil && strings.HasSuffix(s.Running.Name, debugSuffix) {
 		f.add(fromRecords, "release-for-development", entity, fill, h.Name+": runs release "+s.Running.Name)

@@ -26,7 +26,7 @@ func logCursors() store.Table[logCursor] { return store.PerHost[logCursor]("host
 
 // IngestLog appends the messages of a host's programs to the event log. An entry has the time of the message, but is
 // ordered by arrival, so a client that resumes after the last entry misses none.
-func (m *Manager) HearLog(ctx context.Context, host string, batch *api.HostLog) error {
+func (m *Manager) IngestLog(ctx context.Context, host string, batch *api.HostLog) error {
 	for messages := range slices.Chunk(batch.Messages, logBatch) {
 		_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 			last := logCursor{Spool: batch.Spool}
@@ -54,13 +54,13 @@ func (m *Manager) HearLog(ctx context.Context, host string, batch *api.HostLog) 
 }
 
 func entryOf(host string, message *api.Message) *api.Entry {
-	text := api.Legible(message.Text, maxNote)
+	text := api.Sanitize(message.Text, maxNote)
 	if message.More > 0 {
 		text += fmt.Sprintf(" (and %d messages before it)", message.More)
 	}
 	return &api.Entry{
-		Schema: 1, Change: logged, Title: api.Legible(message.Title, maxNote), Condition: api.Condition{
-			Kind: custom, Entity: "host/" + host + "/program/" + api.Legible(message.Program, maxNote),
+		Schema: 1, Change: logged, Title: api.Sanitize(message.Title, maxNote), Condition: api.Condition{
+			Kind: custom, Entity: "host/" + host + "/program/" + api.Sanitize(message.Program, maxNote),
 			Severity: message.Severity, Text: text,
 		},
 	}

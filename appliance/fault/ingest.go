@@ -37,7 +37,7 @@ func (t *sequencers) of(host string) *sequencer {
 
 // Ingest reconciles the conditions that a host reports. A host may report only on itself and on the components that it
 // runs; other conditions are ignored.
-func (m *Manager) Hear(ctx context.Context, host string, report *api.HostAlarms) error {
+func (m *Manager) Ingest(ctx context.Context, host string, report *api.HostAlarms) error {
 	last := m.sequencers.of(host)
 	last.mu.Lock()
 	defer last.mu.Unlock()
@@ -45,7 +45,7 @@ func (m *Manager) Hear(ctx context.Context, host string, report *api.HostAlarms)
 		return ctx.Err()
 	}
 	var conditions map[Scope][]api.Condition
-	err := m.config.Store.Recent(ctx, func(tx *store.Tx) error { // usually there are no conditions and no alarms
+	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error { // usually there are no conditions and no alarms
 		h := store.Hosts().Peek(tx, host)
 		if h == nil {
 			return api.Gone.Errorf("cannot accept alarms from host %s: it is no longer part of this site", host)
@@ -75,7 +75,7 @@ func (m *Manager) permitted(h *api.Host, all *api.HostAlarms, offset time.Durati
 	conditions := map[Scope][]api.Condition{}
 	for _, s := range all.Sources {
 		source, refused := sourceOn(h.ID, s.Name), ""
-		for _, c := range s.Wrong {
+		for _, c := range s.Conditions {
 			if !mayReport(h, c.Entity) {
 				refused = c.Entity
 				continue

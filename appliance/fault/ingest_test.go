@@ -28,7 +28,7 @@ func TestHear(t *testing.T) {
 		if !late {
 			serial++
 		}
-		if err := r.manager.Hear(
+		if err := r.manager.Ingest(
 			t.Context(), "a", &api.HostAlarms{Run: "x", Serial: serial, Names: names, Sources: sources},
 		); err != nil {
 			t.Fatal(err)
@@ -50,11 +50,11 @@ func TestHear(t *testing.T) {
 	hear(false, nil,
 		api.AlarmSource{
 			Name: "probe",
-			Wrong: []api.Condition{
+			Conditions: []api.Condition{
 				failing("host/a/disk/x"), failing("host/b/disk/x"), failing("site"), failing("host"),
 			},
 		},
-		api.AlarmSource{Name: "checks", Wrong: []api.Condition{failing("ceph"), failing("kubernetes/pod/a/b")}},
+		api.AlarmSource{Name: "checks", Conditions: []api.Condition{failing("ceph"), failing("kubernetes/pod/a/b")}},
 	)
 	expect("a host speaks of itself and its components", "ceph", "host/a/disk/x")
 	hear(true, nil, api.AlarmSource{Name: "probe"})
@@ -65,12 +65,12 @@ func TestHear(t *testing.T) {
 	expect("a source is no more", "host/a/disk/x")
 	hear(false, nil, api.AlarmSource{Name: "probe"})
 	expect("all is well")
-	hear(false, nil, api.AlarmSource{Name: "checks", Wrong: []api.Condition{failing("ceph")}})
+	hear(false, nil, api.AlarmSource{Name: "checks", Conditions: []api.Condition{failing("ceph")}})
 	r.update(func(tx *store.Tx) { store.Forget(tx, "a") })
 	r.after(time.Second)
 	r.after(time.Hour)
 	expect("the host is forgotten")
-	if err := r.manager.Hear(t.Context(), "a", &api.HostAlarms{Run: "x", Serial: 100}); !api.Gone.In(err) {
+	if err := r.manager.Ingest(t.Context(), "a", &api.HostAlarms{Run: "x", Serial: 100}); !api.Gone.In(err) {
 		t.Errorf("a forgotten host is heard: %v", err)
 	}
 }
@@ -106,10 +106,10 @@ func TestHostRollsBack(t *testing.T) {
 	}
 	r.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) })
 	said := &api.HostAlarms{Run: "x", Serial: 1, Sources: []api.AlarmSource{
-		{Name: "disks", Wrong: []api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major,
+		{Name: "disks", Conditions: []api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major,
 			Text: "it fails"}}},
 	}}
-	if err := r.manager.Hear(t.Context(), "a", said); err != nil {
+	if err := r.manager.Ingest(t.Context(), "a", said); err != nil {
 		t.Fatal(err)
 	}
 	r.after(time.Hour)
@@ -153,7 +153,7 @@ func TestHearLog(t *testing.T) {
 		{"all again", "s", all, len(all)},
 		{"of a host that was installed anew", "t", all[:1], len(all) + 1},
 	} {
-		if err := r.manager.HearLog(
+		if err := r.manager.IngestLog(
 			t.Context(), "a", &api.HostLog{Spool: test.spool, Now: wrongly, Messages: test.send},
 		); err != nil {
 			t.Fatal(err)
@@ -185,16 +185,16 @@ func TestOwnWords(t *testing.T) {
 		})
 	})
 	c := api.Condition{
-		Kind: custom, Entity: "host/a/program/backup/failed", Severity: api.Minor, OwnTitle: "Backup failed",
-		OwnRemedy: "Look.",
+		Kind: custom, Entity: "host/a/program/backup/failed", Severity: api.Minor, CustomTitle: "Backup failed",
+		CustomRemedy: "Look.",
 	}
 	for serial, text := range []string{"1 file is missing", "2 files are missing", "3 files are missing"} {
 		c.Text = text
 		said := &api.HostAlarms{
 			Run: "x", Serial: int64(serial + 1),
-			Sources: []api.AlarmSource{{Name: "programs", Wrong: []api.Condition{c}}},
+			Sources: []api.AlarmSource{{Name: "programs", Conditions: []api.Condition{c}}},
 		}
-		if err := r.manager.Hear(t.Context(), "a", said); err != nil {
+		if err := r.manager.Ingest(t.Context(), "a", said); err != nil {
 			t.Fatal(err)
 		}
 		r.after(time.Second)

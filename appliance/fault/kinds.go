@@ -64,7 +64,7 @@ func (k *Kinds) Condition(kind, entity string, fill map[string]string, text stri
 func (k *Kinds) Measure(
 	kind, entity string, fill map[string]string, value float64, previous api.Severity, text string,
 ) (c api.Condition, exceeded bool) {
-	severity := k.Of(kind, entity).Judge(value, catalogue.Severity(previous))
+	severity := k.Of(kind, entity).Evaluate(value, catalogue.Severity(previous))
 	if severity == "" {
 		return c, false
 	}
@@ -74,7 +74,7 @@ func (k *Kinds) Measure(
 }
 
 // SetKinds sets the overrides for later rounds. If they changed, all alarms are evaluated again. It does not block.
-func (m *Manager) Learn(next *Kinds) {
+func (m *Manager) SetKinds(next *Kinds) {
 	if !reflect.DeepEqual(m.kinds.Load(), next) {
 		m.kinds.Store(next)
 	}

@@ -54,9 +54,9 @@ func TestSiteJudges(t *testing.T) {
 				HostStatus: api.HostStatus{Availability: api.Available, LastSeen: start},
 			}
 			store.Hosts().Put(tx, h)
-			tx.Settle("host/"+id+"/disks", "host/"+id, []api.Condition{worn(id)})
+			tx.Reconcile("host/"+id+"/disks", "host/"+id, []api.Condition{worn(id)})
 		}
-		tx.Settle("ceph", "ceph",
+		tx.Reconcile("ceph", "ceph",
 			[]api.Condition{{Kind: "ceph-slow", Entity: "ceph", Severity: api.Minor, Text: "it is slow"}})
 	})
 	off := spec.AlarmKind{Off: "all disks are replaced in March"}
@@ -70,12 +70,12 @@ func TestSiteJudges(t *testing.T) {
 	configure(nil, spec.Alarms{"disk-worn": off})
 	r.after(time.Second)
 	standing("ceph-slow ceph, disk-worn name-a/disk/x")
-	r.update(func(tx *store.Tx) { tx.Settle("host/a/disks", "host/a", nil) })
+	r.update(func(tx *store.Tx) { tx.Reconcile("host/a/disks", "host/a", nil) })
 	configure(spec.Alarms{"disk-worn": off}, nil)
 	r.after(time.Second)
 	standing("ceph-slow ceph, disk-worn name-b/disk/x")
 	for _, a := range r.list(true) {
-		if a.Entity == "host/a/disk/x" && a.State != api.Ended {
+		if a.Entity == "host/a/disk/x" && a.State != api.Cleared {
 			t.Errorf("what is gone is %s", a.State)
 		}
 	}
@@ -120,7 +120,7 @@ func TestAge(t *testing.T) {
 	}
 	r.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) })
 	settle := func(wrong ...api.Condition) {
-		r.update(func(tx *store.Tx) { tx.Settle("host/a/clock", "host/a", wrong) })
+		r.update(func(tx *store.Tx) { tx.Reconcile("host/a/clock", "host/a", wrong) })
 	}
 	clock := api.Condition{Kind: "clock-unsynchronised", Entity: "host/a", Severity: api.Minor,
 		Text: "no time server responds"}
@@ -159,7 +159,7 @@ func TestSiteDelaysFromTheStart(t *testing.T) {
 			Shared: spec.Shared{Alarms: alarms},
 		}})
 		slow := api.Condition{Kind: "disk-slow", Entity: "host/a/disk/x", Severity: api.Minor, Text: "x"}
-		tx.Settle("x", "host/a", []api.Condition{slow})
+		tx.Reconcile("x", "host/a", []api.Condition{slow})
 	})
 	r.steady, r.clock = r.steady.Add(time.Hour), r.clock.Add(time.Hour)
 	r.restart()

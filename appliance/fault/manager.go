@@ -23,10 +23,10 @@ type Config struct {
 	Votes   func(context.Context) (*api.StoreStatus, error)
 	Backups func(context.Context) (*api.SiteStatus, error)
 	// Collect adds the controller's in-memory state to the facts. It may be nil.
-	Learn func(context.Context, *Facts)
+	Collect func(context.Context, *Facts)
 	// Delivered returns the ID of the last event that all receivers have received. It is nil if there are no
 	// receivers.
-	Told func(*store.Tx) string
+	Delivered func(*store.Tx) string
 	// Monotonic is the clock that measures delays; it must not jump. The default is time.Now.
 	Monotonic func() time.Time
 	Log       *slog.Logger
@@ -88,13 +88,13 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.Learn(facts.kinds)
+	m.SetKinds(facts.kinds)
 	if err := m.reconcile(ctx, byScope); err != nil {
 		return err
 	}
 	return m.config.Store.Each(ctx, orphans, func(tx *store.Tx, id string) error {
 		a := store.Alarms().Get(tx, id)
-		if a != nil && a.State == api.Standing && store.Hosts().Get(tx, hostOf(a.Entity)) == nil {
+		if a != nil && a.State == api.Active && store.Hosts().Get(tx, hostOf(a.Entity)) == nil {
 			clearNow(tx, a, nil)
 		}
 		return nil
@@ -109,7 +109,7 @@ func orphansAmong(alarms []*api.Alarm, hosts []*api.Host) (ids []string) {
 		known[h.ID] = true
 	}
 	for _, a := range alarms {
-		if a.State == api.Standing && !known[hostOf(a.Entity)] {
+		if a.State == api.Active && !known[hostOf(a.Entity)] {
 			ids = append(ids, a.ID)
 		}
 	}
@@ -123,7 +123,7 @@ func (m *Manager) reconcile(ctx context.Context, byScope map[Scope][]api.Conditi
 		err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 			changed = nil
 			for at, conditions := range byScope {
-				if tx.Settle(at.Source, at.Root, conditions) {
+				if tx.Reconcile(at.Source, at.Root, conditions) {
 					changed = append(changed, at.String())
 				}
 			}
@@ -136,7 +136,7 @@ func (m *Manager) reconcile(ctx context.Context, byScope map[Scope][]api.Conditi
 		more := map[Scope][]api.Condition{}
 		err = m.config.Store.Each(ctx, changed, func(tx *store.Tx, name string) error {
 			at := scopeOf(name)
-			if tx.Settle(at.Source, at.Root, byScope[at]) {
+			if tx.Reconcile(at.Source, at.Root, byScope[at]) {
 				more[at] = byScope[at]
 			}
 			return nil
@@ -173,8 +173,8 @@ func (m *Manager) gatherFacts(ctx context.Context) *Facts {
 			m.config.Log.Warn("cannot read the backup status", "error", err)
 		}
 	}
-	if m.config.Learn != nil {
-		m.config.Learn(ctx, facts)
+	if m.config.Collect != nil {
+		m.config.Collect(ctx, facts)
 	}
 	return facts
 }
@@ -186,8 +186,9 @@ func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 	f.Configs, f.problems = revisions(tx), configProblems(tx)
 	f.Current = map[string]api.Severity{}
 	for _, a := range alarms {
-		own := len(a.Also) > 0 || !strings.HasPrefix(a.Source, "host/") // hosts apply thresholds to their own alarms
-		if own && a.State != api.Ended && a.Quiet.IsZero() {
+		// hosts apply thresholds to their own alarms
+		own := len(a.OtherSources) > 0 || !strings.HasPrefix(a.Source, "host/")
+		if own && a.State != api.Cleared && a.QuietSince.IsZero() {
 			f.Current[a.Kind+" "+a.Entity] = a.Severity
 		}
 	}
@@ -206,7 +207,7 @@ func addStaleScopes(byScope map[Scope][]api.Condition, alarms []*api.Alarm, fact
 	for _, a := range alarms {
 		root := a.Root()
 		// alarms with the same root are adjacent
-		if last.Source == a.Source && last.Root == root && len(a.Also) == 0 {
+		if last.Source == a.Source && last.Root == root && len(a.OtherSources) == 0 {
 			continue
 		}
 		last = Scope{a.Source, root}
@@ -236,7 +237,7 @@ func (m *Manager) Advance(ctx context.Context) error {
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		if kinds == nil { // this controller has just started
 			kinds = ReadKinds(tx)
-			m.Learn(kinds)
+			m.SetKinds(kinds)
 		}
 		due = m.review(store.Alarms().Scan(tx), kinds, monotonic, tx.Now())
 		return nil
@@ -267,7 +268,7 @@ func step(tx *store.Tx, a *api.Alarm, kind catalogue.Kind, age time.Duration) {
 	case isFuture(a, tx.Now()):
 		rewind(next, tx.Now())
 	case shelvedFor(a, tx.Now()) <= 0:
-		if next.Shelved = nil; a.State == api.Standing {
+		if next.Shelved = nil; a.State == api.Active {
 			change = unshelved
 		}
 	default:

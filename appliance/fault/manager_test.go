@@ -131,7 +131,7 @@ func TestForgottenHost(t *testing.T) {
 			ID: "a", Name: "worker-0", Phase: api.InService,
 			HostStatus: api.HostStatus{Availability: api.Available},
 		})
-		tx.Settle("host/a", "host/a",
+		tx.Reconcile("host/a", "host/a",
 			[]api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major}})
 	})
 	r.after(time.Second)
@@ -156,23 +156,25 @@ func TestMarks(t *testing.T) {
 					ID: "a", Name: "worker-0", Phase: api.InService,
 					HostStatus: api.HostStatus{Availability: api.Available},
 				})
-			tx.Settle("host/a", "host/a",
+			tx.Reconcile("host/a", "host/a",
 				[]api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: severity}})
 		})
 		r.after(time.Second)
 	}
 	say(api.Major)
 	ann := store.Actor{Name: "operator/ann"}
-	a, err := r.manager.Acknowledge(t.Context(), ann, "disk-failing", &api.Mark{Note: "the new disk comes on Monday"})
+	a, err := r.manager.Acknowledge(t.Context(), ann, "disk-failing",
+		&api.Annotation{Note: "the new disk comes on Monday"})
 	if err != nil || a.Acknowledged.By != "operator/ann" {
 		t.Fatalf("%+v, %v", a, err)
 	}
 	if _, err := r.manager.Shelve(
-		t.Context(), ann, a.ID[:8], &api.Mark{Until: r.clock.Add(31 * 24 * time.Hour)},
+		t.Context(), ann, a.ID[:8], &api.Annotation{Until: r.clock.Add(31 * 24 * time.Hour)},
 	); !api.Invalid.In(err) {
 		t.Errorf("it is shelved for ever: %v", err)
 	}
-	if _, err := r.manager.Shelve(t.Context(), ann, a.ID[:8], &api.Mark{Until: r.clock.Add(time.Hour)}); err != nil {
+	if _, err := r.manager.Shelve(t.Context(), ann, a.ID[:8],
+		&api.Annotation{Until: r.clock.Add(time.Hour)}); err != nil {
 		t.Fatal(err)
 	}
 	if got := r.list(false); len(got) != 0 {
@@ -184,11 +186,11 @@ func TestMarks(t *testing.T) {
 		t.Errorf("a critical alarm stays aside: %+v", got)
 	}
 	if _, err := r.manager.Shelve(
-		t.Context(), ann, a.ID, &api.Mark{Until: r.clock.Add(time.Hour)},
+		t.Context(), ann, a.ID, &api.Annotation{Until: r.clock.Add(time.Hour)},
 	); !api.Conflict.In(err) {
 		t.Errorf("a critical alarm is shelved: %v", err)
 	}
-	if _, err := r.manager.Acknowledge(t.Context(), ann, "host-offline", &api.Mark{}); !api.NotFound.In(err) {
+	if _, err := r.manager.Acknowledge(t.Context(), ann, "host-offline", &api.Annotation{}); !api.NotFound.In(err) {
 		t.Errorf("an alarm that does not stand is found: %v", err)
 	}
 	want := []string{"raised disk-failing", "acknowledged disk-failing", "shelved disk-failing", "worse disk-failing"}
@@ -207,10 +209,10 @@ func TestBudget(t *testing.T) {
 			ID: id, Name: "worker-0", Phase: api.InService,
 			HostStatus: api.HostStatus{Availability: api.Available},
 		})
-		tx.Settle("host/"+id+"/program", "host/"+id, []api.Condition{
+		tx.Reconcile("host/"+id+"/program", "host/"+id, []api.Condition{
 			{
 				Kind: long, Entity: "host/" + id + "/" + long, Severity: api.Critical, Text: long, Next: long,
-				OwnTitle: long, OwnRemedy: long,
+				CustomTitle: long, CustomRemedy: long,
 			},
 		})
 	})

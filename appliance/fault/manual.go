@@ -28,7 +28,7 @@ func remarkEntity(tx *store.Tx, host string) (entity, name string, err error) {
 }
 
 // Raise raises or updates an operator's alarm. It stays active until an operator clears it.
-func (m *Manager) Raise(ctx context.Context, by store.Actor, in *api.Remark) (out *api.Alarm, err error) {
+func (m *Manager) Raise(ctx context.Context, by store.Actor, in *api.ManualReport) (out *api.Alarm, err error) {
 	n := in.Notice(api.Raise)
 	if err := n.Validate(); err != nil {
 		return nil, err
@@ -39,15 +39,15 @@ func (m *Manager) Raise(ctx context.Context, by store.Actor, in *api.Remark) (ou
 			return err
 		}
 		c := api.Condition{
-			Kind: custom, Entity: entity + "/" + n.Name, Severity: n.Severity, Text: n.Text, OwnRemedy: n.Remedy,
-			OwnTitle: cmp.Or(n.Title, "Operator reports a problem"),
+			Kind: custom, Entity: entity + "/" + n.Name, Severity: n.Severity, Text: n.Text, CustomRemedy: n.Remedy,
+			CustomTitle: cmp.Or(n.Title, "Operator reports a problem"),
 		}
 		all := append(operatorAlarms(tx, &c), c)
 		if len(all) > maxOperatorAlarms {
 			return api.Conflict.Errorf("cannot raise alarm %s: operators already raised %d on %s; clear some first",
 				n.Name, maxOperatorAlarms, about)
 		}
-		tx.Settle(fromOperators, c.Root(), all)
+		tx.Reconcile(fromOperators, c.Root(), all)
 		known := read(tx)
 		for _, a := range known.alarms {
 			if a.Kind == custom && a.Entity == c.Entity {
@@ -68,8 +68,8 @@ func (m *Manager) Raise(ctx context.Context, by store.Actor, in *api.Remark) (ou
 // operatorAlarms returns the other current operator alarms with the same root as c.
 func operatorAlarms(tx *store.Tx, c *api.Condition) (others []api.Condition) {
 	for _, a := range store.Alarms().Scan(tx) {
-		if a.Source == fromOperators && a.Root() == c.Root() && a.Entity != c.Entity && a.State != api.Ended &&
-			a.Quiet.IsZero() {
+		if a.Source == fromOperators && a.Root() == c.Root() && a.Entity != c.Entity && a.State != api.Cleared &&
+			a.QuietSince.IsZero() {
 			others = append(others, a.Condition)
 		}
 	}
@@ -83,7 +83,7 @@ func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string) (out *a
 		if err != nil {
 			return err
 		}
-		past := kindOf(a.Kind).Manual && a.State == api.Standing
+		past := kindOf(a.Kind).Manual && a.State == api.Active
 		if a.Source != fromOperators && !past {
 			problem := api.Conflict.Errorf("cannot clear alarm %s on %s: it stays active until its cause is fixed",
 				a.Kind, a.Name)
@@ -93,10 +93,10 @@ func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string) (out *a
 			}
 			return problem
 		}
-		if a.State == api.Standing {
-			clearNow(tx, store.Alarms().Get(tx, a.ID), &api.Mark{By: by.Name})
+		if a.State == api.Active {
+			clearNow(tx, store.Alarms().Get(tx, a.ID), &api.Annotation{By: by.Name})
 		} else {
-			tx.Settle(fromOperators, a.Root(), operatorAlarms(tx, &a.Condition))
+			tx.Reconcile(fromOperators, a.Root(), operatorAlarms(tx, &a.Condition))
 		}
 		tx.Audit(by, "clear alarm", "alarm/"+a.ID, a.Name)
 		out = a
@@ -106,18 +106,18 @@ func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string) (out *a
 }
 
 // clearNow clears an alarm without delay. mark is the operator's mark, or nil. If the kind reports a past event, the
-// source may keep reporting it for a while; [store.Tx.Settle] ignores that because Quiet is set.
-func clearNow(tx *store.Tx, a *api.Alarm, mark *api.Mark) {
-	a.State, a.Cleared, a.Quiet, a.Unstable = api.Ended, tx.Now(), time.Time{}, false
+// source may keep reporting it for a while; [store.Tx.Reconcile] ignores that because QuietSince is set.
+func clearNow(tx *store.Tx, a *api.Alarm, mark *api.Annotation) {
+	a.State, a.Cleared, a.QuietSince, a.Unstable = api.Cleared, tx.Now(), time.Time{}, false
 	if kindOf(a.Kind).Manual {
-		a.Quiet = tx.Now()
+		a.QuietSince = tx.Now()
 	}
 	store.Alarms().Put(tx, a)
 	logChange(tx, a, cleared, mark)
 }
 
 // Note writes an operator's note to the event log.
-func (m *Manager) Note(ctx context.Context, by store.Actor, in *api.Remark) (out *api.Entry, err error) {
+func (m *Manager) Note(ctx context.Context, by store.Actor, in *api.ManualReport) (out *api.Entry, err error) {
 	n := in.Notice(api.Log)
 	if err := n.Validate(); err != nil {
 		return nil, err

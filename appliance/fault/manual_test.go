@@ -26,7 +26,7 @@ func TestPastEvent(t *testing.T) {
 					Text:  "it crashed",
 					Since: crash}}
 			}
-			tx.Settle("host/a/boot", "host/a", wrong)
+			tx.Reconcile("host/a/boot", "host/a", wrong)
 		})
 		r.after(time.Minute)
 	}
@@ -72,7 +72,7 @@ func TestNoRoomForPeople(t *testing.T) {
 		})
 	}
 	_, err := r.manager.Raise(t.Context(), store.Actor{Name: "operator/ann"},
-		&api.Remark{Name: "leak", Text: "water", Severity: api.Warning})
+		&api.ManualReport{Name: "leak", Text: "water", Severity: api.Warning})
 	if !api.Conflict.In(err) {
 		t.Errorf("the answer is %v", err)
 	}
@@ -81,7 +81,7 @@ func TestNoRoomForPeople(t *testing.T) {
 func TestCustomAlarmsAreFoundByName(t *testing.T) {
 	r := newRig(t)
 	r.put(worker("a"))
-	remarks := []api.Remark{{Name: "leak", Host: "worker-a"}, {Name: "leak"}, {Name: "gate", Host: "worker-a"}}
+	remarks := []api.ManualReport{{Name: "leak", Host: "worker-a"}, {Name: "leak"}, {Name: "gate", Host: "worker-a"}}
 	for _, remark := range remarks {
 		remark.Text, remark.Severity = "look", api.Major
 		if _, err := r.manager.Raise(t.Context(), ann, &remark); err != nil {
@@ -89,7 +89,7 @@ func TestCustomAlarmsAreFoundByName(t *testing.T) {
 		}
 	}
 	r.after(time.Second)
-	if _, err := r.manager.Acknowledge(t.Context(), ann, "gate", &api.Mark{}); err != nil {
+	if _, err := r.manager.Acknowledge(t.Context(), ann, "gate", &api.Annotation{}); err != nil {
 		t.Error(err)
 	}
 	if _, err := r.manager.Clear(t.Context(), ann, "leak"); !api.Conflict.In(err) {
@@ -108,7 +108,7 @@ func TestCustomAlarmsAreFoundByName(t *testing.T) {
 			t.Errorf("the reasons of hosts are %q", got)
 		}
 	})
-	if _, err := r.manager.Raise(t.Context(), ann, &api.Remark{Name: "leak", Text: "again"}); err != nil {
+	if _, err := r.manager.Raise(t.Context(), ann, &api.ManualReport{Name: "leak", Text: "again"}); err != nil {
 		t.Fatal(err)
 	}
 	if r.after(time.Second); len(r.list(false)) != 2 {

@@ -115,8 +115,8 @@ func (m *model) say(ctx context.Context, host string) {
 		return
 	}
 	m.serial++
-	err := m.manager.Hear(ctx, host, &api.HostAlarms{Run: "x", Serial: m.serial, Sources: []api.AlarmSource{
-		{Name: "probe", Wrong: slices.Collect(maps.Values(m.wrong[host]))},
+	err := m.manager.Ingest(ctx, host, &api.HostAlarms{Run: "x", Serial: m.serial, Sources: []api.AlarmSource{
+		{Name: "probe", Conditions: slices.Collect(maps.Values(m.wrong[host]))},
 	}})
 	if err != nil && ctx.Err() == nil {
 		m.t.Fatal(err)
@@ -127,7 +127,7 @@ func (m *model) compare(round int) {
 	m.t.Helper()
 	var got, want []string
 	err := m.store.View(m.t.Context(), func(tx *store.Tx) error {
-		alarms, _ := List{All: true, State: api.Standing}.Page(tx, "", 0)
+		alarms, _ := List{All: true, State: api.Active}.Page(tx, "", 0)
 		for _, a := range alarms {
 			got = append(got, a.Entity)
 		}

@@ -22,7 +22,7 @@ func TestOfflineHostNamesWhatIsDown(t *testing.T) {
 	r.put(first)
 	r.put(second)
 	r.update(func(tx *store.Tx) {
-		tx.Settle("ceph", "ceph", []api.Condition{{Kind: "ceph-silent", Entity: "ceph", Severity: api.Critical}})
+		tx.Reconcile("ceph", "ceph", []api.Condition{{Kind: "ceph-silent", Entity: "ceph", Severity: api.Critical}})
 	})
 	r.after(time.Second)
 	r.after(time.Hour)
@@ -102,7 +102,7 @@ func TestForgottenHostsAlarmsEndAtOnce(t *testing.T) {
 	r.update(func(tx *store.Tx) { store.Forget(tx, "a") })
 	r.after(0)
 	for _, a := range r.list(true) {
-		if a.State != api.Ended || a.Name != "worker-a (forgotten)" {
+		if a.State != api.Cleared || a.Name != "worker-a (forgotten)" {
 			t.Errorf("%s on %s is %s", a.Kind, a.Name, a.State)
 		}
 	}

@@ -37,7 +37,7 @@ func Reasons(tx *store.Tx) map[string]string {
 	worst := map[string]*api.Alarm{}
 	for _, a := range store.Alarms().Scan(tx) {
 		id := hostOf(a.Entity)
-		counts := a.State == api.Standing && a.Quiet.IsZero() && a.Shelved == nil && id != noHost
+		counts := a.State == api.Active && a.QuietSince.IsZero() && a.Shelved == nil && id != noHost
 		if rank := a.Severity.Rank(); counts && rank >= api.Major.Rank() &&
 			(worst[id] == nil || rank > worst[id].Severity.Rank()) {
 			worst[id] = a

@@ -45,7 +45,7 @@ func (l List) Page(tx *store.Tx, after string, limit int) (items []*api.Alarm, n
 
 func (l List) matches(a *api.Alarm, all *snapshot, now time.Time) bool {
 	switch {
-	case l.State != "" && a.State != l.State, l.State == "" && !l.All && a.State != api.Standing:
+	case l.State != "" && a.State != l.State, l.State == "" && !l.All && a.State != api.Active:
 		return false
 	case a.Severity.Rank() < l.Severity.Rank():
 		return false
@@ -79,7 +79,7 @@ func (r *snapshot) show(a *api.Alarm) *api.Alarm {
 	out := *a
 	describe(&out, kindOf(a.Kind))
 	out.Name, out.Cause = r.names.of(a.Entity), r.causes.of(a)
-	if a.State == api.Standing && len(kindOf(a.Kind).Consequences) > 0 {
+	if a.State == api.Active && len(kindOf(a.Kind).Consequences) > 0 {
 		out.Consequences = r.consequences(a.ID)
 	}
 	return &out
@@ -128,7 +128,7 @@ func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 			return all.show(a), nil
 		}
 		// A custom alarm is briefly pending, and a script may clear it during that time.
-		active := a.State == api.Standing || a.State == api.Pending && a.Kind == custom
+		active := a.State == api.Active || a.State == api.Pending && a.Kind == custom
 		if active && (a.Kind == name || a.Label() == name) || len(name) >= 4 && strings.HasPrefix(a.ID, name) {
 			found = append(found, a)
 		}
@@ -151,16 +151,16 @@ func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 
 // Acknowledge records that an operator is working on an alarm. The mark is removed when the alarm escalates or is
 // raised again.
-func (m *Manager) Acknowledge(ctx context.Context, by store.Actor, ref string, in *api.Mark) (*api.Alarm, error) {
-	return m.mark(ctx, by, ref, acknowledged, in, func(a *api.Alarm, mark *api.Mark) error {
+func (m *Manager) Acknowledge(ctx context.Context, by store.Actor, ref string, in *api.Annotation) (*api.Alarm, error) {
+	return m.mark(ctx, by, ref, acknowledged, in, func(a *api.Alarm, mark *api.Annotation) error {
 		mark.Until, a.Acknowledged = time.Time{}, mark
 		return nil
 	})
 }
 
 // Shelve hides an alarm until a given time, or until it becomes critical. A shelved alarm still blocks updates.
-func (m *Manager) Shelve(ctx context.Context, by store.Actor, ref string, in *api.Mark) (*api.Alarm, error) {
-	return m.mark(ctx, by, ref, shelved, in, func(a *api.Alarm, mark *api.Mark) error {
+func (m *Manager) Shelve(ctx context.Context, by store.Actor, ref string, in *api.Annotation) (*api.Alarm, error) {
+	return m.mark(ctx, by, ref, shelved, in, func(a *api.Alarm, mark *api.Annotation) error {
 		switch left := mark.Until.Sub(mark.Time); {
 		case left <= 0 || left > maxShelveTime:
 			return api.Invalid.Errorf("cannot shelve alarm %s: want a time within the next 30 days; the site's clock "+
@@ -177,14 +177,15 @@ func (m *Manager) Shelve(ctx context.Context, by store.Actor, ref string, in *ap
 
 // Unshelve shows a shelved alarm again.
 func (m *Manager) Unshelve(ctx context.Context, by store.Actor, ref string) (*api.Alarm, error) {
-	return m.mark(ctx, by, ref, unshelved, &api.Mark{}, func(a *api.Alarm, _ *api.Mark) error {
+	return m.mark(ctx, by, ref, unshelved, &api.Annotation{}, func(a *api.Alarm, _ *api.Annotation) error {
 		a.Shelved = nil
 		return nil
 	})
 }
 
 func (m *Manager) mark(
-	ctx context.Context, by store.Actor, ref, change string, in *api.Mark, do func(*api.Alarm, *api.Mark) error,
+	ctx context.Context, by store.Actor, ref, change string, in *api.Annotation,
+	do func(*api.Alarm, *api.Annotation) error,
 ) (out *api.Alarm, err error) {
 	if len(in.Note) > maxNote {
 		return nil, api.Invalid.Errorf("cannot store a note of %d bytes: want at most %d", len(in.Note), maxNote)
@@ -194,11 +195,11 @@ func (m *Manager) mark(
 		if err != nil {
 			return err
 		}
-		if found.State == api.Ended {
+		if found.State == api.Cleared {
 			return api.Conflict.Errorf("cannot change alarm %s: it has cleared", found.ID)
 		}
 		a := store.Alarms().Get(tx, found.ID)
-		mark := &api.Mark{By: by.Name, Time: tx.Now(), Until: in.Until, Note: in.Note}
+		mark := &api.Annotation{By: by.Name, Time: tx.Now(), Until: in.Until, Note: in.Note}
 		if err := do(a, mark); err != nil {
 			return err
 		}

@@ -11,8 +11,8 @@ import (
 
 // Lock requests that a host run no workloads. The host is locked once it is drained, or immediately if forced.
 func (m *Manager) Lock(
-	ctx context.Context, by store.Actor, ref string, want *api.Administration,
-) (*api.Administered, error) {
+	ctx context.Context, by store.Actor, ref string, want *api.AdminRequest,
+) (*api.AdminResult, error) {
 	return m.administer(ctx, by, ref, want, administration{
 		verb:     "lock",
 		precheck: precheckLock,
@@ -33,8 +33,8 @@ func (m *Manager) Lock(
 
 // Unlock allows workloads on a host again. It also cancels a lock that is still draining.
 func (m *Manager) Unlock(
-	ctx context.Context, by store.Actor, ref string, want *api.Administration,
-) (*api.Administered, error) {
+	ctx context.Context, by store.Actor, ref string, want *api.AdminRequest,
+) (*api.AdminResult, error) {
 	return m.administer(ctx, by, ref, want, administration{
 		verb:     "unlock",
 		precheck: checkInService,
@@ -50,8 +50,8 @@ func (m *Manager) Unlock(
 
 // Shutdown requests a graceful shutdown and power-off of a host.
 func (m *Manager) Shutdown(
-	ctx context.Context, by store.Actor, ref string, want *api.Administration,
-) (*api.Administered, error) {
+	ctx context.Context, by store.Actor, ref string, want *api.AdminRequest,
+) (*api.AdminResult, error) {
 	return m.administer(ctx, by, ref, want, administration{
 		verb:     "shut down",
 		precheck: precheckShutdown,
@@ -72,23 +72,23 @@ func isOff(h *api.Host) bool { return h.Restart != nil && h.Restart.Off }
 // administration is a lock, unlock or shutdown request.
 type administration struct {
 	verb     string
-	precheck func(h *api.Host, site siteState) []api.Objection
+	precheck func(h *api.Host, site siteState) []api.Blocker
 	done     func(*api.Host) bool // reports whether the request is already in effect
 	apply    func(*store.Tx, *api.Host)
 }
 
 func (m *Manager) administer(
-	ctx context.Context, by store.Actor, ref string, want *api.Administration, a administration,
-) (out *api.Administered, err error) {
+	ctx context.Context, by store.Actor, ref string, want *api.AdminRequest, a administration,
+) (out *api.AdminResult, err error) {
 	check := func(tx *store.Tx) error {
 		h, err := store.FindHost(tx, ref)
 		if err != nil {
 			return err
 		}
-		out = &api.Administered{Host: h}
+		out = &api.AdminResult{Host: h}
 		if !a.done(h) {
 			all := store.Hosts().Scan(tx)
-			out.Objections = a.precheck(h,
+			out.Blockers = a.precheck(h,
 				siteState{all, store.Votes().Scan(tx), hold.Of(store.Alarms().Scan(tx), all, nil)})
 		}
 		return nil
@@ -104,14 +104,14 @@ func (m *Manager) administer(
 		if a.done(h) {
 			return nil
 		}
-		if err := blockerError(a.verb, h.Name, out.Objections, want.Force); err != nil {
+		if err := blockerError(a.verb, h.Name, out.Blockers, want.Force); err != nil {
 			return err
 		}
 		a.apply(tx, h)
 		store.Observe(tx, h, nil)
 		detail := "name " + h.Name
-		if len(out.Objections) > 0 {
-			detail += ", although " + reasons(out.Objections)
+		if len(out.Blockers) > 0 {
+			detail += ", although " + reasons(out.Blockers)
 		}
 		tx.Audit(by, a.verb+" host", "host/"+h.ID, detail)
 		return nil
@@ -120,8 +120,8 @@ func (m *Manager) administer(
 }
 
 // blockerError returns the error for blockers that are not overridden.
-func blockerError(verb, host string, blockers []api.Objection, force bool) error {
-	var final []api.Objection
+func blockerError(verb, host string, blockers []api.Blocker, force bool) error {
+	var final []api.Blocker
 	for _, o := range blockers {
 		if o.Final {
 			final = append(final, o)
@@ -138,7 +138,7 @@ func blockerError(verb, host string, blockers []api.Objection, force bool) error
 	return nil
 }
 
-func reasons(list []api.Objection) string {
+func reasons(list []api.Blocker) string {
 	texts := make([]string, len(list))
 	for i, o := range list {
 		texts[i] = o.Reason

@@ -14,7 +14,7 @@ func (w *watchtower) modern(id string, change func(*api.Report)) *api.Orders {
 	w.t.Helper()
 	r := &api.Report{
 		Schema: 1, Phase: api.InService, Supports: []string{api.Locks, api.Shutdowns},
-		HostReport: api.HostReport{Healthy: true, BootID: "b1", Origin: "disk", Stop: &api.Stop{}},
+		HostReport: api.HostReport{Healthy: true, BootID: "b1", Origin: "disk", Stop: &api.RestartImpact{}},
 	}
 	if change != nil {
 		change(r)
@@ -32,13 +32,13 @@ func TestLockFollowsTheLoads(t *testing.T) {
 	ann := store.Actor{Name: "ann"}
 	lock := func(force bool) *api.Host {
 		t.Helper()
-		answer, err := w.Lock(t.Context(), ann, "h000", &api.Administration{Force: force})
+		answer, err := w.Lock(t.Context(), ann, "h000", &api.AdminRequest{Force: force})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return answer.Host
 	}
-	if _, err := w.Lock(t.Context(), ann, "h000", &api.Administration{Force: true}); !api.Conflict.In(err) ||
+	if _, err := w.Lock(t.Context(), ann, "h000", &api.AdminRequest{Force: true}); !api.Conflict.In(err) ||
 		!strings.Contains(err.Error(), "does not support lock requests") {
 		t.Fatalf("a host of an earlier release: %v", err)
 	}
@@ -68,7 +68,7 @@ func TestLockFollowsTheLoads(t *testing.T) {
 	if h = w.host("h000"); h.Administrative != api.Locked {
 		t.Error("a restart unlocks the host")
 	}
-	if answer, err := w.Unlock(t.Context(), ann, "h000", &api.Administration{}); err != nil ||
+	if answer, err := w.Unlock(t.Context(), ann, "h000", &api.AdminRequest{}); err != nil ||
 		answer.Host.Administrative != api.Unlocked || answer.Host.Lock != nil {
 		t.Errorf("unlock: %+v, %v", answer, err)
 	}
@@ -86,7 +86,7 @@ func TestShutDownIsNoFault(t *testing.T) {
 	w := newWatchtower(t, 1)
 	ann := store.Actor{Name: "ann"}
 	w.modern("h000", nil)
-	answer, err := w.Shutdown(t.Context(), ann, "h000", &api.Administration{})
+	answer, err := w.Shutdown(t.Context(), ann, "h000", &api.AdminRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestBlockers(t *testing.T) {
 			h := joined()
 			h.ID, h.Personality, h.Supports = string(rune('a'+i)), "all-in-one", []string{api.Locks, api.Shutdowns}
 			h.Components = []api.Component{{Name: "kubernetes"}}
-			h.Stop = &api.Stop{Loads: []string{"3 pods"}}
+			h.Stop = &api.RestartImpact{Workloads: []string{"3 pods"}}
 			list = append(list, h)
 		}
 		change(list[0])
@@ -143,7 +143,7 @@ func TestBlockers(t *testing.T) {
 		"one of three votes": {4, none, "", "", []api.State{api.Voter, api.Voter, api.Voter, api.Learner}},
 		"without loads":      {3, func(h *api.Host) { h.Stop = nil }, "", "", nil},
 		"with the only data": {3, func(h *api.Host) {
-			h.Stop = &api.Stop{Unreachable: []string{"all data in Ceph"}}
+			h.Stop = &api.RestartImpact{Unreachable: []string{"all data in Ceph"}}
 		}, "", data, nil},
 		"during its update": {3, func(h *api.Host) { h.Software.Phase = "written" },
 			"its update is in progress (written)", "its update is in progress (written)", nil},
@@ -156,7 +156,7 @@ func TestBlockers(t *testing.T) {
 		hosts := site(test.hosts, test.change)
 		around := siteState{hosts: hosts}
 		for i, state := range test.votes {
-			around.votes = append(around.votes, &api.Vote{Host: hosts[i].ID, State: state})
+			around.votes = append(around.votes, &api.Member{Host: hosts[i].ID, State: state})
 		}
 		if got := reasons(precheckLock(hosts[0], around)); got != test.lock {
 			t.Errorf("%s: lock: %s", name, got)
@@ -165,7 +165,7 @@ func TestBlockers(t *testing.T) {
 			t.Errorf("%s: shutdown: %s", name, got)
 		}
 	}
-	soft, firm := []api.Objection{{Reason: "x"}}, []api.Objection{{Reason: "x"}, {Reason: "y", Final: true}}
+	soft, firm := []api.Blocker{{Reason: "x"}}, []api.Blocker{{Reason: "x"}, {Reason: "y", Final: true}}
 	if blockerError("lock", "h", soft, true) != nil || blockerError("lock", "h", soft, false) == nil ||
 		blockerError("lock", "h", firm, true) == nil {
 		t.Error("--force overrides what can be overridden, and nothing else")

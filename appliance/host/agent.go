@@ -49,7 +49,7 @@ type Agent struct {
 	Site     *client.Client
 	Parts    []Part
 	Hardware func() (*api.Inventory, error)
-	Beat     time.Duration // heartbeat interval until the site sets another; 5 s if zero
+	Interval time.Duration // heartbeat interval until the site sets another; 5 s if zero
 	Alive    func()        // called before every report, for a watchdog; may be nil
 	Epochs   *Epochs       // nil: accept orders from every controller
 	Log      *slog.Logger
@@ -76,8 +76,8 @@ const (
 
 // Run sends heartbeats until ctx ends. If the site is unreachable, the host continues to work as configured.
 func (a *Agent) Run(ctx context.Context) error {
-	if a.Beat == 0 {
-		a.Beat = defaultInterval
+	if a.Interval == 0 {
+		a.Interval = defaultInterval
 	}
 	failing, waiting := false, false
 	for {
@@ -118,11 +118,11 @@ func (u unanswered) Unwrap() error { return u.error }
 func (a *Agent) heartbeat(ctx context.Context) (next time.Duration, err error) {
 	report, err := a.report(ctx)
 	if err != nil {
-		return a.Beat, err
+		return a.Interval, err
 	}
 	inventory, err := a.Hardware()
 	if err != nil {
-		return a.Beat, err
+		return a.Interval, err
 	}
 	if !reflect.DeepEqual(inventory, a.reported) {
 		report.Inventory = inventory
@@ -132,7 +132,7 @@ func (a *Agent) heartbeat(ctx context.Context) (next time.Duration, err error) {
 	report.Time = time.Now().UTC()
 	orders, err := a.Site.Report(ctx, *report)
 	if answer := (*api.Problem)(nil); err != nil && !errors.As(err, &answer) {
-		return a.Beat, unanswered{err}
+		return a.Interval, unanswered{err}
 	}
 	if api.Conflict.In(err) {
 		a.reported = nil // another machine runs as this host, and the site distinguishes them by hardware
@@ -141,17 +141,17 @@ func (a *Agent) heartbeat(ctx context.Context) (next time.Duration, err error) {
 		err = a.requestReadmission(ctx, report, inventory, err)
 	}
 	if err != nil {
-		return a.Beat, err
+		return a.Interval, err
 	}
 	if err := a.Epochs.accept(orders.Epoch); err != nil {
 		if errors.Is(err, errStaleEpoch) {
 			a.Site.TryNextController()
 			err = unanswered{err}
 		}
-		return a.Beat, err
+		return a.Interval, err
 	}
 	a.reported = inventory
-	next = max(time.Duration(orders.Beat)*time.Millisecond, minInterval)
+	next = max(time.Duration(orders.HeartbeatMillis)*time.Millisecond, minInterval)
 	for _, part := range a.Parts { // a failed part does not keep others from applying theirs
 		err = errors.Join(err, part.Apply(ctx, orders))
 	}

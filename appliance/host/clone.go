@@ -52,7 +52,7 @@ func (m *Manager) admit(h *api.Host, r *api.Report) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contacts[h.ID]
-	timeout := min(missedHeartbeats*m.config.Beat, m.config.Offline)
+	timeout := min(missedHeartbeats*m.config.Interval, m.config.Offline)
 	if now.Sub(c.refusedAt) > m.config.Offline {
 		c.conflict = conflict{}
 	}

@@ -46,7 +46,7 @@ func (w *watchtower) beats(d time.Duration, senders ...*sender) {
 			}
 			_, err := w.Report(w.t.Context(), "h000", r)
 			if s.accepted = err == nil; s.accepted {
-				w.Meet("h000", noon, r)
+				w.RecordContact("h000", noon, r)
 			} else if !api.Conflict.In(err) {
 				w.t.Fatal(err)
 			}

@@ -22,7 +22,7 @@ func Connect(id *trust.Identity, dir trust.Dir, changes ...func(*client.Config))
 		return nil, fmt.Errorf("cannot reach site %s: no controller is known", id.Assignment.Site)
 	}
 	config := clientConfig(id, dir)
-	config.Silence = defaultInterval + defaultInterval/10 // heartbeats show that the connection works
+	config.PingAfter = defaultInterval + defaultInterval/10 // heartbeats show that the connection works
 	for _, change := range changes {
 		change(&config)
 	}

@@ -174,7 +174,7 @@ func TestFormerHostTellsItsKey(t *testing.T) {
 	defer end()
 	lines := make(journal, 10)
 	a := &Agent{
-		Site: connection, Beat: time.Millisecond, Identity: id, Log: slog.New(slog.NewTextHandler(lines, nil)),
+		Site: connection, Interval: time.Millisecond, Identity: id, Log: slog.New(slog.NewTextHandler(lines, nil)),
 		Hardware: func() (*api.Inventory, error) { return &api.Inventory{}, nil },
 		Config:   func() (*spec.Config, error) { return &spec.Config{Schema: 1, Hostname: "worker-0"}, nil },
 	}

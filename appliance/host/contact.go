@@ -23,7 +23,7 @@ const clockSamples = 8
 
 // RecordContact records the certificate expiry of a reporting host, and the send time of the report by the host's
 // clock.
-func (m *Manager) Meet(id string, expires time.Time, report *api.Report) {
+func (m *Manager) RecordContact(id string, expires time.Time, report *api.Report) {
 	now := m.config.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -18,13 +18,13 @@ func TestClocks(t *testing.T) {
 		}
 		sent := now.Add(3 * time.Second)
 		now = now.Add([]time.Duration{time.Second, 5 * time.Millisecond, 900 * time.Millisecond}[n%3])
-		m.Meet("h", ends, &api.Report{Time: sent})
+		m.RecordContact("h", ends, &api.Report{Time: sent})
 	}
 	c := m.Contacts()["h"]
 	if c.ClockOffset == nil || (*c.ClockOffset-3*time.Second).Abs() > 10*time.Millisecond || !c.Expires.Equal(ends) {
 		t.Errorf("known is %+v, %v; want a clock 3 s ahead", c, c.ClockOffset)
 	}
-	m.Meet("h", ends, &api.Report{})
+	m.RecordContact("h", ends, &api.Report{})
 	if c := m.Contacts()["h"]; c.ClockOffset != nil {
 		t.Errorf("a host that does not tell its time is %v ahead", *c.ClockOffset)
 	}

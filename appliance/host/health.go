@@ -12,7 +12,7 @@ import (
 // Health returns the problems of a host, the most severe first, each with its next step. alarms are those on the host
 // and its parts. If the host's record has details for an alarm, they replace the alarm in the list.
 func Health(h *api.Host, alarms []*api.Alarm) *api.Health {
-	alarms = slices.DeleteFunc(slices.Clone(alarms), func(a *api.Alarm) bool { return a.State == api.Ended })
+	alarms = slices.DeleteFunc(slices.Clone(alarms), func(a *api.Alarm) bool { return a.State == api.Cleared })
 	out := &api.Health{Host: h.Name, Availability: h.Availability, Findings: []api.Finding{}}
 	detailed := map[string]bool{}
 	for _, d := range details(h) {
@@ -51,13 +51,13 @@ func pendingSuffix(a *api.Alarm) string {
 func findingOf(h *api.Host, a *api.Alarm) api.Finding {
 	f := api.Finding{
 		Kind: api.HostFinding, Name: h.Name, Alarm: a.ID, Severity: a.Severity,
-		Problem: a.Label() + ": " + strings.TrimPrefix(a.Text, h.Name+": "), Next: cmp.Or(a.Next, a.OwnRemedy),
+		Problem: a.Label() + ": " + strings.TrimPrefix(a.Text, h.Name+": "), Next: cmp.Or(a.Next, a.CustomRemedy),
 	}
 	if f.Next == "" || f.Next == "roost host health "+h.Name {
 		f.Next = "roost alarm explain " + a.Kind
 	}
 	f.Problem += pendingSuffix(a)
-	if !a.Quiet.IsZero() {
+	if !a.QuietSince.IsZero() {
 		f.Problem += " (no longer observed)"
 	}
 	switch part, name, _ := strings.Cut(strings.TrimPrefix(a.Entity, a.Root()+"/"), "/"); part {
@@ -119,8 +119,8 @@ func details(h *api.Host) (out []detail) {
 	if h.Software.Error != "" {
 		add(api.ReleaseFinding, string(h.Software.Phase), h.Software.Error, "roost update status")
 	}
-	if len(h.Rivals) > 0 {
-		add(api.HostFinding, h.Name, "other machines claim its UUID or MAC address: "+strings.Join(h.Rivals, ", "),
+	if len(h.Conflicts) > 0 {
+		add(api.HostFinding, h.Name, "other machines claim its UUID or MAC address: "+strings.Join(h.Conflicts, ", "),
 			"compare fingerprints in roost host list -o wide, and forget the wrong one", "host-identity-conflict")
 	}
 	return out

@@ -63,9 +63,9 @@ func TestHealthListsAlarms(t *testing.T) {
 		}}
 	}
 	got := Health(h, []*api.Alarm{
-		alarm("custom", "/person/leak", api.Minor, api.Standing), alarm("cpu-busy", "", api.Minor, api.Ended),
+		alarm("custom", "/person/leak", api.Minor, api.Active), alarm("cpu-busy", "", api.Minor, api.Cleared),
 		alarm("host-unhealthy", "", api.Major, api.Pending),
-		alarm("disk-failing", "/disk/S6", api.Critical, api.Standing),
+		alarm("disk-failing", "/disk/S6", api.Critical, api.Active),
 	}).Findings
 	want := []api.Finding{
 		{
@@ -90,7 +90,7 @@ func TestHealthNamesDiskByPath(t *testing.T) {
 	h, problem := joined(), "disk sda (S6): it does not answer"
 	h.Findings = []api.Finding{{Kind: api.DiskFinding, Name: "/dev/sda", Problem: problem}}
 	c := api.Condition{Kind: "disk-errors", Entity: "host/" + h.ID + "/disk/S6", Text: h.Name + ": " + problem}
-	got := Health(h, []*api.Alarm{{State: api.Standing, Condition: c}}).Findings
+	got := Health(h, []*api.Alarm{{State: api.Active, Condition: c}}).Findings
 	if len(got) != 1 || got[0].Name != "/dev/sda" {
 		t.Errorf("the findings are %+v", got)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // Workloads are the pods and VMs of a host.
-type Loads interface {
+type Workloads interface {
 	// Drain cordons the host and evicts its workloads; if forced, it terminates them. It returns those that remain,
 	// each with the reason.
 	Drain(ctx context.Context, force bool) []string
@@ -33,10 +33,10 @@ type lockRecord struct {
 
 // Locks is the [Part] that keeps this host drained while an operator has locked it, including across restarts.
 type Locks struct {
-	Loads Loads
-	Files Files
-	Look  time.Duration // interval between drains of a locked host; 5 s if zero
-	Log   *slog.Logger
+	Workloads Workloads
+	Files     Files
+	Interval  time.Duration // interval between drains of a locked host; 5 s if zero
+	Log       *slog.Logger
 
 	mu      sync.Mutex // guards the fields below
 	record  lockRecord
@@ -103,8 +103,8 @@ func (l *Locks) saveLocked(next lockRecord) error {
 
 // Run drains the host while it is locked and uncordons it afterward, until ctx ends.
 func (l *Locks) Run(ctx context.Context) error {
-	if l.Look == 0 {
-		l.Look = 5 * time.Second
+	if l.Interval == 0 {
+		l.Interval = 5 * time.Second
 	}
 	for ctx.Err() == nil {
 		l.mu.Lock()
@@ -120,7 +120,7 @@ func (l *Locks) Run(ctx context.Context) error {
 		if err := l.reconcile(ctx, record); err != nil && ctx.Err() == nil {
 			l.Log.Warn("cannot uncordon the host, retrying", "error", err)
 		}
-		within, cancel := context.WithTimeout(ctx, l.Look)
+		within, cancel := context.WithTimeout(ctx, l.Interval)
 		select {
 		case <-within.Done():
 		case <-changed:
@@ -132,7 +132,7 @@ func (l *Locks) Run(ctx context.Context) error {
 
 func (l *Locks) reconcile(ctx context.Context, record lockRecord) error {
 	if record.ID == "" {
-		if err := l.Loads.Uncordon(ctx); err != nil {
+		if err := l.Workloads.Uncordon(ctx); err != nil {
 			return err
 		}
 		l.mu.Lock()
@@ -142,7 +142,7 @@ func (l *Locks) reconcile(ctx context.Context, record lockRecord) error {
 		}
 		return l.saveLocked(lockRecord{})
 	}
-	left := l.Loads.Drain(ctx, record.Force)
+	left := l.Workloads.Drain(ctx, record.Force)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

@@ -33,7 +33,7 @@ func TestLockOutlivesRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, loads := memoryFiles{}, &berth{left: []string{"a", "b"}}
 		during := func(orders *api.Orders) (before, after api.Report) {
-			l := &Locks{Loads: loads, Files: files, Log: slog.New(slog.DiscardHandler)}
+			l := &Locks{Workloads: loads, Files: files, Log: slog.New(slog.DiscardHandler)}
 			if err := l.Load(); err != nil {
 				t.Fatal(err)
 			}

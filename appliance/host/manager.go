@@ -38,9 +38,9 @@ import (
 
 // Config configures a [Manager]. Store is required.
 type Config struct {
-	Store   *store.Store
-	Beat    time.Duration // heartbeat interval; 5 s if zero
-	Offline time.Duration // time without a heartbeat after which a host is offline; 6 intervals if zero
+	Store    *store.Store
+	Interval time.Duration // heartbeat interval; 5 s if zero
+	Offline  time.Duration // time without a heartbeat after which a host is offline; 6 intervals if zero
 	// Now measures the time since a host's last report, so it must not jump. If nil, it is time.Now, which is
 	// monotonic.
 	Now func() time.Time
@@ -68,11 +68,11 @@ type lastReport struct {
 
 // New returns a manager.
 func New(config Config) *Manager {
-	if config.Beat == 0 {
-		config.Beat = defaultInterval
+	if config.Interval == 0 {
+		config.Interval = defaultInterval
 	}
 	if config.Offline == 0 {
-		config.Offline = 6 * config.Beat
+		config.Offline = 6 * config.Interval
 	}
 	if config.Now == nil {
 		config.Now = time.Now
@@ -181,7 +181,7 @@ func (m *Manager) flushLastSeen(ctx context.Context, now time.Time, known map[st
 			listed, ids = tx, store.Hosts().IDs(tx)
 		}
 		if _, there := slices.BinarySearch(ids, id); there {
-			store.See(tx,
+			store.SetLastSeen(tx,
 				store.Sighting{Host: id, LastSeen: tx.Now().Add(fresh[id].at.Sub(now)), Vitals: fresh[id].vitals})
 		}
 		return nil

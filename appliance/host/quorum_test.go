@@ -20,12 +20,12 @@ func TestRequestsKeepQuorum(t *testing.T) {
 			store.Hosts().Put(tx, &api.Host{
 				Schema: 1, ID: id, Name: id, Personality: personality, Phase: api.InService,
 				HostStatus: api.HostStatus{
-					Availability: api.Available, Stop: &api.Stop{}, Supports: []string{api.Shutdowns},
+					Availability: api.Available, Stop: &api.RestartImpact{}, Supports: []string{api.Shutdowns},
 				},
 			})
-			vote := &api.Vote{Schema: 1, Host: id, State: api.Voter, Witness: id == "w"}
+			vote := &api.Member{Schema: 1, Host: id, State: api.Voter, Witness: id == "w"}
 			if id == "b" {
-				vote.Silent = noon
+				vote.UnreachableSince = noon
 			}
 			store.Votes().PutAs(tx, id, vote)
 		}
@@ -36,7 +36,7 @@ func TestRequestsKeepQuorum(t *testing.T) {
 	m, by := New(Config{Store: s}), store.Actor{Name: "operator/ada"}
 	for _, id := range []string{"a", "w"} {
 		_, restart := m.Restart(t.Context(), by, id, &api.Restart{Now: true}, false)
-		_, shutdown := m.Shutdown(t.Context(), by, id, &api.Administration{})
+		_, shutdown := m.Shutdown(t.Context(), by, id, &api.AdminRequest{})
 		for _, err := range []error{restart, shutdown} {
 			if !api.Conflict.In(err) || !strings.Contains(err.Error(), "lose its quorum") {
 				t.Errorf("host %s: %v", id, err)

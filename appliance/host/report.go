@@ -21,7 +21,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	var peers []api.Peer
 	var changed bool
 	// Most reports change nothing, so a write transaction is opened only if needed.
-	err := m.config.Store.Recent(ctx, func(tx *store.Tx) error {
+	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error {
 		if h = store.Hosts().Peek(tx, id); h != nil {
 			report = degradeIfWaiting(tx, h, report)
 			changed = applyReport(h, report, tx.Now()) != nil || report.Inventory != nil
@@ -46,7 +46,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 			return nil, err
 		}
 	}
-	out := orders(h, config, report, store.Gather(m.config.Now(), m.config.Beat))
+	out := orders(h, config, report, store.AlignToSecond(m.config.Now(), m.config.Interval))
 	out.Peers = peers
 	return out, nil
 }

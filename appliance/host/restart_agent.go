@@ -38,9 +38,9 @@ type restartRecord struct {
 // Restarts is the [Part] for planned restarts of this host: for a trial boot, for a rollback, or on an operator's
 // request, which may also be a shutdown. Before each, it waits a limited time for running work.
 type Restarts struct {
-	Ask      func(context.Context) api.Stop // returns the impact of a restart now
-	Reboot   func(context.Context) error    // returns an error if the machine does not go down
-	PowerOff func(context.Context) error    // likewise; nil: the host does not support shutdown requests
+	Ask      func(context.Context) api.RestartImpact // returns the impact of a restart now
+	Reboot   func(context.Context) error             // returns an error if the machine does not go down
+	PowerOff func(context.Context) error             // likewise; nil: the host does not support shutdown requests
 	Files    Files
 	Boot     string // ID of this boot
 	Log      *slog.Logger
@@ -183,7 +183,7 @@ func (r *Restarts) setWaitReason(why string) {
 }
 
 // mayRestart reports whether a restart that was requested at the time since may begin, and the reason for waiting.
-func mayRestart(answer api.Stop, since, now time.Time, forced bool) (bool, string) {
+func mayRestart(answer api.RestartImpact, since, now time.Time, forced bool) (bool, string) {
 	if len(answer.Wait) == 0 {
 		return true, ""
 	}

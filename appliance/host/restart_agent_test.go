@@ -28,7 +28,7 @@ func (s memoryFiles) Write(name string, b []byte) error { s[name] = b; return ni
 func restartsOf(t *testing.T, files memoryFiles, boot string, wait func() []string, reboot func()) *Restarts {
 	t.Helper()
 	r := &Restarts{Files: files, Boot: boot, Log: slog.New(slog.DiscardHandler),
-		Ask:    func(context.Context) api.Stop { return api.Stop{Wait: wait()} },
+		Ask:    func(context.Context) api.RestartImpact { return api.RestartImpact{Wait: wait()} },
 		Reboot: func(ctx context.Context) error { reboot(); <-ctx.Done(); return ctx.Err() }}
 	if err := r.Load(); err != nil {
 		t.Fatal(err)

@@ -16,7 +16,8 @@ func TestRestartRequest(t *testing.T) {
 	}
 	defer s.Close()
 	old, able := joined(), joined()
-	old.ID, old.Name, able.ID, able.Name, able.Stop = "o", "old", "a", "able", &api.Stop{Stops: []string{"pods"}}
+	old.ID, old.Name, able.ID, able.Name, able.Stop = "o", "old", "a", "able",
+		&api.RestartImpact{Stops: []string{"pods"}}
 	if _, err := s.Update(t.Context(), func(tx *store.Tx) error {
 		store.Hosts().Put(tx, old)
 		store.Hosts().Put(tx, able)
@@ -45,7 +46,7 @@ func TestRestartRequest(t *testing.T) {
 	}
 	report := &api.Report{
 		Schema: 1, Phase: api.InService,
-		HostReport: api.HostReport{Healthy: true, BootID: "b1", Stop: &api.Stop{}},
+		HostReport: api.HostReport{Healthy: true, BootID: "b1", Stop: &api.RestartImpact{}},
 	}
 	orders, err := m.Report(t.Context(), "a", report)
 	if err != nil || orders.Restart == nil || orders.Restart.ID != id {
@@ -62,7 +63,7 @@ func TestRestartRequest(t *testing.T) {
 	if _, err = m.Report(t.Context(), "a", report); err != nil {
 		t.Fatal(err)
 	}
-	report.Stop = &api.Stop{}
+	report.Stop = &api.RestartImpact{}
 	if orders, err = m.Report(t.Context(), "a", report); err != nil || orders.Restart != nil {
 		t.Errorf("after a release that does not know of restarts: %+v, %v", orders.Restart, err)
 	}

@@ -67,7 +67,7 @@ func setStates(h *api.Host, r *api.Report, joins bool) {
 		return
 	}
 	h.Operational, h.Availability, h.Reason = api.Disabled, api.Failed, r.Reason
-	if r.Serves {
+	if r.Serving {
 		h.Operational, h.Availability = api.Enabled, api.Degraded
 	} else if isStarting(h) {
 		h.Availability = api.Starting
@@ -84,7 +84,7 @@ func isStarting(h *api.Host) (starts bool) {
 		if f.Kind != api.GateFinding {
 			continue
 		}
-		if c := h.Component(f.Name); !f.WaitsOnTrial() && (c == nil || c.State == api.Failed && !c.Serves) {
+		if c := h.Component(f.Name); !f.WaitsOnTrial() && (c == nil || c.State == api.Failed && !c.Serving) {
 			return false
 		}
 		starts = true
@@ -120,11 +120,11 @@ func review(h *api.Host, quiet, limit time.Duration, now time.Time) *api.Host {
 // orders derives the answer to a host's report.
 func orders(h *api.Host, config *spec.Config, r *api.Report, interval time.Duration) *api.Orders {
 	out := &api.Orders{
-		Schema:     1,
-		Host:       h.ID,
-		Beat:       int(interval / time.Millisecond),
-		HostOrders: api.HostOrders{Restart: h.Restart, Lock: h.Lock},
-		Target:     h.Software.Target,
+		Schema:          1,
+		Host:            h.ID,
+		HeartbeatMillis: int(interval / time.Millisecond),
+		HostOrders:      api.HostOrders{Restart: h.Restart, Lock: h.Lock},
+		Target:          h.Software.Target,
 	}
 	out.Cleared = slices.Clone(out.Cleared)
 	if isOff(h) { // an earlier release would treat it as a restart

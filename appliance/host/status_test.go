@@ -56,7 +56,7 @@ func TestJoin(t *testing.T) {
 		{
 			api.Report{
 				Phase:      api.InService,
-				HostReport: api.HostReport{Serves: true, Reason: "disk"},
+				HostReport: api.HostReport{Serving: true, Reason: "disk"},
 			}, api.InService, api.Unlocked, api.Enabled,
 			api.Degraded,
 		},
@@ -124,7 +124,7 @@ func TestTargetsOutliveReports(t *testing.T) {
 	}
 	o := orders(next, nil, r, 5*time.Second)
 	if o.Wanted.Digest != "sha256:new" || o.Attempt != "7" || o.Rollback != "9" || len(o.Cleared) != 1 ||
-		o.Beat != 5000 {
+		o.HeartbeatMillis != 5000 {
 		t.Errorf("orders: %+v", o)
 	}
 	r.Software.Rollback, r.Software.Failures = "9", nil

@@ -95,7 +95,7 @@ func (a *Agent) serve(ctx context.Context, request *api.JournalRequest) error {
 		defer close(ended)
 		w := &writer{out: out, minPriority: request.Query.Priority}
 		if err := a.read(ctx, &request.Query, w); err != nil && ctx.Err() == nil && !errors.Is(err, io.ErrClosedPipe) {
-			_ = w.write(&api.JournalLine{Cut: err.Error()}) // SendJournal reports a missing reader
+			_ = w.write(&api.JournalLine{Truncated: err.Error()}) // SendJournal reports a missing reader
 		}
 		out.Close()
 	}()

@@ -116,7 +116,7 @@ func (w wire) AwaitJournal(ctx context.Context, d time.Duration) (*api.JournalRe
 }
 
 func (w wire) SendJournal(ctx context.Context, id string, lines io.Reader) error {
-	return w.Take(ctx, w.host, id, lines, func() { lines.(io.Closer).Close() })
+	return w.Receive(ctx, w.host, id, lines, func() { lines.(io.Closer).Close() })
 }
 
 func (wire) Close() {}
@@ -226,7 +226,7 @@ func TestNobodyAnswers(t *testing.T) {
 		}
 	}
 	go m.Await(t.Context(), "h1", time.Minute) // and never comes back
-	err := New(m.store, Limits{Host: time.Minute}).Take(t.Context(), "h1", "x", strings.NewReader(""), func() {})
+	err := New(m.store, Limits{Host: time.Minute}).Receive(t.Context(), "h1", "x", strings.NewReader(""), func() {})
 	if !api.Gone.In(err) {
 		t.Errorf("lines that nobody wants: %v", err)
 	}

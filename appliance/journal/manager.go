@@ -186,7 +186,7 @@ func (m *Manager) dispatch(ctx context.Context, r *session, h *api.Host) error {
 // relay forwards lines until they end or a limit is reached.
 func (m *Manager) relay(ctx context.Context, r *session, limit time.Duration, each func([]byte, bool) error) error {
 	cut := func(why string) error {
-		line, err := json.Marshal(&api.JournalLine{Cut: why})
+		line, err := json.Marshal(&api.JournalLine{Truncated: why})
 		if err == nil {
 			_ = each(append(line, '\n'), false) // fails only if the reader has disconnected
 		}
@@ -228,7 +228,7 @@ func (m *Manager) relay(ctx context.Context, r *session, limit time.Duration, ea
 
 // Await waits up to d for the next request for a host's journal, and returns nil if there is none.
 func (m *Manager) Await(ctx context.Context, host string, d time.Duration) *api.JournalRequest {
-	timer := time.NewTimer(store.Gather(time.Now(), d))
+	timer := time.NewTimer(store.AlignToSecond(time.Now(), d))
 	defer timer.Stop()
 	select {
 	case r := <-m.queue(host):
@@ -241,7 +241,7 @@ func (m *Manager) Await(ctx context.Context, host string, d time.Duration) *api.
 
 // Receive relays the lines that a host sends, and returns when they end. If the reader disconnects first, it calls
 // stop, which must make reading from lines fail.
-func (m *Manager) Take(ctx context.Context, host, id string, lines io.Reader, stop func()) error {
+func (m *Manager) Receive(ctx context.Context, host, id string, lines io.Reader, stop func()) error {
 	m.mu.Lock()
 	r := m.sessions[id]
 	m.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 
 // IdleTimeout is how long an [Agent]'s connection may be idle before it is probed. It can be long, because the agent
 // also detects a broken connection from lost heartbeats.
-const Silence = pollTimeout + 5*time.Second
+const IdleTimeout = pollTimeout + 5*time.Second
 
 // errBroken cancels a poll that may never get a response.
 var errBroken = errors.New("the connection may be broken")

@@ -124,13 +124,13 @@ func (g *guest) mountState() error {
 		"mode=0755,size=20%"); err != nil {
 		return fmt.Errorf("cannot mount tmpfs on /run: %v", err)
 	}
-	slots := g.in(labdisk.Place)
+	slots := g.in(labdisk.Path)
 	err := os.MkdirAll(slots, 0o755)
 	if err == nil {
 		err = unix.Mount(g.slotsPath(), slots, "", unix.MS_BIND, "")
 	}
 	if err != nil {
-		return fmt.Errorf("cannot mount %s: %v", labdisk.Place, err)
+		return fmt.Errorf("cannot mount %s: %v", labdisk.Path, err)
 	}
 	return nil
 }

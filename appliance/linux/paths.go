@@ -22,7 +22,7 @@ const (
 	GatesFile  = "gates.json"  // in StateDir: the health gates of the first release
 	// BootstrapFile is created in ControlDir when a controller is installed, and removed once its site is stored.
 	// Without it, a missing store is treated as lost.
-	FoundFile = "found"
+	BootstrapFile = "found"
 )
 
 // Exists reports whether path exists.

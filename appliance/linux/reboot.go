@@ -125,7 +125,7 @@ func callLogind(ctx context.Context, method string) error {
 
 // ShuttingDown reports whether a reboot or shutdown is in progress, from the moment that logind notifies the
 // inhibitors.
-func (m Machine) GoingDown(ctx context.Context) (bool, error) {
+func (m Machine) ShuttingDown(ctx context.Context) (bool, error) {
 	conn, err := godbus.ConnectSystemBus(godbus.WithContext(ctx))
 	if err != nil {
 		return false, fmt.Errorf("cannot reach logind: %w", err)

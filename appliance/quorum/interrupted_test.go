@@ -58,8 +58,8 @@ func (r *resident) live(ctx context.Context) {
 			r.mu.Unlock()
 		}
 		end()
-		if left = errors.Is(err, store.ErrLeft); left {
-			if err := store.PutAway(r.place.config.Dir, time.Now()); err != nil {
+		if left = errors.Is(err, store.ErrNotMember); left {
+			if err := store.MoveAside(r.place.config.Dir, time.Now()); err != nil {
 				r.town.t.Error(err)
 			}
 		}
@@ -93,7 +93,7 @@ func (r *resident) ask(ctx context.Context, member string) bool {
 		r.town.t.Error(err)
 		return false
 	}
-	join := &api.VoteRequest{Schema: 1, Request: request, Member: member}
+	join := &api.MemberRequest{Schema: 1, Request: request, Member: member}
 	granted := false
 	r.town.active(func(c *controller) {
 		place, err := c.votes.Join(ctx, r.place.host, join, r.place.address)
@@ -108,7 +108,7 @@ func (r *resident) ask(ctx context.Context, member string) bool {
 func (w *town) active(f func(c *controller)) {
 	for _, r := range w.all {
 		r.mu.RLock()
-		if r.now != nil && r.now.store.Leads() {
+		if r.now != nil && r.now.store.IsLeader() {
 			f(r.now)
 			r.mu.RUnlock()
 			return
@@ -165,7 +165,7 @@ func (w *town) settles(want ...string) {
 			voters, followers := 0, 0
 			for _, m := range c.store.Members(ctx) {
 				switch {
-				case !m.Answers || m.Name == "":
+				case !m.Reachable || m.Name == "":
 					states = append(states, "one that does not answer")
 				case m.Learner:
 					followers++

@@ -35,7 +35,7 @@ type Config struct {
 	Secrets func(ctx context.Context) (component.Secrets, error)
 	// Encrypt encrypts the site's records before a witness gets a copy. An error of kind conflict names a blocker. If
 	// it is nil, no witness can join.
-	Seal func(ctx context.Context) error
+	Encrypt func(ctx context.Context) error
 	// Share gives the key of encrypted records to a joining controller. It is nil if records are never encrypted.
 	Share func(ctx context.Context, host string) error
 	// Listen is called when another controller wants to join and this one's store was opened without a [store.Peer].
@@ -74,7 +74,7 @@ func New(config Config) *Manager {
 // A host that already runs a member names it, and gets a new certificate. If that member was removed, the request
 // fails with kind gone, and the host must move its data aside.
 func (m *Manager) Join(
-	ctx context.Context, host string, request *api.VoteRequest, source string,
+	ctx context.Context, host string, request *api.MemberRequest, source string,
 ) (*api.Membership, error) {
 	address, err := parseSource(source)
 	if err != nil {
@@ -97,10 +97,10 @@ func (m *Manager) Join(
 	if request.Member != "" && (at < 0 || members[at].ID != request.Member) {
 		return nil, api.Gone.Errorf("member %s is no longer one of the site's store", request.Member)
 	}
-	desired := api.Vote{
+	desired := api.Member{
 		Schema: 1, Host: host,
 		URL: "https://" + net.JoinHostPort(address, apiPort), Peer: "https://" + net.JoinHostPort(address, peerPort),
-		Anew: request.Member == "" && at >= 0 && host != m.config.Host,
+		DataLost: request.Member == "" && at >= 0 && host != m.config.Host,
 	}
 	if err := m.recordRequest(ctx, desired); err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (m *Manager) Join(
 
 // isWitness reports whether the request is from a witness. That includes a former witness, which must learn that it
 // was removed.
-func (m *Manager) isWitness(ctx context.Context, host string, request *api.VoteRequest) (is bool, err error) {
+func (m *Manager) isWitness(ctx context.Context, host string, request *api.MemberRequest) (is bool, err error) {
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
 		h := store.Hosts().Get(tx, host)
 		is = h != nil && !h.Personality.RunsControlPlane() && (isEligible(tx, h) || request.Schema == 2)
@@ -157,7 +157,7 @@ func parseSource(source string) (string, error) {
 }
 
 // recordRequest records that a host wants to be a member.
-func (m *Manager) recordRequest(ctx context.Context, desired api.Vote) error {
+func (m *Manager) recordRequest(ctx context.Context, desired api.Member) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		h := store.Hosts().Get(tx, desired.Host)
 		if h == nil {
@@ -175,7 +175,7 @@ func (m *Manager) recordRequest(ctx context.Context, desired api.Vote) error {
 		next := desired
 		if have := store.Votes().Get(tx, desired.Host); have != nil {
 			next = *have
-			next.URL, next.Peer, next.Anew = desired.URL, desired.Peer, desired.Anew
+			next.URL, next.Peer, next.DataLost = desired.URL, desired.Peer, desired.DataLost
 		}
 		next.Name = h.Name
 		if next.Witness = !h.Personality.RunsControlPlane(); next.Witness {
@@ -188,7 +188,7 @@ func (m *Manager) recordRequest(ctx context.Context, desired api.Vote) error {
 }
 
 // put writes a record if it has changed.
-func put(tx *store.Tx, next api.Vote) {
+func put(tx *store.Tx, next api.Member) {
 	if have := store.Votes().Get(tx, next.Host); have == nil || *have != next {
 		store.Votes().PutAs(tx, next.Host, &next)
 	}
@@ -196,11 +196,13 @@ func put(tx *store.Tx, next api.Vote) {
 
 // isEligible reports whether a host should be a member of the cluster.
 func isEligible(tx *store.Tx, h *api.Host) bool {
-	return h.Personality.RunsControlPlane() || h.Personality.Witnesses(store.Configs().Get(tx, h.ID))
+	return h.Personality.RunsControlPlane() || h.Personality.IsWitness(store.Configs().Get(tx, h.ID))
 }
 
 // membership returns the settings and credentials for a host's member, or nil if it has not been added yet.
-func (m *Manager) membership(ctx context.Context, desired api.Vote, request *api.VoteRequest) (*api.Membership, error) {
+func (m *Manager) membership(
+	ctx context.Context, desired api.Member, request *api.MemberRequest,
+) (*api.Membership, error) {
 	out := &api.Membership{Schema: 1, Name: desired.Host, URL: desired.Peer, Members: map[string]string{}}
 	id := request.Member
 	for _, member := range m.config.Store.Members(ctx) {
@@ -237,7 +239,7 @@ func (m *Manager) membership(ctx context.Context, desired api.Vote, request *api
 func (m *Manager) Ensure(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.config.Store.Listens() || !m.config.Store.Leads() {
+	if !m.config.Store.Listens() || !m.config.Store.IsLeader() {
 		return nil
 	}
 	for ctx.Err() == nil {
@@ -283,7 +285,7 @@ func (m *Manager) measure(ctx context.Context, members []store.Member) error {
 	before := m.unreachableSince
 	m.unreachableSince = map[string]time.Time{}
 	for _, member := range members {
-		if member.Answers {
+		if member.Reachable {
 			continue
 		}
 		m.unreachableSince[member.ID] = m.config.Now()
@@ -297,7 +299,7 @@ func (m *Manager) measure(ctx context.Context, members []store.Member) error {
 // lost reports whether a seat's member, started or not, has been unreachable for longer than memberTimeout.
 func (m *Manager) lost(a seat, started bool, members []store.Member) bool {
 	at := slices.IndexFunc(members, a.holds)
-	if at < 0 || members[at].Answers || (members[at].Name != "") != started {
+	if at < 0 || members[at].Reachable || (members[at].Name != "") != started {
 		return false
 	}
 	return m.config.Now().Sub(m.unreachableSince[members[at].ID]) > memberTimeout
@@ -305,10 +307,10 @@ func (m *Manager) lost(a seat, started bool, members []store.Member) bool {
 
 // encrypt encrypts the records before a witness joins. It returns the blocker, if there is one.
 func (m *Manager) encrypt(ctx context.Context) (blocker string, err error) {
-	if m.config.Seal == nil {
+	if m.config.Encrypt == nil {
 		return "this controller cannot encrypt the site's records", nil
 	}
-	if err = m.config.Seal(ctx); api.Conflict.In(err) || api.Busy.In(err) {
+	if err = m.config.Encrypt(ctx); api.Conflict.In(err) || api.Busy.In(err) {
 		return err.Error(), nil
 	}
 	return "", err
@@ -320,7 +322,7 @@ func (m *Manager) record(ctx context.Context, members []store.Member) (seats []s
 		seats = nil
 		m.seatSelf(tx, members)
 		all := store.Votes().List(tx)
-		slices.SortFunc(all, func(a, b *api.Vote) int {
+		slices.SortFunc(all, func(a, b *api.Member) int {
 			if order := a.Since.Compare(b.Since); order != 0 {
 				return order
 			}
@@ -332,7 +334,7 @@ func (m *Manager) record(ctx context.Context, members []store.Member) (seats []s
 				continue
 			}
 			put(tx, observe(*v, members, tx.Now()))
-			next := seat{host: v.Host, peer: v.Peer, dataLost: v.Anew, witness: v.Witness}
+			next := seat{host: v.Host, peer: v.Peer, dataLost: v.DataLost, witness: v.Witness}
 			next.unreachable, next.neverStarted = m.lost(next, true, members), m.lost(next, false, members)
 			seats = append(seats, next)
 		}
@@ -350,11 +352,11 @@ func (m *Manager) seatSelf(tx *store.Tx, members []store.Member) {
 	}
 	peer := members[at].URL
 	put(tx,
-		api.Vote{Schema: 1, Host: h.ID, Name: h.Name, URL: strings.TrimSuffix(peer, peerPort) + apiPort, Peer: peer})
+		api.Member{Schema: 1, Host: h.ID, Name: h.Name, URL: strings.TrimSuffix(peer, peerPort) + apiPort, Peer: peer})
 }
 
 // observe updates a record with the state of its member.
-func observe(v api.Vote, members []store.Member, now time.Time) api.Vote {
+func observe(v api.Member, members []store.Member, now time.Time) api.Member {
 	var observed api.State
 	unreachable := false
 	at := slices.IndexFunc(members, seat{host: v.Host, peer: v.Peer}.holds)
@@ -363,18 +365,18 @@ func observe(v api.Vote, members []store.Member, now time.Time) api.Vote {
 		case member.Name == "":
 			observed = api.Invited
 		case member.Learner:
-			observed, unreachable = api.Learner, !member.Answers
+			observed, unreachable = api.Learner, !member.Reachable
 		default:
-			observed, unreachable = api.Voter, !member.Answers
+			observed, unreachable = api.Voter, !member.Reachable
 		}
 	}
 	if v.State != observed || v.Since.IsZero() || v.Since.After(now) { // a time in the future came from a wrong clock
 		v.State, v.Since = observed, now
 	}
 	if !unreachable {
-		v.Silent = time.Time{}
-	} else if v.Silent.IsZero() || v.Silent.After(now) {
-		v.Silent = now
+		v.UnreachableSince = time.Time{}
+	} else if v.UnreachableSince.IsZero() || v.UnreachableSince.After(now) {
+		v.UnreachableSince = now
 	}
 	return v
 }
@@ -393,7 +395,7 @@ func (m *Manager) act(ctx context.Context, a action) error {
 			case a.rejoin:
 				store.Votes().Delete(tx, a.host)
 			default:
-				v.Anew = false
+				v.DataLost = false
 				put(tx, *v)
 			}
 			return nil
@@ -401,7 +403,7 @@ func (m *Manager) act(ctx context.Context, a action) error {
 		return err
 	case a.invite != nil:
 		m.config.Log.Info("adding a learner", "host", a.host, "address", a.invite.peer)
-		_, err := m.config.Store.Invite(ctx, a.invite.host, a.invite.peer)
+		_, err := m.config.Store.AddLearner(ctx, a.invite.host, a.invite.peer)
 		return err
 	}
 	for _, learner := range a.promote {
@@ -433,14 +435,14 @@ func (m *Manager) explain(ctx context.Context, host, reason string) error {
 func (m *Manager) Dissolve(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.config.Store.Leads() {
+	if !m.config.Store.IsLeader() {
 		return api.Conflict.Errorf("cannot remove the other controllers from the cluster: this one is not active")
 	}
 	rank := func(member store.Member) int { // unreachable voters go first, while the rest still have quorum
 		switch {
 		case member.Learner:
 			return 0
-		case !member.Answers:
+		case !member.Reachable:
 			return 1
 		}
 		return 2
@@ -475,10 +477,10 @@ func Restored(tx *store.Tx) {
 
 // Serving returns the records of the controllers that have a readable copy of the store, and so serve the API. They
 // are ordered by the time of their last change of state. A site that has always had one controller has none.
-func Serving(tx *store.Tx) []*api.Vote {
+func Serving(tx *store.Tx) []*api.Member {
 	all := store.Votes().List(tx)
-	slices.SortStableFunc(all, func(a, b *api.Vote) int { return a.Since.Compare(b.Since) })
-	return slices.DeleteFunc(all, func(v *api.Vote) bool {
+	slices.SortStableFunc(all, func(a, b *api.Member) int { return a.Since.Compare(b.Since) })
+	return slices.DeleteFunc(all, func(v *api.Member) bool {
 		return v.Witness || v.State != api.Learner && v.State != api.Voter
 	})
 }

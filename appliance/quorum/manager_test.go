@@ -58,11 +58,11 @@ func (c *controller) open(ctx context.Context) (err error) {
 	}
 	c.votes = New(Config{
 		Store: c.store, Host: c.host, Listen: grows, Log: c.log,
-		Seal: func(ctx context.Context) error {
+		Encrypt: func(ctx context.Context) error {
 			if c.refuses != nil {
 				return c.refuses
 			}
-			return c.store.Seal(ctx, map[string]func([]byte) ([]byte, error){
+			return c.store.EnableEncryption(ctx, map[string]func([]byte) ([]byte, error){
 				"all": func(key []byte) ([]byte, error) { return key, nil },
 			})
 		},
@@ -78,7 +78,7 @@ func (c *controller) join(t *testing.T, active *controller) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	join := &api.VoteRequest{Schema: 1, Request: request}
+	join := &api.MemberRequest{Schema: 1, Request: request}
 	if c.config.Witness {
 		join.Schema = 2
 	}
@@ -175,7 +175,7 @@ func TestSiteGrowsAndShrinks(t *testing.T) {
 		}
 		store.Hosts().Put(tx, &api.Host{Schema: 1, ID: "w", Name: "w", Personality: "worker"})
 	})
-	place, err := a.votes.Join(t.Context(), "b", &api.VoteRequest{Schema: 1}, b.address)
+	place, err := a.votes.Join(t.Context(), "b", &api.MemberRequest{Schema: 1}, b.address)
 	if place != nil || err != nil || a.listen != 1 {
 		t.Errorf("before anybody listens: %v, %v, told %d times", place, err, a.listen)
 	}
@@ -205,17 +205,17 @@ func TestSiteGrowsAndShrinks(t *testing.T) {
 	await(t, func() error { return a.votes.Ensure(t.Context()) })
 	for _, left := range []*controller{b, c} {
 		await(t, func() error { return a.votes.Ensure(t.Context()) })
-		if err := <-left.store.Failed(); !errors.Is(err, store.ErrLeft) {
+		if err := <-left.store.Failed(); !errors.Is(err, store.ErrNotMember) {
 			t.Errorf("%s says %v", left.host, err)
 		}
 		left.store.Close()
 	}
 	if _, err := a.votes.Join(
-		t.Context(), "c", &api.VoteRequest{Schema: 1, Member: old}, c.address,
+		t.Context(), "c", &api.MemberRequest{Schema: 1, Member: old}, c.address,
 	); !api.Gone.In(err) {
 		t.Errorf("a member that was removed: %v", err)
 	}
-	if err := store.PutAway(c.config.Dir, time.Now()); err != nil {
+	if err := store.MoveAside(c.config.Dir, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	c.join(t, a)
@@ -259,7 +259,7 @@ func TestForgottenControllerHandsOver(t *testing.T) {
 		}
 		return nil
 	})
-	if err := <-all[0].store.Failed(); !errors.Is(err, store.ErrLeft) {
+	if err := <-all[0].store.Failed(); !errors.Is(err, store.ErrNotMember) {
 		t.Errorf("it says %v", err)
 	}
 }
@@ -309,22 +309,22 @@ func testRefusals(t *testing.T, a, b *controller) {
 	t.Helper()
 	for name, test := range map[string]struct {
 		host, source string
-		request      api.VoteRequest
+		request      api.MemberRequest
 		want         api.Kind
 	}{
-		"a worker":             {"w", b.address, api.VoteRequest{Schema: 1}, api.Denied},
-		"a host that left":     {"x", b.address, api.VoteRequest{Schema: 1}, api.Gone},
-		"another schema":       {"b", b.address, api.VoteRequest{}, api.Invalid},
-		"no address":           {"b", "", api.VoteRequest{Schema: 1}, api.Invalid},
-		"a member of long ago": {"b", b.address, api.VoteRequest{Schema: 1, Member: "1"}, api.Gone},
-		"no request":           {"a", a.address, api.VoteRequest{Schema: 1}, api.Invalid},
+		"a worker":             {"w", b.address, api.MemberRequest{Schema: 1}, api.Denied},
+		"a host that left":     {"x", b.address, api.MemberRequest{Schema: 1}, api.Gone},
+		"another schema":       {"b", b.address, api.MemberRequest{}, api.Invalid},
+		"no address":           {"b", "", api.MemberRequest{Schema: 1}, api.Invalid},
+		"a member of long ago": {"b", b.address, api.MemberRequest{Schema: 1, Member: "1"}, api.Gone},
+		"no request":           {"a", a.address, api.MemberRequest{Schema: 1}, api.Invalid},
 	} {
 		if place, err := a.votes.Join(t.Context(), test.host, &test.request, test.source); !test.want.In(err) ||
 			place != nil {
 			t.Errorf("%s: %v, %v", name, place, err)
 		}
 	}
-	if _, err := a.votes.Join(t.Context(), "b", &api.VoteRequest{Schema: 1}, a.address); !api.Conflict.In(err) {
+	if _, err := a.votes.Join(t.Context(), "b", &api.MemberRequest{Schema: 1}, a.address); !api.Conflict.In(err) {
 		t.Errorf("from another controller's address: %v", err)
 	}
 }

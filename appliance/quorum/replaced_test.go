@@ -25,10 +25,10 @@ func TestReplacedControllerReturns(t *testing.T) {
 	change(t, a.store, func(tx *store.Tx) {
 		store.Hosts().Put(tx, &api.Host{Schema: 1, ID: "d", Name: "host-d", Personality: "controller"})
 		v := store.Votes().Get(tx, "b")
-		v.Silent = tx.Now().AddDate(-1, 0, 0) // as another controller noted it a moment ago
+		v.UnreachableSince = tx.Now().AddDate(-1, 0, 0) // as another controller noted it a moment ago
 		store.Votes().PutAs(tx, "b", v)
 	})
-	if place, err := a.votes.Join(t.Context(), "d", &api.VoteRequest{Schema: 1}, d.address); place != nil ||
+	if place, err := a.votes.Join(t.Context(), "d", &api.MemberRequest{Schema: 1}, d.address); place != nil ||
 		err != nil {
 		t.Errorf("while b has its vote: %v, %v", place, err)
 	}
@@ -40,10 +40,10 @@ func TestReplacedControllerReturns(t *testing.T) {
 	d.join(t, a)
 	defer func() { d.store.Close() }()
 	settle(t, a, "host-a voter, host-c voter, host-d voter")
-	if err := b.open(t.Context()); !errors.Is(err, store.ErrLeft) {
+	if err := b.open(t.Context()); !errors.Is(err, store.ErrNotMember) {
 		t.Fatalf("b comes back: %v", err)
 	}
-	if err := store.PutAway(b.config.Dir, time.Now()); err != nil {
+	if err := store.MoveAside(b.config.Dir, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	b.join(t, a)
@@ -57,7 +57,7 @@ func TestReplacementAtTheSameAddress(t *testing.T) {
 	a := all[0]
 	change(t, a.store, func(tx *store.Tx) {
 		store.Votes().PutAs(tx, "b",
-			&api.Vote{Schema: 1, Host: "b", Name: "host-b", Peer: "https://127.0.0.9:" + peerPort})
+			&api.Member{Schema: 1, Host: "b", Name: "host-b", Peer: "https://127.0.0.9:" + peerPort})
 		store.Hosts().Put(tx, &api.Host{Schema: 1, ID: "c", Name: "host-c", Personality: "controller"})
 	})
 	_, request, err := certificate.NewRequest()
@@ -65,7 +65,7 @@ func TestReplacementAtTheSameAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	await(t, func() error {
-		place, err := a.votes.Join(t.Context(), "c", &api.VoteRequest{Schema: 1, Request: request}, "127.0.0.9")
+		place, err := a.votes.Join(t.Context(), "c", &api.MemberRequest{Schema: 1, Request: request}, "127.0.0.9")
 		if api.Conflict.In(err) {
 			t.Fatal(err)
 		}

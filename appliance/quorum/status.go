@@ -11,9 +11,9 @@ import (
 // Status returns this controller's current view of the cluster's members. It needs no quorum.
 func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
 	members := m.config.Store.Members(ctx)
-	out := &api.StoreStatus{Members: []api.Vote{}}
+	out := &api.StoreStatus{Members: []api.Member{}}
 	for _, member := range members {
-		if member.Leads {
+		if member.IsLeader {
 			out.Active = member.Name
 		}
 	}
@@ -24,7 +24,7 @@ func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
 	if out.Active == "" { // without a leader, the records cannot be read
 		for _, member := range members {
 			out.Members = append(out.Members,
-				observe(api.Vote{Schema: 1, Host: member.Name, Peer: member.URL}, members, m.config.Now().UTC()))
+				observe(api.Member{Schema: 1, Host: member.Name, Peer: member.URL}, members, m.config.Now().UTC()))
 		}
 		return out, nil
 	}
@@ -40,9 +40,9 @@ func (m *Manager) Status(ctx context.Context) (*api.StoreStatus, error) {
 // Missing returns the names of the voters that this controller cannot reach. It needs no quorum.
 func (m *Manager) Missing(ctx context.Context) (names []string, err error) {
 	members := m.config.Store.Members(ctx)
-	err = m.config.Store.Recall(ctx, func(tx *store.Tx) error {
+	err = m.config.Store.LocalView(ctx, func(tx *store.Tx) error {
 		for _, member := range members {
-			if member.Learner || member.Answers {
+			if member.Learner || member.Reachable {
 				continue
 			}
 			name := member.URL
@@ -63,7 +63,7 @@ func fragile(members []store.Member) (bool, string) {
 		switch {
 		case member.Learner:
 			learners++
-		case member.Answers:
+		case member.Reachable:
 			voters, reachable = voters+1, reachable+1
 		default:
 			voters++

@@ -63,7 +63,7 @@ func step(s state) action {
 // became active. Hosts no longer trust it, and it cannot remove itself.
 func (s state) resign() (action, bool) {
 	for _, m := range s.members {
-		if held := s.seatOf(m); s.selfRemoved && !m.Self && !m.Learner && m.Answers && held != nil && !held.witness {
+		if held := s.seatOf(m); s.selfRemoved && !m.Self && !m.Learner && m.Reachable && held != nil && !held.witness {
 			return action{transferTo: &m, reason: "this host is no longer a controller of the site"}, true
 		}
 	}
@@ -141,7 +141,7 @@ func (s state) shrink() (action, bool) {
 		return action{}, false
 	}
 	for _, m := range s.members {
-		if !m.Self && m.Answers {
+		if !m.Self && m.Reachable {
 			return action{
 				remove: &m, host: s.seatOf(m).host, rejoin: true, reason: "with two controllers, one is a learner",
 			}, true
@@ -193,7 +193,7 @@ func (s state) canPromote() bool {
 // ready returns the learners that are running.
 func (s state) ready() (out []store.Member) {
 	for _, m := range s.members {
-		if m.Learner && m.Name != "" && m.Answers {
+		if m.Learner && m.Name != "" && m.Reachable {
 			out = append(out, m)
 		}
 	}
@@ -227,7 +227,7 @@ func (s state) controllers() (n int) {
 // working counts the reachable controllers, whether voters or learners.
 func (s state) working() (n int) {
 	for _, m := range s.members {
-		if held := s.seatOf(m); m.Name != "" && m.Answers && held != nil && !held.witness {
+		if held := s.seatOf(m); m.Name != "" && m.Reachable && held != nil && !held.witness {
 			n++
 		}
 	}
@@ -262,7 +262,7 @@ func (s state) safeWithout(gone store.Member) bool {
 			continue
 		}
 		voters++
-		if m.Answers {
+		if m.Reachable {
 			reachable++
 		}
 	}

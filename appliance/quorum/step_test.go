@@ -20,7 +20,7 @@ func parse(members, seats string) (s state) {
 		host := strings.Trim(word, "*~!?")
 		m := store.Member{
 			ID: "id-" + host, Name: host, URL: at(host), Self: strings.Contains(word, "*"),
-			Learner: strings.ContainsAny(word, "~?"), Answers: !strings.ContainsAny(word, "!?"),
+			Learner: strings.ContainsAny(word, "~?"), Reachable: !strings.ContainsAny(word, "!?"),
 		}
 		if strings.Contains(word, "?") {
 			m.Name = ""
@@ -170,7 +170,7 @@ func TestStepEnds(t *testing.T) {
 func quorate(s state) bool {
 	answer := 0
 	for _, m := range s.members {
-		if !m.Learner && m.Answers {
+		if !m.Learner && m.Reachable {
 			answer++
 		}
 	}
@@ -190,7 +190,7 @@ func apply(s state, a action) (next state) {
 	}
 	if a.invite != nil {
 		next.members = append(next.members, store.Member{
-			ID: "id-" + a.invite.host, Name: a.invite.host, URL: a.invite.peer, Learner: true, Answers: true,
+			ID: "id-" + a.invite.host, Name: a.invite.host, URL: a.invite.peer, Learner: true, Reachable: true,
 		})
 	}
 	for _, held := range s.seats {
@@ -206,8 +206,8 @@ func apply(s state, a action) (next state) {
 func TestSilenceAfterWrongClock(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	late := now.AddDate(10, 0, 0)
-	v := api.Vote{Host: "b", State: api.Voter, Since: late, Silent: late}
-	if v = observe(v, parse("a* b!", "").members, now); !v.Silent.Equal(now) || !v.Since.Equal(now) {
-		t.Errorf("it is silent since %s, and votes since %s", v.Silent, v.Since)
+	v := api.Member{Host: "b", State: api.Voter, Since: late, UnreachableSince: late}
+	if v = observe(v, parse("a* b!", "").members, now); !v.UnreachableSince.Equal(now) || !v.Since.Equal(now) {
+		t.Errorf("it is silent since %s, and votes since %s", v.UnreachableSince, v.Since)
 	}
 }

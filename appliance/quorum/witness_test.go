@@ -35,8 +35,8 @@ func TestWitness(t *testing.T) {
 	a.join(t, a)
 	b.join(t, a)
 	a.refuses = api.Conflict.Errorf("update host-b first")
-	place, err := a.votes.Join(t.Context(), "w", &api.VoteRequest{Schema: 2}, w.address)
-	if _, err := a.votes.Join(t.Context(), "w", &api.VoteRequest{Schema: 1}, w.address); !api.Invalid.In(err) {
+	place, err := a.votes.Join(t.Context(), "w", &api.MemberRequest{Schema: 2}, w.address)
+	if _, err := a.votes.Join(t.Context(), "w", &api.MemberRequest{Schema: 1}, w.address); !api.Invalid.In(err) {
 		t.Errorf("a witness that asks as a controller: %v", err)
 	}
 	if place != nil || err != nil {
@@ -60,7 +60,7 @@ func TestWitness(t *testing.T) {
 	})
 	c.join(t, a)
 	settle(t, a, "host-a voter, host-b voter, host-c voter")
-	if err := <-w.store.Failed(); !errors.Is(err, store.ErrLeft) {
+	if err := <-w.store.Failed(); !errors.Is(err, store.ErrNotMember) {
 		t.Errorf("the witness says %v", err)
 	}
 }

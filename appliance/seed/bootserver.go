@@ -38,7 +38,7 @@ func (b *BootServer) Run(ctx context.Context) error {
 			return err
 		}
 		defer d.Close()
-		return b.serve(ctx, pxe.Everyone(b.Release), control.NewDepot(d, b.Depot, nil))
+		return b.serve(ctx, pxe.AssignAll(b.Release), control.NewDepot(d, b.Depot, nil))
 	}
 	address, err := ownAddress(b.PXE.Interfaces)
 	if err != nil {
@@ -106,9 +106,9 @@ func AwaitController(ctx context.Context, site *trust.SiteFile) error {
 	}
 }
 
-func (b *BootServer) serve(ctx context.Context, assigner pxe.Assigner, shelf pxe.Shelf) error {
+func (b *BootServer) serve(ctx context.Context, assigner pxe.Assigner, shelf pxe.Catalog) error {
 	config := b.PXE
-	config.Assigner, config.Shelf, config.Log = assigner, shelf, b.Log
+	config.Assigner, config.Catalog, config.Log = assigner, shelf, b.Log
 	server, err := pxe.New(config)
 	if err != nil {
 		return err

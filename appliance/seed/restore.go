@@ -75,7 +75,7 @@ func openBackup(
 		if err := checkSiteDown(ctx, config.Site, config.Restore, config.Address); err != nil {
 			return err
 		}
-		return b.Pass(w, key, root, to)
+		return b.AddRecipient(w, key, root, to)
 	}
 	return handover, filepath.Join(config.Dir, "restore-"+replacement[:12]), nil
 }
@@ -91,7 +91,7 @@ func checkSiteDown(ctx context.Context, site *trust.SiteFile, path, self string)
 	if err != nil || len(roots) != 1 {
 		return fmt.Errorf("cannot use root of site %s: want one PEM certificate", site.Name)
 	}
-	manifest, err := backup.Look(path, roots[0])
+	manifest, err := backup.ReadManifest(path, roots[0])
 	if err != nil {
 		return fmt.Errorf("cannot restore site %s: %w", site.Name, err)
 	}

@@ -91,7 +91,7 @@ func (s Serving) forInterface(name string) (*pxe.Interface, error) {
 		return nil, fmt.Errorf("cannot serve %s in mode %q: want dhcp, proxy or off", name, s.Mode)
 	}
 	var err error
-	if i.Network.First, i.Network.Last, err = (&spec.Config{Range: s.Range}).HandsOut(); err != nil {
+	if i.Network.First, i.Network.Last, err = (&spec.Config{Range: s.Range}).DHCPRange(); err != nil {
 		return nil, fmt.Errorf("cannot serve %s: %w; set it with --range or with the interface: -i %s=dhcp:FIRST-LAST", name, err, name)
 	}
 	if s.Router != "" {

@@ -112,7 +112,7 @@ func (s *Server) authorizeNode(c *call) error {
 	if c.caller.Kind != "node" {
 		return api.Denied.Errorf("cannot do this as %s: only hosts of the site can", c.by.Name)
 	}
-	return s.config.Store.Recent(c.ctx, func(tx *store.Tx) error {
+	return s.config.Store.LeaseView(c.ctx, func(tx *store.Tx) error {
 		h := store.Hosts().Peek(tx, c.caller.ID)
 		switch {
 		case h == nil:

@@ -48,11 +48,11 @@ func (s *Server) alarmRoutes() []route {
 }
 
 func (s *Server) ingestConditions(c *call, in *api.HostAlarms) (nothing, error) {
-	return nothing{}, s.config.Faults.Hear(c.ctx, c.caller.ID, in)
+	return nothing{}, s.config.Faults.Ingest(c.ctx, c.caller.ID, in)
 }
 
 func (s *Server) ingestLog(c *call, in *api.HostLog) (nothing, error) {
-	return nothing{}, s.config.Faults.HearLog(c.ctx, c.caller.ID, in)
+	return nothing{}, s.config.Faults.IngestLog(c.ctx, c.caller.ID, in)
 }
 
 // alarms lists the alarms that need attention, or with ?all=true every stored alarm.
@@ -73,7 +73,7 @@ func (s *Server) alarms(c *call, in *nothing) (*api.List[*api.Alarm], error) {
 		return nil, api.Invalid.Errorf("cannot list: severity %q is not warning, minor, major or critical",
 			list.Severity)
 	}
-	if !slices.Contains([]api.State{"", api.Pending, api.Standing, api.Ended}, list.State) {
+	if !slices.Contains([]api.State{"", api.Pending, api.Active, api.Cleared}, list.State) {
 		const states = "pending, standing or ended" // frozen: JSON values
 		return nil, api.Invalid.Errorf("cannot list: state %q is not %s", list.State, states)
 	}
@@ -118,7 +118,7 @@ func (s *Server) alarmOverview(c *call, _ *nothing) (*api.Overview, error) {
 		return nil, err
 	}
 	show := query.Get("show")
-	if !slices.Contains([]string{api.ShowActive, api.ShowShelved, api.ShowEnded, api.ShowAll}, show) {
+	if !slices.Contains([]string{api.ShowActive, api.ShowShelved, api.ShowCleared, api.ShowAll}, show) {
 		return nil, api.Invalid.Errorf("cannot list: show is %q, not shelved, ended or all", show)
 	}
 	from, limit := 0, 100
@@ -146,7 +146,7 @@ func (s *Server) alarmOverview(c *call, _ *nothing) (*api.Overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := api.Oversee(all.Items, show, filter, from, limit, s.config.Now())
+	out := api.Summarize(all.Items, show, filter, from, limit, s.config.Now())
 	complete(out)
 	out.Revision = all.Revision
 	return out, nil

@@ -18,7 +18,7 @@ import (
 func TestAlarms(t *testing.T) {
 	o := newOffice(t)
 	_, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
-		tx.Settle("host/host", "host/host", []api.Condition{
+		tx.Reconcile("host/host", "host/host", []api.Condition{
 			{
 				Kind: "disk-failing", Entity: "host/host/disk/S6X", Severity: api.Major,
 				Text: "host: disk S6X says that it fails",
@@ -39,7 +39,7 @@ func TestAlarms(t *testing.T) {
 	}
 	a := list.Items[0]
 	if a.Name != "host/disk/S6X" || a.Title != "Disk is failing" || a.Remedy == "" || a.Holds != "last" ||
-		a.State != api.Standing {
+		a.State != api.Active {
 		t.Errorf("the alarm is %+v", a)
 	}
 	w = o.call("operator", http.MethodPost, "/v1/alarms/"+a.ID+"/acknowledge", `{"note":"ordered"}`)
@@ -99,7 +99,7 @@ func TestRemarks(t *testing.T) {
 		}
 	}
 	_, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
-		tx.Settle("host/host", "host/host", []api.Condition{{Kind: "disk-failing", Entity: "host/host/disk/x"}})
+		tx.Reconcile("host/host", "host/host", []api.Condition{{Kind: "disk-failing", Entity: "host/host/disk/x"}})
 		return nil
 	})
 	if err == nil {
@@ -121,7 +121,7 @@ func TestEvents(t *testing.T) {
 		tx.Audit(store.Actor{Name: "operator/ann"}, "approve host", "host/a", "name worker-0")
 	})
 	o.update(func(tx *store.Tx) {
-		tx.Settle("records", "host/a",
+		tx.Reconcile("records", "host/a",
 			[]api.Condition{{Kind: "host-crashed", Entity: "host/a", Severity: api.Minor, Text: "it crashed"}})
 	})
 	if err := o.server.config.Faults.Advance(t.Context()); err != nil {
@@ -171,12 +171,12 @@ func TestAlarmFilters(t *testing.T) {
 	o := newOffice(t)
 	o.update(func(tx *store.Tx) {
 		store.Hosts().Put(tx, &api.Host{ID: "a", Name: "worker-0"})
-		tx.Settle("records", "host/a", []api.Condition{
+		tx.Reconcile("records", "host/a", []api.Condition{
 			{Kind: "host-crashed", Entity: "host/a", Severity: api.Minor},
 			{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major},
 			{Kind: "host-offline", Entity: "host/a", Severity: api.Major}, // not yet: it takes 30 s
 		})
-		tx.Settle("records", "ceph", []api.Condition{{Kind: "ceph-damaged", Entity: "ceph", Severity: api.Critical}})
+		tx.Reconcile("records", "ceph", []api.Condition{{Kind: "ceph-damaged", Entity: "ceph", Severity: api.Critical}})
 	})
 	if err := o.server.config.Faults.Advance(t.Context()); err != nil {
 		t.Fatal(err)
@@ -198,7 +198,7 @@ func TestAlarmFilters(t *testing.T) {
 		var all api.Overview
 		w := o.call("reader", http.MethodGet, "/v1/alarm-overview?"+query, "")
 		if err := json.Unmarshal(w.Body.Bytes(), &all); err != nil || all.Found != want ||
-			all.Standing[api.Major] != 1 ||
+			all.Active[api.Major] != 1 ||
 			all.Revision == 0 {
 			t.Errorf("%q: %v, %d alarms; want %d", query, err, all.Found, want)
 		}

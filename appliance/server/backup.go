@@ -109,7 +109,7 @@ func (s *Server) restoration(c *call) (*api.Restoration, error) {
 		return nil, err
 	}
 	defer upload.Close()
-	if err := s.config.Backups.Keep(c.ctx, "before the site was restored"); err != nil {
+	if err := s.config.Backups.Create(c.ctx, "before the site was restored"); err != nil {
 		return nil, err
 	}
 	ctx, thaw := s.config.Store.Freeze(c.ctx)

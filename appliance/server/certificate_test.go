@@ -65,12 +65,12 @@ func TestConsoleCertificate(t *testing.T) {
 	}
 	root := &x509.Certificate{BasicConstraintsValid: true, IsCA: true, KeyUsage: x509.KeyUsageCertSign}
 	root.Subject.CommonName = "Public authority"
-	signed, err := certs.Issuer{Key: issuer}.Sign(root, issuer.Public(), time.Now(), certs.LifeRoot)
+	signed, err := certs.Issuer{Key: issuer}.Sign(root, issuer.Public(), time.Now(), certs.RootLifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
 	leaf := &x509.Certificate{DNSNames: []string{"*.lab.example.org", "console.example.org"}}
-	leaf, err = certs.Issuer{Certificate: signed, Key: issuer}.Sign(leaf, public, time.Now(), certs.LifeLeaf)
+	leaf, err = certs.Issuer{Certificate: signed, Key: issuer}.Sign(leaf, public, time.Now(), certs.LeafLifetime)
 	if err != nil {
 		t.Fatal(err)
 	}

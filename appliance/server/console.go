@@ -115,7 +115,7 @@ func (s *Server) issueTicket(c *call, in *api.Ticket) (*api.Ticket, error) {
 	}
 	out.Certificate = images.DigestOf(cert.Certificate[0])
 	if addresses := *s.virtualIPs.Load(); len(addresses) > 0 {
-		out.Floating = addresses[0].String()
+		out.VirtualIP = addresses[0].String()
 	}
 	return out, nil
 }

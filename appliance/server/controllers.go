@@ -45,7 +45,7 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 				controllers++
 			}
 		}
-		out.Single = singlePointsOfFailure(store.Hosts().List(tx), store.Releases().List(tx), controllers)
+		out.SinglePoints = singlePointsOfFailure(store.Hosts().List(tx), store.Releases().List(tx), controllers)
 		return nil
 	})
 	return out, err
@@ -77,7 +77,7 @@ func (s *Server) activate(c *call, in *api.Handover) (*api.Handover, error) {
 	return s.config.Activate(c.ctx, c.by, in)
 }
 
-func (s *Server) joinStore(c *call, in *api.VoteRequest) (*api.Membership, error) {
+func (s *Server) joinStore(c *call, in *api.MemberRequest) (*api.Membership, error) {
 	if s.config.Quorum == nil {
 		return nil, errNoBackups
 	}

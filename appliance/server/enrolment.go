@@ -34,8 +34,8 @@ func (s *Server) enrolmentRoutes() []route {
 	}
 }
 
-func (s *Server) enrol(c *call, in *api.Enrolment) (*api.Host, error) {
-	return s.config.Enrol.Enrol(c.ctx, c.caller.Fingerprint, c.by.Source, in)
+func (s *Server) enrol(c *call, in *api.Enrollment) (*api.Host, error) {
+	return s.config.Enrol.Enroll(c.ctx, c.caller.Fingerprint, c.by.Source, in)
 }
 
 func (s *Server) await(c *call, _ *nothing) (*api.Grant, error) {
@@ -53,12 +53,12 @@ func (s *Server) report(c *call, in *api.Report) (*api.Orders, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.config.Enrol.Heard(c.caller.ID)
+	s.config.Enrol.MarkSeen(c.caller.ID)
 	orders, err := s.config.Host.Report(c.ctx, c.caller.ID, in)
 	if err != nil {
 		return nil, err
 	}
-	s.config.Host.Meet(c.caller.ID, c.caller.Cert.NotAfter, in)
+	s.config.Host.RecordContact(c.caller.ID, c.caller.Cert.NotAfter, in)
 	orders.Epoch, orders.Renew = epoch, certs.Renewable(c.caller.Cert, s.config.Now())
 	return orders, nil
 }

@@ -18,9 +18,9 @@ func TestForce(t *testing.T) {
 			store.Hosts().Put(tx, &api.Host{
 				Schema: 1, ID: id, Name: id, Phase: api.InService,
 				Software:   api.Software{Fallback: &api.Release{Name: "edge", Version: "1"}},
-				HostStatus: api.HostStatus{Availability: availability, Stop: &api.Stop{}},
+				HostStatus: api.HostStatus{Availability: availability, Stop: &api.RestartImpact{}},
 			})
-			store.Votes().PutAs(tx, id, &api.Vote{Schema: 1, Host: id, State: api.Voter})
+			store.Votes().PutAs(tx, id, &api.Member{Schema: 1, Host: id, State: api.Voter})
 		}
 		store.Configs().PutAs(tx, "w", &spec.Config{Schema: 1, Hostname: "w", Vote: true})
 		return nil

@@ -17,7 +17,7 @@ func TestHealthAndReasonDeriveFromAlarms(t *testing.T) {
 			ID: "a", Name: "worker-0", Phase: api.InService,
 			HostStatus: api.HostStatus{Availability: api.Available},
 		})
-		tx.Settle("host/a/disks", "host/a", []api.Condition{
+		tx.Reconcile("host/a/disks", "host/a", []api.Condition{
 			{Kind: "disk-failing", Entity: "host/a/disk/S6X", Severity: api.Major, Text: "worker-0: SMART failed"},
 		})
 	})

@@ -79,7 +79,7 @@ func (s *Server) receiveJournal(c *call, w http.ResponseWriter) error {
 		defer mu.Unlock()
 		done = true
 	}()
-	if err := s.config.Journal.Take(c.ctx, c.caller.ID, c.path("reading"), c.request.Body, stop); err != nil {
+	if err := s.config.Journal.Receive(c.ctx, c.caller.ID, c.path("reading"), c.request.Body, stop); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

@@ -133,7 +133,7 @@ func (s *Server) collectStore(c *call, g gauges) error {
 		return err
 	}
 	for _, m := range status.Members {
-		g.add("roost_store_members", 1, string(m.State), strconv.FormatBool(m.Silent.IsZero()))
+		g.add("roost_store_members", 1, string(m.State), strconv.FormatBool(m.UnreachableSince.IsZero()))
 	}
 	g.add("roost_store_fragile", boolValue(status.Fragile))
 	backups, err := s.config.Backups.Status(c.ctx)
@@ -143,7 +143,7 @@ func (s *Server) collectStore(c *call, g gauges) error {
 	if newest := backups.Backup.Newest; !newest.IsZero() {
 		g.add("roost_backup_timestamp_seconds", float64(newest.Unix()), "controller")
 	}
-	if outside := backups.Backup.Outside; outside != nil {
+	if outside := backups.Backup.Offsite; outside != nil {
 		g.add("roost_backup_timestamp_seconds", float64(outside.Time.Unix()), "outside")
 	}
 	return nil

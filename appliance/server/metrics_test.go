@@ -15,7 +15,7 @@ import (
 func TestMetrics(t *testing.T) {
 	o := newOffice(t)
 	_, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
-		tx.Settle("ceph", "ceph",
+		tx.Reconcile("ceph", "ceph",
 			[]api.Condition{{Kind: "ceph-stopped", Entity: "ceph", Severity: api.Critical, Text: "x"}})
 		return nil
 	})

@@ -63,13 +63,14 @@ func (s staleSessions) Session(ctx context.Context, secret string) (*api.Session
 }
 
 // nameMembers completes the store's members from their records. Without quorum, their status has only IDs.
-func nameMembers(tx *store.Tx, members []api.Vote) {
+func nameMembers(tx *store.Tx, members []api.Member) {
 	for i := range members {
 		m := &members[i]
 		if v := store.Votes().Get(tx, m.Host); v != nil {
 			m.Name, m.URL, m.Witness = v.Name, v.URL, v.Witness
-			if !m.Silent.IsZero() && !v.Silent.IsZero() && v.Silent.Before(m.Silent) {
-				m.Silent = v.Silent
+			if !m.UnreachableSince.IsZero() && !v.UnreachableSince.IsZero() &&
+				v.UnreachableSince.Before(m.UnreachableSince) {
+				m.UnreachableSince = v.UnreachableSince
 			}
 		} else if h := store.Hosts().Get(tx, m.Host); h != nil {
 			m.Name = h.Name
@@ -91,7 +92,7 @@ func (s *Server) appendUnstored(c *call, l fault.List, out *api.List[*api.Alarm]
 func (s *Server) withUnstored(tx *store.Tx, l fault.List, alarms []*api.Alarm) []*api.Alarm {
 	for _, a := range s.config.Faults.Unstored(tx, l) {
 		stored := store.Alarms().Get(tx, a.ID)
-		if stored != nil && (stored.State == api.Standing || stored.State == a.State) {
+		if stored != nil && (stored.State == api.Active || stored.State == a.State) {
 			continue
 		}
 		alarms = append(slices.DeleteFunc(alarms, func(other *api.Alarm) bool { return other.ID == a.ID }), a)

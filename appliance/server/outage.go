@@ -38,10 +38,10 @@ func (s *Server) Observe(active bool) { s.outage.observe(active, s.config.Now())
 
 // lostQuorum reports whether this controller has seen no active controller for longer than a failover takes.
 func (s *Server) lostQuorum(ctx context.Context) bool {
-	return s.outage.observe(hasActive(s.config.Store.Refer(ctx)), s.config.Now())
+	return s.outage.observe(hasActive(s.config.Store.CheckLeader(ctx)), s.config.Now())
 }
 
-// hasActive reports whether a result of [store.Store.Refer] indicates that some controller is active.
+// hasActive reports whether a result of [store.Store.CheckLeader] indicates that some controller is active.
 func hasActive(err error) bool {
 	var p *api.Problem
 	return !errors.As(err, &p) || p.Controller != ""
@@ -50,12 +50,12 @@ func hasActive(err error) bool {
 // requireActive returns nil on the active controller, and otherwise a problem that names it. During an outage the
 // problem lists the unreachable controllers, but only for operators.
 func (s *Server) requireActive(c *call) error {
-	err := s.config.Store.Refer(c.ctx)
+	err := s.config.Store.CheckLeader(c.ctx)
 	var p *api.Problem
 	if !s.outage.observe(hasActive(err), s.config.Now()) || s.config.Quorum == nil || !errors.As(err, &p) {
 		return err
 	}
-	denied := s.config.Store.Recall(c.ctx, func(tx *store.Tx) error {
+	denied := s.config.Store.LocalView(c.ctx, func(tx *store.Tx) error {
 		_, _, err := checkRole(store.Sites().Get(tx, "site"), c, reader)
 		return err
 	})

@@ -296,7 +296,7 @@ func isDryRun(r route, in any) bool {
 	switch in := in.(type) {
 	case *api.Update:
 		return in.DryRun
-	case *api.Administration:
+	case *api.AdminRequest:
 		return in.DryRun
 	}
 	return strings.HasSuffix(r.path, "/plan")

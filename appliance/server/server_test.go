@@ -236,7 +236,7 @@ func TestFormerHostsHaveNoAccess(t *testing.T) {
 			t.Errorf("signed by a retired authority: %t, %v, want %t", is, err, want)
 		}
 		if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
-			trust.Appoint(tx, "c1", trust.Fingerprint(key.Public()), nil)
+			trust.RegisterAuthority(tx, "c1", trust.Fingerprint(key.Public()), nil)
 			trust.Retire(tx, "c1")
 			return nil
 		}); err != nil {

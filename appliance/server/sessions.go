@@ -58,9 +58,9 @@ func dangerous(r route, in any) bool {
 		return true
 	}
 	switch a := in.(type) { // a forced lock or shutdown
-	case *api.Administration:
+	case *api.AdminRequest:
 		return a.Force && !a.DryRun
-	case api.Administration:
+	case api.AdminRequest:
 		return a.Force && !a.DryRun
 	}
 	return false

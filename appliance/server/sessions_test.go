@@ -29,7 +29,7 @@ func TestOldSessionsDoNothingDangerous(t *testing.T) {
 		err := calls.Call(t.Context(), who, method, path, in, nil)
 		return err != nil && strings.Contains(err.Error(), "signed in more than 12 hours ago")
 	}
-	force, dry := api.Administration{Force: true}, api.Administration{Force: true, DryRun: true}
+	force, dry := api.AdminRequest{Force: true}, api.AdminRequest{Force: true, DryRun: true}
 	for _, old := range []bool{false, true} {
 		if old {
 			who.Begun = time.Now().Add(-13 * time.Hour)
@@ -50,7 +50,7 @@ func TestOldSessionsDoNothingDangerous(t *testing.T) {
 			{http.MethodPost, "/v1/hosts/none/shutdown", force, true},
 			{http.MethodPost, "/v1/hosts/none/lock", force, true},
 			{http.MethodPost, "/v1/hosts/none/lock", dry, false},
-			{http.MethodPost, "/v1/hosts/none/lock", api.Administration{}, false},
+			{http.MethodPost, "/v1/hosts/none/lock", api.AdminRequest{}, false},
 			{http.MethodPost, "/v1/hosts/none/rollback", nil, false},
 			{http.MethodGet, "/v1/hosts", nil, false},
 		} {

@@ -64,7 +64,7 @@ func (s *Server) planReturn(c *call, _ *nothing) (*api.ConfigPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.config.Configs.PlanReturn(c.ctx, n)
+	return s.config.Configs.PlanRestore(c.ctx, n)
 }
 
 func (s *Server) restoreRevision(c *call, _ *nothing) (*spec.SiteConfig, error) {
@@ -72,7 +72,7 @@ func (s *Server) restoreRevision(c *call, _ *nothing) (*spec.SiteConfig, error) 
 	if err != nil {
 		return nil, err
 	}
-	return s.config.Configs.Return(c.ctx, c.by, n)
+	return s.config.Configs.Restore(c.ctx, c.by, n)
 }
 
 func (s *Server) followSite(c *call, in *api.FollowRequest) (*spec.Config, error) {

@@ -162,7 +162,7 @@ func (a *Agent) attempt(ctx context.Context, orders *api.Orders) error {
 func isRefusal(err error) bool {
 	for _, known := range []error{
 		updater.ErrFailedBefore, updater.ErrOlder, updater.ErrRebuilt, updater.ErrFloor, updater.ErrArchitecture,
-		updater.ErrName, updater.ErrDoesNotFit, snapshot.ErrNoRoom, ErrUntrusted,
+		updater.ErrName, updater.ErrDoesNotFit, snapshot.ErrNoSpace, ErrUntrusted,
 	} {
 		if errors.Is(err, known) {
 			return true
@@ -195,7 +195,7 @@ func (a *Agent) status() (api.Software, error) {
 	out.Running, out.Fallback = a.installed(&state, records)
 	if a.Kept != nil {
 		if r, err := a.Kept(); err != nil {
-			out.Kept = &api.KeptState{Trouble: err.Error()}
+			out.Kept = &api.StateSnapshot{LastError: err.Error()}
 		} else {
 			out.Kept = keptState(r)
 		}
@@ -236,13 +236,13 @@ func describe(i slot.Installed) *api.Release {
 }
 
 // keptState converts a state snapshot record to its API form. It returns nil if there is no snapshot yet.
-func keptState(r *snapshot.Record) *api.KeptState {
-	if r == nil || r.At.IsZero() && r.Trouble == "" {
+func keptState(r *snapshot.Record) *api.StateSnapshot {
+	if r == nil || r.At.IsZero() && r.LastError == "" {
 		return nil
 	}
-	out := &api.KeptState{
+	out := &api.StateSnapshot{
 		Before: r.Target.Version, Bytes: r.Bytes, Seconds: r.Seconds,
-		Time: r.At, Returned: r.Returned, Trouble: r.Trouble,
+		Time: r.At, Returned: r.Returned, LastError: r.LastError,
 	}
 	for _, d := range r.Restore {
 		out.Directories = append(out.Directories, d.Path)

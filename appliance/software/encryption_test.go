@@ -55,7 +55,7 @@ func TestControllerStaysReadable(t *testing.T) {
 	if _, err := m.Start(t.Context(), by, older); err != nil {
 		t.Errorf("while every release reads the records: %v", err)
 	}
-	if err := s.Seal(t.Context(), map[string]func([]byte) ([]byte, error){"c": as}); err != nil {
+	if err := s.EnableEncryption(t.Context(), map[string]func([]byte) ([]byte, error){"c": as}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := m.Start(t.Context(), by, older); !api.Conflict.In(err) {
@@ -72,7 +72,8 @@ func TestControllerStaysReadable(t *testing.T) {
 	supports = []string{api.EncryptedKubernetes}
 	runs("3", "2")
 	readers := map[string]func([]byte) ([]byte, error){"c": as}
-	if err := s.SealGuest(t.Context(), readers, "/kubernetes/", func(*store.Tx) error { return nil }); err != nil {
+	if err := s.EnableGuestEncryption(t.Context(), readers, "/kubernetes/",
+		func(*store.Tx) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := m.Rollback(t.Context(), by, "c", false); !api.Conflict.In(err) {

@@ -41,9 +41,9 @@ type Gates struct {
 func (g *Gates) Check(ctx context.Context, gates []images.Gate) []updater.Result {
 	results := make([]updater.Result, 0, len(gates))
 	for _, gate := range gates {
-		result := updater.Result{Name: gate.Name, Held: true}
+		result := updater.Result{Name: gate.Name, Passed: true}
 		if err := g.check(ctx, gate); err != nil {
-			result.Held, result.Output = false, err.Error()
+			result.Passed, result.Output = false, err.Error()
 		}
 		results = append(results, result)
 	}
@@ -86,7 +86,7 @@ func (g *Gates) Healthy(ctx context.Context, gates []images.Gate, now time.Time)
 	}
 	g.names, g.passed, g.serves, g.reason, g.failed, g.at = names, true, true, "", nil, now
 	for i, result := range g.Check(ctx, gates) {
-		if result.Held {
+		if result.Passed {
 			continue
 		}
 		g.failed = append(g.failed, api.Finding{Kind: api.GateFinding, Name: result.Name, Problem: result.Output})

@@ -42,7 +42,7 @@ func TestGates(t *testing.T) {
 	outcome := func() string {
 		var out []string
 		for _, r := range g.Check(t.Context(), list) {
-			if !r.Held {
+			if !r.Passed {
 				out = append(out, r.Name+": "+r.Output)
 			}
 		}

@@ -83,7 +83,7 @@ func (h *Host) Facts(context.Context) (updater.Facts, error) {
 
 // Evidence collects the evidence of a failed boot within a time limit. A boot that ended early may have left little,
 // and the machine must continue in any case.
-func (h *Host) Evidence(ctx context.Context, bootID string) (found updater.Found, err error) {
+func (h *Host) Evidence(ctx context.Context, bootID string) (found updater.BootLogs, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	markers := h.loadMarkers()

@@ -12,7 +12,7 @@
 // and no further host starts; healthy hosts are not rolled back. The cost of [Manager.Ensure] does not grow with the
 // number of past updates.
 //
-// Releases are records in the store, and every controller has a copy of each. [Manager.Arrived] records a pushed
+// Releases are records in the store, and every controller has a copy of each. [Manager.Pushed] records a pushed
 // release, and [Mirror] reconciles each controller's depot with the records. A push completes when a second controller
 // has the release.
 //

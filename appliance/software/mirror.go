@@ -21,14 +21,14 @@ const recordGrace = 10 * time.Minute
 
 // MirrorConfig configures a [Mirror]. CheckSpace, Now and Log may be nil.
 type MirrorConfig struct {
-	Store   *store.Store
-	Depot   Depot        // this controller's depot; it must be [Prunable]
-	To      *depot.Depot // the same depot, for writing
-	Peers   *Peers
-	Trusted func(release.Bundle) error // verifies a release as a push does
-	Room    func() error               // returns an error if there is no space to fetch releases
-	Now     func() time.Time
-	Log     *slog.Logger
+	Store      *store.Store
+	Depot      Depot        // this controller's depot; it must be [Prunable]
+	To         *depot.Depot // the same depot, for writing
+	Peers      *Peers
+	Trusted    func(release.Bundle) error // verifies a release as a push does
+	CheckSpace func() error               // returns an error if there is no space to fetch releases
+	Now        func() time.Time
+	Log        *slog.Logger
 }
 
 // Mirror reconciles one controller's depot with the site's release records, so that the site keeps its releases after
@@ -43,8 +43,8 @@ type Mirror struct {
 
 // NewMirror returns a mirror.
 func NewMirror(config MirrorConfig) *Mirror {
-	if config.Room == nil {
-		config.Room = func() error { return nil }
+	if config.CheckSpace == nil {
+		config.CheckSpace = func() error { return nil }
 	}
 	if config.Now == nil {
 		config.Now = time.Now
@@ -66,7 +66,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 }
 
 // Err returns why this controller is missing releases of the site, or nil if it has all.
-func (m *Mirror) Trouble() error {
+func (m *Mirror) Err() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.lastErr
@@ -143,7 +143,7 @@ func (m *Mirror) drop(
 func (m *Mirror) fetch(ctx context.Context, others []string, r *store.Release) error {
 	failures := []error{}
 	for _, controller := range others {
-		if err := m.config.Room(); err != nil {
+		if err := m.config.CheckSpace(); err != nil {
 			return fmt.Errorf("cannot fetch release %s %s for now: %w", r.Name, r.Version, err)
 		}
 		err := m.copy(ctx, controller, r)
@@ -183,7 +183,7 @@ func (m *Mirror) copy(ctx context.Context, controller string, r *store.Release) 
 	limited, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	_, err = depot.Copy(limited, found, m.config.To, depot.CopyOptions{Replace: true, Progress: func(depot.Progress) {
-		if err := m.config.Room(); err != nil {
+		if err := m.config.CheckSpace(); err != nil {
 			cancel(err)
 		}
 	}})

@@ -113,7 +113,7 @@ func newPair(t *testing.T) *pair {
 	for n, d := range []directory{p.first, p.second} {
 		config := depot.RegistryConfig{Allow: func(*http.Request, bool, string) error { return nil }}
 		if n == 0 {
-			config.Arrived = func(ctx context.Context, r images.Digest) error { return p.manager.Arrived(ctx, r) }
+			config.Arrived = func(ctx context.Context, r images.Digest) error { return p.manager.Pushed(ctx, r) }
 			config.Withdraw = func(ctx context.Context, r images.Digest, remove func() error) error {
 				return p.manager.Withdraw(ctx, r, remove)
 			}
@@ -142,7 +142,7 @@ func newPair(t *testing.T) *pair {
 			_, err := release.Verify(b, release.Policy{Keys: []*ecdsa.PublicKey{&p.key.PublicKey}})
 			return err
 		},
-		Room: func() error {
+		CheckSpace: func() error {
 			if why := p.full.Load(); why != nil {
 				return *why
 			}
@@ -282,11 +282,11 @@ func TestMirrorResumes(t *testing.T) {
 		_ = http.NewResponseController(w).Flush()
 		panic(http.ErrAbortHandler)
 	}
-	if err := p.mirror.Ensure(t.Context()); err == nil || p.mirror.Trouble() == nil {
+	if err := p.mirror.Ensure(t.Context()); err == nil || p.mirror.Err() == nil {
 		t.Fatal("the transfer was cut, and nobody says so")
 	}
 	down.Store(false)
-	if err := p.mirror.Ensure(t.Context()); err != nil || p.mirror.Trouble() != nil || !p.second.has(t, digest) {
+	if err := p.mirror.Ensure(t.Context()); err != nil || p.mirror.Err() != nil || !p.second.has(t, digest) {
 		t.Fatalf("after the cut: %v", err)
 	}
 	if len(asked) != 2 || asked[1] != "bytes=12000-" {

@@ -42,7 +42,9 @@ func (m *Manager) Resume(ctx context.Context, by store.Actor, id string) (*api.U
 }
 
 // Continue lets an update proceed despite alarms of the given kinds. A paused update stays paused.
-func (m *Manager) Continue(ctx context.Context, by store.Actor, id string, want *api.Despite) (*api.Update, error) {
+func (m *Manager) Continue(
+	ctx context.Context, by store.Actor, id string, want *api.AlarmOverride,
+) (*api.Update, error) {
 	if err := checkDespite(want.Kinds); err != nil {
 		return nil, err
 	}

@@ -30,8 +30,8 @@ type Prunable interface {
 }
 
 // Prune deletes unused releases from the depot. It keeps releases that a host runs, can fall back to, will be
-// installed with or is being updated to, the newest of each name, and all that arrived within a day. With want.Dry, it
-// only lists them.
+// installed with or is being updated to, the newest of each name, and all that arrived within a day. With want.DryRun,
+// it only lists them.
 func (m *Manager) Prune(ctx context.Context, by store.Actor, want *api.Prune) (*api.Prune, error) {
 	depot, ok := m.config.Depot.(Prunable)
 	if !ok {
@@ -40,11 +40,11 @@ func (m *Manager) Prune(ctx context.Context, by store.Actor, want *api.Prune) (*
 	if want.Keep < 0 {
 		return nil, api.Invalid.Errorf("cannot prune releases: keep is %d, want 0 or more", want.Keep)
 	}
-	out := &api.Prune{Keep: want.Keep, Dry: want.Dry}
+	out := &api.Prune{Keep: want.Keep, DryRun: want.DryRun}
 	if out.Keep == 0 {
 		out.Keep = keepReleases
 	}
-	if err := m.removeSpare(ctx, depot, out); err != nil || out.Dry {
+	if err := m.removeSpare(ctx, depot, out); err != nil || out.DryRun {
 		return out, err
 	}
 	var err error
@@ -54,7 +54,7 @@ func (m *Manager) Prune(ctx context.Context, by store.Actor, want *api.Prune) (*
 	return out, m.recordPrune(ctx, by, out)
 }
 
-// removeSpare deletes unused releases, or only lists them if p.Dry is set. It blocks the selection of releases.
+// removeSpare deletes unused releases, or only lists them if p.DryRun is set. It blocks the selection of releases.
 func (m *Manager) removeSpare(ctx context.Context, depot Prunable, p *api.Prune) error {
 	m.config.Choosing.Lock()
 	defer m.config.Choosing.Unlock()
@@ -74,7 +74,7 @@ func (m *Manager) removeSpare(ctx context.Context, depot Prunable, p *api.Prune)
 		if m.config.Now().Sub(arrived) < pruneAge {
 			continue
 		}
-		if !p.Dry {
+		if !p.DryRun {
 			if err := m.withdraw(ctx, r.Digest); err != nil {
 				return err
 			}

@@ -77,7 +77,7 @@ func TestPrune(t *testing.T) {
 	m := New(Config{Store: records, Depot: s, Now: func() time.Time { return now }})
 	by := store.Actor{Name: "operator/ada"}
 	all := s.names()
-	told, err := m.Prune(t.Context(), by, &api.Prune{Keep: 2, Dry: true})
+	told, err := m.Prune(t.Context(), by, &api.Prune{Keep: 2, DryRun: true})
 	if err != nil || len(told.Removed) != 1 || told.Removed[0].Digest != "v7" || s.names() != all || s.swept != 0 {
 		t.Fatalf("dry: %+v, %v, left %s", told, err, s.names())
 	}

@@ -21,7 +21,7 @@ func WithActor(ctx context.Context, by store.Actor) context.Context {
 
 // Pushed records a release that was pushed to the depot. If other controllers are reachable, it waits until one has
 // replicated the release and fails on timeout, because until then the release would be lost with this controller.
-func (m *Manager) Arrived(ctx context.Context, digest images.Digest) error {
+func (m *Manager) Pushed(ctx context.Context, digest images.Digest) error {
 	if _, own := m.config.Depot.(Prunable); !own {
 		return nil // an operator's depot, which the site does not manage
 	}

@@ -21,7 +21,7 @@ func TestRollbackKeepsQuorum(t *testing.T) {
 				ID: id, Name: id, Phase: api.InService, Personality: "controller",
 				Software: api.Software{Fallback: &api.Release{Name: "edge", Version: "1"}},
 			})
-			store.Votes().PutAs(tx, id, &api.Vote{Schema: 1, Host: id, State: api.Voter})
+			store.Votes().PutAs(tx, id, &api.Member{Schema: 1, Host: id, State: api.Voter})
 		}
 		return nil
 	}); err != nil {

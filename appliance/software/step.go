@@ -109,7 +109,7 @@ func observe(
 		hu.Failure = &failure
 		fault = fmt.Sprintf("%[2]s failed on host %[1]s: %[3]s%[4]s",
 			h.Name, u.Release.Version, failure.Reason, stillRuns(h))
-	case runs(h, u) && !h.Software.Trial && (h.Availability == api.Available || hu.Ailing && isUnhealthy(h)):
+	case runs(h, u) && !h.Software.Trial && (h.Availability == api.Available || hu.WasUnhealthy && isUnhealthy(h)):
 		hu.State, hu.Finished, hu.Phase, hu.Progress = done, now, api.UpdateCommitted, 100
 		return []target{{hu.Host, false}}, ""
 	case attempted && (h.Software.Phase == api.UpdateRefused || h.Software.Phase == api.UpdateFailed):
@@ -172,7 +172,7 @@ func start(u *api.Update, site siteState) (targets []target, successor, blocked 
 
 func begin(hu *api.HostUpdate, unhealthy bool, now time.Time) target {
 	hu.State, hu.Started, hu.Finished, hu.Failure = running, now, time.Time{}, nil
-	hu.Phase, hu.Progress, hu.Written, hu.Progressed, hu.Ailing = "", 0, 0, time.Time{}, unhealthy
+	hu.Phase, hu.Progress, hu.Written, hu.Progressed, hu.WasUnhealthy = "", 0, 0, time.Time{}, unhealthy
 	return target{hu.Host, true}
 }
 

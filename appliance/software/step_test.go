@@ -130,7 +130,7 @@ func (s *script) alarm(t *testing.T, d *datadriven.TestData) {
 		Condition: api.Condition{
 			Kind: d.CmdArgs[0].Key, Entity: d.CmdArgs[1].Key, Severity: api.Major, Text: "it is so", Next: "look",
 		},
-		State: api.Standing,
+		State: api.Active,
 	}
 	s.alarms = slices.DeleteFunc(s.alarms, func(b *api.Alarm) bool { return a.Kind == b.Kind && a.Entity == b.Entity })
 	if d.HasArg("severity") {
@@ -140,7 +140,7 @@ func (s *script) alarm(t *testing.T, d *datadriven.TestData) {
 		a.State = api.Pending
 	}
 	if d.HasArg("over") {
-		a.Quiet = s.now
+		a.QuietSince = s.now
 	}
 	s.alarms = append(s.alarms, a)
 }

@@ -39,7 +39,7 @@ func TestConfigValidate(t *testing.T) {
 		"no range to hand out":     {PXE: "dhcp", Provisioning: "52:54:00:00:00:01"},
 		"tiny MTU":                 {Interfaces: []Interface{{MAC: "52:54:00:00:00:01", MTU: 20}}},
 		"host name":                {Hostname: "a b"},
-		"line break in processors": {Shared: Shared{Resources: Resources{Processors: Processors{Platform: "0\n"}}}},
+		"line break in processors": {Shared: Shared{Resources: Resources{CPU: CPUAllocation{Platform: "0\n"}}}},
 		"line break in a page size": {
 			Shared: Shared{Resources: Resources{HugePages: []HugePages{{Size: "2Mi\n", Count: 1}}}},
 		},

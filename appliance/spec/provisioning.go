@@ -9,7 +9,7 @@ import (
 )
 
 // DHCPRange parses the range of IPv4 addresses that a controller leases, FIRST-LAST.
-func (c *Config) HandsOut() (first, last netip.Addr, err error) {
+func (c *Config) DHCPRange() (first, last netip.Addr, err error) {
 	from, to, _ := strings.Cut(c.Range, "-")
 	first, firstErr := netip.ParseAddr(strings.TrimSpace(from))
 	last, lastErr := netip.ParseAddr(strings.TrimSpace(to))
@@ -42,7 +42,7 @@ func (c *Config) ValidateProvisioning() error {
 	if c.PXE == "proxy" {
 		return nil
 	}
-	first, last, err := c.HandsOut()
+	first, last, err := c.DHCPRange()
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 // workloads.
 type Resources struct {
 	// CPU reserves CPUs for the platform and for VMs. A change takes effect at the next boot.
-	Processors Processors `json:"processors,omitzero" title:"CPUs"` // frozen: JSON name
+	CPU CPUAllocation `json:"processors,omitzero" title:"CPUs"` // frozen: JSON name
 	// HugePages reserves memory as huge pages. A change takes effect at the next boot.
 	HugePages []HugePages `json:"hugePages,omitempty" title:"Huge pages"`
 	// Memory divides the memory of a host that runs both VMs and pods. A change takes effect immediately.
@@ -43,7 +43,7 @@ func (m Memory) Shares(total, storage int) (machines, pods int) {
 }
 
 // CPUAllocation assigns a host's logical CPUs to the platform and to VMs.
-type Processors struct {
+type CPUAllocation struct {
 	// Platform is the CPU list for system services and interrupts, which then stay off all other CPUs. It must include
 	// CPU 0. If empty, nothing is pinned.
 	Platform CPUs `json:"platform,omitempty" example:"0-1"`
@@ -144,22 +144,22 @@ const maxPages = 1 << 24
 
 // Validate checks everything that does not depend on the host's hardware.
 func (r *Resources) Validate() error {
-	if r.Processors.Platform != "" {
-		list, err := r.Processors.Platform.Numbers()
+	if r.CPU.Platform != "" {
+		list, err := r.CPU.Platform.Numbers()
 		if err != nil {
 			return err
 		}
 		if list[0] != 0 {
-			return fmt.Errorf("cannot reserve CPUs %q for the platform: include CPU 0, to which the kernel and its clock are bound", string(r.Processors.Platform))
+			return fmt.Errorf("cannot reserve CPUs %q for the platform: include CPU 0, to which the kernel and its clock are bound", string(r.CPU.Platform))
 		}
 	}
-	if r.Processors.Machines != "" {
-		if r.Processors.Platform == "" {
-			return fmt.Errorf("cannot reserve CPUs %q for VMs: reserve CPUs for the platform too, or it runs on them", string(r.Processors.Machines))
+	if r.CPU.Machines != "" {
+		if r.CPU.Platform == "" {
+			return fmt.Errorf("cannot reserve CPUs %q for VMs: reserve CPUs for the platform too, or it runs on them", string(r.CPU.Machines))
 		}
-		if _, err := (r.Processors.Platform + "," + r.Processors.Machines).Numbers(); err != nil {
+		if _, err := (r.CPU.Platform + "," + r.CPU.Machines).Numbers(); err != nil {
 			return fmt.Errorf("cannot reserve CPUs %q for VMs beside the platform's: %v",
-				string(r.Processors.Machines), err)
+				string(r.CPU.Machines), err)
 		}
 	}
 	if r.Memory.Machines < 0 {

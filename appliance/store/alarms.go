@@ -35,7 +35,7 @@ func alarmRange(root string) string {
 // withdraws the condition or goes offline.
 //
 // Changes that do not fit into one transaction are left for the next call.
-func (tx *Tx) Settle(source, root string, conditions []api.Condition) (changed bool) {
+func (tx *Tx) Reconcile(source, root string, conditions []api.Condition) (changed bool) {
 	known := map[string]*api.Alarm{} // all alarms on root, from any source
 	for _, a := range Alarms().startingWith(tx, alarmRange(root)) {
 		if a.Root() == root {

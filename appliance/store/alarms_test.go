@@ -12,7 +12,7 @@ import (
 func settle(t *testing.T, s *store.Store, source, root string, wrong ...api.Condition) (changed bool) {
 	t.Helper()
 	_, err := s.Update(t.Context(), func(tx *store.Tx) error {
-		changed = tx.Settle(source, root, wrong)
+		changed = tx.Reconcile(source, root, wrong)
 		return nil
 	})
 	if err != nil {

@@ -9,7 +9,7 @@ import "time"
 // The result is less than a second shorter than d. It is at most a tenth of a second longer, so that a timer that
 // fired slightly early keeps its phase. Only the phase of the clock matters, so the clock may jump. A delay of less
 // than a second is returned unchanged.
-func Gather(now time.Time, d time.Duration) time.Duration {
+func AlignToSecond(now time.Time, d time.Duration) time.Duration {
 	if d < time.Second {
 		return d
 	}

@@ -16,7 +16,7 @@ func TestGather(t *testing.T) {
 		"one second":     {-2 * ms, 1000 * ms, 1002 * ms},
 		"short":          {30 * ms, 100 * ms, 100 * ms},
 	} {
-		if got := Gather(second.Add(c.late), c.d); got != c.want {
+		if got := AlignToSecond(second.Add(c.late), c.d); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}

@@ -58,9 +58,9 @@ var ErrDamaged = errors.New("its data are damaged")
 // ErrNotMember means that a node is no longer a member of its cluster: it was removed, or its data is missing or
 // damaged. The other members have the site's data, so the node must neither bootstrap a new store nor restore a
 // backup. It should call [MoveAside] and join as a new member.
-var ErrLeft = errors.New("this member has left the store")
+var ErrNotMember = errors.New("this member has left the store")
 
-var errRemoved = fmt.Errorf("%w: it was removed from the cluster", ErrLeft)
+var errRemoved = fmt.Errorf("%w: it was removed from the cluster", ErrNotMember)
 
 // diskState describes a store's directory before etcd starts.
 type diskState struct {
@@ -142,7 +142,7 @@ func (d diskState) check(mayBootstrap bool) error {
 	case d.hasData:
 		return nil
 	case d.meta != nil && d.meta.Left:
-		return fmt.Errorf("%w: its data was moved aside, and it has not rejoined the cluster", ErrLeft)
+		return fmt.Errorf("%w: its data was moved aside, and it has not rejoined the cluster", ErrNotMember)
 	case d.meta != nil:
 		return d.classify(fmt.Errorf(
 			"%w: according to %s it was created at %s, but its data is gone",
@@ -161,7 +161,7 @@ func (d diskState) classify(err error) error {
 	if !d.meta.replicated() || !errors.Is(err, ErrLost) && !errors.Is(err, ErrDamaged) {
 		return err
 	}
-	err = fmt.Errorf("%w: %v", ErrLeft, err) // not wrapped: a caller that sees ErrLost restores a backup
+	err = fmt.Errorf("%w: %v", ErrNotMember, err) // not wrapped: a caller that sees ErrLost restores a backup
 	if len(d.meta.Others) > 0 {
 		return err
 	}
@@ -246,7 +246,7 @@ const damagedPrefix = "damaged-"
 
 // MoveAside moves away the data of a member that has left the cluster, so that it can rejoin. Only the newest such
 // copy is kept. The call is safe to repeat after a crash.
-func PutAway(dir string, now time.Time) error {
+func MoveAside(dir string, now time.Time) error {
 	if err := moveAside(dir, now); err != nil {
 		return fmt.Errorf("cannot move the store's data aside: %w", err)
 	}

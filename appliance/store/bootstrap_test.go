@@ -165,7 +165,7 @@ func TestDamagedStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	run()
-	if _, err := Open(t.Context(), Config{Dir: dir, Name: "c"}); !errors.Is(err, ErrLeft) ||
+	if _, err := Open(t.Context(), Config{Dir: dir, Name: "c"}); !errors.Is(err, ErrNotMember) ||
 		!strings.Contains(err.Error(), "invalid database") {
 		t.Errorf("a member of several with damaged data: %v", err)
 	}

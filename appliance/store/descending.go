@@ -14,7 +14,7 @@ import (
 )
 
 // IDPrefix returns the prefix of the IDs that a transaction at time t generates.
-func (tx *Tx) Moment(t time.Time) string { return stamp(t.UnixNano()) }
+func (tx *Tx) IDPrefix(t time.Time) string { return stamp(t.UnixNano()) }
 
 func stamp(timestamp int64) string { return fmt.Sprintf("%016x", max(0, timestamp)) }
 

@@ -36,8 +36,8 @@ func TestBefore(t *testing.T) {
 			{"", "", 100, []int{6, 5, 4, 3, 2, 1, 0}},
 			{"", "", 2, []int{6, 5}},
 			{ids[5], "", 3, []int{4, 3, 2}},
-			{"", tx.Moment(now.Add(-31 * 24 * time.Hour)), 100, []int{6, 5, 4, 3, 2, 1}},
-			{ids[6], tx.Moment(now.Add(-30 * 24 * time.Hour)), 100, []int{5, 4}},
+			{"", tx.IDPrefix(now.Add(-31 * 24 * time.Hour)), 100, []int{6, 5, 4, 3, 2, 1}},
+			{ids[6], tx.IDPrefix(now.Add(-30 * 24 * time.Hour)), 100, []int{5, 4}},
 			{ids[0], "", 100, nil},
 			{"no id", "", 100, []int{6, 5, 4, 3, 2, 1, 0}},
 		} {

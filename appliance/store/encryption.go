@@ -31,7 +31,7 @@ type recipients = map[string]func(key []byte) ([]byte, error)
 // When it returns nil, no data that a member would send to a new member contains a plaintext record: not the history,
 // the Raft log, or the free pages of the database. It may be interrupted at any point, and must be called until it
 // succeeds. Errors of kind busy are transient, because each controller purges its own copy.
-func (s *Store) Seal(ctx context.Context, readers recipients) error {
+func (s *Store) EnableEncryption(ctx context.Context, readers recipients) error {
 	if err := s.share(ctx, readers, true); err != nil {
 		return err
 	}

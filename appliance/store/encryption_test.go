@@ -96,7 +96,7 @@ func TestWitness(t *testing.T) {
 	_, err := a.Update(t.Context(), func(tx *Tx) error {
 		secretsOf().Delete(tx, "gone")
 		tx.Audit(Actor{Name: "operator/ann"}, "set password", "site", "to hunter-5")
-		Votes().PutAs(tx, "w", &api.Vote{Host: "w", Witness: true})
+		Votes().PutAs(tx, "w", &api.Member{Host: "w", Witness: true})
 		return nil
 	})
 	if err != nil {
@@ -106,7 +106,7 @@ func TestWitness(t *testing.T) {
 		t.Fatal("the search does not find what is open")
 	}
 	b := join(t, a, configs[1])
-	until(t, func() error { return a.Seal(t.Context(), recipients{"a": turned, "b": turned}) })
+	until(t, func() error { return a.EnableEncryption(t.Context(), recipients{"a": turned, "b": turned}) })
 	w := join(t, a, configs[2])
 	for _, name := range []string{"b", "w"} {
 		until(t, func() error { return a.Promote(t.Context(), name) })
@@ -114,12 +114,12 @@ func TestWitness(t *testing.T) {
 	keep(t, a, "late", "hunter-6")
 	until(t, func() error {
 		err := a.Handover(t.Context(), "")
-		if err == nil || b.Leads() { // also after an attempt that a gave up on
+		if err == nil || b.IsLeader() { // also after an attempt that a gave up on
 			return nil
 		}
 		return api.Busy.Errorf("%v", err) // b may have answered late
 	})
-	if !b.Leads() {
+	if !b.IsLeader() {
 		t.Error("not the other controller leads after a handover")
 	}
 	if err := b.Handover(t.Context(), "w"); !api.Conflict.In(err) {
@@ -160,7 +160,7 @@ func testWitnessYields(t *testing.T, active, w *Store) {
 		defer stop()
 		return api.Busy.Wrap(from.MoveLeader(limited, uint64(from.Leader()), uint64(to)))
 	})
-	go func() { defer close(yielded); w.Yield(ctx) }()
+	go func() { defer close(yielded); w.YieldLeadership(ctx) }()
 	until(t, func() error {
 		if leader := w.etcd.Server.Leader(); leader == 0 || leader == w.etcd.Server.MemberID() {
 			return api.Busy.Errorf("the witness leads")
@@ -191,7 +191,7 @@ func TestSealGoesOn(t *testing.T) {
 			})
 		}
 		write(host)
-		write(func(tx *Tx) { See(tx, Sighting{Host: id, LastSeen: early.Add(time.Hour)}) })
+		write(func(tx *Tx) { SetLastSeen(tx, Sighting{Host: id, LastSeen: early.Add(time.Hour)}) })
 		if i%2 == 1 {
 			write(host) // it counts again
 		}
@@ -216,7 +216,7 @@ func TestSealGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	again()
-	if err := s.Seal(t.Context(), recipients{"a": turned, "b": turned}); err != nil {
+	if err := s.EnableEncryption(t.Context(), recipients{"a": turned, "b": turned}); err != nil {
 		t.Fatal(err)
 	}
 	again()
@@ -252,7 +252,7 @@ func TestSealAfterUnknownEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.vault.key.Store(nil)
-	if err := s.Seal(t.Context(), recipients{"a": turned}); err != nil {
+	if err := s.EnableEncryption(t.Context(), recipients{"a": turned}); err != nil {
 		t.Fatal(err)
 	}
 	if raw := rawOf(t, s, "secret/kept"); !strings.HasPrefix(raw, encrypted) || kept(t, s, "kept") != "hunter-1" {

@@ -81,7 +81,7 @@ func TestRemovedMemberIsDisconnected(t *testing.T) {
 	a := mustOpen(t, first)
 	defer a.Close()
 	var invited Member
-	until(t, func() (err error) { invited, err = a.Invite(t.Context(), "b", second.Peer.URL); return err })
+	until(t, func() (err error) { invited, err = a.AddLearner(t.Context(), "b", second.Peer.URL); return err })
 	second.Peer.Dir = v.files(t, v.issuer, func(key crypto.PublicKey) ([]*url.URL, error) {
 		return a.Endorse(invited.ID, key)
 	})

@@ -76,7 +76,9 @@ func (tx *Tx) HasKeys(prefix string) bool {
 
 // EnableGuestEncryption is like [Store.EnableEncryption], but also encrypts the values below a gateway's prefix. It
 // cannot be undone. allowed runs in the transaction that starts the encryption, and can veto it.
-func (s *Store) SealGuest(ctx context.Context, readers recipients, prefix string, allowed func(*Tx) error) error {
+func (s *Store) EnableGuestEncryption(
+	ctx context.Context, readers recipients, prefix string, allowed func(*Tx) error,
+) error {
 	if err := s.share(ctx, readers, true); err != nil {
 		return err
 	}
@@ -105,7 +107,7 @@ func (s *Store) SealGuest(ctx context.Context, readers recipients, prefix string
 	if err != nil {
 		return err
 	}
-	return s.Seal(ctx, readers)
+	return s.EnableEncryption(ctx, readers)
 }
 
 // ExposedWitnesses returns the IDs of the witnesses that have received guest values in plaintext. Such a member must

@@ -44,7 +44,7 @@ func TestWitnessCannotReadGuest(t *testing.T) {
 	b := join(t, a, configs[1])
 	t.Cleanup(func() { b.Close(); a.Close() })
 	guest := guestOf(t, b)
-	until(t, func() error { return a.Seal(ctx, readers) })
+	until(t, func() error { return a.EnableEncryption(ctx, readers) })
 	put := func(key, value string, how ...clientv3.OpOption) {
 		answer, err := guest.Txn(ctx).Then(clientv3.OpPut("/kubernetes/"+key, value, how...)).Commit()
 		if err != nil || !answer.Succeeded || answer.Header.Revision == 0 {
@@ -59,7 +59,8 @@ func TestWitnessCannotReadGuest(t *testing.T) {
 	put("pod", "hunter-2")
 	put("pod", "hunter-3")
 	refusal := errors.New("not now")
-	if err := a.SealGuest(ctx, readers, "/kubernetes/", func(*Tx) error { return refusal }); !errors.Is(err, refusal) {
+	if err := a.EnableGuestEncryption(ctx, readers, "/kubernetes/", func(*Tx) error { return refusal }); !errors.Is(err,
+		refusal) {
 		t.Fatalf("got %v", err)
 	}
 	sealing, sealed := context.WithCancel(ctx)
@@ -70,7 +71,9 @@ func TestWitnessCannotReadGuest(t *testing.T) {
 			put(fmt.Sprint("busy/", i), "hunter-4")
 		}
 	}()
-	until(t, func() error { return a.SealGuest(ctx, readers, "/kubernetes/", func(*Tx) error { return nil }) })
+	until(t, func() error {
+		return a.EnableGuestEncryption(ctx, readers, "/kubernetes/", func(*Tx) error { return nil })
+	})
 	sealed()
 	<-wrote
 	w := join(t, a, configs[2])

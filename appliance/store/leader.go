@@ -110,11 +110,11 @@ func waitOrChange(ctx context.Context, changed <-chan struct{}, timeout time.Dur
 func (s *Store) isLeader() bool { return s.leader() == s.etcd.Server.MemberID() }
 
 // IsLeader reports whether this member is the leader, and its controller therefore the active one.
-func (s *Store) Leads() bool { return s.isLeader() }
+func (s *Store) IsLeader() bool { return s.isLeader() }
 
 // CheckLeader returns nil if this member is the leader. Otherwise it returns a problem that redirects the request to
 // the active controller.
-func (s *Store) Refer(ctx context.Context) error {
+func (s *Store) CheckLeader(ctx context.Context) error {
 	if s.isLeader() {
 		return nil
 	}

@@ -26,7 +26,7 @@ type confirmation struct {
 //
 // It sees every update that this controller has acknowledged. Unlike View it relies on the rate of clocks, so a
 // decision of f must be harmless if it is half a second stale.
-func (s *Store) Recent(ctx context.Context, f func(tx *Tx) error) error {
+func (s *Store) LeaseView(ctx context.Context, f func(tx *Tx) error) error {
 	now := confirmation{requested: time.Now(), held: s.claim.Load(), index: s.etcd.Server.CommittedIndex()}
 	if now.held == nil || !s.isLeader() || s.etcd.Server.Term() != now.held.term {
 		return s.View(ctx, f)

@@ -16,13 +16,13 @@ func TestRecentSeesUpdates(t *testing.T) {
 	defer func() { stop(); <-stopped }()
 	go func() {
 		defer close(stopped)
-		for ctx.Err() == nil && s.Recent(ctx, func(*Tx) error { return nil }) == nil {
+		for ctx.Err() == nil && s.LeaseView(ctx, func(*Tx) error { return nil }) == nil {
 		}
 	}()
 	for i := range 100 {
 		id := fmt.Sprint("host", i)
 		put(t, s, id)
-		err := s.Recent(ctx, func(tx *Tx) error {
+		err := s.LeaseView(ctx, func(tx *Tx) error {
 			if Hosts().Peek(tx, id) == nil {
 				return fmt.Errorf("%s was acknowledged, and is not there", id)
 			}
@@ -43,7 +43,7 @@ func TestRecentNeedsTheOthers(t *testing.T) {
 	read := func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		return all[0].Recent(ctx, func(*Tx) error { return nil })
+		return all[0].LeaseView(ctx, func(*Tx) error { return nil })
 	}
 	err := read()
 	all[1].Close()

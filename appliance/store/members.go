@@ -18,13 +18,13 @@ import (
 
 // Member is a member of the etcd cluster.
 type Member struct {
-	ID      string // never reused after a removal
-	Name    string // empty until the member has started once
-	URL     string // peer URL
-	Learner bool   // replicates the data but does not vote
-	Leads   bool
-	Self    bool
-	Answers bool // responded to this member's probe just now
+	ID        string // never reused after a removal
+	Name      string // empty until the member has started once
+	URL       string // peer URL
+	Learner   bool   // replicates the data but does not vote
+	IsLeader  bool
+	Self      bool
+	Reachable bool // responded to this member's probe just now
 }
 
 // Members returns this member's view of the cluster, sorted by name. It needs no quorum, and takes up to a second if a
@@ -36,16 +36,16 @@ func (s *Store) Members(ctx context.Context) []Member {
 	for i, m := range known {
 		out[i] = Member{
 			ID: m.ID.String(), Name: m.Name, Learner: m.IsLearner,
-			Leads: m.ID == s.leader(), Self: m.ID == s.etcd.Server.MemberID(),
+			IsLeader: m.ID == s.leader(), Self: m.ID == s.etcd.Server.MemberID(),
 		}
 		if len(m.PeerURLs) > 0 {
 			out[i].URL = m.PeerURLs[0]
 		}
 		if out[i].Self || s.peers == nil {
-			out[i].Answers = out[i].Self
+			out[i].Reachable = out[i].Self
 			continue
 		}
-		wait.Go(func() { out[i].Answers = s.reachable(ctx, out[i].URL) })
+		wait.Go(func() { out[i].Reachable = s.reachable(ctx, out[i].URL) })
 	}
 	wait.Wait()
 	slices.SortFunc(out, func(a, b Member) int { return strings.Compare(a.Name+" "+a.ID, b.Name+" "+b.ID) })
@@ -55,7 +55,7 @@ func (s *Store) Members(ctx context.Context) []Member {
 // mayChange rejects membership changes unless this member is the leader. etcd would forward them to the leader, but
 // they may come from a deposed controller that has not noticed yet. Its view of the members' health is stale, so the
 // change could break quorum.
-func (s *Store) mayChange(ctx context.Context) error { return s.Refer(ctx) }
+func (s *Store) mayChange(ctx context.Context) error { return s.CheckLeader(ctx) }
 
 // Listens reports whether the store was opened with a [Peer], so that other members can join.
 func (s *Store) Listens() bool { return s.peers != nil }
@@ -73,7 +73,7 @@ func (s *Store) member(ref string) (types.ID, error) {
 // AddLearner adds a learner and returns it. If a member with this name and peer URL exists, or one at this URL that
 // has not started yet, it is returned unchanged. Errors of kind busy are transient: etcd accepts membership changes
 // only after all members have been healthy for a few seconds.
-func (s *Store) Invite(ctx context.Context, name, peerURL string) (Member, error) {
+func (s *Store) AddLearner(ctx context.Context, name, peerURL string) (Member, error) {
 	if _, err := parsePeerURL(peerURL); err != nil {
 		return Member{}, api.Invalid.Errorf("%v", err)
 	}
@@ -190,7 +190,7 @@ func (s *Store) Successor(ctx context.Context, ref string) (Member, error) {
 			}
 		case m.Learner:
 			refusal = api.Conflict.Errorf("cannot hand over to %s: its copy of the store has no vote yet", m.Name)
-		case !m.Answers:
+		case !m.Reachable:
 			refusal = api.Conflict.Errorf("cannot hand over to %s: its store does not answer", m.Name)
 		default:
 			return m, nil

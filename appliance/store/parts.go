@@ -47,7 +47,7 @@ func sightings() Table[Sighting] {
 }
 
 // SetLastSeen records when a host was last seen, without rewriting its record. Watchers receive a change of the host.
-func See(tx *Tx, s Sighting) { sightings().Put(tx, &s) }
+func SetLastSeen(tx *Tx, s Sighting) { sightings().Put(tx, &s) }
 
 func joinSightings(tx *Tx, hosts []*api.Host, shared bool) []*api.Host {
 	add := func(i int, s *Sighting) {

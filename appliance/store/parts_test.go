@@ -45,7 +45,7 @@ func TestHostInParts(t *testing.T) {
 	}
 	put(t, s, h, api.Host{ID: "b"})
 	update(t, s, func(tx *store.Tx) {
-		store.See(tx, store.Sighting{Host: "a", LastSeen: seen, Vitals: &api.Vitals{Used: 7}})
+		store.SetLastSeen(tx, store.Sighting{Host: "a", LastSeen: seen, Vitals: &api.Vitals{Used: 7}})
 	})
 	check := func(how string, h *api.Host) {
 		t.Helper()
@@ -215,8 +215,8 @@ func TestSlowWatcher(t *testing.T) {
 			}
 			for _, e := range events {
 				var h api.Host
-				if err := json.Unmarshal(e.Object, &h); err != nil || h.Processors != got {
-					return fmt.Errorf("change %d comes as the %dth: %v", h.Processors, got, err)
+				if err := json.Unmarshal(e.Object, &h); err != nil || h.CPUs != got {
+					return fmt.Errorf("change %d comes as the %dth: %v", h.CPUs, got, err)
 				}
 				got++
 			}
@@ -231,7 +231,7 @@ func TestSlowWatcher(t *testing.T) {
 		// 15 MB in all, 4 of which are kept
 		put(t, s, api.Host{
 			ID:           "a",
-			HostHardware: api.HostHardware{Processors: i},
+			HostHardware: api.HostHardware{CPUs: i},
 			HostStatus:   api.HostStatus{Reason: strings.Repeat("x", 50<<10)},
 		})
 	}

@@ -110,7 +110,7 @@ func listenURL(own *url.URL) url.URL {
 func (p *Peer) join(c *embed.Config, log *slog.Logger) ([]*membership.Member, error) {
 	round, err := rafthttp.NewRoundTripper(p.tls(), 5*peerTimeout)
 	if err != nil {
-		return nil, fmt.Errorf("%w: cannot use the certificate for other members: %w", ErrLeft, err)
+		return nil, fmt.Errorf("%w: cannot use the certificate for other members: %w", ErrNotMember, err)
 	}
 	if t, ok := round.(*http.Transport); ok {
 		defer t.CloseIdleConnections()
@@ -118,7 +118,7 @@ func (p *Peer) join(c *embed.Config, log *slog.Logger) ([]*membership.Member, er
 	urls := slices.Sorted(maps.Values(p.Join))
 	existing, err := etcdserver.GetClusterFromRemotePeers(zapLogger(log, nil), urls, round)
 	if err != nil {
-		return nil, fmt.Errorf("%w: cannot join it at %s: %w", ErrLeft, strings.Join(urls, ", "), err)
+		return nil, fmt.Errorf("%w: cannot join it at %s: %w", ErrNotMember, strings.Join(urls, ", "), err)
 	}
 	members, invited := []string{c.Name + "=" + p.URL}, false
 	for _, m := range existing.Members() {
@@ -131,12 +131,13 @@ func (p *Peer) join(c *embed.Config, log *slog.Logger) ([]*membership.Member, er
 		// A member that has started may have voted, and has lost that vote with its data.
 		if !m.IsLearner || m.Name != "" {
 			return nil, fmt.Errorf("%w: it is still listed as member %s, which had data; it must be invited again",
-				ErrLeft, m.ID)
+				ErrNotMember, m.ID)
 		}
 		invited = true
 	}
 	if !invited {
-		return nil, fmt.Errorf("%w: the members at %s have not invited %s", ErrLeft, strings.Join(urls, ", "), p.URL)
+		return nil, fmt.Errorf("%w: the members at %s have not invited %s", ErrNotMember, strings.Join(urls, ", "),
+			p.URL)
 	}
 	c.InitialCluster, c.ClusterState = strings.Join(members, ","), embed.ClusterStateFlagExisting
 	return existing.Members(), nil

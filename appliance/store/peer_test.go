@@ -43,7 +43,7 @@ func newAuthority(t *testing.T) certificate.Issuer {
 		t.Fatal(err)
 	}
 	root := &x509.Certificate{BasicConstraintsValid: true, IsCA: true, KeyUsage: x509.KeyUsageCertSign}
-	cert, err := certificate.Issuer{Key: key}.Sign(root, key.Public(), time.Now(), certificate.LifeRoot)
+	cert, err := certificate.Issuer{Key: key}.Sign(root, key.Public(), time.Now(), certificate.RootLifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func (v *votes) files(t *testing.T, by certificate.Issuer, endorse func(crypto.P
 			t.Fatal(err)
 		}
 	}
-	cert, err := by.Sign(template, public, time.Now(), certificate.LifeLeaf)
+	cert, err := by.Sign(template, public, time.Now(), certificate.LeafLifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func until(t *testing.T, f func() error) {
 func join(t *testing.T, leader *Store, config Config) (s *Store) {
 	t.Helper()
 	until(t, func() (err error) {
-		if _, err := leader.Invite(t.Context(), config.Name, config.Peer.URL); err != nil {
+		if _, err := leader.AddLearner(t.Context(), config.Name, config.Peer.URL); err != nil {
 			return err
 		}
 		config.Peer.Join = map[string]string{}
@@ -180,7 +180,7 @@ func TestLoneStoreGrowsAndShrinks(t *testing.T) {
 	testOnlyLeaderChangesMembers(t, second)
 	testRestoresAlone(t, second)
 	for _, m := range s.Members(t.Context()) {
-		if m.Learner || !m.Answers || m.Name == "" || !strings.HasPrefix(m.URL, "https://") {
+		if m.Learner || !m.Reachable || m.Name == "" || !strings.HasPrefix(m.URL, "https://") {
 			t.Errorf("member %+v", m)
 		}
 	}
@@ -188,7 +188,7 @@ func TestLoneStoreGrowsAndShrinks(t *testing.T) {
 		until(t, func() error { return s.Remove(t.Context(), name) })
 	}
 	for _, removed := range []*Store{second, third} {
-		if err := <-removed.Failed(); !errors.Is(err, ErrLeft) {
+		if err := <-removed.Failed(); !errors.Is(err, ErrNotMember) {
 			t.Errorf("a removed member says %v", err)
 		}
 		removed.Close()
@@ -220,7 +220,7 @@ func TestLoneStoreGrowsAndShrinks(t *testing.T) {
 // testOnlyLeaderChangesMembers has a follower change the members, as who led until now may still try.
 func testOnlyLeaderChangesMembers(t *testing.T, follower *Store) {
 	t.Helper()
-	_, invited := follower.Invite(t.Context(), "d", "https://127.0.0.1:7444")
+	_, invited := follower.AddLearner(t.Context(), "d", "https://127.0.0.1:7444")
 	for verb, err := range map[string]error{
 		"invites": invited, "promotes": follower.Promote(t.Context(), "c"),
 		"removes": follower.Remove(t.Context(), "c"),
@@ -263,23 +263,24 @@ func TestLostMemberJoinsAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if _, err := Open(t.Context(), lost); !errors.Is(err, ErrLeft) || errors.Is(err, ErrLost) {
+		if _, err := Open(t.Context(), lost); !errors.Is(err, ErrNotMember) || errors.Is(err, ErrLost) {
 			t.Errorf("a member without data: %v", err)
 		}
-		if err := PutAway(lost.Dir, time.Now()); err != nil { // and another start before it could ask to join
+		if err := MoveAside(lost.Dir, time.Now()); err != nil { // and another start before it could ask to join
 			t.Fatal(err)
 		}
 		lost.Peer.Join = nil
 	}
 	lost.Peer.Join = map[string]string{"a": configs[0].Peer.URL, "b": configs[1].Peer.URL}
-	if _, err := Open(t.Context(), lost); !errors.Is(err, ErrLeft) || !strings.Contains(err.Error(), "invited again") {
+	if _, err := Open(t.Context(), lost); !errors.Is(err, ErrNotMember) ||
+		!strings.Contains(err.Error(), "invited again") {
 		t.Errorf("in its old place: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(lost.Dir, dataDir, "member/wal")); err == nil {
 		t.Error("there are data of a member that was refused")
 	}
 	until(t, func() error { return all[0].Remove(t.Context(), "c") })
-	if _, err := Open(t.Context(), lost); !errors.Is(err, ErrLeft) ||
+	if _, err := Open(t.Context(), lost); !errors.Is(err, ErrNotMember) ||
 		!strings.Contains(err.Error(), "have not invited") {
 		t.Errorf("without an invitation: %v", err)
 	}
@@ -309,7 +310,7 @@ func TestMemberMoves(t *testing.T) {
 	all[1] = mustOpen(t, moved)
 	for _, s := range all[:2] {
 		defer s.Close()
-		if s.Leads() {
+		if s.IsLeader() {
 			put(t, s, "x")
 		}
 	}
@@ -379,7 +380,7 @@ func TestDeadMemberIsReplaced(t *testing.T) {
 		t.Errorf("%d hosts, want 1", n)
 	}
 	began = time.Now()
-	if _, err := Open(t.Context(), configs[1]); !errors.Is(err, ErrLeft) {
+	if _, err := Open(t.Context(), configs[1]); !errors.Is(err, ErrNotMember) {
 		t.Errorf("a removed member that comes back: %v", err)
 	}
 	t.Log("the removed member knows after", time.Since(began))

@@ -175,5 +175,5 @@ func (s *Store) leader() types.ID {
 }
 
 func superseded(by string) error {
-	return fmt.Errorf("%w: the controller at %s has continued the site without this one", ErrLeft, by)
+	return fmt.Errorf("%w: the controller at %s has continued the site without this one", ErrNotMember, by)
 }

@@ -53,22 +53,23 @@ func raise(known *api.Alarm, c api.Condition, source string, now time.Time) *api
 	if known == nil {
 		return &fresh
 	}
-	if known.State == api.Ended && !known.Quiet.IsZero() && began.Before(known.Cleared) {
+	if known.State == api.Cleared && !known.QuietSince.IsZero() && began.Before(known.Cleared) {
 		return known // an operator cleared it, and this is still the same occurrence
 	}
-	if known.State != api.Ended && known.Aged.Rank() > c.Severity.Rank() {
-		c.Severity = known.Aged
+	if known.State != api.Cleared && known.AgedSeverity.Rank() > c.Severity.Rank() {
+		c.Severity = known.AgedSeverity
 	}
 	next, changed := *known, false
 	if known.Source != source {
-		next.Source, next.Also, changed = source, others(known.Also, source), true
+		next.Source, next.OtherSources, changed = source, others(known.OtherSources, source), true
 	}
 	switch {
-	case known.State == api.Ended: // a new occurrence; the count and the shelving are preserved
-		next.State, next.Raised, next.Quiet, next.Acknowledged, changed = api.Pending, began, time.Time{}, nil, true
-		next.Aged = ""
-	case !known.Quiet.IsZero():
-		next.Quiet, changed = time.Time{}, true // the condition returned before the alarm was cleared
+	case known.State == api.Cleared: // a new occurrence; the count and the shelving are preserved
+		next.State, next.Raised, next.QuietSince, next.Acknowledged = api.Pending, began, time.Time{}, nil
+		changed = true
+		next.AgedSeverity = ""
+	case !known.QuietSince.IsZero():
+		next.QuietSince, changed = time.Time{}, true // the condition returned before the alarm was cleared
 	}
 	if c.Severity.Rank() > known.Severity.Rank() {
 		next.Acknowledged = nil
@@ -86,11 +87,11 @@ func raise(known *api.Alarm, c api.Condition, source string, now time.Time) *api
 }
 
 // isPresent reports whether the alarm's source currently reports the condition.
-func isPresent(a *api.Alarm) bool { return a.State != api.Ended && a.Quiet.IsZero() }
+func isPresent(a *api.Alarm) bool { return a.State != api.Cleared && a.QuietSince.IsZero() }
 
 // reportedBy reports whether source is one of the sources of an alarm.
 func reportedBy(a *api.Alarm, source string) bool {
-	return a.Source == source || slices.Contains(a.Also, source)
+	return a.Source == source || slices.Contains(a.OtherSources, source)
 }
 
 func others(sources []string, source string) []string {
@@ -103,31 +104,31 @@ func addSource(known *api.Alarm, source string) *api.Alarm {
 		return known
 	}
 	next := *known
-	next.Also = append(slices.Clone(known.Also), source)
+	next.OtherSources = append(slices.Clone(known.OtherSources), source)
 	return &next
 }
 
 // removeSource records that source no longer reports an alarm that another source owns.
 func removeSource(known *api.Alarm, source string) *api.Alarm {
 	next := *known
-	next.Also = others(known.Also, source)
+	next.OtherSources = others(known.OtherSources, source)
 	return &next
 }
 
 // withdraw returns the alarm after its owner has stopped reporting it. The next online source, if any, becomes the
 // owner.
 func withdraw(known *api.Alarm, source string, offline func(string) bool, now time.Time) *api.Alarm {
-	left := others(known.Also, source)
+	left := others(known.OtherSources, source)
 	for i, next := range left {
 		if !offline(next) {
 			passed := *known
-			passed.Source, passed.Also = next, left[i+1:]
+			passed.Source, passed.OtherSources = next, left[i+1:]
 			return &passed
 		}
 	}
 	next := lapse(known, now)
 	if next != nil && next != known {
-		next.Also = nil
+		next.OtherSources = nil
 	}
 	return next
 }
@@ -140,9 +141,9 @@ func lapse(known *api.Alarm, now time.Time) *api.Alarm {
 	case known.State == api.Pending && known.Cleared.IsZero():
 		return nil
 	case known.State == api.Pending: // it was active in an earlier occurrence
-		next.State, next.Raised = api.Ended, known.Cleared
-	case known.State == api.Standing && known.Quiet.IsZero():
-		next.Quiet = now
+		next.State, next.Raised = api.Cleared, known.Cleared
+	case known.State == api.Active && known.QuietSince.IsZero():
+		next.QuietSince = now
 	default:
 		return known
 	}
@@ -180,9 +181,10 @@ func sanitize(c api.Condition, root string) api.Condition {
 	if c.Severity.Rank() == 0 {
 		c.Severity = api.Major
 	}
-	c.Kind, c.Entity = api.Legible(c.Kind, maxKindBytes), api.Legible(c.Entity, maxEntityBytes)
-	c.Text, c.Next = api.Legible(c.Text, maxTextBytes), api.Legible(c.Next, maxNextBytes)
-	c.OwnTitle, c.OwnRemedy = api.Legible(c.OwnTitle, maxTitleBytes), api.Legible(c.OwnRemedy, maxTextBytes)
+	c.Kind, c.Entity = api.Sanitize(c.Kind, maxKindBytes), api.Sanitize(c.Entity, maxEntityBytes)
+	c.Text, c.Next = api.Sanitize(c.Text, maxTextBytes), api.Sanitize(c.Next, maxNextBytes)
+	c.CustomTitle = api.Sanitize(c.CustomTitle, maxTitleBytes)
+	c.CustomRemedy = api.Sanitize(c.CustomRemedy, maxTextBytes)
 	if c.Root() != root {
 		c.Entity = root
 	}

@@ -25,15 +25,17 @@ func TestSpells(t *testing.T) {
 	old := major
 	old.Since = at(-9)
 	critical.Severity, critical.Text = api.Critical, "/var is 96 % full"
-	mark := &api.Mark{By: "operator/ann"}
+	mark := &api.Annotation{By: "operator/ann"}
 	standing := api.Alarm{
-		Schema: 1, Condition: major, Source: "host/a", State: api.Standing, Raised: at(0), Changed: at(0),
+		Schema: 1, Condition: major, Source: "host/a", State: api.Active, Raised: at(0), Changed: at(0),
 		Acknowledged: mark, Shelved: mark,
 	}
 	with := func(a api.Alarm, change func(*api.Alarm)) *api.Alarm { change(&a); return &a }
-	ended := with(standing, func(a *api.Alarm) { a.State, a.Cleared, a.Quiet, a.Spells = api.Ended, at(5), at(5), 2 })
+	ended := with(standing, func(a *api.Alarm) {
+		a.State, a.Cleared, a.QuietSince, a.Occurrences = api.Cleared, at(5), at(5), 2
+	})
 	again := with(*ended, func(a *api.Alarm) {
-		a.State, a.Raised, a.Quiet, a.Acknowledged = api.Pending, at(7), time.Time{}, nil
+		a.State, a.Raised, a.QuietSince, a.Acknowledged = api.Pending, at(7), time.Time{}, nil
 	})
 	for _, test := range []struct {
 		name   string
@@ -56,14 +58,14 @@ func TestSpells(t *testing.T) {
 		{"it gets worse", &standing, &critical, 1, with(standing, func(a *api.Alarm) {
 			a.Condition, a.Changed, a.Acknowledged, a.Shelved = critical, at(1), nil, nil
 		})},
-		{"it is gone", &standing, nil, 2, with(standing, func(a *api.Alarm) { a.Quiet = at(2) })},
-		{"it is still gone", with(standing, func(a *api.Alarm) { a.Quiet = at(2) }), nil, 3,
-			with(standing, func(a *api.Alarm) { a.Quiet = at(2) })},
-		{"it returns soon", with(standing, func(a *api.Alarm) { a.Quiet = at(2) }), &major, 3, &standing},
+		{"it is gone", &standing, nil, 2, with(standing, func(a *api.Alarm) { a.QuietSince = at(2) })},
+		{"it is still gone", with(standing, func(a *api.Alarm) { a.QuietSince = at(2) }), nil, 3,
+			with(standing, func(a *api.Alarm) { a.QuietSince = at(2) })},
+		{"it returns soon", with(standing, func(a *api.Alarm) { a.QuietSince = at(2) }), &major, 3, &standing},
 		{"it went before it counted", with(standing, func(a *api.Alarm) { a.State = api.Pending }), nil, 2, nil},
 		{"it returns after its end", ended, &major, 7, again},
 		{"it goes once more before it counts", again, nil, 8, with(*again, func(a *api.Alarm) {
-			a.State, a.Raised = api.Ended, at(5)
+			a.State, a.Raised = api.Cleared, at(5)
 		})},
 	} {
 		var got *api.Alarm
@@ -173,10 +175,11 @@ func TestSeveralSources(t *testing.T) {
 		t.Errorf("it changes each time that the second source says it: %+v", both)
 	}
 	passed := withdraw(both, "host/a", nobody, now)
-	if passed.Source != "host/b" || len(passed.Also) != 0 || passed.Raised != first.Raised || !passed.Quiet.IsZero() {
+	if passed.Source != "host/b" || len(passed.OtherSources) != 0 || passed.Raised != first.Raised ||
+		!passed.QuietSince.IsZero() {
 		t.Errorf("the first source is silent, and it is %+v; want the same spell of the second", passed)
 	}
-	if left := removeSource(both, "host/b"); left.Source != "host/a" || len(left.Also) != 0 {
+	if left := removeSource(both, "host/b"); left.Source != "host/a" || len(left.OtherSources) != 0 {
 		t.Errorf("the second source is silent, and it is %+v", left)
 	}
 	if gone := withdraw(both, "host/a", away, now); gone != nil {

@@ -113,7 +113,7 @@ func (rec *recovery) inspect(ctx context.Context) (err error) {
 		rec.members = append(rec.members, next)
 	}
 	if !rec.self.Self {
-		return fmt.Errorf("%w: it is missing from its own member list", ErrLeft)
+		return fmt.Errorf("%w: it is missing from its own member list", ErrNotMember)
 	}
 	return rec.probe(ctx)
 }
@@ -135,7 +135,7 @@ func (rec *recovery) probe(ctx context.Context) error {
 		}
 		wait.Go(func() {
 			status, runs, err := others.mayBeRunning(ctx, m.URL)
-			switch m.Answers = runs; {
+			switch m.Reachable = runs; {
 			case err != nil:
 				blockers[i] = api.Conflict.Errorf("the controller at %s accepts connections and does not respond; "+
 					"try again, or switch it off", m.URL)
@@ -191,10 +191,10 @@ func (rec *recovery) precheck() error {
 			continue
 		}
 		voters++
-		if m.Self || m.Answers {
+		if m.Self || m.Reachable {
 			reachable++
 		}
-		if m.Answers {
+		if m.Reachable {
 			reachableURLs = append(reachableURLs, m.URL)
 		}
 	}

@@ -40,7 +40,7 @@ func alone(t *testing.T, config Config, records int, epoch int64) *Store {
 	if now, err := s.Epoch(t.Context()); err != nil || now < epoch+epochLeap {
 		t.Errorf("epoch %d after %d, %v", now, epoch, err)
 	}
-	if members := s.Members(t.Context()); len(members) != 1 || members[0].Learner || !members[0].Leads {
+	if members := s.Members(t.Context()); len(members) != 1 || members[0].Learner || !members[0].IsLeader {
 		t.Errorf("members %+v", members)
 	}
 	if _, others, err := MemberIn(config.Dir); err != nil || len(others) > 0 {
@@ -78,7 +78,7 @@ func TestSurvivorGoesOnAlone(t *testing.T) {
 
 	s := alone(t, configs[0], 2, epoch)
 	defer s.Close()
-	if _, err := Open(t.Context(), configs[1]); !errors.Is(err, ErrLeft) {
+	if _, err := Open(t.Context(), configs[1]); !errors.Is(err, ErrNotMember) {
 		t.Errorf("a lost member that comes back: %v", err)
 	}
 	next := join(t, s, v.config(t, "d"))
@@ -156,7 +156,7 @@ func TestSupersededVoterLeaves(t *testing.T) {
 
 	former := mustOpen(t, voter) // it cannot know yet
 	successor := mustOpen(t, learner)
-	if err := <-former.Failed(); !errors.Is(err, ErrLeft) {
+	if err := <-former.Failed(); !errors.Is(err, ErrNotMember) {
 		t.Errorf("when the two reach each other: %v", err)
 	}
 	if _, err := former.Update(t.Context(), func(tx *Tx) error {
@@ -170,7 +170,7 @@ func TestSupersededVoterLeaves(t *testing.T) {
 		t.Errorf("a second survivor: %v", err)
 	}
 	successor.Close()
-	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrLeft) {
+	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrNotMember) {
 		t.Errorf("a later start, while its successor is off: %v", err)
 	}
 	alone(t, voter, 1, 1).Close() // the successor is lost for good
@@ -182,10 +182,10 @@ func TestSupersededVoterRejoins(t *testing.T) {
 	voter, learner := voterAndLearner(t, newVotes(t))
 	successor := alone(t, learner, 1, 1)
 	defer successor.Close()
-	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrLeft) {
+	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrNotMember) {
 		t.Fatalf("the former voter: %v", err)
 	}
-	if err := PutAway(voter.Dir, successor.now()); err != nil {
+	if err := MoveAside(voter.Dir, successor.now()); err != nil {
 		t.Fatal(err)
 	}
 	rejoined := join(t, successor, voter)
@@ -220,7 +220,7 @@ func TestPeerWithoutEpoch(t *testing.T) {
 	defer s.Close()
 	put(t, s, "y")
 	members.Store(`[{"id":2,"name":"b"}]`)
-	if err := <-s.Failed(); !errors.Is(err, ErrLeft) {
+	if err := <-s.Failed(); !errors.Is(err, ErrNotMember) {
 		t.Errorf("beside a successor: %v", err)
 	}
 }
@@ -250,7 +250,7 @@ func TestDamagedVoterGivesUpLearner(t *testing.T) {
 	if _, err := log.WriteAt([]byte("damaged in the middle"), 400); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrLeft) {
+	if _, err := Open(t.Context(), voter); !errors.Is(err, ErrNotMember) {
 		t.Errorf("beside the learner: %v", err)
 	}
 	if err := voter.ForceNewCluster(t.Context(), nil); err != nil {
@@ -270,7 +270,7 @@ func TestVoterWithLearnerIsNotLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := Open(t.Context(), voter)
-	if !errors.Is(err, ErrLeft) || errors.Is(err, ErrLost) || !strings.Contains(err.Error(), learner.Peer.URL) {
+	if !errors.Is(err, ErrNotMember) || errors.Is(err, ErrLost) || !strings.Contains(err.Error(), learner.Peer.URL) {
 		t.Errorf("without data: %v", err)
 	}
 	if err := voter.ForceNewCluster(t.Context(), nil); err != nil {

@@ -156,7 +156,7 @@ func SwapRestored(dir string) (bool, error) {
 }
 
 // PruneReplaced deletes the data that [SwapRestored] replaced, if that happened before the given time.
-func Forsake(dir string, before time.Time) error {
+func PruneReplaced(dir string, before time.Time) error {
 	aside := filepath.Join(dir, replaced)
 	info, err := os.Stat(aside)
 	if now := time.Now(); err == nil && info.ModTime().After(now) { // the clock was ahead

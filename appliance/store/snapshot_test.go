@@ -147,7 +147,7 @@ func TestExchange(t *testing.T) {
 			t.Errorf("after %d steps: %d hosts", steps, n)
 		}
 		s.Close()
-		if err := Forsake(dir, time.Now().Add(time.Hour)); err != nil {
+		if err := PruneReplaced(dir, time.Now().Add(time.Hour)); err != nil {
 			t.Error(err)
 		}
 		if _, err := os.Stat(filepath.Join(dir, replaced)); !errors.Is(err, os.ErrNotExist) {

@@ -25,12 +25,12 @@ func (s *Store) Stale(ctx context.Context) bool {
 // discarded.
 func (s *Store) View(ctx context.Context, f func(tx *Tx) error) error {
 	if s.Stale(ctx) {
-		return s.Recall(ctx, f)
+		return s.LocalView(ctx, f)
 	}
 	tx, err := s.begin(ctx)
 	if stale, allowed := ctx.Value(staleKey{}).(*atomic.Bool); allowed && api.Busy.In(err) {
 		stale.Store(true)
-		return s.Recall(ctx, f)
+		return s.LocalView(ctx, f)
 	}
 	return view(tx, err, f)
 }

@@ -43,7 +43,7 @@ func twoVoters(t *testing.T) (a, b Config) {
 	a.Unlock, b.Unlock = unlocks("a"), unlocks("b")
 	first := mustOpen(t, a)
 	defer first.Close()
-	until(t, func() error { return first.Seal(t.Context(), recipients{"a": turned, "b": turned}) })
+	until(t, func() error { return first.EnableEncryption(t.Context(), recipients{"a": turned, "b": turned}) })
 	keep(t, first, "kept", "hunter")
 	second := join(t, first, b)
 	defer second.Close()
@@ -60,7 +60,7 @@ func TestStandby(t *testing.T) {
 	a, b := twoVoters(t)
 	o := openAlone(t, a)
 	local := <-o.local
-	if err := local.Recall(t.Context(), func(tx *Tx) error {
+	if err := local.LocalView(t.Context(), func(tx *Tx) error {
 		if got := secretsOf().Get(tx, "kept"); got == nil || *got != "hunter" {
 			t.Errorf("the local copy has %v", got)
 		}
@@ -72,11 +72,11 @@ func TestStandby(t *testing.T) {
 	other := mustOpen(t, b)
 	defer other.Close()
 	<-o.ended
-	if other.Leads() {
+	if other.IsLeader() {
 		until(t, func() error { return other.Handover(t.Context(), "a") })
 	}
 	nothing := func(*Tx) error { return nil }
-	if _, err := local.Update(t.Context(), nothing); !api.Misdirected.In(err) || local.Leads() {
+	if _, err := local.Update(t.Context(), nothing); !api.Misdirected.In(err) || local.IsLeader() {
 		t.Errorf("an update before the checks of the start: %v", err)
 	}
 	if err := local.View(t.Context(), nothing); !api.Busy.In(err) {
@@ -103,7 +103,7 @@ func TestStandbyIsRemoved(t *testing.T) {
 	close(o.release)
 	<-o.local
 	defer mustOpen(t, b).Close()
-	if err := <-o.done; !errors.Is(err, ErrLeft) {
+	if err := <-o.done; !errors.Is(err, ErrNotMember) {
 		t.Errorf("when the two reach each other: %v", err)
 	}
 }
@@ -129,7 +129,7 @@ func TestStandbyIsSuperseded(t *testing.T) {
 	close(o.release)
 	<-o.local
 	successor := mustOpen(t, learner)
-	if err := <-o.done; !errors.Is(err, ErrLeft) {
+	if err := <-o.done; !errors.Is(err, ErrNotMember) {
 		t.Errorf("when the two reach each other: %v", err)
 	}
 	successor.Close()
@@ -139,7 +139,7 @@ func TestStandbyIsSuperseded(t *testing.T) {
 	case <-o.local:
 		t.Error("a later start serves the copy")
 	case err := <-o.done:
-		if !errors.Is(err, ErrLeft) {
+		if !errors.Is(err, ErrNotMember) {
 			t.Errorf("at a later start: %v", err)
 		}
 	}

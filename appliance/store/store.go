@@ -399,7 +399,7 @@ func unavailable(err error) bool {
 }
 
 // LocalView runs f on this member's copy, which may be stale. Unlike View, it needs no quorum.
-func (s *Store) Recall(ctx context.Context, f func(tx *Tx) error) error {
+func (s *Store) LocalView(ctx context.Context, f func(tx *Tx) error) error {
 	tx, err := s.read(ctx, clientv3.WithSerializable())
 	return view(tx, err, f)
 }

@@ -115,7 +115,7 @@ func TestUpdatesAreSerial(t *testing.T) {
 					if h == nil {
 						h = &api.Host{ID: "counter"}
 					}
-					h.Processors++
+					h.CPUs++
 					store.Hosts().Put(tx, h)
 					return nil
 				})
@@ -127,7 +127,7 @@ func TestUpdatesAreSerial(t *testing.T) {
 	}
 	wait.Wait()
 	s.View(t.Context(), func(tx *store.Tx) error {
-		if n := store.Hosts().Get(tx, "counter").Processors; n != 200 {
+		if n := store.Hosts().Get(tx, "counter").CPUs; n != 200 {
 			t.Errorf("counted %d of 200", n)
 		}
 		return nil
@@ -236,7 +236,7 @@ func BenchmarkUpdate(b *testing.B) {
 			if h == nil {
 				h = &api.Host{ID: "a"}
 			}
-			h.Processors++
+			h.CPUs++
 			store.Hosts().Put(tx, h)
 			return nil
 		}); err != nil {

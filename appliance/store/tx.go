@@ -135,7 +135,7 @@ func Inventories() Table[api.Inventory] { return PerHost[api.Inventory]("invento
 
 // Votes holds the cluster memberships of controllers and witnesses, by host ID. It is empty if the site has always had
 // one controller.
-func Votes() Table[api.Vote] { return PerHost[api.Vote]("vote") }
+func Votes() Table[api.Member] { return PerHost[api.Member]("vote") }
 
 // Configs holds the desired configurations of hosts, by host ID.
 func Configs() Table[spec.Config] {

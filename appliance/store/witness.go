@@ -14,7 +14,7 @@ func (s *Store) witnesses(ctx context.Context) map[string]bool {
 	if s.witness {
 		return out // a site has one witness, so the others are controllers
 	}
-	err := s.Recall(ctx, func(tx *Tx) error {
+	err := s.LocalView(ctx, func(tx *Tx) error {
 		for _, v := range Votes().List(tx) {
 			out[v.Host] = v.Witness
 		}
@@ -28,7 +28,7 @@ func (s *Store) witnesses(ctx context.Context) map[string]bool {
 
 // YieldLeadership transfers leadership to a controller whenever this witness is the leader, until ctx ends. Raft may
 // elect any voter, and no controller is active while a witness is the leader.
-func (s *Store) Yield(ctx context.Context) {
+func (s *Store) YieldLeadership(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := s.etcd.Server.LeaderChangedNotify()
 		wait := leaderWait

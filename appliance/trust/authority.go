@@ -38,7 +38,7 @@ const (
 	intermediateLifetime = 10 * 365 * 24 * time.Hour
 	operatorLifetime     = 2 * 365 * 24 * time.Hour
 
-	leafLifetime = certificate.LifeLeaf
+	leafLifetime = certificate.LeafLifetime
 	backdate     = certificate.Backdate
 )
 
@@ -90,7 +90,7 @@ func NewRoot(site string, key crypto.Signer, now time.Time) (*Authority, error) 
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	self := &Authority{site: site, key: key}
-	cert, err := self.sign(template, key.Public(), now, certificate.LifeRoot)
+	cert, err := self.sign(template, key.Public(), now, certificate.RootLifetime)
 	if err != nil {
 		return nil, fmt.Errorf("cannot create root of site %s: %w", site, err)
 	}

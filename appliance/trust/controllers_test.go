@@ -15,7 +15,7 @@ func TestManyControllers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := &api.Enrolment{}
+	e := &api.Enrollment{}
 	if err := machine.Requests(e); err != nil {
 		t.Fatal(err)
 	}

@@ -68,7 +68,7 @@ func (k *Key) Fingerprint() images.Digest { return Fingerprint(k.Node.Public()) 
 func (k *Key) Certificate() (*tls.Certificate, error) { return &k.self, nil }
 
 // Requests adds the certificate requests, the nonce and the proof to an enrollment.
-func (k *Key) Requests(e *api.Enrolment) (err error) {
+func (k *Key) Requests(e *api.Enrollment) (err error) {
 	e.Schema, e.Nonce = 1, k.Nonce
 	if e.Request, err = certificate.Request(k.Node); err != nil {
 		return err

@@ -156,7 +156,7 @@ func (m *Manager) RenewAuthority(
 // quorum.
 func (m *Manager) LoadAuthority(ctx context.Context) error {
 	a := m.authority
-	return m.store.Recall(ctx, func(tx *store.Tx) error {
+	return m.store.LocalView(ctx, func(tx *store.Tx) error {
 		stored := authorityCertificates().Get(tx, a.Fingerprint().Hex())
 		if stored == nil || a.IsRoot() || stored.Certificate == a.intermediates() {
 			return nil

@@ -46,7 +46,7 @@ func Retired(tx *store.Tx) (out []images.Digest) {
 
 // RegisterAuthority records the CA of a controller. It retires the host's previous CA and the given ones. It does
 // nothing if the CA itself is retired.
-func Appoint(tx *store.Tx, host string, authority images.Digest, retired []images.Digest) {
+func RegisterAuthority(tx *store.Tx, host string, authority images.Digest, retired []images.Digest) {
 	if slices.Contains(Retired(tx), authority) {
 		return
 	}
@@ -89,12 +89,12 @@ func Retire(tx *store.Tx, host string) {
 
 // ReplaceAuthorities records the CA that a seed signs for a first controller, and retires and returns those that it
 // signed before, because a site has only one first controller.
-func Succeed(tx *store.Tx, host string, authority images.Digest) (former []images.Digest) {
+func ReplaceAuthorities(tx *store.Tx, host string, authority images.Digest) (former []images.Digest) {
 	for _, a := range authorities().List(tx) {
 		if a.Fingerprint != authority {
 			former = append(former, a.Fingerprint)
 		}
 	}
-	Appoint(tx, host, authority, former)
+	RegisterAuthority(tx, host, authority, former)
 	return former
 }

@@ -28,7 +28,7 @@ func TestRetired(t *testing.T) {
 	appoint := func(host string, authority images.Digest, retired ...images.Digest) {
 		t.Helper()
 		if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
-			trust.Appoint(tx, host, authority, retired)
+			trust.RegisterAuthority(tx, host, authority, retired)
 			return nil
 		}); err != nil {
 			t.Fatal(err)

@@ -132,7 +132,7 @@ func endSessions(tx *store.Tx, key images.Digest) {
 }
 
 // EndAllSessions ends all sessions after a restore, because the backup may contain some that were ended later.
-func Restored(tx *store.Tx) {
+func EndAllSessions(tx *store.Tx) {
 	for _, table := range []store.Table[api.Session]{tickets(), sessions()} {
 		for _, id := range table.IDs(tx) {
 			table.Delete(tx, id)
@@ -171,7 +171,7 @@ func (m *Manager) Session(ctx context.Context, secret string) (*api.Session, err
 	if s.Home != "" {
 		s.Home = roamingProof(s, secret)
 	}
-	if now.Sub(s.Used) >= touchInterval && m.store.Leads() {
+	if now.Sub(s.Used) >= touchInterval && m.store.IsLeader() {
 		if err := m.touch(ctx, secret); err == nil {
 			s.Used = now
 		}
@@ -232,7 +232,7 @@ func (m *Manager) BeginSession(
 		}
 		tickets().Delete(tx, hashSecret(ticket))
 		s.Source, s.Agent, s.Home = from.Source, from.Agent[:min(len(from.Agent), 200)], key
-		s.Begun, s.Used, s.Expires = tx.Now(), tx.Now(), tx.Now().Add(api.LifeSession)
+		s.Begun, s.Used, s.Expires = tx.Now(), tx.Now(), tx.Now().Add(api.SessionLifetime)
 		if s.Device {
 			s.Expires = tx.Now().Add(api.DeviceLifetime)
 		}

@@ -76,10 +76,10 @@ func (m *Manager) EndSession(ctx context.Context, secret string) error {
 }
 
 // ExtendSession extends the session with a secret to [api.SessionLifetime] from now.
-func (m *Manager) ProlongSession(ctx context.Context, secret string) (*api.Session, error) {
+func (m *Manager) ExtendSession(ctx context.Context, secret string) (*api.Session, error) {
 	return m.changeSession(ctx, secret, "stay signed in to console", func(tx *store.Tx, s *api.Session) error {
-		end := tx.Now().Add(api.LifeSession)
-		if limit := s.Longest(); end.After(limit) {
+		end := tx.Now().Add(api.SessionLifetime)
+		if limit := s.MaxExpiry(); end.After(limit) {
 			end = limit
 		}
 		if !end.After(s.Expires) {

@@ -112,7 +112,7 @@ func TestDevices(t *testing.T) {
 	if s := h.has(phone); s == nil || s.Fresh(h.now) || !s.Used.Equal(h.now) {
 		t.Fatalf("after 13 hours: %+v", s)
 	}
-	if _, err := h.ProlongSession(t.Context(), phone); !api.Denied.In(err) {
+	if _, err := h.ExtendSession(t.Context(), phone); !api.Denied.In(err) {
 		t.Errorf("a device is enrolled for ever: %v", err)
 	}
 	again := h.begin("sha256:a", api.Ticket{}, phone)
@@ -146,12 +146,12 @@ func TestStaySignedIn(t *testing.T) {
 	secret, began := h.begin("sha256:a", api.Ticket{}, ""), h.now
 	for h.has(secret).Expires.Before(began.Add(7 * 24 * time.Hour)) {
 		h.now = h.has(secret).Expires.Add(-2 * time.Minute)
-		if s, err := h.ProlongSession(t.Context(), secret); err != nil || s.Expires.After(h.now.Add(12*time.Hour)) {
+		if s, err := h.ExtendSession(t.Context(), secret); err != nil || s.Expires.After(h.now.Add(12*time.Hour)) {
 			t.Fatalf("%+v, %v", s, err)
 		}
 	}
 	h.now = h.has(secret).Expires.Add(-2 * time.Minute)
-	if _, err := h.ProlongSession(t.Context(), secret); !api.Denied.In(err) {
+	if _, err := h.ExtendSession(t.Context(), secret); !api.Denied.In(err) {
 		t.Errorf("after a week: %v", err)
 	}
 	if h.now = h.now.Add(2 * time.Minute); h.has(secret) != nil {

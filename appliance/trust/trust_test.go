@@ -270,7 +270,7 @@ func TestSiteFile(t *testing.T) {
 	file.Config.Interfaces = []spec.Interface{
 		{MAC: "52:54:00:aa:00:01", Addresses: []string{"10.77.0.2/24", "10.78.0.2/24"}},
 	}
-	file.Config.Processors.Platform = "0"
+	file.Config.CPU.Platform = "0"
 	file.Config.HugePages = []spec.HugePages{{Size: "2Mi", Count: 64}}
 	secrets, err := trust.NewSite(file, "ann", epoch)
 	if err != nil {
@@ -317,7 +317,7 @@ func TestSiteFile(t *testing.T) {
 		}
 	}
 	if back, err = trust.ParseSite([]byte(strings.Replace(string(text), `platform: "0"`, "platform: 0", 1))); err !=
-		nil || back.Config.Processors.Platform != "0" {
+		nil || back.Config.CPU.Platform != "0" {
 		t.Errorf("a bare number: %v", err)
 	}
 	for _, test := range []struct {

@@ -25,8 +25,8 @@ const maxImageCache = 20e9
 
 // Build returns the roost build command.
 func Build() *cobra.Command {
-	var flags workshopFlags
-	var order builder.Order
+	var flags builderFlags
+	var order builder.Request
 	var keysDir, cacheKey string
 	c := &cobra.Command{
 		Use:   "build RECIPE",
@@ -88,8 +88,8 @@ func Build() *cobra.Command {
 			return err
 		}
 		order.Recipe = args[0]
-		var built *builder.Built
-		err = flags.work(c, func(w *builder.Workshop) error {
+		var built *builder.Result
+		err = flags.work(c, func(w *builder.Builder) error {
 			if built, err = w.Build(c.Context(), order); err != nil {
 				return err
 			}

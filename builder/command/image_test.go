@@ -89,16 +89,16 @@ func smallRelease(t *testing.T) (depotDir, set string) {
 		t.Fatal(err)
 	}
 	p := depot.Publication{
-		Document: a.Release, Parts: map[images.Kind]string{}, Papers: map[string][]byte{}, Signer: pair.Release(),
+		Document: a.Release, Parts: map[images.Kind]string{}, Attachments: map[string][]byte{}, Signer: pair.Release(),
 	}
 	for kind, f := range a.Blobs() {
 		p.Parts[kind] = f.Path
 	}
 	contents := `{"schema":1,"components":[{"name":"debian","packages":1,"size":1000}]}`
-	if p.Papers[images.MediaTypeSBOM], err = os.ReadFile(a.SBOM.Path); err != nil {
+	if p.Attachments[images.MediaTypeSBOM], err = os.ReadFile(a.SBOM.Path); err != nil {
 		t.Fatal(err)
 	}
-	p.Papers[images.MediaTypeContents] = []byte(contents)
+	p.Attachments[images.MediaTypeContents] = []byte(contents)
 	place, err := depot.Open(t.Context(), depotDir, depot.Options{Create: true})
 	if err != nil {
 		t.Fatal(err)
@@ -234,7 +234,7 @@ func neededBy(t *testing.T, depotDir string) (files []string, needed map[string]
 	if err != nil {
 		t.Fatal(err)
 	}
-	papers, err := r.Papers(t.Context())
+	papers, err := r.Attachments(t.Context())
 	if err != nil || len(papers) != 2 {
 		t.Fatalf("%d papers, %v", len(papers), err)
 	}

@@ -12,7 +12,7 @@ import (
 
 // Lock returns the roost lock command.
 func Lock() *cobra.Command {
-	var flags workshopFlags
+	var flags builderFlags
 	var update, expired bool
 	c := &cobra.Command{
 		Use:   "lock RECIPE",
@@ -25,7 +25,7 @@ func Lock() *cobra.Command {
 		Args:              cli.Exact(1),
 		ValidArgsFunction: completeRecipes,
 		RunE: func(c *cobra.Command, args []string) error {
-			return flags.work(c, func(w *builder.Workshop) error {
+			return flags.work(c, func(w *builder.Builder) error {
 				w.Expired = expired
 				changes, err := w.Lock(c.Context(), args[0], update)
 				if err != nil && len(changes) == 0 {

@@ -117,7 +117,7 @@ func recipeCopy() *cobra.Command {
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			w := &builder.Workshop{Shipped: recipes.FS()}
+			w := &builder.Builder{Shipped: recipes.FS()}
 			file, err := w.Copy(args[0], append(args, "")[1])
 			if err != nil {
 				return err

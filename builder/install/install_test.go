@@ -70,7 +70,7 @@ func TestPackage(t *testing.T) {
 
 // checkCarried compares each program that roost carries with what its sources give.
 func checkCarried(t *testing.T, roost string) {
-	carried, err := program.OpenCarried(roost)
+	carried, err := program.OpenEmbedded(roost)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,7 +43,7 @@ func makePrograms(ctx context.Context, dir string, rev revision) error {
 		return err
 	}
 	defer cache.Close()
-	b := &builder.Workshop{Cache: cache, Shipped: recipes.FS()}
+	b := &builder.Builder{Cache: cache, Shipped: recipes.FS()}
 	fmt.Println("packaging programs: compiling those that are not cached can take half an hour")
 	programs, err := b.PublishedPrograms(ctx, func(name string) { fmt.Println("packing", name) })
 	if err != nil {

@@ -30,7 +30,7 @@ func TestSBOMModules(t *testing.T) {
 	if err != nil || len(own.Deps) == 0 {
 		t.Fatalf("the program has no modules: %v", err)
 	}
-	w := newWorkshop(t)
+	w := newPacker(t)
 	in := w.input(files())
 	d := in.Tree.Draft()
 	for name, text := range map[string]string{"/usr/bin/agent": string(program), "/usr/bin/same": string(program),

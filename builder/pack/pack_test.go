@@ -35,8 +35,8 @@ const (
 
 var created = time.Date(2026, 11, 1, 10, 0, 0, 0, time.UTC)
 
-// workshop is a cache, a store and keys, for packing small trees.
-type workshop struct {
+// packer is a cache, a store and keys, for packing small trees.
+type packer struct {
 	t     testing.TB
 	dir   string
 	store *tree.Store
@@ -44,10 +44,10 @@ type workshop struct {
 	set   *keys.Set
 }
 
-func newWorkshop(t testing.TB) *workshop {
+func newPacker(t testing.TB) *packer {
 	t.Helper()
 	dir := t.TempDir()
-	w := &workshop{t: t, dir: dir}
+	w := &packer{t: t, dir: dir}
 	var err error
 	if w.store, err = tree.OpenStore(filepath.Join(dir, "store")); err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func (w *workshop) emptyCache(name string) {
+func (w *packer) emptyCache(name string) {
 	w.t.Helper()
 	cache, err := archive.OpenCache(filepath.Join(w.dir, name))
 	if err != nil {
@@ -93,7 +93,7 @@ func (w *workshop) emptyCache(name string) {
 	w.cache = cache
 }
 
-func (w *workshop) blob(content string) images.Digest {
+func (w *packer) blob(content string) images.Digest {
 	w.t.Helper()
 	d, err := w.store.PutBytes([]byte(content))
 	if err != nil {
@@ -120,7 +120,7 @@ func files() map[string]string {
 	return m
 }
 
-func (w *workshop) input(files map[string]string) pack.Input {
+func (w *packer) input(files map[string]string) pack.Input {
 	w.t.Helper()
 	d := tree.NewDraft()
 	for path, content := range files {
@@ -156,7 +156,7 @@ func (w *workshop) input(files map[string]string) pack.Input {
 	}
 }
 
-func (w *workshop) pack(in pack.Input) *pack.Artifacts {
+func (w *packer) pack(in pack.Input) *pack.Artifacts {
 	w.t.Helper()
 	a, err := pack.Image(context.Background(), in)
 	if err != nil {
@@ -167,7 +167,7 @@ func (w *workshop) pack(in pack.Input) *pack.Artifacts {
 
 // TestEveryToolAccepts lets the field's own tools judge every artefact.
 func TestEveryToolAccepts(t *testing.T) {
-	w := newWorkshop(t)
+	w := newPacker(t)
 	a := w.pack(w.input(files()))
 	run(t, "fsck.erofs", a.Root.Path)
 	run(t, "veritysetup", "verify", a.Root.Path, a.Verity.Path, a.Release.RootHash)
@@ -202,7 +202,7 @@ func TestEveryToolAccepts(t *testing.T) {
 
 // TestUKI reads the UKI back: what the release document says is what the machine boots.
 func TestUKI(t *testing.T) {
-	w := newWorkshop(t)
+	w := newPacker(t)
 	in := w.input(files())
 	a := w.pack(in)
 	f, err := os.Open(a.UKI.Path)
@@ -257,7 +257,7 @@ func unpack(t *testing.T, archive string) (files map[string]string, rest string)
 
 // TestInitrd unpacks the initrd and looks at what is in it.
 func TestInitrd(t *testing.T) {
-	w := newWorkshop(t)
+	w := newPacker(t)
 	tests := []struct {
 		name  string
 		rules []recipe.Rule
@@ -334,7 +334,7 @@ func TestInitrd(t *testing.T) {
 
 // TestDrivers: a release tells which drivers it starts with, in its initrd and in the kernel itself, and no others.
 func TestDrivers(t *testing.T) {
-	w, tree := newWorkshop(t), files()
+	w, tree := newPacker(t), files()
 	tree[home+"/modules.dep"] += "kernel/drivers/nvme/host/nvme.ko: kernel/drivers/nvme/host/nvme-core.ko\nkernel/drivers/nvme/host/nvme-core.ko:\nkernel/drivers/scsi/lpfc/lpfc.ko:\n" +
 		"updates/dkms/vendor-raid.ko:\n"
 	for _, name := range []string{"nvme/host/nvme", "nvme/host/nvme-core", "scsi/lpfc/lpfc"} {
@@ -353,7 +353,7 @@ func TestDrivers(t *testing.T) {
 
 // TestReproducible packs twice, with nothing in common but the input.
 func TestReproducible(t *testing.T) {
-	w := newWorkshop(t)
+	w := newPacker(t)
 	a := w.pack(w.input(files()))
 	w.emptyCache("other")
 	procs := runtime.GOMAXPROCS(1)
@@ -380,7 +380,7 @@ func TestReproducible(t *testing.T) {
 
 // TestCache changes one input at a time and sees which artefacts are made anew.
 func TestCache(t *testing.T) {
-	w := newWorkshop(t)
+	w := newPacker(t)
 	in := w.input(files())
 	before := w.pack(in)
 	count := func() int {
@@ -415,7 +415,7 @@ func TestCache(t *testing.T) {
 }
 
 func TestImageRefuses(t *testing.T) {
-	w := newWorkshop(t)
+	w := newPacker(t)
 	dir := filepath.Join(t.TempDir(), "other")
 	if err := keys.Init(dir, "Other"); err != nil {
 		t.Fatal(err)
@@ -472,7 +472,7 @@ func TestImageRefuses(t *testing.T) {
 
 // TestSBOM checks the promise that every file belongs to something.
 func TestSBOM(t *testing.T) {
-	w := newWorkshop(t)
+	w := newPacker(t)
 	in := w.input(files())
 	a := w.pack(in)
 	text, err := os.ReadFile(a.SBOM.Path)
@@ -524,7 +524,7 @@ func TestSBOM(t *testing.T) {
 }
 
 func TestProvenance(t *testing.T) {
-	w := newWorkshop(t)
+	w := newPacker(t)
 	in := w.input(files())
 	in.Materials = []pack.Material{{URI: "pkg:golang/toolchain@go1.26", Digest: zeroHash}}
 	a := w.pack(in)
@@ -557,7 +557,7 @@ func run(t testing.TB, name string, args ...string) string {
 }
 
 func TestLargeDriversAreCompressed(t *testing.T) {
-	w, tree := newWorkshop(t), files()
+	w, tree := newPacker(t), files()
 	tree[home+"/modules.dep"] += "kernel/drivers/large.ko: kernel/drivers/small.ko\nkernel/drivers/small.ko:\n"
 	tree[home+"/kernel/drivers/large.ko"] = strings.Repeat(".", 1<<20)
 	tree[home+"/kernel/drivers/small.ko"] = "."

@@ -44,7 +44,7 @@ func (p embeddedProgram) key() string {
 }
 
 // OpenEmbedded reads the index of the programs embedded in an executable.
-func OpenCarried(path string) (*Embedded, error) {
+func OpenEmbedded(path string) (*Embedded, error) {
 	c := &Embedded{path: path}
 	err := c.open(func(z *zip.Reader) error {
 		f, err := z.Open(indexFile)

@@ -31,7 +31,7 @@ func TestCarried(t *testing.T) {
 	if err := os.WriteFile(executable, texts["./cmd/hello"], 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if c, err := OpenCarried(executable); err != nil || !c.Empty() {
+	if c, err := OpenEmbedded(executable); err != nil || !c.Empty() {
 		t.Fatalf("before it carries any: %+v, %v", c, err)
 	}
 	if err := Embed(executable, programs); err != nil {
@@ -47,7 +47,7 @@ func TestCarried(t *testing.T) {
 		t.Error("it carries programs twice")
 	}
 
-	carried, err := OpenCarried(executable)
+	carried, err := OpenEmbedded(executable)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestCarriedDamaged(t *testing.T) {
 			t.Fatal(err)
 		}
 		whole[at] ^= 0x40
-		carried, err := OpenCarried(executable)
+		carried, err := OpenEmbedded(executable)
 		if err != nil || carried.Empty() {
 			continue
 		}

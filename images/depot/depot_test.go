@@ -143,7 +143,7 @@ var contract = map[string]func(t *testing.T, ref string){
 		if len(third.Bundle.Signatures) != 2 {
 			t.Errorf("%d signatures after another key signed, want 2", len(third.Bundle.Signatures))
 		}
-		if papers, err := third.Papers(context.Background()); err != nil || len(papers) != 2 {
+		if papers, err := third.Attachments(context.Background()); err != nil || len(papers) != 2 {
 			t.Errorf("papers: %v, %v", papers, err)
 		}
 		if entries, err := depottest.Open(t, ref).List(context.Background()); err != nil || len(entries) != 1 {
@@ -152,7 +152,7 @@ var contract = map[string]func(t *testing.T, ref string){
 	},
 	"papers": func(t *testing.T, ref string) {
 		r := depottest.Publish(t, ref, imagestest.Release("edge", "1"), nil)
-		papers, err := r.Papers(context.Background())
+		papers, err := r.Attachments(context.Background())
 		if err != nil || string(papers[images.MediaTypeSBOM]) != depottest.SBOM ||
 			string(papers[images.MediaTypeInToto]) != depottest.Provenance {
 			t.Errorf("got %q, %v", papers, err)
@@ -250,7 +250,7 @@ var contract = map[string]func(t *testing.T, ref string){
 					t.Errorf("copy in %s: %v", to, err)
 				}
 				checkParts(t, c)
-				if papers, err := c.Papers(context.Background()); err != nil || len(papers) != 2 {
+				if papers, err := c.Attachments(context.Background()); err != nil || len(papers) != 2 {
 					t.Errorf("papers in %s: %v, %v", to, papers, err)
 				}
 			}

@@ -487,7 +487,7 @@ func checkWholeOrNothing(t *testing.T, ref, dir string, promised bool) {
 			t.Errorf("listed, but: %v", err)
 			continue
 		}
-		if papers, err := r.Papers(context.Background()); err != nil || len(papers) != 2 {
+		if papers, err := r.Attachments(context.Background()); err != nil || len(papers) != 2 {
 			t.Errorf("papers: %v, %v", papers, err)
 		}
 	}

@@ -65,7 +65,8 @@ func copyBack(t *testing.T, ref string) {
 		t.Fatal(err)
 	}
 	checkParts(t, back)
-	if papers, err := back.Papers(t.Context()); err != nil || len(papers) != 2 || len(back.Bundle.Signatures) != 1 {
+	if papers, err := back.Attachments(t.Context()); err != nil || len(papers) != 2 ||
+		len(back.Bundle.Signatures) != 1 {
 		t.Errorf("%d papers, %d signatures, %v", len(papers), len(back.Bundle.Signatures), err)
 	}
 	if problems, err := depot.Check(dir, true); err != nil || len(problems) > 0 {

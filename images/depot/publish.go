@@ -22,9 +22,9 @@ type Publication struct {
 	Document *images.Release
 	Parts    map[images.Kind]string // files as they are transported: root and verity compressed with zstd
 	// digests and sizes of these files, if known; a mismatch is detected while copying
-	Known  map[images.Kind]images.Part
-	Papers map[string][]byte // SBOM and provenance by media type
-	Signer crypto.Signer     // nil leaves the release unsigned
+	Known       map[images.Kind]images.Part
+	Attachments map[string][]byte // SBOM and provenance by media type
+	Signer      crypto.Signer     // nil leaves the release unsigned
 }
 
 // Publish stores a release in the depot and returns it as stored. It writes the blobs, the manifest, the attachments,
@@ -73,7 +73,7 @@ func (d *Depot) publish(ctx context.Context, p Publication) (*Release, error) {
 	if err := w.putManifest(ctx, repository, string(m.Digest), release.MediaTypeManifest, manifest); err != nil {
 		return nil, fmt.Errorf("cannot store manifest: %w", err)
 	}
-	if err := d.attachDocuments(ctx, w, repository, m, p.Papers); err != nil {
+	if err := d.attachDocuments(ctx, w, repository, m, p.Attachments); err != nil {
 		return nil, fmt.Errorf("cannot attach SBOM and provenance: %w", err)
 	}
 	if err := d.attachSignature(ctx, w, repository, p, m.Digest); err != nil {

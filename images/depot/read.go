@@ -159,7 +159,7 @@ func (d *decompressor) Read(p []byte) (int, error) {
 
 // Attachments returns the SBOM, the provenance and any other attached documents, keyed by media type. Each may have at
 // most 64 MiB.
-func (r *Release) Papers(ctx context.Context) (map[string][]byte, error) {
+func (r *Release) Attachments(ctx context.Context) (map[string][]byte, error) {
 	const limit = 64 << 20
 	documents := map[string][]byte{}
 	attachments, err := r.depot.referrers(ctx, r.repository, r.Manifest.Digest)

@@ -74,7 +74,7 @@ func (b *bench) storm(ctx context.Context, site *control.Config) (*store.Store, 
 	for n := range standing / perHost {
 		if err == nil {
 			_, err = s.Update(ctx, func(tx *store.Tx) error {
-				enrol.Found(tx,
+				enrol.Bootstrap(tx,
 					&api.Host{
 						ID: hostID(n), Name: hostID(n), Phase: api.InService,
 						HostStatus: api.HostStatus{Availability: api.Available},
@@ -110,7 +110,7 @@ func settleHost(tx *store.Tx, host, disks int) {
 			Text: hostID(host) + ": 4 % of the spare blocks of this disk are left, its limit is 10 %",
 		}
 	}
-	tx.Settle(root, root, wrong)
+	tx.Reconcile(root, root, wrong)
 }
 
 // readPage does what the server does for GET /v1/alarms.

@@ -68,10 +68,11 @@ func (h *hosting) run(ctx context.Context, stderr io.Writer) error {
 		daemon.Parts = append(daemon.Parts, faults)
 		programs := local.New(local.Config{
 			Root: h.Root, Host: id.Assignment.Host, Name: id.Assignment.Name, Disk: files, Site: site,
-			Settle: faults.Settle, Wrong: faults.Wrong, Log: log,
+			Reconcile: faults.Reconcile, Conditions: faults.Conditions, Log: log,
 		})
 		probes := &probe.Probes{
-			Root: "/", ID: id.Assignment.Host, Contained: true, State: files, Settle: faults.Settle, Now: time.Now,
+			Root: "/", ID: id.Assignment.Host, Contained: true, State: files, Reconcile: faults.Reconcile,
+			Now:      time.Now,
 			Config:   func() (*spec.Config, error) { return &id.Assignment.Config, nil },
 			Hardware: daemon.Hardware, Log: log,
 		}
@@ -217,7 +218,7 @@ func (s *site) raise(ctx context.Context, socket string) (took []time.Duration, 
 	watching.Go(func() {
 		_ = s.admin.Watch(ctx, revision, []string{"alarm"}, func(e api.Event) error { // it ends with ctx
 			a := &api.Alarm{}
-			if json.Unmarshal(e.Object, a) == nil && a.State == api.Standing && a.Quiet.IsZero() {
+			if json.Unmarshal(e.Object, a) == nil && a.State == api.Active && a.QuietSince.IsZero() {
 				standing <- a.Entity
 			}
 			return nil
@@ -226,7 +227,7 @@ func (s *site) raise(ctx context.Context, socket string) (took []time.Duration, 
 	for n := range raisings {
 		name := fmt.Sprintf("alarm-%d", n)
 		begun := time.Now()
-		if _, err := (client.Local{Socket: socket}).Tell(
+		if _, err := (client.Local{Socket: socket}).Notify(
 			ctx, api.Notice{Verb: api.Raise, Name: name, Program: "bench", Text: "x"},
 		); err != nil {
 			return nil, err

@@ -112,7 +112,7 @@ func (s *serving) run(ctx context.Context, stdout, stderr io.Writer) error {
 	}
 	out := json.NewEncoder(stdout)
 	config := pxe.Config{
-		Interfaces: []pxe.Interface{i}, Shelf: onlyShelf{offer}, Assigner: pxe.Everyone(offer.Release),
+		Interfaces: []pxe.Interface{i}, Catalog: onlyShelf{offer}, Assigner: pxe.AssignAll(offer.Release),
 		Leases: s.Leases, Probe: time.Hour,
 		OnEvent: func(e pxe.Event) { _ = out.Encode(e) }, // who reads them has gone when this fails
 		Log:     slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),

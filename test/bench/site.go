@@ -59,7 +59,7 @@ func serveSite(ctx context.Context, u *control.Unit, log *slog.Logger) error {
 	}
 	addresses := vip.New(log)
 	addresses.Configure(&spec.Config{SiteAddresses: []string{floating + "/16"}})
-	c.Beside(addresses.Run)
+	c.RunWhileActive(addresses.Run)
 	listener, err := net.Listen("tcp", ":"+control.Port)
 	if err != nil {
 		c.Close()
@@ -208,7 +208,7 @@ func (s *site) install(side string, key *trust.Key, a *api.Assignment) error {
 	if err != nil {
 		return err
 	}
-	if err := found.Write(linux.FoundFile, nil); err != nil {
+	if err := found.Write(linux.BootstrapFile, nil); err != nil {
 		return err
 	}
 	identity, err := durable.Open(filepath.Join(s.machine(side), linux.IdentityDir), 0o600)

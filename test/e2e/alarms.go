@@ -28,15 +28,15 @@ func HasAlarm(alarms []api.Alarm, kind string) bool {
 }
 
 // IsPresent reports whether the condition of an alarm holds now.
-func IsPresent(a api.Alarm) bool { return a.State != api.Ended && a.Quiet.IsZero() }
+func IsPresent(a api.Alarm) bool { return a.State != api.Cleared && a.QuietSince.IsZero() }
 
 // injectFault puts a fault in by a shell command in the one host, and demands that the site tells of it until it is
-// mended.
-func (s *Site) injectFault(ctx context.Context, kind, put, mend string) error {
+// repaired.
+func (s *Site) injectFault(ctx context.Context, kind, put, repair string) error {
 	for _, act := range []struct {
 		script, what string
 		told         bool
-	}{{put, "known", true}, {mend, "over", false}} {
+	}{{put, "known", true}, {repair, "over", false}} {
 		start := time.Now()
 		if _, err := s.Exec(ctx, s.Controller, act.script); err != nil {
 			return err

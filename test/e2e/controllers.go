@@ -103,7 +103,7 @@ func (s *Site) AwaitVoters(ctx context.Context, want int, named ...string) error
 		}
 		voters, missing := 0, slices.Clone(named)
 		for _, m := range status.Store.Members {
-			if m.State == api.Voter && m.Silent.IsZero() {
+			if m.State == api.Voter && m.UnreachableSince.IsZero() {
 				voters++
 				missing = slices.DeleteFunc(missing, func(name string) bool { return name == m.Name })
 			}
@@ -111,8 +111,8 @@ func (s *Site) AwaitVoters(ctx context.Context, want int, named ...string) error
 		// Components stay on one controller for good; releases only until they are fetched.
 		isRelease := func(single string) bool { return strings.HasPrefix(single, "release ") }
 		if voters != want || len(status.Store.Members) != want || status.Store.Fragile || len(missing) > 0 ||
-			status.Stale || slices.ContainsFunc(status.Single, isRelease) {
-			return fmt.Errorf("%d members vote: %+v, single %q", voters, status.Store, status.Single)
+			status.Stale || slices.ContainsFunc(status.SinglePoints, isRelease) {
+			return fmt.Errorf("%d members vote: %+v, single %q", voters, status.Store, status.SinglePoints)
 		}
 		return nil
 	})

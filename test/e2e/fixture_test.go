@@ -19,7 +19,7 @@ func TestLocks(t *testing.T) {
 	if err != nil || len(locks) == 0 {
 		t.Fatalf("found %v, %v", locks, err)
 	}
-	w := &builder.Workshop{Shipped: recipes.FS()}
+	w := &builder.Builder{Shipped: recipes.FS()}
 	for _, lock := range locks {
 		r, err := w.Load(lock[:len(lock)-len(".lock")] + ".yaml")
 		if err == nil {

@@ -91,11 +91,11 @@ func (m *machine) admit(t *testing.T, site *enrol.Manager, unit int, source stri
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := &api.Enrolment{Inventory: *found}
+	e := &api.Enrollment{Inventory: *found}
 	if err := key.Requests(e); err != nil {
 		t.Fatal(err)
 	}
-	h, err := site.Enrol(t.Context(), key.Fingerprint(), source, e)
+	h, err := site.Enroll(t.Context(), key.Fingerprint(), source, e)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func (m *machine) admit(t *testing.T, site *enrol.Manager, unit int, source stri
 			number(m.shown), m.storage)
 	}
 	approval := api.Approval{Personality: "worker"}
-	if i := slices.IndexFunc(found.Disks, func(d api.Disk) bool { return d.Called(number(m.root)) }); unit == 2 &&
+	if i := slices.IndexFunc(found.Disks, func(d api.Disk) bool { return d.HasName(number(m.root)) }); unit == 2 &&
 		i >= 0 {
 		approval.Disk = append(found.Disks[i].Names, found.Disks[i].Path)[0]
 	}

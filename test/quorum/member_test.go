@@ -147,14 +147,14 @@ func beMember(text string) error {
 	config.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	config.Quota = 64 << 20 // so that it runs full, too
 	m.store, err = store.Open(context.Background(), config)
-	if errors.Is(err, store.ErrLeft) || errors.Is(err, store.ErrLost) {
-		return errors.Join(err, errAway, store.PutAway(m.Dir, time.Now()))
+	if errors.Is(err, store.ErrNotMember) || errors.Is(err, store.ErrLost) {
+		return errors.Join(err, errAway, store.MoveAside(m.Dir, time.Now()))
 	}
 	if err != nil {
 		return err
 	}
 	if m.Witness {
-		go m.store.Yield(context.Background())
+		go m.store.YieldLeadership(context.Background())
 	} else if err := m.control(config.Log); err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func (m *member) control(log *slog.Logger) error {
 	m.votes = quorum.New(quorum.Config{
 		Store: m.store, Host: m.Name, Log: log,
 		Secrets: func(context.Context) (component.Secrets, error) { return secrets, nil },
-		Seal:    func(ctx context.Context) error { return m.store.Seal(ctx, readers()) },
+		Encrypt: func(ctx context.Context) error { return m.store.EnableEncryption(ctx, readers()) },
 	})
 	go m.store.Lead(context.Background(), m.lead)
 	return nil
@@ -341,11 +341,11 @@ func (m *member) do(ctx context.Context, r request) (a answer, err error) {
 
 // admit returns the other members to a host that has lost its data; none while there is no place for it.
 func (m *member) admit(ctx context.Context, host, address string, schema int) (map[string]string, error) {
-	_, wish, err := certificate.NewRequest()
+	_, request, err := certificate.NewRequest()
 	if err != nil {
 		return nil, err
 	}
-	place, err := m.votes.Join(ctx, host, &api.VoteRequest{Schema: schema, Request: wish}, address)
+	place, err := m.votes.Join(ctx, host, &api.MemberRequest{Schema: schema, Request: request}, address)
 	if err != nil || place == nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func TestNemesis(t *testing.T) {
 	if scenario.Is("nemesis") {
 		length = longRun
 	}
-	besiege(t, false, length)
+	injectFaults(t, false, length)
 }
 
 // TestNemesisWithWitness is the same for a site of two controllers and a witness.
@@ -40,12 +40,12 @@ func TestNemesisWithWitness(t *testing.T) {
 	if scenario.Is("race") {
 		length = 30 * time.Second
 	}
-	besiege(t, true, length)
+	injectFaults(t, true, length)
 }
 
 const longRun = 25 * time.Minute
 
-func besiege(t *testing.T, witness bool, length time.Duration) {
+func injectFaults(t *testing.T, witness bool, length time.Duration) {
 	t.Helper()
 	seed := scenario.Seed(t)
 	s := newSite(t.Context(), t, witness)

@@ -123,7 +123,7 @@ func newVotes(t *testing.T) string {
 	}
 	issuer := certificate.Issuer{Key: key}
 	root := &x509.Certificate{BasicConstraintsValid: true, IsCA: true, KeyUsage: x509.KeyUsageCertSign}
-	if issuer.Certificate, err = issuer.Sign(root, key.Public(), time.Now(), certificate.LifeRoot); err != nil {
+	if issuer.Certificate, err = issuer.Sign(root, key.Public(), time.Now(), certificate.RootLifetime); err != nil {
 		t.Fatal(err)
 	}
 	own, request, err := certificate.NewRequest()
@@ -135,7 +135,7 @@ func newVotes(t *testing.T) string {
 		t.Fatal(err)
 	}
 	leaf, err := issuer.Sign(&x509.Certificate{DNSNames: []string{store.PeerName}}, public, time.Now(),
-		certificate.LifeLeaf)
+		certificate.LeafLifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,14 +160,14 @@ func (s *site) found(t *testing.T) {
 	for _, h := range s.hosts {
 		config := h.config()
 		if h.Witness {
-			eventually(t, func() error { return open[0].Seal(t.Context(), readers()) })
+			eventually(t, func() error { return open[0].EnableEncryption(t.Context(), readers()) })
 		}
 		if len(open) > 0 {
 			config.Peer.Join = join
 		}
 		eventually(t, func() error {
 			if len(open) > 0 {
-				if _, err := open[0].Invite(t.Context(), h.Name, h.URL); err != nil {
+				if _, err := open[0].AddLearner(t.Context(), h.Name, h.URL); err != nil {
 					return err
 				}
 			}
@@ -191,7 +191,7 @@ func (s *site) found(t *testing.T) {
 					record.Personality = "witness"
 				}
 				store.Hosts().Put(tx, &record)
-				place := api.Vote{Schema: 1, Host: h.Name, Name: h.Name, Peer: h.URL, Witness: h.Witness}
+				place := api.Member{Schema: 1, Host: h.Name, Name: h.Name, Peer: h.URL, Witness: h.Witness}
 				if !h.Witness {
 					place.URL = "https://" + h.Name
 				}
@@ -265,17 +265,17 @@ func (s *site) keep(ctx context.Context, h *host) error {
 // place asks for a place until the active controller has one for the host, and returns the members that it joins.
 func (s *site) place(ctx context.Context, h *host) map[string]string {
 	own, err := url.Parse(h.URL)
-	wish := request{Do: "join", Key: h.Name, Schema: 1}
+	join := request{Do: "join", Key: h.Name, Schema: 1}
 	if h.Witness {
-		wish.Schema = 2
+		join.Schema = 2
 	}
 	for err == nil && h.power.pass(ctx) {
-		wish.Value = own.Hostname()
+		join.Value = own.Hostname()
 		for _, other := range s.hosts {
 			if other == h {
 				continue
 			}
-			if a, err := other.ask(wish); err == nil && len(a.Join) > 0 {
+			if a, err := other.ask(join); err == nil && len(a.Join) > 0 {
 				return a.Join
 			}
 		}
@@ -339,7 +339,7 @@ func (s *site) healthy() error {
 		}
 		active = a.Active
 		for _, m := range a.Members {
-			if m.Learner || !m.Answers || m.Leads != (m.Name == active.Host) {
+			if m.Learner || !m.Reachable || m.IsLeader != (m.Name == active.Host) {
 				return fmt.Errorf("%s: member %+v, active is %s", h.Name, m, active.Host)
 			}
 		}

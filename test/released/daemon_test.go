@@ -34,7 +34,7 @@ func serveAt(t *testing.T, dir string, now func() time.Time) *client.Client {
 		t.Fatal(err)
 	}
 	settings.Dir, settings.Now = filepath.Join(dir, "controller", "control"), now
-	settings.Addresses, settings.Beat = []net.IP{net.IPv4(127, 0, 0, 1)}, 50*time.Millisecond
+	settings.Addresses, settings.Heartbeat = []net.IP{net.IPv4(127, 0, 0, 1)}, 50*time.Millisecond
 	c, err := control.Open(t.Context(), settings)
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func retireOne(t *testing.T, dir string) {
 	}
 	defer s.Close()
 	_, err = s.Update(t.Context(), func(tx *store.Tx) error {
-		trust.Appoint(tx, "former", images.DigestOf([]byte("former")), nil)
+		trust.RegisterAuthority(tx, "former", images.DigestOf([]byte("former")), nil)
 		trust.Retire(tx, "former")
 		return nil
 	})
@@ -158,7 +158,7 @@ func (d *daemon) start(t *testing.T, url string, hardware *api.Inventory) {
 		t.Fatal(err)
 	}
 	agent := &host.Agent{
-		Site: site, Beat: 50 * time.Millisecond, Log: log,
+		Site: site, Interval: 50 * time.Millisecond, Log: log,
 		Hardware: func() (*api.Inventory, error) { return hardware, nil },
 		Parts: []host.Part{
 			&host.Renewal{Identity: d.identity, Dir: d.dir, Site: site, Log: log},
@@ -200,8 +200,8 @@ func (d *daemon) Facts(context.Context) (updater.Facts, error) {
 		Started: started}, nil
 }
 
-func (d *daemon) Evidence(context.Context, string) (updater.Found, error) {
-	return updater.Found{}, nil
+func (d *daemon) Evidence(context.Context, string) (updater.BootLogs, error) {
+	return updater.BootLogs{}, nil
 }
 
 func (d *daemon) Reboot(context.Context) error {

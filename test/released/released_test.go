@@ -402,12 +402,12 @@ func TestIdentities(t *testing.T) {
 
 // TestLock reads a recipe and its lock, which a build takes without resolving anew.
 func TestLock(t *testing.T) {
-	workshop := builder.Workshop{Shipped: recipes.FS()}
-	r, err := workshop.Load("testdata/recipe/gateway.yaml")
+	b := builder.Builder{Shipped: recipes.FS()}
+	r, err := b.Load("testdata/recipe/gateway.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if l, err := workshop.ReadLock(r); err != nil || len(l.Groups) == 0 {
+	if l, err := b.ReadLock(r); err != nil || len(l.Groups) == 0 {
 		t.Errorf("lock: %+v, %v", l, err)
 	}
 }

@@ -58,7 +58,7 @@ func TestTakenOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	m := config.New(config.Config{Store: s, Host: controller.Host, Founded: &controller.Config})
+	m := config.New(config.Config{Store: s, Host: controller.Host, Initial: &controller.Config})
 	before := map[string]*spec.Config{}
 	for _, host := range []string{"controller-0", "worker-0"} {
 		if before[host], err = m.Show(t.Context(), host); err != nil {
@@ -71,7 +71,7 @@ func TestTakenOver(t *testing.T) {
 	}
 	site.NTP = []string{"10.77.0.1"}
 	plan, err := m.PlanSite(t.Context(), site)
-	if err != nil || len(plan.Hosts) != 2 || !slices.Equal(plan.Hosts[1].Own, []string{"dns"}) {
+	if err != nil || len(plan.Hosts) != 2 || !slices.Equal(plan.Hosts[1].Overrides, []string{"dns"}) {
 		t.Errorf("plan: %+v, %v", plan, err)
 	}
 	if _, err := m.ChangeSite(t.Context(), store.Actor{Name: "operator/ann"}, site); err != nil {

@@ -108,7 +108,7 @@ func (s *secondSite) serve(t *testing.T, dirs ...string) {
 			t.Fatal(err)
 		}
 		settings.Dir, settings.Registry, settings.Now = dir, "https://"+address, s.now
-		settings.Beat, settings.Offline = 50*time.Millisecond, time.Hour
+		settings.Heartbeat, settings.Offline = 50*time.Millisecond, time.Hour
 		settings.Allow = func(netip.Addr) error { return nil }
 		opened.Add(1)
 		running.Go(func() { // no member opens without a quorum
@@ -298,7 +298,7 @@ func TestSecondWorker(t *testing.T) {
 	defer running.Wait()
 	defer stop()
 	drained := make(drains)
-	locks := &host.Locks{Files: d.state, Loads: drained, Log: log}
+	locks := &host.Locks{Files: d.state, Workloads: drained, Log: log}
 	if err := locks.Load(); err != nil {
 		t.Fatal(err)
 	}
@@ -308,7 +308,7 @@ func TestSecondWorker(t *testing.T) {
 	raised := make(chan []api.Condition, 1)
 	programs := local.New(local.Config{
 		Root: t.TempDir(), Host: d.identity.Assignment.Host, Name: "worker-0", Disk: d.state, Log: log,
-		Settle: func(_ string, wrong []api.Condition) { raised <- wrong },
+		Reconcile: func(_ string, wrong []api.Condition) { raised <- wrong },
 	})
 	running.Go(func() { programs.Run(ctx) })
 	if wrong := <-raised; len(wrong) != 1 || wrong[0].Text != "the export failed" {

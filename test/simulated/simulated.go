@@ -94,7 +94,7 @@ func (m *Machine) daemon(id *trust.Identity, parts []host.Part) (run func(contex
 	if err != nil {
 		return nil, err
 	}
-	reading, err := host.Connect(id, nil, func(c *client.Config) { c.Dial, c.Silence = m.Dial, journal.Silence })
+	reading, err := host.Connect(id, nil, func(c *client.Config) { c.Dial, c.PingAfter = m.Dial, journal.IdleTimeout })
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func (m *Machine) daemon(id *trust.Identity, parts []host.Part) (run func(contex
 	}
 	faults := fault.NewAgent(site, agent.Log)
 	for i := range sources {
-		faults.Settle(fmt.Sprintf("source-%d", i), nil)
+		faults.Reconcile(fmt.Sprintf("source-%d", i), nil)
 	}
 	agent.Parts = slices.Concat(agent.Parts, parts, []host.Part{faults, journals})
 	return func(ctx context.Context) {
@@ -173,7 +173,7 @@ func (s *Site) Admit(ctx context.Context, m Machine) error {
 		return err
 	}
 	defer machine.Close()
-	e := api.Enrolment{Origin: "network", BootMAC: m.MAC, BootID: uuid.NewString(), Inventory: *hardware(m.MAC)}
+	e := api.Enrollment{Origin: "network", BootMAC: m.MAC, BootID: uuid.NewString(), Inventory: *hardware(m.MAC)}
 	if err := key.Requests(&e); err != nil {
 		return err
 	}

@@ -80,9 +80,9 @@ func TestAdministration(t *testing.T) {
 			}
 		default:
 		}
-		locks := &host.Locks{Loads: pods, Files: state, Look: 20 * time.Millisecond, Log: l.log}
+		locks := &host.Locks{Workloads: pods, Files: state, Interval: 20 * time.Millisecond, Log: l.log}
 		restarts := &host.Restarts{Files: state, Boot: bootID, Log: l.log,
-			Ask:    func(context.Context) api.Stop { return api.Stop{} },
+			Ask:    func(context.Context) api.RestartImpact { return api.RestartImpact{} },
 			Reboot: func(ctx context.Context) error { off(); <-ctx.Done(); return nil },
 			PowerOff: func(ctx context.Context) error {
 				close(isOff)
@@ -94,7 +94,7 @@ func TestAdministration(t *testing.T) {
 			t.Error(err)
 		}
 		tells := host.Facts(func(_ context.Context, r *api.Report) error {
-			r.Stop = &api.Stop{Loads: []string{"1 pods"}}
+			r.Stop = &api.RestartImpact{Workloads: []string{"1 pods"}}
 			return nil
 		})
 		node.Parts = append(node.Parts, locks, restarts, tells)

@@ -252,7 +252,7 @@ func (b *box) live(ctx context.Context) error {
 		return err
 	}
 	node := b.agent(dir, state, site, agent, facts.Boot)
-	node.Beat = 50 * time.Millisecond
+	node.Interval = 50 * time.Millisecond
 	ended := make(chan error, 1)
 	go func() { ended <- engine.Run(ctx) }()
 	err = node.Run(ctx)
@@ -295,7 +295,7 @@ func (b *box) Use(ctx context.Context, f func(boot.ESP) error) error {
 
 func (b *box) Check(_ context.Context, gates []images.Gate) (results []updater.Result) {
 	for _, gate := range gates {
-		results = append(results, updater.Result{Name: gate.Name, Held: true})
+		results = append(results, updater.Result{Name: gate.Name, Passed: true})
 	}
 	return results
 }
@@ -309,7 +309,9 @@ func (b *box) Facts(context.Context) (updater.Facts, error) {
 		Started:  boot.Started{Entry: name, Trial: name.Counted}}, nil
 }
 
-func (b *box) Evidence(context.Context, string) (updater.Found, error) { return updater.Found{}, nil }
+func (b *box) Evidence(context.Context, string) (updater.BootLogs, error) {
+	return updater.BootLogs{}, nil
+}
 
 func (b *box) Reboot(context.Context) error {
 	b.mu.Lock()

@@ -19,7 +19,7 @@ func unitOf(t *testing.T, m *machine, root string) *control.Unit {
 	t.Helper()
 	files, err := durable.Open(filepath.Join(root, linux.ControlDir), 0o600)
 	if err == nil {
-		err = files.Write(linux.FoundFile, nil) // as the installer does
+		err = files.Write(linux.BootstrapFile, nil) // as the installer does
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -75,7 +75,7 @@ func runHalf(half, dir string) error {
 	if err != nil {
 		return err
 	}
-	config.Dir, config.Beat = filepath.Join(dir, "control"), 50*time.Millisecond
+	config.Dir, config.Heartbeat = filepath.Join(dir, "control"), 50*time.Millisecond
 	c, err := control.Open(ctx, config)
 	if err != nil {
 		return err

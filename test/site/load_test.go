@@ -116,7 +116,7 @@ func reportAs(ctx context.Context, m *machine, address string) (*client.Client, 
 		return nil, err
 	}
 	inventory, _ := m.inventory()
-	e := api.Enrolment{Origin: "network", BootMAC: mac(m.n), Inventory: *inventory}
+	e := api.Enrollment{Origin: "network", BootMAC: mac(m.n), Inventory: *inventory}
 	if err := key.Requests(&e); err != nil {
 		return nil, err
 	}

@@ -38,11 +38,12 @@ func TestVerbsOnHost(t *testing.T) {
 	}
 	log := slog.New(slog.DiscardHandler)
 	faults := fault.NewAgent(away{}, log)
-	faults.Settle("probe",
+	faults.Reconcile("probe",
 		[]api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major, Text: "disk x says so"}})
 	programs := local.New(local.Config{
-		Root: root, Host: "a", Name: "worker-0", Disk: disk, Site: away{}, Settle: faults.Settle, Wrong: faults.Wrong,
-		Log: log,
+		Root: root, Host: "a", Name: "worker-0", Disk: disk, Site: away{}, Reconcile: faults.Reconcile,
+		Conditions: faults.Conditions,
+		Log:        log,
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

@@ -304,7 +304,7 @@ func (m *machine) agent(
 	}
 	configuration.Load()
 	return &host.Agent{
-		Site: site, Hardware: m.inventory, Beat: 100 * time.Millisecond, Log: m.lab.log,
+		Site: site, Hardware: m.inventory, Interval: 100 * time.Millisecond, Log: m.lab.log,
 		Identity: m.identity, Config: func() (*spec.Config, error) { return config.Committed(state.Read) },
 		Parts: []host.Part{
 			&host.Renewal{Identity: m.identity, Dir: dir, Site: site, Log: m.lab.log},
@@ -361,7 +361,7 @@ func (e *engine) Status() updater.State {
 }
 
 func (e *engine) machine() updater.Machine {
-	m := updater.Machine{Boot: e.bootID, Architecture: "amd64", Running: e.running, Room: 1 << 40,
+	m := updater.Machine{Boot: e.bootID, Architecture: "amd64", Running: e.running, ESPSpace: 1 << 40,
 		Spare: slot.Slot{ID: slot.B, RootHash: "x", Root: 1 << 40, Verity: 1 << 40}}
 	if e.state.Phase == updater.Committed {
 		m.Fallback = e.state.From
@@ -429,20 +429,20 @@ func (e *engine) run(ctx context.Context) {
 func (e *engine) advance() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	_, action, _ := updater.Step(e.state, updater.Did{}) // an event that fits nothing: only the action is asked for
-	var event updater.Event = updater.Did{Action: action}
+	_, action, _ := updater.Step(e.state, updater.Success{}) // an event that fits nothing: only the action is asked for
+	var event updater.Event = updater.Success{Action: action}
 	switch action {
 	case updater.None:
 		return false
-	case updater.Snapshot, updater.Check:
+	case updater.Baseline, updater.Check:
 		var results []updater.Result
-		held := action == updater.Snapshot || e.bad == nil || !e.bad(e.running.Version)
+		held := action == updater.Baseline || e.bad == nil || !e.bad(e.running.Version)
 		for _, gate := range e.state.Target.Gates {
-			results = append(results, updater.Result{Name: gate.Name, Held: held})
+			results = append(results, updater.Result{Name: gate.Name, Passed: held})
 		}
 		event = updater.Round{Results: results, Uptime: time.Hour}
 	case updater.Gather:
-		event = updater.Found{Log: []string{"web: cannot listen"}}
+		event = updater.BootLogs{Log: []string{"web: cannot listen"}}
 	case updater.Reboot:
 		if e.state.Phase == updater.Armed {
 			e.running = e.state.Target.Installed

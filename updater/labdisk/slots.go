@@ -23,7 +23,7 @@ import (
 )
 
 // Path is the location of the disk inside a running container.
-const Place = "/run/roost/slots"
+const Path = "/run/roost/slots"
 
 // Disk is a directory with a slot in each of a and b, the EFI system partition in esp, and the firmware's variables in
 // efivars.
@@ -34,7 +34,7 @@ type Disk struct {
 }
 
 // Open opens the disk of the running container whose file systems are below root.
-func Open(root string) *Disk { return &Disk{Dir: filepath.Join("/", root, Place)} }
+func Open(root string) *Disk { return &Disk{Dir: filepath.Join("/", root, Path)} }
 
 // Files of a slot.
 const (

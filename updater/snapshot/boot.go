@@ -76,7 +76,7 @@ func (s *Store) Boot(start Start) (Outcome, error) {
 func (s *Store) recordError(r *Record, cause error) error {
 	noted, err := s.Record()
 	if err == nil && noted != nil {
-		noted.Trouble = cause.Error()
+		noted.LastError = cause.Error()
 		err = s.write(noted)
 	}
 	if err != nil {
@@ -117,7 +117,7 @@ func (s *Store) take(r *Record, boot string) (time.Duration, error) {
 	took := s.Now().Sub(begun)
 	taken.Phase, taken.Boot, taken.At, taken.Seconds = Kept, boot, s.Now().UTC().Truncate(time.Second),
 		int(took.Seconds()+0.5)
-	taken.Trouble, taken.Returned = "", time.Time{}
+	taken.LastError, taken.Returned = "", time.Time{}
 	if err := s.write(&taken); err != nil {
 		return 0, err
 	}
@@ -146,7 +146,7 @@ func (s *Store) rollBack(r *Record) error {
 		}
 	}
 	// If the target release boots again, it needs a new snapshot.
-	back.Phase, back.Returned, back.Trouble = Wanted, s.Now().UTC().Truncate(time.Second), ""
+	back.Phase, back.Returned, back.LastError = Wanted, s.Now().UTC().Truncate(time.Second), ""
 	if err := s.write(&back); err != nil {
 		return err
 	}

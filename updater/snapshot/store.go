@@ -22,7 +22,7 @@ const Grace = time.Hour
 
 var (
 	// ErrNoSpace means that the snapshot would not fit.
-	ErrNoRoom = errors.New("does not fit")
+	ErrNoSpace = errors.New("does not fit")
 	// ErrNoCopy means that a rollback needs a snapshot that does not exist.
 	ErrNoCopy = errors.New("its snapshot no longer exists")
 )
@@ -61,12 +61,12 @@ type Record struct {
 	Restore []Restored `json:"restore,omitempty"`
 	Drop    []string   `json:"drop,omitempty"`
 
-	Bytes    int64     `json:"bytes,omitempty"`   // size of the snapshot
-	Seconds  int       `json:"seconds,omitempty"` // time that it took
-	At       time.Time `json:"at,omitzero"`       // when it was taken
-	Boot     string    `json:"boot,omitempty"`    // kernel ID of the boot that took it
-	Returned time.Time `json:"returned,omitzero"` // when it was restored
-	Trouble  string    `json:"trouble,omitempty"` // error of the last attempt
+	Bytes     int64     `json:"bytes,omitempty"`   // size of the snapshot
+	Seconds   int       `json:"seconds,omitempty"` // time that it took
+	At        time.Time `json:"at,omitzero"`       // when it was taken
+	Boot      string    `json:"boot,omitempty"`    // kernel ID of the boot that took it
+	Returned  time.Time `json:"returned,omitzero"` // when it was restored
+	LastError string    `json:"trouble,omitempty"` // error of the last attempt
 }
 
 // Restored is a directory that a rollback restores.
@@ -205,7 +205,7 @@ func (s *Store) checkSpace(r *Record) error {
 	if want := need + need/20 + slack; want > free+old {
 		return fmt.Errorf(
 			"the rollback snapshot of %s needs %s of /var including headroom, %s are free: %w",
-			strings.Join(parts, " and "), size(want), size(free+old), ErrNoRoom)
+			strings.Join(parts, " and "), size(want), size(free+old), ErrNoSpace)
 	}
 	return nil
 }
@@ -224,7 +224,7 @@ func (s *Store) Prepare(from, target Release) error {
 	}
 	if old != nil && old.Phase == Returning {
 		return fmt.Errorf("the state from before %s is not restored yet: %s", old.Target.Version,
-			cmp.Or(old.Trouble, "the restore is in progress"))
+			cmp.Or(old.LastError, "the restore is in progress"))
 	}
 	r := &Record{Phase: Wanted, Target: target, From: from}
 	r.declare(s.Declared)

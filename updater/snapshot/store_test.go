@@ -206,13 +206,13 @@ func TestNoRoom(t *testing.T) {
 			_ = s.Prepare(oldRelease, newRelease) // says so too, and leaves the record
 		}
 		err := f()
-		if !errors.Is(err, ErrNoRoom) || !strings.Contains(err.Error(), "/var/lib/db (0.0 MB)") ||
+		if !errors.Is(err, ErrNoSpace) || !strings.Contains(err.Error(), "/var/lib/db (0.0 MB)") ||
 			!strings.Contains(err.Error(), "67.1 MB of /var") || !strings.Contains(err.Error(), "1.0 MB are free") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	outcome, err := s.Boot(Start{RootHash: "new"})
-	if r, _ := s.Record(); !outcome.Exposed || err == nil || r.Phase != Wanted || r.Trouble != err.Error() {
+	if r, _ := s.Record(); !outcome.Exposed || err == nil || r.Phase != Wanted || r.LastError != err.Error() {
 		t.Errorf("%+v, %v, %+v", outcome, err, r)
 	}
 	if err := (&Store{Tree: m.tree}).Check(); err != nil {

@@ -11,16 +11,16 @@ import (
 )
 
 // Stop reports the effects of a restart of this host on Ceph.
-func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.Stop, error) {
+func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
 	p, err := h.plan(c)
 	if err != nil {
-		return api.Stop{}, err
+		return api.RestartImpact{}, err
 	}
 	b := &reconciler{Host: h, plan: p}
 	facts := restartState{monitor: p.control}
 	mkfsUnits, err := filepath.Glob(b.path(unitDir + "/ceph-osd-make@*.service"))
 	if err != nil {
-		return api.Stop{}, err
+		return api.RestartImpact{}, err
 	}
 	for _, path := range mkfsUnits {
 		if state, err := h.Machine.UnitState(ctx, filepath.Base(path)); err == nil && state == "activating" {
@@ -32,7 +32,7 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.Stop, error) {
 	}
 	records, err := b.records()
 	if err != nil {
-		return api.Stop{}, err
+		return api.RestartImpact{}, err
 	}
 	facts.own = len(records)
 	if p.control {
@@ -57,7 +57,7 @@ type restartState struct {
 
 // effects returns the effects of a restart. Data on this host's disks is safe, but it stays available only if other
 // hosts have replicas.
-func (d restartState) effects() (out api.Stop) {
+func (d restartState) effects() (out api.RestartImpact) {
 	for _, id := range d.creating {
 		out.Wait = append(out.Wait, fmt.Sprintf("Ceph OSD %s is being created on a disk", id))
 	}

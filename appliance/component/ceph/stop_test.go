@@ -31,42 +31,43 @@ func TestWhenAHostOfCephMayGo(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		facts restartState
-		want  api.Stop
+		want  api.RestartImpact
 	}{
 		"one host, all well": {
 			restartState{monitor: true, own: 3, cluster: status(3, "active+clean")},
-			api.Stop{Stops: []string{all}, Unreachable: []string{data}, Stays: []string{data}},
+			api.RestartImpact{Stops: []string{all}, Unreachable: []string{data}, Stays: []string{data}},
 		},
 		"one host, copies are made": {
 			restartState{monitor: true, own: 3, cluster: status(3, "active+undersized+degraded+remapped+backfilling")},
-			api.Stop{Stops: []string{all}, Unreachable: []string{data}, Stays: []string{data}},
+			api.RestartImpact{Stops: []string{all}, Unreachable: []string{data}, Stays: []string{data}},
 		},
 		"one host, a disk becomes an OSD": {
 			restartState{monitor: true, own: 3, creating: []string{"2"}},
-			api.Stop{
+			api.RestartImpact{
 				Wait: []string{"Ceph OSD 2 is being created on a disk"}, Stops: []string{all},
 				Unreachable: []string{data}, Stays: []string{data},
 			},
 		},
 		"one of several, all well": {
 			restartState{own: 3, cluster: status(9, "active+clean", "active+clean+scrubbing")},
-			api.Stop{Stays: []string{data}},
+			api.RestartImpact{Stays: []string{data}},
 		},
 		"one of several, copies are made": {
 			restartState{own: 3, cluster: status(9, "active+clean", "active+recovery_wait+degraded")},
-			api.Stop{Wait: []string{rebuild}, Stays: []string{data}},
+			api.RestartImpact{Wait: []string{rebuild}, Stays: []string{data}},
 		},
 		"one of several, data moves": {
-			restartState{own: 3, cluster: status(9, "active+remapped+backfilling")}, api.Stop{Stays: []string{data}},
+			restartState{own: 3, cluster: status(9, "active+remapped+backfilling")},
+			api.RestartImpact{Stays: []string{data}},
 		},
 		"one of several, a disk is missing": {
 			restartState{own: 3, cluster: status(9, "active+undersized+degraded")},
-			api.Stop{Stops: []string{missing}, Unreachable: []string{missing}, Stays: []string{data}},
+			api.RestartImpact{Stops: []string{missing}, Unreachable: []string{missing}, Stays: []string{data}},
 		},
-		"the cluster does not answer": {restartState{own: 3}, api.Stop{Stays: []string{data}}},
+		"the cluster does not answer": {restartState{own: 3}, api.RestartImpact{Stays: []string{data}}},
 		"a monitor without disks": {
 			restartState{monitor: true, cluster: status(9, "active+recovering+degraded")},
-			api.Stop{Stops: []string{all}, Unreachable: []string{data}},
+			api.RestartImpact{Stops: []string{all}, Unreachable: []string{data}},
 		},
 	} {
 		if got := test.facts.effects(); !reflect.DeepEqual(got, test.want) {

@@ -21,7 +21,7 @@ func Failure(t testing.TB, check component.Check, cause error) string {
 	var raised []api.Condition
 	agent := &component.Agent{
 		Components: []component.Component{c}, Image: []string{c.Name()}, ID: "1",
-		Settle: func(_ string, conditions []api.Condition) { raised = conditions },
+		Reconcile: func(_ string, conditions []api.Condition) { raised = conditions },
 	}
 	agent.Configure(&spec.Config{})
 	if err := agent.Run(ctx); err != nil {

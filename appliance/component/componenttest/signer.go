@@ -24,7 +24,7 @@ func NewSigner(t *testing.T) *Signer {
 	}
 	root := &x509.Certificate{Subject: pkix.Name{CommonName: "root"}, IsCA: true, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageCertSign}
-	cert, err := certificate.Issuer{Key: key}.Sign(root, key.Public(), time.Now(), certificate.LifeRoot)
+	cert, err := certificate.Issuer{Key: key}.Sign(root, key.Public(), time.Now(), certificate.RootLifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func (s *Signer) Service(request, host string, addresses []net.IP, now time.Time
 	}
 	cert, err := s.issuer.Sign(&x509.Certificate{
 		DNSNames: []string{host}, IPAddresses: addresses, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}, public, now, certificate.LifeLeaf)
+	}, public, now, certificate.LeafLifetime)
 	if err != nil {
 		return "", err
 	}

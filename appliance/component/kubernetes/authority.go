@@ -241,7 +241,7 @@ func StoreTLS(have component.Secrets, now time.Time) (*tls.Config, error) {
 		return nil, err
 	}
 	self := subject{name: "store", server: true, names: []string{"localhost"},
-		addresses: []net.IP{net.IPv4(127, 0, 0, 1)}, life: certificate.LifeRoot}
+		addresses: []net.IP{net.IPv4(127, 0, 0, 1)}, life: certificate.RootLifetime}
 	cert, err := signAs(request, self, have[storeCA+".crt"], have[storeCA+".key"], now)
 	if err != nil {
 		return nil, fmt.Errorf("cannot serve the store to Kubernetes: %w", err)

@@ -51,7 +51,7 @@ type Host struct {
 	// like Join, for the site's Ceph
 	Ceph          func(context.Context, api.CredentialRequest) (*api.Credentials, error)
 	Enforcer      *Enforcer
-	Meter         *MetricsServer                           // on a controller
+	Metrics       *MetricsServer                           // on a controller
 	Store         Store                                    // on a controller; nil elsewhere
 	Node          string                                   // name of this host
 	Control       bool                                     // it runs the control plane
@@ -190,8 +190,8 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 // configured returns the part of the plan that depends only on the configuration and the host's memory in bytes.
 func (h *Host) configured(c *spec.Config, memory int64) plan {
 	p := plan{spec: c.Kubernetes.Defaults(), node: h.Node, reserved: h.reserve(c, memory),
-		reservedCPUs: string(c.Processors.Platform), volumes: h.hasVolumes(c), shared: h.hasVolumes(c) && c.Ceph.Files}
-	if machines := string(c.Processors.Machines); c.OpenStack != nil && h.RunsWorkloads && machines != "" {
+		reservedCPUs: string(c.CPU.Platform), volumes: h.hasVolumes(c), shared: h.hasVolumes(c) && c.Ceph.Files}
+	if machines := string(c.CPU.Machines); c.OpenStack != nil && h.RunsWorkloads && machines != "" {
 		p.reservedCPUs, p.strictCPUs = p.reservedCPUs+","+machines, true
 	}
 	return p
@@ -681,8 +681,8 @@ func (h *Host) isUninstalled(context.Context) error {
 // again.
 func (h *Host) uninstall(ctx context.Context) error {
 	h.Enforcer.setTarget(nil)
-	if h.Meter != nil {
-		h.Meter.setTarget(nil)
+	if h.Metrics != nil {
+		h.Metrics.setTarget(nil)
 	}
 	for _, u := range slices.Backward(plan{control: true, volumes: true, ingress: true}.units()) {
 		if err := h.Machine.StopUnit(ctx, u.Name); err != nil {

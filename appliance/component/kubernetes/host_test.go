@@ -342,7 +342,7 @@ func newHostOf(t *testing.T) (*Host, *fakeMachine, *cluster) {
 		t.Fatal(err)
 	}
 	h := &Host{
-		Root: m.root, Machine: m, Keys: keys, Enforcer: &Enforcer{Firewall: m}, Meter: NewMeter(discard()),
+		Root: m.root, Machine: m, Keys: keys, Enforcer: &Enforcer{Firewall: m}, Metrics: NewMetricsServer(discard()),
 		Store: &fakeStore{}, Node: "one", Control: true,
 		Controllers: testSite().Controllers, Now: time.Now, Log: discard(),
 		Image: []images.Component{{Name: "kubernetes", Version: "1.37.1", Containers: []string{"roost.local/pause:1.0",
@@ -495,7 +495,7 @@ func TestDivide(t *testing.T) {
 			t.Fatal(err)
 		}
 		config := wanted()
-		config.Processors.Platform = spec.CPUs(step.platform)
+		config.CPU.Platform = spec.CPUs(step.platform)
 		for _, act := range []string{"stop kubelet.service", "start kubelet.service"} {
 			m.crash = act
 			err := ensure(t, h, config)
@@ -568,7 +568,7 @@ func TestStorage(t *testing.T) {
 func TestApart(t *testing.T) {
 	h, _ := newHost(t)
 	config := wanted()
-	config.Processors = spec.Processors{Platform: "0", Machines: "2-3"}
+	config.CPU = spec.CPUAllocation{Platform: "0", Machines: "2-3"}
 	for _, carries := range []bool{false, true} {
 		h.RunsWorkloads, config.OpenStack = carries, &spec.OpenStack{}
 		p, err := h.plan(config)

@@ -51,7 +51,7 @@ type metricsTarget struct {
 }
 
 // NewMetricsServer returns a server that has no cluster yet.
-func NewMeter(log *slog.Logger) *MetricsServer {
+func NewMetricsServer(log *slog.Logger) *MetricsServer {
 	return &MetricsServer{log: log, wanted: make(chan struct{})}
 }
 
@@ -112,7 +112,7 @@ func (m *MetricsServer) setTarget(c *metricsTarget) {
 func (b *reconciler) configureMetrics(context.Context) error {
 	authority, cert, key := b.read(proxyCA+".crt"), b.read(certMetrics+".crt"), b.read(certMetrics+".key")
 	sum := sha256.Sum256(fmt.Append(nil, b.server, string(authority), string(cert), string(b.read(certRoost+".crt"))))
-	if have := b.Meter.currentTarget(); have != nil && have.key == sum {
+	if have := b.Metrics.currentTarget(); have != nil && have.key == sum {
 		return nil
 	}
 	pair, err := tls.X509KeyPair(cert, key)
@@ -125,7 +125,7 @@ func (b *reconciler) configureMetrics(context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.Meter.setTarget(&metricsTarget{api: api, key: sum, tls: &tls.Config{
+	b.Metrics.setTarget(&metricsTarget{api: api, key: sum, tls: &tls.Config{
 		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2", "http/1.1"},
 		ClientCAs: clients, ClientAuth: tls.RequireAndVerifyClientCert,
 		VerifyConnection: func(s tls.ConnectionState) error {

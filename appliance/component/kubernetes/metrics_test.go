@@ -96,7 +96,7 @@ func meterAt(t *testing.T, h *Host) string {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	go func() { ended <- h.Meter.serve(ctx, listener) }()
+	go func() { ended <- h.Metrics.serve(ctx, listener) }()
 	t.Cleanup(func() {
 		cancel()
 		<-ended

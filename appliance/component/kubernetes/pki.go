@@ -78,7 +78,7 @@ func newAuthority(name, site string, now time.Time) (cert, key []byte, err error
 	self, err := certificate.Issuer{Key: signer}.Sign(&x509.Certificate{
 		Subject:               pkix.Name{CommonName: name, Organization: []string{site}},
 		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
-	}, signer.Public(), now, certificate.LifeRoot)
+	}, signer.Public(), now, certificate.RootLifetime)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -145,7 +145,7 @@ func signAs(request string, s subject, authority, authorityKey []byte, now time.
 	if s.server {
 		template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	}
-	cert, err := issuer.Sign(template, public, now, cmp.Or(s.life, certificate.LifeLeaf))
+	cert, err := issuer.Sign(template, public, now, cmp.Or(s.life, certificate.LeafLifetime))
 	if err != nil {
 		return "", err
 	}

@@ -118,6 +118,6 @@ func usersOf(t *testing.T, root, name string) (users []string) {
 
 // isShown reports whether the meter serves with a certificate.
 func isShown(h *Host, cert *x509.Certificate) bool {
-	now := h.Meter.currentTarget()
+	now := h.Metrics.currentTarget()
 	return now != nil && slices.Equal(now.tls.Certificates[0].Certificate[0], cert.Raw)
 }

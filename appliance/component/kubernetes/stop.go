@@ -56,10 +56,10 @@ type nodePod struct {
 func (g nodePod) String() string { return g.Metadata.Namespace + "/" + g.Metadata.Name }
 
 // Stop reports the effects of a restart of this host on its pods.
-func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.Stop, error) {
+func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
 	p, err := h.plan(c)
 	if err != nil {
-		return api.Stop{}, err
+		return api.RestartImpact{}, err
 	}
 	b := &reconciler{Host: h, plan: p}
 	var pods []nodePod
@@ -68,7 +68,7 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.Stop, error) {
 		return err
 	})
 	if err != nil {
-		return api.Stop{}, errors.Join(errors.New("cannot list the pods of this host"), err)
+		return api.RestartImpact{}, errors.Join(errors.New("cannot list the pods of this host"), err)
 	}
 	grace := p.spec.Kubelet.Grace()
 	return stops(pods, p.control && p.singleController, grace-criticalGrace(grace)), nil
@@ -76,7 +76,7 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.Stop, error) {
 
 // stops returns the effects of a restart on pods. onlyControlPlane is whether the cluster has no other control plane;
 // maxGrace is the longest grace period that a pod gets.
-func stops(pods []nodePod, onlyControlPlane bool, maxGrace time.Duration) (out api.Stop) {
+func stops(pods []nodePod, onlyControlPlane bool, maxGrace time.Duration) (out api.RestartImpact) {
 	if onlyControlPlane {
 		out.Stops = append(out.Stops, "the Kubernetes API")
 	}
@@ -106,7 +106,7 @@ func stops(pods []nodePod, onlyControlPlane bool, maxGrace time.Duration) (out a
 		return out
 	}
 	if workloads > 0 {
-		out.Loads = append(out.Loads, fmt.Sprintf("%d pods", workloads))
+		out.Workloads = append(out.Workloads, fmt.Sprintf("%d pods", workloads))
 	}
 	out.Stops = append(
 		out.Stops,

@@ -15,26 +15,26 @@ func TestWhatStopsWithPods(t *testing.T) {
 	for name, test := range map[string]struct {
 		pods   string
 		master bool
-		want   api.Stop
+		want   api.RestartImpact
 	}{
-		"no pod": {pods: `[]`, want: api.Stop{}},
+		"no pod": {pods: `[]`, want: api.RestartImpact{}},
 		"pods that ended": {pods: `[{"metadata":{"name":"job","namespace":"a"},"status":{"phase":"Succeeded"}}]`,
 			master: true,
-			want:   api.Stop{Stops: []string{"the Kubernetes API"}}},
+			want:   api.RestartImpact{Stops: []string{"the Kubernetes API"}}},
 		"a pod of a deployment": {pods: `[{"metadata":{"name":"web-1","namespace":"a",` + owned +
 			`},"spec":{"terminationGracePeriodSeconds":30},"status":{"phase":"Running"}}]`,
-			want: api.Stop{
-				Stops: []string{ends}, Stays: []string{"persistent volumes of pods"}, Loads: []string{"1 pods"},
+			want: api.RestartImpact{
+				Stops: []string{ends}, Stays: []string{"persistent volumes of pods"}, Workloads: []string{"1 pods"},
 			}},
 		"a pod of the cluster": {pods: `[{"metadata":{"name":"dns","namespace":"a",` + owned +
 			`},"spec":{"priorityClassName":"system-cluster-critical"}}]`,
-			want: api.Stop{Stops: []string{ends}, Stays: []string{"persistent volumes of pods"}}},
+			want: api.RestartImpact{Stops: []string{ends}, Stays: []string{"persistent volumes of pods"}}},
 		"pods that lose something": {pods: `[
 			{"metadata":{"name":"b","namespace":"x"},"spec":{"volumes":[{"name":"v","emptyDir":{"medium":"Memory"}}]},"status":{"phase":"Running"}},
 			{"metadata":{"name":"a","namespace":"x"},"spec":{"volumes":[{"name":"v","emptyDir":{}}]},"status":{"phase":"Pending"}},
 			{"metadata":{"name":"db-0","namespace":"y",` + owned + `},"spec":{"terminationGracePeriodSeconds":600},"status":{"phase":"Running"}}]`,
-			want: api.Stop{Stops: []string{ends}, Stays: []string{"persistent volumes of pods"},
-				Loads: []string{"3 pods"}, Lost: []string{
+			want: api.RestartImpact{Stops: []string{ends}, Stays: []string{"persistent volumes of pods"},
+				Workloads: []string{"3 pods"}, Lost: []string{
 					"work of pods whose grace period is longer than the 2m30s that they get: y/db-0",
 					"pods without a controller such as a Deployment, which are not started again: x/a, x/b",
 					"data in emptyDir volumes of pods in the namespaces x",

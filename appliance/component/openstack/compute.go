@@ -128,8 +128,8 @@ func (b *computeReconciler) allocate(c *spec.Config) (reserved int, cpus string,
 		storage = b.Storage(c, total)
 	}
 	reserved = reservedMemory(c, total, storage)
-	if c.Processors.Platform == "" || c.Processors.Machines != "" {
-		return reserved, string(c.Processors.Machines), nil
+	if c.CPU.Platform == "" || c.CPU.Machines != "" {
+		return reserved, string(c.CPU.Machines), nil
 	}
 	online, err := os.ReadFile(b.at("sys/devices/system/cpu/online"))
 	if err != nil {
@@ -139,7 +139,7 @@ func (b *computeReconciler) allocate(c *spec.Config) (reserved int, cpus string,
 	if err != nil {
 		return 0, "", err
 	}
-	platform, err := c.Processors.Platform.Numbers()
+	platform, err := c.CPU.Platform.Numbers()
 	if err != nil {
 		return 0, "", err
 	}

@@ -115,8 +115,8 @@ func TestShares(t *testing.T) {
 		{&spec.Kubernetes{}, 99999, "", "", 3072, ""},
 	} {
 		c := controller().Config
-		c.Kubernetes, c.Memory.Machines, c.Processors = test.kubernetes, test.machines,
-			spec.Processors{Platform: test.platform, Machines: test.own}
+		c.Kubernetes, c.Memory.Machines, c.CPU = test.kubernetes, test.machines,
+			spec.CPUAllocation{Platform: test.platform, Machines: test.own}
 		if reserved, cpus, err := b.allocate(c); reserved != test.reserved || cpus != test.cpus || err != nil {
 			t.Errorf("%+v: got %d, %q, %v", test, reserved, cpus, err)
 		}

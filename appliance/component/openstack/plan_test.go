@@ -201,10 +201,10 @@ func (m *machine) Run(_ context.Context, _ []byte, program string, args ...strin
 	m.ran = append(m.ran, program+" "+strings.Join(args, " "))
 	return nil, nil
 }
-func (m *machine) GoingDown(context.Context) (bool, error) { return m.leaves, nil }
-func (m *machine) Memory() (int64, error)                  { return 16 << 30, nil }
-func (m *machine) Space() (int64, error)                   { return 200 << 30, nil }
-func (m *machine) Addresses() []string                     { return []string{"10.0.0.2"} }
+func (m *machine) ShuttingDown(context.Context) (bool, error) { return m.leaves, nil }
+func (m *machine) Memory() (int64, error)                     { return 16 << 30, nil }
+func (m *machine) Space() (int64, error)                      { return 200 << 30, nil }
+func (m *machine) Addresses() []string                        { return []string{"10.0.0.2"} }
 func (m *machine) UnitState(_ context.Context, unit string) (string, error) {
 	switch {
 	case m.running[unit].IsZero():

@@ -31,7 +31,7 @@ type Machine interface {
 	Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error)
 	Memory() (int64, error) // bytes
 	Space() (int64, error)  // size of the state partition, bytes
-	GoingDown(ctx context.Context) (bool, error)
+	ShuttingDown(ctx context.Context) (bool, error)
 }
 
 // Host has the state that [Controller] and [Compute] have in common.

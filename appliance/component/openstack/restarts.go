@@ -46,7 +46,7 @@ func predict(h *api.Host, c *spec.Config, cephMemory func(*spec.Config, int64) i
 	if h.Personality.RunsWorkloads() {
 		parts = append(parts, hypervisor{
 			plan: &p, reserved: reservedMemory(c, h.Memory, cephMemory(c, h.Memory)),
-			cpus: string(c.Processors.Machines) + " " + string(c.Processors.Platform) + " " +
+			cpus: string(c.CPU.Machines) + " " + string(c.CPU.Platform) + " " +
 				strconv.FormatBool(c.Kubernetes != nil), // placeholder for the values that the host derives
 		})
 	}

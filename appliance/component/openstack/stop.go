@@ -33,8 +33,8 @@ func vmDependencies() []string {
 
 // Stop reports the effects of a restart of the controller. A schema migration is a reason to wait: MariaDB cannot roll
 // it back, so an interrupted one may need manual repair.
-func (h *Controller) Stop(ctx context.Context, _ *spec.Config) (api.Stop, error) {
-	out := api.Stop{Stops: []string{"OpenStack's APIs and dashboard"}}
+func (h *Controller) Stop(ctx context.Context, _ *spec.Config) (api.RestartImpact, error) {
+	out := api.RestartImpact{Stops: []string{"OpenStack's APIs and dashboard"}}
 	for _, x := range allProjects() {
 		for _, s := range x.schemas {
 			unit := syncOf(s)
@@ -43,7 +43,7 @@ func (h *Controller) Stop(ctx context.Context, _ *spec.Config) (api.Stop, error)
 			}
 			state, err := h.Machine.UnitState(ctx, unit)
 			if err != nil {
-				return api.Stop{}, err
+				return api.RestartImpact{}, err
 			}
 			if state == "activating" {
 				out.Wait = append(out.Wait, "database "+s.name+" is being migrated to a new release")
@@ -58,7 +58,7 @@ func (h *Controller) Stop(ctx context.Context, _ *spec.Config) (api.Stop, error)
 // kubelet terminates pods. If a VM does not stop in time, libvirt stops, and systemd kills the VM.
 func (b *computeReconciler) shutdownStep() component.Step {
 	check := func(ctx context.Context) error {
-		down, err := b.Machine.GoingDown(ctx)
+		down, err := b.Machine.ShuttingDown(ctx)
 		if err == nil && down {
 			err = errors.New("the host is shutting down, and its virtual machines with it")
 		}
@@ -117,22 +117,22 @@ func (h *Compute) Drain(context.Context, *spec.Config, bool) (left []string, err
 func (h *Compute) Uncordon(context.Context, *spec.Config) error { return nil }
 
 // Stop reports which virtual machines a restart of this host stops.
-func (h *Compute) Stop(context.Context, *spec.Config) (api.Stop, error) {
+func (h *Compute) Stop(context.Context, *spec.Config) (api.RestartImpact, error) {
 	running, err := guests(filepath.Join("/", h.Root, guestsDir))
 	if err != nil || len(running) == 0 {
-		return api.Stop{}, err
+		return api.RestartImpact{}, err
 	}
 	const limit = 10
 	text := strings.Join(running[:min(limit, len(running))], ", ")
 	if len(running) > limit {
 		text = fmt.Sprintf("%s and %d more", text, len(running)-limit)
 	}
-	return api.Stop{
+	return api.RestartImpact{
 		Stops: []string{
 			"virtual machines, which get a minute to shut down and start again with the host: " + text,
 		},
-		Stays: []string{"disks of virtual machines"},
-		Loads: []string{"virtual machines " + text},
+		Stays:     []string{"disks of virtual machines"},
+		Workloads: []string{"virtual machines " + text},
 	}, nil
 }
 

@@ -24,7 +24,7 @@ const running = `<domstatus state='running' reason='booted' pid='42'>
 func TestWhichMachinesStop(t *testing.T) {
 	root := t.TempDir()
 	h := &Compute{Host: Host{Root: root}}
-	if got, err := h.Stop(t.Context(), nil); err != nil || !reflect.DeepEqual(got, api.Stop{}) {
+	if got, err := h.Stop(t.Context(), nil); err != nil || !reflect.DeepEqual(got, api.RestartImpact{}) {
 		t.Errorf("a host without machines says %+v, %v", got, err)
 	}
 	dir := filepath.Join(root, guestsDir)
@@ -38,7 +38,8 @@ func TestWhichMachinesStop(t *testing.T) {
 		}
 	}
 	got, err := h.Stop(t.Context(), nil)
-	want := api.Stop{Stays: []string{"disks of virtual machines"}, Loads: []string{"virtual machines by-hand, web"},
+	want := api.RestartImpact{Stays: []string{"disks of virtual machines"},
+		Workloads: []string{"virtual machines by-hand, web"},
 		Stops: []string{
 			"virtual machines, which get a minute to shut down and start again with the host: by-hand, web",
 		}}

@@ -28,14 +28,14 @@ func members(t *testing.T) (all []*store.Store) {
 	root, err := certificate.NewKey()
 	must(err)
 	template := &x509.Certificate{BasicConstraintsValid: true, IsCA: true, KeyUsage: x509.KeyUsageCertSign}
-	authority, err := certificate.Issuer{Key: root}.Sign(template, root.Public(), time.Now(), certificate.LifeRoot)
+	authority, err := certificate.Issuer{Key: root}.Sign(template, root.Public(), time.Now(), certificate.RootLifetime)
 	must(err)
 	key, request, err := certificate.NewRequest()
 	must(err)
 	public, err := certificate.RequestedKey(request)
 	must(err)
 	leaf, err := certificate.Issuer{Certificate: authority, Key: root}.Sign(
-		&x509.Certificate{DNSNames: []string{store.PeerName}}, public, time.Now(), certificate.LifeLeaf,
+		&x509.Certificate{DNSNames: []string{store.PeerName}}, public, time.Now(), certificate.LeafLifetime,
 	)
 	must(err)
 	dir := t.TempDir()
@@ -50,7 +50,7 @@ func members(t *testing.T) (all []*store.Store) {
 		url := fmt.Sprintf("https://%s%d:7444", network, 1+n)
 		eventually(t, func() error {
 			if n > 0 {
-				if _, err := all[0].Invite(t.Context(), name, url); err != nil {
+				if _, err := all[0].AddLearner(t.Context(), name, url); err != nil {
 					return err
 				}
 			}
@@ -95,7 +95,7 @@ func TestThreeControllers(t *testing.T) {
 	var before *server
 	for turn := range 6 {
 		active := all[turn%3]
-		if !active.Leads() {
+		if !active.IsLeader() {
 			eventually(t, func() error {
 				return all[(turn+2)%3].Handover(t.Context(), []string{"a", "b", "c"}[turn%3])
 			})

@@ -63,7 +63,7 @@ func (n *Node) addressChanged(m *Membership) bool {
 // updatePeerURL requests a membership at the host's new address, and reports whether it got one. Until then the old
 // one stays in use. The active controller hands over first, because the others can no longer reach it.
 func (n *Node) updatePeerURL(ctx context.Context, s *store.Store) (done bool, err error) {
-	if s.Leads() {
+	if s.IsLeader() {
 		return false, s.Handover(ctx, "")
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*joinRetry)

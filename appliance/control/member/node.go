@@ -76,11 +76,11 @@ func (n *Node) requestJoin(ctx context.Context, id string) (key []byte, granted 
 	if err != nil {
 		return nil, nil, err
 	}
-	request := api.VoteRequest{Schema: 1, Request: csr, Member: id}
+	request := api.MemberRequest{Schema: 1, Request: csr, Member: id}
 	if n.IsWitness() {
 		request.Schema = 2
 	}
-	granted, err = site.Vote(ctx, request)
+	granted, err = site.JoinStore(ctx, request)
 	return key, granted, err
 }
 

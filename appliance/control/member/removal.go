@@ -12,8 +12,8 @@ import (
 	"roost/images/sleep"
 )
 
-// OpenStore calls open, which waits for quorum. It cancels the call and returns [store.ErrLeft] if this node turns out
-// to be removed from the cluster.
+// OpenStore calls open, which waits for quorum. It cancels the call and returns [store.ErrNotMember] if this node turns
+// out to be removed from the cluster.
 func (n *Node) OpenStore(ctx context.Context, open func(context.Context) error) error {
 	opening, cancel := context.WithCancelCause(ctx)
 	watched := make(chan struct{})
@@ -24,7 +24,7 @@ func (n *Node) OpenStore(ctx context.Context, open func(context.Context) error) 
 		}
 	}()
 	err := open(opening)
-	if cause := context.Cause(opening); err != nil && errors.Is(cause, store.ErrLeft) {
+	if cause := context.Cause(opening); err != nil && errors.Is(cause, store.ErrNotMember) {
 		err = cause
 	}
 	cancel(nil)
@@ -32,12 +32,12 @@ func (n *Node) OpenStore(ctx context.Context, open func(context.Context) error) 
 	return err
 }
 
-// WatchRemoval returns [store.ErrLeft] when this node is no longer a member of the site's cluster, and nil when ctx
-// ends. etcd notifies a member of an ordinary removal. But if the site was restored while this node was off, the
+// WatchRemoval returns [store.ErrNotMember] when this node is no longer a member of the site's cluster, and nil when
+// ctx ends. etcd notifies a member of an ordinary removal. But if the site was restored while this node was off, the
 // others form a new cluster, and this node would wait for their votes forever.
 func (n *Node) WatchRemoval(ctx context.Context, s *store.Store) error {
 	return n.watchRemoval(ctx, func(ctx context.Context) bool {
-		return slices.ContainsFunc(s.Members(ctx), func(m store.Member) bool { return m.Leads })
+		return slices.ContainsFunc(s.Members(ctx), func(m store.Member) bool { return m.IsLeader })
 	})
 }
 
@@ -47,7 +47,7 @@ func (n *Node) watchRemoval(ctx context.Context, hasLeader func(context.Context)
 			continue
 		}
 		if err := n.checkMembership(ctx); api.Gone.In(err) {
-			return fmt.Errorf("%w: %w", store.ErrLeft, err)
+			return fmt.Errorf("%w: %w", store.ErrNotMember, err)
 		}
 	}
 	return nil
@@ -74,7 +74,7 @@ func (n *Node) Rejoin(ctx context.Context, cause error) error {
 		return store.ClearDamaged(n.Dir)
 	}
 	n.Log.Warn("rejoining the cluster", "cause", cause)
-	if err := store.PutAway(n.Dir, time.Now()); err != nil {
+	if err := store.MoveAside(n.Dir, time.Now()); err != nil {
 		return err
 	}
 	if !sleep.For(ctx, joinRetry) { // avoids a busy loop if the granted membership is unusable

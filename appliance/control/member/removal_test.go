@@ -33,7 +33,7 @@ func TestRemovedByRestore(t *testing.T) {
 		}
 		return err
 	}
-	if err := n.OpenStore(t.Context(), open); !errors.Is(err, store.ErrLeft) || !api.Gone.In(err) {
+	if err := n.OpenStore(t.Context(), open); !errors.Is(err, store.ErrNotMember) || !api.Gone.In(err) {
 		t.Errorf("it says %v", err)
 	}
 }

@@ -33,7 +33,7 @@ func (n *Node) IsWitness() bool {
 func (n *Node) configuredAsWitness() bool {
 	state := linux.ReadOnly(filepath.Join(n.Root, linux.StateDir))
 	c, _ := config.Committed(state.Read) // the daemon reports the error
-	return n.Identity.Assignment.Personality.Witnesses(c)
+	return n.Identity.Assignment.Personality.IsWitness(c)
 }
 
 // RunWitness runs a witness: a voter that cannot decrypt the store, and has no managers, API or boot server. It calls
@@ -52,7 +52,7 @@ func (n *Node) RunWitness(ctx context.Context, check func()) error {
 		s, err = store.Open(ctx, config)
 		return err
 	})
-	if errors.Is(err, store.ErrLeft) {
+	if errors.Is(err, store.ErrNotMember) {
 		return errors.Join(n.Rejoin(ctx, err), err)
 	}
 	if err != nil {
@@ -63,7 +63,7 @@ func (n *Node) RunWitness(ctx context.Context, check func()) error {
 		n.Log.Warn("cannot notify systemd", "error", err)
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { s.Yield(ctx); return nil })
+	group.Go(func() error { s.YieldLeadership(ctx); return nil })
 	group.Go(func() error { return n.WatchRemoval(ctx, s) })
 	group.Go(func() error { return n.monitorWitness(ctx, s, m, check) })
 	return group.Wait()

@@ -185,7 +185,7 @@ func TestJudge(t *testing.T) {
 		{worn, 99, "", Warning},
 		{worn, 100, Warning, Minor},
 	} {
-		if got := test.kind.Judge(test.value, test.have); got != test.want {
+		if got := test.kind.Evaluate(test.value, test.have); got != test.want {
 			t.Errorf("%s: %g after %q is %q, want %q", test.kind.ID, test.value, test.have, got, test.want)
 		}
 	}
@@ -235,7 +235,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		for _, k := range kinds {
-			if k.Explain() == "" || k.Judge(1, k.Judge(100, "")) != "" && k.Severity == "" {
+			if k.Explain() == "" || k.Evaluate(1, k.Evaluate(100, "")) != "" && k.Severity == "" {
 				t.Errorf("alarm %s cannot be explained", k.ID)
 			}
 		}

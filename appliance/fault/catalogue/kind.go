@@ -137,7 +137,7 @@ type Step struct {
 
 // Evaluate returns the severity for a measured value. previous is the last severity, which provides hysteresis at the
 // thresholds. For a kind without a Limit, it returns previous.
-func (k Kind) Judge(value float64, previous Severity) Severity {
+func (k Kind) Evaluate(value float64, previous Severity) Severity {
 	if k.Limit == nil {
 		return previous
 	}

@@ -47,7 +47,7 @@ func TestChange(t *testing.T) {
 		{"ceph-full", 85, "", Critical},
 	} {
 		kind, _ := Of(alarms, test.kind)
-		if got := kind.Judge(test.value, test.have); got != test.want {
+		if got := kind.Evaluate(test.value, test.have); got != test.want {
 			t.Errorf("%s: %g after %q is %q, want %q", test.kind, test.value, test.have, got, test.want)
 		}
 	}
@@ -125,7 +125,7 @@ func FuzzChange(f *testing.F) {
 				if l.Below && l.isPercentage() {
 					best = 100
 				}
-				if kind.Judge(best, kind.Severity) != "" || kind.Judge(l.Value, "") == "" {
+				if kind.Evaluate(best, kind.Severity) != "" || kind.Evaluate(l.Value, "") == "" {
 					t.Fatalf("%s: it never begins, or never ends", text)
 				}
 			}

@@ -39,13 +39,13 @@ func Of(alarms []*api.Alarm, hosts []*api.Host, despite []string) *Holds {
 	out := &Holds{hosts: hosts}
 	for _, a := range alarms {
 		kind, known := catalogue.Get(a.Kind)
-		gone := a.State == api.Ended || !a.Quiet.IsZero()
+		gone := a.State == api.Cleared || !a.QuietSince.IsZero()
 		aboutUpdates := strings.HasPrefix(a.Entity, "update/") // updates have their own state
 		if !known || gone || aboutUpdates || slices.Contains(despite, a.Kind) {
 			continue
 		}
 		scope := kind.HoldsAt(catalogue.Severity(a.Severity))
-		if scope == catalogue.HoldAll || scope != "" && a.State == api.Standing {
+		if scope == catalogue.HoldAll || scope != "" && a.State == api.Active {
 			out.list = append(out.list, Hold{a, scope, out.where(a), kind.Among})
 		}
 	}
@@ -101,7 +101,7 @@ func inGroup(h *api.Host, among string) bool {
 // release may fix it.
 func serves(h *api.Host, among string) bool {
 	c := h.Component(among)
-	return inGroup(h, among) && (c == nil || c.State != api.Failed || c.Serves)
+	return inGroup(h, among) && (c == nil || c.State != api.Failed || c.Serving)
 }
 
 func (h *Hold) rank() int {

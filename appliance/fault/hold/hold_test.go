@@ -24,7 +24,7 @@ func host(id string, components ...string) *api.Host {
 
 func alarm(kind, entity string, severity api.Severity) *api.Alarm {
 	return &api.Alarm{
-		Condition: api.Condition{Kind: kind, Entity: entity, Severity: severity, Text: "it is so"}, State: api.Standing,
+		Condition: api.Condition{Kind: kind, Entity: entity, Severity: severity, Text: "it is so"}, State: api.Active,
 	}
 }
 
@@ -67,8 +67,11 @@ func TestOn(t *testing.T) {
 	failed := host("a", "ceph")
 	failed.Components[0].State = api.Failed
 	pending := func(a *api.Alarm) *api.Alarm { a.State = api.Pending; return a }
-	gone := func(a *api.Alarm) *api.Alarm { a.Quiet = time.Now(); return a }
-	aside := func(a *api.Alarm) *api.Alarm { a.Shelved, a.Acknowledged = &api.Mark{}, &api.Mark{}; return a }
+	gone := func(a *api.Alarm) *api.Alarm { a.QuietSince = time.Now(); return a }
+	aside := func(a *api.Alarm) *api.Alarm {
+		a.Shelved, a.Acknowledged = &api.Annotation{}, &api.Annotation{}
+		return a
+	}
 	for _, test := range []struct {
 		name  string
 		alarm *api.Alarm
@@ -109,7 +112,7 @@ func TestOn(t *testing.T) {
 
 func ExampleHolds_On() {
 	a := &api.Host{ID: "3f2a", Name: "worker-0"}
-	alarms := []*api.Alarm{{State: api.Standing, Condition: api.Condition{
+	alarms := []*api.Alarm{{State: api.Active, Condition: api.Condition{
 		Kind: "disk-failing", Entity: "host/3f2a/disk/S6X", Severity: api.Major,
 		Text: "worker-0: it has 4 % of its spare blocks left", Next: "roost site backup FILE",
 	}}}

@@ -39,8 +39,8 @@ func daemon(root string) error {
 		return err
 	}
 	return New(Config{
-		Root: root, Host: "a", Name: "worker-0", Disk: disk, Site: &host{}, Settle: func(string, []api.Condition) {},
-		Wrong: func() []api.Condition { return nil }, Log: slog.Default(),
+		Root: root, Host: "a", Name: "worker-0", Disk: disk, Site: &host{}, Reconcile: func(string, []api.Condition) {},
+		Conditions: func() []api.Condition { return nil }, Log: slog.Default(),
 	}).Run(ctx)
 }
 

@@ -129,5 +129,5 @@ func (t *noticeConn) respond(err error) {
 	if errors.As(err, &p) && p.Hint != "" {
 		text += "; " + p.Hint
 	}
-	t.out.WriteString("ERROR=" + api.Legible(text, bufferedBytes/2) + "\n")
+	t.out.WriteString("ERROR=" + api.Sanitize(text, bufferedBytes/2) + "\n")
 }

@@ -37,7 +37,7 @@ func (s *Server) publish(ctx context.Context) {
 	limiter := rate.NewLimiter(rate.Every(publishInterval), publishBurst)
 	for ctx.Err() == nil {
 		next := s.state.review(time.Now())
-		s.config.Settle("programs", s.conditions(time.Now()))
+		s.config.Reconcile("programs", s.conditions(time.Now()))
 		select {
 		case <-ctx.Done():
 		case <-time.After(next):
@@ -61,8 +61,8 @@ func (s *Server) conditions(now time.Time) []api.Condition {
 	for _, n := range s.state.list("") {
 		c := api.Condition{
 			Kind: kind.ID, Entity: entity + n.Program + "/" + n.Name, Severity: n.Severity, Text: n.Text,
-			OwnTitle:  n.Title,
-			OwnRemedy: n.Remedy, Since: now.Add(n.Since.Sub(now)), // corrects for a clock that was set since
+			CustomTitle:  n.Title,
+			CustomRemedy: n.Remedy, Since: now.Add(n.Since.Sub(now)), // corrects for a clock that was set since
 		}
 		for _, step := range kind.Remedy {
 			if step.Run != "" {

@@ -46,9 +46,9 @@ type Config struct {
 	Site Site
 	// Reconcile and Conditions are the methods of fault.Agent. Reconcile receives the programs' alarms, and Conditions
 	// returns all conditions of the host.
-	Settle func(source string, conditions []api.Condition)
-	Wrong  func() []api.Condition
-	Log    *slog.Logger
+	Reconcile  func(source string, conditions []api.Condition)
+	Conditions func() []api.Condition
+	Log        *slog.Logger
 }
 
 // Server serves the socket of one host.
@@ -148,7 +148,7 @@ func (s *Server) serve(conn *net.UnixConn) {
 			return
 		case refusal != nil:
 			err = refusal
-		case err == nil && n.Verb == api.Ask:
+		case err == nil && n.Verb == api.ListAlarms:
 			t.writeList(s.list(from, n))
 		case err == nil:
 			err = s.handle(from, n)
@@ -193,11 +193,11 @@ func wake(c chan struct{}) {
 
 // list returns the caller's own alarms or, on request, all conditions of the host.
 func (s *Server) list(from *caller, n *api.Notice) []api.Notice {
-	if n.Name != api.Everything {
+	if n.Name != api.AllAlarms {
 		return s.state.list(from.program(n))
 	}
 	all := s.state.list("")
-	for _, c := range s.config.Wrong() {
+	for _, c := range s.config.Conditions() {
 		if c.Kind != custom {
 			all = append(all, api.Notice{
 				Verb: api.Raise, Name: c.Kind, Severity: c.Severity, Text: cmp.Or(c.Text, c.Entity), Since: c.Since,

@@ -100,9 +100,9 @@ func (h *host) set(f func()) {
 // start starts the daemon.
 func (h *host) start() {
 	s := New(Config{
-		Root: h.root, Host: "a", Name: "worker-0", Disk: h, Site: h, Settle: h.settle,
+		Root: h.root, Host: "a", Name: "worker-0", Disk: h, Site: h, Reconcile: h.settle,
 		Log: slog.New(slog.DiscardHandler),
-		Wrong: func() []api.Condition {
+		Conditions: func() []api.Condition {
 			return []api.Condition{{Kind: "disk-failing", Entity: "host/a/disk/x", Severity: api.Major}}
 		},
 	})
@@ -139,7 +139,7 @@ func (h *host) await(what string, is func() bool) {
 
 func (h *host) tell(n api.Notice) {
 	h.t.Helper()
-	if _, err := h.local.Tell(h.t.Context(), n); err != nil {
+	if _, err := h.local.Notify(h.t.Context(), n); err != nil {
 		h.t.Fatal(err)
 	}
 }
@@ -164,18 +164,18 @@ func TestProgramRaisesAndClears(t *testing.T) {
 	})
 	h.stands("backup/failed")
 	c := h.wrong[0]
-	if c.Kind != "custom" || c.Severity != api.Major || c.Text != "status 3" || c.OwnTitle != "Backup failed" ||
-		c.OwnRemedy != "Look." ||
+	if c.Kind != "custom" || c.Severity != api.Major || c.Text != "status 3" || c.CustomTitle != "Backup failed" ||
+		c.CustomRemedy != "Look." ||
 		c.Next != "roost host logs worker-0 --priority warning" || time.Since(c.Since) > time.Minute {
 		t.Errorf("the site is told %+v", c)
 	}
 	h.tell(api.Notice{Verb: api.Raise, Name: "other", Text: "x", Expires: 100 * time.Millisecond})
-	all, err := h.local.Tell(t.Context(), api.Notice{Verb: api.Ask, Program: "backup"})
+	all, err := h.local.Notify(t.Context(), api.Notice{Verb: api.ListAlarms, Program: "backup"})
 	if err != nil || len(all) != 1 || all[0].Name != "failed" || all[0].Program != "backup" ||
 		all[0].Text != "status 3" {
 		t.Errorf("the program has %+v, %v", all, err)
 	}
-	all, err = h.local.Tell(t.Context(), api.Notice{Verb: api.Ask, Name: api.Everything})
+	all, err = h.local.Notify(t.Context(), api.Notice{Verb: api.ListAlarms, Name: api.AllAlarms})
 	if err != nil || !slices.ContainsFunc(all, func(n api.Notice) bool { return n.Name == "disk-failing" }) {
 		t.Errorf("wrong on the host are %+v, %v", all, err)
 	}

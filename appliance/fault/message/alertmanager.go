@@ -37,7 +37,7 @@ func (a alert) key() string { return fmt.Sprintf("%q", a.Labels) }
 // alertOf returns the alert of an active or cleared alarm.
 func alertOf(a *api.Alarm, site string, now time.Time) alert {
 	ends := now.Add(alertTTL)
-	if a.State == api.Ended {
+	if a.State == api.Cleared {
 		ends = earlier(a.Cleared, now)
 	}
 	return alert{
@@ -57,7 +57,7 @@ func alerts(r *api.Receiver, m *siteState, site string, since time.Time) (out []
 	p := plan{receiver: r, state: m}
 	since = earlier(since, m.now).Add(-alertTTL)
 	for _, a := range m.alarms {
-		if (a.State == api.Standing || a.State == api.Ended && a.Cleared.After(since)) && p.visible(a) {
+		if (a.State == api.Active || a.State == api.Cleared && a.Cleared.After(since)) && p.visible(a) {
 			out = append(out, alertOf(a, site, m.now))
 		}
 	}

@@ -78,7 +78,7 @@ func (m *Manager) retryDeferred(ctx context.Context, p outgoing) {
 		return
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		tx.Settle(source, entity(p.to.Name), receiverConditions(tx, p.to, nil))
+		tx.Reconcile(source, entity(p.to.Name), receiverConditions(tx, p.to, nil))
 		return nil
 	})
 	if err != nil && ctx.Err() == nil {

@@ -114,5 +114,5 @@ func (p *plan) processed() int {
 
 func (m *siteState) isActive(id string) bool {
 	a := m.alarms[id]
-	return a != nil && a.State == api.Standing
+	return a != nil && a.State == api.Active
 }

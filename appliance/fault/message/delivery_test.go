@@ -47,7 +47,7 @@ func (s *scene) tell(a *api.Alarm, change string) {
 func (s *scene) raise(kind, entity string, severity api.Severity) *api.Alarm {
 	a := &api.Alarm{
 		ID: kind + " " + entity, Condition: api.Condition{Kind: kind, Entity: entity, Severity: severity},
-		State: api.Standing, Raised: s.now,
+		State: api.Active, Raised: s.now,
 	}
 	s.alarms[a.ID] = a
 	s.tell(a, "raised")
@@ -57,7 +57,7 @@ func (s *scene) raise(kind, entity string, severity api.Severity) *api.Alarm {
 // clear ends an alarm whose cause was gone for as long as its kind asks for, a minute.
 func (s *scene) clear(a *api.Alarm) {
 	ended := *a
-	ended.State, ended.Cleared = api.Ended, s.now.Add(-time.Minute)
+	ended.State, ended.Cleared = api.Cleared, s.now.Add(-time.Minute)
 	s.alarms[a.ID] = &ended
 	s.tell(a, "cleared")
 }
@@ -141,7 +141,7 @@ func TestWaits(t *testing.T) {
 	s.want(time.Second, "0s worse disk-failing")
 	short := s.raise("service-failed", "host/a/service/x", api.Major)
 	s.want(40 * time.Second)
-	s.alarms[short.ID].Quiet = s.now
+	s.alarms[short.ID].QuietSince = s.now
 	s.want(59 * time.Second)
 	s.clear(short)
 	s.want(5 * time.Minute)
@@ -204,7 +204,7 @@ func TestConsequences(t *testing.T) {
 	s.after(5 * time.Second)
 	offline := s.raise("host-offline", "host/a", api.Major)
 	s.want(10*time.Minute, "1m0s raised host-offline")
-	s.alarms[link.ID].Quiet = s.now
+	s.alarms[link.ID].QuietSince = s.now
 	s.clear(offline)
 	s.want(10*time.Second, "0s raised service-failed")
 	s.clear(link)
@@ -218,7 +218,7 @@ func TestAside(t *testing.T) {
 	s.serviced["host/a"] = true
 	s.raise("disk-failing", "host/a/disk/1", api.Major)
 	shelved := s.raise("disk-failing", "host/b/disk/1", api.Major)
-	shelved.Shelved = &api.Mark{Until: s.now.Add(time.Hour)}
+	shelved.Shelved = &api.Annotation{Until: s.now.Add(time.Hour)}
 	s.want(59 * time.Minute)
 	s.want(2*time.Minute, "1m0s raised disk-failing")
 	delete(s.serviced, "host/a")
@@ -240,7 +240,7 @@ func TestReminders(t *testing.T) {
 	s := newScene(t)
 	a := s.raise("ceph-stopped", "ceph", api.Critical)
 	s.want(5*time.Hour, "10s raised ceph-stopped", "30m10s reminder ceph-stopped", "4h30m10s reminder ceph-stopped")
-	a.Acknowledged = &api.Mark{By: "operator/ann"}
+	a.Acknowledged = &api.Annotation{By: "operator/ann"}
 	s.want(12 * time.Hour)
 }
 

@@ -228,7 +228,7 @@ func TestMailToSome(t *testing.T) {
 	}
 	said := list.Items[0].Problem
 	if !strings.HasPrefix(said, "it rejects b@elsewhere.example, ") || !strings.Contains(said, "Relay access denied") ||
-		list.Items[0].Delivered.IsZero() || !list.Items[0].Waits.IsZero() {
+		list.Items[0].Delivered.IsZero() || !list.Items[0].PendingSince.IsZero() {
 		t.Errorf("the receiver is listed as %+v", list.Items[0])
 	}
 	if got := r.alarms(); !slices.Contains(got, "minor messages-undelivered") {

@@ -163,7 +163,7 @@ func (m *Manager) validate(ctx context.Context) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, name := range names {
 			if r := receivers().Get(tx, name); r != nil {
-				tx.Settle(source, entity(name), receiverConditions(tx, r, nil))
+				tx.Reconcile(source, entity(name), receiverConditions(tx, r, nil))
 			}
 		}
 		return nil
@@ -280,7 +280,7 @@ func offOnPurpose(h *api.Host) *api.Alarm {
 	if h.HoldsComponents() {
 		c.Severity = api.Critical
 	}
-	return &api.Alarm{ID: "off " + h.ID, Condition: c, State: api.Standing, Raised: h.LastSeen}
+	return &api.Alarm{ID: "off " + h.ID, Condition: c, State: api.Active, Raised: h.LastSeen}
 }
 
 // decide returns the decisions that must be stored. The caller holds mu.
@@ -379,7 +379,7 @@ func (m *Manager) delivered(ctx context.Context, p outgoing, refusal error) erro
 		}
 		d.Message, d.Delivered = nil, tx.Now()
 		deliveries().PutAs(tx, p.to.Name, d)
-		tx.Settle(source, entity(p.to.Name), receiverConditions(tx, p.to, refusal))
+		tx.Reconcile(source, entity(p.to.Name), receiverConditions(tx, p.to, refusal))
 		return nil
 	})
 	return err
@@ -463,7 +463,7 @@ func (m *Manager) reportFailure(ctx context.Context, p outgoing, problem error) 
 		if receivers().Get(tx, p.to.Name) != nil {
 			conditions := receiverConditions(tx, p.to, problem)
 			conditions[0].Since = since
-			tx.Settle(source, entity(p.to.Name), conditions)
+			tx.Reconcile(source, entity(p.to.Name), conditions)
 		}
 		return nil
 	})
@@ -502,7 +502,7 @@ func (m *Manager) sendHeartbeat(ctx context.Context, p outgoing) {
 	refusal := err
 	if recovered || refusal != nil {
 		_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-			tx.Settle(source, entity(p.to.Name), receiverConditions(tx, p.to, refusal))
+			tx.Reconcile(source, entity(p.to.Name), receiverConditions(tx, p.to, refusal))
 			return nil
 		})
 	}

@@ -139,7 +139,7 @@ func (r *rig) add(name string, want api.Receiver) *api.Receiver {
 func (r *rig) wrong(conditions ...api.Condition) {
 	r.t.Helper()
 	_, err := r.store.Update(r.t.Context(), func(tx *store.Tx) error {
-		tx.Settle("test", "ceph", conditions)
+		tx.Reconcile("test", "ceph", conditions)
 		return nil
 	})
 	if err != nil {
@@ -289,7 +289,7 @@ func TestSecrets(t *testing.T) {
 	if err != nil || errText != nil || strings.Contains(string(text), "hunter") {
 		t.Errorf("%v %v: a secret is in %s", err, errText, text)
 	}
-	if list.Items[0].Address != in.URL || list.Items[0].Problem == "" || list.Items[0].Waits.IsZero() {
+	if list.Items[0].Address != in.URL || list.Items[0].Problem == "" || list.Items[0].PendingSince.IsZero() {
 		t.Errorf("the receiver is listed as %+v", list.Items[0])
 	}
 	for _, test := range []struct {

@@ -18,7 +18,7 @@ func Merge(tx, current *store.Tx) (changes []api.RestoreChange) {
 	}
 	for _, r := range receivers().List(current) {
 		if receivers().Get(tx, r.Name) == nil {
-			tx.Settle(source, entity(r.Name), nil)
+			tx.Reconcile(source, entity(r.Name), nil)
 			note(r, api.RestoreRemoves)
 		}
 	}

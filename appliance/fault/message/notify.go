@@ -92,7 +92,7 @@ func (p *plan) remind() *api.Notification {
 	var list []change
 	for id, sent := range p.Known {
 		a := p.state.alarms[id]
-		if !p.state.isActive(id) || a.Acknowledged != nil || !a.Quiet.IsZero() || !a.Raised.Equal(sent.Raised) ||
+		if !p.state.isActive(id) || a.Acknowledged != nil || !a.QuietSince.IsZero() || !a.Raised.Equal(sent.Raised) ||
 			!p.visible(a) {
 			continue
 		}
@@ -151,7 +151,7 @@ func (p *plan) summarize() *api.Notification {
 	for _, a := range p.state.alarms {
 		_, single := p.receiver.Delay(a.Severity)
 		small := !single || a.Severity.Rank() <= api.Minor.Rank()
-		if small && p.state.isActive(a.ID) && a.Acknowledged == nil && a.Quiet.IsZero() && p.visible(a) {
+		if small && p.state.isActive(a.ID) && a.Acknowledged == nil && a.QuietSince.IsZero() && p.visible(a) {
 			list = append(list, change{alarm: a})
 		}
 	}

@@ -80,7 +80,7 @@ func (o *Outage) Ensure(ctx context.Context, lost *api.Alarm) error {
 		return loadErr
 	}
 	var sends []func()
-	err := o.manager.config.Store.Recall(ctx, func(tx *store.Tx) error {
+	err := o.manager.config.Store.LocalView(ctx, func(tx *store.Tx) error {
 		if o.observe(tx, lost); o.state.Alarm != nil {
 			sends = o.plan(ctx, tx)
 		}
@@ -92,7 +92,7 @@ func (o *Outage) Ensure(ctx context.Context, lost *api.Alarm) error {
 		group.Go(send)
 	}
 	group.Wait()
-	if o.state.Alarm != nil && o.state.Alarm.State == api.Ended {
+	if o.state.Alarm != nil && o.state.Alarm.State == api.Cleared {
 		maps.DeleteFunc(o.state.Deliveries, func(_ string, d *delivery) bool {
 			return d.Message == nil && len(d.Known) == 0
 		})
@@ -110,10 +110,10 @@ func (o *Outage) Ensure(ctx context.Context, lost *api.Alarm) error {
 // observe raises and clears the alarm.
 func (o *Outage) observe(tx *store.Tx, lost *api.Alarm) {
 	now, a := o.manager.config.Now(), o.state.Alarm
-	active := a != nil && a.State == api.Standing
+	active := a != nil && a.State == api.Active
 	switch {
 	case lost != nil && active:
-		a.Quiet, o.regained = time.Time{}, time.Time{}
+		a.QuietSince, o.regained = time.Time{}, time.Time{}
 	case lost != nil:
 		booting := o.Starting || slices.ContainsFunc(store.Hosts().Scan(tx), fault.RestartsController)
 		if booting && tx.Now().Sub(lost.Raised) < restartGrace {
@@ -130,9 +130,9 @@ func (o *Outage) observe(tx *store.Tx, lost *api.Alarm) {
 		o.state.Alarm, o.regained, o.unstable = a, time.Time{}, now.Sub(o.cleared) < time.Hour
 	case !active:
 	case o.regained.IsZero():
-		a.Quiet, o.regained = tx.Now(), now
+		a.QuietSince, o.regained = tx.Now(), now
 	case now.Sub(o.regained) >= unstableQuiet, now.Sub(o.regained) >= outageQuiet && !o.unstable:
-		a.State, a.Cleared, a.Quiet, o.cleared = api.Ended, a.Quiet, time.Time{}, now
+		a.State, a.Cleared, a.QuietSince, o.cleared = api.Cleared, a.QuietSince, time.Time{}, now
 	}
 }
 
@@ -191,7 +191,7 @@ func (o *Outage) record(r *api.Receiver, a *attempt, err error) {
 // resolved.
 func (o *Outage) planAlerts(ctx context.Context, tx *store.Tx, r *api.Receiver, d *delivery) []func() {
 	m, a, alarm := o.manager, o.attempts[r.Name], o.state.Alarm
-	now, site, ended := tx.Now(), siteName(tx), alarm.State == api.Ended
+	now, site, ended := tx.Now(), siteName(tx), alarm.State == api.Cleared
 	if ended && len(d.Known) == 0 || m.config.Now().Before(a.retry) ||
 		!ended && m.config.Now().Before(a.nextHeartbeat) {
 		return nil
@@ -200,7 +200,7 @@ func (o *Outage) planAlerts(ctx context.Context, tx *store.Tx, r *api.Receiver, 
 	if !ended {
 		d.Known = map[string]sentAlarm{alarm.ID: {Raised: alarm.Raised, Severity: alarm.Severity}}
 	}
-	if !ended && alarm.Quiet.IsZero() {
+	if !ended && alarm.QuietSince.IsZero() {
 		_, stale = resolveMissing(alerts(r, m.readState(tx), site, now), nil, now)
 	}
 	return []func(){func() {

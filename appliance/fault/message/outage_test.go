@@ -31,7 +31,7 @@ func (r *rig) outage(o *Outage, lost bool, d time.Duration) {
 		wrong = append(wrong, fault.NewCondition(fault.QuorumLost, "site", nil, "c2 and c3 cannot be reached"))
 	}
 	for end := r.clock.Add(d); r.clock.Before(end); r.clock = r.clock.Add(5 * time.Second) {
-		r.faults.Keep(wrong)
+		r.faults.Buffer(wrong)
 		if err := o.Ensure(r.t.Context(), r.faults.Outage(r.clock.Add(r.skew))); err != nil {
 			r.t.Fatal(err)
 		}
@@ -81,7 +81,7 @@ func TestOutageOnce(t *testing.T) {
 	r, in := newRig(t), newService(t, nil)
 	r.add("in", api.Receiver{Type: api.Webhook, URL: in.url})
 	r.update(func(tx *store.Tx) {
-		tx.Settle("test", "site", []api.Condition{fault.NewCondition(fault.QuorumLost, "site", nil, "lost")})
+		tx.Reconcile("test", "site", []api.Condition{fault.NewCondition(fault.QuorumLost, "site", nil, "lost")})
 	})
 	if r.after(5*time.Minute, time.Minute); in.requests > 0 || len(r.alarms()) != 1 {
 		t.Errorf("the receiver gets %q, alarms are %q", in.bodies, r.alarms())

@@ -57,13 +57,13 @@ func (p *plan) diff() {
 		if p.Initial && p.state.log.of(id).event == "" { // raised before the receiver was added
 			wait, single = 0, true
 		}
-		if a.State != api.Standing || counted[id] || !single || !p.visible(a) {
+		if a.State != api.Active || counted[id] || !single || !p.visible(a) {
 			continue
 		}
 		sent, timeline := p.Known[id], p.state.log.of(id)
 		isNew, isWorse := sent.Raised.IsZero(), sent.Raised.Equal(a.Raised) && a.Severity.Rank() > sent.Severity.Rank()
 		switch {
-		case !a.Quiet.IsZero() && !isManual(a.Kind): // the condition is absent; the alarm will clear or recur
+		case !a.QuietSince.IsZero() && !isManual(a.Kind): // the condition is absent; the alarm will clear or recur
 			if isNew {
 				p.need(timeline.event)
 			}
@@ -154,14 +154,14 @@ func (p *plan) ended(id string, raised time.Time) change {
 	if end != nil {
 		out.event, out.since = end.ID, end.Time
 		out.alarm = &api.Alarm{
-			ID: id, Condition: end.Condition, Title: end.Title, State: api.Ended, Raised: raised, Cleared: end.Time,
+			ID: id, Condition: end.Condition, Title: end.Title, State: api.Cleared, Raised: raised, Cleared: end.Time,
 			Name: end.Entity,
 		}
 		if kind, known := catalogue.Get(end.Kind); known && len(kind.Remedy) > 0 {
 			out.alarm.Remedy = kind.Remedy[0].Do
 		}
 	}
-	if have := p.state.alarms[id]; have != nil && have.State == api.Ended && have.Raised.Equal(raised) {
+	if have := p.state.alarms[id]; have != nil && have.State == api.Cleared && have.Raised.Equal(raised) {
 		out.alarm = have
 	}
 	return out
@@ -199,7 +199,7 @@ func (p *plan) rootCauses(list []change) (out []change) {
 	byID := map[string]*api.Alarm{}
 	add := func(a *api.Alarm) {
 		if copied := *a; byID[a.ID] == nil {
-			copied.State = api.Standing // only active alarms count as causes
+			copied.State = api.Active // only active alarms count as causes
 			byID[a.ID], all = &copied, append(all, &copied)
 		}
 	}

@@ -241,7 +241,7 @@ func judgeAlerts(t *testing.T, r *rig, url string, active func() string) {
 
 	// The majority resolves the second alarm, which the copy of the isolated controller still has.
 	to, now := &api.Receiver{Type: api.Alertmanager, URL: url}, time.Now()
-	over := &api.Alarm{Condition: second, Name: "ceph", State: api.Ended, Raised: now.Add(-time.Hour), Cleared: now}
+	over := &api.Alarm{Condition: second, Name: "ceph", State: api.Cleared, Raised: now.Add(-time.Hour), Cleared: now}
 	if err := r.messages.alert(t.Context(), to, []alert{alertOf(over, "lab", now)}, now); err != nil {
 		t.Fatal(err)
 	}

@@ -47,7 +47,7 @@ func (m *Manager) public(tx *store.Tx, r *api.Receiver) *api.Receiver {
 	if d := deliveries().Get(tx, r.Name); d != nil {
 		out.Delivered = d.Delivered
 		if d.Message != nil {
-			out.Waits = earlier(d.Message.Time, tx.Now())
+			out.PendingSince = earlier(d.Message.Time, tx.Now())
 		}
 	}
 	m.mu.Lock()
@@ -72,7 +72,7 @@ func (m *Manager) Set(
 		have := receivers().Get(tx, name)
 		r := *want
 		r.Schema, r.Name, r.Added, r.By = 1, name, tx.Now(), by.Name
-		r.Address, r.Delivered, r.Waits, r.Problem = "", time.Time{}, time.Time{}, ""
+		r.Address, r.Delivered, r.PendingSince, r.Problem = "", time.Time{}, time.Time{}, ""
 		if have != nil {
 			r.Added, r.By = have.Added, have.By
 			if r.URL == "" && r.Type == have.Type {
@@ -104,7 +104,7 @@ func (m *Manager) Set(
 		if have != nil {
 			action = "change receiver"
 			// the next notification shows whether it works
-			tx.Settle(source, entity(name), receiverConditions(tx, &r, nil))
+			tx.Reconcile(source, entity(name), receiverConditions(tx, &r, nil))
 		}
 		tx.Audit(by, action, entity(name), r.Type+" at "+r.Public().Address)
 		out = m.public(tx, &r)
@@ -115,7 +115,7 @@ func (m *Manager) Set(
 }
 
 // Delivered returns the ID of the last event that has been processed for all receivers.
-func (m *Manager) Told(tx *store.Tx) (event string) {
+func (m *Manager) Delivered(tx *store.Tx) (event string) {
 	if last := fault.Events().Last(tx); last != nil {
 		event = last.ID
 	}
@@ -145,7 +145,7 @@ func (m *Manager) Remove(ctx context.Context, by store.Actor, name string) (out 
 		out = m.public(tx, r)
 		receivers().Delete(tx, name)
 		deliveries().Delete(tx, name)
-		tx.Settle(source, entity(name), nil)
+		tx.Reconcile(source, entity(name), nil)
 		tx.Audit(by, "remove receiver", entity(name), "")
 		return nil
 	})
@@ -176,7 +176,7 @@ func (m *Manager) Test(ctx context.Context, by store.Actor, name string) (out *a
 	}
 	m.record(name, "", nil)
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		tx.Settle(source, entity(name), receiverConditions(tx, r, nil))
+		tx.Reconcile(source, entity(name), receiverConditions(tx, r, nil))
 		out = m.public(tx, r)
 		return nil
 	})

@@ -219,9 +219,9 @@ func TestDelays(t *testing.T) {
 	s := newScene(t)
 	s.receiver.Delays = map[api.Severity]string{api.Critical: "0s", api.Major: "daily", api.Warning: "1h"}
 	s.raise("disk-failing", "host/a/disk/1", api.Major)
-	s.raise("disk-worn", "host/b/disk/1", api.Warning).Acknowledged = &api.Mark{}
+	s.raise("disk-worn", "host/b/disk/1", api.Warning).Acknowledged = &api.Annotation{}
 	s.want(2*time.Hour, "1h0m0s raised disk-worn")
-	s.raise("ceph-stopped", "ceph", api.Critical).Acknowledged = &api.Mark{}
+	s.raise("ceph-stopped", "ceph", api.Critical).Acknowledged = &api.Annotation{}
 	s.want(24*time.Hour, "0s raised ceph-stopped", "21h0m0s summary disk-failing")
 	for _, bad := range []map[api.Severity]string{
 		{"urgent": "1s"}, {api.Major: "-1s"}, {api.Major: "25h"}, {api.Major: "5"}, {api.Critical: "daily"},

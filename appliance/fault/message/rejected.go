@@ -107,7 +107,7 @@ func (m *Manager) overtake(ctx context.Context, p outgoing, cause error) (bool, 
 		d := next[0].next
 		d.Message, d.Delivered = nil, tx.Now()
 		deliveries().PutAs(tx, p.to.Name, &d)
-		tx.Settle(source, entity(p.to.Name), receiverConditions(tx, p.to, lost))
+		tx.Reconcile(source, entity(p.to.Name), receiverConditions(tx, p.to, lost))
 		tx.Audit(store.Actor{Name: "manager/" + source}, "drop notification", entity(p.to.Name), lost.reason)
 		return nil
 	})

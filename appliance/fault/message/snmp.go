@@ -99,7 +99,7 @@ func commonVariables(trap int, n *api.Notification) []gosnmp.SnmpPDU {
 func object(number int) string { return enterprise + ".1." + strconv.Itoa(number) + ".0" }
 
 func text(number int, value string) gosnmp.SnmpPDU {
-	return gosnmp.SnmpPDU{Name: object(number), Type: gosnmp.OctetString, Value: api.Legible(value, 255)}
+	return gosnmp.SnmpPDU{Name: object(number), Type: gosnmp.OctetString, Value: api.Sanitize(value, 255)}
 }
 
 // formatTime formats a time as RFC 3339, and the zero time as "".

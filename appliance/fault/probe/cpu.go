@@ -25,7 +25,7 @@ type cpuTime struct{ busy, all uint64 }
 
 func (l *cpuProbe) check(_ context.Context, f *result) {
 	t := tree(l.probes.Root)
-	now := t.platformTime(string(f.config.Processors.Platform))
+	now := t.platformTime(string(f.config.CPU.Platform))
 	if before := l.last; before.all > 0 && now.all > before.all && now.busy >= before.busy {
 		share := min(100, 100*float64(now.busy-before.busy)/float64(now.all-before.all))
 		f.measure("cpu-busy", "", share, 5, func(shown float64) string {

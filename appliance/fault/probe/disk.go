@@ -69,7 +69,7 @@ func (p *Probes) disks() (out []disk) {
 // disk.
 func (p *Probes) DiskName(name string) string {
 	for _, d := range p.disks() {
-		if d.Called(name) {
+		if d.HasName(name) {
 			return strings.TrimPrefix(string(d.id), "disk/")
 		}
 	}

@@ -18,14 +18,14 @@ type Probes struct {
 	// Contained is true in a container, whose kernel, CPUs and disks belong to another machine.
 	Contained bool
 
-	Config   func() (*spec.Config, error)   // the committed configuration
-	Hardware func() (*api.Inventory, error) // disks and their names
-	Units    Units                          // systemd; nil if it is not running
-	State    State                          // persists probe state across restarts of the daemon
-	NextBoot func() (string, error)         // the entry that would boot instead of Roost; may be nil
-	Settle   func(string, []api.Condition)  // receives the complete set of conditions of one probe
-	Now      func() time.Time
-	Log      *slog.Logger
+	Config    func() (*spec.Config, error)   // the committed configuration
+	Hardware  func() (*api.Inventory, error) // disks and their names
+	Units     Units                          // systemd; nil if it is not running
+	State     State                          // persists probe state across restarts of the daemon
+	NextBoot  func() (string, error)         // the entry that would boot instead of Roost; may be nil
+	Reconcile func(string, []api.Condition)  // receives the complete set of conditions of one probe
+	Now       func() time.Time
+	Log       *slog.Logger
 
 	mu           sync.Mutex // guards the fields below
 	committed    *spec.Config
@@ -151,7 +151,7 @@ func (p *Probes) loop(ctx context.Context, l probe) {
 			break
 		}
 		if !f.inconclusive {
-			p.Settle(l.name, f.conditions)
+			p.Reconcile(l.name, f.conditions)
 		}
 		if past.due(p.Now()) {
 			p.save(l.name, past)

@@ -47,14 +47,14 @@ func newHost(t *testing.T, files map[string]string) *host {
 	t.Helper()
 	h := &host{t: t, config: spec.Config{Hostname: "worker-0"}, time: time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)}
 	h.Probes = &Probes{
-		Root:     t.TempDir(),
-		ID:       "h1",
-		Config:   func() (*spec.Config, error) { return &h.config, nil },
-		Hardware: func() (*api.Inventory, error) { return &api.Inventory{}, nil },
-		State:    &memoryState{},
-		Settle:   func(string, []api.Condition) {},
-		Now:      func() time.Time { return h.time },
-		Log:      slog.New(slog.DiscardHandler),
+		Root:      t.TempDir(),
+		ID:        "h1",
+		Config:    func() (*spec.Config, error) { return &h.config, nil },
+		Hardware:  func() (*api.Inventory, error) { return &api.Inventory{}, nil },
+		State:     &memoryState{},
+		Reconcile: func(string, []api.Condition) {},
+		Now:       func() time.Time { return h.time },
+		Log:       slog.New(slog.DiscardHandler),
 	}
 	h.set(files)
 	h.past = h.load("test")
@@ -127,7 +127,7 @@ func TestHanging(t *testing.T) {
 		var mu sync.Mutex
 		said := map[string]int{}
 		var begun atomic.Int64
-		h.Settle = func(source string, wrong []api.Condition) {
+		h.Reconcile = func(source string, wrong []api.Condition) {
 			mu.Lock()
 			defer mu.Unlock()
 			said[source]++
@@ -250,7 +250,7 @@ func TestBlind(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		looks, settled := 0, 0
-		h.Settle = func(_ string, wrong []api.Condition) { settled += len(wrong) }
+		h.Reconcile = func(_ string, wrong []api.Condition) { settled += len(wrong) }
 		h.loop(ctx, probe{name: "x", interval: time.Second, check: func(_ context.Context, f *result) {
 			looks++
 			if f.inconclusive = looks%2 == 0; !f.inconclusive {
@@ -283,7 +283,7 @@ func TestSlowState(t *testing.T) {
 		h.Now, h.State = time.Now, slowState{h.State, release}
 		ctx, cancel := context.WithCancel(t.Context())
 		var settled, looks atomic.Uint64
-		h.Settle = func(string, []api.Condition) { settled.Add(1) }
+		h.Reconcile = func(string, []api.Condition) { settled.Add(1) }
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)

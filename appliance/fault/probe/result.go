@@ -94,7 +94,7 @@ func (f *result) measure(kind string, of part, value, step float64, text func(sh
 	k, _ := catalogue.Of(f.config.Alarms, kind)
 	key := kind + " " + string(of)
 	before := f.Readings[key]
-	severity := k.Judge(value, before.Severity)
+	severity := k.Evaluate(value, before.Severity)
 	if severity == "" {
 		return
 	}

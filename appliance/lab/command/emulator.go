@@ -34,8 +34,8 @@ func emulatorCommand() *cobra.Command {
 					return err
 				}
 			}
-			unpacked, err := emulator.Prepare(c.Context(), dir, func(do func(*builder.Workshop) error) error {
-				return buildcommand.WithWorkshop(c, do)
+			unpacked, err := emulator.Prepare(c.Context(), dir, func(do func(*builder.Builder) error) error {
+				return buildcommand.WithBuilder(c, do)
 			})
 			if err != nil {
 				return err

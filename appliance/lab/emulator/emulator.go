@@ -31,7 +31,7 @@ var files embed.FS
 // removes them instead. It reports whether dir has a QEMU afterwards. work provides the builder that fetches the
 // packages.
 func Prepare(
-	ctx context.Context, dir string, work func(do func(*builder.Workshop) error) error,
+	ctx context.Context, dir string, work func(do func(*builder.Builder) error) error,
 ) (unpacked bool, err error) {
 	if !lab.Slow(ctx, filepath.Join("/usr/bin", lab.Emulator)) {
 		return false, errors.Join(os.RemoveAll(filepath.Join(dir, lab.Emulator)),
@@ -44,7 +44,7 @@ func Prepare(
 	if err := os.RemoveAll(filepath.Join(dir, lab.Emulator)); err != nil {
 		return false, err
 	}
-	err = work(func(w *builder.Workshop) error { return unpack(ctx, w, filepath.Join(dir, "qemu")) })
+	err = work(func(w *builder.Builder) error { return unpack(ctx, w, filepath.Join(dir, "qemu")) })
 	if err != nil {
 		return false, fmt.Errorf("cannot unpack QEMU: %w", err)
 	}
@@ -52,7 +52,7 @@ func Prepare(
 }
 
 // unpack resolves and fetches the packages as for an image, and extracts them into dir, which it recreates.
-func unpack(ctx context.Context, w *builder.Workshop, dir string) error {
+func unpack(ctx context.Context, w *builder.Builder, dir string) error {
 	r, err := recipe.Loader{FS: files, Shipped: w.Shipped}.Load("qemu.yaml")
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ func TestPrepared(t *testing.T) {
 		t.Fatal(err)
 	}
 	unpacked, err := Prepare(t.Context(), dir,
-		func(func(*builder.Workshop) error) error { return errors.New("it unpacks") })
+		func(func(*builder.Builder) error) error { return errors.New("it unpacks") })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -58,7 +58,7 @@ func (f *Forwarder) current() ([]Route, <-chan struct{}) {
 }
 
 // Err returns the reason why a configured route is not served. It is nil if all are served, or Run is not running.
-func (f *Forwarder) Trouble() error {
+func (f *Forwarder) Err() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var all []error

@@ -193,17 +193,17 @@ func TestTrouble(t *testing.T) {
 	x, y := newTarget(t), newTarget(t)
 	taken := Route{From: netip.MustParseAddrPort(y.Addr().String()), To: x.Addr().String()}
 	f, _ := run(t, taken)
-	for began := time.Now(); f.Trouble() == nil; time.Sleep(time.Millisecond) {
+	for began := time.Now(); f.Err() == nil; time.Sleep(time.Millisecond) {
 		if time.Since(began) > time.Minute {
 			t.Fatal("there is no trouble with a port that is taken")
 		}
 	}
-	if text := f.Trouble().Error(); !strings.Contains(text, "address already in use") {
+	if text := f.Err().Error(); !strings.Contains(text, "address already in use") {
 		t.Errorf("the trouble is %s", text)
 	}
 	y.Close()
 	says(t, dial(t, taken), x.accept(), "free")
-	if err := f.Trouble(); err != nil {
+	if err := f.Err(); err != nil {
 		t.Errorf("still in trouble: %v", err)
 	}
 }

@@ -71,7 +71,7 @@ func (h *Holder) Run(ctx context.Context) error {
 }
 
 // Err returns the reason why a configured address is not held. It is nil if all are held, or Run is not running.
-func (h *Holder) Trouble() error { return errors.Join(h.ipv4.lastError(), h.ipv6.lastError()) }
+func (h *Holder) Err() error { return errors.Join(h.ipv4.lastError(), h.ipv6.lastError()) }
 
 // family holds the desired address of one IP family, and its status.
 type family struct {

@@ -49,7 +49,7 @@ func beHolder(before, addresses []string) int {
 	go func() {
 		said := ""
 		for ctx.Err() == nil {
-			now := fmt.Sprint(h.Trouble(), " owns ", h.Owned())
+			now := fmt.Sprint(h.Err(), " owns ", h.Owned())
 			if now != said {
 				fmt.Println(now)
 				said = now

@@ -28,9 +28,9 @@ const (
 func Publication(t testing.TB, r *images.Release, key *ecdsa.PrivateKey) depot.Publication {
 	t.Helper()
 	p := depot.Publication{
-		Document: r,
-		Parts:    map[images.Kind]string{},
-		Papers:   map[string][]byte{images.MediaTypeSBOM: []byte(SBOM), images.MediaTypeInToto: []byte(Provenance)},
+		Document:    r,
+		Parts:       map[images.Kind]string{},
+		Attachments: map[string][]byte{images.MediaTypeSBOM: []byte(SBOM), images.MediaTypeInToto: []byte(Provenance)},
 	}
 	if key != nil {
 		p.Signer = key

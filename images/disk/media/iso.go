@@ -70,7 +70,7 @@ func writeISO(f *os.File, p Parts) error {
 }
 
 // Enrollment is the content of a medium that enrolls Secure Boot keys into a machine in Setup Mode.
-type Enrolment struct {
+type Enrollment struct {
 	Name    string            // owner of the keys
 	Created time.Time         // timestamp of all files
 	Loader  []byte            // systemd-boot
@@ -82,7 +82,7 @@ const enrollConfig = "timeout 0\neditor no\nsecure-boot-enroll force\n"
 
 // WriteEnrollment truncates f and writes an image that boots like one from WriteISO. If the firmware is in Setup Mode,
 // the image enrolls the keys and reboots. Otherwise it changes nothing.
-func WriteEnrolment(f *os.File, e Enrolment) error {
+func WriteEnrollment(f *os.File, e Enrollment) error {
 	files := []esp.File{
 		{Path: esp.FallbackLoader, Content: bytes.NewReader(e.Loader)},
 		{Path: esp.LoaderConf, Content: strings.NewReader(enrollConfig)},

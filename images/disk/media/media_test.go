@@ -298,9 +298,9 @@ func TestISO(t *testing.T) {
 func TestEnrolment(t *testing.T) {
 	c := newContent(t)
 	f := create(t, "enrol.iso")
-	e := media.Enrolment{Name: "Test keys", Created: c.parts().Created, Loader: c.loader,
+	e := media.Enrollment{Name: "Test keys", Created: c.parts().Created, Loader: c.loader,
 		Updates: map[string][]byte{"PK": []byte("pk"), "KEK": []byte("kek"), "db": []byte("db")}}
-	if err := media.WriteEnrolment(f, e); err != nil {
+	if err := media.WriteEnrollment(f, e); err != nil {
 		t.Fatal(err)
 	}
 	info, err := f.Stat()

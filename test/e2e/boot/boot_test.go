@@ -113,8 +113,8 @@ func (s *site) awaitMember(name string) func(context.Context) error {
 			if err != nil {
 				return err
 			}
-			if !slices.ContainsFunc(status.Store.Members, func(m api.Vote) bool {
-				return m.Name == name && m.State == api.Learner && m.Silent.IsZero()
+			if !slices.ContainsFunc(status.Store.Members, func(m api.Member) bool {
+				return m.Name == name && m.State == api.Learner && m.UnreachableSince.IsZero()
 			}) {
 				return fmt.Errorf("the members of the store are %+v", status.Store.Members)
 			}

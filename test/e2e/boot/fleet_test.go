@@ -166,7 +166,7 @@ func (s *site) checkFleet(ctx context.Context) error {
 			return fmt.Errorf("%s with address %s is not known", m.Name, m.MAC())
 		}
 		h := &hosts[i]
-		if h.UUID != m.UUID() || !slices.Equal(h.MACs, []string{m.MAC()}) || len(h.Rivals) > 0 ||
+		if h.UUID != m.UUID() || !slices.Equal(h.MACs, []string{m.MAC()}) || len(h.Conflicts) > 0 ||
 			h.Origin != "network" || h.SecureBoot != "enabled" {
 			text, _ := json.Marshal(h)
 			return fmt.Errorf("%s, whose UUID is %s, is known as %s", m.Name, m.UUID(), text)

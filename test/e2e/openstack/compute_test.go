@@ -183,7 +183,7 @@ func (s *site) openOutside(name string) func(context.Context) error {
 				"outside": {"subnet": %q, "gateway": %q, "range": "10.77.0.200-10.77.0.219", "physical": "plant", "external": true},
 				"yard":    {"subnet": "192.168.9.0/24"}
 			},
-			"routers":  {"door": {"external": "outside", "networks": ["yard"]}}
+			"routers":  {"edge": {"external": "outside", "networks": ["yard"]}}
 		}`, s.Controller.ExtraMAC(1), lab.Subnet, lab.Gateway)
 		if err := s.configureOpenStack(ctx, desired); err != nil {
 			return err
@@ -198,7 +198,7 @@ func (s *site) openOutside(name string) func(context.Context) error {
 			return err
 		}
 		return errors.Join(
-			s.openstack(ctx, nil, "router", "add", "subnet", "door", "inner"),
+			s.openstack(ctx, nil, "router", "add", "subnet", "edge", "inner"),
 			s.openstack(ctx, nil, "server", "add", "floating", "ip", name, floating.Address))
 	}
 }

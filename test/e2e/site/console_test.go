@@ -265,12 +265,12 @@ func (o *operator) failOver(ctx context.Context) error {
 		return err
 	}
 	start := time.Now()
-	if err := o.Roost(ctx, "alarm", "raise", "door", "1 door is open", "--title", "Door is open"); err != nil {
+	if err := o.Roost(ctx, "alarm", "raise", "hatch", "1 hatch is open", "--title", "Hatch is open"); err != nil {
 		return err
 	}
-	o.tab.Shows(patience(), "1 door is open")
+	o.tab.Shows(patience(), "1 hatch is open")
 	o.Figure("from the loss of its controller to a live page", e2e.Since(start))
-	o.tab.Press("Door is open", "Acknowledge")
+	o.tab.Press("Hatch is open", "Acknowledge")
 	o.tab.Shows(patience(), "admin acknowledged it")
 	if err := o.MachineOf(name).PowerOn(ctx); err != nil {
 		return err

@@ -71,7 +71,7 @@ func (s *site) loseMajority(ctx context.Context) error {
 		var list []api.Alarm
 		err := s.Query(soon, &list, "alarm", "list", "--all")
 		a := lost.isIn(list)
-		if a == nil || a.State != api.Standing || !strings.Contains(a.Text, name) ||
+		if a == nil || a.State != api.Active || !strings.Contains(a.Text, name) ||
 			!e2e.HasAlarm(list, "host-offline") {
 			return fmt.Errorf("the last controller reports %v: %w", list, err)
 		}
@@ -86,7 +86,7 @@ func (s *site) loseMajority(ctx context.Context) error {
 	}
 	for _, m := range status.Store.Members {
 		logs := func() error { return s.Roost(ctx, "host", "logs", m.Name, "--lines", "3") }
-		if m.Silent.IsZero() {
+		if m.UnreachableSince.IsZero() {
 			err = errors.Join(err, s.Eventually(ctx, logs))
 		}
 	}

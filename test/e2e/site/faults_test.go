@@ -26,7 +26,7 @@ type siteFault struct {
 	kind, on string                      // of the alarm, and what it is about, as people see both
 	says     string                      // what its text has to say
 	put      func(context.Context) error // nil: it is there already, or comes with the one before
-	mend     func(context.Context) error // nil: it ends with another one, or by itself
+	repair   func(context.Context) error // nil: it ends with another one, or by itself
 	looks    time.Duration               // between two looks that can find it
 	lasts    time.Duration               // for which the site remembers it after its end
 }
@@ -60,7 +60,7 @@ func (s *site) nameAll(ctx context.Context) error {
 }
 
 // nameFaults puts faults into the site, all at once, and demands that it names each, pending or standing, and nothing
-// else. Then it mends them, and demands that the alarms end.
+// else. Then it repairs them, and demands that the alarms end.
 func (s *site) nameFaults(ctx context.Context, faults []siteFault) error {
 	var before []api.Alarm
 	if err := s.Query(ctx, &before, "alarm", "list", "--all"); err != nil {
@@ -93,7 +93,7 @@ func (s *site) nameFaults(ctx context.Context, faults []siteFault) error {
 			wrong = append(wrong, fmt.Errorf("%s was named after %s, wanted %s", a.Kind, took, limit))
 		}
 	}
-	wrong = append(wrong, s.falseAlarms(ctx, before, faults), s.takeAdvice(ctx, named), s.mendFaults(ctx, faults))
+	wrong = append(wrong, s.falseAlarms(ctx, before, faults), s.takeAdvice(ctx, named), s.repairFaults(ctx, faults))
 	return errors.Join(wrong...)
 }
 
@@ -130,7 +130,7 @@ func (s *site) falseAlarms(ctx context.Context, before []api.Alarm, faults []sit
 	for _, a := range list {
 		known := func(b api.Alarm) bool { return a.ID == b.ID }
 		meant := func(f siteFault) bool { return a.Kind == f.kind && a.Name == f.on }
-		if a.State == api.Standing && !slices.ContainsFunc(before, known) && !slices.ContainsFunc(faults, meant) {
+		if a.State == api.Active && !slices.ContainsFunc(before, known) && !slices.ContainsFunc(faults, meant) {
 			wrong = append(wrong, fmt.Errorf("nobody put in %s on %s: %s", a.Kind, a.Name, a.Text))
 		}
 	}
@@ -157,12 +157,12 @@ func (s *site) takeAdvice(ctx context.Context, named []*api.Alarm) error {
 	return errors.Join(wrong...)
 }
 
-// mendFaults checks that alarms end with their faults. It does not wait for what a site remembers for an hour.
-func (s *site) mendFaults(ctx context.Context, faults []siteFault) error {
+// repairFaults checks that alarms end with their faults. It does not wait for what a site remembers for an hour.
+func (s *site) repairFaults(ctx context.Context, faults []siteFault) error {
 	const patience = 15 * time.Minute
 	for _, f := range faults {
-		if f.mend != nil {
-			if err := f.mend(ctx); err != nil {
+		if f.repair != nil {
+			if err := f.repair(ctx); err != nil {
 				return fmt.Errorf("%s: %w", f.kind, err)
 			}
 		}
@@ -204,17 +204,17 @@ func (s *site) siteFaults() []siteFault {
 	return []siteFault{
 		{
 			kind: "host-locked-long", on: "worker-0", says: "locked by operator/admin",
-			put: roost("host", "lock", "worker-0", "--wait"), mend: roost("host", "unlock", "worker-0"),
+			put: roost("host", "lock", "worker-0", "--wait"), repair: roost("host", "unlock", "worker-0"),
 		},
 		{
 			kind: "messages-undelivered", on: "receiver/office", says: "connection refused",
-			put:  roost("receiver", "add", "office", "webhook", "http://"+lab.Gateway+":8025/", "--heartbeat"),
-			mend: roost("receiver", "remove", "office"),
+			put:    roost("receiver", "add", "office", "webhook", "http://"+lab.Gateway+":8025/", "--heartbeat"),
+			repair: roost("receiver", "remove", "office"),
 		},
 		{
 			kind: "host-installation-stuck", on: missing, says: "the installation has not started",
-			put:  func(ctx context.Context) error { return s.approveDead(ctx, missing) },
-			mend: roost("host", "forget", missing),
+			put:    func(ctx context.Context) error { return s.approveDead(ctx, missing) },
+			repair: roost("host", "forget", missing),
 		},
 		{
 			kind: "address-conflict", on: "controller-2/link/eth0", says: "02:00:5e:00:53:01 also uses",

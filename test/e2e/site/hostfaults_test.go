@@ -28,33 +28,33 @@ func (s *site) hostFaults() []siteFault {
 	return []siteFault{
 		{
 			kind: "gateway-unreachable", on: "worker-0", says: "gateway 192.0.2.1 does not respond",
-			put: in(looseLink), mend: in("ip link delete loose"),
+			put: in(looseLink), repair: in("ip link delete loose"),
 			// the kernel is asked at one look, has the answer at the next, and forgets it with the signal
 			looks: 90 * time.Second,
 		},
 		{
 			kind: "service-failed", on: unit + "broken.service", says: "broken.service failed",
-			put: in("systemd-run --unit=broken /bin/false"), mend: in("systemctl reset-failed broken"),
+			put: in("systemd-run --unit=broken /bin/false"), repair: in("systemctl reset-failed broken"),
 			looks: 10 * time.Second,
 		},
 		// because of that service
 		{kind: "host-unhealthy", on: "worker-0", says: "broken.service", looks: 10 * time.Second},
 		{
 			kind: "service-restarts", on: unit + "restless.service",
-			says: "restless.service restarted at least 3 times",
-			put:  in("systemd-run --unit=restless -p Restart=always -p RestartSec=1 -p StartLimitIntervalSec=0 sleep 1"),
-			mend: in("systemctl stop restless"), looks: 10 * time.Second, lasts: 10 * time.Minute,
+			says:   "restless.service restarted at least 3 times",
+			put:    in("systemd-run --unit=restless -p Restart=always -p RestartSec=1 -p StartLimitIntervalSec=0 sleep 1"),
+			repair: in("systemctl stop restless"), looks: 10 * time.Second, lasts: 10 * time.Minute,
 		},
 		{
 			kind: "service-files-short", on: unit + "greedy.service", says: "of its open file limit",
 			put: in(`
 mkdir -p /run/many; cd /run/many; touch $(seq 570)
 systemd-run --unit=greedy -p LimitNOFILE=600 -p WorkingDirectory=/run/many sh -c 'exec tail -f $(seq 570)'`),
-			mend: in("systemctl stop greedy; rm -r /run/many"), looks: time.Minute,
+			repair: in("systemctl stop greedy; rm -r /run/many"), looks: time.Minute,
 		},
 		{
 			kind: "clock-unsynchronised", on: "worker-0", says: "no time server responds",
-			put: in(silentClock), mend: in("rm -r /run/systemd/timesync"), looks: time.Minute,
+			put: in(silentClock), repair: in("rm -r /run/systemd/timesync"), looks: time.Minute,
 		},
 		{
 			// it ends by itself

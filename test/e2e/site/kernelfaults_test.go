@@ -95,20 +95,20 @@ func (s *site) kernelFaults(root shell) []siteFault {
 		},
 		{
 			kind: "disk-failing", on: "worker-0/disk/" + s.Name + "-m2", says: "no longer reliable",
-			put: warn(1 << 2), mend: warn(0),
+			put: warn(1 << 2), repair: warn(0),
 		},
 		{
 			kind: "filesystem-full", on: files + "1", says: "of /var/disk1 is used", looks: half,
-			put: in("fallocate -l 52M /var/disk1/large"), mend: in("rm /var/disk1/large"),
+			put: in("fallocate -l 52M /var/disk1/large"), repair: in("rm /var/disk1/large"),
 		},
 		{
 			kind: "filesystem-files", on: files + "1", says: "of its inodes", looks: half,
-			put: in("cd /var/disk1; touch $(seq 240)"), mend: in("cd /var/disk1; rm $(seq 240)"),
+			put: in("cd /var/disk1; touch $(seq 240)"), repair: in("cd /var/disk1; rm $(seq 240)"),
 		},
 		{
 			kind: "disk-errors", on: "worker-0/disk/m2-disk2", says: "file system has errors", looks: 10 * time.Second,
-			put:  in("echo test >/sys/fs/ext4/$(basename $(findmnt -no SOURCE /var/disk2))/trigger_fs_error"),
-			mend: in("umount /var/disk2"),
+			put:    in("echo test >/sys/fs/ext4/$(basename $(findmnt -no SOURCE /var/disk2))/trigger_fs_error"),
+			repair: in("umount /var/disk2"),
 		},
 		{kind: "filesystem-read-only", on: files + "2", says: "stopped writing", looks: half},
 		{
@@ -119,10 +119,10 @@ func (s *site) kernelFaults(root shell) []siteFault {
 			kind: "memory-short", on: "worker-0", says: "of memory is available", looks: 15 * time.Second,
 			put: in(`mkdir /run/hog; mount -t tmpfs -o size=100% hog /run/hog
 fallocate -l $(awk '/MemAvailable/ {print $2 - 140000}' /proc/meminfo)K /run/hog/all`),
-			mend: in("rm /run/hog/all"),
+			repair: in("rm /run/hog/all"),
 		},
 		{kind: "link-down", on: "worker-0/link/spare", says: "has no carrier",
-			put: carrier(false), mend: carrier(true)},
+			put: carrier(false), repair: carrier(true)},
 	}
 }
 
@@ -138,7 +138,7 @@ func (s *site) systemFaults(root shell) []siteFault {
 				want := []spec.HugePages{{Size: "2Mi", Count: 4}}
 				return s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.HugePages = want })
 			},
-			mend: in("echo 4 >" + pages),
+			repair: in("echo 4 >" + pages),
 		},
 		{
 			kind: "daemon-stuck", on: "worker-0", says: "crashed at least twice", lasts: time.Hour,
@@ -146,17 +146,17 @@ func (s *site) systemFaults(root shell) []siteFault {
 		},
 		{
 			kind: "link-slow", on: "worker-0/link/spare", says: "runs at 100 Mbit/s", looks: time.Minute,
-			put: in("ethtool -s spare speed 100 duplex full"), mend: in("ethtool -s spare speed 1000 duplex full"),
+			put: in("ethtool -s spare speed 100 duplex full"), repair: in("ethtool -s spare speed 1000 duplex full"),
 		},
 		{
 			kind: "names-unanswered", on: "worker-0", says: "10.77.0.53", looks: 2*time.Minute + 10*time.Second,
-			put: in("resolvectl dns " + uplink + " 10.77.0.53"), mend: in("resolvectl revert " + uplink),
+			put: in("resolvectl dns " + uplink + " 10.77.0.53"), repair: in("resolvectl revert " + uplink),
 		},
 		{
 			// a whole minute counts
 			kind: "cpu-busy", on: "worker-0", says: "of their CPUs", looks: 2 * time.Minute,
-			put:  in("systemd-run --unit=busy -p CPUWeight=1 sh -c 'while :; do :; done'"),
-			mend: in("systemctl stop busy"),
+			put:    in("systemd-run --unit=busy -p CPUWeight=1 sh -c 'while :; do :; done'"),
+			repair: in("systemctl stop busy"),
 		},
 	}
 }

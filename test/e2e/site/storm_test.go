@@ -94,7 +94,7 @@ func (s *storm) gust(ctx context.Context) error {
 func (s *storm) socket() client.Local { return client.Local{Socket: s.Worker.Path(api.NoticeSocket)} }
 
 func (s *storm) tell(ctx context.Context, n api.Notice) error {
-	_, err := s.socket().Tell(ctx, n)
+	_, err := s.socket().Notify(ctx, n)
 	switch n.Verb {
 	case api.Raise:
 		s.raised[n.Program+"/"+n.Name] = n.Text
@@ -195,7 +195,7 @@ func (s *storm) blackout(ctx context.Context) error {
 	if err := errors.Join(s.gust(ctx), s.powerCycle(ctx, names...)); err != nil {
 		return err
 	}
-	kept, err := s.socket().Tell(ctx, api.Notice{Verb: api.Ask, Name: api.Everything})
+	kept, err := s.socket().Notify(ctx, api.Notice{Verb: api.ListAlarms, Name: api.AllAlarms})
 	if err != nil {
 		return err
 	}

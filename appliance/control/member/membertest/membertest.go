@@ -30,7 +30,7 @@ func Members(t *testing.T, dirs ...string) (out []store.Config) {
 	}
 	ca, err := certificate.Issuer{Key: authority}.Sign(
 		&x509.Certificate{BasicConstraintsValid: true, IsCA: true, KeyUsage: x509.KeyUsageCertSign},
-		authority.Public(), time.Now(), certificate.LifeRoot,
+		authority.Public(), time.Now(), certificate.RootLifetime,
 	)
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func Members(t *testing.T, dirs ...string) (out []store.Config) {
 			t.Fatal(err)
 		}
 		cert, err := certificate.Issuer{Certificate: ca, Key: authority}.Sign(
-			&x509.Certificate{DNSNames: []string{store.PeerName}}, public, time.Now(), certificate.LifeLeaf,
+			&x509.Certificate{DNSNames: []string{store.PeerName}}, public, time.Now(), certificate.LeafLifetime,
 		)
 		if err != nil {
 			t.Fatal(err)
@@ -82,7 +82,10 @@ func FormCluster(t *testing.T, configs []store.Config) {
 			t.Fatal(err)
 		}
 	}
-	again(func() error { _, err := first.Invite(t.Context(), configs[1].Name, configs[1].Peer.URL); return err })
+	again(func() error {
+		_, err := first.AddLearner(t.Context(), configs[1].Name, configs[1].Peer.URL)
+		return err
+	})
 	configs[1].Peer.Join = map[string]string{configs[0].Name: configs[0].Peer.URL}
 	second, err := store.Open(t.Context(), configs[1])
 	if err != nil {

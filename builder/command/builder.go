@@ -24,13 +24,13 @@ func keySet(dir string) (string, error) {
 	return keys.DefaultDir()
 }
 
-// workshopFlags holds the flags that roost build and roost lock share.
-type workshopFlags struct {
+// builderFlags holds the flags that roost build and roost lock share.
+type builderFlags struct {
 	mirror, images, cache, module string
 	offline                       bool
 }
 
-func (f *workshopFlags) add(c *cobra.Command) {
+func (f *builderFlags) add(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringVar(&f.mirror, "mirror", "",
 		"Debian mirrors, separated by spaces (default: $ROOST_MIRROR, else the mirror that apt uses on this "+
@@ -56,13 +56,13 @@ func openCache(dir string) (*archive.Cache, error) {
 	return archive.OpenCache(dir)
 }
 
-// WithWorkshop opens a workshop with the default settings, and shows its progress while do runs.
-func WithWorkshop(c *cobra.Command, do func(*builder.Workshop) error) error {
-	return (&workshopFlags{}).work(c, do)
+// WithBuilder creates a builder with the default settings, and shows its progress while do runs.
+func WithBuilder(c *cobra.Command, do func(*builder.Builder) error) error {
+	return (&builderFlags{}).work(c, do)
 }
 
-// work opens a workshop, and shows its progress while do runs.
-func (f *workshopFlags) work(c *cobra.Command, do func(w *builder.Workshop) error) error {
+// work creates a builder, and shows its progress while do runs.
+func (f *builderFlags) work(c *cobra.Command, do func(w *builder.Builder) error) error {
 	mirrors, err := container.ParseMirrors(cmp.Or(f.images, os.Getenv("ROOST_IMAGE_MIRROR")))
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (f *workshopFlags) work(c *cobra.Command, do func(w *builder.Workshop) erro
 	if err != nil && !f.offline {
 		return err
 	}
-	carried, err := program.OpenCarried("/proc/self/exe") // remains valid if the file on disk is replaced
+	carried, err := program.OpenEmbedded("/proc/self/exe") // remains valid if the file on disk is replaced
 	if err != nil {
 		return err
 	}
@@ -90,13 +90,13 @@ func (f *workshopFlags) work(c *cobra.Command, do func(w *builder.Workshop) erro
 	}
 	display := showProgress(c.ErrOrStderr(), terminalColumns(c.ErrOrStderr()))
 	defer display.Close()
-	return do(&builder.Workshop{
+	return do(&builder.Builder{
 		Cache:        cache,
 		Mirror:       mirror,
 		ImageMirrors: mirrors,
 		Shipped:      recipes.FS(),
 		Module:       f.module,
-		Carried:      carried,
+		Embedded:     carried,
 		Packaged:     packaged,
 		Offline:      f.offline,
 		Watch:        display.watch,
