@@ -92,7 +92,9 @@ func (s *Server) appendUnstored(c *call, l fault.List, out *api.List[*api.Alarm]
 func (s *Server) withUnstored(tx *store.Tx, l fault.List, alarms []*api.Alarm) []*api.Alarm {
 	for _, a := range s.config.Faults.Unstored(tx, l) {
 		stored := store.Alarms().Get(tx, a.ID)
-		if stored != nil && (stored.State == api.Active || stored.State == a.State) {
+		// A stored quorum-lost describes an earlier outage, because the present one cannot be written.
+		outage := a.Kind == fault.QuorumLost && a.State == api.Active
+		if !outage && stored != nil && (stored.State == api.Active || stored.State == a.State) {
 			continue
 		}
 		alarms = append(slices.DeleteFunc(alarms, func(other *api.Alarm) bool { return other.ID == a.ID }), a)
