@@ -56,10 +56,12 @@ func (s *site) updateOneRecipe(ctx context.Context) error {
 	if names := u.LeftOutNames(); names != "worker-0 (gateway)" {
 		return fmt.Errorf("the update left out %q", names)
 	}
-	shown, err := s.Command(ctx, "site", "show").Output()
-	if err != nil || !strings.Contains(string(shown), "edge 2.0.0") {
-		return fmt.Errorf("new machines do not get release 2: %s: %w", shown, err)
+	var shown strings.Builder
+	show := s.Command(ctx, "site", "show")
+	show.Stdout = &shown
+	if err := s.Run(show); err != nil || !strings.Contains(shown.String(), "edge 2.0.0") {
+		return fmt.Errorf("new machines do not get release 2: %s: %w", &shown, err)
 	}
-	_, err = s.AwaitHost(ctx, "worker-0", s.Runs("gateway"))
+	_, err := s.AwaitHost(ctx, "worker-0", s.Runs("gateway"))
 	return err
 }
