@@ -59,9 +59,9 @@ func writeMedium(ctx context.Context, r *depot.Release, path string, write func(
 	return writeFile(path, func(f *os.File) error { return write(f, p) })
 }
 
-// WriteEnrolment writes an ISO image that enrolls the Secure Boot keys of a set on a machine whose firmware is in
+// WriteEnrollment writes an ISO image that enrolls the Secure Boot keys of a set on a machine whose firmware is in
 // Setup Mode. It uses the release's boot loader.
-func WriteEnrolment(ctx context.Context, r *depot.Release, set *keys.Set, path string) error {
+func WriteEnrollment(ctx context.Context, r *depot.Release, set *keys.Set, path string) error {
 	e := media.Enrollment{Name: r.Document.Name + " keys", Created: r.Document.Created, Updates: map[string][]byte{}}
 	var err error
 	if e.Loader, err = loaderOf(ctx, r); err != nil {

@@ -6,7 +6,7 @@ import (
 )
 
 //go:embed administration.go alarm.go authority.go backup.go certificate.go component.go config.go controllers.go
-//go:embed enrolment.go health.go host.go inventory.go journal.go member.go overview.go problem.go receiver.go
+//go:embed enrollment.go health.go host.go inventory.go journal.go member.go overview.go problem.go receiver.go
 //go:embed release.go restart.go restore.go site.go software.go ticket.go
 var sources embed.FS
 

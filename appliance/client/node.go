@@ -9,11 +9,11 @@ import (
 	"roost/appliance/api"
 )
 
-// Enrol requests enrollment of an unknown machine. The client certificate must have the same key as the certificate
+// Enroll requests enrollment of an unknown machine. The client certificate must have the same key as the certificate
 // request.
-func (c *Client) Enrol(ctx context.Context, enrolment api.Enrollment) (*api.Host, error) {
+func (c *Client) Enroll(ctx context.Context, enrollment api.Enrollment) (*api.Host, error) {
 	host := &api.Host{}
-	_, err := c.call(ctx, http.MethodPost, "/v1/enrolment", enrolment, host)
+	_, err := c.call(ctx, http.MethodPost, "/v1/enrolment", enrollment, host)
 	return host, err
 }
 

@@ -67,13 +67,13 @@ type Config struct {
 	Keys      []*ecdsa.PublicKey
 	Addresses []net.IP     // for the server's certificate
 	Enrol     enrol.Config // supplies Configure (on a seed), Auto, Restore and Limits
-	// Handover writes the backup that a seed's controller starts with, encrypted for a public key. It may be nil.
-	Handover  func(w io.Writer, to crypto.PublicKey) error
-	Heartbeat time.Duration
-	Offline   time.Duration          // time without a heartbeat after which a host is offline; 6 heartbeats if zero
-	Allow     func(netip.Addr) error // checks the addresses of alarm receivers; see [message.Config]
-	Now       func() time.Time
-	Log       *slog.Logger
+	// SeedBackup writes the backup that a seed's controller starts with, encrypted for a public key. It may be nil.
+	SeedBackup func(w io.Writer, to crypto.PublicKey) error
+	Heartbeat  time.Duration
+	Offline    time.Duration          // time without a heartbeat after which a host is offline; 6 heartbeats if zero
+	Allow      func(netip.Addr) error // checks the addresses of alarm receivers; see [message.Config]
+	Now        func() time.Time
+	Log        *slog.Logger
 
 	dissolve   func(context.Context) error // removes the other members from the cluster; nil on a seed
 	peers      *software.Peers             // the other controllers' depots; nil on a seed
@@ -222,13 +222,13 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 		software.Config{
 			Controllers: c.controllers, Handover: c.store.Handover, Peers: config.peers,
 
-			Store:     c.store,
-			Depot:     releases,
-			Site:      siteDepot,
-			Choosing:  e.ReleaseLock,
-			Safeguard: safeguard,
-			Now:       config.Now,
-			Log:       config.Log,
+			Store:       c.store,
+			Depot:       releases,
+			Site:        siteDepot,
+			ReleaseLock: e.ReleaseLock,
+			Safeguard:   safeguard,
+			Now:         config.Now,
+			Log:         config.Log,
 		},
 	)
 	c.components = component.New(
@@ -311,8 +311,9 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
 		Journal: journal.New(c.store, journal.Limits{}),
-		Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored, Handover: c.config.Handover,
-		Registry: registry, Addresses: c.config.Addresses, Keep: certDir, Now: c.config.Now, Log: c.config.Log,
+		Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
+		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
+		Now: c.config.Now, Log: c.config.Log,
 	})
 }
 

@@ -41,7 +41,7 @@ func contained(t *testing.T, rootHash string) *daemon {
 
 // TestContainerIsInstalled: the daemon of the next boot finds what the installer left.
 func TestContainerIsInstalled(t *testing.T) {
-	key, err := trust.Enrol(time.Now())
+	key, err := trust.NewKey(time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -104,7 +104,7 @@ func TestRenderTemplates(t *testing.T) {
 		info.Mode().Perm() != 0o640 {
 		t.Errorf("wrote %q, %v, %v", got, info, err)
 	}
-	key, err := trust.Enrol(time.Now())
+	key, err := trust.NewKey(time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

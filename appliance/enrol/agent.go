@@ -108,7 +108,7 @@ func (a *Agent) generateKey() (*trust.Key, error) {
 		return nil, fmt.Errorf("cannot trust site %s: this image does not trust its root %s",
 			site.Name, site.CAFingerprint)
 	}
-	key, err := trust.Enrol(a.Now())
+	key, err := trust.NewKey(a.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +168,7 @@ func (a *Agent) report(ctx context.Context, site *client.Client, key *trust.Key)
 	if err := key.Requests(&enrollment); err != nil {
 		return nil, err
 	}
-	return site.Enrol(ctx, enrollment)
+	return site.Enroll(ctx, enrollment)
 }
 
 // await polls for the grant for as long as the site has a record of the machine.

@@ -78,7 +78,7 @@ func evict(tx *store.Tx, host string) {
 		return
 	}
 	remove(tx, host)
-	tx.AuditEnrolment(
+	tx.AuditEnrollment(
 		store.Actor{Name: "manager/trust"}, "expire host", "host/"+host, "evicted for another waiting machine",
 	)
 }
@@ -95,7 +95,7 @@ func flagConflicts(tx *store.Tx, hosts []*api.Host, host *api.Host) {
 		}
 		other.Conflicts = append(other.Conflicts, host.ID)
 		store.Hosts().Put(tx, other)
-		tx.AuditEnrolment(
+		tx.AuditEnrollment(
 			store.Actor{Name: "manager/trust"},
 			"flag rival", // frozen: audit action
 			"host/"+other.ID,

@@ -48,7 +48,7 @@ func (m *Manager) reviewHosts(ctx context.Context) error {
 		switch expired, next := m.review(h, known, tx.Now()); {
 		case expired:
 			remove(tx, h.ID)
-			tx.AuditEnrolment(
+			tx.AuditEnrollment(
 				store.Actor{Name: "manager/trust"},
 				"expire host",
 				"host/"+h.ID,

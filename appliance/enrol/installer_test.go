@@ -15,7 +15,7 @@ import (
 // TestFirstFiles: an installed system finds configuration, gates and identity, a controller also the mark to found its
 // site; all of it is for root only, and host-id, which makes an identity, comes last.
 func TestFirstFiles(t *testing.T) {
-	key, err := trust.Enrol(time.Now())
+	key, err := trust.NewKey(time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

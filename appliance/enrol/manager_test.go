@@ -91,7 +91,7 @@ func newDesk(t *testing.T, change func(*enrol.Config)) *desk {
 // machine makes an enrolment of a machine with the given UUID number and MAC.
 func machine(t *testing.T, uuid, mac string) (*trust.Key, *api.Enrollment) {
 	t.Helper()
-	key, err := trust.Enrol(epoch)
+	key, err := trust.NewKey(epoch)
 	if err != nil {
 		t.Fatal(err)
 	}

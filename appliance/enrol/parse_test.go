@@ -10,9 +10,9 @@ import (
 	"roost/appliance/trust"
 )
 
-// FuzzEnrolment feeds the desk what strangers could send: whatever is accepted must be bound to the connection's key.
-func FuzzEnrolment(f *testing.F) {
-	key, err := trust.Enrol(time.Unix(1700000000, 0))
+// FuzzEnrollment feeds the desk what strangers could send: whatever is accepted must be bound to the connection's key.
+func FuzzEnrollment(f *testing.F) {
+	key, err := trust.NewKey(time.Unix(1700000000, 0))
 	if err != nil {
 		f.Fatal(err)
 	}

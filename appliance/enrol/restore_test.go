@@ -17,7 +17,7 @@ import (
 // TestFirstStart holds that only the controller of a new site may make a store: one that replaces a lost controller
 // restores its backup, or fails, and one that joins others gets their store.
 func TestFirstStart(t *testing.T) {
-	key, err := trust.Enrol(time.Now())
+	key, err := trust.NewKey(time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,7 +59,7 @@ func Open(ctx context.Context, config Config) (*control.Control, error) {
 	return control.Open(ctx, control.Config{
 		Dir: config.Dir, Depot: config.Depot, Authority: root, Site: site, Registry: "https://" + config.Address,
 		Addresses: []net.IP{net.ParseIP(address)}, Now: config.Now, Log: config.Log,
-		Handover: handover,
+		SeedBackup: handover,
 		Enrol: enrol.Config{
 			Limits: config.Limits, Restore: handover != nil, Auto: autoApprove(&config.Site.First),
 			Configure: func(*store.Tx, string) *spec.Config {

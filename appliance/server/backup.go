@@ -122,11 +122,11 @@ func (s *Server) restoration(c *call) (*api.Restoration, error) {
 
 // sendSeedBackup sends the backup from which a seed's new controller starts.
 func (s *Server) sendSeedBackup(c *call, w http.ResponseWriter) error {
-	if s.config.Handover == nil {
+	if s.config.SeedBackup == nil {
 		return api.NotFound.Errorf("cannot fetch backup: only a seed serves one, to the controller that it installs")
 	}
 	startDownload(w)
-	if err := s.config.Handover(w, c.caller.Cert.PublicKey); err != nil {
+	if err := s.config.SeedBackup(w, c.caller.Cert.PublicKey); err != nil {
 		s.config.Log.Warn("cannot send the seed's backup", "error", err) // the machine detects the truncation
 	}
 	return nil

@@ -59,7 +59,7 @@ const (
 	clientTimeout  = 10 * time.Second // for a slow client to send its headers or read one part of a response
 )
 
-// Config configures a server. Registry, Backups, Restored, Handover, Keep, Now and Log are optional.
+// Config configures a server. Registry, Backups, Restored, SeedBackup, CertDir, Now and Log are optional.
 type Config struct {
 	Store      *store.Store
 	Authority  *trust.Authority
@@ -78,13 +78,13 @@ type Config struct {
 	// Activate switches over to another controller.
 	Activate func(context.Context, store.Actor, *api.Handover) (*api.Handover, error)
 	Restored func() // called when a restored store is ready
-	// Handover writes the backup from which a seed's new controller starts, encrypted for a key; nil: none.
-	Handover  func(w io.Writer, to crypto.PublicKey) error
-	Registry  http.Handler // OCI distribution API at /v2/; nil: none
-	Addresses []net.IP     // added to the server's certificate, besides its fixed name
-	Keep      trust.Dir    // stores that certificate; nil: each start issues a new one
-	Now       func() time.Time
-	Log       *slog.Logger
+	// SeedBackup writes the backup from which a seed's new controller starts, encrypted for a key; nil: none.
+	SeedBackup func(w io.Writer, to crypto.PublicKey) error
+	Registry   http.Handler // OCI distribution API at /v2/; nil: none
+	Addresses  []net.IP     // added to the server's certificate, besides its fixed name
+	CertDir    trust.Dir    // stores that certificate; nil: each start issues a new one
+	Now        func() time.Time
+	Log        *slog.Logger
 }
 
 // Server serves the API.
@@ -175,7 +175,7 @@ func (s *Server) serverCertificate() (*tls.Certificate, error) {
 	if authority.IsCurrent(s.certificate, addresses, now) {
 		return s.certificate, nil
 	}
-	if s.config.Keep == nil {
+	if s.config.CertDir == nil {
 		certificate, err := authority.Server(addresses, now)
 		if err != nil {
 			return nil, err
@@ -183,7 +183,7 @@ func (s *Server) serverCertificate() (*tls.Certificate, error) {
 		s.certificate = certificate
 		return certificate, nil
 	}
-	certificate, err := authority.PersistentServer(s.config.Keep, addresses, now)
+	certificate, err := authority.PersistentServer(s.config.CertDir, addresses, now)
 	if certificate == nil {
 		return nil, err
 	}

@@ -88,7 +88,7 @@ func newOffice(t *testing.T) *office {
 	}
 	hosts["replaced"].Fingerprint = "sha256:other"
 	delete(hosts, "removed")
-	stranger, _ := trust.Enrol(time.Now())
+	stranger, _ := trust.NewKey(time.Now())
 	self, _ := stranger.Certificate()
 	o.callers["stranger"] = connection(t,
 		string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: self.Certificate[0]})))

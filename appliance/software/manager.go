@@ -62,9 +62,9 @@ type Config struct {
 	// nil.
 	Peers *Peers
 
-	// Choosing is held while releases are selected or deleted, so that a selected release is not deleted. Other
+	// ReleaseLock is held while releases are selected or deleted, so that a selected release is not deleted. Other
 	// managers that select releases share it. It may be nil.
-	Choosing sync.Locker
+	ReleaseLock sync.Locker
 }
 
 // Manager rolls releases out to hosts.
@@ -90,8 +90,8 @@ func New(config Config) *Manager {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
-	if config.Choosing == nil {
-		config.Choosing = &sync.Mutex{}
+	if config.ReleaseLock == nil {
+		config.ReleaseLock = &sync.Mutex{}
 	}
 	return &Manager{config: config, progress: map[string]progressMark{}}
 }

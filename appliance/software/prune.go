@@ -56,8 +56,8 @@ func (m *Manager) Prune(ctx context.Context, by store.Actor, want *api.Prune) (*
 
 // removeSpare deletes unused releases, or only lists them if p.DryRun is set. It blocks the selection of releases.
 func (m *Manager) removeSpare(ctx context.Context, depot Prunable, p *api.Prune) error {
-	m.config.Choosing.Lock()
-	defer m.config.Choosing.Unlock()
+	m.config.ReleaseLock.Lock()
+	defer m.config.ReleaseLock.Unlock()
 	releases, err := m.config.Depot.Releases(ctx)
 	if err != nil {
 		return err
@@ -89,8 +89,8 @@ func (m *Manager) removeSpare(ctx context.Context, depot Prunable, p *api.Prune)
 
 // Withdraw calls remove to delete a release from the depot, unless the site still uses the release.
 func (m *Manager) Withdraw(ctx context.Context, release images.Digest, remove func() error) error {
-	m.config.Choosing.Lock()
-	defer m.config.Choosing.Unlock()
+	m.config.ReleaseLock.Lock()
+	defer m.config.ReleaseLock.Unlock()
 	used, err := m.used(ctx)
 	if err != nil {
 		return err

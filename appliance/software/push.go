@@ -136,8 +136,8 @@ func (m *Manager) syncRecords(ctx context.Context) error {
 	if err != nil || len(others) > 0 {
 		return err
 	}
-	m.config.Choosing.Lock() // prevents re-recording a release that is being withdrawn
-	defer m.config.Choosing.Unlock()
+	m.config.ReleaseLock.Lock() // prevents re-recording a release that is being withdrawn
+	defer m.config.ReleaseLock.Unlock()
 	releases, err := m.config.Depot.Releases(ctx)
 	if err != nil || sameReleases(known, releases) {
 		return err

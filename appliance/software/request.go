@@ -19,8 +19,8 @@ func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (
 	if want.DryRun {
 		return m.plan(ctx, want)
 	}
-	m.config.Choosing.Lock()
-	defer m.config.Choosing.Unlock()
+	m.config.ReleaseLock.Lock()
+	defer m.config.ReleaseLock.Unlock()
 	release, err := m.find(ctx, want.Release)
 	if err == nil {
 		err = validate(want)
@@ -302,8 +302,8 @@ func Find(tx *store.Tx, id string) (*api.Update, error) {
 
 // SetCurrent sets the release that new machines install.
 func (m *Manager) SetCurrent(ctx context.Context, by store.Actor, digest images.Digest) (*api.Site, error) {
-	m.config.Choosing.Lock()
-	defer m.config.Choosing.Unlock()
+	m.config.ReleaseLock.Lock()
+	defer m.config.ReleaseLock.Unlock()
 	release, _, err := m.config.Site.Release(ctx, digest)
 	if err != nil {
 		return nil, err

@@ -22,8 +22,8 @@ func (tx *Tx) AuditResult(by Actor, action, subject, result, detail string) {
 	tx.audit(section(by.Name, result), by, action, subject, result, detail)
 }
 
-// AuditEnrolment is Audit for actions of machines that are not enrolled yet.
-func (tx *Tx) AuditEnrolment(by Actor, action, subject, detail string) {
+// AuditEnrollment is Audit for actions of machines that are not enrolled yet.
+func (tx *Tx) AuditEnrollment(by Actor, action, subject, detail string) {
 	tx.audit(enrollingSection(), by, action, subject, "ok", detail)
 }
 

@@ -8,7 +8,7 @@ import (
 
 // The host and site records hold fields of several managers. Each remains one record, because the previous release
 // reads and writes it as a unit. Each manager therefore has a function here that writes its own fields and preserves
-// the others. test/rooms_test.go lists which package may call which function.
+// the others. test/rules_test.go lists which package may call which function.
 
 // SetTarget writes the update target of a host and returns its record, or nil if the host does not exist.
 func SetTarget(tx *Tx, host string, t api.Target) *api.Host {

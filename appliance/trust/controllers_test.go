@@ -11,7 +11,7 @@ import (
 // TestManyControllers: what one controller signs holds at every other one, and for machines.
 func TestManyControllers(t *testing.T) {
 	root, _ := site(t)
-	machine, err := trust.Enrol(epoch)
+	machine, err := trust.NewKey(epoch)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestManyControllers(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	worker, err := trust.Enrol(epoch)
+	worker, err := trust.NewKey(epoch)
 	if err != nil {
 		t.Fatal(err)
 	}

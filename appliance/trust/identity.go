@@ -36,8 +36,8 @@ type Key struct {
 	self      tls.Certificate
 }
 
-// Enrol generates the keys of a machine that is not part of a site.
-func Enrol(now time.Time) (*Key, error) {
+// NewKey generates the keys of a machine that is not part of a site.
+func NewKey(now time.Time) (*Key, error) {
 	node, err := certificate.NewKey()
 	if err != nil {
 		return nil, err

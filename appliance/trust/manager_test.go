@@ -37,7 +37,7 @@ func newDesk(t *testing.T) *desk {
 // TestRenew: a host renews its certificate over the key that it has, as long as it is one.
 func TestRenew(t *testing.T) {
 	d := newDesk(t)
-	key, err := trust.Enrol(epoch)
+	key, err := trust.NewKey(epoch)
 	if err != nil {
 		t.Fatal(err)
 	}

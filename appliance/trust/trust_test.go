@@ -66,7 +66,7 @@ func TestIdentify(t *testing.T) {
 		}
 		return chain
 	}
-	enrol, err := trust.Enrol(epoch)
+	enrol, err := trust.NewKey(epoch)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +135,7 @@ func TestGrantBinds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key, _ := trust.Enrol(epoch)
+	key, _ := trust.NewKey(epoch)
 	expect := trust.Expect{Root: pin, Key: key.Fingerprint(), Nonce: key.Nonce}
 	assignment := func() *api.Assignment {
 		chain, err := controller.Node(key.Node.Public(), "h1", "worker", epoch)
@@ -165,7 +165,7 @@ func TestGrantBinds(t *testing.T) {
 		}
 	}
 	otherRoot, otherController := site(t)
-	other, _ := trust.Enrol(epoch)
+	other, _ := trust.NewKey(epoch)
 	otherChain, _ := controller.Node(other.Node.Public(), "h1", "worker", epoch)
 	h2Chain, _ := controller.Node(key.Node.Public(), "h2", "worker", epoch)
 	for name, change := range map[string]func(*api.Assignment){
@@ -227,7 +227,7 @@ func (m *memory) Write(name string, b []byte) error {
 // identity or the whole of it, and saving again completes it.
 func TestIdentitySurvivesCrash(t *testing.T) {
 	root, _ := site(t)
-	key, _ := trust.Enrol(epoch)
+	key, _ := trust.NewKey(epoch)
 	chain, _ := root.Node(key.Node.Public(), "6c6f0000-0000-4000-8000-00000000abcd", "controller", epoch)
 	authority, _ := root.Intermediate(key.Authority.Public(), "c0", epoch)
 	a := &api.Assignment{Schema: 1, Site: "lab", Root: root.RootPEM(), Host: "6c6f0000-0000-4000-8000-00000000abcd",

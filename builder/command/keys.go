@@ -95,7 +95,7 @@ func keysEnroll() *cobra.Command {
 				return err
 			}
 			return depotarg.WithRelease(c, args[1], selector, func(r *depot.Release) error {
-				if err := builder.WriteEnrolment(c.Context(), r, set, args[2]); err != nil {
+				if err := builder.WriteEnrollment(c.Context(), r, set, args[2]); err != nil {
 					return err
 				}
 				return printMedium(

@@ -180,7 +180,7 @@ func (s *site) publish(ctx context.Context) error {
 // first makes the identity of the first controller, as a seed would.
 func (s *site) first() error {
 	now := time.Now()
-	key, err := trust.Enrol(now)
+	key, err := trust.NewKey(now)
 	if err != nil {
 		return err
 	}

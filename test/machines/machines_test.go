@@ -87,7 +87,7 @@ func TestFleet(t *testing.T) {
 func (m *machine) admit(t *testing.T, site *enrol.Manager, unit int, source string) {
 	found := inventory.Read(m.plant(t, unit))
 	found.CPU.Architecture = "amd64"
-	key, err := trust.Enrol(time.Now())
+	key, err := trust.NewKey(time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

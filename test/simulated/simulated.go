@@ -162,7 +162,7 @@ func (s *Site) Admit(ctx context.Context, m Machine) error {
 	if err != nil {
 		return err
 	}
-	key, err := trust.Enrol(time.Now())
+	key, err := trust.NewKey(time.Now())
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (s *Site) Admit(ctx context.Context, m Machine) error {
 		return err
 	}
 	var h *api.Host
-	if err := persist(ctx, func() (err error) { h, err = machine.Enrol(ctx, e); return err }); err != nil {
+	if err := persist(ctx, func() (err error) { h, err = machine.Enroll(ctx, e); return err }); err != nil {
 		return err
 	}
 	approval := api.Approval{Personality: m.Personality, Name: m.Name}

@@ -102,7 +102,7 @@ func TestManyMachines(t *testing.T) {
 
 // reportAs enrols one machine from an address of its own.
 func reportAs(ctx context.Context, m *machine, address string) (*client.Client, error) {
-	key, err := trust.Enrol(time.Now())
+	key, err := trust.NewKey(time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func reportAs(ctx context.Context, m *machine, address string) (*client.Client, 
 	if err := key.Requests(&e); err != nil {
 		return nil, err
 	}
-	_, err = site.Enrol(ctx, e)
+	_, err = site.Enroll(ctx, e)
 	return site, err
 }
 

@@ -46,7 +46,7 @@ func newLUKS(uuid, fsid, id string) []byte {
 	return b
 }
 
-// TestLUKS reads the header of a disk that cryptsetup 2.6.1 encrypted with the arguments of makeOSD.
+// TestLUKS reads the header of a disk that cryptsetup 2.6.1 encrypted with the arguments that Roost passes.
 func TestLUKS(t *testing.T) {
 	b, err := os.ReadFile("testdata/luks")
 	if err != nil {

@@ -32,7 +32,7 @@ func TestLastController(t *testing.T) {
 		return p
 	}
 	confirm("lab\n", "it controls no site")
-	key, err := trust.Enrol(time.Now())
+	key, err := trust.NewKey(time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

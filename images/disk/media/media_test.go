@@ -294,8 +294,8 @@ func TestISO(t *testing.T) {
 	}
 }
 
-// TestEnrolment looks at the image that systemd-boot enrols keys from.
-func TestEnrolment(t *testing.T) {
+// TestEnrollment looks at the image that systemd-boot enrols keys from.
+func TestEnrollment(t *testing.T) {
 	c := newContent(t)
 	f := create(t, "enrol.iso")
 	e := media.Enrollment{Name: "Test keys", Created: c.parts().Created, Loader: c.loader,

@@ -15,8 +15,8 @@ const (
 	maxPollWait    = 60 * time.Second // longest wait of a long poll
 )
 
-// enrolmentRoutes serve enrollment, heartbeats and certificate renewal of hosts.
-func (s *Server) enrolmentRoutes() []route {
+// enrollmentRoutes serve enrollment, heartbeats and certificate renewal of hosts.
+func (s *Server) enrollmentRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
 	return []route{
 		on(post, "/v1/enrolment", enrolling, "reportAnUnknownMachine", s.enrol).

@@ -1,5 +1,5 @@
-// Package test holds what concerns the whole tree: the rules of the house as tests, scripts that drive the roost
-// command, simulations, and boots of real machines.
+// Package test has the lint rules for the entire tree. Its subdirectories hold scripts that drive the roost command,
+// simulations and end-to-end scenarios.
 package test
 
 import (
@@ -417,13 +417,13 @@ func isModule(dir string) bool {
 	return err == nil && len(found) > 0
 }
 
-// TestRooms checks that imports between our packages point the way the rooms allow, and that every permission is used.
-func TestRooms(t *testing.T) {
+// TestImports checks that imports between our packages follow mayImport, and that every permission is used.
+func TestImports(t *testing.T) {
 	used := map[string]bool{} // package and pattern
 	for _, s := range sources(t) {
 		allowed, ok := rule(s.pkg)
 		if !ok {
-			t.Errorf("%s: package %s has no room; add it to mayImport or put the file where it belongs", s.path, s.pkg)
+			t.Errorf("%s: package %s has no import rule; add it to mayImport or move the file", s.path, s.pkg)
 			continue
 		}
 		for _, spec := range s.file.Imports {
@@ -548,8 +548,8 @@ func ofStore(e ast.Expr) string {
 	return ""
 }
 
-// TestRoomsRule plants violations, so that a rule that stopped working is seen.
-func TestRoomsRule(t *testing.T) {
+// TestImportRule checks that the rule detects known violations.
+func TestImportRule(t *testing.T) {
 	for _, test := range []struct {
 		pkg, target string
 		want        bool
@@ -716,7 +716,7 @@ func anyExported(d *ast.GenDecl) bool {
 	})
 }
 
-// TestNoInit refuses init functions and drawers without a subject.
+// TestNoInit rejects init functions and catch-all package names.
 func TestNoInit(t *testing.T) {
 	for _, s := range sources(t) {
 		for _, d := range s.file.Decls {
