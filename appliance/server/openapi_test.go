@@ -136,6 +136,26 @@ func TestMissingBody(t *testing.T) {
 	}
 }
 
+// TestOptionsInTheQuery checks that an action does not run with its defaults if its options are in the wrong place.
+func TestOptionsInTheQuery(t *testing.T) {
+	o := newOffice(t)
+	for _, test := range []struct {
+		path, body string
+		want       int
+	}{
+		{"/v1/hosts/host/restart?dryRun=true", "", http.StatusBadRequest},
+		{"/v1/hosts/host/shutdown?dryRun=true", "", http.StatusBadRequest},
+		{"/v1/releases/prune?dry=true", "", http.StatusBadRequest},
+		{"/v1/operator/ticket?role=reader", "\n", http.StatusBadRequest},
+		{"/v1/hosts/host/unlock?newer=true", "{}", http.StatusOK},
+		{"/v1/hosts/host/restart?force=true", "", http.StatusConflict}, // accepted, but this host cannot restart
+	} {
+		if w := o.call("admin", "POST", test.path, test.body); w.Code != test.want {
+			t.Errorf("%s with body %q: %d %s", test.path, test.body, w.Code, w.Body)
+		}
+	}
+}
+
 func TestUnknownQueryParameter(t *testing.T) {
 	o := newOffice(t)
 	for query, want := range map[string]string{

@@ -10,7 +10,7 @@ description: |
 
   Errors are RFC 9457 problem documents. Only the active controller accepts changes; a standby controller responds with
   421 and the URL of the active one. An unknown field in a request body is an error. An unknown query parameter is
-  ignored, and reported in a `Warning` header.
+  ignored, and reported in a `Warning` header; it is an error only if an optional body is omitted.
 
   Responses can have three headers of Roost's own. `Roost-Controllers` lists the URLs of all controllers and of the site
   addresses. `Roost-Retired` lists the fingerprints of controller CAs that must no longer be trusted. `Roost-Stale` is

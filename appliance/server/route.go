@@ -199,10 +199,10 @@ const maxWarnings = 5
 
 // warnUnknownParameters adds a Warning header for each query parameter that the route does not read, as the Kubernetes
 // API server does for unknown fields. Refusing them would break clients of newer releases, which add options as query
-// parameters because older controllers ignore those.
-func (r route) warnUnknownParameters(w http.ResponseWriter, request *http.Request) {
+// parameters because older controllers ignore those. It reports whether there are any.
+func (r route) warnUnknownParameters(w http.ResponseWriter, request *http.Request) bool {
 	if request.URL.RawQuery == "" {
-		return
+		return false
 	}
 	unknown := slices.DeleteFunc(slices.Sorted(maps.Keys(request.URL.Query())), func(name string) bool {
 		return slices.Contains(r.query, name)
@@ -214,6 +214,7 @@ func (r route) warnUnknownParameters(w http.ResponseWriter, request *http.Reques
 		}
 		w.Header().Add("Warning", `299 - "`+text+`"`)
 	}
+	return len(unknown) > 0
 }
 
 // routeHandler wraps a route with authentication, authorization, limits, encoding and auditing.
@@ -238,7 +239,7 @@ func (s *Server) routeHandler(r route) http.Handler {
 				return
 			}
 		}
-		r.warnUnknownParameters(w, request)
+		unknownParameters := r.warnUnknownParameters(w, request)
 		if r.stream != nil {
 			s.markStale(c, w)
 			err := s.requireRecentSignIn(c, r, nil)
@@ -254,6 +255,12 @@ func (s *Server) routeHandler(r route) http.Handler {
 		if err != nil {
 			s.refuse(c, r, w,
 				api.Invalid.Errorf("cannot read request: its body is truncated or larger than %d bytes", limit))
+			return
+		}
+		// Without this check, a bare POST to shutdown?dryRun=true would power the host off.
+		if unknownParameters && r.bodyOptional && len(bytes.TrimSpace(body)) == 0 {
+			s.refuse(c, r, w, api.Invalid.Errorf(
+				"cannot read request: it has an unknown query parameter and no body; send options as a JSON body"))
 			return
 		}
 		out, err := s.invoke(c, r, body)
