@@ -77,10 +77,13 @@ const portsIntroduction = `# Ports
 These are the ports on which hosts listen, by the recipe part that declares them. Every shipped recipe has the parts
 network and roostd. Ports marked as loopback are not reachable from the network. Hosts have no firewall.
 
-Hosts connect to TCP port 7443 of the controllers, and so do operators. Controllers and witnesses also connect to each other
-at TCP port 7444. The seed on your computer listens on the same ports as a controller's boot server, and on 7443. Outside its
-network, a site connects to name and time servers, receivers, the backup target, the sources of OpenStack's images, and the
-registries and identity provider of Kubernetes.
+All hosts and operators connect to TCP port 7443 of the controllers. Controllers and witnesses also connect to each other
+at TCP port 7444. At the site addresses, the active controller also forwards the ports of the Kubernetes API, Ingress, S3,
+Ceph's metrics and OpenStack to the first controller. The seed on your computer listens on the ports of a controller's boot
+server, and on 7443.
+
+Outside its network, a site connects to name and time servers, receivers, the backup target, the sources of OpenStack's
+images, and the registries and identity provider of Kubernetes.
 `
 
 // portsReference lists the ports of the shipped parts. The comment on a port's line is its purpose.
