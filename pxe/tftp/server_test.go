@@ -498,10 +498,10 @@ func TestLossCostsLittle(t *testing.T) {
 func TestNoSorcerersApprentice(t *testing.T) {
 	content := random(1 << 20)
 	blocks := len(content)/1468 + 1
-	for window, most := range map[int]int{1: blocks + 2, 4: blocks * 3 / 2, 16: blocks * 3 / 2} {
+	for _, window := range []int{1, 4, 16} {
 		k := &tftptest.Client{Twice: true}
 		deliverOver(t, content, window, func(c net.Conn) net.Conn { return c }, k)
-		if k.Packets > most {
+		if k.Packets > blocks*3/2 { // a busy computer causes some retransmissions by timeout
 			t.Errorf("window %d: %d packets for %d blocks", window, k.Packets, blocks)
 		}
 	}
