@@ -173,6 +173,9 @@ func storedPart(response any) any {
 		"lastSeen", "reason", "single", "active", "heartbeats", "delivered", "problem", "waits", "title", "remedy",
 		"next", "counted", "newest",
 	}
+	if object["source"] == "records" && object["state"] == "standing" { // the site words such an alarm again
+		derived = append(derived, "text", "changed")
+	}
 	out := map[string]any{}
 	for name, value := range object {
 		if !slices.Contains(derived, name) {
