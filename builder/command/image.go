@@ -51,7 +51,7 @@ func Image() *cobra.Command {
 	diskVerb.Flags().Int64Var(&size, "size", 0, "size in GiB (default: the minimum that the release needs)")
 	iso := &cobra.Command{
 		Use:   "iso DEPOT FILE",
-		Short: "Create an ISO image that boots a release from an optical drive or a USB stick",
+		Short: "Create an ISO image for a disc or virtual CD, from which a machine discovers its site",
 		Args:  cli.Exact(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			return depotarg.WithRelease(c, args[0], selector, func(r *depot.Release) error {
@@ -65,7 +65,8 @@ func Image() *cobra.Command {
 					c.ErrOrStderr(),
 					args[1],
 					r,
-					"A machine that boots from it discovers its site on the network. Next: roost host list",
+					"A machine that boots it from a disc or virtual CD discovers its site. Next: roost host list\n"+
+						"From a USB stick it only runs the release, and cannot join a site.",
 				)
 			})
 		},
