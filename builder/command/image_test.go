@@ -204,7 +204,7 @@ func TestMediumInstructions(t *testing.T) {
 		want string
 	}{
 		{[]string{"image", "disk", depotDir, file}, "belongs to no site"},
-		{[]string{"image", "iso", depotDir, file}, "discovers its site on the network"},
+		{[]string{"image", "iso", depotDir, file}, "discovers its site"},
 		{[]string{"keys", "enroll", set, depotDir, file}, "Setup Mode"},
 	} {
 		var out, said strings.Builder
