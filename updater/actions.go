@@ -158,11 +158,14 @@ func (u *Updater) check(ctx context.Context, s State) (Event, error) {
 	// A hanging gate must not delay the decision, so it times out at the deadline or, once that has passed, after a
 	// second.
 	timeout := time.Duration(s.Target.Update.GateSeconds) * time.Second
+	gates := s.Target.Gates
 	if s.Phase == Trial {
 		timeout = max(timeout-facts.Uptime, time.Second)
+	} else {
+		gates = u.baselineGates(s)
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
-	results := u.Gates.Check(limited, s.Target.Gates)
+	results := u.Gates.Check(limited, gates)
 	cancel()
 	if facts, err = u.Host.Facts(ctx); err != nil {
 		return nil, err
@@ -171,6 +174,19 @@ func (u *Updater) check(ctx context.Context, s State) (Event, error) {
 		return nil, err // results of canceled gates are meaningless
 	}
 	return Round{Results: results, Uptime: facts.Uptime}, nil
+}
+
+// baselineGates returns the target's gates without those for units and programs that the running release does not
+// check. Such a gate usually fails before the update because its service is new, and that must not exempt it.
+func (u *Updater) baselineGates(s State) []images.Gate {
+	running := s.FromGates
+	if running == nil {
+		running = u.FirstGates
+	}
+	return slices.DeleteFunc(slices.Clone(s.Target.Gates), func(g images.Gate) bool {
+		same := func(r images.Gate) bool { return r.Unit == g.Unit && slices.Equal(r.Exec, g.Exec) }
+		return running != nil && (g.Kind == "unit" || g.Kind == "program") && !slices.ContainsFunc(running, same)
+	})
 }
 
 func (u *Updater) arm(ctx context.Context, s State) error {

@@ -12,7 +12,8 @@
 // Promises:
 //   - Only one update runs at a time. A release that does not fit, is for another architecture or recipe, is older, is
 //     unsigned or has failed before is refused before its parts are downloaded.
-//   - Gates are differential: only those that passed before the update must pass after it, so an existing fault
+//   - Gates are differential: only those that passed before the update, and new ones for units and programs, must pass
+//     after it, so an existing fault
 //     neither blocks an update nor fails it.
 //   - A failed release, identified by its manifest digest, is refused until an operator clears it.
 //   - A rollback restores the state directories that the recipe marks for it. An update is refused if their snapshot

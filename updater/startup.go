@@ -171,7 +171,7 @@ func detail(e Evidence) string {
 		for _, gate := range e.Gates {
 			names = append(names, gate.Name)
 		}
-		return fmt.Sprintf("health gates passed before the update and fail after it: %s", strings.Join(names, ", "))
+		return fmt.Sprintf("health gates failed during the trial boot: %s", strings.Join(names, ", "))
 	case CausePanic:
 		return fmt.Sprintf("the kernel panicked; %s used up", tries)
 	case CauseHang:

@@ -38,7 +38,7 @@ type Cause string
 
 // The causes.
 const (
-	CauseGate  Cause = "gate"  // a gate that passed before the update did not pass in time
+	CauseGate  Cause = "gate"  // a required gate did not pass in time
 	CausePanic Cause = "panic" // all tries were used, and the kernel left a pstore record
 	// all tries were used without a record: a hang, a reset or a very early panic
 	CauseHang      Cause = "hang"
@@ -61,6 +61,9 @@ type State struct {
 
 	Done bool `json:"done,omitempty"` // the UKI is armed (Armed) or marked bad (RollingBack); a reboot is next
 
+	// the gates of the fallback release; nil if this updater did not install it
+	FromGates []images.Gate `json:"fromGates,omitempty"`
+
 	Before []Result  `json:"before,omitempty"` // gate results before arming
 	Gates  []Result  `json:"gates,omitempty"`  // latest gate results during the trial
 	Streak int       `json:"streak,omitempty"` // consecutive rounds that passed
@@ -75,6 +78,18 @@ type State struct {
 
 	// bytes of the target that this process has downloaded and unpacked; only in Updater.Status
 	Written int64 `json:"-"`
+}
+
+// GatesOf returns the health gates of the target or the fallback release, whichever has this root hash. It returns nil
+// if they are not recorded.
+func (s State) GatesOf(rootHash string) []images.Gate {
+	switch {
+	case s.Target != nil && s.Target.RootHash == rootHash:
+		return s.Target.Gates
+	case s.From != nil && s.From.RootHash == rootHash:
+		return s.FromGates
+	}
+	return nil
 }
 
 // Target is the journal's record of the release being installed.

@@ -185,6 +185,7 @@ func (s State) request(r Request) (State, error) {
 	next.Target = target(r)
 	running := r.Machine.Running
 	next.From, next.Boot, next.Option = &running, r.Machine.Boot, max(r.Machine.Option, 0)
+	next.FromGates = s.GatesOf(running.RootHash)
 	switch r.Release.RootHash {
 	case running.RootHash: // the root is already running, so skip writing and verifying
 		return next.enter(Verified), nil
@@ -230,6 +231,7 @@ func (s State) rollback(m Machine) (State, error) {
 	next := s.history(m.Running.Name, m.Fallback.Name)
 	fallback := *m.Fallback
 	next.Target, next.From, next.Boot = &Target{Installed: m.Running}, &fallback, m.Boot
+	next.Target.Gates, next.FromGates = s.GatesOf(m.Running.RootHash), s.GatesOf(fallback.RootHash)
 	next.Left = &Evidence{Cause: CauseRequested, Boot: m.Boot}
 	return next.enter(RollingBack), nil
 }
@@ -320,7 +322,7 @@ func (s State) round(r Round) State {
 	return s.enter(RollingBack)
 }
 
-// failing returns the target's required gates that do not pass. A gate that failed before the update is not required.
+// failing returns the target's required gates that do not pass. A gate that failed in the baseline is not required.
 // After a change of recipe, unit and program gates are always required, because the previous recipe may not have had
 // them.
 func (s State) failing(results []Result) []Result {

@@ -92,6 +92,8 @@ type Updater struct {
 	Snapshots *snapshot.Store // snapshots of component state; nil disables them
 	Log       *slog.Logger
 	Now       func() time.Time
+	// FirstGates are the health gates of the release that the host was installed with; nil if they are unknown.
+	FirstGates []images.Gate
 	// Expect, if set, is called whenever Run makes progress, with the deadline for the next call. 0 means that Run is
 	// idle.
 	Expect func(within time.Duration)

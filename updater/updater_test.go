@@ -79,7 +79,7 @@ func TestEvidence(t *testing.T) {
 		want []string
 	}{
 		"gate": {behaviour{failing: []string{"daemon"}},
-			[]string{"left: gate, health gates passed before the update and fail after it: daemon, tries 1",
+			[]string{"left: gate, health gates failed during the trial boot: daemon, tries 1",
 				"gate daemon: daemon is broken", "last words of boot-2", "refused: 2, gate"}},
 		"panic": {
 			behaviour{outcome: boot.Reset},

@@ -367,10 +367,10 @@ func (d *daemon) reportComponents(components *component.Agent, r *api.Report) {
 // gatesOf returns the health gates of the running release. The update engine has those of a release that it installed,
 // and the installer stored those of the first release.
 func (d *daemon) gatesOf(state updater.State) ([]images.Gate, error) {
-	if state.Target != nil && state.Target.RootHash == d.boot.RootHash {
-		return state.Target.Gates, nil
+	gates := state.GatesOf(d.boot.RootHash)
+	if gates != nil || state.Target != nil && state.Target.RootHash == d.boot.RootHash {
+		return gates, nil
 	}
-	var gates []images.Gate
 	if _, err := durable.ReadJSON(d.state.Read, linux.GatesFile, &gates); err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", linux.GatesFile, err)
 	}

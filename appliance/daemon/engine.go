@@ -47,10 +47,14 @@ func openEngine(
 		State:    d.state,
 		Kept:     readSnapshotTime(d.root),
 	}
+	first, err := d.gatesOf(updater.State{})
+	if err != nil { // an update must remain possible
+		d.log.Warn("cannot read the health gates of the first release", "error", err)
+	}
 	return &updater.Updater{
 		Journal: d.state, Fetcher: fetcher, Slots: slots, Gates: gates, Log: d.log, Now: time.Now,
 		Pause: 5 * time.Second, Expect: d.watchdog.Part("updates"),
-		Boot: esp, Host: host, Snapshots: store,
+		Boot: esp, Host: host, Snapshots: store, FirstGates: first,
 	}, host, nil
 }
 

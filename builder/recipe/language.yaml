@@ -580,7 +580,8 @@ keys:
     list: true
     doc: |-
       Health gates that a trial boot must pass before the update is committed. A gate that already failed before the
-      update does not have to pass, except for gates of kind `unit` and `program` when a host changes its recipe.
+      update does not have to pass, except a gate of kind `unit` or `program` that the running release does not have,
+      or when a host changes its recipe.
 
       | Kind | Passes if |
       |---|---|
