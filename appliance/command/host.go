@@ -98,7 +98,10 @@ func hostTable(hosts []api.Host) cli.Table {
 			release = r.Name + " " + string(r.Version)
 		}
 		if h.Software.Phase != "" && h.Software.Phase != api.UpdateIdle {
-			update = fmt.Sprintf("%s %d%%", h.Software.Phase, h.Software.Progress)
+			update = string(h.Software.Phase)
+			if h.Software.Progress > 0 {
+				update += fmt.Sprintf(" %d%%", h.Software.Progress)
+			}
 		}
 		if h.Software.Trial {
 			release += " (trial)"

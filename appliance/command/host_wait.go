@@ -40,7 +40,7 @@ func awaitBoot(
 		step := before.Name + ": the site is unreachable"
 		switch {
 		case err == nil:
-			step = strings.TrimSpace(fmt.Sprintf("%s: %s %s", h.Name, h.Availability, h.Reason))
+			step = strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", h.Name, h.Availability, h.Reason), ": ")
 		case api.NotFound.In(err), api.Denied.In(err):
 			return nil, err
 		}

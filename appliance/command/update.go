@@ -68,7 +68,7 @@ func printUpdate(c *cobra.Command, u *api.Update, format string) error {
 
 func updateTable(u *api.Update) cli.Table {
 	t := cli.Table{
-		Head:  []string{"UPDATE", "RELEASE", "STATE", "HOST", "HOST STATE", "PHASE", "FAILURE"},
+		Head:  []string{"UPDATE", "RELEASE", "STATE", "HOST", "HOST STATE", "PHASE", "REASON"},
 		Wide:  []string{"UPDATE"},
 		Value: u,
 	}

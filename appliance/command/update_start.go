@@ -18,14 +18,15 @@ import (
 func updateStartCommand() *cobra.Command {
 	var want api.Update
 	var wait cli.Wait
+	var selector string
 	c := &cobra.Command{
 		Use:   "start NAME:VERSION|DIGEST|DEPOT",
 		Short: "Roll out a release to the site: workers first, the active controller last",
 		Long: "Roll out a release to the site: workers first, the active controller last.\n\n" +
 			"The release can be in the site's depot (see roost release list) or in any other depot that this " +
 			"computer can read. A release from another depot is first copied to the site's depot, so hosts need " +
-			"no access to the source. If that depot contains several releases, the newest is used; append " +
-			":NAME:VERSION to select another.\n\n" +
+			"no access to the source. If that depot contains several releases, the newest is used; use --release, or append " +
+			":NAME:VERSION, to select another.\n\n" +
 			"Hosts with an alarm are updated last, one at a time. The update waits while another restart could " +
 			"take the last copy of some data offline, and reports the blocking alarm. Use --dry-run to see " +
 			"blockers in advance. The update also waits for offline hosts; --despite host-offline leaves them for " +
@@ -42,6 +43,7 @@ func updateStartCommand() *cobra.Command {
 	format := cli.WideFlag(c)
 	f := c.Flags()
 	f.IntVar(&want.Parallelism, "parallelism", 1, "number of workers to update at the same time")
+	f.StringVar(&selector, "release", "", "release in DEPOT: digest, version or NAME:VERSION (default: the newest)")
 	f.StringSliceVar(&want.Only, "only", nil, "hosts to update (default: all installed hosts)")
 	cli.Offer(c, "only", completeHosts)
 	f.BoolVar(&want.Force, "force", false, "allow a downgrade to an older version")
@@ -55,6 +57,9 @@ func updateStartCommand() *cobra.Command {
 		if want.Parallelism < 0 || want.Parallelism > api.MaxParallelism {
 			return cli.Usage(c, fmt.Errorf("--parallelism must be between 1 and %d", api.MaxParallelism))
 		}
+		if selector != "" && !isDepot(args[0]) {
+			return cli.Usage(c, fmt.Errorf("--release selects a release in a depot, but %s is no depot", args[0]))
+		}
 		site, err := connect(c)
 		if err != nil {
 			return err
@@ -64,7 +69,7 @@ func updateStartCommand() *cobra.Command {
 				return err
 			}
 		}
-		if want.Release, err = releaseFor(c, site, args[0], want.DryRun); err != nil {
+		if want.Release, err = releaseFor(c, site, args[0], selector, want.DryRun); err != nil {
 			return err
 		}
 		u, err := site.StartUpdate(c.Context(), want)
@@ -101,12 +106,12 @@ func blockerTable(u *api.Update) cli.Table {
 
 // releaseFor resolves ref to a release in the site's depot. If ref names another depot, it first copies the release,
 // unless this is a dry run.
-func releaseFor(c *cobra.Command, site *client.Client, ref string, dry bool) (out api.Release, err error) {
+func releaseFor(c *cobra.Command, site *client.Client, ref, selector string, dry bool) (out api.Release, err error) {
 	name, version, named := strings.Cut(ref, ":")
 	switch {
 	case isDepot(ref):
 		if dry {
-			err := depotarg.WithRelease(c, ref, "", func(r *depot.Release) error {
+			err := depotarg.WithRelease(c, ref, selector, func(r *depot.Release) error {
 				d := r.Document
 				out = api.Release{
 					Digest: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture,
@@ -115,7 +120,7 @@ func releaseFor(c *cobra.Command, site *client.Client, ref string, dry bool) (ou
 			})
 			return out, err
 		}
-		r, err := pushRelease(c, site, ref, "", false)
+		r, err := pushRelease(c, site, ref, selector, false)
 		if err != nil {
 			return api.Release{}, err
 		}

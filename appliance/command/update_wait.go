@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,16 +85,24 @@ func awaitUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) 
 	return nil, err
 }
 
+// updateStep describes the progress of one host.
 func updateStep(h api.HostUpdate) string {
-	switch {
-	case h.Note != "" && h.Phase == api.UpdateArmed:
-		return h.State + " " + string(h.Phase) + ", " + h.Note
-	case h.Note != "" && h.State == "skipped":
-		return h.State + ": " + h.Note
-	case h.Note != "":
-		return h.State + ", retrying: " + h.Note
+	step := h.State
+	if h.State == "running" {
+		step = cmp.Or(map[api.UpdatePhase]string{
+			api.UpdateFetched: "writing the slot", api.UpdateWritten: "verifying the slot",
+			api.UpdateVerified: "checking health gates", api.UpdateArmed: "restarting",
+			api.UpdateTrial: "on trial", api.UpdateHealthy: "committing", api.UpdateCommitted: "committed",
+			api.UpdateRollingBack: "rolling back", api.UpdateReturned: "rolling back",
+		}[h.Phase], "starting")
 	}
-	return h.State + " " + string(h.Phase)
+	switch {
+	case h.Note == "":
+		return step
+	case step == "starting":
+		return "retrying: " + h.Note
+	}
+	return step + ": " + h.Note
 }
 
 // fetchUpdate fetches an update. With --wait, it retries until the site responds.

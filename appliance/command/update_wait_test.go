@@ -58,9 +58,15 @@ func TestWaitEnds(t *testing.T) {
 	})
 }
 
-func TestSkippedHostIsNotRetried(t *testing.T) {
-	for state, want := range map[string]string{"skipped": "skipped: why", "running": "running, retrying: why"} {
-		if got := updateStep(api.HostUpdate{State: state, Note: "why"}); got != want {
+func TestUpdateStep(t *testing.T) {
+	for want, h := range map[string]api.HostUpdate{
+		"skipped: why":   {State: "skipped", Note: "why"},
+		"retrying: why":  {State: "running", Note: "why"},
+		"on trial":       {State: "running", Phase: api.UpdateTrial},
+		"committed: why": {State: "running", Phase: api.UpdateCommitted, Note: "why"},
+		"done":           {State: "done", Phase: api.UpdateCommitted},
+	} {
+		if got := updateStep(h); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

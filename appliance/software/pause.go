@@ -72,6 +72,9 @@ func (m *Manager) Abort(ctx context.Context, by store.Actor, id string) (*api.Up
 			if hu.State == running {
 				if h := store.Hosts().Get(tx, hu.Host); h != nil {
 					store.SetTarget(tx, h.ID, withdrawn(h))
+					if runs(h, u) {
+						hu.Note = "it already runs the release; to leave it, run roost host rollback " + h.Name
+					}
 				}
 			}
 			if hu.State == waiting || hu.State == running {

@@ -97,7 +97,9 @@ func observe(
 	if attempted && (h.Software.Written > hu.Written || h.Software.Progress > hu.Progress) {
 		hu.Written, hu.Progressed = max(hu.Written, h.Software.Written), now
 	}
-	hu.Phase, hu.Progress, hu.Note = h.Software.Phase, h.Software.Progress, ""
+	if hu.Note = ""; attempted || runs(h, u) { // otherwise the host's phase is that of an earlier update
+		hu.Phase, hu.Progress = h.Software.Phase, h.Software.Progress
+	}
 	refused := slices.IndexFunc(h.Software.Failures, func(f api.Failure) bool {
 		return f.Release == u.Release.Digest && !slices.Contains(h.Software.Cleared, f.Release)
 	})
@@ -126,9 +128,13 @@ func observe(
 		hu.Failure = &api.Failure{Release: u.Release.Digest, Version: u.Release.Version, Reason: why, Time: now}
 		fault = fmt.Sprintf("host %s: %s", h.Name, why)
 	default:
-		if !attempted {
+		switch {
+		case runs(h, u) && !h.Software.Trial && isUnhealthy(h):
+			hu.Note = fmt.Sprintf("it is %s: %s; see roost host health %s, or run roost host rollback %[3]s",
+				h.Availability, h.Reason, h.Name)
+		case !attempted:
 			hu.Note = h.Software.Error
-		} else if h.Software.Phase == api.UpdateArmed {
+		case h.Software.Phase == api.UpdateArmed:
 			hu.Note = h.Reason // why it has not restarted yet
 		}
 		return nil, ""

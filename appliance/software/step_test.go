@@ -236,3 +236,21 @@ func (s *script) step() string {
 	}
 	return out.String() + "\n"
 }
+
+// TestNoteOfUnhealthyHost checks that an update names the reason while it waits for a host that has committed, and
+// does not show the phase of an earlier update.
+func TestNoteOfUnhealthyHost(t *testing.T) {
+	u := &api.Update{Release: api.Release{Digest: wantedDigest}}
+	hu, h := &api.HostUpdate{State: running}, &api.Host{Name: "w1"}
+	h.Software.Attempt, h.Software.Phase = "2", api.UpdateRolledBack
+	inTime := func(*api.HostUpdate) (bool, time.Duration) { return false, 0 }
+	if observe(hu, h, u, time.Time{}, inTime); hu.Phase != "" {
+		t.Errorf("before the host starts, its phase is %s", hu.Phase)
+	}
+	h.Software.Attempted, h.Software.Phase, h.Software.Running = "2", api.UpdateCommitted, &u.Release
+	h.Availability, h.Reason = api.Failed, "health gate till failed"
+	observe(hu, h, u, time.Time{}, inTime)
+	if hu.State != running || !strings.Contains(hu.Note, h.Reason) || !strings.Contains(hu.Note, "rollback w1") {
+		t.Errorf("the host is %s, with the note %q", hu.State, hu.Note)
+	}
+}
