@@ -168,6 +168,11 @@ func (w *Builder) publish(ctx context.Context, o Request, built *Result) error {
 		publication := depot.Publication{
 			Document: a.Release, Parts: map[images.Kind]string{}, Known: map[images.Kind]images.Part{},
 			Attachments: map[string][]byte{}, Signer: o.Keys.Release(),
+			Replaced: func(previous images.Digest) {
+				w.log().Warn(fmt.Sprintf("replaced a different build of %s %s (%s) in %s; a site that has that build "+
+					"refuses this one, so build with a higher --version to deploy it",
+					a.Release.Name, a.Release.Version, previous, o.Depot))
+			},
 		}
 		for kind, f := range a.Blobs() {
 			publication.Parts[kind], publication.Known[kind] = f.Path, images.Part{Digest: f.Digest, Size: f.Size}

@@ -85,3 +85,39 @@ func TestDamagedCache(t *testing.T) {
 		t.Errorf("built again: %v, %v, want %s", err, second, first.Digest)
 	}
 }
+
+// TestReplacedVersion checks that a build warns only if it replaces a different release of the same version.
+func TestReplacedVersion(t *testing.T) {
+	w := newWorld(t)
+	shop := w.shop(t, t.TempDir())
+	if _, err := shop.Lock(t.Context(), w.recipe(), false); err != nil {
+		t.Fatal(err)
+	}
+	var warnings []string
+	shop.Watch = func(e builder.Event) {
+		if e.Warning && strings.Contains(e.Text, "replaced a different build") {
+			warnings = append(warnings, e.Text)
+		}
+	}
+	build := func() string {
+		built, err := shop.Build(t.Context(), w.order(filepath.Join(w.dir, "depot")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(built.Digest)
+	}
+	first := build()
+	if build(); len(warnings) > 0 {
+		t.Errorf("an identical build warns: %q", warnings)
+	}
+	text, err := os.ReadFile(w.recipe())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(w.recipe(), append(text, "needs: {memory: 3GiB}\n"...), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if build(); len(warnings) != 1 || !strings.Contains(warnings[0], first) {
+		t.Errorf("got %q, want one warning with %s", warnings, first)
+	}
+}

@@ -46,7 +46,8 @@ func updateStartCommand() *cobra.Command {
 	f.StringVar(&selector, "release", "", "release in DEPOT: digest, version or NAME:VERSION (default: the newest)")
 	f.StringSliceVar(&want.Only, "only", nil, "hosts to update (default: all installed hosts)")
 	cli.Offer(c, "only", completeHosts)
-	f.BoolVar(&want.Force, "force", false, "allow a downgrade to an older version")
+	f.BoolVar(&want.Force, "force", false,
+		"allow a downgrade to an older version, or a different build of the version that a host runs")
 	f.BoolVar(&want.ChangeRecipe, "change-recipe", false,
 		"switch hosts that run another recipe to the recipe of the release")
 	f.BoolVarP(&want.DryRun, "dry-run", "n", false, "only show the blockers and warnings for each host")

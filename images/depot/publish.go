@@ -25,6 +25,8 @@ type Publication struct {
 	Known       map[images.Kind]images.Part
 	Attachments map[string][]byte // SBOM and provenance by media type
 	Signer      crypto.Signer     // nil leaves the release unsigned
+	// Replaced, if set, is called with the digest of a different release that had the same name and version.
+	Replaced func(previous images.Digest)
 }
 
 // Publish stores a release in the depot and returns it as stored. It writes the blobs, the manifest, the attachments,
@@ -79,7 +81,7 @@ func (d *Depot) publish(ctx context.Context, p Publication) (*Release, error) {
 	if err := d.attachSignature(ctx, w, repository, p, m.Digest); err != nil {
 		return nil, fmt.Errorf("cannot attach signature: %w", err)
 	}
-	if err := w.putManifest(ctx, repository, Tag(p.Document.Version), release.MediaTypeManifest, manifest); err != nil {
+	if err := d.tag(ctx, w, repository, p, manifest); err != nil {
 		return nil, fmt.Errorf("cannot tag release: %w", err)
 	}
 	r, err := d.load(ctx, repository, manifest)
@@ -87,6 +89,24 @@ func (d *Depot) publish(ctx context.Context, p Publication) (*Release, error) {
 		r.Bundle.Signatures, err = d.signatures(ctx, r)
 	}
 	return r, err
+}
+
+// tag points the publication's version at a manifest, and reports a release that this replaces.
+func (d *Depot) tag(ctx context.Context, w writer, repository string, p Publication, manifest []byte) error {
+	tag, previous := Tag(p.Document.Version), images.Digest("")
+	if p.Replaced != nil {
+		// An error does not prevent publishing: the version is usually new.
+		if existing, err := d.storage.manifest(ctx, repository, tag); err == nil {
+			previous = images.DigestOf(existing)
+		}
+	}
+	if err := w.putManifest(ctx, repository, tag, release.MediaTypeManifest, manifest); err != nil {
+		return err
+	}
+	if previous != "" && previous != images.DigestOf(manifest) {
+		p.Replaced(previous)
+	}
+	return nil
 }
 
 // repositoryFor returns the repository for releases with the given name.
