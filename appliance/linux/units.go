@@ -27,17 +27,28 @@ func bus(ctx context.Context) (*dbus.Conn, error) {
 
 // UnitState returns the active state of a unit, such as active, inactive, failed or activating.
 func (m Machine) UnitState(ctx context.Context, unit string) (string, error) {
+	return m.unitProperty(ctx, unit, "ActiveState")
+}
+
+func (m Machine) unitProperty(ctx context.Context, unit, name string) (string, error) {
 	conn, err := m.Bus.get(ctx)
 	if err != nil {
 		return "", err
 	}
 	defer m.Bus.put(ctx, conn)
-	property, err := conn.GetUnitPropertyContext(ctx, unit, "ActiveState")
+	property, err := conn.GetUnitPropertyContext(ctx, unit, name)
 	if err != nil {
 		return "", fmt.Errorf("cannot read state of %s: %w", unit, err)
 	}
 	state, _ := property.Value.Value().(string)
 	return state, nil
+}
+
+// UnitExists reports whether systemd finds a definition of a unit. [Machine.UnitState] reports an unknown unit as
+// inactive.
+func (m Machine) UnitExists(ctx context.Context, unit string) (bool, error) {
+	state, err := m.unitProperty(ctx, unit, "LoadState")
+	return err == nil && state != "not-found", err
 }
 
 // FailedUnits returns the sorted names of the failed units.

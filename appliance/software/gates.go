@@ -15,6 +15,7 @@ import (
 // system is the part of linux.Machine that health gates use.
 type system interface {
 	UnitState(ctx context.Context, unit string) (string, error)
+	UnitExists(ctx context.Context, unit string) (bool, error)
 	FailedUnits(ctx context.Context) ([]string, error)
 	RunConfined(ctx context.Context, name string, argv []string, limit time.Duration) error
 }
@@ -54,10 +55,13 @@ func (g *Gates) check(ctx context.Context, gate images.Gate) error {
 	switch gate.Kind {
 	case "unit":
 		state, err := g.System.UnitState(ctx, gate.Unit)
-		if err == nil && state != "active" {
-			err = fmt.Errorf("%s is %s", gate.Unit, state)
+		if err != nil || state == "active" {
+			return err
 		}
-		return err
+		if exists, err := g.System.UnitExists(ctx, gate.Unit); err == nil && !exists {
+			return fmt.Errorf("%s does not exist", gate.Unit)
+		}
+		return fmt.Errorf("%s is %s", gate.Unit, state)
 	case "units":
 		failed, err := g.System.FailedUnits(ctx)
 		if err == nil && len(failed) > 0 {

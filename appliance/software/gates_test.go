@@ -23,6 +23,10 @@ func (s *fakeSystem) UnitState(_ context.Context, unit string) (string, error) {
 	return s.states[unit], nil
 }
 
+func (s *fakeSystem) UnitExists(_ context.Context, unit string) (bool, error) {
+	return unit != "typo.service", nil
+}
+
 func (s *fakeSystem) FailedUnits(context.Context) ([]string, error) { return s.failed, nil }
 
 func (s *fakeSystem) RunConfined(context.Context, string, []string, time.Duration) error {
@@ -55,6 +59,16 @@ func TestGates(t *testing.T) {
 	if got := outcome(); !strings.Contains(got, "units: failed: a.service, b.mount; check: exit 1") ||
 		strings.Contains(got, "site:") {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestGateOfMissingUnit(t *testing.T) {
+	g := &Gates{System: &fakeSystem{states: map[string]string{"typo.service": "inactive", "web.service": "inactive"}}}
+	for unit, want := range map[string]string{"typo.service": " does not exist", "web.service": " is inactive"} {
+		got := g.Check(t.Context(), []images.Gate{{Name: "g", Kind: "unit", Unit: unit}})[0]
+		if got.Passed || got.Output != unit+want {
+			t.Errorf("got %+v, want %q", got, unit+want)
+		}
 	}
 }
 
