@@ -96,7 +96,14 @@ func (w *Builder) source(stage string) *archive.Source {
 
 // Load reads a recipe.
 func (w *Builder) Load(name string) (*recipe.Recipe, error) {
-	return recipe.Loader{Shipped: w.Shipped}.Load(name)
+	r, err := recipe.Loader{Shipped: w.Shipped}.Load(name)
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range r.Warnings() {
+		w.log().Warn(warning.Error())
+	}
+	return r, nil
 }
 
 // LockPath returns the path of a recipe's lock: the recipe's path with the extension .lock.

@@ -1,6 +1,7 @@
 package builder_test
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -36,5 +37,20 @@ func TestWarnings(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("it warns:\n%s\nwant also %q", got, want)
 		}
+	}
+}
+
+// TestIgnoredText checks the warning for a recipe whose YAML document ends early because its first keys are indented.
+func TestIgnoredText(t *testing.T) {
+	t.Chdir(t.TempDir())
+	text := " name: a\n version: 1.0.0\n base: {suites: [{name: trixie, components: [main]}]}\n architecture: amd64\n" +
+		"sysctl: {a.b: 1}\n"
+	if err := os.WriteFile("a.yaml", []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	var got string
+	b := &builder.Builder{Watch: func(e builder.Event) { got += e.Text }}
+	if _, err := b.Load("a.yaml"); err != nil || !strings.HasPrefix(got, "a.yaml:5:1: this line and the rest") {
+		t.Errorf("%v, warning %q", err, got)
 	}
 }

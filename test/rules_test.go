@@ -31,6 +31,7 @@ var mayImport = map[string][]string{
 	"images/stall":      {},
 	"images/schema":     {},
 	"images/spelling":   {},
+	"images/yamlerror":  {},
 	"images/release":    {"images"},
 	"images/depot":      {"images", "images/certificates", "images/release", "images/durable", "images/stall"},
 	"images/depot/...":  {"images", "images/release", "images/depot/..."},
@@ -44,7 +45,7 @@ var mayImport = map[string][]string{
 	"recipes": {"builder/recipe", "builder/lock"}, // its test checks each lock against its recipe
 
 	"builder":         {"images/...", "builder/..."},
-	"builder/recipe":  {"images", "images/spelling"},
+	"builder/recipe":  {"images", "images/spelling", "images/yamlerror"},
 	"builder/deb":     {"images", "builder/deb/xz"},
 	"builder/deb/xz":  {},
 	"builder/archive": {"images", "images/durable", "builder/deb"},
@@ -61,12 +62,14 @@ var mayImport = map[string][]string{
 	"builder/container": {
 		"images", "images/certificates", "images/stall", "builder/archive", "builder/recipe", "builder/lock",
 	},
-	"builder/install":  {"builder", "builder/archive", "builder/program", "recipes"},
-	"builder/command":  {"appliance/cli", "appliance/command/depotarg", "builder/...", "images/...", "recipes"},
-	"builder/tree":     {"images"},
-	"builder/cores":    {},
-	"builder/assemble": {"images", "builder/recipe", "builder/lock", "builder/deb", "builder/tree", "builder/cores"},
-	"builder/pack":     {"images/...", "builder/archive", "builder/recipe", "builder/tree", "builder/cores"},
+	"builder/install": {"builder", "builder/archive", "builder/program", "recipes"},
+	"builder/command": {"appliance/cli", "appliance/command/depotarg", "builder/...", "images/...", "recipes"},
+	"builder/tree":    {"images"},
+	"builder/cores":   {},
+	"builder/assemble": {
+		"images", "images/spelling", "builder/recipe", "builder/lock", "builder/deb", "builder/tree", "builder/cores",
+	},
+	"builder/pack": {"images/...", "builder/archive", "builder/recipe", "builder/tree", "builder/cores"},
 
 	"pxe/...": {"images/...", "pxe/..."},
 
@@ -221,7 +224,7 @@ var mayImport = map[string][]string{
 		"images/release",
 		"pxe",
 	},
-	"appliance/spec/document": {"images/spelling"},
+	"appliance/spec/document": {"images/spelling", "images/yamlerror"},
 	"appliance/spec/reference": {
 		"appliance/fault/catalogue", // for the test of the examples
 		"appliance/spec",

@@ -7,23 +7,39 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"roost/appliance/spec/document"
 )
 
 // readConfig reads a configuration. Unknown fields are errors, so that a misspelled field is not ignored.
-func readConfig(file string, stdin io.Reader, into any, verb string) error {
+func readConfig(c *cobra.Command, file string, into any, verb string) error {
 	read := func() ([]byte, error) { return os.ReadFile(file) }
+	name := file
 	if file == "-" {
-		read = func() ([]byte, error) { return io.ReadAll(stdin) }
+		name = "from standard input"
+		read = func() ([]byte, error) { return io.ReadAll(c.InOrStdin()) }
 	}
 	text, err := read()
 	if err != nil {
 		return fmt.Errorf("cannot read configuration: %w", err)
 	}
-	if err := document.Read(text, into); err != nil {
-		return fmt.Errorf("cannot read configuration: %w; %s --help lists the fields", err, verb)
+	switch err := document.Read(text, into); {
+	case err == nil:
+		warnOfMisreads(c.ErrOrStderr(), "configuration "+name, text, into)
+		return nil
+	case strings.HasSuffix(err.Error(), "?"): // the error already suggests a field
+		return fmt.Errorf("cannot read configuration %s: %w", name, err)
+	default:
+		return fmt.Errorf("cannot read configuration %s: %w; %s --help lists the fields", name, err, verb)
 	}
-	return nil
+}
+
+// warnOfMisreads prints the warnings for a text that was read into a value. name identifies the text.
+func warnOfMisreads(w io.Writer, name string, text []byte, into any) {
+	for _, warning := range document.Warnings(text, into) {
+		fmt.Fprintf(w, "Warning: %s: %s\n", name, warning)
+	}
 }
 
 // fieldsOf returns the names of a configuration's top-level fields.

@@ -44,7 +44,7 @@ func editConfig[T any](c *cobra.Command, have *T, subject, verb string, apply fu
 			fmt.Fprintln(c.ErrOrStderr(), "Nothing was changed.")
 			return os.Remove(path)
 		}
-		text, applyErr = edited, applyText(edited, apply)
+		text, applyErr = edited, applyText(c, edited, apply)
 		if applyErr == nil {
 			return os.Remove(path)
 		}
@@ -62,11 +62,12 @@ func isParseError(err error) bool {
 	return errors.As(err, &m)
 }
 
-func applyText[T any](text []byte, apply func(*T) error) error {
+func applyText[T any](c *cobra.Command, text []byte, apply func(*T) error) error {
 	want := new(T)
 	if err := document.Read(text, want); err != nil {
 		return &parseError{fmt.Errorf("cannot read configuration: %w", err)}
 	}
+	warnOfMisreads(c.ErrOrStderr(), "configuration", text, want)
 	return apply(want)
 }
 

@@ -74,7 +74,7 @@ func hostConfigCommand() *cobra.Command {
 			return change.follow(follow)
 		case file != "":
 			want := &spec.Config{}
-			if err := readConfig(file, c.InOrStdin(), want, "roost host config"); err != nil {
+			if err := readConfig(c, file, want, "roost host config"); err != nil {
 				return err
 			}
 			return change.replace(want)

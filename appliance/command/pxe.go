@@ -3,6 +3,7 @@ package command
 import (
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -40,7 +41,7 @@ func PXE() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			var site *trust.SiteFile
 			if seedFile != "" {
-				if server.Seed, err = readSeed(seedFile, rootKey, state); err != nil {
+				if server.Seed, err = readSeed(c.ErrOrStderr(), seedFile, rootKey, state); err != nil {
 					return err
 				}
 				server.Seed.Restore = restore
@@ -111,7 +112,7 @@ func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release) e
 	return err
 }
 
-func readSeed(seedFile, rootKey, state string) (*seed.Config, error) {
+func readSeed(stderr io.Writer, seedFile, rootKey, state string) (*seed.Config, error) {
 	defaultTo := func(path *string, name string) {
 		if *path == "" {
 			*path = filepath.Join(filepath.Dir(seedFile), name)
@@ -127,6 +128,7 @@ func readSeed(seedFile, rootKey, state string) (*seed.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", seedFile, err)
 	}
+	warnOfMisreads(stderr, seedFile, text, site)
 	if text, err = os.ReadFile(rootKey); err != nil {
 		return nil, fmt.Errorf("cannot read the site's root key: %w", err)
 	}

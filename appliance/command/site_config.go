@@ -58,7 +58,7 @@ func siteConfigCommand() *cobra.Command {
 			return editConfig(c, have, "all hosts of the site", "roost site config", change.apply)
 		case file != "":
 			want := &spec.SiteConfig{}
-			if err := readConfig(file, c.InOrStdin(), want, "roost site config"); err != nil {
+			if err := readConfig(c, file, want, "roost site config"); err != nil {
 				return err
 			}
 			return change.apply(want)

@@ -108,6 +108,8 @@ func Tree(ctx context.Context, c Config) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("cannot assemble %s: %w", a.Recipe.Name, explainFull(err))
 	}
+	// These warnings are not cached, because they contain positions in the recipe.
+	result.Warnings = append(result.Warnings, gateWarnings(a.Recipe, result.Tree)...)
 	for _, w := range result.Warnings {
 		a.Log.Warn(w)
 	}

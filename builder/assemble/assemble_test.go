@@ -309,6 +309,10 @@ func TestBadEdits(t *testing.T) {
 		"unknown owner of state": {func(c *Config) {
 			c.Recipe.State = []recipe.State{{Path: "/var/lib/x", Owner: "ghost"}}
 		}, "no ghost in /etc/passwd"},
+		"misspelled owner of state": {func(c *Config) {
+			at := recipe.Position{File: "shop.yaml", Line: 9, Column: 5}
+			c.Recipe.State = []recipe.State{{Path: "/var/lib/x", Owner: "roto", At: at}}
+		}, `shop.yaml:9:5: cannot declare state /var/lib/x: the image has no roto in /etc/passwd: did you mean "root"?`},
 		"no such seed": {func(c *Config) {
 			c.Recipe.State = []recipe.State{{Path: "/var/lib/x", Seed: "/usr/none"}}
 		}, "not a directory in the image"},

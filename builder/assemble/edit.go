@@ -11,6 +11,7 @@ import (
 
 	"roost/builder/recipe"
 	"roost/builder/tree"
+	"roost/images/spelling"
 )
 
 // Program is a compiled program to put into the image.
@@ -157,16 +158,16 @@ func (a *assembly) addState(d *tree.Draft) error {
 	for _, s := range a.Recipe.State {
 		uid, err := a.lookupID(d, "/etc/passwd", s.Owner)
 		if err != nil {
-			return fmt.Errorf("cannot declare state %s: %w", s.Path, err)
+			return fmt.Errorf("%scannot declare state %s: %w", where(s.At), s.Path, err)
 		}
 		gid, err := a.lookupID(d, "/etc/group", s.Group)
 		if err != nil {
-			return fmt.Errorf("cannot declare state %s: %w", s.Path, err)
+			return fmt.Errorf("%scannot declare state %s: %w", where(s.At), s.Path, err)
 		}
 		if s.Seed != "" {
 			if e, ok := d.Lookup(s.Seed); !ok || e.Type != tree.Directory {
-				return fmt.Errorf("cannot declare state %s: its seed %s is not a directory in the image",
-					s.Path, s.Seed)
+				return fmt.Errorf("%scannot declare state %s: its seed %s is not a directory in the image",
+					where(s.At), s.Path, s.Seed)
 			}
 			fmt.Fprintf(&b, "C %s - - - - %s\n", tmpfilesPath(s.Path), tmpfilesPath(s.Seed))
 			fmt.Fprintf(&b, "z %s %04o %d %d - -\n", tmpfilesPath(s.Path), s.Mode, uid, gid)
@@ -193,10 +194,15 @@ func (a *assembly) lookupID(d *tree.Draft, file, name string) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
+	var names []string
 	for _, x := range accounts {
 		if x.name == name {
 			return x.id, nil
 		}
+		names = append(names, x.name)
+	}
+	if near := spelling.Nearest(name, names); near != "" {
+		return 0, fmt.Errorf("the image has no %s in %s: did you mean %q?", name, file, near)
 	}
 	return 0, fmt.Errorf("the image has no %s in %s", name, file)
 }

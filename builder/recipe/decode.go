@@ -2,13 +2,17 @@ package recipe
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"roost/images/yamlerror"
 )
 
 // decoder decodes the YAML nodes of one file and collects errors. After an error, a method returns ok false and its
@@ -224,8 +228,6 @@ func shorten(s string) string {
 	return strings.ToValidUTF8(s[:57], "") + "..."
 }
 
-var yamlLine = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
-
 // document parses the text of one recipe file to its top mapping node.
 func (d *decoder) document(data []byte) *yaml.Node {
 	top := &yaml.Node{Line: 1, Column: 1}
@@ -246,22 +248,12 @@ func (d *decoder) document(data []byte) *yaml.Node {
 	var doc yaml.Node
 	decode := yaml.NewDecoder(strings.NewReader(string(data)))
 	if err := decode.Decode(&doc); err != nil {
-		line, text := 1, err.Error()
-		if m := yamlLine.FindStringSubmatch(text); m != nil {
-			text = text[len(m[0]):]
-			if n, err := strconv.Atoi(m[1]); err == nil {
-				line = n
-			}
-		}
-		if text == "EOF" {
+		if errors.Is(err, io.EOF) {
 			d.report(top, "the file is empty", "write fields, like \"name: …\"")
 			return nil
 		}
-		if strings.HasPrefix(text, "did not find expected") {
-			line++ // the library counts the lines of its parser's errors from 0, of its scanner's from 1
-		}
-		d.reportAt(Position{d.file, line, 1}, "cannot parse YAML: "+text,
-			"look for an open bracket or quote, a tab, or wrong indentation")
+		syntax := yamlerror.Locate(data, err)
+		d.reportAt(Position{d.file, syntax.Line, 1}, "cannot parse YAML: "+syntax.Problem, syntax.Hint)
 		return nil
 	}
 	var more yaml.Node

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"roost/images/spelling"
+	"roost/images/yamlerror"
 )
 
 // Shipped is the prefix of the names of recipes that ship with the roost command.
@@ -95,6 +96,9 @@ func (w *walk) file(name string, from Position, chain []string) {
 	top := d.document(data)
 	if top == nil {
 		return
+	}
+	if s := yamlerror.Ignored(data); s != nil {
+		w.recipe.warnings = append(w.recipe.warnings, Error{Position{name, s.Line, 1}, s.Problem, s.Hint})
 	}
 	var p part
 	d.read(top, &p)

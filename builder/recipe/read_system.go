@@ -290,7 +290,7 @@ func (d *decoder) sysctl(n *yaml.Node) (list []Setting) {
 	return list
 }
 
-func (d *decoder) gates(n *yaml.Node) (list []images.Gate) {
+func (d *decoder) gates(n *yaml.Node) (list []images.Gate, positions []gatePosition) {
 	once := d.once("gate")
 	d.list(n, "gates", func(n *yaml.Node) {
 		var g images.Gate
@@ -330,9 +330,9 @@ func (d *decoder) gates(n *yaml.Node) (list []images.Gate) {
 			d.report(n, "the program of gate "+g.Name+" has no absolute path", "write exec: [/usr/bin/…]")
 			return
 		}
-		list = append(list, g)
+		list, positions = append(list, g), append(positions, gatePosition{g.Name, d.at(n)})
 	})
-	return list
+	return list, positions
 }
 
 func (d *decoder) slot(n *yaml.Node, s *Slot) {

@@ -46,6 +46,28 @@ type Recipe struct {
 
 	source      string   // the top file as the user named it
 	prioritized []string // suites and archives whose priority the recipe sets
+
+	gatePositions []gatePosition
+	warnings      []Error
+}
+
+// Warnings returns the mistakes that did not prevent loading.
+func (r *Recipe) Warnings() []Error { return r.warnings }
+
+// gatePosition is the position of a health gate. images.Gate is part of a release, so it has none.
+type gatePosition struct {
+	name string
+	at   Position
+}
+
+// GatePosition returns the position at which a health gate is declared.
+func (r *Recipe) GatePosition(name string) Position {
+	for _, g := range r.gatePositions {
+		if g.name == name {
+			return g.at
+		}
+	}
+	return Position{}
 }
 
 // Source returns the file that the recipe was loaded from, as the user named it, for use in messages.

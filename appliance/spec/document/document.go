@@ -15,6 +15,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"roost/images/yamlerror"
 )
 
 // Read decodes YAML or JSON into a struct with JSON tags. Unknown fields are errors, so that a misspelled field is not
@@ -23,22 +25,22 @@ func Read(text []byte, out any) error {
 	if line := firstInvalidLine(text); line > 0 {
 		return fmt.Errorf("line %d is not UTF-8; save the file as UTF-8", line)
 	}
+	var root yaml.Node
+	if err := yaml.Unmarshal(text, &root); err != nil {
+		return syntaxError(text, err)
+	}
 	var tree any
 	if err := yaml.Unmarshal(text, &tree); err != nil { // also rejects recursive aliases
-		return explain(err)
+		return decodeError(err)
 	}
 	if tree == nil {
 		return errors.New("the file is empty")
 	}
-	var root yaml.Node
-	if err := yaml.Unmarshal(text, &root); err != nil {
-		return explain(err)
-	}
-	if err := check(&root, "the document", reflect.TypeOf(out)); err != nil {
+	if err := new(checker).check(&root, "the document", reflect.TypeOf(out)); err != nil {
 		return err
 	}
 	if err := root.Decode(&tree); err != nil {
-		return explain(err)
+		return decodeError(err)
 	}
 	b, err := json.Marshal(tree)
 	if err != nil {
@@ -50,6 +52,19 @@ func Read(text []byte, out any) error {
 		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return nil
+}
+
+// Warnings lists the parts of a text that [Read] has accepted for out, but ignores or probably misreads.
+func Warnings(text []byte, out any) []string {
+	var root yaml.Node
+	var c checker
+	if yaml.Unmarshal(text, &root) != nil || c.check(&root, "the document", reflect.TypeOf(out)) != nil {
+		return nil
+	}
+	if s := yamlerror.Ignored(text); s != nil {
+		return append(c.warnings, fmt.Sprintf("line %d: %s; %s", s.Line, s.Problem, s.Hint))
+	}
+	return c.warnings
 }
 
 // Write encodes a value as YAML, with its JSON field names.
@@ -75,14 +90,19 @@ func plainStyle(n *yaml.Node) {
 	}
 }
 
-// explain adds likely causes to the parser's least helpful errors.
-func explain(err error) error {
-	text := strings.TrimPrefix(err.Error(), "yaml: ")
-	if strings.Contains(text, "cannot start any token") || strings.Contains(text, "mapping values are not allowed") {
-		text += "; check for a tab, a no-break space, a Markdown fence, or an unclosed quote or bracket"
+// syntaxError adds the line and likely causes to an error of the parser.
+func syntaxError(text []byte, err error) error {
+	s := yamlerror.Locate(text, err)
+	switch {
+	case strings.Contains(s.Problem, "cannot start any token"):
+		s.Hint = "check for a tab, a no-break space, a Markdown fence, or an unclosed quote or bracket"
+	case strings.HasPrefix(s.Problem, "unknown anchor"), strings.Contains(s.Problem, "control characters"):
+		return decodeError(err) // the parser reports no line for these
 	}
-	return errors.New(text)
+	return fmt.Errorf("line %d: %s; %s", s.Line, s.Problem, s.Hint)
 }
+
+func decodeError(err error) error { return errors.New(strings.TrimPrefix(err.Error(), "yaml: ")) }
 
 // firstInvalidLine returns the number of the first line that is not UTF-8, or 0. UTF-16 with a byte order mark is
 // valid YAML.

@@ -73,6 +73,7 @@ func TestMistakes(t *testing.T) {
 		"hostname: w1\nschema: \"1\"\n":                              `line 2: schema is "1"; want a number, without quotes`,
 		"interfaces:\n  - dhcp: \"true\"\n":                          `line 2: dhcp is "true"; want true or false, without quotes`,
 		"dns: 10.0.0.1\n":                                            `line 1: dns is "10.0.0.1"; want a list`,
+		"# site\nschema: 1\ndns:\n  - a\n hostname: b\n":             "line 5: did not find expected key; check the indentation",
 		"cloud: yes\n":                                               `line 1: cloud is "yes"; want a mapping: cpus`,
 		"hostname: w1\ninterfaces:\n\t- dhcp\n":                      "line 3: found character that cannot start any token; check for a tab",
 		"hostname: w1\ndns: [\"n\xfcrnberg\"]\n":                     "line 2 is not UTF-8; save the file as UTF-8",
@@ -80,6 +81,25 @@ func TestMistakes(t *testing.T) {
 		err := Read([]byte(text), &form{})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestWarnings(t *testing.T) {
+	for text, want := range map[string]string{
+		"---\nhostname: 0042\nschema: 01\n---\n# end\n": "",
+		"flavors: {big: {cpus: 4}, Big: {cpus: 8}}\n":   "",
+		"hostname: w1\n---\ndns: [a]\n":                 "line 3: this line and the rest of the file are ignored",
+		"# site\n hostname: w1\ndns: [a]\n":             "line 3: this line and the rest of the file are ignored",
+		"dns: [a]\nDNS: [b]\n":                          "line 2: DNS repeats the field on line 1",
+		"cloud: {cpus: 010}\n":                          "line 1: cpus is 010, which YAML reads as an octal number",
+	} {
+		if err := Read([]byte(text), &form{}); err != nil {
+			t.Errorf("%q: %v", text, err)
+		}
+		got := strings.Join(Warnings([]byte(text), &form{}), "\n")
+		if !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("%q: %q, want %q", text, got, want)
 		}
 	}
 }

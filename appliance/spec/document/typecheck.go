@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,11 +18,17 @@ import (
 var (
 	jsonUnmarshaler = reflect.TypeFor[json.Unmarshaler]()
 	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
+	octal           = regexp.MustCompile(`^0+[1-7][0-7]+$`) // a single digit has the same value in decimal
 )
+
+// checker compares YAML nodes with their target types.
+type checker struct {
+	warnings []string // values that decode, but probably not as intended
+}
 
 // check returns the first mismatch between a node and its target type. It also tags scalars for string fields as
 // strings, so that they decode verbatim. name is the node's key, for errors.
-func check(n *yaml.Node, name string, t reflect.Type) error {
+func (c *checker) check(n *yaml.Node, name string, t reflect.Type) error {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -31,31 +38,31 @@ func check(n *yaml.Node, name string, t reflect.Type) error {
 	}
 	switch n.Kind {
 	case yaml.DocumentNode:
-		return check(n.Content[0], name, t)
+		return c.check(n.Content[0], name, t)
 	case yaml.AliasNode:
-		return check(n.Alias, name, t)
+		return c.check(n.Alias, name, t)
 	case yaml.ScalarNode:
-		return checkScalar(n, name, t)
+		return c.checkScalar(n, name, t)
 	case yaml.SequenceNode:
 		if t.Kind() != reflect.Slice {
 			return typeError(n, name, "a list", t)
 		}
 		for _, item := range n.Content {
-			if err := check(item, name, t.Elem()); err != nil {
+			if err := c.check(item, name, t.Elem()); err != nil {
 				return err
 			}
 		}
 	case yaml.MappingNode:
-		return checkFields(n, name, t)
+		return c.checkFields(n, name, t)
 	}
 	return nil
 }
 
-func checkFields(n *yaml.Node, name string, t reflect.Type) error {
+func (c *checker) checkFields(n *yaml.Node, name string, t reflect.Type) error {
 	if t.Kind() != reflect.Struct && t.Kind() != reflect.Map {
 		return typeError(n, name, "a mapping", t)
 	}
-	known := fieldsOf(t)
+	known, lines := fieldsOf(t), map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, valueType := n.Content[i], t
 		switch {
@@ -67,15 +74,20 @@ func checkFields(n *yaml.Node, name string, t reflect.Type) error {
 			if valueType = known[strings.ToLower(key.Value)].Type; valueType == nil {
 				return unknownFieldError(key, known)
 			}
+			if first := lines[strings.ToLower(key.Value)]; first > 0 {
+				c.warnings = append(c.warnings, fmt.Sprintf("line %d: %s repeats the field on line %d, and may "+
+					"override it or be ignored; merge the two", key.Line, key.Value, first))
+			}
+			lines[strings.ToLower(key.Value)] = key.Line
 		}
-		if err := check(n.Content[i+1], key.Value, valueType); err != nil {
+		if err := c.check(n.Content[i+1], key.Value, valueType); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func checkScalar(n *yaml.Node, name string, t reflect.Type) error {
+func (c *checker) checkScalar(n *yaml.Node, name string, t reflect.Type) error {
 	if n.Tag == "!!null" {
 		return nil
 	}
@@ -94,6 +106,10 @@ func checkScalar(n *yaml.Node, name string, t reflect.Type) error {
 			return nil
 		}
 	default:
+		if octal.MatchString(n.Value) && n.Tag == "!!int" {
+			c.warnings = append(c.warnings, fmt.Sprintf("line %d: %s is %s, which YAML reads as an octal number; "+
+				"remove the leading zero", n.Line, name, n.Value))
+		}
 		if number {
 			return nil
 		}

@@ -1,0 +1,89 @@
+// Package yamlerror finds the line that causes a YAML syntax error.
+package yamlerror
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"regexp"
+	"sort"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Syntax describes a syntax error.
+type Syntax struct {
+	Line    int    // counts from 1
+	Problem string // the parser's message, without its line number
+	Hint    string // likely causes
+}
+
+var prefix = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
+
+// Locate describes the error that the YAML parser returned for text.
+func Locate(text []byte, err error) Syntax {
+	s := Syntax{Line: 1, Problem: err.Error(), Hint: "look for an open bracket or quote, a tab, or wrong indentation"}
+	if m := prefix.FindStringSubmatch(s.Problem); m != nil {
+		s.Problem = s.Problem[len(m[0]):]
+		if n, err := strconv.Atoi(m[1]); err == nil {
+			s.Line = n
+		}
+	}
+	switch s.Problem {
+	case "did not find expected key", "did not find expected '-' indicator":
+		s.Line = max(s.Line, firstFailingLine(text, err))
+		s.Hint = "check the indentation and quotes of this line and the one before it"
+	case "found a tab character that violates indentation",
+		"found a tab character where an indentation space is expected":
+		s.Line = max(s.Line, firstFailingLine(text, err))
+		s.Hint = "indent with spaces"
+	case "mapping values are not allowed in this context":
+		s.Hint = "check this line and the one before it for wrong indentation, a no-break space, a Markdown fence, " +
+			`or ": " in a value without quotes`
+	case "did not find expected ',' or ']'", "did not find expected ',' or '}'", "did not find expected node content",
+		"did not find expected <document start>":
+		s.Line++ // the library counts the lines of its parser's errors from 0, and those of its scanner's from 1
+	}
+	return s
+}
+
+// Ignored describes text after the first YAML document, which decoding does not read. It returns nil if there is none.
+func Ignored(text []byte) *Syntax {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	if decoder.Decode(new(yaml.Node)) != nil {
+		return nil
+	}
+	s := &Syntax{
+		Problem: "this line and the rest of the file are ignored",
+		Hint:    "check for a --- line above it, or an indented first key",
+	}
+	for {
+		var more yaml.Node
+		switch err := decoder.Decode(&more); {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			s.Line = Locate(text, err).Line
+			return s
+		case len(more.Content) > 0 && more.Content[0].Tag != "!!null":
+			s.Line = more.Content[0].Line
+			return s
+		}
+	}
+}
+
+// firstFailingLine returns the smallest number of leading lines that cause err. The library reports only the line on
+// which the enclosing block starts.
+func firstFailingLine(text []byte, err error) int {
+	newline := "\n"
+	if bytes.HasPrefix(text, []byte("\xff\xfe")) { // UTF-16, little-endian
+		newline = "\n\x00"
+	}
+	lines := strings.SplitAfter(string(text), newline)
+	return sort.Search(len(lines), func(n int) bool {
+		got := yaml.Unmarshal([]byte(strings.Join(lines[:n], "")), new(yaml.Node))
+		return got != nil && got.Error() == err.Error()
+	})
+}
