@@ -98,9 +98,9 @@ func (r *Receiver) validate() error {
 	sendsSecret := r.Secret != "" && r.Type != Webhook && r.Type != SNMP
 	switch {
 	case !validURL && isWeb:
-		return errors.New("want its URL: https://HOST[:PORT]/PATH, without a user")
+		return errors.New("want its URL: https://HOST[:PORT]/PATH or http://HOST[:PORT]/PATH, without a user")
 	case !validURL || hasPath && !isWeb:
-		return fmt.Errorf("want its URL: %s://HOST[:PORT]", schemes[0])
+		return fmt.Errorf("want its URL: %s://HOST[:PORT]", strings.Join(schemes, "://HOST[:PORT] or "))
 	case r.Severity != "" && r.Severity.Rank() == 0:
 		return fmt.Errorf("%q is not a severity; want warning, minor, major or critical", r.Severity)
 	case r.Authority != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(r.Authority)):

@@ -3,10 +3,12 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // UsageError reports an invalid command line. The command had no effect.
@@ -58,28 +60,32 @@ func HelpTopic(use, short, long string) *cobra.Command {
 }
 
 // Exact requires n arguments, as the usage line shows them.
-func Exact(n int) cobra.PositionalArgs {
+func Exact(n int) cobra.PositionalArgs { return Between(n, n) }
+
+// Between requires from least to most arguments.
+func Between(least, most int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
-		if len(args) != n {
-			return &UsageError{c, fmt.Errorf("want %s", c.UseLine())}
+		switch {
+		case len(args) < least:
+			return &UsageError{c, fmt.Errorf("missing argument; usage: %s", c.UseLine())}
+		case len(args) > most:
+			return &UsageError{c, fmt.Errorf("too many arguments; usage: %s", c.UseLine())}
 		}
 		return nil
 	}
 }
 
 // AtMostOne accepts zero or one argument.
-func AtMostOne(c *cobra.Command, args []string) error {
-	if len(args) > 1 {
-		return &UsageError{c, fmt.Errorf("want %s", c.UseLine())}
-	}
-	return nil
-}
+func AtMostOne(c *cobra.Command, args []string) error { return Between(0, 1)(c, args) }
 
 // PathArg accepts an output path as an optional argument. The flag is the older form and remains supported.
 func PathArg(flag string, into *string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
-		if len(args) > 1 || len(args) == 1 && c.Flags().Changed(flag) {
-			return &UsageError{c, fmt.Errorf("want %s", c.UseLine())}
+		if err := AtMostOne(c, args); err != nil {
+			return err
+		}
+		if len(args) == 1 && c.Flags().Changed(flag) {
+			return &UsageError{c, fmt.Errorf("give the path as an argument or with --%s, not both", flag)}
 		}
 		if len(args) == 1 {
 			*into = args[0]
@@ -100,7 +106,7 @@ func Conform(root *cobra.Command) {
 		return &UsageError{c, explainAllSites(err)}
 	})
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		return Usage(c, errors.Join(c.ValidateRequiredFlags(), c.ValidateFlagGroups()))
+		return Usage(c, errors.Join(checkRequiredFlags(c), c.ValidateFlagGroups()))
 	}
 	root.SetHelpCommand(helpCommand())
 	root.SetUsageFunc(func(c *cobra.Command) error { return writeUsage(c.OutOrStderr(), c) })
@@ -108,6 +114,23 @@ func Conform(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	conform(root)
+}
+
+// checkRequiredFlags is [cobra.Command.ValidateRequiredFlags] with an error that names the flags as they are typed.
+func checkRequiredFlags(c *cobra.Command) error {
+	var missing []string
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Changed && slices.Contains(f.Annotations[cobra.BashCompOneRequiredFlag], "true") {
+			missing = append(missing, "--"+f.Name)
+		}
+	})
+	switch {
+	case len(missing) == 0 || c.DisableFlagParsing:
+		return nil
+	case len(missing) == 1:
+		return errors.New("missing required flag " + missing[0])
+	}
+	return errors.New("missing required flags " + strings.Join(missing, ", "))
 }
 
 func conform(c *cobra.Command) {

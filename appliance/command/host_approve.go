@@ -107,7 +107,7 @@ func hostApproveCommand() *cobra.Command {
 }
 
 func noPersonality(c *cobra.Command) error {
-	return cli.Usage(c, errors.New(`required flag(s) "personality" not set`))
+	return cli.Usage(c, errors.New("missing required flag --personality"))
 }
 
 // signAuthority uses the root key file to sign the certificate authority of a discovered machine that becomes a
@@ -142,6 +142,22 @@ func signAuthority(
 	return root.Controller(request, cmp.Or(fingerprint, h.Fingerprint), time.Now())
 }
 
+// installationStep describes the progress of an approved host. It omits the availability online, which only means
+// that the installer responds.
+func installationStep(h *api.Host) string {
+	state := string(h.Phase)
+	if h.Availability != api.Online && h.Availability != "" {
+		state += ", " + string(h.Availability)
+	}
+	switch {
+	case strings.HasPrefix(h.Reason, state):
+		state = h.Reason
+	case h.Reason != "":
+		state += " (" + h.Reason + ")"
+	}
+	return h.Name + ": " + state
+}
+
 // awaitHost waits until a host is available, and prints each change of its state.
 func awaitHost(c *cobra.Command, site *client.Client, id string, wait *cli.Wait) (*api.Host, error) {
 	ctx, cancel := wait.WithTimeout(c.Context())
@@ -154,9 +170,9 @@ func awaitHost(c *cobra.Command, site *client.Client, id string, wait *cli.Wait)
 		if h, err = site.Host(ctx, id); err != nil {
 			return err
 		}
-		if step := fmt.Sprintf("%s: %s, %s %s", h.Name, h.Phase, h.Availability, h.Reason); step != last {
+		if step := installationStep(h); step != last {
 			last = step
-			fmt.Fprintln(c.ErrOrStderr(), strings.TrimSpace(step))
+			fmt.Fprintln(c.ErrOrStderr(), step)
 		}
 		if h.Phase == api.InService && h.Availability == api.Available {
 			return errReady

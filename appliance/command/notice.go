@@ -28,8 +28,11 @@ func (n *notice) defineOwnerFlags(c *cobra.Command) {
 
 func (n *notice) defineTextFlags(c *cobra.Command) {
 	severities := []string{"warning", "minor", "major", "critical"}
-	c.Flags().Var(cli.Choice((*string)(&n.Severity), severities), "severity",
-		"severity level: "+cli.Either(severities))
+	help := "severity level: " + cli.Either(severities)
+	if n.Verb == api.Raise {
+		help += " (default: " + string(api.Major) + ")"
+	}
+	c.Flags().Var(cli.Choice((*string)(&n.Severity), severities), "severity", help)
 	cli.Offer(c, "severity", cobra.FixedCompletions(severities, cobra.ShellCompDirectiveNoFileComp))
 	c.Flags().StringVar(&n.Title, "title", "", "short title to show in lists")
 }

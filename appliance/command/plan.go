@@ -49,6 +49,9 @@ func linesOf[T any](items []T, line func(T) string) (lines []string) {
 
 // describe formats a change. If a list is too long for one line, its removed and added items follow in full.
 func describe(change api.FieldChange) string {
+	if change.Field == "siteAddresses" { // a host's copy of the site's setting
+		change.Field = "addresses"
+	}
 	before, after := shortJSON(change.Before), shortJSON(change.After)
 	var items string
 	if before != asJSON(change.Before) || after != asJSON(change.After) {

@@ -42,12 +42,16 @@ func siteBackupCommand() *cobra.Command {
 				return err
 			}
 			defer site.Close()
+			_, statErr := os.Lstat(args[0])
 			m, size, err := fetchBackup(c.Context(), own, site, args[0])
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Saved site %s as of %s to %s (%.1f MB).\n",
-				m.Site, m.Time.Local().Format(time.DateTime), args[0], float64(size)/1e6)
+			fmt.Fprintf(c.OutOrStdout(), "Saved site %s as of %s to %s (%s).\n",
+				m.Site, m.Time.Local().Format(time.DateTime), args[0], cli.Size(size))
+			if statErr == nil {
+				fmt.Fprintln(c.ErrOrStderr(), "The existing file was replaced.")
+			}
 			return nil
 		},
 	}

@@ -13,8 +13,9 @@ func siteHandoverCommand() *cobra.Command {
 	var check bool
 	const summary = "Switch over to another controller"
 	handover := &cobra.Command{
-		Use:   "handover [HOST]",
-		Short: summary,
+		Use:        "handover [HOST]",
+		Short:      summary,
+		SuggestFor: []string{"failover", "switchover"},
 		Long: summary + ": make HOST the active controller, or let the site choose one. The active controller makes all " +
 			"changes to the site and serves new machines. If it fails, a standby controller takes over " +
 			"automatically. Hand over before you power off the active controller or remove it from the site.",

@@ -63,6 +63,9 @@ func siteInitCommand() *cobra.Command {
 			if problems := checked.Problems(); len(problems) > 0 {
 				return cli.Usage(c, errors.New(strings.Join(problems, "\n")))
 			}
+			for _, warning := range checked.Warnings() {
+				fmt.Fprintln(c.ErrOrStderr(), "Warning: "+warning)
+			}
 			if replace {
 				if err := moveSiteAside(c, args[0], file.Name); err != nil {
 					return err

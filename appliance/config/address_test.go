@@ -111,3 +111,29 @@ func TestRenderSiteAddresses(t *testing.T) {
 		}
 	}
 }
+
+// TestBroadcastNameServer checks that a plan warns of a broadcast address as name server, but accepts it.
+func TestBroadcastNameServer(t *testing.T) {
+	o := newTown(t, map[string]*spec.Config{
+		"c": {Interfaces: []spec.Interface{{MAC: "52:54:00:00:00:01", Addresses: []string{"10.77.0.2/24"}}}},
+	})
+	o.update(func(tx *store.Tx) {
+		h := *store.Hosts().Get(tx, "c")
+		h.Personality = "controller"
+		store.Hosts().Put(tx, &h)
+	})
+	site, err := o.ShowSite(t.Context(), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := *site
+	want.DNS = []string{"10.77.0.53", "10.77.0.255", "10.78.0.255"}
+	plan, err := o.PlanSite(t.Context(), &want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := plan.Hosts[0].Warnings; len(got) != 1 ||
+		!strings.Contains(got[0], "10.77.0.255 (dns) is the network or broadcast address of 10.77.0.0/24") {
+		t.Errorf("warnings: %q", got)
+	}
+}

@@ -201,7 +201,7 @@ func (l *Lab) Add(s Spec) (*Machine, error) {
 func (l *Lab) Machine(name string) (*Machine, error) {
 	b, err := os.ReadFile(filepath.Join(l.dir, filepath.Base(name), "machine.json"))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("cannot find machine %s in lab %s: %w; roost lab status lists them",
+		return nil, fmt.Errorf("cannot find machine %q in lab %q: %w; roost lab status lists them",
 			name, l.name, ErrNotFound)
 	}
 	if err != nil {

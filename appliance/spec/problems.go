@@ -45,6 +45,31 @@ func (c *Config) Problems() (problems []string) {
 // Problems is [Config.Problems] for the site.
 func (s *SiteConfig) Problems() []string { return append(s.Host().Problems(), s.Backup.problems()...) }
 
+// Warnings lists the values that are accepted but unlikely to work, one sentence each.
+func (c *Config) Warnings() (warnings []string) {
+	subnets := (&Interface{Addresses: c.SiteAddresses}).Prefixes()
+	for _, i := range c.Interfaces {
+		subnets = append(subnets, i.Prefixes()...)
+	}
+	check := func(role, field string, servers []string) {
+		for _, server := range servers {
+			address, err := netip.ParseAddr(server)
+			if err != nil || !address.Is4() {
+				continue
+			}
+			if n := slices.IndexFunc(subnets, func(p netip.Prefix) bool {
+				return p.Contains(address) && !isHostAddress(netip.PrefixFrom(address, p.Bits()))
+			}); n >= 0 {
+				warnings = append(warnings, fmt.Sprintf("%s %s (%s) is the network or broadcast address of %s; "+
+					"use the server's own address.", role, server, field, subnets[n].Masked()))
+			}
+		}
+	}
+	check("Name server", "dns", c.DNS)
+	check("Time server", "ntp", c.NTP)
+	return warnings
+}
+
 // Prefixes returns the static addresses of an interface.
 func (i *Interface) Prefixes() (list []netip.Prefix) {
 	for _, text := range i.Addresses {

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
@@ -110,12 +109,7 @@ func recipeCopy() *cobra.Command {
 		Long: "Copy a built-in recipe and its lock, so that you can customize and build it. The copy still includes " +
 			"the built-in parts. FILE defaults to RECIPE.yaml in the current directory. Existing files are not " +
 			"overwritten.",
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) < 1 || len(args) > 2 {
-				return &cli.UsageError{Command: c, Err: errors.New("want " + c.UseLine())}
-			}
-			return nil
-		},
+		Args: cli.Between(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
 			w := &builder.Builder{Shipped: recipes.FS()}
 			file, err := w.Copy(args[0], append(args, "")[1])

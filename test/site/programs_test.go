@@ -77,7 +77,7 @@ func TestVerbsOnHost(t *testing.T) {
 		{[]string{"alarm", "list"}, "status 3", "nothing"},
 		{[]string{"alarm", "list"}, "disk x says so", "nothing"},
 		{[]string{"alarm", "raise", "a b", "x"}, `cannot use alarm name "a b"`, ""},
-		{[]string{"alarm", "raise", "a"}, "want roost alarm raise NAME TEXT", ""},
+		{[]string{"alarm", "raise", "a"}, "usage: roost alarm raise NAME TEXT", ""},
 		{[]string{"alarm", "clear", "backup-failed", "--program", "backup"}, "", "cannot"},
 		{[]string{"alarm", "list", "-o", "json"}, `"disk-failing"`, "backup"},
 	} {

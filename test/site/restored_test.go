@@ -396,6 +396,7 @@ func TestBackupVerbs(t *testing.T) {
 	}
 	roost("none; run roost site backup", "status")
 	roost("Saved site lab as of", "backup", file)
+	roost(" kB).\nThe existing file was replaced.", "backup", file)
 	roost(`"where": "operator/ann"`, "status", "-o", "json")
 	roost("is a backup of site lab as of", "restore", file, "--root-key", key, "--dry-run")
 	l.operator("bob", "admin")

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -87,12 +88,17 @@ func (open opener) complete(words ...string) cobra.CompletionFunc {
 }
 
 func power(open opener) *cobra.Command {
+	actions := []string{"on", "off", "reset", "shutdown"}
 	return &cobra.Command{
 		Use: "power MACHINE on|off|reset|shutdown", Short: "Control a machine's power; off cuts it without a shutdown",
 		Args:              cli.Exact(2),
-		ValidArgsFunction: open.complete("on", "off", "reset", "shutdown"),
+		ValidArgsFunction: open.complete(actions...),
 		RunE: func(c *cobra.Command, args []string) error {
 			m, err := open.machine(args[0])
+			if err != nil && slices.Contains(actions, args[0]) && !slices.Contains(actions, args[1]) {
+				return fmt.Errorf("the machine comes before the action; run %s %s %s",
+					c.CommandPath(), args[1], args[0])
+			}
 			if err != nil {
 				return err
 			}
