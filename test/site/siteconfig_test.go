@@ -61,7 +61,8 @@ fi`))
 	run(`"field": "ntp"`, "site", "config", "--file", file("none.yaml", "dns: [10.0.0.54]\n"), "--dry-run", "-o",
 		"json")
 	misplaced := file("x.yaml", "hostname: x\n")
-	run("cannot read configuration "+misplaced+": line 1: unknown field", "site", "config", "--file", misplaced)
+	run("roost: cannot read configuration "+misplaced+": line 1: unknown field",
+		"site", "config", "--file", misplaced)
 
 	run("10.0.0.54", "host", "config", "worker-0", "--follow", "dns")
 	history := run("taken from host controller-0", "site", "config", "history")
