@@ -35,9 +35,10 @@ userstate >/tmp/userstate
 [ "$(grep -c ^/proc/ /tmp/userstate)" = 4 ]
 install /packages/new.deb
 if [ -e /etc/apparmor.d/abi/4.0 ]; then [ -e /etc/apparmor.d/roost ]; else [ ! -e /etc/apparmor.d/roost ]; fi
-ann "$inside roost host list" | grep -E '^worker-0 .* available'
 userstate | diff /tmp/userstate -
+ann "$inside roost host list" | grep -E '^worker-0 .* available'
 
+userstate >/tmp/userstate # roost has saved the addresses of the controllers
 apt-get purge -qy roost
 userstate | diff /tmp/userstate -
 left=$(find / -xdev | grep -vE '^/(home/ann|root|tmp|var/(cache|log|lib/(apt|dpkg)))(/|$)' | sort | comm -13 /tmp/before -)

@@ -2,8 +2,10 @@ package site
 
 import (
 	"context"
+	"fmt"
 	"testing"
 
+	"roost/appliance/api"
 	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/test/e2e"
@@ -53,7 +55,13 @@ func TestMixedReleases(t *testing.T) {
 			if err := s.Roost(ctx, "host", "rollback", name); err != nil {
 				return err
 			}
-			if _, err := s.AwaitHost(ctx, name, s.Runs("1")); err != nil {
+			_, err := s.AwaitHost(ctx, name, func(h *api.Host) error {
+				if h.Software.Updating() { // until then, the site refuses to interrupt another voter
+					return fmt.Errorf("its phase is %s", h.Software.Phase)
+				}
+				return s.Runs("1")(h)
+			})
+			if err != nil {
 				return err
 			}
 			return s.AwaitVoters(ctx, 3)
