@@ -206,7 +206,7 @@ type Notification struct {
 	Change string        `json:"change"`           // raised, worse, cleared, reminder, summary, heartbeat, test
 	Alarm  *AlarmNotice  `json:"alarm,omitempty"`  // most severe alarm
 	Others []AlarmNotice `json:"others,omitempty"` // further alarms, at most 19
-	More   int           `json:"more"`             // number of alarms besides Alarm
+	More   int           `json:"more"`             // number of alarms besides alarm, including others
 }
 
 // AlarmNotice is an alarm as it appears in a notification.

@@ -54,7 +54,8 @@ func receiverAddCommand() *cobra.Command {
 	}
 	format := cli.WideFlag(c)
 	f := c.Flags()
-	f.StringVar(&secret, "secret-file", "", "file with the secret; - reads standard input")
+	f.StringVar(&secret, "secret-file", "",
+		"file with the secret, whose trailing newline is ignored; - reads standard input")
 	f.StringVar(&authority, "authority", "",
 		"PEM file with the CA certificate of the receiver, if its CA is not public")
 	f.StringVar(&severity, "severity", "",
