@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -107,11 +108,11 @@ func printControllers(w io.Writer, status *api.SiteStatus) error {
 			case m.Witness && m.State == api.Voter:
 				state = "witness"
 			}
-			lastSeen := "-"
+			lastSeen, reason := "-", m.Reason
 			if !m.UnreachableSince.IsZero() {
-				lastSeen = ago(m.UnreachableSince)
+				lastSeen, reason = ago(m.UnreachableSince), strings.TrimSuffix("unreachable; "+reason, "; ")
 			}
-			t.Rows = append(t.Rows, []string{m.Name, state, cmp.Or(m.URL, "-"), lastSeen, cmp.Or(m.Reason, "-")})
+			t.Rows = append(t.Rows, []string{m.Name, state, cmp.Or(m.URL, "-"), lastSeen, cmp.Or(reason, "-")})
 		}
 		fmt.Fprintln(w)
 		if err := t.Print(w, "table"); err != nil {
