@@ -321,7 +321,7 @@ var mayImport = map[string][]string{
 		"updater/snapshot",
 	},
 	"appliance/spec":            {},
-	"appliance/store":           {"appliance/api", "appliance/spec", "images", "images/durable"},
+	"appliance/store":           {"appliance/api", "appliance/spec", "images", "images/durable", "images/spelling"},
 	"appliance/command/support": {"appliance/api", "appliance/client", "appliance/spec"},
 	"appliance/trust": {
 		"appliance/api",

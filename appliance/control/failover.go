@@ -105,7 +105,7 @@ func (t takeover) cause() (action, cause string) {
 	case t.from.Software.Phase == api.UpdateArmed || t.updating && t.member.Reachable:
 		return switchover, "for an update"
 	case !t.member.Reachable:
-		return failover, "which stopped responding: it lost power or its network, or its control plane ended or hangs"
+		return failover, "which stopped responding: it lost power or its network, or its control plane crashed or hung"
 	case t.gap == sinceStart:
 		return failover, "after a restart, as after a power failure: no controller was active when this one started"
 	case t.gap == longGap:

@@ -63,6 +63,10 @@ func TestEachTakeoverIsAnEvent(t *testing.T) {
 	stores = slices.Delete(stores, 1, 2)
 	last := awaitLeader(t, stores)
 	expect(last, 3, "failover", "took over from controller-"+second+", which stopped responding")
+	if _, err := last.Successor(t.Context(), second); err == nil ||
+		err.Error() != "cannot hand over to controller-"+second+": it is unreachable" {
+		t.Errorf("handover to the stopped controller: %v", err)
+	}
 
 	restart := func(silence time.Duration) {
 		var p predecessor

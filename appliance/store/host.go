@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/images/spelling"
 )
 
 // FindHost returns the host that ref identifies. ref is a name, an ID, or one of the following if it is unique: a
@@ -19,10 +20,12 @@ func FindHost(tx *Tx, ref string) (*api.Host, error) {
 		return h, nil
 	}
 	var found, byHardware []*api.Host
+	var names []string
 	for _, h := range Hosts().Scan(tx) {
 		if h.Name == ref {
 			return Hosts().Get(tx, h.ID), nil
 		}
+		names = append(names, h.Name)
 		if len(ref) >= 6 && (strings.HasPrefix(h.ID, ref) ||
 			strings.HasPrefix(h.Fingerprint.Hex(), strings.TrimPrefix(ref, "sha256:"))) {
 			found = append(found, h)
@@ -38,13 +41,25 @@ func FindHost(tx *Tx, ref string) (*api.Host, error) {
 		return nil, &api.Problem{Kind: api.NotFound,
 			Detail: fmt.Sprintf(
 				"cannot find host %q: no host has this name, id, fingerprint, address or serial number", ref),
-			Hint: "roost host list shows all; a machine that left for a day is forgotten until it boots from the network again"}
+			Hint: unknownHostHint(ref, names)}
 	case 1:
 		return Hosts().Get(tx, found[0].ID), nil
 	}
 	return nil, &api.Problem{Kind: api.Conflict,
 		Detail: fmt.Sprintf("cannot find host %q: %d hosts match it", ref, len(found)),
 		Hint:   "use the name that roost host list -o wide shows"}
+}
+
+// unknownHostHint suggests the nearest name. It mentions that discovered machines expire only if ref can be one.
+func unknownHostHint(ref string, names []string) string {
+	hint := "roost host list shows all hosts"
+	if _, err := net.ParseMAC(ref); err == nil || strings.HasPrefix(ref, "new-") {
+		hint += "; an unapproved machine is forgotten after a day offline, until it boots from the network again"
+	}
+	if nearest := spelling.Nearest(ref, names); nearest != "" {
+		return "did you mean " + nearest + "? " + hint
+	}
+	return hint
 }
 
 // hasHardware reports whether ref is a MAC address, an IP address or the serial number of a host.

@@ -46,3 +46,18 @@ func TestFindHostByHardware(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownHostHint(t *testing.T) {
+	const list = "roost host list shows all hosts"
+	const expiry = "; an unapproved machine is forgotten after a day offline, until it boots from the network again"
+	for ref, want := range map[string]string{
+		"wroker-0":          "did you mean worker-0? " + list,
+		"database":          list,
+		"new-3f2a9c":        list + expiry,
+		"52:54:00:00:00:0a": list + expiry,
+	} {
+		if got := unknownHostHint(ref, []string{"controller-0", "worker-0"}); got != want {
+			t.Errorf("%s: got %q, want %q", ref, got, want)
+		}
+	}
+}

@@ -168,7 +168,8 @@ func (s *Store) Handover(ctx context.Context, ref string) error {
 		2*time.Duration(server.Cfg.ElectionTicks)*time.Duration(server.Cfg.TickMs)*time.Millisecond)
 	defer cancel()
 	if err := server.MoveLeader(ctx, uint64(server.MemberID()), id); err != nil {
-		return api.Busy.Errorf("cannot hand over to %s: its store has not caught up (%v)", to.Name, err)
+		return api.Busy.Errorf("cannot hand over to %s: its store has not caught up (%v)",
+			s.hostName(ctx, to.Name), err)
 	}
 	return nil
 }
@@ -178,7 +179,7 @@ func (s *Store) Handover(ctx context.Context, ref string) error {
 func (s *Store) Successor(ctx context.Context, ref string) (Member, error) {
 	refusal := api.Conflict.Errorf("cannot hand over: no other controller can take over now")
 	if ref != "" {
-		refusal = api.NotFound.Errorf("cannot hand over to %s: it keeps no copy of the store", ref)
+		refusal = api.NotFound.Errorf("cannot hand over to %s: it keeps no copy of the store", s.hostName(ctx, ref))
 	}
 	witnesses := s.witnesses(ctx)
 	for _, m := range s.Members(ctx) {
@@ -189,12 +190,26 @@ func (s *Store) Successor(ctx context.Context, ref string) (Member, error) {
 				refusal = api.Conflict.Errorf("cannot hand over to a witness: it only votes, and runs no control plane")
 			}
 		case m.Learner:
-			refusal = api.Conflict.Errorf("cannot hand over to %s: its copy of the store has no vote yet", m.Name)
+			refusal = api.Conflict.Errorf("cannot hand over to %s: it is a learner, not a voter",
+				s.hostName(ctx, m.Name))
 		case !m.Reachable:
-			refusal = api.Conflict.Errorf("cannot hand over to %s: its store does not answer", m.Name)
+			refusal = api.Conflict.Errorf("cannot hand over to %s: it is unreachable", s.hostName(ctx, m.Name))
 		default:
 			return m, nil
 		}
 	}
 	return Member{}, refusal
+}
+
+// hostName returns the name of a member's host for error messages, or the ID if the record cannot be read.
+func (s *Store) hostName(ctx context.Context, id string) string {
+	var h *api.Host
+	err := s.LocalView(ctx, func(tx *Tx) error {
+		h = Hosts().Get(tx, id)
+		return nil
+	})
+	if err != nil || h == nil {
+		return id
+	}
+	return h.Name
 }
