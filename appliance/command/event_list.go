@@ -150,12 +150,7 @@ func eventText(e api.Entry) string {
 	case e.Change == "raised", e.Change == "logged":
 		return string(e.Severity) + ": " + text
 	case e.Alarm == "":
-		if text = api.AuditLabel(e.Change); e.Text != "" {
-			text += ": " + e.Text
-		}
-		if e.Result != "" {
-			text = "refused to " + text
-		}
+		text = auditText(e, entity)
 		if e.By == e.Entity { // the host is both actor and subject
 			return text
 		}
@@ -171,6 +166,23 @@ func eventText(e api.Entry) string {
 		return "cleared: " + text
 	}
 	return e.Change + ": " + text
+}
+
+// auditText summarizes an audited request. It omits the parts of the detail that repeat the action or the entity.
+func auditText(e api.Entry, entity string) string {
+	action, detail := api.AuditLabel(e.Change), e.Text
+	entity = strings.TrimSuffix(entity, " (forgotten)")
+	if e.Result != "" {
+		detail = strings.TrimPrefix(detail, "cannot "+action+": ")
+		detail = strings.TrimPrefix(detail, "cannot "+action+" "+entity+": ")
+		action = "request to " + action + " was refused"
+	} else if first, rest, _ := strings.Cut(detail, ", "); first == "name "+entity {
+		detail = rest
+	}
+	if detail == "" {
+		return action
+	}
+	return action + ": " + detail
 }
 
 // shorten truncates text to limit characters.

@@ -39,7 +39,7 @@ func TestEventTable(t *testing.T) {
 		t.Errorf("%v: the last event is %q", err, last)
 	}
 	want := `TIME          ENTITY            EVENT
-Dec 20 03:37  a-host-with-a-v…  bob: refused to lock host: it is locked
+Dec 20 03:37  a-host-with-a-v…  bob: request to lock host was refused: it is lo…
 Dec 20 03:37  worker-0          ann: acknowledged disk-failing: new disk
 Dec 20 03:37  worker-0          major: disk S6X\x1b[2J has 4 % of its spare blo…
 Dec 20 03:37  worker-0          ann: start update
@@ -66,5 +66,28 @@ func TestEventsInAPipeAreComplete(t *testing.T) {
 	if got := eventTable([]api.Entry{e}, "table", cli.TerminalWidth(pipe)).Rows[0][2]; got !=
 		"worker-0: issue certificates: "+e.Text {
 		t.Errorf("the event is %q", got)
+	}
+}
+
+func TestAuditedEventText(t *testing.T) {
+	for _, c := range []struct{ action, name, result, detail, want string }{
+		{"lock host", "worker-0", "", "name worker-0", "lock host"},
+		{"forget host", "worker-0 (forgotten)", "", "name worker-0", "forget host"},
+		{"lock host", "renamed", "", "name worker-0", "lock host: name worker-0"},
+		{"approve host", "worker-0", "", "name worker-0, personality worker", "approve host: personality worker"},
+		{
+			"configure site", "site/config", "invalid", "cannot configure site: dns is invalid",
+			"request to configure site was refused: dns is invalid",
+		},
+		{
+			"lock host", "worker-0", "conflict", "cannot lock host worker-0: it runs VMs",
+			"request to lock host was refused: it runs VMs",
+		},
+	} {
+		e := api.Entry{Change: c.action, Name: c.name, Result: c.result, By: "operator/deploy"}
+		e.Text = c.detail
+		if got := eventText(e); got != "deploy: "+c.want {
+			t.Errorf("got %q, want %q", got, "deploy: "+c.want)
+		}
 	}
 }
