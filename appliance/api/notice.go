@@ -179,8 +179,10 @@ func (n *Notice) Validate() error {
 	case n.Severity != "" && n.Severity.Rank() == 0:
 		return Invalid.Errorf("cannot use severity %q: want warning, minor, major or critical",
 			Sanitize(string(n.Severity), 40))
-	case (n.Verb == Raise || n.Verb == Log) && n.Text == "":
-		return Invalid.Errorf("cannot accept notice: it has no text that describes the fault or event")
+	case n.Verb == Raise && n.Text == "":
+		return Invalid.Errorf("cannot raise alarm %s: it has no text that describes the fault", n.Name)
+	case n.Verb == Log && n.Text == "":
+		return Invalid.Errorf("cannot log event: it has no text")
 	case n.Expires < 0 || n.Expires > maxExpiry:
 		return Invalid.Errorf("cannot use expiry %s: want at most a year", n.Expires)
 	}

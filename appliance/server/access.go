@@ -110,7 +110,7 @@ func (s *Server) authorize(c *call, need access) error {
 
 func (s *Server) authorizeNode(c *call) error {
 	if c.caller.Kind != "node" {
-		return api.Denied.Errorf("cannot do this as %s: only hosts of the site can", c.by.Name)
+		return wrongCertificate(c, "only hosts of the site can")
 	}
 	return s.config.Store.LeaseView(c.ctx, func(tx *store.Tx) error {
 		h := store.Hosts().Peek(tx, c.caller.ID)
@@ -128,7 +128,7 @@ func (s *Server) authorizeNode(c *call) error {
 
 func (s *Server) authorizeFormer(c *call) error {
 	if c.caller.Kind != "node" {
-		return api.Denied.Errorf("cannot do this as %s: only hosts of the site can", c.by.Name)
+		return wrongCertificate(c, "only hosts of the site can")
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func (s *Server) authorizeOperator(c *call, need access) error {
 // checkRole looks up the operator in the site record, and returns an error if their role is lower than need.
 func checkRole(site *api.Site, c *call, need access) (name string, role access, err error) {
 	if c.caller.Kind != "operator" {
-		return "", "", api.Denied.Errorf("cannot do this as %s: it needs an operator's certificate", c.by.Name)
+		return "", "", wrongCertificate(c, "it needs an operator's certificate")
 	}
 	if site == nil {
 		return "", "", api.Denied.Errorf("cannot do this: the site has no operators yet")
@@ -176,9 +176,22 @@ func checkRole(site *api.Site, c *call, need access) (name string, role access, 
 		role = c.maxRole
 	}
 	if rank(role) < rank(need) {
-		err = api.Denied.Errorf("cannot do this as operator/%s: it needs the role %s, theirs is %s", name, need, role)
+		err = api.Denied.Errorf("cannot do this as operator/%s: it needs the role %s, but the caller has the role %s",
+			name, need, role)
 	}
 	return name, role, err
+}
+
+// wrongCertificate returns the error for a caller without the kind of certificate that a route requires.
+func wrongCertificate(c *call, requirement string) error {
+	switch c.caller.Kind {
+	case "node", "operator", "root":
+		return api.Denied.Errorf("cannot do this as %s: %s", c.by.Name, requirement)
+	case "enrolling":
+		return api.Denied.Errorf("cannot do this with a client certificate that is not valid for this site: %s",
+			requirement)
+	}
+	return api.Denied.Errorf("cannot do this without a client certificate: %s", requirement)
 }
 
 // registry protects the OCI registry: hosts and readers may pull, and operators may push.

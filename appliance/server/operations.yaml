@@ -359,13 +359,20 @@ operations:
     summary: Watch changes
     description: >-
       Streams changes of stored objects as server-sent events. The event type is the kind of the object, and the event
-      ID is the store revision. An event of type `resync` means that changes were lost: list the objects again.
+      ID is the store revision. An event of type `resync` means that changes were lost: list the objects again. The
+      events of one transaction share a revision, and only the last of them has an ID. Every host that sends heartbeats
+      has an event about every 30 seconds, because its last-seen time changes. Alarms also appear in the state
+      `pending`, as after every change of a configuration; ignore those.
     parameters:
       kinds:
         description: >-
           A comma-separated list of `site`, `host`, `inventory`, `alarm`, `event`, `update` and `audit`. The default is
           all of them.
-      after: {type: integer, description: "Start after this revision, such as that of a list. The default is now."}
+      after:
+        type: integer
+        description: >-
+          Start after this revision, such as that of a list. The default is the current revision: an existing object
+          is sent when it next changes, which for a host with heartbeats is within about 30 seconds.
   readMetrics:
     tag: Monitoring
     summary: Get metrics

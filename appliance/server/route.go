@@ -186,7 +186,7 @@ func (r route) decode(body []byte, into any) error {
 		decoder.DisallowUnknownFields()
 	}
 	if err := decoder.Decode(into); err != nil {
-		return api.Invalid.Errorf("cannot read request: %s", strings.TrimPrefix(err.Error(), "json: "))
+		return api.Invalid.Errorf("cannot read request: %s", describeJSONError(err))
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return api.Invalid.Errorf("cannot read request: there is more than one JSON value")

@@ -21,6 +21,9 @@ func (s *Server) site(c *call, _ *nothing) (*api.Site, error) {
 		if site = store.Sites().Get(tx, "site"); site == nil {
 			return api.NotFound.Errorf("cannot show site: it has no record yet")
 		}
+		if site.Controllers == nil {
+			site.Controllers = []string{} // the schema requires an array
+		}
 		return nil
 	})
 	if _, _, denied := checkRole(site, c, reader); err == nil && denied != nil {

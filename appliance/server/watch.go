@@ -34,7 +34,7 @@ func (s *Server) recordRoutes() []route {
 // watchable returns the kinds of record that a watch may expose; all others are internal.
 func (s *Server) watchable() (kinds []string) {
 	for _, r := range s.routes {
-		if r.kind != "" {
+		if r.kind != "" && !slices.Contains(kinds, r.kind) {
 			kinds = append(kinds, r.kind)
 		}
 	}
