@@ -129,7 +129,7 @@ func observe(
 		fault = fmt.Sprintf("host %s: %s", h.Name, why)
 	default:
 		switch {
-		case runs(h, u) && !h.Software.Trial && isUnhealthy(h):
+		case runs(h, u) && !h.Software.Updating() && isUnhealthy(h):
 			hu.Note = fmt.Sprintf("it is %s: %s; see roost host health %s, or run roost host rollback %[3]s",
 				h.Availability, h.Reason, h.Name)
 		case !attempted:

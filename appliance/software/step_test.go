@@ -253,4 +253,8 @@ func TestNoteOfUnhealthyHost(t *testing.T) {
 	if hu.State != running || !strings.Contains(hu.Note, h.Reason) || !strings.Contains(hu.Note, "rollback w1") {
 		t.Errorf("the host is %s, with the note %q", hu.State, hu.Note)
 	}
+	h.Software.Phase = api.UpdateRollingBack
+	if observe(hu, h, u, time.Time{}, inTime); hu.Note != "" {
+		t.Errorf("a host that is rolling back has the note %q", hu.Note)
+	}
 }
