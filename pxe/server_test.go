@@ -173,10 +173,8 @@ func start(t testing.TB, config pxe.Config) *running {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = r.relay.Close() })
-	for range 200 { // until the HTTP port is open, which is the last but the DHCP ones
-		conn, err := net.Dial("tcp4", netip.AddrPortFrom(loopback, r.ports.HTTP).String())
-		if err == nil {
-			_ = conn.Close()
+	for range 1000 { // until all ports are open; a request to a closed DHCP port is lost
+		if strings.Contains(r.log.String(), "msg=serving") {
 			break
 		}
 		time.Sleep(5 * time.Millisecond)
