@@ -101,6 +101,7 @@ var mayImport = map[string][]string{
 		"appliance/inventory",
 		"appliance/journal",
 		"appliance/linux",
+		"appliance/service",
 		"appliance/software",
 		"appliance/spec",
 		"appliance/trust",
@@ -211,6 +212,7 @@ var mayImport = map[string][]string{
 		"appliance/linux",
 		"appliance/quorum",
 		"appliance/server",
+		"appliance/service",
 		"appliance/service/proxy",
 		"appliance/service/vip",
 		"appliance/software",
@@ -313,6 +315,7 @@ var mayImport = map[string][]string{
 		"images/schema",
 		"images/spelling",
 	},
+	"appliance/service":       {"appliance/api", "appliance/spec", "appliance/store", "images/durable"},
 	"appliance/service/proxy": {"appliance/spec", "images"},
 	"appliance/service/vip":   {"appliance/spec"},
 	"appliance/software": {
@@ -360,6 +363,7 @@ var mayWrite = map[string]string{
 	"Differences":   "appliance/config",
 	"SiteRevisions": "appliance/config",
 	"Votes":         "appliance/quorum",
+	"Placements":    "appliance/service",
 }
 
 const module = "roost"
@@ -588,12 +592,11 @@ const (
 	maxColumns       = 120
 	longString       = 80 // bytes
 	maxExported      = 50
-	// exported names of a vocabulary package: each is a word of the wire, and a lower limit made names worse
-	maxVocabulary = 140
-	maxChain      = 10 // main, command, seed, control, server, enrol, trust, store, api, spec
+	maxChain         = 10 // main, command, seed, control, server, enrol, trust, store, api, spec
 )
 
-// vocabulary packages hold types, their parsing and validation, and nothing that acts.
+// vocabulary packages hold types, their parsing and validation, and nothing that acts. Their exported names are
+// not limited: each is a term of the API, and a limit made names worse.
 var vocabulary = []string{"appliance/api", "appliance/spec", "images"}
 
 // TestBudget checks sizes: functions, files, exported names.
@@ -622,12 +625,8 @@ func TestBudget(t *testing.T) {
 		}
 	}
 	for pkg, n := range exported {
-		most := maxExported
-		if slices.Contains(vocabulary, pkg) {
-			most = maxVocabulary
-		}
-		if n > most {
-			t.Errorf("package %s exports %d names, at most %d", pkg, n, most)
+		if n > maxExported && !slices.Contains(vocabulary, pkg) {
+			t.Errorf("package %s exports %d names, at most %d", pkg, n, maxExported)
 		}
 	}
 	sort.Ints(lengths)

@@ -10,6 +10,7 @@ const (
 	Alarms    = "alarm"
 
 	RecipeChanges = "change-recipe"
+	Placements    = "placement" // its components follow the site's placement
 	// its control plane can read objects that were encrypted for a witness
 	EncryptedKubernetes = "encrypted-kubernetes"
 )

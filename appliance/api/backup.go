@@ -11,6 +11,10 @@ type SiteStatus struct {
 	Backup       BackupStatus    `json:"backup"`              // status of backups
 	Restored     *Restoration    `json:"restored,omitempty"`  // most recent restore, if any
 	Receivers    *ReceiverStatus `json:"receivers,omitempty"` // number of alarm receivers; absent in earlier releases
+
+	Placement  *Placement  `json:"placement,omitempty"`  // hosts of the components' control planes
+	Operations []Operation `json:"operations,omitempty"` // changes of components that are in progress
+
 	// The responding controller has no quorum, so the status may be out of date.
 	Stale bool `json:"stale,omitempty"`
 }

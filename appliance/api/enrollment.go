@@ -99,6 +99,7 @@ type Report struct {
 
 	HostReport
 	ConfigStatus
+	ServiceStatus
 
 	Software   Software    `json:"software"`             // observed status; a target in it is ignored
 	Components []Component `json:"components,omitempty"` // status of the cloud components that the host runs
@@ -159,6 +160,8 @@ type Orders struct {
 
 	Config *spec.Config `json:"config,omitempty"` // latest configuration, if the host reported another revision
 	Peers  []Peer       `json:"peers,omitempty"`  // hosts to probe for reachability
+
+	Placement *Placement `json:"placement,omitempty"` // current placement, if the host reported another revision
 }
 
 // HostOrders is the host manager's section of [Orders].

@@ -85,6 +85,7 @@ type Host struct {
 	HostAdmission
 	HostHardware
 	ConfigStatus
+	ServiceStatus
 
 	Software   Software    `json:"software"`             // running release, target release and update progress
 	Components []Component `json:"components,omitempty"` // status of the cloud components that the host runs

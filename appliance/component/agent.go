@@ -47,6 +47,11 @@ func (a *Agent) Configure(config *spec.Config) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.config = config
+	a.interrupt()
+}
+
+// interrupt cancels the steps in progress and starts them again. The caller holds mu.
+func (a *Agent) interrupt() {
 	if a.wake != nil {
 		close(a.wake)
 	}

@@ -44,6 +44,8 @@ type Requester struct {
 	Role     string // the operator's role: admin, operator or reader
 	Site     *api.Site
 
+	Placement *api.Placement
+
 	Foreign map[netip.Addr]bool // addresses that the host must not claim
 }
 

@@ -56,7 +56,7 @@ func (m *Manager) issue(
 		if err != nil {
 			return err
 		}
-		requester.Site = store.Sites().Get(tx, "site")
+		requester.Site, requester.Placement = store.Sites().Get(tx, "site"), store.Placement(tx)
 		if out, err = authority.Issue(have, requester, request, tx.Now()); err != nil {
 			return err
 		}

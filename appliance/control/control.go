@@ -44,6 +44,7 @@ import (
 	"roost/appliance/linux"
 	"roost/appliance/quorum"
 	"roost/appliance/server"
+	"roost/appliance/service"
 	"roost/appliance/software"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -105,6 +106,7 @@ type Control struct {
 	predecessor predecessor
 	software    *software.Manager
 	components  *component.Manager
+	services    *service.Manager // nil on a seed
 	faults      *fault.Manager
 	messages    *message.Manager
 	server      *server.Server
@@ -217,6 +219,9 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 		c.backups = config.backups(c.store, c.configs.BackupTarget)
 		safeguard = func(ctx context.Context) error { return c.backups.Safeguard(ctx, "before an update") }
 		c.quorum = c.newQuorum()
+		c.services = service.New(service.Config{
+			Store: c.store, Host: config.Self.ID, Site: c.configs.Components, Log: config.Log,
+		})
 	}
 	c.software = software.New(
 		software.Config{
@@ -268,6 +273,10 @@ func (c *Control) listManagers() {
 		c.managers = append(c.managers, manager{
 			name: "controllers", reconcile: c.ensureControllers, watches: []string{"vote", "host"}, pause: time.Second,
 			every: 5 * time.Second,
+		})
+		c.managers = append(c.managers, manager{
+			name: "placement", reconcile: c.services.Ensure, watches: []string{"placement", "vote", "host", "config"},
+			pause: 200 * time.Millisecond, every: 5 * time.Second,
 		})
 		c.managers = append(c.managers, manager{
 			name: "authorities", reconcile: c.recordAuthorities, every: time.Minute,

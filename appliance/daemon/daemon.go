@@ -28,6 +28,7 @@ import (
 	"roost/appliance/inventory"
 	"roost/appliance/journal"
 	"roost/appliance/linux"
+	"roost/appliance/service"
 	"roost/appliance/software"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
@@ -50,6 +51,7 @@ type daemon struct {
 	vitals       *vitals
 	locks        *host.Locks
 	faults       *fault.Agent
+	services     *service.Agent
 	isController bool        // the control plane runs on this host, in its own unit
 	isWitness    atomic.Bool // that unit runs only the store
 
@@ -244,11 +246,15 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		return err
 	}
 	d.faults = fault.NewAgent(p.site, d.log)
+	d.services = &service.Agent{Files: d.state}
+	if err := d.services.Load(id.Assignment); err != nil {
+		return err
+	}
 	components, loops, err := d.components(id, p.site)
 	if err != nil {
 		return err
 	}
-	d.locks.Workloads = components
+	d.locks.Workloads, d.services.Changed = components, components.Place
 	p.gates.Component, p.gates.Serves = components.Ready, components.Serves
 	restarts, err := d.restarts(components, id.Assignment, p)
 	if err != nil {
@@ -286,6 +292,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 				}
 				return err
 			}),
+			d.services, // before the configuration, which may enable a component
 			configuration,
 			restarts,
 			d.locks,
@@ -359,6 +366,7 @@ func (d *daemon) health(ctx context.Context, p *parts, r *api.Report) {
 // reportComponents reports the components' states to the site and to local programs.
 func (d *daemon) reportComponents(components *component.Agent, r *api.Report) {
 	r.Components, r.Stop = components.Status(), components.Stop()
+	components.Report(&r.ServiceStatus)
 	if err := writeStatus(d.root, r.Components); err != nil {
 		d.log.Warn("cannot write the state of components", "error", err)
 	}

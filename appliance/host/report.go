@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"roost/appliance/api"
@@ -19,6 +20,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	var h *api.Host
 	var config *spec.Config
 	var peers []api.Peer
+	var placement *api.Placement
 	var changed bool
 	// Most reports change nothing, so a write transaction is opened only if needed.
 	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error {
@@ -27,7 +29,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 			changed = applyReport(h, report, tx.Now()) != nil || report.Inventory != nil
 			peers = m.ring.successors(tx, id, m.config.Now())
 		}
-		config = store.Configs().Peek(tx, id)
+		config, placement = store.Configs().Peek(tx, id), store.Placement(tx)
 		return nil
 	})
 	if err != nil {
@@ -48,6 +50,10 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	}
 	out := orders(h, config, report, store.AlignToSecond(m.config.Now(), m.config.Interval))
 	out.Peers = peers
+	if placement.Revision != 0 && placement.Revision != report.Placement &&
+		slices.Contains(report.Supports, api.Placements) {
+		out.Placement = placement
+	}
 	return out, nil
 }
 

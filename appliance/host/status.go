@@ -22,7 +22,7 @@ func applyReport(h *api.Host, r *api.Report, now time.Time) *api.Host {
 	if r.SecureBoot != "" {
 		next.SecureBoot = r.SecureBoot
 	}
-	next.ConfigStatus = r.ConfigStatus
+	next.ConfigStatus, next.ServiceStatus = r.ConfigStatus, r.ServiceStatus
 	if r.Addresses != nil {
 		next.Addresses = r.Addresses
 	}

@@ -1,0 +1,11 @@
+package api
+
+// KubernetesStatus is the state of Kubernetes on a host.
+type KubernetesStatus struct {
+	APIServer bool `json:"apiServer,omitempty"` // the host's own API server is ready
+	// The host runs no controller manager or scheduler without leader election.
+	LeaderElection bool `json:"leaderElection,omitempty"`
+
+	// IDs of departed hosts that no longer have a node; reported by the coordinator.
+	Removed []string `json:"removed,omitempty"`
+}

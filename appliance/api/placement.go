@@ -1,0 +1,163 @@
+package api
+
+import (
+	"net/url"
+	"slices"
+	"time"
+)
+
+// Placement records which hosts run the control planes of the site's components. The service manager changes it one
+// step at a time. Each host stores the last one that it received, so that components start without the site.
+type Placement struct {
+	Schema int `json:"schema"` // format version, always 1
+	// Store revision of the last change; absent if the placement is only derived from the first controller.
+	Revision int64 `json:"revision,omitempty"`
+
+	// A component has been placed on another host than the first controller. Releases that do not support
+	// placements cannot run in the site from then on.
+	Clustered bool   `json:"clustered,omitempty"`
+	Active    string `json:"active,omitempty"` // host ID of the active controller
+
+	Servers   Instances `json:"servers,omitempty"`   // Kubernetes API servers, controller managers and schedulers
+	Monitors  Instances `json:"monitors,omitempty"`  // Ceph monitors
+	Managers  Instances `json:"managers,omitempty"`  // Ceph managers, metadata servers and S3 gateways
+	OpenStack Instances `json:"openstack,omitempty"` // OpenStack's control plane; at most one
+
+	// ID of the only host that may create the Ceph cluster; absent once the cluster exists.
+	Founder string `json:"founder,omitempty"`
+
+	Departures []Departure `json:"departures,omitempty"` // hosts that are leaving the site, or have left it
+}
+
+// Instance is a role of a component on one host.
+type Instance struct {
+	Host    string `json:"host"`    // host ID
+	Name    string `json:"name"`    // host name
+	Address string `json:"address"` // IP address or DNS name at which clients reach the host
+	// State of the instance.
+	State State     `json:"state" enum:"joining,member,leaving"`
+	Since time.Time `json:"since,omitzero"` // time of the last state change
+}
+
+// States of an instance.
+const (
+	Joining State = "joining"
+	Joined  State = "member"
+	Leaving State = "leaving"
+)
+
+// Instances are the hosts that have one role, oldest first.
+type Instances []Instance
+
+// On returns the instance on a host, or nil.
+func (l Instances) On(host string) *Instance {
+	if i := slices.IndexFunc(l, func(in Instance) bool { return in.Host == host }); i >= 0 && host != "" {
+		return &l[i]
+	}
+	return nil
+}
+
+// Has reports whether a host has an instance in any state.
+func (l Instances) Has(host string) bool { return l.On(host) != nil }
+
+// Members returns the instances that are neither joining nor leaving.
+func (l Instances) Members() Instances {
+	return slices.DeleteFunc(slices.Clone(l), func(in Instance) bool { return in.State != Joined })
+}
+
+// Addresses returns the addresses of the instances.
+func (l Instances) Addresses() (list []string) {
+	for _, in := range l {
+		list = append(list, in.Address)
+	}
+	return list
+}
+
+// Coordinates reports whether a host runs the cluster-wide tasks of a role, such as add-ons, pools and alarms. That is
+// the active controller if it is a member, otherwise the oldest member. During a failover two hosts can believe so, and
+// the tasks must therefore be idempotent.
+func (p *Placement) Coordinates(role Instances, host string) bool {
+	members := role.Members()
+	if members.Has(p.Active) {
+		return host == p.Active
+	}
+	return len(members) > 0 && members[:1].Has(host)
+}
+
+// Clone returns a copy whose lists can be changed.
+func (p *Placement) Clone() *Placement {
+	out := *p
+	for _, role := range out.Roles() {
+		*role = slices.Clone(*role)
+	}
+	out.Departures = slices.Clone(p.Departures)
+	return &out
+}
+
+// Roles returns the instances of each role.
+func (p *Placement) Roles() []*Instances {
+	return []*Instances{&p.Servers, &p.Monitors, &p.Managers, &p.OpenStack}
+}
+
+// FirstPlacement returns the placement that releases without placements imply: all roles are on the first controller,
+// whose URL is the first of controllers. Its ID and name may be unknown. No host may create Ceph with it.
+func FirstPlacement(host, name string, controllers []string) *Placement {
+	p := &Placement{Schema: 1}
+	if len(controllers) == 0 {
+		return p
+	}
+	u, err := url.Parse(controllers[0])
+	if err != nil {
+		return p
+	}
+	for _, role := range p.Roles() {
+		*role = Instances{{Host: host, Name: name, Address: u.Hostname(), State: Joined}}
+	}
+	return p
+}
+
+// Departure is the removal of a host from the site's components.
+type Departure struct {
+	Host      string   `json:"host"`                // host ID
+	Name      string   `json:"name"`                // host name
+	Addresses []string `json:"addresses,omitempty"` // its own IP addresses, which Ceph blocklists
+	// Stage of the removal.
+	State State     `json:"state" enum:"draining,blocklisting,removing,removed"`
+	Since time.Time `json:"since,omitzero"` // time of the last state change
+}
+
+// Stages of a departure, in order. The host is part of the site only in the first, which a dead host skips.
+const (
+	Draining     State = "draining"     // its workloads, data and roles move to other hosts
+	Blocklisting State = "blocklisting" // Ceph blocklists its addresses, so that its volumes can move
+	Removing     State = "removing"     // its node and OSDs are removed
+	Removed      State = "removed"      // it stays blocklisted until another host has its addresses
+)
+
+// Departure returns the departure of a host, or nil.
+func (p *Placement) Departure(host string) *Departure {
+	if i := slices.IndexFunc(p.Departures, func(d Departure) bool { return d.Host == host }); i >= 0 {
+		return &p.Departures[i]
+	}
+	return nil
+}
+
+// ServiceStatus is the service manager's section of a [Host] and a [Report]. It must not change while the components
+// are in a steady state, because each change is written to the store.
+type ServiceStatus struct {
+	Placement  int64             `json:"placement,omitempty"`  // revision of the placement that the host has stored
+	Kubernetes *KubernetesStatus `json:"kubernetes,omitempty"` // state of Kubernetes on the host
+	Monitor    *MonitorStatus    `json:"monitor,omitempty"`    // state of the host's Ceph monitor
+	Data       *DataStatus       `json:"cephData,omitempty"`   // state of the data in Ceph
+	Operations []Operation       `json:"operations,omitempty"` // long-running changes that the host is working on
+}
+
+// Operation is a long-running change of a component, which resumes after any interruption.
+type Operation struct {
+	// Kind of the change.
+	Kind     string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild"`
+	Subject  string `json:"subject"`            // affected host, disk or component
+	Step     string `json:"step"`               // current step, in a few words
+	Progress int    `json:"progress,omitempty"` // progress of the step in percent, if it can be measured
+	Blocker  string `json:"blocker,omitempty"`  // why it cannot continue, and the command that helps
+}

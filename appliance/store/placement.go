@@ -1,0 +1,27 @@
+package store
+
+import (
+	"slices"
+
+	"roost/appliance/api"
+)
+
+// Placements holds one object, named "site". It is empty until a release with placements has been active.
+func Placements() Table[api.Placement] {
+	return Table[api.Placement]{kind: "placement", identify: func(*api.Placement) string { return "site" },
+		stamp: func(p *api.Placement, r int64) { p.Revision = r }}
+}
+
+// Placement returns the site's placement, which is never nil and must not be modified. Without a record, all roles are
+// on the first controller.
+func Placement(tx *Tx) *api.Placement {
+	if stored := Placements().Scan(tx); len(stored) > 0 { // Scan caches it, and every heartbeat reads it
+		return stored[0]
+	}
+	site, hosts := Sites().Get(tx, "site"), Hosts().Scan(tx)
+	first := slices.IndexFunc(hosts, func(h *api.Host) bool { return h.Phase != api.Discovered && h.HoldsComponents() })
+	if site == nil || first < 0 {
+		return &api.Placement{Schema: 1}
+	}
+	return api.FirstPlacement(hosts[first].ID, hosts[first].Name, site.Controllers)
+}
