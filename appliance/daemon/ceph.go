@@ -22,7 +22,7 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 	a := env.assignment
 	return &ceph.Host{
 		Root: env.root, Machine: env.machine, Keys: keys, Join: env.join("ceph"), Node: a.Name,
-		Control: a.HoldsComponents(), Controllers: a.Controllers,
+		ID: a.Host, Placement: env.services.Placement,
 		OpenDisk: env.openDisk, DiskName: env.diskNames(), Now: time.Now,
 		Signatures: func(path string) ([]string, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), diskTimeout)

@@ -272,7 +272,9 @@ func TestReinstall(t *testing.T) {
 					w.restart()
 					w.units["ceph-mon@one.service"] = "active" // perhaps that of another host
 					h := w.host()
-					h.Control = control
+					if !control {
+						h.Placement = placedOn("id-two")
+					}
 					return h
 				}
 				c := three()

@@ -26,10 +26,10 @@ func (h *Host) Checks() []component.Check {
 // checkContext returns the reconciler for a health check, and whether this host runs the monitor.
 func (h *Host) checkContext(c *spec.Config) (b *reconciler, control bool, err error) {
 	p, err := h.plan(c)
-	if !h.Control {
+	if !p.manages {
 		err = nil // the steps report it
 	}
-	return &reconciler{Host: h, plan: p}, p.control, err
+	return &reconciler{Host: h, plan: p}, p.manages, err
 }
 
 // findHealth uses the status that the steps cache, because each query costs two processes.

@@ -2,6 +2,7 @@ package ceph
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -9,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -42,13 +42,12 @@ type Host struct {
 	Keys    component.Files // the directory var/lib/roost/ceph
 	Join    func(context.Context, api.CredentialRequest) (*api.Credentials, error)
 	// OpenDisk opens a disk. With write, it requires an unused disk and erases its signatures.
-	OpenDisk    func(path string, write bool) (Device, error)
-	Signatures  func(path string) ([]string, error) // known formats on a disk
-	Node        string                              // name of this host
-	Control     bool                                // this host is a controller
-	DiskName    func(path string) string            // name of a disk in alarms; nil: its base name
-	Controllers []string
-	Now         func() time.Time
+	OpenDisk   func(path string, write bool) (Device, error)
+	Signatures func(path string) ([]string, error) // known formats on a disk
+	ID, Node   string                              // ID and name of this host
+	Placement  func() *api.Placement               // the current placement; never nil
+	DiskName   func(path string) string            // name of a disk in alarms; nil: its base name
+	Now        func() time.Time
 	// Dial connects to the gateway; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
@@ -64,9 +63,10 @@ type Host struct {
 // Name returns the name of the component.
 func (h *Host) Name() string { return name }
 
-// Wanted reports whether this host runs Ceph daemons: controllers and hosts with a configured disk do.
+// Wanted reports whether this host runs Ceph daemons: hosts with a role or a configured disk do.
 func (h *Host) Wanted(c *spec.Config) bool {
-	return c.Ceph != nil && (h.Control || len(c.Ceph.On(h.Node)) > 0)
+	p := h.Placement()
+	return c.Ceph != nil && (p.Monitors.Has(h.ID) || p.Managers.Has(h.ID) || len(c.Ceph.On(h.Node)) > 0)
 }
 
 // Steps returns the steps that install Ceph on this host, or remove it.
@@ -84,54 +84,55 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 		component.Settings(h.Root, b.planned),
 		{Name: "remove unused services", Check: b.hasNoUnusedServices, Apply: b.removeUnusedServices},
 	}
-	if p.control {
+	if p.hasMonitor {
 		steps = append(steps,
 			b.start(b.monitorUnit(), "monitor", 2*time.Minute),
-			b.await("quorum", func(c *cluster) error { return c.inQuorum(p.node) }),
-			component.Step{Name: "options", Check: b.hasOptions, Apply: b.setOptions},
-			b.startManager())
+			b.await("quorum", func(c *cluster) error { return c.inQuorum(p.node) }))
 	}
-	osds := component.Step{Name: "OSDs", Check: b.hasOSDs, Apply: b.ensureOSDs, Limit: 5 * time.Minute}
-	if !p.control { // other hosts serve the data while a disk is down
-		osds.Serves = b.available
+	if p.manages {
+		steps = append(append(steps, b.optionSteps()...), b.startManager())
 	}
-	steps = append(steps, osds,
-		component.Step{Name: "restart OSDs", Check: b.hasCurrentOSDs, Apply: b.restartOSDs, Limit: bootTimeout})
-	// Steps that may wait for an operator or for data recovery come last, so that they block no others.
-	manual := []component.Step{{Name: "purge removed OSDs", Check: b.hasPurged, Apply: b.purge},
-		b.manualStep("disks", b.checkDisks)}
-	for i := range manual {
-		manual[i].Serves = b.available
+	steps = append(steps, b.osdSteps()...)
+	if p.manages {
+		steps = append(steps, b.await("metrics", func(c *cluster) error { return c.checkManager(p.monitor) }))
+		steps = append(steps, b.poolSteps()...)
+		if lanes := b.services(); len(lanes) > 0 {
+			steps = append(steps, component.Step{Name: "services", Parallel: lanes})
+		}
 	}
-	stable := component.Stable(h.Machine, h.units)
-	if !p.control {
-		return append(append(steps, manual...), stable)
-	}
-	steps = append(steps,
-		b.await("metrics", func(c *cluster) error { return c.checkManager(p.monitor) }),
-		b.await("OSDs in the cluster", b.checkOSDs),
-		component.Step{Name: "pools", Check: b.hasPools, Apply: b.ensurePools, Limit: time.Minute})
-	if lanes := b.services(); len(lanes) > 0 {
-		steps = append(steps, component.Step{Name: "services", Parallel: lanes})
-	}
-	return append(append(steps, manual...), stable,
-		component.Step{Name: "health", Check: b.isHealthy, Limit: 5 * time.Minute, Serves: b.available})
+	return append(append(steps, b.lastSteps()...), component.Stable(h.Machine, h.units))
+}
+
+// Report adds the last observed state of this host's monitor and of the data.
+func (h *Host) Report(c *spec.Config, status *api.ServiceStatus) {
+	h.reportData(c, status)
 }
 
 // plan derives the plan of this host from its configuration.
 func (h *Host) plan(c *spec.Config) (p plan, err error) {
 	p = plan{spec: c.Ceph.Defaults(), node: h.Node}
 	p.spec.Pools = poolsOf(c)
-	if p.monitor, err = monitorOf(h.Controllers); err != nil {
+	if err := p.place(h.Placement(), h.ID); err != nil {
 		return p, err
 	}
 	have := component.Addresses(c, h.Machine)
 	if err := p.bind(have); err != nil {
 		return p, err
 	}
-	p.control = h.Control && slices.Contains(have, p.monitor) // other controllers run no monitor yet
 	p.memory, err = h.Machine.Memory()
 	return p, err
+}
+
+// place sets the roles of a host.
+func (p *plan) place(placement *api.Placement, host string) (err error) {
+	p.placement = placement
+	p.hasMonitor, p.manages = placement.Monitors.Has(host), placement.Managers.Has(host)
+	p.coordinates = placement.Coordinates(placement.Managers, host)
+	if len(placement.Monitors) == 0 {
+		return errors.New("cannot reach Ceph: the site has no monitor")
+	}
+	p.monitor, err = netip.ParseAddr(placement.Monitors[0].Address)
+	return err
 }
 
 // bind chooses the addresses of the daemons among those of the host.
@@ -150,24 +151,6 @@ func (p *plan) bind(have []netip.Addr) (err error) {
 		p.clusterAddr, err = addressIn(have, p.spec.Cluster)
 	}
 	return err
-}
-
-// poolsOf returns the configured pools, and those of other components of the site that use Ceph.
-func poolsOf(c *spec.Config) []string {
-	list := slices.Clone(c.Ceph.Defaults().Pools)
-	add := func(pool string) {
-		if !slices.Contains(list, pool) {
-			list = append(list, pool)
-		}
-	}
-	if c.Kubernetes != nil {
-		add(poolKubernetes)
-	}
-	if c.OpenStack != nil {
-		add(poolCinder)
-		add(poolGlance)
-	}
-	return list
 }
 
 // addressIn returns the first address in a network.
@@ -250,107 +233,6 @@ func (b *reconciler) checkOSDs(c *cluster) error {
 		}
 	}
 	return nil
-}
-
-func (b *reconciler) hasPools(ctx context.Context) error {
-	c, err := b.clusterStatus(ctx)
-	if err != nil {
-		return err
-	}
-	return c.checkPools(b.pools(), b.spec.Copies)
-}
-
-// ensurePools creates missing pools and sets the size of every replicated pool.
-func (b *reconciler) ensurePools(ctx context.Context) error {
-	b.invalidate()
-	c, err := b.clusterStatus(ctx)
-	if err != nil {
-		return err
-	}
-	keys, err := b.keys()
-	if err != nil {
-		return err
-	}
-	// Import the users first: the monitor may have been created before they existed.
-	if _, err := b.ceph(ctx, []byte(b.clients(keys)), "auth", "import", "--in-file", "-"); err != nil {
-		return err
-	}
-	for _, w := range b.pools() {
-		i := slices.IndexFunc(c.Pools, func(p pool) bool { return p.Name == w.name })
-		if i < 0 {
-			if err := b.createPool(ctx, w); err != nil {
-				return err
-			}
-		}
-		if i >= 0 && c.Pools[i].Applications[w.application] != nil {
-			continue
-		}
-		if _, err := b.ceph(ctx, nil, "osd", "pool", "application", "enable", w.name, w.application); err != nil {
-			return err
-		}
-	}
-	for _, p := range c.replicatedPools() {
-		// Set size first, because min_size cannot exceed it. Ceph lowers min_size by itself.
-		for _, s := range []struct {
-			name       string
-			have, want int
-		}{{"size", p.Size, b.spec.Copies}, {"min_size", p.MinSize, c.desiredMinSize(p, b.spec.Copies)}} {
-			if s.have == s.want {
-				continue
-			}
-			args := []string{"osd", "pool", "set", p.Name, s.name, strconv.Itoa(s.want)}
-			if s.want == 1 {
-				args = append(args, "--yes-i-really-mean-it") // the configuration asks for one copy
-			}
-			if _, err := b.ceph(ctx, nil, args...); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (b *reconciler) isHealthy(ctx context.Context) error {
-	c, err := b.clusterStatus(ctx)
-	if err == nil {
-		err = c.healthy()
-	}
-	b.recordHealth(err == nil)
-	return err
-}
-
-// available reports whether all data can be read and written, even if the cluster is not healthy.
-func (b *reconciler) available(ctx context.Context) bool {
-	if b.control {
-		c, err := b.clusterStatus(ctx)
-		return err == nil && c.available()
-	}
-	b.mu.Lock()
-	last := b.data
-	b.mu.Unlock()
-	if b.Now().Sub(last.at) < ttlMax {
-		return last.available
-	}
-	var groups groupSummary // the only state that a host without a monitor may query
-	err := b.query(ctx, &groups, b.asBootstrap("pg", "stat")...)
-	last = dataAccess{at: b.Now(), available: err == nil && groups.active()}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.data = last
-	return last.available
-}
-
-// createPool creates a pool.
-func (b *reconciler) createPool(ctx context.Context, w poolSpec) error {
-	args := []string{"osd", "pool", "create", w.name}
-	if w.groups > 0 {
-		args = append(args, strconv.Itoa(w.groups), "--pg-num-min", strconv.Itoa(w.groups))
-	}
-	if strings.HasPrefix(w.name, ".") {
-		args = append(args, "--yes-i-really-mean-it") // without it Ceph creates nothing and reports success
-	}
-	_, err := b.ceph(ctx, nil, args...)
-	return err
 }
 
 // units lists the installed units in the order in which they are stopped.

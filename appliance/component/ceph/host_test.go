@@ -52,13 +52,13 @@ func someKeys() map[string]string {
 func TestFiles(t *testing.T) {
 	p := plan{spec: spec.Ceph{}.Defaults(), node: "one", monitor: netip.MustParseAddr("10.77.0.2"),
 		address:     netip.MustParseAddr("10.77.0.2"),
-		clusterAddr: netip.MustParseAddr("10.78.0.2"), control: true, memory: 32 << 30}
+		clusterAddr: netip.MustParseAddr("10.78.0.2"), hasMonitor: true, manages: true, memory: 32 << 30}
 	plain := osd{Path: "/dev/disk/by-id/a", UUID: "01234567-89ab-cdef-0123-456789abcdef", ID: 3}
 	secret := plain
 	secret.Encrypted, secret.ID = true, 4
 	for name, change := range map[string]func(*plan){
 		"controller": func(*plan) {},
-		"worker":     func(p *plan) { p.control = false },
+		"worker":     func(p *plan) { p.hasMonitor, p.manages = false, false },
 		"services":   func(p *plan) { p.spec.Files, p.spec.Objects = true, true },
 		"one-copy": func(p *plan) {
 			p.spec.Copies, p.spec.Pools, p.memory = 1, []string{"a", "b"}, 8<<30
@@ -508,8 +508,8 @@ func (w *world) host() *Host {
 		w.t.Fatal(err)
 	}
 	return &Host{
-		Root: w.root, Machine: w, Keys: keys, OpenDisk: w.open, Node: "one", Control: true,
-		Controllers: []string{"https://10.77.0.2:7443"}, Now: time.Now,
+		Root: w.root, Machine: w, Keys: keys, OpenDisk: w.open, Node: "one", ID: "id-one",
+		Placement: placedOn("id-one"), Now: time.Now,
 		Dial: w.dial,
 		Signatures: func(path string) ([]string, error) {
 			if !bytes.HasPrefix(w.disks[path], []byte("XFSB")) {
@@ -536,6 +536,13 @@ func (w *world) host() *Host {
 			return m, nil
 		},
 	}
+}
+
+// placedOn returns the placement of a site whose roles are all on one host.
+func placedOn(host string) func() *api.Placement {
+	p := api.FirstPlacement(host, "one", []string{"https://10.77.0.2:7443"})
+	p.Founder = host
+	return func() *api.Placement { return p }
 }
 
 // ensure has the daemon look once.
@@ -757,7 +764,9 @@ func TestDeadDisk(t *testing.T) {
 					t.Fatal(err)
 				}
 				h := w.host()
-				h.Control = test.control
+				if !test.control {
+					h.Placement = placedOn("id-two")
+				}
 				delete(w.disks, "/dev/c")
 				w.groups = test.groups
 				agent := &component.Agent{Image: []string{name}, Now: time.Now, Log: slog.New(slog.DiscardHandler)}

@@ -46,11 +46,11 @@ func (b *reconciler) hasKeys(context.Context) error {
 		return err
 	}
 	need := []string{secretFSID, userBootstrap, osdKeys}
-	if b.control {
+	if b.manages {
 		need = append(append(need, poolUsers()...), userMonitor, userAdmin, userReader, manager(b.node),
 			metadata(b.node), gateway(b.node))
 	}
-	if b.control && b.spec.Objects {
+	if b.manages && b.spec.Objects {
 		need = append(need, secretAccess, secretSecret)
 	}
 	for _, name := range need {

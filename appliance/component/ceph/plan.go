@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/spec"
 )
@@ -28,8 +29,12 @@ type plan struct {
 	monitor     netip.Addr // the site's monitor
 	address     netip.Addr // this host on the public network
 	clusterAddr netip.Addr // this host on the cluster network
-	control     bool       // runs the monitor and the manager
 	memory      int64      // total of this host, in bytes
+
+	placement   *api.Placement
+	hasMonitor  bool // runs a monitor
+	manages     bool // runs a manager and the configured services, and has the key of client.admin
+	coordinates bool // is the manager that runs the cluster-wide steps and health checks
 }
 
 // files returns the configuration and units of this host, except those of its OSDs. keys maps users to their keys.
@@ -38,7 +43,7 @@ func (p plan) files(keys map[string]string) []component.File {
 		{Path: settingsFile, Mode: 0o644, Text: p.settings(keys[secretFSID])},
 		keyFile(confDir, userBootstrap, keys),
 	}
-	if !p.control {
+	if !p.manages {
 		return files
 	}
 	files = append(files,

@@ -33,13 +33,13 @@ func Restarts(h *api.Host, before, after *spec.Config) []component.Restart {
 
 // predict returns the parts of a host's deployment that depend on its configuration.
 func predict(h *api.Host, c *spec.Config, monitor netip.Addr) (out component.Deployment) {
-	if !(&Host{Node: h.Name, Control: h.HoldsComponents()}).Wanted(c) {
+	if c.Ceph == nil || !h.HoldsComponents() && len(c.Ceph.On(h.Name)) == 0 {
 		return out
 	}
-	p := plan{spec: c.Ceph.Defaults(), node: h.Name, monitor: monitor, control: h.HoldsComponents()}
+	p := plan{spec: c.Ceph.Defaults(), node: h.Name, monitor: monitor, manages: h.HoldsComponents()}
 	_ = p.bind(component.ExpectedAddresses(h, c)) // the host reports a missing address
 	out.Files = p.files(nil)
-	if p.control {
+	if p.manages {
 		out.Units = p.daemons()
 	}
 	if len(p.spec.On(p.node)) > 0 {

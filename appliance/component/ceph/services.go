@@ -58,7 +58,7 @@ func (b *reconciler) services() (lanes [][]component.Step) {
 // unusedServices lists the units of services that are no longer configured.
 func (b *reconciler) unusedServices() []string {
 	return slices.DeleteFunc(b.units(), func(name string) bool {
-		return b.control && (b.spec.Files && name == b.mdsUnit().Name ||
+		return b.manages && (b.spec.Files && name == b.mdsUnit().Name ||
 			b.spec.Objects && name == b.gatewayUnit().Name) ||
 			!strings.HasPrefix(name, "ceph-mds@") && !strings.HasPrefix(name, "ceph-radosgw@")
 	})

@@ -17,7 +17,7 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, err
 		return api.RestartImpact{}, err
 	}
 	b := &reconciler{Host: h, plan: p}
-	facts := restartState{monitor: p.control}
+	facts := restartState{monitor: p.hasMonitor}
 	mkfsUnits, err := filepath.Glob(b.path(unitDir + "/ceph-osd-make@*.service"))
 	if err != nil {
 		return api.RestartImpact{}, err
@@ -35,7 +35,7 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, err
 		return api.RestartImpact{}, err
 	}
 	facts.own = len(records)
-	if p.control {
+	if p.manages {
 		facts.cluster, err = b.clusterStatus(ctx)
 	} else if facts.own > 0 {
 		facts.cluster = &cluster{}

@@ -1,0 +1,99 @@
+package ceph
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"roost/appliance/spec"
+)
+
+// poolsOf returns the configured pools, and those of other components of the site that use Ceph.
+func poolsOf(c *spec.Config) []string {
+	list := slices.Clone(c.Ceph.Defaults().Pools)
+	add := func(pool string) {
+		if !slices.Contains(list, pool) {
+			list = append(list, pool)
+		}
+	}
+	if c.Kubernetes != nil {
+		add(poolKubernetes)
+	}
+	if c.OpenStack != nil {
+		add(poolCinder)
+		add(poolGlance)
+	}
+	return list
+}
+
+func (b *reconciler) hasPools(ctx context.Context) error {
+	c, err := b.clusterStatus(ctx)
+	if err != nil {
+		return err
+	}
+	return c.checkPools(b.pools(), b.spec.Copies)
+}
+
+// ensurePools creates missing pools and sets the size of every replicated pool.
+func (b *reconciler) ensurePools(ctx context.Context) error {
+	b.invalidate()
+	c, err := b.clusterStatus(ctx)
+	if err != nil {
+		return err
+	}
+	keys, err := b.keys()
+	if err != nil {
+		return err
+	}
+	// Import the users first: the monitor may have been created before they existed.
+	if _, err := b.ceph(ctx, []byte(b.clients(keys)), "auth", "import", "--in-file", "-"); err != nil {
+		return err
+	}
+	for _, w := range b.pools() {
+		i := slices.IndexFunc(c.Pools, func(p pool) bool { return p.Name == w.name })
+		if i < 0 {
+			if err := b.createPool(ctx, w); err != nil {
+				return err
+			}
+		}
+		if i >= 0 && c.Pools[i].Applications[w.application] != nil {
+			continue
+		}
+		if _, err := b.ceph(ctx, nil, "osd", "pool", "application", "enable", w.name, w.application); err != nil {
+			return err
+		}
+	}
+	for _, p := range c.replicatedPools() {
+		// Set size first, because min_size cannot exceed it. Ceph lowers min_size by itself.
+		for _, s := range []struct {
+			name       string
+			have, want int
+		}{{"size", p.Size, b.spec.Copies}, {"min_size", p.MinSize, c.desiredMinSize(p, b.spec.Copies)}} {
+			if s.have == s.want {
+				continue
+			}
+			args := []string{"osd", "pool", "set", p.Name, s.name, strconv.Itoa(s.want)}
+			if s.want == 1 {
+				args = append(args, "--yes-i-really-mean-it") // the configuration asks for one copy
+			}
+			if _, err := b.ceph(ctx, nil, args...); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// createPool creates a pool.
+func (b *reconciler) createPool(ctx context.Context, w poolSpec) error {
+	args := []string{"osd", "pool", "create", w.name}
+	if w.groups > 0 {
+		args = append(args, strconv.Itoa(w.groups), "--pg-num-min", strconv.Itoa(w.groups))
+	}
+	if strings.HasPrefix(w.name, ".") {
+		args = append(args, "--yes-i-really-mean-it") // without it Ceph creates nothing and reports success
+	}
+	_, err := b.ceph(ctx, nil, args...)
+	return err
+}
