@@ -8,6 +8,14 @@ type DataStatus struct {
 	FailureDomain string `json:"failureDomain,omitempty" enum:"osd,host"`
 	Clean         bool   `json:"clean,omitempty"` // all placement groups are active and clean
 
+	Replicas    int `json:"replicas,omitempty"`    // smallest size of any replicated pool; absent before pools exist
+	MinReplicas int `json:"minReplicas,omitempty"` // min_size of that pool
+	// Most replicas of one object that may be on one host. A new CRUSH rule counts only once the data has moved.
+	ReplicasPerHost int      `json:"replicasPerHost,omitempty"`
+	Hosts           []string `json:"hosts,omitempty"`    // sorted names of the hosts with OSDs that are in
+	Degraded        bool     `json:"degraded,omitempty"` // some data has fewer replicas than its pool's size
+	Inactive        bool     `json:"inactive,omitempty"` // some data is unavailable, other than during peering
+
 	Drained     []string `json:"drained,omitempty"`     // IDs of draining hosts that hold no more data
 	Blocklisted []string `json:"blocklisted,omitempty"` // IDs of departed hosts whose addresses are blocklisted
 	Removed     []string `json:"removed,omitempty"`     // IDs of departed hosts that have no more OSDs in the cluster
