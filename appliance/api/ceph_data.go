@@ -3,6 +3,10 @@ package api
 // DataStatus is the state of the data in Ceph. Only the coordinator reports more than the host's own OSDs.
 type DataStatus struct {
 	OSDs int `json:"osds,omitempty"` // number of OSDs on this host
+	// Total size in bytes of the OSDs on this host.
+	Capacity int64 `json:"capacity,omitempty"`
+	// Bytes of one replica of all data, rounded up to a hundredth of the cluster's capacity.
+	Stored int64 `json:"stored,omitempty"`
 
 	// Smallest failure domain across which any pool spreads its replicas.
 	FailureDomain string `json:"failureDomain,omitempty" enum:"osd,host"`

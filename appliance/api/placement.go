@@ -121,6 +121,10 @@ type Departure struct {
 	Host      string   `json:"host"`                // host ID
 	Name      string   `json:"name"`                // host name
 	Addresses []string `json:"addresses,omitempty"` // its own IP addresses, which Ceph blocklists
+	// Its OSDs remain in the Ceph cluster, for a host that is installed under the same name.
+	KeepDisks bool `json:"keepDisks,omitempty"`
+	// The removal is complete and another host has its name, so the node and the OSDs of that name are no longer its.
+	Replaced bool `json:"replaced,omitempty"`
 	// Stage of the removal.
 	State State     `json:"state" enum:"draining,blocklisting,removing,removed"`
 	Since time.Time `json:"since,omitzero"` // time of the last state change
@@ -138,6 +142,17 @@ const (
 func (p *Placement) Departure(host string) *Departure {
 	if i := slices.IndexFunc(p.Departures, func(d Departure) bool { return d.Host == host }); i >= 0 {
 		return &p.Departures[i]
+	}
+	return nil
+}
+
+// Removing returns the unfinished removal of a forgotten host with this name, or nil. A successor must not start a
+// kubelet or OSDs until then, because they would be removed too.
+func (p *Placement) Removing(name string) *Departure {
+	for i, d := range p.Departures {
+		if d.Name == name && (d.State == Blocklisting || d.State == Removing) {
+			return &p.Departures[i]
+		}
 	}
 	return nil
 }
