@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"roost/builder/deb"
+	"roost/builder/recipe"
 )
 
 // dependency is one clause of Depends or Pre-Depends with the candidates that satisfy it, best first.
@@ -54,7 +55,7 @@ func (u *universe) dependencies(p *deb.Package) ([]dependency, error) {
 }
 
 // clashes returns the candidates that cannot be installed with p. A package does not clash with itself; Debian uses
-// that to allow only one provider at a time.
+// that to allow only one provider at a time, unless the recipe lets them coexist.
 func (u *universe) clashes(p *deb.Package) ([]clash, error) {
 	var list []clash
 	for _, field := range []struct{ name, verb, text string }{
@@ -67,7 +68,9 @@ func (u *universe) clashes(p *deb.Package) ([]clash, error) {
 		}
 		for _, relation := range relations {
 			for _, victim := range u.satisfiers(relation) {
-				if victim.Name != p.Name {
+				coexists := victim.Name != relation.Name &&
+					slices.ContainsFunc(u.recipe.Coexist, func(c recipe.Package) bool { return c.Name == relation.Name })
+				if victim.Name != p.Name && !coexists {
 					list = append(list, clash{field.verb, relation, victim})
 				}
 			}

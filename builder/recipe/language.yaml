@@ -208,6 +208,16 @@ keys:
     example: |
       recommends: [smartmontools]
 
+  - name: coexist
+    type: string
+    pattern: package
+    list: true
+    doc: >-
+      Virtual packages of which the image may have several providers, although Debian allows only one. The providers
+      must have no file in common, and the recipe must make sure that only one of them runs.
+    example: |
+      coexist: [time-daemon]
+
   - name: pins
     type: object
     list: true

@@ -28,6 +28,7 @@ func (r *Recipe) merge(up *part, layer string) {
 		up.Recommends[i].Layer = len(r.Layers) - 1 // a new layer would make existing locks stale
 	}
 	r.Recommends = mergeByKey(r.Recommends, up.Recommends, func(p Package) string { return p.Name })
+	r.Coexist = mergeByKey(r.Coexist, up.Coexist, func(p Package) string { return p.Name })
 	r.Pins = append(r.Pins, up.Pins...)
 	r.Exclude = mergeByKey(r.Exclude, up.Exclude, func(e Exclusion) string { return e.Name })
 	r.Provided = mergeByKey(r.Provided, up.Provided, func(p Provision) string { return p.Name })

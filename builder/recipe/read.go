@@ -75,7 +75,8 @@ func (d *decoder) read(n *yaml.Node, p *part) {
 			p.Archives, p.prioritized = list, append(p.prioritized, prioritized...)
 		}},
 		field{"packages", func(n *yaml.Node) { p.Packages = d.packages(n) }},
-		field{"recommends", func(n *yaml.Node) { p.Recommends = d.recommends(n) }},
+		field{"recommends", func(n *yaml.Node) { p.Recommends = d.packageNames(n, "recommends") }},
+		field{"coexist", func(n *yaml.Node) { p.Coexist = d.packageNames(n, "coexist") }},
 		field{"pins", func(n *yaml.Node) { p.Pins = d.pins(n) }},
 		field{"exclude", func(n *yaml.Node) { p.Exclude = d.exclude(n) }},
 		field{"provided", func(n *yaml.Node) { p.Provided = d.provided(n) }},
@@ -264,9 +265,9 @@ func (d *decoder) pins(n *yaml.Node) (list []Pin) {
 	return list
 }
 
-func (d *decoder) recommends(n *yaml.Node) (list []Package) {
+func (d *decoder) packageNames(n *yaml.Node, key string) (list []Package) {
 	once := d.once("package")
-	d.list(n, "recommends", func(n *yaml.Node) {
+	d.list(n, key, func(n *yaml.Node) {
 		if s, ok := d.matching(n, "package", packagePattern, packageForm); ok && once(n, s) {
 			list = append(list, Package{Name: s, At: d.at(n)})
 		}

@@ -24,6 +24,8 @@ type Recipe struct {
 
 	// Recommends are packages that a new lock includes and an existing one may omit. None is in Packages or Exclude.
 	Recommends []Package `json:"recommends,omitempty"`
+	// Coexist lists virtual packages whose providers are installed together although they conflict.
+	Coexist []Package `json:"coexist,omitempty"`
 
 	Kernel     Kernel        `json:"kernel"`
 	Remove     []Rule        `json:"remove,omitempty"` // default: keep
