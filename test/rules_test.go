@@ -88,6 +88,7 @@ var mayImport = map[string][]string{
 		"appliance/client",
 		"appliance/component",
 		"appliance/component/ceph",
+		"appliance/component/chrony",
 		"appliance/component/kubernetes",
 		"appliance/component/openstack",
 		"appliance/config",
@@ -169,6 +170,7 @@ var mayImport = map[string][]string{
 	"appliance/component/ceph": {
 		"appliance/api", "appliance/certificate", "appliance/component", "appliance/spec", "images/durable",
 	},
+	"appliance/component/chrony": {"appliance/api", "appliance/component", "appliance/linux", "appliance/spec"},
 	"appliance/component/kubernetes": {
 		"appliance/api",
 		"appliance/certificate",

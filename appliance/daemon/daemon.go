@@ -309,6 +309,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		d.faults.Run,
 		d.programs(id, p.site).Run,
 		probes.Run,
+		d.chrony(id.Assignment.Host).Run,
 		d.relay,
 		func(ctx context.Context) error { return d.witness(ctx, id.Assignment.Personality) },
 		agent.Run,

@@ -41,3 +41,7 @@ func (dir ReadOnly) Read(name string) ([]byte, error) {
 
 // Write returns [errors.ErrUnsupported].
 func (dir ReadOnly) Write(string, []byte) error { return errors.ErrUnsupported }
+
+// ChronyDir exists while chrony keeps the time. Like systemd-timesyncd's directory, it has a file named synchronized,
+// which is touched while a time server responds.
+const ChronyDir = "run/roost/timesync"

@@ -8,6 +8,9 @@ packages:
   - ceph-mon
   - ceph-osd
   - radosgw
+# roostd replaces systemd-timesyncd with chrony once Ceph runs on several controllers.
+recommends: [chrony]
+coexist: [time-daemon]
 edits:
   # The manager runs each module in a subinterpreter, which bcrypt does not support. bcrypt is used only for dashboard
   # passwords.
@@ -47,6 +50,7 @@ state:
   - {path: /var/lib/ceph/tmp, owner: ceph, mode: 0750, rollback: drop}
   - {path: /var/log/ceph, owner: ceph, mode: 0750}
 ports:
+  - {port: 123, protocol: udp, unit: chrony.service}  # NTP, on controllers if there are several
   - {port: 3300, unit: "ceph-mon@.service"}       # Ceph monitor (msgr2), for all Ceph clients and daemons
   - {port: 6789, unit: "ceph-mon@.service"}       # Ceph monitor (msgr1)
   # the first free ports, eight per OSD; also for the manager and metadata servers
@@ -67,6 +71,23 @@ files:
     content: |
       SUBSYSTEM=="block", ENV{ID_FS_TYPE}=="ceph_bluestore", GROUP="ceph", MODE="0660"
 units:
+  # While chrony runs, save the time as systemd-timesyncd does. The clock never starts before the saved time.
+  define:
+    save-clock.timer: |
+      [Unit]
+      Description=Save the time for the next boot
+      [Timer]
+      OnActiveSec=1min
+      OnUnitActiveSec=10min
+    save-clock.service: |
+      [Unit]
+      Description=Save the time for the next boot
+      ConditionPathExists=/var/lib/systemd/timesync/clock
+      [Service]
+      Type=oneshot
+      User=systemd-timesync
+      ExecStart=/usr/bin/touch /var/lib/systemd/timesync/clock
+      LogLevelMax=notice
   # roostd writes its own units for the instances that the host should run.
   disable:
     - ceph-crash.service

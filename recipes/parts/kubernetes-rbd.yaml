@@ -5,6 +5,8 @@ packages:
   - ceph-common
   - e2fsprogs
   - xfsprogs
+# For shared volumes on hosts whose kernel has no CephFS client, such as containers.
+recommends: [ceph-fuse]
 programs:
   - {name: volumed, package: ./appliance/volumed, target: /usr/bin/volumed}
   - name: csi

@@ -6,27 +6,37 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"roost/appliance/linux"
 )
 
 // systemd-timesyncd(8) touches the file synchronized on every response from a time server, which it polls at least
 // every 34 minutes.
 const (
 	timesync     = "run/systemd/timesync"
-	synchronized = timesync + "/synchronized"
+	synchronized = "/synchronized"
 
 	syncTimeout      = 40 * time.Minute
 	firstSyncTimeout = 5 * time.Minute
 )
 
-// clock checks that a time server responds. It does nothing where systemd-timesyncd is not running, as in containers.
+// timeClient returns the runtime directory of the program that keeps the time.
+func (t tree) timeClient() string {
+	if t.exists(linux.ChronyDir) {
+		return linux.ChronyDir
+	}
+	return timesync
+}
+
+// clock checks that a time server responds. It does nothing where no time client is running, as in containers.
 func (p *Probes) clock(_ context.Context, f *result) {
 	t := tree(p.Root)
-	started, err := os.Stat(t.path(timesync))
+	started, err := os.Stat(t.path(t.timeClient()))
 	if err != nil {
 		return
 	}
 	within, last := firstSyncTimeout, started.ModTime()
-	if answered, err := os.Stat(t.path(synchronized)); err == nil {
+	if answered, err := os.Stat(t.path(t.timeClient() + synchronized)); err == nil {
 		within, last = syncTimeout, answered.ModTime()
 	}
 	if f.now.Sub(last) > within {

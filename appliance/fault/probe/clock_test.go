@@ -12,6 +12,7 @@ import (
 
 func TestClock(t *testing.T) {
 	h := newHost(t, nil)
+	const synchronized = timesync + synchronized
 	touch := func(name string) {
 		t.Helper()
 		h.set(map[string]string{synchronized: ""})

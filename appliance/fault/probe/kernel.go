@@ -191,7 +191,7 @@ func (f *result) startedAt(seconds string) {
 func (f *result) battery(t tree) {
 	alive, err := time.Parse(time.RFC3339, f.Names[aliveKey])
 	since := f.now.Sub(alive)
-	if err != nil || since >= aliveInterval || since < 0 && t.exists(synchronized) {
+	if err != nil || since >= aliveInterval || since < 0 && t.exists(t.timeClient()+synchronized) {
 		f.Names[aliveKey], f.changed = f.now.UTC().Format(time.RFC3339), true
 	}
 	if f.Counts["battery"] == 1 {

@@ -1,0 +1,129 @@
+package chrony
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/linux"
+	"roost/appliance/spec"
+)
+
+func placementOf(managers ...string) *api.Placement {
+	p := &api.Placement{}
+	for _, name := range managers {
+		p.Managers = append(p.Managers, api.Instance{Host: name, Address: name + ".example"})
+	}
+	return p
+}
+
+func TestSources(t *testing.T) {
+	three := placementOf("a", "b", "c")
+	three.Monitors = api.Instances{three.Managers[1], {Host: "w", Address: "w.example"}}
+	for _, test := range []struct {
+		name, host     string
+		atStart        *api.Placement
+		serves         bool
+		older, younger string
+	}{
+		{"oldest after a boot", "a", three, true, "", "b c w"},
+		{"oldest while the site grows", "a", placementOf("a"), true, "", ""},
+		{"second", "b", three, true, "a", "c w"},
+		{"witness with a monitor", "w", three, true, "a b c", ""},
+		{"worker", "x", three, false, "a b c w", ""},
+	} {
+		p := planOf(test.host, three, test.atStart)
+		names := func(list []string) string { return strings.ReplaceAll(strings.Join(list, " "), ".example", "") }
+		if p.serves != test.serves || names(p.older) != test.older || names(p.younger) != test.younger {
+			t.Errorf("%s: plan is %+v", test.name, p)
+		}
+		if serves := strings.Contains(p.settings().Text, "\nallow\n"); serves != test.serves {
+			t.Errorf("%s: settings are\n%s", test.name, p.settings().Text)
+		}
+	}
+}
+
+// machine records the units that run.
+type machine struct {
+	started map[string]time.Time
+	starts  int
+	sources string
+}
+
+func (m *machine) UnitState(_ context.Context, unit string) (string, error) {
+	if m.started[unit].IsZero() {
+		return "inactive", nil
+	}
+	return "active", nil
+}
+
+func (m *machine) UnitStarted(_ context.Context, unit string) (time.Time, error) {
+	return m.started[unit], nil
+}
+
+func (m *machine) StartUnit(_ context.Context, unit string) error {
+	m.started[unit], m.starts = time.Now(), m.starts+1
+	return nil
+}
+
+func (m *machine) StopUnit(_ context.Context, unit string) error {
+	delete(m.started, unit)
+	return nil
+}
+
+func (m *machine) Addresses() []string { return nil }
+
+func (m *machine) Run(context.Context, []byte, string, ...string) ([]byte, error) {
+	return []byte(m.sources), nil
+}
+
+func TestReconcile(t *testing.T) {
+	m := &machine{started: map[string]time.Time{}, sources: "^,?,192.0.2.1,0,7,0,4294967295,0.0,0.0,0.0\n"}
+	config, placement := &spec.Config{}, placementOf("a")
+	config.Ceph, config.NTP = &spec.Ceph{}, []string{"192.0.2.1"}
+	h := &Host{
+		Root: t.TempDir(), Machine: m, ID: "a", atStart: placement,
+		Config:    func() (*spec.Config, error) { return config, nil },
+		Placement: func() *api.Placement { return placement },
+	}
+	expect := func(when string, starts int, synchronized bool, running ...string) {
+		t.Helper()
+		h.polled = time.Time{}
+		if err := h.reconcile(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		stopped := func(unit string) bool { return m.started[unit].IsZero() }
+		if m.starts != starts || len(m.started) != len(running) || slices.ContainsFunc(running, stopped) ||
+			linux.Exists(h.path(linux.ChronyDir+"/synchronized")) != synchronized {
+			t.Fatalf("%s: %d starts, running %v", when, m.starts, m.started)
+		}
+	}
+	expect("one controller", 0, false)
+	placement = placementOf("a", "b")
+	expect("two controllers", 1, false, unitName)
+	if text, err := os.ReadFile(h.path(settingsFile)); !strings.Contains(string(text), "server 192.0.2.1 iburst") {
+		t.Errorf("settings are %q: %v", text, err)
+	}
+	expect("no server responds", 1, false, unitName)
+	m.sources += "^,*,192.0.2.2,2,6,377,12,0.0,0.0,0.0\n"
+	expect("a server responds", 1, true, unitName)
+	config.Ceph = nil
+	expect("without Ceph", 2, false, timesyncd)
+	expect("still without Ceph", 2, false, timesyncd)
+}
+
+// FuzzLeasedServers checks that a DHCP server cannot add directives or options to chrony.conf.
+func FuzzLeasedServers(f *testing.F) {
+	f.Add("OPER_STATE=routable\nNTP=192.0.2.1 2001:db8::1 allow #\nDNS=192.0.2.2\n")
+	f.Fuzz(func(t *testing.T, state string) {
+		for _, server := range leasedServers(state) {
+			if strings.ContainsAny(server, " \t\r\n#lw") {
+				t.Errorf("server %q", server)
+			}
+		}
+	})
+}

@@ -1,0 +1,140 @@
+package chrony
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/linux"
+	"roost/appliance/spec"
+	"roost/images/sleep"
+)
+
+// Machine is the host interface that chrony needs; linux.Machine implements it.
+type Machine interface {
+	component.Machine
+	Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error)
+}
+
+// Host runs chrony on this host while its Ceph is clustered and its release has chrony.
+type Host struct {
+	Root      string // root directory; / outside of tests
+	Machine   Machine
+	ID        string // of this host
+	Contained bool   // the host is a container
+	Config    func() (*spec.Config, error)
+	Placement func() *api.Placement
+	Log       *slog.Logger
+
+	atStart *api.Placement
+	polled  time.Time // last query of the sources
+}
+
+const (
+	interval     = 5 * time.Second
+	pollInterval = 2 * time.Minute
+)
+
+func (h *Host) path(name string) string { return filepath.Join("/", h.Root, name) }
+
+// Run reconciles until ctx ends. Failures are logged and retried; the clock's alarms report their effect.
+func (h *Host) Run(ctx context.Context) error {
+	if !linux.Exists(h.path("usr/sbin/chronyd")) {
+		return nil
+	}
+	h.atStart = h.Placement()
+	for last := ""; ctx.Err() == nil; sleep.For(ctx, interval) {
+		if err := h.reconcile(ctx); err == nil {
+			last = ""
+		} else if err.Error() != last && ctx.Err() == nil {
+			last = err.Error()
+			h.Log.Warn("cannot run chrony", "error", err)
+		}
+	}
+	return nil
+}
+
+func (h *Host) reconcile(ctx context.Context) error {
+	c, err := h.Config()
+	if c == nil {
+		return err
+	}
+	placement := h.Placement()
+	if c.Ceph == nil || len(servers(placement)) < 2 {
+		return h.uninstall(ctx)
+	}
+	p := planOf(h.ID, placement, h.atStart)
+	p.upstream, p.contained = c.NTP, h.Contained
+	if len(p.upstream) == 0 {
+		state, _ := os.ReadFile(h.path("run/systemd/netif/state")) // missing until the network is up
+		p.upstream = leasedServers(string(state))
+	}
+	unit := p.unit()
+	if err := errors.Join(p.settings().Write(h.Root), unit.File().Write(h.Root)); err != nil {
+		return err
+	}
+	if component.Runs(ctx, h.Machine, h.Root, unit, "active", "activating") != nil {
+		return h.Machine.StartUnit(ctx, unitName)
+	}
+	return h.recordResponses(ctx)
+}
+
+// leasedServers returns the time servers in the state file of systemd-networkd, which has them from DHCP.
+func leasedServers(state string) []string {
+	for line := range strings.Lines(state) {
+		if list, found := strings.CutPrefix(line, "NTP="); found {
+			return slices.DeleteFunc(strings.Fields(list), func(server string) bool {
+				return strings.Trim(server, "0123456789abcdef.:") != ""
+			})
+		}
+	}
+	return nil
+}
+
+// recordResponses updates the files in [linux.ChronyDir].
+func (h *Host) recordResponses(ctx context.Context) error {
+	if h.Contained || time.Since(h.polled) < pollInterval {
+		return nil
+	}
+	h.polled = time.Now()
+	if err := os.MkdirAll(h.path(linux.ChronyDir), 0o755); err != nil {
+		return err
+	}
+	sources, err := h.Machine.Run(ctx, nil, "chronyc", "-c", "-n", "sources")
+	if err != nil || !anyReachable(string(sources)) {
+		return err
+	}
+	return os.WriteFile(h.path(linux.ChronyDir+"/synchronized"), nil, 0o644)
+}
+
+// anyReachable reports whether a source in the output of chronyc -c sources answered one of its last eight polls.
+func anyReachable(sources string) bool {
+	for line := range strings.Lines(sources) {
+		if fields := strings.Split(line, ","); len(fields) > 5 && fields[5] != "0" {
+			return true
+		}
+	}
+	return false
+}
+
+// uninstall returns the clock to systemd-timesyncd. The unit file goes last, because it marks this as due.
+func (h *Host) uninstall(ctx context.Context) error {
+	unit := h.path(component.UnitDir + "/" + unitName)
+	if !linux.Exists(unit) {
+		return nil
+	}
+	if err := h.Machine.StopUnit(ctx, unitName); err != nil {
+		return err
+	}
+	if err := errors.Join(os.RemoveAll(h.path(linux.ChronyDir)), h.Machine.StartUnit(ctx, timesyncd)); err != nil {
+		return err
+	}
+	return os.Remove(unit)
+}
