@@ -19,6 +19,8 @@ type DataStatus struct {
 	Hosts           []string `json:"hosts,omitempty"`    // sorted names of the hosts with OSDs that are in
 	Degraded        bool     `json:"degraded,omitempty"` // some data has fewer replicas than its pool's size
 	Inactive        bool     `json:"inactive,omitempty"` // some data is unavailable, other than during peering
+	// Why the replicas are fewer than configured or are not spread over hosts yet, and what helps.
+	Waiting string `json:"waiting,omitempty"`
 
 	Drained     []string `json:"drained,omitempty"`     // IDs of draining hosts that hold no more data
 	Blocklisted []string `json:"blocklisted,omitempty"` // IDs of departed hosts whose addresses are blocklisted

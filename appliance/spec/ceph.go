@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// Ceph configures the storage cluster of a site. The first controller runs the monitor and the manager, and each listed
-// disk becomes an OSD on its host. All hosts of a site have the same settings.
+// Ceph configures the storage cluster of a site. The controllers run the monitors and managers, and each listed disk
+// becomes an OSD on its host. All hosts of a site have the same settings.
 type Ceph struct {
 	// Network is the public network, on which clients reach Ceph. If empty, it is the subnet of the host's first
 	// address.
 	Network string `json:"network,omitempty" example:"10.77.0.0/24"`
 	// Cluster is the network for traffic between OSDs. If empty, it is the public network.
 	Cluster string `json:"cluster,omitempty" example:"10.78.0.0/24"`
-	// Copies is the number of replicas of each object, on different disks. With 2, writes block while one of the two
-	// disks is down.
+	// Copies is the number of replicas of each object. They are on different disks, and move to different hosts once
+	// enough hosts have disks. With 2, I/O blocks while one of the two is down.
 	Copies int `json:"copies,omitempty" default:"3" minimum:"1" maximum:"10" example:"1"`
 	// Disks are the disks to use as OSDs: at least as many as copies, and at most 1000.
 	Disks []CephDisk `json:"disks,omitempty"`
@@ -24,7 +24,7 @@ type Ceph struct {
 	Pools []string `json:"pools,omitempty" default:"[volumes]" example:"[volumes, archive]"`
 	// Files enables a CephFS file system named cephfs. Kubernetes offers it as the storage class ceph-files.
 	Files bool `json:"files,omitempty"`
-	// Objects enables an S3 gateway with TLS on port 7480 of the first controller.
+	// Objects enables an S3 gateway with TLS on port 7480 of each controller and of the site address.
 	Objects bool `json:"objects,omitempty"`
 }
 
@@ -34,13 +34,16 @@ type CephDisk struct {
 	Path string `json:"path" example:"/dev/disk/by-id/wwn-0x5000c500a1b2c3d4"`
 	// Host is the name of the host with the disk. If empty, the entry applies to every host that runs Ceph.
 	Host string `json:"host,omitempty" example:"storage-0"`
-	// Wipe allows erasing a disk that contains data. An OSD of this site is never erased.
+	// Wipe allows erasing a disk that contains data. An OSD that is part of this site's cluster is never erased.
 	Wipe bool `json:"wipe,omitempty"`
 	// Encrypt enables LUKS encryption when the OSD is created. The site stores the key.
 	Encrypt bool `json:"encrypt,omitempty"`
 	// Gone marks a disk as failed or removed. Its OSD is permanently removed from the cluster once it is down or the
 	// disk is replaced.
 	Gone bool `json:"gone,omitempty"`
+	// Leave retires a working disk. Its data moves to the other disks, and its OSD is then removed from the cluster.
+	// Until then, removing the setting cancels the retirement.
+	Leave bool `json:"leave,omitempty"`
 }
 
 const (
@@ -109,6 +112,10 @@ func (c Ceph) validateDisks() error {
 		if d.Gone && d.Wipe {
 			return fmt.Errorf("cannot use disk %s for Ceph: gone and wipe exclude each other", d.Path)
 		}
+		if d.Gone && d.Leave {
+			return fmt.Errorf("cannot use disk %s for Ceph: gone and leave exclude each other; "+
+				"set leave if the disk works, and gone if it does not", d.Path)
+		}
 		for _, other := range c.Disks[:i] {
 			if other.Path == d.Path && (other.Host == d.Host || other.Host == "" || d.Host == "") {
 				return fmt.Errorf("cannot use disk %s for Ceph: it is listed twice", d.Path)
@@ -119,6 +126,32 @@ func (c Ceph) validateDisks() error {
 	if n := len(c.Disks); n < c.Copies {
 		return fmt.Errorf("cannot keep %d copies in Ceph on %d disks: list more disks, or set copies: %d",
 			c.Copies, n, max(n, 1))
+	}
+	return c.validateLeaving()
+}
+
+// validateLeaving refuses to retire disks that the replicas need. Replicas that are on different hosts stay so.
+func (c Ceph) validateLeaving() error {
+	var leaving *CephDisk
+	disks, before, after := 0, map[string]bool{}, map[string]bool{}
+	for _, d := range c.Disks {
+		if before[d.Host] = true; d.Leave {
+			leaving = &d
+		} else {
+			after[d.Host], disks = true, disks+1
+		}
+	}
+	switch {
+	case leaving == nil:
+		return nil
+	case disks == 0:
+		return fmt.Errorf("cannot retire disk %s from Ceph: no disk would remain; list another disk", leaving.Path)
+	case !before[""] && len(before) >= c.Copies && len(after) < c.Copies:
+		return fmt.Errorf("cannot retire disk %s from Ceph: %d copies need %[2]d hosts with disks, and %d would remain; "+
+			"list a disk of another host, or set copies: %[3]d", leaving.Path, c.Copies, len(after))
+	case disks < c.Copies:
+		return fmt.Errorf("cannot retire disk %s from Ceph: %d copies need %[2]d disks, and %d would remain; "+
+			"list another disk, or set copies: %[3]d", leaving.Path, c.Copies, disks)
 	}
 	return nil
 }

@@ -27,6 +27,20 @@ func TestCeph(t *testing.T) {
 		"two disks and one gone": {
 			Ceph{Disks: append(disks("/dev/sdb", "/dev/sdc"), CephDisk{Path: "/dev/sdd", Gone: true})}, "",
 		},
+		"one of four leaves": {Ceph{Disks: append(three, CephDisk{Path: "/dev/sdd", Leave: true})}, ""},
+		"one of three leaves": {
+			Ceph{Disks: append(disks("/dev/sdb", "/dev/sdc"), CephDisk{Path: "/dev/sdd", Leave: true})},
+			"3 copies need 3 disks, and 2 would remain; list another disk, or set copies: 2",
+		},
+		"the last disk of a host leaves": {
+			Ceph{Copies: 2, Disks: []CephDisk{
+				{Path: "/dev/sdb", Host: "a"}, {Path: "/dev/sdc", Host: "a"}, {Path: "/dev/sdb", Host: "b", Leave: true},
+			}}, "2 copies need 2 hosts with disks, and 1 would remain; list a disk of another host, or set copies: 1",
+		},
+		"all leave": {Ceph{Disks: []CephDisk{{Path: "/dev/sdb", Leave: true}}, Copies: 1}, "no disk would remain"},
+		"gone and leaving": {
+			Ceph{Disks: []CephDisk{{Path: "/dev/sdb", Gone: true, Leave: true}}, Copies: 1}, "gone and leave exclude",
+		},
 		"twelve copies":  {Ceph{Disks: three, Copies: 12}, "12 copies"},
 		"less than none": {Ceph{Disks: three, Copies: -1}, "-1 copies"},
 		"networks":       {Ceph{Disks: three, Network: "10.77.0.0/24", Cluster: "fd00::/64"}, ""},
