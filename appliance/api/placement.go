@@ -25,6 +25,9 @@ type Placement struct {
 
 	// ID of the only host that may create the Ceph cluster; absent once the cluster exists.
 	Founder string `json:"founder,omitempty"`
+	// Time before which no monitor is added, because the last one broke the quorum.
+	MonitorsAfter time.Time `json:"monitorsAfter,omitzero"`
+	Rebuild       *Rebuild  `json:"rebuild,omitempty"` // restoration of the monitors that is in progress
 
 	Departures []Departure `json:"departures,omitempty"` // hosts that are leaving the site, or have left it
 }

@@ -113,7 +113,7 @@ func merge(onto, patch document) document {
 // that it writes.
 var unknownToFirstRelease = []string{
 	"kubernetes.registries", "kubernetes.kubelet", "kubernetes.oidc", "kubernetes.audit", "siteAddresses", "alarms",
-	"vote", "kubernetes.podSecurity", "kubernetes.encryptForWitness",
+	"vote", "kubernetes.podSecurity", "kubernetes.encryptForWitness", "ceph.monitor",
 }
 
 // importOverrides returns the overrides of a host whose configuration an earlier release wrote. For fields that the

@@ -60,6 +60,8 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.Instance]():            "Instance",
 		reflect.TypeFor[api.KubernetesStatus]():    "KubernetesStatus",
 		reflect.TypeFor[api.MonitorStatus]():       "CephMonitorStatus",
+		reflect.TypeFor[api.Rebuild]():             "CephRebuild",
+		reflect.TypeFor[api.RebuildStatus]():       "CephRebuildStatus",
 		reflect.TypeFor[api.Operation]():           "Operation",
 		reflect.TypeFor[api.Placement]():           "Placement",
 		reflect.TypeFor[api.Device]():              "Device",

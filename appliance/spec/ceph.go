@@ -26,6 +26,8 @@ type Ceph struct {
 	Files bool `json:"files,omitempty"`
 	// Objects enables an S3 gateway with TLS on port 7480 of each controller and of the site address.
 	Objects bool `json:"objects,omitempty"`
+	// Monitor lets a witness run the third monitor, if its release has Ceph. The witness then has all keys of Ceph.
+	Monitor bool `json:"monitor,omitempty"`
 }
 
 // CephDisk is a disk that Ceph uses entirely, as one OSD.

@@ -1,0 +1,194 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+)
+
+// RebuildCeph starts the restoration of Ceph's monitors, or returns the one that is in progress.
+func (m *Manager) RebuildCeph(ctx context.Context, by store.Actor, request api.RebuildRequest) (*api.Rebuild, error) {
+	if request.Schema != 1 {
+		return nil, api.Invalid.Errorf("cannot rebuild Ceph's monitors: the request must have schema 1")
+	}
+	var out *api.Rebuild
+	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		p := store.Placement(tx).Clone()
+		if out = p.Rebuild; out != nil && (out.Force || !request.Force || out.State != api.Collecting) {
+			return nil
+		}
+		if err := beginRebuild(p, m.facts(tx), request.Force); err != nil {
+			return err
+		}
+		out = p.Rebuild
+		store.Placements().Put(tx, p)
+		detail := ""
+		if request.Force {
+			detail = "forced"
+		}
+		tx.Audit(by, "rebuild monitors", "component/ceph", detail)
+		return nil
+	})
+	return out, err
+}
+
+// beginRebuild records a rebuild, unless the monitors might recover by themselves or a host might have newer maps.
+func beginRebuild(p *api.Placement, f *facts, force bool) error {
+	if p.Rebuild != nil {
+		next := *p.Rebuild
+		next.Force, p.Rebuild = force, &next
+		return nil
+	}
+	if reason, hint := refuseRebuild(p, f, force); reason != "" {
+		return &api.Problem{Kind: api.Conflict, Detail: "cannot rebuild Ceph's monitors: " + reason, Hint: hint}
+	}
+	p.Founder, p.Rebuild = "", &api.Rebuild{ID: f.now.UnixMilli(), State: api.Collecting, Since: f.now, Force: force}
+	for _, h := range f.cephHosts(p) {
+		if h.Monitor.Running {
+			p.Rebuild.Survivors = append(p.Rebuild.Survivors, h.ID)
+		}
+	}
+	return nil
+}
+
+// cephHosts returns the hosts that have, or should have, a daemon of Ceph.
+func (f *facts) cephHosts(p *api.Placement) []*api.Host {
+	return slices.DeleteFunc(slices.Clone(f.hosts), func(h *api.Host) bool {
+		switch {
+		case h.Phase == api.Discovered || online(h) && h.Monitor == nil: // the latter cannot run Ceph
+			return true
+		case h.Monitor != nil && h.Monitor.Exists:
+			return false
+		}
+		return !p.Monitors.Has(h.ID) && !p.Managers.Has(h.ID) && len(f.config.Ceph.On(h.Name)) == 0
+	})
+}
+
+// refuseRebuild returns why a rebuild is unsafe or unnecessary, and what helps instead.
+func refuseRebuild(p *api.Placement, f *facts, force bool) (reason, hint string) {
+	if f.config == nil || f.config.Ceph == nil {
+		return "the site has no Ceph", "enable it with roost site config --edit"
+	}
+	if p.Revision == 0 || !f.mayCluster(p) {
+		return "some hosts run an earlier release, or are being updated or installed", "see roost host list"
+	}
+	hosts := f.cephHosts(p)
+	names := func(has func(*api.Host) bool) string {
+		var list []string
+		for _, h := range hosts {
+			if has(h) {
+				list = append(list, h.Name)
+			}
+		}
+		return strings.Join(list, ", ")
+	}
+	if list := names(func(h *api.Host) bool { return online(h) && h.Monitor.InQuorum }); list != "" {
+		return "they have a quorum (" + list + ")", "a missing monitor is replaced without a rebuild; see roost site status"
+	}
+	if list := names(func(h *api.Host) bool { return !online(h) }); list != "" {
+		return "hosts that may have a monitor or newer maps are not online: " + list,
+			"start them; remove those that are lost with roost host forget HOST --force"
+	}
+	for _, d := range p.Departures {
+		if d.KeepDisks && !slices.ContainsFunc(hosts, func(h *api.Host) bool { return h.Name == d.Name }) &&
+			len(f.config.Ceph.On(d.Name)) > 0 {
+			return "the disks of host " + d.Name + " may have newer maps",
+				"reinstall it first, or give up its disks with roost host forget " + d.Name
+		}
+	}
+	for _, h := range hosts {
+		peers := names(func(o *api.Host) bool { return o.Monitor.Running && slices.Contains(h.Monitor.Map, o.Name) })
+		if h.Monitor.Running && len(strings.Fields(peers)) > len(h.Monitor.Map)/2 {
+			return "enough of them are running to form a quorum (" + peers + ")",
+				"check the network and the clocks of these hosts with roost host health HOST"
+		}
+	}
+	if list := names(func(h *api.Host) bool { return h.Monitor.Exists && !h.Monitor.Running }); list != "" && !force {
+		return "the monitor on " + list + " has a database, but does not run",
+			"see why with roost host health HOST; if the database is damaged, --force gives it up"
+	}
+	if names(func(h *api.Host) bool { return h.Monitor.HasOSDs || h.Monitor.Running }) == "" && !force {
+		return "no host has a disk with an OSD of this cluster",
+			"connect the disks and list them in ceph.disks; --force starts an empty cluster instead"
+	}
+	return "", ""
+}
+
+// stepRebuild advances a rebuild. Each stage waits for all hosts.
+func stepRebuild(p *api.Placement, f *facts) string {
+	if p.Rebuild == nil || f.config == nil || f.config.Ceph == nil {
+		return ""
+	}
+	r, hosts := *p.Rebuild, f.cephHosts(p)
+	if r.State == api.Restoring && len(p.Monitors) == 0 {
+		r.ID, r.State, r.Since, r.Source = r.ID+1, api.Collecting, f.now, ""
+		p.Rebuild = &r
+		return "the rebuild of Ceph's monitors starts over, because its host was forgotten"
+	}
+	for _, h := range hosts {
+		if h.Monitor == nil || h.Monitor.Rebuild == nil || h.Monitor.Rebuild.ID != r.ID {
+			return ""
+		}
+		chosen := p.Monitors.Has(h.ID)
+		if r.State == api.Restoring && (chosen && !h.Monitor.Rebuild.Restored || !chosen && h.Monitor.Exists) {
+			return ""
+		}
+	}
+	if r.State == api.Restoring {
+		p.Rebuild = nil
+		return "Ceph's monitor is restored"
+	}
+	return chooseSource(p, f, hosts)
+}
+
+// chooseSource makes the host with the newest OSD map the only monitor: a monitor with an older map would issue epochs
+// that OSDs already have. So no database has to travel. If that host may not keep a monitor, [stepMonitors] moves it.
+func chooseSource(p *api.Placement, f *facts, hosts []*api.Host) string {
+	r := *p.Rebuild
+	type source struct {
+		*api.Host
+		kind string
+		rank []int
+	}
+	var sources []source
+	for _, h := range hosts {
+		found, preference := h.Monitor.Rebuild, 0
+		for _, has := range []bool{h.Personality.RunsControlPlane(), p.Managers.Has(h.ID), h.ID == f.active} {
+			if has {
+				preference++
+			}
+		}
+		sources = append(sources, source{h, api.FromOSDs, []int{found.OSDEpoch, 0, preference}})
+		if slices.Contains(r.Survivors, h.ID) && found.MonitorEpoch > 0 { // it also has users and settings
+			sources = append(sources, source{h, api.FromMonitor, []int{found.MonitorEpoch, 1, preference}})
+		}
+	}
+	if len(sources) == 0 {
+		return ""
+	}
+	best := slices.MaxFunc(sources, func(a, b source) int { return slices.Compare(a.rank, b.rank) })
+	empty := best.rank[0] == 0
+	if empty && !r.Force {
+		return ""
+	}
+	in := api.Instance{Host: best.ID, Name: best.Name, State: api.Joined, Since: f.now}
+	for _, former := range []*api.Instance{p.Managers.On(best.ID), p.Monitors.On(best.ID)} {
+		if former != nil {
+			in.Address = former.Address
+		}
+	}
+	in.Address = cmp.Or(in.Address, best.Monitor.Rebuild.Address)
+	p.Clustered = p.Clustered || !p.Monitors.Has(best.ID)
+	p.Monitors = api.Instances{in}
+	r.State, r.Since, r.Source = api.Restoring, f.now, best.kind
+	if p.Rebuild = &r; empty {
+		r.Source = api.FromNothing
+		return "host " + best.Name + " starts an empty Ceph cluster"
+	}
+	return "host " + best.Name + " restores Ceph's monitor from its " +
+		map[string]string{api.FromOSDs: "OSDs", api.FromMonitor: "surviving monitor"}[best.kind]
+}
