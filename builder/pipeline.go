@@ -283,7 +283,7 @@ func (b *pipeline) pack(ctx context.Context, image assemble.Result) (a *pack.Art
 		Update: images.Update{Tries: r.Update.Tries, GateSeconds: r.Update.GateSeconds,
 			RollbackFloor: r.Update.RollbackFloor},
 		Gates: r.Gates, Units: image.Units, Signer: signer, Cert: cert, Cache: b.Cache, Log: b.log(),
-		Prepared: b.initrd.Wait,
+		Prepared: b.initrd.Wait, Declaration: images.Declare(declared(r, l)),
 	}
 	for path, to := range map[string]*string{stubPath: &in.Stub, loaderPath: &in.Loader} {
 		e, ok := image.Tree.Lookup(path)

@@ -41,6 +41,8 @@ type Release struct {
 	// Drivers lists the kernel drivers that are available to find the system disk: initrd modules and built-in
 	// drivers, as sorted module names with '_'. It is empty if the release does not declare them.
 	Drivers []string `json:"drivers,omitempty"`
+
+	Declaration *Declaration `json:"declaration,omitempty"` // nil in releases of earlier builders
 }
 
 // Part is one file of a release. Size and Digest describe the file as used (uncompressed); the descriptor in the

@@ -46,6 +46,7 @@ func (r *Release) Validate() error {
 	add("update", r.validateUpdate())
 	add("gates", validateGates(r.Gates))
 	add("units", validateUnits(r.Units))
+	add("declaration", r.Declaration.validate())
 	for _, driver := range r.Drivers {
 		add("drivers", validateWord(driver))
 	}

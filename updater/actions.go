@@ -316,6 +316,7 @@ func (u *Updater) machine(ctx context.Context) (Machine, error) {
 		if m.Running, err = identify(esp, facts, list); err != nil {
 			return err
 		}
+		m.Running.Declaration = cmp.Or(m.Running.Declaration, u.Declaration) // recorded when it becomes the fallback
 		m.Fallback = fallback(esp, state, m, list)
 		m.ESPSpace, err = esp.Available(ukiOf(m.Running))
 		return err

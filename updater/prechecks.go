@@ -18,6 +18,7 @@ var (
 	ErrArchitecture = errors.New("for another architecture")
 	ErrName         = errors.New("another recipe's release")
 	ErrDoesNotFit   = errors.New("does not fit")
+	ErrIncompatible = errors.New("it cannot run in this site")
 	ErrNoFallback   = errors.New("no other version to roll back to")
 )
 

@@ -71,6 +71,8 @@ type State struct {
 	Reason string    `json:"reason,omitempty"` // reason for Failed
 	Left   *Evidence `json:"left,omitempty"`   // why the target was rolled back
 
+	Retired string `json:"retired,omitempty"` // why the fallback release was removed; empty if it was not
+
 	Refused []Refusal      `json:"refused,omitempty"` // the latest failed versions, until cleared
 	Floor   images.Version `json:"floor,omitempty"`   // lower versions of the running recipe are always refused
 	// the floors of recipes that the machine has left or tried to leave

@@ -10,7 +10,7 @@ import (
 	"roost/updater/slot"
 )
 
-// Event is an input of Step. All event types are declared in this file.
+// Event is an input of Step.
 type Event interface{ event() }
 
 // Request asks for an update to a release whose signature is already verified.
@@ -117,6 +117,8 @@ func Step(s State, e Event) (State, Action, error) {
 		s = s.round(e)
 	case BootLogs:
 		s = s.bootLogs(e)
+	case Retired:
+		s = s.retired(e)
 	}
 	return s, s.next(), err
 }
@@ -205,7 +207,7 @@ func target(r Request) *Target {
 	}
 	return &Target{
 		Installed: slot.Installed{Manifest: r.Manifest, Name: release.Name, Version: release.Version,
-			RootHash: release.RootHash, UKI: release.UKI, File: file},
+			RootHash: release.RootHash, UKI: release.UKI, File: file, Declaration: release.Declaration},
 		Reference: r.Reference, Root: release.Root, Verity: release.Verity, Update: release.Update,
 		Gates: release.Gates,
 	}

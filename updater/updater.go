@@ -94,6 +94,10 @@ type Updater struct {
 	Now       func() time.Time
 	// FirstGates are the health gates of the release that the host was installed with; nil if they are unknown.
 	FirstGates []images.Gate
+	// Declaration is that of the running release. Its record has none if an earlier release installed it.
+	Declaration *images.Declaration
+	// Accept, if set, returns why a release with this declaration cannot run on the host, or nil.
+	Accept func(d *images.Declaration, rollback bool) error
 	// Expect, if set, is called whenever Run makes progress, with the deadline for the next call. 0 means that Run is
 	// idle.
 	Expect func(within time.Duration)
@@ -214,6 +218,9 @@ func (u *Updater) request(ctx context.Context, r Request) error {
 	}
 	defer source.close()
 	machine, err := u.machine(ctx)
+	if err == nil && !u.Status().Phase.Busy() {
+		err = u.accept(source.Release.Declaration, false)
+	}
 	if err != nil {
 		return fmt.Errorf("cannot update to %s: %w", reference, err)
 	}
@@ -229,6 +236,9 @@ func (u *Updater) request(ctx context.Context, r Request) error {
 // Rollback requests a rollback to the previous version, or aborts the update in progress.
 func (u *Updater) Rollback(ctx context.Context) error {
 	machine, err := u.machine(ctx)
+	if err == nil && machine.Fallback != nil && !u.Status().Phase.Busy() {
+		err = u.accept(machine.Fallback.Declaration, true)
+	}
 	if err != nil {
 		return fmt.Errorf("cannot roll back: %w", err)
 	}

@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"roost/images"
+)
 
 // Features that hosts of earlier releases do not have. A host reports those that it supports. Alarms means that the
 // host reports its own conditions.
@@ -10,7 +14,7 @@ const (
 	Alarms    = "alarm"
 
 	RecipeChanges = "change-recipe"
-	Placements    = "placement" // its components follow the site's placement
+	Placements    = images.FeaturePlacement // its components follow the site's placement
 	// its control plane can read objects that were encrypted for a witness
 	EncryptedKubernetes = "encrypted-kubernetes"
 )

@@ -21,6 +21,8 @@ type Release struct {
 	Current      bool           `json:"current,omitempty"`      // new machines are installed with it
 
 	Components []string `json:"components,omitempty"` // components that it can run; set only for releases in a depot
+	// Series of its components, and its features; absent if an earlier version of Roost built it.
+	Declaration *images.Declaration `json:"declaration,omitempty"`
 
 	// URLs of the controllers that have it; set only on sites with several controllers.
 	Controllers []string `json:"controllers,omitempty"`
@@ -40,7 +42,7 @@ type Update struct {
 	Revision int64  `json:"revision,omitempty"` // store revision of the last change
 
 	Release Release `json:"release"` // release to roll out
-	// Number of workers that may be out of service at once, at most 64; controllers are updated last, one at a time.
+	// Number of workers that may be out of service at once, at most 64; controllers and hosts with Ceph go one by one.
 	Parallelism int `json:"parallelism"`
 	// IDs or names of the hosts to update; the default is every installed host.
 	Only    []string `json:"only,omitempty"`
@@ -48,6 +50,12 @@ type Update struct {
 	Despite []string `json:"despite,omitempty"` // kinds of alarm that do not block this update
 	// Also update hosts that run another recipe; otherwise they are left out.
 	ChangeRecipe bool `json:"changeRecipe,omitempty"`
+	// Accept a step that cannot be undone: a new major version of Ceph.
+	NoWayBack bool `json:"noWayBack,omitempty"`
+	// Controllers are updated before the other hosts, because a component changes to a newer series; set by the server.
+	ControllersFirst bool `json:"controllersFirst,omitempty"`
+	// Consequences of the update, such as outages and the end of rollbacks; set by the server.
+	Notes []string `json:"notes,omitempty"`
 	// Change nothing, and return the plan with a note on each host's blockers.
 	DryRun bool `json:"dryRun,omitempty"`
 	// State of the update.

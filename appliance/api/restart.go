@@ -5,7 +5,11 @@ import "time"
 // RestartImpact is the current impact of a planned restart, as the host reports it. Each text is a sentence without a
 // period.
 type RestartImpact struct {
-	// Temporary reasons to postpone the restart; absent if the host may restart.
+	// Reasons why a restart would make data unavailable now, but not later; it waits for them without a time limit.
+	Blockers []string `json:"blockers,omitempty"`
+	Moves    []string `json:"moves,omitempty"` // workloads that move to other hosts before the restart
+
+	// Temporary reasons to postpone the restart for at most 30 minutes.
 	Wait  []string `json:"wait,omitempty"`
 	Stops []string `json:"stops,omitempty"` // services that are unavailable until the host is back
 	Lost  []string `json:"lost,omitempty"`  // workloads or data that do not return with the host
@@ -19,6 +23,8 @@ type RestartImpact struct {
 func (s RestartImpact) Add(more RestartImpact) RestartImpact {
 	join := func(a, b []string) []string { return append(a[:len(a):len(a)], b...) }
 	return RestartImpact{
+		Blockers:    join(s.Blockers, more.Blockers),
+		Moves:       join(s.Moves, more.Moves),
 		Wait:        join(s.Wait, more.Wait),
 		Stops:       join(s.Stops, more.Stops),
 		Lost:        join(s.Lost, more.Lost),
@@ -36,4 +42,6 @@ type Restart struct {
 	Off  bool      `json:"off,omitempty"` // power off instead of restarting; set by the server
 	By   string    `json:"by,omitempty"`  // operator who requested it; set by the server
 	Time time.Time `json:"time,omitzero"` // time of the request; set by the server
+
+	Force bool `json:"force,omitempty"` // proceed even if data becomes unavailable; set by the server
 }

@@ -15,6 +15,8 @@ type Software struct {
 	Fallback *Release `json:"fallback,omitempty"` // release in the other slot, if it is bootable
 	Slot     string   `json:"slot,omitempty"`     // running slot: a or b
 	Trial    bool     `json:"trial,omitempty"`    // the current boot is a trial boot and not committed yet
+	// Why the release in the other slot was removed from the boot loader; absent if it was not.
+	Retired string `json:"retired,omitempty"`
 
 	Target
 
@@ -54,6 +56,8 @@ type Target struct {
 	Attempt string `json:"attempt,omitempty"`
 	// ChangeRecipe allows a target release that was built from another recipe.
 	ChangeRecipe bool `json:"changeRecipe,omitempty"`
+	// Disrupt lets the host restart for its update or rollback even if data becomes unavailable.
+	Disrupt bool `json:"disrupt,omitempty"`
 	// Rollback is the ID of a rollback request, until the host reports it as handled.
 	Rollback string `json:"rollback,omitempty"`
 	// Cleared lists the failed releases that an operator cleared, until the host stops reporting them.
@@ -65,6 +69,9 @@ type Target struct {
 func (t Target) Remaining(reported *Software) Target {
 	if reported.Rollback == t.Rollback {
 		t.Rollback = ""
+	}
+	if t.Wanted == nil && t.Rollback == "" && !reported.Updating() {
+		t.Disrupt = false
 	}
 	var cleared []images.Digest
 	for _, release := range t.Cleared {

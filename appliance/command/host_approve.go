@@ -55,6 +55,11 @@ func hostApproveCommand() *cobra.Command {
 					return nil, err
 				}
 			}
+			if approval.Personality.RunsControlPlane() {
+				if hosts, _, err := site.Hosts(c.Context()); err == nil { // otherwise the approval fails too
+					printNotes(c, api.ApprovalNote(pointers(hosts)))
+				}
+			}
 			h, err := site.Approve(c.Context(), host, approval)
 			if err != nil || !wait.On {
 				return h, err

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 	"roost/appliance/fault/hold"
 )
 
-const forceQuorumHelp = "proceed even if the site loses quorum without this host"
+const forceQuorumHelp = "proceed even if the site loses quorum or data becomes unavailable"
 
 func hostRestartCommand() *cobra.Command {
 	var now, dry, force bool
@@ -26,11 +27,12 @@ func hostRestartCommand() *cobra.Command {
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
-	c.Long = "Restart a host gracefully: pods get their preStop hooks, SIGTERM and their grace period, VMs are shut " +
-		"down, then databases and storage stop. If the host is busy, for example recovering data, it first waits " +
-		"up to 30 minutes; roost host show shows the reason.\n\n" +
-		"--now skips that wait. It also applies to an update that is waiting to restart the host.\n\n" +
-		"The restart is refused if the site would lose quorum because another voter is down or about to restart."
+	c.Long = "Restart a host gracefully: pods move to other nodes, those that remain get their preStop hooks, " +
+		"SIGTERM and their grace period, VMs are shut down, then databases and storage stop. A host first waits " +
+		"until Ceph can do without it, and up to 30 minutes for other work; roost host show shows the reason.\n\n" +
+		"--now skips the wait and the move. It also applies to an update that is waiting to restart the host.\n\n" +
+		"The restart is refused if the site would lose quorum because another voter is down or about to restart. " +
+		"A host with Ceph is also refused while another one restarts, or has failed and left too few copies."
 	c.Example = "  roost host restart worker-0 --dry-run\n  roost host restart worker-0 --wait"
 	format := cli.WideFlag(c)
 	f := c.Flags()
@@ -53,7 +55,7 @@ func hostRestartCommand() *cobra.Command {
 			if risk != "" {
 				t.Rows = append(t.Rows, []string{before.Name, "risks", cli.Printable(risk)})
 			}
-			if risk := quorumRisk(c.Context(), site, before); risk != "" {
+			if risk := forceRisk(c.Context(), site, before); risk != "" {
 				t.Rows = append(t.Rows, []string{before.Name, "needs --force", cli.Printable(risk)})
 			}
 			return t.Print(c.OutOrStdout(), *format)
@@ -95,18 +97,18 @@ func dataRisk(ctx context.Context, site *client.Client, h *api.Host) string {
 	return ""
 }
 
-// quorumRisk returns why the site would lose quorum without a host. It returns "" if it would not or the site cannot
-// be queried.
-func quorumRisk(ctx context.Context, site *client.Client, h *api.Host) string {
-	status, err := site.Status(ctx)
-	if err != nil || status.Store == nil {
-		return ""
-	}
+// forceRisk returns why the site would lose quorum or data would become unavailable without a host. It returns "" if
+// neither applies or the site cannot be queried.
+func forceRisk(ctx context.Context, site *client.Client, h *api.Host) string {
 	hosts, _, err := site.Hosts(ctx)
 	if err != nil {
 		return ""
 	}
-	return h.QuorumRisk(pointers(hosts), pointers(status.Store.Members))
+	quorum := ""
+	if status, err := site.Status(ctx); err == nil && status.Store != nil {
+		quorum = h.QuorumRisk(pointers(hosts), pointers(status.Store.Members))
+	}
+	return cmp.Or(quorum, h.DataRisk(pointers(hosts)))
 }
 
 func pointers[T any](list []T) []*T {
@@ -127,7 +129,10 @@ func stopTable(h *api.Host) cli.Table {
 	for _, part := range []struct {
 		label string
 		list  []string
-	}{{"waits for", h.Stop.Wait}, {"stops", h.Stop.Stops}, {"loses", h.Stop.Lost}, {"keeps", h.Stop.Stays}} {
+	}{
+		{"waits for", h.Stop.Blockers}, {"waits for", h.Stop.Wait}, {"moves", h.Stop.Moves},
+		{"stops", h.Stop.Stops}, {"loses", h.Stop.Lost}, {"keeps", h.Stop.Stays},
+	} {
 		for _, detail := range part.list {
 			t.Rows = append(t.Rows, []string{h.Name, part.label, detail})
 		}

@@ -3,6 +3,7 @@ package command
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,6 +32,9 @@ func updateStartCommand() *cobra.Command {
 			"take the last copy of some data offline, and reports the blocking alarm. Use --dry-run to see " +
 			"blockers in advance. The update also waits for offline hosts; --despite host-offline leaves them for " +
 			"a later update.\n\n" +
+			"Hosts with Ceph are updated one at a time, and pods move to other nodes before each restart. If the " +
+			"release has a newer minor version of Kubernetes or a newer series of Ceph or OpenStack, controllers " +
+			"go first. A version that the stored data cannot change to is refused.\n\n" +
 			"Hosts that run another recipe are excluded, unless --change-recipe switches them to the recipe of " +
 			"the release.",
 		Args: cli.Exact(1),
@@ -42,7 +46,7 @@ func updateStartCommand() *cobra.Command {
 	}
 	format := cli.WideFlag(c)
 	f := c.Flags()
-	f.IntVar(&want.Parallelism, "parallelism", 1, "number of workers to update at the same time")
+	f.IntVar(&want.Parallelism, "parallelism", 1, "number of workers without Ceph to update at the same time")
 	f.StringVar(&selector, "release", "", "release in DEPOT: digest, version or NAME:VERSION (default: the newest)")
 	f.StringSliceVar(&want.Only, "only", nil, "hosts to update (default: all installed hosts)")
 	cli.Offer(c, "only", completeHosts)
@@ -50,6 +54,7 @@ func updateStartCommand() *cobra.Command {
 		"allow a downgrade to an older version, or a different build of the version that a host runs")
 	f.BoolVar(&want.ChangeRecipe, "change-recipe", false,
 		"switch hosts that run another recipe to the recipe of the release")
+	f.BoolVar(&want.NoWayBack, "no-way-back", false, "accept a new major version of Ceph, which cannot be rolled back")
 	f.BoolVarP(&want.DryRun, "dry-run", "n", false, "only show the blockers and warnings for each host")
 	despiteFlag(c, &want.Despite)
 	wait.Define(c, "wait until the update is done or paused, and fail if a host was not updated")
@@ -73,10 +78,13 @@ func updateStartCommand() *cobra.Command {
 		if want.Release, err = releaseFor(c, site, args[0], selector, want.DryRun); err != nil {
 			return err
 		}
+		first := spreadNote(c.Context(), site, want.Release)
+		printNotes(c, first)
 		u, err := site.StartUpdate(c.Context(), want)
 		if err != nil {
 			return err
 		}
+		printNotes(c, slices.DeleteFunc(slices.Clone(u.Notes), func(note string) bool { return note == first })...)
 		if want.DryRun {
 			return blockerTable(u).Print(c.OutOrStdout(), *format)
 		}
@@ -116,6 +124,7 @@ func releaseFor(c *cobra.Command, site *client.Client, ref, selector string, dry
 				d := r.Document
 				out = api.Release{
 					Digest: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture,
+					Declaration: d.Declaration,
 				}
 				return nil
 			})
@@ -126,7 +135,7 @@ func releaseFor(c *cobra.Command, site *client.Client, ref, selector string, dry
 			return api.Release{}, err
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "%s %s is in the site's depot\n", r.Document.Name, r.Document.Version)
-		return api.Release{Digest: r.Manifest.Digest}, nil
+		return api.Release{Digest: r.Manifest.Digest, Declaration: r.Document.Declaration}, nil
 	case named && name != "sha256":
 		return api.Release{Name: name, Version: images.Version(version)}, nil
 	}

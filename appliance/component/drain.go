@@ -18,6 +18,13 @@ type Drainable interface {
 	Uncordon(ctx context.Context, config *spec.Config) error
 }
 
+// Mover is a component that can move workloads to other hosts without interrupting their service.
+type Mover interface {
+	// Move cordons this host like Drain and takes the next step. It returns what it is waiting for. It is called every
+	// second before a planned restart, until it returns nothing.
+	Move(ctx context.Context, config *spec.Config) (left []string)
+}
+
 const drainTimeout = time.Minute // for one round
 
 // Drain drains all configured components in parallel. An unresponsive component counts as still having workloads.
@@ -40,6 +47,19 @@ func (a *Agent) Drain(ctx context.Context, force bool) []string {
 		all = append(all, left...)
 	}
 	return all
+}
+
+// Move continues to move the workloads of all configured components, and returns those that it is waiting for.
+func (a *Agent) Move(ctx context.Context) (left []string) {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	config, _ := a.current()
+	for _, c := range a.Components {
+		if m, ok := c.(Mover); ok && config != nil && c.Wanted(config) {
+			left = append(left, m.Move(ctx, config)...)
+		}
+	}
+	return left
 }
 
 // Uncordon allows workloads on this host again.

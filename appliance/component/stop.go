@@ -18,9 +18,17 @@ type Stoppable interface {
 	Stop(ctx context.Context, config *spec.Config) (api.RestartImpact, error)
 }
 
+// StopChecker is a [Stoppable] whose Stop uses cached state.
+type StopChecker interface {
+	// CheckStop is like Stop, with the current state. It replaces Stop before a planned restart.
+	CheckStop(ctx context.Context, config *spec.Config) (api.RestartImpact, error)
+}
+
 const (
-	stopInterval = 30 * time.Second // between two rounds of calls
-	stopTimeout  = 10 * time.Second // for one call
+	stopInterval     = 30 * time.Second // between two rounds of calls
+	blockedInterval  = 10 * time.Second // likewise while there are blockers, because an update waits for their end
+	stopTimeout      = 10 * time.Second // for one call of Stop
+	checkStopTimeout = time.Minute      // for one call of CheckStop
 )
 
 // Stop returns the effects of a restart of this host, at most half a minute old. Before the first round they do not
@@ -36,9 +44,9 @@ func (a *Agent) Stop() *api.RestartImpact {
 
 // AskStop queries all configured components in parallel for the current effects of a restart. An unresponsive
 // component does not delay the restart: it may be the reason for it.
-func (a *Agent) AskStop(ctx context.Context) api.RestartImpact {
-	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
-	defer cancel()
+func (a *Agent) AskStop(ctx context.Context) api.RestartImpact { return a.queryStop(ctx, true) }
+
+func (a *Agent) queryStop(ctx context.Context, current bool) api.RestartImpact {
 	config, _ := a.current()
 	results := make([]api.RestartImpact, len(a.Components))
 	var group sync.WaitGroup
@@ -48,7 +56,13 @@ func (a *Agent) AskStop(ctx context.Context) api.RestartImpact {
 			continue
 		}
 		group.Go(func() {
-			result, err := s.Stop(ctx, config)
+			stop, timeout := s.Stop, stopTimeout
+			if checker, ok := c.(StopChecker); ok && current {
+				stop, timeout = checker.CheckStop, checkStopTimeout
+			}
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			result, err := stop(ctx, config)
 			if err != nil {
 				a.Log.Debug("cannot determine effects of a restart", "component", c.Name(), "error", err)
 				stops := c.Name() + " (not responding, so its workloads are unknown)"
@@ -58,6 +72,8 @@ func (a *Agent) AskStop(ctx context.Context) api.RestartImpact {
 		})
 	}
 	group.Wait()
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
 	var all api.RestartImpact
 	if a.HostApplies == nil || a.HostApplies(ctx) {
 		all = a.Host
@@ -71,14 +87,18 @@ func (a *Agent) AskStop(ctx context.Context) api.RestartImpact {
 // watchStop refreshes the result of [Agent.Stop] until ctx is canceled.
 func (a *Agent) watchStop(ctx context.Context) {
 	for {
-		result := a.AskStop(ctx)
+		result := a.queryStop(ctx, false)
 		if ctx.Err() != nil {
 			return
 		}
 		a.mu.Lock()
 		a.stop = &result
 		a.mu.Unlock()
-		if !sleep.For(ctx, stopInterval) {
+		interval := stopInterval
+		if len(result.Blockers) > 0 {
+			interval = blockedInterval
+		}
+		if !sleep.For(ctx, interval) {
 			return
 		}
 	}

@@ -273,7 +273,11 @@ func (e *effect) addRestartImpact(h hostView) *effect {
 		e.Stops = []string{unknownStop}
 		return e
 	}
-	e.WaitsFor, e.Stops, e.Lost, e.Stays = h.Stop.Wait, h.Stop.Stops, h.Stop.Lost, h.Stop.Stays
+	e.WaitsFor, e.Stops = slices.Concat(h.Stop.Blockers, h.Stop.Wait), h.Stop.Stops
+	e.Lost, e.Stays = h.Stop.Lost, h.Stop.Stays
+	for _, workloads := range h.Stop.Moves {
+		e.Effects = append(e.Effects, workloads+" move first")
+	}
 	if len(e.Stops) == 0 {
 		e.Stops = []string{"nothing that workloads use"}
 	}
@@ -333,7 +337,8 @@ func rollbackEffect(p *page, force bool) (*effect, error) {
 		return nil, err
 	}
 	if h.Software.Fallback == nil {
-		return &effect{Blockers: []string{"the other slot of " + h.Name + " has no release"}}, nil
+		reason := cmp.Or(h.Software.Retired, "the other slot of "+h.Name+" has no release")
+		return &effect{Blockers: []string{reason}}, nil
 	}
 	e := &effect{
 		Effects: []string{

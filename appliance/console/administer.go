@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 
@@ -70,7 +71,7 @@ func (e *effect) checkRisk(p *page, h hostView, request string, force bool) erro
 	for _, v := range status.Store.Members {
 		votes = append(votes, &v)
 	}
-	switch risk := h.QuorumRisk(hosts, votes); {
+	switch risk := cmp.Or(h.QuorumRisk(hosts, votes), h.DataRisk(hosts)); {
 	case risk == "":
 	case force:
 		e.Warnings = append(e.Warnings, risk)

@@ -41,7 +41,8 @@ func startEffect(p *page) (*effect, error) {
 		return nil, err
 	}
 	e := &effect{
-		Undo: "Abort the update at any time. Updated hosts can be rolled back individually.",
+		Warnings: plan.Notes,
+		Undo:     "Abort the update at any time. Updated hosts can be rolled back individually.",
 	}
 	for _, planned := range plan.Hosts {
 		text := planned.Name + " restarts"

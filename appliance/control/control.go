@@ -213,11 +213,12 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.host = host.New(host.Config{
 		Store: c.store, Interval: config.Heartbeat, Offline: config.Offline, Now: config.Now, Log: config.Log,
 	})
-	var safeguard func(context.Context) error
+	var safeguard, backup func(context.Context) error
 	if config.ownsDepot {
 		config.dissolve = func(ctx context.Context) error { return c.quorum.Dissolve(ctx) }
 		c.backups = config.backups(c.store, c.configs.BackupTarget)
 		safeguard = func(ctx context.Context) error { return c.backups.Safeguard(ctx, "before an update") }
+		backup = func(ctx context.Context) error { return c.backups.Create(ctx, "before an update without rollback") }
 		c.quorum = c.newQuorum()
 		c.services = service.New(service.Config{
 			Store: c.store, Host: config.Self.ID, Site: c.configs.Components, Log: config.Log,
@@ -232,6 +233,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 			Site:        siteDepot,
 			ReleaseLock: e.ReleaseLock,
 			Safeguard:   safeguard,
+			Backup:      backup,
 			Now:         config.Now,
 			Log:         config.Log,
 		},

@@ -256,6 +256,9 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	}
 	d.locks.Workloads, d.services.Changed = components, components.Place
 	p.gates.Component, p.gates.Serves = components.Ready, components.Serves
+	if err := d.restrictReleases(p, components); err != nil {
+		return err
+	}
 	restarts, err := d.restarts(components, id.Assignment, p)
 	if err != nil {
 		return err

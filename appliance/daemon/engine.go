@@ -1,14 +1,17 @@
 package daemon
 
 import (
+	"context"
 	"io"
 	"os"
 	"path/filepath"
 	"strconv"
 	"time"
 
+	"roost/appliance/component"
 	"roost/appliance/linux"
 	"roost/appliance/software"
+	"roost/images"
 	"roost/updater"
 	"roost/updater/boot"
 	"roost/updater/labdisk"
@@ -56,6 +59,20 @@ func openEngine(
 		Pause: 5 * time.Second, Expect: d.watchdog.Part("updates"),
 		Boot: esp, Host: host, Snapshots: store, FirstGates: first,
 	}, host, nil
+}
+
+// restrictReleases makes the update engine refuse and retire releases that cannot run with the site's placement or the
+// components' data.
+func (d *daemon) restrictReleases(p *parts, components *component.Agent) error {
+	image, err := linux.ImageComponents(d.root)
+	if err != nil {
+		return err
+	}
+	own := images.Declare(image)
+	p.engine.Declaration, p.updates.Declaration = own, own
+	p.engine.Accept = software.Accept(own, components.Status, d.services.Placement)
+	p.updates.Retire = func(ctx context.Context) error { return p.engine.Retire(ctx, d.boot.RootHash) }
+	return nil
 }
 
 // variables returns the firmware's EFI variables.

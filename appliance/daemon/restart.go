@@ -8,12 +8,21 @@ import (
 	"roost/appliance/host"
 	"roost/appliance/linux"
 	"roost/updater"
+	"roost/updater/slot"
 )
 
 // planned reports whether the update engine's restart can be delayed. A rollback after a failed health gate cannot.
 func planned(s updater.State) bool {
 	return s.Phase == updater.Armed ||
 		s.Phase == updater.RollingBack && s.Left != nil && s.Left.Cause == updater.CauseRequested
+}
+
+// destination returns the release that the update engine's restart boots.
+func destination(s updater.State) *slot.Installed {
+	if s.Phase == updater.Armed {
+		return &s.Target.Installed
+	}
+	return s.From
 }
 
 // restarts returns the part that restarts this host, and makes the update engine wait for it.
@@ -25,6 +34,13 @@ func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (
 		Ask:      agent.AskStop,
 		Reboot:   p.host.Restart,
 		PowerOff: p.host.PowerOff,
+	}
+	r.Move = func(ctx context.Context) []string {
+		if err := d.locks.BeginMove(); err != nil {
+			d.log.Warn("cannot move workloads", "error", err)
+			return nil // the restart may be the fix
+		}
+		return agent.Move(ctx)
 	}
 	if err := r.Load(); err != nil {
 		return nil, err
@@ -38,13 +54,27 @@ func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (
 			return err != nil || len(site.Controllers) < 2 // otherwise another controller takes over
 		}
 	}
+	d.locks.OnTrial = func() bool {
+		phase := p.engine.Status().Phase
+		return phase == updater.Trial || phase == updater.RollingBack
+	}
 	updates := d.watchdog.Part("updates")
 	p.host.Ready = func(ctx context.Context) error {
 		state := p.engine.Status()
 		if !planned(state) {
 			return nil
 		}
-		return r.Await(ctx, state.Since, func() { updates(linux.UpdateLimit) })
+		err := r.Await(ctx, state.Since, func() bool {
+			updates(linux.UpdateLimit)
+			return p.engine.Status().Phase == state.Phase
+		})
+		// A release without a declaration may be too old to remove the cordon.
+		if err != nil || destination(state).Declaration == nil {
+			if err := d.locks.EndMove(ctx); err != nil {
+				d.log.Warn("cannot uncordon the host", "error", err)
+			}
+		}
+		return err
 	}
 	return r, nil
 }

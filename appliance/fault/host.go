@@ -171,7 +171,7 @@ func (f *collector) software(h *api.Host) {
 	if s.Running != nil && strings.HasSuffix(s.Running.Name, debugSuffix) {
 		f.add(fromRecords, "release-for-development", entity, fill, h.Name+": runs release "+s.Running.Name)
 	}
-	if s.Phase == api.UpdateCommitted && s.Fallback == nil && !s.Trial {
+	if s.Phase == api.UpdateCommitted && s.Fallback == nil && !s.Trial && s.Retired == "" {
 		f.add(fromRecords, "fallback-missing", entity, fill,
 			h.Name+": the other slot has no bootable release")
 	}

@@ -55,9 +55,11 @@ func (m *Manager) Shutdown(
 	return m.administer(ctx, by, ref, want, administration{
 		verb:     "shut down",
 		precheck: precheckShutdown,
-		done:     func(h *api.Host) bool { return isOff(h) && (h.Restart.Now || !want.Now) },
+		done:     func(h *api.Host) bool { return isOff(h) && covers(h.Restart, want.Now, want.Force) },
 		apply: func(tx *store.Tx, h *api.Host) {
-			next := api.Restart{ID: tx.NextID(), Now: want.Now, Off: true, By: by.Name, Time: tx.Now()}
+			next := api.Restart{
+				ID: tx.NextID(), Now: want.Now, Force: want.Force, Off: true, By: by.Name, Time: tx.Now(),
+			}
 			if isOff(h) {
 				next.ID = h.Restart.ID
 			}

@@ -28,18 +28,21 @@ const lockFile = "lock.json"
 type lockRecord struct {
 	ID       string `json:"id,omitempty"` // empty: not locked
 	Force    bool   `json:"force,omitempty"`
-	Cordoned bool   `json:"cordoned,omitempty"` // the host has not been uncordoned since it was locked
+	Cordoned bool   `json:"cordoned,omitempty"` // the host has not been uncordoned since it was locked or drained
 }
 
-// Locks is the [Part] that keeps this host drained while an operator has locked it, including across restarts.
+// Locks is the [Part] that keeps this host drained while an operator has locked it, including across restarts. It
+// also uncordons the host after a planned restart.
 type Locks struct {
 	Workloads Workloads
 	Files     Files
 	Interval  time.Duration // interval between drains of a locked host; 5 s if zero
+	OnTrial   func() bool   // reports whether the host may still roll back without notice; may be nil
 	Log       *slog.Logger
 
 	mu      sync.Mutex // guards the fields below
 	record  lockRecord
+	moving  bool          // workloads are moving away for a restart
 	drained string        // ID of the lock for which the host was drained in this boot
 	left    []string      // remaining workloads
 	change  chan struct{} // closed and replaced with each new record
@@ -83,6 +86,28 @@ func (l *Locks) Apply(_ context.Context, orders *api.Orders) error {
 	return l.saveLocked(next)
 }
 
+// BeginMove records that the host is cordoned for a planned restart. The record is that of a lock that has ended, so
+// the next boot uncordons the host, even after a power loss or in an earlier release.
+func (l *Locks) BeginMove() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next := l.record
+	next.Cordoned, l.moving = true, true
+	return l.saveLocked(next)
+}
+
+// EndMove uncordons the host now, unless it is locked. After an error, Run retries.
+func (l *Locks) EndMove(ctx context.Context) error {
+	l.mu.Lock()
+	record := l.record
+	l.moving = false
+	l.mu.Unlock()
+	if record.ID != "" || !record.Cordoned {
+		return nil
+	}
+	return l.reconcile(ctx, record)
+}
+
 // saveLocked persists a record if it changed. The caller holds the mutex.
 func (l *Locks) saveLocked(next lockRecord) error {
 	if next == l.record {
@@ -108,7 +133,7 @@ func (l *Locks) Run(ctx context.Context) error {
 	}
 	for ctx.Err() == nil {
 		l.mu.Lock()
-		record, changed := l.record, l.change
+		record, changed, moving := l.record, l.change, l.moving
 		l.mu.Unlock()
 		if record == (lockRecord{}) {
 			select {
@@ -117,15 +142,14 @@ func (l *Locks) Run(ctx context.Context) error {
 			}
 			continue
 		}
+		if record.ID == "" && (moving || l.OnTrial != nil && l.OnTrial()) {
+			pause(ctx, moveInterval, changed)
+			continue
+		}
 		if err := l.reconcile(ctx, record); err != nil && ctx.Err() == nil {
 			l.Log.Warn("cannot uncordon the host, retrying", "error", err)
 		}
-		within, cancel := context.WithTimeout(ctx, l.Interval)
-		select {
-		case <-within.Done():
-		case <-changed:
-		}
-		cancel()
+		pause(ctx, l.Interval, changed)
 	}
 	return nil
 }
@@ -137,8 +161,8 @@ func (l *Locks) reconcile(ctx context.Context, record lockRecord) error {
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.record != record {
-			return nil // locked again meanwhile
+		if l.record != record || l.moving {
+			return nil // cordoned again meanwhile
 		}
 		return l.saveLocked(lockRecord{})
 	}

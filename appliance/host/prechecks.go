@@ -40,6 +40,9 @@ func precheckShutdown(h *api.Host, site siteState) []api.Blocker {
 		return out
 	}
 	out = slices.Concat(checkNoUpdate(h), checkQuorum(h, site), checkWorkloads(h, site.hosts), checkAlarms(h, site))
+	if risk := h.DataRisk(site.hosts); risk != "" {
+		out = append(out, api.Blocker{Reason: risk})
+	}
 	if h.Stop != nil {
 		for _, data := range h.Stop.Unreachable {
 			out = append(out, api.Blocker{Reason: data + " would be unavailable until it is back"})

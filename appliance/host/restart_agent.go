@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,30 +14,25 @@ import (
 	"roost/images/sleep"
 )
 
-const (
-	// waitLimit is how long a planned restart waits for running work. Then the host restarts anyway: an update that
-	// never ends is worse, and the work is designed to survive a power loss.
-	waitLimit    = 30 * time.Minute
-	pollInterval = 10 * time.Second // interval of checks
-)
-
 // restartFile stores the last restart that an operator requested.
 const restartFile = "restart.json"
 
 // restartRecord is a requested restart or shutdown, persisted before it begins. It is complete when the boot ID has
 // changed.
 type restartRecord struct {
-	ID   string    `json:"id"`
-	Boot string    `json:"boot"` // ID of the boot to end
-	Time time.Time `json:"time"`
-	Now  bool      `json:"now,omitempty"`
-	Off  bool      `json:"off,omitempty"`
+	ID    string    `json:"id"`
+	Boot  string    `json:"boot"` // ID of the boot to end
+	Time  time.Time `json:"time"`
+	Now   bool      `json:"now,omitempty"`
+	Off   bool      `json:"off,omitempty"`
+	Force bool      `json:"force,omitempty"`
 }
 
 // Restarts is the [Part] for planned restarts of this host: for a trial boot, for a rollback, or on an operator's
-// request, which may also be a shutdown. Before each, it waits a limited time for running work.
+// request, which may also be a shutdown. Before each, it waits for running work and moves workloads away.
 type Restarts struct {
 	Ask      func(context.Context) api.RestartImpact // returns the impact of a restart now
+	Move     func(context.Context) []string          // continues to move workloads, and returns those that remain
 	Reboot   func(context.Context) error             // returns an error if the machine does not go down
 	PowerOff func(context.Context) error             // likewise; nil: the host does not support shutdown requests
 	Files    Files
@@ -47,6 +41,7 @@ type Restarts struct {
 
 	mu         sync.Mutex // guards the fields below
 	record     restartRecord
+	disrupt    bool          // the site allows an update or rollback to make data unavailable
 	waitReason string        // reason that a restart is waiting; empty if none is
 	change     chan struct{} // closed and replaced with each new record
 }
@@ -65,15 +60,17 @@ func (r *Restarts) Apply(_ context.Context, orders *api.Orders) error {
 	want := cmp.Or(orders.Restart, orders.Shutdown)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if want == nil || want.ID == r.record.ID && want.Now == r.record.Now {
+	r.disrupt = orders.Disrupt
+	if want == nil || want.ID == r.record.ID && want.Now == r.record.Now && want.Force == r.record.Force {
 		return nil
 	}
 	next := restartRecord{
-		ID:   want.ID,
-		Boot: r.Boot,
-		Time: time.Now().UTC().Truncate(time.Second),
-		Now:  want.Now,
-		Off:  orders.Restart == nil,
+		ID:    want.ID,
+		Boot:  r.Boot,
+		Time:  time.Now().UTC().Truncate(time.Second),
+		Now:   want.Now,
+		Force: want.Force,
+		Off:   orders.Restart == nil,
 	}
 	if want.ID == r.record.ID { // the same request, now without waiting
 		next.Boot, next.Time = r.record.Boot, r.record.Time
@@ -100,6 +97,15 @@ func (r *Restarts) pending() (*restartRecord, <-chan struct{}) {
 	}
 	record := r.record
 	return &record, r.change
+}
+
+// overrides reports whether an operator wants a restart without any wait, or despite blockers. The channel is closed
+// at the next request.
+func (r *Restarts) overrides() (now, force bool, changed <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	pending := r.record.ID != "" && r.record.Boot == r.Boot
+	return pending && r.record.Now, pending && r.record.Force || r.disrupt, r.change
 }
 
 // Report adds the ID of the last completed request, and the reason that a restart is waiting.
@@ -129,7 +135,7 @@ func (r *Restarts) Run(ctx context.Context) error {
 			}
 			continue
 		}
-		if r.Await(ctx, record.Time, func() {}) != nil {
+		if r.Await(ctx, record.Time, func() bool { return true }) != nil {
 			return nil
 		}
 		r.Log.Info("restarting or shutting down on request", "id", record.ID, "off", record.Off)
@@ -143,54 +149,4 @@ func (r *Restarts) Run(ctx context.Context) error {
 		sleep.For(ctx, pollInterval)
 	}
 	return nil
-}
-
-// Await returns when a restart that was requested at the time since may begin, or with the error of ctx. It calls
-// alive regularly.
-func (r *Restarts) Await(ctx context.Context, since time.Time, alive func()) error {
-	defer r.setWaitReason("")
-	for ctx.Err() == nil {
-		alive()
-		record, changed := r.pending()
-		forced := record != nil && record.Now
-		answer := r.Ask(ctx)
-		may, why := mayRestart(answer, since, time.Now(), forced)
-		if may {
-			if len(answer.Wait) > 0 {
-				r.Log.Warn("restarting although work is running", "for", why, "forced", forced)
-			}
-			return ctx.Err()
-		}
-		r.setWaitReason(why)
-		timer := time.NewTimer(pollInterval)
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
-		case <-changed:
-		}
-		timer.Stop()
-	}
-	return ctx.Err()
-}
-
-func (r *Restarts) setWaitReason(why string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if why != "" && why != r.waitReason {
-		r.Log.Info("restart is waiting", "for", why)
-	}
-	r.waitReason = why
-}
-
-// mayRestart reports whether a restart that was requested at the time since may begin, and the reason for waiting.
-func mayRestart(answer api.RestartImpact, since, now time.Time, forced bool) (bool, string) {
-	if len(answer.Wait) == 0 {
-		return true, ""
-	}
-	why := fmt.Sprintf(
-		"waiting to restart, until %s at the latest: %s",
-		since.Add(waitLimit).UTC().Format("15:04 MST"),
-		strings.Join(answer.Wait, "; "),
-	)
-	return forced || now.Sub(since).Abs() >= waitLimit, why // a wrong clock may have dated it in the future
 }

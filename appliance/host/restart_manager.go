@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 
 	"roost/appliance/api"
@@ -8,7 +9,8 @@ import (
 )
 
 // Restart asks a host to restart once, gracefully. If it is called again with Now set, the host stops waiting for
-// running work, also when an update is waiting to restart it. Unless forced, it refuses to break the quorum.
+// running work, also when an update is waiting to restart it. Unless forced, it refuses to break the quorum or
+// to make data unavailable.
 func (m *Manager) Restart(
 	ctx context.Context, by store.Actor, ref string, want *api.Restart, force bool,
 ) (*api.Host, error) {
@@ -25,19 +27,26 @@ func (m *Manager) Restart(
 				Detail: "cannot restart host " + h.Name + ": its release does not support restart requests",
 				Hint:   "run systemctl reboot on the host, or update it",
 			}
-		case h.Restart != nil && !off && (h.Restart.Now || !want.Now):
+		case h.Restart != nil && !off && covers(h.Restart, want.Now, force):
 			return nil // already requested
 		}
-		if err := h.CheckQuorum("restart", store.Hosts().Scan(tx), store.Votes().Scan(tx)); err != nil && !force {
+		all := store.Hosts().Scan(tx)
+		err := cmp.Or(h.CheckQuorum("restart", all, store.Votes().Scan(tx)), h.CheckTurn("restart", all))
+		if err != nil && !force {
 			return err
 		}
-		next := api.Restart{ID: tx.NextID(), Now: want.Now, By: by.Name, Time: tx.Now()}
+		next := api.Restart{ID: tx.NextID(), Now: want.Now, Force: force, By: by.Name, Time: tx.Now()}
 		if h.Restart != nil && !off {
 			next.ID = h.Restart.ID
 		}
 		h.Restart = &next
 		return nil
 	})
+}
+
+// covers reports whether a pending request is at least as urgent as a new one.
+func covers(pending *api.Restart, now, force bool) bool {
+	return pending.Now || !now && (pending.Force || !force)
 }
 
 // updateRestart records the reported impact of a restart, and clears a request that the host has completed.

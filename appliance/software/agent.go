@@ -45,19 +45,22 @@ type Files interface {
 // Each order has an ID, and the agent acts once on each ID, even across crashes. The result remains until the site
 // sends a new order, so a failed release is never retried in a loop.
 type Agent struct {
-	Engine   Engine
-	Files    Files
-	RootHash string                           // of the running root image
-	Slot     string                           // slot with the running root image: a or b
-	Records  func() ([]slot.Installed, error) // contents of the slots
-	Kept     func() (*snapshot.Record, error) // state snapshot from before the last update; may be nil
-	Begin    func() error                     // called before each update; may be nil
-	Timeout  time.Duration                    // to find and verify a release, which delays reports; 10 s when zero
-	Log      *slog.Logger
+	Engine      Engine
+	Files       Files
+	RootHash    string                           // of the running root image
+	Slot        string                           // slot with the running root image: a or b
+	Records     func() ([]slot.Installed, error) // contents of the slots
+	Kept        func() (*snapshot.Record, error) // state snapshot from before the last update; may be nil
+	Declaration *images.Declaration              // of the running release
+	Retire      func(context.Context) error      // removes a fallback that can no longer run; may be nil
+	Begin       func() error                     // called before each update; may be nil
+	Timeout     time.Duration                    // to find and verify a release, which delays reports; 10 s when zero
+	Log         *slog.Logger
 
-	mu        sync.Mutex // guards the fields below
-	journal   journal
-	lastError string // why an order could not be carried out yet; retried with the next report
+	mu           sync.Mutex // guards the fields below
+	journal      journal
+	lastError    string // why an order could not be carried out yet; retried with the next report
+	retireFailed time.Time
 }
 
 // journal is the agent's persistent state.
@@ -122,10 +125,16 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 		a.journal.Rollback = orders.Rollback
 		return a.save()
 	}
-	if orders.Wanted == nil || orders.Attempt == a.journal.Attempted {
-		return nil
+	if orders.Wanted != nil && orders.Attempt != a.journal.Attempted {
+		return a.attempt(ctx, orders)
 	}
-	return a.attempt(ctx, orders)
+	if a.Retire != nil && time.Since(a.retireFailed) > time.Minute {
+		if err := a.Retire(ctx); err != nil {
+			a.Log.Warn("cannot remove the fallback release, retrying", "error", err)
+			a.retireFailed = time.Now()
+		}
+	}
+	return nil
 }
 
 // attempt asks the engine to install the wanted release. A refusal is final; after any other error the agent tries
@@ -162,7 +171,7 @@ func (a *Agent) attempt(ctx context.Context, orders *api.Orders) error {
 func isRefusal(err error) bool {
 	for _, known := range []error{
 		updater.ErrFailedBefore, updater.ErrOlder, updater.ErrRebuilt, updater.ErrFloor, updater.ErrArchitecture,
-		updater.ErrName, updater.ErrDoesNotFit, snapshot.ErrNoSpace, ErrUntrusted,
+		updater.ErrName, updater.ErrDoesNotFit, updater.ErrIncompatible, snapshot.ErrNoSpace, ErrUntrusted,
 	} {
 		if errors.Is(err, known) {
 			return true
@@ -190,7 +199,7 @@ func (a *Agent) status() (api.Software, error) {
 		Slot: a.Slot, Trial: state.Phase == updater.Trial || state.Phase == updater.Healthy,
 		Attempted: a.journal.Attempted, Phase: api.UpdatePhase(state.Phase), Progress: progress(state.Phase),
 		Written: state.Written >> 20 << 20, Error: state.Reason, Failures: a.failures(&state),
-		Target: api.Target{Rollback: a.journal.Rollback},
+		Target: api.Target{Rollback: a.journal.Rollback}, Retired: state.Retired,
 	}
 	out.Running, out.Fallback = a.installed(&state, records)
 	if a.Kept != nil {
@@ -221,10 +230,11 @@ func (a *Agent) installed(state *updater.State, records []slot.Installed) (runni
 	for _, r := range append(known, records...) {
 		if running == nil && r.RootHash == a.RootHash {
 			running = describe(r)
+			running.Declaration = a.Declaration
 		}
 	}
 	withFallback := []updater.Phase{updater.Trial, updater.Healthy, updater.Committed}
-	canRollBack := state.From != nil && slices.Contains(withFallback, state.Phase)
+	canRollBack := state.From != nil && state.Retired == "" && slices.Contains(withFallback, state.Phase)
 	if canRollBack && (running == nil || state.From.Manifest != running.Digest) {
 		fallback = describe(*state.From)
 	}
@@ -232,7 +242,9 @@ func (a *Agent) installed(state *updater.State, records []slot.Installed) (runni
 }
 
 func describe(i slot.Installed) *api.Release {
-	return &api.Release{Digest: i.Manifest, Name: i.Name, Version: i.Version, RootHash: i.RootHash}
+	return &api.Release{
+		Digest: i.Manifest, Name: i.Name, Version: i.Version, RootHash: i.RootHash, Declaration: i.Declaration,
+	}
 }
 
 // keptState converts a state snapshot record to its API form. It returns nil if there is no snapshot yet.

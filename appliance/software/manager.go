@@ -5,6 +5,9 @@
 // to a host. It writes targets to the store, reads the status that hosts report, and computes the next targets in
 // [step], a pure function of both. A controller that restarts, for example to update itself, resumes from the records.
 //
+// Hosts with Ceph go one at a time. A release declares the series of its components: one that the stored data cannot
+// change to is refused, and a newer one puts the controllers first.
+//
 // Alarms can defer a host to the end or block the rollout. Package hold decides that, and the update's reason reports
 // it.
 //
@@ -52,6 +55,8 @@ type Config struct {
 
 	// Safeguard backs up the site before an update; an error prevents the update. It may be nil.
 	Safeguard func(context.Context) error
+	// Backup replaces Safeguard before a step without return, for which an earlier backup is not enough. It may be nil.
+	Backup func(context.Context) error
 
 	// Controllers returns the state of the site's controllers; it is nil on a single-controller site. Handover makes
 	// another controller active.
@@ -163,6 +168,15 @@ func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target) {
 			t.ChangeRecipe = update.ChangeRecipe && otherRecipe(h, &release)
 		}
 		store.SetTarget(tx, h.ID, t)
+	}
+	for _, hu := range update.Hosts { // an override also applies to hosts that have already started
+		if hu.State != running || !disrupts(update) {
+			continue
+		}
+		if h := store.Hosts().Get(tx, hu.Host); h != nil && h.Software.Wanted != nil && !h.Software.Disrupt {
+			h.Software.Disrupt = true
+			store.SetTarget(tx, h.ID, h.Software.Target)
+		}
 	}
 }
 

@@ -28,15 +28,19 @@ func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (
 	if err != nil {
 		return nil, err
 	}
-	if m.config.Safeguard != nil {
-		if err := m.config.Safeguard(ctx); err != nil {
+	safeguard := m.config.Safeguard
+	if want.NoWayBack && m.config.Backup != nil {
+		safeguard = m.config.Backup
+	}
+	if safeguard != nil {
+		if err := safeguard(ctx); err != nil {
 			return nil, api.Conflict.Errorf("cannot start update: cannot back up the site first: %v", err)
 		}
 	}
 	var update *api.Update
-	active := m.controllers(ctx).Active
+	active, depot := m.controllers(ctx).Active, m.suggestions(ctx)
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) (err error) {
-		if update, err = propose(tx, want, release, active); err != nil {
+		if update, err = propose(tx, want, release, active, depot); err != nil {
 			return err
 		}
 		update.ID, update.By = tx.NextID(), by.Name
@@ -44,6 +48,9 @@ func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (
 		detail := fmt.Sprintf("release %s %s, %d hosts", release.Name, release.Version, len(update.Hosts))
 		if want.ChangeRecipe {
 			detail += ", change of recipe"
+		}
+		if want.NoWayBack {
+			detail += ", no way back"
 		}
 		if len(want.Despite) > 0 {
 			detail += ", despite " + strings.Join(want.Despite, ", ")
@@ -73,9 +80,9 @@ func (m *Manager) plan(ctx context.Context, want *api.Update) (update *api.Updat
 	if err != nil {
 		return nil, err
 	}
-	active := m.controllers(ctx).Active
+	active, depot := m.controllers(ctx).Active, m.suggestions(ctx)
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
-		if update, err = propose(tx, want, release, active); err != nil {
+		if update, err = propose(tx, want, release, active, depot); err != nil {
 			return err
 		}
 		update.DryRun = true
@@ -88,6 +95,12 @@ func (m *Manager) plan(ctx context.Context, want *api.Update) (update *api.Updat
 	return update, err
 }
 
+// suggestions returns the releases that a refusal may suggest as a step in between.
+func (m *Manager) suggestions(ctx context.Context) []api.Release {
+	releases, _ := m.config.Depot.Releases(ctx) // without them, it names only the series
+	return releases
+}
+
 // precheck returns the blocker or warning for a host in an update, or "".
 func precheck(u *api.Update, h *api.Host, site siteState) string {
 	held := site.holds.On(h)
@@ -96,6 +109,8 @@ func precheck(u *api.Update, h *api.Host, site siteState) string {
 		return "skipped: " + leftBehind
 	case held.Stops() || isUnreachable(h):
 		return waitReason(h, held)
+	case isBlocked(h) && !disrupts(u):
+		return "waits, because " + h.Stop.Blockers[0]
 	case held != nil:
 		return fmt.Sprintf("updated last, because of %s", held)
 	case isUnhealthy(h):
@@ -130,7 +145,9 @@ func checkDespite(kinds []string) error {
 }
 
 // propose builds the update for a request, if it may start now. active is the ID of the active controller.
-func propose(tx *store.Tx, want *api.Update, release *api.Release, active string) (*api.Update, error) {
+func propose(
+	tx *store.Tx, want *api.Update, release *api.Release, active string, depot []api.Release,
+) (*api.Update, error) {
 	if other := current(tx); other != nil {
 		return nil, &api.Problem{
 			Kind: api.Conflict,
@@ -154,8 +171,21 @@ func propose(tx *store.Tx, want *api.Update, release *api.Release, active string
 	update := &api.Update{
 		Schema: 1, Release: *release, Parallelism: max(1, want.Parallelism), Only: want.Only, Force: want.Force,
 		Despite: want.Despite, State: api.Running, Started: tx.Now(),
-		ChangeRecipe: want.ChangeRecipe, LeftOut: leftOut,
+		ChangeRecipe: want.ChangeRecipe, LeftOut: leftOut, NoWayBack: want.NoWayBack,
 	}
+	why := checkSeries(tx, update, hosts, depot)
+	if why == nil && upgradesCeph(tx, release) && !want.NoWayBack && !want.DryRun {
+		why = &api.Problem{
+			Kind: api.Conflict, Detail: "its new major version of Ceph cannot be rolled back",
+			Hint: "back up the data in Ceph, then use --no-way-back",
+		}
+	}
+	if why != nil {
+		why.Detail = fmt.Sprintf("cannot start update to %s %s: %s", release.Name, release.Version, why.Detail)
+		return nil, why
+	}
+	update.Notes = notes(tx, update, hosts)
+	sort.SliceStable(hosts, func(i, j int) bool { return goesFirst(update, hosts[i]) && !goesFirst(update, hosts[j]) })
 	for _, h := range hosts {
 		update.Hosts = append(update.Hosts, api.HostUpdate{Host: h.ID, Name: h.Name, State: waiting})
 	}
@@ -310,6 +340,10 @@ func (m *Manager) SetCurrent(ctx context.Context, by store.Actor, digest images.
 	}
 	var site *api.Site
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		if why := store.SiteData(tx).Check(release, nil); why != nil {
+			why.Detail = fmt.Sprintf("cannot use %s %s for new machines: %s", release.Name, release.Version, why.Detail)
+			return why
+		}
 		if site = store.SetCurrent(tx, digest); site == nil {
 			return api.NotFound.Errorf("cannot set release for new machines: the site has no record yet")
 		}

@@ -3,6 +3,7 @@ package software
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -97,6 +98,10 @@ func observe(
 	if attempted && (h.Software.Written > hu.Written || h.Software.Progress > hu.Progress) {
 		hu.Written, hu.Progressed = max(hu.Written, h.Software.Written), now
 	}
+	// Waiting for Ceph has no time limit. The interval avoids a write for each step.
+	if h.Software.Phase == api.UpdateArmed && isBlocked(h) && now.Sub(hu.Progressed) > 5*time.Minute {
+		hu.Progressed = now
+	}
 	if hu.Note = ""; attempted || runs(h, u) { // otherwise the host's phase is that of an earlier update
 		hu.Phase, hu.Progress = h.Software.Phase, h.Software.Progress
 	}
@@ -182,8 +187,9 @@ func begin(hu *api.HostUpdate, unhealthy bool, now time.Time) target {
 	return target{hu.Host, true}
 }
 
-// startHealthy starts healthy hosts, up to the update's parallelism. Controllers wait for all other hosts and go one
-// by one, the active one last. last is the first host that was deferred only for being unhealthy or having an alarm.
+// startHealthy starts healthy hosts, up to the update's parallelism. Controllers go one by one, the active one
+// last, and after all other hosts unless the update has them first. last is the first host that was deferred only for being
+// unhealthy or having an alarm.
 func startHealthy(
 	u *api.Update, site siteState,
 ) (targets []target, successor, blocked string, last *api.HostUpdate) {
@@ -203,8 +209,7 @@ func startHealthy(
 			hu.Phase, hu.Progress = api.UpdateCommitted, 100
 			continue
 		}
-		if count(u, running) >= maxParallel(u, h, hosts) ||
-			h.Personality.RunsControlPlane() && workersRemain(u, hosts) {
+		if count(u, running) >= maxParallel(u, h, hosts) || waitsForGroup(u, h, hosts) {
 			return targets, "", blocked, last
 		}
 		if leavesBehind(u.Despite, h) {
@@ -212,6 +217,13 @@ func startHealthy(
 			continue
 		}
 		held := site.holds.On(h)
+		why := cmp.Or(dataBlocker(u, h, hosts), skew(h, &u.Release, maps.Values(hosts)))
+		if why != "" && !held.Stops() {
+			if blocked = cmp.Or(blocked, why); h.Personality.RunsControlPlane() {
+				return targets, "", blocked, last
+			}
+			continue
+		}
 		if h.Personality.RunsControlPlane() && !held.Stops() {
 			if other := site.controllers.restartBlocker(h, hosts); other != "" {
 				return targets, "", other, nil
@@ -293,11 +305,16 @@ func maxParallel(u *api.Update, h *api.Host, hosts map[string]*api.Host) int {
 	return max(1, u.Parallelism)
 }
 
-// workersRemain reports whether hosts other than controllers are still waiting or being updated.
-func workersRemain(u *api.Update, hosts map[string]*api.Host) bool {
-	return slices.ContainsFunc(u.Hosts, func(hu api.HostUpdate) bool {
-		h := hosts[hu.Host]
-		return h != nil && !h.Personality.RunsControlPlane() && (hu.State == waiting || hu.State == running)
+// goesFirst reports whether a host is in the first of an update's two groups, the controllers and the other hosts.
+func goesFirst(u *api.Update, h *api.Host) bool {
+	return h.Personality.RunsControlPlane() == u.ControllersFirst
+}
+
+// waitsForGroup reports whether a host is in the second group while hosts of the first are waiting or being updated.
+func waitsForGroup(u *api.Update, h *api.Host, hosts map[string]*api.Host) bool {
+	return !goesFirst(u, h) && slices.ContainsFunc(u.Hosts, func(hu api.HostUpdate) bool {
+		other := hosts[hu.Host]
+		return other != nil && goesFirst(u, other) && (hu.State == waiting || hu.State == running)
 	})
 }
 

@@ -1,6 +1,7 @@
 package software
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,12 +11,18 @@ import (
 	"roost/images"
 )
 
-// Rollback asks a host to roll back to the release in its other slot. Unless forced, it refuses to break the quorum.
+// Rollback asks a host to roll back to the release in its other slot. Unless forced, it refuses to break the quorum
+// or to make data unavailable. No flag overrides a release that cannot read the stored data.
 func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, force bool) (*api.Host, error) {
 	return m.retarget(ctx, by, ref, "roll back host", func(tx *store.Tx, h *api.Host) (t api.Target, err error) {
 		switch u := store.Updates().Last(tx); {
 		case h.Phase != api.InService:
 			return t, api.Conflict.Errorf("cannot roll back host %s: it is %s", h.Name, h.Phase)
+		case h.Software.Fallback == nil && h.Software.Retired != "":
+			return t, &api.Problem{
+				Kind: api.Conflict, Detail: "cannot roll back host " + h.Name + ": " + h.Software.Retired,
+				Hint: "install a later release on it with roost update start --only " + h.Name,
+			}
 		case h.Software.Fallback == nil:
 			return t, api.Conflict.Errorf("cannot roll back host %s: its other slot has no bootable release", h.Name)
 		case h.Software.Rollback != "":
@@ -24,14 +31,16 @@ func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, forc
 			return t, api.Conflict.Errorf("cannot roll back host %s: update %s is running; abort it first",
 				h.Name, u.ID)
 		}
-		if why := unreadable(tx, h, h.Software.Fallback); why != nil {
+		if why := cmp.Or(unreadable(tx, h, h.Software.Fallback), checkRollback(tx, h)); why != nil {
 			why.Detail = fmt.Sprintf("cannot roll back host %s: %s", h.Name, why.Detail)
 			return t, why
 		}
-		if err := h.CheckQuorum("roll back", store.Hosts().Scan(tx), store.Votes().Scan(tx)); err != nil && !force {
+		all := store.Hosts().Scan(tx)
+		err = cmp.Or(h.CheckQuorum("roll back", all, store.Votes().Scan(tx)), h.CheckTurn("roll back", all))
+		if err != nil && !force {
 			return t, err
 		}
-		return api.Target{Rollback: tx.NextID(), Cleared: h.Software.Cleared}, nil
+		return api.Target{Rollback: tx.NextID(), Disrupt: force, Cleared: h.Software.Cleared}, nil
 	})
 }
 

@@ -46,6 +46,7 @@ type Input struct {
 	Update              images.Update
 	Gates               []images.Gate
 	Units               []string
+	Declaration         *images.Declaration
 
 	Materials []Material // other inputs, for the provenance
 	Signer    crypto.Signer
@@ -227,7 +228,7 @@ func describe(in Input, a *Artifacts, rootHash string) *images.Release {
 			Slot: in.Slot, Verity: in.Verity, ESP: disk.DefaultESP, Disk: layout.MinSize() + in.State,
 			Memory: in.Memory,
 		},
-		Update: in.Update, Gates: in.Gates, Units: in.Units,
+		Update: in.Update, Gates: in.Gates, Units: in.Units, Declaration: in.Declaration,
 	}
 }
 

@@ -20,6 +20,9 @@ type Installed struct {
 	RootHash string         `json:"rootHash"`
 	UKI      images.Part    `json:"uki"`
 	File     string         `json:"file"` // name of the UKI without counters and ".efi"
+
+	// Declaration is nil if the release has none, or an earlier release wrote the record.
+	Declaration *images.Declaration `json:"declaration,omitempty"`
 }
 
 // Records is the file slots.json, which lists the releases in the host's slots, newest record first. Releases that

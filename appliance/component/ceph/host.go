@@ -58,6 +58,7 @@ type Host struct {
 	verified map[string]string // options that were confirmed in the cluster
 
 	sanRenewal component.SANRenewal
+	stops      stopCache
 }
 
 // Name returns the name of the component.

@@ -4,106 +4,255 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
+	"sync"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
 )
 
+const (
+	verdictTTL = 10 * time.Minute // for a cluster whose status does not change
+	// silenceGrace is how long a restart waits for a cluster that has stopped responding, as it does in an election.
+	silenceGrace = 2 * time.Minute
+)
+
+// stopCache holds Ceph's last verdict on a restart of this host, because each query costs a Python process.
+type stopCache struct {
+	mu       sync.Mutex // guards the fields below
+	verdict  verdict
+	status   string // the cluster status that the verdict is for
+	at       time.Time
+	answered time.Time // when the cluster last responded
+}
+
+// verdict is Ceph's answer to whether this host's daemons may stop.
+type verdict struct {
+	monitorNeeded bool // the other monitors have no quorum
+	osdsNeeded    bool // a placement group would become inactive, or Ceph cannot rule that out
+	inherent      bool // that would also happen with all OSDs up and all replicas recovered
+}
+
 // Stop reports the effects of a restart of this host on Ceph.
 func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
+	return h.restartImpact(ctx, c, false)
+}
+
+// CheckStop is like Stop, but uses no cached state.
+func (h *Host) CheckStop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
+	return h.restartImpact(ctx, c, true)
+}
+
+func (h *Host) restartImpact(ctx context.Context, c *spec.Config, current bool) (api.RestartImpact, error) {
 	p, err := h.plan(c)
 	if err != nil {
 		return api.RestartImpact{}, err
 	}
 	b := &reconciler{Host: h, plan: p}
-	facts := restartState{monitor: p.hasMonitor}
-	mkfsUnits, err := filepath.Glob(b.path(unitDir + "/ceph-osd-make@*.service"))
-	if err != nil {
+	facts := restartState{monitor: p.hasMonitor, monitors: p.placement.Monitors}
+	facts.onlyManager = p.manages && len(p.placement.Managers) == 1
+	if facts.creating, err = b.osdsInCreation(ctx); err != nil {
 		return api.RestartImpact{}, err
-	}
-	for _, path := range mkfsUnits {
-		if state, err := h.Machine.UnitState(ctx, filepath.Base(path)); err == nil && state == "activating" {
-			facts.creating = append(
-				facts.creating,
-				strings.TrimSuffix(strings.TrimPrefix(filepath.Base(path), "ceph-osd-make@"), ".service"),
-			)
-		}
 	}
 	records, err := b.records()
 	if err != nil {
 		return api.RestartImpact{}, err
 	}
-	facts.own = len(records)
-	if p.manages {
-		facts.cluster, err = b.clusterStatus(ctx)
-	} else if facts.own > 0 {
-		facts.cluster = &cluster{}
-		err = b.query(ctx, facts.cluster, b.asBootstrap("status")...)
+	for _, o := range records {
+		if o.Created {
+			facts.own = append(facts.own, o.ID)
+		}
 	}
-	if err != nil {
-		facts.cluster = nil // an unresponsive cluster may be the reason for the restart
+	slices.Sort(facts.own)
+	if facts.monitor || len(facts.own) > 0 {
+		b.observeRestart(ctx, &facts, current)
 	}
 	return facts.effects(), nil
 }
 
-// restartState has the inputs that determine whether a Ceph host may restart.
-type restartState struct {
-	monitor  bool     // this host has the only monitor
-	own      int      // number of OSDs on this host
-	creating []string // IDs of OSDs that are being created
-	cluster  *cluster // nil if it does not respond
+// osdsInCreation returns the IDs of the OSDs that are being created on this host.
+func (b *reconciler) osdsInCreation(ctx context.Context) (ids []string, err error) {
+	units, err := filepath.Glob(b.path(unitDir + "/ceph-osd-make@*.service"))
+	for _, path := range units {
+		unit := filepath.Base(path)
+		if state, err := b.Machine.UnitState(ctx, unit); err == nil && state == "activating" {
+			ids = append(ids, strings.TrimSuffix(strings.TrimPrefix(unit, "ceph-osd-make@"), ".service"))
+		}
+	}
+	return ids, err
 }
 
-// effects returns the effects of a restart. Data on this host's disks is safe, but it stays available only if other
-// hosts have replicas.
+// observeRestart adds the cluster's status and verdict. All queries use the key of OSD hosts, which every host has.
+func (b *reconciler) observeRestart(ctx context.Context, facts *restartState, current bool) {
+	status, err := &cluster{}, error(nil)
+	if b.manages && !current {
+		status, err = b.clusterStatus(ctx)
+	} else {
+		err = b.query(ctx, status, b.asBootstrap("status")...)
+	}
+	cache := &b.stops
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if err != nil { // a cluster that stays unresponsive may be the reason for the restart
+		facts.electing = len(facts.monitors) > 1 && b.Now().Sub(cache.answered) < silenceGrace
+		return
+	}
+	facts.cluster, cache.answered = status, b.Now()
+	key := fmt.Sprint(b.placement.Revision, facts.own, status.Quorum, status.Members, status.Placement.Groups,
+		status.Pools)
+	if current || key != cache.status || b.Now().Sub(cache.at) > verdictTTL {
+		cache.verdict, cache.status, cache.at = b.okToStop(ctx, facts), key, b.Now()
+		if cache.verdict.monitorNeeded || cache.verdict.osdsNeeded && !cache.verdict.inherent {
+			cache.at = b.Now().Add(time.Minute - verdictTTL) // the refusal may have been a timeout
+		}
+	}
+	facts.verdict = cache.verdict
+}
+
+// okToStop asks Ceph about this host's daemons. Any error counts as a refusal.
+func (b *reconciler) okToStop(ctx context.Context, facts *restartState) (v verdict) {
+	refuses := func(args ...string) bool {
+		_, err := b.ceph(ctx, nil, b.asBootstrap(args...)...)
+		return err != nil
+	}
+	if facts.monitor && len(facts.monitors) > 2 {
+		v.monitorNeeded = refuses("mon", "ok-to-stop", b.node)
+	}
+	if len(facts.own) == 0 {
+		return v
+	}
+	if facts.hasAllOSDs() {
+		v.osdsNeeded, v.inherent = true, true
+		return v
+	}
+	args := []string{"osd", "ok-to-stop"}
+	for _, id := range facts.own {
+		args = append(args, strconv.Itoa(id))
+	}
+	if v.osdsNeeded = refuses(args...); v.osdsNeeded {
+		var layout replicaLayout // each query fills a part
+		v.inherent = b.query(ctx, &layout, b.asBootstrap("osd", "dump")...) == nil &&
+			b.query(ctx, &layout, b.asBootstrap("pg", "dump", "pgs_brief")...) == nil && layout.dependsOn(facts.own)
+	}
+	return v
+}
+
+// replicaLayout is the output of ceph osd dump and ceph pg dump pgs_brief.
+type replicaLayout struct {
+	OSDs  []member `json:"osds"`
+	Pools []struct {
+		ID      int `json:"pool"`
+		Size    int `json:"size"`
+		MinSize int `json:"min_size"`
+	} `json:"pools"`
+	Groups []struct {
+		ID string `json:"pgid"` // POOL.NUMBER
+		Up []int  `json:"up"`   // the OSDs that CRUSH selects, without those that are down
+	} `json:"pg_stats"`
+}
+
+// dependsOn reports whether a placement group has too few replicas without some OSDs, even if all others return and
+// recover.
+func (l *replicaLayout) dependsOn(osds []int) bool {
+	down := 0
+	for _, m := range l.OSDs {
+		if m.Up == 0 && !slices.Contains(osds, m.ID) {
+			down++
+		}
+	}
+	for _, p := range l.Pools {
+		prefix := strconv.Itoa(p.ID) + "."
+		for _, g := range l.Groups {
+			if !strings.HasPrefix(g.ID, prefix) {
+				continue
+			}
+			own := 0
+			for _, id := range g.Up {
+				if slices.Contains(osds, id) {
+					own++
+				}
+			}
+			if own > 0 && min(p.Size, len(g.Up)+down)-own < p.MinSize {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// restartState has the inputs that determine whether a Ceph host may restart.
+type restartState struct {
+	monitor     bool // this host has a monitor
+	monitors    api.Instances
+	onlyManager bool     // no other host has a manager, a metadata server or a gateway
+	own         []int    // IDs of this host's OSDs
+	creating    []string // IDs of OSDs that are being created
+	cluster     *cluster // nil if it does not respond
+	electing    bool     // it has several monitors, and responded until a moment ago
+	verdict
+}
+
+func (d restartState) hasAllOSDs() bool {
+	return d.cluster != nil && d.cluster.Members.Count <= len(d.own)
+}
+
+// effects returns the effects of a restart. It waits only for what time or a repair cures. An outage that follows from
+// the placement of monitors and replicas is reported instead.
 func (d restartState) effects() (out api.RestartImpact) {
 	for _, id := range d.creating {
 		out.Wait = append(out.Wait, fmt.Sprintf("Ceph OSD %s is being created on a disk", id))
 	}
-	if d.monitor {
+	if d.electing {
+		out.Wait = append(out.Wait, "Ceph has just stopped responding")
+	}
+	if d.monitor && len(d.monitors) > 1 && len(d.monitors.Members()) < len(d.monitors) {
+		out.Wait = append(out.Wait, "a Ceph monitor is joining or leaving")
+	}
+	if d.monitorNeeded {
+		out.Blockers = append(out.Blockers, "Ceph's monitors would lose their quorum")
+	}
+	recovering := d.cluster != nil && d.cluster.restoresCopies()
+	const recovery = "Ceph is restoring missing copies, and this host may have the only copy of some data"
+	switch {
+	case len(d.own) == 0 || d.hasAllOSDs():
+	case recovering && d.osdsNeeded:
+		out.Blockers = append(out.Blockers, recovery)
+	case recovering:
+		out.Wait = append(out.Wait, recovery)
+	case d.osdsNeeded && !d.inherent:
+		out.Blockers = append(out.Blockers, "some data in Ceph has too few active copies on other hosts")
+	}
+	switch {
+	case d.monitor && len(d.monitors) < 3 || d.inherent && d.hasAllOSDs():
 		out.Stops = append(out.Stops, "Ceph, with all its volumes, files and objects")
 		out.Unreachable = append(out.Unreachable, "all data in Ceph")
+	case d.inherent:
+		const data = "data in Ceph that has too few copies on other hosts"
+		out.Stops, out.Unreachable = append(out.Stops, data), append(out.Unreachable, data)
+	case d.onlyManager:
+		out.Stops = append(out.Stops, "Ceph's metrics, files and objects; its volumes keep working")
 	}
-	if d.own == 0 {
-		return out
-	}
-	out.Stays = append(out.Stays, "all data in Ceph")
-	if d.cluster == nil || d.cluster.Members.Count <= d.own { // no other host has copies
-		return out
-	}
-	degraded, recovering := d.cluster.copies()
-	switch {
-	case recovering:
-		out.Wait = append(out.Wait,
-			"Ceph is restoring missing copies, and this host may have the only copy of some data")
-	case degraded:
-		out.Unreachable = append(out.Unreachable, "data in Ceph that has no complete copies on other hosts")
-		out.Stops = append(out.Stops, "data in Ceph that has no complete copies on other hosts")
+	if len(d.own) > 0 {
+		out.Stays = append(out.Stays, "all data in Ceph")
 	}
 	return out
 }
 
-// copies reports whether replicas are missing, and whether they are being recovered (Ceph's documentation, "Placement
-// Group States").
-func (c *cluster) copies() (degraded, recovering bool) {
+// restoresCopies reports whether missing replicas are being recovered (Ceph's documentation, "Placement Group States").
+func (c *cluster) restoresCopies() bool {
 	for _, g := range c.Placement.Groups {
 		has := func(states ...string) bool {
-			for _, s := range strings.Split(g.State, "+") {
-				for _, state := range states {
-					if s == state {
-						return true
-					}
-				}
-			}
-			return false
+			return slices.ContainsFunc(strings.Split(g.State, "+"), func(s string) bool {
+				return slices.Contains(states, s)
+			})
 		}
-		if !has("degraded", "undersized", "down", "incomplete", "stale") {
-			continue
+		if has("degraded", "undersized", "down", "incomplete", "stale") &&
+			has("recovering", "recovery_wait", "backfilling", "backfill_wait", "peering", "activating") {
+			return true
 		}
-		degraded = true
-		recovering = recovering ||
-			has("recovering", "recovery_wait", "backfilling", "backfill_wait", "peering", "activating")
 	}
-	return degraded, recovering
+	return false
 }

@@ -1,77 +1,144 @@
 package ceph
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 )
 
-func TestWhenAHostOfCephMayGo(t *testing.T) {
-	const (
-		all     = "Ceph, with all its volumes, files and objects"
-		data    = "all data in Ceph"
-		rebuild = "Ceph is restoring missing copies, and this host may have the only copy of some data"
-		missing = "data in Ceph that has no complete copies on other hosts"
-	)
-	status := func(osds int, states ...string) *cluster {
-		var groups []string
-		for _, s := range states {
-			groups = append(groups, fmt.Sprintf(`{"state_name":%q,"count":3}`, s))
-		}
-		c := &cluster{}
-		text := fmt.Sprintf(`{"osdmap":{"num_osds":%d},"pgmap":{"pgs_by_state":[%s]}}`, osds, strings.Join(groups, ","))
-		if err := json.Unmarshal([]byte(text), c); err != nil {
-			t.Fatal(err)
-		}
-		return c
+// stopCluster answers the queries of a host that is about to restart.
+type stopCluster struct {
+	Machine
+	osds    int      // number of OSDs
+	down    []int    // OSDs that are down
+	size    int      // of the only pool, whose min_size is 2
+	up      []int    // OSDs of the only placement group
+	state   string   // its state
+	refuses []string // commands that fail
+	calls   int
+}
+
+func (c *stopCluster) Run(_ context.Context, _ []byte, _ string, args ...string) ([]byte, error) {
+	c.calls++
+	line := strings.Join(args, " ")
+	if !strings.Contains(line, "--name "+userBootstrap) {
+		return nil, errors.New("this host has no other key")
 	}
+	if slices.ContainsFunc(c.refuses, func(command string) bool { return strings.Contains(line, command) }) {
+		return nil, errors.New("EBUSY")
+	}
+	var osds []member
+	for id := range c.osds {
+		if osds = append(osds, member{ID: id, Up: 1}); slices.Contains(c.down, id) {
+			osds[id].Up = 0
+		}
+	}
+	switch {
+	case strings.Contains(line, " status"):
+		return fmt.Appendf(nil, `{"osdmap":{"num_osds":%d},"pgmap":{"pgs_by_state":[{"state_name":%q,"count":1}]}}`,
+			c.osds, c.state), nil
+	case strings.Contains(line, "osd dump"):
+		return json.Marshal(map[string]any{"osds": osds, "pools": []any{
+			map[string]any{"pool": 1, "size": c.size, "min_size": 2},
+			map[string]any{"pool": 11, "size": 1, "min_size": 1},
+		}})
+	case strings.Contains(line, "pg dump pgs_brief"):
+		return json.Marshal(map[string]any{"pg_stats": []any{map[string]any{"pgid": "1.0", "up": c.up}}})
+	}
+	return nil, nil
+}
+
+// restartOf returns the effects of a restart of host a, which has a monitor and OSD 0.
+func restartOf(b *reconciler, monitors int, current bool) api.RestartImpact {
+	facts := restartState{monitor: true, own: []int{0}}
+	for range monitors {
+		facts.monitors = append(facts.monitors, api.Instance{State: api.Joined})
+	}
+	b.observeRestart(context.Background(), &facts, current)
+	return facts.effects()
+}
+
+func stopReconciler(c *stopCluster, now *time.Time) *reconciler {
+	return &reconciler{
+		Host: &Host{Machine: c, Now: func() time.Time { return *now }},
+		plan: plan{node: "a", placement: &api.Placement{}},
+	}
+}
+
+func TestRestartImpact(t *testing.T) {
+	const (
+		clean, degraded, recovering = "active+clean", "active+undersized+degraded", "active+recovering+degraded"
+
+		recovery = "Ceph is restoring missing copies, and this host may have the only copy of some data"
+		some     = "data in Ceph that has too few copies on other hosts"
+	)
+	osd, mon := []string{"osd ok-to-stop 0"}, []string{"mon ok-to-stop a"}
+	outage := api.RestartImpact{
+		Stops: []string{"Ceph, with all its volumes, files and objects"}, Unreachable: []string{"all data in Ceph"},
+	}
+	partial := api.RestartImpact{Stops: []string{some}, Unreachable: []string{some}}
+	tooFew := api.RestartImpact{Blockers: []string{"some data in Ceph has too few active copies on other hosts"}}
 	for name, test := range map[string]struct {
-		facts restartState
-		want  api.RestartImpact
+		monitors int
+		cluster  stopCluster
+		want     api.RestartImpact
 	}{
-		"one host, all well": {
-			restartState{monitor: true, own: 3, cluster: status(3, "active+clean")},
-			api.RestartImpact{Stops: []string{all}, Unreachable: []string{data}, Stays: []string{data}},
-		},
-		"one host, copies are made": {
-			restartState{monitor: true, own: 3, cluster: status(3, "active+undersized+degraded+remapped+backfilling")},
-			api.RestartImpact{Stops: []string{all}, Unreachable: []string{data}, Stays: []string{data}},
-		},
-		"one host, a disk becomes an OSD": {
-			restartState{monitor: true, own: 3, creating: []string{"2"}},
-			api.RestartImpact{
-				Wait: []string{"Ceph OSD 2 is being created on a disk"}, Stops: []string{all},
-				Unreachable: []string{data}, Stays: []string{data},
-			},
-		},
-		"one of several, all well": {
-			restartState{own: 3, cluster: status(9, "active+clean", "active+clean+scrubbing")},
-			api.RestartImpact{Stays: []string{data}},
-		},
-		"one of several, copies are made": {
-			restartState{own: 3, cluster: status(9, "active+clean", "active+recovery_wait+degraded")},
-			api.RestartImpact{Wait: []string{rebuild}, Stays: []string{data}},
-		},
-		"one of several, data moves": {
-			restartState{own: 3, cluster: status(9, "active+remapped+backfilling")},
-			api.RestartImpact{Stays: []string{data}},
-		},
-		"one of several, a disk is missing": {
-			restartState{own: 3, cluster: status(9, "active+undersized+degraded")},
-			api.RestartImpact{Stops: []string{missing}, Unreachable: []string{missing}, Stays: []string{data}},
-		},
-		"the cluster does not answer": {restartState{own: 3}, api.RestartImpact{Stays: []string{data}}},
-		"a monitor without disks": {
-			restartState{monitor: true, cluster: status(9, "active+recovering+degraded")},
-			api.RestartImpact{Stops: []string{all}, Unreachable: []string{data}},
-		},
+		"one host":             {1, stopCluster{osds: 1, state: clean}, outage},
+		"one host, recovering": {1, stopCluster{osds: 1, state: recovering}, outage},
+		"one monitor":          {1, stopCluster{osds: 3, state: clean}, outage},
+		"three hosts":          {3, stopCluster{osds: 3, state: clean}, api.RestartImpact{}},
+		"all OSDs on this one": {3, stopCluster{osds: 1, state: clean}, outage},
+		"another monitor is down": {3, stopCluster{osds: 3, state: clean, refuses: mon},
+			api.RestartImpact{Blockers: []string{"Ceph's monitors would lose their quorum"}}},
+		"another OSD is down": {3,
+			stopCluster{osds: 3, down: []int{2}, size: 3, up: []int{0, 1}, state: degraded, refuses: osd}, tooFew},
+		"no manager answers": {3,
+			stopCluster{osds: 3, state: "unknown", refuses: []string{"osd ok-to-stop", "pg dump"}}, tooFew},
+		"recovery needs this host": {3,
+			stopCluster{osds: 3, size: 3, up: []int{0, 1, 2}, state: recovering, refuses: osd},
+			api.RestartImpact{Blockers: []string{recovery}}},
+		"recovery elsewhere": {3, stopCluster{osds: 9, state: recovering}, api.RestartImpact{Wait: []string{recovery}}},
+		"two copies":         {3, stopCluster{osds: 3, size: 2, up: []int{0, 1}, state: clean, refuses: osd}, partial},
+		"two copies, one is down": {3,
+			stopCluster{osds: 2, down: []int{1}, size: 2, up: []int{0}, state: degraded, refuses: osd}, partial},
+		"fewer OSDs than copies": {3,
+			stopCluster{osds: 2, size: 3, up: []int{0, 1}, state: degraded, refuses: osd}, partial},
+		"no response": {3, stopCluster{refuses: []string{"status"}}, api.RestartImpact{}},
 	} {
-		if got := test.facts.effects(); !reflect.DeepEqual(got, test.want) {
+		now := time.Now()
+		test.want.Stays = []string{"all data in Ceph"}
+		if got := restartOf(stopReconciler(&test.cluster, &now), test.monitors, true); !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s:\ngot  %+v\nwant %+v", name, got, test.want)
 		}
+	}
+}
+
+// TestRestartVerdictIsCached checks that a steady cluster costs one query, and that a restart does not use the cache.
+func TestRestartVerdictIsCached(t *testing.T) {
+	c, now := &stopCluster{osds: 3, state: "active+clean"}, time.Now()
+	b := stopReconciler(c, &now)
+	restartOf(b, 3, false)
+	c.calls, c.refuses = 0, []string{"mon ok-to-stop"}
+	if got := restartOf(b, 3, false); c.calls != 1 || got.Blockers != nil {
+		t.Errorf("%d queries, blockers %q", c.calls, got.Blockers)
+	}
+	if got := restartOf(b, 3, true); got.Blockers == nil {
+		t.Error("the check before a restart used the cached verdict")
+	}
+	c.refuses = []string{"status"}
+	if got := restartOf(b, 3, true); got.Wait == nil {
+		t.Error("the restart does not wait for an election")
+	}
+	now = now.Add(silenceGrace)
+	if got := restartOf(b, 3, true); got.Wait != nil || got.Blockers != nil {
+		t.Errorf("a cluster that is down holds the restart back: %+v", got)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"roost/appliance/spec"
 )
 
-// cordonAnnotation marks a node that was cordoned because its host was locked. Only such nodes are uncordoned.
+// cordonAnnotation marks a node that was cordoned for a lock or a restart. Only such nodes are uncordoned.
 const cordonAnnotation = "roost/locked"
 
 // Drain cordons the node and evicts its pods, like kubectl drain: it respects disruption budgets, and leaves pods
@@ -40,15 +40,9 @@ func (h *Host) Uncordon(ctx context.Context, c *spec.Config) error {
 }
 
 func drain(ctx context.Context, r *apiClient, name string, force bool) (left []string, err error) {
-	node, err := cordonOf(ctx, r, name)
+	err = cordonNode(ctx, r, name)
 	if errors.Is(err, errNotFound) {
 		return nil, nil // it has not joined the cluster, so it has no pods
-	}
-	if err == nil && !node.Spec.Unschedulable {
-		err = mergePatch(ctx, r, nodePath(name), object{
-			"metadata": object{"annotations": object{cordonAnnotation: "true"}},
-			"spec":     object{"unschedulable": true},
-		})
 	}
 	if err != nil {
 		return nil, err
@@ -61,6 +55,18 @@ func drain(ctx context.Context, r *apiClient, name string, force bool) (left []s
 	}
 	slices.Sort(left)
 	return left, err
+}
+
+// cordonNode cordons a node, unless it is cordoned already.
+func cordonNode(ctx context.Context, r *apiClient, name string) error {
+	node, err := cordonOf(ctx, r, name)
+	if err != nil || node.Spec.Unschedulable {
+		return err
+	}
+	return mergePatch(ctx, r, nodePath(name), object{
+		"metadata": object{"annotations": object{cordonAnnotation: "true"}},
+		"spec":     object{"unschedulable": true},
+	})
 }
 
 func uncordon(ctx context.Context, r *apiClient, name string) error {

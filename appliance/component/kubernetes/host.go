@@ -65,6 +65,7 @@ type Host struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	sanRenewal component.SANRenewal
+	move       move
 
 	mu      sync.Mutex // guards the field below
 	blocked blockedEvictions

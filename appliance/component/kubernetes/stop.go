@@ -32,14 +32,13 @@ func gracefulShutdown(grace time.Duration) object {
 // nodePod is the subset of a pod on this host that drain and shutdown need.
 type nodePod struct {
 	Metadata struct {
-		Name            string `json:"name"`
-		Namespace       string `json:"namespace"`
-		Deleted         string `json:"deletionTimestamp"` // set while it is terminating
-		OwnerReferences []struct {
-			Kind string `json:"kind"`
-		} `json:"ownerReferences"`
+		Name            string     `json:"name"`
+		Namespace       string     `json:"namespace"`
+		Deleted         string     `json:"deletionTimestamp"` // set while it is terminating
+		OwnerReferences []podOwner `json:"ownerReferences"`
 	} `json:"metadata"`
 	Spec struct {
+		Node     string `json:"nodeName"`
 		Grace    int64  `json:"terminationGracePeriodSeconds"`
 		Priority string `json:"priorityClassName"`
 		Volumes  []struct {
@@ -49,8 +48,18 @@ type nodePod struct {
 		} `json:"volumes"`
 	} `json:"spec"`
 	Status struct {
-		Phase string `json:"phase"`
+		Phase      string      `json:"phase"`
+		Conditions []condition `json:"conditions"`
+		Containers []struct {
+			State struct{ Waiting struct{ Reason string } }
+		} `json:"containerStatuses"`
 	} `json:"status"`
+}
+
+// podOwner is an owner reference of a pod.
+type podOwner struct {
+	Kind, Name, UID string
+	Controller      bool
 }
 
 func (g nodePod) String() string { return g.Metadata.Namespace + "/" + g.Metadata.Name }
@@ -70,18 +79,25 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, err
 	if err != nil {
 		return api.RestartImpact{}, errors.Join(errors.New("cannot list the pods of this host"), err)
 	}
+	movable := false
+	if slices.ContainsFunc(pods, nodePod.moves) {
+		err = b.withClient(certProxy, func(r *apiClient) (err error) { // the kubelet may read only its own node
+			movable, err = hasOtherNode(ctx, r, h.Node)
+			return err
+		})
+	}
 	grace := p.spec.Kubelet.Grace()
-	return stops(pods, p.control && p.singleController, grace-criticalGrace(grace)), nil
+	return stops(pods, p.control && p.singleController, movable, grace-criticalGrace(grace)), err
 }
 
 // stops returns the effects of a restart on pods. onlyControlPlane is whether the cluster has no other control plane;
-// maxGrace is the longest grace period that a pod gets.
-func stops(pods []nodePod, onlyControlPlane bool, maxGrace time.Duration) (out api.RestartImpact) {
+// movable whether another node accepts pods; maxGrace is the longest grace period that a pod gets.
+func stops(pods []nodePod, onlyControlPlane, movable bool, maxGrace time.Duration) (out api.RestartImpact) {
 	if onlyControlPlane {
 		out.Stops = append(out.Stops, "the Kubernetes API")
 	}
 	var unmanaged, scratch, cutShort []string
-	running, workloads := 0, 0
+	running, workloads, moving := 0, 0, 0
 	for _, p := range pods {
 		if p.finished() {
 			continue
@@ -98,7 +114,9 @@ func stops(pods []nodePod, onlyControlPlane bool, maxGrace time.Duration) (out a
 				scratch = append(scratch, p.Metadata.Namespace)
 			}
 		}
-		if time.Duration(p.Spec.Grace)*time.Second > maxGrace {
+		if movable && p.moves() {
+			moving++
+		} else if time.Duration(p.Spec.Grace)*time.Second > maxGrace {
 			cutShort = append(cutShort, p.String())
 		}
 	}
@@ -108,10 +126,13 @@ func stops(pods []nodePod, onlyControlPlane bool, maxGrace time.Duration) (out a
 	if workloads > 0 {
 		out.Workloads = append(out.Workloads, fmt.Sprintf("%d pods", workloads))
 	}
-	out.Stops = append(
-		out.Stops,
-		"all pods on this host, after their preStop hooks, SIGTERM and grace periods",
-	)
+	const gracefully = ", after their preStop hooks, SIGTERM and grace periods"
+	if moving == 0 {
+		out.Stops = append(out.Stops, "all pods on this host"+gracefully)
+	} else {
+		out.Moves = append(out.Moves, "pods of Deployments and StatefulSets that another node can run")
+		out.Stops = append(out.Stops, "pods that cannot move"+gracefully)
+	}
 	out.Stays = append(out.Stays, "persistent volumes of pods")
 	if len(cutShort) > 0 {
 		out.Lost = append(

@@ -45,7 +45,7 @@ func TestWhatStopsWithPods(t *testing.T) {
 			if err := json.Unmarshal([]byte(test.pods), &pods); err != nil {
 				t.Fatal(err)
 			}
-			if got := stops(pods, test.master, 150*time.Second); !reflect.DeepEqual(got, test.want) {
+			if got := stops(pods, test.master, false, 150*time.Second); !reflect.DeepEqual(got, test.want) {
 				t.Errorf("got  %+v\nwant %+v", got, test.want)
 			}
 		})

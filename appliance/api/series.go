@@ -1,0 +1,134 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"roost/images"
+)
+
+// Series returns the series of a component that the host runs, or "" if it does not run it or does not report it.
+func (h *Host) Series(component string) images.Version { return h.AllSeries()[component] }
+
+// AllSeries returns the series of the components that the host runs, by component.
+func (h *Host) AllSeries() map[string]images.Version {
+	all := map[string]images.Version{}
+	if h.Software.Running == nil {
+		return all
+	}
+	for _, c := range h.Components {
+		if s := h.Software.Running.Declaration.Of(c.Family()); s != nil {
+			all[s.Component] = s.Name
+		}
+	}
+	return all
+}
+
+// SiteData is the state of a site that restricts which releases can run in it.
+type SiteData struct {
+	Clustered bool                      // see [Placement]
+	Series    map[string]images.Version // of the stored data, by component
+}
+
+// Check returns why a release cannot run in the site, or nil. The caller prefixes the action and the release. The hint
+// names a release to install first, if depot has one.
+func (d SiteData) Check(release *Release, depot []Release) *Problem {
+	if d.Clustered && !release.Declaration.Has(Placements) {
+		return &Problem{
+			Kind:   Conflict,
+			Detail: "it supports components on only one controller, and the site runs them on several",
+			Hint:   "use a release that was built with this version of roost, or a later one",
+		}
+	}
+	for _, component := range slices.Sorted(maps.Keys(d.Series)) {
+		if err := release.Declaration.CheckData(component, d.Series[component]); err != nil {
+			return &Problem{Kind: Conflict, Detail: err.Error(), Hint: d.hint(release, component, depot)}
+		}
+	}
+	return nil
+}
+
+// CheckInstall is like Check for a new machine, which must also have the series that the controllers run: it takes no
+// part in an upgrade.
+func (d SiteData) CheckInstall(release *Release, hosts []*Host) *Problem {
+	why := SiteData{Clustered: d.Clustered}.Check(release, nil)
+	for _, component := range slices.Sorted(maps.Keys(d.Series)) {
+		s := release.Declaration.Of(component)
+		var running []images.Version
+		for _, h := range hosts {
+			if have := h.Series(component); have != "" && h.Personality.RunsControlPlane() {
+				running = append(running, have)
+			}
+		}
+		if why == nil && s != nil && len(running) > 0 && !slices.Contains(running, s.Name) {
+			why = Conflict.Errorf("it has %s %s, and the controllers run %s", component, s.Name, running[0])
+		}
+	}
+	if why = cmp.Or(why, d.Check(release, nil)); why != nil {
+		why.Hint = "name the release that the site runs with --release; roost release list shows it"
+	}
+	return why
+}
+
+// hint returns the next step after a release was refused for the series of a component.
+func (d SiteData) hint(release *Release, component string, depot []Release) string {
+	from, to := d.Series[component], release.Declaration.Of(component)
+	if to.Name.Compare(from) < 0 || to.Accepts(from) || len(to.Follows) == 0 {
+		return fmt.Sprintf("use a release with %s %s", component, from)
+	}
+	var best *Release
+	for i, r := range depot {
+		s := r.Declaration.Of(component)
+		between := s != nil && s.Name.Compare(from) > 0 && s.Name.Compare(to.Name) < 0
+		if between && r.Name == release.Name && d.Check(&r, nil) == nil &&
+			(best == nil || r.Version.Compare(best.Version) > 0) {
+			best = &depot[i]
+		}
+	}
+	if best != nil {
+		return fmt.Sprintf("first update to %s:%s, which has %s %s",
+			best.Name, best.Version, component, best.Declaration.Of(component).Name)
+	}
+	return fmt.Sprintf("first update to a release with %s %s", component, to.Follows[0])
+}
+
+// hasClusters reports whether any host runs a component that spreads over the controllers.
+func hasClusters(hosts []*Host) bool {
+	return slices.ContainsFunc(hosts, func(h *Host) bool {
+		return h.Component(images.Kubernetes) != nil || h.Component(images.Ceph) != nil
+	})
+}
+
+// SpreadNote returns the warning for an update to a release with placements, or "" if the site already has them or
+// nothing would spread. The command line uses it too, because the site then still runs a release without it.
+func SpreadNote(hosts []*Host) string {
+	controllers, earlier := 0, false
+	for _, h := range hosts {
+		if h.Phase != InService {
+			continue
+		}
+		if h.Personality.RunsControlPlane() {
+			controllers++
+		}
+		earlier = earlier || !slices.Contains(h.Supports, Placements)
+	}
+	if controllers < 2 || !earlier || !hasClusters(hosts) {
+		return ""
+	}
+	return "once all hosts have committed this release, Kubernetes and Ceph spread over the controllers, and no host " +
+		"can go back to the previous release; to test it first, leave a host out with --only"
+}
+
+// ApprovalNote returns the warning for the approval of a further controller, or "" if that does not end a rollback.
+func ApprovalNote(hosts []*Host) string {
+	for _, h := range hosts {
+		if to := h.Software.Fallback; to != nil && !to.Declaration.Has(Placements) &&
+			slices.Contains(h.Supports, Placements) && hasClusters(hosts) {
+			return fmt.Sprintf("with a further controller, Kubernetes and Ceph spread over the controllers, and no "+
+				"host can go back to %s %s", to.Name, to.Version)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,64 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/images"
+	"roost/images/depot"
+)
+
+// printNotes prints the notes that are not empty to stderr.
+func printNotes(c *cobra.Command, notes ...string) {
+	for _, note := range notes {
+		if note != "" {
+			fmt.Fprintf(c.ErrOrStderr(), "note: %s\n", cli.Printable(note))
+		}
+	}
+}
+
+// spreadNote returns [api.SpreadNote] if it applies to a release. The site cannot be relied on for that, because its
+// active controller runs the earlier release.
+func spreadNote(ctx context.Context, site *client.Client, release api.Release) string {
+	hosts, _, err := site.Hosts(ctx)
+	if err != nil {
+		return "" // the update fails too
+	}
+	note, d := api.SpreadNote(pointers(hosts)), release.Declaration
+	if note != "" && d == nil {
+		d = declarationIn(ctx, site, release)
+	}
+	if !d.Has(api.Placements) {
+		return ""
+	}
+	return note
+}
+
+// declarationIn reads the declaration of a release from the site's registry. It returns nil if that fails.
+func declarationIn(ctx context.Context, site *client.Client, release api.Release) *images.Declaration {
+	active, err := site.Active(ctx)
+	if err != nil {
+		return nil
+	}
+	u, err := url.Parse(active)
+	if err != nil {
+		return nil
+	}
+	registry, err := depot.Open(ctx, "docker://"+u.Host, depot.Options{Transport: site.Transport()})
+	if err != nil {
+		return nil
+	}
+	defer registry.Close()
+	r, err := registry.Get(ctx, cmp.Or(string(release.Digest), release.Name+":"+string(release.Version)))
+	if err != nil {
+		return nil
+	}
+	return r.Document.Declaration
+}

@@ -1,0 +1,201 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"roost/appliance/spec"
+)
+
+// Before a planned restart, the node's pods move to other nodes. Unlike kubectl drain, a move does not rely on
+// disruption budgets alone: it evicts the pods of one controller a few at a time, and waits until their replacements
+// are ready. A service therefore stays available even if all its replicas are on this node.
+
+const (
+	// stuckGrace is how long a replacement may be unable to start before the move gives up on its controller.
+	stuckGrace = 20 * time.Second
+	// errorGrace is how long a move retries while the API fails. The restart may be the fix.
+	errorGrace = 30 * time.Second
+	moveExpiry = 2 * time.Minute // a later step begins a new move
+)
+
+// move is the progress of a move. If it is lost, the next step starts again from the remaining pods.
+type move struct {
+	mu      sync.Mutex // guards the fields below
+	at      time.Time  // of the last step
+	failing time.Time  // since when the API fails
+	groups  map[string]*replicas
+}
+
+// replicas are the pods of one controller, such as a ReplicaSet.
+type replicas struct {
+	namespace, name string
+	want            int       // number of ready pods when the move began
+	stuck           time.Time // since when a replacement cannot start
+}
+
+// Move takes the next step of moving this node's pods, and returns what it is waiting for.
+func (h *Host) Move(ctx context.Context, c *spec.Config) (left []string) {
+	m, now := &h.move, h.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if now.Sub(m.at) > moveExpiry {
+		m.failing, m.groups = time.Time{}, map[string]*replicas{}
+	}
+	m.at = now
+	p, err := h.plan(c)
+	if err == nil {
+		b := &reconciler{Host: h, plan: p}
+		err = b.withClient(certKubelet, func(node *apiClient) error {
+			// The kubelet may list only the pods of its node.
+			return b.withClient(certPolicy, func(cluster *apiClient) (err error) {
+				left, err = m.step(ctx, node, cluster, h.Node)
+				return err
+			})
+		})
+	}
+	if err == nil {
+		m.failing = time.Time{}
+		return left
+	}
+	if m.failing.IsZero() {
+		m.failing = now
+	}
+	if now.Sub(m.failing) >= errorGrace {
+		h.Log.Warn("cannot move pods", "error", err)
+		return nil
+	}
+	return []string{err.Error()}
+}
+
+func (m *move) step(ctx context.Context, node, cluster *apiClient, name string) (left []string, err error) {
+	if err := cordonNode(ctx, node, name); err != nil {
+		return nil, err
+	}
+	local, err := podsOf(ctx, node, name)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range local {
+		if owner := p.controller(); p.moves() && m.groups[owner.UID] == nil {
+			m.groups[owner.UID] = &replicas{namespace: p.Metadata.Namespace, name: owner.Kind + " " + owner.Name}
+		}
+	}
+	namespaces := map[string][]nodePod{}
+	for uid, g := range m.groups {
+		pods, listed := namespaces[g.namespace]
+		if !listed {
+			list := struct{ Items []nodePod }{}
+			if err := cluster.get(ctx, "/api/v1/namespaces/"+url.PathEscape(g.namespace)+"/pods", &list); err != nil {
+				return nil, err
+			}
+			pods, namespaces[g.namespace] = list.Items, list.Items
+		}
+		pods = slices.DeleteFunc(slices.Clone(pods), func(p nodePod) bool { return p.controller().UID != uid })
+		evict, waits := g.next(pods, name, m.at)
+		for _, p := range evict {
+			left = append(left, p.evict(ctx, node, false))
+		}
+		left = append(left, waits...)
+	}
+	slices.Sort(left)
+	return left, nil
+}
+
+// next returns the pods to evict from a node now, and what else the move is waiting for. pods are all pods of the
+// controller. At most a quarter of those that were ready, or one, is missing at any time.
+func (g *replicas) next(pods []nodePod, node string, now time.Time) (evict []nodePod, waits []string) {
+	ready, stuck := 0, false
+	var serving []nodePod
+	for _, p := range pods {
+		if p.serves() {
+			ready++
+		}
+		switch {
+		case p.finished():
+		case p.Spec.Node != node:
+			stuck = stuck || p.cannotStart()
+		case p.Metadata.Deleted != "":
+			waits = append(waits, "pod "+p.String()+terminatingSuffix)
+		case p.serves():
+			serving = append(serving, p)
+		default:
+			evict = append(evict, p)
+		}
+	}
+	if g.want == 0 {
+		g.want = ready
+	}
+	if !stuck || ready >= g.want {
+		g.stuck = time.Time{}
+	} else if g.stuck.IsZero() {
+		g.stuck = now
+	}
+	if !g.stuck.IsZero() && now.Sub(g.stuck) >= stuckGrace {
+		return nil, waits // the remaining pods serve until the shutdown
+	}
+	spare := max(1, g.want/4) - max(0, g.want-ready)
+	evict = append(evict, serving[:min(max(spare, 0), len(serving))]...)
+	if ready < g.want {
+		waits = append(waits, fmt.Sprintf("%s in %s has %d of %d pods ready", g.name, g.namespace, ready, g.want))
+	}
+	return evict, waits
+}
+
+// moves reports whether a controller replaces the pod on another node. The pods of a Job get as much time as possible
+// to complete instead.
+func (g nodePod) moves() bool {
+	return !g.finished() && !slices.Contains([]string{"", "DaemonSet", "Node", "Job"}, g.controller().Kind)
+}
+
+func (g nodePod) controller() podOwner {
+	for _, owner := range g.Metadata.OwnerReferences {
+		if owner.Controller {
+			return owner
+		}
+	}
+	return podOwner{}
+}
+
+// serves reports whether services send requests to the pod.
+func (g nodePod) serves() bool {
+	return g.Metadata.Deleted == "" && !g.finished() && slices.ContainsFunc(g.Status.Conditions, isReady)
+}
+
+func isReady(c condition) bool { return c.Type == "Ready" && c.Status == "True" }
+
+// cannotStart reports whether the pod fits on no node, has no image or crashes.
+func (g nodePod) cannotStart() bool {
+	failures := []string{"ErrImageNeverPull", "ErrImagePull", "ImagePullBackOff", "CrashLoopBackOff"}
+	for _, c := range g.Status.Containers {
+		if slices.Contains(failures, c.State.Waiting.Reason) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(g.Status.Conditions, func(c condition) bool {
+		return c.Type == "PodScheduled" && c.Status == "False"
+	})
+}
+
+// hasOtherNode reports whether a node other than the named one is ready and not cordoned. It reads only a few nodes,
+// because every host calls it twice a minute; a larger cluster is assumed to have one.
+func hasOtherNode(ctx context.Context, r *apiClient, name string) (bool, error) {
+	list := struct {
+		Metadata struct{ Continue string }
+		Items    []struct {
+			Status struct{ Conditions []condition }
+		}
+	}{}
+	selector := url.QueryEscape("spec.unschedulable=false,metadata.name!=" + name)
+	err := r.get(ctx, "/api/v1/nodes?limit=5&fieldSelector="+selector, &list)
+	for _, node := range list.Items {
+		if slices.ContainsFunc(node.Status.Conditions, isReady) {
+			return true, nil
+		}
+	}
+	return list.Metadata.Continue != "", err
+}

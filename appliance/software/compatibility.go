@@ -1,0 +1,165 @@
+package software
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/store"
+	"roost/images"
+)
+
+// recordSeries raises the series of the site's stored data to those that hosts have committed.
+func (m *Manager) recordSeries(ctx context.Context) error {
+	due := false
+	record := func(tx *store.Tx) error {
+		stored, now := store.DataSeries().Get(tx, "site"), store.SiteData(tx).Series
+		// A rollback restores OpenStack's databases, so their series is always that of the running release.
+		maps.DeleteFunc(now, func(component string, _ images.Version) bool { return component == images.OpenStack })
+		if due = len(now) > 0 && (stored == nil || !maps.Equal(stored.Series, now)); due {
+			store.DataSeries().PutAs(tx, "site", &store.Series{Schema: 1, Series: now})
+		}
+		return nil
+	}
+	if err := m.config.Store.View(ctx, record); err != nil || !due {
+		return err
+	}
+	_, err := m.config.Store.Update(ctx, record)
+	return err
+}
+
+// direction returns whether a release raises or lowers the series of a component that a host runs.
+func direction(h *api.Host, release *api.Release, component string) int {
+	from, to := h.Series(component), release.Declaration.Of(component)
+	if from == "" || to == nil {
+		return 0
+	}
+	return to.Name.Compare(from)
+}
+
+// checkSeries rejects a release that the hosts' components cannot change to, and otherwise sets the update's order.
+// depot lists the site's releases, of which it may suggest one.
+func checkSeries(tx *store.Tx, u *api.Update, hosts []*api.Host, depot []api.Release) *api.Problem {
+	release := &u.Release
+	if why := store.SiteData(tx).Check(release, depot); why != nil {
+		return why
+	}
+	up, down := "", ""
+	for _, h := range hosts {
+		if why := (api.SiteData{Series: h.AllSeries()}).Check(release, depot); why != nil {
+			why.Detail += ", which host " + h.Name + " runs"
+			return why
+		}
+		for component := range h.AllSeries() {
+			switch d := direction(h, release, component); {
+			case d > 0:
+				up = max(up, component)
+			case d < 0:
+				down = max(down, component)
+			}
+		}
+	}
+	if up != "" && down != "" {
+		return &api.Problem{
+			Kind:   api.Conflict,
+			Detail: fmt.Sprintf("its newer %s needs the controllers first, and its older %s needs them last", up, down),
+			Hint:   "first update to a release that changes only " + down,
+		}
+	}
+	u.ControllersFirst = up != ""
+	unchanged := slices.DeleteFunc(slices.Clone(store.Hosts().Scan(tx)), func(other *api.Host) bool {
+		return slices.ContainsFunc(hosts, func(h *api.Host) bool { return h.ID == other.ID })
+	})
+	for _, h := range hosts {
+		if why := skew(h, release, slices.Values(unchanged)); why != "" {
+			return &api.Problem{Kind: api.Conflict, Detail: why, Hint: "include that host in the update"}
+		}
+	}
+	return nil
+}
+
+// checkRollback returns a problem if the site's data or the other hosts rule out a host's fallback release.
+func checkRollback(tx *store.Tx, h *api.Host) *api.Problem {
+	to, data := h.Software.Fallback, store.SiteData(tx)
+	delete(data.Series, images.OpenStack) // the host restores its snapshot, or refuses if it has none
+	if why := data.Check(to, nil); why != nil {
+		why.Detail = fmt.Sprintf("%s %s cannot run in the site: %s", to.Name, to.Version, why.Detail)
+		return why
+	}
+	if why := skew(h, to, slices.Values(store.Hosts().Scan(tx))); why != "" {
+		return &api.Problem{Kind: api.Conflict, Detail: why, Hint: "roll that host back first"}
+	}
+	return nil
+}
+
+// skew returns why a host must not change to a release before one of the others, or "". No host may run a newer series
+// of a component than a controller: a kubelet must not be newer than its API server, nor an OSD than the monitors.
+func skew(h *api.Host, release *api.Release, others iter.Seq[*api.Host]) (why string) {
+	controller := h.Personality.RunsControlPlane()
+	for component := range h.AllSeries() {
+		d := direction(h, release, component)
+		if d == 0 || d > 0 == controller {
+			continue
+		}
+		for other := range others {
+			if other.Personality.RunsControlPlane() != controller && direction(other, release, component) == d {
+				why = max(why, fmt.Sprintf("host %s must change its %s from %s to %s before host %s",
+					other.Name, component, other.Series(component), release.Declaration.Of(component).Name, h.Name))
+			}
+		}
+	}
+	return why
+}
+
+// upgradesCeph reports whether an update takes the site's Ceph to a new major version, which cannot be undone.
+func upgradesCeph(tx *store.Tx, release *api.Release) bool {
+	from, to := store.SiteData(tx).Series[images.Ceph], release.Declaration.Of(images.Ceph)
+	return from != "" && to != nil && to.Name != from
+}
+
+// notes returns what an operator must know before an update starts, the most important first.
+func notes(tx *store.Tx, u *api.Update, hosts []*api.Host) (list []string) {
+	if upgradesCeph(tx, &u.Release) {
+		list = append(list, "the new major version of Ceph converts its data, and no host can roll back after its "+
+			"commit; the update needs --no-way-back, and the site's backup does not contain that data")
+	}
+	if note := api.SpreadNote(store.Hosts().Scan(tx)); note != "" && u.Release.Declaration.Has(api.Placements) {
+		list = append(list, note)
+	}
+	if u.Release.Declaration == nil && len(store.SiteData(tx).Series) > 0 {
+		list = append(list, "the release does not declare the versions of its components, so they are not checked")
+	}
+	if u.ControllersFirst {
+		list = append(list, "controllers go first, because a component changes to a newer series")
+	}
+	for _, h := range hosts {
+		if h.Stop != nil && len(h.Stop.Unreachable) > 0 && !runs(h, u) {
+			list = append(list, fmt.Sprintf("%s is unavailable while host %s restarts",
+				strings.Join(h.Stop.Unreachable, " and "), h.Name))
+		}
+	}
+	return list
+}
+
+// Accept returns the check that the update engine of a host applies to a release, whatever the site has checked. own is
+// the declaration of the running release, and components returns the components that the host runs.
+func Accept(
+	own *images.Declaration, components func() []api.Component, placement func() *api.Placement,
+) func(d *images.Declaration, rollback bool) error {
+	return func(d *images.Declaration, rollback bool) error {
+		h := api.Host{Components: components(), Software: api.Software{Running: &api.Release{Declaration: own}}}
+		data := api.SiteData{Clustered: placement().Clustered, Series: h.AllSeries()}
+		if rollback {
+			delete(data.Series, images.OpenStack) // the snapshot is restored
+		}
+		if why := data.Check(&api.Release{Declaration: d}, nil); why != nil {
+			return errors.New(why.Detail)
+		}
+		return nil
+	}
+}
