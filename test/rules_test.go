@@ -175,6 +175,7 @@ var mayImport = map[string][]string{
 		"appliance/api",
 		"appliance/certificate",
 		"appliance/component",
+		"appliance/service/proxy",
 		"appliance/spec",
 		"images",
 	},
@@ -318,7 +319,7 @@ var mayImport = map[string][]string{
 		"images/spelling",
 	},
 	"appliance/service":       {"appliance/api", "appliance/spec", "appliance/store", "images/durable"},
-	"appliance/service/proxy": {"appliance/spec", "images"},
+	"appliance/service/proxy": {"appliance/api", "appliance/spec", "images"},
 	"appliance/service/vip":   {"appliance/spec"},
 	"appliance/software": {
 		"appliance/api", "appliance/fault/catalogue", "appliance/fault/hold", "appliance/linux", "appliance/store",

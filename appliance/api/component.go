@@ -36,6 +36,7 @@ type CredentialRequest struct {
 type Credentials struct {
 	Schema       int               `json:"schema"`                 // format version, always 1
 	Address      string            `json:"address,omitempty"`      // endpoint of the component's service
+	Alternatives []string          `json:"alternatives,omitempty"` // further endpoints, without a site address
 	Certificates map[string]string `json:"certificates,omitempty"` // a certificate for each request, by name, PEM
 	Authorities  map[string]string `json:"authorities,omitempty"`  // CA certificates by purpose, PEM
 	Secrets      map[string][]byte `json:"secrets,omitempty"`      // shared secrets of the component, by name

@@ -17,8 +17,8 @@ func Kubernetes() *cobra.Command {
 		Use:   "kubeconfig [FILE]",
 		Short: "Get a kubeconfig for the site's Kubernetes cluster",
 		Long: "Write a kubeconfig with a new key and a certificate that is valid for one day. The private key does " +
-			"not leave this computer. The kubeconfig uses the site address if there is one. Its permissions " +
-			"depend on your role:\n\n" +
+			"not leave this computer. The kubeconfig uses the site address if there is one, and otherwise " +
+			"has a context for each controller. Its permissions depend on your role:\n\n" +
 			"  admin     full access\n" +
 			"  operator  edit, except in privileged namespaces\n" +
 			"  reader    view",
@@ -48,6 +48,11 @@ func Kubernetes() *cobra.Command {
 		text, err := kubernetes.Kubeconfig(site.Name, credentials, key)
 		if err != nil {
 			return err
+		}
+		if len(credentials.Alternatives) > 0 {
+			fmt.Fprintf(c.ErrOrStderr(), "The site has no address of its own, so the kubeconfig depends on %s. "+
+				"It has a context for each other controller.\nFor automatic failover, set addresses with "+
+				"'roost site config --edit', and get a new kubeconfig.\n", cli.Printable(credentials.Address))
 		}
 		if file == "" {
 			_, err = c.OutOrStdout().Write(text)

@@ -20,7 +20,7 @@ type Config struct {
 	Log     *slog.Logger // nil: discard
 
 	// Restarts lists the component units that a configuration change restarts on a host. It may be nil.
-	Restarts func(h *api.Host, before, after *spec.Config) []api.ConfigRestart
+	Restarts func(h *api.Host, p *api.Placement, before, after *spec.Config) []api.ConfigRestart
 }
 
 // Manager derives the configurations of hosts from the site's.

@@ -14,7 +14,9 @@ import (
 )
 
 // planHost describes the effects of the next configuration on a host. patch holds its overrides of site.
-func (m *Manager) planHost(h *api.Host, have, next *spec.Config, patch, site document) api.HostConfigPlan {
+func (m *Manager) planHost(
+	tx *store.Tx, h *api.Host, have, next *spec.Config, patch, site document,
+) api.HostConfigPlan {
 	before, after := toDocument(have), toDocument(next)
 	keyInterfaces(before, after)
 	plan := api.HostConfigPlan{
@@ -30,7 +32,7 @@ func (m *Manager) planHost(h *api.Host, have, next *spec.Config, patch, site doc
 	}
 	plan.Restarts = systemRestarts(have, next)
 	if m.config.Restarts != nil {
-		plan.Restarts = append(plan.Restarts, m.config.Restarts(h, have, next)...)
+		plan.Restarts = append(plan.Restarts, m.config.Restarts(h, store.Placement(tx), have, next)...)
 	}
 	warn := func(applies bool, text string) {
 		if applies {

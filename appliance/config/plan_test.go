@@ -115,7 +115,7 @@ func TestHostPlan(t *testing.T) {
 		}
 	}
 	o := newTown(t, map[string]*spec.Config{"c": host(1), "w": host(2)})
-	o.config.Restarts = func(h *api.Host, _, after *spec.Config) []api.ConfigRestart {
+	o.config.Restarts = func(h *api.Host, _ *api.Placement, _, after *spec.Config) []api.ConfigRestart {
 		return []api.ConfigRestart{{Unit: fmt.Sprint(h.Name, after.Interfaces[0].MTU)}}
 	}
 	before := o.has("w")
@@ -244,7 +244,7 @@ func TestPlanWarnsWithoutAddress(t *testing.T) {
 		{static(2, "10.77.0.4/24"), false},
 		{nil, false}, // every NIC uses DHCP
 	} {
-		plan := new(Manager).planHost(&api.Host{}, have, &spec.Config{Interfaces: test.interfaces}, nil, nil)
+		plan := new(Manager).planHost(nil, &api.Host{}, have, &spec.Config{Interfaces: test.interfaces}, nil, nil)
 		if got := strings.Contains(strings.Join(plan.Warnings, "\n"), "No interface has an address"); got != test.want {
 			t.Errorf("%+v: warnings %q", test.interfaces, plan.Warnings)
 		}

@@ -244,7 +244,7 @@ func (m *Manager) proposeHost(
 	if err := next.CheckSiteAddressesUnused(site.Addresses); err != nil {
 		return nil, api.Invalid.Wrap(err)
 	}
-	return new(m.planHost(h, have, next, patch, sharedSettings(site))), nil
+	return new(m.planHost(tx, h, have, next, patch, sharedSettings(site))), nil
 }
 
 // checkWipe refuses an entry that would wipe a disk on every host of the site, since it may be meant for one host.

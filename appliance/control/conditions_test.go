@@ -41,7 +41,8 @@ func TestTroubleBecomesConditions(t *testing.T) {
 	}
 	// No interface is in the range for documentation of IPv6, so nothing is sent.
 	f.addresses.Configure(&spec.Config{SiteAddresses: []string{"2001:db8:29::100/64"}})
-	f.proxy.Configure([]proxy.Route{{From: netip.MustParseAddrPort(taken.Addr().String()), To: "127.0.0.1:1"}})
+	f.proxy.Configure([]proxy.Route{{From: netip.MustParseAddrPort(taken.Addr().String()),
+		To: []string{"127.0.0.1:1"}}})
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()

@@ -15,7 +15,8 @@ import (
 )
 
 // kubernetesGateway exposes the site's store to the Kubernetes API server on this controller. It starts once the
-// configuration enables Kubernetes, and runs as long as the control plane does.
+// configuration enables Kubernetes, and runs as long as the control plane does. It does not depend on the placement,
+// so it is open before the API server starts and until that has stopped.
 type kubernetesGateway struct {
 	control *Control
 	enabled chan struct{} // closed when Kubernetes is enabled

@@ -2,12 +2,11 @@ package control
 
 import (
 	"context"
-	"net/url"
-	"slices"
 	"time"
 
-	"roost/appliance/api"
+	"roost/appliance/component/kubernetes"
 	"roost/appliance/service/proxy"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/images"
 )
@@ -15,41 +14,45 @@ import (
 // componentProxy forwards the components' ports on the virtual IPs while this controller is active.
 type componentProxy struct {
 	*proxy.Forwarder
-	control *Control
-	image   []images.Component // components of the running release
+	control   *Control
+	image     []images.Component // components of the running release
+	apiServer proxy.Check        // of Kubernetes; nil until a route needs it
 }
 
 // follow reconciles the routes with the site's records until ctx ends.
 func (r *componentProxy) follow(ctx context.Context) error {
-	r.control.store.Follow(ctx, []string{"siteconfig", "config", "host", "site"}, time.Second, time.Minute,
-		func(ctx context.Context) {
-			err := r.control.store.View(ctx, func(tx *store.Tx) error {
-				r.Configure(r.desiredRoutes(tx))
-				return nil
-			})
-			if err != nil && ctx.Err() == nil {
-				r.control.config.Log.Warn("cannot read which controller runs the site's components", "error", err)
-			}
-		})
+	kinds := []string{"siteconfig", "config", "host", "site", "placement"}
+	r.control.store.Follow(ctx, kinds, time.Second, time.Minute, func(ctx context.Context) {
+		if err := r.configure(ctx); err != nil && ctx.Err() == nil {
+			r.control.config.Log.Warn("cannot determine where the site's components run", "error", err)
+		}
+	})
 	return nil
 }
 
-func (r *componentProxy) desiredRoutes(tx *store.Tx) []proxy.Route {
-	self := r.control.config.hostID()
-	site, own := store.Sites().Get(tx, "site"), store.Configs().Get(tx, self)
-	if site == nil || len(site.Controllers) == 0 || own == nil || len(own.SiteAddresses) == 0 {
+func (r *componentProxy) configure(ctx context.Context) error {
+	checksAPI := false
+	routes := func(tx *store.Tx) error {
+		site := proxy.Site{
+			Host: r.control.config.hostID(), Placement: store.Placement(tx), Image: r.image, APIServer: r.apiServer,
+			Config: func(host string) *spec.Config { return store.Configs().Peek(tx, host) },
+		}
+		if own := site.Config(site.Host); own != nil {
+			site.Addresses = own.SiteAddresses
+		}
+		r.Configure(site.Routes())
+		checksAPI = len(site.Placement.Servers) > 1
 		return nil
 	}
-	hosts := store.Hosts().Scan(tx)
-	at := slices.IndexFunc(hosts, (*api.Host).HoldsComponents)
-	first, err := url.Parse(site.Controllers[0])
-	if at < 0 || err != nil {
-		return nil
+	if err := r.control.store.View(ctx, routes); err != nil || !checksAPI || r.apiServer != nil {
+		return err
 	}
-	backend := proxy.Backend{Config: store.Configs().Get(tx, hosts[at].ID), Address: first.Hostname(),
-		Local: hosts[at].ID == self}
-	if backend.Config == nil {
-		return nil
+	secrets, err := r.control.components.Secrets(ctx, "kubernetes")
+	if err != nil {
+		return err
 	}
-	return backend.Routes(own.SiteAddresses, r.image)
+	if r.apiServer, err = kubernetes.Readiness(secrets, time.Now()); err != nil {
+		return err
+	}
+	return r.control.store.View(ctx, routes)
 }

@@ -13,18 +13,18 @@ import (
 
 // componentRestarts lists the services of all components that a change of a host's configuration restarts or stops,
 // and what each interrupts. It does no I/O. The configurations must include their passwords.
-func componentRestarts(h *api.Host, before, after *spec.Config) []component.Restart {
+func componentRestarts(h *api.Host, p *api.Placement, before, after *spec.Config) []component.Restart {
 	storage := func(c *spec.Config, memory int64) int64 { return ceph.Memory(c, h.Name, h.HoldsComponents(), memory) }
 	return slices.Concat(
-		kubernetes.Restarts(h, before, after, storage),
+		kubernetes.Restarts(h, p, before, after, storage),
 		ceph.Restarts(h, before, after),
 		openstack.Restarts(h, before, after, storage),
 	)
 }
 
 // plannedRestarts converts the result of [componentRestarts] for the preview of a configuration change.
-func plannedRestarts(h *api.Host, before, after *spec.Config) (list []api.ConfigRestart) {
-	for _, r := range componentRestarts(h, before, after) {
+func plannedRestarts(h *api.Host, p *api.Placement, before, after *spec.Config) (list []api.ConfigRestart) {
+	for _, r := range componentRestarts(h, p, before, after) {
 		action := "restart"
 		if r.Stops {
 			action = "stop"

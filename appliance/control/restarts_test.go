@@ -47,17 +47,19 @@ func TestComponentRestarts(t *testing.T) {
 			c.Kubernetes.Registries = []spec.Registry{{Name: "r.example", Username: "u", Password: "p"}}
 		}, "containerd"},
 		{"address", "worker", func(c *spec.Config) { c.Interfaces[0].Addresses[0] = "10.77.0.3/24" },
-			"kubelet kube-proxy ceph-osd@*"},
-		{"no Kubernetes", "worker", func(c *spec.Config) { c.Kubernetes = nil }, "-containerd -kubelet -kube-proxy"},
+			"kube-api-proxy kubelet kube-proxy ceph-osd@*"},
+		{"no Kubernetes", "worker", func(c *spec.Config) { c.Kubernetes = nil },
+			"-containerd -kube-api-proxy -kubelet -kube-proxy"},
 	} {
 		after := config()
 		test.change(after)
 		var got []string
+		first := map[bool]string{true: "1", false: "2"}[test.personality.RunsControlPlane()]
+		placement := api.FirstPlacement(first, "one", []string{"https://10.77.0.2:7443"})
 		for _, r := range componentRestarts(&api.Host{
-			Name: "one", Personality: test.personality,
+			ID: "1", Name: "one", Personality: test.personality,
 			HostHardware: api.HostHardware{Memory: 32 << 30},
-		},
-			config(), after) {
+		}, placement, config(), after) {
 			got = append(got, map[bool]string{true: "-"}[r.Stops]+strings.TrimSuffix(r.Unit, ".service"))
 			if r.Interrupts == "" {
 				t.Errorf("%s: %s does not say what it interrupts", test.name, r.Unit)

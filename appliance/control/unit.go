@@ -276,9 +276,7 @@ func (u *Unit) follow(ctx context.Context, control *Control, f *services) error 
 		if config != nil {
 			f.provisioner.Configure(config, control.roster.Fixed())
 			f.addresses.Configure(config)
-			if u.Identity.Assignment.HoldsComponents() {
-				f.gateway.Configure(config)
-			}
+			f.gateway.Configure(config)
 		}
 		conditions := u.conditions(control, f, time.Now())
 		if health := control.storeConditions.Load(); health != nil {

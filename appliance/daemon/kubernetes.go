@@ -3,7 +3,9 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
+	"os"
 	"strconv"
 	"sync"
 	"time"
@@ -11,6 +13,9 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/component/kubernetes"
 )
+
+// apiFailoverTimeout covers an election of the store, and a request that was waiting for the lost leader.
+const apiFailoverTimeout = 15 * time.Second
 
 func newKubernetes(env *componentEnv) (component.Component, func(context.Context) error, error) {
 	keys, err := env.keys("kubernetes")
@@ -21,11 +26,12 @@ func newKubernetes(env *componentEnv) (component.Component, func(context.Context
 	a := env.assignment
 	host := &kubernetes.Host{
 		Root: env.root, Machine: env.machine, Keys: keys, Enforcer: enforcer, Node: a.Name,
-		Control: a.HoldsComponents(), RunsWorkloads: a.Personality.RunsWorkloads(), Controllers: a.Controllers,
+		ID: a.Host, Placement: env.services.Placement, FailoverTimeout: apiFailoverTimeout,
+		RunsWorkloads: a.Personality.RunsWorkloads(), Witness: a.Personality == "witness",
 		Image: env.image, Now: time.Now, Log: env.log, Join: env.join("kubernetes"), Ceph: env.join("ceph"),
 		Storage: env.storage,
 	}
-	if !a.HoldsComponents() {
+	if !a.Personality.RunsControlPlane() {
 		return host, enforcer.Run, nil
 	}
 	host.Store, host.Metrics = storePort{}, kubernetes.NewMetricsServer(env.log)
@@ -35,6 +41,11 @@ func newKubernetes(env *componentEnv) (component.Component, func(context.Context
 		group.Go(func() { host.Metrics.Run(ctx) })
 		return enforcer.Run(ctx)
 	}, nil
+}
+
+// Proxy forwards connections to the API servers of Kubernetes until ctx ends. path is the file with its routes.
+func Proxy(ctx context.Context, path string, log *slog.Logger) error {
+	return kubernetes.RunProxy(ctx, path, os.Getenv("CREDENTIALS_DIRECTORY"), log)
 }
 
 // storePort is the local port on which the control plane exposes the site's store to Kubernetes.

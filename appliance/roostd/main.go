@@ -8,6 +8,7 @@
 //	roostd grow           extend the state partition to the end of the disk
 //	roostd gate           run the health gates of the running release once and print the results
 //	roostd front FILE     terminate TLS for OpenStack's services, with the routes in FILE
+//	roostd proxy FILE     forward connections to the API servers of Kubernetes, with the routes in FILE
 //
 // When invoked as roost, it provides the verbs with which users and scripts on a host raise alarms and log events.
 package main
@@ -31,7 +32,7 @@ import (
 	"roost/appliance/linux"
 )
 
-const usage = "usage: roostd run | control [alone] | state | render | grow | gate | front FILE"
+const usage = "usage: roostd run | control [alone] | state | render | grow | gate | front FILE | proxy FILE"
 
 func main() {
 	if filepath.Base(os.Args[0]) == "roost" {
@@ -63,7 +64,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	defer stop()
 	log := linux.Log(stderr)
 	alone := slices.Equal(args, []string{"control", "alone"})
-	if len(args) != 1 && !alone && !(len(args) == 2 && args[0] == "front") {
+	if len(args) != 1 && !alone && !(len(args) == 2 && (args[0] == "front" || args[0] == "proxy")) {
 		fmt.Fprintln(stderr, usage)
 		return 2
 	}
@@ -94,6 +95,12 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = errors.New("front needs a file of routes")
 		if len(args) == 2 {
 			err = daemon.Front(ctx, args[1], log)
+		}
+	case "proxy":
+		err = errors.New("proxy needs a file of routes")
+		if len(args) == 2 {
+			debug.SetGCPercent(50)
+			err = daemon.Proxy(ctx, args[1], log)
 		}
 	default:
 		fmt.Fprintf(stderr, "roostd: no verb %q; %s\n", args[0], usage)

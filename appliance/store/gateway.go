@@ -44,7 +44,7 @@ func (s *Store) Serve(ctx context.Context, listener net.Listener, g Gateway) err
 		return next(ctx, request)
 	}
 	// v3rpc.Server refuses nearly every request on a learner, although a learner forwards writes and linearizable reads
-	// to the leader like any follower. The controller that runs Kubernetes may be a learner.
+	// to the leader like any follower. The only server of Kubernetes may be a learner.
 	engine, cipher := s.etcd.Server, &guestCipher{vault: s.vault}
 	server := grpc.NewServer(
 		grpc.Creds(credentials.NewTLS(g.TLS)),

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 
 	"roost/appliance/api"
 )
@@ -18,19 +19,26 @@ func NewAccess() (key []byte, join api.CredentialRequest, err error) {
 }
 
 // Kubeconfig returns a self-contained kubeconfig for a site's cluster, with the server address, CA, client certificate
-// and key.
+// and key. Each alternative server gets a context of its own, named SITE-ADDRESS.
 func Kubeconfig(site string, material *api.Credentials, key []byte) ([]byte, error) {
 	authority, cert := material.Authorities[clusterCA], material.Certificates[certOperator]
 	if material.Address == "" || authority == "" || cert == "" {
 		return nil, errors.New("cannot create kubeconfig: the site's response has no address, CA or certificate")
 	}
+	var clusters, contexts []any
+	for i, server := range append([]string{material.Address}, material.Alternatives...) {
+		name := site
+		if u, err := url.Parse(server); err == nil && i > 0 {
+			name += "-" + u.Hostname()
+		}
+		clusters = append(clusters, object{"name": name, "cluster": object{"server": server,
+			"certificate-authority-data": []byte(authority)}})
+		contexts = append(contexts, object{"name": name, "context": object{"cluster": name, "user": site}})
+	}
 	b, err := json.MarshalIndent(object{
-		"apiVersion": "v1", "kind": "Config", "current-context": site,
-		"clusters": []any{object{"name": site, "cluster": object{"server": material.Address,
-			"certificate-authority-data": []byte(authority)}}},
+		"apiVersion": "v1", "kind": "Config", "current-context": site, "clusters": clusters, "contexts": contexts,
 		"users": []any{object{"name": site, "user": object{"client-certificate-data": []byte(cert),
 			"client-key-data": key}}},
-		"contexts": []any{object{"name": site, "context": object{"cluster": site, "user": site}}},
 	}, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("cannot create kubeconfig: %w", err)

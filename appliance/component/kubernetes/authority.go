@@ -10,8 +10,6 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -126,11 +124,8 @@ func hostCertificates() map[string]profile {
 func (Authority) Issue(
 	have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (*api.Credentials, error) {
-	server, err := Server(by.Site)
-	if err != nil {
-		return nil, err
-	}
-	out := &api.Credentials{Schema: 1, Address: server, Certificates: map[string]string{},
+	var err error
+	out := &api.Credentials{Schema: 1, Certificates: map[string]string{},
 		Authorities: map[string]string{clusterCA: string(have[clusterCA+".crt"])}}
 	profiles := map[string]profile{certOperator: {clusterCA, false, operatorSubject}}
 	control := false
@@ -139,9 +134,11 @@ func (Authority) Issue(
 			return nil, api.Denied.Errorf("cannot issue certificates of Kubernetes: it is not configured for host %s",
 				by.Host.Name)
 		}
-		profiles, control = hostCertificates(), by.Host.HoldsComponents()
-	} else if by.Config != nil {
-		out.Address = cmp.Or(siteServer(by.Config), server)
+		profiles, control = hostCertificates(), by.Host.Personality.RunsControlPlane()
+	} else if servers := operatorServers(by); len(servers) > 0 {
+		out.Address, out.Alternatives = servers[0], servers[1:]
+	} else {
+		return nil, api.Busy.Errorf("cannot reach Kubernetes: no controller runs it yet; see 'roost site status'")
 	}
 	for name, request := range join.Requests {
 		if name == certCSR && control {
@@ -176,15 +173,32 @@ func (Authority) Issue(
 	return out, nil
 }
 
-// siteServer returns the URL of the API server at the site's virtual IP, which the active controller proxies; empty if
-// the site has none. IPv4 is preferred, because every controller has it.
-func siteServer(c *spec.Config) (server string) {
-	for _, address := range component.SiteAddresses(c) {
-		if server == "" || !strings.Contains(address, ":") {
-			server = "https://" + net.JoinHostPort(address, strconv.Itoa(apiPort))
+// operatorServers returns the URL of the API at the site's virtual IP, with a preference for IPv4, which every
+// controller has. If the site has none, it returns those of the servers, beginning with the coordinator.
+func operatorServers(by component.Requester) (list []string) {
+	if by.Config != nil {
+		if site := component.SiteAddresses(by.Config); len(site) > 0 {
+			return []string{serverURL(cmp.Or(firstIPv4(site), site[0]))}
 		}
 	}
-	return server
+	for _, in := range by.Placement.Servers.Members() {
+		if by.Placement.Coordinates(by.Placement.Servers, in.Host) {
+			list = slices.Insert(list, 0, serverURL(in.Address))
+		} else {
+			list = append(list, serverURL(in.Address))
+		}
+	}
+	return list
+}
+
+// firstIPv4 returns the first IPv4 address of a list, or "".
+func firstIPv4(addresses []string) string {
+	for _, text := range addresses {
+		if address, err := netip.ParseAddr(text); err == nil && address.Is4() {
+			return text
+		}
+	}
+	return ""
 }
 
 // operatorSubject returns an operator's subject, with the group of their role and a lifetime of one day.
@@ -232,21 +246,8 @@ func metricsSubject(component.Requester) (subject, error) {
 // StoreTLS returns the TLS configuration of the store's etcd endpoint on this controller. It accepts only client
 // certificates from the cluster's store CA.
 func StoreTLS(have component.Secrets, now time.Time) (*tls.Config, error) {
-	key, err := newKey()
-	if err != nil {
-		return nil, err
-	}
-	request, err := newRequest(key)
-	if err != nil {
-		return nil, err
-	}
-	self := subject{name: "store", server: true, names: []string{"localhost"},
-		addresses: []net.IP{net.IPv4(127, 0, 0, 1)}, life: certificate.RootLifetime}
-	cert, err := signAs(request, self, have[storeCA+".crt"], have[storeCA+".key"], now)
-	if err != nil {
-		return nil, fmt.Errorf("cannot serve the store to Kubernetes: %w", err)
-	}
-	pair, err := tls.X509KeyPair([]byte(cert), key)
+	pair, err := issueToSelf(have, storeCA, subject{name: "store", server: true, names: []string{"localhost"},
+		addresses: []net.IP{net.IPv4(127, 0, 0, 1)}}, now)
 	if err != nil {
 		return nil, fmt.Errorf("cannot serve the store to Kubernetes: %w", err)
 	}
@@ -254,4 +255,23 @@ func StoreTLS(have component.Secrets, now time.Time) (*tls.Config, error) {
 	clients.AppendCertsFromPEM(have[storeCA+".crt"])
 	return &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{pair}, ClientCAs: clients,
 		ClientAuth: tls.RequireAndVerifyClientCert, NextProtos: []string{"h2"}}, nil
+}
+
+// issueToSelf returns a key and a certificate that exist only in the memory of the control plane, and so are never
+// renewed.
+func issueToSelf(have component.Secrets, ca string, s subject, now time.Time) (tls.Certificate, error) {
+	key, err := newKey()
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	request, err := newRequest(key)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	s.life = certificate.RootLifetime
+	cert, err := signAs(request, s, have[ca+".crt"], have[ca+".key"], now)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair([]byte(cert), key)
 }

@@ -14,13 +14,13 @@ import (
 	"roost/appliance/spec"
 )
 
-// Checks returns the health checks: of the cluster on the controller, and of the local node on every host.
+// Checks returns the health checks: of the cluster on each server, and of the local node on every host.
 func (h *Host) Checks() []component.Check {
 	return []component.Check{
-		{Source: "kubernetes", Find: h.onController(checkAPIServer), ErrorKind: "kubernetes-silent"},
-		{Source: "kubernetes-names", Find: h.onController(checkDNS), ErrorKind: "kubernetes-names-silent"},
-		{Source: "kubernetes-pods", Find: h.onController(checkPods)},
-		{Source: "kubernetes-volumes", Find: h.onController(checkVolumes), Every: time.Minute},
+		{Source: "kubernetes", Find: h.onServer(checkAPIServer), ErrorKind: "kubernetes-silent"},
+		{Source: "kubernetes-names", Find: h.onServer(checkDNS), ErrorKind: "kubernetes-names-silent"},
+		{Source: "kubernetes-pods", Find: h.onServer(checkPods)},
+		{Source: "kubernetes-volumes", Find: h.onServer(checkVolumes), Every: time.Minute},
 		{Source: "kubernetes-node", Find: h.findNode},
 		{Source: "kubernetes-security", Find: h.findSecurity},
 		{Source: "kubernetes-drain", Find: h.findDrain},
@@ -28,12 +28,13 @@ func (h *Host) Checks() []component.Check {
 	}
 }
 
-// onController returns a check that reports nothing on hosts without the control plane.
-func (h *Host) onController(
+// onServer returns a check that runs on every member, not only on the coordinator. The site merges their conditions, so
+// a failover neither clears an alarm nor leaves one behind.
+func (h *Host) onServer(
 	find func(context.Context, *reconciler, *component.Faults) error,
 ) func(context.Context, *spec.Config, *component.Faults) error {
 	return func(ctx context.Context, c *spec.Config, f *component.Faults) error {
-		if !h.Control {
+		if h.Store == nil || !h.Placement().Servers.Members().Has(h.ID) {
 			return nil
 		}
 		p, err := h.plan(c)
@@ -44,9 +45,14 @@ func (h *Host) onController(
 	}
 }
 
-// checkAPIServer returns an error if the API server does not respond or is not ready.
+// checkAPIServer returns an error if no API server is ready. With several servers it ignores the store: a host that is
+// cut off would report an outage that the cluster does not have, and the loss of quorum has its own alarm.
 func checkAPIServer(ctx context.Context, b *reconciler, _ *component.Faults) error {
-	if err := b.apiReady(ctx); err != nil {
+	path := "/readyz"
+	if !b.alone {
+		path += "?exclude=etcd&exclude=etcd-readiness"
+	}
+	if err := b.withClient(certKubelet, func(r *apiClient) error { return r.get(ctx, path, nil) }); err != nil {
 		return fmt.Errorf("the API server is not ready: %w", err)
 	}
 	return nil
@@ -63,10 +69,13 @@ func checkDNS(ctx context.Context, b *reconciler, _ *component.Faults) error {
 		return dial(ctx, network, server)
 	}}
 	_, err := resolver.LookupHost(ctx, "kubernetes.default.svc."+b.spec.Domain+".")
-	if dnsErr := (*net.DNSError)(nil); errors.As(err, &dnsErr) && !dnsErr.IsNotFound {
-		return fmt.Errorf("the cluster DNS at %s is not responding", b.dns)
+	if dnsErr := (*net.DNSError)(nil); !errors.As(err, &dnsErr) || dnsErr.IsNotFound {
+		return nil
 	}
-	return nil
+	if !b.alone && b.apiReady(ctx) != nil { // this host may be cut off, so the other servers decide
+		return nil
+	}
+	return fmt.Errorf("the cluster DNS at %s is not responding", b.dns)
 }
 
 // checkPods detects failing pods. It uses the network policy enforcer's pod cache.
@@ -74,6 +83,9 @@ func checkPods(ctx context.Context, b *reconciler, f *component.Faults) error {
 	pods, ok := b.Enforcer.cachedPods()
 	if !ok {
 		return errors.New("the pods of the cluster have not been read yet")
+	}
+	if len(dnsNodes(pods)) > 0 { // a further replica waits for a second node
+		maps.DeleteFunc(pods, func(_ string, p pod) bool { return p.isDNS() && p.unschedulable() != nil })
 	}
 	schedulable := maps.Clone(pods)
 	maps.DeleteFunc(schedulable, func(_ string, p pod) bool { return p.unschedulable() != nil })
@@ -134,7 +146,7 @@ func checkVolumes(ctx context.Context, b *reconciler, f *component.Faults) error
 	nodes := map[string]bool{}
 	for _, p := range pods {
 		for _, v := range p.Spec.Volumes {
-			if v.Claim != nil && p.Status.Phase == "Running" {
+			if v.Claim != nil && p.Status.Phase == "Running" && p.Metadata.Deleted.IsZero() { // not on a lost node
 				nodes[p.Spec.NodeName] = true
 			}
 		}
@@ -205,6 +217,15 @@ func (n *nodeState) isSchedulable() bool {
 		}
 	}
 	return !n.Spec.Unschedulable
+}
+
+func (n *nodeState) hasTaint(key string) bool {
+	for _, t := range n.Spec.Taints {
+		if t.Key == key {
+			return true
+		}
+	}
+	return false
 }
 
 // findNode reports the conditions of this host's Node.
@@ -278,8 +299,10 @@ func (h *Host) findDrain(_ context.Context, _ *spec.Config, f *component.Faults)
 // findCertificates detects overdue renewals of this host's certificates.
 func (h *Host) findCertificates(_ context.Context, _ *spec.Config, f *component.Faults) error {
 	chains := map[string][]byte{}
-	for cert := range hostCertificates() {
-		if chain, err := h.Keys.Read(cert + ".crt"); err == nil {
+	own := roles{}
+	own.place(h.Placement(), h.ID, h.Store != nil)
+	for cert, kind := range hostCertificates() { // a former server no longer renews those of the control plane
+		if chain, err := h.Keys.Read(cert + ".crt"); err == nil && (own.control || !kind.control) {
 			chains[cert] = chain
 		}
 	}

@@ -25,6 +25,12 @@ type apiClient struct {
 // errNotFound means that an object does not exist.
 var errNotFound = errors.New("not found")
 
+// unavailableError means that no API server has handled a request, so that it may succeed after a failover.
+type unavailableError struct{ error }
+
+// Unwrap returns the cause.
+func (e unavailableError) Unwrap() error { return e.error }
+
 // newAPIClient returns a client with a CA, a client certificate and its key, all in PEM.
 func newAPIClient(
 	base string, authority, cert, key []byte, dial func(ctx context.Context, network,
@@ -47,6 +53,24 @@ func newAPIClient(
 	return &apiClient{base: base, http: &http.Client{Transport: transport}}, nil
 }
 
+// api connects to the API through the local proxy, with one of the host's certificates.
+func (b *reconciler) api(cert string) (*apiClient, error) {
+	return b.connect(loopbackURL(proxyPort), cert)
+}
+
+func (b *reconciler) connect(server, cert string) (*apiClient, error) {
+	return newAPIClient(server, b.read(clusterCA+".crt"), b.read(cert+".crt"), b.read(cert+".key"), b.Dial)
+}
+
+func (b *reconciler) withClient(cert string, f func(*apiClient) error) error {
+	r, err := b.api(cert)
+	if err != nil {
+		return err
+	}
+	defer r.close()
+	return f(r)
+}
+
 func (r *apiClient) close() { r.http.CloseIdleConnections() }
 
 // do sends one request and decodes the response into out, unless that is nil.
@@ -64,7 +88,7 @@ func (r *apiClient) do(ctx context.Context, method, path, kind string, body []by
 		err = json.NewDecoder(response.Body).Decode(out)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot read the response of Kubernetes to %s %s: %w", method, path, err)
+		return unavailableError{fmt.Errorf("cannot read the response of Kubernetes to %s %s: %w", method, path, err)}
 	}
 	return nil
 }
@@ -79,7 +103,7 @@ func (r *apiClient) send(ctx context.Context, method, path, kind string, body []
 	}
 	response, err := r.http.Do(request)
 	if err != nil {
-		return nil, fmt.Errorf("cannot query Kubernetes: %w", err)
+		return nil, unavailableError{fmt.Errorf("cannot query Kubernetes: %w", err)}
 	}
 	if response.StatusCode < 300 {
 		return response, nil
@@ -93,7 +117,11 @@ func (r *apiClient) send(ctx context.Context, method, path, kind string, body []
 	if response.StatusCode == http.StatusNotFound {
 		return nil, fmt.Errorf("cannot find %s in Kubernetes: %w", path, errNotFound)
 	}
-	return nil, fmt.Errorf("cannot %s %s in Kubernetes: %d %s", method, path, response.StatusCode, status.Message)
+	err = fmt.Errorf("cannot %s %s in Kubernetes: %d %s", method, path, response.StatusCode, status.Message)
+	if response.StatusCode == http.StatusTooManyRequests || response.StatusCode >= http.StatusInternalServerError {
+		return nil, unavailableError{err}
+	}
+	return nil, err
 }
 
 // summarize shortens a plain-text response to one line. From a list of checks, such as that of /readyz, it keeps the

@@ -1,9 +1,11 @@
 // Package kubernetes runs Kubernetes on the hosts of a site ([Host]), issues its certificates ([Authority]) and
 // enforces network policies ([Enforcer]).
 //
-// The first controller runs the API server, the controller manager and the scheduler as systemd services. Every host
-// with Kubernetes runs containerd, the kubelet and kube-proxy. All are the upstream programs. At each boot [Host]
-// renders their units and configuration to /run, so nothing from an older release or configuration remains in effect.
+// The servers of the placement run the API server, the controller manager and the scheduler as systemd services
+// (roles.go). One of them, the coordinator, also runs the cluster-wide tasks, such as add-ons and load balancers. Every
+// host with Kubernetes runs containerd, the kubelet and kube-proxy, which reach a healthy API server through a local
+// proxy ([RunProxy]). All but that proxy are the upstream programs. At each boot [Host] renders their units and
+// configuration to /run, so nothing from an older release or configuration remains in effect.
 // Units that need no privileges have none: they run as a dynamic user, and systemd passes them only the keys that they
 // need.
 //
@@ -28,11 +30,11 @@
 //
 // Alarms ([Host.Checks]) use existing data: the enforcer watches all pods, and the kubelet measures volumes. The pods
 // of one Deployment share one alarm, which reports how many fail and why. Each host reports the conditions of its own
-// Node; the controller detects all other faults.
+// Node. Every server reports all other faults, and the site merges them, so an alarm outlives any one of its sources.
 //
-// On the controller, this daemon serves the metrics API ([MetricsServer]) from the kubelets' statistics.
+// On a server, this daemon serves the metrics API ([MetricsServer]) from the kubelets' statistics.
 //
-// If the release has HAProxy (parts/kubernetes-ingress.yaml), the controller serves Ingress objects of the default
+// If the release has HAProxy (parts/kubernetes-ingress.yaml), each server serves Ingress objects of the default
 // class, roost, on ports 80 and 443. A pure function generates HAProxy's configuration from them.
 //
 // If the configuration reserves CPUs for the platform, the kubelet runs on those, and gives pods that request integer
@@ -59,10 +61,9 @@ package kubernetes
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
-	"net/url"
-
-	"roost/appliance/api"
+	"strconv"
 )
 
 // name is the name of the component.
@@ -70,30 +71,16 @@ const name = "kubernetes"
 
 const (
 	apiPort   = 6443
+	proxyPort = 6444 // loopback port of the proxy to the API servers
 	StorePort = 2379 // loopback port of the site's store for the API server
 	// StorePrefix is the key prefix of Kubernetes in the site's store.
 	StorePrefix = "/kubernetes/"
 )
 
-// Server returns the URL of the site's API server, which runs on the first controller.
-func Server(site *api.Site) (string, error) {
-	if len(site.Controllers) == 0 {
-		return "", fmt.Errorf("cannot reach Kubernetes: the site has no controller")
-	}
-	return serverAt(site.Controllers[0])
-}
+// serverURL returns the URL of the API at an address or a DNS name.
+func serverURL(host string) string { return "https://" + net.JoinHostPort(host, strconv.Itoa(apiPort)) }
 
-// serverAt returns the URL of the API server on the controller at url.
-func serverAt(controller string) (string, error) {
-	u, err := url.Parse(controller)
-	if err != nil || u.Hostname() == "" {
-		return "", fmt.Errorf("cannot reach Kubernetes: the URL of controller %q has no address", controller)
-	}
-	if address, err := netip.ParseAddr(u.Hostname()); err == nil && address.Is6() {
-		return fmt.Sprintf("https://[%s]:%d", address, apiPort), nil
-	}
-	return fmt.Sprintf("https://%s:%d", u.Hostname(), apiPort), nil
-}
+func loopbackURL(port int) string { return "https://127.0.0.1:" + strconv.Itoa(port) }
 
 // nth returns the n-th address of a network.
 func nth(network string, n int) (netip.Addr, error) {

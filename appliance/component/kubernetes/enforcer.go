@@ -3,6 +3,8 @@ package kubernetes
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +13,8 @@ import (
 	"net/http"
 	"net/url"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -215,6 +219,31 @@ func (e *Enforcer) load(ctx context.Context, t *target, program string) {
 
 func (e *Enforcer) logWatchError(err error) {
 	e.Log.Debug("cannot watch network policies", "error", err)
+}
+
+// hasPolicies returns nil if network policies are enforced.
+func (b *reconciler) hasPolicies(ctx context.Context) error {
+	return b.Enforcer.check(ctx, b.policyKey())
+}
+
+func (b *reconciler) policyKey() string {
+	sum := sha256.Sum256(slices.Concat(b.read(certPolicy+".crt"), b.read(certProxy+".crt")))
+	return strings.Join([]string{b.node, b.spec.Pods, hex.EncodeToString(sum[:])}, " ")
+}
+
+func (b *reconciler) enforcePolicies(context.Context) error {
+	r, err := b.api(certPolicy)
+	if err != nil {
+		return err
+	}
+	// kube-proxy may watch nodes in every cluster. A new permission would arrive only with the controller's update,
+	// which comes last.
+	nodes, err := b.api(certProxy)
+	if err != nil {
+		return err
+	}
+	b.Enforcer.setTarget(&target{api: r, nodes: nodes, node: b.node, network: b.spec.Pods, key: b.policyKey()})
+	return nil
 }
 
 // informer caches all objects of one kind and updates them with a watch.

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -14,7 +15,7 @@ import (
 	"roost/images"
 )
 
-// HAProxy runs on the controller if its release has the component kubernetes-ingress, on ports 80 and 443 of the host.
+// HAProxy runs on each server whose release has the component kubernetes-ingress, on ports 80 and 443 of the host.
 // Only controllers may read the certificates of all namespaces.
 
 const (
@@ -38,8 +39,9 @@ func (p plan) haproxy() component.Unit {
 	})
 	const program = "/usr/sbin/haproxy -Ws -f /" + ingressConf
 	return component.Unit{
-		Name: ingressUnit, Description: "Ingress of Kubernetes", Head: []string{"After=network.target",
-			"StartLimitIntervalSec=0"},
+		Name: ingressUnit, Description: "Ingress of Kubernetes",
+		// At a shutdown the site's address moves to another controller first.
+		Head:    []string{"After=network.target", "Before=roost-control.service", "StartLimitIntervalSec=0"},
 		Program: strings.Fields(program),
 		Lines: append(append([]string{
 			"Type=notify", "KillMode=mixed", "SuccessExitStatus=143",
@@ -67,7 +69,7 @@ func (b *reconciler) syncIngresses(ctx context.Context) error {
 			}
 		}
 		desired := routes(ours, services.Items, pairs.Items, ingressDir)
-		if err := b.writeRouting(ctx, desired); err != nil {
+		if err := b.writeRouting(ctx, desired); err != nil || !b.coordinates {
 			return err
 		}
 		for _, i := range ours {
@@ -128,9 +130,9 @@ func (b *reconciler) writeRouting(ctx context.Context, r routing) error {
 // updateIngressStatus publishes the address of an Ingress, and reports parts that are not served.
 func (b *reconciler) updateIngressStatus(ctx context.Context, r *apiClient, i *ingress, refused string) error {
 	metadata := object{"name": i.Metadata.Name, "namespace": i.Metadata.Namespace}
-	have := i.Status.Balancer.Ingress
-	if len(have) != 1 || have[0].IP != b.address {
-		status := object{"loadBalancer": object{"ingress": []any{object{"ip": b.address}}}}
+	address := cmp.Or(b.siteAddress(), b.address)
+	if have := i.Status.Balancer.Ingress; len(have) != 1 || have[0].IP != address {
+		status := object{"loadBalancer": object{"ingress": []any{object{"ip": address}}}}
 		err := r.applyStatus(ctx, object{"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata,
 			"status": status})
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -33,13 +34,12 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 
 // TestFiles holds every setting and unit of a host that runs all of Kubernetes, and of one that runs pods only.
 func TestFiles(t *testing.T) {
-	p := plan{spec: spec.Kubernetes{}.Defaults(), node: "one", address: "10.77.0.2", server: "https://10.77.0.2:6443",
-		control: true, singleController: true,
-		dns: "10.96.0.10", security: spec.Baseline}
+	p := plan{spec: spec.Kubernetes{}.Defaults(), node: "one", address: "10.77.0.2", host: "h1",
+		roles: roles{control: true, member: true}, dns: "10.96.0.10", security: spec.Baseline}
 	for name, change := range map[string]func(*plan){
-		"controller": func(*plan) {}, "worker": func(p *plan) { p.control = false },
-		"divided": func(p *plan) { p.control, p.reservedCPUs, p.cpuManaged = false, "0-1,8", true },
-		"volumes": func(p *plan) { p.volumes, p.singleController = true, false },
+		"controller": func(*plan) {}, "worker": func(p *plan) { p.roles, p.witness = roles{}, true },
+		"divided": func(p *plan) { p.roles, p.reservedCPUs, p.cpuManaged = roles{}, "0-1,8", true },
+		"volumes": func(p *plan) { p.volumes, p.elect = true, true },
 		"ingress": func(p *plan) { p.ingress = true },
 		"settings": func(p *plan) {
 			p.spec.Kubelet = &spec.Kubelet{
@@ -220,8 +220,10 @@ func (d *fakeStore) Open(context.Context) error { d.open = true; return nil }
 type cluster struct {
 	t       *testing.T
 	secrets component.Secrets
-	mu      sync.Mutex // guards objects
+	mu      sync.Mutex // guards objects, changes and down
 	objects map[string]json.RawMessage
+	changes []string // merge patches and deletions
+	down    bool     // it has no store
 	server  *httptest.Server
 	gone    <-chan struct{} // closed when nobody is served any more
 	leave   func()          // ends the cluster, with its watches
@@ -257,6 +259,8 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
+	case c.down:
+		w.WriteHeader(http.StatusServiceUnavailable)
 	case r.URL.Path == "/readyz":
 	case r.URL.Query().Get("watch") != "":
 		w.(http.Flusher).Flush()
@@ -268,6 +272,10 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.mu.Lock()
 	case who == "CN=roost:policy" && r.Method == http.MethodGet:
 		fmt.Fprint(w, `{"metadata":{"resourceVersion":"1"},"items":[]}`)
+	case r.Method == http.MethodPatch && r.Header.Get("Content-Type") == "application/merge-patch+json" &&
+		!strings.HasPrefix(r.URL.Path, requestsPath), r.Method == http.MethodDelete:
+		body, _ := io.ReadAll(r.Body)
+		c.changes = append(c.changes, r.Method+" "+r.URL.Path+" "+string(body))
 	case r.Method == http.MethodPatch && strings.Contains(who, "system:masters"):
 		var o json.RawMessage
 		if err := json.NewDecoder(r.Body).Decode(&o); err != nil {
@@ -325,7 +333,7 @@ func newHostOf(t *testing.T) (*Host, *fakeMachine, *cluster) {
 	}
 	none := json.RawMessage(`{"items":[]}`)
 	c := &cluster{t: t, secrets: secrets, objects: map[string]json.RawMessage{
-		requestsPath: none, "/api/v1/services": none, "/api/v1/namespaces": none,
+		"/api/v1/nodes": none, requestsPath: none, "/api/v1/services": none, "/api/v1/namespaces": none,
 		rbacPath + "/rolebindings": none, rbacPath + "/clusterrolebindings": none,
 	}}
 	c.serve(secrets)
@@ -343,8 +351,8 @@ func newHostOf(t *testing.T) (*Host, *fakeMachine, *cluster) {
 	}
 	h := &Host{
 		Root: m.root, Machine: m, Keys: keys, Enforcer: &Enforcer{Firewall: m}, Metrics: NewMetricsServer(discard()),
-		Store: &fakeStore{}, Node: "one", Control: true,
-		Controllers: testSite().Controllers, Now: time.Now, Log: discard(),
+		Store: &fakeStore{}, Node: "one", ID: "h1",
+		Placement: func() *api.Placement { return servers("h1") }, Now: time.Now, Log: discard(),
 		Image: []images.Component{{Name: "kubernetes", Version: "1.37.1", Containers: []string{"roost.local/pause:1.0",
 			"roost.local/coredns:1.14.6"}}},
 		Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -421,8 +429,8 @@ func TestBringUp(t *testing.T) {
 	if err := ensure(t, h, wanted()); err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"join", "start containerd.service", "start kube-apiserver.service", "import all.tar",
-		"start kube-controller-manager.service",
+	want := []string{"join", "start containerd.service", "start " + proxyUnit, "start kube-apiserver.service",
+		"import all.tar", "start kube-controller-manager.service",
 		"start kube-scheduler.service", "start kubelet.service", "start kube-proxy.service"}
 	if !slices.Equal(m.acts, want) {
 		t.Errorf("did %q", m.acts)

@@ -13,7 +13,8 @@ import (
 )
 
 // Services of type LoadBalancer get the node addresses, at which kube-proxy then accepts their traffic. This needs no
-// other program and no additional address. Each port belongs to one service: its current owner, otherwise the oldest.
+// other program and no additional address. The site's address comes first, because it outlives any host.
+// Each port belongs to one service: its current owner, otherwise the oldest.
 // Other services, and those that conflict with a port of the host itself, get no address, but an event and a condition
 // with the reason.
 
@@ -76,22 +77,47 @@ type lbAssignment struct {
 	refused   string // why the service has no addresses
 }
 
-// balance assigns the node addresses to services. It skips services of other load balancers: those with a class or
-// with addresses that no node has. New services are left to such controllers for a grace period. endpoints lists the
+// balancerAddresses are the addresses at which services are reached.
+type balancerAddresses struct {
+	nodes []balancerNode
+	site  string   // the site's address; empty: it is not assigned
+	other []string // further addresses that Roost may have assigned earlier
+}
+
+func (a balancerAddresses) has(address string) bool {
+	return slices.Contains(a.other, address) ||
+		slices.ContainsFunc(a.nodes, func(n balancerNode) bool { return n.address == address })
+}
+
+// of returns the addresses of a service. endpoints lists the nodes with its ready pods.
+func (a balancerAddresses) of(s *lbService, endpoints []string) (list []string) {
+	local := s.Spec.Traffic == "Local"
+	for _, n := range a.nodes {
+		if n.ready && (!local || slices.Contains(endpoints, n.name)) {
+			list = append(list, n.address)
+		}
+	}
+	slices.Sort(list)
+	if a.site != "" && !local { // the active controller may have none of its pods
+		list = slices.Insert(list, 0, a.site)
+	}
+	return list
+}
+
+// balance assigns addresses to services. It skips services of other load balancers: those with a class, or
+// with only foreign addresses. New services are left to such controllers for a grace period. endpoints lists the
 // nodes with ready pods for each service with externalTrafficPolicy Local.
 func balance(
 	services []lbService,
-	nodes []balancerNode,
+	addresses balancerAddresses,
 	host []images.Port,
 	endpoints map[string][]string,
 	now time.Time,
 ) (out []lbAssignment) {
-	foreign := func(address string) bool {
-		return !slices.ContainsFunc(nodes, func(n balancerNode) bool { return n.address == address })
-	}
 	services = slices.DeleteFunc(slices.Clone(services), func(s lbService) bool {
 		have := s.addresses()
-		return s.Spec.Type != "LoadBalancer" || s.Spec.Class != "" || slices.ContainsFunc(have, foreign) ||
+		return s.Spec.Type != "LoadBalancer" || s.Spec.Class != "" ||
+			len(have) > 0 && !slices.ContainsFunc(have, addresses.has) ||
 			len(have) == 0 && now.Sub(s.Metadata.Created) < otherBalancerGrace
 	})
 	slices.SortFunc(services, func(a, b lbService) int {
@@ -116,12 +142,7 @@ func balance(
 			for _, p := range s.Spec.Ports {
 				owners[fmt.Sprintf("%d/%s", p.Port, strings.ToLower(p.Protocol))] = s.key()
 			}
-			for _, n := range nodes {
-				if n.ready && (s.Spec.Traffic != "Local" || slices.Contains(endpoints[s.key()], n.name)) {
-					v.addresses = append(v.addresses, n.address)
-				}
-			}
-			slices.Sort(v.addresses)
+			v.addresses = addresses.of(&s, endpoints[s.key()])
 		}
 		out = append(out, v)
 	}
@@ -169,7 +190,11 @@ func (b *reconciler) balanceServices(ctx context.Context) error {
 		for _, c := range b.Image {
 			host = append(host, c.Ports...)
 		}
-		for _, v := range balance(list.Items, nodes, host, endpoints, b.Now()) {
+		addresses := balancerAddresses{nodes: nodes, site: b.siteAddress(), other: slices.Clone(b.siteAddresses)}
+		for _, d := range b.placement.Departures {
+			addresses.other = append(addresses.other, d.Addresses...)
+		}
+		for _, v := range balance(list.Items, addresses, host, endpoints, b.Now()) {
 			if err := b.updateServiceStatus(ctx, r, v); err != nil {
 				b.Log.Warn("cannot set addresses of a service", "service", v.service.key(), "error", err)
 			}

@@ -81,7 +81,7 @@ func TestBalance(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got []string
-		for _, v := range balance(list, nodes, host, endpoints, now) {
+		for _, v := range balance(list, balancerAddresses{nodes: nodes}, host, endpoints, now) {
 			got = append(got, v.service.Metadata.Name+": "+strings.Join(v.addresses, " ")+v.refused)
 		}
 		if strings.Join(got, "; ") != test.want {

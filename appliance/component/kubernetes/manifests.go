@@ -28,15 +28,16 @@ func groupOf(role string) string { return "roost:" + role }
 
 // addonValues are the inputs of the add-on manifests.
 type addonValues struct {
-	dns      string   // cluster IP of the DNS service
-	domain   string   // cluster domain
-	coredns  string   // CoreDNS image
-	upstream []string // DNS servers for other names
-	volumes  bool     // pods have volumes on Ceph
-	shared   bool     // pods have shared volumes on CephFS
-	ingress  bool     // the release has HAProxy
-	confined bool     // Pod Security is enforced, and operators are bound for each namespace
-	metrics  []byte   // CA of the metrics server, PEM
+	dns       string   // cluster IP of the DNS service
+	domain    string   // cluster domain
+	coredns   string   // CoreDNS image
+	upstream  []string // DNS servers for other names
+	volumes   bool     // pods have volumes on Ceph
+	shared    bool     // pods have shared volumes on CephFS
+	ingress   bool     // the release has HAProxy
+	confined  bool     // Pod Security is enforced, and operators are bound for each namespace
+	clustered bool     // no host can roll back to a release without placements
+	metrics   []byte   // CA of the metrics server, PEM
 }
 
 // addons returns the objects that Roost maintains in every cluster: RBAC for its users, the cluster DNS and, if
@@ -50,6 +51,10 @@ func addons(a addonValues) ([]object, error) {
 	if a.confined {
 		editors = "[]"
 	}
+	metricsLabels := "{kube-aggregator.kubernetes.io/automanaged: onstart}"
+	if a.clustered {
+		metricsLabels = "{roost/managed: always}"
+	}
 	names, err := fs.Glob(manifests, "manifests/*.yaml")
 	if err != nil {
 		return nil, err
@@ -59,7 +64,7 @@ func addons(a addonValues) ([]object, error) {
 	values := strings.NewReplacer(
 		"{{dns}}", a.dns, "{{domain}}", a.domain, "{{coredns}}", a.coredns, "{{forward}}", forward,
 		"{{pool}}", volumesPool, "{{editors}}", editors,
-		"{{metricsPort}}", strconv.Itoa(metricsPort),
+		"{{metricsPort}}", strconv.Itoa(metricsPort), "{{metricsLabels}}", metricsLabels,
 		"{{metricsAuthority}}", base64.StdEncoding.EncodeToString(a.metrics),
 	)
 	absent := map[string]bool{"manifests/volumes.yaml": !a.volumes, "manifests/files.yaml": !a.shared,

@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -111,7 +112,7 @@ func (m *MetricsServer) setTarget(c *metricsTarget) {
 // configureMetrics gives the metrics server the current certificates of this host.
 func (b *reconciler) configureMetrics(context.Context) error {
 	authority, cert, key := b.read(proxyCA+".crt"), b.read(certMetrics+".crt"), b.read(certMetrics+".key")
-	sum := sha256.Sum256(fmt.Append(nil, b.server, string(authority), string(cert), string(b.read(certRoost+".crt"))))
+	sum := sha256.Sum256(fmt.Append(nil, string(authority), string(cert), string(b.read(certRoost+".crt"))))
 	if have := b.Metrics.currentTarget(); have != nil && have.key == sum {
 		return nil
 	}
@@ -209,7 +210,11 @@ func measurement(kind string, of meta, at time.Time) object {
 }
 
 func (m *MetricsServer) ofNodes(ctx context.Context, c *metricsTarget, nodes []pod) (items []any) {
+	lost := func(c podCondition) bool { return c.Type == "Ready" && c.Status == "Unknown" }
 	for _, n := range nodes {
+		if slices.ContainsFunc(n.Status.Conditions, lost) { // it would only delay the response
+			continue
+		}
 		s := m.summaryOf(ctx, c, n.Metadata.Name)
 		if used := resourceList(s.Node.CPU, s.Node.Memory); used != nil {
 			item := measurement("NodeMetrics", n.Metadata, s.Node.CPU.Time)

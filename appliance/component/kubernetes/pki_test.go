@@ -39,7 +39,7 @@ func found(t *testing.T) component.Secrets {
 
 func requester(personality api.Personality) component.Requester {
 	return component.Requester{
-		Site: testSite(), Host: &api.Host{
+		Site: testSite(), Placement: servers("h1"), Host: &api.Host{
 			ID: "h1", Name: "one", Personality: personality,
 			HostStatus: api.HostStatus{Addresses: []string{"10.77.0.2", "fe80::1"}},
 		},
@@ -98,9 +98,9 @@ func TestIssue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out.Address != "https://10.77.0.2:6443" || len(out.Certificates) != len(keys) ||
+	if len(out.Certificates) != len(keys) ||
 		string(out.Secrets[accountKey]) != string(have[accountKey]) {
-		t.Errorf("got %s, %d certificates", out.Address, len(out.Certificates))
+		t.Errorf("got %d certificates", len(out.Certificates))
 	}
 	want := map[string]string{
 		certServer: "CN=kube-apiserver", certKubelet: "CN=system:node:one,O=system:nodes",
@@ -192,7 +192,7 @@ func TestIssueRefuses(t *testing.T) {
 	_, good := request(t)
 	unwanted := requester("worker")
 	unwanted.Config = &spec.Config{}
-	person := component.Requester{Site: testSite(), Operator: "ann", Role: "reader"}
+	person := component.Requester{Site: testSite(), Operator: "ann", Role: "reader", Placement: servers("h1")}
 	p384, err := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -241,7 +241,7 @@ func TestKubeconfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := (Authority{}).Issue(have, component.Requester{Site: testSite(), Operator: "ann", Role: "reader"},
+	out, err := (Authority{}).Issue(have, component.Requester{Site: testSite(), Operator: "ann", Role: "reader", Placement: servers("h1")},
 		&join, noon())
 	if err != nil {
 		t.Fatal(err)
@@ -316,10 +316,11 @@ func parseLeaf(text string) (*x509.Certificate, error) {
 	return chain[0], nil
 }
 
-// TestOperatorAddress sends operators to the site's address, and hosts to the controller with the API server.
+// TestOperatorAddress sends operators to the site's address, or else to a server.
 func TestOperatorAddress(t *testing.T) {
 	have, host := found(t), requester("controller")
-	operator := component.Requester{Operator: "ann", Role: "admin", Site: testSite(), Config: host.Config}
+	operator := component.Requester{Operator: "ann", Role: "admin", Site: testSite(), Config: host.Config,
+		Placement: servers("h1")}
 	for _, test := range []struct {
 		by        component.Requester
 		addresses []string
@@ -328,7 +329,6 @@ func TestOperatorAddress(t *testing.T) {
 		{operator, nil, "https://10.77.0.2:6443"},
 		{operator, []string{"fd00::100/64"}, "https://[fd00::100]:6443"},
 		{operator, []string{"fd00::100/64", "10.77.0.100/24"}, "https://10.77.0.100:6443"},
-		{host, []string{"10.77.0.100/24"}, "https://10.77.0.2:6443"},
 	} {
 		host.Config.SiteAddresses = test.addresses
 		out, err := (Authority{}).Issue(have, test.by, &api.CredentialRequest{Schema: 1}, noon())

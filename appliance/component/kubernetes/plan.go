@@ -12,14 +12,14 @@ import (
 
 // plan has all inputs for rendering this host's files.
 type plan struct {
-	spec             spec.Kubernetes // with defaults
-	node             string          // name of this host
-	address          string          // advertised address of this host
-	server           string          // URL of the API server that this host uses
-	control          bool            // runs the control plane
-	singleController bool            // the site has only one controller
-	dns              string          // cluster IP of the DNS service
-	security         string          // Pod Security level; empty for an old cluster without one
+	roles
+	spec          spec.Kubernetes // with defaults
+	host, node    string          // ID and name of this host
+	address       string          // advertised address of this host
+	siteAddresses []string        // the site's virtual IPs, on a controller
+	witness       bool            // its personality is witness
+	dns           string          // cluster IP of the DNS service
+	security      string          // Pod Security level; empty for an old cluster without one
 	// reserved CPUs, which no pod gets exclusively; empty: pods have no exclusive CPUs
 	reservedCPUs string
 	strictCPUs   bool // they include the CPUs of VMs, so no pod runs on them
@@ -64,21 +64,21 @@ type object = map[string]any
 func (p plan) files() []component.File {
 	files := []component.File{
 		settings("kubelet.yaml", p.kubelet()),
-		settings("kubelet.conf", p.kubeconfig(keyAt(clusterCA+".crt"), keyAt(certKubelet))),
+		settings("kubelet.conf", kubeconfig(proxyPort, keyAt(clusterCA+".crt"), keyAt(certKubelet))),
 		settings("kube-proxy.yaml", p.proxy()),
-		settings("kube-proxy.conf", p.kubeconfig(keyAt(clusterCA+".crt"), keyAt(certProxy))),
+		settings("kube-proxy.conf", kubeconfig(proxyPort, keyAt(clusterCA+".crt"), keyAt(certProxy))),
 	}
 	if p.control {
 		files = append(files,
-			settings("controller-manager.conf", p.kubeconfig(clusterCA+".crt", certController)),
-			settings("scheduler.conf", p.kubeconfig(clusterCA+".crt", certScheduler)),
+			settings("controller-manager.conf", kubeconfig(apiPort, clusterCA+".crt", certController)),
+			settings("scheduler.conf", kubeconfig(apiPort, clusterCA+".crt", certScheduler)),
 			settings(auditFile, p.audit()), settings(admissionFile, p.admission()))
 	}
 	if p.control && p.spec.OIDC != nil {
 		files = append(files, settings(authenticationFile, authentication(*p.spec.OIDC)))
 	}
 	if p.control && p.volumes {
-		files = append(files, settings("volumes.conf", p.kubeconfig(clusterCA+".crt", certVolumes)))
+		files = append(files, settings("volumes.conf", kubeconfig(apiPort, clusterCA+".crt", certVolumes)))
 	}
 	files = append(files, p.registryFiles()...)
 	for _, u := range p.units() {
@@ -91,11 +91,12 @@ func (p plan) files() []component.File {
 
 func keyAt(name string) string { return "/" + keyDir + "/" + name }
 
-// kubeconfig returns a kubeconfig with the CA file authority and the client files cert.crt and cert.key.
-func (p plan) kubeconfig(authority, cert string) object {
+// kubeconfig returns a kubeconfig for a port of the loopback interface, with the CA file authority and the client files
+// cert.crt and cert.key. The control plane uses its own API server, which must not be older than it.
+func kubeconfig(port int, authority, cert string) object {
 	return object{
 		"apiVersion": "v1", "kind": "Config", "current-context": "roost",
-		"clusters": []any{object{"name": "roost", "cluster": object{"server": p.server,
+		"clusters": []any{object{"name": "roost", "cluster": object{"server": loopbackURL(port),
 			"certificate-authority": authority}}},
 		"users": []any{object{"name": "roost", "user": object{"client-certificate": cert + ".crt",
 			"client-key": cert + ".key"}}},
@@ -132,6 +133,9 @@ func (p plan) kubelet() object {
 		settings[name] = period
 	}
 	overrideKubelet(settings, p.spec.Kubelet)
+	if p.witness {
+		settings["registerWithTaints"] = []any{object{"key": witnessTaint, "effect": "NoSchedule"}}
+	}
 	if p.reserved > 0 {
 		settings["systemReserved"] = object{"memory": fmt.Sprintf("%dMi", p.reserved)}
 	}
@@ -221,16 +225,21 @@ func (p plan) units() []component.Unit {
 	if p.runtime != "" {
 		runtime.Reads = []string{passwordsConf, passwordsUnit}
 	}
-	first := []component.Unit{runtime}
+	first := []component.Unit{runtime, apiProxy()}
 	if p.control {
-		first = append(first, p.apiserver(), p.controllerManager(), p.scheduler())
+		first = append(first, p.apiserver())
+	}
+	if p.member {
+		first = append(first, p.controllerManager(), p.scheduler())
 	}
 	list := append(append(first, p.volumeUnits()...), []component.Unit{
 		{Name: "kubelet.service", Description: "Kubernetes node agent",
-			Head: []string{"After=containerd.service", "Wants=containerd.service", "StartLimitIntervalSec=0"},
+			Head: []string{"After=containerd.service " + proxyUnit, "Wants=containerd.service",
+				"StartLimitIntervalSec=0"},
 			Program: []string{"/usr/bin/kubelet", "--config=/" + runDir + "/kubelet.yaml", "--kubeconfig=/" +
 				runDir + "/kubelet.conf",
-				"--hostname-override=" + p.node, "--node-ip=" + p.address},
+				"--hostname-override=" + p.node, "--node-ip=" + p.address,
+				"--node-labels=" + hostLabel + "=" + p.host},
 			Lines: agent,
 			Reads: []string{runDir + "/kubelet.yaml", runDir + "/kubelet.conf", keyDir + "/" + certNode + ".crt",
 				keyDir + "/" + certKubelet + ".crt", keyDir + "/" + clusterCA + ".crt"}},
@@ -281,13 +290,15 @@ func (p plan) apiserver() component.Unit {
 	}
 	return component.Unit{
 		Name: "kube-apiserver.service", Description: "Kubernetes API server", Credentials: credentials(keys...),
-		Head: []string{"After=roost-control.service", "StartLimitIntervalSec=0"},
+		Head: []string{"After=roost-control.service " + proxyUnit, "StartLimitIntervalSec=0"},
 		Program: append([]string{
 			"/usr/bin/kube-apiserver", fmt.Sprintf("--secure-port=%d", apiPort), "--advertise-address=" + p.address,
 			"--tls-cert-file=%d/" + certServer + ".crt", "--tls-private-key-file=%d/" + certServer + ".key",
 			"--client-ca-file=%d/" + clusterCA + ".crt",
 			"--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction", "--anonymous-auth=false",
 			"--allow-privileged=true", "--profiling=false",
+			// The proxies notice a shutdown before the port closes, and the local one takes over the site's addresses.
+			"--shutdown-delay-duration=2s", "--permit-port-sharing=true",
 			"--shutdown-watch-termination-grace-period=2s", // otherwise open watches delay each stop by a minute
 			fmt.Sprintf("--etcd-servers=https://127.0.0.1:%d", StorePort), "--etcd-prefix=" +
 				strings.TrimSuffix(StorePrefix, "/"),
@@ -310,10 +321,22 @@ func (p plan) apiserver() component.Unit {
 	}
 }
 
+// nodeGracePeriod returns how long a node may miss its heartbeats before services stop using its pods. They must do so
+// within a minute. If the lost host led the controller managers, the next one first waits up to 17 s for the lease, and
+// then starts the period anew. 25 s still allow a kubelet, which renews every 10 s, two timeouts of 5 s.
+//
+// Pods are replaced only after the default toleration of five minutes, because nothing proves that the host is off.
+func (p plan) nodeGracePeriod() string {
+	if p.elect {
+		return "25s"
+	}
+	return "40s" // kubelets may be waiting for the only API server to restart
+}
+
 func (p plan) controllerManager() component.Unit {
 	return component.Unit{
 		Name: "kube-controller-manager.service", Description: "Kubernetes controllers",
-		Head: []string{"StartLimitIntervalSec=0"},
+		Head: []string{"After=kube-apiserver.service", "StartLimitIntervalSec=0"},
 		Credentials: credentials(append([]string{clusterCA + ".crt", accountKey, "controller-manager.conf"},
 			pair(certController)...)...),
 		Program: []string{
@@ -324,7 +347,8 @@ func (p plan) controllerManager() component.Unit {
 			"--root-ca-file=%d/" + clusterCA + ".crt", "--service-account-private-key-file=%d/" + accountKey,
 			"--allocate-node-cidrs=true", "--cluster-cidr=" + p.spec.Pods, "--node-cidr-mask-size=24",
 			"--service-cluster-ip-range=" + p.spec.Services,
-			fmt.Sprintf("--leader-elect=%v", !p.singleController),
+			"--node-monitor-period=2s", "--node-monitor-grace-period=" + p.nodeGracePeriod(),
+			fmt.Sprintf("--leader-elect=%v", p.elect),
 		},
 		Lines: append(restartLines(), confinement()...),
 	}
@@ -332,13 +356,14 @@ func (p plan) controllerManager() component.Unit {
 
 func (p plan) scheduler() component.Unit {
 	return component.Unit{
-		Name: "kube-scheduler.service", Description: "Kubernetes scheduler", Head: []string{"StartLimitIntervalSec=0"},
+		Name: "kube-scheduler.service", Description: "Kubernetes scheduler",
+		Head:        []string{"After=kube-apiserver.service", "StartLimitIntervalSec=0"},
 		Credentials: credentials(append([]string{clusterCA + ".crt", "scheduler.conf"}, pair(certScheduler)...)...),
 		Program: []string{
 			"/usr/bin/kube-scheduler", "--kubeconfig=%d/scheduler.conf",
 			"--authentication-kubeconfig=%d/scheduler.conf",
 			"--authorization-kubeconfig=%d/scheduler.conf", "--bind-address=127.0.0.1", "--profiling=false",
-			fmt.Sprintf("--leader-elect=%v", !p.singleController),
+			fmt.Sprintf("--leader-elect=%v", p.elect),
 		},
 		Lines: append(restartLines(), confinement()...),
 	}

@@ -44,7 +44,7 @@ func (p plan) admission() object {
 // findSecurity reports a cluster for which no level was chosen.
 func (h *Host) findSecurity(_ context.Context, c *spec.Config, f *component.Faults) error {
 	_, err := h.Keys.Read(accountKey) // arrives together with the default
-	if h.Control && err == nil && h.securityLevel(c.Kubernetes) == "" {
+	if h.Placement().Servers.Members().Has(h.ID) && err == nil && h.securityLevel(c.Kubernetes) == "" {
 		f.Add("kubernetes-pod-security-off", "kubernetes", nil,
 			"kubernetes.podSecurity is not set, so the role operator can become root on every host through a pod")
 	}

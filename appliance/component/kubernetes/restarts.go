@@ -9,8 +9,11 @@ import (
 )
 
 // Restarts lists the services of Kubernetes that a change of a host's configuration restarts or stops.
-func Restarts(h *api.Host, before, after *spec.Config, storage func(*spec.Config, int64) int64) []component.Restart {
-	old, next := predict(h, before, storage), predict(h, after, storage)
+func Restarts(
+	h *api.Host, placement *api.Placement, before, after *spec.Config, storage func(*spec.Config, int64) int64,
+) []component.Restart {
+	old, next := predict(h, placement, before, storage), predict(h, placement, after, storage)
+	several := len(placement.Servers.Members()) > 1
 	if component.AddsSiteAddress(before, after) {
 		next.Files = slices.Insert(next.Files, 0, component.File{Path: keyDir + "/" + certServer + ".crt", Text: "new"})
 	}
@@ -18,10 +21,14 @@ func Restarts(h *api.Host, before, after *spec.Config, storage func(*spec.Config
 		switch {
 		case after.Kubernetes == nil:
 			return "Kubernetes on this host; its pods stop"
+		case unit == "kube-apiserver.service" && several:
+			return "the Kubernetes API on this host, and all of it if the other servers restart too; pods keep running"
 		case unit == "kube-apiserver.service":
 			return "the Kubernetes API; pods keep running"
 		case unit == "kube-controller-manager.service" || unit == "kube-scheduler.service":
 			return "the creation and scheduling of pods"
+		case unit == proxyUnit:
+			return "this host's connections to the Kubernetes API, which are reopened"
 		case unit == "kube-proxy.service":
 			return "updates of services on this host; connections stay open"
 		}
@@ -30,13 +37,16 @@ func Restarts(h *api.Host, before, after *spec.Config, storage func(*spec.Config
 }
 
 // predict returns the parts of a host's deployment that depend on its configuration.
-func predict(h *api.Host, c *spec.Config, storage func(*spec.Config, int64) int64) component.Deployment {
+func predict(
+	h *api.Host, placement *api.Placement, c *spec.Config, storage func(*spec.Config, int64) int64,
+) component.Deployment {
 	if c.Kubernetes == nil {
 		return component.Deployment{}
 	}
 	host := &Host{Node: h.Name, RunsWorkloads: h.Personality.RunsWorkloads(), Storage: storage}
 	p := host.configured(c, h.Memory)
-	p.control, p.security = h.HoldsComponents(), c.Kubernetes.PodSecurity
+	p.place(placement, h.ID, true)
+	p.security = c.Kubernetes.PodSecurity
 	if addresses := component.ExpectedAddresses(h, c); len(addresses) > 0 {
 		p.address = addresses[0].String()
 	}

@@ -87,7 +87,7 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, err
 		})
 	}
 	grace := p.spec.Kubelet.Grace()
-	return stops(pods, p.control && p.singleController, movable, grace-criticalGrace(grace)), err
+	return stops(pods, p.alone, movable, grace-criticalGrace(grace)), err
 }
 
 // stops returns the effects of a restart on pods. onlyControlPlane is whether the cluster has no other control plane;

@@ -130,7 +130,7 @@ func (p plan) volumeUnits() []component.Unit {
 				"MemoryDenyWriteExecute=yes", "SystemCallArchitectures=native"),
 			Reads: []string{keyDir + "/" + volumesConf, keyDir + "/" + volumesKey}},
 	}
-	if p.control {
+	if p.member {
 		units = append(units, p.sidecar("csi-provisioner", "Volumes on request", "--timeout=2m",
 			"--default-fstype=ext4"), p.sidecar("csi-resizer", "Larger volumes on request", "--timeout=2m"))
 	}
@@ -148,7 +148,7 @@ func (p plan) sidecar(program, description string, args ...string) component.Uni
 		Credentials: credentials(append([]string{clusterCA + ".crt", "volumes.conf"}, pair(certVolumes)...)...),
 		Program: append([]string{"/usr/bin/" + program, "--csi-address=" + driverSocket,
 			"--kubeconfig=%d/volumes.conf", "--retry-interval-max=30s",
-			fmt.Sprintf("--leader-election=%v", !p.singleController),
+			fmt.Sprintf("--leader-election=%v", p.elect),
 			"--leader-election-namespace=kube-system"}, args...),
 		Lines: append(restartLines(), confined...),
 	}

@@ -126,7 +126,7 @@ func TestOrder(t *testing.T) {
 	config := wanted()
 	config.Ceph = &spec.Ceph{}
 	for _, control := range []bool{true, false} {
-		h.Control = control
+		h.ID = map[bool]string{true: "h1", false: "h2"}[control]
 		var names []string
 		for _, step := range h.Steps(config) {
 			names = append(names, step.Name)

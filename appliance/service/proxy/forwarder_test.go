@@ -14,29 +14,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// target listens on the loopback interface, and has what it accepts.
-type target struct {
+// backend listens on the loopback interface, and has what it accepts.
+type backend struct {
 	net.Listener
 	t *testing.T
 }
 
-func newTarget(t *testing.T) *target {
+func newTarget(t *testing.T) *backend {
 	t.Helper()
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	return &target{l, t}
+	return &backend{l, t}
 }
 
 // at returns the route from another loopback address, at the port of the target.
-func (x *target) at(address string) Route {
+func (x *backend) at(address string) Route {
 	port := x.Addr().(*net.TCPAddr).AddrPort().Port()
-	return Route{From: netip.AddrPortFrom(netip.MustParseAddr(address), port), To: x.Addr().String()}
+	return Route{From: netip.AddrPortFrom(netip.MustParseAddr(address), port), To: []string{x.Addr().String()}}
 }
 
-func (x *target) accept() *net.TCPConn {
+func (x *backend) accept() *net.TCPConn {
 	x.t.Helper()
 	c, err := x.Accept()
 	if err != nil {
@@ -143,7 +143,7 @@ func TestBreaks(t *testing.T) {
 func TestTargetAway(t *testing.T) {
 	x := newTarget(t)
 	away, circle := x.at("127.0.0.2"), x.at("127.0.0.3")
-	circle.To = circle.From.String()
+	circle.To = []string{circle.From.String()}
 	x.Close()
 	var log strings.Builder
 	_, end := runLogging(t, &log, away, circle)
@@ -169,7 +169,7 @@ func TestConfigure(t *testing.T) {
 	keptServer := x.accept()
 	lost := dial(t, goes)
 	x.accept()
-	comes := Route{From: goes.From, To: y.Addr().String()}
+	comes := Route{From: goes.From, To: []string{y.Addr().String()}}
 	f.Configure([]Route{comes, stays})
 	if _, err := io.ReadAll(lost); !isReset(err) {
 		t.Errorf("the connection of a route that is gone sees %v", err)
@@ -191,7 +191,7 @@ func TestConfigure(t *testing.T) {
 // TestTrouble names a port that another program has, and takes it when it is free.
 func TestTrouble(t *testing.T) {
 	x, y := newTarget(t), newTarget(t)
-	taken := Route{From: netip.MustParseAddrPort(y.Addr().String()), To: x.Addr().String()}
+	taken := Route{From: netip.MustParseAddrPort(y.Addr().String()), To: []string{x.Addr().String()}}
 	f, _ := run(t, taken)
 	for began := time.Now(); f.Err() == nil; time.Sleep(time.Millisecond) {
 		if time.Since(began) > time.Minute {

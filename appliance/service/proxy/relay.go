@@ -2,37 +2,67 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
-const dialTimeout = 3 * time.Second // for connecting to the target
+// Timeouts for connecting to a target.
+const (
+	dialTimeout = 3 * time.Second
+	skipTimeout = time.Second // if there is another one to try
+)
 
 // relay forwards the connections of one route.
 type relay struct {
-	route    Route
+	from     netip.AddrPort
+	pool     *pool
 	log      *slog.Logger
 	dialer   net.Dialer
 	refusing atomic.Bool // the last connection was refused, and that was logged
 }
 
-// pass connects a client to the target until both directions are closed, one of them fails, or ctx ends.
-func (r *relay) pass(ctx context.Context, client *net.TCPConn) {
-	c, err := r.dialer.DialContext(ctx, "tcp", r.route.To)
+// connect connects to the first target that accepts.
+func (r *relay) connect() (*net.TCPConn, session, error) {
+	choices, errs := r.pool.choices(), []error{errors.New("no target accepts it")}
+	onDemand := r.pool.current().OnDemand && len(choices) > 1
+	for i, next := range choices {
+		if onDemand {
+			if err := r.pool.check(next.session, next.target); err != nil {
+				errs = append(errs, err)
+				continue
+			}
+		}
+		dialer := r.dialer
+		if dialer.Timeout = skipTimeout; i == len(choices)-1 {
+			dialer.Timeout = dialTimeout
+		}
+		c, err := dialer.DialContext(next.session, "tcp", next.target.address)
+		if err == nil {
+			return c.(*net.TCPConn), next.session, nil
+		}
+		errs = append(errs, err)
+	}
+	return nil, session{}, errors.Join(errs...)
+}
+
+// pass connects a client to a target until both directions are closed, one of them fails, or the session is reset.
+func (r *relay) pass(client *net.TCPConn) {
+	target, session, err := r.connect()
 	if err != nil {
 		r.refuse(client, err)
 		return
 	}
 	r.refusing.Store(false)
-	target := c.(*net.TCPConn)
 	defer client.Close()
 	defer target.Close()
 	broken := func() { reset(client); reset(target) }
-	defer context.AfterFunc(ctx, broken)()
+	defer context.AfterFunc(session, broken)()
 	forward := func(to, from *net.TCPConn) {
 		_, err := io.Copy(to, from)
 		if err == nil {
@@ -52,8 +82,7 @@ func (r *relay) pass(ctx context.Context, client *net.TCPConn) {
 func (r *relay) refuse(client *net.TCPConn, err error) {
 	reset(client)
 	if !r.refusing.Swap(true) {
-		r.log.Warn("a connection to the site's address is refused", "address", r.route.From, "target", r.route.To,
-			"error", err)
+		r.log.Warn("a connection to the proxy is refused", "address", r.from, "error", err)
 	}
 }
 

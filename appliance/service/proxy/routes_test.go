@@ -2,14 +2,15 @@ package proxy
 
 import (
 	"fmt"
-	"slices"
+	"strings"
 	"testing"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/images"
 )
 
-// TestRoutes forwards the ports of what the site wants, where it does not answer by itself.
+// TestRoutes forwards the ports of the configured components, unless a local program serves them.
 func TestRoutes(t *testing.T) {
 	port := func(number int, unit string) images.Port {
 		return images.Port{Number: number, Protocol: "tcp", Unit: unit}
@@ -22,37 +23,55 @@ func TestRoutes(t *testing.T) {
 			port(9283, "ceph-mgr@.service")}},
 	}
 	both := []string{"10.77.0.100/24", "fd00:77::100/64"}
-	kubernetes, ceph := &spec.Kubernetes{}, &spec.Ceph{}
+	all := spec.Components{Kubernetes: &spec.Kubernetes{}, Ceph: &spec.Ceph{Objects: true}, OpenStack: &spec.OpenStack{}}
 	for _, test := range []struct {
 		name      string
-		here      bool
+		hosts     string // this controller is b; x has no configuration
 		addresses []string
 		wants     spec.Components
-		want      []string
+		want      string
 	}{
-		{"nothing wanted", false, both, spec.Components{}, nil},
-		{"no address", false, nil, spec.Components{Kubernetes: kubernetes, Ceph: ceph}, nil},
-		{"elsewhere", false, both[:1], spec.Components{Kubernetes: kubernetes, Ceph: ceph},
-			[]string{"10.77.0.100:6443", "10.77.0.100:443", "10.77.0.100:9283"}},
-		{"objects", false, both[:1], spec.Components{Ceph: &spec.Ceph{Objects: true}},
-			[]string{"10.77.0.100:9283", "10.77.0.100:7480"}},
-		{"OpenStack", false, both[1:], spec.Components{OpenStack: &spec.OpenStack{}},
-			[]string{"[fd00:77::100]:5000"}},
-		{"here", true, both, spec.Components{Kubernetes: kubernetes, OpenStack: &spec.OpenStack{}, Ceph: ceph},
-			[]string{"10.77.0.100:9283", "[fd00:77::100]:443", "[fd00:77::100]:9283"}},
+		{"nothing configured", "a", both, spec.Components{}, ""},
+		{"no address", "a", nil, all, ""},
+		{"no S3", "a", both[:1], spec.Components{Ceph: &spec.Ceph{}}, "10.77.0.100:9283 [a:9283]\n"},
+		{"elsewhere", "axc", both[:1], all, `10.77.0.100:6443 [a:6443 c:6443]
+10.77.0.100:443 [a:443 c:443]
+10.77.0.100:5000 [a:5000]
+10.77.0.100:9283 [a:9283 c:9283]
+10.77.0.100:7480 [a:7480 c:7480]
+`},
+		{"only here", "b", both, all, `10.77.0.100:9283 [b:9283]
+10.77.0.100:7480 [b:7480]
+[fd00:77::100]:443 [b:443]
+[fd00:77::100]:9283 [b:9283]
+[fd00:77::100]:7480 [b:7480]
+`},
+		{"everywhere", "abc", both[:1], all, `10.77.0.100:443 [b:443 a:443 c:443] standby
+10.77.0.100:5000 [a:5000]
+10.77.0.100:9283 [b:9283 a:9283 c:9283]
+10.77.0.100:7480 [b:7480 a:7480 c:7480]
+`},
 	} {
-		h := Backend{Config: &spec.Config{
-			Shared: spec.Shared{Components: test.wants},
-		}, Address: "10.77.0.2", Local: test.here}
-		var got []string
-		for _, r := range h.Routes(test.addresses, image) {
-			got = append(got, r.From.String())
-			if want := fmt.Sprintf("10.77.0.2:%d", r.From.Port()); r.To != want {
-				t.Errorf("%s: %s leads to %s, want %s", test.name, r.From, r.To, want)
-			}
+		var hosts api.Instances
+		for _, id := range strings.Split(test.hosts, "") {
+			hosts = append(hosts, api.Instance{Host: id, Address: id, State: api.Joined})
 		}
-		if !slices.Equal(got, test.want) {
-			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
+		site := Site{
+			Host: "b", Addresses: test.addresses, Image: image,
+			Placement: &api.Placement{Servers: hosts, Managers: hosts, OpenStack: hosts[:1]},
+			Config: func(host string) *spec.Config {
+				if host == "x" {
+					return nil
+				}
+				return &spec.Config{Shared: spec.Shared{Components: test.wants}}
+			},
+		}
+		got := ""
+		for _, r := range site.Routes() {
+			got += fmt.Sprint(r.From, " ", r.To, map[bool]string{true: " standby"}[r.Standby], "\n")
+		}
+		if got != test.want {
+			t.Errorf("%s: got\n%swant\n%s", test.name, got, test.want)
 		}
 	}
 }

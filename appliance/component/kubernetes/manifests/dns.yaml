@@ -55,7 +55,22 @@ spec:
       serviceAccountName: coredns
       priorityClassName: system-cluster-critical
       dnsPolicy: Default
-      tolerations: [{key: node-role.kubernetes.io/control-plane, effect: NoSchedule}]
+      tolerations:
+        - {key: node-role.kubernetes.io/control-plane, effect: NoSchedule}
+        # It has no state, so the replica of a lost host is replaced soon.
+        - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 60}
+      affinity:
+        # A preference would leave both replicas on one host after an outage.
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - labelSelector: {matchLabels: {k8s-app: kube-dns}}
+              matchLabelKeys: [pod-template-hash]
+              topologyKey: kubernetes.io/hostname
+        # The servers have the image as soon as it is used; other hosts may be updated later.
+        nodeAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              preference: {matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]}
       containers:
         - name: coredns
           image: "{{coredns}}"
@@ -75,6 +90,14 @@ spec:
       volumes:
         - {name: config, configMap: {name: coredns, items: [{key: Corefile, path: Corefile}]}}
         - {name: custom, configMap: {name: coredns-custom, optional: true}}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: coredns, namespace: kube-system}
+spec:
+  selector: {matchLabels: {k8s-app: kube-dns}}
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
 ---
 apiVersion: v1
 kind: Service

@@ -1,12 +1,13 @@
-# The metrics API. Roost serves it on the API server's host, so its Service is the ExternalName localhost.
+# The metrics API. Roost serves it on each API server's host, so its Service is the ExternalName localhost.
 # If a user has registered another server for this API, that one is kept.
 apiVersion: apiregistration.k8s.io/v1
 kind: APIService
 metadata:
   name: v1beta1.metrics.k8s.io
-  # The API server removes it at startup, and Roost registers it again. So it does not outlive a rollback to a release
-  # that does not serve it: no namespace can be deleted while an aggregated API is unavailable.
-  labels: {kube-aggregator.kubernetes.io/automanaged: onstart}
+  # Until the site is clustered, the API server removes it at startup, and Roost registers it again. So it does not
+  # outlive a rollback to a release that does not serve it: no namespace can be deleted while an aggregated API is
+  # unavailable.
+  labels: {{metricsLabels}}
 spec:
   group: metrics.k8s.io
   version: v1beta1

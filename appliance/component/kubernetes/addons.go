@@ -1,0 +1,159 @@
+package kubernetes
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+)
+
+const (
+	digestAnnotation = "roost/applied" // digest of the last applied manifest
+	// revisionAnnotation identifies the add-ons of a release: on an object those that were applied, and on a node those
+	// that its host would apply.
+	revisionAnnotation = "roost/addons"
+)
+
+// addonRevision identifies the manifests and the CoreDNS image of the running release.
+func (h *Host) addonRevision() string {
+	image, _ := h.container("coredns") // applying the add-ons reports a missing image
+	sum := sha256.New()
+	sum.Write([]byte(image))
+	names, _ := fs.Glob(manifests, "manifests/*.yaml") // the pattern is well-formed
+	for _, name := range names {
+		text, _ := manifests.ReadFile(name) // embedded
+		sum.Write(text)
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:8])
+}
+
+func annotationsOf(o object) object {
+	meta := o["metadata"].(object)
+	if meta["annotations"] == nil {
+		meta["annotations"] = object{}
+	}
+	return meta["annotations"].(object)
+}
+
+// objects returns the manifests of this cluster, each annotated with its revision and its digest.
+func (b *reconciler) objects() ([]object, error) {
+	image, err := b.container("coredns")
+	if err != nil {
+		return nil, err
+	}
+	list, err := addons(addonValues{
+		dns: b.dns, domain: b.spec.Domain, coredns: image, upstream: b.upstream(),
+		volumes: b.volumes, shared: b.shared, ingress: b.ingress, confined: b.confines(),
+		clustered: b.placement.Clustered, metrics: b.read(proxyCA + ".crt"),
+	})
+	if err != nil {
+		return nil, err
+	}
+	revision := b.addonRevision()
+	for _, o := range list {
+		annotationsOf(o)[revisionAnnotation] = revision
+		text, err := json.Marshal(o)
+		if err != nil {
+			return nil, err
+		}
+		sum := sha256.Sum256(text)
+		annotationsOf(o)[digestAnnotation] = hex.EncodeToString(sum[:8])
+	}
+	return list, nil
+}
+
+// outdatedAddons returns the objects to apply.
+//
+// During an update the coordinator may have either release. It leaves the objects of the other release alone while a
+// ready server runs that, so they change only once: when the last server is updated, or rolled back.
+func (b *reconciler) outdatedAddons(ctx context.Context, r *apiClient) (outdated []object, err error) {
+	list, err := b.objects()
+	if err != nil {
+		return nil, err
+	}
+	var others map[string]bool // read when first needed
+	for _, o := range list {
+		applied, err := appliedAnnotations(ctx, r, o)
+		switch {
+		case errors.Is(err, errNotFound):
+			outdated = append(outdated, o)
+			continue
+		case err != nil:
+			return nil, err
+		case applied[digestAnnotation] == annotationsOf(o)[digestAnnotation] || foreign(o, applied[digestAnnotation]):
+			continue
+		case others == nil:
+			if others, err = b.otherRevisions(ctx, r); err != nil {
+				return nil, err
+			}
+		}
+		if !others[applied[revisionAnnotation]] {
+			outdated = append(outdated, o)
+		}
+	}
+	return outdated, nil
+}
+
+// otherRevisions returns the revisions of the ready servers that differ from this host's.
+func (b *reconciler) otherRevisions(ctx context.Context, r *apiClient) (map[string]bool, error) {
+	found := map[string]bool{}
+	for _, in := range b.placement.Servers.Members() {
+		if in.Host == b.host {
+			continue
+		}
+		n := &node{}
+		if err := r.get(ctx, nodePath(in.Name), n); err != nil && !errors.Is(err, errNotFound) {
+			return nil, err
+		}
+		if n.isReady() {
+			found[n.Metadata.Annotations[revisionAnnotation]] = true
+		}
+	}
+	delete(found, "")
+	delete(found, b.addonRevision())
+	return found, nil
+}
+
+// appliedAnnotations returns the annotations of an object in the cluster.
+func appliedAnnotations(ctx context.Context, r *apiClient, o object) (map[string]string, error) {
+	path, err := pathOf(o)
+	if err != nil {
+		return nil, err
+	}
+	have := struct {
+		Metadata struct {
+			Annotations map[string]string `json:"annotations"`
+		} `json:"metadata"`
+	}{}
+	err = r.get(ctx, path, &have)
+	return have.Metadata.Annotations, err
+}
+
+// foreign reports whether an APIService belongs to software that a user installed, such as metrics-server. Such an
+// object is left alone.
+func foreign(o object, digest string) bool { return o["kind"] == "APIService" && digest == "" }
+
+func (b *reconciler) hasAddons(ctx context.Context) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
+		list, err := b.outdatedAddons(ctx, r)
+		if len(list) > 0 {
+			return fmt.Errorf("%s %s is missing or outdated", list[0]["kind"], list[0]["metadata"].(object)["name"])
+		}
+		return err
+	})
+}
+
+func (b *reconciler) applyAddons(ctx context.Context) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
+		list, err := b.outdatedAddons(ctx, r)
+		for _, o := range list {
+			if err := r.apply(ctx, o); err != nil {
+				return err
+			}
+		}
+		return err
+	})
+}

@@ -1,0 +1,51 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+)
+
+// The kubelet stores the CPU assignments of pods in a state file, and does not start if the policy, the reserved CPUs
+// or the machine have changed. cpuLayoutFile records the layout to which that state belongs.
+const (
+	cpuState      = "var/lib/kubelet/cpu_manager_state"
+	cpuLayoutFile = "processors" // frozen: name of a stored file
+)
+
+// cpuLayout returns the inputs of the CPU manager's state; empty without the static policy.
+func (b *reconciler) cpuLayout() (string, error) {
+	if b.reservedCPUs == "" {
+		return "", nil
+	}
+	online, err := os.ReadFile(b.path("sys/devices/system/cpu/online"))
+	if err != nil {
+		return "", fmt.Errorf("cannot list CPUs: %w", err)
+	}
+	return b.reservedCPUs + " of " + strings.TrimSpace(string(online)), nil
+}
+
+func (b *reconciler) hasCPULayout(context.Context) error {
+	want, err := b.cpuLayout()
+	if err != nil {
+		return err
+	}
+	if have := string(b.read(cpuLayoutFile)); have != want {
+		return fmt.Errorf("the kubelet's state is for CPUs %q instead of %q", have, want)
+	}
+	return nil
+}
+
+// recordCPULayout stops the kubelet and records the new layout. The daemon may not delete the kubelet's state, so the
+// kubelet's unit does if the state is older than this record. The kubelet then reassigns the CPUs.
+func (b *reconciler) recordCPULayout(ctx context.Context) error {
+	want, err := b.cpuLayout()
+	if err != nil {
+		return err
+	}
+	if err := b.Machine.StopUnit(ctx, "kubelet.service"); err != nil {
+		return err
+	}
+	return b.Keys.Write(cpuLayoutFile, []byte(want))
+}

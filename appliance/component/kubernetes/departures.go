@@ -1,0 +1,73 @@
+package kubernetes
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+
+	"roost/appliance/api"
+)
+
+// owns reports whether a node belongs to a departed host. Releases without placements do not label their nodes.
+func owns(d *api.Departure, n *node) bool {
+	owner := n.Metadata.Labels[hostLabel]
+	return !d.Replaced && (owner == d.Host || owner == "")
+}
+
+// removeDeparted deletes the nodes and pods of forgotten hosts, and reports those that have none. Their controllers
+// then start the pods elsewhere, so this waits until Ceph has blocklisted the host. A failure delays only the removal.
+func (b *reconciler) removeDeparted(ctx context.Context) error {
+	var removed []string
+	for _, d := range b.placement.Departures {
+		if d.State != api.Removing && d.State != api.Removed {
+			continue
+		}
+		err := b.withClient(certRoost, func(r *apiClient) error { return b.removeNode(ctx, r, &d) })
+		switch {
+		case err == nil || errors.Is(err, errNotFound):
+			removed = append(removed, d.Host)
+		case ctx.Err() != nil:
+			return ctx.Err()
+		default:
+			b.Log.Warn("cannot remove the node of a forgotten host", "node", d.Name, "error", err)
+		}
+	}
+	b.observe(func(s *api.KubernetesStatus) { s.Removed = removed })
+	return nil
+}
+
+// removeNode deletes the pods before the node, because a successor may register as soon as the node is gone.
+func (b *reconciler) removeNode(ctx context.Context, r *apiClient, d *api.Departure) error {
+	if d.Replaced {
+		return nil
+	}
+	n, pods := &node{}, list[node]{} // only the metadata of the pods is used
+	if err := r.get(ctx, nodePath(d.Name), n); err != nil || !owns(d, n) {
+		return err
+	}
+	if err := r.get(ctx, "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+d.Name), &pods); err != nil {
+		return err
+	}
+	for _, p := range pods.Items {
+		m := p.Metadata
+		path := "/api/v1/namespaces/" + url.PathEscape(m.Namespace) + "/pods/" + url.PathEscape(m.Name)
+		if err := forceDelete(ctx, r, path, object{"uid": m.UID}); err != nil && !errors.Is(err, errNotFound) {
+			return err
+		}
+	}
+	b.Log.Info("removing the node of a forgotten host", "node", d.Name, "pods", len(pods.Items))
+	return forceDelete(ctx, r, nodePath(d.Name), object{"uid": n.Metadata.UID, "resourceVersion": n.Metadata.Version})
+}
+
+// forceDelete deletes an object without waiting for a kubelet, unless it was replaced.
+func forceDelete(ctx context.Context, r *apiClient, path string, preconditions object) error {
+	body, err := json.Marshal(object{
+		"apiVersion": "v1", "kind": "DeleteOptions", "gracePeriodSeconds": 0, "preconditions": preconditions,
+	})
+	if err != nil {
+		return err
+	}
+	return r.do(ctx, http.MethodDelete, path, "application/json", body, nil)
+}

@@ -1,0 +1,101 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+)
+
+const dnsDeployment = "/apis/apps/v1/namespaces/kube-system/deployments/coredns"
+
+// deployment is the subset of a Deployment that the cluster DNS needs.
+type deployment struct {
+	Spec struct {
+		Replicas int `json:"replicas"`
+	} `json:"spec"`
+	Status struct {
+		AvailableReplicas int `json:"availableReplicas"`
+	} `json:"status"`
+}
+
+func (b *reconciler) dnsReady(ctx context.Context) error {
+	d := deployment{}
+	err := b.withClient(certRoost, func(r *apiClient) error { return r.get(ctx, dnsDeployment, &d) })
+	if err != nil || d.Status.AvailableReplicas > 0 {
+		return err
+	}
+	return errors.New("no replica of the cluster's DNS server is available yet")
+}
+
+// scaleDNS runs two replicas of CoreDNS once the cluster has two nodes, and reports where they are. The manifest has no
+// number, so that an admin can scale the Deployment further.
+func (b *reconciler) scaleDNS(ctx context.Context) error {
+	if pods, ok := b.Enforcer.cachedPods(); ok {
+		b.observe(func(s *api.KubernetesStatus) { s.DNS = dnsNodes(pods) })
+	}
+	return b.withClient(certRoost, func(r *apiClient) error {
+		const enough = "?limit=10" // at most a few of them are witnesses
+		d, nodes := deployment{}, list[nodeState]{}
+		if err := errors.Join(r.get(ctx, dnsDeployment, &d), r.get(ctx, "/api/v1/nodes"+enough, &nodes)); err != nil {
+			return err
+		}
+		usable := slices.DeleteFunc(nodes.Items, func(n nodeState) bool { return n.hasTaint(witnessTaint) })
+		want := min(max(len(usable), 1), 2)
+		if have := d.Spec.Replicas; have == want || have != 1 && have != 2 {
+			return nil
+		}
+		return mergePatch(ctx, r, dnsDeployment+"/scale", object{"spec": object{"replicas": want}})
+	})
+}
+
+func (p *pod) isDNS() bool {
+	return p.Metadata.Namespace == "kube-system" && p.Metadata.Labels["k8s-app"] == "kube-dns"
+}
+
+func (p *pod) isReady() bool {
+	return p.Metadata.Deleted.IsZero() && slices.ContainsFunc(p.Status.Conditions, func(c podCondition) bool {
+		return c.Type == "Ready" && c.Status == "True"
+	})
+}
+
+// dnsNodes returns the sorted names of the nodes with a ready CoreDNS pod.
+func dnsNodes(pods map[string]pod) (names []string) {
+	for _, p := range pods {
+		if p.isDNS() && p.isReady() {
+			names = append(names, p.Spec.NodeName)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// upstream returns the DNS servers for names outside of the cluster: the configured ones, otherwise the machine's.
+func (b *reconciler) upstream() []string {
+	if len(b.dnsServers) > 0 {
+		return b.dnsServers
+	}
+	text, err := os.ReadFile(b.path(resolved))
+	if err != nil {
+		return nil // the site has no DNS servers
+	}
+	return nameServers(string(text))
+}
+
+// nameServers reads resolv.conf(5).
+func nameServers(text string) (list []string) {
+	for _, line := range strings.Split(text, "\n") {
+		fields := strings.Fields(line)
+		if len(fields) < 2 || fields[0] != "nameserver" {
+			continue
+		}
+		if address, err := netip.ParseAddr(fields[1]); err == nil && address.Zone() == "" {
+			list = append(list, address.String())
+		}
+	}
+	return list
+}

@@ -1,0 +1,105 @@
+package kubernetes
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"roost/appliance/api"
+	"roost/appliance/certificate"
+)
+
+// certificates maps the names of this host's certificates to their CAs.
+func (b *reconciler) certificates() map[string]string {
+	list := map[string]string{}
+	for name, c := range hostCertificates() {
+		if !c.control || b.control {
+			list[name] = c.ca
+		}
+	}
+	return list
+}
+
+func (b *reconciler) read(name string) []byte {
+	content, err := b.Keys.Read(name)
+	if err != nil {
+		return nil // treated as missing
+	}
+	return content
+}
+
+// hasKeys returns nil if this host has all keys and certificates.
+func (b *reconciler) hasKeys(context.Context) error {
+	certs := b.certificates()
+	for _, name := range sortedKeys(certs) {
+		key, cert, authority := b.read(name+".key"), b.read(name+".crt"), b.read(certs[name]+".crt")
+		if key == nil || cert == nil || authority == nil {
+			return fmt.Errorf("the site has not issued certificate %s yet", name)
+		}
+		address := ""
+		if name == certServer || name == certNode {
+			address = b.address
+		}
+		if err := certificate.Usable(cert, key, authority, address, b.Now()); err != nil {
+			return fmt.Errorf("certificate %s: %w", name, err)
+		}
+	}
+	if b.control && (b.read(accountKey) == nil || b.read(encryptionFile) == nil) {
+		return errors.New("the site has not issued the shared keys of controllers yet")
+	}
+	return nil
+}
+
+// requestKeys generates missing keys and requests new certificates for all of them.
+func (b *reconciler) requestKeys(ctx context.Context) error {
+	join := api.CredentialRequest{Schema: 1, Requests: map[string]string{}}
+	for name := range b.certificates() {
+		key := b.read(name + ".key")
+		if _, err := parseKey(key); err != nil {
+			if key, err = newKey(); err != nil {
+				return err
+			}
+			if err := b.Keys.Write(name+".key", key); err != nil {
+				return err
+			}
+		}
+		request, err := newRequest(key)
+		if err != nil {
+			return err
+		}
+		join.Requests[name] = request
+	}
+	material, err := b.Join(ctx, join)
+	if err != nil {
+		return err
+	}
+	write := map[string][]byte{}
+	for authority, cert := range material.Authorities {
+		write[authority+".crt"] = []byte(cert)
+	}
+	for name, cert := range material.Certificates {
+		write[name+".crt"] = []byte(cert)
+	}
+	if level := material.Secrets[defaultSecurity]; level != nil { // first, because hasKeys cannot require it
+		if err := b.Keys.Write(defaultSecurity, level); err != nil {
+			return err
+		}
+		b.security = b.securityLevel(&b.spec)
+	}
+	if b.control {
+		write[accountKey] = material.Secrets[accountKey]
+		if write[encryptionFile], err = encryption(material.Secrets[encryptionKey]); err != nil {
+			return err
+		}
+	}
+	for _, name := range sortedKeys(write) {
+		if bytes.Equal(b.read(name), write[name]) {
+			continue // a newer file would restart services
+		}
+		if err := b.Keys.Write(name, write[name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"roost/appliance/component"
+)
+
+// node is the subset of a Node that the steps need.
+type node struct {
+	Metadata struct {
+		meta
+		UID         string            `json:"uid"`
+		Version     string            `json:"resourceVersion"`
+		Annotations map[string]string `json:"annotations"`
+	} `json:"metadata"`
+	Spec struct {
+		PodCIDR string `json:"podCIDR"`
+	} `json:"spec"`
+	Status struct {
+		Conditions []condition `json:"conditions"`
+	} `json:"status"`
+}
+
+func (n *node) isReady() bool {
+	return slices.ContainsFunc(n.Status.Conditions, func(c condition) bool {
+		return c.Type == "Ready" && c.Status == "True"
+	})
+}
+
+func (b *reconciler) getNode(ctx context.Context) (*node, error) {
+	out := &node{}
+	err := b.withClient(certKubelet, func(r *apiClient) error { return r.get(ctx, "/api/v1/nodes/"+b.node, out) })
+	return out, err
+}
+
+// hasNetwork returns nil once the cluster has assigned a pod CIDR to this node, and writes the CNI configuration for
+// it.
+func (b *reconciler) hasNetwork(ctx context.Context) error {
+	node, err := b.getNode(ctx)
+	if err != nil {
+		return err
+	}
+	if node.Spec.PodCIDR == "" {
+		return errors.New("the cluster has not assigned pod addresses to this node yet")
+	}
+	if _, err := netip.ParsePrefix(node.Spec.PodCIDR); err != nil {
+		return fmt.Errorf("cannot use the pod addresses of this node: %w", err)
+	}
+	return component.File{Path: netFile, Mode: 0o644, Text: b.network(node.Spec.PodCIDR)}.Write(b.Root)
+}
+
+// controlRole is the label of nodes with a control plane. The kubelet may not set it itself.
+const controlRole = "node-role.kubernetes.io/control-plane"
+
+func (b *reconciler) hasRole(ctx context.Context) error {
+	node, err := b.getNode(ctx)
+	if err != nil {
+		return err
+	}
+	if _, ok := node.Metadata.Labels[controlRole]; !ok {
+		return fmt.Errorf("node %s does not have the role control-plane yet", b.node)
+	}
+	return nil
+}
+
+func (b *reconciler) setRole(ctx context.Context) error {
+	return b.withClient(certRoost, func(r *apiClient) error {
+		return r.apply(ctx, object{
+			"apiVersion": "v1", "kind": "Node",
+			"metadata": object{"name": b.node, "labels": object{controlRole: ""}},
+		})
+	})
+}
+
+// Names of nodes are reused, so each node records the host to which it belongs.
+const (
+	hostLabel        = "roost/host"   // host ID; the kubelet sets it when it registers
+	joinedAnnotation = "roost/joined" // when that host first ran Kubernetes, in UTC as in RFC 3339
+	joinedFile       = "joined"       // the same time, on the host
+)
+
+// witnessTaint keeps pods off a witness, which is often small or in another network. It is set only when the node
+// registers, so existing nodes keep their pods, and an admin can remove it.
+const witnessTaint = "roost/witness"
+
+// claimNode makes the node of this name this host's, before the kubelet adopts its pods. It waits while a forgotten
+// host's node is being removed. If a later host has the node, this one was forgotten, and its kubelet must not run.
+func (b *reconciler) claimNode(ctx context.Context) error {
+	joined := string(b.read(joinedFile))
+	if joined == "" {
+		joined = b.Now().UTC().Format(time.RFC3339)
+		if err := b.Keys.Write(joinedFile, []byte(joined)); err != nil {
+			return err
+		}
+	}
+	node, err := b.getNode(ctx)
+	if errors.Is(err, errNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	owner, have := node.Metadata.Labels[hostLabel], node.Metadata.Annotations
+	revision := b.addonRevision()
+	switch d := b.placement.Removing(b.node); {
+	case owner == b.ID && have[joinedAnnotation] == joined && have[revisionAnnotation] == revision:
+		return nil
+	case d != nil && owns(d, node):
+		return fmt.Errorf("waiting for the removal of the former host %s; 'roost site status' shows it", b.node)
+	case owner != b.ID && have[joinedAnnotation] > joined:
+		return errors.Join(fmt.Errorf("node %s belongs to a later host of that name; reinstall this one", b.node),
+			b.Machine.StopUnit(ctx, "kubelet.service"))
+	}
+	return b.withClient(certKubelet, func(r *apiClient) error {
+		return mergePatch(ctx, r, nodePath(b.node), object{"metadata": object{
+			"labels":      object{hostLabel: b.ID},
+			"annotations": object{joinedAnnotation: joined, revisionAnnotation: revision},
+		}})
+	})
+}
+
+func (b *reconciler) nodeReady(ctx context.Context) error {
+	if err := component.CrashLoop(ctx, b.Machine, "kubelet.service"); err != nil {
+		return err
+	}
+	node, err := b.getNode(ctx)
+	if err != nil {
+		return err
+	}
+	for _, c := range node.Status.Conditions {
+		if c.Type == "Ready" {
+			if c.Status == "True" {
+				return nil
+			}
+			return fmt.Errorf("node %s is not ready: %s", b.node, c.Message)
+		}
+	}
+	return fmt.Errorf("node %s has not reported its state yet", b.node)
+}

@@ -1,0 +1,165 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+	"roost/images"
+)
+
+// roles is what the placement assigns to this host.
+type roles struct {
+	placement   *api.Placement
+	control     bool // it runs an API server, because it is joining or a member
+	member      bool // it also runs the controller manager, the scheduler and the CSI sidecars
+	alone       bool // it is the only server
+	coordinates bool // it runs the cluster-wide tasks
+	// The programs of members elect a leader. That is never turned off again, so the site cannot act on an outdated
+	// report. Until then a restart need not wait for the previous lease.
+	elect bool
+}
+
+// place derives the roles of a host. Only a controller can be a server.
+func (r *roles) place(p *api.Placement, host string, controller bool) {
+	*r = roles{placement: p, elect: p.Clustered || len(p.Servers) > 1}
+	if own := p.Servers.On(host); own != nil && controller {
+		r.control, r.member = own.State != api.Leaving, own.State == api.Joined
+		r.alone, r.coordinates = r.member && len(p.Servers) == 1, p.Coordinates(p.Servers, host)
+	}
+}
+
+// siteAddress returns the site's IPv4 address if services and ingresses publish it: it is on this node, and no host can
+// roll back to a release that would take it for the address of another load balancer.
+func (p plan) siteAddress() string {
+	if !p.placement.Clustered || p.placement.Active != p.host {
+		return ""
+	}
+	return firstIPv4(p.siteAddresses)
+}
+
+// apiReady returns nil if the API is ready: this host's own server, if it has one.
+func (b *reconciler) apiReady(ctx context.Context) error {
+	port := proxyPort
+	if b.control {
+		port = apiPort
+	}
+	r, err := b.connect(loopbackURL(port), certKubelet)
+	if err != nil {
+		return err
+	}
+	defer r.close()
+	if err = r.ready(ctx); ctx.Err() == nil {
+		b.observe(func(s *api.KubernetesStatus) { s.APIServer = b.control && err == nil })
+	}
+	return err
+}
+
+// unitsBeyond returns the names of the units that a plan has in addition to another, in the order in which they stop.
+func (p plan) unitsBeyond(other plan) []string {
+	have := other.unitNames()
+	names := slices.DeleteFunc(p.unitNames(), func(unit string) bool { return slices.Contains(have, unit) })
+	slices.Reverse(names)
+	return names
+}
+
+// formerUnits returns the installed units of roles that this host no longer has.
+func (b *reconciler) formerUnits() []string {
+	server := b.plan
+	server.control, server.member, server.ingress = true, true, true
+	return slices.DeleteFunc(server.unitsBeyond(b.plan), func(unit string) bool {
+		_, err := os.Stat(b.path(unitDir + "/" + unit))
+		return err != nil
+	})
+}
+
+func (b *reconciler) hasNoFormerRoles(context.Context) error {
+	if units := b.formerUnits(); len(units) > 0 {
+		return fmt.Errorf("this host should no longer run %s", strings.Join(units, ", "))
+	}
+	if !b.control {
+		b.observe(func(s *api.KubernetesStatus) { s.APIServer = false })
+	}
+	return nil
+}
+
+func (b *reconciler) stopFormerRoles(ctx context.Context) error {
+	if !b.control {
+		err := b.withClient(certRoost, func(r *apiClient) error {
+			return mergePatch(ctx, r, nodePath(b.node), object{"metadata": object{"labels": object{controlRole: nil}}})
+		})
+		if err != nil && !errors.Is(err, errNotFound) {
+			b.Log.Warn("cannot remove the role control-plane from this node", "error", err)
+		}
+		if err := os.RemoveAll(b.path(ingressDir)); err != nil { // it has the TLS keys of all namespaces
+			return err
+		}
+	}
+	for _, unit := range b.formerUnits() {
+		if err := b.removeUnit(ctx, unit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// enableLeaderElection stops the programs that may run without leader election once it is needed, and reports that.
+// Later steps start them again.
+func (b *reconciler) enableLeaderElection(ctx context.Context) error {
+	if b.elect && !b.observed().LeaderElection {
+		joining := b.plan
+		joining.member = false
+		for _, name := range b.unitsBeyond(joining) {
+			unitFileOnly := component.Unit{Name: name, Reads: []string{unitDir + "/" + name}}
+			if component.Runs(ctx, b.Machine, b.Root, unitFileOnly, "active") == nil {
+				continue
+			}
+			if err := b.Machine.StopUnit(ctx, name); err != nil {
+				return err
+			}
+		}
+	}
+	b.observe(func(s *api.KubernetesStatus) { s.LeaderElection = b.elect })
+	return nil
+}
+
+// observe updates the status. The function must replace slices instead of modifying them.
+func (h *Host) observe(change func(*api.KubernetesStatus)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	change(&h.status)
+}
+
+func (h *Host) observed() api.KubernetesStatus {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.status
+}
+
+// Report adds the state of a controller that can be a server. Other hosts report none.
+func (h *Host) Report(c *spec.Config, out *api.ServiceStatus) {
+	inImage := slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == name })
+	if h.Store == nil || !inImage || c != nil && !h.Wanted(c) {
+		return
+	}
+	own, status := roles{}, h.observed()
+	own.place(h.Placement(), h.ID, true)
+	status.Ingress = own.control && h.hasHAProxy()
+	if !own.coordinates {
+		status.DNS, status.Removed = nil, nil
+	}
+	out.Kubernetes = &status
+	if own.control && !own.member {
+		step := "starting the API server"
+		if status.APIServer {
+			step = "waiting for the other servers to enable leader election"
+		}
+		out.Operations = append(out.Operations, api.Operation{Kind: "join", Subject: name, Step: step})
+	}
+}

@@ -1,0 +1,62 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"roost/appliance/api"
+)
+
+// isUninstalled returns nil if Kubernetes is not installed on the running machine.
+func (h *Host) isUninstalled(context.Context) error {
+	for _, dir := range []string{runDir, unitDir + "/kubelet.service", netFile} {
+		if _, err := os.Stat(filepath.Join("/", h.Root, dir)); err == nil {
+			return fmt.Errorf("not removed yet: /%s", dir)
+		}
+	}
+	return nil
+}
+
+// uninstall stops Kubernetes and removes its configuration. It keeps keys and state, in case the host runs Kubernetes
+// again.
+func (h *Host) uninstall(ctx context.Context) error {
+	h.observe(func(s *api.KubernetesStatus) { *s = api.KubernetesStatus{} })
+	h.Enforcer.setTarget(nil)
+	if h.Metrics != nil {
+		h.Metrics.setTarget(nil)
+	}
+	everything := plan{roles: roles{control: true, member: true}, volumes: true, ingress: true}
+	for _, u := range slices.Backward(everything.units()) {
+		if err := h.removeUnit(ctx, u.Name); err != nil {
+			return err
+		}
+	}
+	if err := h.Machine.StopUnit(ctx, "kubepods.slice"); err != nil { // pods outlive the kubelet
+		return err
+	}
+	program := ""
+	for _, name := range []string{table, "ip kube-proxy", "ip6 kube-proxy"} {
+		// kube-proxy does not remove its tables, which affect ports of this host
+		program += "table " + name + " {\n}\ndelete table " + name + "\n"
+	}
+	if err := h.Machine.Load(ctx, program); err != nil {
+		return err
+	}
+	for _, dir := range []string{netFile, runtimeExtra, runDir} {
+		if err := os.RemoveAll(filepath.Join("/", h.Root, dir)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeUnit stops a unit and deletes its file.
+func (h *Host) removeUnit(ctx context.Context, unit string) error {
+	if err := h.Machine.StopUnit(ctx, unit); err != nil {
+		return err
+	}
+	return os.RemoveAll(filepath.Join("/", h.Root, unitDir, unit))
+}

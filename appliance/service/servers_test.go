@@ -1,0 +1,148 @@
+package service
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// serverSite simulates controllers that act on the placement that they last received.
+type serverSite struct {
+	facts
+	placement *api.Placement
+	stored    map[string]*api.Placement // by host ID
+}
+
+// newServerSite returns a site of voting controllers a, b and so on. The first is the only server.
+func newServerSite(controllers int) *serverSite {
+	s := &serverSite{
+		facts:     facts{active: "a", configs: map[string]*spec.Config{}},
+		placement: api.FirstPlacement("a", "a", []string{"https://a:7443"}), stored: map[string]*api.Placement{},
+	}
+	for i := range controllers {
+		id := string(rune('a' + i))
+		h := &api.Host{ID: id, Name: id, Phase: api.InService, Personality: "controller"}
+		h.Supports = []string{api.Placements}
+		s.hosts = append(s.hosts, h)
+		s.votes = append(s.votes, &api.Member{Host: id, Name: id, Peer: "https://" + id + ":2380", State: api.Voter})
+		s.configs[id] = &spec.Config{}
+		s.configs[id].Kubernetes = &spec.Kubernetes{}
+		s.heartbeat(h)
+	}
+	s.config = s.configs["a"]
+	return s
+}
+
+func (s *serverSite) heartbeat(h *api.Host) {
+	p := s.placement.Clone()
+	s.stored[h.ID], h.Availability, h.Kubernetes = p, api.Available, nil
+	if s.configs[h.ID].Kubernetes != nil {
+		own := p.Servers.On(h.ID)
+		h.Kubernetes = &api.KubernetesStatus{APIServer: own != nil && own.State != api.Leaving,
+			LeaderElection: p.Clustered}
+	}
+}
+
+// converge runs the manager and the hosts that are online until nothing changes, and returns the servers.
+func (s *serverSite) converge() (text string) {
+	for changed := true; changed; changed = stepServers(s.placement, &s.facts) != "" {
+		for _, h := range s.hosts {
+			if online(h) {
+				s.heartbeat(h)
+			}
+		}
+	}
+	for _, in := range s.placement.Servers {
+		text += fmt.Sprintf("%s:%s ", in.Host, in.State)
+	}
+	return text
+}
+
+func (s *serverSite) forget(id string) {
+	s.hosts = slices.DeleteFunc(s.hosts, func(h *api.Host) bool { return h.ID == id })
+	s.votes = slices.DeleteFunc(s.votes, func(v *api.Member) bool { return v.Host == id })
+}
+
+func TestServers(t *testing.T) {
+	const all = "a:member b:member c:member "
+	drain := func(s *serverSite) { s.placement.Departures = []api.Departure{{Host: "a", State: api.Draining}} }
+	learners := func(s *serverSite) { s.votes[1].State, s.votes[2].State = api.Learner, api.Learner }
+	disable := func(s *serverSite) {
+		for _, c := range s.configs {
+			c.Kubernetes = nil
+		}
+	}
+	offline := func(s *serverSite) { s.hosts[0].Availability = api.Offline }
+	forget := func(s *serverSite) { s.placement.Clustered = true; s.forget("a") }
+	grow := func(s *serverSite) { s.converge() }
+	type events = []func(*serverSite)
+	for name, test := range map[string]struct {
+		events events
+		want   string
+	}{
+		"growth":                    {nil, all},
+		"learners":                  {events{learners}, "a:member "},
+		"a host of an old release":  {events{func(s *serverSite) { s.hosts[2].Supports = nil }}, "a:member "},
+		"a release on trial":        {events{func(s *serverSite) { s.hosts[2].Software.Trial = true }}, "a:member "},
+		"no Kubernetes":             {events{disable}, "a:member "},
+		"Kubernetes is disabled":    {events{grow, disable}, all},
+		"disabled on the first":     {events{func(s *serverSite) { s.configs["a"].Kubernetes = nil }}, "b:member c:member "},
+		"the only server is down":   {events{offline}, "a:member b:joining c:joining "},
+		"and then forgotten":        {events{offline, grow, forget}, "b:member c:member "},
+		"forgotten before growth":   {events{forget}, "b:member c:member "},
+		"a server is down":          {events{grow, offline}, all},
+		"votes are lost":            {events{grow, learners}, "a:member "},
+		"votes are unknown":         {events{grow, func(s *serverSite) { s.votes = nil }}, all},
+		"drain":                     {events{grow, drain}, "b:member c:member "},
+		"drain without a successor": {events{learners, drain}, "a:member "},
+		"drain without Kubernetes":  {events{disable, drain}, ""},
+	} {
+		s := newServerSite(3)
+		for _, event := range test.events {
+			event(s)
+		}
+		if got := s.converge(); got != test.want || len(s.placement.Servers) > 1 && !s.placement.Clustered {
+			t.Errorf("%s: got %q, clustered %v, want %q", name, got, s.placement.Clustered, test.want)
+		}
+	}
+}
+
+// TestServersInAnyOrder never runs a scheduler without election beside another, and never loses the last member.
+func TestServersInAnyOrder(t *testing.T) {
+	for seed := range uint64(500) {
+		random, s := rand.New(rand.NewPCG(seed, 0)), newServerSite(3)
+		for range 100 {
+			i := random.IntN(len(s.hosts))
+			switch random.IntN(8) {
+			case 0:
+				s.hosts[i].Availability = api.Offline // it may still be running
+			case 1:
+				s.votes[i].State = []api.State{api.Learner, api.Voter, api.Voter}[random.IntN(3)]
+			case 2, 3, 4:
+				s.heartbeat(s.hosts[i])
+			default:
+				stepServers(s.placement, &s.facts)
+			}
+			schedulers, unelected := 0, false
+			for id, p := range s.stored {
+				if p.Servers.Members().Has(id) {
+					schedulers, unelected = schedulers+1, unelected || !p.Clustered
+				}
+			}
+			if schedulers > 1 && unelected || len(s.placement.Servers.Members()) == 0 {
+				t.Fatalf("seed %d: %d schedulers with %+v", seed, schedulers, s.placement.Servers)
+			}
+		}
+		for i, h := range s.hosts {
+			s.votes[i].State = api.Voter
+			s.heartbeat(h)
+		}
+		if got := s.converge(); len(s.placement.Servers.Members()) != 3 {
+			t.Fatalf("seed %d: ends with %s", seed, got)
+		}
+	}
+}
