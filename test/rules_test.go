@@ -264,6 +264,7 @@ var mayImport = map[string][]string{
 		"appliance/store"},
 	"appliance/fault": {
 		"appliance/api", "appliance/fault/catalogue", "appliance/spec", "appliance/store", "images",
+		"appliance/service/redundancy",
 	},
 	"appliance/fault/catalogue": {"appliance/spec", "images/spelling"},
 	"appliance/fault/hold":      {"appliance/api", "appliance/fault/catalogue"},
@@ -274,7 +275,7 @@ var mayImport = map[string][]string{
 	},
 	"appliance/host": {
 		"appliance/api", "appliance/client", "appliance/fault/hold", "appliance/linux", "appliance/spec",
-		"appliance/store", "appliance/trust", "images", "images/durable",
+		"appliance/store", "appliance/trust", "images", "images/durable", "appliance/service/redundancy",
 	},
 	"appliance/initrd":    {"images/disk", "images/rootfs", "updater/boot"},
 	"appliance/inventory": {"appliance/api"},
@@ -310,6 +311,7 @@ var mayImport = map[string][]string{
 		"appliance/host",
 		"appliance/journal",
 		"appliance/quorum",
+		"appliance/service/redundancy",
 		"appliance/software",
 		"appliance/spec",
 		"appliance/store",
@@ -321,6 +323,8 @@ var mayImport = map[string][]string{
 	"appliance/service":       {"appliance/api", "appliance/spec", "appliance/store", "images/durable"},
 	"appliance/service/proxy": {"appliance/api", "appliance/spec", "images"},
 	"appliance/service/vip":   {"appliance/spec"},
+
+	"appliance/service/redundancy": {"appliance/api", "appliance/spec"},
 	"appliance/software": {
 		"appliance/api", "appliance/fault/catalogue", "appliance/fault/hold", "appliance/linux", "appliance/store",
 		"images", "images/depot", "images/durable", "images/release", "updater", "updater/boot", "updater/slot",

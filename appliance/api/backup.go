@@ -2,16 +2,18 @@ package api
 
 import "time"
 
-// SiteStatus summarizes the redundancy of a site: its store, backups and alarm receivers.
+// SiteStatus summarizes the redundancy of a site: its services, store, backups and alarm receivers.
 type SiteStatus struct {
 	Site  string       `json:"site"`            // name of the site
 	Store *StoreStatus `json:"store,omitempty"` // members of the store; absent in earlier releases
-	// SinglePoints points of failure, such as "kubernetes on controller-0".
+	// Single points of failure, such as "kubernetes on controller-0".
 	SinglePoints []string        `json:"single,omitempty"`
 	Backup       BackupStatus    `json:"backup"`              // status of backups
 	Restored     *Restoration    `json:"restored,omitempty"`  // most recent restore, if any
 	Receivers    *ReceiverStatus `json:"receivers,omitempty"` // number of alarm receivers; absent in earlier releases
 
+	Services   []Service   `json:"services,omitempty"`   // state and redundancy of each service
+	Addresses  []string    `json:"addresses,omitempty"`  // virtual IPs at which the services answer
 	Placement  *Placement  `json:"placement,omitempty"`  // hosts of the components' control planes
 	Operations []Operation `json:"operations,omitempty"` // changes of components that are in progress
 

@@ -139,8 +139,7 @@ func logsHint(h *api.Host) string {
 	}
 	for _, c := range h.Components {
 		if c.State == api.Failed {
-			name, _, _ := strings.Cut(c.Name, "-") // --component takes the family, such as openstack
-			return "roost host logs " + h.Name + " --component " + name + " --priority warning"
+			return "roost host logs " + h.Name + " --component " + c.Family() + " --priority warning"
 		}
 	}
 	if h.Availability != api.Available {

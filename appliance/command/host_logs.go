@@ -74,7 +74,7 @@ func hostLogsCommand() *cobra.Command {
 }
 
 func loggingComponents() []string {
-	return []string{"kubernetes", "ceph", "openstack", "roost", "kernel"}
+	return append(api.Families(), "roost", "kernel")
 }
 
 // writeLine prints a journal line, either as text that is safe for a terminal, or as one JSON object.

@@ -18,11 +18,13 @@ import (
 func siteStatusCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show the site's backups, controllers and fault tolerance",
+		Short: "Show the site's backups, controllers, services and fault tolerance",
 		Long: "Show the age of the newest local backup and of the newest off-site backup; only the latter survives " +
 			"the loss of the controller. Warn if no alarm receiver or heartbeat monitor is configured. Then list " +
 			"the controllers and the impact of the next failure. LAST SEEN is set only for unreachable " +
-			"controllers.",
+			"controllers.\n\nOn a site with components, also show the hosts of each role, the state of each service, " +
+			"the hosts whose loss would stop it or lose data, the operations in progress, and the next steps. " +
+			"Hosts that are offline or about to restart count as lost already.",
 		Args: cli.Exact(0),
 	}
 	format := cli.OutputFlag(c)
@@ -50,7 +52,10 @@ func siteStatusCommand() *cobra.Command {
 			return err
 		}
 		printReceivers(c.OutOrStdout(), status)
-		return printControllers(c.OutOrStdout(), status)
+		if err := printControllers(c.OutOrStdout(), status); err != nil {
+			return err
+		}
+		return printServices(c.OutOrStdout(), status)
 	}
 	return c
 }
@@ -126,10 +131,12 @@ func printControllers(w io.Writer, status *api.SiteStatus) error {
 	} else if status.Store.Fragile {
 		fmt.Fprintf(w, "The site cannot tolerate the loss of another controller: %s.\n", status.Store.Reason)
 	} else {
-		fmt.Fprintln(w, "The site tolerates the loss of any one controller.")
+		fmt.Fprintln(w, "The site's API tolerates the loss of any one controller.")
 	}
 	for _, service := range status.SinglePoints {
-		fmt.Fprintf(w, "Does not fail over: %s.\n", service)
+		if status.Services == nil || strings.HasPrefix(service, "release ") { // the services cover the components
+			fmt.Fprintf(w, "Does not fail over: %s.\n", service)
+		}
 	}
 	return nil
 }

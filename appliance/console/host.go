@@ -65,6 +65,16 @@ func (h hostView) State() badge {
 	return good(string(h.Availability))
 }
 
+// RoleIn returns the host's roles in a component, and the work that it does on every host.
+func (h hostView) RoleIn(component string) string {
+	d := api.Describe(component)
+	roles := d.RoleTitles(h.Roles)
+	if d.Local != "" && (d.Workloads || h.Data == nil || h.Data.OSDs > 0) {
+		roles = append(roles, d.Local)
+	}
+	return join(roles)
+}
+
 // Offline reports whether the host's status is outdated and it receives no orders.
 func (h hostView) Offline() bool { return h.Availability == api.Offline }
 
@@ -216,7 +226,5 @@ func (p *page) Inventory() (*api.Inventory, error) {
 
 // displayName returns the display name of a component.
 func displayName(component string) string {
-	name, part, _ := strings.Cut(component, "-")
-	known := map[string]string{"kubernetes": "Kubernetes", "ceph": "Ceph", "openstack": "OpenStack"}[name]
-	return strings.TrimSpace(cmp.Or(known, name) + " " + part)
+	return api.Describe(component).DisplayName()
 }

@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ type service struct {
 	Sentence string // explanation of the state
 	Parts    []part
 	Alarms   []alarmView // its active alarms
+	Down     []string    // titles of its parts that have stopped, such as the Kubernetes API
 }
 
 // part is the role of one host in a service.
@@ -51,6 +51,11 @@ func (p *page) sortServices() ([]service, error) {
 	out := make([]service, 0, len(parts))
 	for id, list := range parts {
 		s := service{ID: id, Name: displayName(id), Parts: list, Alarms: alarms[displayName(id)]}
+		for _, part := range p.status().Services {
+			if part.Component == id && part.State == api.Down {
+				s.Down = append(s.Down, part.Title)
+			}
+		}
 		s.summarize()
 		out = append(out, s)
 	}
@@ -60,12 +65,11 @@ func (p *page) sortServices() ([]service, error) {
 
 // serviceOf returns the ID of a component's service, such as openstack for openstack-compute.
 func serviceOf(component string) string {
-	id, _, _ := strings.Cut(component, "-")
-	return id
+	return api.Describe(component).Family
 }
 
 func newPart(h hostView, c api.Component) part {
-	out := part{Host: h, Role: roleOf(h, c.Name), serving: c.State == api.Ready || c.Serving}
+	out := part{Host: h, Role: h.RoleIn(c.Name), serving: c.State == api.Ready || c.Serving}
 	switch {
 	case h.Availability == api.Offline:
 		out.State, out.serving, out.off = h.State(), false, h.isOff()
@@ -85,26 +89,6 @@ func newPart(h hostView, c api.Component) part {
 		out.Note += ": " + c.Reason
 	}
 	return out
-}
-
-// roleOf returns the role of a component on a host.
-func roleOf(h hostView, component string) string {
-	control := h.HoldsComponents()
-	switch {
-	case component == "kubernetes" && control:
-		return "control plane and pods"
-	case component == "kubernetes":
-		return "pods"
-	case component == "ceph" && control:
-		return "monitor and manager"
-	case component == "ceph":
-		return "OSDs"
-	case component == "openstack-controller":
-		return "control plane"
-	case component == "openstack-compute":
-		return "VMs"
-	}
-	return component
 }
 
 // serviceAlarms returns the active, unshelved alarms by the catalog area of their kind.
@@ -162,6 +146,8 @@ func (s *service) summarize() {
 		s.State, s.Sentence = busy("starting"), s.Name+" is starting."
 	case serving == 0:
 		s.State, s.Sentence = severe(api.Critical, "down"), s.Name+" is not running on any host."
+	case len(s.Down) > 0 && (len(rest) == 0 || !starting):
+		s.State, s.Sentence = severe(api.Critical, "impaired"), "Down: "+join(s.Down)+"."
 	case len(rest) > 0 && starting:
 		s.State, s.Sentence = busy("starting"), s.Name+" is running, and is starting on "+others+"."
 	case len(rest) > 0:
@@ -223,18 +209,30 @@ func accessSteps() map[string][]instruction {
 	}
 }
 
+// cloudAddress returns the host part of the dashboard's URL: the site's address, or else that of the host with
+// OpenStack's control plane. It is empty if neither is known.
+func (p *page) cloudAddress(site *api.Site) string {
+	address := ""
+	placement := cmp.Or(p.status().Placement, api.FirstPlacement("", "", site.Controllers))
+	if len(placement.OpenStack) > 0 {
+		address = placement.OpenStack[0].Address
+	}
+	if addresses := p.status().Addresses; len(addresses) > 0 {
+		address = addresses[0]
+	}
+	if strings.Contains(address, ":") {
+		return "[" + address + "]"
+	}
+	return address
+}
+
 // Access returns the steps to use the page's service.
 func (p *page) Access() ([]instruction, error) {
 	site, err := get[api.Site](p, "/v1/site")
 	if err != nil {
 		return nil, err
 	}
-	controller := "" // the first, which runs the control planes
-	if len(site.Controllers) > 0 {
-		if u, err := url.Parse(site.Controllers[0]); err == nil {
-			controller = strings.TrimSuffix(u.Host, ":"+u.Port())
-		}
-	}
+	controller := p.cloudAddress(site)
 	names := strings.NewReplacer("{site}", site.Name, "{controller}", controller)
 	var out []instruction
 	for _, w := range accessSteps()[p.request.PathValue("service")] {

@@ -131,7 +131,7 @@ func TestCauses(t *testing.T) {
 	}
 	check := func(want map[int]string) {
 		t.Helper()
-		Explain(all)
+		Explain(all, nil)
 		for i, a := range all {
 			if a.Cause != want[i] {
 				t.Errorf("%s follows from %q, want %q", a.ID, a.Cause, want[i])
@@ -159,7 +159,8 @@ func TestConsequencesAreNoWorse(t *testing.T) {
 				State: api.Active,
 			}
 			a.Entity, b.Entity = sample(kind.Entity), sample(cause.Entity)
-			hidden, worse := causesAmong([]*api.Alarm{a, b}, nil).of(a) != "", !cause.Severity.AtLeast(kind.Severity)
+			hidden := causesAmong([]*api.Alarm{a, b}, nil, nil).of(a) != ""
+			worse := !cause.Severity.AtLeast(kind.Severity)
 			if hidden == worse {
 				t.Errorf("%s %s hidden behind %s %s: %v", kind.Severity, kind.ID, cause.Severity, id, hidden)
 			}

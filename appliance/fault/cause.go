@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -13,6 +14,8 @@ import (
 type causes struct {
 	alarms map[causeKey][]*api.Alarm
 	hosts  map[string]*api.Host // by ID
+
+	placement *api.Placement
 }
 
 // causeKey indexes alarms by kind and host. The host is a host ID, anyHost or noHost.
@@ -25,15 +28,15 @@ const (
 
 // Explain sets the cause of each active alarm. A host that is missing from hosts is assumed to be a possible cause of
 // any site-wide alarm.
-func Explain(alarms []*api.Alarm, hosts ...*api.Host) {
-	causes := causesAmong(alarms, hosts)
+func Explain(alarms []*api.Alarm, placement *api.Placement, hosts ...*api.Host) {
+	causes := causesAmong(alarms, placement, hosts)
 	for _, a := range alarms {
 		a.Cause = causes.of(a)
 	}
 }
 
-func causesAmong(alarms []*api.Alarm, hosts []*api.Host) causes {
-	found := causes{map[causeKey][]*api.Alarm{}, map[string]*api.Host{}}
+func causesAmong(alarms []*api.Alarm, placement *api.Placement, hosts []*api.Host) causes {
+	found := causes{map[causeKey][]*api.Alarm{}, map[string]*api.Host{}, cmp.Or(placement, &api.Placement{})}
 	for _, a := range alarms {
 		if a.State != api.Active || len(kindOf(a.Kind).Consequences) == 0 {
 			continue
@@ -64,7 +67,7 @@ func (c causes) of(a *api.Alarm) string {
 		for _, host := range hosts {
 			for _, cause := range c.alarms[causeKey{kind, host}] {
 				if maySuppress(cause, a) && compatible(a.Entity, cause.Entity) &&
-					(host != anyHost || dependsOn(a, c.hosts[hostOf(cause.Entity)])) {
+					(host != anyHost || c.dependsOn(a, cause)) {
 					return cause.ID
 				}
 			}
@@ -86,8 +89,9 @@ func maySuppress(cause, a *api.Alarm) bool {
 	return cause.Severity.Rank() >= a.Severity.Rank() && !recovered && !shelved
 }
 
-// dependsOn reports whether a fault of host h can cause a site-wide alarm. h is nil if the host is unknown.
-func dependsOn(a *api.Alarm, h *api.Host) bool {
+// dependsOn reports whether a fault on the host of cause, if it has one, can cause a site-wide alarm.
+func (c causes) dependsOn(a, cause *api.Alarm) bool {
+	h := c.hosts[hostOf(cause.Entity)]
 	if h == nil {
 		return true
 	}
@@ -98,9 +102,23 @@ func dependsOn(a *api.Alarm, h *api.Host) bool {
 		return h.Personality.RunsControlPlane() || h.Personality == "witness"
 	default:
 		family, _, _ := strings.Cut(kind.Entity, "/")
-		return (!kind.Central || h.HoldsComponents()) &&
-			slices.ContainsFunc(h.Components, func(c api.Component) bool { return c.Family() == family })
+		if !kind.Central || !h.Runs(family) {
+			return h.Runs(family)
+		}
+		// The loss of one of several control planes explains no outage, unless it has stopped a service.
+		spare := kindOf(cause.Kind).Covers && cause.Severity != api.Critical &&
+			len(c.placement.ControlPlanes(family)) > 1
+		return c.hasRole(h, family) && (kind.Service == "" || !spare)
 	}
+}
+
+// hasRole reports whether a host runs a part of a family's control plane.
+func (c causes) hasRole(h *api.Host, family string) bool {
+	return slices.ContainsFunc(api.Descriptors(), func(d api.Descriptor) bool {
+		return d.Family == family && slices.ContainsFunc(d.Roles, func(role api.Role) bool {
+			return role.Instances(c.placement).Has(h.ID)
+		})
+	})
 }
 
 // peerOf returns the peer host that an entity refers to. The cause may be an alarm on that host.
@@ -138,7 +156,7 @@ func entityParts(entity string) iter.Seq2[string, string] {
 	return func(yield func(kind, id string) bool) {
 		root, rest, _ := strings.Cut(entity, "/")
 		switch root {
-		case "site", "kubernetes", "ceph", "openstack": // singletons have no ID
+		case "site", api.Kubernetes, api.Ceph, api.OpenStack: // singletons have no ID
 		default:
 			id, part, _ := strings.Cut(rest, "/")
 			if !yield(root, id) {

@@ -24,6 +24,10 @@ func cloud() []*api.Host {
 	}
 }
 
+func onFirst() *api.Placement {
+	return api.FirstPlacement("first", "first", []string{"https://10.77.0.2:7443"})
+}
+
 func active(kind, entity string, severity api.Severity) *api.Alarm {
 	return &api.Alarm{
 		ID: kind + " " + entity, Condition: api.Condition{Kind: kind, Entity: entity, Severity: severity},
@@ -52,7 +56,7 @@ func TestOfflineHostSuppressesOnlyItsConsequences(t *testing.T) {
 		{"bare", "update-paused", "update/1", true},
 	} {
 		a := active(test.kind, test.entity, api.Major)
-		Explain([]*api.Alarm{active("host-offline", "host/"+test.offline, api.Critical), a}, cloud()...)
+		Explain([]*api.Alarm{active("host-offline", "host/"+test.offline, api.Critical), a}, onFirst(), cloud()...)
 		if (a.Cause != "") != test.hidden {
 			t.Errorf("with %s offline, %s has the cause %q", test.offline, a.ID, a.Cause)
 		}
@@ -72,7 +76,7 @@ func TestSuppressionHidesNoNews(t *testing.T) {
 				byID[a.ID], all = a, append(all, a)
 			}
 		}
-		Explain(all, cloud()...)
+		Explain(all, onFirst(), cloud()...)
 		for _, a := range all {
 			for steps := 0; a.Cause != ""; steps++ {
 				hidden++

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/service/redundancy"
 	"roost/images"
 )
 
@@ -38,10 +39,21 @@ type Facts struct {
 
 	kinds *Kinds // with the overrides of the site and its hosts
 
+	site  *api.Topology     // nil: only the hosts are known
+	model *redundancy.Model // of site; built on first use
+
 	problems map[string][]string // validation errors of stored configurations, by entity
 
 	// Current is the severity of each current alarm, by kind and entity. It provides hysteresis at thresholds.
 	Current map[string]api.Severity
+}
+
+// services returns the model of the site's services.
+func (f *Facts) services() *redundancy.Model {
+	if f.model == nil {
+		f.model = redundancy.New(cmp.Or(f.site, &api.Topology{Hosts: f.Hosts}))
+	}
+	return f.model
 }
 
 // Sources of the conditions that the controller detects. A source reports nothing while its facts are unknown. The

@@ -18,7 +18,8 @@ func TestConditions(t *testing.T) {
 		{"all is well", func(*Facts, *api.Host) {}, nil},
 		{"a host is silent", func(_ *Facts, h *api.Host) { h.Availability = api.Offline },
 			[]string{"major host-offline host/a: roost host list -o wide"}},
-		{"the host of the components is silent", func(_ *Facts, h *api.Host) {
+		{"the host of the components is silent", func(f *Facts, h *api.Host) {
+			f.site = &api.Topology{Hosts: f.Hosts, Placement: api.FirstPlacement(h.ID, h.Name, []string{"https://a"})}
 			h.Availability, h.Personality, h.Components = api.Offline, "controller", []api.Component{{Name: "ceph"}}
 		}, []string{"critical host-offline host/a: roost host list -o wide"}},
 		{"a host restarts", func(_ *Facts, h *api.Host) { h.Availability, h.Restart = api.Offline, &api.Restart{} },

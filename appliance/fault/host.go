@@ -34,7 +34,7 @@ func (f *collector) host(h *api.Host) {
 		}
 	}
 	for _, c := range h.Components {
-		if kind := notReady(c.Name); c.State == api.Failed && kind != "" && !f.failsWithControlPlane(h, c) {
+		if kind := api.Describe(c.Name).Alarm; c.State == api.Failed && kind != "" && !f.failsWithControlPlane(h, c) {
 			add(kind, "", fmt.Sprintf("%s fails at step %s: %s", c.Name, c.Step, c.Reason)).Since = c.Since
 		}
 	}
@@ -57,33 +57,19 @@ func (f *collector) host(h *api.Host) {
 	f.software(h)
 }
 
-// notReady returns the alarm kind for a failed component, or "" if there is none.
-func notReady(component string) string {
-	switch family, _, _ := strings.Cut(component, "-"); family {
-	case "kubernetes":
-		return "kubernetes-not-ready"
-	case "ceph":
-		return "ceph-not-ready"
-	case "openstack":
-		return "openstack-not-ready"
-	}
-	return ""
-}
-
 // presence reports a host that is offline or unhealthy, unless an operator caused that.
 func (f *collector) presence(h *api.Host) {
 	entity, fill := "host/"+h.ID, placeholders{"HOST": h.Name}
 	switch {
 	case h.Restart != nil && h.Restart.Off, h.Availability == api.Offline && isOffOnPurpose(h):
 	case h.Availability == api.Offline && isRestarting(h):
-		outage(f.add(fromRecords, "host-restart-late", entity, fill, h.Name+": "+h.Reason), h)
+		outage(f.add(fromRecords, "host-restart-late", entity, fill, h.Name+": "+h.Reason), h, f.facts.services())
 	case h.Availability == api.Offline:
 		c := f.add(fromRecords, "host-offline", entity, fill, h.Name+": "+cmp.Or(h.Reason, "no heartbeat"))
-		outage(c, h)
-		if h.HoldsComponents() && len(h.Components) > 0 { // the components' control planes run only on this host
+		if outage(c, h, f.facts.services()) {
 			c.Severity = api.Critical
 		}
-	case h.Availability != api.Available && f.waitsFor(h) != nil:
+	case h.Availability != api.Available && len(f.waitsFor(h)) > 0:
 	case slices.Contains([]api.State{api.Failed, api.Degraded, api.Starting}, h.Availability) && !f.starting(h):
 		f.add(fromRecords, "host-unhealthy", entity, fill, h.Name+": "+cmp.Or(h.Reason, "a health check fails"))
 	}

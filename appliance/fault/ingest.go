@@ -136,10 +136,7 @@ func mayReport(h *api.Host, entity string) bool {
 		return true
 	}
 	family, _, _ := strings.Cut(entity, "/")
-	return family != "host" && slices.ContainsFunc(h.Components, func(c api.Component) bool {
-		name, _, _ := strings.Cut(c.Name, "-")
-		return name == family
-	})
+	return family != "host" && h.Runs(family)
 }
 
 // isForgotten reports whether a path starts with a host that was removed from the site.

@@ -184,6 +184,7 @@ func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 	f.Time, f.Site, f.kinds = tx.Now(), store.Sites().Get(tx, "site"), ReadKinds(tx)
 	f.Hosts, f.Operators, f.Update = store.Hosts().Scan(tx), store.Operators().Scan(tx), store.Updates().Last(tx)
 	f.Configs, f.problems = revisions(tx), configProblems(tx)
+	f.site, f.model = store.Topology(tx), nil
 	f.Current = map[string]api.Severity{}
 	for _, a := range alarms {
 		// hosts apply thresholds to their own alarms
@@ -195,11 +196,13 @@ func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 }
 
 // addStaleScopes adds empty scopes for alarms whose entity no longer exists (a removed host or operator, or an earlier
-// update) and for hosts that no longer report alarms. It returns the scopes that have alarms.
+// update), for hosts that no longer report alarms, and for the cluster-wide alarms of a lost coordinator. It returns
+// the scopes that have alarms.
 func addStaleScopes(byScope map[Scope][]api.Condition, alarms []*api.Alarm, facts *Facts) map[Scope]bool {
 	hosts, unsupported, known := map[string]bool{}, map[string]bool{}, map[Scope]bool{}
+	byID := map[string]*api.Host{}
 	for _, h := range facts.Hosts {
-		hosts["host/"+h.ID] = true
+		hosts["host/"+h.ID], byID[h.ID] = true, h
 		// The host was rolled back to a release without alarm support.
 		unsupported["host/"+h.ID] = len(h.Supports) > 0 && !slices.Contains(h.Supports, api.Alarms)
 	}
@@ -218,7 +221,8 @@ func addStaleScopes(byScope map[Scope][]api.Condition, alarms []*api.Alarm, fact
 			}
 			known[at] = true
 			by := api.Condition{Entity: source}
-			stale := isForgotten(root, hosts) || isForgotten(source, hosts) || unsupported[by.Root()]
+			stale := isForgotten(root, hosts) || isForgotten(source, hosts) || unsupported[by.Root()] ||
+				facts.succeeded(byID[hostOf(source)], root)
 			if _, covered := byScope[at]; !covered && (source == fromRecords || stale) {
 				byScope[at] = nil
 			}

@@ -1,26 +1,44 @@
 package fault
 
 import (
+	"slices"
 	"strings"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/service/redundancy"
 )
 
-// outage adds the affected services to the condition of an offline host.
-func outage(c *api.Condition, h *api.Host) {
+// outage adds to the condition of an offline host which services are affected and which are not. It reports whether a
+// service of the site has stopped.
+func outage(c *api.Condition, h *api.Host, model *redundancy.Model) (stops bool) {
 	c.Since = offlineSince(h)
-	var down []string
+	down, continuing := model.Outage(h)
+	stops = len(down) > 0
+	idle := h.Stop != nil && len(h.Stop.Workloads) == 0
+	affected := stops
 	for _, component := range h.Components {
-		down = append(down, serviceOf(component, h.HoldsComponents()))
+		switch d := api.Describe(component.Name); {
+		case d.Units == nil:
+			down, affected = append(down, d.Name), true
+		case d.Workloads && !idle:
+			down, affected = append(down, "its "+d.Local), true
+		case !d.Workloads && d.Local != "" && (h.Data == nil || h.Data.OSDs > 0):
+			down = append(down, "its "+d.Title+" "+d.Local)
+		}
 	}
 	if len(down) > 0 {
 		c.Text += "; also down: " + strings.Join(down, ", ")
 	}
+	if len(continuing) > 0 {
+		c.Text += "; continuing on other hosts: " + strings.Join(continuing, ", ")
+	}
 	if h.Personality.RunsControlPlane() {
 		c.Text += "; the site has one controller fewer"
 	}
-	c.Redundant = len(down) == 0 && (h.Personality == "controller" || h.Personality == "witness")
+	// A worker without components runs the services of its recipe, which no other host takes over.
+	c.Redundant = !affected && (len(h.Components) > 0 || h.Personality == "controller" || h.Personality == "witness")
+	return stops
 }
 
 // offlineSince returns when a host went offline. LastSeen is stored only every 30 s, so a failover loses the last
@@ -34,42 +52,34 @@ func offlineSince(h *api.Host) time.Time {
 	return h.LastSeen
 }
 
-// serviceOf describes the service that is lost with a host's component. central is true if the host runs the
-// components' control planes.
-func serviceOf(c api.Component, central bool) string {
-	switch {
-	case c.Name == "kubernetes" && central:
-		return "the Kubernetes API and ingress"
-	case c.Name == "kubernetes":
-		return "its pods"
-	case c.Name == "ceph" && central:
-		return "all Ceph storage"
-	case c.Name == "ceph":
-		return "its Ceph OSDs"
-	case c.Name == "openstack-controller":
-		return "the OpenStack APIs"
-	case c.Name == "openstack-compute":
-		return "its virtual machines"
-	}
-	return c.Name
+// waitsFor returns the other hosts that cause h to fail its health gates, provided that their alarms report the
+// problem. A host that was powered off on purpose has no alarm.
+func (f *collector) waitsFor(h *api.Host) []*api.Host {
+	return slices.DeleteFunc(f.facts.services().WaitsFor(h, h.Findings), func(other *api.Host) bool {
+		return other.Phase != api.InService || other.Availability == api.Offline && isOffOnPurpose(other)
+	})
 }
 
-// waitsFor returns the control plane host that causes h to fail its health gates, provided that an alarm on that host
-// reports the problem. A host that was powered off on purpose has no alarm.
-func (f *collector) waitsFor(h *api.Host) *api.Host {
-	other := h.WaitsFor(h.Findings, f.facts.Hosts)
-	if other == nil || other.Availability == api.Offline && isOffOnPurpose(other) {
-		return nil
-	}
-	return other
-}
-
-// failsWithControlPlane reports whether a component failed only after its control plane host went offline.
+// failsWithControlPlane reports whether a component failed only after a host of its control plane went offline.
 func (f *collector) failsWithControlPlane(h *api.Host, c api.Component) bool {
-	other := f.waitsFor(h)
-	return other != nil && other.Availability == api.Offline && c.Since.After(other.LastSeen)
+	return slices.ContainsFunc(f.waitsFor(h), func(other *api.Host) bool {
+		return other.Availability == api.Offline && c.Since.After(other.LastSeen)
+	})
 }
 
 func isOffOnPurpose(h *api.Host) bool {
 	return h.Restart != nil && h.Restart.Off || h.Administrative == api.Locked && !isRestarting(h)
+}
+
+// takeoverTime is how long a new coordinator may need to run all cluster-wide health checks.
+const takeoverTime = 3 * time.Minute
+
+// succeeded reports whether another host has taken over the checks with which an offline host found an alarm on a
+// cluster. The alarm then remains only if that host reports it too.
+func (f *Facts) succeeded(source *api.Host, entity string) bool {
+	if source == nil || source.Availability != api.Offline || f.Time.Sub(source.LastSeen) < takeoverTime {
+		return false
+	}
+	family, _, _ := strings.Cut(entity, "/")
+	return f.services().Coordinator(family) != nil
 }

@@ -22,13 +22,14 @@ func TestOfflineHostNamesWhatIsDown(t *testing.T) {
 	r.put(first)
 	r.put(second)
 	r.update(func(tx *store.Tx) {
+		store.Placements().Put(tx, api.FirstPlacement("a", first.Name, []string{"https://10.77.0.2:7443"}))
 		tx.Reconcile("ceph", "ceph", []api.Condition{{Kind: "ceph-silent", Entity: "ceph", Severity: api.Critical}})
 	})
 	r.after(time.Second)
 	r.after(time.Hour)
 	got := r.list(false)
 	if len(got) != 1 || got[0].Severity != api.Critical || !got[0].Service ||
-		!strings.Contains(got[0].Text, "also down: the Kubernetes API and ingress, all Ceph storage") ||
+		!strings.Contains(got[0].Text, "also down: the Kubernetes API, the Ceph monitors, the data in Ceph") ||
 		!slices.Equal(got[0].Consequences, []string{"ceph-silent"}) {
 		t.Fatalf("%d alarms, the first is %+v", len(got), got[0])
 	}
@@ -118,7 +119,7 @@ func TestOfflineAgeAfterFailover(t *testing.T) {
 			HostStatus: api.HostStatus{
 				LastSeen: start, Reason: "no report since " + start.Add(gap).Format(time.RFC3339),
 			},
-		})
+		}, (&Facts{}).services())
 		if got := c.Since.Sub(start); got != want {
 			t.Errorf("failover %s after the last stored report: the alarm begins after %s, want %s", gap, got, want)
 		}

@@ -71,7 +71,8 @@ type snapshot struct {
 
 func read(tx *store.Tx) *snapshot {
 	alarms := store.Alarms().Scan(tx)
-	return &snapshot{alarms: alarms, names: namesOf(tx), causes: causesAmong(alarms, store.Hosts().Scan(tx))}
+	causes := causesAmong(alarms, store.Placement(tx), store.Hosts().Scan(tx))
+	return &snapshot{alarms: alarms, names: namesOf(tx), causes: causes}
 }
 
 // show returns a copy of an alarm with its display fields set.

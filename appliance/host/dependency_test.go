@@ -24,6 +24,7 @@ func TestHostIsNotFailedForAnother(t *testing.T) {
 				ID: "a", Phase: api.InService, Personality: "controller", Components: ceph,
 				HostStatus: api.HostStatus{Availability: test.first},
 			})
+			store.Placements().Put(tx, api.FirstPlacement("a", "a", []string{"https://10.77.0.2:7443"}))
 			store.Hosts().Put(tx, &api.Host{ID: "b", Phase: api.InService, Personality: "worker", Components: ceph})
 			return nil
 		}); err != nil {

@@ -105,7 +105,7 @@ func details(h *api.Host) (out []detail) {
 			next = logs(h, "--component "+c.Family())
 		}
 		problem := fmt.Sprintf("%s at step %s: %s", c.State, c.Step, c.Reason)
-		add(api.ComponentFinding, c.Name, strings.TrimSuffix(problem, ": "), next, c.Family()+"-not-ready")
+		add(api.ComponentFinding, c.Name, strings.TrimSuffix(problem, ": "), next, api.Describe(c.Name).Alarm)
 	}
 	for _, f := range h.Findings {
 		if f.Kind == api.GateFinding && h.Component(f.Name) == nil { // the gate of a component repeats its state

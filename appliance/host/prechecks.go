@@ -120,7 +120,6 @@ func canRunWorkloadsOf(other, h *api.Host) bool {
 		return false
 	}
 	return slices.ContainsFunc(h.Components, func(c api.Component) bool {
-		runsWorkloads := c.Name == "kubernetes" || c.Name == "openstack-compute"
-		return runsWorkloads && other.Component(c.Name) != nil
+		return api.Describe(c.Name).Workloads && other.Component(c.Name) != nil
 	})
 }

@@ -225,22 +225,17 @@ func arguments(q *api.JournalQuery) ([]string, error) {
 		args = append(args, "--since=@"+strconv.FormatInt(q.Since.Unix(), 10))
 	}
 	units := q.Units
-	// openstack-controller and similar names select their family
-	switch name, _, _ := strings.Cut(q.Component, "-"); name {
+	switch q.Component {
 	case "":
 	case "kernel":
 		return append(args, "_TRANSPORT=kernel"), nil
 	case "roost":
 		units = []string{"roost*.service"}
-	case "ceph":
-		units = []string{"ceph*.service", "volume*.service"}
-	case "kubernetes":
-		units = []string{"kube*.service", "containerd.service", "volume*.service"}
-	case "openstack":
-		units = []string{"openstack*.service"}
-	default:
-		return nil, fmt.Errorf("component %q is not known: want kubernetes, ceph, openstack, roost or kernel",
-			q.Component)
+	default: // openstack-controller and similar names select their family
+		if units = api.Describe(q.Component).Units; units == nil {
+			return nil, fmt.Errorf("component %q is not known: want %s, roost or kernel",
+				q.Component, strings.Join(api.Families(), ", "))
+		}
 	}
 	for _, unit := range units {
 		args = append(args, "--unit="+unit)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"roost/appliance/api"
+	"roost/appliance/service/redundancy"
 	"roost/appliance/store"
 )
 
@@ -45,26 +46,27 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 				controllers++
 			}
 		}
-		out.SinglePoints = singlePointsOfFailure(store.Hosts().List(tx), store.Releases().List(tx), controllers)
+		model := modelOf(tx, out.Store)
+		out.Services, out.Addresses = model.Services(), model.Addresses()
+		out.SinglePoints = append(unreplicated(store.Releases().List(tx), controllers), model.SinglePoints()...)
 		return nil
 	})
 	return out, err
 }
 
-// singlePointsOfFailure lists the components whose control plane runs on one host, and the releases that are not
-// replicated to a second controller yet.
-func singlePointsOfFailure(hosts []*api.Host, releases []*store.Release, controllers int) (out []string) {
+// modelOf returns the model of the site's services, with this controller's view of the store's members.
+func modelOf(tx *store.Tx, status *api.StoreStatus) *redundancy.Model {
+	site := store.Topology(tx)
+	site.Members, site.Stale = status.Members, status.Active == ""
+	return redundancy.New(site)
+}
+
+// unreplicated lists the releases that are not replicated to a second controller yet.
+func unreplicated(releases []*store.Release, controllers int) (out []string) {
 	for _, r := range releases {
 		if controllers > 1 && len(r.Controllers) < 2 {
+			// frozen: the prefix "release"
 			out = append(out, fmt.Sprintf("release %s %s, which the other controllers still fetch", r.Name, r.Version))
-		}
-	}
-	for _, h := range hosts {
-		if !h.HoldsComponents() {
-			continue
-		}
-		for _, component := range h.Components {
-			out = append(out, component.Name+" on "+h.Name)
 		}
 	}
 	return out

@@ -64,8 +64,8 @@ func (s *Server) host(c *call, _ *nothing) (*api.Host, error) {
 	return one[0], err
 }
 
-// annotate replaces hosts with copies that mark the active controller. A host without a reason gets that of its most
-// severe alarm.
+// annotate replaces hosts with copies that mark the active controller and have their roles. A host without a reason
+// gets that of its most severe alarm.
 func (s *Server) annotate(c *call, hosts []*api.Host) error {
 	active, err := s.config.Store.Active(c.ctx)
 	if err != nil {
@@ -75,10 +75,11 @@ func (s *Server) annotate(c *call, hosts []*api.Host) error {
 		if s.config.Store.Stale(c.ctx) { // the record predates the loss of quorum
 			active = nil
 		}
-		reasons := fault.Reasons(tx)
+		reasons, placement := fault.Reasons(tx), store.Placement(tx)
 		for i, h := range hosts {
 			copied := *h
 			copied.Reason, copied.Active = cmp.Or(h.Reason, reasons[h.ID]), active != nil && active.Host == h.ID
+			copied.Roles = placement.RolesOf(h)
 			hosts[i] = &copied
 		}
 		return nil

@@ -40,6 +40,9 @@ func siteMetrics() []metric {
 		{"roost_receiver_failing", "receiver type", "Whether the last notification to a receiver failed."},
 		{"roost_receiver_last_delivery_timestamp_seconds", "receiver type",
 			"Unix time of the last notification that a receiver accepted."},
+		{"roost_service_redundant", "service", "Whether a service works, and would survive the loss of any one host."},
+		{"roost_service_state", "service state", "Whether a service is in the state up, degraded, down or unknown."},
+		{"roost_service_stops_without", "service host", "Host whose loss would stop a service now; always 1."},
 		{"roost_store_fragile", "", "Whether the loss of one more voter would cost the site its quorum."},
 		{"roost_store_members", "state answers",
 			"Number of members of the store; answers is true for those that are reachable."},
@@ -126,7 +129,7 @@ func (s *Server) collectRecords(g gauges, tx *store.Tx) {
 	}
 }
 
-// collectStore adds the metrics of the store's members and backups.
+// collectStore adds the metrics of the store's members, the services and the backups.
 func (s *Server) collectStore(c *call, g gauges) error {
 	status, err := s.config.Quorum.Status(c.ctx)
 	if err != nil {
@@ -136,6 +139,16 @@ func (s *Server) collectStore(c *call, g gauges) error {
 		g.add("roost_store_members", 1, string(m.State), strconv.FormatBool(m.UnreachableSince.IsZero()))
 	}
 	g.add("roost_store_fragile", boolValue(status.Fragile))
+	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
+		if status.Active == "" {
+			nameMembers(tx, status.Members)
+		}
+		collectServices(g, modelOf(tx, status).Services())
+		return nil
+	})
+	if err != nil {
+		return err
+	}
 	backups, err := s.config.Backups.Status(c.ctx)
 	if err != nil {
 		return err
@@ -147,6 +160,19 @@ func (s *Server) collectStore(c *call, g gauges) error {
 		g.add("roost_backup_timestamp_seconds", float64(outside.Time.Unix()), "outside")
 	}
 	return nil
+}
+
+func collectServices(g gauges, services []api.Service) {
+	for _, s := range services {
+		works := s.State == api.Up || s.State == api.Degraded
+		g.add("roost_service_redundant", boolValue(works && len(s.StopsWithout) == 0), s.Name)
+		for _, state := range []api.State{api.Up, api.Degraded, api.Down, api.Unknown} {
+			g.add("roost_service_state", boolValue(s.State == state), s.Name, string(state))
+		}
+		for _, host := range s.StopsWithout {
+			g.add("roost_service_stops_without", 1, s.Name, host)
+		}
+	}
 }
 
 func boolValue(b bool) float64 {

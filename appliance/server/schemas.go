@@ -105,6 +105,7 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.Restart]():             "Restart",
 		reflect.TypeFor[api.Restoration]():         "Restoration",
 		reflect.TypeFor[api.RestoreChange]():       "RestoreChange",
+		reflect.TypeFor[api.Service]():             "Service",
 		reflect.TypeFor[api.Session]():             "Session",
 		reflect.TypeFor[api.Site]():                "Site",
 		reflect.TypeFor[api.SiteStatus]():          "SiteStatus",

@@ -47,7 +47,9 @@ type siteState struct {
 	now           time.Time             // in the time zone of the daily summary
 	alarms        map[string]*api.Alarm // active or cleared within the last day, with their causes
 	inMaintenance map[string]bool       // entities (host/ID) of hosts that an operator took out of service
+	planned       map[string]*api.Alarm // causes that are never sent; see [fault.Maintenance]
 	hosts         []*api.Host
+	placement     *api.Placement
 	log           history
 	merged        *fault.Merged // alarms whose events were dropped before delivery; may be nil
 	outage        bool          // the only alarm is that of an [Outage]

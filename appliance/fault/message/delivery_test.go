@@ -97,7 +97,7 @@ func (s *scene) moment() *siteState {
 		m.alarms[id] = &copied
 		all = append(all, &copied)
 	}
-	fault.Explain(all)
+	fault.Explain(all, nil)
 	for _, e := range s.log {
 		if e.ID > s.delivery.Cursor {
 			m.log.add(e)

@@ -252,35 +252,21 @@ type decision struct {
 func (m *Manager) readState(tx *store.Tx) *siteState {
 	out := &siteState{
 		now: tx.Now().In(m.config.Zone), alarms: map[string]*api.Alarm{}, inMaintenance: map[string]bool{},
+		planned: map[string]*api.Alarm{},
 	}
 	alarms, _ := fault.List{All: true}.Page(tx, "", 0)
 	for _, a := range alarms {
 		out.alarms[a.ID] = a
 	}
-	isOff := false
-	out.hosts = store.Hosts().Scan(tx)
+	site := store.Topology(tx)
+	out.hosts, out.placement = site.Hosts, site.Placement
 	for _, h := range out.hosts {
-		entity, shut := "host/"+h.ID, h.Restart != nil && h.Restart.Off
-		out.inMaintenance[entity] = h.Administrative == api.Locked || shut
-		if out.inMaintenance[entity] && h.Availability == api.Offline {
-			a := offOnPurpose(h)
-			out.alarms[a.ID], alarms, isOff = a, append(alarms, a), true
-		}
+		out.inMaintenance["host/"+h.ID] = h.Administrative == api.Locked || h.Restart != nil && h.Restart.Off
 	}
-	if isOff {
-		fault.Explain(alarms, out.hosts...)
+	for _, a := range fault.Maintenance(alarms, site, tx.Now()) {
+		out.planned[a.ID] = a
 	}
 	return out
-}
-
-// offOnPurpose returns a synthetic offline alarm for a host that an operator powered off. It is never sent, and
-// suppresses the alarms that it causes.
-func offOnPurpose(h *api.Host) *api.Alarm {
-	c := api.Condition{Kind: "host-offline", Entity: "host/" + h.ID, Severity: api.Major}
-	if h.HoldsComponents() {
-		c.Severity = api.Critical
-	}
-	return &api.Alarm{ID: "off " + h.ID, Condition: c, State: api.Active, Raised: h.LastSeen}
 }
 
 // decide returns the decisions that must be stored. The caller holds mu.

@@ -124,7 +124,7 @@ func (p *plan) need(event string) {
 // visible reports whether an active alarm should be sent: it is not suppressed by a cause that is at least as severe,
 // it is not shelved, and its host is not in maintenance.
 func (p *plan) visible(a *api.Alarm) bool {
-	cause := p.state.alarms[a.Cause]
+	cause := cmp.Or(p.state.alarms[a.Cause], p.state.planned[a.Cause])
 	if cause != nil && cause.Severity.Rank() >= a.Severity.Rank() ||
 		a.Shelved != nil && p.state.now.Before(a.Shelved.Until) {
 		return false
@@ -211,7 +211,10 @@ func (p *plan) rootCauses(list []change) (out []change) {
 			add(a)
 		}
 	}
-	fault.Explain(all, p.state.hosts...)
+	for _, a := range p.state.planned {
+		add(a)
+	}
+	fault.Explain(all, p.state.placement, p.state.hosts...)
 	for _, n := range list {
 		cause := byID[byID[n.alarm.ID].Cause]
 		if cause == nil || cause.Severity.Rank() < n.alarm.Severity.Rank() || !overlap(cause, n.alarm) {

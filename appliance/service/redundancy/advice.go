@@ -1,0 +1,146 @@
+package redundancy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"roost/appliance/api"
+)
+
+// redundant is the number of voters, monitors or replicas with which any one may be lost.
+const redundant = 3
+
+// advice explains a weakness, and has the step and the command that help.
+type advice struct{ reason, remedy, next string }
+
+// repair returns the advice for providers that are missing or about to restart.
+func repair(hosts []*api.Host) (a advice) {
+	var reasons []string
+	for _, h := range hosts[:min(len(hosts), maxListed)] {
+		own := repairHost(h)
+		if reasons = append(reasons, own.reason); a.next == "" { // a step that needs an operator comes first
+			a = own
+		}
+	}
+	if more := len(hosts) - len(reasons); more > 0 {
+		reasons = append(reasons, count(more, "more host")+" missing")
+	}
+	a.reason = strings.Join(reasons, ", ")
+	return a
+}
+
+func repairHost(h *api.Host) advice {
+	wait, health := "Wait until "+h.Name+" is available", "roost host health "+h.Name
+	switch {
+	case h.Phase == "":
+		return advice{h.Name + " was removed from the site", "Wait until " + h.Name + " has left the components", ""}
+	case offline(h) && h.Restart != nil && h.Restart.Off:
+		return advice{h.Name + " is shut down", "Power on " + h.Name, health}
+	case h.Restart != nil && h.Restart.Off:
+		return advice{h.Name + " is shutting down", "Power on " + h.Name + " after its maintenance", ""}
+	case restarting(h):
+		return advice{h.Name + " is restarting", wait, ""}
+	case offline(h):
+		return advice{h.Name + " is offline",
+			"Power on " + h.Name + " or check its network; if it is lost permanently, remove it",
+			"roost host forget " + h.Name}
+	case h.Availability == api.Starting:
+		return advice{h.Name + " is starting", wait, ""}
+	}
+	return advice{h.Name + " does not respond", "Find the fault on " + h.Name, health}
+}
+
+func (m *Model) controllers() []*api.Host {
+	return m.where(func(h *api.Host) bool { return h.Personality.RunsControlPlane() })
+}
+
+func approve(reason string, n int) advice {
+	return advice{reason, "Approve " + count(n, "more controller"),
+		"roost host approve HOST --personality controller --root-key FILE"}
+}
+
+// moreVoters returns the next step towards a store that tolerates the loss of a voter.
+func (m *Model) moreVoters() advice {
+	const reason = "the site has fewer than three voters"
+	controllers := m.controllers()
+	candidates := m.where(func(h *api.Host) bool {
+		return h.Personality.RunsControlPlane() || h.Personality == "witness" ||
+			slices.ContainsFunc(m.site.Members, func(v api.Member) bool { return v.Host == h.ID })
+	})
+	if len(candidates) < redundant || len(controllers) < 2 {
+		return approve(reason, redundant-len(controllers))
+	}
+	return await(reason, candidates, "Wait until the new members of the store are voters")
+}
+
+// moreInstances returns the next step towards a role that runs on several controllers.
+func (m *Model) moreInstances(reason, component string, role api.Instances) advice {
+	controllers := m.controllers()
+	if n := redundant - len(controllers); n > 0 && !slices.ContainsFunc(role, isJoining) {
+		return approve(reason, n)
+	}
+	if len(m.outdated()) > 0 {
+		return m.update(reason)
+	}
+	title := api.Describe(component).Title
+	for _, h := range controllers {
+		if h.Phase != api.InService || offline(h) || role.Members().Has(h.ID) {
+			continue
+		}
+		switch c := h.Component(component); {
+		case c == nil:
+			return advice{reason, "Enable " + title + " on " + h.Name, "roost host config " + h.Name + " --edit"}
+		case c.State == api.Failed:
+			return advice{reason, "Find out why " + title + " fails on " + h.Name, "roost host health " + h.Name}
+		}
+	}
+	return await(reason, controllers, "Wait until the other controllers have joined "+title)
+}
+
+func isJoining(in api.Instance) bool { return in.State == api.Joining }
+
+// await returns the advice to wait for hosts, unless one of them is offline.
+func await(reason string, hosts []*api.Host, remedy string) advice {
+	for _, h := range hosts {
+		if h.Phase == api.InService && offline(h) {
+			a := repairHost(h)
+			a.reason = reason
+			return a
+		}
+	}
+	return advice{reason: reason, remedy: remedy}
+}
+
+// outdated returns the hosts whose releases prevent the placement of roles on further controllers.
+func (m *Model) outdated() []*api.Host {
+	return m.where(func(h *api.Host) bool {
+		return !m.site.Placement.Clustered && h.Phase == api.InService && !slices.Contains(h.Supports, api.Placements)
+	})
+}
+
+func (m *Model) update(reason string) advice {
+	return advice{reason, "Update " + List(m.outdated()) + " to a release that runs components on several hosts",
+		"roost update start RELEASE"}
+}
+
+const maxListed = 4
+
+// List joins the names of hosts for a sentence, or counts them if there are many.
+func List(hosts []*api.Host) string {
+	all := names(hosts)
+	switch n := len(all); {
+	case n > maxListed:
+		return count(n, "host")
+	case n > 1:
+		return strings.Join(all[:n-1], ", ") + " and " + all[n-1]
+	}
+	return strings.Join(all, "")
+}
+
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
