@@ -1,8 +1,11 @@
 package api
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
+
+	"roost/appliance/spec"
 )
 
 // Families of components. Each is also the root of its cluster-wide alarms' entities.
@@ -30,33 +33,80 @@ type Role struct {
 	Name      string // key in [Host.Roles]
 	Title     string // display name within the family
 	Instances func(*Placement) Instances
+	// Units that clients reach at the site's addresses. Ceph's monitors and OSDs are not among them: their clients
+	// send the address that they intend to reach, and the daemons reject any but their own.
+	Endpoints []Endpoint
 }
+
+// Endpoint is a unit of a role that serves clients.
+type Endpoint struct {
+	Unit     string                  // a release declares the ports under this name
+	Enabled  func(*spec.Config) bool // reports whether a host's configuration enables it
+	Wildcard func(netip.Addr) bool   // reports whether it listens on this virtual IP itself; nil: no
+	Shared   bool                    // the site's proxy can listen on the same port beside it
+	Active   string                  // text that only the active instance has on its page "/"; empty: all serve
+}
+
+// APIServerUnit is the unit of a Kubernetes API server.
+const APIServerUnit = "kube-apiserver.service"
 
 // Descriptors returns the descriptors of all components.
 func Descriptors() []Descriptor {
 	return []Descriptor{{
 		Name: Kubernetes, Family: Kubernetes, Title: "Kubernetes", Alarm: "kubernetes-not-ready",
 		Units: []string{"kube*.service", "containerd.service", "volume*.service"},
-		Local: "pods", Workloads: true,
-		Roles: []Role{{"kubernetes-control-plane", "control plane", func(p *Placement) Instances { return p.Servers }}},
+		Local: "pods", Workloads: true, Roles: kubernetesRoles(),
 	}, {
 		Name: Ceph, Family: Ceph, Title: "Ceph", Alarm: "ceph-not-ready",
 		Units: []string{"ceph*.service", "volume*.service"},
-		Local: "OSDs",
-		Roles: []Role{
-			{"ceph-monitor", "monitor", func(p *Placement) Instances { return p.Monitors }},
-			{"ceph-manager", "manager", func(p *Placement) Instances { return p.Managers }},
-		},
+		Local: "OSDs", Roles: cephRoles(),
 	}, {
 		Name: "openstack-controller", Family: OpenStack, Title: "OpenStack", Alarm: "openstack-not-ready",
 		Units: []string{"openstack*.service"},
-		Roles: []Role{
-			{"openstack-control-plane", "control plane", func(p *Placement) Instances { return p.OpenStack }},
-		},
+		Roles: openStackRoles(),
 	}, {
 		Name: "openstack-compute", Family: OpenStack, Title: "OpenStack", Alarm: "openstack-not-ready",
 		Units: []string{"openstack*.service"},
 		Local: "VMs", Workloads: true,
+	}}
+}
+
+func kubernetesRoles() []Role {
+	enabled := func(c *spec.Config) bool { return c.Kubernetes != nil }
+	return []Role{{
+		Name: "kubernetes-control-plane", Title: "control plane",
+		Instances: func(p *Placement) Instances { return p.Servers },
+		Endpoints: []Endpoint{
+			// Not shared: the host's own proxy, which runs as the same user, has the standby route.
+			{Unit: APIServerUnit, Enabled: enabled, Wildcard: netip.Addr.IsValid},
+			{Unit: "ingress.service", Enabled: enabled, Wildcard: netip.Addr.Is4, Shared: true},
+		},
+	}}
+}
+
+func cephRoles() []Role {
+	return []Role{{
+		Name: "ceph-monitor", Title: "monitor", Instances: func(p *Placement) Instances { return p.Monitors },
+	}, {
+		Name: "ceph-manager", Title: "manager", Instances: func(p *Placement) Instances { return p.Managers },
+		Endpoints: []Endpoint{{
+			Unit: "ceph-mgr@.service", Enabled: func(c *spec.Config) bool { return c.Ceph != nil },
+			Active: "href='/metrics'", // a standby serves empty metrics, and links to those of the active manager
+		}, {
+			Unit:    "ceph-radosgw@.service",
+			Enabled: func(c *spec.Config) bool { return c.Ceph != nil && c.Ceph.Objects },
+		}},
+	}}
+}
+
+func openStackRoles() []Role {
+	return []Role{{
+		Name: "openstack-control-plane", Title: "control plane",
+		Instances: func(p *Placement) Instances { return p.OpenStack },
+		Endpoints: []Endpoint{{
+			Unit: "openstack-front.service", Enabled: func(c *spec.Config) bool { return c.OpenStack != nil },
+			Wildcard: netip.Addr.IsValid,
+		}},
 	}}
 }
 

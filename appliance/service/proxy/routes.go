@@ -21,36 +21,28 @@ type Site struct {
 	APIServer Check                          // health check of Kubernetes API servers
 }
 
-// An endpoint is a unit through which clients reach a component's control plane.
+// endpoint is an endpoint of a component, with the hosts that have its role.
 type endpoint struct {
-	unit     string // the release declares its ports under this name
-	hosts    api.Instances
-	enabled  func(*spec.Config) bool // reports whether a host's configuration enables it
-	wildcard func(netip.Addr) bool   // reports whether it listens on this virtual IP itself; nil: no
-	shares   bool                    // the control plane can listen beside it; see [Route.Standby]
-	check    Check
-	onDemand bool
+	api.Endpoint
+	hosts api.Instances
+	check Check
 }
 
-// endpoints returns all endpoints. Ceph's monitors and OSDs are not included: their clients send the address that they
-// intend to reach, and the daemons reject any but their own (messenger v1 and v2).
-func (s *Site) endpoints() []endpoint {
-	everywhere := func(netip.Addr) bool { return true }
-	kubernetes := func(c *spec.Config) bool { return c.Kubernetes != nil }
-	return []endpoint{
-		// The standby route of an API server is in the host's own proxy, which runs as the same user.
-		{unit: "kube-apiserver.service", hosts: s.Placement.Servers, enabled: kubernetes, wildcard: everywhere,
-			check: s.APIServer},
-		{unit: "ingress.service", hosts: s.Placement.Servers, enabled: kubernetes, wildcard: netip.Addr.Is4,
-			shares: true},
-		{unit: "openstack-front.service", hosts: s.Placement.OpenStack, wildcard: everywhere,
-			enabled: func(c *spec.Config) bool { return c.OpenStack != nil }},
-		// A standby manager serves empty metrics, and its index links to those of the active one.
-		{unit: "ceph-mgr@.service", hosts: s.Placement.Managers, check: Responds(nil, "/", "href='/metrics'"),
-			onDemand: true, enabled: func(c *spec.Config) bool { return c.Ceph != nil }},
-		{unit: "ceph-radosgw@.service", hosts: s.Placement.Managers,
-			enabled: func(c *spec.Config) bool { return c.Ceph != nil && c.Ceph.Objects }},
+func (s *Site) endpoints() (list []endpoint) {
+	for _, d := range api.Descriptors() {
+		for _, role := range d.Roles {
+			for _, declared := range role.Endpoints {
+				e := endpoint{Endpoint: declared, hosts: role.Instances(s.Placement)}
+				if e.Unit == api.APIServerUnit {
+					e.check = s.APIServer
+				} else if e.Active != "" {
+					e.check = Responds(nil, "/", e.Active)
+				}
+				list = append(list, e)
+			}
+		}
 	}
+	return list
 }
 
 // Routes returns the routes from the site's virtual IPs to the hosts that run the components' control planes.
@@ -62,15 +54,15 @@ func (s *Site) Routes() (list []Route) {
 		}
 		for _, e := range s.endpoints() {
 			hosts := s.running(e)
-			direct := hosts.Has(s.Host) && e.wildcard != nil && e.wildcard(prefix.Addr())
-			if len(hosts) == 0 || direct && (!e.shares || len(hosts) == 1) {
+			direct := hosts.Has(s.Host) && e.Wildcard != nil && e.Wildcard(prefix.Addr())
+			if len(hosts) == 0 || direct && (!e.Shared || len(hosts) == 1) {
 				continue
 			}
-			for _, port := range portsOf(e.unit, s.Image) {
+			for _, port := range portsOf(e.Unit, s.Image) {
 				from := netip.AddrPortFrom(prefix.Addr(), port)
 				if !slices.ContainsFunc(list, func(r Route) bool { return r.From == from }) {
 					list = append(list, Route{From: from, To: targets(hosts, s.Host, port), Standby: direct,
-						Check: e.check, OnDemand: e.onDemand})
+						Check: e.check, OnDemand: e.Active != ""})
 				}
 			}
 		}
@@ -82,7 +74,7 @@ func (s *Site) Routes() (list []Route) {
 func (s *Site) running(e endpoint) api.Instances {
 	return slices.DeleteFunc(slices.Clone(e.hosts), func(in api.Instance) bool {
 		c := s.Config(in.Host)
-		return c == nil || !e.enabled(c)
+		return c == nil || !e.Enabled(c)
 	})
 }
 
