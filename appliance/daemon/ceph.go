@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"roost/appliance/component/ceph"
 	"roost/appliance/fault/probe"
 	"roost/appliance/spec"
+	"roost/images"
 	"roost/updater/install"
 )
 
@@ -20,16 +22,20 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 		return nil, nil, err
 	}
 	a := env.assignment
-	return &ceph.Host{
+	h := &ceph.Host{
 		Root: env.root, Machine: env.machine, Keys: keys, Join: env.join("ceph"), Node: a.Name,
-		ID: a.Host, Placement: env.services.Placement,
-		OpenDisk: env.openDisk, DiskName: env.diskNames(), Now: time.Now,
+		ID: a.Host, Placement: env.services.Placement, Controller: a.Personality.RunsControlPlane(),
+		InImage:   slices.ContainsFunc(env.image, func(c images.Component) bool { return c.Name == "ceph" }),
+		FreeSpace: env.machine.FreeSpace,
+		OpenDisk:  env.openDisk, DiskName: env.diskNames(), Now: time.Now,
 		Signatures: func(path string) ([]string, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), diskTimeout)
 			defer cancel()
 			return install.Inspect(ctx, filepath.Join("/", env.root, path))
 		},
-	}, nil, nil
+	}
+	h.Observe(context.Background()) // for the first heartbeat
+	return h, h.WatchMonitor, nil
 }
 
 // diskNames returns a function that maps a disk's path to its name in alarms. The name of a disk that the daemon has
@@ -64,5 +70,5 @@ func (env *componentEnv) openDisk(path string, write bool) (ceph.Device, error) 
 
 // storage returns the amount of this host's memory that Ceph needs.
 func (env *componentEnv) storage(c *spec.Config, memory int64) int64 {
-	return ceph.Memory(c, env.assignment.Name, env.assignment.HoldsComponents(), memory)
+	return ceph.Memory(c, env.assignment.Name, env.assignment.Personality.RunsControlPlane(), memory)
 }

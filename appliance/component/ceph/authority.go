@@ -8,6 +8,8 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"net"
+	"strconv"
 	"strings"
 	"time"
 
@@ -83,6 +85,8 @@ func capsOf(user string, pools []string) [][2]string {
 	case user == userFiles:
 		return [][2]string{{"mds", "allow rw fsname=" + fileSystem}, {"mon", "allow r fsname=" + fileSystem},
 			{"osd", "allow rw tag cephfs data=" + fileSystem}}
+	case strings.HasPrefix(user, "osd."):
+		return [][2]string{{"mgr", "allow profile osd"}, {"mon", "allow profile osd"}, {"osd", "allow *"}}
 	case strings.HasPrefix(user, "mds."):
 		return [][2]string{{"mds", "allow"}, {"mgr", "profile mds"}, {"mon", "profile mds"},
 			{"osd", "allow rw tag cephfs *=*"}}
@@ -132,16 +136,16 @@ func (Authority) EnsureSecrets(have component.Secrets, _ *api.Site, _ time.Time)
 }
 
 // Issue returns the keys of their Ceph users to Ceph hosts and operators, and the object gateway's certificate to the
-// controller.
+// hosts of managers.
 func (a Authority) Issue(
 	have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (*api.Credentials, error) {
-	address, err := monitorOf(by.Site.Controllers)
-	if err != nil {
-		return nil, err
-	}
-	out := &api.Credentials{Schema: 1, Address: monitor(address),
+	out := &api.Credentials{Schema: 1, Address: by.Placement.MonHost(),
 		Secrets: map[string][]byte{secretFSID: have[secretFSID]}}
+	if out.Address == "" && by.Host == nil {
+		return nil, &api.Problem{Kind: api.Conflict, Detail: "cannot access Ceph: the site has no monitor",
+			Hint: "restore the monitors with roost ceph rebuild"}
+	}
 	users, err := usersOf(by)
 	if err != nil {
 		return nil, err
@@ -153,10 +157,9 @@ func (a Authority) Issue(
 		out.Secrets[diskKey] = derive(have[secretSeed], diskKey+" of "+by.Host.Name)
 		out.Secrets[osdKeys] = []byte(keyOf(have[secretSeed], osdKeys))
 	}
-	if by.Config.Ceph != nil && by.Config.Ceph.Objects && (by.Host != nil && by.Host.HoldsComponents() ||
-		by.Role == "admin" || by.Role == "operator") {
+	if by.Config.Ceph != nil && by.Config.Ceph.Objects && (manages(by) || by.Role == "admin" || by.Role == "operator") {
 		out.Authorities = map[string]string{"site": a.Signer.RootPEM()}
-		out.Secrets[secretEndpoint] = []byte("https://" + plan{monitor: address}.endpoint())
+		out.Secrets[secretEndpoint] = []byte(endpointOf(by))
 		out.Secrets[secretAccess] = []byte(
 			strings.ToUpper(hex.EncodeToString(derive(have[secretSeed], secretAccess)[:10])))
 		out.Secrets[secretSecret] = []byte(base64.RawURLEncoding.EncodeToString(
@@ -168,13 +171,13 @@ func (a Authority) Issue(
 	return out, nil
 }
 
-// certify signs the object gateway's certificate for the controller. Ceph has no other certificate.
+// certify signs the object gateway's certificate for a manager's host. Ceph has no other certificate.
 func (a Authority) certify(
 	out *api.Credentials, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (err error) {
 	out.Certificates = map[string]string{}
 	for name, request := range join.Requests {
-		if name != certGateway || by.Host == nil || !by.Host.HoldsComponents() || !by.Config.Ceph.Objects {
+		if name != certGateway || !manages(by) || !by.Config.Ceph.Objects {
 			return api.Denied.Errorf("cannot issue certificate %q of Ceph: the requester is not authorized", name)
 		}
 		if out.Certificates[name], err = a.Signer.Service(request, by.Host.Name, by.Served(), now); err != nil {
@@ -187,7 +190,20 @@ func (a Authority) certify(
 // runsDaemons reports whether the requesting host runs Ceph daemons. Hosts that are only clients must not get OSD
 // keys.
 func runsDaemons(by component.Requester) bool {
-	return by.Host.HoldsComponents() || len(by.Config.Ceph.On(by.Host.Name)) > 0
+	return manages(by) || by.Placement.Monitors.Has(by.Host.ID) || len(by.Config.Ceph.On(by.Host.Name)) > 0
+}
+
+func manages(by component.Requester) bool {
+	return by.Host != nil && by.Placement.Managers.Has(by.Host.ID)
+}
+
+// endpointOf returns the URL for S3: the site's address, which is proxied to the gateways, or else the oldest gateway.
+func endpointOf(by component.Requester) string {
+	addresses := append(component.SiteAddresses(by.Config), by.Placement.Managers.Addresses()...)
+	if len(addresses) == 0 {
+		return ""
+	}
+	return "https://" + net.JoinHostPort(addresses[0], strconv.Itoa(gatewayPort))
 }
 
 // usersOf returns the Ceph users whose keys a requester may have.
@@ -195,12 +211,8 @@ func usersOf(by component.Requester) ([]string, error) {
 	switch {
 	case by.Host != nil && by.Config.Ceph == nil:
 		return nil, api.Denied.Errorf("cannot issue keys of Ceph: Ceph is not configured for host %s", by.Host.Name)
-	case by.Host != nil && by.Host.HoldsComponents():
-		node := by.Host.Name
-		return append(poolUsers(), userMonitor, userAdmin, userReader, userBootstrap, manager(node), metadata(node),
-			gateway(node)), nil
 	case by.Host != nil:
-		var list []string
+		list := rolesOf(by.Placement, by.Host.ID).users(by.Host.Name)
 		if runsDaemons(by) {
 			list = append(list, userBootstrap)
 		}
@@ -209,6 +221,9 @@ func usersOf(by component.Requester) ([]string, error) {
 		}
 		if by.Config.OpenStack != nil {
 			list = append(list, userCinder)
+		}
+		if by.Config.OpenStack != nil && by.Placement.OpenStack.Has(by.Host.ID) {
+			list = append(list, userGlance)
 		}
 		return list, nil
 	case by.Role == "admin":

@@ -38,10 +38,23 @@ func TestAuthority(t *testing.T) {
 		by   component.Requester
 		want string // names of secrets, or of the problem
 	}{
-		"controller": {component.Requester{Host: &api.Host{Name: "one", Personality: "controller"}, Config: wants}, "client.admin client.bootstrap-osd client.cinder client.files client.glance client.kubernetes client.reader client.rgw.one client.volumes disks fsid mds.one mgr.one mon. osds"},
+		"controller": {component.Requester{Host: &api.Host{ID: "id-one", Name: "one", Personality: "controller"}, Config: wants}, "client.admin client.bootstrap-osd client.cinder client.files client.glance client.kubernetes client.reader client.rgw.one client.volumes disks fsid mds.one mgr.one mon. osds"},
 		"worker": {
 			component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: wants},
 			"client.bootstrap-osd disks fsid osds",
+		},
+		"further controller without a monitor": {
+			component.Requester{Host: &api.Host{ID: "id-two", Name: "two", Personality: "controller"}, Config: theirs},
+			"client.admin client.bootstrap-osd client.cinder client.files client.glance client.kubernetes client.reader " +
+				"client.rgw.two client.volumes disks fsid mds.two mgr.two osds",
+		},
+		"controller without a role": {
+			component.Requester{Host: &api.Host{ID: "id-four", Name: "four", Personality: "controller"}, Config: theirs},
+			"fsid",
+		},
+		"witness with a monitor": {
+			component.Requester{Host: &api.Host{ID: "id-three", Name: "three", Personality: "witness"}, Config: theirs},
+			"client.bootstrap-osd disks fsid mon. osds",
 		},
 		"node": {
 			component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: pods},
@@ -78,7 +91,11 @@ func TestAuthority(t *testing.T) {
 			component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: objects}, "fsid",
 		},
 	} {
-		test.by.Site = site
+		p := placedOn("id-one")()
+		p.Managers = append(p.Managers, api.Instance{Host: "id-two", Address: "10.77.0.3", State: api.Joined})
+		p.Monitors = append(p.Monitors, api.Instance{Host: "id-three", Address: "10.77.0.4", State: api.Joining},
+			api.Instance{Host: "id-two", Address: "10.77.0.3", State: api.Leaving})
+		test.by.Site, test.by.Placement = site, p
 		out, err := a.Issue(have, test.by, &api.CredentialRequest{Schema: 1}, time.Now())
 		if err != nil {
 			if test.want != "denied" || !api.Denied.In(err) {
@@ -87,7 +104,7 @@ func TestAuthority(t *testing.T) {
 			continue
 		}
 		if got := strings.Join(sorted(out.Secrets), " "); got != test.want ||
-			out.Address != "[v2:10.77.0.2:3300/0,v1:10.77.0.2:6789/0]" {
+			out.Address != "[v2:10.77.0.2:3300/0,v1:10.77.0.2:6789/0],[v2:10.77.0.4:3300/0,v1:10.77.0.4:6789/0]" {
 			t.Errorf("%s: got %s at %s", name, got, out.Address)
 		}
 		if test.by.Host == nil {
@@ -125,7 +142,7 @@ func TestDiskKeys(t *testing.T) {
 		&api.Site{Name: "edge", Controllers: []string{"https://10.77.0.2:7443"}}
 	key := func(id, name string) string {
 		by := component.Requester{Site: site, Host: &api.Host{ID: id, Name: name, Personality: "worker"},
-			Config: withDisks(spec.CephDisk{Path: "/dev/a"})}
+			Config: withDisks(spec.CephDisk{Path: "/dev/a"}), Placement: placedOn("id-one")()}
 		out, err := Authority{}.Issue(have, by, &api.CredentialRequest{Schema: 1}, time.Now())
 		if err != nil {
 			t.Fatal(err)
@@ -146,7 +163,7 @@ func TestCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	one, two := &api.Host{Name: "one", Personality: "controller"}, &api.Host{Name: "two", Personality: "worker"}
+	one, two := &api.Host{ID: "id-one", Name: "one", Personality: "controller"}, &api.Host{Name: "two", Personality: "worker"}
 	objects, blocks := &spec.Config{Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{Objects: true}}}},
 		&spec.Config{Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{}}}}
 	for name, test := range map[string]struct {
@@ -162,7 +179,7 @@ func TestCertificate(t *testing.T) {
 		"worker":               {component.Requester{Host: two, Config: objects}, certGateway, request, api.Denied},
 		"administrator":        {component.Requester{Role: "admin", Config: objects}, certGateway, request, api.Denied},
 	} {
-		test.by.Site = site
+		test.by.Site, test.by.Placement = site, placedOn("id-one")()
 		out, err := a.Issue(have, test.by, &api.CredentialRequest{Schema: 1,
 			Requests: map[string]string{test.name: test.request}}, time.Now())
 		if test.kind != "" && !test.kind.In(err) || test.kind == "" && (err != nil ||

@@ -29,10 +29,13 @@ func filePools() []poolSpec {
 
 // cephFSSteps returns the steps that set up the file system.
 func (b *reconciler) cephFSSteps() []component.Step {
-	steps := []component.Step{
-		b.startAs(b.mdsUnit(), "metadata server", time.Minute, metadata(b.node)),
-		{Name: "file system", Check: b.hasFileSystem, Apply: b.createFileSystem, Limit: time.Minute},
+	u := b.mdsUnit()
+	steps := []component.Step{b.startAs(u, "metadata server", time.Minute, metadata(b.node))}
+	if !b.coordinates {
+		return steps
 	}
+	steps = append(steps,
+		component.Step{Name: "file system", Check: b.hasFileSystem, Apply: b.createFileSystem, Limit: time.Minute})
 	if slices.Contains(b.spec.Pools, poolKubernetes) {
 		steps = append(steps,
 			component.Step{Name: "shared volumes", Check: b.hasSubvolumeGroup, Apply: b.createSubvolumeGroup})
@@ -88,7 +91,7 @@ func (p plan) mdsUnit() component.Unit {
 	return component.Unit{
 		Reads: []string{settingsFile},
 		Name:  "ceph-mds@" + p.node + ".service", Description: "Ceph metadata server " + p.node,
-		Head:        []string{"After=network.target", "StartLimitIntervalSec=0"},
+		Head:        p.afterMonitor(),
 		Credentials: [][2]string{{"keyring", runDir + "/metadata.keyring"}},
 		Lines: append(daemonLines(), "PrivateDevices=yes",
 			// A quarter of Ceph's default, which is meant for dedicated hosts.
@@ -99,21 +102,20 @@ func (p plan) mdsUnit() component.Unit {
 
 // checkFileSystem returns nil if the file system exists.
 func (c *cluster) checkFileSystem() error {
-	for _, p := range c.Pools {
-		if _, ok := p.Applications[fileSystem]["metadata"]; ok && p.Name == poolMetadata && c.Files.ID > 0 {
-			return nil
-		}
+	if hadFileSystem(c.Pools) && c.Files.ID > 0 {
+		return nil
 	}
 	return errors.New("the Ceph file system does not exist yet")
 }
 
-// hasFileSystem returns nil if a metadata server is active for the file system.
+// hasFileSystem returns nil if the file system exists. The only metadata server must also be active; among several,
+// that is not a matter of this host.
 func (b *reconciler) hasFileSystem(ctx context.Context) error {
 	c, err := b.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
-	if err := c.checkFileSystem(); err != nil {
+	if err := c.checkFileSystem(); err != nil || len(b.placement.Managers) > 1 {
 		return err
 	}
 	state := "none is running"
@@ -136,5 +138,22 @@ func (b *reconciler) createFileSystem(ctx context.Context) error {
 	}
 	b.invalidate()
 	_, err = b.ceph(ctx, nil, "fs", "new", fileSystem, poolMetadata, poolFiles)
+	return err
+}
+
+// hadFileSystem reports whether a file system was created in the pools.
+func hadFileSystem(pools []pool) bool {
+	return slices.ContainsFunc(pools, func(p pool) bool {
+		return p.Name == poolMetadata && p.Applications[fileSystem]["metadata"] != nil
+	})
+}
+
+// recoverFileSystem adds the existing file system to a rebuilt monitor. Without --recover a metadata server would
+// initialize it again (Ceph's documentation, "Recovering the file system after catastrophic Monitor store loss").
+func (b *reconciler) recoverFileSystem(ctx context.Context) error {
+	if _, err := b.ceph(ctx, nil, "fs", "new", fileSystem, poolMetadata, poolFiles, "--force", "--recover"); err != nil {
+		return err
+	}
+	_, err := b.ceph(ctx, nil, "fs", "set", fileSystem, "joinable", "true")
 	return err
 }

@@ -270,10 +270,9 @@ func TestReinstall(t *testing.T) {
 				w := newWorld(t)
 				start := func() *Host {
 					w.restart()
-					w.units["ceph-mon@one.service"] = "active" // perhaps that of another host
 					h := w.host()
 					if !control {
-						h.Placement = placedOn("id-two")
+						h.Placement, w.peers.quorum = placedOn("id-two"), true
 					}
 					return h
 				}
@@ -331,6 +330,9 @@ func TestStranger(t *testing.T) {
 		copy(w.disks["/dev/a"], label)
 		c := three()
 		c.Ceph.Disks[0].Wipe = true
+		if err := w.writeMap("one"); err != nil {
+			t.Fatal(err)
+		}
 		if err := w.ensure(w.host(), c); err == nil || !strings.Contains(err.Error(), "is not in the cluster") ||
 			!bytes.HasPrefix(w.disks["/dev/a"], label) {
 			t.Errorf("got %v", err)

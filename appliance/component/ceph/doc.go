@@ -45,36 +45,5 @@
 // itself), the gateway's admin API (client.admin can do the same).
 package ceph
 
-import (
-	"fmt"
-	"net/netip"
-	"net/url"
-)
-
 // name is the name of the component.
 const name = "ceph"
-
-// monitor returns the address vector of a monitor for mon_host, with both messenger protocol versions.
-func monitor(address netip.Addr) string {
-	host := address.String()
-	if address.Is6() {
-		host = "[" + host + "]"
-	}
-	return fmt.Sprintf("[v2:%s:3300/0,v1:%s:6789/0]", host, host)
-}
-
-// monitorOf returns the address of the site's monitor, which runs on the first controller.
-func monitorOf(controllers []string) (netip.Addr, error) {
-	if len(controllers) == 0 {
-		return netip.Addr{}, fmt.Errorf("cannot reach Ceph: the site has no controller")
-	}
-	u, err := url.Parse(controllers[0])
-	if err != nil {
-		return netip.Addr{}, fmt.Errorf("cannot reach Ceph: %w", err)
-	}
-	address, err := netip.ParseAddr(u.Hostname())
-	if err != nil {
-		return netip.Addr{}, fmt.Errorf("cannot reach Ceph: the URL of controller %q has no IP address", controllers[0])
-	}
-	return address, nil
-}

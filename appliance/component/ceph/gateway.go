@@ -37,10 +37,13 @@ const (
 // certGateway is the name of the gateway's certificate.
 const certGateway = "gateway"
 
+// poolZones is the pool with the configuration of the gateways.
+const poolZones = ".rgw.root"
+
 // objectPools returns the pools of the gateway's only zone. The gateway would create them itself, but with as many
 // placement groups as large pools.
 func objectPools() (list []poolSpec) {
-	for _, name := range []string{".rgw.root", "default.rgw.log", "default.rgw.control", "default.rgw.meta",
+	for _, name := range []string{poolZones, "default.rgw.log", "default.rgw.control", "default.rgw.meta",
 		"default.rgw.buckets.index", "default.rgw.buckets.non-ec"} {
 		list = append(list, poolSpec{name, "rgw", 8})
 	}
@@ -50,27 +53,64 @@ func objectPools() (list []poolSpec) {
 // gatewaySteps returns the steps that start the gateway.
 func (b *reconciler) gatewaySteps() []component.Step {
 	steps := []component.Step{{Name: "certificate", Check: b.hasCertificate, Apply: b.requestCertificate}}
-	return append(append(steps, b.sanSteps...),
-		b.startAs(b.gatewayUnit(), "gateway", time.Minute, gateway(b.node)),
-		component.Step{
+	u := b.gatewayUnit()
+	steps = append(append(steps, b.sanSteps...),
+		component.Step{Name: "gateway zone", Check: b.mayStartGateway, Limit: 5 * time.Minute},
+		b.startAs(u, "gateway", time.Minute, gateway(b.node)),
+		b.once(u, component.Step{
 			Name:  "gateway API",
 			Check: func(ctx context.Context) error { _, err := b.probeGateway(ctx, false); return err },
 			Limit: 2 * time.Minute,
-		},
-		component.Step{Name: "gateway user", Check: b.hasGatewayUser, Apply: b.createGatewayUser})
+		}),
+		b.once(u, component.Step{Name: "gateway user", Check: b.hasGatewayUser, Apply: b.createGatewayUser}))
+	if b.coordinates {
+		steps = append(steps, b.once(u, component.Step{Name: "other gateways", Check: b.hasZone, Apply: b.recordZone}))
+	}
+	return steps
 }
 
-// gatewayUnit returns the gateway's service. Multisite sync is off, because there is only one zone.
+// mayStartGateway returns nil unless the coordinator's gateway has yet to create the zone. Gateways that start
+// together could each create their own.
+func (b *reconciler) mayStartGateway(ctx context.Context) error {
+	if state, err := b.Machine.UnitState(ctx, b.gatewayUnit().Name); b.coordinates || err != nil || state == "active" {
+		return err
+	}
+	return b.hasZone(ctx)
+}
+
+// hasZone checks the application metadata of the gateway's root pool, which records that the zone exists.
+func (b *reconciler) hasZone(ctx context.Context) error {
+	c, err := b.clusterStatus(ctx)
+	if err != nil {
+		return err
+	}
+	for _, p := range c.Pools {
+		if p.Name == poolZones && p.Applications["rgw"]["zone"] != nil {
+			return nil
+		}
+	}
+	return errors.New("the first gateway has not created its zone yet")
+}
+
+func (b *reconciler) recordZone(ctx context.Context) error {
+	b.invalidate()
+	_, err := b.ceph(ctx, nil, "osd", "pool", "application", "set", poolZones, "rgw", "zone", "default")
+	return err
+}
+
+// gatewayUnit returns the gateway's service. Multisite sync is off, because there is only one zone. A quarter of
+// the default number of threads suits a host that it shares.
 func (p plan) gatewayUnit() component.Unit {
 	return component.Unit{
 		Reads: []string{settingsFile},
 		Name:  "ceph-radosgw@" + p.node + ".service", Description: "Ceph object gateway " + p.node,
-		Head: []string{"After=network.target", "StartLimitIntervalSec=0"},
+		Head: p.afterMonitor(),
 		Credentials: [][2]string{{"keyring", runDir + "/gateway.keyring"}, {"certificate", keyDir + "/" + gatewayCert},
 			{"key", keyDir + "/" + gatewayKey}},
 		Lines: append(daemonLines(), "PrivateDevices=yes",
+			"TimeoutStopSec=15", // it does not stop while its pools are unavailable
 			"ExecStart=/usr/bin/radosgw --foreground --name "+gateway(p.node)+
-				" --keyring %d/keyring --rgw-enable-apis=s3 --rgw-run-sync-thread=false"+
+				" --keyring %d/keyring --rgw-enable-apis=s3 --rgw-run-sync-thread=false --rgw-thread-pool-size=128"+
 				` "--rgw-frontends=beast ssl_endpoint=`+p.endpoint()+
 				` ssl_certificate=%d/certificate ssl_private_key=%d/key"`),
 	}
@@ -78,7 +118,7 @@ func (p plan) gatewayUnit() component.Unit {
 
 // endpoint returns the gateway's ADDRESS:PORT.
 func (p plan) endpoint() string {
-	return net.JoinHostPort(p.monitor.String(), strconv.Itoa(gatewayPort))
+	return net.JoinHostPort(p.own.String(), strconv.Itoa(gatewayPort))
 }
 
 func (b *reconciler) read(name string) []byte {
@@ -90,7 +130,7 @@ func (b *reconciler) read(name string) []byte {
 }
 
 func (b *reconciler) hasCertificate(context.Context) error {
-	if err := certificate.Usable(b.read(gatewayCert), b.read(gatewayKey), b.read(siteRoot), b.monitor.String(),
+	if err := certificate.Usable(b.read(gatewayCert), b.read(gatewayKey), b.read(siteRoot), b.own.String(),
 		b.Now()); err != nil {
 		return fmt.Errorf("certificate of the object gateway: %w", err)
 	}
@@ -163,7 +203,7 @@ func (b *reconciler) probeGateway(ctx context.Context, signed bool) (int, error)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(b.read(siteRoot))
 	transport := &http.Transport{TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
-		DialContext: b.Dial}
+		DialContext: b.dial}
 	defer transport.CloseIdleConnections()
 	response, err := transport.RoundTrip(request)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 func (h *Host) Checks() []component.Check {
 	return []component.Check{
 		{Source: "ceph", Find: h.findHealth, ErrorKind: "ceph-silent"},
+		{Source: "ceph-monitor", Find: h.findMonitor},
 		{Source: "ceph-disks", Find: h.findDisks},
 		{Source: "ceph-objects", Find: h.findObjects, ErrorKind: "ceph-objects-down"},
 		{Source: "ceph-certificates", Find: h.findCertificates, Every: 10 * time.Minute},

@@ -1,8 +1,8 @@
 package ceph
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -23,6 +23,7 @@ import (
 type Machine interface {
 	component.Machine
 	Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error)
+	RunUnit(ctx context.Context, unit string) error
 	Memory() (int64, error) // total, in bytes
 }
 
@@ -48,7 +49,10 @@ type Host struct {
 	Placement  func() *api.Placement               // the current placement; never nil
 	DiskName   func(path string) string            // name of a disk in alarms; nil: its base name
 	Now        func() time.Time
-	// Dial connects to the gateway; nil outside of tests.
+	Controller bool                            // this host is a controller
+	InImage    bool                            // the running release has Ceph
+	FreeSpace  func() (percent int, err error) // of the state partition
+	// Dial connects to the daemons of this host; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	mu       sync.Mutex // guards the fields below, and the OSD records
@@ -57,6 +61,7 @@ type Host struct {
 	diskKey  []byte            // disk encryption key of this host; held in memory only
 	verified map[string]string // options that were confirmed in the cluster
 
+	seen       observations
 	sanRenewal component.SANRenewal
 	stops      stopCache
 }
@@ -64,10 +69,11 @@ type Host struct {
 // Name returns the name of the component.
 func (h *Host) Name() string { return name }
 
-// Wanted reports whether this host runs Ceph daemons: hosts with a role or a configured disk do.
+// Wanted reports whether this host runs Ceph daemons: hosts with a role, a configured disk or a monitor's database do.
 func (h *Host) Wanted(c *spec.Config) bool {
 	p := h.Placement()
-	return c.Ceph != nil && (p.Monitors.Has(h.ID) || p.Managers.Has(h.ID) || len(c.Ceph.On(h.Node)) > 0)
+	return c.Ceph != nil &&
+		(p.Monitors.Has(h.ID) || p.Managers.Has(h.ID) || len(c.Ceph.On(h.Node)) > 0 || h.lastMonitor().exists)
 }
 
 // Steps returns the steps that install Ceph on this host, or remove it.
@@ -85,27 +91,28 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 		component.Settings(h.Root, b.planned),
 		{Name: "remove unused services", Check: b.hasNoUnusedServices, Apply: b.removeUnusedServices},
 	}
-	if p.hasMonitor {
-		steps = append(steps,
-			b.start(b.monitorUnit(), "monitor", 2*time.Minute),
-			b.await("quorum", func(c *cluster) error { return c.inQuorum(p.node) }))
+	if p.placement.Rebuild != nil {
+		return append(steps, b.rebuildSteps()...)
 	}
+	steps = append(steps, b.monitorSteps()...)
 	if p.manages {
 		steps = append(append(steps, b.optionSteps()...), b.startManager())
 	}
 	steps = append(steps, b.osdSteps()...)
 	if p.manages {
-		steps = append(steps, b.await("metrics", func(c *cluster) error { return c.checkManager(p.monitor) }))
+		steps = append(steps,
+			b.once(b.managerUnit(), component.Step{Name: "metrics", Check: b.servesMetrics, Limit: 2 * time.Minute}))
 		steps = append(steps, b.poolSteps()...)
 		if lanes := b.services(); len(lanes) > 0 {
 			steps = append(steps, component.Step{Name: "services", Parallel: lanes})
 		}
 	}
-	return append(append(steps, b.lastSteps()...), component.Stable(h.Machine, h.units))
+	return slices.Concat(steps, b.lastSteps(), b.monitorGates(), []component.Step{component.Stable(h.Machine, h.units)})
 }
 
 // Report adds the last observed state of this host's monitor and of the data.
 func (h *Host) Report(c *spec.Config, status *api.ServiceStatus) {
+	h.reportMonitor(c, status)
 	h.reportData(c, status)
 }
 
@@ -116,6 +123,7 @@ func (h *Host) plan(c *spec.Config) (p plan, err error) {
 	if err := p.place(h.Placement(), h.ID); err != nil {
 		return p, err
 	}
+	p.hasMonitor = p.keepsMonitor || h.hasDatabase()
 	have := component.Addresses(c, h.Machine)
 	if err := p.bind(have); err != nil {
 		return p, err
@@ -126,14 +134,14 @@ func (h *Host) plan(c *spec.Config) (p plan, err error) {
 
 // place sets the roles of a host.
 func (p *plan) place(placement *api.Placement, host string) (err error) {
-	p.placement = placement
-	p.hasMonitor, p.manages = placement.Monitors.Has(host), placement.Managers.Has(host)
+	p.placement, p.monHost, p.roles = placement, placement.MonHost(), rolesOf(placement, host)
 	p.coordinates = placement.Coordinates(placement.Managers, host)
-	if len(placement.Monitors) == 0 {
-		return errors.New("cannot reach Ceph: the site has no monitor")
+	if in := cmp.Or(placement.Monitors.On(host), placement.Managers.On(host)); in != nil {
+		if p.own, err = netip.ParseAddr(in.Address); err != nil {
+			return fmt.Errorf("cannot run Ceph at %q: the URL of the controller must have an IP address", in.Address)
+		}
 	}
-	p.monitor, err = netip.ParseAddr(placement.Monitors[0].Address)
-	return err
+	return nil
 }
 
 // bind chooses the addresses of the daemons among those of the host.
@@ -143,10 +151,13 @@ func (p *plan) bind(have []netip.Addr) (err error) {
 		return component.ErrNoAddress
 	case p.spec.Network != "":
 		p.address, err = addressIn(have, p.spec.Network)
-	case slices.Contains(have, p.monitor): // clients expect the monitor at this address
-		p.address = p.monitor
+	case slices.Contains(have, p.own):
+		p.address = p.own
 	default:
 		p.address = have[0]
+	}
+	if !p.own.IsValid() {
+		p.own = p.address
 	}
 	if p.clusterAddr = p.address; err == nil && p.spec.Cluster != "" {
 		p.clusterAddr, err = addressIn(have, p.spec.Cluster)
@@ -176,9 +187,6 @@ type reconciler struct {
 }
 
 func (b *reconciler) path(name string) string { return filepath.Join("/", b.Root, name) }
-
-// keysFile stores the keys that the site issued to this host.
-const keysFile = "keys.json"
 
 // await returns a step that waits for a state of the cluster.
 func (b *reconciler) await(name string, check func(*cluster) error) component.Step {
@@ -239,7 +247,7 @@ func (b *reconciler) checkOSDs(c *cluster) error {
 // units lists the installed units in the order in which they are stopped.
 func (h *Host) units() (list []string) {
 	for _, pattern := range []string{"ceph-radosgw@*", "ceph-mds@*", "ceph-osd@*", "ceph-osd-make@*", "ceph-mgr@*",
-		"ceph-mon@*", "ceph-mon-make"} {
+		"ceph-mon@*"} {
 		found, err := filepath.Glob(filepath.Join("/", h.Root, unitDir, pattern+".service"))
 		if err != nil {
 			panic(err) // the patterns are well-formed
@@ -266,7 +274,7 @@ func (h *Host) removeUnit(ctx context.Context, unit string) error {
 	if err := h.Machine.StopUnit(ctx, unit); err != nil {
 		return err
 	}
-	return os.Remove(filepath.Join("/", h.Root, unitDir, unit))
+	return os.RemoveAll(filepath.Join("/", h.Root, unitDir, unit))
 }
 
 // uninstall stops Ceph and removes its configuration. It keeps disks, keys and state, in case the host runs Ceph

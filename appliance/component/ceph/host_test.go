@@ -50,20 +50,21 @@ func someKeys() map[string]string {
 
 // TestFiles holds every setting and unit of a controller and of a host with disks only.
 func TestFiles(t *testing.T) {
-	p := plan{spec: spec.Ceph{}.Defaults(), node: "one", monitor: netip.MustParseAddr("10.77.0.2"),
-		address:     netip.MustParseAddr("10.77.0.2"),
-		clusterAddr: netip.MustParseAddr("10.78.0.2"), hasMonitor: true, manages: true, memory: 32 << 30}
+	placement := placedOn("id-one")()
+	p := plan{spec: spec.Ceph{}.Defaults(), node: "one", own: netip.MustParseAddr("10.77.0.2"),
+		address: netip.MustParseAddr("10.77.0.2"), clusterAddr: netip.MustParseAddr("10.78.0.2"), memory: 32 << 30,
+		placement: placement, monHost: placement.MonHost(), roles: rolesOf(placement, "id-one"), hasMonitor: true}
 	plain := osd{Path: "/dev/disk/by-id/a", UUID: "01234567-89ab-cdef-0123-456789abcdef", ID: 3}
 	secret := plain
 	secret.Encrypted, secret.ID = true, 4
 	for name, change := range map[string]func(*plan){
 		"controller": func(*plan) {},
-		"worker":     func(p *plan) { p.hasMonitor, p.manages = false, false },
+		"worker":     func(p *plan) { p.hasMonitor, p.roles = false, roles{} },
 		"services":   func(p *plan) { p.spec.Files, p.spec.Objects = true, true },
 		"one-copy": func(p *plan) {
 			p.spec.Copies, p.spec.Pools, p.memory = 1, []string{"a", "b"}, 8<<30
 			p.address = netip.MustParseAddr("fd00::2")
-			p.monitor, p.clusterAddr = p.address, p.address
+			p.own, p.clusterAddr, p.monHost = p.address, p.address, api.MonitorAddress(p.address)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -73,6 +74,12 @@ func TestFiles(t *testing.T) {
 			if name == "worker" {
 				for _, o := range []osd{plain, secret} {
 					files = append(files, o.mkfsUnit(fsid).File(), o.unit().File())
+				}
+			}
+			if name == "controller" {
+				for _, u := range []component.Unit{p.foundUnit(fsid), p.joinUnit(), p.isolateUnit(fsid, "mark"),
+					p.setAsideUnit("removed"), p.rebuildUnit(fsid, "mark", &secret)} {
+					files = append(files, u.File())
 				}
 			}
 			var got strings.Builder
@@ -116,6 +123,7 @@ type world struct {
 	shown   tls.Certificate // by the gateway, since it started
 	figures string          // address
 	options map[string]map[string]string
+	peers   peers
 	acts    []string
 	left    int // acts before the daemon dies; negative: it lives
 }
@@ -239,8 +247,11 @@ func (w *world) StartUnit(_ context.Context, unit string) error {
 func (w *world) Run(_ context.Context, input []byte, program string, args ...string) ([]byte, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.units["ceph-mon@one.service"] != "active" {
+	if !w.ownQuorum() && !w.peers.quorum {
 		return nil, errors.New("timed out")
+	}
+	if out, known, err := w.runMonitorCommand(args); known {
+		return out, err
 	}
 	if program == "radosgw-admin" {
 		return nil, w.makeUser(input, args)
@@ -428,9 +439,16 @@ func (w *world) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 }
 
 // dial reaches the gateway where it runs, with the certificate that it was handed when it started.
-func (w *world) dial(_ context.Context, _, address string) (net.Conn, error) {
+func (w *world) dial(_ context.Context, network, address string) (net.Conn, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if network == "unix" {
+		return w.dialMonitor()
+	}
+	if address == w.figures+":9283" && w.serves("ceph-mgr@one.service", manager("one")) {
+		here, there := net.Pipe()
+		return here, there.Close()
+	}
 	if !w.serves(gatewayUnit, gateway("one")) || address != "10.77.0.2:7480" {
 		return nil, errors.New("connection refused")
 	}
@@ -510,7 +528,7 @@ func (w *world) host() *Host {
 	return &Host{
 		Root: w.root, Machine: w, Keys: keys, OpenDisk: w.open, Node: "one", ID: "id-one",
 		Placement: placedOn("id-one"), Now: time.Now,
-		Dial: w.dial,
+		Dial: w.dial, Controller: true, InImage: true, FreeSpace: func() (int, error) { return 50, nil },
 		Signatures: func(path string) ([]string, error) {
 			if !bytes.HasPrefix(w.disks[path], []byte("XFSB")) {
 				return nil, nil
@@ -541,7 +559,7 @@ func (w *world) host() *Host {
 // placedOn returns the placement of a site whose roles are all on one host.
 func placedOn(host string) func() *api.Placement {
 	p := api.FirstPlacement(host, "one", []string{"https://10.77.0.2:7443"})
-	p.Founder = host
+	p.Founder, p.Revision = host, 1
 	return func() *api.Placement { return p }
 }
 
@@ -631,7 +649,7 @@ func TestBringUp(t *testing.T) {
 		if err := w.ensure(w.host(), three()); err != nil {
 			t.Fatal(err)
 		}
-		want := []string{"ceph config set mgr mgr/prometheus/server_addr 10.77.0.2 --force",
+		want := []string{"ceph auth import --in-file -", "ceph config set mgr mgr/prometheus/one/server_addr 10.77.0.2 --force",
 			"start ceph-mgr@one.service", "start ceph-mon@one.service", "start ceph-osd@0.service",
 			"start ceph-osd@1.service", "start ceph-osd@2.service"}
 		got := slices.Sorted(slices.Values(w.acts[done:]))

@@ -3,6 +3,7 @@ package ceph
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"roost/appliance/api"
@@ -16,7 +17,9 @@ const (
 	unitDir = component.UnitDir
 	confDir = "etc/ceph" // volatile, like all of /etc
 
-	settingsFile = confDir + "/ceph.conf"
+	confFile = confDir + "/ceph.conf"
+	// settingsFile has the part of confFile whose change restarts the daemons. No program reads it.
+	settingsFile = runDir + "/settings"
 
 	keyDir  = "var/lib/roost/ceph" // keys and records of this host
 	dataDir = "/var/lib/ceph"      // Ceph's data directory
@@ -26,48 +29,91 @@ const (
 type plan struct {
 	spec        spec.Ceph // with defaults
 	node        string
-	monitor     netip.Addr // the site's monitor
+	own         netip.Addr // this host in the placement: its monitor, metrics and gateway
 	address     netip.Addr // this host on the public network
 	clusterAddr netip.Addr // this host on the cluster network
 	memory      int64      // total of this host, in bytes
 
-	placement   *api.Placement
-	hasMonitor  bool // runs a monitor
-	manages     bool // runs a manager and the configured services, and has the key of client.admin
+	placement *api.Placement
+	monHost   string // all monitors; empty if they are lost
+	roles
+	hasMonitor  bool // runs a monitor, which may be leaving
 	coordinates bool // is the manager that runs the cluster-wide steps and health checks
+}
+
+// roles are the tasks of a host that need keys.
+type roles struct {
+	keepsMonitor bool // has a monitor that is not leaving
+	manages      bool // runs a manager and the configured services, and has the key of client.admin
+	founds       bool // may create the cluster
+	rebuilds     bool // restores the monitor's database in a rebuild
+}
+
+func rolesOf(p *api.Placement, host string) (r roles) {
+	monitor := p.Monitors.On(host)
+	r.keepsMonitor, r.manages = monitor != nil && monitor.State != api.Leaving, p.Managers.Has(host)
+	r.founds = r.keepsMonitor && p.Founder == host
+	r.rebuilds = r.keepsMonitor && p.Rebuild != nil && p.Rebuild.State == api.Restoring
+	return r
+}
+
+// administers reports whether the host creates the users of the cluster.
+func (r roles) administers() bool { return r.manages || r.founds || r.rebuilds }
+
+// users returns the Ceph users whose keys the roles need.
+func (r roles) users(node string) (list []string) {
+	if r.keepsMonitor {
+		list = append(list, userMonitor)
+	}
+	if r.administers() {
+		list = append(append(list, poolUsers()...), userAdmin, userReader)
+	}
+	if r.manages {
+		list = append(list, manager(node), metadata(node), gateway(node))
+	}
+	return list
 }
 
 // files returns the configuration and units of this host, except those of its OSDs. keys maps users to their keys.
 func (p plan) files(keys map[string]string) []component.File {
+	settings := p.settings(keys[secretFSID])
 	files := []component.File{
-		{Path: settingsFile, Mode: 0o644, Text: p.settings(keys[secretFSID])},
+		{Path: confFile, Mode: 0o644, Text: p.monitorSettings() + settings},
+		{Path: settingsFile, Mode: 0o644, Text: settings},
 		keyFile(confDir, userBootstrap, keys),
+	}
+	if p.administers() {
+		files = append(files, keyFile(confDir, userAdmin, keys))
+	}
+	if p.hasMonitor {
+		files = append(files, p.monitorFiles(keys)...)
 	}
 	if !p.manages {
 		return files
 	}
-	files = append(files,
-		keyFile(confDir, userAdmin, keys),
-		component.File{Path: runDir + "/monitor.keyring", Mode: 0o600, Text: p.users(keys)},
-		component.File{Path: runDir + "/manager.keyring", Mode: 0o600, Text: keyring(manager(p.node),
-			keys[manager(p.node)], nil)})
+	own := func(name, user string) {
+		files = append(files,
+			component.File{Path: runDir + "/" + name + ".keyring", Mode: 0o600, Text: keyring(user, keys[user], nil)})
+	}
+	own("manager", manager(p.node))
 	if p.spec.Files {
-		files = append(files, component.File{Path: runDir + "/metadata.keyring", Mode: 0o600,
-			Text: keyring(metadata(p.node), keys[metadata(p.node)], nil)})
+		own("metadata", metadata(p.node))
 	}
 	if p.spec.Objects {
-		files = append(files, component.File{Path: runDir + "/gateway.keyring", Mode: 0o600,
-			Text: keyring(gateway(p.node), keys[gateway(p.node)], nil)})
+		own("gateway", gateway(p.node))
 	}
-	for _, u := range append([]component.Unit{p.monitorMkfsUnit(keys[secretFSID])}, p.daemons()...) {
+	for _, u := range p.managerUnits() {
 		files = append(files, u.File())
 	}
 	return files
 }
 
-// daemons returns the services of the monitor's host, other than its OSDs.
-func (p plan) daemons() []component.Unit {
-	units := []component.Unit{p.monitorUnit(), p.managerUnit()}
+// managerUnits returns the services of a manager's host, other than its monitor and OSDs.
+func (p plan) managerUnits() []component.Unit {
+	if !p.manages {
+		return nil
+	}
+	units := []component.Unit{p.managerUnit()}
 	if p.spec.Files {
 		units = append(units, p.mdsUnit())
 	}
@@ -81,9 +127,9 @@ func keyFile(dir, user string, keys map[string]string) component.File {
 	return component.File{Path: dir + "/ceph." + user + ".keyring", Mode: 0o600, Text: keyring(user, keys[user], nil)}
 }
 
-// users returns the keyring with which the monitor is created.
-func (p plan) users(keys map[string]string) (text string) {
-	for _, user := range []string{userMonitor, userAdmin, userBootstrap, userReader, manager(p.node)} {
+// initialUsers returns the keyring with which the cluster is created.
+func (p plan) initialUsers(keys map[string]string) (text string) {
+	for _, user := range []string{userMonitor, userAdmin, userBootstrap, userReader} {
 		text += keyring(user, keys[user], capsOf(user, nil))
 	}
 	return text + p.clients(keys)
@@ -97,12 +143,37 @@ func (p plan) clients(keys map[string]string) (text string) {
 	return text
 }
 
-// settings returns ceph.conf. A change restarts all daemons, so runtime options are in [plan.options].
+// monitorSettings returns the part of ceph.conf that names the monitors. Programs need it only to start; then they
+// follow the monitor map. Cinder stores the monitors in each attachment, which the override replaces for QEMU.
+func (p plan) monitorSettings() string {
+	return "[" + userCinder + "]\nmon_host_override = " + p.monHost + "\n[global]\nmon_host = " + p.monHost + "\n"
+}
+
+// failureTimers returns the settings that limit the pause after the loss of a host. With Ceph's defaults, which are in
+// parentheses, it is up to a minute if the host also led the monitors.
+func failureTimers() []string {
+	return []string{
+		// The others notice a lost monitor after two leases (5 s), and wait this long for its vote (5 s).
+		"mon_lease = 3", "mon_election_timeout = 3",
+		// Meanwhile daemons and clients turn to another monitor (10 s, 30 s). The messenger answers these pings, so a
+		// busy monitor does not miss them.
+		"mon_client_ping_interval = 2", "mon_client_ping_timeout = 8",
+		// An OSD is down when it has missed at least three heartbeats (6 s, 20 s), and its peers have reported that (5 s).
+		"osd_heartbeat_interval = 3", "osd_heartbeat_grace = 12", "osd_mon_report_interval = 2",
+		// Otherwise each pulled cable adds minutes to the grace of that host's OSDs.
+		"mon_osd_adjust_heartbeat_grace = false",
+		// Peering needs two new OSD maps, each of which waits this long for further changes (1 s).
+		"paxos_propose_interval = 0.25",
+		// A metadata server that takes over waits for the clients on the lost host (45 s). With its failure detection
+		// of 15 s this still covers kernel clients, which need up to 40 s to find another monitor.
+		"mds_reconnect_timeout = 35",
+	}
+}
+
+// settings returns the rest of ceph.conf. A change restarts all daemons, so runtime options are in [plan.options].
 func (p plan) settings(fsid string) string {
 	return strings.Join([]string{
-		"[global]",
 		"fsid = " + fsid,
-		"mon_host = " + monitor(p.monitor),
 		"public_addr = " + p.address.String(),
 		"cluster_addr = " + p.clusterAddr.String(),
 		fmt.Sprintf("ms_bind_ipv4 = %v", p.address.Is4()),
@@ -115,10 +186,10 @@ func (p plan) settings(fsid string) string {
 		"osd_crush_chooseleaf_type = 0",
 		"# The journal has the errors; files would be kept, and grow, beside it.",
 		"log_to_file = false", "mon_cluster_log_to_file = false",
+		strings.Join(failureTimers(), "\n"),
 		"[mon]",
 		"mgr_initial_modules = prometheus",
-		"# The state partition is shared and large: shares of it that are right for a disk of the monitor's own are not.",
-		"mon_data_avail_warn = 5", "mon_data_avail_crit = 2",
+		fmt.Sprintf("mon_data_avail_warn = %d", monitorSpaceLow), fmt.Sprintf("mon_data_avail_crit = %d", monitorSpaceStop),
 		"# A host that restarts comes back with its disks. Making copies of them elsewhere waits for the slowest firmware. The flag noout",
 		"# would do that too, but a release before this one would find it after a rollback, and report the cluster as unhealthy.",
 		"mon_osd_down_out_interval = 1800",
@@ -129,6 +200,7 @@ func (p plan) settings(fsid string) string {
 		"mgr_disabled_modules = alerts,influx,insights,localpool,osd_support,restful,selftest,telegraf,test_orchestrator,zabbix",
 		"[osd]",
 		fmt.Sprintf("osd_memory_target = %d", osdMemory(p.memory)),
+		"crush_location = root=default host=" + p.node,
 		"osd_numa_auto_affinity = false",
 	}, "\n") + "\n"
 }
@@ -180,6 +252,8 @@ func Memory(c *spec.Config, node string, control bool, total int64) int64 {
 				need += daemon
 			}
 		}
+	} else if c.Ceph.Monitor {
+		need += daemon
 	}
 	return need
 }
@@ -202,49 +276,23 @@ func daemonLines() []string {
 		confined()...)
 }
 
-func (p plan) monitorMkfsUnit(fsid string) component.Unit {
-	const scratch = dataDir + "/mon/new"
-	final := dataDir + "/mon/ceph-" + p.node
-	return component.Unit{
-		Reads: []string{settingsFile},
-		Name:  "ceph-mon-make.service", Description: "Make the Ceph monitor",
-		// Each restart of the monitor starts this unit, so a start limit would end the restarts of a crashing monitor.
-		Head:        []string{"ConditionPathExists=!" + final, "StartLimitIntervalSec=0"},
-		Credentials: [][2]string{{"users", runDir + "/monitor.keyring"}},
-		Lines: append(oneshotLines(),
-			"ExecStart=/usr/bin/rm -rf "+scratch,
-			"ExecStart=/usr/bin/mkdir -m 0700 "+scratch,
-			"ExecStart=/usr/bin/monmaptool --create --clobber --fsid "+fsid+" --addv "+p.node+" "+
-				monitor(p.monitor)+" /tmp/monmap",
-			"ExecStart=/usr/bin/ceph-mon --mkfs --id "+p.node+" --mon-data "+scratch+
-				" --monmap /tmp/monmap --keyring %d/users",
-			"# Whole or not at all.", // frozen: text of a unit
-			"ExecStart=/usr/bin/sync --file-system "+scratch,
-			"ExecStart=/usr/bin/mv --no-target-directory "+scratch+" "+final,
-		),
-	}
+// afterMonitor returns the [Unit] lines of a daemon that signs off when it stops, for which the monitor of its host
+// must still be running.
+func (p plan) afterMonitor() []string {
+	return []string{"After=network.target " + monitorUnitName(p.node), "StartLimitIntervalSec=0"}
 }
 
-func (p plan) monitorUnit() component.Unit {
-	return component.Unit{
-		Reads: []string{settingsFile},
-		Name:  "ceph-mon@" + p.node + ".service", Description: "Ceph monitor " + p.node,
-		Head: []string{"Requires=ceph-mon-make.service", "After=ceph-mon-make.service network.target",
-			"StartLimitIntervalSec=0"},
-		Lines: append(daemonLines(), "PrivateDevices=yes", oomProtection,
-			"ExecStart=/usr/bin/ceph-mon --foreground --id "+p.node),
-	}
-}
-
+// managerUnit returns the manager's service. A manager does not sign off by itself, and a standby would wait 30 s.
 func (p plan) managerUnit() component.Unit {
 	return component.Unit{
 		Reads: []string{settingsFile},
 		Name:  "ceph-mgr@" + p.node + ".service", Description: "Ceph manager " + p.node,
-		Head:        []string{"After=network.target", "StartLimitIntervalSec=0"},
+		Head:        p.afterMonitor(),
 		Credentials: [][2]string{{"keyring", runDir + "/manager.keyring"}},
 		Lines: append(daemonLines(), "PrivateDevices=yes",
 			"ExecStartPre=/usr/bin/mkdir -p "+dataDir+"/mgr/ceph-"+p.node,
-			"ExecStart=/usr/bin/ceph-mgr --foreground --id "+p.node+" --keyring %d/keyring"),
+			"ExecStart=/usr/bin/ceph-mgr --foreground --id "+p.node+" --keyring %d/keyring",
+			"ExecStopPost=-/usr/bin/timeout 5 /usr/bin/ceph --name "+manager(p.node)+" --keyring %d/keyring mgr fail "+p.node),
 	}
 }
 
@@ -309,16 +357,25 @@ func (o *osd) mkfsUnit(fsid string) component.Unit {
 		Description: fmt.Sprintf("Make Ceph OSD %d", o.ID), Credentials: o.keys(), Lines: lines}
 }
 
-func (o *osd) unit() component.Unit {
-	lines := append(daemonLines(), oomProtection)
-	lines = append(append(lines, o.open("ExecStartPre")...),
+// prepare returns the commands that open the device and fill the OSD's directory.
+func (o *osd) prepare() []string {
+	return append(o.open("ExecStartPre"),
 		"ExecStartPre=/usr/bin/mkdir -p -m 0700 "+o.dir(),
 		"ExecStartPre=/usr/bin/ceph-bluestore-tool prime-osd-dir --no-mon-config --dev "+o.block()+" --path "+o.dir(),
-		"ExecStartPre=/usr/bin/ln -sfn "+o.block()+" "+o.dir()+"/block",
-		fmt.Sprintf("ExecStart=/usr/bin/ceph-osd --foreground --id %d --keyring %%d/keyring", o.ID))
-	if o.Encrypted {
-		lines = append(lines, "ExecStopPost=+-/usr/sbin/cryptsetup close "+o.mapping())
+		"ExecStartPre=/usr/bin/ln -sfn "+o.block()+" "+o.dir()+"/block")
+}
+
+// close returns the commands that undo [osd.open].
+func (o *osd) close() []string {
+	if !o.Encrypted {
+		return nil
 	}
+	return []string{"ExecStopPost=+-/usr/sbin/cryptsetup close " + o.mapping()}
+}
+
+func (o *osd) unit() component.Unit {
+	lines := slices.Concat(daemonLines(), []string{oomProtection}, o.prepare(),
+		[]string{fmt.Sprintf("ExecStart=/usr/bin/ceph-osd --foreground --id %d --keyring %%d/keyring", o.ID)}, o.close())
 	return component.Unit{Reads: []string{settingsFile}, Name: fmt.Sprintf("ceph-osd@%d.service", o.ID),
 		Description: fmt.Sprintf("Ceph OSD %d", o.ID),
 		Head:        []string{"After=network.target", "StartLimitIntervalSec=0"}, Credentials: o.keys(), Lines: lines}

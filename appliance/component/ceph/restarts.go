@@ -11,11 +11,11 @@ import (
 
 // Restarts lists the services of Ceph that a change of a host's configuration restarts or stops.
 func Restarts(h *api.Host, before, after *spec.Config) []component.Restart {
-	var monitor netip.Addr // never changes
-	if have := component.ExpectedAddresses(h, before); h.HoldsComponents() && len(have) > 0 {
-		monitor = have[0]
+	var own netip.Addr // in the placement; a configuration does not change it
+	if have := component.ExpectedAddresses(h, before); len(have) > 0 {
+		own = have[0]
 	}
-	old, next := predict(h, before, monitor), predict(h, after, monitor)
+	old, next := predict(h, before, own), predict(h, after, own)
 	if component.AddsSiteAddress(before, after) {
 		next.Files = append(next.Files, component.File{Path: keyDir + "/" + gatewayCert, Text: "new"})
 	}
@@ -32,15 +32,21 @@ func Restarts(h *api.Host, before, after *spec.Config) []component.Restart {
 }
 
 // predict returns the parts of a host's deployment that depend on its configuration.
-func predict(h *api.Host, c *spec.Config, monitor netip.Addr) (out component.Deployment) {
-	if c.Ceph == nil || !h.HoldsComponents() && len(c.Ceph.On(h.Name)) == 0 {
+func predict(h *api.Host, c *spec.Config, own netip.Addr) (out component.Deployment) {
+	if c.Ceph == nil {
 		return out
 	}
-	p := plan{spec: c.Ceph.Defaults(), node: h.Name, monitor: monitor, manages: h.HoldsComponents()}
+	p := plan{spec: c.Ceph.Defaults(), node: h.Name, placement: &api.Placement{}, hasMonitor: h.HoldsComponents()}
+	if p.manages = h.HoldsComponents(); h.Monitor != nil {
+		p.manages, p.hasMonitor = h.Personality.RunsControlPlane(), h.Monitor.Exists
+	}
+	if p.own = own; !p.manages && !p.hasMonitor {
+		p.own = netip.Addr{}
+	}
 	_ = p.bind(component.ExpectedAddresses(h, c)) // the host reports a missing address
-	out.Files = p.files(nil)
-	if p.manages {
-		out.Units = p.daemons()
+	out.Files, out.Units = p.files(nil), p.managerUnits()
+	if p.hasMonitor {
+		out.Units = append([]component.Unit{p.monitorUnit()}, out.Units...)
 	}
 	if len(p.spec.On(p.node)) > 0 {
 		out.Units = append(out.Units, component.Unit{Name: "ceph-osd@*.service", Reads: []string{settingsFile}})

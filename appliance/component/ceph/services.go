@@ -3,6 +3,7 @@ package ceph
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -29,17 +30,58 @@ func (b *reconciler) startAs(u component.Unit, name string, limit time.Duration,
 	return step
 }
 
-// startManager returns the step that starts the manager, with metrics on the monitor's address only. Module options
-// are known only after the manager's first start, so the monitor must accept this one unchecked (--force).
+// metricsPort is the port of a manager's Prometheus module. A standby serves an empty page.
+const metricsPort = 9283
+
+// startManager returns the step that starts the manager, with metrics on this host's address only. Module options are
+// known only after a manager's first start, so the monitor must accept this one unchecked (--force).
 func (b *reconciler) startManager() component.Step {
-	step := b.start(b.managerUnit(), "manager", time.Minute)
+	step := b.startAs(b.managerUnit(), "manager", time.Minute, manager(b.node))
 	start := step.Apply
 	step.Apply = func(ctx context.Context) error {
-		if _, err := b.ceph(ctx, nil, "config", "set", "mgr", "mgr/prometheus/server_addr", b.monitor.String(),
+		if _, err := b.ceph(ctx, nil, "config", "set", "mgr", "mgr/prometheus/"+b.node+"/server_addr", b.own.String(),
 			"--force"); err != nil {
 			return err
 		}
 		return start(ctx)
+	}
+	return step
+}
+
+// servesMetrics returns nil if this host's manager has loaded its modules, whether it is active or a standby.
+func (b *reconciler) servesMetrics(ctx context.Context) error {
+	conn, err := b.dial(ctx, "tcp", netip.AddrPortFrom(b.own, metricsPort).String())
+	if err != nil {
+		return fmt.Errorf("the Ceph manager does not serve metrics yet: %w", err)
+	}
+	return conn.Close()
+}
+
+// once returns a step that is checked until it succeeds after each start of a unit. Its check would otherwise fail
+// whenever Ceph pauses for the loss of another host.
+func (b *reconciler) once(u component.Unit, step component.Step) component.Step {
+	check := step.Check
+	step.Check = func(ctx context.Context) error {
+		started, err := b.Machine.UnitStarted(ctx, u.Name)
+		if err != nil {
+			return err
+		}
+		b.seen.mu.Lock()
+		last, found := b.seen.confirmed[step.Name]
+		b.seen.mu.Unlock()
+		if found && last.Equal(started) {
+			return nil
+		}
+		if err := check(ctx); err != nil {
+			return err
+		}
+		b.seen.mu.Lock()
+		defer b.seen.mu.Unlock()
+		if b.seen.confirmed == nil {
+			b.seen.confirmed = map[string]time.Time{}
+		}
+		b.seen.confirmed[step.Name] = started
+		return nil
 	}
 	return step
 }
@@ -55,12 +97,11 @@ func (b *reconciler) services() (lanes [][]component.Step) {
 	return lanes
 }
 
-// unusedServices lists the units of services that are no longer configured.
+// unusedServices lists the units of services that are no longer configured, or have moved to other hosts.
 func (b *reconciler) unusedServices() []string {
 	return slices.DeleteFunc(b.units(), func(name string) bool {
-		return b.manages && (b.spec.Files && name == b.mdsUnit().Name ||
-			b.spec.Objects && name == b.gatewayUnit().Name) ||
-			!strings.HasPrefix(name, "ceph-mds@") && !strings.HasPrefix(name, "ceph-radosgw@")
+		return strings.HasPrefix(name, "ceph-osd") || strings.HasPrefix(name, "ceph-mon") ||
+			slices.ContainsFunc(b.managerUnits(), func(u component.Unit) bool { return u.Name == name })
 	})
 }
 

@@ -24,7 +24,7 @@
       means: The Ceph monitor, which maintains the cluster map, does not respond.
       effect: Connected clients may continue for a while. New clients cannot access their data.
       remedy:
-        - do: Read the Ceph warnings on the first controller.
+        - do: Read the Ceph warnings on the controllers.
           run: roost host logs HOST --component ceph --priority warning
         - do: If that does not help, restart this controller.
           run: roost host restart HOST --wait
@@ -105,15 +105,43 @@
       entity: host
       severity: major
       after: 1m
-      means: One of several Ceph monitors does not respond.
-      effect: Everything works. If more monitors fail, storage stops.
+      means: One of several Ceph monitors is not in the quorum.
+      effect: Everything works while the others have a majority. If another monitor fails, storage stops.
       remedy:
-        - do: Restore this host before you restart another one.
+        - do: Restore this monitor before you restart another host.
           run: roost host health HOST
+        - do: Read the monitor's warnings, and check the network and the clocks of the hosts with monitors.
+          run: roost host logs HOST --component ceph --priority warning
       holds: all
       among: ceph
-      causes: [ceph-not-ready]
-      planned: true
+      causes: [ceph-monitor-full, ceph-monitors-lost]
+
+    - id: ceph-monitor-full
+      title: Ceph monitor is out of space
+      entity: host
+      severity: major
+      means: The state partition of a host with a Ceph monitor has 5 % of free space or less.
+      effect: The monitor stops at 2 %. Storage stops when half of the monitors have stopped.
+      remedy:
+        - do: Find what fills /var on this host and delete it, after which the monitor restarts by itself.
+          run: roost host health HOST
+        - do: If Ceph is recovering, let it finish, because a monitor keeps all maps until then.
+          run: ceph status
+        - do: Do not delete anything in the monitor's directory, /var/lib/ceph/mon/ceph-HOST.
+
+    - id: ceph-monitors-lost
+      title: Ceph monitors are lost
+      entity: ceph
+      severity: critical
+      after: 1m
+      means: Too many monitors have lost their databases or left the site, so the others cannot form a quorum.
+      effect: Storage is unavailable. The data on the OSDs is intact, and no new cluster is created.
+      remedy:
+        - do: Start the hosts with monitors that are only switched off.
+        - do: If that does not help, restore the monitors.
+          run: roost ceph rebuild --wait
+        - do: Do not wipe or remove any disk now.
+      service: critical
 
     - id: ceph-damaged
       title: Ceph data is inconsistent

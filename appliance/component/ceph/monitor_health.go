@@ -1,0 +1,62 @@
+package ceph
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"roost/appliance/component"
+	"roost/appliance/spec"
+)
+
+// Free space of the state partition, in percent, at which a monitor warns and at which it stops. The partition is
+// shared and large, so Ceph's defaults of 30 and 5 do not suit it.
+const (
+	monitorSpaceLow  = 5
+	monitorSpaceStop = 2
+)
+
+// findMonitor detects faults of this host's monitor, and the loss of too many monitors. It runs no program unless the
+// monitor is out of the quorum.
+func (h *Host) findMonitor(ctx context.Context, config *spec.Config, f *component.Faults) error {
+	p, err := h.plan(config)
+	if err != nil || p.placement.Rebuild != nil {
+		return nil // the steps report it
+	}
+	b, m := &reconciler{Host: h, plan: p}, h.observeMonitor(ctx)
+	if free, err := h.FreeSpace(); p.keepsMonitor && err == nil && free <= monitorSpaceLow {
+		f.Add("ceph-monitor-full", f.Host, nil, fmt.Sprintf("%s: only %d %% of /var is free, and the monitor does not "+
+			"run with %d %% or less; free space there, and it restarts by itself", p.node, free, monitorSpaceStop))
+	}
+	if reason := b.lostMonitors(ctx, m); reason != "" {
+		f.Add("ceph-monitors-lost", "ceph", nil, reason)
+		return nil
+	}
+	if err := b.isInQuorum(ctx); err != nil && p.keepsMonitor && !p.onlyMonitor() {
+		f.Add("ceph-monitor-down", f.Host, nil, p.node+": "+err.Error())
+	}
+	return nil
+}
+
+// lostMonitors returns why the monitors may never have a quorum again, or "".
+func (b *reconciler) lostMonitors(ctx context.Context, m monitorState) string {
+	gone := slices.DeleteFunc(slices.Clone(m.names), func(name string) bool { return slices.Contains(b.staying(), name) })
+	switch {
+	case b.monHost == "" && b.manages:
+		return "the site has no host with a monitor any more"
+	case !b.keepsMonitor || m.inQuorum:
+		return ""
+	case b.onlyMonitor() && b.mayHaveDatabase(ctx) != nil:
+		return b.node + " has lost the database of the only monitor"
+	case m.stalled(b.Now()) && len(m.names)-len(gone) <= len(m.names)/2:
+		return fmt.Sprintf("the monitor on %s cannot form a quorum without %s, which left the site", b.node,
+			strings.Join(gone, " and "))
+	case m.exists || b.onlyMonitor():
+		return ""
+	}
+	if _, err := b.clusterMap(ctx); err != nil {
+		return b.node + " has no monitor database, and the other monitors have no quorum from which to copy one"
+	}
+	return ""
+}

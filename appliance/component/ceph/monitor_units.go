@@ -1,0 +1,147 @@
+package ceph
+
+import (
+	"fmt"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+)
+
+// Files of the monitor, relative to the root.
+const (
+	monitorKeyring = runDir + "/monitor.keyring" // the key that monitors share
+	usersKeyring   = runDir + "/users.keyring"   // the users with which a cluster is created or rebuilt
+	monitorEnv     = runDir + "/monitor.env"
+	monmapFile     = runDir + "/monmap"
+
+	scratchDir = dataDir + "/mon/new" // a database until it is complete
+	// rebuildMark is a file in the monitor's directory whose name continues with the ID of the rebuild that made it.
+	rebuildMark = "rebuild-"
+)
+
+func monitorDir(node string) string { return dataDir + "/mon/ceph-" + node }
+
+func monitorUnitName(node string) string { return "ceph-mon@" + node + ".service" }
+
+// monitorFiles returns the files of a host with a monitor.
+func (p plan) monitorFiles(keys map[string]string) []component.File {
+	// When one of several monitors stops, the others commit nothing until its lease has expired and they have held an
+	// election. So it outlasts the daemons of its host by the time that their peers need to take over.
+	linger := 0
+	if len(p.placement.Monitors) > 1 && p.placement.Rebuild == nil {
+		linger = 5
+	}
+	files := []component.File{
+		{Path: monitorKeyring, Mode: 0o600, Text: keyring(userMonitor, keys[userMonitor], capsOf(userMonitor, nil))},
+		{Path: monitorEnv, Mode: 0o644, Text: fmt.Sprintf("LINGER=%d\n", linger)},
+		p.monitorUnit().File(),
+	}
+	if p.founds || p.rebuilds {
+		files = append(files, component.File{Path: usersKeyring, Mode: 0o600, Text: p.initialUsers(keys)})
+	}
+	return files
+}
+
+func (p plan) monitorUnit() component.Unit {
+	command := "ExecStart=/usr/bin/ceph-mon --foreground --id " + p.node + " --public-addr " + p.own.String()
+	if r := p.placement.Rebuild; p.rebuilds && r.Source == api.FromOSDs {
+		// Clients get IDs above all that the lost monitors issued: an OSD ignores a write whose client ID and number it
+		// has logged. And Paxos is trimmed early, because a monitor that joins would otherwise replay its log, which
+		// does not contain the rebuilt maps, instead of copying the database.
+		command += fmt.Sprintf(" --mon-globalid-prealloc=%d --paxos-min=1 --paxos-trim-min=1", r.ID)
+	}
+	return component.Unit{
+		Reads: []string{settingsFile},
+		Name:  monitorUnitName(p.node), Description: "Ceph monitor " + p.node,
+		Head: []string{"After=network.target", "StartLimitIntervalSec=0"},
+		Lines: append(daemonLines(), "PrivateDevices=yes", oomProtection, "EnvironmentFile=/"+monitorEnv, command,
+			"ExecStop=/usr/bin/sleep ${LINGER}"),
+	}
+}
+
+// task returns a unit that runs commands once. It does not remain as a failed unit, because its step reports that.
+func task(name, description string, credentials [][2]string, commands ...string) component.Unit {
+	u := component.Unit{Name: name + ".service", Description: description, Credentials: credentials,
+		Head: []string{"CollectMode=inactive-or-failed"}, Lines: oneshotLines()}
+	for _, command := range commands {
+		u.Lines = append(u.Lines, "ExecStart=/usr/bin/"+command)
+	}
+	return u
+}
+
+// inScratchDir surrounds commands that fill scratchDir with those that make it the monitor's database atomically.
+func (p plan) inScratchDir(commands ...string) []string {
+	list := append([]string{"rm -rf " + scratchDir, "mkdir -m 0700 " + scratchDir}, commands...)
+	return append(list, "sync --file-system "+scratchDir,
+		"mv --no-target-directory "+scratchDir+" "+monitorDir(p.node), "sync --file-system "+dataDir)
+}
+
+// soleMap returns the command that writes /tmp/monmap with only this host's monitor.
+func (p plan) soleMap(fsid string) string {
+	return "monmaptool --create --clobber --fsid " + fsid + " --addv " + p.node + " " + api.MonitorAddress(p.own) +
+		" /tmp/monmap"
+}
+
+func (p plan) mkfs(monmap, keyring string) string {
+	return "ceph-mon --mkfs --id " + p.node + " --mon-data " + scratchDir + " --monmap " + monmap + " --keyring " + keyring
+}
+
+// foundUnit returns the task that creates the cluster.
+func (p plan) foundUnit(fsid string, more ...string) component.Unit {
+	return task("ceph-mon-make", "Create the Ceph cluster", [][2]string{{"users", usersKeyring}},
+		p.inScratchDir(append([]string{p.soleMap(fsid), p.mkfs("/tmp/monmap", "%d/users")}, more...)...)...)
+}
+
+// joinUnit returns the task that creates an empty database, which the monitor fills from the others in monmapFile.
+func (p plan) joinUnit() component.Unit {
+	return task("ceph-mon-join", "Create a further Ceph monitor",
+		[][2]string{{"keyring", monitorKeyring}, {"monmap", monmapFile}},
+		p.inScratchDir(p.mkfs("%d/monmap", "%d/keyring"))...)
+}
+
+// isolateUnit returns the task that removes all other monitors from the map of a stopped one, and then creates the
+// file mark, unless that is empty.
+func (p plan) isolateUnit(fsid, mark string) component.Unit {
+	commands := []string{p.soleMap(fsid), "ceph-mon --id " + p.node + " --inject-monmap /tmp/monmap"}
+	if mark != "" {
+		commands = append(commands, "touch "+monitorDir(p.node)+"/"+mark)
+	}
+	return task("ceph-mon-isolate", "Remove the other Ceph monitors from the map", nil,
+		append(commands, "sync --file-system "+dataDir)...)
+}
+
+// setAsideUnit returns the task that renames the monitor's directory. It replaces an older one with that suffix.
+func (p plan) setAsideUnit(suffix string) component.Unit {
+	dir := monitorDir(p.node)
+	u := task("ceph-mon-set-aside", "Set the database of the Ceph monitor aside", nil,
+		"rm -rf "+dir+"."+suffix, "mv --no-target-directory "+dir+" "+dir+"."+suffix, "sync --file-system "+dataDir)
+	u.Head = append(u.Head, "ConditionPathExists="+dir)
+	return u
+}
+
+// offline returns a task whose commands read a stopped OSD.
+func (o *osd) offline(name, description string, commands ...string) component.Unit {
+	u := task(name, description, o.keys(), commands...)
+	u.Lines = append(append(u.Lines, o.prepare()...), o.close()...)
+	return u
+}
+
+// objectstoreTool returns a command for the stopped OSD.
+func (o *osd) objectstoreTool(args string) string {
+	return "ceph-objectstore-tool --no-mon-config --data-path " + o.dir() + " " + args
+}
+
+// rebuildUnit returns the task that creates the monitor's database from the maps of an OSD (Ceph's documentation,
+// "Recovery using OSDs").
+func (p plan) rebuildUnit(fsid, mark string, o *osd) component.Unit {
+	collect := o.objectstoreTool("--op update-mon-db --mon-store-path " + scratchDir)
+	u := o.offline("ceph-mon-rebuild", "Rebuild the Ceph monitor", p.inScratchDir(
+		collect, collect, // only the second run records the first epoch of an OSD that has trimmed its maps
+		p.soleMap(fsid),
+		"ceph-monstore-tool "+scratchDir+" rebuild -- --keyring %d/users --monmap /tmp/monmap",
+		"install -m 0600 %d/monitor "+scratchDir+"/keyring",
+		"touch "+scratchDir+"/"+mark)...)
+	u.Credentials = append(u.Credentials, [2]string{"users", usersKeyring}, [2]string{"monitor", monitorKeyring})
+	u.Lines = append(u.Lines, "TimeoutStartSec=1h")
+	return u
+}
