@@ -200,16 +200,16 @@ func (c container) signal(s syscall.Signal) error {
 	return syscall.Kill(pid, s)
 }
 
-// cleanUp removes the cgroup, which is all that a killed supervisor can leave behind.
+// cleanUp removes the cgroup and the spare loop devices, which is all that a killed supervisor can leave behind.
 func (c container) cleanUp() error {
 	root, err := hierarchy()
-	if err != nil || root == "" {
+	if err == nil && root != "" {
+		err = cgroupOf(c.Machine, root).remove()
+	}
+	if err != nil {
 		return err
 	}
-	if err := cgroupOf(c.Machine, root).remove(); err != nil {
-		return err
-	}
-	return os.RemoveAll(c.initPath())
+	return errors.Join(c.removeSpares(), os.RemoveAll(c.initPath()))
 }
 
 // Command returns a command that runs as root inside a running container.

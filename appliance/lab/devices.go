@@ -115,6 +115,9 @@ func (g *guest) blockDevices() (names []string) {
 			names = append(names, name)
 		}
 	}
+	for _, n := range g.spares {
+		names = append(names, fmt.Sprint("loop", n))
+	}
 	return names
 }
 
@@ -174,21 +177,21 @@ func (g *guest) makeDevices() error {
 
 // makeDisks creates the nodes of the container's block devices, and the stable links that udev would create.
 func (g *guest) makeDisks() error {
-	for _, disk := range g.hardware.Disks {
-		name, ok := strings.CutPrefix(disk.Path, "/dev/")
-		if !ok {
-			continue
-		}
+	for _, name := range g.blockDevices() {
 		var stat unix.Stat_t
-		err := unix.Stat(disk.Path, &stat) // the host's node
+		err := unix.Stat("/dev/"+name, &stat) // the host's node
 		if err == nil {
 			err = unix.Mknod(g.in("dev/"+name), unix.S_IFBLK|0o660, int(stat.Rdev))
 		}
-		if err == nil {
-			err = os.Symlink("../../"+name, g.in(strings.TrimPrefix(disk.ID, "/")))
-		}
 		if err != nil {
-			return fmt.Errorf("cannot create %s: %v", disk.Path, err)
+			return fmt.Errorf("cannot create /dev/%s: %v", name, err)
+		}
+	}
+	for _, disk := range g.hardware.Disks {
+		if name, ok := strings.CutPrefix(disk.Path, "/dev/"); ok {
+			if err := os.Symlink("../../"+name, g.in(strings.TrimPrefix(disk.ID, "/"))); err != nil {
+				return fmt.Errorf("cannot create %s: %v", disk.ID, err)
+			}
 		}
 	}
 	return nil

@@ -29,7 +29,7 @@
 //   - /dev is private. Block devices ([Spec].Disks) are loop devices on sparse files, with their kernel names and
 //     /dev/disk/by-id/roost-LAB-MACHINE-diskN; /sys/block shows no others. They need neither LVM nor the device
 //     mapper, which the host may not have. There is no udev, so partitions get no device nodes. /dev/fuse and
-//     /dev/net/tun exist.
+//     /dev/net/tun exist, and 16 unused loop devices, with which the volume driver attaches RBD images.
 //   - /dev/kvm is omitted on purpose, so guests are emulated. /dev/kmsg is the null device.
 //   - Kernel modules cannot be loaded. The host must provide those that a component needs.
 //   - Sysctls are read-only, except those of the network and a few that Kubernetes must write, which are copies
@@ -43,7 +43,8 @@
 // [Helper] first.
 //
 // Promises: only a container's namespaces and its supervisor reference its mounts, links, block devices and processes,
-// so killing the supervisor releases them all. An empty cgroup may remain until the next power-on or power-off.
+// so killing the supervisor releases them all. An empty cgroup and the spare loop devices may remain until the next
+// power-on or power-off.
 //
 // Rejected: libvirt (a daemon, XML, and a competing DHCP server); QEMU user networking (it cannot test our DHCP and
 // TFTP); a bridge on the host (one mistake would expose its DHCP to the user's network); systemd-nspawn (it needs

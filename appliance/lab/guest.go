@@ -35,6 +35,7 @@ type guest struct {
 	root     string // where the container's root is assembled
 	started  labdisk.Started
 	hardware *api.Inventory
+	spares   []int // numbers of its unused loop devices
 }
 
 // runInit is the main function of a container's init process. It returns only on failure.
@@ -65,7 +66,7 @@ func newGuest(dir string, inventory io.Reader) (*guest, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &guest{Machine: m, root: m.mountPath(), hardware: &api.Inventory{}}
+	g := &guest{Machine: m, root: m.mountPath(), hardware: &api.Inventory{}, spares: m.readSpares()}
 	if err := json.NewDecoder(inventory).Decode(g.hardware); err != nil {
 		return nil, fmt.Errorf("cannot read the machine's inventory: %v", err) // the supervisor has exited
 	}

@@ -17,18 +17,13 @@ type loop struct {
 }
 
 func attachLoop(path, name string) (loop, error) {
-	control, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
-	if err != nil {
-		return loop{}, fmt.Errorf("cannot make a block device of %s: %v", path, err)
-	}
-	defer control.Close()
 	backing, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return loop{}, fmt.Errorf("cannot make a block device of %s: %v", path, err)
 	}
 	defer backing.Close()
 	for {
-		number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
+		number, err := freeLoop()
 		if err != nil {
 			return loop{}, fmt.Errorf("cannot make a block device of %s: %v", path, err)
 		}

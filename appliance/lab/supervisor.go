@@ -84,7 +84,7 @@ func supervise(dir string, ready *os.File) error {
 	}
 }
 
-// openSupervisor acquires the resources that outlive a reboot: terminal, disks and cgroup.
+// openSupervisor acquires the resources that outlive a reboot: terminal, loop devices and cgroup.
 func openSupervisor(dir string) (s *supervisor, err error) {
 	m, err := readMachine(dir)
 	if err != nil {
@@ -110,6 +110,9 @@ func openSupervisor(dir string) (s *supervisor, err error) {
 		}
 		s.disks = append(s.disks, d)
 	}
+	if err := m.addSpares(); err != nil {
+		return s, err
+	}
 	s.cgroup, err = openCgroup(m, m.cgroupMountPath())
 	return s, err
 }
@@ -120,6 +123,9 @@ func (s *supervisor) close() {
 		if err := s.cgroup.remove(); err != nil {
 			fmt.Fprintln(os.Stderr, "roost:", err)
 		}
+	}
+	if err := s.removeSpares(); err != nil {
+		fmt.Fprintln(os.Stderr, "roost:", err)
 	}
 	for _, d := range s.disks {
 		d.file.Close()
@@ -147,7 +153,9 @@ func (s *supervisor) run(ready *os.File) (again bool, err error) {
 	for reset := false; ; {
 		select {
 		case state := <-ended:
-			return reset || restarted(state), s.cgroup.recreate()
+			err := s.cgroup.recreate()
+			s.clearSpares()
+			return reset || restarted(state), err
 		case received := <-s.signals:
 			how := syscall.SIGKILL
 			if received == syscall.SIGUSR1 {

@@ -49,7 +49,7 @@ func Lab() *cobra.Command {
 	}
 	c := cli.Noun("lab",
 		"Run a virtual site on this computer, in VMs or containers on a private network",
-		up(&name), status(open), console(open), power(open), execCommand(open), emulatorCommand(), down)
+		up(&name), status(open), console(open), power(open), cable(open), execCommand(open), emulatorCommand(), down)
 	c.PersistentFlags().StringVar(&name, "name", defaultName, "name of the lab")
 	return c
 }
@@ -114,6 +114,30 @@ func power(open opener) *cobra.Command {
 			}
 			return &cli.UsageError{Command: c, Err: fmt.Errorf("unknown action %q: want on, off, reset or shutdown",
 				args[1])}
+		},
+	}
+}
+
+func cable(open opener) *cobra.Command {
+	return &cobra.Command{
+		Use: "cable MACHINE out|in", Short: "Pull a machine's network cable, or plug it back in", Args: cli.Exact(2),
+		Long: "Pull a machine's network cable, or plug it back in. The machine keeps running, and its console stays\n" +
+			"available. A container's cable is plugged in whenever it boots.",
+		Example:           "  roost lab cable c2 out\n  roost lab cable c2 in",
+		ValidArgsFunction: open.complete("out", "in"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if args[1] != "out" && args[1] != "in" {
+				return &cli.UsageError{Command: c, Err: fmt.Errorf("unknown action %q: want out or in", args[1])}
+			}
+			m, err := open.machine(args[0])
+			if err != nil {
+				return err
+			}
+			if m.Kind == lab.Container && !m.Running() {
+				return fmt.Errorf("cannot change the cable of %s: it is off; run %s power %[1]s on", m.Name,
+					c.Parent().CommandPath())
+			}
+			return m.SetCable(args[1] == "in")
 		},
 	}
 }
