@@ -2,6 +2,7 @@
 //
 //	volumed serve      serve the CSI API until terminated
 //	volumed release    unmount and detach all volumes at shutdown
+//	volumed export     provide one image as a loop device; serve starts it on hosts without the kernel's client
 package main
 
 import (
@@ -12,6 +13,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -19,15 +21,15 @@ import (
 	"roost/appliance/linux"
 )
 
-const usage = "usage: volumed serve | release [flags]"
+const usage = "usage: volumed serve | release [flags] | export [flags] POOL/IMAGE MODE"
 
-func main() { os.Exit(run(os.Args[1:], os.Stderr)) }
+func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
-func run(args []string, stderr io.Writer) int {
+func run(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	log := linux.Log(stderr)
-	if len(args) == 0 || args[0] != "serve" && args[0] != "release" {
+	if len(args) == 0 || !slices.Contains([]string{"serve", "release", "export"}, args[0]) {
 		fmt.Fprintln(stderr, usage)
 		return 2
 	}
@@ -50,8 +52,17 @@ func run(args []string, stderr io.Writer) int {
 	if err := flags.Parse(args[1:]); err != nil {
 		return 2
 	}
+	if args[0] == "export" || !volume.HasKernelClient() {
+		cluster.FUSE = &volume.FUSE{Dir: "/run/volumed", Scope: true, Export: []string{os.Args[0], "export",
+			"-conf=" + cluster.Config, "-id=" + cluster.User, "-keyring=" + cluster.Keyring}}
+	}
 	var err error
 	switch {
+	case args[0] == "export":
+		if err = cluster.Export(ctx, flags.Arg(0), flags.Arg(1), stdout); err != nil {
+			log.Error("export failed", "error", err)
+			return volume.ExitStatus(err)
+		}
 	case args[0] == "release":
 		err = releaser.Release(ctx)
 	case driver.Node == "" || *socket == "":

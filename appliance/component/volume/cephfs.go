@@ -2,6 +2,7 @@ package volume
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -57,7 +58,7 @@ type subvolume struct {
 // subvolume calls ceph fs subvolume for a volume.
 func (c *Cluster) subvolume(ctx context.Context, verb string, i image, args ...string) ([]byte, error) {
 	command := append([]string{"fs", "subvolume", verb, sharedFS, i.name}, args...)
-	return c.call(ctx, "ceph", append(command, "--group_name", sharedGroup)...)
+	return c.call(ctx, "ceph", nil, append(command, "--group_name", sharedGroup)...)
 }
 
 // subvolumeInfo describes a subvolume. It fails with ENOENT if the subvolume does not exist.
@@ -99,25 +100,18 @@ func (c *Cluster) createShared(ctx context.Context, i image, size int64) error {
 	return err
 }
 
-// mountShared mounts a subvolume with the kernel client.
+// mountShared mounts a subvolume.
 func (c *Cluster) mountShared(ctx context.Context, i image, point string, options []string) error {
 	v, err := c.subvolumeInfo(ctx, i)
 	if err != nil {
 		return err
 	}
-	if c.Config != "" {
-		options = append(slices.Clone(options), "conf="+c.Config)
+	cmd := c.mountCeph(ctx, v.path, point, options)
+	if c.FUSE != nil {
+		if cmd, err = c.cephFUSE(ctx, i, v.path, point, options); err != nil {
+			return err
+		}
 	}
-	program := c.Mount
-	if program == "" {
-		program = "mount.ceph"
-	}
-	args := []string{c.User + "@." + sharedFS + "=" + v.path, point}
-	if len(options) > 0 {
-		args = append(args, "-o", strings.Join(options, ","))
-	}
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Env = append(os.Environ(), "CEPH_KEYRING="+c.Keyring)
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
 	if err := cmd.Run(); err != nil {
@@ -125,6 +119,20 @@ func (c *Cluster) mountShared(ctx context.Context, i image, point string, option
 			strings.TrimSpace(output.String()))
 	}
 	return nil
+}
+
+// mountCeph returns the command that mounts a directory of CephFS with the kernel's client.
+func (c *Cluster) mountCeph(ctx context.Context, path, point string, options []string) *exec.Cmd {
+	if c.Config != "" {
+		options = append(slices.Clone(options), "conf="+c.Config)
+	}
+	args := []string{c.User + "@." + sharedFS + "=" + path, point}
+	if len(options) > 0 {
+		args = append(args, "-o", strings.Join(options, ","))
+	}
+	cmd := exec.CommandContext(ctx, cmp.Or(c.Mount, "mount.ceph"), args...)
+	cmd.Env = append(os.Environ(), "CEPH_KEYRING="+c.Keyring)
+	return cmd
 }
 
 // stageShared mounts a subvolume for all pods of this host.

@@ -26,6 +26,10 @@ const (
 	accessShared                  // several hosts write; users of a block device must coordinate
 )
 
+func accessNames() []string { return []string{"exclusive", "read-only", "shared"} }
+
+func (a access) String() string { return accessNames()[a] }
+
 // accessOf returns the access mode for a volume capability.
 func accessOf(i image, c *csi.VolumeCapability) (access, error) {
 	if i.shared() {
@@ -155,9 +159,9 @@ func fits(size int64, r *csi.CapacityRange) bool {
 
 // toStatus converts an error to a gRPC status error.
 func toStatus(err error) error {
-	switch {
-	case err == nil:
-		return nil
+	switch _, isStatus := status.FromError(err); {
+	case isStatus: // or nil
+		return err
 	case errors.Is(err, context.DeadlineExceeded):
 		return status.Error(codes.DeadlineExceeded, err.Error())
 	case errors.Is(err, context.Canceled):
@@ -244,7 +248,7 @@ func (d *Driver) ValidateVolumeCapabilities(
 	}}, nil
 }
 
-// ControllerExpandVolume resizes an image. The mapped block device grows with it, but the file system does not.
+// ControllerExpandVolume resizes a volume. It leaves an image that is locked to NodeExpandVolume on the lock's host.
 func (d *Driver) ControllerExpandVolume(
 	ctx context.Context, r *csi.ControllerExpandVolumeRequest,
 ) (*csi.ControllerExpandVolumeResponse, error) {
@@ -265,13 +269,19 @@ func (d *Driver) ControllerExpandVolume(
 		return nil, err
 	}
 	if size < wanted {
-		if err := d.Cluster.grow(ctx, image, wanted); err != nil {
+		var locked *holder
+		if !image.shared() {
+			locked, err = d.Cluster.holder(ctx, image)
+		}
+		if err == nil && locked == nil {
+			err = d.Cluster.grow(ctx, image, wanted)
+		}
+		if err != nil {
 			return nil, toStatus(err)
 		}
 		size = wanted
 	}
-	return &csi.ControllerExpandVolumeResponse{CapacityBytes: size,
-		NodeExpansionRequired: r.GetVolumeCapability().GetBlock() == nil && !image.shared()}, nil
+	return &csi.ControllerExpandVolumeResponse{CapacityBytes: size, NodeExpansionRequired: !image.shared()}, nil
 }
 
 // ControllerGetCapabilities lists what the controller service supports.

@@ -30,6 +30,8 @@ type Driver struct {
 	Version string // release version; "0" when empty
 	Cluster *Cluster
 	Log     *slog.Logger
+	// LockTimeout is how long a call waits for a volume that another host has; one minute when zero.
+	LockTimeout time.Duration
 
 	csi.UnimplementedIdentityServer
 	csi.UnimplementedControllerServer

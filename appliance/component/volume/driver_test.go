@@ -32,7 +32,7 @@ func cluster(t *testing.T) *Cluster {
 		t.Fatal(err)
 	}
 	t.Setenv(volumetest.Dir, t.TempDir())
-	return &Cluster{Program: program, Ceph: program, Mount: program, User: "kubernetes", Keyring: "/nowhere"}
+	return &Cluster{Program: program, Rados: program, Ceph: program, Mount: program, User: "kubernetes", Keyring: "/nowhere"}
 }
 
 func driver(t *testing.T) *Driver {
@@ -127,7 +127,7 @@ type vol struct {
 
 func newVolume(t *testing.T, d *Driver, how *csi.VolumeCapability) *vol {
 	t.Helper()
-	got, err := d.CreateVolume(t.Context(), &csi.CreateVolumeRequest{Name: "pvc-" + t.Name()[4:],
+	got, err := d.CreateVolume(t.Context(), &csi.CreateVolumeRequest{Name: "pvc-1",
 		VolumeCapabilities: []*csi.VolumeCapability{how},
 		CapacityRange:      &csi.CapacityRange{RequiredBytes: 16 * mib}})
 	if err != nil {
@@ -335,7 +335,7 @@ func TestFormat(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() {
-				if err := d.Cluster.detach(context.Background(), device); err != nil {
+				if err := d.Cluster.detach(context.Background(), mapped{i, device}, false); err != nil {
 					t.Error(err)
 				}
 			}()

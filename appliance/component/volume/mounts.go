@@ -78,15 +78,23 @@ func deviceNumber(path string) (uint64, error) {
 	return s.Rdev, nil
 }
 
+// isDeviceNode reports whether a mount of a volume is that of a raw block device. In a container /dev is a tmpfs.
+func (m *mount) isDeviceNode() bool {
+	return m.fsType == "devtmpfs" || m.fsType == "tmpfs" && m.root != "/"
+}
+
 // isOfDevice reports whether m mounts the file system or the device node of a block device.
 func (m *mount) isOfDevice(device string, number uint64) bool {
-	return m.device == number || m.fsType == "devtmpfs" && m.root == strings.TrimPrefix(device, "/dev")
+	return m.device == number || m.isDeviceNode() && m.root == strings.TrimPrefix(device, "/dev")
 }
 
 // mountDevice mounts a file system.
 func mountDevice(device, fsType, point string, readOnly bool, options []string) error {
 	if readOnly {
 		options = append(options, "ro")
+	}
+	if fsType == "xfs" {
+		options = append(options, "nouuid") // a pod may still have a stale mount of the same file system
 	}
 	args := []string{"-t", fsType}
 	if len(options) > 0 {
@@ -120,6 +128,14 @@ func unmount(point string) error {
 			return fmt.Errorf("cannot unmount %s: %w", point, err)
 		}
 	}
+}
+
+// unmountLazily removes the topmost mount at a path, even if it is in use.
+func unmountLazily(point string) error {
+	if err := unix.Unmount(point, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err != nil {
+		return fmt.Errorf("cannot unmount %s: %w", point, err)
+	}
+	return nil
 }
 
 // removeMountPoint unmounts a path and removes it.

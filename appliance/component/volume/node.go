@@ -26,30 +26,63 @@ func (d *Driver) NodeStageVolume(
 	if _, err := d.existingSize(ctx, image); err != nil {
 		return nil, err
 	}
-	if image.shared() {
-		err := d.stageShared(ctx, image, r.GetStagingTargetPath(), r.GetVolumeCapability().GetMount().GetMountFlags())
-		if err != nil {
-			return nil, toStatus(err)
-		}
-		return &csi.NodeStageVolumeResponse{}, nil
-	}
-	device, err := d.Cluster.attach(ctx, image, mode)
-	if failed(err, syscall.EBUSY) || failed(err, syscall.EROFS) || failed(err, syscall.ETIMEDOUT) {
-		return nil, status.Errorf(codes.FailedPrecondition, "volume %s is in use on another host: %v", image, err)
-	}
-	if err == nil && r.GetVolumeCapability().GetMount() != nil {
-		err = d.stage(ctx, image, device, r.GetStagingTargetPath(), mode, r.GetVolumeCapability().GetMount())
-	}
-	if err != nil {
+	if err := d.stage(ctx, image, mode, r.GetStagingTargetPath(), r.GetVolumeCapability().GetMount()); err != nil {
 		return nil, toStatus(err)
 	}
 	return &csi.NodeStageVolumeResponse{}, nil
 }
 
-// stage mounts a volume's file system, and creates it in a new volume.
+// stage attaches a volume if it is not attached or stale, and mounts it unless desired is nil.
 func (d *Driver) stage(
-	ctx context.Context, i image, device, point string, mode access, desired *csi.VolumeCapability_MountVolume,
+	ctx context.Context, i image, mode access, point string, desired *csi.VolumeCapability_MountVolume,
 ) error {
+	if err := d.dropStale(ctx, i, point); err != nil {
+		return err
+	}
+	if i.shared() {
+		return d.stageShared(ctx, i, point, desired.GetMountFlags())
+	}
+	device, err := d.Cluster.device(ctx, i)
+	if err == nil && device == "" {
+		device, err = d.attach(ctx, i, mode)
+	}
+	if err != nil || desired == nil {
+		return err
+	}
+	err = d.mount(ctx, mapped{i, device}, point, mode, desired)
+	if err != nil && ctx.Err() == nil {
+		// The kubelet does not unstage after a final error, so the lock would stay here. A device in use stays anyway.
+		_ = d.Cluster.detach(ctx, mapped{i, device}, false)
+	}
+	return err
+}
+
+// attach maps an image to a block device. For exclusive access it first waits until no other client has the lock.
+func (d *Driver) attach(ctx context.Context, i image, mode access) (string, error) {
+	var err error
+	switch mode {
+	case accessExclusive:
+		if err = d.awaitUnlocked(ctx, i); err == nil {
+			err = d.Cluster.dropObjectMap(ctx, i)
+		}
+	case accessShared:
+		_, err = d.breakAbandoned(ctx, i)
+	}
+	device := ""
+	if err == nil {
+		device, err = d.Cluster.attach(ctx, i, mode)
+	}
+	if failed(err, syscall.EBUSY) || failed(err, syscall.EROFS) || failed(err, syscall.ETIMEDOUT) {
+		return "", status.Errorf(codes.FailedPrecondition, "volume %s is in use on another host: %v", i, err)
+	}
+	return device, err
+}
+
+// mount mounts a volume's file system, and creates it in a new volume.
+func (d *Driver) mount(
+	ctx context.Context, volume mapped, point string, mode access, desired *csi.VolumeCapability_MountVolume,
+) error {
+	i, device := volume.image, volume.device
 	list, err := mounts()
 	if err != nil {
 		return err
@@ -104,7 +137,7 @@ func (d *Driver) NodeUnstageVolume(
 	}
 	device, err := d.Cluster.device(ctx, image)
 	if err == nil && device != "" {
-		err = d.Cluster.detach(ctx, device)
+		err = d.Cluster.detach(ctx, mapped{image, device}, false)
 	}
 	if err != nil {
 		return nil, toStatus(err)
@@ -121,6 +154,11 @@ func (d *Driver) NodePublishVolume(
 		return nil, err
 	}
 	defer release()
+	if wasStaged(r.GetStagingTargetPath()) { // it may have become stale since
+		if err := d.stage(ctx, image, mode, r.GetStagingTargetPath(), r.GetVolumeCapability().GetMount()); err != nil {
+			return nil, toStatus(err)
+		}
+	}
 	device, number, err := d.staged(ctx, image, r.GetStagingTargetPath())
 	if err != nil {
 		return nil, err
@@ -130,9 +168,6 @@ func (d *Driver) NodePublishVolume(
 		single: r.GetVolumeCapability().GetAccessMode().
 			GetMode() == csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER}
 	if err := p.publish(); err != nil {
-		if _, ok := status.FromError(err); ok {
-			return nil, err
-		}
 		return nil, toStatus(err)
 	}
 	return &csi.NodePublishVolumeResponse{}, nil
@@ -153,13 +188,11 @@ func (p *publication) publish() error {
 		return err
 	}
 	staging, target, staged := resolveParent(p.staging), resolveParent(p.target), p.block
+	stale := false
 	for _, m := range list {
 		switch {
 		case !m.isOfDevice(p.device, p.number):
-			if m.point == target {
-				return fmt.Errorf("cannot publish a volume at %s: %s of %s is mounted there",
-					target, m.fsType, m.source)
-			}
+			stale = stale || m.point == target
 		case m.point == target:
 			return nil
 		case m.point == staging:
@@ -171,6 +204,11 @@ func (p *publication) publish() error {
 	}
 	if !staged {
 		return status.Errorf(codes.FailedPrecondition, "no file system is mounted at %s", staging)
+	}
+	if stale { // the pod's containers get the new mount when they restart
+		if err := unmountLazily(target); err != nil {
+			return err
+		}
 	}
 	from := p.staging
 	if p.block {
@@ -235,7 +273,7 @@ func (d *Driver) findMount(ctx context.Context, i image, point string) (device s
 	return device, m, nil
 }
 
-// NodeExpandVolume grows the file system to the size of its volume.
+// NodeExpandVolume grows an image, its device and its file system.
 func (d *Driver) NodeExpandVolume(
 	ctx context.Context, r *csi.NodeExpandVolumeRequest,
 ) (*csi.NodeExpandVolumeResponse, error) {
@@ -251,11 +289,19 @@ func (d *Driver) NodeExpandVolume(
 	if image.shared() { // its quota is its size
 		return &csi.NodeExpandVolumeResponse{}, nil
 	}
-	size, err := deviceSize(device)
+	var size int64
+	if r.GetCapacityRange().GetRequiredBytes() > 0 {
+		if size, err = requestedSize(r.GetCapacityRange()); err != nil {
+			return nil, err
+		}
+	}
+	if err = d.Cluster.growAttached(ctx, mapped{image, device}, size); err == nil {
+		size, err = deviceSize(device)
+	}
 	if err == nil && size < r.GetCapacityRange().GetRequiredBytes() {
 		err = errors.New("the block device does not have the new size yet")
 	}
-	if err == nil && m.fsType != "devtmpfs" {
+	if err == nil && !m.isDeviceNode() {
 		err = growFileSystem(device, m.fsType, m.point)
 	}
 	if err != nil {
@@ -279,7 +325,7 @@ func (d *Driver) NodeGetVolumeStats(
 	if err != nil {
 		return nil, err
 	}
-	if m.fsType == "devtmpfs" {
+	if m.isDeviceNode() {
 		size, err := deviceSize(device)
 		if err != nil {
 			return nil, toStatus(err)

@@ -62,10 +62,18 @@ func FuzzAnswers(f *testing.F) {
 	f.Add([]byte(`[{"id":"0","pool":"k","namespace":"","name":"n","snap":"-","device":"/dev/rbd0"}]`))
 	f.Add([]byte(`{"bytes_quota":16777216,"path":"/volumes/kubernetes/pvc-1/38cdd059"}`))
 	f.Add([]byte(`{"bytes_quota":"infinite","path":"/volumes/kubernetes/pvc-1/38cdd059"}`))
+	f.Add([]byte(`[{"id":"auto 1844","locker":"client.4151","address":"10.77.0.2:0/2871"}]`))
+	f.Add([]byte(`{"watchers":[{"address":"10.77.0.2:0/2871","client":4151,"cookie":1844}]}`))
 	f.Add([]byte("\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if size, err := parseInfo(b); err == nil && size <= 0 {
-			t.Errorf("size %d", size)
+		if info, err := parseInfo(b); err == nil && (info.Size <= 0 || info.ID == "") {
+			t.Errorf("image %+v", info)
+		}
+		if h, err := parseHolder(b); err == nil && h != nil && !strings.HasPrefix(h.Locker, "client.") {
+			t.Errorf("holder %+v", h)
+		}
+		if _, err := parseWatchers(b); err == nil && !bytes.Contains(b, []byte("[")) {
+			t.Errorf("%q has no list of watchers", b)
 		}
 		if list, err := parseDevices(b); err == nil {
 			for _, m := range list {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -18,10 +19,12 @@ import (
 type Cluster struct {
 	Program string // for block devices; rbd when empty
 	Ceph    string // for shared volumes; ceph when empty
+	Rados   string // for the headers of images; rados when empty
 	Mount   string // for shared volumes; mount.ceph when empty
 	Config  string // ceph.conf; the programs' default when empty
 	User    string // without "client."; admin when empty
 	Keyring string // file with the user's key
+	FUSE    *FUSE  // attaches volumes; the kernel's clients do when nil
 }
 
 // failure is a failed call of rbd or ceph, whose exit status is an errno.
@@ -45,22 +48,26 @@ func failed(err error, errno syscall.Errno) bool {
 
 // run runs rbd and returns its output.
 func (c *Cluster) run(ctx context.Context, args ...string) ([]byte, error) {
-	return c.call(ctx, "rbd", args...)
+	return c.call(ctx, "rbd", nil, args...)
 }
 
-// call runs rbd or ceph and returns its output.
-func (c *Cluster) call(ctx context.Context, name string, args ...string) ([]byte, error) {
-	program := cmp.Or(map[string]string{"rbd": c.Program, "ceph": c.Ceph}[name], name)
-	var all []string
+// options returns the options with which Ceph's programs access the cluster.
+func (c *Cluster) options() (all []string) {
 	for _, option := range [][2]string{{"--conf", c.Config}, {"--id", c.User}, {"--keyring", c.Keyring}} {
 		if option[1] != "" {
 			all = append(all, option[0], option[1])
 		}
 	}
-	cmd := exec.CommandContext(ctx, program, append(all, args...)...)
+	return all
+}
+
+// call runs rbd, rados or ceph and returns its output.
+func (c *Cluster) call(ctx context.Context, name string, input []byte, args ...string) ([]byte, error) {
+	program := cmp.Or(map[string]string{"rbd": c.Program, "rados": c.Rados, "ceph": c.Ceph}[name], name)
+	cmd := exec.CommandContext(ctx, program, append(c.options(), args...)...)
 	cmd.WaitDelay = 5 * time.Second
 	var out, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &stderr
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), &out, &stderr
 	err := cmd.Run()
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("cannot %s: %w", verb(args), ctx.Err())
@@ -131,22 +138,33 @@ func (c *Cluster) size(ctx context.Context, i image) (int64, error) {
 		v, err := c.subvolumeInfo(ctx, i)
 		return v.size, err
 	}
+	info, err := c.info(ctx, i)
+	return info.Size, err
+}
+
+// imageInfo describes an RBD image.
+type imageInfo struct {
+	ID       string   `json:"id"`
+	Size     int64    `json:"size"` // bytes
+	Features []string `json:"features"`
+}
+
+func (i imageInfo) hasObjectMap() bool { return slices.Contains(i.Features, "object-map") }
+
+func (c *Cluster) info(ctx context.Context, i image) (imageInfo, error) {
 	out, err := c.run(ctx, "info", i.String(), "--format", "json")
 	if err != nil {
-		return 0, err
+		return imageInfo{}, err
 	}
 	return parseInfo(out)
 }
 
 // parseInfo parses the JSON output of rbd info.
-func parseInfo(out []byte) (int64, error) {
-	info := struct {
-		Size int64 `json:"size"`
-	}{}
-	if err := json.Unmarshal(out, &info); err != nil || info.Size <= 0 {
-		return 0, fmt.Errorf("cannot read the size of an image: rbd printed %.200q", out)
+func parseInfo(out []byte) (info imageInfo, err error) {
+	if err := json.Unmarshal(out, &info); err != nil || info.Size <= 0 || !isName(info.ID) {
+		return imageInfo{}, fmt.Errorf("cannot read the description of an image: rbd printed %.200q", out)
 	}
-	return info.Size, nil
+	return info, nil
 }
 
 func (c *Cluster) grow(ctx context.Context, i image, size int64) error {
@@ -163,6 +181,9 @@ func (c *Cluster) remove(ctx context.Context, i image) error {
 		_, err := c.subvolume(ctx, "rm", i)
 		return err
 	}
+	// A large image can take longer than a call may, and an interrupted removal starts again from the beginning.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Hour)
+	defer cancel()
 	_, err := c.run(ctx, "rm", i.String(), "--no-progress")
 	return err
 }
@@ -186,87 +207,4 @@ func parseMeta(out []byte, key string) (string, error) {
 		return "", fmt.Errorf("cannot read the metadata of an image: rbd printed %.200q", out)
 	}
 	return values[key], nil
-}
-
-func (c *Cluster) setMeta(ctx context.Context, i image, key, value string) error {
-	_, err := c.run(ctx, "image-meta", "set", i.String(), key, value)
-	return err
-}
-
-// mapped is an image that is attached to this host.
-type mapped struct {
-	image
-	device string
-}
-
-// devices lists the images that are attached to this host. The list comes from the kernel, not from Ceph.
-func (c *Cluster) devices(ctx context.Context) ([]mapped, error) {
-	out, err := c.run(ctx, "device", "list", "--format", "json")
-	if err != nil {
-		return nil, err
-	}
-	return parseDevices(out)
-}
-
-// parseDevices reads the output of rbd device list. It skips snapshots, which this driver does not attach.
-func parseDevices(out []byte) (list []mapped, err error) {
-	var all []struct{ Pool, Namespace, Name, Snap, Device string }
-	if len(bytes.TrimSpace(out)) > 0 {
-		err = json.Unmarshal(out, &all)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the list of block devices: rbd printed %.200q", out)
-	}
-	for _, d := range all {
-		if d.Namespace == "" && (d.Snap == "-" || d.Snap == "") && strings.HasPrefix(d.Device, "/dev/") {
-			list = append(list, mapped{image{d.Pool, d.Name}, d.Device})
-		}
-	}
-	return list, nil
-}
-
-// device returns the block device of an image; empty if it is not attached.
-func (c *Cluster) device(ctx context.Context, i image) (string, error) {
-	list, err := c.devices(ctx)
-	for _, m := range list {
-		if m.image == i {
-			return m.device, nil
-		}
-	}
-	return "", err
-}
-
-// lockTimeout is how many seconds to wait for the lock of a dead host; Ceph releases it after 30.
-const lockTimeout = 60
-
-// attach maps an image to a block device of this host, if it is not mapped yet.
-func (c *Cluster) attach(ctx context.Context, i image, mode access) (string, error) {
-	device, err := c.device(ctx, i)
-	if err != nil || device != "" {
-		return device, err
-	}
-	args := []string{"device", "map", i.String()}
-	switch mode {
-	case accessExclusive:
-		// The kernel acquires the exclusive lock now and does not release it on request. It breaks the lock of a dead
-		// host.
-		args = append(args, "--options", fmt.Sprintf("exclusive,lock_timeout=%d", lockTimeout))
-	case accessReadOnly:
-		args = append(args, "--read-only")
-	}
-	out, err := c.run(ctx, args...)
-	if err != nil {
-		return "", err
-	}
-	device = strings.TrimSpace(string(out))
-	if !strings.HasPrefix(device, "/dev/") {
-		return "", fmt.Errorf("cannot attach %s: rbd printed %.200q instead of a device", i, device)
-	}
-	return device, nil
-}
-
-// detach unmaps a block device. It fails with EBUSY while the device is in use.
-func (c *Cluster) detach(ctx context.Context, device string) error {
-	_, err := c.run(ctx, "device", "unmap", device)
-	return err
 }

@@ -102,7 +102,7 @@ func (r Releaser) once(ctx context.Context) (left int, err error) {
 	}
 	var errs []error
 	for _, m := range devices {
-		if err := r.free(ctx, m.device); err != nil {
+		if err := r.free(ctx, m); err != nil {
 			left++
 			errs = append(errs, err)
 		}
@@ -124,8 +124,8 @@ func (r Releaser) once(ctx context.Context) (left int, err error) {
 }
 
 // free unmounts a device everywhere, newest mount first, and detaches it.
-func (r Releaser) free(ctx context.Context, device string) error {
-	number, err := deviceNumber(device)
+func (r Releaser) free(ctx context.Context, m mapped) error {
+	number, err := deviceNumber(m.device)
 	if err != nil {
 		return err
 	}
@@ -134,12 +134,12 @@ func (r Releaser) free(ctx context.Context, device string) error {
 		return err
 	}
 	for i := len(list) - 1; i >= 0; i-- {
-		if !list[i].isOfDevice(device, number) {
+		if !list[i].isOfDevice(m.device, number) {
 			continue
 		}
 		if err := unmount(list[i].point); err != nil {
 			return err
 		}
 	}
-	return r.Cluster.detach(ctx, device)
+	return r.Cluster.detach(ctx, m, false)
 }

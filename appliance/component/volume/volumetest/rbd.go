@@ -1,6 +1,5 @@
 // Package volumetest fakes the Ceph tools that package volume uses: images are files in a directory, block devices are
-// loop devices, and shared volumes are empty tmpfs mounts. With a real cluster, images are created, inspected and
-// removed there, and only the devices are fake. That mode is for kernels without the rbd driver.
+// loop devices, and shared volumes are empty tmpfs mounts.
 //
 // A test binary acts as rbd by calling [Become] first.
 package volumetest
@@ -9,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -19,11 +19,8 @@ import (
 	"syscall"
 )
 
-// These environment variables make a test binary act as rbd.
-const (
-	Dir  = "ROOST_RBD_DIR"  // directory of images and state
-	Real = "ROOST_RBD_REAL" // the rbd program of a real cluster; none when empty
-)
+// Dir is the environment variable that makes a test binary act as rbd. It names the directory of images and state.
+const Dir = "ROOST_RBD_DIR"
 
 // Become runs the fake rbd and exits if the environment requests it. Otherwise it returns.
 func Become() {
@@ -31,7 +28,7 @@ func Become() {
 	if dir == "" || len(os.Args) > 1 && strings.HasPrefix(os.Args[1], "-test.") {
 		return
 	}
-	err := (&rbd{dir: dir, real: os.Getenv(Real)}).run(os.Args[1:])
+	err := (&rbd{dir: dir}).run(os.Args[1:])
 	var errno syscall.Errno
 	var exitErr *exec.ExitError
 	switch {
@@ -48,16 +45,16 @@ func Become() {
 }
 
 // rbd is one call of the program.
-type rbd struct {
-	dir, real string
-	options   []string // options that select the cluster
-}
+type rbd struct{ dir string }
 
 // state persists between calls.
 type state struct {
 	Meta    map[string]map[string]string // metadata by image
 	Shared  map[string]string            // sizes of shared volumes
 	Devices map[string]string            // device to image
+	Locks   map[string]Lock              // locks of other hosts, by image
+
+	Blocklist map[string]string // expiry in seconds, by client
 }
 
 // split separates the options of a call from its positional arguments.
@@ -67,11 +64,11 @@ func (r *rbd) split(args []string) (words []string, options map[string]string) {
 		switch a := args[i]; {
 		case slices.Contains([]string{"--no-progress", "--read-only", "--no_shrink", "--namespace-isolated"}, a):
 			options[a] = "yes"
+		case strings.HasPrefix(a, "--") && strings.Contains(a, "="):
+			name, value, _ := strings.Cut(a, "=")
+			options[name] = value
 		case strings.HasPrefix(a, "--"):
 			options[a] = args[i+1]
-			if a == "--conf" || a == "--id" || a == "--keyring" {
-				r.options = append(r.options, a, args[i+1])
-			}
 			i++
 		default:
 			words = append(words, a)
@@ -81,7 +78,13 @@ func (r *rbd) split(args []string) (words []string, options map[string]string) {
 }
 
 func (r *rbd) run(args []string) error {
-	lock, err := os.OpenFile(filepath.Join(r.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	words, options := r.split(args)
+	return update(r.dir, func(s *state) error { return r.do(s, words, options) })
+}
+
+// update changes the state in a directory.
+func update(dir string, change func(*state) error) error {
+	lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
 	}
@@ -89,38 +92,32 @@ func (r *rbd) run(args []string) error {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return err
 	}
-	s := state{Meta: map[string]map[string]string{}, Shared: map[string]string{}, Devices: map[string]string{}}
-	if b, err := os.ReadFile(filepath.Join(r.dir, "state.json")); err == nil {
+	s := state{Meta: map[string]map[string]string{}, Shared: map[string]string{}, Devices: map[string]string{},
+		Locks: map[string]Lock{}, Blocklist: map[string]string{}}
+	if b, err := os.ReadFile(filepath.Join(dir, "state.json")); err == nil {
 		if err := json.Unmarshal(b, &s); err != nil {
 			return err
 		}
 	}
-	words, options := r.split(args)
-	if err := r.do(&s, args, words, options); err != nil {
+	if err := change(&s); err != nil {
 		return err
 	}
 	b, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(r.dir, "state.json"), b, 0o600)
+	return os.WriteFile(filepath.Join(dir, "state.json"), b, 0o600)
 }
 
 // do executes a call.
-func (r *rbd) do(s *state, args, words []string, options map[string]string) error {
+func (r *rbd) do(s *state, words []string, options map[string]string) error {
 	switch {
 	case words[0] == "device":
-		return r.device(s, words[1:])
+		return r.device(s, words[1:], options)
 	case strings.Contains(words[0], "@"):
 		return mount(words[0], words[1])
 	case words[0] == "fs":
 		return r.subvolume(s, words[2:], options)
-	}
-	if r.real != "" {
-		if err := command(r.real, args...).Run(); err != nil || words[0] != "resize" {
-			return err
-		}
-		return r.resizeDevice(s, words[1], options["--size"])
 	}
 	switch words[0] {
 	case "create":
@@ -133,13 +130,10 @@ func (r *rbd) do(s *state, args, words []string, options map[string]string) erro
 		if err != nil {
 			return syscall.ENOENT
 		}
-		fmt.Printf(`{"name":%q,"size":%d}`+"\n", words[1], info.Size())
+		fmt.Printf(`{"id":%q,"size":%d}`+"\n", strings.Replace(words[1], "/", "_", 1), info.Size())
 		return nil
 	case "resize":
-		if err := r.resize(words[1], options["--size"]); err != nil {
-			return err
-		}
-		return r.resizeDevice(s, words[1], options["--size"])
+		return r.resize(words[1], options["--size"])
 	case "rm":
 		for _, image := range s.Devices {
 			if image == words[1] {
@@ -152,23 +146,24 @@ func (r *rbd) do(s *state, args, words []string, options map[string]string) erro
 		delete(s.Meta, words[1])
 		return nil
 	case "image-meta":
-		return r.imageMeta(s, words[1:])
+		return json.NewEncoder(os.Stdout).Encode(s.Meta[words[2]])
+	case "setomapval":
+		return setMeta(s, words[1], words[2])
+	case "lock", "status":
+		return locks(s, words, options)
 	}
 	return syscall.EINVAL
 }
 
-func (r *rbd) imageMeta(s *state, words []string) error {
-	if words[0] == "set" {
-		if s.Meta[words[1]] == nil {
-			s.Meta[words[1]] = map[string]string{}
-		}
-		s.Meta[words[1]][words[2]] = words[3]
-		return nil
+// setMeta fakes rados setomapval for the metadata in the header of an image.
+func setMeta(s *state, object, key string) error {
+	image := strings.Replace(strings.TrimPrefix(object, "rbd_header."), "_", "/", 1)
+	value, err := io.ReadAll(os.Stdin)
+	if s.Meta[image] == nil {
+		s.Meta[image] = map[string]string{}
 	}
-	if len(s.Meta[words[1]]) == 0 {
-		return nil
-	}
-	return json.NewEncoder(os.Stdout).Encode(s.Meta[words[1]])
+	s.Meta[image][strings.TrimPrefix(key, "metadata_")] = string(value)
+	return err
 }
 
 // file returns the backing file of an image.
@@ -189,22 +184,8 @@ func (r *rbd) resize(image, size string) error {
 	return f.Truncate(n << 20)
 }
 
-// resizeDevice resizes the loop device of an image to match the image.
-func (r *rbd) resizeDevice(s *state, image, size string) error {
-	for device, of := range s.Devices {
-		if of != image {
-			continue
-		}
-		if err := r.resize(image, size); err != nil {
-			return err
-		}
-		return command("losetup", "--set-capacity", device).Run()
-	}
-	return nil
-}
-
 // device fakes rbd device.
-func (r *rbd) device(s *state, words []string) error {
+func (r *rbd) device(s *state, words []string, options map[string]string) error {
 	switch words[0] {
 	case "list":
 		list := []map[string]string{}
@@ -215,10 +196,8 @@ func (r *rbd) device(s *state, words []string) error {
 		}
 		return json.NewEncoder(os.Stdout).Encode(list)
 	case "map":
-		if r.real != "" {
-			if err := r.mirror(words[1]); err != nil {
-				return err
-			}
+		if _, locked := s.Locks[words[1]]; locked && strings.Contains(options["--options"], "exclusive") {
+			return syscall.EROFS
 		}
 		if _, err := os.Stat(r.file(words[1])); errors.Is(err, fs.ErrNotExist) {
 			return syscall.ENOENT
@@ -232,7 +211,7 @@ func (r *rbd) device(s *state, words []string) error {
 		fmt.Println(device)
 		return nil
 	case "unmap":
-		if err := checkUnused(words[1]); err != nil {
+		if err := checkUnused(words[1]); err != nil && options["--options"] != "force" {
 			return err
 		}
 		delete(s.Devices, words[1])
@@ -248,19 +227,6 @@ func checkUnused(device string) error {
 		return syscall.EBUSY
 	}
 	return f.Close()
-}
-
-// mirror creates the backing file for an image of the real cluster.
-func (r *rbd) mirror(image string) error {
-	out, err := exec.Command(r.real, append(r.options, "info", image, "--format", "json")...).Output()
-	if err != nil {
-		return err
-	}
-	info := struct{ Size int64 }{}
-	if err := json.Unmarshal(out, &info); err != nil {
-		return err
-	}
-	return r.resize(image, strconv.FormatInt(info.Size>>20, 10)+"M")
 }
 
 func command(name string, args ...string) *exec.Cmd {
