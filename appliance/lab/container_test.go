@@ -250,7 +250,7 @@ func seesItself(t *testing.T, root Root) {
 		t.Errorf("cgroup %q, own %v", s.Cgroup, s.Kill)
 	}
 	if want := []string{"roost-tsees-c1-disk1", "roost-tsees-c1-disk2"}; !reflect.DeepEqual(s.Disks, want) ||
-		len(s.Block) != 2 {
+		len(s.Block) != 2+spareLoops {
 		t.Errorf("disks %q, block devices %q", s.Disks, s.Block)
 	}
 	if b, err := os.ReadFile(m.DataPath(0)); err != nil || !bytes.HasPrefix(b, []byte("written inside")) ||
@@ -381,15 +381,35 @@ func crash(t *testing.T, root Root) {
 		t.Fatalf("on again after a crash: %v", err)
 	}
 	look(t, m, 2)
+	stacked := stackLoops(t, m)
 	if err := terminate(m.pid(), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	if err := m.PowerOff(); err != nil {
 		t.Fatal(err)
 	}
+	if b, _ := os.ReadFile(stacked); len(b) > 0 {
+		t.Errorf("a spare loop device is still attached to %s", b)
+	}
 	if found := leftovers(t, l, m); len(found) > 0 {
 		t.Errorf("after a crash there is %q", found)
 	}
+}
+
+// stackLoops attaches a spare loop device to another loop device, as the kubelet does for a raw block volume. It
+// returns the spare's backing_file in sysfs.
+func stackLoops(t *testing.T, m *Machine) string {
+	t.Helper()
+	volume, err := attachLoop(m.DataPath(1), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer volume.file.Close()
+	spare := "loop" + strconv.Itoa(m.readSpares()[0])
+	if out, err := exec.Command("losetup", "/dev/"+spare, volume.file.Name()).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return filepath.Join("/sys/block", spare, "loop/backing_file")
 }
 
 func command(t *testing.T, root Root) {

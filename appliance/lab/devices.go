@@ -178,10 +178,13 @@ func (g *guest) makeDevices() error {
 // makeDisks creates the nodes of the container's block devices, and the stable links that udev would create.
 func (g *guest) makeDisks() error {
 	for _, name := range g.blockDevices() {
-		var stat unix.Stat_t
-		err := unix.Stat("/dev/"+name, &stat) // the host's node
+		var major, minor uint32
+		number, err := os.ReadFile(g.in("sys/block/" + name + "/dev"))
 		if err == nil {
-			err = unix.Mknod(g.in("dev/"+name), unix.S_IFBLK|0o660, int(stat.Rdev))
+			_, err = fmt.Sscanf(string(number), "%d:%d", &major, &minor)
+		}
+		if err == nil {
+			err = unix.Mknod(g.in("dev/"+name), unix.S_IFBLK|0o660, int(unix.Mkdev(major, minor)))
 		}
 		if err != nil {
 			return fmt.Errorf("cannot create /dev/%s: %v", name, err)

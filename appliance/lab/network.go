@@ -173,7 +173,7 @@ func (n network) setLink(name string, up bool) error {
 	return n.do(func() error {
 		link, err := netlink.LinkByName(name)
 		if err != nil {
-			return fmt.Errorf("cannot find tap device %s: %v", name, err)
+			return fmt.Errorf("cannot find port %s: %v", name, err)
 		}
 		if up {
 			return netlink.LinkSetUp(link)

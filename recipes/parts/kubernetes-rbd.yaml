@@ -20,11 +20,12 @@ programs:
 units:
   define:
     # This unit does nothing at start. At shutdown it releases volumes while Ceph is still running: the kubelet and the
-    # driver stop before it, and Ceph after it.
+    # driver stop before it; Ceph, the network and the FUSE clients of volumes stop after it.
     volumes.service: |
       [Unit]
       Description=Volumes of pods
       Before=kubelet.service
+      After=network.target
       [Service]
       Type=oneshot
       RemainAfterExit=yes

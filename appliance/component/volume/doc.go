@@ -2,23 +2,38 @@
 // several pods can write to at the same time.
 //
 // [Driver] serves the three CSI services on one socket and registers with the kubelet. It creates, resizes and deletes
-// volumes with the release's rbd program, and maps them with the kernel's rbd driver. The upstream
-// external-provisioner and external-resizer sidecars forward requests from Kubernetes. [Releaser.Release] unmounts all
-// volumes of the host before Ceph stops at shutdown.
+// volumes with the release's rbd program, and attaches them with the kernel's clients. A host without those, such as a
+// lab's container, uses [FUSE]. The upstream external-provisioner and external-resizer sidecars forward requests from
+// Kubernetes. [Releaser.Release] unmounts all volumes of the host before Ceph and the network stop at shutdown.
 //
 // Promises: every call is idempotent, also after a crash; only one host at a time writes to a volume, which Ceph's
 // exclusive lock enforces, not bookkeeping; a device that was ever used is not formatted: a new volume is marked
 // before and after mkfs, and one without a mark must be blank; keys are never passed as arguments, rbd reads them from
 // a file.
 //
-// A volume ID is POOL/IMAGE; shared volumes use the CephFS data pool. Snapshots and clones are not supported yet.
+// A volume ID is POOL/IMAGE; shared volumes use the CephFS data pool. No volume records a monitor. Snapshots and clones
+// are not supported yet.
 //
-// A shared volume is a CephFS subvolume with a quota. The Ceph manager creates and deletes it, and the kernel client
-// mounts it. The driver's Ceph user can access only these subvolumes and their objects.
+// A shared volume is a CephFS subvolume with a quota. The Ceph manager creates and deletes it. The driver's Ceph user
+// can access only these subvolumes and their objects.
+//
+// # Moving a volume
+//
+// A host acquires the lock of an image when it attaches it, and keeps it until it detaches it. If another client has
+// the lock, the image's watchers decide (lock.go):
+//
+//   - The holder is a watcher. It is alive, or has been silent for less than 30 seconds. The call waits for a minute,
+//     and then fails. The lock is never taken from it.
+//   - The holder is no watcher. It has lost power, is cut off, or is this host before a reboot. The driver blocklists
+//     it for ten years, and then breaks the lock. If the old client returns, all its requests fail (stale.go).
+//
+// A holder that is cut off keeps its lock until another host wants the volume, and continues when it returns.
 //
 // Rejected: ceph-csi, the usual driver (it links librbd and librados, so it needs a C compiler, and the image needs a
 // second copy of both); pods for the driver and sidecars (containers with root on the host are services with more
 // steps, and volumes must outlive pods); VolumeAttachment objects (Ceph's lock identifies the writer more reliably
-// than a record in Kubernetes); rbd-nbd and ceph-fuse (one process per volume, which must survive restarts of the
-// daemon); a second driver for shared volumes (it needs its own provisioner and resizer: 80 MB of memory).
+// than a record in Kubernetes); user-space clients on all hosts (a process and 60 MB for each volume);
+// qemu-storage-daemon and rbd-fuse (they hand the lock to any client that asks, and take it back at their next write);
+// rbd-nbd (nbd devices have no namespace, and many kernels that run a lab have none); a second driver for shared
+// volumes (it needs its own provisioner and resizer: 80 MB of memory).
 package volume

@@ -20,6 +20,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	becomeExport()
 	volumetest.Become()
 	os.Exit(m.Run())
 }
@@ -32,7 +33,8 @@ func cluster(t *testing.T) *Cluster {
 		t.Fatal(err)
 	}
 	t.Setenv(volumetest.Dir, t.TempDir())
-	return &Cluster{Program: program, Rados: program, Ceph: program, Mount: program, User: "kubernetes", Keyring: "/nowhere"}
+	return &Cluster{Program: program, Rados: program, Ceph: program, Mount: program, User: "kubernetes",
+		Keyring: "/nowhere"}
 }
 
 func driver(t *testing.T) *Driver {

@@ -112,7 +112,7 @@ func mountFUSE() (connection, root *os.File, err error) {
 			return nil, nil, err
 		}
 	}
-	// The kernel's threads, and whoever flushes the device, access the file with their own credentials.
+	// The kernel's threads, and any process that flushes the device, access the file with their own credentials.
 	if err := errors.Join(unix.FsconfigSetFlag(fs, "allow_other"), unix.FsconfigCreate(fs)); err != nil {
 		return nil, nil, err
 	}

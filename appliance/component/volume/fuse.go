@@ -181,7 +181,7 @@ func (c *Cluster) cephFUSE(ctx context.Context, i image, path, point string, opt
 		return nil, fmt.Errorf("cannot mount volume %s: this host has no kernel client for Ceph, and its release has "+
 			"no ceph-fuse; update the recipe's lock, build a release and install it", i)
 	}
-	// Only the kernel knows recover_session. The source identifies the volume in the mount table.
+	// Only the kernel supports recover_session. The source identifies the volume in the mount table.
 	options = slices.DeleteFunc(slices.Clone(options),
 		func(o string) bool { return strings.HasPrefix(o, "recover_session=") })
 	cmd := c.FUSE.command(ctx, i, slices.Concat([]string{"ceph-fuse"}, c.options(), []string{

@@ -73,7 +73,7 @@ func await(ctx context.Context, f func() error) error {
 }
 
 // readUncached reads the first block of a device from Ceph. It returns only I/O errors: a failure of this process, such
-// as a lack of memory, must not take a healthy volume from its pods.
+// as a failed allocation, must not take a healthy volume from its pods.
 func readUncached(device string) error {
 	f, err := os.OpenFile(device, os.O_RDONLY|unix.O_DIRECT, 0)
 	if err != nil {
