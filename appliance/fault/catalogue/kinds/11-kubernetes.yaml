@@ -21,12 +21,12 @@
       entity: kubernetes
       severity: critical
       after: 1m
-      means: The cluster's API server does not respond.
+      means: No API server of the cluster responds.
       effect: Running pods continue. Nothing can be deployed, and failed pods are not replaced.
       remedy:
-        - do: Check that the first controller is available.
+        - do: Check that the controllers are available.
           run: roost host list
-        - do: Read the API server's warnings on that controller.
+        - do: Read the API server's warnings on a controller.
           run: roost host logs HOST --unit kube-apiserver.service --priority warning
       service: critical
       causes: [quorum-lost, store-full, store-damaged, host-offline, host-restart-late, kubernetes-not-ready]
