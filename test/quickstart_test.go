@@ -8,14 +8,16 @@ import (
 	"testing"
 )
 
-// TestQuickStart checks that the scenario first-hour types exactly the commands of the quick start.
+// TestQuickStart checks that the scenario first-hour types exactly the commands of the quick start's first lab. The
+// scenario cluster-quickstart reads those of the second from the page.
 func TestQuickStart(t *testing.T) {
 	page, err := os.ReadFile("../docs/quickstart.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+	first, _, _ := strings.Cut(string(page), "\n## Break a cloud of three hosts\n")
 	var shown, typed []string
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(first, -1) {
 		for line := range strings.Lines(block[1]) {
 			command, _, _ := strings.Cut(line, " # ")
 			if command = strings.TrimSpace(command); !strings.HasSuffix(command, "-- bash") { // an interactive shell

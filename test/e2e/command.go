@@ -44,6 +44,9 @@ func (s *Site) Roost(ctx context.Context, args ...string) error {
 // clock is the elapsed time with which roost begins a line of progress.
 var clock = regexp.MustCompile(`(?m)^ *[0-9:]+ `)
 
+// Output returns a writer that shows the output of a program, and counts it as progress.
+func (s *Site) Output() io.Writer { return progressWriter{s} }
+
 // progressWriter shows the output of roost, and counts it as progress.
 type progressWriter struct{ site *Site }
 
@@ -167,3 +170,20 @@ func (s *Site) Upload(ctx context.Context, name, text string) error {
 
 // ClientDir is where the one host, a container, keeps the credentials of the stock clients until it is powered off.
 const ClientDir = "/run/judge"
+
+// Stock prepares a program of the first controller's release, such as ceph or kubectl, to run on this computer. Its
+// root is the release's, and its working directory is the directory access.
+func (s *Site) Stock(ctx context.Context, args ...string) (*exec.Cmd, error) {
+	tree, err := s.releaseTree(ctx)
+	if err != nil {
+		return nil, err
+	}
+	const enter = `root=$1 access=$2; shift 2
+		mount --bind /dev "$root/dev"; mount --bind /proc "$root/proc"; mount --bind "$access" "$root/tmp"
+		exec unshare --root "$root" --wd /tmp "$@"`
+	cmd := exec.CommandContext(ctx, "unshare", "--mount", "sh", "-ec", enter, "sh", tree, s.Path("access"))
+	cmd.Args = append(cmd.Args, args...)
+	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin", "HOME=/tmp", "KUBECONFIG=/tmp/kubeconfig", "CEPH_CONF=/tmp/ceph.conf",
+		"CEPH_ARGS=--keyring /tmp/ceph.client.admin.keyring"}
+	return cmd, nil
+}

@@ -24,6 +24,9 @@
 - {name: site, tier: test, limit: 40m, needs: *browser,
    packages: [./test/e2e/site], tests: [TestSite],
    shows: "containers: console, update, rollback, health gate, failover, restore"}
+- {name: ceph-cluster, tier: test, limit: 30m, needs: [s3cmd],
+   packages: [./test/e2e/cluster], tests: [TestCeph],
+   shows: "three hosts make Ceph redundant, and the first loses its power under writes"}
 
 # Virtual machines
 - {name: media, tier: soak, limit: 30m,
@@ -140,6 +143,35 @@
 - {name: all-in-one, tier: soak, limit: 60m, after: kubernetes-build,
    packages: [./test/e2e/openstack], tests: [TestAllInOne],
    shows: "a container with all components: power cut, update, rollback"}
+
+# Kubernetes and Ceph on three hosts
+- {name: cluster, tier: soak, limit: 60m, needs: [s3cmd],
+   packages: [./test/e2e/cluster], tests: [TestPower],
+   shows: "power cuts of each host and of all, under writes to volumes, S3 and Kubernetes"}
+- {name: cluster-cables, tier: soak, limit: 60m, needs: [s3cmd],
+   packages: [./test/e2e/cluster], tests: [TestCables],
+   shows: "the same with cables"}
+- {name: cluster-volumes, tier: soak, limit: 60m, needs: [s3cmd],
+   packages: [./test/e2e/cluster], tests: [TestVolumes],
+   shows: "a volume moves by Ceph's lock and after host forget; the old writer is fenced"}
+- {name: cluster-update, tier: soak, limit: 60m, needs: [s3cmd],
+   packages: [./test/e2e/cluster], tests: [TestUpdate],
+   shows: "a rolling update of three hosts fails no request to a service"}
+- {name: cluster-grow, tier: soak, limit: 60m, needs: [s3cmd],
+   packages: [./test/e2e/cluster], tests: [TestGrow],
+   shows: "one host of the previous release grows to three, and is forgotten"}
+- {name: cluster-vm, tier: soak, limit: 60m, needs: [s3cmd],
+   packages: [./test/e2e/cluster], tests: [TestVirtualHost],
+   shows: "a VM among two containers: the kernel's Ceph clients, unflushed writes, a wrong clock"}
+- {name: cluster-quickstart, tier: soak, limit: 40m,
+   packages: [./test/e2e/cluster], tests: [TestQuickStart],
+   shows: "the quick start's cloud of three hosts, typed as the page shows it"}
+- {name: ceph-replace, tier: soak, limit: 60m, needs: [s3cmd],
+   packages: [./test/e2e/cluster], tests: [TestReplace],
+   shows: "a disk and every host are replaced, with a power cut in each operation"}
+- {name: ceph-faults, tier: soak, limit: 60m, needs: [s3cmd],
+   packages: [./test/e2e/cluster], tests: [TestFaults],
+   shows: "lost monitors, a full disk, a foreign disk, hosts that vanish and return"}
 
 # Long tests of packages
 - {name: race, tier: soak, limit: 60m, needs: [gcc, libc6-dev], race: true,

@@ -1,0 +1,148 @@
+package cluster
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+)
+
+// access is what the site issued to the operator, for the clients that run in this process.
+type access struct {
+	s3, kubernetes endpoint
+	keys           aws.Credentials
+}
+
+type endpoint struct {
+	url    string
+	client *http.Client
+}
+
+// fetchAccess gets ceph.conf, keyrings, S3 keys and a kubeconfig, as an operator does.
+func (s *site) fetchAccess(ctx context.Context) error {
+	if err := s.Roost(ctx, "ceph", "access", "--dir", s.Path("access")); err != nil {
+		return err
+	}
+	out, err := s.Client(ctx, `. ./s3.env; echo $AWS_ENDPOINT_URL $AWS_ACCESS_KEY_ID $AWS_SECRET_ACCESS_KEY; cat ca.crt`)
+	if err != nil {
+		return err
+	}
+	a := &access{}
+	variables, authority, _ := strings.Cut(out, "\n")
+	if _, err := fmt.Sscan(variables, &a.s3.url, &a.keys.AccessKeyID, &a.keys.SecretAccessKey); err != nil {
+		return fmt.Errorf("cannot read s3.env: %w", err)
+	}
+	a.s3.client = s.httpClient([]byte(authority))
+	if s.kubernetes {
+		if a.kubernetes, err = s.fetchKubeconfig(ctx); err != nil {
+			return err
+		}
+	}
+	s.access.Store(a)
+	return nil
+}
+
+func (s *site) fetchKubeconfig(ctx context.Context) (endpoint, error) {
+	file := s.Path("access", "kubeconfig")
+	if err := errors.Join(os.RemoveAll(file), s.Roost(ctx, "kubernetes", "kubeconfig", "--file", file)); err != nil {
+		return endpoint{}, err
+	}
+	out, err := s.kubectl(ctx, "config", "view", "--raw", "--minify", "-o", "json")
+	if err != nil {
+		return endpoint{}, err
+	}
+	var config struct {
+		Clusters [1]struct {
+			Cluster struct {
+				Server    string
+				Authority []byte `json:"certificate-authority-data"`
+			}
+		}
+		Users [1]struct {
+			User struct {
+				Certificate []byte `json:"client-certificate-data"`
+				Key         []byte `json:"client-key-data"`
+			}
+		}
+	}
+	if err := json.Unmarshal([]byte(out), &config); err != nil {
+		return endpoint{}, err
+	}
+	cluster, user := config.Clusters[0].Cluster, config.Users[0].User
+	certificate, err := tls.X509KeyPair(user.Certificate, user.Key)
+	return endpoint{cluster.Server, s.httpClient(cluster.Authority, certificate)}, err
+}
+
+// httpClient returns a client in the lab's network. It keeps one idle connection, and uses HTTP/1.1, so a request never
+// waits behind one that hangs.
+func (s *site) httpClient(authority []byte, certificates ...tls.Certificate) *http.Client {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(authority)
+	return &http.Client{Transport: &http.Transport{
+		DialContext: s.Dial, MaxIdleConnsPerHost: 1,
+		TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: certificates},
+	}}
+}
+
+// putObject writes a record as an object of its own.
+func (s *site) putObject(ctx context.Context, record string) error {
+	a, body := s.access.Load(), "record "+record+"\n"
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut, a.s3.url+"/records/"+record, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	hash := fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
+	request.Header.Set("X-Amz-Content-Sha256", hash)
+	if err := v4.NewSigner().SignHTTP(ctx, a.keys, request, hash, "s3", "default", time.Now()); err != nil {
+		return err
+	}
+	return succeed(a.s3.client.Do(request))
+}
+
+// postConfigMap writes a record as a ConfigMap of its own.
+func (s *site) postConfigMap(ctx context.Context, record string) error {
+	api := s.access.Load().kubernetes
+	body := fmt.Sprintf(`{"metadata": {"name": %q}, "data": {"record": "record %s\n"}}`, record, record)
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, api.url+"/api/v1/namespaces/records/configmaps",
+		strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "application/json")
+	return succeed(api.client.Do(request))
+}
+
+// getPage returns a request of the web server's page at the site's address, on a new connection each time.
+func (s *site) getPage(port string) func(context.Context, string) error {
+	client := &http.Client{Transport: &http.Transport{DialContext: s.Dial, DisableKeepAlives: true}}
+	return func(ctx context.Context, _ string) error {
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+siteAddress+":"+port+"/health", nil)
+		if err != nil {
+			return err
+		}
+		return succeed(client.Do(request))
+	}
+}
+
+func succeed(response *http.Response, err error) error {
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if response.StatusCode >= http.StatusMultipleChoices {
+		return fmt.Errorf("%s: %.200s", response.Status, body)
+	}
+	return err
+}

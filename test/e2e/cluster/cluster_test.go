@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+)
+
+// TestCeph grows Ceph to three hosts, and cuts the power of the one that created it while clients write.
+func TestCeph(t *testing.T) {
+	s := start(t, "ceph-cluster")
+	s.Build("1", "ceph")
+	s.installThree(containers("1"))
+	s.Step("clients write to RBD, CephFS and S3", s.startClients)
+	s.loseHost(s.powerCut(), first)
+	s.finish()
+}
+
+// startCloud are the steps that make a site of three hosts with Kubernetes and Ceph, and start all clients.
+func (s *site) startCloud() {
+	s.T.Helper()
+	s.kubernetes = true
+	s.installThree(containers("1"))
+	s.Step("clients write to RBD, CephFS, S3 and the Kubernetes API", s.startClients)
+	s.Step("pods write to volumes, and call a service", s.startPods)
+}
+
+// TestPower cuts the power of each host in turn, and of all.
+func TestPower(t *testing.T) {
+	s := start(t, "cluster")
+	s.Build("1", "kubernetes-ceph-ingress")
+	s.startCloud()
+	s.Step("ingress serves at the site's address", s.startIngress)
+	s.Step("measure a further controller", s.measureMemory)
+	for _, host := range s.hosts {
+		s.loseHost(s.powerCut(), host)
+	}
+	s.restart(first)
+	s.loseAll(s.powerCut(), time.Second, s.hosts...)
+	s.loseAll(s.powerCut(), time.Second, second, third)
+	s.Step("the first host returns: the site heals", func(ctx context.Context) error {
+		if err := s.powerOn(ctx, first); err != nil {
+			return err
+		}
+		return s.awaitHealed(ctx)
+	})
+	s.finish()
+}
+
+// TestCables pulls the cable of each host in turn, and of all. Unlike after a power cut, the host's daemons keep
+// running, and return with outdated state.
+func TestCables(t *testing.T) {
+	s := start(t, "cluster-cables")
+	s.Build("1", "kubernetes-ceph-ingress")
+	s.startCloud()
+	s.Step("ingress serves at the site's address", s.startIngress)
+	for _, host := range s.hosts {
+		s.loseHost(s.cableCut(), host)
+	}
+	s.loseAll(s.cableCut(), time.Minute, s.hosts...) // longer than every lease and heartbeat timeout
+	s.finish()
+}
+
+func (s *site) startIngress(ctx context.Context) error {
+	s.repeat(ctx, ingress, s.getPage("80"))
+	return s.awaitSteady(ctx, time.Now(), s.hosts)
+}
+
+// measureMemory sums the PSS of the later controllers, without OSDs and the scenario's own workloads. It also checks
+// their ports.
+func (s *site) measureMemory(ctx context.Context) error {
+	const sum = `for p in /proc/[0-9]*; do
+		grep -qsE 'ceph-osd|kubepods' $p/cgroup || sed -n 's/^Pss: *\([0-9]*\).*/\1/p' $p/smaps_rollup 2>/dev/null || true
+	done | awk '{t += $1} END {print int(t * 1024 / 1e6)}'`
+	for _, name := range s.except(first) {
+		megabytes, err := s.Exec(ctx, s.machines[name], sum)
+		if err != nil {
+			return err
+		}
+		s.Figure(fmt.Sprintf("summed PSS of %s, without OSDs and pods", name), megabytes+" MB")
+		if err := s.CheckPorts(ctx, s.machines[name], "1"); err != nil {
+			s.T.Error(err)
+		}
+	}
+	return nil
+}

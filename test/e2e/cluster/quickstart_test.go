@@ -1,0 +1,73 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"roost/test/e2e"
+)
+
+// TestQuickStart types the commands of the quick start's cloud, in a directory of its own. The page names the default
+// lab, so no other lab of that name may be up.
+func TestQuickStart(t *testing.T) {
+	s := start(t, "cluster-quickstart")
+	page, err := os.ReadFile(filepath.Join(s.Fixture.Source, "docs", "quickstart.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(page), "\n## Break a cloud of three hosts\n")
+	var script string
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
+		script += strings.ReplaceAll(block[1], `sudo env PATH="$PATH" `, "") // the test is root
+	}
+	before, inside, found := strings.Cut(script, "roost lab exec -- bash\n")
+	if !found {
+		t.Fatal("the page opens no shell in the lab")
+	}
+	roost := s.Path("bin", "roost")
+	s.Step("compile roost", func(ctx context.Context) error {
+		s.AllowIdle(25 * time.Minute) // the compiler is silent
+		return errors.Join(os.Mkdir(s.Path("bin"), 0o755), e2e.Compile(ctx, s.Fixture.Source, ".", roost))
+	})
+	t.Cleanup(func() {
+		if _, err := s.typeIn(context.Background(), roost, "lab", "down"); err != nil {
+			t.Error(err)
+		}
+	})
+	s.Step("build the release, and start the lab", func(ctx context.Context) error {
+		before = strings.Replace(before, "roost build ", "roost build --source '"+s.Fixture.Source+"' ", 1)
+		_, err := s.typeIn(ctx, "bash", "-exc", "roost keys init\n"+before)
+		return err
+	})
+	s.Step("install three hosts, and break them under a pod with a volume", func(ctx context.Context) error {
+		out, err := s.typeIn(ctx, roost, "lab", "exec", "--", "bash", "-exc", inside)
+		writers := regexp.MustCompile(`(?m)^\d\d:\d\d:\d\d c\d$`).FindAllString(out, -1)
+		if err == nil && len(writers) != 3 {
+			return fmt.Errorf("the volume was written by %q, want three hosts in turn", writers)
+		}
+		return err
+	})
+}
+
+// typeIn runs a command as a newcomer, and returns its standard output.
+func (s *site) typeIn(ctx context.Context, args ...string) (string, error) {
+	var out strings.Builder
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = s.Path(), io.MultiWriter(&out, s.Output()), s.Output()
+	cmd.Env = append(os.Environ(), "PATH="+s.Path("bin")+":"+os.Getenv("PATH"), "XDG_CONFIG_HOME="+s.Path("config"),
+		"XDG_STATE_HOME="+s.Path("state"), "KUBECACHEDIR="+s.Path("kube"))
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	err := cmd.Run()
+	return out.String(), err
+}

@@ -1,0 +1,119 @@
+"""Write numbered records, and report each acknowledged one to the test.
+
+Usage: writer.py ADDRESS:PORT NODE KIND...
+
+A report is a datagram "KIND NODE RECORD", with the record "-" after an error.
+"writer.py read-cephfs" prints the records that the kind cephfs has written.
+"""
+
+import http.client
+import os
+import signal
+import socket
+import sys
+import threading
+import time
+
+INTERVAL = 0.4
+OBJECTS, OBJECT_SIZE, RECORD_SIZE = 64, 65536, 64
+RECORDS = OBJECTS * OBJECT_SIZE // RECORD_SIZE  # enough for seven hours
+
+
+def open_rbd():
+    import rados
+    import rbd
+
+    cluster = rados.Rados(conffile="ceph.conf", conf={"keyring": "ceph.client.admin.keyring", "rbd_cache": "false"})
+    cluster.connect()
+    image = rbd.Image(cluster.open_ioctx("volumes"), "records")
+
+    def write(number, line):
+        # Consecutive records go to different objects, and so to all placement groups.
+        image.write(line, number % OBJECTS * OBJECT_SIZE + number // OBJECTS * RECORD_SIZE)
+        image.flush()
+
+    return write
+
+
+def mount_cephfs():
+    import cephfs
+
+    files = cephfs.LibCephFS(conffile="ceph.conf", conf={"keyring": "ceph.client.admin.keyring"})
+    files.mount()
+    return files
+
+
+def open_cephfs():
+    files = mount_cephfs()
+    fd = files.open("/records", os.O_WRONLY | os.O_CREAT, 0o644)
+
+    def write(number, line):
+        files.write(fd, line, number * RECORD_SIZE)
+        files.fsync(fd, 0)
+
+    return write
+
+
+def open_file(path):
+    file = open(path, "ab", buffering=0)
+    directory = os.open(os.path.dirname(path), os.O_RDONLY)
+    try:
+        os.fsync(directory)
+    finally:
+        os.close(directory)
+
+    def write(_, line):
+        file.write(line)
+        os.fsync(file.fileno())
+
+    return write
+
+
+def call_service(*_):
+    connection = http.client.HTTPConnection("web.default.svc.cluster.local.", 8080, timeout=5)
+    try:
+        connection.request("GET", "/health")
+        if (body := connection.getresponse().read()) != b"OK":
+            raise OSError(f"the service answers {body}")
+    finally:
+        connection.close()
+
+
+def run(kind, connect):
+    write = None
+    while True:
+        number = int(time.time() / INTERVAL)  # so a writer that restarts uses no number again
+        record = f"{node}.{number}"
+        try:
+            write = write or connect()
+            write(number % RECORDS, f"record {record}\n".encode())
+        except Exception as error:
+            print(time.strftime("%T"), kind, repr(error), file=sys.stderr, flush=True)
+            record, write = "-", None
+        try:
+            reports.sendto(f"{kind} {node} {record}".encode(), (address, int(port)))
+        except OSError:
+            pass  # the cable is out
+        time.sleep(INTERVAL)
+
+
+if sys.argv[1] == "read-cephfs":
+    files = mount_cephfs()
+    sys.stdout.buffer.write(files.read(files.open("/records", os.O_RDONLY), 0, OBJECTS * OBJECT_SIZE))
+    files.shutdown()
+    sys.exit()
+
+(address, port), node = sys.argv[1].split(":"), sys.argv[2]
+reports = socket.socket(type=socket.SOCK_DGRAM)
+kinds = {
+    "rbd": open_rbd,
+    "cephfs": open_cephfs,
+    "volume": lambda: open_file("/volume/records"),
+    "moved": lambda: open_file("/volume/records"),
+    "shared": lambda: open_file("/shared/" + node),
+    "service": lambda: call_service,
+}
+signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+for kind in sys.argv[3:]:
+    threading.Thread(target=run, args=(kind, kinds[kind])).start()
+signal.pause()

@@ -1,0 +1,49 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+)
+
+// TestUpdate updates three hosts while all clients run.
+func TestUpdate(t *testing.T) {
+	s := start(t, "cluster-update")
+	s.Build("1", "kubernetes-ceph")
+	s.Build("2", "kubernetes-ceph-2")
+	s.startCloud()
+	s.Step("push release 2", func(ctx context.Context) error { return s.Publish(ctx, "2") })
+	s.Step("update all hosts: no request to the service fails", s.update)
+	s.finish()
+}
+
+func (s *site) update(ctx context.Context) error {
+	start := time.Now()
+	if err := s.Roost(ctx, "update", "start", s.Digest("2"), "--parallelism", "3", "--wait"); err != nil {
+		return err
+	}
+	for _, name := range s.hosts {
+		if err := s.awaitHost(ctx, name, s.Runs("2")); err != nil {
+			return err
+		}
+	}
+	if err := s.awaitHealed(ctx); err != nil {
+		return err
+	}
+	s.measure("rolling update", start, nil, rbdImage, cephFS, bucket, kubernetesAPI)
+	var errs []error
+	for _, k := range []kind{podService, loadBalancer} {
+		requests := s.ledger.ofKind(k).since(start)
+		failed := requests.failed()
+		s.Figure(fmt.Sprint("rolling update: failed requests to ", k), fmt.Sprintf("%d of %d", len(failed), len(requests)))
+		for _, r := range failed[:min(len(failed), 10)] {
+			errs = append(errs, fmt.Errorf("a request to %s failed at %s", k, r.at.Format(time.TimeOnly)))
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		s.T.Error(err) // the records are still verified
+	}
+	return nil
+}
