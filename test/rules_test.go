@@ -360,7 +360,6 @@ var mayWrite = map[string]string{
 	"SetTarget":     "appliance/software",
 	"SetCurrent":    "appliance/software",
 	"Updates":       "appliance/software",
-	"DataSeries":    "appliance/software",
 	"Releases":      "appliance/software",
 	"Sites":         "appliance/control",
 	"SetOperators":  "appliance/trust",

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,23 +49,25 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 	return nil
 }
 
-// CheckInstall is like Check for a new machine, which must also have the series that the controllers run: it takes no
-// part in an upgrade.
-func (d SiteData) CheckInstall(release *Release, hosts []*Host) *Problem {
-	why := SiteData{Clustered: d.Clustered}.Check(release, nil)
-	for _, component := range slices.Sorted(maps.Keys(d.Series)) {
-		s := release.Declaration.Of(component)
-		var running []images.Version
-		for _, h := range hosts {
-			if have := h.Series(component); have != "" && h.Personality.RunsControlPlane() {
-				running = append(running, have)
+// CheckInstall returns why a new machine cannot join the site with a release, or nil. It must have the series that a
+// controller runs, because it takes no part in an upgrade. The caller prefixes the action and the release.
+func CheckInstall(release *Release, p *Placement, hosts []*Host) *Problem {
+	running := map[string][]images.Version{}
+	for _, h := range hosts {
+		for component, series := range h.AllSeries() {
+			if h.Personality.RunsControlPlane() {
+				running[component] = append(running[component], series)
 			}
 		}
-		if why == nil && s != nil && len(running) > 0 && !slices.Contains(running, s.Name) {
-			why = Conflict.Errorf("it has %s %s, and the controllers run %s", component, s.Name, running[0])
+	}
+	why := SiteData{Clustered: p.Clustered}.Check(release, nil)
+	for _, component := range slices.Sorted(maps.Keys(running)) {
+		s := release.Declaration.Of(component)
+		if why == nil && s != nil && !slices.Contains(running[component], s.Name) {
+			why = Conflict.Errorf("it has %s %s, and the controllers run %s", component, s.Name, running[component][0])
 		}
 	}
-	if why = cmp.Or(why, d.Check(release, nil)); why != nil {
+	if why != nil {
 		why.Hint = "name the release that the site runs with --release; roost release list shows it"
 	}
 	return why

@@ -75,6 +75,11 @@ func updateStartCommand() *cobra.Command {
 				return err
 			}
 		}
+		if isDepot(args[0]) && !want.DryRun {
+			if err := checkBeforeCopy(c, site, args[0], selector, want); err != nil {
+				return err
+			}
+		}
 		if want.Release, err = releaseFor(c, site, args[0], selector, want.DryRun); err != nil {
 			return err
 		}
@@ -95,6 +100,26 @@ func updateStartCommand() *cobra.Command {
 		return showUpdate(c, &wait, site, u, *format)
 	}
 	return c
+}
+
+// checkBeforeCopy returns the site's refusal of a release that changes the series of a component, so that it is not
+// copied over a slow link in vain.
+func checkBeforeCopy(c *cobra.Command, site *client.Client, ref, selector string, want api.Update) error {
+	hosts, _, err := site.Hosts(c.Context())
+	if err != nil || !slices.ContainsFunc(hosts, func(h api.Host) bool { return len(h.AllSeries()) > 0 }) {
+		return nil // the copy reports an error with the next step
+	}
+	if want.Release, err = releaseFor(c, site, ref, selector, true); err != nil {
+		return err
+	}
+	for _, h := range hosts {
+		if (api.SiteData{Clustered: true, Series: h.AllSeries()}).Check(&want.Release, nil) != nil {
+			want.DryRun = true
+			_, err = site.StartUpdate(c.Context(), want)
+			break
+		}
+	}
+	return err
 }
 
 // blockerTable lists the blockers and warnings that a dry run found for each host.
@@ -125,6 +150,11 @@ func releaseFor(c *cobra.Command, site *client.Client, ref, selector string, dry
 				out = api.Release{
 					Digest: r.Manifest.Digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture,
 					Declaration: d.Declaration,
+				}
+				for _, gate := range d.Gates {
+					if gate.Kind == "component" {
+						out.Components = append(out.Components, gate.Name)
+					}
 				}
 				return nil
 			})

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 
 	"roost/appliance/api"
@@ -14,15 +15,45 @@ import (
 	"roost/images"
 )
 
+// dataSeries is the highest series of each component that a host has ever committed. Stored data may have its format
+// even after a rollback, or while the component is disabled.
+type dataSeries struct {
+	Schema int                       `json:"schema"` // 1
+	Series map[string]images.Version `json:"series"` // by component
+}
+
+// seriesRecords holds one object, named "site".
+func seriesRecords() store.Table[dataSeries] { return store.PerHost[dataSeries]("data-series") }
+
+// siteData returns the state that restricts the site's releases. It includes commits that are not recorded yet. The
+// caller may modify it.
+func siteData(tx *store.Tx) api.SiteData {
+	data := api.SiteData{Clustered: store.Placement(tx).Clustered, Series: map[string]images.Version{}}
+	if stored := seriesRecords().Get(tx, "site"); stored != nil {
+		maps.Copy(data.Series, stored.Series)
+	}
+	for _, h := range store.Hosts().Scan(tx) {
+		if h.Software.Updating() { // it may be on trial
+			continue
+		}
+		for component, series := range h.AllSeries() {
+			if have := data.Series[component]; have == "" || have.Compare(series) < 0 {
+				data.Series[component] = series
+			}
+		}
+	}
+	return data
+}
+
 // recordSeries raises the series of the site's stored data to those that hosts have committed.
 func (m *Manager) recordSeries(ctx context.Context) error {
 	due := false
 	record := func(tx *store.Tx) error {
-		stored, now := store.DataSeries().Get(tx, "site"), store.SiteData(tx).Series
+		stored, now := seriesRecords().Get(tx, "site"), siteData(tx).Series
 		// A rollback restores OpenStack's databases, so their series is always that of the running release.
-		maps.DeleteFunc(now, func(component string, _ images.Version) bool { return component == images.OpenStack })
+		delete(now, images.OpenStack)
 		if due = len(now) > 0 && (stored == nil || !maps.Equal(stored.Series, now)); due {
-			store.DataSeries().PutAs(tx, "site", &store.Series{Schema: 1, Series: now})
+			seriesRecords().PutAs(tx, "site", &dataSeries{Schema: 1, Series: now})
 		}
 		return nil
 	}
@@ -42,21 +73,33 @@ func direction(h *api.Host, release *api.Release, component string) int {
 	return to.Name.Compare(from)
 }
 
-// checkSeries rejects a release that the hosts' components cannot change to, and otherwise sets the update's order.
-// depot lists the site's releases, of which it may suggest one.
-func checkSeries(tx *store.Tx, u *api.Update, hosts []*api.Host, depot []api.Release) *api.Problem {
-	release := &u.Release
-	if why := store.SiteData(tx).Check(release, depot); why != nil {
+// checkSeries rejects a release that the site's data or the hosts' components cannot change to. depot lists the site's
+// releases, of which it may suggest one.
+func checkSeries(tx *store.Tx, release *api.Release, hosts []*api.Host, depot []api.Release) *api.Problem {
+	if why := siteData(tx).Check(release, depot); why != nil {
 		return why
 	}
-	up, down := "", ""
+	unchanged := slices.DeleteFunc(slices.Clone(store.Hosts().Scan(tx)), func(other *api.Host) bool {
+		return slices.ContainsFunc(hosts, func(h *api.Host) bool { return h.ID == other.ID })
+	})
 	for _, h := range hosts {
 		if why := (api.SiteData{Series: h.AllSeries()}).Check(release, depot); why != nil {
 			why.Detail += ", which host " + h.Name + " runs"
 			return why
 		}
+		if why := skew(h, release, slices.Values(unchanged)); why != "" {
+			return &api.Problem{Kind: api.Conflict, Detail: why, Hint: "include that host in the update"}
+		}
+	}
+	return nil
+}
+
+// order decides whether the controllers or the other hosts go first, and sorts hosts accordingly.
+func order(u *api.Update, hosts []*api.Host) *api.Problem {
+	up, down := "", ""
+	for _, h := range hosts {
 		for component := range h.AllSeries() {
-			switch d := direction(h, release, component); {
+			switch d := direction(h, &u.Release, component); {
 			case d > 0:
 				up = max(up, component)
 			case d < 0:
@@ -72,20 +115,13 @@ func checkSeries(tx *store.Tx, u *api.Update, hosts []*api.Host, depot []api.Rel
 		}
 	}
 	u.ControllersFirst = up != ""
-	unchanged := slices.DeleteFunc(slices.Clone(store.Hosts().Scan(tx)), func(other *api.Host) bool {
-		return slices.ContainsFunc(hosts, func(h *api.Host) bool { return h.ID == other.ID })
-	})
-	for _, h := range hosts {
-		if why := skew(h, release, slices.Values(unchanged)); why != "" {
-			return &api.Problem{Kind: api.Conflict, Detail: why, Hint: "include that host in the update"}
-		}
-	}
+	sort.SliceStable(hosts, func(i, j int) bool { return goesFirst(u, hosts[i]) && !goesFirst(u, hosts[j]) })
 	return nil
 }
 
 // checkRollback returns a problem if the site's data or the other hosts rule out a host's fallback release.
 func checkRollback(tx *store.Tx, h *api.Host) *api.Problem {
-	to, data := h.Software.Fallback, store.SiteData(tx)
+	to, data := h.Software.Fallback, siteData(tx)
 	delete(data.Series, images.OpenStack) // the host restores its snapshot, or refuses if it has none
 	if why := data.Check(to, nil); why != nil {
 		why.Detail = fmt.Sprintf("%s %s cannot run in the site: %s", to.Name, to.Version, why.Detail)
@@ -118,7 +154,7 @@ func skew(h *api.Host, release *api.Release, others iter.Seq[*api.Host]) (why st
 
 // upgradesCeph reports whether an update takes the site's Ceph to a new major version, which cannot be undone.
 func upgradesCeph(tx *store.Tx, release *api.Release) bool {
-	from, to := store.SiteData(tx).Series[images.Ceph], release.Declaration.Of(images.Ceph)
+	from, to := siteData(tx).Series[images.Ceph], release.Declaration.Of(images.Ceph)
 	return from != "" && to != nil && to.Name != from
 }
 
@@ -131,7 +167,7 @@ func notes(tx *store.Tx, u *api.Update, hosts []*api.Host) (list []string) {
 	if note := api.SpreadNote(store.Hosts().Scan(tx)); note != "" && u.Release.Declaration.Has(api.Placements) {
 		list = append(list, note)
 	}
-	if u.Release.Declaration == nil && len(store.SiteData(tx).Series) > 0 {
+	if u.Release.Declaration == nil && len(siteData(tx).Series) > 0 {
 		list = append(list, "the release does not declare the versions of its components, so they are not checked")
 	}
 	if u.ControllersFirst {

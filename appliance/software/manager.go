@@ -101,8 +101,11 @@ func New(config Config) *Manager {
 	return &Manager{config: config, progress: map[string]progressMark{}}
 }
 
-// Ensure advances the running update based on the hosts' reports.
+// Ensure advances the running update based on the hosts' reports, and hands the site over before a restart.
 func (m *Manager) Ensure(ctx context.Context) error {
+	if err := m.switchOver(ctx); err != nil {
+		return err
+	}
 	busy := false
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		busy = current(tx) != nil

@@ -1,6 +1,7 @@
 package software
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -173,7 +174,7 @@ func propose(
 		Despite: want.Despite, State: api.Running, Started: tx.Now(),
 		ChangeRecipe: want.ChangeRecipe, LeftOut: leftOut, NoWayBack: want.NoWayBack,
 	}
-	why := checkSeries(tx, update, hosts, depot)
+	why := cmp.Or(checkSeries(tx, release, hosts, depot), order(update, hosts))
 	if why == nil && upgradesCeph(tx, release) && !want.NoWayBack && !want.DryRun {
 		why = &api.Problem{
 			Kind: api.Conflict, Detail: "its new major version of Ceph cannot be rolled back",
@@ -185,7 +186,6 @@ func propose(
 		return nil, why
 	}
 	update.Notes = notes(tx, update, hosts)
-	sort.SliceStable(hosts, func(i, j int) bool { return goesFirst(update, hosts[i]) && !goesFirst(update, hosts[j]) })
 	for _, h := range hosts {
 		update.Hosts = append(update.Hosts, api.HostUpdate{Host: h.ID, Name: h.Name, State: waiting})
 	}
@@ -340,7 +340,7 @@ func (m *Manager) SetCurrent(ctx context.Context, by store.Actor, digest images.
 	}
 	var site *api.Site
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if why := store.SiteData(tx).Check(release, nil); why != nil {
+		if why := siteData(tx).Check(release, nil); why != nil {
 			why.Detail = fmt.Sprintf("cannot use %s %s for new machines: %s", release.Name, release.Version, why.Detail)
 			return why
 		}

@@ -509,7 +509,9 @@ keys:
     short: true
     doc: >-
       Declares that everything in this file belongs to one named component. `roost image inspect` and `roostd` refer to
-      it by that name. A plain string is short for `name`.
+      it by that name. A plain string is short for `name`. From the versions of `kubernetes`, `ceph`,
+      `openstack-controller` and `openstack-compute`, the release derives
+      [which versions it can follow](../updates.md#versions-of-components).
     keys:
       - {name: name, type: string, pattern: name, required: true, doc: The component name.}
       - {name: of, type: string, doc: The program or package whose version is the component's version.}

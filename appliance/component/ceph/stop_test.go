@@ -115,7 +115,8 @@ func TestRestartImpact(t *testing.T) {
 	} {
 		now := time.Now()
 		test.want.Stays = []string{"all data in Ceph"}
-		if got := restartOf(stopReconciler(&test.cluster, &now), test.monitors, true); !reflect.DeepEqual(got, test.want) {
+		got := restartOf(stopReconciler(&test.cluster, &now), test.monitors, true)
+		if !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s:\ngot  %+v\nwant %+v", name, got, test.want)
 		}
 	}

@@ -1,0 +1,106 @@
+package kubernetes
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func replica(name, node, kind string, ready bool) (p nodePod) {
+	p.Metadata.Name, p.Metadata.Namespace, p.Spec.Node, p.Status.Phase = name, "a", node, "Running"
+	if kind != "" {
+		p.Metadata.OwnerReferences = []podOwner{{Kind: kind, Name: "web", UID: kind, Controller: true}}
+	}
+	if ready {
+		p.Status.Conditions = []condition{{Type: "Ready", Status: "True"}}
+	}
+	return p
+}
+
+// TestMoveKeepsReplicasReady moves random controllers, whose pods end, appear and become ready after random delays.
+func TestMoveKeepsReplicasReady(t *testing.T) {
+	for seed := range uint64(500) {
+		random := rand.New(rand.NewPCG(seed, 31))
+		size := 1 + random.IntN(12)
+		pods := []nodePod{replica("0", "one", "ReplicaSet", true)}
+		for len(pods) < size {
+			node := []string{"one", "two"}[random.IntN(2)]
+			pods = append(pods, replica(fmt.Sprint(len(pods)), node, "ReplicaSet", true))
+		}
+		g, missing := &replicas{}, 0
+		for n := size; ; n++ {
+			evict, waits := g.next(pods, "one", time.Now())
+			ready, local := 0, 0
+			for i, p := range pods {
+				accepted := random.IntN(3) > 0 // by a disruption budget
+				if accepted && slices.ContainsFunc(evict, func(e nodePod) bool { return e.String() == p.String() }) {
+					pods[i].Metadata.Deleted, missing = "now", missing+1
+				}
+				if pods[i].serves() {
+					ready++
+				}
+				if p.Spec.Node == "one" {
+					local++
+				}
+			}
+			done := len(evict)+len(waits) == 0
+			if ready < size-max(1, size/4) || done && (ready < size || local > 0) || n > 10000 {
+				t.Fatalf("seed %d, step %d: %d of %d ready, %d on the node, done %v", seed, n, ready, size, local, done)
+			}
+			if done {
+				break
+			}
+			switch i := random.IntN(len(pods) + 1); {
+			case i == len(pods) && missing > 0:
+				pods, missing = append(pods, replica(fmt.Sprint(n), "two", "ReplicaSet", false)), missing-1
+			case i == len(pods):
+			case pods[i].Metadata.Deleted != "":
+				pods = slices.Delete(pods, i, i+1)
+			default:
+				pods[i] = replica(pods[i].Metadata.Name, pods[i].Spec.Node, "ReplicaSet", true)
+			}
+		}
+	}
+}
+
+// TestMoveGivesUpOnPodsThatFitNowhere also checks which pods are evicted at all.
+func TestMoveGivesUpOnPodsThatFitNowhere(t *testing.T) {
+	pods := []nodePod{
+		replica("web-1", "one", "ReplicaSet", true), replica("web-2", "one", "ReplicaSet", true),
+		replica("agent", "one", "DaemonSet", true), replica("job", "one", "Job", true),
+		replica("bare", "one", "", true),
+	}
+	var calls []string
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method != http.MethodGet:
+			calls = append(calls, path.Base(strings.TrimSuffix(r.URL.Path, "/eviction")))
+		case strings.HasSuffix(r.URL.Path, "/pods"):
+			_ = json.NewEncoder(w).Encode(object{"items": pods})
+		default:
+			fmt.Fprintf(w, `{"spec":{"unschedulable":%v}}`, len(calls) > 0)
+		}
+	}))
+	defer server.Close()
+	r, m := &apiClient{base: server.URL, http: server.Client()}, &move{at: time.Now(), groups: map[string]*replicas{}}
+	step := func(want string) {
+		t.Helper()
+		left, err := m.step(t.Context(), r, r, "one")
+		if got := fmt.Sprint(calls, left); err != nil || got != want {
+			t.Errorf("got  %s, %v\nwant %s", got, err, want)
+		}
+	}
+	step("[one web-1] [pod a/web-1 is terminating]")
+	pods[0] = replica("web-3", "", "ReplicaSet", false)
+	pods[0].Status.Conditions = []condition{{Type: "PodScheduled", Status: "False"}}
+	step("[one web-1] [ReplicaSet web in a has 1 of 2 pods ready]")
+	m.at = m.at.Add(stuckGrace)
+	step("[one web-1] []")
+}
