@@ -50,8 +50,8 @@ func stepServer(p *api.Placement, f *facts, i int) string {
 
 func servesAPI(h *api.Host) bool { return online(h) && h.Kubernetes != nil && h.Kubernetes.APIServer }
 
-// lacksKubernetes reports whether a controller is known not to run Kubernetes.
-func lacksKubernetes(f *facts, h *api.Host) bool {
+// withoutKubernetes reports whether a controller is known not to run Kubernetes.
+func withoutKubernetes(f *facts, h *api.Host) bool {
 	c := f.configs[h.ID]
 	return c != nil && c.Kubernetes == nil ||
 		online(h) && h.Kubernetes == nil && slices.Contains(h.Supports, api.Placements)
@@ -63,7 +63,7 @@ func unfitServer(p *api.Placement, f *facts, h *api.Host) string {
 	switch {
 	case p.Departure(h.ID) != nil:
 		return "leaves the site"
-	case lacksKubernetes(f, h):
+	case withoutKubernetes(f, h):
 		return "has no Kubernetes"
 	case slices.ContainsFunc(f.votes, func(v *api.Member) bool { return v.Host == h.ID && v.State != api.Voter }):
 		return "has no vote"
@@ -74,7 +74,7 @@ func unfitServer(p *api.Placement, f *facts, h *api.Host) string {
 // mayLeaveServers reports whether the cluster can do without a server: another member serves and will stay, or this one
 // contributes nothing.
 func mayLeaveServers(p *api.Placement, f *facts, h *api.Host) bool {
-	if p.Servers.On(h.ID).State == api.Joining || p.Departure(h.ID) != nil && lacksKubernetes(f, h) {
+	if p.Servers.On(h.ID).State == api.Joining || p.Departure(h.ID) != nil && withoutKubernetes(f, h) {
 		return true
 	}
 	return slices.ContainsFunc(p.Servers.Members(), func(in api.Instance) bool {

@@ -76,6 +76,7 @@ func TestServers(t *testing.T) {
 			c.Kubernetes = nil
 		}
 	}
+	disableFirst := func(s *serverSite) { s.configs["a"].Kubernetes = nil }
 	offline := func(s *serverSite) { s.hosts[0].Availability = api.Offline }
 	forget := func(s *serverSite) { s.placement.Clustered = true; s.forget("a") }
 	grow := func(s *serverSite) { s.converge() }
@@ -90,7 +91,7 @@ func TestServers(t *testing.T) {
 		"a release on trial":        {events{func(s *serverSite) { s.hosts[2].Software.Trial = true }}, "a:member "},
 		"no Kubernetes":             {events{disable}, "a:member "},
 		"Kubernetes is disabled":    {events{grow, disable}, all},
-		"disabled on the first":     {events{func(s *serverSite) { s.configs["a"].Kubernetes = nil }}, "b:member c:member "},
+		"disabled on the first":     {events{disableFirst}, "b:member c:member "},
 		"the only server is down":   {events{offline}, "a:member b:joining c:joining "},
 		"and then forgotten":        {events{offline, grow, forget}, "b:member c:member "},
 		"forgotten before growth":   {events{forget}, "b:member c:member "},

@@ -39,11 +39,12 @@ func apiProxy() component.Unit {
 		Head:        []string{"After=network.target", "Before=roost-control.service", "StartLimitIntervalSec=0"},
 		Program:     []string{"/usr/bin/roostd", "proxy", "/" + proxyRoutes},
 		Credentials: credentials(append([]string{clusterCA + ".crt"}, pair(certProxy)...)...),
-		Lines:       slices.Concat(restartLines(), []string{"OOMScoreAdjust=-999", "User=kube-apiserver"}, confinement()),
+		Lines: slices.Concat(restartLines(), []string{"OOMScoreAdjust=-999", "User=kube-apiserver"},
+			confinement()),
 	}
 }
 
-// proxyRoutes returns the route for this host's clients. A server also stands in for its API server at the site's
+// proxyRoutes returns the route for this host's clients. A server also has a standby route at the site's
 // addresses, which reach it only while it is the active controller.
 func (p plan) proxyRoutes() []proxy.Route {
 	var others []string

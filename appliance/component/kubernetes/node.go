@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,12 +109,13 @@ func (b *reconciler) claimNode(ctx context.Context) error {
 	}
 	owner, have := node.Metadata.Labels[hostLabel], node.Metadata.Annotations
 	revision := b.addonRevision()
+	ownerJoined := cmp.Or(have[joinedAnnotation], node.Metadata.Created.UTC().Format(time.RFC3339)) // just registered
 	switch d := b.placement.Removing(b.node); {
 	case owner == b.ID && have[joinedAnnotation] == joined && have[revisionAnnotation] == revision:
 		return nil
 	case d != nil && owns(d, node):
 		return fmt.Errorf("waiting for the removal of the former host %s; 'roost site status' shows it", b.node)
-	case owner != b.ID && have[joinedAnnotation] > joined:
+	case owner != b.ID && owner != "" && ownerJoined > joined:
 		return errors.Join(fmt.Errorf("node %s belongs to a later host of that name; reinstall this one", b.node),
 			b.Machine.StopUnit(ctx, "kubelet.service"))
 	}

@@ -241,7 +241,8 @@ func TestKubeconfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := (Authority{}).Issue(have, component.Requester{Site: testSite(), Operator: "ann", Role: "reader", Placement: servers("h1")},
+	out, err := (Authority{}).Issue(have, component.Requester{Site: testSite(), Operator: "ann", Role: "reader",
+		Placement: servers("h1")},
 		&join, noon())
 	if err != nil {
 		t.Fatal(err)

@@ -323,7 +323,7 @@ func (p plan) apiserver() component.Unit {
 
 // nodeGracePeriod returns how long a node may miss its heartbeats before services stop using its pods. They must do so
 // within a minute. If the lost host led the controller managers, the next one first waits up to 17 s for the lease, and
-// then starts the period anew. 25 s still allow a kubelet, which renews every 10 s, two timeouts of 5 s.
+// then restarts the period. 25 s still allow a kubelet, which renews every 10 s, two timeouts of 5 s.
 //
 // Pods are replaced only after the default toleration of five minutes, because nothing proves that the host is off.
 func (p plan) nodeGracePeriod() string {

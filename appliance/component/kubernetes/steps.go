@@ -108,7 +108,7 @@ func (b *reconciler) throughAPI(steps []component.Step) []component.Step {
 		return steps
 	}
 	for i, step := range steps {
-		unavailable := false // the last check failed for lack of an API server
+		unavailable := false // the last check failed because no API server answered
 		steps[i].Check = func(ctx context.Context) error {
 			for began := time.Now(); ; {
 				err := step.Check(ctx)

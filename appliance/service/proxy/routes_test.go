@@ -23,7 +23,9 @@ func TestRoutes(t *testing.T) {
 			port(9283, "ceph-mgr@.service")}},
 	}
 	both := []string{"10.77.0.100/24", "fd00:77::100/64"}
-	all := spec.Components{Kubernetes: &spec.Kubernetes{}, Ceph: &spec.Ceph{Objects: true}, OpenStack: &spec.OpenStack{}}
+	all := spec.Components{
+		Kubernetes: &spec.Kubernetes{}, Ceph: &spec.Ceph{Objects: true}, OpenStack: &spec.OpenStack{},
+	}
 	for _, test := range []struct {
 		name      string
 		hosts     string // this controller is b; x has no configuration
