@@ -320,7 +320,7 @@ var mayImport = map[string][]string{
 		"images/schema",
 		"images/spelling",
 	},
-	"appliance/service":       {"appliance/api", "appliance/spec", "appliance/store", "images/durable"},
+	"appliance/service":       {"appliance/api", "appliance/spec", "appliance/store", "images", "images/durable"},
 	"appliance/service/proxy": {"appliance/api", "appliance/spec", "images"},
 	"appliance/service/vip":   {"appliance/spec"},
 

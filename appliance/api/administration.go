@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"roost/images"
@@ -27,14 +29,24 @@ type AdminRequest struct {
 	DryRun bool `json:"dryRun,omitempty"` // change nothing, and only return the blockers
 }
 
-// AdminResult is the result of a request to lock, unlock or shut down a host.
+// ForgetRequest is a request to remove a host from the site.
+type ForgetRequest struct {
+	// Lock the host, move its data and roles to other hosts, and remove it afterwards. An unlock cancels this.
+	Drain bool `json:"drain,omitempty"`
+	// Leave its OSDs in the Ceph cluster, for a reinstallation under the same name.
+	KeepDisks bool `json:"keepDisks,omitempty"`
+	Force     bool `json:"force,omitempty"`  // override the blockers; a forced drain does not wait for workloads
+	DryRun    bool `json:"dryRun,omitempty"` // change nothing, and only return the blockers
+}
+
+// AdminResult is the result of a request to lock, unlock, shut down or forget a host.
 type AdminResult struct {
 	Host *Host `json:"host"` // the host after the request
 	// The blockers that a dry run found, or that a forced request overrode.
 	Blockers []Blocker `json:"objections,omitempty"`
 }
 
-// Blocker is a failed precheck: a reason not to lock or shut down a host.
+// Blocker is a failed precheck: a reason not to lock, shut down or forget a host.
 type Blocker struct {
 	Reason string `json:"reason"`          // one sentence without a period
 	Final  bool   `json:"final,omitempty"` // the blocker cannot be overridden
@@ -47,4 +59,29 @@ type Lock struct {
 	By    string    `json:"by,omitempty"`    // operator who locked the host
 	Time  time.Time `json:"time,omitzero"`   // time of the request
 	Left  []string  `json:"left,omitempty"`  // workloads that remain on the host, each with the reason
+
+	Forget bool `json:"forget,omitempty"` // the site forgets the host once its workloads, data and roles have moved
+}
+
+// Refusal returns the error for the blockers of a request that force does not override, or nil.
+func Refusal(verb, host string, blockers []Blocker, force bool) error {
+	final := slices.DeleteFunc(slices.Clone(blockers), func(b Blocker) bool { return !b.Final })
+	switch {
+	case len(final) > 0:
+		return Conflict.Errorf("cannot %s host %s: %s", verb, host, Reasons(final))
+	case len(blockers) > 0 && !force:
+		problem := Conflict.Errorf("cannot %s host %s: %s", verb, host, Reasons(blockers))
+		problem.Hint = "--force overrides this"
+		return problem
+	}
+	return nil
+}
+
+// Reasons joins the reasons of blockers.
+func Reasons(blockers []Blocker) string {
+	texts := make([]string, len(blockers))
+	for i, b := range blockers {
+		texts[i] = b.Reason
+	}
+	return strings.Join(texts, "; ")
 }

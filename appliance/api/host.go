@@ -78,7 +78,7 @@ type Host struct {
 	Phase Phase `json:"phase"` // lifecycle phase
 	// Role of the host; absent until approval, unless the machine is a former host of the site.
 	Personality Personality `json:"personality,omitempty" enum:"controller,worker,storage,all-in-one,witness"`
-	// Later marks an additional controller, which does not run the components' control planes.
+	// Later marks an additional controller, on which releases without placements run no control plane of a component.
 	Later bool `json:"later,omitempty"`
 
 	HostStatus

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+	"fmt"
 	"net/url"
 	"slices"
 	"time"
@@ -16,7 +18,7 @@ type Placement struct {
 	// A component has been placed on another host than the first controller. Releases that do not support
 	// placements cannot run in the site from then on.
 	Clustered bool   `json:"clustered,omitempty"`
-	Active    string `json:"active,omitempty"` // host ID of the active controller
+	Active    string `json:"active,omitempty"` // host ID of the active controller; set only if clustered
 
 	Servers   Instances `json:"servers,omitempty"`   // Kubernetes API servers, controller managers and schedulers
 	Monitors  Instances `json:"monitors,omitempty"`  // Ceph monitors
@@ -102,6 +104,25 @@ func (p *Placement) Roles() []*Instances {
 	return []*Instances{&p.Servers, &p.Monitors, &p.Managers, &p.OpenStack}
 }
 
+// FirstController returns the host on which releases without placements run all roles, or nil if it was forgotten.
+func FirstController(hosts []*Host) *Host {
+	if i := slices.IndexFunc(hosts, func(h *Host) bool { return h.Phase != Discovered && h.HoldsComponents() }); i >= 0 {
+		return hosts[i]
+	}
+	return nil
+}
+
+// OldestController returns the first controller, or else the one that was discovered first, or nil.
+func OldestController(hosts []*Host) (oldest *Host) {
+	for _, h := range hosts {
+		if h.Phase != Discovered && h.Personality.RunsControlPlane() &&
+			(oldest == nil || h.FirstSeen.Before(oldest.FirstSeen)) {
+			oldest = h
+		}
+	}
+	return cmp.Or(FirstController(hosts), oldest)
+}
+
 // FirstPlacement returns the placement that releases without placements imply: all roles are on the first controller,
 // whose URL is the first of controllers. Its ID and name may be unknown. No host may create Ceph with it.
 func FirstPlacement(host, name string, controllers []string) *Placement {
@@ -178,4 +199,19 @@ type Operation struct {
 	Step     string `json:"step"`               // current step, in a few words
 	Progress int    `json:"progress,omitempty"` // progress of the step in percent, if it can be measured
 	Blocker  string `json:"blocker,omitempty"`  // why it cannot continue, and the command that helps
+}
+
+// RemoveHost is the kind of a departure's operation.
+const RemoveHost = "remove-host"
+
+// Describe returns the step with its progress and blocker.
+func (o Operation) Describe() string {
+	text := o.Step
+	if o.Progress > 0 {
+		text += fmt.Sprintf(" (%d %%)", o.Progress)
+	}
+	if o.Blocker != "" {
+		text += ": " + o.Blocker
+	}
+	return text
 }

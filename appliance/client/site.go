@@ -96,6 +96,13 @@ func (c *Client) Forget(ctx context.Context, host string) error {
 	return err
 }
 
+// DrainOrForget is like [Client.Forget], with options that earlier releases do not support.
+func (c *Client) DrainOrForget(ctx context.Context, host string, want api.ForgetRequest) (*api.AdminResult, error) {
+	out := &api.AdminResult{}
+	_, err := c.call(ctx, http.MethodPost, "/v1/hosts/"+url.PathEscape(host)+"/forget", want, out)
+	return out, err
+}
+
 func (c *Client) hostAction(ctx context.Context, host, verb string, body any) (*api.Host, error) {
 	out := &api.Host{}
 	_, err := c.call(ctx, http.MethodPost, "/v1/hosts/"+url.PathEscape(host)+"/"+verb, body, out)

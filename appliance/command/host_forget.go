@@ -1,23 +1,144 @@
 package command
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/images/sleep"
 )
 
 func hostForgetCommand() *cobra.Command {
-	const summary = "Remove a host from the site and revoke its access"
-	return hostVerb("forget HOST", summary,
-		func(c *cobra.Command, site *client.Client, host string) (*api.Host, error) {
-			if err := site.Forget(c.Context(), host); err != nil {
-				return nil, err
+	var want api.ForgetRequest
+	var wait cli.Wait
+	c := &cobra.Command{
+		Use: "forget HOST", Short: "Remove a host from the site and revoke its access",
+		Long: "Remove a host from the site and revoke its access. Ceph blocklists its addresses, so that its " +
+			"volumes can move. Its Kubernetes node, its Ceph monitor and its OSDs are then removed. Nothing on " +
+			"its disks is erased.\n\n" +
+			"Use --drain for a host that still works: the site locks it, moves its data and roles to other hosts, " +
+			"and forgets it afterwards. roost host unlock cancels that. Use --keep-disks to reinstall a host " +
+			"under the same name with its OSDs. roost site status shows the progress.",
+		Example: "  roost host forget worker-0\n  roost host forget storage-0 --drain --wait\n" +
+			"  roost host forget storage-0 --keep-disks",
+		Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeHosts),
+	}
+	format, f := cli.WideFlag(c), c.Flags()
+	f.BoolVar(&want.Drain, "drain", false, "first move its workloads, data and roles to other hosts")
+	f.BoolVar(&want.KeepDisks, "keep-disks", false, "leave its OSDs in Ceph, for a reinstallation under the same name")
+	f.BoolVar(&want.DryRun, "dry-run", false, "only show any blockers")
+	f.BoolVar(&want.Force, "force", false, "override blockers, even if data is lost; with --drain, delete pods immediately")
+	c.MarkFlagsMutuallyExclusive("drain", "keep-disks")
+	wait.Define(c, "wait until the host is removed from Kubernetes and Ceph")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		result, err := forget(c.Context(), site, args[0], want, wait.On)
+		if err != nil {
+			return err
+		}
+		verb := adminVerb{effects: func(*api.Host) [][]string { return nil }}
+		if want.DryRun {
+			return verb.impactTable(result).Print(c.OutOrStdout(), *format)
+		}
+		verb.printImpact(c.ErrOrStderr(), result)
+		if wait.On {
+			if err := awaitRemoval(c, &wait, site, result.Host); err != nil {
+				return err
 			}
-			fmt.Fprintf(c.ErrOrStderr(),
-				"Host %s was removed from the site. To add it again, boot it from the network and approve it.\n", host)
-			return nil, nil
-		})
+		}
+		fmt.Fprintln(c.ErrOrStderr(), forgetMessage(result.Host.Name, want, wait.On))
+		return nil
+	}
+	return c
+}
+
+// forget sends a request without options in the form that earlier releases support.
+func forget(
+	ctx context.Context, site *client.Client, ref string, want api.ForgetRequest, wait bool,
+) (*api.AdminResult, error) {
+	if want == (api.ForgetRequest{}) && !wait {
+		return &api.AdminResult{Host: &api.Host{Name: ref}}, site.Forget(ctx, ref)
+	}
+	return site.DrainOrForget(ctx, ref, want)
+}
+
+func forgetMessage(name string, want api.ForgetRequest, waited bool) string {
+	switch {
+	case want.Drain && !waited:
+		return fmt.Sprintf("Host %s is being drained, and is removed afterwards. roost site status shows the progress; "+
+			"roost host unlock %s cancels it.", name, name)
+	case want.Drain:
+		return fmt.Sprintf("Host %s was drained and removed from the site. Power it off.", name)
+	case want.KeepDisks:
+		return fmt.Sprintf("Host %s was removed from the site, and its OSDs are kept. Boot it from the network, "+
+			"and approve it with --as %s.", name, name)
+	}
+	return fmt.Sprintf("Host %s was removed from the site. To add it again, boot it from the network and approve it.", name)
+}
+
+// awaitRemoval waits until a host's departure is complete, and prints each step.
+func awaitRemoval(c *cobra.Command, w *cli.Wait, site *client.Client, h *api.Host) error {
+	ctx, cancel := w.WithTimeout(c.Context())
+	defer cancel()
+	for last := ""; ; {
+		step, err := removalStep(ctx, site, h)
+		if permanent := (*permanentError)(nil); errors.As(err, &permanent) || api.Denied.In(err) {
+			return err
+		}
+		switch {
+		case err != nil:
+			step = "the site is unreachable"
+		case step == "":
+			return nil
+		}
+		if step != last && ctx.Err() == nil {
+			last = step
+			fmt.Fprintf(c.ErrOrStderr(), "%s: %s\n", h.Name, step)
+		}
+		if sleep.For(ctx, time.Second) {
+			continue
+		}
+		if err := c.Context().Err(); err != nil {
+			fmt.Fprintf(c.ErrOrStderr(), "The removal continues without this command; roost site status%s shows it.\n",
+				siteFlag(c))
+			return err
+		}
+		return fmt.Errorf("timed out after %s; last known state: %s: %s", w.Timeout, h.Name, last)
+	}
+}
+
+// removalStep returns the current step of a host's removal, or "" once it is complete.
+func removalStep(ctx context.Context, site *client.Client, h *api.Host) (string, error) {
+	now, err := site.Host(ctx, h.ID) // first, because the departure is recorded when the host is removed
+	present := err == nil
+	switch {
+	case !present && !api.NotFound.In(err):
+		return "", err
+	case present && (now.Lock == nil || !now.Lock.Forget):
+		return "", &permanentError{fmt.Errorf("the drain of host %s was canceled", h.Name)}
+	}
+	status, err := site.Status(ctx)
+	if err != nil {
+		return "", err
+	}
+	i := slices.IndexFunc(status.Operations, func(o api.Operation) bool {
+		return o.Kind == api.RemoveHost && o.Subject == h.Name
+	})
+	switch {
+	case i >= 0:
+		return status.Operations[i].Describe(), nil
+	case present:
+		return string(api.Draining), nil
+	}
+	return "", nil
 }

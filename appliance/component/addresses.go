@@ -1,6 +1,7 @@
 package component
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"net/netip"
@@ -31,12 +32,25 @@ func (a Requester) Addresses() (list []net.IP) {
 	return list
 }
 
+// OwnAddresses returns the addresses that belong to a host alone: no virtual IP, none in the pod or service network,
+// and none that another host has.
+func OwnAddresses(tx *store.Tx, h *api.Host) (list []string) {
+	config := cmp.Or(store.Configs().Get(tx, h.ID), &spec.Config{})
+	by := Requester{Host: h, Config: config, Foreign: foreignAddresses(tx, h, "")}
+	for _, ip := range by.Addresses() {
+		if address, _ := netip.AddrFromSlice(ip); !by.Foreign[address.Unmap()] {
+			list = append(list, ip.String())
+		}
+	}
+	return list
+}
+
 // Served returns the addresses at which the component control planes of a host are reachable: the host's own, and the
-// site's virtual IPs, which the active controller proxies. Only the host that runs the control planes gets
-// certificates for the virtual IPs.
+// site's virtual IPs, which the active controller proxies. Only controllers get certificates for the virtual
+// IPs.
 func (a Requester) Served() []net.IP {
 	list := a.Addresses()
-	if !a.Host.HoldsComponents() {
+	if !a.Host.Personality.RunsControlPlane() {
 		return list
 	}
 	for _, address := range SiteAddresses(a.Config) {

@@ -40,6 +40,8 @@ type Agent struct {
 	state  map[string]api.Component
 	starts map[string]start   // the last planned start of each component
 	stop   *api.RestartImpact // cached effects of a restart
+
+	unplaced error // why the placement is unknown; nil if it is known
 }
 
 // Configure replaces the configuration. Steps in progress for the previous one are canceled.
@@ -169,6 +171,12 @@ func (a *Agent) Ensure(ctx context.Context, c Component, config *spec.Config) er
 	}
 	wanted := c.Wanted(config)
 	steps := c.Steps(config)
+	if err := a.placementError(); err != nil {
+		if !wanted {
+			return nil
+		}
+		steps = []Step{Impossible("placement", err)}
+	}
 	if wanted && !slices.Contains(a.Image, c.Name()) {
 		steps = []Step{Impossible("image",
 			fmt.Errorf("the running release has no component %s; update to one that does, or remove it from the configuration", c.Name()))}

@@ -87,6 +87,9 @@ func New(config Config) *Manager {
 
 func secrets() store.Table[Secrets] { return store.PerHost[Secrets]("secret") }
 
+// HasSecrets reports whether the site has generated the secrets of a component, which it does at the first request.
+func HasSecrets(tx *store.Tx, component string) bool { return secrets().Get(tx, component) != nil }
+
 // Secrets returns the secrets of a component. It generates missing ones: on the first call, and when a newer release
 // needs more.
 func (m *Manager) Secrets(ctx context.Context, component string) (have Secrets, err error) {

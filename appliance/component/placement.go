@@ -1,6 +1,10 @@
 package component
 
 import (
+	"fmt"
+	"reflect"
+	"slices"
+
 	"roost/appliance/api"
 	"roost/appliance/spec"
 )
@@ -22,16 +26,44 @@ func (a *Agent) Report(status *api.ServiceStatus) {
 	}
 }
 
-// Place runs the steps again for a new placement. Steps in progress are canceled. A change of this host's own roles
-// counts as a planned start.
+// AwaitPlacement suspends all steps until the next call of Place, because the stored placement is unreadable. Without
+// it, a component could stop the services of a role that the host still has.
+func (a *Agent) AwaitPlacement(cause error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.unplaced = fmt.Errorf("waiting for the site to send the placement again: %w", cause)
+}
+
+func (a *Agent) placementError() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.unplaced
+}
+
+// Place runs the steps again if a new placement can affect them. Steps in progress are canceled. A change of this
+// host's own roles counts as a planned start.
 func (a *Agent) Place(before, after *api.Placement) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.config != nil && rolesDiffer(before, after, a.ID) {
+	suspended := a.unplaced != nil
+	if a.unplaced = nil; !suspended && reflect.DeepEqual(viewOf(before, a.ID), viewOf(after, a.ID)) {
+		return
+	}
+	if a.config != nil && (suspended || rolesDiffer(before, after, a.ID)) {
 		planned := *a.config // a start is identified by its configuration
 		a.config = &planned
 	}
 	a.interrupt()
+}
+
+// viewOf returns the parts of a placement that a host acts on. Only hosts with a role can coordinate.
+func viewOf(p *api.Placement, host string) *api.Placement {
+	view := *p
+	view.Revision = 0
+	if !slices.ContainsFunc(p.Roles(), func(role *api.Instances) bool { return role.Has(host) }) {
+		view.Active = ""
+	}
+	return &view
 }
 
 // rolesDiffer reports whether a host gains or loses a role, or one of its roles gains or loses its only peer.

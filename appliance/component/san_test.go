@@ -87,18 +87,18 @@ func TestNaming(t *testing.T) {
 	}
 }
 
-// TestServed gives certificates for the site's addresses to the controller that holds the components, and to no other.
+// TestServed gives certificates for the site's addresses to every controller, and to no other host.
 func TestServed(t *testing.T) {
-	for later, want := range map[bool]int{false: 2, true: 1} {
+	for personality, want := range map[api.Personality]int{"controller": 2, "worker": 1} {
 		by := component.Requester{
 			Host: &api.Host{
-				Personality: "controller", Later: later,
+				Personality: personality, Later: true,
 				HostStatus: api.HostStatus{Addresses: []string{"10.77.0.2"}},
 			},
 			Config: &spec.Config{SiteAddresses: []string{"10.77.0.100/24"}},
 		}
 		if got := by.Served(); len(got) != want {
-			t.Errorf("another controller holds the components: %v; got %v", later, got)
+			t.Errorf("%s: got %v", personality, got)
 		}
 	}
 }

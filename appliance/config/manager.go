@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -165,7 +166,7 @@ func put(tx *store.Tx, id string, have, next *spec.Config, site int64, patch doc
 // initialAuthor is the author of the first site revision, which is taken from the controller.
 const initialAuthor = "manager/config"
 
-// site returns the current site configuration. Until an operator writes one, it is taken from the first controller. It
+// site returns the current site configuration. Until an operator writes one, it is taken from the oldest controller. It
 // returns nil if there is no controller.
 func (m *Manager) site(tx *store.Tx) *spec.SiteRevision {
 	if last := store.SiteRevisions().Last(tx); last != nil {
@@ -176,10 +177,7 @@ func (m *Manager) site(tx *store.Tx) *spec.SiteRevision {
 		return nil
 	}
 	if self.Later { // all controllers must agree, or a change based on another's revision would be refused
-		hosts := store.Hosts().Scan(tx)
-		if first := slices.IndexFunc(hosts, (*api.Host).HoldsComponents); first >= 0 {
-			self = hosts[first]
-		}
+		self = cmp.Or(api.OldestController(store.Hosts().Scan(tx)), self)
 	}
 	have := store.Configs().Get(tx, self.ID)
 	if have == nil {

@@ -30,7 +30,7 @@ type action struct {
 }
 
 func actions() []action {
-	return []action{
+	return append(forgetActions(), []action{
 		{
 			path: "/hosts/{host}/approve", title: "Approve {host}",
 			verb: "roost host approve {host} --personality worker",
@@ -65,10 +65,6 @@ func actions() []action {
 			path: "/hosts/{host}/shutdown/force", title: "Force shutdown of {host}",
 			verb: "roost host shutdown {host} --force", back: "/hosts/{host}", call: "/v1/hosts/{host}/shutdown",
 			typed: true, body: forced, effect: func(p *page) (*effect, error) { return shutdownEffect(p, true) },
-		},
-		{
-			path: "/hosts/{host}/forget", title: "Forget {host}", verb: "roost host forget {host}",
-			back: "/hosts", call: "/v1/hosts/{host}", method: http.MethodDelete, typed: true, effect: forgetEffect,
 		},
 		{
 			path: "/hosts/{host}/rollback", title: "Roll back {host}", verb: "roost host rollback {host}",
@@ -111,7 +107,7 @@ func actions() []action {
 			verb: "roost site config restore {revision}", back: "/configuration",
 			call: "/v1/site/config/revisions/{revision}/restore", effect: restoreEffect,
 		},
-	}
+	}...)
 }
 
 // request returns the body of the API call, or nil.

@@ -29,8 +29,13 @@ func (e *effect) precheck(p *page, request string, force bool) error {
 	if err := p.console.config.API.Call(p.ctx, p.session, http.MethodPost, path, dry, &answer); err != nil {
 		return err
 	}
+	e.addBlockers(p, request, answer.Blockers, force)
+	return nil
+}
+
+func (e *effect) addBlockers(p *page, request string, blockers []api.Blocker, force bool) {
 	final := false
-	for _, o := range answer.Blockers {
+	for _, o := range blockers {
 		final = final || o.Final
 		if force && !o.Final {
 			e.Warnings = append(e.Warnings, o.Reason)
@@ -41,7 +46,6 @@ func (e *effect) precheck(p *page, request string, force bool) error {
 	if len(e.Blockers) > 0 && !final {
 		e.ForcePath = p.pathFor("/hosts/%s/", "host") + request + "/force"
 	}
-	return nil
 }
 
 // checkRisk adds the reasons that the site needs a host now, as roost host restart does: its quorum, which only a
@@ -137,59 +141,4 @@ func shutdownEffect(p *page, force bool) (*effect, error) {
 		e.Effects = append(e.Effects, "if this controller serves this page, the page disconnects")
 	}
 	return e.addRestartImpact(h), e.precheck(p, "shutdown", force)
-}
-
-func forgetEffect(p *page) (*effect, error) {
-	h, err := p.Host()
-	if err != nil {
-		return nil, err
-	}
-	if h.Phase == api.Discovered && !h.IsFormer() {
-		return &effect{
-			Effects: []string{h.Name + " is removed from the list"},
-			Undo:    "If the machine is still running, it enrolls again automatically.",
-		}, nil
-	}
-	e := &effect{
-		Effects: []string{h.Name + " loses access to the site. It gets no updates and is no longer monitored"},
-		Lost:    []string{"its records in the site: overrides, inventory and membership"},
-		Stays:   []string{"the data on its disks: nothing is wiped"},
-		Undo:    "Boot it from the network and approve it as a new machine. It is reinstalled.",
-	}
-	if h.Availability != api.Offline {
-		e.Stops = []string{
-			"nothing: its workloads keep running without the site. Lock the host first, then shut it down",
-		}
-	}
-	if h.Stop != nil {
-		for _, data := range h.Stop.Unreachable {
-			e.Lost = append(e.Lost, "access to "+data+", while the host is away")
-		}
-	}
-	return e, p.checkForget(h, e)
-}
-
-// checkForget adds the reason that a controller cannot be forgotten. The site repeats the check, with more
-// information.
-func (p *page) checkForget(h hostView, e *effect) error {
-	if !h.Personality.RunsControlPlane() || h.Phase != api.InService {
-		return nil
-	}
-	hosts, err := p.Hosts()
-	if err != nil {
-		return err
-	}
-	others := 0
-	for _, o := range hosts {
-		if o.ID != h.ID && o.Phase == api.InService && o.Personality.RunsControlPlane() {
-			others++
-		}
-	}
-	switch {
-	case others == 0:
-		e.Blockers = []string{"it is the only controller of this site"}
-	case h.HoldsComponents() && len(h.Components) > 0:
-		e.Blockers = []string{"control planes of the site's services run on it, and on no other controller"}
-	}
-	return nil
 }

@@ -29,21 +29,27 @@ func agree(t *testing.T, h *harbour, path string, form url.Values) (question str
 // TestForget: a host is forgotten by who types its name, and by nobody else.
 func TestForget(t *testing.T) {
 	h := healthy()
-	const path, call = "/hosts/worker-0/forget", "DELETE /v1/hosts/worker-0"
-	h.answers[call] = &struct{}{}
+	const path, call = "/hosts/worker-0/forget", "POST /v1/hosts/worker-0/forget"
+	h.answers[call] = &api.AdminResult{}
 	for _, typed := range []string{"", "worker-1"} {
 		text, status := agree(t, h, path, url.Values{"typed": {typed}})
-		if status != http.StatusBadRequest || !strings.Contains(text, "The name does not match.") || len(h.calls) > 0 {
+		if status != http.StatusBadRequest || !strings.Contains(text, "The name does not match.") ||
+			slices.Contains(h.calls, call+" {}") {
 			t.Errorf("with %q: %d, %q", typed, status, h.calls)
 		}
 	}
-	_, status := agree(t, h, path, url.Values{"typed": {" worker-0 "}})
-	if status != http.StatusSeeOther || !slices.Equal(h.calls, []string{call + " null"}) {
-		t.Errorf("%d, %q", status, h.calls)
+	for path, body := range map[string]string{
+		"forget": "{}", "drain": `{"drain":true}`, "reinstall": `{"keepDisks":true}`, "forget/force": `{"force":true}`,
+	} {
+		_, status := agree(t, h, "/hosts/worker-0/"+path, url.Values{"typed": {" worker-0 "}})
+		if status != http.StatusSeeOther || h.calls[len(h.calls)-1] != call+" "+body {
+			t.Errorf("%s: %d, %q", path, status, h.calls)
+		}
 	}
-	if page := ask(h, "/hosts/controller-0/forget").Body.String(); strings.Contains(page, `class="main"`) ||
-		!strings.Contains(page, "only controller") {
-		t.Errorf("the only controller can be forgotten: %s", page)
+	h.answers[call] = &api.AdminResult{Blockers: []api.Blocker{{Reason: "it has the only Ceph monitor"}}}
+	if page := ask(h, path).Body.String(); strings.Contains(page, `class="main"`) ||
+		!strings.Contains(page, "only Ceph monitor") || !strings.Contains(page, `href="`+path+`/force"`) {
+		t.Errorf("a host that the site needs: %s", page)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup"
+	"roost/appliance/config"
 	"roost/appliance/enrol"
 	"roost/appliance/quorum"
 	"roost/appliance/software"
@@ -53,7 +54,14 @@ func (c *Config) adopt(ctx context.Context, restored, current *store.Store) erro
 		tx.RaiseEpoch(c.epoch)
 		quorum.Restored(tx)
 		trust.EndAllSessions(tx)
-		enrol.ReplaceControllers(tx, c.Self, c.Config)
+		configs := config.New(config.Config{Store: restored, Host: c.Self.ID, Initial: c.Config})
+		services := c.services(restored, configs.Components, nil)
+		if current == nil {
+			services.Restore(tx, c.Self, c.placement)
+		}
+		if enrol.ReplaceControllers(tx, c.Self, c.Config, func(h *api.Host) { services.Depart(tx, h, true) }) {
+			trust.SetOnlyController(tx, c.Registry)
+		}
 		trust.RegisterAuthority(tx, c.Self.ID, c.Authority.Fingerprint(), c.retired)
 		return nil
 	})

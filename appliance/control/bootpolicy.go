@@ -96,7 +96,7 @@ func blocklist(hosts []*api.Host) map[string]string {
 		}
 		reason := "host " + h.Name + " is installed and starts from its disk"
 		if h.Phase == api.InService {
-			reason = "host " + h.Name + " is in service and starts from its disk; to reinstall it, forget it first"
+			reason = "host " + h.Name + " is in service and starts from its disk; to reinstall it, forget it first, with --keep-disks"
 		}
 		for _, mac := range h.MACs {
 			out[mac] = reason

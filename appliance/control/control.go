@@ -86,6 +86,7 @@ type Config struct {
 	full       func() error                // returns an error while the disk is too full for pushes; may be nil
 	retired    []images.Digest             // authorities of earlier controllers
 	epoch      int64                       // highest epoch that this host has accepted; 0: unknown
+	placement  *api.Placement              // the one that this host has stored; may be nil
 	hostKey    *ecdsa.PrivateKey           // this controller's host key
 	bootID     string                      // the kernel's boot ID
 	watchdog   *linux.Watchdog             // may be nil
@@ -164,6 +165,11 @@ func Open(ctx context.Context, config Config) (c *Control, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.services != nil && c.store.IsLeader() {
+		if err := c.services.Bootstrap(ctx); err != nil { // the manager retries
+			config.Log.Warn("cannot record the first placement", "error", err)
+		}
+	}
 	return c, nil
 }
 
@@ -209,6 +215,10 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	e.Store, e.Authority, e.Depot, e.Registry = c.store, config.Authority, siteDepot, config.Registry
 	e.Now, e.Log = config.Now, config.Log
 	e.Removable = c.removable
+	if config.ownsDepot {
+		c.services = config.services(c.store, c.configs.Components, c.removable)
+		e.Departures = c.services
+	}
 	c.enrol = enrol.New(e)
 	c.host = host.New(host.Config{
 		Store: c.store, Interval: config.Heartbeat, Offline: config.Offline, Now: config.Now, Log: config.Log,
@@ -220,9 +230,6 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 		safeguard = func(ctx context.Context) error { return c.backups.Safeguard(ctx, "before an update") }
 		backup = func(ctx context.Context) error { return c.backups.Create(ctx, "before an update without rollback") }
 		c.quorum = c.newQuorum()
-		c.services = service.New(service.Config{
-			Store: c.store, Host: config.Self.ID, Site: c.configs.Components, Log: config.Log,
-		})
 	}
 	c.software = software.New(
 		software.Config{
@@ -321,8 +328,8 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 	return server.New(server.Config{
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
-		Journal: journal.New(c.store, journal.Limits{}),
-		Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
+		Journal:    journal.New(c.store, journal.Limits{}),
+		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
 		Now: c.config.Now, Log: c.config.Log,
 	})

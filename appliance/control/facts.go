@@ -30,7 +30,7 @@ func (l *factCollector) collect(ctx context.Context, f *fault.Facts) {
 	for id, contact := range c.host.Contacts() {
 		f.Contacts[id] = fault.Contact(contact)
 	}
-	f.Refused = c.server.Refused()
+	f.Refused, f.Removed = c.server.Refused(), c.server.Removed()
 	if own, err := c.trust.ConsoleCertificate(ctx); err == nil {
 		f.Console = &own.Expires
 	} else if api.NotFound.In(err) {

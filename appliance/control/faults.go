@@ -18,6 +18,7 @@ func (c *Control) newFaults() *fault.Manager {
 	if c.config.ownsDepot {
 		config.Votes = func(ctx context.Context) (*api.StoreStatus, error) { return c.quorum.Status(ctx) }
 		config.Backups = func(ctx context.Context) (*api.SiteStatus, error) { return c.backups.Status(ctx) }
+		config.Operations = c.operations
 		config.Collect = (&factCollector{control: c, lastRun: map[string]time.Time{}}).collect
 	}
 	return fault.New(config)

@@ -13,6 +13,7 @@ import (
 	"roost/appliance/fault"
 	"roost/appliance/fault/message"
 	"roost/appliance/quorum"
+	"roost/appliance/service"
 	"roost/appliance/software"
 	"roost/appliance/store"
 	"roost/appliance/trust"
@@ -50,11 +51,8 @@ func (c *Config) merge(
 			}
 			component.Merge(tx, now, quorum.Name)
 			changes = slices.Concat(hosts, releases, trust.Merge(tx, now, by), message.Merge(tx, now))
-			for _, h := range store.Hosts().Scan(tx) {
-				if h.HoldsComponents() {
-					first = h.ID
-				}
-			}
+			service.Merge(tx, now)
+			first = cmp.Or(api.OldestController(store.Hosts().Scan(tx)), c.Self).ID
 			return nil
 		})
 		if err != nil {

@@ -116,6 +116,12 @@ func (r *restoreRig) addController(c Config) {
 	})
 }
 
+func (r *restoreRig) forget(name string, want api.ForgetRequest) {
+	r.t.Helper()
+	_, err := r.enrol.Forget(r.t.Context(), r.ann, name, &want)
+	r.check(err)
+}
+
 func (r *restoreRig) backUp() []byte {
 	file, err := r.backups.Fetch(r.t.Context(), "test")
 	r.check(err)
@@ -194,8 +200,8 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 		store.Hosts().Put(tx, h)
 	})
 	r.addWorkers("new")
-	r.check(r.enrol.Forget(ctx, r.ann, "stolen"))
-	r.check(r.enrol.Forget(ctx, r.ann, "forgotten"))
+	r.forget("stolen", api.ForgetRequest{})
+	r.forget("forgotten", api.ForgetRequest{})
 	r.wantLines(r.restore(content),
 		"operator bob stays removed", "operator cy kept", "operator di changed", "operator ed stays removed",
 		"operator fay removed",

@@ -22,6 +22,7 @@ import (
 	"roost/appliance/control/member"
 	"roost/appliance/host"
 	"roost/appliance/linux"
+	"roost/appliance/service"
 	"roost/appliance/service/proxy"
 	"roost/appliance/service/vip"
 	"roost/appliance/software"
@@ -159,6 +160,7 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 		return nil, err
 	}
 	config.epoch = host.HighestEpoch(linux.ReadOnly(filepath.Join(u.root, linux.IdentityDir)))
+	config.placement, _ = service.Stored(u.state.Read, u.Identity.Assignment) // the daemon reports the error
 	config.peers = &software.Peers{Self: config.Registry, Transport: transport}
 	marker := filepath.Join(config.Dir, linux.BootstrapFile)
 	config.Addresses, config.Keys, config.Log, config.watchdog = ownAddresses(u.machine), u.keys, u.log, u.watchdog

@@ -247,12 +247,14 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	}
 	d.faults = fault.NewAgent(p.site, d.log)
 	d.services = &service.Agent{Files: d.state}
-	if err := d.services.Load(id.Assignment); err != nil {
-		return err
-	}
+	unplaced := d.services.Load(id.Assignment)
 	components, loops, err := d.components(id, p.site)
 	if err != nil {
 		return err
+	}
+	if unplaced != nil {
+		d.log.Error("components wait for the site to send the placement again", "error", unplaced)
+		components.AwaitPlacement(unplaced)
 	}
 	d.locks.Workloads, d.services.Changed = components, components.Place
 	p.gates.Component, p.gates.Serves = components.Ready, components.Serves

@@ -15,7 +15,7 @@ func newOpenStack(env *componentEnv) (component.Component, func(context.Context)
 	if err != nil {
 		return nil, nil, err
 	}
-	return &openstack.Controller{Host: openstackHost(env, keys), Control: env.assignment.HoldsComponents()}, nil, nil
+	return &openstack.Controller{Host: openstackHost(env, keys), Placed: env.hasOpenStack}, nil, nil
 }
 
 func newCompute(env *componentEnv) (component.Component, func(context.Context) error, error) {
@@ -25,10 +25,14 @@ func newCompute(env *componentEnv) (component.Component, func(context.Context) e
 	}
 	return &openstack.Compute{
 		Host:          openstackHost(env, keys),
-		Control:       env.assignment.HoldsComponents(),
+		Placed:        env.hasOpenStack,
 		RunsWorkloads: env.assignment.Personality.RunsWorkloads(),
 		Locked:        env.locks.Locked,
 	}, nil, nil
+}
+
+func (env *componentEnv) hasOpenStack() bool {
+	return env.services.Placement().OpenStack.Has(env.assignment.Host)
 }
 
 func openstackHost(env *componentEnv, keys component.Files) openstack.Host {

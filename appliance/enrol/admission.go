@@ -130,7 +130,7 @@ func checkApprovable(
 		return &api.Problem{
 			Kind:   api.Conflict,
 			Detail: "cannot approve host " + h.Name + ": it is in service",
-			Hint:   "to reinstall it, forget it and boot it from the network",
+			Hint:   "to reinstall it, forget it with --keep-disks and boot it from the network",
 		}
 	case h.Phase != api.Discovered:
 		return api.Conflict.Errorf("cannot approve host %s: it is %s already", h.Name, h.Phase)

@@ -75,7 +75,7 @@ func TestRemovedHostStaysAway(t *testing.T) {
 	if _, err := d.adopt("1", macA, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.manager.Forget(t.Context(), by, "w-1"); err != nil {
+	if _, err := d.manager.Forget(t.Context(), by, "w-1", &api.ForgetRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := d.adopt("1", macA, nil); !api.Gone.In(err) {
@@ -83,7 +83,7 @@ func TestRemovedHostStaysAway(t *testing.T) {
 	}
 	if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
 		enrol.ReplaceControllers(tx, &api.Host{Schema: 1, ID: "c0", Name: "controller-0", Personality: "controller"},
-			nil)
+			nil, func(*api.Host) {})
 		return nil
 	}); err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func TestCertificateOfFormerController(t *testing.T) {
 	if _, err := d.adoptAs(impostor, macA, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, "w-1"); err != nil {
+	if _, err := d.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, "w-1", &api.ForgetRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := d.adoptAs(impostor, macA, nil); !api.Gone.In(err) {

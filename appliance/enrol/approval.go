@@ -114,6 +114,11 @@ func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, appro
 				h.Name, release.Name, release.Version, why.Detail)
 			return why
 		}
+		for _, former := range found.replaced { // the machine is reinstalled, so its disks stay
+			if m.config.Departures != nil {
+				m.config.Departures.Depart(tx, former, true)
+			}
+		}
 		if err := m.assign(tx, h, found.others, approval, by, release, needs); err != nil {
 			return err
 		}
@@ -229,7 +234,7 @@ func (m *Manager) assign(
 	}
 	h.Later = false
 	if a.Personality.RunsControlPlane() && !m.config.Authority.IsRoot() {
-		h.Later = slices.ContainsFunc(others, (*api.Host).HoldsComponents)
+		h.Later = api.FirstController(others) != nil || store.Placement(tx).Clustered
 		if err := m.checkController(h, a, enrollment); err != nil {
 			return err
 		}
@@ -260,6 +265,9 @@ func (m *Manager) assign(
 		return api.Invalid.Wrap(err)
 	}
 	if err := checkAddresses(tx, config, others); err != nil {
+		return err
+	}
+	if err := checkSuccessor(tx, config, a); err != nil {
 		return err
 	}
 	if err := inventory.Fits(&config.Resources, needs.Memory); err != nil {

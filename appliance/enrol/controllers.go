@@ -41,14 +41,6 @@ func (m *Manager) AuthorityRequest(ctx context.Context, ref string) (out *api.Au
 
 // checkController decides whether h can join the site's controllers.
 func (m *Manager) checkController(h *api.Host, a *api.Approval, e *api.Enrollment) error {
-	if h.Later && a.Personality.RunsWorkloads() {
-		return &api.Problem{
-			Kind: api.Invalid,
-			Detail: fmt.Sprintf("cannot approve host %s as %s: only the first controller can also run virtual machines",
-				h.Name, a.Personality),
-			Hint: "approve it with --personality controller",
-		}
-	}
 	if a.Authority == "" {
 		return &api.Problem{
 			Kind: api.Invalid,
@@ -120,85 +112,6 @@ func (m *Manager) grantJoiningController(
 	return nil
 }
 
-// Forget removes a host from the site. Its certificate still verifies, but without a record it gives no access.
-func (m *Manager) Forget(ctx context.Context, by store.Actor, ref string) error {
-	var host *api.Host
-	check := func(tx *store.Tx) (err error) {
-		if host, err = store.FindHost(tx, ref); err != nil {
-			return err
-		}
-		return m.checkForget(tx, host)
-	}
-	if err := m.config.Store.View(ctx, check); err != nil {
-		return err
-	}
-	if m.config.Removable != nil { // any host may be a voter
-		if err := m.config.Removable(ctx, host.ID); err != nil {
-			return err
-		}
-	}
-	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if err := check(tx); err != nil {
-			return err
-		}
-		forget(tx, host)
-		tx.Audit(by, "forget host", "host/"+host.ID, "name "+host.Name)
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	m.wakeAll()
-	return nil
-}
-
-// checkForget refuses to remove a controller that the site needs.
-func (m *Manager) checkForget(tx *store.Tx, h *api.Host) error {
-	if !h.Personality.RunsControlPlane() || h.Phase != api.InService {
-		return nil
-	}
-	own := m.config.Authority.Host()
-	another := slices.ContainsFunc(store.Hosts().Scan(tx), func(o *api.Host) bool {
-		return o.ID != h.ID && o.Personality.RunsControlPlane() && o.Phase == api.InService
-	})
-	if own == "" || own == h.ID && !another {
-		return api.Conflict.Errorf("cannot forget host %s: it is the controller of this site", h.Name)
-	}
-	if own == h.ID {
-		return &api.Problem{
-			Kind:   api.Conflict,
-			Detail: "cannot forget host " + h.Name + ": it is the active controller of this site",
-			Hint:   "let another controller take over with roost site handover, then repeat the command",
-		}
-	}
-	if runs := componentsOf(store.Configs().Get(tx, h.ID)); h.HoldsComponents() && len(runs) > 0 {
-		return &api.Problem{
-			Kind: api.Conflict,
-			Detail: fmt.Sprintf("cannot forget host %s: the control plane of %s runs on it, and on no other controller",
-				h.Name, strings.Join(runs, ", ")),
-			Hint: "remove it from the site's configuration first, with roost site config",
-		}
-	}
-	return nil
-}
-
-// componentsOf returns the names of the components that a host's configuration enables.
-func componentsOf(c *spec.Config) (names []string) {
-	if c == nil {
-		return nil
-	}
-	if c.Kubernetes != nil {
-		names = append(names, "Kubernetes")
-	}
-	if c.Ceph != nil {
-		names = append(names, "Ceph")
-	}
-	if c.OpenStack != nil {
-		names = append(names, "OpenStack")
-	}
-	return names
-}
-
 // Bootstrap records the first controller, which the seed approved, unless it is already recorded.
 func Bootstrap(tx *store.Tx, controller *api.Host, config *spec.Config) {
 	if store.Hosts().Get(tx, controller.ID) != nil {
@@ -213,35 +126,44 @@ func Bootstrap(tx *store.Tx, controller *api.Host, config *spec.Config) {
 	tx.Audit(store.Actor{Name: "manager/site"}, "found controller", "host/"+controller.ID, "name "+controller.Name)
 }
 
-// ReplaceControllers records a controller in place of those in a restored site. It inherits their configuration, but
-// keeps its own network and resources if it is a different machine. Of several, it inherits from the one that ran the
-// components' control planes. A controller that joined later cannot run those, and so replaces none.
-func ReplaceControllers(tx *store.Tx, controller *api.Host, config *spec.Config) {
+// ReplaceControllers records a controller in place of those in a restored site, and reports whether it did. It inherits
+// the configuration of the one with its name, or else of the first controller, but keeps its own network and resources
+// if it is a different machine. A controller that joined others replaces none. depart is called before a controller
+// with another name is removed.
+func ReplaceControllers(tx *store.Tx, controller *api.Host, config *spec.Config, depart func(*api.Host)) bool {
 	if controller.Later || store.Hosts().Get(tx, controller.ID) != nil {
 		Bootstrap(tx, controller, config)
-		return
+		return false
 	}
-	formers := store.Hosts().List(tx)
-	slices.SortStableFunc(formers, func(a, b *api.Host) int { return componentRank(a) - componentRank(b) })
-	for _, former := range formers {
-		if !former.Personality.RunsControlPlane() && former.Name != controller.Name {
-			continue
-		}
-		if had := store.Configs().Get(tx, former.ID); had != nil && former.Personality.RunsControlPlane() {
+	formers := slices.DeleteFunc(store.Hosts().List(tx), func(h *api.Host) bool {
+		return !h.Personality.RunsControlPlane() && h.Name != controller.Name
+	})
+	if model := modelFor(controller.Name, formers); model != nil {
+		if had := store.Configs().Get(tx, model.ID); had != nil {
 			config = inherit(had, config)
 		}
+	}
+	Bootstrap(tx, controller, config) // first, so that its addresses do not depart
+	for _, former := range formers {
+		if former.Name != controller.Name {
+			depart(former)
+		}
+	}
+	for _, former := range formers {
 		remove(tx, former.ID)
 		tx.Audit(store.Actor{Name: "manager/site"}, "forget host", "host/"+former.ID, "replaced by host/"+controller.ID)
 	}
-	Bootstrap(tx, controller, config)
+	return true
 }
 
-// componentRank sorts the controller that runs the components' control planes last.
-func componentRank(h *api.Host) int {
-	if h.HoldsComponents() {
-		return 1
+// modelFor returns the controller whose configuration a new one inherits, or nil.
+func modelFor(name string, hosts []*api.Host) *api.Host {
+	for _, h := range hosts {
+		if h.Name == name && h.Personality.RunsControlPlane() {
+			return h
+		}
 	}
-	return 0
+	return api.OldestController(hosts)
 }
 
 func inherit(had, own *spec.Config) *spec.Config {

@@ -145,10 +145,9 @@ func TestControllerRefused(t *testing.T) {
 		"of another host": {
 			"controller", sign(c.root, func(r *api.AuthorityRequest) { r.Host = "c0" }), "names another host",
 		},
-		"over another key":       {"controller", wrongKey, "for another key"},
-		"of a host":              {"controller", worker, "not the certificate of a controller's authority"},
-		"not PEM":                {"controller", "x", "not one certificate"},
-		"for an all-in-one host": {"all-in-one", sign(c.root, nil), "only the first controller"},
+		"over another key": {"controller", wrongKey, "for another key"},
+		"of a host":        {"controller", worker, "not the certificate of a controller's authority"},
+		"not PEM":          {"controller", "x", "not one certificate"},
 	} {
 		_, err := c.approve(h.ID, api.Approval{Personality: test.personality, Authority: test.authority})
 		if !api.Invalid.In(err) || !strings.Contains(err.Error(), test.want) {
@@ -173,7 +172,7 @@ func TestForgetController(t *testing.T) {
 	c := newCouncil(t)
 	forget := func(name, refused string) {
 		t.Helper()
-		err := c.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, name)
+		_, err := c.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, name, &api.ForgetRequest{})
 		if refused == "" && err != nil || refused != "" && (err == nil || !strings.Contains(err.Error(), refused)) {
 			t.Errorf("forget %s: %v, want %q", name, err, refused)
 		}
@@ -227,11 +226,7 @@ func TestForgetFirstController(t *testing.T) {
 		Store: c.store, Authority: authority, Depot: depot{}, Registry: "https://c1:7443",
 	})
 	by := store.Actor{Name: "operator/ann"}
-	if err := c.manager.Forget(t.Context(), by, "c0"); err == nil || !strings.Contains(err.Error(), "Kubernetes") {
-		t.Errorf("forget the controller that runs Kubernetes: %v", err)
-	}
-	c.update(func(tx *store.Tx) { store.Configs().PutAs(tx, "c0", &spec.Config{Schema: 1}) })
-	if err := c.manager.Forget(t.Context(), by, "c0"); err != nil {
+	if _, err := c.manager.Forget(t.Context(), by, "c0", &api.ForgetRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	c.view(func(tx *store.Tx) {

@@ -62,7 +62,9 @@ type Config struct {
 	// Removable returns an error if the quorum needs the vote of the host with the given ID. If nil, all hosts are
 	// removable.
 	Removable func(ctx context.Context, host string) error
-	Limits    Limits
+	// Departures is nil if the site has no components, as on a seed.
+	Departures Departures
+	Limits     Limits
 	// Now measures only elapsed time, so it must not jump. If nil, it is time.Now.
 	Now func() time.Time
 	Log *slog.Logger

@@ -373,7 +373,7 @@ func TestConflicts(t *testing.T) {
 	if d.host(second.ID) == nil {
 		t.Error("the approval of one living machine removed another")
 	}
-	if err := d.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, second.ID); err != nil {
+	if _, err := d.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, second.ID, &api.ForgetRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-waiting; err != nil {
@@ -438,7 +438,7 @@ func TestForgottenKeyIsGone(t *testing.T) {
 		_, err := d.manager.Await(context.Background(), key.Fingerprint(), time.Hour)
 		result <- err
 	}()
-	if err := d.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, h.ID); err != nil {
+	if _, err := d.manager.Forget(t.Context(), store.Actor{Name: "operator/ann"}, h.ID, &api.ForgetRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-result; !api.Gone.In(err) {

@@ -20,10 +20,8 @@ func Merge(ctx context.Context, restored *store.Store, current *store.Tx) (chang
 	var ids []string
 	err = restored.View(ctx, func(tx *store.Tx) error {
 		ids = store.Hosts().IDs(tx)
-		for _, h := range store.Hosts().List(tx) {
-			if h.HoldsComponents() && !isDiscovered(h) {
-				m.first = store.Configs().Get(tx, h.ID)
-			}
+		if first := api.FirstController(store.Hosts().Scan(tx)); first != nil {
+			m.first = store.Configs().Get(tx, first.ID)
 		}
 		return nil
 	})
@@ -73,7 +71,7 @@ func (m *merger) merge(tx *store.Tx, id string) api.RestoreChange {
 		remove(tx, id)
 		out.Action, out.Detail = api.RestoreRemoves, "approved after the backup; it asks to be approved again"
 		return out
-	case added && now.HoldsComponents() && m.first != nil:
+	case added && now == api.FirstController(m.admitted) && m.first != nil:
 		store.FirstConfig(tx, id, inherit(m.first, store.Configs().Get(m.current, id)))
 		out.Action, out.Detail = api.RestoreKeeps, "replaces the first controller of the backup"
 	case added || old.Fingerprint != now.Fingerprint || old.Name != now.Name:

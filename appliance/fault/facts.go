@@ -33,6 +33,10 @@ type Facts struct {
 	Refused  map[string]int // denied requests in the last ten minutes, by client address
 	Console  *time.Time     // expiry of the installed console certificate; zero if there is none
 
+	Operations []api.Operation
+	Departures []api.Departure
+	Removed    map[string]string // addresses of removed hosts that are running, by host ID
+
 	Authorities []*api.ControllerAuthority
 
 	Buffered []Buffered // conditions that could not be stored when they began
@@ -72,6 +76,7 @@ const (
 	fromMachines      = "machines"
 	fromAccess        = "access"
 	fromConsole       = "console"
+	fromOperations    = "operations"
 )
 
 // Scope is the unit of reconciliation: one source, and one root entity with everything below it.
@@ -97,6 +102,8 @@ func (f *Facts) Conditions() map[Scope][]api.Condition {
 	found.operators()
 	found.update()
 	found.contacts()
+	found.operations()
+	found.removedHosts()
 	if f.Store != nil {
 		found.conditions[Scope{fromStore, "site"}] = nil
 		found.controllers()

@@ -24,6 +24,8 @@ type Config struct {
 	Backups func(context.Context) (*api.SiteStatus, error)
 	// Collect adds the controller's in-memory state to the facts. It may be nil.
 	Collect func(context.Context, *Facts)
+	// Operations returns the changes of components that are in progress. It may be nil.
+	Operations func(*store.Tx) []api.Operation
 	// Delivered returns the ID of the last event that all receivers have received. It is nil if there are no
 	// receivers.
 	Delivered func(*store.Tx) string
@@ -77,6 +79,9 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		alarms := store.Alarms().Scan(tx)
 		facts.read(tx, alarms)
+		if m.config.Operations != nil {
+			facts.Operations, facts.Departures = m.config.Operations(tx), store.Placement(tx).Departures
+		}
 		orphans = orphansAmong(alarms, facts.Hosts)
 		byScope = facts.Conditions()
 		known := addStaleScopes(byScope, alarms, facts)

@@ -2,7 +2,7 @@ package host
 
 import (
 	"context"
-	"strings"
+	"slices"
 
 	"roost/appliance/api"
 	"roost/appliance/fault/hold"
@@ -17,21 +17,38 @@ func (m *Manager) Lock(
 		verb:     "lock",
 		precheck: precheckLock,
 		done:     func(h *api.Host) bool { return h.Lock != nil && (h.Lock.Force || !want.Force) },
-		apply: func(tx *store.Tx, h *api.Host) {
-			lock := api.Lock{ID: tx.NextID(), By: by.Name, Time: tx.Now()}
-			if h.Lock != nil {
-				lock = *h.Lock
-			}
-			if lock.Force = want.Force; want.Force {
-				h.Administrative = api.Locked
-			}
-			h.Lock = &lock
-			h.Reason = lockReason(h, "")
-		},
+		apply:    func(tx *store.Tx, h *api.Host) { setLock(tx, h, by, want.Force, false) },
 	})
 }
 
-// Unlock allows workloads on a host again. It also cancels a lock that is still draining.
+// Drain locks a host that the site then forgets. blockers returns the other reasons not to.
+func (m *Manager) Drain(
+	ctx context.Context, by store.Actor, ref string, want *api.AdminRequest,
+	blockers func(*store.Tx, *api.Host) []api.Blocker,
+) (*api.AdminResult, error) {
+	return m.administer(ctx, by, ref, want, administration{
+		verb:     "drain",
+		precheck: precheckLock,
+		blockers: blockers,
+		done:     func(h *api.Host) bool { return h.Lock != nil && h.Lock.Forget && (h.Lock.Force || !want.Force) },
+		apply:    func(tx *store.Tx, h *api.Host) { setLock(tx, h, by, want.Force, true) },
+	})
+}
+
+// setLock locks a host, or adds to its lock.
+func setLock(tx *store.Tx, h *api.Host, by store.Actor, force, forget bool) {
+	lock := api.Lock{ID: tx.NextID(), By: by.Name, Time: tx.Now()}
+	if h.Lock != nil {
+		lock = *h.Lock
+	}
+	if lock.Force, lock.Forget = lock.Force || force, lock.Forget || forget; force {
+		h.Administrative = api.Locked
+	}
+	h.Lock = &lock
+	h.Reason = lockReason(h, "")
+}
+
+// Unlock allows workloads on a host again. It also cancels a drain.
 func (m *Manager) Unlock(
 	ctx context.Context, by store.Actor, ref string, want *api.AdminRequest,
 ) (*api.AdminResult, error) {
@@ -75,7 +92,8 @@ func isOff(h *api.Host) bool { return h.Restart != nil && h.Restart.Off }
 type administration struct {
 	verb     string
 	precheck func(h *api.Host, site siteState) []api.Blocker
-	done     func(*api.Host) bool // reports whether the request is already in effect
+	blockers func(*store.Tx, *api.Host) []api.Blocker // of other managers; may be nil
+	done     func(*api.Host) bool                     // reports whether the request is already in effect
 	apply    func(*store.Tx, *api.Host)
 }
 
@@ -92,6 +110,9 @@ func (m *Manager) administer(
 			all := store.Hosts().Scan(tx)
 			out.Blockers = a.precheck(h,
 				siteState{all, store.Votes().Scan(tx), hold.Of(store.Alarms().Scan(tx), all, nil)})
+			if a.blockers != nil {
+				out.Blockers = slices.Concat(out.Blockers, a.blockers(tx, h))
+			}
 		}
 		return nil
 	}
@@ -106,44 +127,17 @@ func (m *Manager) administer(
 		if a.done(h) {
 			return nil
 		}
-		if err := blockerError(a.verb, h.Name, out.Blockers, want.Force); err != nil {
+		if err := api.Refusal(a.verb, h.Name, out.Blockers, want.Force); err != nil {
 			return err
 		}
 		a.apply(tx, h)
 		store.Observe(tx, h, nil)
 		detail := "name " + h.Name
 		if len(out.Blockers) > 0 {
-			detail += ", although " + reasons(out.Blockers)
+			detail += ", although " + api.Reasons(out.Blockers)
 		}
 		tx.Audit(by, a.verb+" host", "host/"+h.ID, detail)
 		return nil
 	})
 	return out, err
-}
-
-// blockerError returns the error for blockers that are not overridden.
-func blockerError(verb, host string, blockers []api.Blocker, force bool) error {
-	var final []api.Blocker
-	for _, o := range blockers {
-		if o.Final {
-			final = append(final, o)
-		}
-	}
-	switch {
-	case len(final) > 0:
-		return api.Conflict.Errorf("cannot %s host %s: %s", verb, host, reasons(final))
-	case len(blockers) > 0 && !force:
-		problem := api.Conflict.Errorf("cannot %s host %s: %s", verb, host, reasons(blockers))
-		problem.Hint = "--force overrides this"
-		return problem
-	}
-	return nil
-}
-
-func reasons(list []api.Blocker) string {
-	texts := make([]string, len(list))
-	for i, o := range list {
-		texts[i] = o.Reason
-	}
-	return strings.Join(texts, "; ")
 }

@@ -158,16 +158,16 @@ func TestBlockers(t *testing.T) {
 		for i, state := range test.votes {
 			around.votes = append(around.votes, &api.Member{Host: hosts[i].ID, State: state})
 		}
-		if got := reasons(precheckLock(hosts[0], around)); got != test.lock {
+		if got := api.Reasons(precheckLock(hosts[0], around)); got != test.lock {
 			t.Errorf("%s: lock: %s", name, got)
 		}
-		if got := reasons(precheckShutdown(hosts[0], around)); got != test.shutdown {
+		if got := api.Reasons(precheckShutdown(hosts[0], around)); got != test.shutdown {
 			t.Errorf("%s: shutdown: %s", name, got)
 		}
 	}
 	soft, firm := []api.Blocker{{Reason: "x"}}, []api.Blocker{{Reason: "x"}, {Reason: "y", Final: true}}
-	if blockerError("lock", "h", soft, true) != nil || blockerError("lock", "h", soft, false) == nil ||
-		blockerError("lock", "h", firm, true) == nil {
+	if api.Refusal("lock", "h", soft, true) != nil || api.Refusal("lock", "h", soft, false) == nil ||
+		api.Refusal("lock", "h", firm, true) == nil {
 		t.Error("--force overrides what can be overridden, and nothing else")
 	}
 }

@@ -39,6 +39,9 @@ func lockReason(h *api.Host, reason string) string {
 	default:
 		text = "locking"
 	}
+	if h.Lock.Forget {
+		text = "leaving the site, " + text
+	}
 	if reason != "" {
 		text = reason + "; " + text
 	}

@@ -49,6 +49,9 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 		model := modelOf(tx, out.Store)
 		out.Services, out.Addresses = model.Services(), model.Addresses()
 		out.SinglePoints = append(unreplicated(store.Releases().List(tx), controllers), model.SinglePoints()...)
+		if out.Placement = store.Placement(tx); s.config.Operations != nil {
+			out.Operations = s.config.Operations(tx)
+		}
 		return nil
 	})
 	return out, err

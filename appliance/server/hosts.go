@@ -41,6 +41,8 @@ func (s *Server) hostRoutes() []route {
 			audited("clear failures of host").optionalBody(),
 		on(del, "/v1/hosts/{host}", operator, "forgetHost", s.forget).
 			audited("forget host"),
+		on(post, "/v1/hosts/{host}/forget", operator, "drainOrForgetHost", s.drainOrForget).
+			audited("forget host").optionalBody(),
 	}
 }
 
@@ -118,5 +120,17 @@ func (s *Server) clear(c *call, in *releaseRequest) (*api.Host, error) {
 }
 
 func (s *Server) forget(c *call, _ *nothing) (nothing, error) {
-	return nothing{}, s.config.Enrol.Forget(c.ctx, c.by, c.path("host"))
+	_, err := s.drainOrForget(c, &api.ForgetRequest{})
+	return nothing{}, err
+}
+
+func (s *Server) drainOrForget(c *call, in *api.ForgetRequest) (*api.AdminResult, error) {
+	switch {
+	case !in.Drain:
+		return s.config.Enrol.Forget(c.ctx, c.by, c.path("host"), in)
+	case in.KeepDisks:
+		return nil, api.Invalid.Errorf("cannot both drain a host and keep its disks: a drain empties them")
+	}
+	return s.config.Host.Drain(c.ctx, c.by, c.path("host"), &api.AdminRequest{Force: in.Force, DryRun: in.DryRun},
+		func(tx *store.Tx, h *api.Host) []api.Blocker { return s.config.Enrol.Blockers(tx, h, in) })
 }

@@ -131,7 +131,15 @@ operations:
   forgetHost:
     tag: Hosts
     summary: Remove a host
-    description: Deletes the host's record. Its certificate gives no access afterwards.
+    description: >-
+      Deletes the host's record. Its certificate gives no access afterwards. Ceph blocklists its addresses, and its node
+      and OSDs are removed.
+  drainOrForgetHost:
+    tag: Hosts
+    summary: Remove a host, with options
+    description: >-
+      Removes a host at once, or with `drain` after its workloads, data and roles have moved to other hosts. An unlock
+      cancels a drain. The site's status lists the progress. With `dryRun`, only the prechecks run.
 
   showConfigurationOfSite:
     tag: Configuration

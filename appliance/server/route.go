@@ -235,6 +235,7 @@ func (s *Server) routeHandler(r route) http.Handler {
 		if !r.root || c.caller.Kind != "root" {
 			if err := s.authorize(c, r.access); err != nil {
 				s.recordDenial(c, err)
+				s.recordRemoved(c, err)
 				s.refuse(c, r, w, err)
 				return
 			}
@@ -304,6 +305,8 @@ func isDryRun(r route, in any) bool {
 	case *api.Update:
 		return in.DryRun
 	case *api.AdminRequest:
+		return in.DryRun
+	case *api.ForgetRequest:
 		return in.DryRun
 	}
 	return strings.HasSuffix(r.path, "/plan")

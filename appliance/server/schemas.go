@@ -80,6 +80,7 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.Inventory]():           "Inventory",
 		reflect.TypeFor[api.JournalLine]():         "JournalLine",
 		reflect.TypeFor[api.JournalQuery]():        "JournalQuery",
+		reflect.TypeFor[api.ForgetRequest]():       "ForgetRequest",
 		reflect.TypeFor[api.JournalRequest]():      "JournalRequest",
 		reflect.TypeFor[api.StateSnapshot]():       "KeptState",
 		reflect.TypeFor[api.LeftOut]():             "LeftOut",

@@ -75,6 +75,8 @@ type Config struct {
 	Depot      software.Depot
 	Backups    *backup.Manager // nil on a seed
 	Quorum     *quorum.Manager // nil on a seed
+	// Operations returns the changes of components that are in progress. It is nil on a seed.
+	Operations func(*store.Tx) []api.Operation
 	// Activate switches over to another controller.
 	Activate func(context.Context, store.Actor, *api.Handover) (*api.Handover, error)
 	Restored func() // called when a restored store is ready
@@ -98,6 +100,7 @@ type Server struct {
 
 	refusals refusalLimiter
 	denials  denials
+	removed  removedHosts
 	outage   outage
 
 	mu          sync.Mutex       // guards certificate

@@ -57,11 +57,15 @@ func dangerous(r route, in any) bool {
 		"PUT /v1/site/config", "POST /v1/site/config/revisions/{revision}/restore", "PUT /v1/hosts/{host}/config":
 		return true
 	}
-	switch a := in.(type) { // a forced lock or shutdown
+	switch a := in.(type) { // a forced lock or shutdown, or the removal of a host
 	case *api.AdminRequest:
 		return a.Force && !a.DryRun
 	case api.AdminRequest:
 		return a.Force && !a.DryRun
+	case *api.ForgetRequest:
+		return !a.DryRun
+	case api.ForgetRequest:
+		return !a.DryRun
 	}
 	return false
 }

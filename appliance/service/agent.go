@@ -1,8 +1,10 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -26,27 +28,43 @@ type Agent struct {
 	Changed func(before, after *api.Placement)
 
 	placement atomic.Pointer[api.Placement]
+	epoch     int64 // of the controller that sent the placement
+}
+
+// record is the content of placementFile.
+type record struct {
+	*api.Placement
+	Epoch int64 `json:"epoch,omitempty"`
 }
 
 // Stored returns the placement that a host has stored, or else the one that its assignment implies.
 func Stored(read func(name string) ([]byte, error), a *api.Assignment) (*api.Placement, error) {
-	p := &api.Placement{}
-	found, err := durable.ReadJSON(read, placementFile, p)
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("cannot read %s: %w", placementFile, err)
-	case found:
-		return p, nil
-	case a.HoldsComponents():
-		return api.FirstPlacement(a.Host, a.Name, a.Controllers), nil
-	}
-	return api.FirstPlacement("", "", a.Controllers), nil
+	r, err := load(read, a)
+	return r.Placement, err
 }
 
-// Load reads the stored placement.
+func load(read func(name string) ([]byte, error), a *api.Assignment) (record, error) {
+	r := record{Placement: &api.Placement{}}
+	found, err := durable.ReadJSON(read, placementFile, &r)
+	if found && err == nil && (r.Schema != 1 || r.Revision <= 0) {
+		err = errors.New("it is not a placement")
+	}
+	switch {
+	case err != nil:
+		return record{}, fmt.Errorf("cannot read %s: %w", placementFile, err)
+	case found:
+		return r, nil
+	case a.HoldsComponents():
+		return record{Placement: api.FirstPlacement(a.Host, a.Name, a.Controllers)}, nil
+	}
+	return record{Placement: api.FirstPlacement("", "", a.Controllers)}, nil
+}
+
+// Load reads the stored placement. After an error the placement is empty, until the site sends it again.
 func (a *Agent) Load(assignment *api.Assignment) error {
-	p, err := Stored(a.Files.Read, assignment)
-	a.placement.Store(p)
+	r, err := load(a.Files.Read, assignment)
+	a.placement.Store(cmp.Or(r.Placement, &api.Placement{Schema: 1}))
+	a.epoch = r.Epoch
 	return err
 }
 
@@ -59,18 +77,21 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	return nil
 }
 
-// Apply stores a new placement before any component acts on it.
+// Apply stores a newer placement before any component acts on it. Revisions are comparable only within an epoch,
+// because a restore can lower them.
 func (a *Agent) Apply(_ context.Context, orders *api.Orders) error {
-	if orders.Placement == nil {
+	if orders.Placement == nil || orders.Epoch < a.epoch ||
+		orders.Epoch == a.epoch && orders.Placement.Revision <= a.Placement().Revision {
 		return nil
 	}
-	b, err := json.Marshal(orders.Placement)
+	b, err := json.Marshal(record{orders.Placement, orders.Epoch})
 	if err == nil {
 		err = a.Files.Write(placementFile, append(b, '\n'))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", placementFile, err)
 	}
+	a.epoch = orders.Epoch
 	a.Changed(a.placement.Swap(orders.Placement), orders.Placement)
 	return nil
 }

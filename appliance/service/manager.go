@@ -4,14 +4,22 @@
 // from the placement and the hosts' reports, so an interrupted change is simply chosen again. [Agent] stores the
 // placement on each host, where the components read it.
 //
+// A host that leaves the site has a departure in the placement, which the components act on. It is recorded in the
+// transaction that forgets the host.
+//
 // Promises: one change is made at a time; only one host may ever create the Ceph cluster; no role is placed on a second
-// host before all hosts have committed a release that supports placements.
+// host before all hosts have committed a release that supports placements; a restore does not bring an earlier
+// placement back.
+//
+// Rejected: deriving a departure from a missing host record, because a restore removes records too, and the OSDs of
+// those hosts must stay.
 package service
 
 import (
 	"context"
-	"log/slog"
+	"sync"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -20,47 +28,126 @@ import (
 type Config struct {
 	Store *store.Store
 	Host  string // ID of this controller
+	URL   string // its API URL
 	// Site returns the site's configuration of components.
 	Site func(*store.Tx) *spec.Config
-	Log  *slog.Logger
+	// HasCephKeys reports whether the site has ever issued keys of Ceph, without which no cluster can exist.
+	HasCephKeys func(*store.Tx) bool
+	// Addresses returns the IP addresses that belong to a host alone.
+	Addresses func(*store.Tx, *api.Host) []string
+	// Removable returns an error if the quorum needs the vote of the host with the given ID.
+	Removable func(ctx context.Context, host string) error
+	// Remove removes a host from the site.
+	Remove func(*store.Tx, store.Actor, *api.Host)
 }
 
 // Manager reconciles the placement.
-type Manager struct{ config Config }
+type Manager struct {
+	config Config
+
+	mu     sync.Mutex        // guards needed
+	needed map[string]string // see facts.needed; replaced, never modified
+}
 
 // New returns a manager.
 func New(config Config) *Manager { return &Manager{config: config} }
 
+func actor() store.Actor { return store.Actor{Name: "manager/service"} }
+
+// Bootstrap records the first placement, unless one exists. It must precede the first request for keys of Ceph.
+func (m *Manager) Bootstrap(ctx context.Context) error {
+	return m.change(ctx, func(tx *store.Tx) bool { return store.Placement(tx).Revision == 0 && m.reconcile(tx) })
+}
+
 // Ensure makes the next change of the placement, if one is due.
 func (m *Manager) Ensure(ctx context.Context) error {
-	due := false
-	reconcile := func(tx *store.Tx) error {
-		next := store.Placement(tx).Clone()
-		change := step(next, m.facts(tx))
-		if due = change != ""; !due {
-			return nil
-		}
-		store.Placements().Put(tx, next)
-		if change != newActive {
-			tx.Audit(store.Actor{Name: "manager/service"}, "change placement", "placement/site", change)
-		}
-		return nil
-	}
-	if err := m.config.Store.View(ctx, reconcile); err != nil || !due {
+	if err := m.checkQuorum(ctx); err != nil {
 		return err
 	}
-	_, err := m.config.Store.Update(ctx, reconcile)
+	return m.change(ctx, m.reconcile)
+}
+
+// change runs write in a transaction if it has something to write.
+func (m *Manager) change(ctx context.Context, write func(*store.Tx) bool) error {
+	due := false
+	run := func(tx *store.Tx) error { due = write(tx); return nil }
+	if err := m.config.Store.View(ctx, run); err != nil || !due {
+		return err
+	}
+	_, err := m.config.Store.Update(ctx, run)
 	return err
+}
+
+// reconcile makes one change, and reports whether one was due.
+func (m *Manager) reconcile(tx *store.Tx) bool {
+	next, f := store.Placement(tx).Clone(), m.facts(tx)
+	if h := f.forgotten(next); h != nil {
+		m.config.Remove(tx, actor(), h)
+		return true
+	}
+	change := step(next, f)
+	if change == "" {
+		return false
+	}
+	if h := f.forgotten(next); h != nil { // it is drained
+		next.Departure(h.ID).Addresses = m.config.Addresses(tx, h)
+		trimAddresses(next, f)
+		m.config.Remove(tx, actor(), h)
+	}
+	store.Placements().Put(tx, next)
+	if change != newActive && change != firstPlacement {
+		tx.Audit(actor(), "change placement", "placement/site", change)
+	}
+	return true
+}
+
+// checkQuorum records which draining hosts the store's quorum still needs.
+func (m *Manager) checkQuorum(ctx context.Context) error {
+	var voters []string
+	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+		for _, d := range store.Placement(tx).Departures {
+			if d.State == api.Draining && store.Votes().Peek(tx, d.Host) != nil {
+				voters = append(voters, d.Host)
+			}
+		}
+		return nil
+	})
+	needed := map[string]string{}
+	for _, id := range voters {
+		if err := m.config.Removable(ctx, id); err != nil {
+			needed[id] = err.Error()
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.needed = needed
+	return err
+}
+
+// Operations returns the changes of components that are in progress.
+func (m *Manager) Operations(tx *store.Tx) []api.Operation {
+	return operations(store.Placement(tx), m.facts(tx))
 }
 
 func (m *Manager) facts(tx *store.Tx) *facts {
 	f := &facts{
-		now: tx.Now(), active: m.config.Host, config: m.config.Site(tx), hosts: store.Hosts().Scan(tx),
-		votes: store.Votes().Scan(tx), configs: map[string]*spec.Config{},
+		now: tx.Now(), active: m.config.Host, url: m.config.URL, config: m.config.Site(tx),
+		hosts: store.Hosts().Scan(tx), votes: store.Votes().Scan(tx), configs: map[string]*spec.Config{},
 	}
 	for _, v := range f.votes {
 		f.configs[v.Host] = store.Configs().Peek(tx, v.Host)
 	}
 	f.configs[f.active] = store.Configs().Peek(tx, f.active)
+	p := store.Placement(tx)
+	if p.Revision == 0 || p.Founder != "" {
+		f.cephKeys = m.config.HasCephKeys(tx)
+	}
+	if !p.Clustered {
+		u := store.Updates().Last(tx)
+		f.updating = u != nil && u.State != api.Done
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	f.needed = m.needed
 	return f
 }

@@ -1,26 +1,115 @@
 package service
 
-import "roost/appliance/api"
+import (
+	"net/netip"
+	"slices"
 
-const newActive = "another controller is active"
+	"roost/appliance/api"
+)
+
+// Changes that are not worth an audit record.
+const (
+	firstPlacement = "all roles are on the first controller"
+	newActive      = "another controller is active"
+)
 
 // step makes at most one change to a placement, and returns its description, or "" if none is due.
 func step(p *api.Placement, f *facts) (change string) {
 	if p.Revision == 0 {
-		p.Active = f.active
-		if len(p.Monitors) > 0 {
-			p.Founder = p.Monitors[0].Host
+		if p.Founder = ""; !f.cephKeys && !f.reportsCeph() {
+			p.Founder = f.active
+			if len(p.Monitors) > 0 {
+				p.Founder = p.Monitors[0].Host
+			}
 		}
-		return "all roles are on the first controller"
+		return firstPlacement
 	}
-	if p.Active != f.active {
-		p.Active = f.active
-		return newActive
+	steps := []func(*api.Placement, *facts) string{
+		stepActive, stepFounder, stepDepartures, stepUnclustered, stepOpenStack, stepAddresses, stepServers, stepCeph,
 	}
-	for _, next := range []func(*api.Placement, *facts) string{stepDepartures, stepServers, stepCeph} {
+	for _, next := range steps {
 		if change = next(p, f); change != "" {
+			stepActive(p, f) // the change may have set Clustered
 			return change
 		}
 	}
 	return ""
+}
+
+// stepActive records the active controller once it matters. Every change is sent to all hosts.
+func stepActive(p *api.Placement, f *facts) string {
+	if !p.Clustered || p.Active == f.active {
+		return ""
+	}
+	p.Active = f.active
+	return newActive
+}
+
+// stepUnclustered keeps all roles on the first controller while releases without placements can run in the site,
+// because those assume it. They can also replace that controller without changing the placement.
+func stepUnclustered(p *api.Placement, f *facts) (change string) {
+	first, found := f.firstInstance(p)
+	if p.Clustered || !found {
+		return ""
+	}
+	for _, role := range p.Roles() {
+		if role == &p.Monitors && (p.Rebuild != nil || slices.ContainsFunc(f.hosts, func(h *api.Host) bool {
+			return h.ID != first.Host && h.Monitor != nil && h.Monitor.Exists
+		})) {
+			continue
+		}
+		if !slices.ContainsFunc(*role, func(in api.Instance) bool { return f.host(in.Host) != nil }) {
+			*role, change = api.Instances{first}, first.Name+" takes the roles of the first controller"
+		}
+	}
+	return change
+}
+
+// stepOpenStack places OpenStack's control plane. Its databases are local files, so it does not move while OpenStack
+// is configured: another host would start an empty cloud.
+func stepOpenStack(p *api.Placement, f *facts) string {
+	if len(p.OpenStack) == 0 {
+		if f.config.OpenStack == nil {
+			return ""
+		}
+		in, found := f.heir(p)
+		if !found {
+			return ""
+		}
+		p.OpenStack = api.Instances{in}
+		return "OpenStack's control plane is placed on " + in.Name
+	}
+	old := p.OpenStack[0]
+	gone := f.host(old.Host) == nil
+	if f.config.OpenStack == nil && (gone || p.Departure(old.Host) != nil) {
+		p.OpenStack = nil
+		return "OpenStack's control plane is no longer placed on " + old.Name
+	}
+	if h := f.named(old.Name); gone && h != nil && h.Personality.RunsControlPlane() {
+		if in, found := f.instance(h); found {
+			p.OpenStack = api.Instances{in}
+			return "OpenStack's control plane is placed on the reinstalled " + in.Name
+		}
+	}
+	return ""
+}
+
+// stepAddresses follows a host that has moved to another address. A monitor's address is part of the monitor map, so
+// it changes only where the placement merely describes the first controller.
+func stepAddresses(p *api.Placement, f *facts) (change string) {
+	for _, role := range p.Roles() {
+		if role == &p.Monitors && p.Clustered {
+			continue
+		}
+		for i, in := range *role {
+			h := f.host(in.Host)
+			if _, err := netip.ParseAddr(in.Address); err != nil || h == nil || slices.Contains(h.Addresses, in.Address) {
+				continue // a DNS name follows the host
+			}
+			if now, found := f.instance(h); found && slices.Contains(h.Addresses, now.Address) {
+				(*role)[i].Address, change = now.Address, in.Name+" has the address "+now.Address
+			}
+		}
+	}
+	return change
 }

@@ -1,10 +1,6 @@
 package store
 
-import (
-	"slices"
-
-	"roost/appliance/api"
-)
+import "roost/appliance/api"
 
 // Placements holds one object, named "site". It is empty until a release with placements has been active.
 func Placements() Table[api.Placement] {
@@ -18,10 +14,9 @@ func Placement(tx *Tx) *api.Placement {
 	if stored := Placements().Scan(tx); len(stored) > 0 { // Scan caches it, and every heartbeat reads it
 		return stored[0]
 	}
-	site, hosts := Sites().Get(tx, "site"), Hosts().Scan(tx)
-	first := slices.IndexFunc(hosts, func(h *api.Host) bool { return h.Phase != api.Discovered && h.HoldsComponents() })
-	if site == nil || first < 0 {
+	site, first := Sites().Get(tx, "site"), api.FirstController(Hosts().Scan(tx))
+	if site == nil || first == nil {
 		return &api.Placement{Schema: 1}
 	}
-	return api.FirstPlacement(hosts[first].ID, hosts[first].Name, site.Controllers)
+	return api.FirstPlacement(first.ID, first.Name, site.Controllers)
 }

@@ -66,11 +66,11 @@ func (a *Authority) CheckIntermediate(text string, public crypto.PublicKey, host
 	return nil
 }
 
-// AddController records the API URL of a controller, until [Retire] is called for its host. The controller that runs
-// the components' control planes comes first and keeps its URL, because clients of the components use it.
+// AddController records the API URL of a controller, until [Retire] is called for its host. The first controller comes
+// first and keeps its URL, because releases without placements look for the components there.
 func AddController(tx *store.Tx, host, url string) {
-	h := store.Hosts().Get(tx, host)
-	first := h != nil && h.HoldsComponents()
+	h := api.FirstController(store.Hosts().Scan(tx))
+	first := h != nil && h.ID == host
 	for _, a := range authorities().List(tx) {
 		if a.Host != host || !a.Retired.IsZero() || a.URL == url {
 			continue
@@ -92,6 +92,9 @@ func AddController(tx *store.Tx, host, url string) {
 	}
 	store.SetURLs(tx, slices.Insert(site.Controllers, at, url))
 }
+
+// SetOnlyController records the API URL of a controller that has replaced all others.
+func SetOnlyController(tx *store.Tx, url string) { store.SetURLs(tx, []string{url}) }
 
 // dropController removes a URL from the site's record, which keeps at least one.
 func dropController(tx *store.Tx, url string) {

@@ -4,10 +4,6 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
-	"errors"
-	"fmt"
-	"net"
-	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -87,7 +83,7 @@ const certServer = "server"
 func (a Authority) Issue(
 	have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (*api.Credentials, error) {
-	address, err := addressOf(by.Site)
+	address, err := addressOf(by.Placement)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +100,7 @@ func (a Authority) Issue(
 		out.Secrets[name] = have[name]
 		return out, nil
 	}
-	if by.Config.OpenStack == nil || !by.Host.HoldsComponents() {
+	if by.Config.OpenStack == nil || !by.Placement.OpenStack.Has(by.Host.ID) {
 		return nil, api.Denied.Errorf("cannot issue secrets of OpenStack: host %s does not run its control plane",
 			by.Host.Name)
 	}
@@ -125,15 +121,10 @@ func (a Authority) Issue(
 	return out, nil
 }
 
-// addressOf returns the address of the site's OpenStack, which is that of the first controller.
-func addressOf(site *api.Site) (string, error) {
-	if len(site.Controllers) == 0 {
-		return "", errors.New("cannot reach OpenStack: the site has no controller")
+// addressOf returns the address of the host with OpenStack's control plane.
+func addressOf(p *api.Placement) (string, error) {
+	if len(p.OpenStack) == 0 {
+		return "", api.Conflict.Errorf("cannot reach OpenStack: no host runs its control plane; see roost site status")
 	}
-	host := strings.TrimPrefix(site.Controllers[0], "https://")
-	host, _, err := net.SplitHostPort(host)
-	if err != nil {
-		return "", fmt.Errorf("cannot reach OpenStack: the URL of controller %q has no address", site.Controllers[0])
-	}
-	return host, nil
+	return p.OpenStack[0].Address, nil
 }

@@ -21,7 +21,7 @@ import (
 func withCeph(t *testing.T, keys keep) (h *Controller, config *spec.Config, m *machine) {
 	config, m = controller().Config, &machine{running: map[string]time.Time{}}
 	config.Ceph = &spec.Ceph{}
-	h = &Controller{Control: true, Host: Host{Root: t.TempDir(), Machine: m, Keys: keys, Node: "controller-0",
+	h = &Controller{Placed: placed, Host: Host{Root: t.TempDir(), Machine: m, Keys: keys, Node: "controller-0",
 		Now: time.Now, Image: []images.Component{{Name: cephPart}},
 		Ceph: func(context.Context, api.CredentialRequest) (*api.Credentials, error) {
 			return &api.Credentials{Address: "[v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]", Secrets: map[string][]byte{

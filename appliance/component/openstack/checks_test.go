@@ -133,7 +133,7 @@ func TestMachines(t *testing.T) {
 		},
 	}
 	m := &ended{}
-	h := &Controller{Host: Host{Root: t.TempDir(), Machine: m, Node: "controller-0", Now: time.Now}, Control: true}
+	h := &Controller{Host: Host{Root: t.TempDir(), Machine: m, Node: "controller-0", Now: time.Now}, Placed: placed}
 	h.Open = func(string) (Database, error) { return db, nil }
 	config := &spec.Config{Shared: spec.Shared{Components: spec.Components{OpenStack: &spec.OpenStack{}}}}
 	const want = `major machine-failed openstack/machine/1: virtual machine web failed: No valid host was found
@@ -221,7 +221,7 @@ func TestDown(t *testing.T) {
 		m.running[unit] = time.Now()
 	}
 	locked := false
-	h := &Compute{RunsWorkloads: true, Control: true, Locked: func() bool { return locked }, Host: Host{
+	h := &Compute{RunsWorkloads: true, Placed: placed, Locked: func() bool { return locked }, Host: Host{
 		Machine: m, Node: "controller-0", Now: time.Now, Controllers: []string{"https://10.0.0.2:7443"},
 		Keys: keep{"ca.crt": []byte(s.RootPEM()),
 			secretsFile: []byte(`{"queue": "YQ==", "metadata": "YQ==", "user.nova": "YQ=="}`)},

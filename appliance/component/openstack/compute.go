@@ -19,7 +19,7 @@ import (
 // Compute runs VMs on this host: nova-compute, libvirt, QEMU, and the host's part of their network.
 type Compute struct {
 	Host
-	Control       bool        // the control plane is on this host
+	Placed        func() bool // reports whether the control plane is placed on this host
 	RunsWorkloads bool        // the host's personality runs workloads
 	Locked        func() bool // reports whether the host is locked; nil: never
 }
@@ -27,17 +27,16 @@ type Compute struct {
 // Name returns the name of the component in the image.
 func (*Compute) Name() string { return "openstack-compute" }
 
-// Wanted reports whether this host should run VMs.
-func (h *Compute) Wanted(c *spec.Config) bool { return c.OpenStack != nil && h.RunsWorkloads }
+// Wanted reports whether this host should run VMs. Only the host of the control plane can, because the message queue
+// and OVN's southbound database are not reachable from others.
+func (h *Compute) Wanted(c *spec.Config) bool {
+	return c.OpenStack != nil && h.RunsWorkloads && h.Placed()
+}
 
 // Steps returns the steps that install the compute services on this host, or remove them.
 func (h *Compute) Steps(c *spec.Config) []component.Step {
 	if !h.Wanted(c) {
 		return h.uninstallSteps(hypervisor{plan: &plan{}})
-	}
-	if !h.Control {
-		return []component.Step{component.Impossible("control plane",
-			errors.New("virtual machines can run only on the site's controller, with personality all-in-one: the message queue and OVN's southbound database are not reachable from other hosts"))}
 	}
 	if h.Locked != nil && h.Locked() {
 		return []component.Step{h.lockStep()}

@@ -151,19 +151,13 @@ func TestSpace(t *testing.T) {
 // TestWanted tells where virtual machines run.
 func TestWanted(t *testing.T) {
 	desired := &spec.Config{Shared: spec.Shared{Components: spec.Components{OpenStack: &spec.OpenStack{}}}}
-	for personality, want := range map[api.Personality]bool{"controller": false, "all-in-one": true, "worker": true,
+	for personality, want := range map[api.Personality]bool{"controller": false, "all-in-one": true, "worker": false,
 		"storage": false, "witness": false} {
-		h := &Compute{Control: personality.RunsControlPlane(), RunsWorkloads: personality.RunsWorkloads(),
+		h := &Compute{Placed: personality.RunsControlPlane, RunsWorkloads: personality.RunsWorkloads(),
 			Host: Host{Machine: &machine{}, Keys: keep{}}}
 		if h.Wanted(desired) != want || h.Wanted(&spec.Config{}) {
 			t.Errorf("%s: wanted is not %v", personality, want)
 		}
-	}
-	apart := &Compute{RunsWorkloads: true}
-	steps := apart.Steps(desired)
-	if err := steps[0].Apply(t.Context()); len(steps) != 1 || err == nil || !strings.Contains(err.Error(),
-		"only on the site's controller") {
-		t.Errorf("a host apart from the controller: %v", err)
 	}
 }
 
@@ -174,7 +168,7 @@ func TestComputeKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	keys := keep{}
-	h := &Compute{Control: true, RunsWorkloads: true, Host: Host{Root: t.TempDir(),
+	h := &Compute{Placed: placed, RunsWorkloads: true, Host: Host{Root: t.TempDir(),
 		Machine: &machine{running: map[string]time.Time{}}, Keys: keys, Node: "controller-0", Now: time.Now,
 		Join: func(_ context.Context, join api.CredentialRequest) (*api.Credentials, error) {
 			return a.Issue(have, controller(), &join, time.Now())
@@ -284,3 +278,5 @@ func serveAPIs(t *testing.T, s *componenttest.Signer, answers map[string]string)
 	t.Cleanup(func() { server.Close() })
 	return listener.Addr().String()
 }
+
+func placed() bool { return true }

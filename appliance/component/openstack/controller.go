@@ -14,8 +14,8 @@ import (
 // Controller runs OpenStack's control plane on this host.
 type Controller struct {
 	Host
-	Control bool                                  // this host is a controller
-	Open    func(socket string) (Database, error) // opens the database; nil outside of tests
+	Placed func() bool                           // reports whether the control plane is placed on this host
+	Open   func(socket string) (Database, error) // opens the database; nil outside of tests
 
 	// The host's mutex guards these.
 	heads        map[string][]string // Alembic heads of the image, which do not change
@@ -26,7 +26,7 @@ type Controller struct {
 func (*Controller) Name() string { return "openstack-controller" }
 
 // Wanted reports whether this host should run the control plane.
-func (h *Controller) Wanted(c *spec.Config) bool { return c.OpenStack != nil && h.Control }
+func (h *Controller) Wanted(c *spec.Config) bool { return c.OpenStack != nil && h.Placed() }
 
 // Steps returns the steps that install the control plane on this host, or remove it.
 func (h *Controller) Steps(c *spec.Config) []component.Step {

@@ -167,7 +167,7 @@ func (s *server) ensure(t *testing.T) (err error) {
 			err = fmt.Errorf("%v", r)
 		}
 	}()
-	h := &Controller{Control: true, Host: Host{Machine: s, Keys: keep{}, Node: "controller-0"},
+	h := &Controller{Placed: placed, Host: Host{Machine: s, Keys: keep{}, Node: "controller-0"},
 		Open: func(string) (Database, error) { return s, nil }, heads: map[string][]string{}}
 	for _, x := range allProjects() {
 		for _, known := range x.schemas {

@@ -20,10 +20,12 @@ import (
 	"roost/appliance/spec"
 )
 
+func placement() *api.Placement { return api.FirstPlacement("c0", "controller-0", site().Controllers) }
+
 func site() *api.Site { return &api.Site{Name: "edge", Controllers: []string{"https://10.0.0.2:7443"}} }
 
 func controller() component.Requester {
-	return component.Requester{Host: &api.Host{Name: "controller-0", Personality: "controller"}, Site: site(),
+	return component.Requester{Host: &api.Host{ID: "c0", Name: "controller-0", Personality: "controller"}, Placement: placement(),
 		Config: &spec.Config{
 			Interfaces: []spec.Interface{{Addresses: []string{"10.0.0.2/24"}}},
 			Shared:     spec.Shared{Components: spec.Components{OpenStack: &spec.OpenStack{}}},
@@ -68,16 +70,16 @@ func TestIssue(t *testing.T) {
 		"worker":         {worker, api.CredentialRequest{}, api.Denied, 0},
 		"not configured": {unwilling, api.CredentialRequest{}, api.Denied, 0},
 		"administrator": {
-			component.Requester{Operator: "ann", Role: "admin", Site: site()}, api.CredentialRequest{}, "", 1,
+			component.Requester{Operator: "ann", Role: "admin", Placement: placement()}, api.CredentialRequest{}, "", 1,
 		},
 		"reader": {
-			component.Requester{Operator: "bob", Role: "reader", Site: site()}, api.CredentialRequest{}, "", 1,
+			component.Requester{Operator: "bob", Role: "reader", Placement: placement()}, api.CredentialRequest{}, "", 1,
 		},
 		"nobody": {
-			component.Requester{Operator: "eve", Role: "", Site: site()}, api.CredentialRequest{}, api.Denied, 0,
+			component.Requester{Operator: "eve", Role: "", Placement: placement()}, api.CredentialRequest{}, api.Denied, 0,
 		},
 		"operator's request": {
-			component.Requester{Operator: "ann", Role: "admin", Site: site()},
+			component.Requester{Operator: "ann", Role: "admin", Placement: placement()},
 			api.CredentialRequest{Requests: map[string]string{certServer: request}}, api.Denied, 0,
 		},
 	} {
@@ -92,7 +94,7 @@ func TestIssue(t *testing.T) {
 			t.Errorf("%s: got %d secrets, want %d: %v", name, len(out.Secrets), test.gets, err)
 		}
 	}
-	out, err := a.Issue(have, component.Requester{Role: "reader", Site: site()}, &api.CredentialRequest{}, time.Now())
+	out, err := a.Issue(have, component.Requester{Role: "reader", Placement: placement()}, &api.CredentialRequest{}, time.Now())
 	if err != nil || string(out.Secrets["user.reader"]) != string(have["user.reader"]) {
 		t.Errorf("a reader does not get the reader's password: %v", err)
 	}
@@ -252,7 +254,7 @@ func TestKeysAndSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	m, joins := &machine{running: map[string]time.Time{}}, 0
-	h := &Controller{Control: true, Host: Host{Root: t.TempDir(), Machine: m, Keys: keep{}, Node: "controller-0",
+	h := &Controller{Placed: placed, Host: Host{Root: t.TempDir(), Machine: m, Keys: keep{}, Node: "controller-0",
 		Now: time.Now, Join: func(_ context.Context, join api.CredentialRequest) (*api.Credentials, error) {
 			joins++
 			return a.Issue(have, controller(), &join, time.Now())

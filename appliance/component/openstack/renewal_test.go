@@ -26,7 +26,7 @@ func TestThreeYears(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &Controller{Control: true, Host: Host{
+	h := &Controller{Placed: placed, Host: Host{
 		Root: root, Machine: m, Keys: keys, Node: "controller-0", Now: func() time.Time { return now },
 		Join: func(_ context.Context, join api.CredentialRequest) (*api.Credentials, error) {
 			return a.Issue(secrets, controller(), &join, now)

@@ -11,7 +11,12 @@ import (
 )
 
 // Restarts lists the services of OpenStack that a change of a host's configuration restarts or stops.
-func Restarts(h *api.Host, before, after *spec.Config, storage func(*spec.Config, int64) int64) []component.Restart {
+func Restarts(
+	h *api.Host, placement *api.Placement, before, after *spec.Config, storage func(*spec.Config, int64) int64,
+) []component.Restart {
+	if !placement.OpenStack.Has(h.ID) {
+		return nil
+	}
 	old, next := predict(h, before, storage), predict(h, after, storage)
 	if component.AddsSiteAddress(before, after) {
 		next.Files = append(next.Files, component.File{Path: keyDir + "/" + certServer + ".crt", Text: "new"})
@@ -32,10 +37,10 @@ func Restarts(h *api.Host, before, after *spec.Config, storage func(*spec.Config
 	})
 }
 
-// predict returns the parts of a host's deployment that depend on its configuration. It ignores the address: OpenStack
-// runs on the first controller, whose address never changes.
+// predict returns the parts of a host's deployment that depend on its configuration. It ignores the address, which
+// does not change.
 func predict(h *api.Host, c *spec.Config, cephMemory func(*spec.Config, int64) int64) (out component.Deployment) {
-	if c.OpenStack == nil || !h.HoldsComponents() {
+	if c.OpenStack == nil {
 		return out
 	}
 	p := plan{spec: c.OpenStack.Defaults(), node: h.Name}

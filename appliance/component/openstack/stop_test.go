@@ -100,7 +100,7 @@ func TestStopOrder(t *testing.T) {
 // and none of it is started again.
 func TestMachinesGoFirst(t *testing.T) {
 	m := &machine{running: map[string]time.Time{unitCompute: time.Now(), unitGuests: time.Now()}}
-	h := &Compute{Control: true, RunsWorkloads: true, Host: Host{Root: t.TempDir(), Machine: m,
+	h := &Compute{Placed: placed, RunsWorkloads: true, Host: Host{Root: t.TempDir(), Machine: m,
 		Keys: keep{}, Now: time.Now}}
 	host := h.Steps(controller().Config)[0]
 	if err := host.Check(t.Context()); err != nil {

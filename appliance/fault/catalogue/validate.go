@@ -13,6 +13,7 @@ import (
 var entities = map[string]string{
 	"site":              "the site",
 	"site/service":      "a service that runs on several hosts",
+	"site/operation":    "a long-running change of a component",
 	"address":           "the address of an API client",
 	"host":              "a host",
 	"host/clock":        "a precision clock of a host",
@@ -29,7 +30,7 @@ var entities = map[string]string{
 	"host/service":      "a service on a host",
 	"host/slot":         "a system slot of a host",
 	"host/supply":       "a power supply of a host",
-	"machine":           "a machine that is not a host yet",
+	"machine":           "a machine that is not a host",
 	"operator":          "an operator",
 	"receiver":          "a receiver of alarms",
 	"release":           "a release",

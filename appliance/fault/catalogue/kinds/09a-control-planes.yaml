@@ -79,3 +79,26 @@
         - do: Check the controller's disk.
           run: roost host health HOST
       independent: true
+
+    - id: operation-stuck
+      title: Operation cannot continue
+      entity: site/operation
+      severity: major
+      after: 1m
+      means: A host cannot finish joining or leaving Kubernetes or Ceph, or Ceph's monitors cannot be rebuilt.
+      effect: No data is lost, and the operation resumes by itself. Until then the site may have less redundancy.
+      remedy:
+        - do: Read what blocks the operation, and run the command that is named there.
+          run: roost site status
+
+    - id: removed-host-running
+      title: Forgotten host is running
+      entity: machine
+      severity: minor
+      after: 30s
+      means: A host that was removed with roost host forget still tries to report to the site.
+      effect: The site and Ceph refuse it, but its pods may still run, and it keeps its IP addresses.
+      remedy:
+        - do: Power the machine off.
+        - do: To use it again, boot it from the network, and approve it with --wipe.
+          run: roost host list

@@ -1,0 +1,31 @@
+package control
+
+import (
+	"context"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/enrol"
+	"roost/appliance/service"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+// services returns the service manager of a store. removable may be nil if the manager does not reconcile.
+func (c *Config) services(
+	s *store.Store, site func(*store.Tx) *spec.Config, removable func(context.Context, string) error,
+) *service.Manager {
+	return service.New(service.Config{
+		Store: s, Host: c.Self.ID, URL: c.Registry, Site: site,
+		HasCephKeys: func(tx *store.Tx) bool { return component.HasSecrets(tx, "ceph") },
+		Addresses:   component.OwnAddresses, Removable: removable, Remove: enrol.Remove,
+	})
+}
+
+// operations returns the changes of components that are in progress. A seed has none.
+func (c *Control) operations(tx *store.Tx) []api.Operation {
+	if c.services == nil {
+		return nil
+	}
+	return c.services.Operations(tx)
+}
