@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
 	"roost/appliance/fault/probe"
@@ -26,8 +28,8 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 		Root: env.root, Machine: env.machine, Keys: keys, Join: env.join("ceph"), Node: a.Name,
 		ID: a.Host, Placement: env.services.Placement, Controller: a.Personality.RunsControlPlane(),
 		InImage:   slices.ContainsFunc(env.image, func(c images.Component) bool { return c.Name == "ceph" }),
-		FreeSpace: env.machine.FreeSpace,
-		OpenDisk:  env.openDisk, DiskName: env.diskNames(), Now: time.Now,
+		FreeSpace: env.machine.FreeSpace, Log: env.log,
+		OpenDisk: env.openDisk, DiskName: env.diskNames(), Now: time.Now,
 		Signatures: func(path string) ([]string, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), diskTimeout)
 			defer cancel()
@@ -35,7 +37,12 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 		},
 	}
 	h.Observe(context.Background()) // for the first heartbeat
-	return h, h.WatchMonitor, nil
+	return h, func(ctx context.Context) error {
+		group, ctx := errgroup.WithContext(ctx)
+		group.Go(func() error { return h.WatchMonitor(ctx) })
+		group.Go(func() error { return h.Run(ctx) })
+		return group.Wait()
+	}, nil
 }
 
 // diskNames returns a function that maps a disk's path to its name in alarms. The name of a disk that the daemon has

@@ -1,18 +1,13 @@
 package ceph
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 )
 
-// cluster is the output of ceph status and ceph osd dump.
+// cluster is the output of ceph status, with the OSD map and the CRUSH map.
 type cluster struct {
 	Quorum []string `json:"quorum_names"`
 	Health struct {
@@ -24,27 +19,41 @@ type cluster struct {
 			State string `json:"state_name"`
 			Count int    `json:"count"`
 		} `json:"pgs_by_state"`
+		Data  float64 `json:"data_bytes"` // of one replica
 		Used  float64 `json:"bytes_used"`
 		Total float64 `json:"bytes_total"`
 	} `json:"pgmap"`
 	Manager struct {
 		Available bool              `json:"available"`
-		Services  map[string]string `json:"services"`
+		Standbys  int               `json:"num_standbys"`
 	} `json:"mgrmap"`
 
 	Files struct { // CephFS
-		ID      int `json:"id"` // 0 if no file system exists
-		Servers []struct {
+		ID       int `json:"id"` // 0 if no file system exists
+		Standbys int `json:"up:standby"`
+		Servers  []struct {
 			Status string `json:"status"`
 		} `json:"by_rank"`
 	} `json:"fsmap"`
 
 	Members struct {
+		Epoch int `json:"epoch"`
 		Count int `json:"num_osds"`
 	} `json:"osdmap"`
 
-	OSDs  []member `json:"-"`
-	Pools []pool   `json:"-"`
+	osdMap `json:"-"`
+	Crush  crushMap  `json:"-"`
+	at     time.Time // when it was read
+}
+
+// osdMap is the output of ceph osd dump.
+type osdMap struct {
+	Epoch        int               `json:"epoch"`
+	CrushVersion int               `json:"crush_version"`
+	OSDs         []member          `json:"osds"`
+	Downs        []downStamp       `json:"osd_xinfo"`
+	Pools        []pool            `json:"pools"`
+	Ranges       map[string]string `json:"range_blocklist"` // expiry times, by address range
 }
 
 // healthCheck is a failing health check of the cluster.
@@ -63,14 +72,16 @@ type member struct {
 	Up   int    `json:"up"`
 	In   int    `json:"in"`
 
-	UpFrom int      `json:"up_from"` // epoch of its last boot
-	State  []string `json:"state"`
+	UpFrom  int      `json:"up_from"` // epoch of its last boot
+	State   []string `json:"state"`
+	Address string   `json:"public_addr"`
 }
 
 // pool is the observed state of a pool.
 type pool struct {
 	Name         string                    `json:"pool_name"`
 	Type         int                       `json:"type"`
+	Rule         int                       `json:"crush_rule"`
 	Size         int                       `json:"size"`
 	MinSize      int                       `json:"min_size"`
 	Applications map[string]map[string]any `json:"application_metadata"`
@@ -86,122 +97,53 @@ type poolSpec struct {
 	groups      int    // minimum number of placement groups; Ceph's default when 0
 }
 
-// The cluster status is cached, because a query costs two Python processes. A healthy cluster is polled rarely. One
-// that is converging is polled often at first, then with backoff.
-const (
-	ttlHealthy = 30 * time.Second
-	ttlMin     = time.Second
-	ttlMax     = 15 * time.Second
-)
-
-// ceph runs the ceph program as the administrator of the cluster.
-func (h *Host) ceph(ctx context.Context, input []byte, args ...string) ([]byte, error) {
-	out, err := h.Machine.Run(ctx, input, "ceph", append([]string{"--connect-timeout", "5"}, args...)...)
-	if err != nil {
-		return nil, fmt.Errorf("cannot run ceph %s: %w", strings.Join(args, " "), err)
-	}
-	return out, nil
+// inState reports whether a combination of states of a placement group, such as active+clean, has one of the states.
+func inState(combination string, states ...string) bool {
+	return slices.ContainsFunc(strings.Split(combination, "+"), func(s string) bool { return slices.Contains(states, s) })
 }
 
-// query runs a command and decodes its JSON.
-func (h *Host) query(ctx context.Context, into any, args ...string) error {
-	out, err := h.ceph(ctx, nil, append(args, "--format", "json")...)
-	if err != nil {
-		return err
+// count returns the number of placement groups in one of the states, and of all.
+func (c *cluster) count(states ...string) (n, total int) {
+	for _, g := range c.Placement.Groups {
+		if total += g.Count; inState(g.State, states...) {
+			n += g.Count
+		}
 	}
-	if err := json.Unmarshal(out, into); err != nil {
-		return fmt.Errorf("cannot read the output of ceph %s: %w", strings.Join(args, " "), err)
-	}
-	return nil
+	return n, total
 }
 
-// status is the cached cluster status.
-type status struct {
-	cluster *cluster
-	at      time.Time
-	healthy bool      // all steps succeeded with it; a cluster without disks is healthy too
-	since   time.Time // when the cluster became unhealthy or was last changed
+// any reports whether a placement group is in one of the states.
+func (c *cluster) any(states ...string) bool {
+	n, _ := c.count(states...)
+	return n > 0
 }
 
-// dataAccess is the cached data availability on a host with OSDs but no monitor.
-type dataAccess struct {
-	at        time.Time
-	available bool // all data can be read and written
+// all reports whether all placement groups are in a state.
+func (c *cluster) all(state string) bool {
+	n, total := c.count(state)
+	return n == total
 }
 
-// fresh reports whether the cached status is still valid.
-func (s *status) fresh(now time.Time) bool {
-	ttl := ttlHealthy
-	if !s.healthy {
-		ttl = min(max(now.Sub(s.since)/16, ttlMin), ttlMax)
-	}
-	return s.cluster != nil && now.Sub(s.at) < ttl
+// moving reports whether Ceph is copying data, or is about to.
+func (c *cluster) moving() bool {
+	return c.any("peering", "activating", "recovering", "recovery_wait", "backfilling", "backfill_wait",
+		"backfill_toofull", "recovery_toofull")
 }
 
-// clusterStatus returns the cluster status, from the cache if it is fresh.
-func (h *Host) clusterStatus(ctx context.Context) (*cluster, error) {
-	h.mu.Lock()
-	last, fresh := h.last.cluster, h.last.fresh(h.Now())
-	h.mu.Unlock()
-	if fresh {
-		return last, nil
-	}
-	c := &cluster{}
-	if err := h.query(ctx, c, "status"); err != nil {
-		return nil, err
-	}
-	dump := struct {
-		OSDs  []member `json:"osds"`
-		Pools []pool   `json:"pools"`
-	}{}
-	if err := h.query(ctx, &dump, "osd", "dump"); err != nil {
-		return nil, err
-	}
-	c.OSDs, c.Pools = dump.OSDs, dump.Pools
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.last.cluster, h.last.at = c, h.Now()
-	return c, nil
+// progress returns the share of placement groups that are clean in percent, rounded down so that it changes rarely.
+func (c *cluster) progress() int {
+	n, total := c.count("clean")
+	return min(100*n/max(total, 1)/5*5, 95)
 }
 
-// recordHealth records the result of the last step.
-func (h *Host) recordHealth(healthy bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.last.healthy && !healthy {
-		h.last.since = h.Now()
+// stored estimates the bytes that one replica of all data occupies, including its metadata.
+func (c *cluster) stored() int64 {
+	const empty = 300 << 20 // at most, of an OSD without data
+	copies := 1
+	for _, p := range c.Pools {
+		copies = max(copies, p.Size)
 	}
-	h.last.healthy = healthy
-}
-
-// invalidate discards the cached status before an action that changes the cluster.
-func (h *Host) invalidate() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.last = status{since: h.Now()}
-}
-
-// inQuorum returns nil if the monitor of this host is in the quorum.
-func (c *cluster) inQuorum(node string) error {
-	if !slices.Contains(c.Quorum, node) {
-		return fmt.Errorf("monitor %s is not in the quorum", node)
-	}
-	return nil
-}
-
-// checkManager returns nil if a manager is active and serves Prometheus metrics at address.
-func (c *cluster) checkManager(address netip.Addr) error {
-	if !c.Manager.Available {
-		return errors.New("no Ceph manager is available")
-	}
-	at := c.Manager.Services["prometheus"]
-	if at == "" {
-		return errors.New("the Ceph manager does not serve metrics yet")
-	}
-	if u, err := url.Parse(at); err != nil || u.Hostname() != address.String() {
-		return fmt.Errorf("the Ceph manager serves metrics at %s instead of %s", at, address)
-	}
-	return nil
+	return int64(max(c.Placement.Data, (c.Placement.Used-float64(empty*len(c.OSDs)))/float64(copies)))
 }
 
 // replicatedPools returns the replicated pools. Users may also have created erasure-coded ones.
@@ -209,8 +151,8 @@ func (c *cluster) replicatedPools() []pool {
 	return slices.DeleteFunc(slices.Clone(c.Pools), func(p pool) bool { return p.Type == erasure })
 }
 
-// checkPools returns nil if the pools exist with their applications, and replicated pools have the configured size.
-func (c *cluster) checkPools(specs []poolSpec, copies int) error {
+// checkPools returns nil if the pools exist with their applications.
+func (c *cluster) checkPools(specs []poolSpec) error {
 	for _, w := range specs {
 		i := slices.IndexFunc(c.Pools, func(p pool) bool { return p.Name == w.name })
 		if i < 0 {
@@ -220,30 +162,7 @@ func (c *cluster) checkPools(specs []poolSpec, copies int) error {
 			return fmt.Errorf("application %[2]s is not enabled on pool %[1]s yet", w.name, w.application)
 		}
 	}
-	for _, p := range c.replicatedPools() {
-		if needed := c.desiredMinSize(p, copies); p.Size != copies || p.MinSize != needed {
-			return fmt.Errorf(
-				"pool %s has size %d and min_size %d instead of %d and %d",
-				p.Name,
-				p.Size,
-				p.MinSize,
-				copies,
-				needed,
-			)
-		}
-	}
 	return nil
-}
-
-// desiredMinSize returns the min_size that a pool should have. A lower value is not raised until all placement groups
-// are clean: otherwise the change would block writes on a site with a missing disk.
-func (c *cluster) desiredMinSize(p pool, copies int) int {
-	for _, g := range c.Placement.Groups {
-		if p.MinSize < minSize(copies) && !slices.Contains(strings.Split(g.State, "+"), "clean") {
-			return p.MinSize
-		}
-	}
-	return minSize(copies)
 }
 
 // checkOSD returns nil if an OSD is up and in.
@@ -288,7 +207,7 @@ func (c *cluster) healthy() error {
 // reachable returns nil if all data can be read and written.
 func (c *cluster) reachable() error {
 	for _, g := range c.Placement.Groups {
-		if !slices.Contains(strings.Split(g.State, "+"), "active") {
+		if !inState(g.State, "active") {
 			return fmt.Errorf("%d placement groups of Ceph are %s", g.Count, g.State)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/images/durable"
 )
@@ -16,6 +17,10 @@ type osd struct {
 	ID        int    `json:"id"` // assigned by the cluster; -1 before that
 	Encrypted bool   `json:"encrypted,omitempty"`
 	Created   bool   `json:"made,omitempty"` // creation is complete; until then the disk has no user data
+	Size      int64  `json:"size,omitempty"` // of the disk, in bytes
+
+	Weight  int  `json:"weight,omitempty"`  // CRUSH weight before its retirement began; 0 if it is not retiring
+	Retired bool `json:"retired,omitempty"` // its data has moved to other disks
 }
 
 // recordsFile stores the records of all OSDs of this host.
@@ -38,6 +43,17 @@ func (h *Host) readRecords() (map[string]osd, error) {
 
 func (h *Host) saveRecord(o *osd) error {
 	return h.updateRecords(o, func(list map[string]osd) { list[o.UUID] = *o })
+}
+
+// editRecord changes some fields of a record, unless it was deleted. The steps and the loop change different ones.
+func (h *Host) editRecord(o *osd, edit func(*osd)) error {
+	edit(o)
+	return h.updateRecords(o, func(list map[string]osd) {
+		if stored, ok := list[o.UUID]; ok {
+			edit(&stored)
+			list[o.UUID] = stored
+		}
+	})
 }
 
 func (h *Host) deleteRecord(o *osd) error {
@@ -66,12 +82,14 @@ func (h *Host) updateRecords(o *osd, change func(map[string]osd)) error {
 type action string
 
 const (
-	skip   action = "nothing" // the disk is gone and its OSD was purged
+	skip   action = "nothing" // the disk is gone or has left, and its OSD was purged
 	refuse action = "refuse"
 	create action = "create" // create an OSD, or resume its creation
 	adopt  action = "adopt"  // an OSD of this cluster for which this host has no record
 	serve  action = "serve"  // its OSD exists
 	purge  action = "purge"  // remove its OSD from the cluster
+	retire action = "retire" // its data has moved, and the loop purges its OSD
+	drop   action = "drop"   // delete the record of an OSD that was purged, or whose disk is in another host
 )
 
 // remedy is the advice for a disk that failed or was removed.
@@ -88,15 +106,19 @@ func decide(disk spec.CephDisk, record *osd, found *contents, readErr error, fsi
 	case disk.Gone && record.Created && found.is(record):
 		return serve,
 			fmt.Errorf("disk %s is marked as gone, but is connected and has OSD %d; remove gone: true from its entry, or disconnect the disk", disk.Path, record.ID)
-	case disk.Gone:
+	case disk.Gone, disk.Leave && record != nil && !record.Created:
 		return purge, nil
+	case disk.Leave && record != nil && record.Retired:
+		return retire, nil
+	case disk.Leave && record == nil && !found.belongsTo(fsid):
+		return skip, nil
 	case found == nil && record != nil && record.Created:
 		return refuse, fmt.Errorf("disk %s of OSD %d cannot be read: %w; %s", disk.Path, record.ID, readErr, remedy)
 	case found == nil:
 		return refuse, fmt.Errorf("cannot use disk %s: %w", disk.Path, readErr)
 	case found.is(record) && !record.Created:
 		return create, nil
-	case found.is(record) && disk.Encrypt && !record.Encrypted:
+	case found.is(record) && disk.Encrypt && !record.Encrypted && !disk.Leave:
 		return serve,
 			fmt.Errorf("disk %s is not encrypted, and cannot be encrypted while it has OSD %d; set encrypt: false, or replace the disk", disk.Path, record.ID)
 	case found.is(record):
@@ -104,12 +126,68 @@ func decide(disk spec.CephDisk, record *osd, found *contents, readErr error, fsi
 	case record != nil && record.Created:
 		return refuse, fmt.Errorf("disk %s is not the disk of OSD %d: it contains %s; %s", disk.Path,
 			record.ID, found, remedy)
-	case found.osd != nil && found.osd.finished() && found.osd.meta["ceph_fsid"] == fsid:
+	case found.belongsTo(fsid):
 		return adopt, nil
 	case found.blank() || disk.Wipe:
 		return create, nil
+	case found.osd != nil && found.osd.finished():
+		return refuse, fmt.Errorf("disk %s contains %s, which is not this site's, and is left untouched; "+
+			"return it to its cluster, or set wipe: true to erase it", disk.Path, found)
 	}
 	return refuse, fmt.Errorf("disk %s contains %s and is left untouched; set wipe: true to erase it", disk.Path, found)
+}
+
+// review corrects the action for a disk with the cluster's OSD map.
+func (b *reconciler) review(d *disk, c *cluster) {
+	if d.record != nil && d.record.Created && d.action != purge {
+		if o := c.find(d.record.UUID); o == nil || o.host != "" && o.host != b.node && !d.found.is(d.record) {
+			d.action, d.refused = drop, nil
+		}
+	}
+	if d.action != adopt {
+		return
+	}
+	const purged = "disk %s contains %s, but that OSD is not in the cluster, and the disk is left untouched"
+	switch o := c.find(d.found.osd.uuid); {
+	case o != nil && d.found.osd.encrypted && o.host != "" && o.host != b.node:
+		d.action, d.refused = refuse, fmt.Errorf("disk %s contains OSD %d, which only host %s can decrypt; "+
+			"return the disk, or set gone: true in its entry for that host and wipe: true in this one", d.Path, o.ID, o.host)
+	case o != nil:
+	case d.Leave:
+		b.mayReuse(d) // so that wipe can replace leave
+		d.action = skip
+	case !b.mayReuse(d):
+		d.action, d.refused = refuse, fmt.Errorf(purged+" although its entry sets wipe. To erase it, "+
+			"remove wipe: true from the entry and then set it again", d.Path, d.found)
+	case c.any(unsafeStates...) || len(c.Placement.Groups) == 0 || !c.Manager.Available:
+		d.action, d.refused = refuse, fmt.Errorf(purged+". It may have the only copy of data that is missing now: "+
+			"keep it until 'ceph status' shows all placement groups again, then set wipe: true to reuse it", d.Path, d.found)
+	case d.Wipe:
+		d.action = create
+	default:
+		d.action, d.refused = refuse, fmt.Errorf(purged+". No data is missing in the cluster: "+
+			"set wipe: true to reuse the disk", d.Path, d.found)
+	}
+}
+
+// mayReuse reports whether the entry of a disk whose OSD is not in the cluster allows to erase it, or has no wipe yet.
+// The setting may be left over from the OSD's creation, and the monitors may have lost the OSD. It therefore counts
+// only if it is set after the refusal, or if a host of this name was removed with its OSDs.
+func (b *reconciler) mayReuse(d *disk) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if uuid := d.found.osd.uuid; !d.Wipe && !slices.Contains(b.refusedOSDs, uuid) {
+		b.refusedOSDs = append(b.refusedOSDs, uuid)
+	}
+	return slices.Contains(b.refusedOSDs, d.found.osd.uuid) || slices.ContainsFunc(b.plan.placement.Departures,
+		func(gone api.Departure) bool {
+			return gone.Name == b.node && gone.State == api.Removed && !gone.KeepDisks
+		})
+}
+
+// belongsTo reports whether the disk has a complete OSD of a cluster.
+func (c *contents) belongsTo(fsid string) bool {
+	return c != nil && c.osd != nil && c.osd.finished() && c.osd.meta["ceph_fsid"] == fsid
 }
 
 // is reports whether the disk has the OSD, or was marked for it.
@@ -148,7 +226,8 @@ type disk struct {
 	refused error
 }
 
-// disks inspects the disks that are configured for this host, and others that have an OSD.
+// disks inspects the disks that are configured for this host, and others that have an OSD. The actions rest on the last
+// known OSD map, so a caller must read the current one before it drops a record or wipes a disk.
 func (b *reconciler) disks() ([]disk, error) {
 	records, err := b.records()
 	if err != nil {
@@ -180,6 +259,11 @@ func (b *reconciler) disks() ([]disk, error) {
 			path = list[i].Path // the recorded path was that of another disk, now gone
 		}
 		list = append(list, b.unconfigured(&o, path))
+	}
+	if c := b.lastStatus(); c != nil {
+		for i := range list {
+			b.review(&list[i], c)
+		}
 	}
 	return list, nil
 }
@@ -218,7 +302,7 @@ func (b *reconciler) unconfigured(o *osd, path string) disk {
 	d.found, d.readErr = b.inspectDisk(path)
 	if d.action, d.refused = decide(d.CephDisk, o, d.found, d.readErr, b.fsid()); d.action == serve {
 		d.refused = fmt.Errorf(
-			"disk %s has OSD %d but is not in the configuration; add it, or add it with gone: true and disconnect it",
+			"disk %s has OSD %d but is not in the configuration; add it, with leave: true to retire it",
 			path, o.ID)
 	}
 	return d
@@ -234,6 +318,7 @@ func (h *Host) inspectDisk(path string) (*contents, error) {
 	if err != nil {
 		return nil, err
 	}
+	found.size = device.Size()
 	return &found, nil
 }
 

@@ -1,6 +1,7 @@
 package ceph
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -13,7 +14,7 @@ import (
 	"roost/appliance/spec"
 )
 
-// Checks returns the health checks: of the cluster on the monitor's host, and of the local OSDs on every host.
+// Checks returns the health checks: of the cluster on its coordinator, and of the local OSDs on every host.
 func (h *Host) Checks() []component.Check {
 	return []component.Check{
 		{Source: "ceph", Find: h.findHealth, ErrorKind: "ceph-silent"},
@@ -24,8 +25,8 @@ func (h *Host) Checks() []component.Check {
 	}
 }
 
-// checkContext returns the reconciler for a health check, and whether this host runs the monitor.
-func (h *Host) checkContext(c *spec.Config) (b *reconciler, control bool, err error) {
+// checkContext returns the reconciler for a health check, and whether this host runs a manager.
+func (h *Host) checkContext(c *spec.Config) (b *reconciler, manages bool, err error) {
 	p, err := h.plan(c)
 	if !p.manages {
 		err = nil // the steps report it
@@ -33,18 +34,60 @@ func (h *Host) checkContext(c *spec.Config) (b *reconciler, control bool, err er
 	return &reconciler{Host: h, plan: p}, p.manages, err
 }
 
-// findHealth uses the status that the steps cache, because each query costs two processes.
+// findHealth uses the status that the steps cache. Only the coordinator reports the state of the cluster. Every
+// manager's host reports that the monitors do not respond, because the coordinator may have failed with them.
 func (h *Host) findHealth(ctx context.Context, config *spec.Config, f *component.Faults) error {
-	b, control, err := h.checkContext(config)
-	if err != nil || !control {
+	b, manages, err := h.checkContext(config)
+	if err != nil || !manages {
 		return err
 	}
 	c, err := b.clusterStatus(ctx)
 	if err != nil {
-		return fmt.Errorf("the monitor is not responding: %w", err)
+		return fmt.Errorf("the monitors are not responding: %w", err)
 	}
-	c.faults(f, b.spec.Files)
+	if b.coordinates {
+		c.faults(f, b.spec.Files)
+		b.redundancyFaults(c, f)
+	}
 	return nil
+}
+
+// redundancyFaults adds the conditions that reduce the cluster's ability to survive the loss of a host.
+func (b *reconciler) redundancyFaults(c *cluster, f *component.Faults) {
+	t, hosts := b.target(c), c.storageHosts()
+	switch short := cmp.Or(t.short, t.withRepair(t.checkPlaces(hosts), hosts, c.stored())); {
+	case short != nil:
+		f.Add("ceph-too-few-hosts", "ceph", nil, fmt.Sprintf("Ceph can keep only %d of %d replicas: %v",
+			min(t.copies, t.places(hosts)), b.spec.Copies, short))
+	case t.waiting != nil:
+		f.Add("ceph-not-redundant", "ceph", nil, "the replicas cannot move to different hosts: "+t.waiting.Error())
+	case t.limit() > 1 && len(hosts) > 1 && t.copies-t.limit() < minSize(t.copies):
+		f.Add("ceph-not-redundant", "ceph", nil, fmt.Sprintf(
+			"%d replicas are on %d hosts, so I/O can stop with one of them; add a host with disks", t.copies, len(hosts)))
+	}
+	var down []string
+	for _, host := range c.Crush.hosts() {
+		osds := c.osdsOn(host.Name)
+		if len(osds) > 0 && !slices.ContainsFunc(osds, func(o placedOSD) bool { return o.Up == 1 || o.weight == 0 }) {
+			down = append(down, host.Name)
+		}
+	}
+	if len(down) > 0 && len(c.Crush.hosts()) > 1 {
+		f.Add("ceph-host-down", "ceph", component.Names{"HOST": down[0]},
+			"all OSDs are down on "+strings.Join(down, ", "))
+	}
+	if len(b.plan.placement.Managers.Members()) > 1 {
+		var missing []string
+		if c.Manager.Standbys == 0 {
+			missing = append(missing, "the manager has no standby")
+		}
+		if b.spec.Files && c.Files.ID > 0 && c.Files.Standbys == 0 {
+			missing = append(missing, "the metadata server has no standby")
+		}
+		if len(missing) > 0 {
+			f.Add("ceph-no-standby", "ceph", nil, strings.Join(missing, "; "))
+		}
+	}
 }
 
 // kindOf returns the alarm kind for a health check of Ceph 18 (Ceph's documentation, "Health checks" and "CephFS
@@ -64,13 +107,15 @@ func kindOf(code string) string {
 		return "ceph-slow"
 	case "FS_DEGRADED", "FS_WITH_FAILED_MDS", "MDS_ALL_DOWN", "MDS_READ_ONLY", "MDS_UP_LESS_THAN_MAX":
 		return "ceph-files-down"
+	case "MON_CLOCK_SKEW":
+		return "ceph-clock-skew"
 
 	case "OSD_CHASSIS_DOWN", "OSD_DOWN", "OSD_HOST_DOWN", "OSD_RACK_DOWN", "OSD_ROOT_DOWN":
-		return "" // the disk's host raises ceph-disk-down
-	case "MON_DISK_CRIT", "MON_DISK_LOW":
-		return "" // filesystem-full covers these
+		return "" // the disk's host raises ceph-disk-down; see also redundancyFaults
+	case "MON_DISK_CRIT", "MON_DISK_LOW", "MON_DOWN":
+		return "" // the monitor's host reports these, or is offline
 	case "MDS_INSUFFICIENT_STANDBY", "POOL_NO_REDUNDANCY", "TOO_FEW_OSDS":
-		return "" // the site was built with one host, one disk or one copy
+		return "" // the site was built that way, or redundancyFaults reports it
 	case "MANY_OBJECTS_PER_PG", "POOL_PG_NUM_NOT_POWER_OF_TWO", "POOL_TOO_FEW_PGS", "POOL_TOO_MANY_PGS",
 		"SMALLER_PGP_NUM", "TOO_FEW_PGS":
 		return "" // Ceph chooses these numbers, and corrects them
@@ -118,7 +163,7 @@ func (c *cluster) faults(f *component.Faults, hasFiles bool) {
 	}
 }
 
-// findDisks detects OSDs of this host that are not running. The controller also checks that they are up and in.
+// findDisks detects OSDs of this host that are not running, or not up and in, and disks that need an operator.
 func (h *Host) findDisks(ctx context.Context, config *spec.Config, f *component.Faults) error {
 	b, _, err := h.checkContext(config)
 	if err != nil {
@@ -133,8 +178,8 @@ func (h *Host) findDisks(ctx context.Context, config *spec.Config, f *component.
 		o := notes[uuid]
 		entity := f.Host + "/disk/" + h.diskName(o.Path)
 		isGone := func(d spec.CephDisk) bool { return d.Path == o.Path && d.Gone }
-		if slices.ContainsFunc(b.spec.On(b.node), isGone) || !o.Created {
-			continue // acknowledged as gone, or still being created
+		if slices.ContainsFunc(b.spec.On(b.node), isGone) || !o.Created || o.Retired {
+			continue // acknowledged as gone, still being created, or being purged
 		}
 		state, err := h.Machine.UnitState(ctx, o.unit().Name)
 		if err != nil {
@@ -155,6 +200,35 @@ func (h *Host) findDisks(ctx context.Context, config *spec.Config, f *component.
 			f.Add("ceph-disk-down", entity, nil, b.node+": "+reason)
 		}
 	}
+	return b.diskFaults(cached, f)
+}
+
+// diskFaults adds the conditions of disks that have no OSD or cannot leave, and of OSDs that have no disk.
+func (b *reconciler) diskFaults(c *cluster, f *component.Faults) error {
+	if b.fsid() == "" {
+		return nil // every OSD would count as that of another cluster
+	}
+	list, err := b.disks()
+	if err != nil {
+		return err
+	}
+	entity := func(path string) string { return f.Host + "/disk/" + b.diskName(path) }
+	for _, d := range list {
+		if d.action == refuse && d.record == nil && d.found != nil {
+			f.Add("ceph-disk-refused", entity(d.Path), nil, b.node+": "+d.refused.Error())
+		}
+	}
+	for _, o := range b.orphans(c, list) {
+		f.Add("ceph-disk-down", f.Host+"/disk/"+osdName(o.ID), nil, fmt.Sprintf(
+			"%s: no configured disk has OSD %d; list its disk, with gone: true if it is lost", b.node, o.ID))
+	}
+	var retiring []api.Operation
+	b.update(func() { retiring = b.retiring })
+	for _, op := range retiring {
+		if op.Blocker != "" {
+			f.Add("ceph-retire-blocked", entity(op.Subject), nil, b.node+": "+op.Blocker)
+		}
+	}
 	return nil
 }
 
@@ -163,16 +237,6 @@ func (h *Host) hasDiskKey() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.diskKey != nil
-}
-
-// cachedStatus returns the cached cluster status, or nil if it is stale.
-func (h *Host) cachedStatus() *cluster {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.Now().Sub(h.last.at) > 2*ttlHealthy {
-		return nil
-	}
-	return h.last.cluster
 }
 
 // diskName returns the name of a disk in alarms. It is also called while the disk is present, so DiskName can cache

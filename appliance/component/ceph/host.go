@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -38,7 +39,8 @@ type Device interface {
 
 // Host runs Ceph on this host.
 type Host struct {
-	Root    string // root directory; / outside of tests
+	Log     *slog.Logger // may be nil
+	Root    string       // root directory; / outside of tests
 	Machine Machine
 	Keys    component.Files // the directory var/lib/roost/ceph
 	Join    func(context.Context, api.CredentialRequest) (*api.Credentials, error)
@@ -55,15 +57,16 @@ type Host struct {
 	// Dial connects to the daemons of this host; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-	mu       sync.Mutex // guards the fields below, and the OSD records
-	last     status
-	data     dataAccess
-	diskKey  []byte            // disk encryption key of this host; held in memory only
-	verified map[string]string // options that were confirmed in the cluster
+	mu          sync.Mutex // guards the fields below, and the OSD records
+	last        status
+	diskKey     []byte            // disk encryption key of this host; held in memory only
+	refusedOSDs []string          // UUIDs of purged OSDs whose disks were seen without wipe
+	verified    map[string]string // options that were confirmed in the cluster
 
 	seen       observations
 	sanRenewal component.SANRenewal
-	stops      stopCache
+	loop
+	stops stopCache
 }
 
 // Name returns the name of the component.
@@ -78,6 +81,7 @@ func (h *Host) Wanted(c *spec.Config) bool {
 
 // Steps returns the steps that install Ceph on this host, or remove it.
 func (h *Host) Steps(c *spec.Config) []component.Step {
+	h.configure(c)
 	if !h.Wanted(c) {
 		return []component.Step{{Name: "uninstall", Check: h.isUninstalled, Apply: h.uninstall, Limit: 5 * time.Minute}}
 	}
@@ -235,7 +239,7 @@ func (b *reconciler) checkOSDs(c *cluster) error {
 		return err
 	}
 	for _, d := range list {
-		if d.action == serve {
+		if d.action == serve && !d.Leave {
 			if err := c.checkOSD(d.record); err != nil {
 				return err
 			}

@@ -115,8 +115,9 @@ type world struct {
 	logins  map[string]string // keys of OSDs, by UUID
 	locks   map[string]string // keys of encrypted disks, likewise
 	pools   []pool
-	groups  string          // state of all placement groups; empty: all is well
-	files   bool            // a file system
+	groups  string // state of all placement groups; empty: all is well
+	files   bool   // a file system
+	maps    clusterMaps
 	shared  bool            // and a place in it for volumes of pods
 	users   string          // keyrings that were imported
 	objects map[string]bool // users of the gateway, by the names of their keys
@@ -163,12 +164,12 @@ func (w *world) UnitStarted(_ context.Context, unit string) (time.Time, error) {
 func (w *world) StopUnit(_ context.Context, unit string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.units[unit] == "" {
-		return nil
+	if w.units[unit] != "" {
+		if err := w.act("stop %s", unit); err != nil {
+			return err
+		}
 	}
-	if err := w.act("stop %s", unit); err != nil {
-		return err
-	}
+	w.markDown(unit)
 	delete(w.units, unit)
 	return nil
 }
@@ -256,6 +257,12 @@ func (w *world) Run(_ context.Context, input []byte, program string, args ...str
 	if program == "radosgw-admin" {
 		return nil, w.makeUser(input, args)
 	}
+	if program == "crushtool" {
+		return w.runCrushtool(args)
+	}
+	if out, known, err := w.runMapCommand(input, args); known {
+		return out, err
+	}
 	if program != "ceph" || args[0] != "--connect-timeout" || strings.Contains(strings.Join(args, " "), "==") {
 		return nil, fmt.Errorf("cannot run %s %q", program, args)
 	}
@@ -271,10 +278,6 @@ func (w *world) Run(_ context.Context, input []byte, program string, args ...str
 		return nil, fmt.Errorf("access denied to %s: %w", line, err)
 	}
 	switch {
-	case line == "status":
-		return w.status(), nil
-	case line == "osd dump":
-		return json.Marshal(map[string]any{"osds": w.osds, "pools": w.pools, "osd_xinfo": w.downs})
 	case line == "config dump":
 		return json.Marshal(slices.Collect(maps.Values(w.options)))
 	case line == "pg stat":
@@ -314,15 +317,13 @@ func (w *world) Run(_ context.Context, input []byte, program string, args ...str
 		w.pools[i].Applications[fields[5]] = map[string]any{}
 	case "pool set":
 		return nil, w.setPool(fields[3], fields[4], fields[5])
-	case "purge " + fields[2]:
-		w.osds = slices.DeleteFunc(w.osds, func(m member) bool { return fmt.Sprint(m.ID) == fields[2] })
 	default:
 		return nil, fmt.Errorf("unknown command %s", line)
 	}
 	return nil, nil
 }
 
-// setPool refuses what Ceph refuses, and lowers what it lowers by itself.
+// setPool refuses what Ceph refuses, and resets min_size as it does.
 func (w *world) setPool(name, setting, value string) error {
 	n, err := strconv.Atoi(value)
 	p := &w.pools[slices.IndexFunc(w.pools, func(p pool) bool { return p.Name == name })]
@@ -334,7 +335,7 @@ func (w *world) setPool(name, setting, value string) error {
 	case setting == "size" && n == 1 && w.options["mon_allow_pool_size_one"]["value"] != "true":
 		return errors.New("configuring pool size as 1 is disabled by default")
 	case setting == "size":
-		p.Size, p.MinSize = n, min(p.MinSize, n)
+		p.Size, p.MinSize = n, minSize(n)
 	case n > p.Size:
 		return fmt.Errorf("pool min_size must be between 1 and size, which is set to %d", p.Size)
 	default:
@@ -360,7 +361,7 @@ func (w *world) newOSD(uuid string, input []byte) ([]byte, error) {
 	if err := w.act("ceph osd new"); err != nil {
 		return nil, err
 	}
-	w.osds, w.logins[uuid] = append(w.osds, member{ID: id, UUID: uuid, State: []string{"new"}}), secret.Key
+	w.osds, w.logins[uuid] = append(w.osds, member{ID: id, UUID: uuid, In: 1, State: []string{"new"}}), secret.Key
 	return fmt.Appendf(nil, "%d\n", id), nil
 }
 
@@ -682,7 +683,7 @@ func TestCrash(t *testing.T) {
 			if err := w.ensure(w.host(), c); err != nil {
 				t.Fatalf("died before act %d of %v, then: %v", n, w.acts, err)
 			}
-			if len(w.osds) != 3 || len(w.pools) != 1 {
+			if w.checkMarkedOut(); len(w.osds) != 3 || len(w.pools) != 1 {
 				t.Errorf("died before act %d: OSDs %v, pools %v", n, w.osds, w.pools)
 			}
 		}

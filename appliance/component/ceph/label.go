@@ -143,6 +143,7 @@ func parseMark(b []byte) string {
 type contents struct {
 	osd    *label // nil if the disk has no OSD
 	mark   string // UUID of the OSD whose creation began
+	size   int64  // of the disk, in bytes
 	others string // any other data; empty for a blank disk
 }
 

@@ -2,29 +2,49 @@ package ceph
 
 import (
 	"context"
-	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 )
 
-// options returns the options that depend on the replica count. They are stored in the monitor's configuration
-// database, which running daemons follow; a change of ceph.conf would restart every daemon. An earlier release sets
-// them in ceph.conf, which takes precedence after a rollback.
-func (p plan) options() map[string]string {
-	return map[string]string{
-		"osd_pool_default_size":          strconv.Itoa(p.spec.Copies),
-		"osd_pool_default_min_size":      strconv.Itoa(minSize(p.spec.Copies)),
-		"mon_allow_pool_size_one":        strconv.FormatBool(p.spec.Copies == 1),
-		"mon_warn_on_pool_no_redundancy": strconv.FormatBool(p.spec.Copies > 1),
+// options returns the options that depend on the replication and on the hosts. They are stored in the monitors'
+// configuration database, which running daemons follow; a change of ceph.conf would restart every daemon. An earlier
+// release sets some of them in ceph.conf, which takes precedence after a rollback.
+func options(c *cluster, r replication) map[string]string {
+	list := map[string]string{
+		"osd_pool_default_size":          strconv.Itoa(r.copies),
+		"osd_pool_default_min_size":      strconv.Itoa(minSize(r.copies)),
+		"mon_allow_pool_size_one":        strconv.FormatBool(r.copies == 1),
+		"mon_warn_on_pool_no_redundancy": strconv.FormatBool(r.copies > 1),
+		// A client that breaks a lock blocklists its holder, which may be cut off for more than the default of an hour.
+		"mon_osd_blocklist_default_expire": strconv.Itoa(blocklistSeconds),
+		// Clients outside the site read only this database. By default they wait 30 seconds for a dead monitor.
+		"mon_client_ping_interval": "2",
+		"mon_client_ping_timeout":  "8",
 	}
+	hosts := c.storageHosts()
+	if len(c.Crush.hosts()) < 2 && !slices.ContainsFunc(c.Crush.Rules, func(r rule) bool { return r.perHost() > 0 }) {
+		return list
+	}
+	list["osd_pool_default_crush_rule"] = strconv.Itoa(c.Crush.ruleID(r.perHost))
+	// Reports are counted by host. Without enough of them, a dead OSD blocks I/O for 15 minutes.
+	list["mon_osd_min_down_reporters"] = strconv.Itoa(min(max(len(hosts)-1, 1), 2))
+	// Mark the OSDs of a dead host out only if the others can take its replicas. Otherwise that restores nothing, or
+	// fills their disks.
+	list["mon_osd_down_out_subtree_limit"] = "rack"
+	for _, h := range hosts {
+		if r.check(c.storageHosts(c.osdsOn(h.name)...), c.stored()) != nil {
+			list["mon_osd_down_out_subtree_limit"] = "host"
+		}
+	}
+	return list
 }
 
 // outdatedOptions returns the options that have another value in the cluster. Each query starts a Python process, so
 // the cluster is not queried again once all were correct.
-func (b *reconciler) outdatedOptions(ctx context.Context) (map[string]string, error) {
-	outdated := b.options()
+func (b *reconciler) outdatedOptions(ctx context.Context, desired map[string]string) (map[string]string, error) {
 	b.mu.Lock()
-	verified := maps.Equal(b.verified, outdated)
+	verified := maps.Equal(b.verified, desired)
 	b.mu.Unlock()
 	if verified {
 		return nil, nil
@@ -33,29 +53,25 @@ func (b *reconciler) outdatedOptions(ctx context.Context) (map[string]string, er
 	if err := b.query(ctx, &dump, "config", "dump"); err != nil {
 		return nil, err
 	}
+	outdated := maps.Clone(desired)
 	for _, o := range dump {
-		if o.Section == "global" && o.Mask == "" && outdated[o.Name] == o.Value {
+		if o.Section == "global" && o.Mask == "" && sameValue(outdated[o.Name], o.Value) {
 			delete(outdated, o.Name)
 		}
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.verified = nil; len(outdated) == 0 {
-		b.verified = b.options()
+		b.verified = desired
 	}
 	return outdated, nil
 }
 
-func (b *reconciler) hasOptions(ctx context.Context) error {
-	outdated, err := b.outdatedOptions(ctx)
-	if len(outdated) > 0 {
-		return fmt.Errorf("option %s is not set yet", sorted(outdated)[0])
-	}
-	return err
-}
+// sameValue compares two values of an option. Ceph adds decimals to those of the type float.
+func sameValue(desired, stored string) bool { return stored == desired || stored == desired+".000000" }
 
-func (b *reconciler) setOptions(ctx context.Context) error {
-	outdated, err := b.outdatedOptions(ctx)
+func (b *reconciler) setOptions(ctx context.Context, desired map[string]string) error {
+	outdated, err := b.outdatedOptions(ctx, desired)
 	if err != nil {
 		return err
 	}

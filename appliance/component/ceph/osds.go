@@ -15,12 +15,6 @@ import (
 	"roost/appliance/component"
 )
 
-// asBootstrap returns arguments that run ceph as client.bootstrap-osd, the user of OSD hosts.
-func (b *reconciler) asBootstrap(args ...string) []string {
-	return append([]string{"--name", userBootstrap, "--keyring",
-		b.path(confDir + "/ceph." + userBootstrap + ".keyring")}, args...)
-}
-
 // checkDisks returns nil if no disk needs operator action.
 func (b *reconciler) checkDisks(context.Context) error {
 	list, err := b.disks()
@@ -46,9 +40,14 @@ func (b *reconciler) hasOSDs(ctx context.Context) error {
 		switch d.action {
 		case create, adopt:
 			return fmt.Errorf("disk %s has no OSD yet", d.Path)
+		case drop:
+			return fmt.Errorf("OSD %d of disk %s was purged, or has moved to another host", d.record.ID, d.Path)
 		case serve:
 			if d.record.Path != d.Path {
 				return fmt.Errorf("disk %s was %s before", d.Path, d.record.Path)
+			}
+			if d.record.Size != d.found.size {
+				return fmt.Errorf("the size of disk %s is not recorded yet", d.Path)
 			}
 			if err := b.runs(ctx, d.record.unit()); err != nil && !errors.Is(err, component.ErrOutdated) {
 				return fmt.Errorf("disk %s: %w", d.Path, err)
@@ -62,36 +61,65 @@ func (b *reconciler) hasOSDs(ctx context.Context) error {
 // waiting for disks. It leaves restarts to [reconciler.restartOSDs].
 func (b *reconciler) ensureOSDs(ctx context.Context) error {
 	b.invalidate()
+	_, unreachable := b.clusterStatus(ctx)
 	list, err := b.disks()
+	if err == nil && unreachable == nil {
+		list, err = b.dropRecords(ctx, list)
+	}
 	if err != nil {
 		return err
 	}
-	failed := make([]error, len(list))
+	failed, created := make([]error, len(list)), false
 	var group sync.WaitGroup
 	for i, d := range list {
-		group.Go(func() { failed[i] = b.ensureOSD(ctx, d) })
+		switch {
+		case d.action != serve && d.action != create && d.action != adopt:
+		case d.action != serve && unreachable != nil: // existing OSDs start, and wait for the monitors
+			failed[i] = fmt.Errorf("disk %s: %w", d.Path, unreachable)
+		default:
+			created = created || d.action == create
+			group.Go(func() { failed[i] = b.ensureOSD(ctx, d) })
+		}
 	}
 	group.Wait()
-	return oneLine(failed)
+	if b.invalidate(); created { // the last known OSD map must have the new OSDs
+		_, err = b.clusterStatus(ctx)
+	}
+	return oneLine(append(failed, err))
+}
+
+// dropRecords forgets the OSDs that are no longer this host's, before their IDs are reused. It returns the disks
+// afterwards.
+func (b *reconciler) dropRecords(ctx context.Context, list []disk) ([]disk, error) {
+	if !slices.ContainsFunc(list, func(d disk) bool { return d.action == drop }) {
+		return list, nil
+	}
+	for _, d := range list {
+		if d.action != drop {
+			continue
+		}
+		if err := b.removeUnits(ctx, d.record); err != nil {
+			return nil, err
+		}
+		if err := b.deleteRecord(d.record); err != nil {
+			return nil, err
+		}
+	}
+	return b.disks()
 }
 
 func (b *reconciler) ensureOSD(ctx context.Context, d disk) (err error) {
 	o := d.record
 	switch d.action {
 	case adopt:
-		o, err = b.adopt(ctx, d)
+		o, err = b.adopt(d)
 	case create:
-		if o, err = b.create(ctx, d); err == nil {
-			_, err = b.awaitOSDs(ctx, bootTimeout, mayBootNew)
-		}
+		o, err = b.create(ctx, d)
 	case serve:
-		if o.Path != d.Path { // the OSD keeps running
-			o.Path = d.Path
-			err = b.saveRecord(o)
+		if o.Path != d.Path || o.Size != d.found.size { // the OSD keeps running
+			err = b.editRecord(o, func(o *osd) { o.Path, o.Size = d.Path, d.found.size })
 		}
 		err = errors.Join(err, b.writeCredentials(o))
-	default:
-		return nil
 	}
 	if err != nil {
 		return err
@@ -111,26 +139,13 @@ func (b *reconciler) startOSD(ctx context.Context, o *osd) error {
 }
 
 // adopt records an existing OSD of this cluster, such as after a reinstallation of the host.
-func (b *reconciler) adopt(ctx context.Context, d disk) (*osd, error) {
+func (b *reconciler) adopt(d disk) (*osd, error) {
 	id, err := strconv.Atoi(d.found.osd.meta["whoami"])
 	if err != nil {
 		return nil, fmt.Errorf("cannot use disk %s: its label has no OSD number", d.Path)
 	}
-	o := &osd{Path: d.Path, UUID: d.found.osd.uuid, ID: id, Encrypted: d.found.osd.encrypted, Created: true}
-	var dump struct {
-		OSDs []member `json:"osds"`
-	}
-	if err := b.query(ctx, &dump, b.asBootstrap("osd", "dump")...); err != nil {
-		return nil, err
-	}
-	if !slices.ContainsFunc(dump.OSDs, func(m member) bool { return m.ID == o.ID && m.UUID == o.UUID }) {
-		return nil, fmt.Errorf(
-			"cannot use disk %s: it contains %s, but that OSD is not in the cluster. The disk may have the only copy of some data: "+
-				"keep it while data is missing in the cluster. To erase and reuse it, run 'wipefs --all %[1]s' on its host",
-			d.Path,
-			d.found,
-		)
-	}
+	o := &osd{Path: d.Path, UUID: d.found.osd.uuid, ID: id, Encrypted: d.found.osd.encrypted, Created: true,
+		Size: d.found.size}
 	if err := b.saveRecord(o); err != nil {
 		return nil, err
 	}
@@ -144,7 +159,7 @@ func (b *reconciler) create(ctx context.Context, d disk) (*osd, error) {
 	if o == nil {
 		o = &osd{UUID: newUUID(), ID: -1}
 	}
-	o.Path = d.Path
+	o.Path, o.Size = d.Path, d.found.size
 	if !d.found.is(o) {
 		o.Encrypted = d.Encrypt
 	}
@@ -181,6 +196,9 @@ func (b *reconciler) create(ctx context.Context, d disk) (*osd, error) {
 		if err := b.saveRecord(o); err != nil {
 			return nil, err
 		}
+	}
+	if err := b.markOut(ctx, o); err != nil {
+		return nil, err
 	}
 	if err := b.format(ctx, o); err != nil {
 		return nil, err
@@ -226,7 +244,7 @@ const formatTimeout = 5 * time.Minute // for one OSD on a slow disk
 // format runs the service that creates the OSD and waits for it. It overwrites the remains of an interrupted run.
 func (b *reconciler) format(ctx context.Context, o *osd) error {
 	u := o.mkfsUnit(b.fsid())
-	if err := errors.Join(b.writeCredentials(o), u.File().Write(b.Root)); err != nil {
+	if err := u.File().Write(b.Root); err != nil {
 		return err
 	}
 	if err := b.Machine.StopUnit(ctx, u.Name); err != nil {

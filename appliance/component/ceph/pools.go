@@ -2,6 +2,7 @@ package ceph
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,13 +33,23 @@ func (b *reconciler) hasPools(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.checkPools(b.pools(), b.spec.Copies)
+	if err := c.checkPools(b.pools()); err != nil {
+		return err
+	}
+	t := b.target(c)
+	for _, p := range c.replicatedPools() {
+		if p.Size != t.copies { // the loop changes rules and min_size, which wait for the data
+			return fmt.Errorf("pool %s has size %d instead of %d", p.Name, p.Size, t.copies)
+		}
+	}
+	return nil
 }
 
 // ensurePools creates missing pools and sets the size of every replicated pool.
 func (b *reconciler) ensurePools(ctx context.Context) error {
 	b.invalidate()
-	c, err := b.clusterStatus(ctx)
+	defer b.invalidate()
+	c, _, err := b.resize(ctx)
 	if err != nil {
 		return err
 	}
@@ -62,24 +73,6 @@ func (b *reconciler) ensurePools(ctx context.Context) error {
 		}
 		if _, err := b.ceph(ctx, nil, "osd", "pool", "application", "enable", w.name, w.application); err != nil {
 			return err
-		}
-	}
-	for _, p := range c.replicatedPools() {
-		// Set size first, because min_size cannot exceed it. Ceph lowers min_size by itself.
-		for _, s := range []struct {
-			name       string
-			have, want int
-		}{{"size", p.Size, b.spec.Copies}, {"min_size", p.MinSize, c.desiredMinSize(p, b.spec.Copies)}} {
-			if s.have == s.want {
-				continue
-			}
-			args := []string{"osd", "pool", "set", p.Name, s.name, strconv.Itoa(s.want)}
-			if s.want == 1 {
-				args = append(args, "--yes-i-really-mean-it") // the configuration asks for one copy
-			}
-			if _, err := b.ceph(ctx, nil, args...); err != nil {
-				return err
-			}
 		}
 	}
 	return nil

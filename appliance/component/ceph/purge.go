@@ -20,30 +20,62 @@ func (b *reconciler) hasPurged(context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, d := range list {
-		if d.action == purge {
-			return fmt.Errorf("OSD %d of disk %s, which is marked as gone, is still in the cluster",
-				d.record.ID, d.Path)
-		}
+	for _, d := range b.purgeable(list) {
+		return fmt.Errorf("OSD %d of disk %s, which is marked as gone, is still in the cluster", d.record.ID, d.Path)
 	}
 	return nil
 }
 
+// purgeable returns the disks whose OSDs are to be purged. A reinstalled host has no record of a disk that failed
+// before. Such OSDs count as those of its gone entries if there are enough entries, and no other disk is missing.
+func (b *reconciler) purgeable(list []disk) (out []disk) {
+	var unrecorded []disk
+	complete := true
+	for _, d := range list {
+		switch {
+		case d.action == purge:
+			out = append(out, d)
+		case d.Gone && d.record == nil:
+			unrecorded = append(unrecorded, d)
+		case d.found == nil && d.action != skip:
+			complete = false
+		}
+	}
+	if orphans := b.orphans(b.lastStatus(), list); complete && len(orphans) <= len(unrecorded) {
+		for i, o := range orphans {
+			unrecorded[i].record = &osd{Path: unrecorded[i].Path, UUID: o.UUID, ID: o.ID}
+			out = append(out, unrecorded[i])
+		}
+	}
+	return out
+}
+
+// orphans returns the OSDs of this host that are down, and are neither recorded nor on one of its disks. c may be nil.
+func (p plan) orphans(c *cluster, list []disk) []placedOSD {
+	if c == nil || p.placement.Removing(p.node) != nil {
+		return nil
+	}
+	return slices.DeleteFunc(c.osdsOn(p.node), func(o placedOSD) bool {
+		return o.Up == 1 || slices.ContainsFunc(list, func(d disk) bool {
+			return d.record != nil && d.record.UUID == o.UUID || d.found.is(&osd{UUID: o.UUID})
+		})
+	})
+}
+
 // purge removes the OSDs of disks that are marked as gone. Ceph recovers their data from other replicas.
 func (b *reconciler) purge(ctx context.Context) error {
-	b.invalidate()
 	list, err := b.disks()
 	if err != nil {
 		return err
 	}
-	for _, d := range list {
-		if d.action != purge {
-			continue
-		}
+	for _, d := range b.purgeable(list) {
 		if d.record.ID >= 0 {
 			if err := b.removeOSD(ctx, d); err != nil {
 				return err
 			}
+		}
+		if _, err := b.recentStatus(ctx, 0); err != nil { // or it would count as an orphan
+			return err
 		}
 		if err := b.deleteRecord(d.record); err != nil {
 			return err
@@ -52,11 +84,18 @@ func (b *reconciler) purge(ctx context.Context) error {
 	return nil
 }
 
-// removeOSD stops an OSD's units and purges it from the cluster. The manager's safe-to-destroy check never passes on a
-// site with as many disks as replicas, so the purge is forced, after a check here that the disk holds no last replica.
-// An OSD that is not in the OSD map was already purged.
-func (b *reconciler) removeOSD(ctx context.Context, d disk) error {
-	for _, u := range []component.Unit{d.record.unit(), d.record.mkfsUnit(b.fsid())} {
+// removeUnits stops and deletes the units of an OSD, unless another OSD of this host has its ID by now.
+func (b *reconciler) removeUnits(ctx context.Context, o *osd) error {
+	records, err := b.records()
+	if err != nil {
+		return err
+	}
+	for _, other := range records {
+		if other.ID == o.ID && other.UUID != o.UUID {
+			return nil
+		}
+	}
+	for _, u := range []component.Unit{o.unit(), o.mkfsUnit(b.fsid())} {
 		if err := b.Machine.StopUnit(ctx, u.Name); err != nil {
 			return err
 		}
@@ -64,39 +103,58 @@ func (b *reconciler) removeOSD(ctx context.Context, d disk) error {
 			return err
 		}
 	}
-	var dump struct {
-		OSDs  []member    `json:"osds"`
-		Downs []downStamp `json:"osd_xinfo"`
-	}
-	if err := b.query(ctx, &dump, b.asBootstrap("osd", "dump")...); err != nil {
+	return nil
+}
+
+// removeOSD stops an OSD's units and purges it from the cluster. The manager's safe-to-destroy check never passes on a
+// site with as many disks as replicas, so the purge is forced, after a check here that the disk holds no last replica.
+// An OSD that is not in the OSD map was already purged, and one in another host's bucket has moved with its disk.
+func (b *reconciler) removeOSD(ctx context.Context, d disk) error {
+	if err := b.removeUnits(ctx, d.record); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(dump.OSDs, func(m member) bool { return m.ID == d.record.ID && m.UUID == d.record.UUID }) {
+	c, err := b.recentStatus(ctx, 0)
+	if err != nil {
+		return err
+	}
+	o := c.find(d.record.UUID)
+	if o == nil || o.host != "" && o.host != b.node {
 		return nil
 	}
-	for _, down := range dump.Downs {
-		if down.ID == d.record.ID && down.isRecent(b.Now()) {
-			return fmt.Errorf(
-				"OSD %d has just stopped; waiting 30 seconds to verify that other disks have all of its data",
-				d.record.ID,
-			)
+	switch err := b.checkLastCopy(ctx, c, *o); {
+	case errors.Is(err, errLastCopy):
+		return fmt.Errorf("cannot purge OSD %d: disk %s %w. Reconnect the disk and remove gone: true from its entry. "+
+			"If the disk is lost, accept the loss of that data with 'ceph osd purge %[1]d --yes-i-really-mean-it'",
+			o.ID, d.Path, err)
+	case err != nil:
+		return err
+	}
+	return b.change(ctx, b.asBootstrap("osd", "purge", strconv.Itoa(o.ID), "--yes-i-really-mean-it")...)
+}
+
+var (
+	errJustStopped = errors.New("has just stopped; waiting 30 seconds to verify that other disks have all of its data")
+	errLastCopy    = errors.New("may have the only copy of some data")
+)
+
+// checkLastCopy returns nil if all data has a complete replica on other OSDs than these, which must have stopped.
+func (b *reconciler) checkLastCopy(ctx context.Context, c *cluster, osds ...placedOSD) error {
+	for _, o := range osds {
+		if o.Up == 1 ||
+			slices.ContainsFunc(c.Downs, func(d downStamp) bool { return d.ID == o.ID && d.isRecent(b.Now()) }) {
+			return fmt.Errorf("OSD %d %w", o.ID, errJustStopped)
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 	var groups groupSummary
 	if err := b.query(ctx, &groups, b.asBootstrap("pg", "stat")...); err != nil {
 		return err
 	}
 	if missing := groups.missing(); missing != "" {
-		return fmt.Errorf(
-			"cannot purge OSD %d: disk %s may have the only copy of some data, because %s. Reconnect the disk and remove gone: true "+
-				"from its entry. If the disk is lost, accept the loss of that data with 'ceph osd purge %[1]d --yes-i-really-mean-it'",
-			d.record.ID,
-			d.Path,
-			missing,
-		)
+		return fmt.Errorf("%w, because %s", errLastCopy, missing)
 	}
-	_, err := b.ceph(ctx, nil, b.asBootstrap("osd", "purge", strconv.Itoa(d.record.ID), "--yes-i-really-mean-it")...)
-	return err
+	return nil
 }
 
 // downStamp is the time when an OSD last went down, by the monitor's clock.
@@ -108,7 +166,7 @@ type downStamp struct {
 // isRecent reports whether the placement group states may predate the OSD going down: the manager summarizes OSD
 // reports every 5 s, and sends the summary to the monitor as often. The clocks may differ slightly.
 func (d downStamp) isRecent(now time.Time) bool {
-	at, err := time.Parse("2006-01-02T15:04:05.999999-0700", d.Stamp)
+	at, err := time.Parse(stampLayout, d.Stamp)
 	age := now.Sub(at)
 	return err == nil && age < 30*time.Second && age > -time.Hour
 }
@@ -125,26 +183,20 @@ type groupSummary struct {
 	} `json:"pg_summary"`
 }
 
+// unsafeStates are those of a placement group that may have no complete replica on the OSDs that are up.
+var unsafeStates = []string{
+	"down", "incomplete", "stale", "unknown", "peering", "creating", "recovery_unfound", "backfill_unfound",
+}
+
 // missing describes data that may have no complete replica on the remaining disks; empty if there is none. Placement
 // groups in an unknown state count as missing.
 func (g *groupSummary) missing() string {
-	unsafeStates := []string{
-		"down",
-		"incomplete",
-		"stale",
-		"unknown",
-		"peering",
-		"creating",
-		"recovery_unfound",
-		"backfill_unfound",
-	}
 	var reasons []string
 	if !g.Ready {
 		reasons = append(reasons, "not all placement groups have reported to the Ceph manager yet")
 	}
 	for _, s := range g.Summary.States {
-		if slices.ContainsFunc(strings.Split(s.Name, "+"),
-			func(state string) bool { return slices.Contains(unsafeStates, state) }) {
+		if inState(s.Name, unsafeStates...) {
 			reasons = append(reasons, fmt.Sprintf("%d placement groups are %s", s.Count, s.Name))
 		}
 	}
@@ -152,14 +204,4 @@ func (g *groupSummary) missing() string {
 		reasons = append(reasons, fmt.Sprintf("%d objects are unfound", g.Summary.Unfound))
 	}
 	return strings.Join(reasons, " and ")
-}
-
-// active reports whether all data can be read and written.
-func (g *groupSummary) active() bool {
-	for _, s := range g.Summary.States {
-		if !slices.Contains(strings.Split(s.Name, "+"), "active") {
-			return false
-		}
-	}
-	return g.Ready && g.Summary.Unfound == 0
 }

@@ -140,23 +140,19 @@ func TestTwoCopies(t *testing.T) {
 			t.Errorf("%d copies: a write needs %d, want %d", copies, got, want)
 		}
 	}
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		c := three()
-		if err := w.ensure(w.host(), c); err != nil {
-			t.Fatal(err)
+	withCoordinator(t, three(), func(s *coordinator) {
+		s.config = three()
+		s.config.Ceph.Copies = 2
+		if s.settle(); s.pools[0].MinSize != 2 {
+			t.Fatalf("pools %v", s.pools)
 		}
-		c.Ceph.Copies = 2
-		if err := w.ensure(w.host(), c); err != nil || w.pools[0].MinSize != 2 {
-			t.Fatalf("%v, pools %v", err, w.pools)
+		s.pools[0].MinSize, s.groups = 1, "active+undersized+degraded"
+		if s.settle(); s.pools[0].MinSize != 1 {
+			t.Errorf("with a disk away: pools %v", s.pools)
 		}
-		w.pools[0].MinSize, w.groups = 1, "active+undersized+degraded"
-		if err := w.ensure(w.host(), c); err != nil || w.pools[0].MinSize != 1 {
-			t.Errorf("with a disk away: %v, pools %v", err, w.pools)
-		}
-		w.groups = "active+clean+scrubbing"
-		if err := w.ensure(w.host(), c); err != nil || w.pools[0].MinSize != 2 {
-			t.Errorf("with all copies: %v, pools %v", err, w.pools)
+		s.groups = "active+clean+scrubbing"
+		if s.settle(); s.pools[0].MinSize != 2 {
+			t.Errorf("with all copies: pools %v", s.pools)
 		}
 	})
 }

@@ -9,30 +9,24 @@ import (
 	"roost/appliance/component"
 )
 
-// The monitor of Ceph 18 aborts if more OSDs are down than are in. It counts an OSD that has never booted as down, but
-// not as in (OSDMap::check_health). Hosts therefore do not restart an OSD while any host creates one, and delay the
-// first boot of an OSD while too few others are up. Each side is visible in the OSD map before it checks for the other.
+// The monitor of Ceph 18 aborts if more OSDs are down than are in. It counts an OSD that has never booted as down if
+// that is marked in, but not among those that are in (OSDMap::check_health). A new OSD is therefore marked out before
+// it enters the CRUSH map, and Ceph marks it in when it boots. Any number of hosts can then create OSDs together, or
+// vanish while they do. Hosts with an earlier release leave new OSDs in, so no OSD restarts until those have booted.
 
 // bootTimeout is how long to wait for an OSD to boot.
 const bootTimeout = 2 * time.Minute
 
-// isNew reports whether the OSD has never booted.
-func (m member) isNew() bool { return slices.Contains(m.State, "new") }
+// isNew reports whether the OSD is in, but has never booted.
+func (m member) isNew() bool { return m.In == 1 && slices.Contains(m.State, "new") }
 
-// mayBootNew reports whether new OSDs can enter the CRUSH map without aborting the monitor.
-func mayBootNew(osds []member) bool {
-	var fresh, up, down int
-	for _, m := range osds {
-		switch {
-		case m.isNew():
-			fresh++
-		case m.In == 1 && m.Up == 1:
-			up++
-		case m.In == 1:
-			down++
-		}
+// markOut marks an OSD out that has not been formatted yet.
+func (b *reconciler) markOut(ctx context.Context, o *osd) error {
+	if err := b.writeCredentials(o); err != nil {
+		return err
 	}
-	return down == 0 || fresh <= up
+	_, err := b.ceph(ctx, nil, b.asOSD(o, "osd", "out", osdName(o.ID))...)
+	return err
 }
 
 // awaitOSDs polls the OSD map until it meets a condition, and returns it. It gives up without an error after limit, so

@@ -82,17 +82,12 @@ func TestRestartAwaitsCreation(t *testing.T) {
 	})
 }
 
-func TestMayBootNew(t *testing.T) {
-	fresh, up, down, out := member{In: 1, State: []string{"new"}}, member{In: 1, Up: 1}, member{In: 1}, member{}
-	for i, test := range []struct {
-		osds []member
-		want bool
-	}{
-		{[]member{fresh, fresh}, true}, {[]member{up, fresh, fresh}, true}, {[]member{out, fresh}, true},
-		{[]member{down, fresh}, false}, {[]member{down, up, fresh}, true}, {[]member{down, up, fresh, fresh}, false},
-	} {
-		if got := mayBootNew(test.osds); got != test.want {
-			t.Errorf("case %d: got %v", i, got)
+// checkMarkedOut demands that each OSD was marked out before its first start.
+func (w *world) checkMarkedOut() {
+	for _, m := range w.osds {
+		out := slices.Index(w.acts, "ceph osd out "+osdName(m.ID))
+		if out < 0 || out > slices.Index(w.acts, "start "+(&osd{ID: m.ID}).unit().Name) {
+			w.t.Errorf("OSD %d started while it was in: %q", m.ID, w.acts)
 		}
 	}
 }

@@ -1,0 +1,165 @@
+package ceph
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"roost/appliance/api"
+)
+
+// blocklistSeconds is how long a client stays blocklisted: ten years.
+const blocklistSeconds = 10 * 365 * 24 * 60 * 60
+
+// stampLayout is the format of times in the OSD map.
+const stampLayout = "2006-01-02T15:04:05.999999-0700"
+
+// parseAddress returns the IP address in one of Ceph's addresses, such as v2:10.0.0.2:6800/17 or [fd00::2]:0/128, and
+// the number after the slash: a nonce, or the length of a range. The address is invalid if there is none.
+func parseAddress(text string) (address netip.Addr, suffix string) {
+	text, suffix, _ = strings.Cut(text, "/")
+	for _, prefix := range []string{"v1:", "v2:", "any:", "cidr:"} {
+		text = strings.TrimPrefix(text, prefix)
+	}
+	with, _ := netip.ParseAddrPort(text)
+	return with.Addr(), suffix
+}
+
+// address returns the address from which the OSD last booted.
+func (m member) address() netip.Addr {
+	address, _ := parseAddress(m.Address)
+	return address
+}
+
+// addressesOf returns the addresses of a departed host.
+func addressesOf(d api.Departure) (list []netip.Addr) {
+	for _, text := range d.Addresses {
+		if address, err := netip.ParseAddr(text); err == nil {
+			list = append(list, address.Unmap().WithZone(""))
+		}
+	}
+	return list
+}
+
+// blocklistedUntil returns the time at which the range entry for a single address expires; zero if there is none.
+func (c *cluster) blocklistedUntil(address netip.Addr) time.Time {
+	for entry, stamp := range c.Ranges {
+		if a, bits := parseAddress(entry); a == address && bits == strconv.Itoa(address.BitLen()) {
+			until, _ := time.Parse(stampLayout, stamp)
+			return until
+		}
+	}
+	return time.Time{}
+}
+
+// departedAddresses returns the addresses that must be blocklisted.
+func (p plan) departedAddresses() (list []netip.Addr) {
+	for _, d := range p.placement.Departures {
+		if d.State != api.Draining {
+			list = append(list, addressesOf(d)...)
+		}
+	}
+	return list
+}
+
+// unlisted returns the departed addresses that are not blocklisted for at least another year; none if c is nil.
+func (p plan) unlisted(c *cluster) []netip.Addr {
+	return slices.DeleteFunc(p.departedAddresses(),
+		func(a netip.Addr) bool { return c == nil || c.blocklistedUntil(a).After(c.at.AddDate(1, 0, 0)) })
+}
+
+// blocklist makes the blocklist match the departures, and returns the hosts whose clients can no longer reach an OSD.
+// Metadata servers evict the sessions of blocklisted addresses when they receive the OSD map.
+func (b *reconciler) blocklist(ctx context.Context, l *ledger) (hosts []string, err error) {
+	if err := b.setBlocklist(ctx, l); err != nil {
+		return nil, err
+	}
+	for _, d := range b.placement.Departures {
+		if d.State == api.Blocklisting && len(d.Addresses) > 0 {
+			if err := b.checkEpochs(ctx, d); err != nil {
+				return hosts, err
+			}
+		}
+		if d.State != api.Draining {
+			hosts = append(hosts, d.Host)
+		}
+	}
+	return hosts, nil
+}
+
+// setBlocklist adds the departed addresses, and removes the others that Roost has added. It leaves an entry of an
+// operator alone, unless that expires within a year.
+func (b *reconciler) setBlocklist(ctx context.Context, l *ledger) error {
+	desired := b.departedAddresses()
+	if len(desired)+len(l.Blocklist) == 0 {
+		return nil
+	}
+	c, err := b.recentStatus(ctx, 0)
+	if err != nil {
+		return err
+	}
+	entry := func(a netip.Addr) string { return netip.PrefixFrom(a, a.BitLen()).String() }
+	for _, a := range b.unlisted(c) {
+		if !slices.Contains(l.Blocklist, a.String()) {
+			l.Blocklist = append(l.Blocklist, a.String())
+			if err := b.writeLedger(ctx, l); err != nil {
+				return err
+			}
+		}
+		if err := b.change(ctx, "osd", "blocklist", "range", "add", entry(a), strconv.Itoa(blocklistSeconds)); err != nil {
+			return err
+		}
+	}
+	for _, text := range slices.Clone(l.Blocklist) {
+		a, err := netip.ParseAddr(text)
+		if err != nil || slices.Contains(desired, a) {
+			continue
+		}
+		if err := b.change(ctx, "osd", "blocklist", "range", "rm", entry(a)); err != nil {
+			return err
+		}
+		l.Blocklist = slices.DeleteFunc(l.Blocklist, func(other string) bool { return other == text })
+		if err := b.writeLedger(ctx, l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkEpochs returns nil if the OSDs of all other hosts that are up have the current OSD map, with its blocklist. The
+// others fetch it before they serve again.
+func (b *reconciler) checkEpochs(ctx context.Context, d api.Departure) error {
+	c, err := b.clusterStatus(ctx)
+	if err != nil {
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(4)
+	for _, o := range c.placed() {
+		if o.Up == 0 || o.host == d.Name {
+			continue
+		}
+		group.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+			defer cancel()
+			var status struct {
+				Epoch int `json:"newest_map"`
+			}
+			if err := b.query(ctx, &status, "tell", osdName(o.ID), "status"); err != nil || status.Epoch >= c.Epoch {
+				return err
+			}
+			// An idle OSD receives a new map only with a heartbeat of a peer that has it.
+			if _, err := b.ceph(ctx, nil, "tell", osdName(o.ID), "get_latest_osdmap"); err != nil {
+				return err
+			}
+			return fmt.Errorf("OSD %d has not received the blocklist yet", o.ID)
+		})
+	}
+	return group.Wait()
+}

@@ -1,0 +1,264 @@
+package ceph
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"roost/appliance/api"
+)
+
+// ledger records what Roost has changed in the cluster for departures, so that any coordinator can undo it. It is
+// stored in the monitors' key-value store before each change.
+type ledger struct {
+	// Revision of the last placement that was acted on. A coordinator with an older one has been replaced.
+	Revision  int64          `json:"revision"`
+	Blocklist []string       `json:"blocklist,omitempty"` // addresses that Roost has blocklisted
+	Weights   map[string]int `json:"weights,omitempty"`   // CRUSH weights of draining OSDs, by UUID
+}
+
+const ledgerKey = "roost/departures" // frozen: stored in the cluster
+
+func (b *reconciler) readLedger(ctx context.Context) (*ledger, error) {
+	var dump map[string]string
+	if err := b.query(ctx, &dump, "config-key", "dump", ledgerKey); err != nil {
+		return nil, err
+	}
+	l := &ledger{Weights: map[string]int{}}
+	if text, ok := dump[ledgerKey]; ok {
+		if err := json.Unmarshal([]byte(text), l); err != nil {
+			return nil, fmt.Errorf("cannot read the key %s of Ceph: %w", ledgerKey, err)
+		}
+	}
+	return l, nil
+}
+
+func (b *reconciler) writeLedger(ctx context.Context, l *ledger) error {
+	text, err := json.Marshal(l)
+	if err == nil {
+		_, err = b.ceph(ctx, text, "config-key", "set", ledgerKey, "--in-file", "-")
+	}
+	return err
+}
+
+// departures is the result of one pass over the departures of a placement.
+type departures struct {
+	placement                     *api.Placement
+	drained, blocklisted, removed []string // host IDs
+	operations                    []api.Operation
+	done                          bool // nothing remains to be done for this placement
+}
+
+// depart does Ceph's part of each departure. publish receives intermediate results.
+func (b *reconciler) depart(ctx context.Context, publish func(departures)) (out departures, err error) {
+	out.placement = b.placement
+	l, err := b.readLedger(ctx)
+	if err != nil {
+		return out, err
+	}
+	if l.Revision > b.placement.Revision {
+		return out, fmt.Errorf("another controller has acted on revision %d of the placement, and this one has %d",
+			l.Revision, b.placement.Revision)
+	}
+	if l.Revision < b.placement.Revision && (l.Revision > 0 || len(b.placement.Departures) > 0) {
+		l.Revision = b.placement.Revision
+		if err := b.writeLedger(ctx, l); err != nil {
+			return out, err
+		}
+	}
+	out.blocklisted, err = b.blocklist(ctx, l)
+	publish(out) // volumes wait for this, and the commands below need a manager
+	errs := []error{err, b.restoreWeights(ctx, l)}
+	for _, d := range b.placement.Departures {
+		var op *api.Operation
+		var err error
+		switch {
+		case d.State == api.Draining:
+			if op, err = b.drain(ctx, l, d); op == nil && err == nil {
+				out.drained = append(out.drained, d.Host)
+			}
+		case d.State == api.Removing && !d.KeepDisks:
+			if op, err = b.removeHost(ctx, d); op == nil && err == nil {
+				out.removed = append(out.removed, d.Host)
+			}
+		}
+		if errs = append(errs, err); op != nil {
+			out.operations = append(out.operations, *op)
+		}
+	}
+	err = errors.Join(errs...)
+	out.done = err == nil && len(out.operations) == 0 && len(out.drained) == 0
+	return out, err
+}
+
+// draining returns the OSDs of all hosts that are draining.
+func (b *reconciler) draining(c *cluster) (list []placedOSD) {
+	for _, d := range b.placement.Departures {
+		if d.State == api.Draining {
+			list = append(list, c.osdsOn(d.Name)...)
+		}
+	}
+	return list
+}
+
+// drain moves the data off a host, and returns nil when that is complete. The OSDs keep running until the host is
+// removed, so that a canceled drain only has to restore their weights.
+func (b *reconciler) drain(ctx context.Context, l *ledger, d api.Departure) (*api.Operation, error) {
+	c, err := b.clusterStatus(ctx)
+	if err != nil {
+		return nil, err
+	}
+	osds := c.osdsOn(d.Name)
+	if len(osds) == 0 {
+		return nil, nil
+	}
+	op := &api.Operation{Kind: "remove-host", Subject: d.Name, Step: "moving data to other hosts"}
+	weighted := slices.DeleteFunc(slices.Clone(osds), func(o placedOSD) bool { return o.weight == 0 })
+	if len(weighted) == 0 {
+		if safe, err := b.safeToDestroy(ctx, osds...); safe || err != nil {
+			return nil, err
+		}
+		op.Progress = c.progress()
+	}
+	if err := b.checkRemaining(c, b.draining(c)); err != nil {
+		op.Blocker = fmt.Sprintf("the data in Ceph cannot leave host %s: %v", d.Name, err)
+		return op, nil
+	}
+	return op, b.zeroWeights(ctx, l, weighted)
+}
+
+func (b *reconciler) zeroWeights(ctx context.Context, l *ledger, osds []placedOSD) error {
+	if len(osds) == 0 {
+		return nil
+	}
+	for _, o := range osds {
+		l.Weights[o.UUID] = o.weight
+	}
+	if err := b.writeLedger(ctx, l); err != nil {
+		return err
+	}
+	for _, o := range osds {
+		if err := b.change(ctx, reweightArgs(o.ID, 0)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restoreWeights undoes the drain of OSDs that stay in the cluster.
+func (b *reconciler) restoreWeights(ctx context.Context, l *ledger) error {
+	if len(l.Weights) == 0 {
+		return nil
+	}
+	c, err := b.clusterStatus(ctx)
+	if err != nil {
+		return err
+	}
+	before := maps.Clone(l.Weights)
+	for _, uuid := range sorted(before) {
+		o := c.find(uuid)
+		if o != nil && slices.ContainsFunc(b.placement.Departures,
+			func(d api.Departure) bool { return d.Name == o.host && !d.Replaced && !d.KeepDisks }) {
+			continue
+		}
+		if o != nil && o.weight == 0 {
+			if err := b.change(ctx, reweightArgs(o.ID, before[uuid])...); err != nil {
+				return err
+			}
+		}
+		delete(l.Weights, uuid)
+	}
+	if len(l.Weights) == len(before) {
+		return nil
+	}
+	return b.writeLedger(ctx, l)
+}
+
+// removeHost purges the OSDs and the CRUSH bucket of a forgotten host, and returns nil when that is complete. An OSD
+// whose disk has moved to another host is in that host's bucket. A successor starts no OSD before this is complete.
+func (b *reconciler) removeHost(ctx context.Context, d api.Departure) (*api.Operation, error) {
+	if d.Replaced {
+		return nil, nil
+	}
+	c, err := b.recentStatus(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	osds := c.osdsOn(d.Name)
+	if len(osds) == 0 {
+		if slices.ContainsFunc(c.Crush.hosts(), func(h bucket) bool { return h.Name == d.Name }) {
+			return nil, b.change(ctx, "osd", "crush", "rm", d.Name)
+		}
+		return nil, nil
+	}
+	op := &api.Operation{Kind: "remove-host", Subject: d.Name, Step: "purging its OSDs"}
+	running := slices.DeleteFunc(slices.Clone(osds), func(o placedOSD) bool { return o.Up == 0 })
+	if len(running) > 0 {
+		op.Blocker, err = b.stopOSDs(ctx, d, running)
+		return op, err
+	}
+	switch err := b.checkLastCopy(ctx, c, osds...); {
+	case errors.Is(err, errJustStopped):
+		return op, nil
+	case errors.Is(err, errLastCopy):
+		op.Blocker = fmt.Sprintf("host %s %v. To keep its disks, run 'roost host forget %[1]s --keep-disks' and "+
+			"reinstall it. If they are lost, accept the loss of that data with 'ceph osd purge %[3]d "+
+			"--yes-i-really-mean-it'", d.Name, err, osds[0].ID)
+		return op, b.allowStart(ctx, osds)
+	case err != nil:
+		return op, err
+	}
+	for _, o := range osds {
+		if err := b.change(ctx, "osd", "purge", strconv.Itoa(o.ID), "--yes-i-really-mean-it"); err != nil {
+			return op, err
+		}
+	}
+	return op, nil
+}
+
+// stopOSDs marks the OSDs of a forgotten host down that still run, which the blocklist does not prevent. It returns a
+// blocker if data would become unavailable.
+func (b *reconciler) stopOSDs(ctx context.Context, d api.Departure, osds []placedOSD) (blocker string, err error) {
+	for _, o := range osds {
+		if !slices.Contains(addressesOf(d), o.address()) {
+			return fmt.Sprintf("OSD %d of host %s is still running; power that host off", o.ID, d.Name), nil
+		}
+	}
+	if _, err := b.ceph(ctx, nil, append([]string{"osd", "ok-to-stop"}, idsOf(osds)...)...); err != nil {
+		if ctx.Err() != nil {
+			return "", err
+		}
+		return fmt.Sprintf("data in Ceph is unavailable without OSD %d of host %s, which is still running; "+
+			"move it with 'ceph osd crush reweight-subtree %[2]s 0'", osds[0].ID, d.Name), nil
+	}
+	if err := b.change(ctx, append([]string{"osd", "set-group", "noup"}, namesOf(osds)...)...); err != nil {
+		return "", err
+	}
+	return "", b.change(ctx, append([]string{"osd", "down"}, idsOf(osds)...)...)
+}
+
+// allowStart undoes stopOSDs for OSDs whose data is needed after all.
+func (b *reconciler) allowStart(ctx context.Context, osds []placedOSD) error {
+	if !slices.ContainsFunc(osds, func(o placedOSD) bool { return slices.Contains(o.State, "noup") }) {
+		return nil
+	}
+	return b.change(ctx, append([]string{"osd", "unset-group", "noup"}, namesOf(osds)...)...)
+}
+
+func idsOf(osds []placedOSD) (list []string) {
+	for _, o := range osds {
+		list = append(list, strconv.Itoa(o.ID))
+	}
+	return list
+}
+
+func namesOf(osds []placedOSD) (list []string) {
+	for _, o := range osds {
+		list = append(list, osdName(o.ID))
+	}
+	return list
+}

@@ -1,0 +1,80 @@
+package ceph
+
+import (
+	"cmp"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// reportData adds the last observed state of the data. It does not depend on the configuration: the records of OSDs
+// show that a cluster exists.
+func (h *Host) reportData(_ *spec.Config, status *api.ServiceStatus) {
+	records, _ := h.records() // the steps report an error
+	h.loopMu.Lock()
+	defer h.loopMu.Unlock()
+	data := h.summary
+	data.Blocklisted = h.departures.blocklisted
+	if h.departures.placement == h.Placement() { // a drain may have been canceled and started again
+		data.Drained, data.Removed = h.departures.drained, h.departures.removed
+	}
+	for _, o := range records {
+		if o.Created {
+			data.OSDs++
+		}
+		if o.Created && o.Weight == 0 {
+			data.Capacity += o.Size
+		}
+	}
+	status.Operations = append(status.Operations, h.operations()...)
+	if data.OSDs > 0 || h.departures.placement != nil || data.Blocklisted != nil || data.Replicas > 0 {
+		status.Data = &data
+	}
+}
+
+// summarize returns the cluster's part of the report. last is the previous result, and trusted is whether the states
+// of the placement groups reflect the last change.
+func (p plan) summarize(c *cluster, last api.DataStatus, trusted bool) (out api.DataStatus) {
+	t := p.target(c)
+	if err := cmp.Or(t.short, t.waiting); err != nil {
+		out.Waiting = err.Error()
+	}
+	capacity := int64(0)
+	for _, h := range c.storageHosts() {
+		out.Hosts, capacity = append(out.Hosts, h.name), capacity+h.capacity
+	}
+	if step := capacity / 100; step > 0 {
+		out.Stored = (c.stored()/step + 1) * step
+		if last.Stored == out.Stored+step { // do not alternate between two values
+			out.Stored = last.Stored
+		}
+	}
+	for _, have := range c.managedPools() {
+		r, _ := c.Crush.replicationOf(have)
+		if out.Replicas == 0 || have.Size < out.Replicas {
+			out.Replicas, out.MinReplicas = have.Size, have.MinSize
+		}
+		out.ReplicasPerHost = max(out.ReplicasPerHost, r.limit())
+	}
+	if out.Replicas == 0 {
+		return out
+	}
+	unsettled := !trusted || c.any("remapped")
+	if unsettled && (last.Replicas == 0 || last.ReplicasPerHost == last.Replicas) {
+		out.ReplicasPerHost = out.Replicas
+	} else if unsettled { // the data may still be where the previous rule had put it
+		out.ReplicasPerHost = max(out.ReplicasPerHost, last.ReplicasPerHost)
+	}
+	if out.ReplicasPerHost = min(out.ReplicasPerHost, out.Replicas); out.ReplicasPerHost < out.Replicas {
+		out.FailureDomain = "host"
+	} else {
+		out.FailureDomain = "osd"
+	}
+	out.Clean = !unsettled && len(c.Placement.Groups) > 0 && c.all("active") && c.all("clean") && !c.any("stale") &&
+		len(c.unmoved(t.replication)) == 0 &&
+		!slices.ContainsFunc(c.storageHosts(), func(h storageHost) bool { return h.down > 0 })
+	out.Degraded = c.any("degraded", "undersized", "down", "incomplete")
+	out.Inactive = c.any("down", "incomplete", "peered", "stale")
+	return out
+}

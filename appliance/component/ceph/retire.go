@@ -1,0 +1,138 @@
+package ceph
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// checkRemaining returns nil if the other OSDs can hold all data without the leaving ones.
+func (p plan) checkRemaining(c *cluster, leaving []placedOSD) error {
+	r, hosts := p.target(c).replication, c.storageHosts(leaving...)
+	return r.withRepair(r.check(hosts, c.stored()), hosts, c.stored())
+}
+
+// safeToDestroy reports whether the OSDs have no data that the cluster needs for its full number of replicas.
+func (b *reconciler) safeToDestroy(ctx context.Context, osds ...placedOSD) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	var result struct {
+		Safe []int `json:"safe_to_destroy"`
+	}
+	err := b.query(ctx, &result, b.asBootstrap(append([]string{"osd", "safe-to-destroy"}, idsOf(osds)...)...)...)
+	return err == nil && len(result.Safe) == len(osds), err
+}
+
+// retireDisks advances the retirement of this host's disks that have leave set, and undoes it for the others. It
+// returns the operations in progress.
+func (b *reconciler) retireDisks(ctx context.Context) (operations []api.Operation, err error) {
+	records, err := b.records()
+	due := slices.ContainsFunc(b.spec.On(b.node), func(d spec.CephDisk) bool { return d.Leave })
+	for _, o := range records {
+		due = due || o.Weight > 0
+	}
+	if err != nil || !due {
+		return nil, err
+	}
+	list, err := b.disks()
+	if err != nil {
+		return nil, err
+	}
+	list = slices.DeleteFunc(list, func(d disk) bool {
+		return d.action != serve && d.action != retire || !d.Leave && d.record.Weight == 0
+	})
+	var errs []error
+	for _, d := range list {
+		if !d.Leave {
+			errs = append(errs, b.cancelRetirement(ctx, d.record))
+			continue
+		}
+		op := api.Operation{Kind: "retire-disk", Subject: d.Path, Step: "moving data to other disks"}
+		errs, operations = append(errs, b.retireDisk(ctx, d, list, &op)), append(operations, op)
+	}
+	return operations, errors.Join(errs...)
+}
+
+// retireDisk takes the next step for a disk, and describes it in op. all are the disks that leave or stay with it.
+func (b *reconciler) retireDisk(ctx context.Context, d disk, all []disk, op *api.Operation) error {
+	if d.record.Retired {
+		op.Step = "purging its OSD"
+		return b.purgeRetired(ctx, d.record)
+	}
+	c, err := b.clusterStatus(ctx)
+	if err != nil {
+		return err
+	}
+	o := c.find(d.record.UUID)
+	if o == nil || o.host != b.node { // it has not started yet, or was purged; the steps see to both
+		return nil
+	}
+	if d.record.Weight == 0 {
+		// It has no weight if the host was reinstalled, or is draining.
+		weight := cmp.Or(o.weight, int(d.found.size/weightUnit), 1)
+		if err := b.editRecord(d.record, func(o *osd) { o.Weight = weight }); err != nil {
+			return err
+		}
+	}
+	if o.weight == 0 {
+		op.Progress = c.progress()
+		if safe, err := b.safeToDestroy(ctx, *o); err != nil {
+			return err
+		} else if safe {
+			return b.editRecord(d.record, func(o *osd) { o.Retired = true })
+		}
+	}
+	var leaving []placedOSD
+	for _, other := range all {
+		if o := c.find(other.record.UUID); o != nil && other.Leave {
+			leaving = append(leaving, *o)
+		}
+	}
+	if err := b.checkRemaining(c, leaving); err != nil {
+		op.Blocker = fmt.Sprintf("the data cannot leave disk %s: %v", d.Path, err)
+		return nil
+	}
+	if o.weight == 0 {
+		return nil
+	}
+	return b.change(ctx, b.asOSD(d.record, reweightArgs(o.ID, 0)...)...)
+}
+
+// purgeRetired stops and purges an OSD that had no more data. The manager verifies that again.
+func (b *reconciler) purgeRetired(ctx context.Context, o *osd) error {
+	if err := b.removeUnits(ctx, o); err != nil {
+		return err
+	}
+	c, err := b.recentStatus(ctx, 0)
+	if err != nil {
+		return err
+	}
+	if placed := c.find(o.UUID); placed != nil {
+		if err := b.change(ctx, b.asBootstrap("osd", "purge", osdName(placed.ID))...); err != nil {
+			return err
+		}
+	}
+	if _, err := b.recentStatus(ctx, 0); err != nil { // so that the steps do not adopt it again
+		return err
+	}
+	return b.deleteRecord(o)
+}
+
+// cancelRetirement gives an OSD its former weight.
+func (b *reconciler) cancelRetirement(ctx context.Context, o *osd) error {
+	c, err := b.recentStatus(ctx, 0)
+	if err != nil {
+		return err
+	}
+	if placed := c.find(o.UUID); placed != nil && placed.weight == 0 {
+		if err := b.change(ctx, b.asOSD(o, reweightArgs(o.ID, o.Weight)...)...); err != nil {
+			return err
+		}
+	}
+	return b.editRecord(o, func(o *osd) { o.Weight, o.Retired = 0, false })
+}

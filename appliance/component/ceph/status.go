@@ -1,0 +1,181 @@
+package ceph
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// The cluster status is cached, because a query costs a Python process. A healthy cluster is polled rarely. One that is
+// converging is polled often at first, then with backoff.
+const (
+	ttlHealthy = 30 * time.Second
+	ttlMin     = time.Second
+	ttlMax     = 15 * time.Second
+)
+
+// ceph runs the ceph program, as the administrator of the cluster unless args name another user. It waits
+// for the monitors longer than their election takes.
+func (h *Host) ceph(ctx context.Context, input []byte, args ...string) ([]byte, error) {
+	out, err := h.Machine.Run(ctx, input, "ceph", append([]string{"--connect-timeout", "15"}, args...)...)
+	if err != nil {
+		return nil, fmt.Errorf("cannot run ceph %s: %w", strings.Join(args, " "), err)
+	}
+	return out, nil
+}
+
+// asBootstrap returns arguments that run ceph as client.bootstrap-osd, the user of OSD hosts.
+func (h *Host) asBootstrap(args ...string) []string {
+	return append([]string{"--name", userBootstrap, "--keyring",
+		filepath.Join("/", h.Root, confDir, "ceph."+userBootstrap+".keyring")}, args...)
+}
+
+// asOSD returns arguments that run ceph as one of this host's OSDs, which may change its own weight.
+func (h *Host) asOSD(o *osd, args ...string) []string {
+	return append([]string{"--name", osdName(o.ID), "--keyring", filepath.Join("/", h.Root, o.keyringFile())}, args...)
+}
+
+// query runs a command and decodes its JSON.
+func (h *Host) query(ctx context.Context, into any, args ...string) error {
+	out, err := h.ceph(ctx, nil, append(args, "--format", "json")...)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(out, into); err != nil {
+		return fmt.Errorf("cannot read the output of ceph %s: %w", strings.Join(args, " "), err)
+	}
+	return nil
+}
+
+// change runs a command that changes where data is stored.
+func (h *Host) change(ctx context.Context, args ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	_, err := h.ceph(ctx, nil, args...)
+	h.invalidate() // even a command that failed may have had its effect
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.last.changed = h.Now()
+	return err
+}
+
+// unchangedFor reports whether a status was read at least d after this host's last change.
+func (h *Host) unchangedFor(c *cluster, d time.Duration) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return c.at.Sub(h.last.changed) >= d
+}
+
+// status is the cached cluster status.
+type status struct {
+	cluster *cluster  // the last one that was read
+	valid   bool      // it has not been invalidated
+	serial  int       // counts invalidations, so that a query that overlaps one is not cached
+	healthy bool      // all steps succeeded with it; a cluster without disks is healthy too
+	since   time.Time // when the cluster became unhealthy or was last invalidated
+	changed time.Time // of the last call of change
+}
+
+// clusterStatus returns the cluster status, from the cache if it is fresh.
+func (h *Host) clusterStatus(ctx context.Context) (*cluster, error) {
+	h.mu.Lock()
+	ttl := ttlHealthy
+	if !h.last.healthy {
+		ttl = min(max(h.Now().Sub(h.last.since)/16, ttlMin), ttlMax)
+	}
+	h.mu.Unlock()
+	return h.recentStatus(ctx, ttl)
+}
+
+// recentStatus returns a cluster status that is younger than maxAge. The result must not be modified.
+func (h *Host) recentStatus(ctx context.Context, maxAge time.Duration) (*cluster, error) {
+	h.mu.Lock()
+	last := h.last
+	h.mu.Unlock()
+	if last.valid && h.Now().Sub(last.cluster.at).Abs() < maxAge {
+		return last.cluster, nil
+	}
+	c, err := h.readStatus(ctx, last.cluster)
+	if err != nil {
+		return nil, err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.last.serial == last.serial {
+		h.last.cluster, h.last.valid = c, true
+	}
+	return c, nil
+}
+
+// readStatus queries the monitors. It reuses the maps of the previous status if their versions are the same.
+func (h *Host) readStatus(ctx context.Context, previous *cluster) (*cluster, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
+	defer cancel()
+	query := func(into any, args ...string) error {
+		if !h.Placement().Managers.Has(h.ID) {
+			args = h.asBootstrap(args...)
+		}
+		return h.query(ctx, into, args...)
+	}
+	c := &cluster{at: h.Now()}
+	if err := query(c, "status"); err != nil {
+		return nil, err
+	}
+	if previous != nil && previous.Epoch > 0 && previous.Epoch == c.Members.Epoch {
+		c.osdMap, c.Crush = previous.osdMap, previous.Crush
+		return c, nil
+	}
+	if err := query(&c.osdMap, "osd", "dump"); err != nil {
+		return nil, err
+	}
+	if previous != nil && previous.CrushVersion > 0 && previous.CrushVersion == c.CrushVersion {
+		c.Crush = previous.Crush
+		return c, nil
+	}
+	return c, query(&c.Crush, "osd", "crush", "dump")
+}
+
+// cachedStatus returns the cached cluster status, or nil if it is stale.
+func (h *Host) cachedStatus() *cluster {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.last.valid || h.Now().Sub(h.last.cluster.at) > 2*ttlHealthy {
+		return nil
+	}
+	return h.last.cluster
+}
+
+// lastStatus returns the last cluster status that was read, however old, or nil.
+func (h *Host) lastStatus() *cluster {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.last.cluster
+}
+
+// recordHealth records the result of the steps.
+func (h *Host) recordHealth(healthy bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.last.healthy && !healthy {
+		h.last.since = h.Now()
+	}
+	h.last.healthy = healthy
+}
+
+// invalidate discards the cached status around an action that changes the cluster.
+func (h *Host) invalidate() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.last.valid, h.last.healthy, h.last.since = false, false, h.Now()
+	h.last.serial++
+}
+
+// expire discards the cached status if it is older than maxAge.
+func (h *Host) expire(maxAge time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.last.valid = h.last.valid && h.Now().Sub(h.last.cluster.at) < maxAge
+}

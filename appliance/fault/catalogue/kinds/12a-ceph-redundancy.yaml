@@ -1,0 +1,85 @@
+- area: Redundancy of Ceph
+  kinds:
+    - id: ceph-too-few-hosts
+      title: Too few hosts or disks for Ceph
+      entity: ceph
+      severity: major
+      after: 1m
+      means: The hosts and disks of Ceph cannot hold as many replicas as copies asks for.
+      effect: The data has fewer replicas than configured, and Ceph cannot restore them by itself.
+      remedy:
+        - do: Add the host or the disks that the alarm asks for, or lower copies to the number that it names.
+          run: roost site config --edit
+      causes: [host-offline, host-restart-late, disk-missing, ceph-disk-refused]
+
+    - id: ceph-not-redundant
+      title: Ceph depends on single hosts
+      entity: ceph
+      severity: minor
+      after: 5m
+      means: Several hosts have OSDs, but they are too few or too small to have one replica each.
+      effect: Everything works. If one host fails, reads and writes may wait until it returns.
+      remedy:
+        - do: Add the host or the disks that the alarm asks for, and the replicas move by themselves.
+          run: roost site config --edit
+      causes: [host-offline, host-restart-late, ceph-host-down, ceph-disk-down]
+
+    - id: ceph-host-down
+      title: All OSDs of a host are down
+      entity: ceph
+      severity: major
+      after: 2m
+      means: Ceph cannot reach any OSD of one of its hosts.
+      effect: The data has fewer replicas until the host returns, or other hosts have taken them over.
+      remedy:
+        - do: Restore the host, or its connection to Ceph's networks.
+          run: roost host health HOST
+        - do: If the host is lost, remove it and its OSDs.
+          run: roost host forget HOST
+      causes: [host-offline, host-restart-late, ceph-not-ready, ceph-disk-down]
+
+    - id: ceph-no-standby
+      title: Ceph daemon has no standby
+      entity: ceph
+      severity: minor
+      after: 5m
+      means: Several controllers run Ceph, but only one has a working manager or metadata server.
+      effect: Everything works. If that controller fails, the shared file system or Ceph's metrics stop.
+      remedy:
+        - do: Find the controllers on which Ceph is not ready, and restore them.
+          run: roost host list
+      causes: [host-offline, host-restart-late, ceph-not-ready]
+
+    - id: ceph-clock-skew
+      title: Clocks of Ceph monitors differ
+      entity: ceph
+      severity: major
+      after: 2m
+      means: The clocks of the hosts with Ceph monitors are more than 50 ms apart.
+      effect: A larger offset makes the monitors lose their quorum, and clients fail to authenticate.
+      remedy:
+        - do: Correct the time servers (ntp) in the site's configuration, and allow UDP port 123 between the controllers.
+          run: roost site config --edit
+        - do: Show the offset of each monitor.
+          run: ceph time-sync-status
+      causes: [clock-apart, clock-unsynchronised]
+
+    - id: ceph-disk-refused
+      title: Disk for Ceph is not blank
+      entity: host/disk
+      severity: major
+      means: A configured disk contains other data, an OSD of another cluster, or an OSD that was purged.
+      effect: The disk is left untouched, and Ceph does not use it.
+      remedy:
+        - do: Correct the path in the disk's entry, or set wipe to true there to erase the disk.
+          run: roost site config --edit
+
+    - id: ceph-retire-blocked
+      title: Ceph disk cannot be retired
+      entity: host/disk
+      severity: minor
+      means: A disk has leave set, but the other disks are too few or too small for its data.
+      effect: The disk stays in the cluster, and no data is lost.
+      remedy:
+        - do: Add disks, lower copies to the number that the alarm names, or remove leave from the disk's entry.
+          run: roost site config --edit
