@@ -481,11 +481,13 @@ func broken() *harbour {
 		5*time.Minute,
 	)
 	disk.Next = "roost host show worker-0"
-	return site(
+	out := site(
 		[]*api.Host{controller, first, second, joining, hostile},
 		[]*api.Alarm{clock, off, disk, follows},
 		stopped(controller, first, second),
 	)
+	out.answers["GET /v1/site/status"] = withoutOneHost()
+	return out
 }
 
 func stopped(controller, first, second *api.Host) *api.Update {

@@ -48,7 +48,7 @@ func repairHost(h *api.Host) advice {
 	case h.Availability == api.Starting:
 		return advice{h.Name + " is starting", wait, ""}
 	}
-	return advice{h.Name + " does not respond", "Find the fault on " + h.Name, health}
+	return advice{h.Name + " has a fault", "Find the fault on " + h.Name, health}
 }
 
 func (m *Model) controllers() []*api.Host {

@@ -9,8 +9,9 @@ import (
 // provider is a host in a group.
 type provider struct {
 	*api.Host
-	weight int  // votes, instances or replicas that are lost with it
-	faulty bool // it does not do its part, even if it is online
+	weight  int  // votes, instances or replicas that are lost with it
+	faulty  bool // it does not do its part, even if it is online
+	pending bool // it runs, but has not joined the others yet
 }
 
 func (p provider) works() bool { return !p.faulty && !offline(p.Host) }
@@ -25,6 +26,7 @@ type group struct {
 	weak    bool // its component reports missing replicas, so no spare can be assumed
 
 	report advice // explains unknown, stopped or weak
+	repair advice // if set, the only way to end an outage
 	growth advice // explains why it depends on one host although all providers work
 }
 
@@ -59,7 +61,8 @@ func (g *group) hosts(match func(provider) bool) (hosts []*api.Host) {
 }
 
 func isMissing(p provider) bool { return !p.works() }
-func isLeaving(p provider) bool { return !p.works() || restarting(p.Host) }
+func isAbsent(p provider) bool  { return !p.works() || p.pending }
+func isLeaving(p provider) bool { return isAbsent(p) || restarting(p.Host) }
 
 // short reports whether too many providers are missing.
 func (g *group) short() bool { return !g.unknown && g.weight(isMissing) > g.spare }
@@ -81,7 +84,7 @@ func (g *group) needed() []*api.Host {
 			return false
 		case g.weak || lost+p.weight > g.spare:
 			return true
-		case restarting(p.Host):
+		case isLeaving(p):
 			return later > g.spare
 		}
 		return later+p.weight > g.spare

@@ -41,9 +41,9 @@ func (m *Model) WaitsFor(h *api.Host, findings []api.Finding) (others []*api.Hos
 		}
 		var missing []*api.Host
 		for _, g := range m.controlPlane(api.Describe(f.Name).Family) {
-			// Members of a lost quorum all fail, and must not blame each other.
-			member := g.has(h.ID)
-			blame := func(p provider) bool { return p.ID != h.ID && (offline(p.Host) || p.faulty && !member) }
+			// Faulty hosts must not blame each other.
+			sound := g.weight(func(p provider) bool { return p.ID == h.ID && p.faulty }) == 0
+			blame := func(p provider) bool { return p.ID != h.ID && (offline(p.Host) || p.faulty && sound) }
 			if !g.unknown && g.weight(blame) > g.spare {
 				missing = append(missing, g.culprits(blame)...)
 			}

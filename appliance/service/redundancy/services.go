@@ -36,7 +36,7 @@ func (m *Model) build() []service {
 	}
 	all := []service{{name: siteAPI, title: "Site API", phrase: "the site's API", groups: []*group{voters}}}
 	runs := func(family string) bool {
-		return len(m.site.Placement.ControlPlanes(family)) > 0 &&
+		return (m.site.Placement.Revision > 0 || len(m.site.Placement.ControlPlanes(family)) > 0) &&
 			slices.ContainsFunc(m.site.Hosts, func(h *api.Host) bool { return h.Runs(family) })
 	}
 	if runs(api.Kubernetes) {
@@ -165,26 +165,4 @@ func (m *Model) ceph(address []*group) []service {
 		})
 	}
 	return all
-}
-
-// monitors returns the quorum of Ceph's monitors. One that is joining or leaving counts while it is in the monitor map.
-func (m *Model) monitors() *group {
-	role := m.site.Placement.Monitors
-	var mapped []string
-	for _, in := range role {
-		if h := m.hosts[in.Host]; h != nil && !offline(h) && h.Monitor != nil {
-			mapped = append(mapped, h.Monitor.Map...)
-		}
-	}
-	voting := slices.DeleteFunc(slices.Clone(role), func(in api.Instance) bool {
-		return in.State != api.Joined && !slices.Contains(mapped, in.Name)
-	})
-	g := majority(m.providers(voting, func(h *api.Host) bool {
-		if h.Monitor == nil { // an earlier release
-			return h.Component(api.Ceph).Serves()
-		}
-		return h.Monitor.InQuorum
-	}))
-	g.growth = m.moreInstances("Ceph has fewer than three monitors", api.Ceph, role)
-	return g
 }

@@ -12,7 +12,7 @@ func (m *Model) Services() (list []api.Service) {
 	for _, s := range m.services {
 		out := api.Service{
 			Name: s.name, Title: s.title, Component: s.family, State: s.state(),
-			Hosts: names(s.groups[0].hosts(func(p provider) bool { return p.works() && p.weight > 0 })),
+			Hosts: names(s.groups[0].hosts(func(p provider) bool { return !isAbsent(p) && p.weight > 0 })),
 		}
 		if out.State != api.Down {
 			var needed []*api.Host
@@ -37,7 +37,7 @@ func (s service) state() api.State {
 		return api.Down
 	case slices.ContainsFunc(s.groups, func(g *group) bool { return g.unknown }):
 		return api.Unknown
-	case slices.ContainsFunc(s.groups, func(g *group) bool { return g.weak || g.weight(isMissing) > 0 }):
+	case slices.ContainsFunc(s.groups, func(g *group) bool { return g.weak || g.weight(isAbsent) > 0 }):
 		return api.Degraded
 	}
 	return api.Up
@@ -67,14 +67,19 @@ func (m *Model) advise(s service) advice {
 	return advice{}
 }
 
-// explain returns the advice for a group that is not intact. Offline hosts are the likely cause of any other fault.
+// explain returns the advice for a group that is not intact.
 func (g *group) explain() advice {
-	away := g.hosts(func(p provider) bool { return offline(p.Host) || restarting(p.Host) })
-	if len(away) > 0 && (!g.short() || g.weight(func(p provider) bool { return offline(p.Host) }) > g.spare) {
-		return repair(away)
-	}
-	if hosts := g.hosts(isLeaving); len(hosts) > 0 {
-		return repair(hosts)
+	missing := g.hosts(func(p provider) bool { return !p.works() || restarting(p.Host) })
+	switch {
+	case g.down() && g.repair.reason != "":
+		return g.repair
+	case len(missing) > 0:
+		return repair(missing)
+	case !g.down() && !g.weak && !g.unknown:
+		joining := List(g.hosts(isLeaving))
+		return advice{joining + " is not in the quorum yet", "Wait until " + joining + " has joined the quorum", ""}
+	case len(g.providers) == 0 && !g.unknown:
+		return advice{"no host runs its control plane", g.growth.remedy, g.growth.next}
 	}
 	return g.report
 }

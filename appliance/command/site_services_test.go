@@ -1,0 +1,44 @@
+package command
+
+import (
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+)
+
+func TestStatusOfAGrowingSite(t *testing.T) {
+	first := api.Instances{{Name: "a", State: api.Joined}}
+	wait := api.Service{
+		Component: api.Ceph, State: api.Up, StopsWithout: []string{"a"}, Remedy: "Wait for Ceph", Next: "ceph status",
+	}
+	monitors, data := wait, wait
+	monitors.Title, monitors.Reason = "Ceph monitors", "one monitor"
+	data.Title, data.Reason, data.LosesDataWithout = "Data in Ceph", "one host", []string{"a"}
+	var out strings.Builder
+	err := printServices(&out, &api.SiteStatus{
+		Services:   []api.Service{{Title: "Site API", State: api.Up}, monitors, data},
+		Placement:  &api.Placement{Monitors: append(first, api.Instance{Name: "b", State: api.Joining}), Managers: first},
+		Operations: []api.Operation{{Kind: "replicate", Subject: "volumes", Step: "move data", Progress: 40}},
+	})
+	const want = `
+ROLE          HOSTS
+Ceph monitor  a, b (joining)
+Ceph manager  a
+
+SERVICE        STATE  LOSS OF A HOST
+Site API       up     survives the loss of any one
+Ceph monitors  up     stops without a
+Data in Ceph   up     stops and can lose data without a
+
+OPERATION  SUBJECT  STEP       PROGRESS  BLOCKER
+replicate  volumes  move data  40 %      -
+
+Next steps:
+- Wait for Ceph (one monitor; one host).
+    ceph status
+`
+	if err != nil || out.String() != want {
+		t.Errorf("got %v and\n%s", err, &out)
+	}
+}

@@ -1,0 +1,55 @@
+package redundancy
+
+import (
+	"slices"
+
+	"roost/appliance/api"
+)
+
+// monitors returns the quorum of Ceph's monitors.
+func (m *Model) monitors() *group {
+	role := m.site.Placement.Monitors
+	var newest api.MonitorStatus // of the monitors in the quorum
+	for _, in := range role {
+		h := m.hosts[in.Host]
+		if h != nil && !offline(h) && monitorOf(h).InQuorum && monitorOf(h).Epoch >= newest.Epoch {
+			newest = monitorOf(h)
+		}
+	}
+	var list []provider
+	lost := 0
+	for _, in := range role {
+		if in.State != api.Joined && !slices.Contains(newest.Map, in.Name) {
+			continue // not yet, or no longer, in the monitor map
+		}
+		p := provider{Host: m.host(in.Host, in.Name), weight: 1}
+		if s := monitorOf(p.Host); !s.InQuorum {
+			p.faulty = !s.Running || s.Stalled && newest.InQuorum
+			p.pending = !p.faulty
+		}
+		if p.Phase == "" || p.Monitor != nil && !p.Monitor.Exists {
+			lost++
+		}
+		list = append(list, p)
+	}
+	g := majority(list)
+	g.stopped, g.growth = !newest.InQuorum, m.moreInstances("Ceph has fewer than three monitors", api.Ceph, role)
+	g.report = advice{"the monitors run, but have no quorum",
+		"If that lasts, check the network and the clocks of the monitors' hosts", "roost alarm list"}
+	switch {
+	case m.site.Placement.Rebuild != nil:
+		g.stopped, g.repair = true, advice{"the monitors are being rebuilt", "Wait until the rebuild has finished", ""}
+	case m.site.Placement.Founder == "" && lost > g.spare:
+		g.repair = advice{"too many monitors have lost their databases", "Restore the monitors", "roost ceph rebuild"}
+	}
+	return g
+}
+
+// monitorOf returns the state of a host's monitor. Earlier releases report only that of the entire component.
+func monitorOf(h *api.Host) api.MonitorStatus {
+	if h.Monitor != nil {
+		return *h.Monitor
+	}
+	serves := h.Component(api.Ceph).Serves()
+	return api.MonitorStatus{Exists: true, Running: serves, InQuorum: serves}
+}
