@@ -9,6 +9,7 @@ import (
 
 func TestStatusOfAGrowingSite(t *testing.T) {
 	first := api.Instances{{Name: "a", State: api.Joined}}
+	joining := api.Instance{Name: "b", State: api.Joining}
 	wait := api.Service{
 		Component: api.Ceph, State: api.Up, StopsWithout: []string{"a"}, Remedy: "Wait for Ceph", Next: "ceph status",
 	}
@@ -18,7 +19,7 @@ func TestStatusOfAGrowingSite(t *testing.T) {
 	var out strings.Builder
 	err := printServices(&out, &api.SiteStatus{
 		Services:   []api.Service{{Title: "Site API", State: api.Up}, monitors, data},
-		Placement:  &api.Placement{Monitors: append(first, api.Instance{Name: "b", State: api.Joining}), Managers: first},
+		Placement:  &api.Placement{Monitors: append(first, joining), Managers: first},
 		Operations: []api.Operation{{Kind: "replicate", Subject: "volumes", Step: "move data", Progress: 40}},
 	})
 	const want = `

@@ -21,6 +21,7 @@ type redundancy struct {
 	Services   []serviceView
 	Operations []operationView
 	Steps      []api.NextStep
+	Addresses  []string // of the site
 }
 
 // Redundancy returns the redundancy of the page's service, or of all services.
@@ -35,7 +36,7 @@ func (p *page) Redundancy() *redundancy {
 	for _, o := range status.Operations {
 		out.Operations = append(out.Operations, operationView{o})
 	}
-	out.Steps = api.NextSteps(services)
+	out.Steps, out.Addresses = api.NextSteps(services), status.Addresses
 	return out
 }
 

@@ -36,6 +36,7 @@ func TestRedundancy(t *testing.T) {
 		"/": {"The loss of one host can stop: Kubernetes API, Data in Ceph, S3.", "running, 40 %"},
 		"/services": {
 			"Stops without controller-0.", "Approve 2 more controllers.", "The other disks are too small.",
+			"10.77.0.10",
 		},
 		"/services/ceph":      {"Stops without controller-0 or worker-0.", "<code>roost host forget worker-1</code>"},
 		"/hosts/controller-0": {"monitor, manager (joining), OSDs"},
@@ -64,12 +65,13 @@ func TestStoppedPartImpairsItsService(t *testing.T) {
 	}
 }
 
-func TestDashboardIsAtTheSiteAddress(t *testing.T) {
+func TestDashboardFollowsThePlacement(t *testing.T) {
 	controller := machine("controller-0", "controller", 26)
 	controller.Components[0].Name = "openstack-controller"
 	h := site([]*api.Host{controller}, nil, nil)
-	h.answers["GET /v1/site/status"] = withoutOneHost()
-	if page := ask(h, "/services/openstack").Body.String(); !strings.Contains(page, `href="https://10.77.0.10/"`) {
+	placement := &api.Placement{OpenStack: api.Instances{{Address: "fd00::3"}}}
+	h.answers["GET /v1/site/status"] = &api.SiteStatus{Placement: placement}
+	if page := ask(h, "/services/openstack").Body.String(); !strings.Contains(page, `href="https://[fd00::3]/"`) {
 		t.Errorf("the dashboard is not in %s", page)
 	}
 }

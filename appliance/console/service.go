@@ -209,21 +209,17 @@ func accessSteps() map[string][]instruction {
 	}
 }
 
-// cloudAddress returns the host part of the dashboard's URL: the site's address, or else that of the host with
-// OpenStack's control plane. It is empty if neither is known.
+// cloudAddress returns the host part of the dashboard's URL, or "" if it is unknown. The dashboard accepts only the own
+// address of the host that runs it.
 func (p *page) cloudAddress(site *api.Site) string {
-	address := ""
-	placement := cmp.Or(p.status().Placement, api.FirstPlacement("", "", site.Controllers))
-	if len(placement.OpenStack) > 0 {
-		address = placement.OpenStack[0].Address
+	hosts := cmp.Or(p.status().Placement, api.FirstPlacement("", "", site.Controllers)).OpenStack
+	switch {
+	case len(hosts) == 0:
+		return ""
+	case strings.Contains(hosts[0].Address, ":"):
+		return "[" + hosts[0].Address + "]"
 	}
-	if addresses := p.status().Addresses; len(addresses) > 0 {
-		address = addresses[0]
-	}
-	if strings.Contains(address, ":") {
-		return "[" + address + "]"
-	}
-	return address
+	return hosts[0].Address
 }
 
 // Access returns the steps to use the page's service.

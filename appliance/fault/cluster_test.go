@@ -23,10 +23,11 @@ func (r *rig) cluster() (hosts []*api.Host) {
 		hosts, all = append(hosts, h), append(all, api.Instance{Host: id, Name: h.Name, State: api.Joined})
 	}
 	r.update(func(tx *store.Tx) {
-		store.Placements().Put(tx, &api.Placement{Clustered: true, Active: "a", Servers: all, Monitors: all, Managers: all})
+		p := &api.Placement{Clustered: true, Active: "a", Servers: all, Monitors: all, Managers: all}
+		store.Placements().Put(tx, p)
 		for _, h := range hosts {
 			store.Hosts().Put(tx, h)
-			store.Votes().Put(tx, &api.Member{Host: h.ID, Name: h.Name, State: api.Voter})
+			store.Votes().PutAs(tx, h.ID, &api.Member{Host: h.ID, Name: h.Name, State: api.Voter})
 		}
 	})
 	return hosts
@@ -96,9 +97,10 @@ func TestLossOfOneOfThreeHostsIsOneAlarm(t *testing.T) {
 
 func TestHostWithNeededReplicasIsCritical(t *testing.T) {
 	r := newRig(t)
-	lost := r.cluster()[0]
-	lost.Data.Replicas = 2
-	r.failOver(lost)
+	hosts := r.cluster()
+	hosts[1].Data.Replicas = 2
+	r.put(hosts[1])
+	r.failOver(hosts[0])
 	r.reportCluster("b", "ceph-stopped")
 	r.after(time.Second)
 	r.after(time.Hour)

@@ -75,7 +75,7 @@ func (d delivery) next(r *api.Receiver, m *siteState) (next delivery, message *a
 		}
 	}
 	processed := p.processed()
-	if message == nil && processed < maxCursorLag {
+	if message == nil && processed < maxCursorLag && (processed == 0 || !m.hidesPlanned()) {
 		d.Summary = p.Summary
 		return d, nil, p.again
 	}
@@ -112,6 +112,17 @@ func (p *plan) processed() int {
 		count = min(count, sort.SearchStrings(p.state.log.ids, event))
 	}
 	return count
+}
+
+// hidesPlanned reports whether maintenance is the cause of an alarm. The cursor must then pass the alarm's event, or
+// the alarm would be sent as a missed one after the maintenance has ended.
+func (m *siteState) hidesPlanned() bool {
+	for _, a := range m.alarms {
+		if m.planned[a.Cause] != nil {
+			return true
+		}
+	}
+	return false
 }
 
 func (m *siteState) isActive(id string) bool {

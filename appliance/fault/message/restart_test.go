@@ -9,7 +9,7 @@ import (
 	"roost/appliance/store"
 )
 
-// TestPlannedRestartNotifiesNoReceiver restarts one of three controllers. Its consequences outlast the receiver's delay.
+// TestPlannedRestartNotifiesNoReceiver restarts one of three controllers. Its consequence outlasts all delays.
 func TestPlannedRestartNotifiesNoReceiver(t *testing.T) {
 	for _, recovers := range []bool{true, false} {
 		r, in := newRig(t), newInbox(t, "")
@@ -17,7 +17,8 @@ func TestPlannedRestartNotifiesNoReceiver(t *testing.T) {
 		h := &api.Host{ID: "a", Phase: api.InService, Personality: "controller"}
 		risk := []api.Condition{{Kind: "quorum-at-risk", Entity: "site", Severity: api.Major, Text: "cannot reach a"}}
 		pass := func(d time.Duration, availability, component api.State) {
-			h.Availability, h.Components = availability, []api.Component{{Name: "ceph", State: component, Since: r.clock}}
+			h.Availability = availability
+			h.Components = []api.Component{{Name: "ceph", State: component, Since: r.clock}}
 			r.update(func(tx *store.Tx) {
 				store.Hosts().Put(tx, h)
 				tx.Reconcile("test", "site", risk)

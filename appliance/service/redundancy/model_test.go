@@ -57,7 +57,8 @@ func randomWorld(random *rand.Rand) *world {
 func (w *world) place(random *rand.Rand) {
 	for w.groups == nil {
 		w.copies = 1 + random.IntN(4)
-		w.least, w.perHost = max(w.copies-w.copies/2, min(w.copies, 2)), []int{1, min(2, w.copies), w.copies}[random.IntN(3)]
+		w.least = max(w.copies-w.copies/2, min(w.copies, 2))
+		w.perHost = []int{1, min(2, w.copies), w.copies}[random.IntN(3)]
 		var fill func(hosts, group []string)
 		fill = func(hosts, group []string) {
 			if len(group) == w.copies {
