@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,7 @@ import (
 )
 
 // Pods have volumes on Ceph if the site runs Ceph and the release has the driver (component kubernetes-rbd). The
-// driver runs on every host, the provisioner and resizer on the controller. This package needs only Ceph's address and
+// driver runs on every host, the provisioner and resizer on every server. This package needs only Ceph's monitors and
 // a key; the ceph component reports its health.
 
 const (
@@ -43,7 +44,8 @@ func (b *reconciler) volumeSteps() []component.Step {
 	if !b.volumes {
 		return nil
 	}
-	steps := []component.Step{{Name: "Ceph access", Check: b.hasVolumeAccess, Apply: b.fetchVolumeAccess}}
+	steps := []component.Step{{Name: "Ceph access", Check: b.hasVolumeAccess, Apply: b.fetchVolumeAccess},
+		{Name: "Ceph monitors", Check: b.followMonitors}}
 	for _, u := range b.volumeUnits() {
 		steps = append(steps, b.start(u.Name))
 	}
@@ -85,8 +87,36 @@ func volumeAccess(material *api.Credentials) (conf, keyring []byte, err error) {
 		return nil, nil, errors.New(
 			"cannot use Ceph for volumes: the site's response has no address, cluster ID or key")
 	}
-	conf = fmt.Appendf(nil, "[global]\nfsid = %s\nmon_host = %s\n", id, material.Address)
-	return conf, fmt.Appendf(nil, "[client.%s]\n\tkey = %s\n", volumesUser, key), nil
+	keyring = fmt.Appendf(nil, "[client.%s]\n\tkey = %s\n", volumesUser, key)
+	return renderVolumesConf(string(id), material.Address), keyring, nil
+}
+
+// renderVolumesConf renders ceph.conf. A client moves to another monitor after 8 seconds of silence. If rbd breaks a
+// lock by itself, it blocklists the holder for ten years, as the driver does.
+func renderVolumesConf(fsid, monitors string) []byte {
+	return fmt.Appendf(nil, `[global]
+fsid = %s
+mon_host = %s
+mon_client_ping_interval = 2
+mon_client_ping_timeout = 8
+rbd_blocklist_expire_seconds = 315360000
+`, fsid, monitors)
+}
+
+// followMonitors writes the monitors of the placement to ceph.conf, without the site. Ceph's programs read the file at
+// each call, and attached volumes follow the monitor map. While the placement has no monitor, the last ones remain.
+func (b *reconciler) followMonitors(context.Context) error {
+	have := b.read(volumesConf)
+	setting := func(name string) string {
+		_, rest, _ := strings.Cut(string(have), "\n"+name+" = ")
+		value, _, _ := strings.Cut(rest, "\n")
+		return value
+	}
+	want := renderVolumesConf(setting("fsid"), cmp.Or(b.Placement().MonHost(), setting("mon_host")))
+	if have == nil || bytes.Equal(have, want) {
+		return nil
+	}
+	return b.Keys.Write(volumesConf, want)
 }
 
 // volumesServed returns nil if the driver is registered with the kubelet of this host.
@@ -127,8 +157,7 @@ func (p plan) volumeUnits() []component.Unit {
 			// It mounts for the entire host, so it has no private mount namespace.
 			Lines: append(restartLines(), "OOMScoreAdjust=-900", "NoNewPrivileges=yes", "RestrictSUIDSGID=yes",
 				"RestrictRealtime=yes", "LockPersonality=yes",
-				"MemoryDenyWriteExecute=yes", "SystemCallArchitectures=native"),
-			Reads: []string{keyDir + "/" + volumesConf, keyDir + "/" + volumesKey}},
+				"MemoryDenyWriteExecute=yes", "SystemCallArchitectures=native")},
 	}
 	if p.member {
 		units = append(units, p.sidecar("csi-provisioner", "Volumes on request", "--timeout=2m",

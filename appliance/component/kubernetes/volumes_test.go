@@ -75,6 +75,32 @@ func TestVolumes(t *testing.T) {
 	}
 }
 
+// TestVolumesFollowMonitors changes the monitors of a host that has the ceph.conf of an earlier release. It needs
+// neither the site nor a restart.
+func TestVolumesFollowMonitors(t *testing.T) {
+	h, m := withVolumes(t)
+	follow(t, h)
+	if err := ensure(t, h, stored()); err != nil {
+		t.Fatal(err)
+	}
+	if err := h.Keys.Write(volumesConf, []byte("[global]\nfsid = an-id\nmon_host = 10.77.0.2\n")); err != nil {
+		t.Fatal(err)
+	}
+	m.acts = nil
+	placement := h.Placement().Clone()
+	h.Placement = func() *api.Placement { return placement }
+	const want = "fsid = an-id\nmon_host = [v2:10.77.0.3:3300/0,v1:10.77.0.3:6789/0],[v2:10.77.0.4:3300/0,"
+	for _, monitors := range []api.Instances{{{Address: "10.77.0.3"}, {Address: "10.77.0.4"}}, nil} {
+		placement.Monitors = monitors
+		if err := ensure(t, h, stored()); err != nil || len(m.acts) > 0 {
+			t.Errorf("did %q: %v", m.acts, err)
+		}
+		if conf, err := h.Keys.Read(volumesConf); err != nil || !strings.Contains(string(conf), want) {
+			t.Errorf("with monitors %v, ceph.conf is %q: %v", monitors, conf, err)
+		}
+	}
+}
+
 // TestNoVolumes leaves volumes out where the site has no Ceph, or the release no driver.
 func TestNoVolumes(t *testing.T) {
 	for _, test := range []struct {
@@ -108,7 +134,7 @@ func TestVolumeAccess(t *testing.T) {
 	good := api.Credentials{Address: "[v2:10.77.0.2:3300/0]", Secrets: map[string][]byte{"fsid": []byte("an-id"),
 		"client.kubernetes": []byte("k")}}
 	conf, keyring, err := volumeAccess(&good)
-	if err != nil || string(conf) != "[global]\nfsid = an-id\nmon_host = [v2:10.77.0.2:3300/0]\n" ||
+	if err != nil || !strings.HasPrefix(string(conf), "[global]\nfsid = an-id\nmon_host = [v2:10.77.0.2:3300/0]\n") ||
 		string(keyring) != "[client.kubernetes]\n\tkey = k\n" {
 		t.Errorf("got %q, %q, %v", conf, keyring, err)
 	}
