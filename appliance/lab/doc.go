@@ -30,6 +30,7 @@
 //     /dev/disk/by-id/roost-LAB-MACHINE-diskN; /sys/block shows no others. They need neither LVM nor the device
 //     mapper, which the host may not have. There is no udev, so partitions get no device nodes. /dev/fuse and
 //     /dev/net/tun exist, and 16 unused loop devices, with which the volume driver attaches RBD images.
+//   - It sees all memory of the host, and the size of the host's file system. See [Lab.Shortages].
 //   - /dev/kvm is omitted on purpose, so guests are emulated. /dev/kmsg is the null device.
 //   - Kernel modules cannot be loaded. The host must provide those that a component needs.
 //   - Sysctls are read-only, except those of the network and a few that Kubernetes must write, which are copies

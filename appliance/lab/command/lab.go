@@ -301,6 +301,11 @@ func (w *upOptions) createMachines(c *cobra.Command, config lab.Config, r *depot
 		}
 	}
 	fmt.Fprintf(c.OutOrStdout(), "Lab %s is up (%s).\n", l.Name(), how)
+	if spec.Kind == lab.Container {
+		for _, text := range l.Shortages(w.count) {
+			fmt.Fprintln(c.ErrOrStderr(), "warning:", text)
+		}
+	}
 	if program, err := lab.FindEmulator(); err == nil && how == "tcg" && lab.Slow(c.Context(), program) {
 		fmt.Fprintln(c.ErrOrStderr(),
 			"Its machines are emulated, and the installed QEMU is slow. To get a faster one: roost lab emulator")
