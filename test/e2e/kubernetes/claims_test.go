@@ -13,8 +13,8 @@ import (
 	"roost/test/e2e"
 )
 
-// TestClaims brings Kubernetes and Ceph up in a container: claims are answered with images in Ceph. No pod uses one,
-// because this computer's kernel may have no block devices of Ceph. Two pods share a volume in Ceph's file system.
+// TestClaims brings Kubernetes and Ceph up in a container: claims are answered with images in Ceph, and pods use
+// volumes of both classes through FUSE.
 func TestClaims(t *testing.T) {
 	const size = 5 << 30 // sparse
 	s := start(t, "claims")
@@ -27,8 +27,17 @@ func TestClaims(t *testing.T) {
 	s.Step("a claim is answered with an image in Ceph", s.ClaimVolume)
 	s.Step("the image grows with its claim", s.growVolume)
 	s.Step("the image goes with its claim", s.dropVolume)
-	s.Step("the container gets ceph-fuse", s.lendFuse)
 	s.sharedSteps()
+	s.Step("a pod writes to its volume", s.writeVolume)
+	s.Step("the volume outlives the driver and roostd", func(ctx context.Context) error {
+		if _, err := s.Exec(ctx, s.Controller, "systemctl restart volumed.service roostd.service"); err != nil {
+			return err
+		}
+		_, err := s.keeper(ctx, "touch /data/file; sync /data/file")
+		return err
+	})
+	s.Step("what was written last, and not flushed, is there after a shutdown", s.cycleVolume)
+	s.Step("what was flushed is there after a power cut", s.cutVolume)
 	s.restartSteps("ceph", "kubernetes")
 }
 

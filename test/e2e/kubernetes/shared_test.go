@@ -3,7 +3,6 @@ package kubernetes
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -25,41 +24,6 @@ func TestSharedVolume(t *testing.T) {
 	s.Build("1", "kubernetes-ceph")
 	s.installEncrypted(1, "--ceph-files")
 	s.sharedSteps()
-}
-
-// lendFuse puts this computer's ceph-fuse in the place of the container's mount.ceph until the container's power goes.
-//
-// It runs in a scope of its own, for it has to outlive the driver that starts it. It remounts what it has mounted, and
-// aborts when it cannot; the kernel refuses that where mount uses the new system calls (util-linux 2.39 and later).
-func (s *site) lendFuse(ctx context.Context) error {
-	const pack = `
-		program=$(command -v ceph-fuse)
-		tar --create --dereference --transform 's,.*/,,' --absolute-names "$program" $(ldd "$program" | grep -o '/[^ ]*')`
-	const unpack = `
-		mkdir -p ` + e2e.ClientDir + `/fuse
-		tar --extract --directory ` + e2e.ClientDir + `/fuse
-		cat >` + e2e.ClientDir + `/mount.ceph <<-'end'
-			#!/bin/sh
-			cd ` + e2e.ClientDir + `/fuse
-			exec systemd-run --quiet --scope --setenv=LIBMOUNT_FORCE_MOUNT2=always \
-				./ld-linux-x86-64.so.2 --library-path . ./ceph-fuse --conf /var/lib/roost/kubernetes/ceph.conf \
-				--id "${1%%@*}" --keyring "$CEPH_KEYRING" --client_mountpoint "${1#*=}" "$2" -o "fsname=$1"
-		end
-		chmod +x ` + e2e.ClientDir + `/mount.ceph
-		mount --bind ` + e2e.ClientDir + `/mount.ceph /usr/sbin/mount.ceph`
-	program, err := exec.CommandContext(ctx, "sh", "-ec", pack).Output()
-	if err != nil {
-		return fmt.Errorf("cannot pack ceph-fuse, which make soak installs: %w", err)
-	}
-	cmd, err := s.Controller.Command(ctx, "sh", "-ec", unpack)
-	if err != nil {
-		return err
-	}
-	cmd.Stdin = strings.NewReader(string(program))
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("cannot give the container ceph-fuse: %w: %s", err, out)
-	}
-	return nil
 }
 
 // writer runs a shell command in one of the two pods that have the volume.

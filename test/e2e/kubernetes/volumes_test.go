@@ -69,7 +69,7 @@ func (s *site) writeVolume(ctx context.Context) error {
 	}
 	s.Figure("claim to pod with its volume ready", e2e.Since(start))
 	out, err := s.keeper(ctx, "echo first >/data/file; truncate -s 64M /data/large; sync; grep ' /data ' /proc/mounts")
-	if err == nil && !strings.HasPrefix(out, "/dev/rbd") {
+	if err == nil && !strings.HasPrefix(out, map[bool]string{true: "/dev/rbd", false: "/dev/loop"}[s.Virtual]) {
 		err = fmt.Errorf("the pod has %q for a volume", out)
 	}
 	return err
