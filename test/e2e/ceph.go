@@ -7,11 +7,16 @@ import (
 	"strings"
 )
 
-// CheckCeph asks the stock client, and ceph-volume for the disks.
+// CheckCeph waits until the stock client reports a healthy cluster, which a host that is ready does not imply. It then
+// asks ceph-volume for the disks.
 func (s *Site) CheckCeph(ctx context.Context) error {
-	health, err := s.Exec(ctx, s.Controller, "ceph health")
-	if err != nil || health != "HEALTH_OK" {
-		return fmt.Errorf("ceph says %q: %w", health, err)
+	if err := s.Eventually(ctx, func() error {
+		if health, err := s.Exec(ctx, s.Controller, "ceph health"); err != nil || health != "HEALTH_OK" {
+			return fmt.Errorf("ceph says %q: %w", health, err)
+		}
+		return nil
+	}); err != nil {
+		return err
 	}
 	list, err := s.Exec(ctx, s.Controller, "ceph-volume raw list")
 	if err == nil && strings.Count(list, `"osd_id"`) < 3 {

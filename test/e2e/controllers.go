@@ -108,7 +108,7 @@ func (s *Site) AwaitVoters(ctx context.Context, want int, named ...string) error
 				missing = slices.DeleteFunc(missing, func(name string) bool { return name == m.Name })
 			}
 		}
-		// Components stay on one controller for good; releases only until they are fetched.
+		// A component may be on one host only; a release is until the others have fetched it.
 		isRelease := func(single string) bool { return strings.HasPrefix(single, "release ") }
 		if voters != want || len(status.Store.Members) != want || status.Store.Fragile || len(missing) > 0 ||
 			status.Stale || slices.ContainsFunc(status.SinglePoints, isRelease) {

@@ -43,7 +43,7 @@ func (s *site) measureCeph(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.Figure("roostd start to HEALTH_OK with three OSDs (target 40 s)", took.String())
+	s.Figure("roostd start to Ceph ready with three OSDs (target 40 s)", took.String())
 	used, err := s.HostMemory(ctx)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (s *site) restartCeph(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.Figure("power on to HEALTH_OK again", e2e.Since(start))
+	s.Figure("power on to Ceph ready again", e2e.Since(start))
 	_, err = s.Exec(ctx, s.Controller, "rbd export volumes/judge - 2>/dev/null | cmp - /var/tmp/image")
 	return errors.Join(err, s.checkFiles(ctx), s.checkObjects(ctx), s.CheckCeph(ctx))
 }

@@ -21,7 +21,7 @@ func (s *site) addCephServices(ctx context.Context) error {
 	if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(start, "ceph")); err != nil {
 		return err
 	}
-	s.Figure("a file system and a gateway from nothing to HEALTH_OK", e2e.Since(start))
+	s.Figure("a file system and a gateway from nothing to ready", e2e.Since(start))
 	used, err := s.HostMemory(ctx)
 	if err != nil {
 		return err

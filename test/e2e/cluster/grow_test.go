@@ -32,7 +32,7 @@ func TestGrow(t *testing.T) {
 	s.Step("the site names the settings that it does not change", s.checkAdvice)
 	s.Step("with three copies and an address, the site becomes redundant", s.makeRedundant)
 	s.Step("a rollback to the previous release is refused", func(ctx context.Context) error {
-		return s.Refused(ctx, []string{"cannot roll"}, "host", "rollback", first)
+		return s.Refused(ctx, []string{"cannot roll back", "only one controller"}, "host", "rollback", first)
 	})
 	s.Step("the first host loses its power: all clients continue",
 		s.sparing(s.except(first), "host lost", func(ctx context.Context) error {

@@ -38,6 +38,7 @@ func TestBusy(t *testing.T) {
 	s.Step("discover and install the first controller", s.InstallController)
 	s.Step("approve two more controllers", s.GrowToThree)
 	s.Step("each is a node", s.awaitNodes(controllers...))
+	s.Step("each runs an API server", s.awaitServers)
 	s.StartWorkload()
 	s.Step("pods of all nodes answer, as the policy says", s.callEverywhere(len(controllers)))
 	s.Step(fmt.Sprintf("%d simulated hosts report, and Kubernetes is busy for %s", busyHosts, *busyTime),

@@ -29,6 +29,7 @@ func TestUpgrade(t *testing.T) {
 	s.Step("approve two more controllers; no host restarts",
 		s.withoutRestart(s.GrowToThree, "controller-0", "worker-0"))
 	s.Step("every host is a node", s.awaitNodes(all...))
+	s.Step("every controller runs an API server", s.awaitServers)
 	s.Step("pods of all nodes answer, as the policy says", s.callEverywhere(len(all)))
 	s.Step("Kubernetes survives a handover, and the loss of the active controller", s.moveAround)
 }
@@ -43,6 +44,17 @@ func (s *site) awaitNodes(hosts ...string) func(context.Context) error {
 		}
 		return nil
 	}
+}
+
+// awaitServers waits until the control plane of Kubernetes runs on three controllers.
+func (s *site) awaitServers(ctx context.Context) error {
+	return s.Eventually(ctx, func() error {
+		status, err := s.SiteStatus(ctx)
+		if err != nil || status.Placement == nil || len(status.Placement.Servers.Members()) != 3 {
+			return fmt.Errorf("the placement is %+v: %w", status.Placement, err)
+		}
+		return nil
+	})
 }
 
 // withoutRestart returns a phase during which these hosts must keep running, and their pods too.
