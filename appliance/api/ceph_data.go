@@ -16,7 +16,7 @@ type DataStatus struct {
 	MinReplicas int `json:"minReplicas,omitempty"` // min_size of that pool
 	// Most replicas of one object that may be on one host. A new CRUSH rule counts only once the data has moved.
 	ReplicasPerHost int      `json:"replicasPerHost,omitempty"`
-	Hosts           []string `json:"hosts,omitempty"`    // sorted names of the hosts with OSDs that are in
+	Hosts           []string `json:"hosts,omitempty"`    // sorted names of the hosts with OSDs that accept data
 	Degraded        bool     `json:"degraded,omitempty"` // some data has fewer replicas than its pool's size
 	Inactive        bool     `json:"inactive,omitempty"` // some data is unavailable, other than during peering
 	// Why the replicas are fewer than configured or are not spread over hosts yet, and what helps.

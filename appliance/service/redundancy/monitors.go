@@ -34,6 +34,12 @@ func (m *Model) monitors() *group {
 	}
 	g := majority(list)
 	g.stopped, g.growth = !newest.InQuorum, m.moreInstances("Ceph has fewer than three monitors", api.Ceph, role)
+	witness := slices.ContainsFunc(m.site.Members, func(v api.Member) bool { return v.Witness })
+	if ceph := m.site.Config.Ceph; witness && len(m.controllers()) == 2 && ceph != nil && !ceph.Monitor {
+		g.growth.remedy, g.growth.next = "Set ceph.monitor for the witness, or approve a third controller", editSite
+	} else if witness && len(m.controllers()) == 2 {
+		g.growth.remedy, g.growth.next = "Wait for the monitor on the witness, which needs a release with Ceph", ""
+	}
 	g.report = advice{"the monitors run, but have no quorum",
 		"If that lasts, check the network and the clocks of the monitors' hosts", "roost alarm list"}
 	switch {

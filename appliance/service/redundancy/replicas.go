@@ -51,21 +51,23 @@ func (m *Model) replicas() *replicas {
 
 // holders returns the hosts that have data.
 func (m *Model) holders(config spec.Ceph, data *api.DataStatus) (list []provider) {
-	share := cmp.Or(data.ReplicasPerHost, data.Replicas)
+	holder := func(h *api.Host) provider {
+		share, osds := cmp.Or(data.ReplicasPerHost, data.Replicas), len(config.On(h.Name))
+		if h.Data != nil {
+			osds = h.Data.OSDs
+		}
+		return provider{Host: h, weight: min(share, cmp.Or(osds, share))}
+	}
 	for _, name := range data.Hosts {
-		p := provider{Host: m.named(name), weight: share}
-		osds := len(config.On(name))
-		if p.Data != nil {
-			osds = p.Data.OSDs
-		}
-		if osds > 0 {
-			p.weight = min(share, osds)
-		}
-		list = append(list, p)
+		list = append(list, holder(m.named(name)))
 	}
 	for _, h := range m.site.Hosts {
-		if data.Degraded && h.Data != nil && h.Data.OSDs > 0 && !slices.Contains(data.Hosts, h.Name) {
-			list = append(list, provider{Host: h}) // its OSDs are out, and their replicas are not replaced yet
+		switch {
+		case data.Clean || h.Data == nil || h.Data.OSDs == 0 || slices.Contains(data.Hosts, h.Name):
+		case !offline(h): // it is being drained
+			list = append(list, holder(h))
+		case data.Degraded: // its OSDs are out, and their replicas are not replaced yet
+			list = append(list, provider{Host: h})
 		}
 	}
 	return list

@@ -48,6 +48,8 @@ func TestAdvice(t *testing.T) {
 		{oneOff, same, "ceph-monitors", "degraded | stops without a or c | Power on b"},
 		{oneOff, func(t *api.Topology) { t.Hosts[0].Data.Hosts = []string{"a", "c"} }, "ceph-data",
 			"degraded | stops without a or c | Power on b"},
+		{cloud(3, 1), func(t *api.Topology) { t.Hosts[0].Data.Hosts = []string{"a", "b"} }, "ceph-data", // c drains
+			"up | stops and can lose data without a, b or c | Raise"},
 		{cloud(3, 3), func(t *api.Topology) { t.Hosts[2].Restart = &api.Restart{} }, "site",
 			"up | stops without a or b | Wait until c is available"},
 		{cloud(3, 3), func(t *api.Topology) { t.Hosts[0].Data.Degraded = true }, "cephfs",
