@@ -19,9 +19,9 @@
 // are written to the event log later.
 //
 // Promises: an alarm and its event are committed together, so no event is lost or duplicated. A source that stops
-// reporting clears nothing. Alarms and events use at most a quarter of the store; beyond that, the least important
-// alarms are only counted and the oldest events are dropped. While nothing changes and no transition is due, alarms
-// cost no CPU time, however many are active.
+// reporting clears nothing, until another host has taken over its checks of a cluster. Alarms and events use at most a
+// quarter of the store; beyond that, the least important alarms are only counted and the oldest events are dropped.
+// While nothing changes and no transition is due, alarms cost no CPU time, however many are active.
 //
 // Suppression never hides new information: a cause must be listed in the catalogue, be at least as severe, and have
 // neither recovered nor been shelved when the alarm was raised. Custom alarms are never suppressed.

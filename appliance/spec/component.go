@@ -10,7 +10,7 @@ import (
 type Components struct {
 	// Kubernetes enables Kubernetes; {} selects the defaults. Hosts run pods, and controllers also the control plane.
 	Kubernetes *Kubernetes `json:"kubernetes,omitempty" title:"Kubernetes"`
-	// Ceph enables Ceph storage. The first controller runs the monitor and the manager.
+	// Ceph enables Ceph storage. Controllers run the monitors and managers.
 	Ceph *Ceph `json:"ceph,omitempty" title:"Ceph"`
 	// OpenStack enables OpenStack; {} selects the defaults. The listed resources are created and reconciled; those
 	// created through the OpenStack APIs are left alone.

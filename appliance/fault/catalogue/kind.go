@@ -100,7 +100,7 @@ type Kind struct {
 	Covers bool `json:"covers,omitempty" yaml:"covers"`
 	// Exempts the kind from covering causes, because it can be the reason for an offline host, or is user-defined.
 	Independent bool `json:"independent,omitempty" yaml:"independent"`
-	// Central marks a fault of a component's control plane. Only alarms of the host that runs it can be causes.
+	// Central marks a fault of a component's control plane. Only alarms of hosts that run it can be causes.
 	Central bool `json:"central,omitempty" yaml:"central"`
 
 	// the reason for which the site or host disabled the kind; empty if enabled

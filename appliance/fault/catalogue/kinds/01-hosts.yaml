@@ -7,12 +7,14 @@
       worse: {severity: critical, when: no other host can take over its services}
       after: 30s
       means: The host has stopped sending heartbeats, and no restart is planned.
-      effect: Workloads and services that run only on this host are down.
+      effect: Workloads and services that run only on this host are down. The alarm lists those that continue.
       remedy:
         - do: Check the host's power and network cable.
         - do: If the host is powered on, check its console for errors.
         - do: Check whether other hosts went offline at the same time, which indicates a network problem.
           run: roost host list -o wide
+        - do: Before you restart another host, check which services depend on it now.
+          run: roost site status
       service: major
       holds: host
       covers: true

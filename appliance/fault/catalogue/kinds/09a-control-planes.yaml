@@ -33,7 +33,7 @@
       severity: major
       after: 30s
       means: The active controller cannot listen on a port that it forwards to Kubernetes, Ceph or OpenStack.
-      effect: That service is unreachable at the site address. It is still reachable at the first controller.
+      effect: That service is unreachable at the site address. It is still reachable at the hosts that run it.
       remedy:
         - do: Read the log, and stop the program that occupies the port.
           run: roost host logs HOST --unit roost-control.service --priority warning

@@ -6,7 +6,7 @@
       severity: major
       after: 5m
       means: Kubernetes repeatedly fails at the same startup step on this host.
-      effect: No pods run on this host. If it is a controller, the entire cluster may be down.
+      effect: No pods run on this host. If it is the only server, the entire cluster may be down.
       remedy:
         - do: Show the failing step and the reason.
           run: roost host health HOST

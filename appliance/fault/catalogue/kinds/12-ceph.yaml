@@ -201,7 +201,7 @@
       means: The S3 gateway does not respond.
       effect: Clients cannot read or write objects. The objects are safe.
       remedy:
-        - do: Read the Ceph warnings on the first controller.
+        - do: Read the Ceph warnings on the controller with that gateway.
           run: roost host logs HOST --component ceph --priority warning
         - do: If that does not help, restart this controller.
           run: roost host restart HOST --wait

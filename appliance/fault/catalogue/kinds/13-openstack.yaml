@@ -25,7 +25,7 @@
       means: The API of an OpenStack service does not respond.
       effect: Running VMs continue. Operations that need this service fail.
       remedy:
-        - do: Read the OpenStack warnings on the first controller.
+        - do: Read the OpenStack warnings on the controller that runs it.
           run: roost host logs HOST --component openstack --priority warning
         - do: If that does not help, restart this controller.
           run: roost host restart HOST --wait
