@@ -119,7 +119,7 @@ func SpreadNote(hosts []*Host) string {
 		return ""
 	}
 	return "once all hosts have committed this release, Kubernetes and Ceph spread over the controllers, and no host " +
-		"can go back to the previous release; to test it first, leave a host out with --only"
+		"can go back to the previous release; to test it first, leave a controller out with --only"
 }
 
 // ApprovalNote returns the warning for the approval of a further controller, or "" if that does not end a rollback.

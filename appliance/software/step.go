@@ -187,8 +187,8 @@ func begin(hu *api.HostUpdate, unhealthy bool, now time.Time) target {
 	return target{hu.Host, true}
 }
 
-// startHealthy starts healthy hosts, up to the update's parallelism. Controllers go one by one, the active one
-// last, and after all other hosts unless the update has them first. last is the first host that was deferred only for being
+// startHealthy starts healthy hosts, up to the update's parallelism. Controllers go one by one, the active one last,
+// and after all other hosts unless the update has them first. last is the first host that was deferred only for being
 // unhealthy or having an alarm.
 func startHealthy(
 	u *api.Update, site siteState,

@@ -144,7 +144,8 @@ func TestUpdateWaitsForCeph(t *testing.T) {
 	h := &api.Host{ID: "s", Name: "s", Phase: api.InService, Components: []api.Component{{Name: "ceph"}}}
 	h.Availability, h.Stop = api.Available, &api.RestartImpact{Blockers: []string{"copies are missing"}}
 	site := siteState{hosts: map[string]*api.Host{"s": h}, now: time.Now()}
-	u := &api.Update{State: api.Running, Release: *releaseWith("2"), Hosts: []api.HostUpdate{{Host: "s", State: waiting}}}
+	u := &api.Update{State: api.Running, Release: *releaseWith("2")}
+	u.Hosts = []api.HostUpdate{{Host: "s", State: waiting}}
 	if u = stepSimulation(u, site, "1"); h.Software.Wanted != nil || !strings.Contains(u.Reason, "copies are missing") {
 		t.Fatalf("the update has started the host, or has the reason %q", u.Reason)
 	}

@@ -24,8 +24,8 @@ type cluster struct {
 		Total float64 `json:"bytes_total"`
 	} `json:"pgmap"`
 	Manager struct {
-		Available bool              `json:"available"`
-		Standbys  int               `json:"num_standbys"`
+		Available bool `json:"available"`
+		Standbys  int  `json:"num_standbys"`
 	} `json:"mgrmap"`
 
 	Files struct { // CephFS
@@ -79,6 +79,7 @@ type member struct {
 
 // pool is the observed state of a pool.
 type pool struct {
+	ID           int                       `json:"pool"`
 	Name         string                    `json:"pool_name"`
 	Type         int                       `json:"type"`
 	Rule         int                       `json:"crush_rule"`

@@ -85,14 +85,13 @@ func (b *reconciler) osdsInCreation(ctx context.Context) (ids []string, err erro
 	return ids, err
 }
 
-// observeRestart adds the cluster's status and verdict. All queries use the key of OSD hosts, which every host has.
+// observeRestart adds the cluster's status and verdict.
 func (b *reconciler) observeRestart(ctx context.Context, facts *restartState, current bool) {
-	status, err := &cluster{}, error(nil)
-	if b.manages && !current {
-		status, err = b.clusterStatus(ctx)
-	} else {
-		err = b.query(ctx, status, b.asBootstrap("status")...)
+	maxAge := ttlHealthy
+	if current {
+		maxAge = 0
 	}
+	status, err := b.recentStatus(ctx, maxAge)
 	cache := &b.stops
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
@@ -101,8 +100,7 @@ func (b *reconciler) observeRestart(ctx context.Context, facts *restartState, cu
 		return
 	}
 	facts.cluster, cache.answered = status, b.Now()
-	key := fmt.Sprint(b.placement.Revision, facts.own, status.Quorum, status.Members, status.Placement.Groups,
-		status.Pools)
+	key := fmt.Sprint(b.placement.Revision, facts.own, status.Quorum, status.Members, status.Placement.Groups)
 	if current || key != cache.status || b.Now().Sub(cache.at) > verdictTTL {
 		cache.verdict, cache.status, cache.at = b.okToStop(ctx, facts), key, b.Now()
 		if cache.verdict.monitorNeeded || cache.verdict.osdsNeeded && !cache.verdict.inherent {
@@ -112,7 +110,7 @@ func (b *reconciler) observeRestart(ctx context.Context, facts *restartState, cu
 	facts.verdict = cache.verdict
 }
 
-// okToStop asks Ceph about this host's daemons. Any error counts as a refusal.
+// okToStop asks Ceph about this host's daemons, with the key that every host has. Any error counts as a refusal.
 func (b *reconciler) okToStop(ctx context.Context, facts *restartState) (v verdict) {
 	refuses := func(args ...string) bool {
 		_, err := b.ceph(ctx, nil, b.asBootstrap(args...)...)
@@ -133,39 +131,33 @@ func (b *reconciler) okToStop(ctx context.Context, facts *restartState) (v verdi
 		args = append(args, strconv.Itoa(id))
 	}
 	if v.osdsNeeded = refuses(args...); v.osdsNeeded {
-		var layout replicaLayout // each query fills a part
-		v.inherent = b.query(ctx, &layout, b.asBootstrap("osd", "dump")...) == nil &&
-			b.query(ctx, &layout, b.asBootstrap("pg", "dump", "pgs_brief")...) == nil && layout.dependsOn(facts.own)
+		var dump struct {
+			Groups []groupMapping `json:"pg_stats"`
+		}
+		err := b.query(ctx, &dump, b.asBootstrap("pg", "dump", "pgs_brief")...)
+		v.inherent = err == nil && facts.cluster.dependsOn(facts.own, dump.Groups)
 	}
 	return v
 }
 
-// replicaLayout is the output of ceph osd dump and ceph pg dump pgs_brief.
-type replicaLayout struct {
-	OSDs  []member `json:"osds"`
-	Pools []struct {
-		ID      int `json:"pool"`
-		Size    int `json:"size"`
-		MinSize int `json:"min_size"`
-	} `json:"pools"`
-	Groups []struct {
-		ID string `json:"pgid"` // POOL.NUMBER
-		Up []int  `json:"up"`   // the OSDs that CRUSH selects, without those that are down
-	} `json:"pg_stats"`
+// groupMapping is a placement group in the output of ceph pg dump pgs_brief.
+type groupMapping struct {
+	ID string `json:"pgid"` // POOL.NUMBER
+	Up []int  `json:"up"`   // the OSDs that CRUSH selects, without those that are down
 }
 
 // dependsOn reports whether a placement group has too few replicas without some OSDs, even if all others return and
 // recover.
-func (l *replicaLayout) dependsOn(osds []int) bool {
+func (c *cluster) dependsOn(osds []int, groups []groupMapping) bool {
 	down := 0
-	for _, m := range l.OSDs {
+	for _, m := range c.OSDs {
 		if m.Up == 0 && !slices.Contains(osds, m.ID) {
 			down++
 		}
 	}
-	for _, p := range l.Pools {
+	for _, p := range c.Pools {
 		prefix := strconv.Itoa(p.ID) + "."
-		for _, g := range l.Groups {
+		for _, g := range groups {
 			if !strings.HasPrefix(g.ID, prefix) {
 				continue
 			}

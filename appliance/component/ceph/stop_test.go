@@ -53,7 +53,7 @@ func (c *stopCluster) Run(_ context.Context, _ []byte, _ string, args ...string)
 	case strings.Contains(line, "pg dump pgs_brief"):
 		return json.Marshal(map[string]any{"pg_stats": []any{map[string]any{"pgid": "1.0", "up": c.up}}})
 	}
-	return nil, nil
+	return []byte("{}"), nil
 }
 
 // restartOf returns the effects of a restart of host a, which has a monitor and OSD 0.
@@ -67,9 +67,10 @@ func restartOf(b *reconciler, monitors int, current bool) api.RestartImpact {
 }
 
 func stopReconciler(c *stopCluster, now *time.Time) *reconciler {
+	p := &api.Placement{}
 	return &reconciler{
-		Host: &Host{Machine: c, Now: func() time.Time { return *now }},
-		plan: plan{node: "a", placement: &api.Placement{}},
+		Host: &Host{Machine: c, Now: func() time.Time { return *now }, Placement: func() *api.Placement { return p }},
+		plan: plan{node: "a", placement: p},
 	}
 }
 
@@ -122,13 +123,13 @@ func TestRestartImpact(t *testing.T) {
 	}
 }
 
-// TestRestartVerdictIsCached checks that a steady cluster costs one query, and that a restart does not use the cache.
+// TestRestartVerdictIsCached checks that a steady cluster costs no query, and that a restart does not use the cache.
 func TestRestartVerdictIsCached(t *testing.T) {
 	c, now := &stopCluster{osds: 3, state: "active+clean"}, time.Now()
 	b := stopReconciler(c, &now)
 	restartOf(b, 3, false)
 	c.calls, c.refuses = 0, []string{"mon ok-to-stop"}
-	if got := restartOf(b, 3, false); c.calls != 1 || got.Blockers != nil {
+	if got := restartOf(b, 3, false); c.calls > 0 || got.Blockers != nil {
 		t.Errorf("%d queries, blockers %q", c.calls, got.Blockers)
 	}
 	if got := restartOf(b, 3, true); got.Blockers == nil {

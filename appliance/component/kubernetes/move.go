@@ -20,6 +20,8 @@ const (
 	stuckGrace = 20 * time.Second
 	// errorGrace is how long a move retries while the API fails. The restart may be the fix.
 	errorGrace = 30 * time.Second
+	// startGrace is how long a pod that is not ready counts as starting, such as one that the previous host has moved.
+	startGrace = 5 * time.Minute
 	moveExpiry = 2 * time.Minute // a later step begins a new move
 )
 
@@ -34,7 +36,7 @@ type move struct {
 // replicas are the pods of one controller, such as a ReplicaSet.
 type replicas struct {
 	namespace, name string
-	want            int       // number of ready pods when the move began
+	want            int       // number of pods that were ready or starting when the move began
 	stuck           time.Time // since when a replacement cannot start
 }
 
@@ -107,13 +109,15 @@ func (m *move) step(ctx context.Context, node, cluster *apiClient, name string) 
 }
 
 // next returns the pods to evict from a node now, and what else the move is waiting for. pods are all pods of the
-// controller. At most a quarter of those that were ready, or one, is missing at any time.
+// controller. At most a quarter of them, or one, is missing at any time.
 func (g *replicas) next(pods []nodePod, node string, now time.Time) (evict []nodePod, waits []string) {
-	ready, stuck := 0, false
+	ready, starting, stuck := 0, 0, false
 	var serving []nodePod
 	for _, p := range pods {
 		if p.serves() {
 			ready++
+		} else if p.starts(now) {
+			starting++
 		}
 		switch {
 		case p.finished():
@@ -128,7 +132,7 @@ func (g *replicas) next(pods []nodePod, node string, now time.Time) (evict []nod
 		}
 	}
 	if g.want == 0 {
-		g.want = ready
+		g.want = ready + starting
 	}
 	if !stuck || ready >= g.want {
 		g.stuck = time.Time{}
@@ -166,7 +170,19 @@ func (g nodePod) serves() bool {
 	return g.Metadata.Deleted == "" && !g.finished() && slices.ContainsFunc(g.Status.Conditions, isReady)
 }
 
-func isReady(c condition) bool { return c.Type == "Ready" && c.Status == "True" }
+// starts reports whether a pod that is not ready can be expected to become so.
+func (g nodePod) starts(now time.Time) bool {
+	overdue := func(c timedCondition) bool { return c.Type == "Ready" && now.Sub(c.Since) > startGrace }
+	return g.Metadata.Deleted == "" && !g.finished() && !slices.ContainsFunc(g.Status.Conditions, overdue)
+}
+
+// timedCondition is a condition of a pod or node.
+type timedCondition struct {
+	Type, Status string
+	Since        time.Time `json:"lastTransitionTime"`
+}
+
+func isReady(c timedCondition) bool { return c.Type == "Ready" && c.Status == "True" }
 
 // cannotStart reports whether the pod fits on no node, has no image or crashes.
 func (g nodePod) cannotStart() bool {
@@ -176,7 +192,7 @@ func (g nodePod) cannotStart() bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(g.Status.Conditions, func(c condition) bool {
+	return slices.ContainsFunc(g.Status.Conditions, func(c timedCondition) bool {
 		return c.Type == "PodScheduled" && c.Status == "False"
 	})
 }
@@ -187,7 +203,7 @@ func hasOtherNode(ctx context.Context, r *apiClient, name string) (bool, error) 
 	list := struct {
 		Metadata struct{ Continue string }
 		Items    []struct {
-			Status struct{ Conditions []condition }
+			Status struct{ Conditions []timedCondition }
 		}
 	}{}
 	selector := url.QueryEscape("spec.unschedulable=false,metadata.name!=" + name)

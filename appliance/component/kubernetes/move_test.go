@@ -19,7 +19,7 @@ func replica(name, node, kind string, ready bool) (p nodePod) {
 		p.Metadata.OwnerReferences = []podOwner{{Kind: kind, Name: "web", UID: kind, Controller: true}}
 	}
 	if ready {
-		p.Status.Conditions = []condition{{Type: "Ready", Status: "True"}}
+		p.Status.Conditions = []timedCondition{{Type: "Ready", Status: "True"}}
 	}
 	return p
 }
@@ -99,8 +99,21 @@ func TestMoveGivesUpOnPodsThatFitNowhere(t *testing.T) {
 	}
 	step("[one web-1] [pod a/web-1 is terminating]")
 	pods[0] = replica("web-3", "", "ReplicaSet", false)
-	pods[0].Status.Conditions = []condition{{Type: "PodScheduled", Status: "False"}}
+	pods[0].Status.Conditions = []timedCondition{{Type: "PodScheduled", Status: "False"}}
 	step("[one web-1] [ReplicaSet web in a has 1 of 2 pods ready]")
 	m.at = m.at.Add(stuckGrace)
 	step("[one web-1] []")
+}
+
+// TestMoveWaitsForStartingReplica begins a move while the replica of the previous host is not ready again.
+func TestMoveWaitsForStartingReplica(t *testing.T) {
+	now := time.Now()
+	pods := []nodePod{replica("web-1", "one", "ReplicaSet", true), replica("web-2", "two", "ReplicaSet", false)}
+	pods[1].Status.Conditions = []timedCondition{{Type: "Ready", Status: "False", Since: now}}
+	if evict, waits := new(replicas).next(pods, "one", now); len(evict) > 0 || len(waits) == 0 {
+		t.Errorf("evicts %v, and waits for %q", evict, waits)
+	}
+	if evict, _ := new(replicas).next(pods, "one", now.Add(time.Hour)); len(evict) == 0 {
+		t.Error("a replica that never becomes ready holds the move back")
+	}
 }

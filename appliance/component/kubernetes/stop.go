@@ -48,8 +48,8 @@ type nodePod struct {
 		} `json:"volumes"`
 	} `json:"spec"`
 	Status struct {
-		Phase      string      `json:"phase"`
-		Conditions []condition `json:"conditions"`
+		Phase      string           `json:"phase"`
+		Conditions []timedCondition `json:"conditions"`
 		Containers []struct {
 			State struct{ Waiting struct{ Reason string } }
 		} `json:"containerStatuses"`
