@@ -12,10 +12,7 @@ type SiteStatus struct {
 	Restored     *Restoration    `json:"restored,omitempty"`  // most recent restore, if any
 	Receivers    *ReceiverStatus `json:"receivers,omitempty"` // number of alarm receivers; absent in earlier releases
 
-	Services   []Service   `json:"services,omitempty"`   // state and redundancy of each service
-	Addresses  []string    `json:"addresses,omitempty"`  // virtual IPs at which the services answer
-	Placement  *Placement  `json:"placement,omitempty"`  // hosts of the components' control planes
-	Operations []Operation `json:"operations,omitempty"` // changes of components that are in progress
+	SiteServices
 
 	// The responding controller has no quorum, so the status may be out of date.
 	Stale bool `json:"stale,omitempty"`

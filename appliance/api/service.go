@@ -26,6 +26,14 @@ type Topology struct {
 	Stale bool
 }
 
+// SiteServices describes the services of a site: their state, their hosts, and the changes that are in progress.
+type SiteServices struct {
+	Services   []Service   `json:"services,omitempty"`   // state and redundancy of each service
+	Addresses  []string    `json:"addresses,omitempty"`  // virtual IPs at which the services answer
+	Placement  *Placement  `json:"placement,omitempty"`  // hosts of the components' control planes
+	Operations []Operation `json:"operations,omitempty"` // changes of components that are in progress
+}
+
 // Service is the state of something that users depend on, and the effect that the loss of a host would have on it now.
 // Hosts that are down or about to restart count as lost already.
 type Service struct {

@@ -12,7 +12,7 @@ import (
 )
 
 // printServices prints the placement, the state of each service, the operations in progress and the next steps.
-func printServices(w io.Writer, status *api.SiteStatus) error {
+func printServices(w io.Writer, status *api.SiteServices) error {
 	if len(status.Services) < 2 { // the lines on the controllers cover the site's API
 		return printTables(w, operationsTable(status.Operations))
 	}
@@ -45,7 +45,7 @@ func printTables(w io.Writer, tables ...cli.Table) error {
 }
 
 // rolesTable lists the hosts of each role, for the components that the site runs.
-func rolesTable(status *api.SiteStatus) cli.Table {
+func rolesTable(status *api.SiteServices) cli.Table {
 	t := cli.Table{Head: []string{"ROLE", "HOSTS"}}
 	for _, d := range api.Descriptors() {
 		runs := slices.ContainsFunc(status.Services, func(s api.Service) bool { return s.Component == d.Family })

@@ -17,7 +17,7 @@ func TestStatusOfAGrowingSite(t *testing.T) {
 	monitors.Title, monitors.Reason = "Ceph monitors", "one monitor"
 	data.Title, data.Reason, data.LosesDataWithout = "Data in Ceph", "one host", []string{"a"}
 	var out strings.Builder
-	err := printServices(&out, &api.SiteStatus{
+	err := printServices(&out, &api.SiteServices{
 		Services:   []api.Service{{Title: "Site API", State: api.Up}, monitors, data},
 		Placement:  &api.Placement{Monitors: append(first, joining), Managers: first},
 		Operations: []api.Operation{{Kind: "replicate", Subject: "volumes", Step: "move data", Progress: 40}},

@@ -55,7 +55,7 @@ func siteStatusCommand() *cobra.Command {
 		if err := printControllers(c.OutOrStdout(), status); err != nil {
 			return err
 		}
-		return printServices(c.OutOrStdout(), status)
+		return printServices(c.OutOrStdout(), &status.SiteServices)
 	}
 	return c
 }

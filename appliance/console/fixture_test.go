@@ -486,7 +486,7 @@ func broken() *harbour {
 		[]*api.Alarm{clock, off, disk, follows},
 		stopped(controller, first, second),
 	)
-	out.answers["GET /v1/site/status"] = withoutOneHost()
+	out.answers["GET /v1/site/services"] = withoutOneHost()
 	return out
 }
 

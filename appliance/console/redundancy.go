@@ -8,12 +8,12 @@ import (
 	"roost/appliance/api"
 )
 
-// status returns the site's status. It is empty if that is unavailable, so that pages still show the hosts' records.
-func (p *page) status() *api.SiteStatus {
-	if status, err := get[api.SiteStatus](p, "/v1/site/status"); err == nil {
+// status returns the state of the site's services. It is empty after an error, so that pages still show the hosts.
+func (p *page) status() *api.SiteServices {
+	if status, err := get[api.SiteServices](p, "/v1/site/services"); err == nil {
 		return status
 	}
-	return &api.SiteStatus{}
+	return &api.SiteServices{}
 }
 
 // redundancy is the effect of a host's loss on services, and the changes that are under way.

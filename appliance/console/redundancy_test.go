@@ -8,8 +8,8 @@ import (
 )
 
 // withoutOneHost is the status of a site of three hosts, of which worker-1 is offline.
-func withoutOneHost() *api.SiteStatus {
-	status := &api.SiteStatus{
+func withoutOneHost() *api.SiteServices {
+	status := &api.SiteServices{
 		Addresses: []string{"10.77.0.10"},
 		Services: []api.Service{{
 			Title: "Kubernetes API", Component: api.Kubernetes, State: api.Up, StopsWithout: []string{"controller-0"},
@@ -59,7 +59,7 @@ func TestRedundancy(t *testing.T) {
 
 func TestStoppedPartImpairsItsService(t *testing.T) {
 	h, status := healthy(), withoutOneHost()
-	status.Services[2].State, h.answers["GET /v1/site/status"] = api.Down, status
+	status.Services[2].State, h.answers["GET /v1/site/services"] = api.Down, status
 	if page := ask(h, "/services/ceph").Body.String(); !strings.Contains(page, "Down: S3.") {
 		t.Errorf("the outage is not in %s", page)
 	}
@@ -70,7 +70,7 @@ func TestDashboardFollowsThePlacement(t *testing.T) {
 	controller.Components[0].Name = "openstack-controller"
 	h := site([]*api.Host{controller}, nil, nil)
 	placement := &api.Placement{OpenStack: api.Instances{{Address: "fd00::3"}}}
-	h.answers["GET /v1/site/status"] = &api.SiteStatus{Placement: placement}
+	h.answers["GET /v1/site/services"] = &api.SiteServices{Placement: placement}
 	if page := ask(h, "/services/openstack").Body.String(); !strings.Contains(page, `href="https://[fd00::3]/"`) {
 		t.Errorf("the dashboard is not in %s", page)
 	}

@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"roost/appliance/api"
-	"roost/appliance/service/redundancy"
 	"roost/appliance/store"
 )
 
@@ -14,6 +13,7 @@ func (s *Server) controllerRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
 	return []route{
 		on(get, "/v1/site/status", reader, "showStatusOfSite", s.siteStatus).activeOnly().allowStale(),
+		on(get, "/v1/site/services", reader, "showServicesOfSite", s.siteServices),
 		on(post, "/v1/node/vote", node, "askForAPlaceAmongTheSite'sControllers", s.joinStore).
 			audited("ask for a place among the site's controllers").
 			orPending("The membership is not ready yet; repeat the request."),
@@ -47,21 +47,11 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 			}
 		}
 		model := modelOf(tx, out.Store)
-		out.Services, out.Addresses = model.Services(), model.Addresses()
+		out.SiteServices = s.servicesOf(tx, model)
 		out.SinglePoints = append(unreplicated(store.Releases().List(tx), controllers), model.SinglePoints()...)
-		if out.Placement = store.Placement(tx); s.config.Operations != nil {
-			out.Operations = s.config.Operations(tx)
-		}
 		return nil
 	})
 	return out, err
-}
-
-// modelOf returns the model of the site's services, with this controller's view of the store's members.
-func modelOf(tx *store.Tx, status *api.StoreStatus) *redundancy.Model {
-	site := store.Topology(tx)
-	site.Members, site.Stale = status.Members, status.Active == ""
-	return redundancy.New(site)
 }
 
 // unreplicated lists the releases that are not replicated to a second controller yet.

@@ -140,9 +140,6 @@ func (s *Server) collectStore(c *call, g gauges) error {
 	}
 	g.add("roost_store_fragile", boolValue(status.Fragile))
 	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		if status.Active == "" {
-			nameMembers(tx, status.Members)
-		}
 		collectServices(g, modelOf(tx, status).Services())
 		return nil
 	})

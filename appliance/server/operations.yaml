@@ -62,7 +62,13 @@ operations:
   showStatusOfSite:
     tag: Site
     summary: Show the status of the site
-    description: Returns the members of the store, the state of backups, and the single points of failure.
+    description: Returns the members of the store, the state of backups and services, and the single points of failure.
+  showServicesOfSite:
+    tag: Site
+    summary: Show the services of the site
+    description: >-
+      Returns the state of each service, the hosts whose loss would stop it, the placement, and the operations in
+      progress. Unlike the status of the site, any controller answers it, from the store.
   handOverSite:
     tag: Site
     summary: Switch over to another controller

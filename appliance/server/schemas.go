@@ -109,6 +109,7 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.Service]():             "Service",
 		reflect.TypeFor[api.Session]():             "Session",
 		reflect.TypeFor[api.Site]():                "Site",
+		reflect.TypeFor[api.SiteServices]():        "SiteServices",
 		reflect.TypeFor[api.SiteStatus]():          "SiteStatus",
 		reflect.TypeFor[api.Software]():            "Software",
 		reflect.TypeFor[api.RestartImpact]():       "Stop",

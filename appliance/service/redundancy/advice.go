@@ -43,8 +43,8 @@ func repairHost(h *api.Host) advice {
 		return advice{h.Name + " is restarting", wait, ""}
 	case offline(h):
 		return advice{h.Name + " is offline",
-			"Power on " + h.Name + " or check its network; if it is lost permanently, remove it",
-			"roost host forget " + h.Name}
+			"Power on " + h.Name + " or check its network; if it is lost permanently, forget it",
+			"roost host forget " + h.Name + " --dry-run"}
 	case h.Availability == api.Starting:
 		return advice{h.Name + " is starting", wait, ""}
 	}

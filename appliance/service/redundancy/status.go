@@ -25,6 +25,9 @@ func (m *Model) Services() (list []api.Service) {
 			out.LosesDataWithout = names(s.replicas.last())
 		}
 		a := m.advise(s)
+		if m.site.Stale && out.State != api.Up { // no command works
+			a.remedy, a.next = "Power on the controllers that are off, or check their network", ""
+		}
 		out.Reason, out.Remedy, out.Next = a.reason, a.remedy, a.next
 		list = append(list, out)
 	}

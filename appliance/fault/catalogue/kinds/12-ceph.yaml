@@ -198,8 +198,8 @@
       entity: ceph
       severity: major
       after: 1m
-      means: The S3 gateway does not respond.
-      effect: Clients cannot read or write objects. The objects are safe.
+      means: The S3 gateway of a controller does not respond.
+      effect: Its clients cannot read or write objects, unless the site address has another gateway. The objects are safe.
       remedy:
         - do: Read the Ceph warnings on the controller with that gateway.
           run: roost host logs HOST --component ceph --priority warning

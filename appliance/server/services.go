@@ -1,0 +1,39 @@
+package server
+
+import (
+	"roost/appliance/api"
+	"roost/appliance/service/redundancy"
+	"roost/appliance/store"
+)
+
+// siteServices probes the store's members only without quorum, because that takes a second while one is unreachable.
+func (s *Server) siteServices(c *call, _ *nothing) (out *api.SiteServices, err error) {
+	var status *api.StoreStatus
+	if s.config.Quorum != nil && s.lostQuorum(c.ctx) {
+		if status, err = s.config.Quorum.Status(c.ctx); err != nil {
+			return nil, err
+		}
+	}
+	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
+		out = new(s.servicesOf(tx, modelOf(tx, status)))
+		return nil
+	})
+	return out, err
+}
+
+func (s *Server) servicesOf(tx *store.Tx, model *redundancy.Model) api.SiteServices {
+	out := api.SiteServices{Services: model.Services(), Addresses: model.Addresses(), Placement: store.Placement(tx)}
+	if s.config.Operations != nil {
+		out.Operations = s.config.Operations(tx)
+	}
+	return out
+}
+
+// modelOf returns the model of the site's services. If status is not nil, its members replace the stored ones.
+func modelOf(tx *store.Tx, status *api.StoreStatus) *redundancy.Model {
+	site := store.Topology(tx)
+	if status != nil {
+		site.Members, site.Stale = status.Members, status.Active == ""
+	}
+	return redundancy.New(site)
+}
