@@ -231,7 +231,7 @@ operations:
       Rolls a release out to the hosts. Name the release by `digest`, or by `name` and `version`. Only one update can be
       running or paused at a time. With `dryRun`, the response is the plan and nothing changes.
     reads: [release.digest, release.name, release.version, release.architecture, release.components, parallelism, only,
-      force, despite, changeRecipe, dryRun]
+      force, despite, changeRecipe, noWayBack, dryRun]
     requires: [release]
   showUpdate:
     tag: Updates
