@@ -185,6 +185,13 @@ func (c *Client) Access(ctx context.Context, component string, join api.Credenti
 	return out, err
 }
 
+// RebuildCeph starts the restoration of Ceph's monitors, or returns the one in progress.
+func (c *Client) RebuildCeph(ctx context.Context, request api.RebuildRequest) (*api.Rebuild, error) {
+	out := &api.Rebuild{}
+	_, err := c.call(ctx, http.MethodPost, "/v1/ceph/rebuild", request, out)
+	return out, err
+}
+
 // Audit returns the audit log, oldest first.
 func (c *Client) Audit(ctx context.Context) ([]api.Record, int64, error) {
 	return list[api.Record](ctx, c, "/v1/audit")

@@ -103,6 +103,10 @@ func actions() []action {
 			back: "/updates", effect: abortEffect,
 		},
 		{
+			path: "/services/ceph/rebuild", title: "Rebuild the monitors of Ceph", verb: "roost ceph rebuild",
+			back: "/services/ceph", call: "/v1/ceph/rebuild", body: rebuildBody, effect: rebuildEffect,
+		},
+		{
 			path: "/configuration/{revision}/restore", title: "Restore revision {revision}",
 			verb: "roost site config restore {revision}", back: "/configuration",
 			call: "/v1/site/config/revisions/{revision}/restore", effect: restoreEffect,

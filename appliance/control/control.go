@@ -325,13 +325,17 @@ func (c *Control) newServer(registry http.Handler, releases software.Depot) *ser
 	} else {
 		c.config.Log.Warn("cannot store the server certificate; browsers will warn again after a restart", "error", err)
 	}
+	var rebuild func(context.Context, store.Actor, api.RebuildRequest) (*api.Rebuild, error)
+	if c.services != nil {
+		rebuild = c.services.RebuildCeph
+	}
 	return server.New(server.Config{
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enrol: c.enrol, Host: c.host,
 		Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages, Depot: releases,
 		Journal:    journal.New(c.store, journal.Limits{}),
 		Operations: c.operations, Backups: c.backups, Quorum: c.quorum, Activate: c.handover, Restored: c.restored,
 		SeedBackup: c.config.SeedBackup, Registry: registry, Addresses: c.config.Addresses, CertDir: certDir,
-		Now: c.config.Now, Log: c.config.Log,
+		RebuildCeph: rebuild, Now: c.config.Now, Log: c.config.Log,
 	})
 }
 

@@ -13,10 +13,19 @@ func (s *Server) componentRoutes() []route {
 	return []route{
 		on(http.MethodPost, "/v1/components/{component}/access", reader, "getAccessToComponent", s.accessComponent).
 			audited("get access to component"),
+		on(http.MethodPost, "/v1/ceph/rebuild", admin, "rebuildMonitorsOfCeph", s.rebuildCeph).
+			audited("rebuild monitors"),
 		on(http.MethodPost, "/v1/node/components/{component}", node, "joinComponent",
 			change("component", s.config.Components.Join)).
 			audited("join component").maxBody(inventoryLimit),
 	}
+}
+
+func (s *Server) rebuildCeph(c *call, in *api.RebuildRequest) (*api.Rebuild, error) {
+	if s.config.RebuildCeph == nil {
+		return nil, api.Conflict.Errorf("cannot rebuild Ceph's monitors: the site has no controller yet")
+	}
+	return s.config.RebuildCeph(c.ctx, c.by, *in)
 }
 
 // accessComponent issues an operator's credentials for a component, and records their expiry.

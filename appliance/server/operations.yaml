@@ -458,6 +458,13 @@ operations:
     summary: Get credentials for a component
     description: Issues credentials for Kubernetes, Ceph or OpenStack. Their rights follow from the caller's role.
 
+  rebuildMonitorsOfCeph:
+    tag: Backup
+    summary: Restore the monitors of Ceph
+    description: >-
+      Restores Ceph's monitors from a surviving one, or else from the OSDs, after they have lost their quorum for good.
+      It is refused while they could recover by themselves, or while a host with a monitor or an OSD is offline. The
+      site's status lists the progress. A repeated request returns the rebuild in progress.
   backUpSite:
     tag: Backup
     summary: Download a backup

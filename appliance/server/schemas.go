@@ -61,6 +61,7 @@ func schemaNames() map[reflect.Type]string {
 		reflect.TypeFor[api.KubernetesStatus]():    "KubernetesStatus",
 		reflect.TypeFor[api.MonitorStatus]():       "CephMonitorStatus",
 		reflect.TypeFor[api.Rebuild]():             "CephRebuild",
+		reflect.TypeFor[api.RebuildRequest]():      "CephRebuildRequest",
 		reflect.TypeFor[api.RebuildStatus]():       "CephRebuildStatus",
 		reflect.TypeFor[api.Operation]():           "Operation",
 		reflect.TypeFor[api.Placement]():           "Placement",

@@ -1,0 +1,142 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"roost/appliance/api"
+	"roost/appliance/cli"
+	"roost/appliance/client"
+	"roost/images/sleep"
+)
+
+func cephRebuildCommand() *cobra.Command {
+	want := api.RebuildRequest{Schema: 1}
+	var wait cli.Wait
+	c := &cobra.Command{
+		Use: "rebuild", Short: "Restore Ceph's monitors after most or all of them are lost",
+		Long: "Restore Ceph's monitors after so many have lost their databases that they cannot form a quorum. " +
+			"All daemons of Ceph stop meanwhile. The data on the OSDs is not changed.\n\n" +
+			"A surviving monitor is used if it is up to date, and nothing is lost. Otherwise the database is " +
+			"rebuilt from the OSDs. Users created with ceph auth and options set with ceph config are then lost, " +
+			"and all clients must connect again.\n\n" +
+			"Every host with a monitor or an OSD must be online, or forgotten. The command is refused while the " +
+			"monitors could recover by themselves. It needs the role admin.",
+		Example: "  roost ceph rebuild --wait",
+		Args:    cli.Exact(0),
+	}
+	c.Flags().BoolVar(&want.Force, "force", false,
+		"give up the databases of monitors that do not start; start an empty cluster if no disk has an OSD")
+	wait.Define(c, "wait until Ceph runs on all hosts again")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		site, err := connect(c)
+		if err != nil {
+			return err
+		}
+		defer site.Close()
+		rebuild, err := site.RebuildCeph(c.Context(), want)
+		if err != nil {
+			return err
+		}
+		if !wait.On {
+			fmt.Fprintf(c.ErrOrStderr(), "Ceph's monitors are being rebuilt; roost site status%s shows the progress.\n",
+				siteFlag(c))
+		} else if err := awaitRebuild(c, &wait, site, rebuild); err != nil {
+			return err
+		}
+		fmt.Fprint(c.ErrOrStderr(), rebuildConsequences(rebuild))
+		return nil
+	}
+	return c
+}
+
+// rebuildConsequences returns what the operator must do after a rebuild.
+func rebuildConsequences(r *api.Rebuild) string {
+	const steps = "users created with ceph auth and options set with ceph config are lost; create them again. " +
+		"Restart the hosts whose pods or virtual machines use Ceph, and all other clients.\n"
+	switch {
+	case r.Source == api.FromMonitor:
+		return "A surviving monitor was used, so all users and options are kept.\n"
+	case r.Source == api.FromNothing:
+		return "No disk had an OSD, so the cluster is empty.\n"
+	case r.Source == "" && len(r.Survivors) > 0:
+		return "If the surviving monitor is out of date, " + steps
+	}
+	return "With the former monitors, " + steps
+}
+
+// awaitRebuild waits until Ceph runs again, prints each step, and keeps rebuild current.
+func awaitRebuild(c *cobra.Command, w *cli.Wait, site *client.Client, rebuild *api.Rebuild) error {
+	ctx, cancel := w.WithTimeout(c.Context())
+	defer cancel()
+	for last := ""; ; {
+		step, err := pollRebuild(ctx, site, rebuild)
+		switch {
+		case api.Denied.In(err):
+			return err
+		case err != nil:
+			step = "the site is unreachable"
+		case step == "":
+			fmt.Fprintln(c.ErrOrStderr(), "Ceph runs again. Further monitors join by themselves.")
+			return nil
+		}
+		if step != last && ctx.Err() == nil {
+			last = step
+			fmt.Fprintln(c.ErrOrStderr(), step)
+		}
+		if sleep.For(ctx, time.Second) {
+			continue
+		}
+		if err := c.Context().Err(); err != nil {
+			fmt.Fprintf(c.ErrOrStderr(), "The rebuild continues without this command; roost site status%s shows it.\n",
+				siteFlag(c))
+			return err
+		}
+		return fmt.Errorf("timed out after %s; last known state: %s", w.Timeout, last)
+	}
+}
+
+func pollRebuild(ctx context.Context, site *client.Client, rebuild *api.Rebuild) (string, error) {
+	status, err := site.Status(ctx)
+	if err != nil {
+		return "", err
+	}
+	hosts, _, err := site.Hosts(ctx)
+	if err != nil {
+		return "", err
+	}
+	current := status.Placement != nil && status.Placement.Rebuild != nil
+	if current {
+		*rebuild = *status.Placement.Rebuild
+	}
+	return rebuildStep(current, hosts), nil
+}
+
+// rebuildStep describes what a rebuild waits for, or returns "" once it has ended and Ceph serves on all hosts.
+func rebuildStep(current bool, hosts []api.Host) string {
+	var steps []string
+	for _, h := range hosts {
+		c := h.Component("ceph")
+		i := slices.IndexFunc(h.Operations, func(o api.Operation) bool { return o.Kind == "rebuild" })
+		switch {
+		case c == nil:
+		case h.Availability == api.Offline:
+			steps = append(steps, h.Name+" is offline")
+		case i >= 0 && h.Operations[i].Blocker != "":
+			steps = append(steps, h.Name+": "+h.Operations[i].Blocker)
+		case i >= 0:
+			steps = append(steps, h.Name+": "+h.Operations[i].Step)
+		case !current && c.State != api.Ready && !c.Serving:
+			steps = append(steps, h.Name+": starting "+c.Step)
+		}
+	}
+	if current && len(steps) == 0 {
+		return "waiting for the hosts"
+	}
+	return strings.Join(steps, "; ")
+}
