@@ -62,7 +62,8 @@ func (p plan) monitorUnit() component.Unit {
 // task returns a unit that runs commands once. It does not remain as a failed unit, because its step reports that.
 func task(name, description string, credentials [][2]string, commands ...string) component.Unit {
 	u := component.Unit{Name: name + ".service", Description: description, Credentials: credentials,
-		Head: []string{"CollectMode=inactive-or-failed"}, Lines: oneshotLines()}
+		Head:  []string{"CollectMode=inactive-or-failed"},
+		Lines: append(oneshotLines(), "Environment=CEPH_ARGS=--debug-rocksdb=0")} // hundreds of lines otherwise
 	for _, command := range commands {
 		u.Lines = append(u.Lines, "ExecStart=/usr/bin/"+command)
 	}
@@ -142,6 +143,7 @@ func (p plan) rebuildUnit(fsid, mark string, o *osd) component.Unit {
 		"install -m 0600 %d/monitor "+scratchDir+"/keyring",
 		"touch "+scratchDir+"/"+mark)...)
 	u.Credentials = append(u.Credentials, [2]string{"users", usersKeyring}, [2]string{"monitor", monitorKeyring})
-	u.Lines = append(u.Lines, "TimeoutStartSec=1h")
+	u.Lines = append(u.Lines, "TimeoutStartSec=1h",
+		"StandardOutput=null", "StandardError=journal") // ceph-monstore-tool prints the keys
 	return u
 }
