@@ -229,7 +229,8 @@ func (s monitorStep) mustLeave(in *api.Instance) bool {
 	case h == nil || h.Monitor == nil:
 		return s.p.Departure(in.Host) != nil
 	case s.p.Departure(in.Host) == nil:
-		return !h.Monitor.Eligible
+		moved := online(h) && !h.Monitor.InQuorum && len(h.Addresses) > 0 && !slices.Contains(h.Addresses, in.Address)
+		return !h.Monitor.Eligible || moved // the map has its former address, so it must join again
 	}
 	return !h.Monitor.HasOSDs || slices.ContainsFunc(s.hosts, func(other *api.Host) bool {
 		return other.Data != nil && slices.Contains(other.Data.Drained, h.ID)

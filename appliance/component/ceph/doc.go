@@ -1,11 +1,16 @@
 // Package ceph runs Ceph on the hosts of a site ([Host]) and issues its keys ([Authority]).
 //
-// The first controller runs the monitor and the manager. Every host runs one OSD for each of its configured disks. All
+// The placement names the hosts of monitors and managers. Every host runs one OSD for each of its configured disks. All
 // are upstream daemons that run as systemd services. At each boot [Host] writes their units, /etc/ceph/ceph.conf and
 // the keyrings to volatile directories.
 //
-// If configured, the first controller also runs a metadata server for CephFS, and an object gateway (RGW, S3) at the
-// site address with a certificate from the site's CA. Operators get the keys of the gateway's first user;
+// Only the placement's founder creates the cluster, and not if one of its disks has an OSD of it. Every other monitor
+// starts from the map of a quorum, so it can only join (quorum.go). A monitor runs as long as it is in the cluster's
+// map, whatever the placement says, and its database is then renamed. When no quorum can form, an operator starts a
+// rebuild (rebuild.go). A host's steps concern only its own daemons, so it does not fail for the loss of another.
+//
+// If configured, each manager's host also runs a metadata server for CephFS, and an object gateway (RGW, S3) at its
+// own address with a certificate from the site's CA. Operators get the keys of the gateway's first user;
 // radosgw-admin creates further users. The pools of both start with few placement groups, because with Ceph's default
 // a site with one disk per replica would exceed the limit per OSD. Services that are no longer configured are stopped;
 // their data is kept. On a site with Kubernetes, pod volumes are in one CephFS subvolume group, and their user cannot
@@ -20,10 +25,11 @@
 // disk, identifies the cluster and the OSD. A reinstalled host therefore adopts the OSDs that it finds. Creating an
 // OSD is resumable: the daemon records it in osds.json and marks the disk before it writes anything else. A disk with
 // other data, or with an OSD of another cluster, is left untouched unless its entry sets wipe. An OSD is purged only
-// if its disk is marked as gone and was disconnected or replaced.
+// if its disk is marked as gone, is retired (retire.go), or belongs to a forgotten host (departures.go). [Host.Run] does
+// such long and cluster-wide work, and chooses the CRUSH rule (replication.go).
 //
-// Changing the replica count, pools or disks restarts nothing. Changing addresses restarts the daemons; the OSDs of a
-// host restart one at a time, and not while an OSD is being created. [Restarts] predicts this.
+// Changing the replica count, pools, disks or monitors restarts nothing. Changing addresses restarts the daemons; the
+// OSDs of a host restart one at a time, and not while an OSD is being created. [Restarts] predicts this.
 //
 // OSD keys are derived from a key that all OSD hosts share, so an OSD can move to another host with its disk. Disk
 // encryption keys are derived per host name, so only that host can open an encrypted disk.
@@ -40,7 +46,8 @@
 // user or disk access are systemd units, so the daemon needs no further privileges.
 //
 // Rejected: cephadm and its containers (a second way to deliver software), a Go binding of librados (cgo), Ceph's wire
-// protocol in Go (large, and the ceph program is in the image anyway), admin sockets (they belong to the ceph user),
+// protocol in Go (large, and the ceph program is in the image anyway), sending a rebuilt database between hosts
+// (the monitor starts where the newest map is, and Ceph moves it),
 // the dashboard (its module cannot be loaded on Debian 13), our own proxy in front of the gateway (which supports TLS
 // itself), the gateway's admin API (client.admin can do the same).
 package ceph

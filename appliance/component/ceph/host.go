@@ -104,12 +104,12 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 	}
 	steps = append(steps, b.osdSteps()...)
 	if p.manages {
-		steps = append(steps,
-			b.once(b.managerUnit(), component.Step{Name: "metrics", Check: b.servesMetrics, Limit: 2 * time.Minute}))
 		steps = append(steps, b.poolSteps()...)
 		if lanes := b.services(); len(lanes) > 0 {
 			steps = append(steps, component.Step{Name: "services", Parallel: lanes})
 		}
+		steps = append(steps,
+			b.once(b.managerUnit(), component.Step{Name: "metrics", Check: b.servesMetrics, Limit: 2 * time.Minute}))
 	}
 	return slices.Concat(steps, b.lastSteps(), b.monitorGates(), []component.Step{component.Stable(h.Machine, h.units)})
 }
@@ -140,7 +140,7 @@ func (h *Host) plan(c *spec.Config) (p plan, err error) {
 func (p *plan) place(placement *api.Placement, host string) (err error) {
 	p.placement, p.monHost, p.roles = placement, placement.MonHost(), rolesOf(placement, host)
 	p.coordinates = placement.Coordinates(placement.Managers, host)
-	if in := cmp.Or(placement.Monitors.On(host), placement.Managers.On(host)); in != nil {
+	if in := cmp.Or(placement.Managers.On(host), placement.Monitors.On(host)); in != nil {
 		if p.own, err = netip.ParseAddr(in.Address); err != nil {
 			return fmt.Errorf("cannot run Ceph at %q: the URL of the controller must have an IP address", in.Address)
 		}

@@ -127,7 +127,7 @@
           run: roost host health HOST
         - do: If Ceph is recovering, let it finish, because a monitor keeps all maps until then.
           run: ceph status
-        - do: Do not delete anything in the monitor's directory, /var/lib/ceph/mon/ceph-HOST.
+        - do: Do not delete anything in the monitor's own directory below /var/lib/ceph/mon.
 
     - id: ceph-monitors-lost
       title: Ceph monitors are lost
