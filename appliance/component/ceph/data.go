@@ -26,7 +26,7 @@ func (b *reconciler) optionSteps() []component.Step {
 		defer b.poolsMu.Unlock()
 		_, _, err := b.setDefaults(ctx)
 		return err
-	}, Limit: 10 * time.Second}}
+	}, Limit: time.Minute}}
 }
 
 // osdSteps returns the steps that run the OSDs of this host.
@@ -53,7 +53,11 @@ func (b *reconciler) poolSteps() []component.Step {
 	if !b.coordinates {
 		return []component.Step{b.await("pools", func(c *cluster) error { return c.checkPools(b.pools()) })}
 	}
-	return []component.Step{{Name: "pools", Check: b.hasPools, Apply: b.ensurePools, Limit: time.Minute}}
+	resizing := func(context.Context) bool { // a change of copies interrupts nothing
+		c := b.lastStatus()
+		return c != nil && c.checkPools(b.pools()) == nil && c.available()
+	}
+	return []component.Step{{Name: "pools", Check: b.hasPools, Apply: b.ensurePools, Limit: time.Minute, Serves: resizing}}
 }
 
 // lastSteps returns the steps that may wait for an operator or for data recovery, and so must block no others.
@@ -69,7 +73,7 @@ func (b *reconciler) lastSteps() []component.Step {
 
 // areOSDsUp returns nil if the OSDs of this host are up and in.
 func (b *reconciler) areOSDsUp(ctx context.Context) error {
-	if records, err := b.records(); err != nil || len(records) == 0 {
+	if records, err := b.records(); err != nil || len(records)+len(b.spec.On(b.node)) == 0 {
 		return err
 	}
 	c, err := b.clusterStatus(ctx)

@@ -2,7 +2,6 @@ package ceph
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,39 +10,6 @@ import (
 
 	"roost/appliance/api"
 )
-
-// ledger records what Roost has changed in the cluster for departures, so that any coordinator can undo it. It is
-// stored in the monitors' key-value store before each change.
-type ledger struct {
-	// Revision of the last placement that was acted on. A coordinator with an older one has been replaced.
-	Revision  int64          `json:"revision"`
-	Blocklist []string       `json:"blocklist,omitempty"` // addresses that Roost has blocklisted
-	Weights   map[string]int `json:"weights,omitempty"`   // CRUSH weights of draining OSDs, by UUID
-}
-
-const ledgerKey = "roost/departures" // frozen: stored in the cluster
-
-func (b *reconciler) readLedger(ctx context.Context) (*ledger, error) {
-	var dump map[string]string
-	if err := b.query(ctx, &dump, "config-key", "dump", ledgerKey); err != nil {
-		return nil, err
-	}
-	l := &ledger{Weights: map[string]int{}}
-	if text, ok := dump[ledgerKey]; ok {
-		if err := json.Unmarshal([]byte(text), l); err != nil {
-			return nil, fmt.Errorf("cannot read the key %s of Ceph: %w", ledgerKey, err)
-		}
-	}
-	return l, nil
-}
-
-func (b *reconciler) writeLedger(ctx context.Context, l *ledger) error {
-	text, err := json.Marshal(l)
-	if err == nil {
-		_, err = b.ceph(ctx, text, "config-key", "set", ledgerKey, "--in-file", "-")
-	}
-	return err
-}
 
 // departures is the result of one pass over the departures of a placement.
 type departures struct {
@@ -56,19 +22,9 @@ type departures struct {
 // depart does Ceph's part of each departure. publish receives intermediate results.
 func (b *reconciler) depart(ctx context.Context, publish func(departures)) (out departures, err error) {
 	out.placement = b.placement
-	l, err := b.readLedger(ctx)
+	l, err := b.claimLedger(ctx)
 	if err != nil {
 		return out, err
-	}
-	if l.Revision > b.placement.Revision {
-		return out, fmt.Errorf("another controller has acted on revision %d of the placement, and this one has %d",
-			l.Revision, b.placement.Revision)
-	}
-	if l.Revision < b.placement.Revision && (l.Revision > 0 || len(b.placement.Departures) > 0) {
-		l.Revision = b.placement.Revision
-		if err := b.writeLedger(ctx, l); err != nil {
-			return out, err
-		}
 	}
 	out.blocklisted, err = b.blocklist(ctx, l)
 	publish(out) // volumes wait for this, and the commands below need a manager

@@ -335,7 +335,8 @@ func (w *world) setPool(name, setting, value string) error {
 	case setting == "size" && n == 1 && w.options["mon_allow_pool_size_one"]["value"] != "true":
 		return errors.New("configuring pool size as 1 is disabled by default")
 	case setting == "size":
-		p.Size, p.MinSize = n, minSize(n)
+		least, _ := strconv.Atoi(w.options["osd_pool_default_min_size"]["value"])
+		p.Size, p.MinSize = n, min(least, n)
 	case n > p.Size:
 		return fmt.Errorf("pool min_size must be between 1 and size, which is set to %d", p.Size)
 	default:

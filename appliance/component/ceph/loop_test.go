@@ -195,6 +195,23 @@ func TestLaterHosts(t *testing.T) {
 	})
 }
 
+// TestReplacedCoordinator has a controller return that still has its old placement and configuration.
+func TestReplacedCoordinator(t *testing.T) {
+	withCoordinator(t, three(), func(s *coordinator) {
+		s.depart()
+		s.placement.Clustered = true
+		old := s.placement
+		s.depart()
+		s.settle()
+		s.placement, s.config = old, three()
+		s.config.Ceph.Copies = 1
+		done := len(s.acts)
+		if _, err := s.run(); !strings.Contains(fmt.Sprint(err), "another controller") || len(s.acts) > done {
+			t.Errorf("%v, and it did %q", err, s.acts[done:])
+		}
+	})
+}
+
 func leaving(disks ...spec.CephDisk) *spec.Config {
 	return withDisks(append([]spec.CephDisk{{Path: "/dev/a", Leave: true}, {Path: "/dev/b"}, {Path: "/dev/c"}}, disks...)...)
 }

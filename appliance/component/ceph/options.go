@@ -11,9 +11,16 @@ import (
 // configuration database, which running daemons follow; a change of ceph.conf would restart every daemon. An earlier
 // release sets some of them in ceph.conf, which takes precedence after a rollback.
 func options(c *cluster, r replication) map[string]string {
+	// Ceph resets the min_size of a pool to this when its size changes. It must not rise before the replicas exist.
+	needed := minSize(r.copies)
+	for _, p := range c.replicatedPools() {
+		if p.Size != r.copies {
+			needed = min(needed, max(p.MinSize, 1))
+		}
+	}
 	list := map[string]string{
 		"osd_pool_default_size":          strconv.Itoa(r.copies),
-		"osd_pool_default_min_size":      strconv.Itoa(minSize(r.copies)),
+		"osd_pool_default_min_size":      strconv.Itoa(needed),
 		"mon_allow_pool_size_one":        strconv.FormatBool(r.copies == 1),
 		"mon_warn_on_pool_no_redundancy": strconv.FormatBool(r.copies > 1),
 		// A client that breaks a lock blocklists its holder, which may be cut off for more than the default of an hour.
@@ -72,6 +79,9 @@ func sameValue(desired, stored string) bool { return stored == desired || stored
 
 func (b *reconciler) setOptions(ctx context.Context, desired map[string]string) error {
 	outdated, err := b.outdatedOptions(ctx, desired)
+	if err == nil && len(outdated) > 0 {
+		err = b.checkCoordinator(ctx)
+	}
 	if err != nil {
 		return err
 	}

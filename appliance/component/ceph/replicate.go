@@ -67,24 +67,14 @@ func (c *cluster) resizing(p pool, r replication, trusted bool) (commands [][]st
 		}
 		commands = append(commands, args)
 	}
-	// Raising min_size before all replicas exist would block I/O.
-	needed := minSize(r.copies)
-	if p.MinSize < needed && (p.Size < r.copies || !trusted || !c.all("clean")) {
-		needed = p.MinSize
-	}
-	if p.Size == r.copies {
-		if p.MinSize != needed {
-			set("min_size", strconv.Itoa(needed))
+	if p.Size != r.copies {
+		// The rule comes first: the old one may have no place for more replicas, or put fewer ones all on one host.
+		if have, managed := c.Crush.replicationOf(p); managed && have.perHost != r.perHost {
+			set("crush_rule", ruleName(r.perHost))
 		}
-		return commands
-	}
-	// The rule comes first: the old one may have no place for more replicas, or put fewer ones all on one host.
-	if have, managed := c.Crush.replicationOf(p); managed && have.perHost != r.perHost {
-		set("crush_rule", ruleName(r.perHost))
-	}
-	set("size", strconv.Itoa(r.copies)) // this resets min_size to the default
-	if needed != minSize(r.copies) {
-		set("min_size", strconv.Itoa(needed))
+		set("size", strconv.Itoa(r.copies))
+	} else if needed := minSize(r.copies); p.MinSize > needed || p.MinSize < needed && trusted && c.all("clean") {
+		set("min_size", strconv.Itoa(needed)) // raising it before all replicas exist would block I/O
 	}
 	return commands
 }
@@ -97,10 +87,10 @@ func (c *cluster) unmoved(r replication) []pool {
 	})
 }
 
-// hasDefaults returns nil if new pools get the target replication.
+// hasDefaults returns nil if the first pool will get the target replication. Afterwards the loop keeps the defaults.
 func (b *reconciler) hasDefaults(ctx context.Context) error {
 	c, err := b.clusterStatus(ctx)
-	if err != nil {
+	if err != nil || len(c.Pools) > 0 {
 		return err
 	}
 	outdated, err := b.outdatedOptions(ctx, options(c, b.target(c).replication))
@@ -121,6 +111,9 @@ func (b *reconciler) setDefaults(ctx context.Context) (*cluster, target, error) 
 		if t.perHost == 0 || c.Crush.ruleID(t.perHost) >= 0 {
 			return c, t, b.setOptions(ctx, options(c, t.replication))
 		}
+		if err := b.checkCoordinator(ctx); err != nil {
+			return nil, t, err
+		}
 		if err := b.createRule(ctx, c, t.perHost); err != nil {
 			return nil, t, fmt.Errorf("cannot create CRUSH rule %s: %w", ruleName(t.perHost), err)
 		}
@@ -135,15 +128,23 @@ func (b *reconciler) resize(ctx context.Context) (*cluster, target, error) {
 	if err != nil {
 		return nil, t, err
 	}
-	trusted := b.unchangedFor(c, reportDelay)
+	var commands [][]string
 	for _, p := range c.replicatedPools() {
-		for _, args := range c.resizing(p, t.replication, trusted) {
-			if err := b.change(ctx, args...); err != nil {
-				return nil, t, err
-			}
+		commands = append(commands, c.resizing(p, t.replication, b.unchangedFor(c, reportDelay))...)
+	}
+	if len(commands) == 0 {
+		return c, t, nil
+	}
+	if err := b.checkCoordinator(ctx); err != nil {
+		return nil, t, err
+	}
+	for _, args := range commands {
+		if err := b.change(ctx, args...); err != nil {
+			return nil, t, err
 		}
 	}
-	return c, t, nil
+	_, _, err = b.setDefaults(ctx) // of min_size
+	return c, t, err
 }
 
 // replicate moves the pools towards the target replication, one at a time. It returns the operation, or nil if none is

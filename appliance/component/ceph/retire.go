@@ -83,7 +83,7 @@ func (b *reconciler) retireDisk(ctx context.Context, d disk, all []disk, op *api
 		op.Progress = c.progress()
 		if safe, err := b.safeToDestroy(ctx, *o); err != nil {
 			return err
-		} else if safe {
+		} else if safe && c.all("clean") { // otherwise the manager refuses to purge it once it has stopped
 			return b.editRecord(d.record, func(o *osd) { o.Retired = true })
 		}
 	}

@@ -1,0 +1,77 @@
+package ceph
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"roost/appliance/api"
+)
+
+// ledger records what Roost has changed in the cluster for departures, so that any coordinator can undo it. It is
+// stored in the monitors' key-value store before each change.
+type ledger struct {
+	// Revision of the last placement that was acted on. A coordinator with an older one has been replaced.
+	Revision  int64          `json:"revision"`
+	Blocklist []string       `json:"blocklist,omitempty"` // addresses that Roost has blocklisted
+	Weights   map[string]int `json:"weights,omitempty"`   // CRUSH weights of draining OSDs, by UUID
+}
+
+const ledgerKey = "roost/departures" // frozen: stored in the cluster
+
+func (b *reconciler) readLedger(ctx context.Context) (*ledger, error) {
+	var dump map[string]string
+	if err := b.query(ctx, &dump, "config-key", "dump", ledgerKey); err != nil {
+		return nil, err
+	}
+	l := &ledger{Weights: map[string]int{}}
+	if text, ok := dump[ledgerKey]; ok {
+		if err := json.Unmarshal([]byte(text), l); err != nil {
+			return nil, fmt.Errorf("cannot read the key %s of Ceph: %w", ledgerKey, err)
+		}
+	}
+	return l, nil
+}
+
+func (b *reconciler) writeLedger(ctx context.Context, l *ledger) error {
+	text, err := json.Marshal(l)
+	if err == nil {
+		_, err = b.ceph(ctx, text, "config-key", "set", ledgerKey, "--in-file", "-")
+	}
+	return err
+}
+
+// check returns an error if a coordinator with a newer placement has taken over. A controller that was cut off or
+// forgotten still takes itself for the coordinator, and would apply its outdated configuration.
+func (l *ledger) check(p *api.Placement) error {
+	if l.Revision > p.Revision {
+		return fmt.Errorf("another controller coordinates Ceph: it has revision %d of the placement, and this one has %d",
+			l.Revision, p.Revision)
+	}
+	return nil
+}
+
+// claimLedger returns the ledger, after it has recorded this coordinator's placement in it.
+func (b *reconciler) claimLedger(ctx context.Context) (*ledger, error) {
+	l, err := b.readLedger(ctx)
+	if err == nil {
+		err = l.check(b.placement)
+	}
+	if p := b.placement; err == nil && l.Revision < p.Revision && (p.Clustered || l.Revision > 0 || len(p.Departures) > 0) {
+		l.Revision = p.Revision
+		err = b.writeLedger(ctx, l)
+	}
+	return l, err
+}
+
+// checkCoordinator returns nil if this host may change pools and options.
+func (b *reconciler) checkCoordinator(ctx context.Context) error {
+	if !b.placement.Clustered {
+		return nil
+	}
+	l, err := b.readLedger(ctx)
+	if err != nil {
+		return err
+	}
+	return l.check(b.placement)
+}
