@@ -43,7 +43,7 @@ type cluster struct {
 
 	osdMap `json:"-"`
 	Crush  crushMap  `json:"-"`
-	at     time.Time // when it was read
+	at     time.Time // when its query began
 }
 
 // osdMap is the output of ceph osd dump.

@@ -37,7 +37,12 @@ func (b *reconciler) depart(ctx context.Context, publish func(departures)) (out 
 			if op, err = b.drain(ctx, l, d); op == nil && err == nil {
 				out.drained = append(out.drained, d.Host)
 			}
-		case d.State == api.Removing && !d.KeepDisks:
+		case d.KeepDisks: // an earlier attempt to remove them may have stopped its OSDs
+			var c *cluster
+			if c, err = b.clusterStatus(ctx); err == nil {
+				err = b.allowStart(ctx, c.osdsOn(d.Name))
+			}
+		case d.State == api.Removing:
 			if op, err = b.removeHost(ctx, d); op == nil && err == nil {
 				out.removed = append(out.removed, d.Host)
 			}

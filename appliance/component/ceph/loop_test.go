@@ -411,9 +411,9 @@ func TestKeepDisks(t *testing.T) {
 		s.grow(2)
 		s.setUp("b", 0)
 		d := departureOf("b", api.Removing, "10.77.0.3")
-		d.KeepDisks = true
+		d.KeepDisks, s.osds[3].State = true, []string{"noup"}
 		s.depart(d)
-		if s.settle(); len(s.osds) != 5 || len(s.maps.ranges) != 1 {
+		if s.settle(); len(s.osds) != 5 || len(s.osds[3].State) > 0 || len(s.maps.ranges) != 1 {
 			t.Errorf("OSDs %v, blocklist %v", s.osds, s.maps.ranges)
 		}
 	})

@@ -71,12 +71,14 @@ func (h *Host) unchangedFor(c *cluster, d time.Duration) bool {
 
 // status is the cached cluster status.
 type status struct {
-	cluster *cluster  // the last one that was read
-	valid   bool      // it has not been invalidated
-	serial  int       // counts invalidations, so that a query that overlaps one is not cached
-	healthy bool      // all steps succeeded with it; a cluster without disks is healthy too
-	since   time.Time // when the cluster became unhealthy or was last invalidated
-	changed time.Time // of the last call of change
+	cluster *cluster      // the last one that was read
+	at      time.Time     // when it arrived
+	reading chan struct{} // closed when the query in progress ends; nil if there is none
+	valid   bool          // it has not been invalidated
+	serial  int           // counts invalidations, so that a query that overlaps one is not cached
+	healthy bool          // all steps succeeded with it; a cluster without disks is healthy too
+	since   time.Time     // when the cluster became unhealthy or was last invalidated
+	changed time.Time     // of the last call of change
 }
 
 // clusterStatus returns the cluster status, from the cache if it is fresh.
@@ -90,22 +92,38 @@ func (h *Host) clusterStatus(ctx context.Context) (*cluster, error) {
 	return h.recentStatus(ctx, ttl)
 }
 
-// recentStatus returns a cluster status that is younger than maxAge. The result must not be modified.
+// recentStatus returns a cluster status that arrived less than maxAge ago. The result must not be modified. Unless
+// maxAge is 0, it waits for a query that is in progress, because the steps, the loop and the checks poll together.
 func (h *Host) recentStatus(ctx context.Context, maxAge time.Duration) (*cluster, error) {
 	h.mu.Lock()
-	last := h.last
-	h.mu.Unlock()
-	if last.valid && h.Now().Sub(last.cluster.at).Abs() < maxAge {
+	fresh := func() bool { return h.last.valid && h.Now().Sub(h.last.at).Abs() < maxAge }
+	if reading := h.last.reading; reading != nil && maxAge > 0 && !fresh() {
+		h.mu.Unlock()
+		select {
+		case <-reading:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		h.mu.Lock()
+	}
+	last, done := h.last, make(chan struct{})
+	if fresh() {
+		h.mu.Unlock()
 		return last.cluster, nil
 	}
+	h.last.reading = done
+	h.mu.Unlock()
 	c, err := h.readStatus(ctx, last.cluster)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if close(done); h.last.reading == done {
+		h.last.reading = nil
+	}
 	if err != nil {
 		return nil, err
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.last.serial == last.serial {
-		h.last.cluster, h.last.valid = c, true
+	if h.last.serial == last.serial && (h.last.cluster == nil || !c.at.Before(h.last.cluster.at) || !h.last.valid) {
+		h.last.cluster, h.last.valid, h.last.at = c, true, h.Now()
 	}
 	return c, nil
 }
@@ -142,7 +160,7 @@ func (h *Host) readStatus(ctx context.Context, previous *cluster) (*cluster, err
 func (h *Host) cachedStatus() *cluster {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.last.valid || h.Now().Sub(h.last.cluster.at) > 2*ttlHealthy {
+	if !h.last.valid || h.Now().Sub(h.last.at) > 2*ttlHealthy {
 		return nil
 	}
 	return h.last.cluster
@@ -177,5 +195,5 @@ func (h *Host) invalidate() {
 func (h *Host) expire(maxAge time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.last.valid = h.last.valid && h.Now().Sub(h.last.cluster.at) < maxAge
+	h.last.valid = h.last.valid && h.Now().Sub(h.last.at) < maxAge
 }
