@@ -17,7 +17,7 @@ func componentRestarts(h *api.Host, p *api.Placement, before, after *spec.Config
 	storage := func(c *spec.Config, memory int64) int64 { return ceph.Memory(c, h.Name, p.Managers.Has(h.ID), memory) }
 	return slices.Concat(
 		kubernetes.Restarts(h, p, before, after, storage),
-		ceph.Restarts(h, before, after),
+		ceph.Restarts(h, p, before, after),
 		openstack.Restarts(h, p, before, after, storage),
 	)
 }

@@ -325,7 +325,7 @@ func TestRestoreAtLaterController(t *testing.T) {
 	r.wantLines(r.restore(content), "host second kept", "host third kept")
 	r.update(func(tx *store.Tx) {
 		r.wantLines(store.Hosts().IDs(tx), "first", "second", "third")
-		if retired := trust.Retired(tx); len(retired) > 0 || !store.Hosts().Get(tx, "first").HoldsComponents() {
+		if retired := trust.Retired(tx); len(retired) > 0 || store.Hosts().Get(tx, "first").Later {
 			t.Errorf("the first controller has lost its role; retired: %s", retired)
 		}
 	})

@@ -97,7 +97,7 @@ func TestSecondController(t *testing.T) {
 		t.Errorf("it is made %+v", a)
 	}
 	h := c.host(a.Host)
-	if h.HoldsComponents() || h.Approval.Authority != "" {
+	if !h.Later || h.Approval.Authority != "" {
 		t.Errorf("it is recorded as %+v", h)
 	}
 	c.view(func(tx *store.Tx) {

@@ -22,7 +22,7 @@ func TestCopiedAndReplacedDisks(t *testing.T) {
 			f.Contacts = map[string]Contact{"a": {Expires: start.AddDate(1, 0, 0), Owner: "one", Clone: "another"}}
 		}, []string{"major host-cloned host/a: "}},
 		{"a disk was replaced", networkBoot(api.Offline, time.Minute),
-			[]string{"minor boot-refused machine/" + mac + ": roost host forget worker-0"}},
+			[]string{"minor boot-refused machine/" + mac + ": roost host forget worker-0 --keep-disks"}},
 		{"a host boots from its disk after trying the network", networkBoot(api.Available, time.Minute), nil},
 		{"and is shut down later", networkBoot(api.Offline, -time.Minute), nil},
 	})

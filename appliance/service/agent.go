@@ -54,7 +54,7 @@ func load(read func(name string) ([]byte, error), a *api.Assignment) (record, er
 		return record{}, fmt.Errorf("cannot read %s: %w", placementFile, err)
 	case found:
 		return r, nil
-	case a.HoldsComponents():
+	case a.Personality.RunsControlPlane() && !a.Later:
 		return record{Placement: api.FirstPlacement(a.Host, a.Name, a.Controllers)}, nil
 	}
 	return record{Placement: api.FirstPlacement("", "", a.Controllers)}, nil

@@ -90,10 +90,12 @@ func (f *facts) mayCluster(p *api.Placement) bool { return p.Clustered || f.clus
 
 // clusterBlocker returns the reason why the site may still need a release without placements, or "".
 func (f *facts) clusterBlocker() string {
-	if h := f.outdated(); h != nil {
+	switch h := f.outdated(); {
+	case h != nil && h.Phase != api.InService:
+		return h.Name + " is being installed with another release; wait for it, or forget it"
+	case h != nil:
 		return updateBlocker(h)
-	}
-	if f.updating {
+	case f.updating:
 		return "an update is in progress; see roost update status"
 	}
 	return ""
@@ -102,11 +104,17 @@ func (f *facts) clusterBlocker() string {
 // outdated returns a host that needs a release with placements and has not committed one, or nil. Controllers and hosts
 // that run a component need it. An offline host counts with its last report, because it may return.
 func (f *facts) outdated() *api.Host {
+	known := map[images.Digest]bool{} // releases that support placements
+	for _, h := range f.hosts {
+		if supported(h) && h.Software.Running != nil {
+			known[h.Software.Running.Digest] = true
+		}
+	}
 	for _, h := range f.hosts {
 		switch {
 		case h.Phase == api.Discovered:
 		case h.Phase != api.InService:
-			if h.Approval != nil && !f.isSupported(h.Approval.Release) {
+			if h.Approval != nil && !known[h.Approval.Release] {
 				return h
 			}
 		case (h.Personality.RunsControlPlane() || len(h.Components) > 0) && !supported(h):
@@ -114,13 +122,6 @@ func (f *facts) outdated() *api.Host {
 		}
 	}
 	return nil
-}
-
-// isSupported reports whether a release is known to support placements, because a host runs it.
-func (f *facts) isSupported(release images.Digest) bool {
-	return slices.ContainsFunc(f.hosts, func(h *api.Host) bool {
-		return supported(h) && h.Software.Running != nil && h.Software.Running.Digest == release
-	})
 }
 
 // members returns the members of the store. Without records, the active controller is the only voter.

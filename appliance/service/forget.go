@@ -22,12 +22,16 @@ func (m *Manager) Depart(tx *store.Tx, h *api.Host, keepDisks bool) {
 	if len(store.Placements().Scan(tx)) == 0 {
 		step(p, f) // the first placement
 	}
-	p.Departures = append(slices.DeleteFunc(p.Departures, func(d api.Departure) bool { return d.Host == h.ID }),
-		api.Departure{
-			Host: h.ID, Name: h.Name, Addresses: m.config.Addresses(tx, h), KeepDisks: keepDisks,
-			State: api.Blocklisting, Since: f.now,
-		})
+	depart(p, api.Departure{
+		Host: h.ID, Name: h.Name, Addresses: m.config.Addresses(tx, h), KeepDisks: keepDisks, Since: f.now,
+	})
 	store.Placements().Put(tx, p)
+}
+
+// depart records the departure of a forgotten host, in place of its drain if it has one.
+func depart(p *api.Placement, d api.Departure) {
+	d.State = api.Blocklisting
+	p.Departures = append(slices.DeleteFunc(p.Departures, func(old api.Departure) bool { return old.Host == d.Host }), d)
 }
 
 // Revise changes whether the OSDs of the forgotten host with this name are kept. It returns that host's ID, or "" if
@@ -94,9 +98,9 @@ func checkCopies(p *api.Placement, f *facts, h *api.Host) string {
 	if online(h) {
 		return "its OSDs would be purged with their data; --drain moves the data first, and " + keep
 	}
-	data, lost := f.data(p), 0
-	for _, other := range f.hosts {
-		if osdsOf(other) > 0 && !online(other) || other.ID == h.ID {
+	data, lost := f.data(p), 1
+	for _, name := range data.Hosts { // also forgotten ones, whose data may not have been recreated yet
+		if name != h.Name && !online(f.named(name)) {
 			lost++
 		}
 	}

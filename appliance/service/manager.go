@@ -91,7 +91,6 @@ func (m *Manager) reconcile(tx *store.Tx) bool {
 	}
 	if h := f.forgotten(next); h != nil { // it is drained
 		next.Departure(h.ID).Addresses = m.config.Addresses(tx, h)
-		trimAddresses(next, f)
 		m.config.Remove(tx, actor(), h)
 	}
 	store.Placements().Put(tx, next)

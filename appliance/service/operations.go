@@ -72,8 +72,8 @@ func joins(p *api.Placement, f *facts) (list []api.Operation) {
 			}
 		case v.State == api.Voter && h.Later && (f.config.Kubernetes != nil || f.config.Ceph != nil) && !f.mayCluster(p):
 			o.Step = "waiting for all hosts to be updated"
-			if old := f.outdated(); old != nil && !online(old) && !f.updating {
-				o.Blocker = updateBlocker(old)
+			if old := f.outdated(); old != nil && old.Availability == api.Offline && !f.updating {
+				o.Blocker = f.clusterBlocker()
 			}
 		default:
 			continue

@@ -79,6 +79,14 @@ func TestRestore(t *testing.T) {
 		if err != nil || len(after) != len(before) {
 			t.Fatalf("%d hosts, %v", len(after), err)
 		}
+		status, err := site.Status(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p := status.Placement; p.Revision == 0 || p.Clustered || len(p.Servers) != 1 ||
+			p.Servers[0].Host != id.Assignment.Host {
+			t.Errorf("the placement is %+v, want all roles on the controller", p)
+		}
 		for i := range after {
 			a, b := after[i], before[i]
 			same := a.ID == b.ID && a.Fingerprint == b.Fingerprint

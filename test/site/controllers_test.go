@@ -89,7 +89,7 @@ func TestLaterController(t *testing.T) {
 		t.Fatal(err)
 	}
 	authority, err := second.identity.OpenAuthority()
-	if err != nil || authority.Host() != waiting.ID || second.identity.Assignment.HoldsComponents() {
+	if err != nil || authority.Host() != waiting.ID || !second.identity.Assignment.Later {
 		t.Errorf("it has the authority %+v, %v", authority, err)
 	}
 

@@ -10,12 +10,12 @@ import (
 )
 
 // Restarts lists the services of Ceph that a change of a host's configuration restarts or stops.
-func Restarts(h *api.Host, before, after *spec.Config) []component.Restart {
+func Restarts(h *api.Host, placement *api.Placement, before, after *spec.Config) []component.Restart {
 	var own netip.Addr // in the placement; a configuration does not change it
 	if have := component.ExpectedAddresses(h, before); len(have) > 0 {
 		own = have[0]
 	}
-	old, next := predict(h, before, own), predict(h, after, own)
+	old, next := predict(h, placement, before, own), predict(h, placement, after, own)
 	if component.AddsSiteAddress(before, after) {
 		next.Files = append(next.Files, component.File{Path: keyDir + "/" + gatewayCert, Text: "new"})
 	}
@@ -32,14 +32,12 @@ func Restarts(h *api.Host, before, after *spec.Config) []component.Restart {
 }
 
 // predict returns the parts of a host's deployment that depend on its configuration.
-func predict(h *api.Host, c *spec.Config, own netip.Addr) (out component.Deployment) {
+func predict(h *api.Host, placement *api.Placement, c *spec.Config, own netip.Addr) (out component.Deployment) {
 	if c.Ceph == nil {
 		return out
 	}
-	p := plan{spec: c.Ceph.Defaults(), node: h.Name, placement: &api.Placement{}, hasMonitor: h.HoldsComponents()}
-	if p.manages = h.HoldsComponents(); h.Monitor != nil {
-		p.manages, p.hasMonitor = h.Personality.RunsControlPlane(), h.Monitor.Exists
-	}
+	p := plan{spec: c.Ceph.Defaults(), node: h.Name, placement: &api.Placement{}}
+	p.manages, p.hasMonitor = placement.Managers.Has(h.ID), placement.Monitors.Has(h.ID)
 	if p.own = own; !p.manages && !p.hasMonitor {
 		p.own = netip.Addr{}
 	}

@@ -55,5 +55,5 @@
       ends: the host reports again, or you forget it
       remedy:
         - do: If its disk was replaced, forget the host, then boot the machine again and approve it.
-          run: roost host forget HOST
+          run: roost host forget HOST --keep-disks
         - do: Otherwise, check its disk and the firmware's boot order.

@@ -1,0 +1,187 @@
+package service
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// storageSite returns a site whose controller a and storage hosts b, c and d have 100 GB each, and store 50 GB with
+// three copies on different hosts.
+func storageSite() (*api.Placement, *facts) {
+	f := &facts{active: "a", url: "https://10.0.0.1:7443", config: &spec.Config{}}
+	f.config.Ceph = &spec.Ceph{}
+	for i, name := range []string{"a", "b", "c", "d"} {
+		h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "storage"}
+		h.Supports, h.Addresses = []string{api.Placements}, []string{fmt.Sprint("10.0.0.", i+1)}
+		h.Data = &api.DataStatus{OSDs: 1, Capacity: 100e9}
+		f.hosts = append(f.hosts, h)
+	}
+	a := f.hosts[0]
+	a.Personality, a.Monitor = "controller", &api.MonitorStatus{Exists: true, InQuorum: true}
+	a.Data.FailureDomain, a.Data.Replicas, a.Data.ReplicasPerHost, a.Data.Stored = "host", 3, 1, 50e9
+	a.Data.Hosts = []string{"a", "b", "c", "d"}
+	p := api.FirstPlacement("a", "a", []string{f.url})
+	p.Revision = 1
+	return p, f
+}
+
+func TestBlockers(t *testing.T) {
+	off := func(f *facts, ids ...string) {
+		for _, id := range ids {
+			f.host(id).Availability = api.Offline
+		}
+	}
+	drain, plain, keep := api.ForgetRequest{Drain: true}, api.ForgetRequest{}, api.ForgetRequest{KeepDisks: true}
+	for name, test := range map[string]struct {
+		host    string
+		request api.ForgetRequest
+		change  func(*facts)
+		want    string
+	}{
+		"drain":               {"d", drain, func(*facts) {}, ""},
+		"drain, too few":      {"d", drain, func(f *facts) { f.hosts[2].Data = nil }, "set copies: 2"},
+		"drain, another one":  {"d", drain, func(f *facts) { f.hosts[2].Lock = &api.Lock{Forget: true} }, "copies: 2"},
+		"drain, too small":    {"d", drain, func(f *facts) { f.hosts[2].Data.Capacity = 50e9 }, "80 % full"},
+		"drain, dead":         {"d", drain, func(f *facts) { off(f, "d") }, "without --drain"},
+		"drain, old release":  {"d", drain, func(f *facts) { f.hosts[0].Supports = nil }, "roost update start"},
+		"dead":                {"d", plain, func(f *facts) { off(f, "d") }, ""},
+		"alive":               {"d", plain, func(*facts) {}, "--drain moves the data"},
+		"three dead":          {"d", plain, func(f *facts) { off(f, "b", "c", "d") }, "last copies"},
+		"copies by disk":      {"d", plain, func(f *facts) { off(f, "d"); f.hosts[0].Data.ReplicasPerHost = 3 }, "last"},
+		"state unknown":       {"d", plain, func(f *facts) { off(f, "a", "d") }, "last copies"},
+		"reinstall":           {"d", keep, func(f *facts) { off(f, "b", "c", "d") }, ""},
+		"only monitor":        {"a", keep, func(*facts) {}, "roost ceph rebuild"},
+		"OpenStack":           {"a", drain, func(f *facts) { f.config.OpenStack = &spec.OpenStack{} }, "cannot move"},
+		"without a component": {"a", plain, func(f *facts) { f.config.Ceph = nil }, ""},
+	} {
+		p, f := storageSite()
+		test.change(f)
+		got := api.Reasons(blockers(p, f, f.host(test.host), &test.request))
+		if !strings.Contains(got, test.want) || test.want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func converge(p *api.Placement, f *facts, steps ...func(*api.Placement, *facts) string) {
+	for slices.ContainsFunc(steps, func(next func(*api.Placement, *facts) string) bool { return next(p, f) != "" }) {
+	}
+}
+
+// TestSuccessor approves a host with the name and the address of one whose removal has only begun.
+func TestSuccessor(t *testing.T) {
+	p, f := storageSite()
+	depart(p, api.Departure{Host: "old", Name: "d", Addresses: []string{"10.0.0.4", "10.1.0.4"}})
+	converge(p, f, stepDepartures)
+	if d := p.Removing("d"); d == nil || d.Replaced || !slices.Equal(d.Addresses, []string{"10.1.0.4"}) {
+		t.Fatalf("departures %+v", p.Departures)
+	}
+	f.hosts[0].Data.Blocklisted = []string{"old"}
+	if converge(p, f, stepDepartures); operations(p, f)[0].Step != "purging its OSDs" {
+		t.Fatalf("operations %+v", operations(p, f))
+	}
+	f.hosts[0].Data.Removed = []string{"old"}
+	stepDepartures(p, f)
+	if d := p.Departure("old"); d.State != api.Removed || !d.Replaced {
+		t.Errorf("the successor's node and OSDs are not safe: %+v", d)
+	}
+}
+
+func TestDeparturesAreBounded(t *testing.T) {
+	p, f := storageSite()
+	f.config.Ceph = nil
+	for i := range 100 {
+		depart(p, api.Departure{Host: fmt.Sprint(i), Name: fmt.Sprint("w", i)})
+	}
+	if converge(p, f, stepDepartures); len(p.Departures) != maxRemoved || p.Departure("99") == nil {
+		t.Errorf("departures %+v", p.Departures)
+	}
+}
+
+// TestDrainOfMissingHost shows that a restore, which can remove a host's record, purges no OSDs.
+func TestDrainOfMissingHost(t *testing.T) {
+	p, f := storageSite()
+	f.hosts[3].Lock = &api.Lock{Forget: true}
+	converge(p, f, stepDepartures)
+	f.hosts = f.hosts[:3]
+	if converge(p, f, stepDepartures); len(p.Departures) > 0 {
+		t.Errorf("departures %+v", p.Departures)
+	}
+}
+
+// TestFirstControllerIsReplaced lets a release without placements replace the first controller.
+func TestFirstControllerIsReplaced(t *testing.T) {
+	for keys, founder := range map[bool]string{false: "new", true: ""} {
+		p, f := storageSite()
+		p.Founder, f.cephKeys, f.active, f.url = "a", keys, "new", "https://10.0.0.9:7443"
+		f.hosts = []*api.Host{{ID: "new", Name: "new", Phase: api.InService, Personality: "controller"}}
+		converge(p, f, step)
+		for _, role := range p.Roles() {
+			if len(*role) != 1 || (*role)[0].Host != "new" || (*role)[0].Address != "10.0.0.9" {
+				t.Errorf("a role has the instances %+v", *role)
+			}
+		}
+		if p.Founder != founder || p.Clustered {
+			t.Errorf("with keys %t: %+v", keys, p)
+		}
+	}
+}
+
+func TestOpenStackStays(t *testing.T) {
+	p, f := storageSite()
+	p.Clustered, f.active, f.config.OpenStack = true, "b", &spec.OpenStack{}
+	f.hosts[1].Personality, f.hosts[1].Later, f.hosts = "all-in-one", true, f.hosts[1:]
+	if converge(p, f, stepOpenStack); p.OpenStack.Has("b") {
+		t.Error("another host starts an empty cloud")
+	}
+	f.config.OpenStack = nil
+	converge(p, f, stepOpenStack)
+	f.config.OpenStack = &spec.OpenStack{}
+	if converge(p, f, stepOpenStack); !p.OpenStack.Has("b") {
+		t.Errorf("a new cloud is placed on %+v", p.OpenStack)
+	}
+}
+
+func TestMayCluster(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*api.Host, *facts)
+		want   bool
+	}{
+		"no component": {func(h *api.Host, _ *facts) { h.Supports = nil }, true},
+		"offline, with a component": {func(h *api.Host, _ *facts) {
+			h.Supports, h.Availability, h.Components = nil, api.Offline, []api.Component{{Name: "ceph"}}
+		}, false},
+		"installing an unknown release": {func(h *api.Host, _ *facts) {
+			h.Phase, h.Approval = api.Installing, &api.Approval{Release: "sha256:1"}
+		}, false},
+		"update": {func(_ *api.Host, f *facts) { f.updating = true }, false},
+	} {
+		p, f := storageSite()
+		if test.change(f.hosts[1], f); f.mayCluster(p) != test.want {
+			t.Errorf("%s: %q", name, f.clusterBlocker())
+		}
+	}
+}
+
+func BenchmarkStep(b *testing.B) {
+	p, f := storageSite()
+	for i := range 1000 {
+		h := *f.hosts[1]
+		h.ID, h.Name, h.Addresses = fmt.Sprint(i), fmt.Sprint("w", i), []string{fmt.Sprintf("10.1.%d.%d", i/250, i%250)}
+		f.hosts = append(f.hosts, &h)
+	}
+	for i := range maxRemoved {
+		name := fmt.Sprint("old", i)
+		p.Departures = append(p.Departures,
+			api.Departure{Host: name, Name: name, State: api.Removed, Addresses: []string{"10.2.0.1"}})
+	}
+	converge(p, f, step)
+	for b.Loop() {
+		step(p.Clone(), f)
+	}
+}
