@@ -30,7 +30,7 @@ func (b *reconciler) startAs(u component.Unit, name string, limit time.Duration,
 	return step
 }
 
-// metricsPort is the port of a manager's Prometheus module. A standby serves an empty page.
+// metricsPort is the port of a manager's Prometheus module.
 const metricsPort = 9283
 
 // startManager returns the step that starts the manager, with metrics on this host's address only. Module options are
@@ -48,13 +48,20 @@ func (b *reconciler) startManager() component.Step {
 	return step
 }
 
-// servesMetrics returns nil if this host's manager has loaded its modules, whether it is active or a standby.
+// servesMetrics returns nil if this host's manager serves metrics, or another one does. A standby of Debian's Ceph 18.2
+// does not listen, because it fails to load the standby class of the module.
 func (b *reconciler) servesMetrics(ctx context.Context) error {
-	conn, err := b.dial(ctx, "tcp", netip.AddrPortFrom(b.own, metricsPort).String())
-	if err != nil {
-		return fmt.Errorf("the Ceph manager does not serve metrics yet: %w", err)
+	own := netip.AddrPortFrom(b.own, metricsPort).String()
+	conn, err := b.dial(ctx, "tcp", own)
+	if err == nil {
+		return conn.Close()
 	}
-	return conn.Close()
+	if c, unknown := b.clusterStatus(ctx); unknown == nil && c.Manager.Standbys > 0 {
+		if active := c.Manager.Services.Prometheus; active != "" && !strings.Contains(active, "//"+own) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the Ceph manager does not serve metrics yet: %w", err)
 }
 
 // once returns a step that is checked until it succeeds after each start of a unit. Its check would otherwise fail
