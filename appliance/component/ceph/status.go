@@ -75,7 +75,7 @@ type status struct {
 	at      time.Time     // when it arrived
 	reading chan struct{} // closed when the query in progress ends; nil if there is none
 	valid   bool          // it has not been invalidated
-	serial  int           // counts invalidations, so that a query that overlaps one is not cached
+	serial  int           // counts invalidations, so that a query that overlaps one is not valid
 	healthy bool          // all steps succeeded with it; a cluster without disks is healthy too
 	since   time.Time     // when the cluster became unhealthy or was last invalidated
 	changed time.Time     // of the last call of change
@@ -122,8 +122,8 @@ func (h *Host) recentStatus(ctx context.Context, maxAge time.Duration) (*cluster
 	if err != nil {
 		return nil, err
 	}
-	if h.last.serial == last.serial && (h.last.cluster == nil || !c.at.Before(h.last.cluster.at) || !h.last.valid) {
-		h.last.cluster, h.last.valid, h.last.at = c, true, h.Now()
+	if h.last.cluster == nil || !c.at.Before(h.last.cluster.at) {
+		h.last.cluster, h.last.valid, h.last.at = c, h.last.serial == last.serial, h.Now()
 	}
 	return c, nil
 }
@@ -166,7 +166,7 @@ func (h *Host) cachedStatus() *cluster {
 	return h.last.cluster
 }
 
-// lastStatus returns the last cluster status that was read, however old, or nil.
+// lastStatus returns the newest cluster status that was read, however old, or nil.
 func (h *Host) lastStatus() *cluster {
 	h.mu.Lock()
 	defer h.mu.Unlock()
