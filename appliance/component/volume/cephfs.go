@@ -151,28 +151,3 @@ func (d *Driver) stageShared(ctx context.Context, i image, point string, options
 	}
 	return d.Cluster.mountShared(ctx, i, point, options)
 }
-
-// staged returns the device number of a staged volume: that of its block device, or of its CephFS mount.
-func (d *Driver) staged(ctx context.Context, i image, point string) (device string, number uint64, err error) {
-	missing := status.Errorf(codes.FailedPrecondition, "volume %s is not staged on this host", i)
-	if i.shared() {
-		m, err := mountedAt(point)
-		if err != nil {
-			return "", 0, toStatus(err)
-		}
-		if m == nil || !m.isOfSubvolume(i) {
-			return "", 0, missing
-		}
-		return "", m.device, nil
-	}
-	if device, err = d.Cluster.device(ctx, i); err != nil {
-		return "", 0, toStatus(err)
-	}
-	if device == "" || point == "" {
-		return "", 0, missing
-	}
-	if number, err = deviceNumber(device); err != nil {
-		return "", 0, toStatus(err)
-	}
-	return device, number, nil
-}

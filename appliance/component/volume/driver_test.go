@@ -328,7 +328,8 @@ func TestFormat(t *testing.T) {
 				t.Fatal(err)
 			}
 			if test.note != "" {
-				if err := d.Cluster.setMeta(t.Context(), i, metaFileSystem, test.note); err != nil {
+				err := d.Cluster.setMeta(t.Context(), i, imageInfo{ID: "kubernetes_x"}, metaFileSystem, test.note)
+				if err != nil {
 					t.Fatal(err)
 				}
 			}

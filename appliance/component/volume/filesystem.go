@@ -35,24 +35,20 @@ const (
 // then fails and reports the reason.
 func (c *Cluster) ensureFileSystem(ctx context.Context, i image, device, kind string) error {
 	state, err := c.meta(ctx, i, metaFileSystem)
+	if err != nil || state != "" && state != metaFormatting {
+		return err
+	}
+	info, err := c.info(ctx, i)
 	if err != nil {
 		return err
 	}
-	switch state {
-	case metaFormatting:
-	case "":
-		empty, err := isBlank(device)
-		if err != nil {
+	if state == "" {
+		if empty, err := isBlank(device); err != nil || !empty { // not empty: the volume has foreign data
 			return err
 		}
-		if !empty {
-			return nil // the volume has foreign data
-		}
-		if err := c.setMeta(ctx, i, metaFileSystem, metaFormatting); err != nil {
+		if err := c.setMeta(ctx, i, info, metaFileSystem, metaFormatting); err != nil {
 			return err
 		}
-	default:
-		return nil
 	}
 	if kind == "xfs" {
 		err = call("mkfs.xfs", "-q", "-f", "-K", device)
@@ -63,7 +59,7 @@ func (c *Cluster) ensureFileSystem(ctx context.Context, i image, device, kind st
 	if err != nil {
 		return err
 	}
-	return c.setMeta(ctx, i, metaFileSystem, kind)
+	return c.setMeta(ctx, i, info, metaFileSystem, kind)
 }
 
 // blankSize is how many bytes at the start of a blank device must be zero. This range covers the signatures of known

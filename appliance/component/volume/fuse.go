@@ -170,6 +170,19 @@ func (f *FUSE) detach(ctx context.Context, m mapped, force bool) error {
 	return nil
 }
 
+// kill kills all exports with their servers. Data that they have not written is lost, as in a power cut.
+func (f *FUSE) kill() {
+	entries, _ := os.ReadDir(f.Dir) // without the directory there is no export
+	for _, entry := range entries {
+		if record, err := os.Open(filepath.Join(f.Dir, entry.Name())); err == nil {
+			if pid := exporter(record); pid > 1 {
+				_ = syscall.Kill(-pid, syscall.SIGKILL) // it may have exited
+			}
+			record.Close()
+		}
+	}
+}
+
 func isRemoved(f *os.File) bool {
 	var s unix.Stat_t
 	return unix.Fstat(int(f.Fd()), &s) == nil && s.Nlink == 0

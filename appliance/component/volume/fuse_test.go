@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -116,6 +117,17 @@ func TestStaleVolumeIsReplaced(t *testing.T) {
 			}
 			v.must(errors.Join(v.unpublish(v.target), v.unpublish(v.target+"2"), v.unstage()))
 		})
+	}
+}
+
+func TestReleaseEndsWithoutCeph(t *testing.T) {
+	v := fuseVolume(t, writer(one))
+	v.must(v.stage())
+	v.must(os.WriteFile(v.staging+"/file", []byte("not synced"), 0o600))
+	defer v.fault("cut-off")()
+	v.must(Releaser{Cluster: v.d.Cluster, GracePeriod: time.Second, Log: v.d.Log}.Release(t.Context()))
+	if m, err := mountedAt(v.staging); err != nil || m != nil {
+		t.Errorf("still mounted: %v, %v", m, err)
 	}
 }
 

@@ -21,16 +21,12 @@ func (c *Cluster) setHeader(ctx context.Context, i image, info imageInfo, key st
 }
 
 // setMeta sets a metadata value of an image.
-func (c *Cluster) setMeta(ctx context.Context, i image, key, value string) error {
-	info, err := c.info(ctx, i)
-	if err != nil {
-		return err
-	}
+func (c *Cluster) setMeta(ctx context.Context, i image, info imageInfo, key, value string) error {
 	return c.setHeader(ctx, i, info, "metadata_"+key, []byte(value))
 }
 
-// dropObjectMap removes the object map of an image, which could not grow while the kernel has the lock. It only speeds
-// up rbd du and rbd rm.
+// dropObjectMap removes the object map of an image that an earlier release created. The map could not grow while the
+// kernel has the lock, and only speeds up rbd du and rbd rm.
 func (c *Cluster) dropObjectMap(ctx context.Context, i image) error {
 	info, err := c.info(ctx, i)
 	if err == nil && info.hasObjectMap() {

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,38 +24,40 @@ func (d *Driver) NodeStageVolume(
 		return nil, err
 	}
 	defer release()
-	if _, err := d.existingSize(ctx, image); err != nil {
-		return nil, err
+	_, err = d.stage(ctx, image, mode, r.GetStagingTargetPath(), r.GetVolumeCapability().GetMount())
+	if failed(err, syscall.ENOENT) {
+		return nil, status.Errorf(codes.NotFound, "volume %s does not exist: %v", image, err)
 	}
-	if err := d.stage(ctx, image, mode, r.GetStagingTargetPath(), r.GetVolumeCapability().GetMount()); err != nil {
+	if err != nil {
 		return nil, toStatus(err)
 	}
 	return &csi.NodeStageVolumeResponse{}, nil
 }
 
-// stage attaches a volume if it is not attached or stale, and mounts it unless desired is nil.
+// stage attaches a volume if it is not attached or stale, and mounts it unless desired is nil. It returns the volume's
+// block device; a shared volume has none.
 func (d *Driver) stage(
 	ctx context.Context, i image, mode access, point string, desired *csi.VolumeCapability_MountVolume,
-) error {
-	if err := d.dropStale(ctx, i, point); err != nil {
-		return err
+) (string, error) {
+	device, err := d.dropStale(ctx, i, point)
+	if err == nil && i.shared() {
+		return "", d.stageShared(ctx, i, point, desired.GetMountFlags())
 	}
-	if i.shared() {
-		return d.stageShared(ctx, i, point, desired.GetMountFlags())
-	}
-	device, err := d.Cluster.device(ctx, i)
 	if err == nil && device == "" {
 		device, err = d.attach(ctx, i, mode)
 	}
+	if err == nil {
+		err = makeStaging(point)
+	}
 	if err != nil || desired == nil {
-		return err
+		return device, err
 	}
 	err = d.mount(ctx, mapped{i, device}, point, mode, desired)
 	if err != nil && ctx.Err() == nil {
 		// The kubelet does not unstage after a final error, so the lock would stay here. A device in use stays anyway.
 		_ = d.Cluster.detach(ctx, mapped{i, device}, false)
 	}
-	return err
+	return device, err
 }
 
 // attach maps an image to a block device. For exclusive access it first waits until no other client has the lock.
@@ -114,9 +117,6 @@ func (d *Driver) mount(
 			return err
 		}
 	}
-	if err := os.MkdirAll(point, 0o750); err != nil {
-		return fmt.Errorf("cannot mount volume %s: %w", i, err)
-	}
 	return mountDevice(device, kind, point, mode == accessReadOnly, desired.GetMountFlags())
 }
 
@@ -154,16 +154,19 @@ func (d *Driver) NodePublishVolume(
 		return nil, err
 	}
 	defer release()
-	if wasStaged(r.GetStagingTargetPath()) { // it may have become stale since
-		if err := d.stage(ctx, image, mode, r.GetStagingTargetPath(), r.GetVolumeCapability().GetMount()); err != nil {
-			return nil, toStatus(err)
-		}
+	staging := r.GetStagingTargetPath()
+	if !wasStaged(staging) {
+		return nil, status.Errorf(codes.FailedPrecondition, "volume %s is not staged on this host", image)
 	}
-	device, number, err := d.staged(ctx, image, r.GetStagingTargetPath())
+	device, err := d.stage(ctx, image, mode, staging, r.GetVolumeCapability().GetMount()) // it may be stale by now
 	if err != nil {
-		return nil, err
+		return nil, toStatus(err)
 	}
-	p := publication{device: device, number: number, staging: r.GetStagingTargetPath(), target: r.GetTargetPath(),
+	number, err := stagedNumber(device, staging)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	p := publication{device: device, number: number, staging: staging, target: r.GetTargetPath(),
 		block: r.GetVolumeCapability().GetBlock() != nil, readOnly: r.GetReadonly() || mode == accessReadOnly,
 		single: r.GetVolumeCapability().GetAccessMode().
 			GetMode() == csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER}
@@ -171,6 +174,18 @@ func (d *Driver) NodePublishVolume(
 		return nil, toStatus(err)
 	}
 	return &csi.NodePublishVolumeResponse{}, nil
+}
+
+// stagedNumber returns the device number of a staged volume: that of its block device, or of its CephFS mount.
+func stagedNumber(device, staging string) (uint64, error) {
+	if device != "" {
+		return deviceNumber(device)
+	}
+	m, err := mountedAt(staging)
+	if m == nil {
+		return 0, cmp.Or(err, fmt.Errorf("no file system is mounted at %s", staging))
+	}
+	return m.device, nil
 }
 
 // publication is a request to bind-mount a staged volume for a pod.

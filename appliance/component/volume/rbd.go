@@ -126,7 +126,8 @@ func (c *Cluster) create(ctx context.Context, i image, size int64) error {
 	if i.shared() {
 		return c.createShared(ctx, i, size)
 	}
-	_, err := c.run(ctx, "create", i.String(), "--size", megabytes(size))
+	_, err := c.run(ctx, "create", i.String(), "--size", megabytes(size),
+		"--rbd_default_features=layering,exclusive-lock,deep-flatten") // see dropObjectMap
 	return err
 }
 

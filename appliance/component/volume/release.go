@@ -33,6 +33,13 @@ const releaseInterval = 300 * time.Millisecond
 // Usually the kubelet has stopped the pods by then and there is nothing to wait for. If pods still run, their
 // processes get SIGTERM, time to end, and then SIGKILL.
 func (r Releaser) Release(ctx context.Context) error {
+	if fuse := r.Cluster.FUSE; fuse != nil && r.GracePeriod > 0 {
+		// An unmount cannot be interrupted while Ceph is unreachable, but it fails once the export is gone.
+		defer time.AfterFunc(2*r.GracePeriod, func() {
+			r.Log.Warn("killing the clients of volumes that were not released in time")
+			fuse.kill()
+		}).Stop()
+	}
 	left, err := r.once(ctx)
 	if err == nil && left == 0 || ctx.Err() != nil {
 		return err

@@ -12,16 +12,15 @@ import (
 // have written since. Pods that have it keep getting errors, and the kubelet unmounts it as usual when they are
 // deleted. Until then the kubelet considers it staged, so the driver must replace it before it gives it to a new pod.
 
-// dropStale detaches a volume if it is stale. The mounts of pods remain: without them a restarted container would write
-// to the host's disk.
-func (d *Driver) dropStale(ctx context.Context, i image, staging string) error {
+// dropStale detaches a volume if it is stale, and otherwise returns its block device, if it has one. The mounts of pods
+// remain: without them a restarted container would write to the host's disk.
+func (d *Driver) dropStale(ctx context.Context, i image, staging string) (device string, err error) {
 	staged, err := mountedAt(staging)
-	device := ""
 	if err == nil && !i.shared() {
 		device, err = d.Cluster.device(ctx, i)
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
 	var cause error
 	switch {
@@ -34,18 +33,24 @@ func (d *Driver) dropStale(ctx context.Context, i image, staging string) error {
 		cause = errors.New("its export has ended")
 	}
 	if cause == nil || ctx.Err() != nil {
-		return ctx.Err()
+		return device, ctx.Err()
 	}
 	d.Log.Warn("replacing a stale volume", "volume", i.String(), "error", cause)
 	if staged != nil {
-		if err := unmountLazily(staged.point); err != nil {
-			return err
-		}
+		err = unmountLazily(staged.point)
 	}
-	if device == "" {
+	if err == nil && device != "" {
+		err = d.Cluster.detach(ctx, mapped{i, device}, true)
+	}
+	return "", err
+}
+
+// makeStaging creates the staging directory, also for a raw block volume.
+func makeStaging(staging string) error {
+	if wasStaged(staging) {
 		return nil
 	}
-	return d.Cluster.detach(ctx, mapped{i, device}, true)
+	return os.MkdirAll(staging, 0o750)
 }
 
 // wasStaged reports whether the kubelet considers a volume staged. It keeps the staging directory for that long.

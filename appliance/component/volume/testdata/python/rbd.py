@@ -1,10 +1,12 @@
 """A fake of Ceph's module rbd for export.py, on the image files of package volumetest.
 
-Writes are lost unless they are flushed. While the file "blocklisted" exists, all I/O fails.
+Writes are lost unless they are flushed. While the file "blocklisted" exists, all I/O fails; while "cut-off"
+exists, it waits.
 """
 
 import errno
 import os
+import time
 
 RBD_LOCK_MODE_EXCLUSIVE = 0
 DIR = os.environ["ROOST_RBD_DIR"]
@@ -22,6 +24,8 @@ class Image:
         self.file = os.open(os.path.join(DIR, context.pool + "@" + name), os.O_RDWR)
 
     def check(self):
+        while os.path.exists(os.path.join(DIR, "cut-off")):
+            time.sleep(0.1)
         if os.path.exists(os.path.join(DIR, "blocklisted")):
             raise Error(errno.ESHUTDOWN)
 
