@@ -27,8 +27,8 @@ type StopChecker interface {
 const (
 	stopInterval     = 30 * time.Second // between two rounds of calls
 	blockedInterval  = 10 * time.Second // likewise while there are blockers, because an update waits for their end
-	stopTimeout      = 10 * time.Second // for one call of Stop
-	checkStopTimeout = time.Minute      // for one call of CheckStop
+	stopTimeout      = 10 * time.Second // for one call
+	checkStopTimeout = time.Minute      // for one call of a StopChecker, to which a timeout is a blocker
 )
 
 // Stop returns the effects of a restart of this host, at most half a minute old. Before the first round they do not
@@ -57,8 +57,10 @@ func (a *Agent) queryStop(ctx context.Context, current bool) api.RestartImpact {
 		}
 		group.Go(func() {
 			stop, timeout := s.Stop, stopTimeout
-			if checker, ok := c.(StopChecker); ok && current {
-				stop, timeout = checker.CheckStop, checkStopTimeout
+			if checker, ok := c.(StopChecker); ok {
+				if timeout = checkStopTimeout; current {
+					stop = checker.CheckStop
+				}
 			}
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()

@@ -54,6 +54,7 @@ func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (
 			return err != nil || len(site.Controllers) < 2 // otherwise another controller takes over
 		}
 	}
+	p.updates.Blocked = r.Blocked
 	d.locks.OnTrial = func() bool {
 		phase := p.engine.Status().Phase
 		return phase == updater.Trial || phase == updater.RollingBack

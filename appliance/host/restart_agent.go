@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -38,6 +39,8 @@ type Restarts struct {
 	Files    Files
 	Boot     string // ID of this boot
 	Log      *slog.Logger
+
+	blocked atomic.Bool
 
 	mu         sync.Mutex // guards the fields below
 	record     restartRecord

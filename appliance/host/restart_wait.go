@@ -27,6 +27,7 @@ var ErrWithdrawn = errors.New("the restart was withdrawn")
 // have moved. It calls wanted regularly, and returns [ErrWithdrawn] once that is false.
 func (r *Restarts) Await(ctx context.Context, since time.Time, wanted func() bool) error {
 	defer r.setWaitReason("")
+	defer r.blocked.Store(false)
 	for moved := false; ctx.Err() == nil; {
 		if !wanted() {
 			return ErrWithdrawn
@@ -40,6 +41,7 @@ func (r *Restarts) Await(ctx context.Context, since time.Time, wanted func() boo
 		if force {
 			impact.Blockers = nil
 		}
+		r.blocked.Store(len(impact.Blockers) > 0)
 		may, why := mayRestart(impact, since, time.Now())
 		switch {
 		case !may:
@@ -57,6 +59,9 @@ func (r *Restarts) Await(ctx context.Context, since time.Time, wanted func() boo
 	}
 	return ctx.Err()
 }
+
+// Blocked reports whether a restart is waiting without a time limit.
+func (r *Restarts) Blocked() bool { return r.blocked.Load() }
 
 // move returns when the workloads have moved to other hosts, or the time limit has expired. Those that remain are
 // stopped gracefully by the shutdown.

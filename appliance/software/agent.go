@@ -53,6 +53,7 @@ type Agent struct {
 	Kept        func() (*snapshot.Record, error) // state snapshot from before the last update; may be nil
 	Declaration *images.Declaration              // of the running release
 	Retire      func(context.Context) error      // removes a fallback that can no longer run; may be nil
+	Blocked     func() bool                      // reports whether a restart waits indefinitely; may be nil
 	Begin       func() error                     // called before each update; may be nil
 	Timeout     time.Duration                    // to find and verify a release, which delays reports; 10 s when zero
 	Log         *slog.Logger
@@ -127,6 +128,10 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 	}
 	if orders.Wanted != nil && orders.Attempt != a.journal.Attempted {
 		return a.attempt(ctx, orders)
+	}
+	// The update was aborted, so the host must not restart whenever the blocker ends.
+	if orders.Attempt == "" && a.Blocked != nil && a.Blocked() && a.Engine.Status().Phase == updater.Armed {
+		return a.Engine.Rollback(ctx)
 	}
 	if a.Retire != nil && time.Since(a.retireFailed) > time.Minute {
 		if err := a.Retire(ctx); err != nil {

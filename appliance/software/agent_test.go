@@ -254,3 +254,19 @@ func TestWhatRuns(t *testing.T) {
 		}
 	}
 }
+
+// TestAbortEndsBlockedRestart checks that a host does not restart for an update that was aborted while Ceph needed it.
+func TestAbortEndsBlockedRestart(t *testing.T) {
+	e, blocked := &engine{}, false
+	a := newAgent(t, e, &memory{files: map[string][]byte{}})
+	a.Blocked = func() bool { return blocked }
+	apply(t, a, want("1"))
+	e.state.Phase, e.asked = updater.Armed, nil
+	apply(t, a, &api.Orders{}) // it is restarting already
+	blocked = true
+	apply(t, a, want("1"))
+	apply(t, a, &api.Orders{})
+	if got := e.take(); got != "rollback" {
+		t.Errorf("asked %q", got)
+	}
+}
