@@ -155,11 +155,4 @@ func (h *Host) Report(c *spec.Config, out *api.ServiceStatus) {
 		status.DNS, status.Removed = nil, nil
 	}
 	out.Kubernetes = &status
-	if own.control && !own.member {
-		step := "starting the API server"
-		if status.APIServer {
-			step = "waiting for the other servers to enable leader election"
-		}
-		out.Operations = append(out.Operations, api.Operation{Kind: "join", Subject: name, Step: step})
-	}
 }
