@@ -37,7 +37,7 @@ func (env *componentEnv) hasOpenStack() bool {
 
 func openstackHost(env *componentEnv, keys component.Files) openstack.Host {
 	return openstack.Host{Root: env.root, Machine: env.machine, Keys: keys, Join: env.join(openstack.Name),
-		Ceph: env.join("ceph"), Image: env.image,
+		Ceph: env.join("ceph"), Image: env.image, Monitors: func() string { return env.services.Placement().MonHost() },
 		Node: env.assignment.Name, Controllers: env.assignment.Controllers, Storage: env.storage, Now: time.Now}
 }
 

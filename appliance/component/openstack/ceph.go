@@ -1,6 +1,7 @@
 package openstack
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -82,6 +83,9 @@ func (b *reconciler) loadCephAccess(context.Context) error {
 	if err := json.Unmarshal(b.read(cephFile), &stored); err != nil {
 		return errors.New("the site has not issued access to Ceph yet")
 	}
+	if b.Monitors != nil {
+		stored.Address = cmp.Or(b.Monitors(), stored.Address)
+	}
 	*b.ceph = stored
 	return stored.complete()
 }
@@ -124,10 +128,11 @@ func (p plan) cephFiles() []component.File {
 	)
 }
 
-// useCeph adds the Ceph configuration and keyring to a unit.
+// useCeph adds the Ceph keyring to a unit. The configuration is no input: services read it for each connection, so a
+// change of the monitors needs no restart.
 func (p plan) useCeph(u service, user string) service {
 	if p.ceph != nil {
-		u.keys, u.uses = append(slices.Clone(u.keys), cephKeyring(user)), append(slices.Clone(u.uses), cephConf)
+		u.keys = append(slices.Clone(u.keys), cephKeyring(user))
 	}
 	return u
 }

@@ -45,6 +45,8 @@ type Host struct {
 	Image       []images.Component // running release
 	Node        string             // name of this host
 	Controllers []string           // controller URLs
+	// Monitors returns the current monitors of Ceph for mon_host; nil or empty: those that came with the keys.
+	Monitors func() string
 	// Storage returns the bytes of this host's memory that Ceph needs; nil: none.
 	Storage func(c *spec.Config, memory int64) int64
 	Now     func() time.Time
