@@ -26,9 +26,6 @@ type cluster struct {
 	Manager struct {
 		Available bool `json:"available"`
 		Standbys  int  `json:"num_standbys"`
-		Services  struct {
-			Prometheus string `json:"prometheus"` // URL at the active manager
-		} `json:"services"`
 	} `json:"mgrmap"`
 
 	Files struct { // CephFS

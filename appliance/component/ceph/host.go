@@ -109,7 +109,7 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 			steps = append(steps, component.Step{Name: "services", Parallel: lanes})
 		}
 		steps = append(steps,
-			b.once(b.managerUnit(), component.Step{Name: "metrics", Check: b.servesMetrics, Limit: 2 * time.Minute}))
+			b.once(b.managerUnit(), component.Step{Name: "metrics", Check: b.isManagerUp, Limit: 2 * time.Minute}))
 	}
 	return slices.Concat(steps, b.lastSteps(), b.monitorGates(), []component.Step{component.Stable(h.Machine, h.units)})
 }
@@ -214,7 +214,9 @@ func (b *reconciler) start(u component.Unit, name string, limit time.Duration) c
 	apply := step.Apply
 	step.Name, step.Limit = name, limit
 	step.Apply = func(ctx context.Context) error {
-		b.invalidate()
+		if b.invalidate(); b.runs(ctx, u) == nil {
+			return nil // an interrupted run had started it
+		}
 		return apply(ctx)
 	}
 	return step

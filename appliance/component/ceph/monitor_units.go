@@ -19,6 +19,13 @@ const (
 	rebuildMark = "rebuild-"
 )
 
+// The tasks that create a database.
+const (
+	taskFound   = "ceph-mon-make"
+	taskJoin    = "ceph-mon-join"
+	taskRebuild = "ceph-mon-rebuild"
+)
+
 func monitorDir(node string) string { return dataDir + "/mon/ceph-" + node }
 
 func monitorUnitName(node string) string { return "ceph-mon@" + node + ".service" }
@@ -89,13 +96,13 @@ func (p plan) mkfs(monmap, keyring string) string {
 
 // foundUnit returns the task that creates the cluster.
 func (p plan) foundUnit(fsid string, more ...string) component.Unit {
-	return task("ceph-mon-make", "Create the Ceph cluster", [][2]string{{"users", usersKeyring}},
+	return task(taskFound, "Create the Ceph cluster", [][2]string{{"users", usersKeyring}},
 		p.inScratchDir(append([]string{p.soleMap(fsid), p.mkfs("/tmp/monmap", "%d/users")}, more...)...)...)
 }
 
 // joinUnit returns the task that creates an empty database, which the monitor fills from the others in monmapFile.
 func (p plan) joinUnit() component.Unit {
-	return task("ceph-mon-join", "Create a further Ceph monitor",
+	return task(taskJoin, "Create a further Ceph monitor",
 		[][2]string{{"keyring", monitorKeyring}, {"monmap", monmapFile}},
 		p.inScratchDir(p.mkfs("%d/monmap", "%d/keyring"))...)
 }
@@ -136,7 +143,7 @@ func (o *osd) objectstoreTool(args string) string {
 // "Recovery using OSDs").
 func (p plan) rebuildUnit(fsid, mark string, o *osd) component.Unit {
 	collect := o.objectstoreTool("--op update-mon-db --mon-store-path " + scratchDir)
-	u := o.offline("ceph-mon-rebuild", "Rebuild the Ceph monitor", p.inScratchDir(
+	u := o.offline(taskRebuild, "Rebuild the Ceph monitor", p.inScratchDir(
 		collect, collect, // only the second run records the first epoch of an OSD that has trimmed its maps
 		p.soleMap(fsid),
 		"ceph-monstore-tool "+scratchDir+" rebuild -- --keyring %d/users --monmap /tmp/monmap",

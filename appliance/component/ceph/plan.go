@@ -292,7 +292,9 @@ func (p plan) managerUnit() component.Unit {
 		Lines: append(daemonLines(), "PrivateDevices=yes",
 			"ExecStartPre=/usr/bin/mkdir -p "+dataDir+"/mgr/ceph-"+p.node,
 			"ExecStart=/usr/bin/ceph-mgr --foreground --id "+p.node+" --keyring %d/keyring",
-			"ExecStopPost=-/usr/bin/timeout 5 /usr/bin/ceph --name "+manager(p.node)+" --keyring %d/keyring mgr fail "+p.node),
+			// As root, because systemd gives no credentials to commands that stop a service.
+			"ExecStopPost=-!/usr/bin/timeout 5 /usr/bin/ceph --name "+manager(p.node)+" --keyring /"+runDir+
+				"/manager.keyring mgr fail "+p.node),
 	}
 }
 

@@ -149,6 +149,9 @@ func (b *reconciler) startMonitor() component.Step {
 // createDatabase creates the cluster on its founder. Every other monitor needs the map from a quorum of others, so it
 // can only join them.
 func (b *reconciler) createDatabase(ctx context.Context) error {
+	if err := b.stopTasks(ctx); err != nil || b.hasDatabase() {
+		return err
+	}
 	if err := b.setAside(ctx, "incomplete"); err != nil {
 		return err
 	}
@@ -167,6 +170,16 @@ func (b *reconciler) createDatabase(ctx context.Context) error {
 		return fmt.Errorf("cannot join the other monitors: %w", err)
 	}
 	return b.runTask(ctx, b.joinUnit())
+}
+
+// stopTasks stops the tasks of an interrupted run that would yet create a database.
+func (b *reconciler) stopTasks(ctx context.Context) error {
+	for _, name := range []string{taskFound, taskJoin, taskRebuild} {
+		if err := b.Machine.StopUnit(ctx, name+".service"); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // runTask runs a unit to its end. Tasks are units because they need the user ceph.

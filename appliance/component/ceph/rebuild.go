@@ -264,11 +264,8 @@ func (b *reconciler) hasRestoredDatabase(context.Context) error {
 // restoreDatabase makes this host's monitor the only one.
 func (b *reconciler) restoreDatabase(ctx context.Context) error {
 	source := b.placement.Rebuild.Source
-	// An interrupted task may still be running, and must not finish after its result was found missing.
-	for _, unit := range []string{monitorUnitName(b.node), "ceph-mon-rebuild.service", "ceph-mon-make.service"} {
-		if err := b.Machine.StopUnit(ctx, unit); err != nil {
-			return err
-		}
+	if err := errors.Join(b.stopTasks(ctx), b.Machine.StopUnit(ctx, monitorUnitName(b.node))); err != nil {
+		return err
 	}
 	switch {
 	case b.hasRestoredDatabase(ctx) == nil:

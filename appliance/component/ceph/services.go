@@ -30,7 +30,7 @@ func (b *reconciler) startAs(u component.Unit, name string, limit time.Duration,
 	return step
 }
 
-// metricsPort is the port of a manager's Prometheus module.
+// metricsPort is the port of a manager's Prometheus module, which only the active one runs.
 const metricsPort = 9283
 
 // startManager returns the step that starts the manager, with metrics on this host's address only. Module options are
@@ -48,20 +48,20 @@ func (b *reconciler) startManager() component.Step {
 	return step
 }
 
-// servesMetrics returns nil if this host's manager serves metrics, or another one does. A standby of Debian's Ceph 18.2
-// does not listen, because it fails to load the standby class of the module.
-func (b *reconciler) servesMetrics(ctx context.Context) error {
-	own := netip.AddrPortFrom(b.own, metricsPort).String()
-	conn, err := b.dial(ctx, "tcp", own)
+// isManagerUp returns nil if this host's manager serves metrics, or is a standby. A standby of Debian's Ceph 18
+// does not listen, because it fails to load the module's class for standbys.
+func (b *reconciler) isManagerUp(ctx context.Context) error {
+	conn, err := b.dial(ctx, "tcp", netip.AddrPortFrom(b.own, metricsPort).String())
 	if err == nil {
 		return conn.Close()
 	}
-	if c, unknown := b.clusterStatus(ctx); unknown == nil && c.Manager.Standbys > 0 {
-		if active := c.Manager.Services.Prometheus; active != "" && !strings.Contains(active, "//"+own) {
-			return nil
-		}
+	type daemon struct{ Name string }
+	var dump struct{ Standbys []daemon }
+	if len(b.placement.Managers) > 1 && b.query(ctx, &dump, "mgr", "dump") == nil &&
+		slices.Contains(dump.Standbys, daemon{b.node}) {
+		return nil
 	}
-	return fmt.Errorf("the Ceph manager does not serve metrics yet: %w", err)
+	return fmt.Errorf("the Ceph manager neither serves metrics nor is a standby yet: %w", err)
 }
 
 // once returns a step that is checked until it succeeds after each start of a unit. Its check would otherwise fail
