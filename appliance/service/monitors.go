@@ -13,9 +13,9 @@ import (
 // Hosts change the monitor map; the placement tells them how. A joining monitor adds itself. A leaving one is removed
 // by the others, and runs until then. An instance is deleted once the map no longer has its name.
 
-// monitorPatience is how long two monitors wait for an expected third, and how long a host whose monitor broke the
+// monitorTimeout is how long two monitors wait for an expected third, and how long a host whose monitor broke the
 // quorum waits before it joins again.
-const monitorPatience = 10 * time.Minute
+const monitorTimeout = 10 * time.Minute
 
 // monitorStep chooses the next change of the monitors.
 type monitorStep struct {
@@ -89,7 +89,7 @@ func (s monitorStep) abandon() string {
 			return ""
 		}
 		if online(s.host(second.Host)) {
-			s.p.MonitorsAfter = s.now.Add(monitorPatience) // it would probably break the quorum again
+			s.p.MonitorsAfter = s.now.Add(monitorTimeout) // it would probably break the quorum again
 		}
 		second.State, second.Since = api.Leaving, s.now
 		s.p.Monitors = api.Instances{first, second}
@@ -239,7 +239,7 @@ func (s monitorStep) mustLeave(in *api.Instance) bool {
 
 // expectsThird reports whether two monitors should wait, because a further host is about to become ready.
 func (s monitorStep) expectsThird() bool {
-	recent := func(t time.Time) bool { return s.now.Sub(t) < monitorPatience }
+	recent := func(t time.Time) bool { return s.now.Sub(t) < monitorTimeout }
 	changed := slices.ContainsFunc(s.p.Monitors, func(in api.Instance) bool { return recent(in.Since) }) ||
 		slices.ContainsFunc(s.p.Departures, func(d api.Departure) bool { return recent(d.Since) })
 	return changed && slices.ContainsFunc(s.hosts, func(h *api.Host) bool {

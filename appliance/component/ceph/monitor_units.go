@@ -43,7 +43,7 @@ func (p plan) monitorFiles(keys map[string]string) []component.File {
 		{Path: monitorEnv, Mode: 0o644, Text: fmt.Sprintf("LINGER=%d\n", linger)},
 		p.monitorUnit().File(),
 	}
-	if p.founds || p.rebuilds {
+	if p.bootstraps || p.rebuilds {
 		files = append(files, component.File{Path: usersKeyring, Mode: 0o600, Text: p.initialUsers(keys)})
 	}
 	return files

@@ -45,20 +45,20 @@ type plan struct {
 type roles struct {
 	keepsMonitor bool // has a monitor that is not leaving
 	manages      bool // runs a manager and the configured services, and has the key of client.admin
-	founds       bool // may create the cluster
+	bootstraps   bool // may create the cluster
 	rebuilds     bool // restores the monitor's database in a rebuild
 }
 
 func rolesOf(p *api.Placement, host string) (r roles) {
 	monitor := p.Monitors.On(host)
 	r.keepsMonitor, r.manages = monitor != nil && monitor.State != api.Leaving, p.Managers.Has(host)
-	r.founds = r.keepsMonitor && p.Founder == host
+	r.bootstraps = r.keepsMonitor && p.Founder == host
 	r.rebuilds = r.keepsMonitor && p.Rebuild != nil && p.Rebuild.State == api.Restoring
 	return r
 }
 
 // administers reports whether the host creates the users of the cluster.
-func (r roles) administers() bool { return r.manages || r.founds || r.rebuilds }
+func (r roles) administers() bool { return r.manages || r.bootstraps || r.rebuilds }
 
 // users returns the Ceph users whose keys the roles need.
 func (r roles) users(node string) (list []string) {

@@ -102,7 +102,7 @@ func (b *reconciler) mayHaveDatabase(context.Context) error {
 	switch {
 	case b.hasDatabase(), b.placement.Revision == 0: // the site has not named a founder yet
 		return nil
-	case !b.founds:
+	case !b.bootstraps:
 		return errLost
 	}
 	return b.hasNoOSDs()
@@ -156,7 +156,7 @@ func (b *reconciler) createDatabase(ctx context.Context) error {
 		return err
 	}
 	switch {
-	case b.onlyMonitor() && b.founds:
+	case b.onlyMonitor() && b.bootstraps:
 		if err := b.hasNoOSDs(); err != nil {
 			return err
 		}

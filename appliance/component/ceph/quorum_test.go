@@ -13,6 +13,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/spec"
+	"roost/test/scenario"
 )
 
 // monitorsOn returns a placement with the manager on host one, and monitors whose names may end in +joining or +leaving.
@@ -64,6 +65,7 @@ func (w *world) monitorAlarms(h *Host) (kinds []string) {
 		w.t.Fatal(err)
 	}
 	for _, c := range f.Conditions() {
+		scenario.SawAlarm(w.t, c.Kind)
 		kinds = append(kinds, c.Kind)
 	}
 	return kinds
