@@ -91,13 +91,24 @@ func removals(p *api.Placement, f *facts) (list []api.Operation) {
 		}
 		step, blocker := pending(p, f, &d)
 		if d.State != api.Draining || slices.Contains(f.data(p).Drained, d.Host) || f.config.Ceph == nil {
-			blocker = cmp.Or(blocker, f.overdue(d.Since, "roost alarm list"))
+			blocker = cmp.Or(blocker, f.overdue(lastProgress(p, &d), "roost alarm list"))
 		}
 		list = append(list, api.Operation{
 			Kind: api.RemoveHost, Subject: d.Name, Step: cmp.Or(step, string(d.State)), Blocker: blocker,
 		})
 	}
 	return list
+}
+
+// lastProgress returns the time at which a departure last advanced. During a drain, that includes changes of roles.
+func lastProgress(p *api.Placement, d *api.Departure) time.Time {
+	last := d.Since
+	for _, in := range slices.Concat(p.Servers, p.Monitors, p.Managers) {
+		if d.State == api.Draining && in.Since.After(last) {
+			last = in.Since
+		}
+	}
+	return last
 }
 
 // overdue returns a blocker if a step that began at since has exceeded stepTimeout, and otherwise "".
