@@ -37,6 +37,7 @@ func (b *reconciler) depart(ctx context.Context, publish func(departures)) (out 
 			if op, err = b.drain(ctx, l, d); op == nil && err == nil {
 				out.drained = append(out.drained, d.Host)
 			}
+		case d.KeepDisks && b.purges(d.Name): // its OSDs are leaving with a successor
 		case d.KeepDisks: // an earlier attempt to remove them may have stopped its OSDs
 			var c *cluster
 			if c, err = b.clusterStatus(ctx); err == nil {
@@ -54,6 +55,12 @@ func (b *reconciler) depart(ctx context.Context, publish func(departures)) (out 
 	err = errors.Join(errs...)
 	out.done = err == nil && len(out.operations) == 0 && len(out.drained) == 0
 	return out, err
+}
+
+// purges reports whether the OSDs of a host name are being removed.
+func (p plan) purges(name string) bool {
+	return slices.ContainsFunc(p.placement.Departures,
+		func(d api.Departure) bool { return d.Name == name && d.State == api.Removing && !d.KeepDisks })
 }
 
 // draining returns the OSDs of all hosts that are draining.

@@ -419,6 +419,18 @@ func TestKeepDisks(t *testing.T) {
 	})
 }
 
+// TestRemoveReinstalledHost keeps the OSDs of a forgotten host down, although its predecessor had kept them.
+func TestRemoveReinstalledHost(t *testing.T) {
+	withCoordinator(t, three(), func(s *coordinator) {
+		s.grow(2)
+		s.depart(api.Departure{Host: "former", Name: "b", State: api.Removed, KeepDisks: true, Replaced: true},
+			departureOf("b", api.Removing, "10.77.0.3"))
+		if s.settle(); len(s.osds) != 4 || strings.Contains(fmt.Sprint(s.acts), "unset-group") {
+			t.Errorf("OSDs %v after %q", s.osds, s.acts)
+		}
+	})
+}
+
 // TestLoopCrash kills the daemon before each action of a growth, a retirement and a removal.
 func TestLoopCrash(t *testing.T) {
 	for n, done := 0, false; !done; n++ {
