@@ -58,10 +58,25 @@ func (b *reconciler) claimLedger(ctx context.Context) (*ledger, error) {
 		err = l.check(b.placement)
 	}
 	if p := b.placement; err == nil && l.Revision < p.Revision && (p.Clustered || l.Revision > 0 || len(p.Departures) > 0) {
+		if l.Revision == 0 { // a rebuild from the OSDs loses the ledger, but keeps the blocklist
+			l.Blocklist = blocklisted(p)
+		}
 		l.Revision = p.Revision
 		err = b.writeLedger(ctx, l)
 	}
 	return l, err
+}
+
+// blocklisted returns the addresses of the departures that have passed the blocklist.
+func blocklisted(p *api.Placement) (list []string) {
+	for _, d := range p.Departures {
+		if d.State == api.Removing || d.State == api.Removed {
+			for _, address := range addressesOf(d) {
+				list = append(list, address.String())
+			}
+		}
+	}
+	return list
 }
 
 // checkCoordinator returns nil if this host may change pools and options.

@@ -363,6 +363,21 @@ func TestBlocklist(t *testing.T) {
 	})
 }
 
+// TestBlocklistAfterRebuild lifts an entry that is older than the monitors' database.
+func TestBlocklistAfterRebuild(t *testing.T) {
+	withCoordinator(t, three(), func(s *coordinator) {
+		s.depart(departureOf("b", api.Removed, "10.77.0.3"))
+		s.settle()
+		s.maps.ledger = ""
+		s.reboot()
+		s.settle()
+		s.depart(departureOf("b", api.Removed))
+		if s.settle(); len(s.maps.ranges) > 0 {
+			t.Errorf("with the address in use again: %v", s.maps.ranges)
+		}
+	})
+}
+
 func TestRemoveHost(t *testing.T) {
 	removing := departureOf("b", api.Removing, "10.77.0.3")
 	for name, test := range map[string]struct {
