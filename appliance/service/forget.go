@@ -85,11 +85,20 @@ func blockers(p *api.Placement, f *facts, h *api.Host, want *api.ForgetRequest) 
 	if ceph && only(p.Monitors) {
 		add(false, "it has the only Ceph monitor; move that with --drain, "+
 			"or run roost ceph rebuild afterwards if the host is lost")
+	} else if ceph && needsMonitor(p, f, h) {
+		add(false, "Ceph's monitors would have no quorum without it; repair the others first, see roost site status")
 	}
 	if ceph && f.hasDisks(h) && !want.KeepDisks && !slices.Contains(f.data(p).Drained, h.ID) {
 		add(false, checkCopies(p, f, h))
 	}
 	return list
+}
+
+// needsMonitor reports whether the monitors have a quorum that the loss of a host would end.
+func needsMonitor(p *api.Placement, f *facts, h *api.Host) bool {
+	s := monitorStep{f, p}
+	names := s.monitorMap()
+	return s.status(h.ID).InQuorum && slices.Contains(names, h.Name) && !s.mayRemove(h.Name, names)
 }
 
 // checkCopies returns the reason not to purge a host's OSDs without draining them, or "".

@@ -68,6 +68,21 @@ func TestBlockers(t *testing.T) {
 	}
 }
 
+// TestForgetNeededMonitor has a monitor fail on a host that still votes in the store.
+func TestForgetNeededMonitor(t *testing.T) {
+	s := newCephSite(t, "a", "b", "c")
+	reasons := func(host string) string {
+		return api.Reasons(blockers(s.p, s.f, s.f.host(host), &api.ForgetRequest{KeepDisks: true}))
+	}
+	if got := reasons("c"); got != "" {
+		t.Errorf("with three monitors in the quorum: %s", got)
+	}
+	s.f.host("b").Monitor.InQuorum = false
+	if needed, failed := reasons("c"), reasons("b"); !strings.Contains(needed, "no quorum") || failed != "" {
+		t.Errorf("got %q for a needed monitor, and %q for the failed one", needed, failed)
+	}
+}
+
 func converge(p *api.Placement, f *facts, steps ...func(*api.Placement, *facts) string) {
 	for slices.ContainsFunc(steps, func(next func(*api.Placement, *facts) string) bool { return next(p, f) != "" }) {
 	}
