@@ -176,12 +176,10 @@ func chooseSource(p *api.Placement, f *facts, hosts []*api.Host) string {
 		return ""
 	}
 	in := api.Instance{Host: best.ID, Name: best.Name, State: api.Joined, Since: f.now}
-	for _, former := range []*api.Instance{p.Managers.On(best.ID), p.Monitors.On(best.ID)} {
-		if former != nil {
-			in.Address = former.Address
-		}
+	in.Address = best.Monitor.Rebuild.Address
+	if former := cmp.Or(p.Managers.On(best.ID), p.Monitors.On(best.ID)); former != nil {
+		in.Address = former.Address // the host binds to that of its manager, which follows a move
 	}
-	in.Address = cmp.Or(in.Address, best.Monitor.Rebuild.Address)
 	p.Clustered = p.Clustered || !p.Monitors.Has(best.ID)
 	p.Monitors = api.Instances{in}
 	r.State, r.Since, r.Source = api.Restoring, f.now, best.kind

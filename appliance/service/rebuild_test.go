@@ -94,6 +94,18 @@ func TestRebuildSource(t *testing.T) {
 	}
 }
 
+// TestRebuildAfterMove gives the monitor the address that its host has now.
+func TestRebuildAfterMove(t *testing.T) {
+	s := lostCephSite(t)
+	s.p.Managers.On("a").Address, s.p.Rebuild = "10.0.1.2", &api.Rebuild{ID: 5, State: api.Collecting}
+	for _, h := range s.f.hosts {
+		h.Monitor.Rebuild = &api.RebuildStatus{ID: 5, OSDEpoch: 9}
+	}
+	if s.decide(); !strings.Contains(s.p.MonHost(), "10.0.1.2") {
+		t.Errorf("monitors %v", s.p.Monitors)
+	}
+}
+
 func TestRebuildStartsOver(t *testing.T) {
 	s := lostCephSite(t)
 	s.p.Rebuild, s.p.Monitors = &api.Rebuild{ID: 5, State: api.Restoring, Source: api.FromOSDs}, s.p.Monitors[2:]
