@@ -139,6 +139,23 @@ func TestKeptDisks(t *testing.T) {
 	}
 }
 
+// TestKeepDisksOfPredecessor follows the advice of a blocked removal after a successor has taken the name.
+func TestKeepDisksOfPredecessor(t *testing.T) {
+	r, _ := newCephRig(t)
+	r.reportData(api.DataStatus{})
+	r.forget("w", api.ForgetRequest{})
+	r.addWorkers("next")
+	r.update(func(tx *store.Tx) {
+		h := store.Hosts().Get(tx, "next")
+		h.Name = "w"
+		store.Hosts().Put(tx, h)
+	})
+	r.forget("w", api.ForgetRequest{KeepDisks: true})
+	if p := r.placement(); !p.Departure("w").KeepDisks || p.Departure("next") != nil {
+		t.Errorf("departures %+v", p.Departures)
+	}
+}
+
 func TestRestoreKeepsPlacement(t *testing.T) {
 	r, beforeCeph := newCephRig(t)
 	r.reportData(api.DataStatus{})

@@ -46,7 +46,8 @@ func (m *Manager) Forget(
 
 func (m *Manager) forget(tx *store.Tx, by store.Actor, ref string, want *api.ForgetRequest) (*api.AdminResult, error) {
 	h, err := store.FindHost(tx, ref)
-	if api.NotFound.In(err) && m.config.Departures != nil {
+	// A successor with the name waits for the removal, so the disks to keep are those of the forgotten host.
+	if (api.NotFound.In(err) || want.KeepDisks) && m.config.Departures != nil {
 		if id := m.config.Departures.Revise(tx, ref, want.KeepDisks); id != "" {
 			var blockers []api.Blocker
 			detail := "name " + ref + ", keeping its disks"
