@@ -83,7 +83,8 @@ func (w *world) RunUnit(_ context.Context, unit string) error {
 		target := filepath.Join(w.root, after("rm -rf "))
 		err = errors.Join(os.RemoveAll(target), os.Rename(w.database(""), target))
 	case "ceph-mon-read":
-		err = os.WriteFile(filepath.Join(w.root, after("append:")), []byte("first committed:\t1\nlast  committed:\t30\n"), 0)
+		err = os.WriteFile(filepath.Join(w.root, after("append:")),
+			[]byte("first committed:\t1\nlast  committed:\t30\n"), 0)
 	case "ceph-osd-read":
 		err = os.WriteFile(filepath.Join(w.root, after("append:")), []byte(`{"newest_map": 2`+id+`}`), 0)
 	default:

@@ -26,7 +26,8 @@ func monitorsOn(monitors ...string) *api.Placement {
 			state = string(api.Joined)
 		}
 		address := map[string]string{"one": "10.77.0.2", "two": "10.77.0.3", "three": "10.77.0.4"}[name]
-		p.Monitors = append(p.Monitors, api.Instance{Host: "id-" + name, Name: name, Address: address, State: api.State(state)})
+		p.Monitors = append(p.Monitors,
+			api.Instance{Host: "id-" + name, Name: name, Address: address, State: api.State(state)})
 	}
 	return p
 }
