@@ -197,6 +197,13 @@ func (g *guest) makeDisks() error {
 			}
 		}
 	}
+	// Without /dev/loop-control, losetup --find tries loop0 to loop7 first, and takes a missing one for free.
+	for n, spare := range g.spares[:min(8, len(g.spares))] {
+		err := os.Symlink(fmt.Sprint("loop", spare), g.in(fmt.Sprint("dev/loop", n)))
+		if err != nil && !errors.Is(err, os.ErrExist) {
+			return fmt.Errorf("cannot create /dev/loop%d: %v", n, err)
+		}
+	}
 	return nil
 }
 

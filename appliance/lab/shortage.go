@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inotifyInstances is how many inotify instances a container with Kubernetes and Ceph may need. The limit is for each
-// user, and all containers run as the host's root.
-const inotifyInstances = 64
+// inotifyInstances is how many inotify instances a container with Kubernetes and Ceph may need: about 20 with a few
+// pods. The limit is for each user, and all containers run as the host's root.
+const inotifyInstances = 32
 
 // minFreePercent is the free space that containers need on the file system of the lab, which is their /var. The
 // kubelet evicts pods below 6 %, and Ceph's monitor warns before that.

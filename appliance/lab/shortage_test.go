@@ -11,9 +11,9 @@ func TestShortages(t *testing.T) {
 		free, total           uint64
 		want                  string
 	}{
-		{1, 128, 10, 100, ""},
+		{3, 128, 10, 100, ""},
 		{3, 0, 0, 0, ""}, // nothing is known
-		{3, 128, 50, 100, "max_user_instances=256"},
+		{4, 128, 50, 100, "max_user_instances=160"},
 		{3, 1024, 9, 100, "has 9 % free"},
 	} {
 		got := strings.Join(shortages(test.containers, test.instances, test.free, test.total), "\n")

@@ -188,12 +188,12 @@ func attachLoop(path string, readOnly bool) (*os.File, error) {
 		_, _ = unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE) // a failure shows below
 		control.Close()
 	}
-	names, _ := filepath.Glob("/dev/loop[0-9]*") // the pattern is valid
+	names, _ := filepath.Glob("/sys/block/loop*") // the pattern is valid
 	for _, name := range names {
-		if _, err := os.Stat("/sys/block/" + filepath.Base(name) + "/loop"); err == nil {
+		if _, err := os.Stat(name + "/loop"); err == nil {
 			continue // in use; closing a disk that was opened for writing would trigger udev
 		}
-		device, err := os.OpenFile(name, os.O_RDWR, 0)
+		device, err := os.OpenFile("/dev/"+filepath.Base(name), os.O_RDWR, 0)
 		if err != nil {
 			continue
 		}
