@@ -16,8 +16,9 @@ import (
 
 const (
 	verdictTTL = 10 * time.Minute // for a cluster whose status does not change
-	// silenceGrace is how long a restart waits for a cluster that has stopped responding, as it does in an election.
-	silenceGrace = 2 * time.Minute
+	// silenceGrace is how long a restart waits for a cluster that has stopped responding, as it does in an election
+	// or to an overloaded host.
+	silenceGrace = 10 * time.Minute
 )
 
 // stopCache holds Ceph's last verdict on a restart of this host, because each query costs a Python process.
@@ -96,7 +97,7 @@ func (b *reconciler) observeRestart(ctx context.Context, facts *restartState, cu
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	if err != nil { // a cluster that stays unresponsive may be the reason for the restart
-		facts.electing = len(facts.monitors) > 1 && b.Now().Sub(cache.answered) < silenceGrace
+		facts.silent = len(facts.monitors) > 1 && b.Now().Sub(cache.answered) < silenceGrace
 		return
 	}
 	facts.cluster, cache.answered = status, b.Now()
@@ -183,7 +184,7 @@ type restartState struct {
 	own         []int    // IDs of this host's OSDs
 	creating    []string // IDs of OSDs that are being created
 	cluster     *cluster // nil if it does not respond
-	electing    bool     // it has several monitors, and responded until a moment ago
+	silent      bool     // it has several monitors, and responded within silenceGrace
 	verdict
 }
 
@@ -197,8 +198,8 @@ func (d restartState) effects() (out api.RestartImpact) {
 	for _, id := range d.creating {
 		out.Wait = append(out.Wait, fmt.Sprintf("Ceph OSD %s is being created on a disk", id))
 	}
-	if d.electing {
-		out.Wait = append(out.Wait, "Ceph has just stopped responding")
+	if d.silent {
+		out.Blockers = append(out.Blockers, "Ceph has stopped responding in the last 10 minutes")
 	}
 	if d.monitor && len(d.monitors) > 1 && len(d.monitors.Members()) < len(d.monitors) {
 		out.Wait = append(out.Wait, "a Ceph monitor is joining or leaving")

@@ -136,7 +136,7 @@ func TestRestartVerdictIsCached(t *testing.T) {
 		t.Error("the check before a restart used the cached verdict")
 	}
 	c.refuses = []string{"status"}
-	if got := restartOf(b, 3, true); got.Wait == nil {
+	if got := restartOf(b, 3, true); got.Blockers == nil {
 		t.Error("the restart does not wait for an election")
 	}
 	now = now.Add(silenceGrace)
