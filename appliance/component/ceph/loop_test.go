@@ -346,7 +346,7 @@ func TestBlocklist(t *testing.T) {
 		if data := s.settle().Data; !slices.Equal(data.Blocklisted, []string{"id-b"}) {
 			t.Errorf("afterwards: %+v", data)
 		}
-		delete(s.maps.ranges, "10.77.0.3:0/32")
+		delete(s.maps.ranges, "cidr:10.77.0.3:0/32")
 		if s.settle(); len(s.maps.ranges) != 4 {
 			t.Errorf("an entry was not restored: %v", s.maps.ranges)
 		}
@@ -356,7 +356,7 @@ func TestBlocklist(t *testing.T) {
 		}
 		s.placement = old
 		s.depart(departureOf("b", api.Removed, "fd00::3"))
-		want := []string{"10.77.0.9:0/32", "10.77.1.3:0/32", "[fd00::3]:0/128"}
+		want := []string{"cidr:10.77.0.9:0/32", "cidr:10.77.1.3:0/32", "cidr:[fd00::3]:0/128"}
 		if s.settle(); !slices.Equal(sorted(s.maps.ranges), want) {
 			t.Errorf("with addresses in use again: %v", s.maps.ranges)
 		}
@@ -486,7 +486,7 @@ func TestCoordinatorAlarms(t *testing.T) {
 }
 
 func FuzzParseAddress(f *testing.F) {
-	for _, text := range []string{"v2:10.0.0.2:6800/17", "[fd00::2]:0/128", "-", ""} {
+	for _, text := range []string{"v2:10.0.0.2:6800/17", "cidr:[fd00::2]:0/128", "-", ""} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

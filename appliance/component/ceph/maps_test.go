@@ -253,7 +253,7 @@ func (w *world) purgeOSD(text string, force bool) error {
 
 func (w *world) changeRange(verb, cidr string) error {
 	prefix, err := netip.ParsePrefix(cidr)
-	entry := fmt.Sprintf("%s/%d", netip.AddrPortFrom(prefix.Addr(), 0), prefix.Bits())
+	entry := fmt.Sprintf("cidr:%s/%d", netip.AddrPortFrom(prefix.Addr(), 0), prefix.Bits())
 	if w.maps.ranges == nil {
 		w.maps.ranges = map[string]string{}
 	}

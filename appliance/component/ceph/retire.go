@@ -43,22 +43,22 @@ func (b *reconciler) retireDisks(ctx context.Context) (operations []api.Operatio
 	if err != nil {
 		return nil, err
 	}
-	list = slices.DeleteFunc(list, func(d disk) bool {
-		return d.action != serve && d.action != retire || !d.Leave && d.record.Weight == 0
-	})
 	var errs []error
 	for _, d := range list {
+		if d.action != serve && d.action != retire || !d.Leave && d.record.Weight == 0 {
+			continue
+		}
 		if !d.Leave {
 			errs = append(errs, b.cancelRetirement(ctx, d.record))
 			continue
 		}
-		op := api.Operation{Kind: "retire-disk", Subject: d.Path, Step: "moving data to other disks"}
+		op := api.Operation{Kind: "retire-disk", Subject: b.node + ":" + d.Path, Step: "moving data to other disks"}
 		errs, operations = append(errs, b.retireDisk(ctx, d, list, &op)), append(operations, op)
 	}
 	return operations, errors.Join(errs...)
 }
 
-// retireDisk takes the next step for a disk, and describes it in op. all are the disks that leave or stay with it.
+// retireDisk takes the next step for a disk, and describes it in op. all are the disks of this host.
 func (b *reconciler) retireDisk(ctx context.Context, d disk, all []disk, op *api.Operation) error {
 	if d.record.Retired {
 		op.Step = "purging its OSD"
@@ -88,12 +88,22 @@ func (b *reconciler) retireDisk(ctx context.Context, d disk, all []disk, op *api
 		}
 	}
 	var leaving []placedOSD
+	starting := false // such as the disk that replaces this one
 	for _, other := range all {
-		if o := c.find(other.record.UUID); o != nil && other.Leave {
+		var o *placedOSD
+		if other.record != nil {
+			o = c.find(other.record.UUID)
+		}
+		if o != nil && other.Leave {
 			leaving = append(leaving, *o)
 		}
+		starting = starting || other.action == create || other.action == drop ||
+			other.action == serve && o != nil && slices.Contains(o.State, "new")
 	}
-	if err := b.checkRemaining(c, leaving); err != nil {
+	if err := b.checkRemaining(c, leaving); err != nil && starting {
+		op.Step = "waiting for a new OSD"
+		return nil
+	} else if err != nil {
 		op.Blocker = fmt.Sprintf("the data cannot leave disk %s: %v", d.Path, err)
 		return nil
 	}

@@ -78,6 +78,7 @@
       title: Ceph disk cannot be retired
       entity: host/disk
       severity: minor
+      after: 1m
       means: A disk has leave set, but the other disks are too few or too small for its data.
       effect: The disk stays in the cluster, and no data is lost.
       remedy:
