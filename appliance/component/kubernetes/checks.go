@@ -75,7 +75,7 @@ func checkDNS(ctx context.Context, b *reconciler, _ *component.Faults) error {
 	if !b.alone && b.apiReady(ctx) != nil { // this host may be cut off, so the other servers decide
 		return nil
 	}
-	return fmt.Errorf("the cluster DNS at %s is not responding", b.dns)
+	return fmt.Errorf("the cluster DNS at %s is not responding to %s", b.dns, b.node)
 }
 
 // checkPods detects failing pods. It uses the network policy enforcer's pod cache.

@@ -263,17 +263,6 @@ func (p plan) unitNames() (names []string) {
 	return names
 }
 
-// serviceRoute lets the host itself reach services, as the API server does for webhooks. The kernel looks up a route
-// before kube-proxy's rules translate a cluster IP, and a site without a gateway has none. Untranslated packets are
-// dropped.
-func (p plan) serviceRoute() []string {
-	route := p.spec.Services + " dev lo"
-	return []string{
-		"ExecStartPre=-/usr/sbin/ip route replace " + route + " src " + p.address,
-		"ExecStopPost=-/usr/sbin/ip route del " + route,
-	}
-}
-
 func pair(name string) []string { return []string{name + ".crt", name + ".key"} }
 
 // apiserver returns the API server's unit. Its store runs in roost-control.service, and it cannot shut down cleanly

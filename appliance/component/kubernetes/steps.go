@@ -84,7 +84,9 @@ func (b *reconciler) clusterSteps() []component.Step {
 		// before any pod runs
 		component.Step{Name: "policies", Check: b.hasPolicies, Apply: b.enforcePolicies, Limit: time.Minute},
 		component.Step{Name: "CPU assignment", Check: b.hasCPULayout, Apply: b.recordCPULayout, Limit: time.Minute},
-		b.start("kubelet.service"), b.start("kube-proxy.service"))
+		b.start("kubelet.service"), b.start("kube-proxy.service"),
+		component.Step{Name: "service route", Check: b.hasServiceRoute, Apply: b.restoreServiceRoute,
+			Serves: b.runsPods})
 	add(b.coordinates, task("operator access", b.bindOperators))
 	// Pods without volumes can start, and be reached from outside, as soon as the network works.
 	add(true, component.Step{Name: "network", Check: b.hasNetwork, Limit: 2 * time.Minute})
