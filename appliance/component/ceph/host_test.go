@@ -243,6 +243,9 @@ func (w *world) StartUnit(_ context.Context, unit string) error {
 
 // Run is the ceph program.
 func (w *world) Run(_ context.Context, input []byte, program string, args ...string) ([]byte, error) {
+	if string(input) == queryScript {
+		input, program, args = nil, "ceph", args[2:]
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.ownQuorum() && !w.peers.quorum {

@@ -2,9 +2,11 @@ package ceph
 
 import (
 	"context"
+	_ "embed"
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -20,11 +22,28 @@ const (
 // ceph runs the ceph program, as the administrator of the cluster unless args name another user. It waits
 // for the monitors longer than their election takes.
 func (h *Host) ceph(ctx context.Context, input []byte, args ...string) ([]byte, error) {
-	out, err := h.Machine.Run(ctx, input, "ceph", append([]string{"--connect-timeout", "15"}, args...)...)
+	program, all := "ceph", append([]string{"--connect-timeout", "15"}, args...)
+	if isPolled(args) {
+		program, all, input = "python3", append([]string{"-I", "-"}, all...), []byte(queryScript)
+	}
+	out, err := h.Machine.Run(ctx, input, program, all...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot run ceph %s: %w", strings.Join(args, " "), err)
 	}
 	return out, nil
+}
+
+//go:embed query.py
+var queryScript string
+
+// isPolled reports whether the arguments of ceph are those of a frequent query, which queryScript runs instead.
+func isPolled(args []string) bool {
+	if len(args) > 4 && args[0] == "--name" && args[2] == "--keyring" {
+		args = args[4:]
+	}
+	command, isJSON := strings.CutSuffix(strings.Join(args, " "), " --format json")
+	return isJSON &&
+		slices.Contains([]string{"status", "osd dump", "osd crush dump", "config dump", "mgr dump", "mon dump"}, command)
 }
 
 // asBootstrap returns arguments that run ceph as client.bootstrap-osd, the user of OSD hosts.
