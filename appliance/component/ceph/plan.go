@@ -164,9 +164,11 @@ func failureTimers() []string {
 		"mon_osd_adjust_heartbeat_grace = false",
 		// Peering needs two new OSD maps, each of which waits this long for further changes (1 s).
 		"paxos_propose_interval = 0.25",
-		// A metadata server that takes over waits for the clients on the lost host (45 s). With its failure detection
-		// of 15 s this still covers kernel clients, which need up to 40 s to find another monitor.
-		"mds_reconnect_timeout = 35",
+		// A silent metadata server is replaced after 15 s, also if a monitor was lost with it (60 s).
+		"mds_beacon_mon_down_grace = 15",
+		// Its successor waits for the clients on the lost host (45 s). Together that still covers kernel clients, which
+		// need up to 40 s to find another monitor.
+		"mds_reconnect_timeout = 30",
 	}
 }
 
